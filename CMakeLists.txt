@@ -61,7 +61,7 @@ if(NOT raft_minor MATCHES " 22")
 endif()
 
 # The rooms. Each links only what LAYOUT's table allows it.
-file(GLOB STORE_SOURCES CONFIGURE_DEPENDS store/*.c)
+file(GLOB_RECURSE STORE_SOURCES CONFIGURE_DEPENDS store/*.c)
 file(GLOB RAFT_SOURCES CONFIGURE_DEPENDS raft/*.c)
 file(GLOB RESP_SOURCES CONFIGURE_DEPENDS node/resp/*.c)
 file(GLOB CLIENT_SOURCES CONFIGURE_DEPENDS node/client/*.c)

@@ -2,8 +2,8 @@
  * cannot be made is made anew with the next link. */
 #include "node/audience.h"
 #include "node/hash.h"
-#include "store/glob.h"
-#include "store/little.h"
+#include "store/language/glob.h"
+#include "store/bytes/little.h"
 #include <stdlib.h>
 #include <string.h>
 

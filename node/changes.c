@@ -9,7 +9,7 @@
  * An answer to the first sending may come after the second is under way, so both must say the same: who was taken in
  * stays in, under the id it was told. */
 #include "node/changes.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -8,7 +8,7 @@
  * was acknowledged; going on could only tell two stories. A state that is damaged ends it, too, but in order: it hands
  * over what it leads, and starts again without that state, which it gets from another node (raft/refill.c). */
 #include "node/cluster.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 #include <assert.h>
 #include <endian.h>
 #include <stdio.h>

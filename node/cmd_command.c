@@ -1,7 +1,7 @@
 /* cmd_command.c - COMMAND: what commands there are, told from their table. */
 #include "node/commands.h"
 #include "node/reply.h"
-#include "store/glob.h"
+#include "store/language/glob.h"
 #include <ctype.h>
 #include <string.h>
 

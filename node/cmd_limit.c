@@ -1,8 +1,8 @@
 /* cmd_limit.c - LIMIT and BREAKER: arguments in, the log's language out. */
 #include "node/commands.h"
 #include "node/reply.h"
-#include "store/breaker.h"
-#include "store/limit.h"
+#include "store/ops/breaker.h"
+#include "store/ops/limit.h"
 
 /* An option that is followed by a number. */
 struct option {

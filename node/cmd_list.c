@@ -1,8 +1,8 @@
 /* cmd_list.c - lists and hashes: arguments in, the log's language out. The order of the checks is Redis's. */
 #include "node/commands.h"
 #include "node/reply.h"
-#include "store/list.h"
-#include "store/number.h"
+#include "store/ops/list.h"
+#include "store/language/number.h"
 #include <math.h>
 #include <sys/random.h>
 

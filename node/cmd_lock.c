@@ -2,7 +2,7 @@
  * Inside ONCE a session may be written as "-": it is ONCE's own, which its client need not know. */
 #include "node/commands.h"
 #include "node/reply.h"
-#include "store/lock.h"
+#include "store/ops/lock.h"
 #include <string.h>
 
 /* The session at argv[i] as the next number. */

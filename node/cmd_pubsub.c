@@ -5,7 +5,7 @@
 #include "node/listeners.h"
 #include "node/node.h"
 #include "node/reply.h"
-#include "store/glob.h"
+#include "store/language/glob.h"
 #include <stdlib.h>
 #include <string.h>
 

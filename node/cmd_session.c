@@ -1,7 +1,7 @@
 /* cmd_session.c - SESSION and ONCE: arguments in, the log's language out. */
 #include "node/commands.h"
 #include "node/reply.h"
-#include "store/session.h"
+#include "store/ops/session.h"
 
 #define SESSION_TTL_MS_DEFAULT 10000
 

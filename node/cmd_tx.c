@@ -9,7 +9,7 @@
 #include "node/node.h"
 #include "node/reply.h"
 #include "node/tx.h"
-#include "store/outcome.h"
+#include "store/language/outcome.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

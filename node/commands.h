@@ -3,7 +3,7 @@
 #pragma once
 #include "node/conn.h"
 #include "raft/histogram.h"
-#include "store/command.h"
+#include "store/language/command.h"
 
 /* Flags as COMMAND INFO shows them, in Redis's order. */
 enum command_row_flag {

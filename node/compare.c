@@ -2,7 +2,7 @@
  * it passed, so it does not matter who is ahead when the question comes. A frame that is lost costs one round. */
 #include "node/compare.h"
 #include "node/queue.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "node/node.h"
 #include "node/reply.h"
 #include "node/slow.h"
-#include "store/outcome.h"
+#include "store/language/outcome.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>

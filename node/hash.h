@@ -1,7 +1,7 @@
 /* hash.h - numbers for names and for other numbers, for the tables of this node only: FNV-1a, folded so that the low
  * bits can be used. Source: https://datatracker.ietf.org/doc/html/draft-eastlake-fnv */
 #pragma once
-#include "store/command.h"
+#include "store/language/command.h"
 
 static inline uint64_t hash_of(struct bytes name)
 {

@@ -4,7 +4,7 @@
  * node started, which is where the log's replay begins, too. In the state itself each write would cost a second row,
  * and its flush. Loop thread. */
 #pragma once
-#include "store/feed.h"
+#include "store/language/feed.h"
 
 #define HISTORY_COUNT_MAX 10000       /* Changes of one answer, */
 #define HISTORY_PAGE_BYTES (4u << 20) /* the bytes of their keys, */

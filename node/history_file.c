@@ -1,7 +1,7 @@
 /* history_file.c - written as "history.new", synced, and renamed. */
 #include "node/history_file.h"
 #include "raft/crc32c.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>

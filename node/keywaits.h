@@ -4,7 +4,7 @@
 #pragma once
 #include "node/chains.h"
 #include "node/requests.h"
-#include "store/feed.h"
+#include "store/language/feed.h"
 #include "store/store.h"
 
 struct keywaits {

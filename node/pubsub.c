@@ -5,7 +5,7 @@
 #include "node/pubsub.h"
 #include "node/hash.h"
 #include "node/requests.h"
-#include "store/glob.h"
+#include "store/language/glob.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * messages of PUBLISH, and Redis's keyspace notifications. Loop thread. */
 #pragma once
 #include "node/chains.h"
-#include "store/feed.h"
+#include "store/language/feed.h"
 #include <stddef.h>
 
 struct conn;

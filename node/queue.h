@@ -12,7 +12,7 @@
 
 /* Frames between daemons. Numbers are for ever. All numbers little-endian. */
 enum peer_kind {
-    PEER_FORWARD = 32, /* a batch, as in store/command.h: origin's start and seq are in its header */
+    PEER_FORWARD = 32, /* a batch, as in store/language/command.h: origin's start and seq are in its header */
     PEER_REFUSED = 33, /* u64 start, u64 seq, u64 enum peer_refusal: the batch was certainly not appended this time */
     PEER_ANSWER = 34,  /* u64 start, u64 seq, then one outcome a command */
     PEER_READS = 35,   /* u64 id, u64 n, then n commands */

@@ -1,7 +1,7 @@
 /* reply.c - outcomes come from the store of this node or over a peer link; either way their bytes are checked as they
  * are read. The nesting is bounded by outcome_span(), which refuses anything deeper than its limit. */
 #include "node/reply.h"
-#include "store/outcome.h"
+#include "store/language/outcome.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

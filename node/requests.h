@@ -11,7 +11,7 @@
  * long pipeline is answered at the pace the cluster has, and one that has stopped is told of in time. */
 #pragma once
 #include "node/phases.h"
-#include "store/command.h"
+#include "store/language/command.h"
 #include <stdbool.h>
 #include <stdint.h>
 

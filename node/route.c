@@ -8,7 +8,7 @@
  * A leader's refusals and answers are lost with its link to us, which may be down, or break, while ours to it stands.
  * So what it says nothing about is sent again after a while. */
 #include "node/queue.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

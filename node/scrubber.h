@@ -1,6 +1,6 @@
-/* scrubber.h - when the state file is looked at as a whole (store/scrub.h), and what was found last. Loop thread. */
+/* scrubber.h - when the state file is looked at as a whole (store/files/scrub.h), and what was found last. Loop thread. */
 #pragma once
-#include "store/scrub.h"
+#include "store/files/scrub.h"
 
 struct scrubber {
     const char *dir; /* Borrowed, as is the id. */

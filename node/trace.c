@@ -11,7 +11,7 @@
  * batch was sent counts as apply. A leader's account goes to the origin only when it took QUEUE_TELL_US, just before
  * the answer and over the same link. */
 #include "node/queue.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 
 #define TIMES_BYTES 48
 

@@ -3,8 +3,8 @@
  * The bytes of all copies together are bounded by what one request may have, for that is what EXEC sends on. */
 #include "node/tx.h"
 #include "node/commands.h"
-#include "store/little.h"
-#include "store/outcome.h"
+#include "store/bytes/little.h"
+#include "store/language/outcome.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

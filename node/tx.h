@@ -5,7 +5,7 @@
  * Knows commands and outcomes, but not how a connection gets them to the cluster. Loop thread. */
 #pragma once
 #include "node/resp/resp.h"
-#include "store/command.h"
+#include "store/language/command.h"
 #include <stdbool.h>
 
 struct command_row;

@@ -1,7 +1,7 @@
 /* value_text.c - see value_text.h. */
 #include "node/value_text.h"
-#include "store/command.h"
-#include "store/number.h"
+#include "store/language/command.h"
+#include "store/language/number.h"
 #include <jansson.h>
 #include <string.h>
 

@@ -11,9 +11,9 @@
  * Failure: the first error is kept (fatal) and every later call answers it. A batch may then be half applied in memory,
  * so nothing is flushed any more: the file keeps its last whole state, and the log has the rest. */
 #include "store/store_internal.h"
-#include "store/little.h"
-#include "store/lock.h"
-#include "store/session.h"
+#include "store/bytes/little.h"
+#include "store/ops/lock.h"
+#include "store/ops/session.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,9 +2,9 @@
  * Knows nothing of raft, sockets or the time of day. All calls are made on one thread (the loop
  * thread) unless a comment says otherwise; a flusher thread of its own does what waits for a disk. */
 #pragma once
-#include "store/command.h"
-#include "store/event.h"
-#include "store/outcome.h"
+#include "store/language/command.h"
+#include "store/language/event.h"
+#include "store/language/outcome.h"
 #include <stdatomic.h>
 
 struct store;

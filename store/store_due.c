@@ -2,7 +2,7 @@
  * clock; what SQLite has of the next window is read by a flush. What was named is remembered for a while, as the
  * proposal may be lost with the leadership. */
 #include "store/store_internal.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 #include <stdlib.h>
 
 #define STORE_DUE_RETRY_MS 2000   /* A due key that was named and is still there is named again. */

@@ -2,7 +2,7 @@
  * in both protocols, as one whole reply. */
 #include "node/reply.h"
 #include "node/resp/value.h"
-#include "store/outcome.h"
+#include "store/language/outcome.h"
 #include "tests/fuzz/fuzz.h"
 
 /* Heads one after another, as many as the first one promises. */

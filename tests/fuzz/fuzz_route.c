@@ -3,7 +3,7 @@
  * once. This file stands in for the replica and for connections: what is linked first wins.
  * Input: steps; the first byte of each chooses what happens. */
 #include "node/queue.h"
-#include "store/little.h"
+#include "store/bytes/little.h"
 #include "tests/fuzz/fuzz_store.h"
 
 #define STEPS_MAX 200

@@ -38,7 +38,7 @@ check_includes() {
             return ""
         }
         function may_link(room, lib, path) {
-            if (room == "store") return lib == "SQLite" || lib == "xxHash" || (lib == "Lua" && path ~ /^store\/script[^\/]*\.[ch]$/) || (lib == "OpenSSL" && path == "store/script_call.c")
+            if (room == "store") return lib == "SQLite" || lib == "xxHash" || (lib == "Lua" && path ~ /^store\/script\//) || (lib == "OpenSSL" && path == "store/script/call.c")
             if (room == "raft") return lib == "libraft" || lib == "libuv" || (lib == "OpenSSL" && path ~ /^raft\/link[^\/]*\.c$/)
             if (room == "node") return lib == "libuv" || lib == "OpenSSL" || lib == "HTTP" || lib == "jansson"
             if (room == "node/client") return lib == "OpenSSL"
@@ -137,10 +137,10 @@ breach|node/a.c|#include <sqlite3.h>
 breach|node/a.c|#include "node/client/client.h"
 breach|node/resp/a.c|#include "node/conn.h"
 breach|node/resp/a.h|#include <uv.h>
-breach|node/client/a.c|#include "store/command.h"
+breach|node/client/a.c|#include "store/language/command.h"
 breach|node/ctl/a.c|#include "node/node.h"
 breach|node/ctl/a.c|#include <lua.h>
-breach|lua/core.c|#include "store/command.h"
+breach|lua/core.c|#include "store/language/command.h"
 breach|node/a.c|#include "conn.h"
 breach|node/a.c|#include "node/../store/rows.h"
 breach|node/a.c|#include <curl/curl.h>
@@ -149,12 +149,12 @@ breach|lua/lua.h|
 breach|node/util/a.h|
 breach|raft/fixture.h|
 breach|include/a.h|
-fine|store/script.c|#include <lua.h>
-fine|store/script_call.c|#include <openssl/evp.h>
-breach|store/script.c|#include <openssl/evp.h>
+fine|store/script/script.c|#include <lua.h>
+fine|store/script/call.c|#include <openssl/evp.h>
+breach|store/script/script.c|#include <openssl/evp.h>
 fine|store/a.c|#include <sqlite3.h>
 fine|raft/link_tls.c|#include <openssl/ssl.h>
-fine|node/a.c|#include "store/command.h"
+fine|node/a.c|#include "store/language/command.h"
 fine|node/a.c|#include "node/resp/resp.h"
 fine|node/ui/a.c|#include "node/node.h"
 fine|node/client/a.c|#include <sys/socket.h>

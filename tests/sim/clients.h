@@ -2,8 +2,8 @@
  * several requests unanswered, in the order rules of node/conn.c: a read behind writes rides with them, a write behind
  * reads waits. A workload says what to ask, and judges what is answered. */
 #pragma once
-#include "store/command.h"
-#include "store/outcome.h"
+#include "store/language/command.h"
+#include "store/language/outcome.h"
 #include "tests/sim/world.h"
 
 #define CLIENTS 12

@@ -1,6 +1,6 @@
 /* test_node_value_text.c - what may be stored under which type. */
 #include "node/value_text.h"
-#include "store/command.h"
+#include "store/language/command.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* test_store_breaker.c - a breaker opens, lets few try, and closes, for all who use it. */
 #include "tests/support/store_coord.h"
-#include "store/breaker.h"
+#include "store/ops/breaker.h"
 
 #define FAILURES 3
 #define WINDOW_MS 1000

@@ -1,6 +1,6 @@
 /* test_store_command.c - commands and batches survive their encoding; damaged ones are refused without a step outside.
  */
-#include "store/command.h"
+#include "store/language/command.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

@@ -1,6 +1,6 @@
 /* test_store_due.c - the heap of due keys, by hand and against a plain list. */
 #include "tests/support/seed.h"
-#include "store/due.h"
+#include "store/rows/due.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

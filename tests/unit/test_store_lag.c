@@ -1,5 +1,5 @@
 /* test_store_lag.c - what makes the state file catch up with the log: what a start would take to replay. */
-#include "store/lag.h"
+#include "store/files/lag.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

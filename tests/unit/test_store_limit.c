@@ -1,6 +1,6 @@
 /* test_store_limit.c - limits let as much through as they say, never more, and forget by themselves. */
 #include "tests/support/store_coord.h"
-#include "store/limit.h"
+#include "store/ops/limit.h"
 
 struct take {
     const char *key;

@@ -1,10 +1,10 @@
 /* test_store_rows.c - the row cache against a plain array, with the flusher at work beside it. */
 #include "tests/support/store_fixture.h"
-#include "store/flush.h"
-#include "store/merge.h"
-#include "store/rows_internal.h"
-#include "store/schema.h"
-#include "store/warmer.h"
+#include "store/files/flush.h"
+#include "store/files/merge.h"
+#include "store/rows/rows_internal.h"
+#include "store/rows/schema.h"
+#include "store/files/warmer.h"
 
 #define MODEL_KEYS 2000
 #define MODEL_STEPS 60000

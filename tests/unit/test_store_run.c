@@ -1,6 +1,6 @@
 /* test_store_run.c - runs bridge the way from the state file to the log, as far as they are whole. */
 #include "tests/support/store_fixture.h"
-#include "store/run.h"
+#include "store/rows/run.h"
 
 #define RUNS 12
 #define KEYS_A_RUN 10

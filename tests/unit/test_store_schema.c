@@ -1,7 +1,7 @@
 /* test_store_schema.c - files of earlier versions, and what a shell sees in one of this version. */
 #include "tests/support/store_fixture.h"
-#include "store/little.h"
-#include "store/schema.h"
+#include "store/bytes/little.h"
+#include "store/rows/schema.h"
 #include <xxhash.h>
 
 #define ENTRIES 300

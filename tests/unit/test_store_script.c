@@ -1,8 +1,8 @@
 /* test_store_script.c - scripts inside the state: the same everywhere, bounded, and without a trace when a bound stops
  * them. The host here knows a handful of commands, which is all the state needs to be told. */
 #include "tests/support/store_fixture.h"
-#include "store/dialect.h"
-#include "store/script.h"
+#include "store/script/dialect.h"
+#include "store/script/script.h"
 #include <strings.h>
 
 /* ---- A host ---- */

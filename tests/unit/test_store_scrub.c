@@ -1,6 +1,6 @@
 /* test_store_scrub.c - all of the state file looked at, beside a store that works: what is whole is called so, and what
  * is not is found wherever it is. */
-#include "store/scrub.h"
+#include "store/files/scrub.h"
 #include "tests/support/store_fixture.h"
 #include <pthread.h>
 #include <sched.h>

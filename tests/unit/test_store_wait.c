@@ -1,7 +1,7 @@
 /* test_store_wait.c - who waits for a list is offered what comes, in the order of arrival, and takes it or leaves it:
  * whatever becomes of the waiter, its node or its session, no element is lost and none is given twice. */
 #include "tests/support/store_coord.h"
-#include "store/wait.h"
+#include "store/ops/wait.h"
 
 #define NODE 7
 

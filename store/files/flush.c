@@ -1,0 +1,246 @@
+/* flush.c - how a generation of rows leaves memory: as a run, which the state file takes later (merge.c). That is
+ * quick, and does not grow with the state. Afterwards, when asked, what is due in a window of time is read: from runs,
+ * then from SQLite. In this order, so that a run that goes into SQLite meanwhile is met in one of them.
+ *
+ * Failure: a full disk is waited for, with everything kept in memory; anything else is told, and nothing is tried
+ * again. */
+#include "store/files/flush.h"
+#include "store/files/worker.h"
+#include "store/rows/writeout.h"
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FLUSH_FULL_WAIT_MS 200
+
+struct flusher {
+    sqlite3 *db; /* Reads only. */
+    sqlite3_stmt *due[SPACE_N];
+    char *dir;
+    struct worker *worker;
+};
+
+/* ---- rows due in a window ---- */
+
+struct due_head {
+    int64_t ms;
+    uint32_t space, len;
+};
+
+static bool due_list_add(struct due_list *list, const struct due_head *head, const void *key)
+{
+    size_t need = list->len + sizeof *head + head->len;
+    if (need > list->cap) {
+        size_t cap = need + need / 2 + 256;
+        uint8_t *grown = realloc(list->base, cap);
+        if (grown == NULL)
+            return false;
+        list->base = grown;
+        list->cap = cap;
+    }
+    memcpy(list->base + list->len, head, sizeof *head);
+    if (head->len != 0)
+        memcpy(list->base + list->len + sizeof *head, key, head->len);
+    list->len = need;
+    return true;
+}
+
+bool due_list_next(const struct due_list *list, size_t *at, struct due_row *ret)
+{
+    struct due_head head;
+    if (*at == list->len)
+        return false;
+    memcpy(&head, list->base + *at, sizeof head);
+    *ret = (struct due_row){
+        .space = (enum space)head.space, .key = list->base + *at + sizeof head, .len = head.len, .ms = head.ms};
+    *at += sizeof head + head.len;
+    return true;
+}
+
+static int due_prepare(sqlite3 *db, enum space space, sqlite3_stmt **ret)
+{
+    return schema_prepare_in(db, "SELECT expire_ms, key FROM", space,
+                             "expire_ms > ? AND expire_ms <= ? ORDER BY expire_ms", ret);
+}
+
+/* Those behind them are there only where several databases are in use. */
+static int count_spaces(sqlite3 *db, size_t *ret)
+{
+    bool more = false;
+    int rc = schema_has(db, SPACE_MORE_KEYS, &more);
+    *ret = more ? SPACE_N : SPACE_MORE_KEYS;
+    return rc;
+}
+
+static int due_read_space(sqlite3_stmt *stmt, enum space space, int64_t from, int64_t to, struct due_list *ret)
+{
+    int rc = 0, step = SQLITE_DONE;
+    sqlite3_bind_int64(stmt, 1, from);
+    sqlite3_bind_int64(stmt, 2, to);
+    while (rc == 0 && (step = sqlite3_step(stmt)) == SQLITE_ROW) {
+        const void *key = sqlite3_column_blob(stmt, 1);
+        struct due_head head = {sqlite3_column_int64(stmt, 0), space, (uint32_t)sqlite3_column_bytes(stmt, 1)};
+        if (!due_list_add(ret, &head, key))
+            rc = STORE_ENOMEM;
+    }
+    if (rc == 0 && step != SQLITE_DONE)
+        rc = schema_err(step);
+    sqlite3_reset(stmt);
+    return rc;
+}
+
+int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct due_list *ret)
+{
+    size_t n = 0;
+    int rc = count_spaces(db, &n);
+    for (size_t i = 0; rc == 0 && i < n; i++) {
+        sqlite3_stmt *stmt = NULL;
+        rc = due_prepare(db, (enum space)i, &stmt);
+        if (rc == 0)
+            rc = due_read_space(stmt, (enum space)i, from, to, ret);
+        sqlite3_finalize(stmt);
+    }
+    return rc;
+}
+
+/* ---- due rows of a run ---- */
+
+static int due_read_part(const char *dir, const struct run *r, enum space space, int64_t from, int64_t to,
+                         struct due_list *ret)
+{
+    struct run_cursor c = {.fd = -1};
+    bool more = true;
+    int rc = run_cursor_open(&c, dir, r, space);
+    while (rc == 0 && (rc = run_cursor_next(&c, &more)) == 0 && more) {
+        const struct row *row = &c.change.row;
+        struct due_head head = {row->expire_ms, (uint32_t)space, (uint32_t)row->key_len};
+        if (!c.change.deleted && row->expire_ms > from && row->expire_ms <= to && !due_list_add(ret, &head, row->key))
+            rc = STORE_ENOMEM;
+    }
+    run_cursor_close(&c);
+    return rc;
+}
+
+int due_list_read_run(const char *dir, const struct run *r, int64_t from, int64_t to, struct due_list *ret)
+{
+    int rc = 0;
+    if (r->due_from > to || r->due_to <= from)
+        return 0;
+    for (size_t i = 0; rc == 0 && i < SPACE_N; i++)
+        rc = due_read_part(dir, r, (enum space)i, from, to, ret);
+    return rc == STORE_EMISSING ? 0 : rc; /* SQLite has it by now. */
+}
+
+static int read_due(struct flusher *f, struct flush *flush)
+{
+    int rc = 0;
+    size_t n = 0;
+    for (size_t i = 0; rc == 0 && i < flush->n_runs; i++)
+        rc = due_list_read_run(f->dir, &flush->runs[i], flush->due_from, flush->due_to, &flush->due);
+    if (rc == 0 && flush->written)
+        rc = due_list_read_run(f->dir, &flush->run, flush->due_from, flush->due_to, &flush->due);
+    if (rc == 0)
+        rc = count_spaces(f->db, &n);
+    for (size_t i = 0; rc == 0 && i < n; i++) {
+        if (f->due[i] == NULL)
+            rc = due_prepare(f->db, (enum space)i, &f->due[i]);
+        if (rc == 0)
+            rc = due_read_space(f->due[i], (enum space)i, flush->due_from, flush->due_to, &flush->due);
+    }
+    return rc;
+}
+
+/* ---- the whole flush ---- */
+
+static int write_run(struct flusher *f, struct flush *flush)
+{
+    int rc;
+    bool full;
+    do {
+        rc = run_write(f->dir, &flush->base, &flush->rows, &flush->meta, flush->origins, flush->n_origins, &flush->run);
+        full = rc == STORE_EIO && is_no_space(errno);
+        worker_note_space(f->worker, full);
+    } while (full && worker_rest(f->worker, FLUSH_FULL_WAIT_MS));
+    flush->written = rc == 0;
+    if (rc != 0)
+        snprintf(flush->error, sizeof flush->error, "writing what changed: %s",
+                 rc == STORE_ENOMEM ? "out of memory" : strerror(errno));
+    return rc;
+}
+
+static void run(void *ctx, void *job)
+{
+    struct flusher *f = ctx;
+    struct flush *flush = job;
+    flush->rc = flush->meta.applied == flush->base.applied ? 0 : write_run(f, flush);
+    if (flush->rc != 0 || flush->due_from == flush->due_to)
+        return;
+    flush->rc = read_due(f, flush);
+    if (flush->rc != 0)
+        schema_explain(f->db, flush->rc, "reading what is due next", flush->error);
+}
+
+void flusher_start(struct flusher *f, struct flush *flush)
+{
+    worker_start(f->worker, flush);
+}
+
+struct flush *flusher_take(struct flusher *f, bool wait)
+{
+    return worker_take(f->worker, wait);
+}
+
+bool flusher_lacks_space(struct flusher *f)
+{
+    return worker_lacks_space(f->worker);
+}
+
+void flusher_discard(struct flusher *f, struct trash trash)
+{
+    worker_discard(f->worker, trash);
+}
+
+/* ---- opening and closing ---- */
+
+int flusher_open(const char *dir, const char *path, bool threaded, void (*notify)(void *ctx), void *ctx,
+                 char error[SCHEMA_ERROR_BYTES], struct flusher **ret)
+{
+    struct flusher *f = calloc(1, sizeof *f);
+    if (f == NULL)
+        return schema_explain(NULL, STORE_ENOMEM, "starting the flusher", error);
+    const struct worker_options o = {.threaded = threaded, .run = run, .ctx = f, .notify = notify, .notify_ctx = ctx};
+    f->dir = strdup(dir);
+    int rc = f->dir == NULL ? schema_explain(NULL, STORE_ENOMEM, "starting the flusher", error)
+                            : schema_open(path, SCHEMA_READ, NULL, error, &f->db);
+    if (rc == 0 && worker_open(&o, &f->worker) != 0)
+        rc = schema_explain(NULL, STORE_ENOMEM, "starting the flusher's thread", error);
+    if (rc != 0) {
+        flusher_close(f);
+        return rc;
+    }
+    *ret = f;
+    return 0;
+}
+
+void flusher_close(struct flusher *f)
+{
+    if (f == NULL)
+        return;
+    worker_close(f->worker);
+    for (size_t i = 0; i < SPACE_N; i++)
+        sqlite3_finalize(f->due[i]);
+    sqlite3_close(f->db);
+    free(f->dir);
+    free(f);
+}
+
+void flush_release(struct flush *f)
+{
+    free(f->meta.conf);
+    free(f->origins);
+    free(f->runs);
+    free(f->due.base);
+    run_release(&f->run);
+    *f = (struct flush){0};
+}

@@ -1,0 +1,246 @@
+/* scrub.c - one pass over the state file. SQLite calls back every so many steps and pages: there a pass that has
+ * worked for a slice of time rests three times as long, unless it is hurried, and there it is stopped.
+ * The thread has everything between start and end but `mutex` and what that guards. */
+#include "store/files/scrub.h"
+#include "store/files/check.h"
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+/* Between two looks at the clock: steps of SQLite's machine, and reads of pages. On a busy machine each look may find
+ * that it has had to wait, and rest for that. */
+#define SCRUB_STEPS 2000
+#define SCRUB_READS 64
+#define SCRUB_SLICE_MS 10
+#define SCRUB_REST_SLICES 3
+#define SCRUB_REST_MS_MAX 1000
+#define SCRUB_WAL_BYTES                                                                                                \
+    ((off_t)64                                                                                                         \
+     << 20) /* A journal that has grown so far is not to grow on account of our rests.                       \
+                       */
+#define SCRUB_NICE 10
+#define SCRUB_SUBJECT "the state file"
+
+struct scrub {
+    char *path, *wal_path;
+    uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
+    uint64_t began_ms, slice_ms; /* slice: when the one at work began. */
+    atomic_uint_least64_t rows;
+    pthread_t thread;
+    bool started;
+
+    pthread_mutex_t mutex;
+    pthread_cond_t changed;
+    bool gentle, stopping; /* From here on guarded by mutex. */
+    struct scrub_report report;
+};
+
+static uint64_t now_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+static bool journal_grows(const struct scrub *s)
+{
+    struct stat st;
+    return stat(s->wal_path, &st) == 0 && st.st_size >= SCRUB_WAL_BYTES;
+}
+
+/* With the mutex. */
+static void rest(struct scrub *s, uint64_t ms)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_nsec += (long)(ms % 1000) * 1000000;
+    until.tv_sec += (time_t)(ms / 1000) + until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+    while (s->gentle && !s->stopping && pthread_cond_clockwait(&s->changed, &s->mutex, CLOCK_MONOTONIC, &until) == 0)
+        ;
+}
+
+/* SQLite's progress handler: not 0 ends the statement. */
+static int step_on(void *ctx)
+{
+    struct scrub *s = ctx;
+    uint64_t now = now_ms(), worked = now - s->slice_ms;
+    bool may_rest = worked >= SCRUB_SLICE_MS && !journal_grows(s);
+    uint64_t ms = worked * SCRUB_REST_SLICES;
+    pthread_mutex_lock(&s->mutex);
+    if (may_rest)
+        rest(s, ms < SCRUB_REST_MS_MAX ? ms : SCRUB_REST_MS_MAX);
+    bool stopping = s->stopping;
+    pthread_mutex_unlock(&s->mutex);
+    if (may_rest)
+        s->slice_ms = now_ms();
+    return stopping;
+}
+
+/* ---- Reading ----
+ * Before 3.41 SQLite does not call back while it walks the pages, which is most of the work: there the reads of the
+ * file do. An open file is that connection's own, and so is its table of methods. */
+
+static _Thread_local struct paced {
+    struct scrub *scrub;
+    sqlite3_file *file;
+    const sqlite3_io_methods *below;
+    sqlite3_io_methods methods;
+    unsigned reads;
+} paced;
+
+static int read_paced(sqlite3_file *file, void *buf, int len, sqlite3_int64 at)
+{
+    bool ends = ++paced.reads % SCRUB_READS == 0 && step_on(paced.scrub);
+    return ends ? SQLITE_IOERR_READ : paced.below->xRead(file, buf, len, at);
+}
+
+static void pace_reads(struct scrub *s, sqlite3 *db)
+{
+    paced = (struct paced){.scrub = s};
+    if (sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &paced.file) != SQLITE_OK || paced.file == NULL)
+        return;
+    paced.below = paced.file->pMethods;
+    paced.methods = *paced.below;
+    paced.methods.xRead = read_paced;
+    paced.file->pMethods = &paced.methods;
+}
+
+static void unpace_reads(void)
+{
+    if (paced.below != NULL)
+        paced.file->pMethods = paced.below;
+}
+
+/* ---- Looking ---- */
+
+static void note_view(struct scrub *s, const struct meta *m)
+{
+    uint64_t of = 0;
+    for (size_t i = 0; i < SPACE_N; i++)
+        of += m->totals[i].count;
+    pthread_mutex_lock(&s->mutex);
+    s->report.of = of;
+    s->report.applied = m->applied;
+    s->report.hash = m->hash;
+    pthread_mutex_unlock(&s->mutex);
+}
+
+/* All of it in one view: what is flushed meanwhile does not show. */
+static int check_view(struct scrub *s, sqlite3 *db, char error[SCHEMA_ERROR_BYTES])
+{
+    struct meta m = {0};
+    int rc = schema_run(db, "BEGIN");
+    if (rc == 0)
+        rc = schema_meta_load(db, &m);
+    free(m.conf);
+    if (rc != 0)
+        return schema_explain(db, rc, "reading where the state file stands (table meta)", error);
+    note_view(s, &m);
+    rc = check_pages(db, SCRUB_SUBJECT, error);
+    if (rc == 0)
+        rc = check_rows(db, &m, SCRUB_SUBJECT, &s->rows, error);
+    return rc == 0 ? check_origins(db, SCRUB_SUBJECT, error) : rc;
+}
+
+static void finish(struct scrub *s, int rc, const char *error)
+{
+    pthread_mutex_lock(&s->mutex);
+    s->report.state = rc == 0 ? SCRUB_SOUND : rc == STORE_ECORRUPT ? SCRUB_DAMAGED : SCRUB_FAILED;
+    s->report.rc = rc;
+    s->report.took_ms = now_ms() - s->began_ms;
+    snprintf(s->report.error, sizeof s->report.error, "%s", rc == 0 ? "" : error);
+    pthread_mutex_unlock(&s->mutex);
+}
+
+static void *scrub_main(void *arg)
+{
+    struct scrub *s = arg;
+    sqlite3 *db;
+    char error[SCHEMA_ERROR_BYTES] = "";
+    setpriority(PRIO_PROCESS, (id_t)gettid(), SCRUB_NICE); /* Of this thread alone, as Linux has it. */
+    int rc = schema_open(s->path, SCHEMA_READ, s->cluster_id, error, &db);
+    if (rc == 0) {
+        sqlite3_progress_handler(db, SCRUB_STEPS, step_on, s);
+        pace_reads(s, db);
+        rc = check_view(s, db, error);
+        unpace_reads();
+        sqlite3_close(db);
+    }
+    finish(s, rc, error);
+    return NULL;
+}
+
+/* Signals are for the main thread. */
+static bool start_thread(struct scrub *s)
+{
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    s->started = pthread_create(&s->thread, NULL, scrub_main, s) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return s->started;
+}
+
+int scrub_start(const char *dir, const uint8_t *cluster_id, bool gentle, struct scrub **ret)
+{
+    struct scrub *s = calloc(1, sizeof *s);
+    if (s == NULL)
+        return STORE_ENOMEM;
+    memcpy(s->cluster_id, cluster_id, sizeof s->cluster_id);
+    pthread_mutex_init(&s->mutex, NULL);
+    pthread_cond_init(&s->changed, NULL);
+    s->gentle = gentle;
+    s->began_ms = s->slice_ms = now_ms();
+    if (asprintf(&s->path, "%s/%s", dir, STORE_FILE) == -1)
+        s->path = NULL;
+    if (asprintf(&s->wal_path, "%s/%s-wal", dir, STORE_FILE) == -1)
+        s->wal_path = NULL;
+    if (s->path == NULL || s->wal_path == NULL || !start_thread(s)) {
+        scrub_end(s);
+        return STORE_ENOMEM;
+    }
+    *ret = s;
+    return 0;
+}
+
+void scrub_hurry(struct scrub *s)
+{
+    pthread_mutex_lock(&s->mutex);
+    s->gentle = false;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->mutex);
+}
+
+void scrub_report(struct scrub *s, struct scrub_report *ret)
+{
+    pthread_mutex_lock(&s->mutex);
+    *ret = s->report;
+    pthread_mutex_unlock(&s->mutex);
+    ret->rows = atomic_load(&s->rows);
+    if (ret->state == SCRUB_RUNNING)
+        ret->took_ms = now_ms() - s->began_ms;
+}
+
+void scrub_end(struct scrub *s)
+{
+    if (s == NULL)
+        return;
+    pthread_mutex_lock(&s->mutex);
+    s->stopping = true;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->mutex);
+    if (s->started)
+        pthread_join(s->thread, NULL);
+    pthread_cond_destroy(&s->changed);
+    pthread_mutex_destroy(&s->mutex);
+    free(s->path);
+    free(s->wal_path);
+    free(s);
+}

@@ -1,0 +1,328 @@
+/* snapshot.c - the whole state as one file: made beside a running store, and judged before it is believed.
+ * Making reads one view of the file on a connection of its own, so flushes go on meanwhile. The copy is page by page,
+ * written under another name, synced, judged and renamed, so that what is called dest is whole. What was copied is sent
+ * to the disk at once, piece by piece: gigabytes left to one sync at the end would hold up that of the log, and every
+ * write with it. Judging is check.c's. */
+#include "store/files/check.h"
+#include "store/rows/schema.h"
+#include "store/store.h"
+#include "store/rows/writeout.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#define COPY_PAGES 256                  /* Copied between two looks at the clock; */
+#define COPY_BYTES (COPY_PAGES * 4096u) /* so much is left to the system's memory at a time. */
+#define COPY_NAP_NS 20000000L           /* Between two looks at whether to stop. */
+
+static int explain_errno(const char *what, const char *path, char error[SCHEMA_ERROR_BYTES])
+{
+    int rc = errno == ENOENT ? STORE_EMISSING : STORE_EIO;
+    snprintf(error, SCHEMA_ERROR_BYTES, "%s %s: %s", what, path, strerror(errno));
+    return rc;
+}
+
+static int sync_path(const char *path, char error[SCHEMA_ERROR_BYTES])
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd == -1)
+        return explain_errno("opening", path, error);
+    int rc = fsync(fd) == 0 ? 0 : explain_errno("syncing", path, error);
+    close(fd);
+    return rc;
+}
+
+static int sync_parent(const char *path, char error[SCHEMA_ERROR_BYTES])
+{
+    char *copy = strdup(path); /* dirname() may write into it. */
+    if (copy == NULL)
+        return schema_explain(NULL, STORE_ENOMEM, "making a snapshot", error);
+    int rc = sync_path(dirname(copy), error);
+    free(copy);
+    return rc;
+}
+
+/* ---- checking ---- */
+
+static int fill_info(sqlite3 *db, const char *path, char error[SCHEMA_ERROR_BYTES], struct meta *ret_meta,
+                     struct snapshot_info *ret)
+{
+    struct stat st;
+    int rc = schema_meta_load(db, ret_meta);
+    if (rc != 0)
+        return schema_explain(db, rc, "reading where a snapshot stands (table meta)", error);
+    size_t conf_len = ret_meta->conf_len;
+    bool fits = conf_len <= sizeof ret->conf;
+    if (fits && conf_len > 0)
+        memcpy(ret->conf, ret_meta->conf, conf_len);
+    free(ret_meta->conf);
+    ret_meta->conf = NULL;
+    if (!fits) {
+        snprintf(error, SCHEMA_ERROR_BYTES, "the snapshot is damaged: its list of members has %zu bytes", conf_len);
+        return STORE_ECORRUPT;
+    }
+    if (stat(path, &st) == -1)
+        return explain_errno("reading", path, error);
+    ret->applied = ret_meta->applied;
+    ret->applied_term = ret_meta->applied_term;
+    ret->conf_index = ret_meta->conf_index;
+    ret->conf_len = conf_len;
+    ret->bytes = (uint64_t)st.st_size;
+    ret->revision = ret_meta->revision;
+    ret->hash = ret_meta->hash;
+    return 0;
+}
+
+/* SQLite reads what is missing at the end of a file as zeros. */
+static int check_length(sqlite3 *db, uint64_t bytes, char error[SCHEMA_ERROR_BYTES])
+{
+    int64_t pages = 0, page_bytes = 0;
+    int rc = schema_number(db, "PRAGMA page_count", &pages);
+    if (rc == 0)
+        rc = schema_number(db, "PRAGMA page_size", &page_bytes);
+    if (rc != 0)
+        return schema_explain(db, rc, "checking a snapshot", error);
+    if ((uint64_t)pages * (uint64_t)page_bytes == bytes)
+        return 0;
+    snprintf(error, SCHEMA_ERROR_BYTES, "the snapshot is damaged: %" PRIu64 " bytes, but %" PRId64 " pages of %" PRId64,
+             bytes, pages, page_bytes);
+    return STORE_ECORRUPT;
+}
+
+static int check(sqlite3 *db, const char *path, char error[SCHEMA_ERROR_BYTES], struct snapshot_info *ret)
+{
+    struct snapshot_info info = {0};
+    struct meta m = {0};
+    int rc = check_pages(db, "the snapshot", error);
+    if (rc == 0)
+        rc = fill_info(db, path, error, &m, &info);
+    if (rc == 0)
+        rc = check_length(db, info.bytes, error);
+    if (rc == 0)
+        rc = check_rows(db, &m, "the snapshot", NULL, error);
+    if (rc == 0)
+        rc = check_origins(db, "the snapshot", error);
+    if (rc == 0)
+        *ret = info;
+    return rc;
+}
+
+#define CHECK_STOP_STEPS 10000 /* Of SQLite's machine, between two looks at whether to stop. */
+
+static int stop_wanted(void *ctx)
+{
+    const atomic_bool *stop = ctx;
+    return atomic_load(stop);
+}
+
+static void heed_stop(sqlite3 *db, const atomic_bool *stop)
+{
+    sqlite3_progress_handler(db, CHECK_STOP_STEPS, stop_wanted, (void *)(uintptr_t)stop);
+}
+
+int snapshot_check(const char *path, const uint8_t *cluster_id, const struct snapshot_pace *pace, char error[256],
+                   struct snapshot_info *ret)
+{
+    sqlite3 *db;
+    if (access(path, R_OK) == -1)
+        return explain_errno("opening", path, error);
+    int rc = schema_open(path, SCHEMA_SNAPSHOT, cluster_id, error, &db);
+    if (rc != 0)
+        return rc;
+    if (pace != NULL)
+        heed_stop(db, pace->stop);
+    rc = check(db, path, error, ret);
+    sqlite3_close(db);
+    return rc;
+}
+
+/* ---- making ---- */
+
+static bool is_stopped(const struct snapshot_pace *pace)
+{
+    return pace != NULL && atomic_load(pace->stop);
+}
+
+static double seconds_since(const struct timespec *t)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)(now.tv_sec - t->tv_sec) + (double)(now.tv_nsec - t->tv_nsec) / 1e9;
+}
+
+/* Ahead of its time: wait. A slow pace makes that long, and who is told to stop is waited for. */
+static void keep_pace(const struct snapshot_pace *pace, uint64_t bytes, const struct timespec *began)
+{
+    if (pace == NULL || pace->bytes_per_s == 0)
+        return;
+    double due_s = (double)bytes / (double)pace->bytes_per_s, left_s;
+    while (!is_stopped(pace) && (left_s = due_s - seconds_since(began)) > 0) {
+        double ns = left_s * 1e9;
+        const struct timespec nap = {.tv_nsec = ns < COPY_NAP_NS ? (long)ns : COPY_NAP_NS};
+        clock_nanosleep(CLOCK_MONOTONIC, 0, &nap, NULL);
+    }
+}
+
+/* Hand a piece to the disk, and the one before it again: SQLite still had its last pages then. Left alone they add up
+ * to a quarter of the copy, and the sync at the end holds up that of the log for as long as they take. */
+static bool write_out_copied(int fd, uint64_t at)
+{
+    uint64_t from = at < COPY_BYTES ? 0 : at - COPY_BYTES;
+    return write_out(fd, (off_t)from, 2 * COPY_BYTES);
+}
+
+/* fd: of the copy, for which the system need not hold more back than the last piece. */
+static int copy_pages(sqlite3_backup *b, int fd, const struct snapshot_pace *pace)
+{
+    struct timespec began;
+    uint64_t bytes = 0;
+    int rc;
+    clock_gettime(CLOCK_MONOTONIC, &began);
+    while ((rc = sqlite3_backup_step(b, COPY_PAGES)) == SQLITE_OK && !is_stopped(pace)) {
+        if (!write_out_copied(fd, bytes))
+            return SQLITE_IOERR_WRITE;
+        bytes += COPY_BYTES;
+        keep_pace(pace, bytes, &began);
+    }
+    return rc == SQLITE_OK ? SQLITE_INTERRUPT : rc;
+}
+
+static int copy_all(sqlite3 *from, sqlite3 *to, int fd, const struct snapshot_pace *pace,
+                    char error[SCHEMA_ERROR_BYTES])
+{
+    sqlite3_backup *b = sqlite3_backup_init(to, "main", from, "main");
+    if (b == NULL)
+        return schema_explain(to, schema_err(sqlite3_errcode(to)), "making a snapshot", error);
+    int rc = copy_pages(b, fd, pace), end = sqlite3_backup_finish(b);
+    if (rc == SQLITE_DONE)
+        rc = end;
+    return rc == SQLITE_OK ? 0 : schema_explain(to, schema_err(rc), "making a snapshot", error);
+}
+
+/* What becomes of a copy when its writer crashes is nobody's concern: no journal, no syncs but our own. */
+static int open_copy(const char *dest, char error[SCHEMA_ERROR_BYTES], sqlite3 **ret)
+{
+    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
+    int rc = schema_err(sqlite3_open_v2(dest, ret, flags, NULL));
+    if (rc == 0)
+        rc = schema_run(*ret, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = 64;");
+    return rc == 0 ? 0 : schema_explain(*ret, rc, "making a snapshot", error);
+}
+
+static int copy_to(sqlite3 *from, const char *dest, const struct snapshot_pace *pace, char error[SCHEMA_ERROR_BYTES])
+{
+    sqlite3 *to = NULL;
+    int fd = -1, rc = open_copy(dest, error, &to);
+    if (rc == 0 && (fd = open(dest, O_RDWR | O_CLOEXEC)) == -1) {
+        explain_errno("opening", dest, error);
+        rc = STORE_EIO;
+    }
+    if (rc == 0)
+        rc = copy_all(from, to, fd, pace, error);
+    sqlite3_close(to);
+    if (fd != -1)
+        close(fd); /* Not before: it would take SQLite's locks with it. */
+    return rc;
+}
+
+/* A copy must not take the space that the log lives on. */
+static int check_space_for_copy(sqlite3 *db, const char *dest, const struct snapshot_pace *pace,
+                                char error[SCHEMA_ERROR_BYTES])
+{
+    struct statvfs fs;
+    int64_t pages = 0;
+    int rc = schema_number(db, "PRAGMA page_count", &pages);
+    if (rc != 0)
+        return schema_explain(db, rc, "making a snapshot", error);
+    char *copy = strdup(dest); /* dirname() may write into it. */
+    if (copy == NULL)
+        return schema_explain(NULL, STORE_ENOMEM, "making a snapshot", error);
+    bool known = statvfs(dirname(copy), &fs) == 0;
+    free(copy);
+    uint64_t bytes = (uint64_t)pages * 4096, space = known ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
+    uint64_t reserve = pace == NULL ? 0 : pace->reserve_bytes;
+    if (space >= reserve && space - reserve >= bytes)
+        return 0;
+    snprintf(error, SCHEMA_ERROR_BYTES,
+             "a snapshot takes %" PRIu64 " bytes; the disk has %" PRIu64 ", of which %" PRIu64 " are reserved", bytes,
+             space, reserve);
+    return STORE_EIO;
+}
+
+/* One view from the first page to the last. */
+static int copy_view(sqlite3 *db, const char *dest, const struct snapshot_pace *pace, char error[SCHEMA_ERROR_BYTES])
+{
+    int64_t pages = 0;
+    int rc = schema_run(db, "BEGIN");
+    if (rc == 0)
+        rc = schema_number(db, "PRAGMA schema_version", &pages); /* The view is of the first thing read. */
+    if (rc != 0)
+        return schema_explain(db, rc, "making a snapshot", error);
+    rc = check_space_for_copy(db, dest, pace, error);
+    return rc == 0 ? copy_to(db, dest, pace, error) : rc;
+}
+
+static int copy_state(const char *state, const char *dest, const struct snapshot_pace *pace,
+                      char error[SCHEMA_ERROR_BYTES])
+{
+    sqlite3 *db;
+    int rc = schema_open(state, SCHEMA_READ, NULL, error, &db);
+    if (rc != 0)
+        return rc;
+    rc = copy_view(db, dest, pace, error);
+    sqlite3_close(db);
+    return rc;
+}
+
+/* Make the copy under the name `part`, then give it its own. A page of the state that is damaged, or was read short and
+ * so as zeros, is copied as it is: nobody would get a whole state from this node, and here is where that shows. */
+static int make(const char *state, const char *part, const char *dest, const struct snapshot_pace *pace,
+                char error[SCHEMA_ERROR_BYTES], struct snapshot_info *ret)
+{
+    struct snapshot_info info;
+    if (unlink(part) == -1 && errno != ENOENT)
+        return explain_errno("removing", part, error);
+    int rc = copy_state(state, part, pace, error);
+    if (rc == 0)
+        rc = sync_path(part, error);
+    if (rc == 0)
+        rc = snapshot_check(part, NULL, pace, error, &info);
+    if (rc == 0 && rename(part, dest) == -1)
+        rc = explain_errno("renaming", part, error);
+    if (rc == 0)
+        rc = sync_parent(dest, error);
+    if (rc != 0) {
+        unlink(part);
+        return rc;
+    }
+    *ret = info;
+    return 0;
+}
+
+int snapshot_make(const char *db_dir, const char *dest, const struct snapshot_pace *pace, char error[256],
+                  struct snapshot_info *ret)
+{
+    char *state = NULL, *part = NULL;
+    int rc = STORE_ENOMEM;
+    if (asprintf(&state, "%s/%s", db_dir, STORE_FILE) == -1)
+        state = NULL;
+    if (asprintf(&part, "%s.part", dest) == -1)
+        part = NULL;
+    if (state == NULL || part == NULL)
+        schema_explain(NULL, rc, "making a snapshot", error);
+    else if (access(state, F_OK) == -1)
+        rc = explain_errno("opening", state, error);
+    else
+        rc = make(state, part, dest, pace, error, ret);
+    free(state);
+    free(part);
+    return rc;
+}

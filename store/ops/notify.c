@@ -1,0 +1,184 @@
+/* notify.c - what a change of a key is called, by the command that makes it; and messages, which change nothing. */
+#include "store/ops/ops.h"
+#include "store/language/feed.h"
+
+static const char *end_name(int64_t where, const char *head, const char *tail)
+{
+    return where == 0 ? head : tail;
+}
+
+/* What lists call it: LMOVE pops from its first key and pushes to its second. */
+static const char *list_name(const struct command *c, struct bytes key)
+{
+    switch (c->op) {
+    case OP_PUSH:
+        return end_name(c->nums[0], "lpush", "rpush");
+    case OP_LSET:
+        return "lset";
+    case OP_LREM:
+        return "lrem";
+    case OP_LTRIM:
+        return "ltrim";
+    case OP_LINSERT:
+        return "linsert";
+    case OP_LMOVE:
+    case OP_BMOVE:
+        return family_bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush")
+                                                   : end_name(c->nums[0], "lpop", "rpop");
+    case OP_POP:
+    case OP_LMPOP:
+    case OP_BPOP:
+        return end_name(c->nums[0], "lpop", "rpop");
+    case OP_WAIT_TAKE:
+        return "lpop";
+    default:
+        return NULL;
+    }
+}
+
+static const char *hash_name(const struct command *c)
+{
+    switch (c->op) {
+    case OP_HSET:
+        return "hset";
+    case OP_HDEL:
+        return "hdel";
+    case OP_HINCRBY:
+        return "hincrby";
+    case OP_HINCRBYFLOAT:
+        return "hincrbyfloat";
+    default:
+        return NULL;
+    }
+}
+
+static const char *string_name(const struct command *c)
+{
+    switch (c->op) {
+    case OP_APPEND:
+    case OP_VAPPEND:
+        return "append";
+    case OP_SETRANGE:
+        return "setrange";
+    case OP_INCRBY:
+    case OP_VINCR:
+        return "incrby";
+    case OP_INCRBYFLOAT:
+        return "incrbyfloat";
+    case OP_COPY:
+        return "copy_to";
+    case OP_RENAME:
+        return "rename_to";
+    case OP_MOVE:
+        return "move_to";
+    default:
+        return "set";
+    }
+}
+
+static const char *part_name(const struct command *c, struct bytes key)
+{
+    const char *name = list_name(c, key);
+    return name != NULL ? name : hash_name(c);
+}
+
+static void put(struct family *f, enum feed_kind kind, unsigned database, const char *event, struct bytes key,
+                bool quiet)
+{
+    const struct feed_item item = {.kind = kind,
+                                   .database = (uint8_t)database,
+                                   .quiet = quiet,
+                                   .revision = *f->revision,
+                                   .event = event,
+                                   .key = key};
+    feed_put(f->feed, &item);
+}
+
+/* Are its events told by notify_moved() and notify_set_past()? */
+static bool is_told_apart(const struct command *c)
+{
+    return c->op == OP_LMOVE || c->op == OP_BMOVE ||
+           (c->op == OP_SET && (c->flags & CMD_EXPIRE) != 0 && c->nums[0] <= 0);
+}
+
+static void note(struct family *f, const char *event, struct bytes key)
+{
+    put(f, FEED_CHANGE, f->database, event, key, is_told_apart(f->command));
+}
+
+void notify_told(struct family *f, const char *event, struct bytes key)
+{
+    if (f->feed != NULL)
+        put(f, FEED_TOLD, f->database, event, key, false);
+}
+
+/* The other way round than it is done. */
+void notify_moved(struct family *f, const struct command *c)
+{
+    notify_told(f, end_name(c->nums[1], "lpush", "rpush"), c->args[1]);
+    notify_told(f, end_name(c->nums[0], "lpop", "rpop"), c->args[0]);
+    if (family_live(f, c->args[0]) == NULL)
+        notify_told(f, "del", c->args[0]);
+}
+
+void notify_set_past(struct family *f, struct bytes key)
+{
+    notify_told(f, "set", key);
+    notify_told(f, "expire", key);
+    notify_told(f, "expired", key);
+}
+
+void notify_put(struct family *f, struct bytes key, bool ends)
+{
+    const struct command *c = f->command;
+    if (f->feed == NULL || c == NULL)
+        return;
+    const char *name = part_name(c, key);
+    if (c->op == OP_RENAME)
+        note(f, "rename_from", c->args[0]);
+    if (c->op == OP_MOVE)
+        put(f, FEED_CHANGE, (unsigned)c->nums[0], "move_from", key, false);
+    note(f, name != NULL ? name : string_name(c), key);
+    if (ends && (c->flags & CMD_EXPIRE) != 0)
+        note(f, "expire", key);
+}
+
+void notify_expiry(struct family *f, struct bytes key, bool ends)
+{
+    if (f->feed != NULL && f->command != NULL)
+        note(f, ends ? "expire" : "persist", key);
+}
+
+/* A list or hash that has lost its last element goes, and that is told, too. RENAME and MOVE have told it already. */
+void notify_delete(struct family *f, struct bytes key, bool expired)
+{
+    const struct command *c = f->command;
+    if (f->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
+        return;
+    const char *name = expired ? NULL : part_name(c, key);
+    if (name != NULL)
+        note(f, name, key);
+    if (expired)
+        put(f, FEED_CHANGE, f->database, "expired", key, false);
+    else
+        note(f, "del", key);
+}
+
+void notify_cleared(struct family *f, bool all)
+{
+    const struct feed_item item = {
+        .kind = FEED_CLEARED, .database = all ? FEED_ALL_DATABASES : (uint8_t)f->database, .revision = *f->revision};
+    if (f->feed != NULL)
+        feed_put(f->feed, &item);
+}
+
+/* How many hear it is no part of the state: where the answer could become one, inside ONCE or a script, it is 0. */
+void notify_publish(struct family *f, const struct command *c)
+{
+    const struct feed_item item = {
+        .kind = FEED_MESSAGE, .revision = *f->revision, .key = c->args[0], .message = c->args[1]};
+    bool counts = f->feed != NULL && f->feed->receivers != NULL && f->depth == 0;
+    if (f->feed != NULL)
+        feed_put(f->feed, &item);
+    outcome_int(f->out, counts ? f->feed->receivers(f->feed->ctx, c->args[0]) : 0);
+}

@@ -1,0 +1,173 @@
+/* item.c - items and blobs. A short value lies behind the key in the item's one allocation; a longer one is a blob
+ * with a count of the items that have it, so that a new expiry copies no value while the flusher reads the old item. */
+#include "store/rows/item.h"
+#include <endian.h>
+#include <stdlib.h>
+#include <string.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define ROWS_INLINE_MAX 512 /* Longer values are blobs. */
+
+uint64_t rows_hash_in(enum space space, const void *key, size_t len)
+{
+    return XXH3_64bits_withSeed(key, len, (uint64_t)space) >> 1; /* Seed 0 is no seed. */
+}
+
+static uint64_t digest_with(const struct row *row, uint64_t value_hash)
+{
+    uint64_t parts[6] = {htole64(row->key_hash),
+                         htole64(value_hash),
+                         htole64(row->type),
+                         htole64(row->version),
+                         htole64((uint64_t)row->expire_ms),
+                         htole64((uint64_t)row->wall_ms)};
+    return XXH3_64bits(parts, sizeof parts);
+}
+
+uint64_t row_digest(const struct row *row)
+{
+    return digest_with(row, XXH3_64bits(row->value, row->value_len));
+}
+
+static struct blob *blob_new(const void *value, size_t len, size_t cap)
+{
+    struct blob *b = malloc(sizeof *b + cap);
+    if (b == NULL)
+        return NULL;
+    atomic_init(&b->refs, 1);
+    b->cap = cap;
+    b->hash = XXH3_64bits(value, len);
+    memcpy(b->bytes, value, len);
+    return b;
+}
+
+static void blob_unref(struct blob *b)
+{
+    if (b != NULL && atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel) == 1)
+        free(b);
+}
+
+void item_free(struct item *it)
+{
+    blob_unref(it->blob);
+    free(it);
+}
+
+static uint8_t *item_inline(struct item *it)
+{
+    return it->bytes + it->change.row.key_len;
+}
+
+struct item *item_new(const struct place *at, size_t inline_cap)
+{
+    struct item *it = malloc(sizeof *it + at->len + inline_cap);
+    if (it == NULL)
+        return NULL;
+    memset(it, 0, sizeof *it);
+    memcpy(it->bytes, at->key, at->len);
+    it->inline_cap = (uint32_t)inline_cap;
+    it->change.row = (struct row){
+        .space = at->space, .key = it->bytes, .key_len = at->len, .key_hash = at->hash, .expire_ms = ROW_NO_EXPIRY};
+    it->change.row.value = item_inline(it);
+    it->change.deleted = true;
+    return it;
+}
+
+static size_t inline_cap_for(size_t value_len)
+{
+    if (value_len > ROWS_INLINE_MAX)
+        return 0;
+    return value_len < ROWS_INLINE_MIN ? ROWS_INLINE_MIN : (value_len + 7) & ~(size_t)7;
+}
+
+struct item *item_with(const struct place *at, const void *value, size_t value_len)
+{
+    struct item *it = item_new(at, inline_cap_for(value_len));
+    if (it == NULL)
+        return NULL;
+    if (value_len <= it->inline_cap) {
+        memcpy(item_inline(it), value, value_len);
+    } else {
+        it->blob = blob_new(value, value_len, value_len);
+        if (it->blob == NULL) {
+            free(it);
+            return NULL;
+        }
+        it->change.row.value = it->blob->bytes;
+    }
+    it->change.row.value_len = value_len;
+    return it;
+}
+
+struct item *item_of(const struct row *row)
+{
+    const struct place at = {(enum space)row->space, row->key, row->key_len, row->key_hash};
+    struct item *it = item_with(&at, row->value, row->value_len);
+    if (it == NULL)
+        return NULL;
+    it->change.row.type = row->type;
+    it->change.row.version = row->version;
+    it->change.row.expire_ms = row->expire_ms;
+    it->change.row.wall_ms = row->wall_ms;
+    it->change.deleted = false;
+    return it;
+}
+
+struct item *item_copy(const struct item *old)
+{
+    const struct row *row = &old->change.row;
+    const struct place at = {row->space, row->key, row->key_len, row->key_hash};
+    bool shared = old->blob != NULL;
+    struct item *it = shared ? item_new(&at, 0) : item_with(&at, row->value, row->value_len);
+    if (it == NULL)
+        return NULL;
+    if (shared) {
+        atomic_fetch_add_explicit(&old->blob->refs, 1, memory_order_relaxed);
+        it->blob = old->blob;
+        it->change.row.value = row->value;
+        it->change.row.value_len = row->value_len;
+    }
+    it->change.row.type = row->type;
+    return it;
+}
+
+/* Put the value into the blob in place when nobody shares it and it fits, else into a new one with room to grow. */
+static bool item_blob(struct item *it, const void *value, size_t len)
+{
+    struct blob *old = it->blob;
+    if (old != NULL && old->cap >= len && atomic_load_explicit(&old->refs, memory_order_acquire) == 1) {
+        memmove(old->bytes, value, len);
+        old->hash = XXH3_64bits(old->bytes, len);
+        return true;
+    }
+    struct blob *b = blob_new(value, len, old == NULL ? len : len + len / 8);
+    if (b == NULL)
+        return false;
+    it->blob = b;
+    blob_unref(old);
+    return true;
+}
+
+bool item_assign(struct item *it, const void *value, size_t len)
+{
+    if (len <= it->inline_cap) {
+        memmove(item_inline(it), value, len);
+        blob_unref(it->blob);
+        it->blob = NULL;
+        it->change.row.value = item_inline(it);
+    } else {
+        if (!item_blob(it, value, len))
+            return false;
+        it->change.row.value = it->blob->bytes;
+    }
+    it->change.row.value_len = len;
+    return true;
+}
+
+void item_digest(struct item *it)
+{
+    struct row *row = &it->change.row;
+    uint64_t value_hash = it->blob != NULL ? it->blob->hash : XXH3_64bits(row->value, row->value_len);
+    it->change.digest = digest_with(row, value_hash);
+}

@@ -1,0 +1,60 @@
+/* item.h - one row in memory: an item, with its key and its value, or its value in a blob that items may share.
+ * Inside the row cache only. Of the loop thread, but for new ones that it does not have yet, and for item_free() of
+ * what it has given away. */
+#pragma once
+#include "store/rows/rows_internal.h"
+#include <stdatomic.h>
+
+#define ROWS_INLINE_MIN 24   /* Room for a counter to grow in place. */
+#define ROWS_MALLOC_BYTES 16 /* What an allocation costs beside its size. */
+
+struct blob {
+    atomic_uint refs; /* Above 1: shared with a frozen item, not to be changed. */
+    uint64_t hash;
+    size_t cap;
+    uint8_t bytes[];
+};
+
+struct item {
+    struct change change; /* First: the flusher's list leads here. Untouched while frozen. */
+    struct item *next;    /* In its bucket, or among the superseded. */
+    struct blob *blob;    /* NULL: the value is in bytes, behind the key. */
+    uint64_t generation;
+    uint32_t inline_cap;
+    bool referenced; /* Looked up since the clock hand passed. */
+    uint8_t bytes[];
+};
+
+/* Which row it is about, before there is one. */
+struct place {
+    enum space space;
+    const void *key;
+    size_t len;
+    uint64_t hash;
+};
+
+static inline struct place place_of(enum space space, const void *key, size_t len)
+{
+    return (struct place){.space = space, .key = key, .len = len, .hash = rows_hash_in(space, key, len)};
+}
+
+static inline size_t item_bytes(const struct item *it)
+{
+    size_t bytes = sizeof *it + it->change.row.key_len + it->inline_cap + ROWS_MALLOC_BYTES;
+    return it->blob == NULL ? bytes : bytes + sizeof *it->blob + it->blob->cap + ROWS_MALLOC_BYTES;
+}
+
+/* An item for a key with inline_cap bytes for its value; its row is empty and deleted yet. NULL: no memory. */
+struct item *item_new(const struct place *at, size_t inline_cap);
+/* A new item with a copy of this value. NULL: no memory. */
+struct item *item_with(const struct place *at, const void *value, size_t value_len);
+/* A new item with all that this row has; its digest is yet to be noted. NULL: no memory. */
+struct item *item_of(const struct row *row);
+/* A new item for old's key and type, with its value; a blob is shared. NULL: no memory. */
+struct item *item_copy(const struct item *old);
+/* Replace the value of an item that nobody else reads. `value` may lie in the item's present value. False: no memory,
+ * and the old value stays. */
+bool item_assign(struct item *it, const void *value, size_t len);
+/* Note the digest of the row as it is now. */
+void item_digest(struct item *it);
+void item_free(struct item *it);

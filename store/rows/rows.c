@@ -1,0 +1,713 @@
+/* rows.c - when rows in memory may be changed in place or thrown out. A row is an item (item.c) in the area of its
+ * space (area.c: table, totals, list of changes); what bounds memory and what freezes is common to all areas.
+ *
+ * An item knows the generation that last changed it, 0 when it is as SQLite had it:
+ *     current       dirty: on the list of changes; changed in place
+ *     frozen        being written by the flusher, which reads it without a lock; a change makes a new item in its place
+ *     after merged  in a run, but not in SQLite: changed in place, and kept
+ *     up to merged  clean: SQLite has the same; may be evicted
+ * so starting and finishing a flush or a merge touch no item. A deleted row stays as a tombstone until SQLite has
+ * forgotten it too.
+ *
+ * Invariants: a row that differs from SQLite is in memory, or since the start in a run, where `recall` finds it and
+ * brings it into memory before anybody sees SQLite's. So whatever state of SQLite a read meets, before a flush or after
+ * it, memory overrules it where it matters. And when there are as many live rows of a space in memory as it has
+ * rows at all, a miss needs no SQLite: this holds for a store that fits its cache, and after FLUSHALL until the wipe is
+ * committed. Failure: the first error is kept for rows_error(); totals then no longer mean anything and the store must
+ * stop. */
+#include "store/rows/area.h"
+#include "store/rows/undo.h"
+#include "store/rows/recall.h"
+#include "store/rows/schema.h"
+#include "store/store.h"
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ROWS_EVICT_STEP 8   /* Buckets the clock hand passes with each insertion over the bound. */
+#define ROWS_TRIM_STEP 1024 /* The same for rows_trim(). */
+
+struct rows {
+    struct area areas[SPACE_N];
+    uint64_t generation;   /* The current one, from 1. */
+    uint64_t frozen;       /* The one being flushed; 0: none. */
+    uint64_t recalled;     /* That of rows which only runs had at the start; */
+    struct recall *recall; /* those that nobody has asked for yet. NULL: there are none. */
+    uint64_t merged;       /* The last one that SQLite has, */
+    uint64_t merging;      /* and the last that it is getting; the same when it gets none. */
+    size_t bytes_max;
+    size_t bytes, held[HELD_N]; /* Of all areas. */
+    size_t hand;                /* The area under the clock hand. */
+    sqlite3_stmt *begin, *end;
+    bool reading; /* SQLite's view stays the same from the first read until rows_end_reads(): that costs it locks. */
+    struct trash trash;
+    struct journal *journal; /* Borrowed; NULL: nobody wants to take changes back. */
+    uint64_t view;           /* Of SQLite: how often it has changed. */
+    int error;
+};
+
+static struct area *area_of(struct rows *r, const struct item *it)
+{
+    return &r->areas[it->change.row.space];
+}
+
+/* Why an item must stay; HELD_N: it may be evicted. */
+static enum held held_as(const struct rows *r, const struct item *it)
+{
+    if (it->generation <= r->merged)
+        return HELD_N;
+    if (it->generation == r->generation)
+        return HELD_CHANGED;
+    if (it->generation == r->frozen)
+        return HELD_FROZEN;
+    return it->generation <= r->merging ? HELD_MERGING : HELD_IN_RUNS;
+}
+
+static void charge(struct rows *r, const struct item *it)
+{
+    struct area *a = area_of(r, it);
+    enum held held = held_as(r, it);
+    size_t bytes = item_bytes(it);
+    a->bytes += bytes;
+    r->bytes += bytes;
+    if (held == HELD_N)
+        return;
+    a->held[held] += bytes;
+    r->held[held] += bytes;
+}
+
+static void uncharge(struct rows *r, const struct item *it)
+{
+    struct area *a = area_of(r, it);
+    enum held held = held_as(r, it);
+    size_t bytes = item_bytes(it);
+    a->bytes -= bytes;
+    r->bytes -= bytes;
+    if (held == HELD_N)
+        return;
+    a->held[held] -= bytes;
+    r->held[held] -= bytes;
+}
+
+/* ---- the table's content ---- */
+
+static bool item_clean(const struct rows *r, const struct item *it)
+{
+    return it->generation <= r->merged;
+}
+
+static bool item_frozen(const struct rows *r, const struct item *it)
+{
+    return r->frozen != 0 && it->generation == r->frozen;
+}
+
+static void link_item(struct rows *r, struct item *it)
+{
+    area_link(area_of(r, it), it, &r->trash);
+    it->referenced = true;
+    charge(r, it);
+}
+
+static struct item *find(const struct rows *r, const struct place *at)
+{
+    for (struct item *it = *bucket_of(&r->areas[at->space], at->hash); it != NULL; it = it->next) {
+        const struct row *row = &it->change.row;
+        if (row->key_hash == at->hash && row->key_len == at->len && memcmp(row->key, at->key, at->len) == 0)
+            return it;
+    }
+    return NULL;
+}
+
+/* Put `it` where `old` is. A frozen item is still read by the flusher: it frees it afterwards. */
+static void replace_item(struct rows *r, struct item *old, struct item *it)
+{
+    struct item **at = bucket_of(area_of(r, old), old->change.row.key_hash);
+    while (*at != old)
+        at = &(*at)->next;
+    it->next = old->next;
+    *at = it;
+    it->referenced = true;
+    uncharge(r, old);
+    charge(r, it);
+    if (item_frozen(r, old)) {
+        struct trash one = {.items = old, .items_last = old};
+        old->next = NULL;
+        trash_join(&r->trash, &one);
+    } else {
+        item_free(old);
+    }
+}
+
+static void mark_dirty(struct rows *r, struct item *it)
+{
+    if (it->generation == r->generation)
+        return;
+    struct area *a = area_of(r, it);
+    uncharge(r, it);
+    it->generation = r->generation;
+    charge(r, it);
+    it->change.next = a->dirty.first;
+    a->dirty.first = &it->change;
+    a->dirty.n++;
+}
+
+/* Take a row out of the totals before a change, and back in after it. */
+static void total_out(struct rows *r, const struct item *it)
+{
+    if (it == NULL || it->change.deleted)
+        return;
+    struct area *a = area_of(r, it);
+    a->resident--;
+    a->total.count--;
+    a->total.expiring -= it->change.row.expire_ms != ROW_NO_EXPIRY;
+    a->total.hash -= it->change.digest;
+}
+
+static void total_in(struct rows *r, const struct item *it)
+{
+    struct area *a = area_of(r, it);
+    a->resident++;
+    a->total.count++;
+    a->total.expiring += it->change.row.expire_ms != ROW_NO_EXPIRY;
+    a->total.hash += it->change.digest;
+}
+
+static void fail(struct rows *r, int rc)
+{
+    if (r->error == 0)
+        r->error = rc;
+}
+
+/* ---- reading SQLite ---- */
+
+static int begin_reads(struct rows *r)
+{
+    int rc = r->reading ? 0 : schema_run_prepared(r->begin);
+    r->reading = rc == 0;
+    return rc;
+}
+
+void rows_end_reads(struct rows *r)
+{
+    int rc = r->reading ? schema_run_prepared(r->end) : 0;
+    r->reading = false;
+    if (rc != 0)
+        fail(r, rc);
+}
+
+/* Keep a row of SQLite, or (row NULL) the knowledge that there is none. */
+static struct item *keep_read(struct rows *r, const struct row *row, const struct place *at)
+{
+    struct item *it = row == NULL ? item_new(at, ROWS_INLINE_MIN) : item_of(row);
+    if (it == NULL)
+        return NULL;
+    if (row != NULL) {
+        item_digest(it);
+        r->areas[at->space].resident++;
+    }
+    link_item(r, it);
+    return it;
+}
+
+static struct item *read_file(struct rows *r, const struct place *at)
+{
+    struct row row;
+    struct item *it = NULL;
+    sqlite3_stmt *get = NULL;
+    int rc = begin_reads(r);
+    if (rc == 0)
+        rc = area_prepare_get(&r->areas[at->space], &get);
+    if (rc != 0) {
+        fail(r, rc);
+        return NULL;
+    }
+    sqlite3_bind_int64(get, 1, (int64_t)at->hash);
+    schema_bind_bytes(get, 2, at->key, at->len);
+    rc = sqlite3_step(get);
+    if (rc == SQLITE_ROW) {
+        rc = schema_row_read(get, at->space, &row);
+        if (rc == 0 && (it = keep_read(r, &row, at)) == NULL)
+            rc = STORE_ENOMEM;
+    } else if (rc == SQLITE_DONE) {
+        it = keep_read(r, NULL, at);
+        rc = 0; /* Without memory for a tombstone the next lookup reads again. */
+    } else {
+        rc = schema_err(rc);
+    }
+    sqlite3_reset(get);
+    sqlite3_clear_bindings(get); /* The key was bound without a copy. */
+    if (rc != 0)
+        fail(r, rc);
+    return it;
+}
+
+/* Keep a row that a run had at the start, as it was changed since SQLite had it. */
+static struct item *keep_recalled(struct rows *r, const struct change *c)
+{
+    struct item *it = item_of(&c->row);
+    if (it == NULL) {
+        fail(r, STORE_ENOMEM);
+        return NULL;
+    }
+    it->generation = r->recalled;
+    it->change.digest = c->digest;
+    it->change.deleted = c->deleted;
+    area_of(r, it)->resident += !c->deleted;
+    link_item(r, it);
+    return it;
+}
+
+/* A key that is not in memory: what runs have of it. */
+static struct item *recall_item(struct rows *r, const struct place *at)
+{
+    const struct row key = {.space = (uint8_t)at->space, .key = at->key, .key_len = at->len, .key_hash = at->hash};
+    const struct change *c = NULL;
+    int rc = r->recall == NULL ? 0 : recall_find(r->recall, &key, &c);
+    if (rc != 0)
+        fail(r, rc);
+    return c == NULL ? NULL : keep_recalled(r, c);
+}
+
+static int recall_one(void *ctx, const struct change *c)
+{
+    struct rows *r = ctx;
+    const struct place at = {(enum space)c->row.space, c->row.key, c->row.key_len, c->row.key_hash};
+    return find(r, &at) != NULL || keep_recalled(r, c) != NULL ? 0 : STORE_ENOMEM;
+}
+
+static int recall_range(void *ctx, enum space space, uint64_t from, uint64_t to)
+{
+    struct rows *r = ctx;
+    return recall_each(r->recall, space, from, to, recall_one, r);
+}
+
+/* The item of a key, perhaps a tombstone; NULL when there is none, or on failure. Evicts nothing: the caller may hold
+ * borrowed rows. */
+static struct item *lookup(struct rows *r, const struct place *at)
+{
+    struct item *it = find(r, at);
+    if (it != NULL)
+        it->referenced = true;
+    else
+        it = recall_item(r, at);
+    if (it == NULL && r->error == 0 && !all_resident(&r->areas[at->space]))
+        it = read_file(r, at);
+    return it;
+}
+
+/* ---- eviction ---- */
+
+static void evict_item(struct rows *r, struct item **at)
+{
+    struct item *it = *at;
+    struct area *a = area_of(r, it);
+    *at = it->next;
+    a->items--;
+    a->resident -= !it->change.deleted;
+    uncharge(r, it);
+    item_free(it);
+}
+
+/* The clock hand passes one bucket: what is clean and was not looked up since the last round goes. */
+static void evict_bucket(struct rows *r, struct area *a, const struct item *keep)
+{
+    struct table *t = table_of(a, a->hand);
+    struct item **at = &t->buckets[table_bucket(t, a->hand)];
+    while (*at != NULL) {
+        struct item *it = *at;
+        if (it != keep && item_clean(r, it) && !it->referenced) {
+            evict_item(r, at);
+            continue;
+        }
+        it->referenced = false;
+        at = &it->next;
+    }
+    uint64_t width = (uint64_t)1 << (ROWS_HASH_BITS - t->bits);
+    a->hand = ((a->hand & ~(width - 1)) + width) & (((uint64_t)1 << ROWS_HASH_BITS) - 1);
+}
+
+/* The hand goes round one area after the other, and rests while all that is there must stay. */
+static void evict(struct rows *r, const struct item *keep, int buckets)
+{
+    const size_t dirty = rows_dirty_bytes(r), least = dirty > r->bytes_max ? dirty : r->bytes_max;
+    while (r->bytes > least && buckets-- > 0) {
+        struct area *a = &r->areas[r->hand];
+        if (a->items > 0)
+            evict_bucket(r, a, keep);
+        if (a->items == 0 || a->hand == 0)
+            r->hand = (r->hand + 1) % SPACE_N;
+    }
+}
+
+void rows_trim(struct rows *r)
+{
+    evict(r, NULL, ROWS_TRIM_STEP);
+}
+
+/* ---- the calls of rows.h ---- */
+
+const struct row *rows_get_in(struct rows *r, enum space space, const void *key, size_t len)
+{
+    const struct place at = place_of(space, key, len);
+    size_t items = r->areas[space].items;
+    struct item *it = lookup(r, &at);
+    if (r->areas[space].items != items)
+        evict(r, it, ROWS_EVICT_STEP);
+    return it == NULL || it->change.deleted ? NULL : &it->change.row;
+}
+
+/* An item in the table, ready to be changed, with a copy of the value. NULL: out of memory, nothing has changed. */
+static struct item *item_to_write(struct rows *r, struct item *old, const struct place *at, const void *value,
+                                  size_t value_len)
+{
+    bool in_place = old != NULL && !item_frozen(r, old);
+    if (in_place && (old->generation == r->generation || value_len <= old->inline_cap)) {
+        uncharge(r, old);
+        bool done = item_assign(old, value, value_len);
+        charge(r, old);
+        return done ? old : NULL;
+    }
+    struct item *it = item_with(at, value, value_len);
+    if (it != NULL && old != NULL)
+        replace_item(r, old, it);
+    else if (it != NULL)
+        link_item(r, it);
+    return it;
+}
+
+/* Finish a change of an item that total_out() no longer counts. */
+static void settle(struct rows *r, struct item *it, uint64_t version, int64_t expire_ms, int64_t wall_ms)
+{
+    struct row *row = &it->change.row;
+    row->version = version;
+    row->expire_ms = expire_ms;
+    row->wall_ms = expire_ms == ROW_NO_EXPIRY ? 0 : wall_ms;
+    it->change.deleted = false;
+    item_digest(it);
+    mark_dirty(r, it);
+    total_in(r, it);
+}
+
+void rows_set_journal(struct rows *r, struct journal *j)
+{
+    r->journal = j;
+}
+
+static void note_change(struct rows *r, const struct place *at, const struct item *old)
+{
+    bool lives = old != NULL && !old->change.deleted;
+    if (r->journal != NULL)
+        journal_note(r->journal, at->space, at->key, at->len, lives ? &old->change.row : NULL);
+}
+
+void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, uint8_t type, const void *value,
+                 size_t value_len, uint64_t version, int64_t expire_ms, int64_t wall_ms)
+{
+    const struct place at = place_of(space, key, len);
+    struct item *old = lookup(r, &at);
+    if (r->error != 0)
+        return; /* Nobody knows what the row was: the totals would go wrong. */
+    note_change(r, &at, old);
+    if (r->journal != NULL)
+        r->journal->written += value_len;
+    total_out(r, old);
+    struct item *it = item_to_write(r, old, &at, value, value_len);
+    if (it == NULL) {
+        fail(r, STORE_ENOMEM);
+        return;
+    }
+    it->change.row.type = type;
+    settle(r, it, version, expire_ms, wall_ms);
+    evict(r, NULL, ROWS_EVICT_STEP);
+}
+
+/* A copy of a frozen item in its place, to be changed. */
+static struct item *item_thawed(struct rows *r, struct item *old)
+{
+    struct item *it = item_copy(old);
+    if (it != NULL)
+        replace_item(r, old, it);
+    return it;
+}
+
+void rows_set_expiry_in(struct rows *r, enum space space, const void *key, size_t len, uint64_t version,
+                        int64_t expire_ms, int64_t wall_ms)
+{
+    const struct place at = place_of(space, key, len);
+    struct item *it = lookup(r, &at);
+    if (r->error != 0 || it == NULL || it->change.deleted)
+        return;
+    note_change(r, &at, it);
+    total_out(r, it);
+    if (item_frozen(r, it))
+        it = item_thawed(r, it);
+    if (it == NULL) {
+        fail(r, STORE_ENOMEM);
+        return;
+    }
+    settle(r, it, version, expire_ms, wall_ms);
+    evict(r, NULL, ROWS_EVICT_STEP);
+}
+
+bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t len)
+{
+    const struct place at = place_of(space, key, len);
+    struct item *it = lookup(r, &at);
+    if (r->error != 0 || it == NULL || it->change.deleted)
+        return false;
+    note_change(r, &at, it);
+    total_out(r, it);
+    it = item_to_write(r, it, &at, "", 0);
+    if (it == NULL) {
+        fail(r, STORE_ENOMEM);
+        return true;
+    }
+    it->change.deleted = true;
+    mark_dirty(r, it);
+    evict(r, NULL, ROWS_EVICT_STEP);
+    return true;
+}
+
+void rows_clear_in(struct rows *r, enum space space)
+{
+    struct area *a = &r->areas[space];
+    size_t bytes = a->bytes, held[HELD_N];
+    memcpy(held, a->held, sizeof held);
+    if (!area_clear(a, &r->trash)) {
+        fail(r, STORE_ENOMEM);
+        return;
+    }
+    if (r->recall != NULL)
+        recall_forget(r->recall, space);
+    r->view++;
+    r->bytes -= bytes;
+    for (size_t i = 0; i < HELD_N; i++)
+        r->held[i] -= held[i];
+}
+
+void rows_walk_in(struct rows *r, enum space space, uint64_t from, bool (*each)(void *ctx, const struct row *row),
+                  void *ctx)
+{
+    const struct walk_fetch fetch = {recall_range, r};
+    int rc = area_walk(&r->areas[space], from, r->recall == NULL ? NULL : &fetch, each, ctx);
+    if (rc != 0)
+        fail(r, rc);
+}
+
+int rows_error(struct rows *r)
+{
+    int error = r->error;
+    r->error = 0;
+    return error;
+}
+
+struct rows_total rows_total(const struct rows *r, enum space space)
+{
+    return r->areas[space].total;
+}
+
+uint64_t rows_state_hash(const struct rows *r)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < SPACE_N; i++)
+        hash += r->areas[i].total.hash;
+    return hash;
+}
+
+uint64_t rows_all_keys(const struct rows *r)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < SPACE_N; i++)
+        n += space_has_keys((enum space)i) ? r->areas[i].total.count : 0;
+    return n;
+}
+
+uint64_t rows_all_expiring(const struct rows *r)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < SPACE_N; i++)
+        n += r->areas[i].total.expiring;
+    return n;
+}
+
+/* ---- the keepers' side ---- */
+
+int rows_open(sqlite3 *db, size_t cache_bytes, const struct rows_total totals[SPACE_N], struct rows **ret)
+{
+    struct rows *r = calloc(1, sizeof *r);
+    if (r == NULL)
+        return STORE_ENOMEM;
+    r->generation = 1;
+    r->bytes_max = cache_bytes;
+    int rc = schema_prepare(db, "BEGIN", &r->begin);
+    if (rc == 0)
+        rc = schema_prepare(db, "COMMIT", &r->end);
+    for (size_t i = 0; rc == 0 && i < SPACE_N; i++)
+        rc = area_open(&r->areas[i], db, (enum space)i, &totals[i]);
+    if (rc != 0) {
+        rows_close(r);
+        return rc;
+    }
+    *ret = r;
+    return 0;
+}
+
+void rows_close(struct rows *r)
+{
+    if (r == NULL)
+        return;
+    rows_end_reads(r);
+    sqlite3_finalize(r->begin);
+    sqlite3_finalize(r->end);
+    for (size_t i = 0; i < SPACE_N; i++)
+        area_close(&r->areas[i], &r->trash);
+    trash_free(&r->trash);
+    recall_free(r->recall);
+    free(r);
+}
+
+static void hold_as(size_t held[HELD_N], enum held from, enum held to)
+{
+    if (to != HELD_N)
+        held[to] += held[from];
+    held[from] = 0;
+}
+
+/* All that is held in one way from now on is held in another. */
+static void hold(struct rows *r, enum held from, enum held to)
+{
+    for (size_t i = 0; i < SPACE_N; i++)
+        hold_as(r->areas[i].held, from, to);
+    hold_as(r->held, from, to);
+}
+
+void rows_freeze(struct rows *r, struct generation *ret)
+{
+    assert(r->frozen == 0);
+    r->frozen = r->generation++;
+    for (size_t i = 0; i < SPACE_N; i++) {
+        ret->spaces[i] = r->areas[i].dirty;
+        r->areas[i].dirty = (struct changes){0};
+    }
+    hold(r, HELD_CHANGED, HELD_FROZEN);
+}
+
+void rows_thaw(struct rows *r)
+{
+    assert(r->frozen != 0);
+    r->frozen = 0;
+    hold(r, HELD_FROZEN, HELD_IN_RUNS);
+}
+
+void rows_merge(struct rows *r)
+{
+    assert(r->merging == r->merged);
+    r->merging = (r->frozen != 0 ? r->frozen : r->generation) - 1;
+    hold(r, HELD_IN_RUNS, HELD_MERGING);
+}
+
+void rows_merged(struct rows *r)
+{
+    struct trash unused = {.recall = r->recall};
+    r->merged = r->merging;
+    r->view++;
+    hold(r, HELD_MERGING, HELD_N);
+    r->recall = NULL;
+    trash_join(&r->trash, &unused);
+}
+
+/* Where SQLite has yet to be emptied, or to get a table, it cannot be asked: there all rows come into memory. */
+static int recall_all(struct rows *r, struct recall *k, enum space space)
+{
+    bool has_table = false;
+    int rc = schema_has(r->areas[space].db, space, &has_table);
+    if (rc != 0 || (has_table && !recall_wipes(k, space)))
+        return rc;
+    rows_clear_in(r, space);
+    return r->error != 0 ? rows_error(r) : recall_each(k, space, 0, (uint64_t)1 << ROWS_HASH_BITS, recall_one, r);
+}
+
+int rows_recall(struct rows *r, struct recall *k, const struct rows_total totals[SPACE_N])
+{
+    int rc = 0;
+    r->recalled = r->generation++;
+    for (size_t i = 0; rc == 0 && i < SPACE_N; i++)
+        rc = recall_all(r, k, (enum space)i);
+    for (size_t i = 0; i < SPACE_N; i++) {
+        r->areas[i].total = totals[i];
+        r->areas[i].dirty = (struct changes){0};
+    }
+    r->recall = k;
+    return rc;
+}
+
+bool rows_recalls(const struct rows *r)
+{
+    return r->recall != NULL;
+}
+
+uint64_t rows_view(const struct rows *r)
+{
+    return r->view;
+}
+
+bool rows_all_read(const struct rows *r, enum space space)
+{
+    return all_resident(&r->areas[space]);
+}
+
+/* Looked up by nobody yet, they are the first to go. */
+static bool add_read(struct rows *r, struct item *it)
+{
+    const struct row *row = &it->change.row;
+    const struct place at = {(enum space)row->space, row->key, row->key_len, row->key_hash};
+    if (all_resident(&r->areas[at.space]) || find(r, &at) != NULL || recall_item(r, &at) != NULL)
+        return false;
+    r->areas[at.space].resident++;
+    link_item(r, it);
+    it->referenced = false;
+    return true;
+}
+
+void rows_add_read(struct rows *r, struct item *items, bool sound, struct trash *unused)
+{
+    for (struct item *it = items, *next; it != NULL; it = next) {
+        next = it->next;
+        if (sound && add_read(r, it))
+            continue;
+        struct trash one = {.items = it, .items_last = it};
+        it->next = NULL;
+        trash_join(unused, &one);
+    }
+}
+
+struct trash rows_take_trash(struct rows *r)
+{
+    struct trash t = r->trash;
+    r->trash = (struct trash){0};
+    return t;
+}
+
+size_t rows_cache_bytes(const struct rows *r)
+{
+    size_t bytes = r->bytes;
+    for (size_t i = 0; i < SPACE_N; i++)
+        bytes += area_table_bytes(&r->areas[i]);
+    return r->recall == NULL ? bytes : bytes + recall_bytes(r->recall);
+}
+
+size_t rows_dirty_bytes(const struct rows *r)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < HELD_N; i++)
+        bytes += r->held[i];
+    return bytes;
+}
+
+size_t rows_dirty(const struct rows *r)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < SPACE_N; i++)
+        n += r->areas[i].dirty.n;
+    return n;
+}

@@ -1,0 +1,645 @@
+/* run.c - how a run lies in its file, all numbers little-endian:
+ *
+ *     header    magic, xxh3 of all that follows it, how many bytes that is, of them the index
+ *     rows      space by space, each in the order of (hash, key): numbers, key, value
+ *     index     base, meta, the spaces' places, origins, configuration
+ *
+ * The header is written last: a file that a crash cut short does not have its digest. */
+#include "store/rows/run.h"
+#include "store/bytes/little.h"
+#include "store/rows/writeout.h"
+#include <assert.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define RUN_MAGIC 0x3130306e75724648u           /* "HFrun001" */
+#define RUN_MAGIC_DATABASES 0x3230306e75724648u /* "HFrun002": with several databases */
+#define RUN_HEADER_BYTES 32
+#define RUN_ROW_BYTES 50 /* Of a row's numbers. */
+#define RUN_BUFFER_BYTES ((size_t)256 << 10)
+#define RUN_NAME_PREFIX "run-"
+
+struct run_base run_base_of(const struct meta *m)
+{
+    return (struct run_base){m->applied, m->applied_term, m->revision, m->hash};
+}
+
+static int run_path(const char *dir, uint64_t index, char **ret)
+{
+    return asprintf(ret, "%s/" RUN_NAME_PREFIX "%016" PRIx64, dir, index) == -1 ? STORE_ENOMEM : 0;
+}
+
+static int run_open(const char *dir, uint64_t index, int flags, int *ret)
+{
+    char *path;
+    int rc = run_path(dir, index, &path);
+    if (rc != 0)
+        return rc;
+    *ret = open(path, flags | O_CLOEXEC, 0600);
+    free(path);
+    return *ret != -1 ? 0 : errno == ENOENT ? STORE_EMISSING : STORE_EIO;
+}
+
+static void unlink_run(const char *dir, uint64_t index)
+{
+    char *path;
+    if (run_path(dir, index, &path) != 0)
+        return; /* The next start finds that it does not belong. */
+    unlink(path);
+    free(path);
+}
+
+void run_remove(const char *dir, const struct run *r)
+{
+    unlink_run(dir, r->base.applied);
+}
+
+void run_release(struct run *r)
+{
+    free(r->meta.conf);
+    free(r->origins);
+    *r = (struct run){0};
+}
+
+/* ---- writing ---- */
+
+struct writer {
+    int fd, rc;
+    uint64_t at; /* In the file, behind what is in the buffer. */
+    XXH3_state_t *digest;
+    size_t len;
+    uint8_t buffer[RUN_BUFFER_BYTES];
+};
+
+static bool write_all(int fd, const uint8_t *from, size_t len, uint64_t at)
+{
+    while (len > 0) {
+        ssize_t n = pwrite(fd, from, len, (off_t)at);
+        if (n == -1 && errno == EINTR)
+            continue;
+        if (n <= 0)
+            return false;
+        from += n;
+        len -= (size_t)n;
+        at += (uint64_t)n;
+    }
+    return true;
+}
+
+static void send(struct writer *w, const uint8_t *from, size_t len, uint64_t at)
+{
+    XXH3_64bits_update(w->digest, from, len);
+    if (w->rc == 0 && !(write_all(w->fd, from, len, at) && write_out(w->fd, (off_t)at, (off_t)len)))
+        w->rc = STORE_EIO;
+}
+
+static void drain(struct writer *w)
+{
+    send(w, w->buffer, w->len, w->at - w->len);
+    w->len = 0;
+}
+
+static void put(struct writer *w, const void *bytes, size_t len)
+{
+    if (len > RUN_BUFFER_BYTES - w->len)
+        drain(w);
+    if (len > RUN_BUFFER_BYTES) {
+        send(w, bytes, len, w->at);
+    } else if (len > 0) {
+        memcpy(w->buffer + w->len, bytes, len);
+        w->len += len;
+    }
+    w->at += len;
+}
+
+static void put_number(struct writer *w, uint64_t n)
+{
+    uint8_t bytes[8];
+    little_put_u64(bytes, n);
+    put(w, bytes, sizeof bytes);
+}
+
+static void put_row(struct writer *w, const struct change *c)
+{
+    uint8_t head[RUN_ROW_BYTES];
+    const struct row *row = &c->row;
+    size_t value_len = c->deleted ? 0 : row->value_len;
+    little_put_u64(head, row->key_hash);
+    little_put_u64(head + 8, c->digest);
+    little_put_u64(head + 16, row->version);
+    little_put_u64(head + 24, (uint64_t)row->expire_ms);
+    little_put_u64(head + 32, (uint64_t)row->wall_ms);
+    little_put_u32(head + 40, (uint32_t)row->key_len);
+    little_put_u32(head + 44, (uint32_t)value_len);
+    head[48] = row->type;
+    head[49] = c->deleted;
+    put(w, head, sizeof head);
+    put(w, row->key, row->key_len);
+    put(w, row->value, value_len);
+}
+
+struct place {
+    uint64_t hash;
+    const struct change *change;
+};
+
+static int place_order(const void *a, const void *b)
+{
+    const struct place *left = a, *right = b;
+    if (left->hash != right->hash) /* Without a look at the row, which is somewhere in memory. */
+        return left->hash < right->hash ? -1 : 1;
+    return row_order(&left->change->row, &right->change->row);
+}
+
+/* The changes in the order of the table, so that each page is met once. NULL: out of memory. */
+static struct place *in_order(const struct changes *rows)
+{
+    struct place *places = malloc((rows->n + 1) * sizeof *places);
+    if (places == NULL)
+        return NULL;
+    size_t n = 0;
+    for (const struct change *c = rows->first; c != NULL; c = c->next)
+        places[n++] = (struct place){.hash = c->row.key_hash, .change = c};
+    assert(n == rows->n);
+    qsort(places, n, sizeof places[0], place_order);
+    return places;
+}
+
+static void note_due(struct run *r, const struct change *c)
+{
+    if (c->deleted || c->row.expire_ms == ROW_NO_EXPIRY)
+        return;
+    r->due_from = c->row.expire_ms < r->due_from ? c->row.expire_ms : r->due_from;
+    r->due_to = c->row.expire_ms > r->due_to ? c->row.expire_ms : r->due_to;
+}
+
+static void put_rows(struct writer *w, const struct changes *rows, struct run *r, struct run_part *part)
+{
+    *part = (struct run_part){.at = w->at, .n = rows->n, .wipe = rows->wipe};
+    struct place *places = rows->n == 0 ? NULL : in_order(rows);
+    if (rows->n > 0 && places == NULL)
+        w->rc = STORE_ENOMEM;
+    for (size_t i = 0; w->rc == 0 && i < rows->n; i++) {
+        put_row(w, places[i].change);
+        note_due(r, places[i].change);
+    }
+    r->rows += rows->n;
+    free(places);
+}
+
+/* The numbers of the index, which run_read() takes in again in the same order. Of these, those about more databases are
+ * left out where only 0 is in use. */
+#define RUN_NUMBERS (12 + 6 * SPACE_N + 1)
+
+static size_t n_numbers(bool databases)
+{
+    return databases ? RUN_NUMBERS : 12 + 6 * SPACE_MORE_KEYS;
+}
+
+static void numbers_of(const struct run *r, uint64_t n[RUN_NUMBERS])
+{
+    const struct meta *m = &r->meta;
+    const uint64_t first[12] = {r->base.applied, r->base.applied_term, r->base.revision, r->base.hash,
+                                m->applied,      m->applied_term,      m->clock_ms,      m->revision,
+                                m->hash,         m->conf_index,        r->n_origins,     r->rows};
+    memcpy(n, first, sizeof first);
+    for (size_t i = 0; i < SPACE_N; i++) {
+        const uint64_t space[6] = {m->totals[i].count, m->totals[i].expiring, m->totals[i].hash,
+                                   r->parts[i].at,     r->parts[i].n,         r->parts[i].wipe};
+        memcpy(n + 12 + 6 * i, space, sizeof space);
+    }
+    n[RUN_NUMBERS - 1] = m->databases;
+}
+
+static void put_index(struct writer *w, const struct run *r)
+{
+    uint64_t n[RUN_NUMBERS];
+    numbers_of(r, n);
+    for (size_t i = 0; i < n_numbers(r->meta.databases != 0); i++)
+        put_number(w, n[i]);
+    put_number(w, (uint64_t)r->due_from);
+    put_number(w, (uint64_t)r->due_to);
+    for (size_t i = 0; i < r->n_origins; i++) {
+        put_number(w, r->origins[i].node);
+        put_number(w, r->origins[i].start);
+        put_number(w, r->origins[i].seq);
+    }
+    put_number(w, r->meta.conf != NULL);
+    put_number(w, r->meta.conf_len);
+    if (r->meta.conf != NULL)
+        put(w, r->meta.conf, r->meta.conf_len);
+}
+
+static void finish(struct writer *w, uint64_t magic, uint64_t index_at)
+{
+    uint8_t header[RUN_HEADER_BYTES];
+    drain(w);
+    little_put_u64(header, magic);
+    little_put_u64(header + 8, XXH3_64bits_digest(w->digest));
+    little_put_u64(header + 16, w->at - RUN_HEADER_BYTES);
+    little_put_u64(header + 24, w->at - index_at);
+    if (w->rc == 0 && !(write_all(w->fd, header, sizeof header, 0) && fdatasync(w->fd) == 0))
+        w->rc = STORE_EIO;
+}
+
+/* Copies of what the flush owns. */
+static int copy_meta(struct run *r, const struct meta *meta, const struct origin *origins, size_t n_origins)
+{
+    r->meta = *meta;
+    r->meta.conf = NULL;
+    r->origins = malloc((n_origins + 1) * sizeof *origins);
+    if (r->origins == NULL)
+        return STORE_ENOMEM;
+    if (n_origins > 0)
+        memcpy(r->origins, origins, n_origins * sizeof *origins);
+    r->n_origins = n_origins;
+    if (meta->conf == NULL)
+        return 0;
+    r->meta.conf = malloc(meta->conf_len + 1);
+    if (r->meta.conf == NULL)
+        return STORE_ENOMEM;
+    memcpy(r->meta.conf, meta->conf, meta->conf_len);
+    return 0;
+}
+
+static void write_run(struct writer *w, const struct generation *rows, struct run *r)
+{
+    XXH3_64bits_reset(w->digest);
+    w->at = RUN_HEADER_BYTES;
+    for (size_t i = 0; i < SPACE_N; i++)
+        put_rows(w, &rows->spaces[i], r, &r->parts[i]);
+    uint64_t index_at = w->at;
+    put_index(w, r);
+    finish(w, r->meta.databases != 0 ? RUN_MAGIC_DATABASES : RUN_MAGIC, index_at);
+    r->bytes = w->at;
+}
+
+static void writer_close(struct writer *w)
+{
+    if (w == NULL)
+        return;
+    if (w->fd != -1)
+        close(w->fd);
+    XXH3_freeState(w->digest);
+    free(w);
+}
+
+static int writer_open(const char *dir, uint64_t index, struct writer **ret)
+{
+    struct writer *w = calloc(1, sizeof *w);
+    if (w == NULL)
+        return STORE_ENOMEM;
+    *ret = w;
+    w->fd = -1;
+    w->digest = XXH3_createState();
+    if (w->digest == NULL)
+        return STORE_ENOMEM;
+    unlink_run(dir, index); /* One that no start has counted. */
+    return run_open(dir, index, O_RDWR | O_CREAT | O_EXCL, &w->fd);
+}
+
+int run_write(const char *dir, const struct run_base *base, const struct generation *rows, const struct meta *meta,
+              const struct origin *origins, size_t n_origins, struct run *ret)
+{
+    struct run r = {.base = *base, .due_from = INT64_MAX, .due_to = INT64_MIN};
+    struct writer *w = NULL;
+    int rc = copy_meta(&r, meta, origins, n_origins);
+    if (rc == 0)
+        rc = writer_open(dir, base->applied, &w);
+    if (rc == 0) {
+        write_run(w, rows, &r);
+        rc = w->rc;
+    }
+    int why = errno;
+    writer_close(w);
+    if (rc == 0) {
+        *ret = r;
+        return 0;
+    }
+    unlink_run(dir, base->applied);
+    run_release(&r);
+    errno = why;
+    return rc;
+}
+
+int run_sync(const char *dir, const struct run *r)
+{
+    int fd = -1, rc = run_open(dir, r->base.applied, O_RDONLY, &fd);
+    if (rc == 0 && fdatasync(fd) != 0)
+        rc = STORE_EIO;
+    if (fd != -1)
+        close(fd);
+    return rc == 0 ? 0 : STORE_EIO;
+}
+
+/* ---- reading ---- */
+
+/* Up to len bytes; fewer only at the end of the file. */
+static int read_all(int fd, uint8_t *to, size_t len, uint64_t at, size_t *ret_len)
+{
+    size_t have = 0;
+    while (have < len) {
+        ssize_t n = pread(fd, to + have, len - have, (off_t)(at + have));
+        if (n == -1 && errno == EINTR)
+            continue;
+        if (n == -1)
+            return STORE_EIO;
+        if (n == 0)
+            break;
+        have += (size_t)n;
+    }
+    *ret_len = have;
+    return 0;
+}
+
+/* Has the file the digest that its header names? */
+static int check_digest(int fd, uint64_t bytes, uint64_t digest)
+{
+    uint8_t *buffer = malloc(RUN_BUFFER_BYTES);
+    XXH3_state_t *state = XXH3_createState();
+    int rc = buffer == NULL || state == NULL ? STORE_ENOMEM : 0;
+    size_t len = 1;
+    uint64_t done = 0;
+    if (state != NULL)
+        XXH3_64bits_reset(state);
+    while (rc == 0 && len > 0) {
+        rc = read_all(fd, buffer, RUN_BUFFER_BYTES, RUN_HEADER_BYTES + done, &len);
+        if (rc == 0)
+            XXH3_64bits_update(state, buffer, len);
+        done += rc == 0 ? len : 0;
+    }
+    if (rc == 0 && (done != bytes || XXH3_64bits_digest(state) != digest))
+        rc = STORE_ECORRUPT;
+    free(buffer);
+    XXH3_freeState(state);
+    return rc;
+}
+
+static void take_numbers(const uint8_t *at, size_t count, struct run *r)
+{
+    uint64_t n[RUN_NUMBERS] = {0};
+    for (size_t i = 0; i < count; i++)
+        n[i] = little_u64(at + 8 * i);
+    r->base = (struct run_base){n[0], n[1], n[2], n[3]};
+    r->meta = (struct meta){
+        .applied = n[4], .applied_term = n[5], .clock_ms = n[6], .revision = n[7], .hash = n[8], .conf_index = n[9]};
+    r->meta.databases = n[RUN_NUMBERS - 1];
+    r->n_origins = n[10];
+    r->rows = n[11];
+    for (size_t i = 0; i < SPACE_N; i++) {
+        const uint64_t *space = n + 12 + 6 * i;
+        r->meta.totals[i] = (struct rows_total){space[0], space[1], space[2]};
+        r->parts[i] = (struct run_part){space[3], space[4], space[5] != 0};
+    }
+    r->due_from = (int64_t)little_u64(at + 8 * count);
+    r->due_to = (int64_t)little_u64(at + 8 * count + 8);
+}
+
+/* The digest was right, so the index is as it was written. But lengths are believed only within it. */
+static int take_index(const uint8_t *at, size_t len, bool databases, struct run *r)
+{
+    const size_t numbers = n_numbers(databases), head = 8 * (numbers + 2);
+    if (len < head + 16)
+        return STORE_ECORRUPT;
+    take_numbers(at, numbers, r);
+    size_t left = len - head - 16, n = r->n_origins;
+    at += head;
+    if (n > left / 24)
+        return STORE_ECORRUPT;
+    r->origins = malloc((n + 1) * sizeof *r->origins);
+    if (r->origins == NULL)
+        return STORE_ENOMEM;
+    for (size_t i = 0; i < n; i++, at += 24)
+        r->origins[i] =
+            (struct origin){.node = little_u64(at), .start = little_u64(at + 8), .seq = little_u64(at + 16)};
+    bool there = little_u64(at) != 0;
+    r->meta.conf_len = little_u64(at + 8);
+    if (!there)
+        return 0;
+    if (r->meta.conf_len != left - 24 * n)
+        return STORE_ECORRUPT;
+    r->meta.conf = malloc(r->meta.conf_len + 1);
+    if (r->meta.conf == NULL)
+        return STORE_ENOMEM;
+    memcpy(r->meta.conf, at + 16, r->meta.conf_len);
+    return 0;
+}
+
+static int read_index(int fd, uint64_t bytes, uint64_t len, bool databases, struct run *r)
+{
+    size_t got = 0;
+    if (len > bytes)
+        return STORE_ECORRUPT;
+    uint8_t *index = malloc(len + 1);
+    if (index == NULL)
+        return STORE_ENOMEM;
+    int rc = read_all(fd, index, len, RUN_HEADER_BYTES + bytes - len, &got);
+    if (rc == 0)
+        rc = got == len ? take_index(index, len, databases, r) : STORE_ECORRUPT;
+    free(index);
+    r->bytes = RUN_HEADER_BYTES + bytes;
+    return rc;
+}
+
+int run_read(const char *dir, uint64_t index, struct run *ret)
+{
+    uint8_t header[RUN_HEADER_BYTES];
+    struct run r = {0};
+    size_t len = 0;
+    int fd = -1, rc = run_open(dir, index, O_RDONLY, &fd);
+    if (rc == 0)
+        rc = read_all(fd, header, sizeof header, 0, &len);
+    bool databases = len == sizeof header && little_u64(header) == RUN_MAGIC_DATABASES;
+    if (rc == 0 && (len != sizeof header || (little_u64(header) != RUN_MAGIC && !databases)))
+        rc = STORE_ECORRUPT;
+    if (rc == 0)
+        rc = check_digest(fd, little_u64(header + 16), little_u64(header + 8));
+    if (rc == 0)
+        rc = read_index(fd, little_u64(header + 16), little_u64(header + 24), databases, &r);
+    if (fd != -1)
+        close(fd);
+    if (rc == 0 && r.base.applied != index)
+        rc = STORE_ECORRUPT;
+    if (rc != 0) {
+        run_release(&r);
+        return rc;
+    }
+    *ret = r;
+    return 0;
+}
+
+/* ---- one row after the other ---- */
+
+int run_cursor_open(struct run_cursor *c, const char *dir, const struct run *r, enum space space)
+{
+    *c = (struct run_cursor){.fd = -1, .at = r->parts[space].at, .left = r->parts[space].n};
+    c->change.row.space = (uint8_t)space;
+    if (c->left == 0)
+        return 0;
+    c->cap = RUN_BUFFER_BYTES;
+    c->base = malloc(c->cap);
+    return c->base == NULL ? STORE_ENOMEM : run_open(dir, r->base.applied, O_RDONLY, &c->fd);
+}
+
+void run_cursor_close(struct run_cursor *c)
+{
+    if (c->base != NULL && c->fd != -1)
+        close(c->fd);
+    free(c->base);
+    *c = (struct run_cursor){.fd = -1};
+}
+
+/* Have so many bytes from `used` on in memory. */
+static int want(struct run_cursor *c, size_t len)
+{
+    size_t got = 0;
+    if (c->len - c->used >= len)
+        return 0;
+    memmove(c->base, c->base + c->used, c->len - c->used);
+    c->len -= c->used;
+    c->used = 0;
+    if (len > c->cap) {
+        uint8_t *grown = realloc(c->base, len);
+        if (grown == NULL)
+            return STORE_ENOMEM;
+        c->base = grown;
+        c->cap = len;
+    }
+    int rc = read_all(c->fd, c->base + c->len, c->cap - c->len, c->at, &got);
+    c->len += got;
+    c->at += got;
+    return rc != 0 ? rc : c->len >= len ? 0 : STORE_EIO; /* It was whole when it was written, or read first. */
+}
+
+static void take_row(const uint8_t *head, struct change *c)
+{
+    struct row *row = &c->row;
+    row->key_hash = little_u64(head);
+    c->digest = little_u64(head + 8);
+    row->version = little_u64(head + 16);
+    row->expire_ms = (int64_t)little_u64(head + 24);
+    row->wall_ms = (int64_t)little_u64(head + 32);
+    row->key_len = little_u32(head + 40);
+    row->value_len = little_u32(head + 44);
+    row->type = head[48];
+    c->deleted = head[49] != 0;
+}
+
+int run_cursor_next(struct run_cursor *c, bool *ret_more)
+{
+    *ret_more = c->left > 0;
+    if (c->left == 0)
+        return 0;
+    int rc = want(c, RUN_ROW_BYTES);
+    if (rc != 0)
+        return rc;
+    struct row *row = &c->change.row;
+    take_row(c->base + c->used, &c->change);
+    rc = want(c, RUN_ROW_BYTES + row->key_len + row->value_len);
+    if (rc != 0)
+        return rc;
+    row->key = c->base + c->used + RUN_ROW_BYTES;
+    row->value = row->key + row->key_len;
+    c->used += RUN_ROW_BYTES + row->key_len + row->value_len;
+    c->left--;
+    return 0;
+}
+
+uint64_t run_cursor_at(const struct run_cursor *c)
+{
+    return c->at - (c->len - c->used);
+}
+
+int run_open_rows(const char *dir, const struct run *r, int *ret_fd)
+{
+    return run_open(dir, r->base.applied, O_RDONLY, ret_fd);
+}
+
+/* Have its first len bytes, of which `have` are there. */
+static int read_on(int fd, uint64_t at, size_t *have, size_t len, struct run_row *row)
+{
+    size_t got = 0;
+    if (len > row->cap) {
+        uint8_t *grown = realloc(row->base, len);
+        if (grown == NULL)
+            return STORE_ENOMEM;
+        row->base = grown;
+        row->cap = len;
+    }
+    int rc = *have >= len ? 0 : read_all(fd, row->base + *have, row->cap - *have, at + *have, &got);
+    *have += got;
+    return rc != 0 || *have >= len ? rc : STORE_EIO;
+}
+
+int run_read_row(int fd, uint64_t at, struct run_row *ret)
+{
+    size_t have = 0;
+    struct row *row = &ret->change.row;
+    int rc = read_on(fd, at, &have, RUN_ROW_BYTES, ret);
+    if (rc != 0)
+        return rc;
+    take_row(ret->base, &ret->change);
+    rc = read_on(fd, at, &have, RUN_ROW_BYTES + row->key_len + row->value_len, ret);
+    row->key = ret->base + RUN_ROW_BYTES;
+    row->value = row->key + row->key_len;
+    return rc;
+}
+
+/* ---- the directory ---- */
+
+static int index_order(const void *a, const void *b)
+{
+    const uint64_t *left = a, *right = b;
+    return *left < *right ? -1 : *left > *right;
+}
+
+int run_list(const char *dir, uint64_t **ret, size_t *ret_n)
+{
+    size_t n = 0, cap = 0;
+    uint64_t *list = NULL, index;
+    int end, rc = 0;
+    DIR *d = opendir(dir);
+    if (d == NULL)
+        return STORE_EIO;
+    for (struct dirent *e; rc == 0 && (e = readdir(d)) != NULL;) {
+        if (sscanf(e->d_name, RUN_NAME_PREFIX "%16" SCNx64 "%n", &index, &end) != 1 || e->d_name[end] != '\0')
+            continue;
+        if (n == cap) {
+            cap = cap == 0 ? 64 : 2 * cap;
+            uint64_t *grown = realloc(list, cap * sizeof *list);
+            rc = grown == NULL ? STORE_ENOMEM : 0;
+            list = grown == NULL ? list : grown;
+        }
+        if (rc == 0)
+            list[n++] = index;
+    }
+    closedir(d);
+    if (n > 0)
+        qsort(list, n, sizeof *list, index_order);
+    if (rc != 0) {
+        free(list);
+        return rc;
+    }
+    *ret = list;
+    *ret_n = n;
+    return 0;
+}
+
+void run_remove_before(const char *dir, uint64_t index)
+{
+    uint64_t *list = NULL;
+    size_t n = 0;
+    if (run_list(dir, &list, &n) != 0)
+        return; /* Another time. */
+    for (size_t i = 0; i < n && list[i] < index; i++)
+        unlink_run(dir, list[i]);
+    free(list);
+}

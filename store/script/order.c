@@ -1,0 +1,201 @@
+/* order.c - walking and sorting tables in an order that is the same on every node: numbers, strings, booleans;
+ * and where they end. The sort is a merge sort: it is stable, and needs no pivot. */
+#include "store/script/lib.h"
+#include <string.h>
+
+#define SHORT_TABLE 8
+#define END_WORK 20                /* To find the end of a longer one. */
+#define END_MAX (INT64_C(1) << 40) /* Nobody has so many elements; some may have that one. */
+
+static bool has_element(lua_State *L, int at, lua_Integer i)
+{
+    bool has = lua_rawgeti(L, at, i) != LUA_TNIL;
+    lua_pop(L, 1);
+    return has;
+}
+
+/* With holes there are several ends. Lua takes the one that the table's layout suggests, which depends on the seed of
+ * its hashes; here only elements are asked for. A short table ends with its last one, as it mostly does for Lua. */
+lua_Integer lib_end_of(lua_State *L, int at)
+{
+    lua_Integer low = SHORT_TABLE, high = 2 * SHORT_TABLE;
+    if (!has_element(L, at, low)) {
+        while (--low > 0 && !has_element(L, at, low))
+            ;
+        return low;
+    }
+    script_charge(L, END_WORK);
+    for (; high < END_MAX && has_element(L, at, high); high *= 2)
+        low = high;
+    while (high - low > 1) {
+        lua_Integer middle = low + (high - low) / 2;
+        *(has_element(L, at, middle) ? &low : &high) = middle;
+    }
+    return low;
+}
+
+/* Is the key at a before that at b? */
+static bool key_before(lua_State *L, int a, int b)
+{
+    int ta = lua_type(L, a), tb = lua_type(L, b);
+    if (ta != tb) /* LUA_TBOOLEAN < LUA_TNUMBER < LUA_TSTRING; booleans are to come last. */
+        return ta == LUA_TBOOLEAN ? false : tb == LUA_TBOOLEAN ? true : ta < tb;
+    if (ta == LUA_TNUMBER)
+        return lua_compare(L, a, b, LUA_OPLT) != 0;
+    if (ta == LUA_TBOOLEAN)
+        return !lua_toboolean(L, a) && lua_toboolean(L, b);
+    size_t la, lb;
+    const char *sa = lua_tolstring(L, a, &la), *sb = lua_tolstring(L, b, &lb);
+    int order = memcmp(sa, sb, la < lb ? la : lb);
+    return order < 0 || (order == 0 && la < lb);
+}
+
+static void check_key(lua_State *L, int at)
+{
+    int type = lua_type(L, at);
+    if (type != LUA_TNUMBER && type != LUA_TSTRING && type != LUA_TBOOLEAN) /* Of several, which is met first? */
+        luaL_error(L, "a table with a key that is no number, string or boolean has no order to be walked in");
+}
+
+/* Does what stands at the two top places belong the other way round? Called with the values of a merge. */
+static bool sort_before(lua_State *L, int a, int b, int compare)
+{
+    if (compare == 0)
+        return lua_compare(L, a, b, LUA_OPLT) != 0;
+    if (compare < 0)
+        return key_before(L, a, b);
+    lua_pushvalue(L, compare);
+    lua_pushvalue(L, a);
+    lua_pushvalue(L, b);
+    lua_call(L, 2, 1);
+    bool before = lua_toboolean(L, -1) != 0;
+    lua_pop(L, 1);
+    return before;
+}
+
+/* Merge from[lo, mid) and from[mid, hi) into to. Stable: the right side goes first only when it is before the left. */
+static void merge(lua_State *L, int from, int to, lua_Integer lo, lua_Integer mid, lua_Integer hi, int compare)
+{
+    lua_Integer i = lo, j = mid;
+    for (lua_Integer k = lo; k < hi; k++) {
+        lua_rawgeti(L, from, i);
+        lua_rawgeti(L, from, j < hi ? j : i);
+        bool right = i >= mid || (j < hi && sort_before(L, lua_gettop(L), lua_gettop(L) - 1, compare));
+        if (right)
+            j++;
+        else
+            i++;
+        lua_rawgeti(L, from, right ? j - 1 : i - 1);
+        lua_rawseti(L, to, k);
+        lua_pop(L, 2);
+    }
+    script_charge(L, (uint64_t)(hi - lo));
+}
+
+/* Sort elements 1 to n of the array at `at`; compare: the place of a function, 0 for <, -1 for the order of keys. */
+static void sort(lua_State *L, int at, lua_Integer n, int compare)
+{
+    lua_createtable(L, n < INT32_MAX ? (int)n : 0, 0);
+    int from = at, to = lua_gettop(L);
+    for (lua_Integer width = 1; width < n; width *= 2) {
+        for (lua_Integer lo = 1; lo <= n; lo += 2 * width) {
+            lua_Integer mid = lo + width <= n + 1 ? lo + width : n + 1;
+            lua_Integer hi = lo + 2 * width <= n + 1 ? lo + 2 * width : n + 1;
+            merge(L, from, to, lo, mid, hi, compare);
+        }
+        int swap = from;
+        from = to;
+        to = swap;
+    }
+    for (lua_Integer i = 1; from != at && i <= n; i++) {
+        lua_rawgeti(L, from, i);
+        lua_rawseti(L, at, i);
+    }
+    lua_pop(L, 1);
+}
+
+int lib_sort(lua_State *L)
+{
+    luaL_checktype(L, 1, LUA_TTABLE);
+    if (!lua_isnoneornil(L, 2))
+        luaL_checktype(L, 2, LUA_TFUNCTION);
+    lua_settop(L, 2);
+    sort(L, 1, lib_end_of(L, 1), lua_isnil(L, 2) ? 0 : 2);
+    return 0;
+}
+
+void script_push_keys(lua_State *L, int at)
+{
+    lua_Integer n = 0;
+    bool in_order = true;
+    at = lua_absindex(L, at);
+    luaL_checkstack(L, 8, "too many nested tables");
+    lua_createtable(L, (int)lua_rawlen(L, at), 0);
+    int keys = lua_gettop(L);
+    for (lua_pushnil(L); lua_next(L, at) != 0;) {
+        lua_pop(L, 1);
+        check_key(L, -1);
+        lua_pushvalue(L, -1);
+        lua_rawseti(L, keys, ++n);
+        in_order = in_order && lua_isinteger(L, -1) && lua_tointeger(L, -1) == n;
+    }
+    script_charge(L, (uint64_t)n);
+    if (!in_order)
+        sort(L, keys, n, -1);
+}
+
+/* The next key with a value; upvalues: the keys, how far they are used. */
+static int pairs_step(lua_State *L)
+{
+    lua_Integer i = lua_tointeger(L, lua_upvalueindex(2));
+    lua_settop(L, 1);
+    do {
+        lua_settop(L, 1);
+        lua_rawgeti(L, lua_upvalueindex(1), ++i);
+        lua_pushvalue(L, 2);
+        if (!lua_isnil(L, 2))
+            lua_rawget(L, 1);
+    } while (!lua_isnil(L, 2) && lua_isnil(L, 3));
+    lua_pushinteger(L, i);
+    lua_replace(L, lua_upvalueindex(2));
+    return lua_isnil(L, 2) ? 1 : 2;
+}
+
+int lib_pairs(lua_State *L)
+{
+    luaL_checktype(L, 1, LUA_TTABLE);
+    lua_settop(L, 1);
+    script_push_keys(L, 1);
+    lua_pushinteger(L, 0);
+    lua_pushcclosure(L, pairs_step, 2);
+    lua_pushvalue(L, 1);
+    lua_pushnil(L);
+    return 3;
+}
+
+/* The least key after the one given: no state, and a walk of the whole table for each. */
+int lib_next(lua_State *L)
+{
+    uint64_t n = 0;
+    luaL_checktype(L, 1, LUA_TTABLE);
+    lua_settop(L, 2);
+    if (!lua_isnil(L, 2))
+        check_key(L, 2);
+    lua_pushnil(L); /* 3: the best yet */
+    for (lua_pushnil(L); lua_next(L, 1) != 0; n++) {
+        lua_pop(L, 1);
+        check_key(L, 4);
+        bool after = lua_isnil(L, 2) || key_before(L, 2, 4);
+        if (after && (lua_isnil(L, 3) || key_before(L, 4, 3))) {
+            lua_pushvalue(L, 4);
+            lua_replace(L, 3);
+        }
+    }
+    script_charge(L, n);
+    if (lua_isnil(L, 3))
+        return 1;
+    lua_pushvalue(L, 3);
+    lua_pushvalue(L, 3);
+    lua_rawget(L, 1);
+    return 2;
+}
