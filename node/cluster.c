@@ -6,7 +6,7 @@
  *
  * Failure: an entry that cannot be applied, or a disk that fails, ends the node at once. The log has everything that
  * was acknowledged; going on could only tell two stories. A state that is damaged ends it, too, but in order: it hands
- * over what it leads, and starts again without that state, which it gets from another node (raft/refill.c). */
+ * over what it leads, and starts again without that state, which it gets from another node (raft/state_fetch.c). */
 #include "node/cluster.h"
 #include "store/bytes/little.h"
 #include <assert.h>

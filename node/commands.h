@@ -2,7 +2,7 @@
  * COMMAND and COMMAND DOCS answer from it, and so do the command line's completion and the documentation. */
 #pragma once
 #include "node/conn.h"
-#include "raft/histogram.h"
+#include "raft/io/histogram.h"
 #include "store/language/command.h"
 
 /* Flags as COMMAND INFO shows them, in Redis's order. */

@@ -1,6 +1,6 @@
 /* history_file.c - written as "history.new", synced, and renamed. */
 #include "node/history_file.h"
-#include "raft/crc32c.h"
+#include "raft/io/crc32c.h"
 #include "store/bytes/little.h"
 #include <fcntl.h>
 #include <stdio.h>

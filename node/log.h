@@ -2,7 +2,7 @@
  *
  *     2026-01-31T12:00:00.123Z info   listening for clients on 127.0.0.1:7401
  *
- * (raft/log.h, the replicated log, has log_open() and log_close(): hence begin and end here.)
+ * (raft/log/log.h, the replicated log, has log_open() and log_close(): hence begin and end here.)
  * Process-wide, since there is one operator. Loop thread; log_write() may be called on any thread. */
 #pragma once
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 #pragma once
 #include "node/node.h"
 #include "node/resp/resp.h"
-#include "raft/histogram.h"
+#include "raft/io/histogram.h"
 
 struct server;
 

@@ -8,7 +8,7 @@
 #include "node/log.h"
 #include "node/scripts.h"
 #include "raft/io_uv.h"
-#include "raft/link.h"
+#include "raft/link/link.h"
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>

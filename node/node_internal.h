@@ -8,7 +8,7 @@
 #include "node/join.h"
 #include "node/rebuffs.h"
 #include "node/scrubber.h"
-#include "raft/link.h"
+#include "raft/link/link.h"
 #include <stdatomic.h>
 
 #define NODE_PATH_BYTES (4096 + 64)

@@ -6,7 +6,7 @@
 #include "node/listeners.h"
 #include "node/pace.h"
 #include "node/waiters.h"
-#include "raft/histogram.h"
+#include "raft/io/histogram.h"
 #include "raft/replica.h"
 #include "store/store.h"
 

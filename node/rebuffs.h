@@ -1,7 +1,7 @@
 /* rebuffs.h - nodes that this one has turned away at their greeting, and why: for INFO, since the node that was turned
  * away has often ended by then. The last few; who is welcome again is forgotten. */
 #pragma once
-#include "raft/frames.h"
+#include "raft/link/frames.h"
 #include <stddef.h>
 
 #define REBUFFS_MAX 8

@@ -5,7 +5,7 @@
  * other one has committed: one that is newer than ours and does not name us is final, one that is older only lags. Who
  * has no list yet that names it knows where in the log the one is that took it in. */
 #include "raft/replica_internal.h"
-#include "raft/meta.h"
+#include "raft/log/meta.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

@@ -3,8 +3,8 @@
  *
  * A directory has one user: it holds an exclusive flock() on the file "lock" in it, which ends with the process. */
 #pragma once
-#include "raft/io.h"
-#include "raft/link.h"
+#include "raft/io/io.h"
+#include "raft/link/link.h"
 #include <uv.h>
 
 struct io_uv_options {

@@ -7,7 +7,7 @@
  *   - every voter that answers and stays has taken in the last list, so that no two act on lists further apart;
  *   - a voter has caught up before it counts, and enough of the new voters can be reached to commit anything at all;
  *   - the leader itself is neither removed nor demoted: it hands over first;
- *   - ids are never given twice: what is remembered of an id stays true for ever (known.h).
+ *   - ids are never given twice: what is remembered of an id stays true for ever (peer_dirs.h).
  *
  * Who lags may not know who leads by now: whoever greets us with a newer list than ours is a guest, listened to and
  * answered as a member, until that list has come here and decides. */

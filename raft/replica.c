@@ -12,7 +12,7 @@
 #include "raft/replica_internal.h"
 #include "raft/guard.h"
 #include "raft/heap.h"
-#include "raft/spares.h"
+#include "raft/log/spares.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* replica.h - one member of the cluster: libraft's core driven by our disk, links and clock.
  * Knows entries as opaque payloads; what they mean is the owner's business (node/). Loop thread only. */
 #pragma once
-#include "raft/io.h"
-#include "raft/log.h"
+#include "raft/io/io.h"
+#include "raft/log/log.h"
 
 struct replica;
 

@@ -1,9 +1,9 @@
 /* replica_internal.h - struct replica, for the files that together drive the core: replica.c (the step loop), start.c,
- * election.c, receive.c, send.c, reads.c, install.c, offer.c, compact.c, transfer.c, membership.c,
+ * election.c, receive.c, send.c, read_index.c, snapshot_receive.c, snapshot_send.c, compact.c, transfer.c, membership.c,
  * identity.c. Nobody else includes it. */
 #pragma once
-#include "raft/frames.h"
-#include "raft/known.h"
+#include "raft/link/frames.h"
+#include "raft/peer_dirs.h"
 #include "raft/replica.h"
 
 /* Entries of one submit or one received message, as the core and as the log see them, side by side. */
@@ -81,7 +81,7 @@ struct offer {
     long chunk_len;
 };
 
-/* Waiting for a state (refill.c). */
+/* Waiting for a state (state_fetch.c). */
 struct refill {
     bool awaiting;
     uint64_t least; /* Index that it must have reached. */
@@ -259,7 +259,7 @@ void send_again(struct replica *r, uint64_t peer);
 void send_commits(struct replica *r);
 uint64_t send_timer(struct replica *r); /* at this time. UINT64_MAX: need not. */
 
-/* reads.c */
+/* read_index.c */
 void reads_lost(struct replica *r);    /* No longer leader. */
 void reads_ready(struct replica *r);   /* Became ready. */
 void reads_applied(struct replica *r); /* Entries were applied, later than they were committed. */
@@ -267,7 +267,7 @@ void reads_probe(struct replica *r, uint64_t from, const struct frame_probe *p);
 void reads_ack(struct replica *r, uint64_t from, const struct frame_probe *p);
 uint64_t reads_timer(struct replica *r); /* When to be called again, UINT64_MAX: need not. */
 
-/* install.c */
+/* snapshot_receive.c */
 /* FRAME_INSTALL or FRAME_SNAPSHOT_CHUNK; one that makes no sense is dropped. */
 void install_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
 /* The core accepted it; metadata (with its configuration) goes back to the core. */
@@ -278,7 +278,7 @@ void install_tick(struct replica *r); /* Now and then. */
 void install_stream(const struct replica *r, struct replica_stream *ret);
 void install_release(struct replica *r);
 
-/* refill.c */
+/* state_fetch.c */
 void refill_begin(struct replica *r);
 void refill_timer(struct replica *r);
 void refill_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
@@ -287,7 +287,7 @@ bool refill_takes(const struct replica *r, uint64_t from, const struct frame_ins
 void refill_installed(struct replica *r);
 void refill_answer(struct replica *r, uint64_t to, enum frame_wanted_code code);
 
-/* offer.c */
+/* snapshot_send.c */
 /* A node without its state asks for ours. */
 void offer_asked(struct replica *r, uint64_t to, const struct frame_wanted *w);
 void offer_wanted(struct replica *r, uint64_t to);

@@ -8,7 +8,7 @@
  * our own log was synced, or a snapshot was installed and the crash came before the log was reset. What the log holds
  * is a prefix of the state, or was never committed: it starts anew behind A;
  *   - the log begins after A + 1: the state is older than the log allows, damaged, or was taken away. Nothing may be
- * guessed: another node is asked for its state (refill.c). */
+ * guessed: another node is asked for its state (state_fetch.c). */
 #include "raft/replica_internal.h"
 #include <assert.h>
 #include <stdio.h>

@@ -9,8 +9,8 @@ support(test_raft_meta ${LOG_SUPPORT})
 support(test_raft_log ${LOG_SUPPORT})
 support(test_raft_log_recovery ${LOG_SUPPORT})
 support(test_raft_replica ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CMAKE_CURRENT_SOURCE_DIR}/support/fakecluster.c)
-support(test_raft_refill ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CMAKE_CURRENT_SOURCE_DIR}/support/fakecluster.c)
-support(test_raft_known ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c)
+support(test_raft_state_fetch ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CMAKE_CURRENT_SOURCE_DIR}/support/fakecluster.c)
+support(test_raft_peer_dirs ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c)
 support(test_raft_membership ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CMAKE_CURRENT_SOURCE_DIR}/support/fakecluster.c)
 
 # The simulator: a whole cluster in one process, on virtual time, from one seed. The calls to files that store/ makes

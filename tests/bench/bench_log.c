@@ -1,7 +1,7 @@
 /* bench_log.c - how fast the log becomes durable on this disk.
  * bench_log DIRECTORY [SECONDS]: one entry at a time, then 64 at a time, then as many as memory allows. */
 #include "raft/io_uv.h"
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

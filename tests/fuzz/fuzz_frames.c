@@ -2,9 +2,9 @@
  * configuration, the core's own decoder, which does not look where it reads, can read.
  * Input: a byte that chooses the kind (0: a frame's header with its checksum made right; 1 to 10: enum frame_kind; 11:
  * a configuration), then the payload. */
-#include "raft/crc32c.h"
-#include "raft/frames.h"
-#include "raft/le.h"
+#include "raft/io/crc32c.h"
+#include "raft/link/frames.h"
+#include "raft/io/le.h"
 #include "tests/fuzz/fuzz.h"
 
 #define KIND_HEADER 0

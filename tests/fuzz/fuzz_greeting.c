@@ -1,8 +1,8 @@
 /* fuzz_greeting.c - the first bytes of a peer, who may be anybody: decoded alike however they arrive, and once decoded,
  * encoding gives them again. Input: a byte, odd if the checksum is to be made right, then the greeting. */
-#include "raft/crc32c.h"
-#include "raft/frames.h"
-#include "raft/le.h"
+#include "raft/io/crc32c.h"
+#include "raft/link/frames.h"
+#include "raft/io/le.h"
 #include "tests/fuzz/fuzz.h"
 
 static long decode(const uint8_t *bytes, size_t len, struct frame_greeting *ret)

@@ -3,9 +3,9 @@
  * opens it can be read, appended to and opened again;
  * odd: a log that was written, synced and closed, then bytes of its files changed: it is refused, or it is what it
  * was. */
-#include "raft/log.h"
-#include "raft/meta.h"
-#include "raft/segment.h"
+#include "raft/log/log.h"
+#include "raft/log/meta.h"
+#include "raft/log/segment.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/fakedisk.h"
 

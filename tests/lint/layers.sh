@@ -122,7 +122,7 @@ self_test() {
             failed=1
         fi
     done <<'CASES'
-breach|store/a.c|#include "raft/log.h"
+breach|store/a.c|#include "raft/log/log.h"
 breach|store/a.c|#include <uv.h>
 breach|store/a.c|#include <lua.h>
 breach|store/a.c|#include <sys/socket.h>
@@ -130,7 +130,7 @@ breach|store/a.c|uint64_t t = time(NULL);
 breach|store/a.c|#  include "node/conn.h"
 breach|raft/a.c|#include "store/store.h"
 breach|raft/a.c|#include <sqlite3.h>
-breach|raft/log.c|#include <openssl/ssl.h>
+breach|raft/log/log.c|#include <openssl/ssl.h>
 breach|node/a.c|#include <raft.h>
 breach|node/a.c|#include <raft/uv.h>
 breach|node/a.c|#include <sqlite3.h>

@@ -4,7 +4,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/world.h"
-#include "raft/frames.h"
+#include "raft/link/frames.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* greet.h - the handshake before a link carries frames, as raft/link_greet.c has it: in runs with operators, whose
+/* greet.h - the handshake before a link carries frames, as raft/link/greet.c has it: in runs with operators, whose
  * nodes come, go, move and lose their disks. Whom a node dials is what its replica says (io_ops.peer); where that leads
  * is the address, and whether the two will talk is theirs to judge. */
 #pragma once

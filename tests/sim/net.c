@@ -5,7 +5,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
-#include "raft/frames.h"
+#include "raft/link/frames.h"
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* net.h - the links between nodes: one connection in each direction, first in, first out. Frames are lost only with
  * their connection. A cut swallows what is sent through it, so the connection stalls until it is given up or reset. */
 #pragma once
-#include "raft/io.h"
+#include "raft/io/io.h"
 #include <stdbool.h>
 
 void net_begin(void);

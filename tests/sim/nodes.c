@@ -11,7 +11,7 @@
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
 #include "node/scripts.h"
-#include "raft/frames.h"
+#include "raft/link/frames.h"
 #include <stddef.h>
 #include <limits.h>
 #include <stdio.h>
@@ -92,7 +92,7 @@ static uint64_t io_now_us(struct io *io)
     return node_now_us(node_of_io(io));
 }
 
-/* What a start draws first is its lot, of which there are 65,535 (raft/known.h). In so many runs an old copy would
+/* What a start draws first is its lot, of which there are 65,535 (raft/peer_dirs.h). In so many runs an old copy would
  * draw that of the directory it stands for, and pass for it. */
 static uint64_t io_random(struct io *io)
 {

@@ -5,7 +5,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
 #include "tests/sim/world.h"
-#include "raft/frames.h"
+#include "raft/link/frames.h"
 #include <string.h>
 
 #define STRANGERS_US 200000 /* Longest pause between two. */

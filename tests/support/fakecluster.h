@@ -5,7 +5,7 @@
  * entry applied twice or out of order, a stale read, a replica that fails though its disk works) and ends in
  * fakecluster_trouble(). Everything follows from the seed. One cluster at a time, single thread. */
 #pragma once
-#include "raft/frames.h"
+#include "raft/link/frames.h"
 #include "raft/replica.h"
 #include "tests/support/fakedisk.h"
 

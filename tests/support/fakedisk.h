@@ -4,7 +4,7 @@
  * chance decides. Jobs run when told to. Calls can be made to fail, or the power to go, at any one of them. Time
  * stands still until moved. Single thread. */
 #pragma once
-#include "raft/io.h"
+#include "raft/io/io.h"
 
 #define FAKEDISK_SECTOR 512
 

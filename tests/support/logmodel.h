@@ -2,7 +2,7 @@
  * promised to be durable. The payload of an entry follows from its index and term. Any difference fails the cmocka
  * test. */
 #pragma once
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "tests/support/fakedisk.h"
 
 #define LOGMODEL_INDEX_MAX 8192

@@ -1,6 +1,6 @@
 /* sweep_log.c - the log when memory or its disk fails at any call: it says so and writes no more, or it works; what it
  * said was durable is there after the crash that follows, and so are term and vote. */
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "tests/support/fakedisk.h"
 #include "tests/sweep/sweep.h"
 

@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
-#include "raft/crc32c.h"
+#include "raft/io/crc32c.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

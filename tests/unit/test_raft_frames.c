@@ -1,9 +1,9 @@
 /* test_raft_frames.c - what is encoded is decoded, and nothing that is not is believed. */
 #include "tests/support/seed.h"
-#include "raft/frames.h"
-#include "raft/crc32c.h"
-#include "raft/inbox.h"
-#include "raft/outbox.h"
+#include "raft/link/frames.h"
+#include "raft/io/crc32c.h"
+#include "raft/link/inbox.h"
+#include "raft/link/outbox.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* test_raft_histogram.c - every time lands in the bucket whose end it does not exceed. */
-#include "raft/histogram.h"
+#include "raft/io/histogram.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "raft/io_uv.h"
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include <dirent.h>
 #include <pthread.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* test_raft_link.c - links between nodes of one loop on 127.0.0.1, and between a node and sockets that misbehave. */
 #include "tests/support/seed.h"
-#include "raft/link.h"
-#include "raft/crc32c.h"
+#include "raft/link/link.h"
+#include "raft/io/crc32c.h"
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
-#include "raft/segment.h"
+#include "raft/log/segment.h"
 #include "tests/support/logmodel.h"
 #include <stdio.h>
 #include <stdlib.h>

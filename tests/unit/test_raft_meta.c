@@ -4,9 +4,9 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
-#include "raft/crc32c.h"
-#include "raft/le.h"
-#include "raft/meta.h"
+#include "raft/io/crc32c.h"
+#include "raft/io/le.h"
+#include "raft/log/meta.h"
 #include "tests/support/fakedisk.h"
 #include <string.h>
 

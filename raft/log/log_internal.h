@@ -1,0 +1,61 @@
+/* log_internal.h - struct log as the parts of it see it: log.c writes and forgets, open.c finds what the last
+ * process left, read.c reads entries back from the files. */
+#pragma once
+#include "raft/log/log.h"
+#include "raft/log/cache.h"
+#include "raft/log/group_commit.h"
+#include "raft/log/meta.h"
+#include "raft/log/recovery.h"
+#include "raft/log/segments.h"
+#include "raft/log/space.h"
+#include "raft/log/spares.h"
+#include "raft/log/terms.h"
+
+#define SYNC_TIMES 64
+
+struct log {
+    struct io *io;
+    struct log_options options;
+    struct meta meta;
+    struct segments segments;
+    struct terms terms;
+    struct cache cache;
+    struct spares spares;
+    bool is_new, failed, closing;
+    uint16_t lot;
+
+    uint64_t durable, applied;
+    uint64_t next_write; /* First index not yet given to a group. */
+    bool reset_pending;  /* The next group begins the log anew. */
+
+    struct group group;
+    uint64_t again_ms;      /* It did not fit on the disk, and is written again then; 0: it does. */
+    bool writing;           /* The group is under way: */
+    uint64_t still_valid;   /* its entries up to this index have not been truncated since; */
+    bool stale_reset;       /* another reset came after its own. */
+    uint64_t capacity;      /* Of the file written to. */
+    uint64_t last_recorded; /* Index of the last record in that file; 0: none. */
+    bool marked;            /* It ends with a mark. */
+
+    struct segment_reader reader;     /* For log_read; */
+    uint64_t read_index, read_offset; /* where it stopped: the record of read_index is there. */
+
+    struct space space;
+
+    uint64_t sync_count;
+    uint32_t sync_us[SYNC_TIMES];
+    struct histogram sync_times;
+    struct {
+        uint64_t index, us; /* Everything up to index was on disk then. */
+    } durable_at[SYNC_TIMES];
+    uint64_t n_durable_at;
+};
+
+/* Everything that it holds; nothing may be under way. */
+void log_destroy(struct log *l);
+/* Prepare the group to begin a new file, with room for `need` bytes; and take in that it has. */
+void log_plan_turn(struct log *l, uint64_t need);
+int log_took_turn(struct log *l);
+/* For meta: how far the last file is synced. */
+void log_note_synced(struct log *l, struct meta_state *ret);
+void log_spares_changed(struct spares *s);

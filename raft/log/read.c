@@ -1,0 +1,97 @@
+/* read.c - entries that memory has no more. A reader goes on where the last read stopped, so that a follower that
+ * is behind costs one pass. */
+#include "raft/log/log_internal.h"
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+static int read_from(struct log *l, const struct segments_point *p)
+{
+    const struct segment *s = segments_find(&l->segments, p->segment);
+    assert(s != NULL);
+    bool same = l->reader.file != NULL && l->reader.number == s->number;
+    if (!same) {
+        char error[256];
+        reader_close(&l->reader);
+        int rc = reader_open(&l->reader, l->io, s->number, NULL, error);
+        if (rc != 0) {
+            reader_close(&l->reader);
+            snprintf(l->io->error, sizeof l->io->error, "%.*s", (int)sizeof l->io->error - 1, error);
+            return rc == LOG_EVERSION ? LOG_ECORRUPT : rc;
+        }
+    }
+    l->reader.limit = s->end; /* What is behind may be changing. */
+    bool ahead = same && l->read_index >= p->index && l->read_offset >= p->offset;
+    if (!ahead) {
+        l->read_index = p->index;
+        l->read_offset = p->offset;
+    }
+    return 0;
+}
+
+static int read_damaged(struct log *l)
+{
+    char name[SEGMENT_NAME_BYTES];
+    segment_name(name, l->reader.number);
+    snprintf(l->io->error, sizeof l->io->error, "%s: damaged at offset %" PRIu64 ": found %s", name, l->read_offset,
+             l->reader.why);
+    reader_close(&l->reader);
+    return LOG_ECORRUPT;
+}
+
+/* Read the record at read_offset and step behind it; a mark is stepped over. */
+static int read_step(struct log *l, struct record *ret, const uint8_t **ret_payload)
+{
+    do {
+        int rc = reader_record(&l->reader, l->read_offset, ret, ret_payload);
+        if (rc < 0)
+            return rc;
+        if (rc == 0)
+            return read_damaged(l);
+        l->read_offset += record_bytes(ret->len);
+    } while (ret->type == RECORD_MARK);
+    if (ret->index == l->read_index++ && ret->term == terms_at(&l->terms, ret->index))
+        return 0;
+    snprintf(l->reader.why, sizeof l->reader.why, "index %" PRIu64 " of term %" PRIu64, ret->index, ret->term);
+    return read_damaged(l);
+}
+
+static int read_back(struct log *l, uint64_t index, struct log_entry *ret)
+{
+    const struct segments_point *p = segments_point(&l->segments, index);
+    if (p == NULL)
+        return LOG_ENOENT;
+    int rc = read_from(l, p);
+    if (rc == 0 && l->read_index > index) { /* It stopped behind: go back. */
+        l->read_index = p->index;
+        l->read_offset = p->offset;
+    }
+    struct record r = {0};
+    const uint8_t *payload = NULL;
+    while (rc == 0 && l->read_index <= index)
+        rc = read_step(l, &r, &payload);
+    if (rc != 0)
+        return rc;
+    struct blob *blob = blob_copy(payload, r.len);
+    if (blob == NULL)
+        return LOG_ENOMEM;
+    *ret = (struct log_entry){.term = r.term, .type = r.type, .blob = blob, .len = r.len};
+    return 0;
+}
+
+int log_read(struct log *l, uint64_t index, struct log_entry *ret)
+{
+    const struct log_entry *e = cache_get(&l->cache, index);
+    if (e != NULL) {
+        *ret = *e;
+        if (ret->blob != NULL)
+            blob_ref(ret->blob);
+        return 0;
+    }
+    if (index < log_first(l) || index > l->terms.last)
+        return LOG_ENOENT;
+    int rc = read_back(l, index, ret);
+    if (rc == LOG_ENOMEM)
+        snprintf(l->io->error, sizeof l->io->error, "out of memory");
+    return rc;
+}

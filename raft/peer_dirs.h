@@ -1,0 +1,70 @@
+/* peer_dirs.h - what this node remembers of the others' data directories, in the file "known".
+ *
+ * A node that lost its disk and comes back with an empty one has forgotten its votes and what it acknowledged; under
+ * its old id it could vote twice in a term, or be counted for entries it no longer has. So each directory has an
+ * incarnation, drawn by chance, and is believed to be its id's only while it is the one that was met first, counts its
+ * starts upwards, and holds what it is known to have held. Each start draws a lot, too: a copy made before the last
+ * start counts the next one as that was counted, but draws another lot; and does not count past what is known by being
+ * started often while the others are away, since a start that met nobody is begun again (log_start()).
+ *
+ * Ids are given once, each higher than all before. So whoever a committed list of members leaves out, though it names a
+ * higher id, has gone for good, and is forgotten: the file is no longer for a cluster that has had a thousand members.
+ *
+ * What one does not see: a copy made since the last start, put back when nobody is up who has counted on what it lacks;
+ * and one older copy in 65,535, which draws the lot of the directory it stands for.
+ *
+ * Little-endian: crc u32 (CRC-32C of the rest), version u32, magic "HFLTKNOW", n u32, zero u32, then for each node id,
+ * incarnation, start, held, lot u64. Written as "known.new" and renamed. Version 1, which is read, too, has no more of
+ * a node than the first three. */
+#pragma once
+#include "raft/io/io.h"
+
+#define KNOWN_NAME "known"
+#define KNOWN_NAME_NEW "known.new"
+#define KNOWN_NODES_MAX 1024 /* Members, and guests of theirs: many more than there are. */
+#define KNOWN_VERSION 2
+#define KNOWN_NODE_BYTES 40
+
+enum known_err {
+    KNOWN_EIO = -1,      /* io->error has the words. */
+    KNOWN_ECORRUPT = -2, /* With a sentence. */
+    KNOWN_EOTHER = -3,   /* Not the directory that this id had. */
+    KNOWN_EOLDER = -4,   /* The directory, but as it was before. */
+};
+
+struct known_node {
+    uint64_t id, incarnation, start; /* incarnation 0: named, not met */
+    uint64_t held; /* Committed entries up to here were acknowledged by it. Stored with the rest only. */
+    uint64_t lot;  /* Of its last start; 0: not known */
+};
+
+struct known {
+    struct io *io;
+    struct known_node nodes[KNOWN_NODES_MAX];
+    size_t n;
+    bool unsaved;  /* Something could not be stored yet. */
+    bool has_news; /* Somebody was met for the first time, or after another start, that others may not know of. */
+};
+
+/* Read the file; without one nobody is known. Blocking. KNOWN_EIO, KNOWN_ECORRUPT, with a sentence. */
+int known_open(struct known *k, struct io *io, char error[256]);
+/* Is this the directory of node `id`? One met for the first time is, and is remembered durably before this returns.
+ * lot: 0 when it drew none. last: index of the last entry in its log. KNOWN_EOTHER, KNOWN_EOLDER; KNOWN_EIO: it could
+ * not be remembered. */
+int known_meet(struct known *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last);
+/* Nodes tell one another whom they have met of these members: who joined while a node was away would take any directory
+ * for its own. bytes: KNOWN_NODE_BYTES for each, as in the file, without `held`. Returns how many bytes there are. */
+size_t known_tell(const struct known *k, const uint64_t *ids, size_t n, uint8_t *bytes);
+int known_hear(struct known *k, const uint8_t *bytes, size_t len); /* KNOWN_ECORRUPT: no such bytes. */
+/* Store what could not be stored when it was new. Now and then. */
+void known_save(struct known *k);
+/* Has a directory of node `id` been met? */
+bool known_has_met(const struct known *k, uint64_t id);
+/* It has acknowledged committed entries up to index. */
+void known_holds(struct known *k, uint64_t id, uint64_t index);
+/* These are, or were, members, met or not: remembered if that can be done. */
+void known_name(struct known *k, const uint64_t *ids, size_t n);
+/* These are all members, by a committed list. */
+void known_members(struct known *k, const uint64_t *ids, size_t n);
+/* The highest id ever met or named; 0: none. */
+uint64_t known_highest(const struct known *k);

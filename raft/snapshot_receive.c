@@ -1,0 +1,420 @@
+/* snapshot_receive.c - receiving a snapshot.
+ *
+ *     head --> chunks into REPLICA_INCOMING_FILE, each written and then acknowledged --> synced --> checked by the
+ * owner
+ *          --> told to the core --> put in place --> the log begins anew behind it
+ *
+ * The core hears of it only when the file is whole, synced and sound: from then on nothing may go wrong, since
+ * between its UPDATE_SNAPSHOT and our PERSISTED_SNAPSHOT the core neither votes nor takes entries, and no event takes
+ * it back. Until then any failure (a full disk, a bad file) just ends the attempt, and the old state stays as it was;
+ * the leader offers it again. When only the link breaks, what has come is kept for a while, and the same file, offered
+ * again by the same leader, goes on from there. A crash after the file is in place and before the log was reset is
+ * mended at start (start.c, second case). */
+#include "raft/replica_internal.h"
+#include <assert.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define INSTALL_KEEP_MS 60000 /* A part whose sender is away. */
+#define INSTALL_TELL_MS 1000  /* While the file is checked, which may take long. */
+#define INSTALL_SAY_MS 10000  /* Progress, for the operator. */
+
+static struct replica *replica_of(struct io_job *job)
+{
+    return (struct replica *)((char *)job - offsetof(struct replica, install.job));
+}
+
+static void drop(struct replica *r, const char *why)
+{
+    struct install *in = &r->install;
+    if (in->state == INSTALL_IDLE)
+        return;
+    if (in->writing) { /* The worker has the file: finish there. */
+        in->failed = true;
+        return;
+    }
+    if (in->file != NULL)
+        in->file_close(in->file);
+    in->file = NULL;
+    in->state = INSTALL_IDLE;
+    r->refill.patience_ms = 0; /* Another one is asked, if this was for want of a state. */
+    r->io->ops->unlink(r->io, REPLICA_INCOMING_FILE);
+    if (why != NULL)
+        replica_say(r, 1, "the snapshot from node %llu was given up: %s", (unsigned long long)in->from, why);
+}
+
+static void ack(struct replica *r, uint64_t to, uint64_t index, uint64_t written)
+{
+    struct frame_chunk_ack a = {.snapshot_index = index, .offset = written};
+    uint8_t buf[FRAME_CHUNK_ACK_BYTES];
+    size_t len = frame_chunk_ack_encode(&a, buf);
+    r->io->ops->send(r->io, to, FRAME_SNAPSHOT_ACK, buf, len, NULL, 0);
+}
+
+/* Said once, until one gets further: the leader goes on asking. */
+static void refuse(struct replica *r, uint64_t to, const struct frame_install *head, const char *why)
+{
+    if (!r->install.refusing)
+        replica_say(r, 0,
+                    "cannot take the snapshot of %llu bytes from node %llu: %s. The state here stays as it was; it is "
+                    "asked for again until there is space",
+                    (unsigned long long)head->file_bytes, (unsigned long long)to, why);
+    r->install.refusing = true;
+    snprintf(r->refill.words, sizeof r->refill.words, "%s", why);
+    ack(r, to, head->last_index, FRAME_SNAPSHOT_REFUSED);
+}
+
+/* The old state stays until the new one is whole: both must fit. */
+static bool has_space(struct replica *r, uint64_t from, const struct frame_install *m)
+{
+    uint64_t space;
+    char why[96];
+    if (r->io->ops->space == NULL || r->io->ops->space(r->io, &space) != 0 ||
+        (space >= r->reserve_bytes && space - r->reserve_bytes >= m->file_bytes))
+        return true;
+    snprintf(why, sizeof why, "the disk has %llu bytes free, of which %llu are reserved", (unsigned long long)space,
+             (unsigned long long)r->reserve_bytes);
+    refuse(r, from, m, why);
+    return false;
+}
+
+static bool is_same_file(const struct install *in, uint64_t from, const struct frame_install *m)
+{
+    const struct frame_install *h = &in->head;
+    return in->from == from && h->term == m->term && h->last_index == m->last_index && h->last_term == m->last_term &&
+           h->file_bytes == m->file_bytes;
+}
+
+/* On from where it stood. The chunk being written is acknowledged when it is. */
+static void resume(struct replica *r)
+{
+    struct install *in = &r->install;
+    if (in->state == INSTALL_BROKEN)
+        replica_say(r, 2, "the snapshot from node %llu goes on at byte %llu", (unsigned long long)in->from,
+                    (unsigned long long)in->written);
+    in->state = INSTALL_FILLING;
+    in->heard_ms = replica_now(r);
+    if (!in->writing)
+        ack(r, in->from, in->head.last_index, in->written);
+}
+
+static void begin(struct replica *r, uint64_t from, const struct frame_install *m)
+{
+    struct install *in = &r->install;
+    r->io->ops->unlink(r->io, REPLICA_INCOMING_FILE); /* Of an attempt that a crash ended. */
+    if (!has_space(r, from, m))
+        return;
+    if (r->io->ops->open(r->io, REPLICA_INCOMING_FILE, IO_READ | IO_WRITE | IO_CREATE, &in->file) != 0) {
+        refuse(r, from, m, r->io->error);
+        return;
+    }
+    in->state = INSTALL_FILLING;
+    in->from = from;
+    in->head = *m;
+    memcpy(in->conf, m->conf, m->conf_len);
+    in->head.conf = in->conf;
+    in->written = 0;
+    in->failed = in->writing = false;
+    in->told_ms = in->heard_ms = replica_now(r);
+    in->file_close = r->io->ops->close;
+    replica_say(r, 2, "receiving a snapshot at index %llu, %llu bytes, from node %llu",
+                (unsigned long long)m->last_index, (unsigned long long)m->file_bytes, (unsigned long long)from);
+    ack(r, in->from, in->head.last_index, in->written);
+}
+
+/* What it holds is committed and applied, so our log, or what stands for it, has it: the leader's core must hear of
+ * that, too. */
+static void have_it(struct replica *r, uint64_t from, const struct frame_install *m)
+{
+    struct raft_message result;
+    ack(r, from, m->last_index, m->file_bytes);
+    if (log_durable(r->log) < m->last_index)
+        return;
+    memset(&result, 0, sizeof result);
+    result.type = RAFT_APPEND_ENTRIES_RESULT;
+    result.server_id = from;
+    result.append_entries_result.term = raft_current_term(&r->raft);
+    result.append_entries_result.last_log_index = m->last_index;
+    send_message(r, &result);
+}
+
+/* A state that is not trusted is about to be put aside: one that took its place now would go, too, with all that had
+ * been acknowledged on the strength of it. */
+static void take_head(struct replica *r, uint64_t from, const struct frame_install *m)
+{
+    struct install *in = &r->install;
+    bool known = replica_link_up(r, from); /* Whoever leads may have got its vote after the last list that we have. */
+    if (!known || r->distrusted || m->term < raft_current_term(&r->raft) || m->conf_len > sizeof in->conf ||
+        raft_state(&r->raft) == RAFT_LEADER || !refill_takes(r, from, m))
+        return;
+    if (m->last_index <= r->applied) {
+        have_it(r, from, m);
+        return;
+    }
+    bool filling = in->state == INSTALL_FILLING || in->state == INSTALL_BROKEN;
+    if (filling && !in->failed && is_same_file(in, from, m)) {
+        resume(r);
+        return;
+    }
+    /* It comes from the newest leader, who has begun anew. Even at the same index it may be another file. */
+    if (filling)
+        drop(r, "another one was offered");
+    if (in->state == INSTALL_IDLE) /* Else still being written or checked; the leader will ask again. */
+        begin(r, from, m);
+}
+
+static void write_chunk(struct io_job *job)
+{
+    struct replica *r = replica_of(job);
+    struct install *in = &r->install;
+    struct iovec iov = {in->chunk, in->chunk_len};
+    const struct io_ops *ops = r->io->ops;
+    int rc = ops->pwritev(in->file, &iov, 1, in->written);
+    if (rc == 0 && ops->write_out != NULL)
+        rc = ops->write_out(in->file, in->written, in->chunk_len);
+    if (rc == 0 && in->written + in->chunk_len == in->head.file_bytes)
+        rc = ops->sync(in->file);
+    snprintf(in->why, sizeof in->why, "%s", rc == 0 ? "" : r->io->error);
+}
+
+static void could_not_write(struct replica *r)
+{
+    struct install *in = &r->install;
+    struct frame_install head = in->head;
+    drop(r, NULL);
+    refuse(r, in->from, &head, in->why);
+}
+
+static void say_progress(struct replica *r)
+{
+    struct install *in = &r->install;
+    if (replica_now(r) < in->told_ms + INSTALL_SAY_MS)
+        return;
+    in->told_ms = replica_now(r);
+    replica_say(r, 2, "the snapshot from node %llu: %llu of %llu bytes received", (unsigned long long)in->from,
+                (unsigned long long)in->written, (unsigned long long)in->head.file_bytes);
+}
+
+static void chunk_written(struct io_job *job)
+{
+    struct replica *r = replica_of(job);
+    struct install *in = &r->install;
+    in->writing = false;
+    if (in->failed || r->failed) {
+        drop(r, "another one was offered");
+        return;
+    }
+    if (in->why[0] != '\0') {
+        could_not_write(r);
+        return;
+    }
+    in->written += in->chunk_len;
+    in->refusing = false;
+    if (in->state == INSTALL_FILLING)
+        ack(r, in->from, in->head.last_index, in->written);
+    say_progress(r);
+    if (in->written < in->head.file_bytes)
+        return;
+    in->file_close(in->file);
+    in->file = NULL;
+    in->state = INSTALL_CHECKING; /* Its sender is no longer needed. */
+    r->owner.snapshot_check(r->owner.ctx);
+}
+
+static void take_chunk(struct replica *r, uint64_t from, const struct frame_chunk *c)
+{
+    struct install *in = &r->install;
+    if (in->state != INSTALL_FILLING || in->from != from || c->snapshot_index != in->head.last_index || in->writing)
+        return;
+    if (c->offset < in->written)
+        return; /* Sent twice. */
+    if (c->offset != in->written || c->total != in->head.file_bytes || c->len == 0 ||
+        c->len > in->head.file_bytes - in->written) {
+        drop(r, "its pieces do not fit");
+        return;
+    }
+    if (c->len > in->chunk_cap) {
+        uint8_t *grown = realloc(in->chunk, c->len);
+        if (grown == NULL) {
+            drop(r, "out of memory");
+            return;
+        }
+        in->chunk = grown;
+        in->chunk_cap = c->len;
+    }
+    in->heard_ms = replica_now(r);
+    memcpy(in->chunk, c->bytes, c->len);
+    in->chunk_len = c->len;
+    in->writing = true;
+    in->job = (struct io_job){.run = write_chunk, .done = chunk_written};
+    r->io->ops->submit(r->io, IO_LANE_SPARE, &in->job);
+}
+
+void install_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
+{
+    struct frame_install head;
+    struct frame_chunk chunk;
+    if (kind == FRAME_INSTALL && frame_install_decode(payload, len, &head) == 0)
+        take_head(r, from, &head);
+    else if (kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(payload, len, &chunk) == 0)
+        take_chunk(r, from, &chunk);
+}
+
+void install_peer_down(struct replica *r, uint64_t peer)
+{
+    struct install *in = &r->install;
+    if (in->state != INSTALL_FILLING || in->from != peer)
+        return;
+    in->state = INSTALL_BROKEN;
+    replica_say(r, 1, "the snapshot from node %llu is interrupted at byte %llu of %llu: the link broke",
+                (unsigned long long)peer, (unsigned long long)in->written, (unsigned long long)in->head.file_bytes);
+}
+
+/* When only our direction was broken its sender still waits for an answer that was lost. */
+void install_peer_up(struct replica *r, uint64_t peer)
+{
+    if (r->install.state == INSTALL_BROKEN && r->install.from == peer && !r->install.failed)
+        resume(r);
+}
+
+void install_tick(struct replica *r)
+{
+    struct install *in = &r->install;
+    uint64_t now = replica_now(r);
+    bool filling = in->state == INSTALL_FILLING || in->state == INSTALL_BROKEN;
+    if (filling && r->applied >= in->head.last_index)
+        drop(r, "it is no longer needed");
+    else if (filling && now > in->heard_ms + INSTALL_KEEP_MS)
+        drop(r, "its sender did not go on");
+    if (in->state == INSTALL_CHECKING && now >= in->told_ms + INSTALL_TELL_MS) {
+        in->told_ms = now;
+        ack(r, in->from, in->head.last_index, in->head.file_bytes);
+    }
+}
+
+/* Who vouches for the file: its sender, when there was no newer term since; else whoever leads now, for what is
+ * committed stays so. 0: nobody. */
+static uint64_t voucher(const struct replica *r)
+{
+    return r->install.head.term >= raft_current_term(&r->raft) ? r->install.from : r->leader;
+}
+
+static bool is_needed(struct replica *r)
+{
+    return !r->distrusted && r->install.head.last_index > r->applied && raft_state(&r->raft) != RAFT_LEADER &&
+           voucher(r) != 0;
+}
+
+/* Without a state there is no core that could be asked. */
+static void fill(struct replica *r, bool ok)
+{
+    struct install *in = &r->install;
+    if (!ok) {
+        drop(r, "the file is damaged");
+        ack(r, in->from, in->head.last_index, 0);
+    } else if (r->owner.snapshot_install(r->owner.ctx) != 0) {
+        replica_fail(r, "the snapshot could not be put in place");
+    } else {
+        refill_installed(r);
+    }
+}
+
+/* The core's view of it. */
+void replica_snapshot_checked(struct replica *r, bool ok)
+{
+    struct install *in = &r->install;
+    if (in->state != INSTALL_CHECKING || r->failed)
+        return;
+    if (r->refill.awaiting) {
+        fill(r, ok);
+        return;
+    }
+    if (!ok || !is_needed(r)) {
+        drop(r, ok ? "it is no longer needed" : "the file is damaged");
+        ack(r, in->from, in->head.last_index, 0); /* Its sender need not wait for us to put it in place. */
+        return;
+    }
+    struct raft_message m;
+    char address[REPLICA_ADDRESS_MAX];
+    memset(&m, 0, sizeof m);
+    struct raft_buffer conf = {in->conf, in->head.conf_len};
+    uint64_t term = raft_current_term(&r->raft);
+    m.type = RAFT_INSTALL_SNAPSHOT;
+    m.server_id = voucher(r);
+    m.server_address = address;
+    replica_address_of(r, m.server_id, address);
+    m.install_snapshot.term = in->head.term > term ? in->head.term : term;
+    m.install_snapshot.last_index = in->head.last_index;
+    m.install_snapshot.last_term = in->head.last_term;
+    m.install_snapshot.conf_index = in->head.conf_index;
+    if (raft_configuration_decode(&conf, &m.install_snapshot.conf) != 0) {
+        replica_fail(r, "out of memory");
+        return;
+    }
+    struct raft_event event = {.type = RAFT_RECEIVE};
+    event.receive.message = &m;
+    uint64_t before = r->snapshots_installed;
+    replica_step(r, &event, NULL);
+    if (!r->failed && r->snapshots_installed == before)
+        drop(r, "the log had reached it already");
+}
+
+static int put_in_place(struct replica *r)
+{
+    struct install *in = &r->install;
+    if (r->owner.snapshot_install(r->owner.ctx) != 0) {
+        replica_fail(r, "the snapshot could not be put in place");
+        return -1;
+    }
+    if (log_reset(r->log, in->head.last_index, in->head.last_term) != 0) {
+        replica_fail(r, "out of memory");
+        return -1;
+    }
+    return 0;
+}
+
+/* Everything here is blocking and in order: the state's file, the log, the core. */
+void install_update(struct replica *r, const struct raft_snapshot_metadata *metadata)
+{
+    struct install *in = &r->install;
+    assert(in->state == INSTALL_CHECKING && metadata->index == in->head.last_index);
+    if (in->head.highest_id != 0) /* The entries that named it never come here. */
+        known_name(&r->known, &in->head.highest_id, 1);
+    if (put_in_place(r) != 0) {
+        struct raft_configuration conf = metadata->configuration;
+        raft_configuration_close(&conf);
+        return;
+    }
+    r->applied = in->head.last_index;
+    r->snapshot_given = in->head.last_index;
+    r->snapshots_installed++;
+    in->state = INSTALL_IDLE;
+    replica_say(r, 2, "installed the snapshot at index %llu", (unsigned long long)in->head.last_index);
+    struct raft_event event = {.type = RAFT_PERSISTED_SNAPSHOT};
+    event.persisted_snapshot.metadata = *metadata;
+    event.persisted_snapshot.last = true;
+    membership_committed(r, &metadata->configuration);
+    if (r->failed)
+        raft_configuration_close(&event.persisted_snapshot.metadata.configuration);
+    else
+        replica_step(r, &event, NULL);
+    if (!r->failed)
+        replica_follow_members(r);
+}
+
+void install_stream(const struct replica *r, struct replica_stream *ret)
+{
+    const struct install *in = &r->install;
+    if (in->state != INSTALL_IDLE)
+        *ret = (struct replica_stream){in->from, in->written, in->head.file_bytes};
+}
+
+void install_release(struct replica *r)
+{
+    struct install *in = &r->install;
+    if (in->file != NULL)
+        in->file_close(in->file);
+    free(in->chunk);
+}

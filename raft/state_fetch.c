@@ -1,0 +1,199 @@
+/* state_fetch.c - a replica without its state: the log begins behind where the owner's state stands, since that was damaged
+ * and put aside, deleted, or replaced by an older one. What the log no longer has is in the others' states only.
+ *
+ *     asks one after another, who leads first --> a snapshot not older than the log's beginning (snapshot_receive.c), checked
+ *          --> put in place --> a start like any other: from that state and the log (start.c)
+ *
+ * Until then the core has not been started: this node neither votes nor acknowledges nor leads, as if it were down, so
+ * that nothing can be promised on the strength of what is not there. Its term, vote and log stay as they are, and
+ * nothing is cut off them. Any committed state that reaches the log is right, whoever has it: so a follower may give
+ * it, too, and a majority can be made again of logs when only one state is left. A crash at any point leads here
+ * again, or to a start with the new state. */
+#include "raft/replica_internal.h"
+#include <stdio.h>
+#include <string.h>
+
+#define REFILL_TICK_MS 100
+#define REFILL_ASK_MS 1000     /* For an answer, and until the next is asked when one cannot help. */
+#define REFILL_SILENCE_MS 5000 /* Between two pieces. */
+#define REFILL_SAY_MS 10000
+
+void refill_begin(struct replica *r)
+{
+    r->refill = (struct refill){.awaiting = true, .least = log_first(r->log) - 1};
+    r->applied = 0;
+    replica_say(r, 1,
+                "the log begins at index %llu, and the state before is missing: fetching it from another node. Until "
+                "then this node neither votes nor serves",
+                (unsigned long long)log_first(r->log));
+}
+
+void replica_rest(struct replica *r, uint64_t ms)
+{
+    r->refill.rests_until_ms = replica_now(r) + ms;
+}
+
+static bool rests(struct replica *r)
+{
+    uint64_t now = replica_now(r), until = r->refill.rests_until_ms;
+    if (now >= until)
+        return false;
+    snprintf(r->refill.words, sizeof r->refill.words,
+             "one after another was damaged soon after it had come, so the next is asked for in %llu s",
+             (unsigned long long)(until - now + 999) / 1000);
+    return true;
+}
+
+bool refill_takes(const struct replica *r, uint64_t from, const struct frame_install *m)
+{
+    const struct install *in = &r->install;
+    return !r->refill.awaiting || (replica_now(r) >= r->refill.rests_until_ms && m->last_index >= r->refill.least &&
+                                   (in->state != INSTALL_FILLING || in->from == from));
+}
+
+/* Who is asked next: the same one while it says that it makes a snapshot; else who leads, as far as we hear, then all
+ * in turn. 0: nobody is linked. */
+static uint64_t whom(struct replica *r)
+{
+    struct refill *f = &r->refill;
+    uint64_t leader = f->leads;
+    if (f->comes && replica_link_up(r, f->asked)) {
+        f->comes = false; /* To be said again. */
+        return f->asked;
+    }
+    f->leads = 0; /* Heard again before its turn comes again, if it still does. */
+    if (leader != 0 && leader != f->asked && replica_link_up(r, leader))
+        return leader;
+    for (size_t i = 1; i <= r->n_peers; i++) {
+        size_t k = (f->turn + i) % r->n_peers;
+        if (!r->up[k])
+            continue;
+        f->turn = k;
+        return r->peers[k];
+    }
+    return 0;
+}
+
+static void ask(struct replica *r)
+{
+    struct frame_wanted w = {.least = r->refill.least, .term = log_term_at(r->log, r->refill.least)};
+    uint8_t buf[FRAME_WANTED_BYTES];
+    size_t len = frame_wanted_encode(&w, buf);
+    r->refill.asked = whom(r);
+    r->refill.patience_ms = replica_now(r) + REFILL_ASK_MS;
+    if (r->refill.asked == 0)
+        snprintf(r->refill.words, sizeof r->refill.words, "no other node can be reached");
+    else
+        r->io->ops->send(r->io, r->refill.asked, FRAME_STATE_WANTED, buf, len, NULL, 0);
+}
+
+static void say_again(struct replica *r)
+{
+    struct refill *f = &r->refill;
+    if (r->install.state != INSTALL_IDLE || replica_now(r) < f->said_ms + REFILL_SAY_MS)
+        return;
+    if (f->said_ms != 0)
+        replica_say(r, 1, "the state is still missing: %s", f->words[0] != '\0' ? f->words : "nobody has answered yet");
+    f->said_ms = replica_now(r);
+}
+
+void refill_timer(struct replica *r)
+{
+    struct install *in = &r->install;
+    uint64_t now = replica_now(r);
+    if (!r->opened) {
+        r->opened = true;
+        replica_follow_members(r);
+    }
+    if (in->state == INSTALL_FILLING && now > in->heard_ms + REFILL_SILENCE_MS)
+        install_peer_down(r, in->from);
+    if (!replica_link_up(r, r->refill.asked))
+        r->refill.patience_ms = now;
+    install_tick(r);
+    if ((in->state == INSTALL_IDLE || in->state == INSTALL_BROKEN) && now >= r->refill.patience_ms && !rests(r))
+        ask(r);
+    say_again(r);
+    r->armed_ms = now + REFILL_TICK_MS;
+    r->io->ops->timer(r->io, r->armed_ms);
+}
+
+/* From who was asked: what may be expected of it. */
+static void answered(struct replica *r, uint64_t from, const struct frame_wanted_answer *a)
+{
+    struct refill *f = &r->refill;
+    unsigned long long node = from, applied = a->applied;
+    if (from != f->asked)
+        return;
+    if (a->code == FRAME_STATE_COMES) {
+        f->comes = true;
+        snprintf(f->words, sizeof f->words, "node %llu makes a snapshot", node);
+    } else if (a->code == FRAME_STATE_BUSY) {
+        snprintf(f->words, sizeof f->words, "node %llu is busy with another snapshot", node);
+    } else if (a->code == FRAME_STATE_BEHIND) {
+        snprintf(f->words, sizeof f->words, "node %llu stands at index %llu, and %llu is needed at least", node,
+                 applied, (unsigned long long)f->least);
+    } else {
+        snprintf(f->words, sizeof f->words, "node %llu has no state to give either", node);
+    }
+}
+
+void refill_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
+{
+    struct frame_wanted wanted;
+    struct frame_wanted_answer answer;
+    switch (kind) {
+    case FRAME_APPEND:
+        r->refill.leads = from;
+        break;
+    case FRAME_INSTALL:
+    case FRAME_SNAPSHOT_CHUNK:
+        install_receive(r, from, kind, payload, len);
+        break;
+    case FRAME_STATE_WANTED:
+        if (frame_wanted_decode(payload, len, &wanted) == 0)
+            refill_answer(r, from, FRAME_STATE_NONE);
+        break;
+    case FRAME_STATE_ANSWER:
+        if (frame_wanted_answer_decode(payload, len, &answer) == 0)
+            answered(r, from, &answer);
+        break;
+    default:
+        break; /* All else is for one who takes part. */
+    }
+}
+
+void refill_answer(struct replica *r, uint64_t to, enum frame_wanted_code code)
+{
+    struct frame_wanted_answer a = {.code = code, .applied = r->applied};
+    uint8_t buf[FRAME_WANTED_BYTES];
+    size_t len = frame_wanted_answer_encode(&a, buf);
+    r->io->ops->send(r->io, to, FRAME_STATE_ANSWER, buf, len, NULL, 0);
+}
+
+/* The state is in its place: from here on it is a start like any other. */
+void refill_installed(struct replica *r)
+{
+    struct install *in = &r->install;
+    char error[256] = "out of memory";
+    struct replica_options o = {.joins = r->joins,
+                                .joined_at = r->joined_at,
+                                .applied = in->head.last_index,
+                                .applied_term = in->head.last_term,
+                                .conf_index = in->head.conf_index,
+                                .conf = in->conf,
+                                .conf_len = in->head.conf_len};
+    r->refill.awaiting = false;
+    r->opened = false;
+    r->applied = o.applied;
+    r->snapshots_installed++;
+    r->refills++;
+    in->state = INSTALL_IDLE;
+    replica_say(r, 2, "the state is here again, as of index %llu, from node %llu", (unsigned long long)o.applied,
+                (unsigned long long)in->from);
+    if (start_core(r, &o, error) != 0) {
+        replica_fail(r, "%s", error);
+        return;
+    }
+    membership_know(r, in->head.highest_id);
+    replica_begin(r);
+}

@@ -1,0 +1,392 @@
+/* test_raft_state_fetch.c - replicas whose state is gone while their log, term and vote are not: they take no part until
+ * another one's state is here, and then as if nothing had been. The fake cluster watches what must never happen.
+ * HOLDFAST_SEED=n runs n alone; HOLDFAST_VERBOSE=1 tells all. */
+#include "tests/support/raft_fixture.h"
+
+#define ELECTED_MS 3000
+#define AGREED_MS 20000
+#define ENTRY_BYTES 200
+#define CHUNKS 4
+#define PACED_CHUNKS 20
+#define CHUNK_BYTES (256u << 10)
+#define SEEDS 12
+
+static struct replica_status status(uint64_t id)
+{
+    struct replica_status s;
+    replica_status(fakecluster_replica(c, id), &s);
+    return s;
+}
+
+static void agree(void)
+{
+    check(fakecluster_until(c, fakecluster_agrees, NULL, AGREED_MS));
+}
+
+static void propose(size_t n)
+{
+    for (size_t k = 0; k < n; k++) {
+        check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+        fakecluster_propose(c, fakecluster_leader(c), ENTRY_BYTES);
+        fakecluster_run(c, 1);
+    }
+}
+
+/* Three that agree, and whose logs have lost their beginnings. */
+static void begin_with(uint64_t with_seed, size_t chunks, uint64_t bytes_per_s)
+{
+    seed = with_seed;
+    struct fakecluster_options o = {.n = 3,
+                                    .seed = seed,
+                                    .state_bytes = (chunks - 1) * CHUNK_BYTES + 1000,
+                                    .snapshot_bytes_per_s = bytes_per_s,
+                                    .checkpoint_ms = 150,
+                                    .keep_entries = 10};
+    c = fakecluster_new(&o);
+    fakecluster_start_all(c);
+    propose(300);
+    agree();
+    fakecluster_run(c, 300);
+    for (uint64_t id = 1; id <= 3; id++)
+        check(status(id).first > 10);
+}
+
+static void begin(uint64_t with_seed)
+{
+    begin_with(with_seed, CHUNKS, 0);
+}
+
+static void lose_state(uint64_t id)
+{
+    fakecluster_crash(c, id);
+    fakedisk_remove(fakecluster_disk(c, id), FAKECLUSTER_STATE);
+}
+
+static bool nobody_waits(struct fakecluster *of, void *ctx)
+{
+    (void)ctx;
+    for (uint64_t id = 1; id <= 3; id++)
+        if (!fakecluster_runs(of, id) || replica_awaits_state(fakecluster_replica(of, id)))
+            return false;
+    return true;
+}
+
+static void a_lost_state_comes_back(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t hurt = 1 + seed % 3; /* The leader, too. */
+    uint64_t term = status(hurt).term, last = status(hurt).last;
+    lose_state(hurt);
+    propose(seed % 2 == 0 ? 0 : 100);
+    fakecluster_start_all(c);
+    check(replica_awaits_state(fakecluster_replica(c, hurt)));
+    check(status(hurt).role == REPLICA_FOLLOWER && status(hurt).leader == 0);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    check(status(hurt).refills == 1 && status(hurt).term >= term && status(hurt).last >= last);
+    propose(20);
+    agree();
+}
+
+/* It would be put aside with the state whose place it took, and the log would not have what it stands for. */
+static void who_distrusts_its_state_takes_no_other(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t hurt = 1 + seed % 3;
+    fakecluster_crash(c, hurt);
+    propose(100); /* More than the others keep. */
+    fakecluster_start_all(c);
+    replica_distrust(fakecluster_replica(c, hurt));
+    uint64_t applied = status(hurt).applied;
+    fakecluster_run(c, 3000);
+    check(status(hurt).receiving.peer == 0 && status(hurt).applied == applied);
+    lose_state(hurt);
+    fakecluster_start_all(c);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    agree();
+}
+
+/* Neither asked for nor taken before its time; then it comes as ever. */
+static void a_node_may_rest_first(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t hurt = 1 + seed % 3, made = fakecluster_counts(c)->snapshots_made;
+    lose_state(hurt);
+    fakecluster_start_all(c);
+    replica_rest(fakecluster_replica(c, hurt), 5000);
+    propose(100);
+    fakecluster_run(c, 4000);
+    check(replica_awaits_state(fakecluster_replica(c, hurt)) && status(hurt).receiving.peer == 0);
+    check(strstr(status(hurt).awaits_words, "so the next is asked for in") != NULL);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    check(fakecluster_counts(c)->snapshots_made > made);
+    agree();
+}
+
+static uint64_t changed_id;
+
+static int change(uint64_t at, enum change_kind kind, uint64_t id, bool dry_run)
+{
+    static char why[CHANGE_WHY_MAX];
+    struct replica_change change = {.kind = kind, .id = id, .address = "elsewhere:1", .dry_run = dry_run};
+    uint64_t index;
+    failure_words = why;
+    return replica_change(fakecluster_replica(c, at), &change, &changed_id, &index, why);
+}
+
+static void lead(uint64_t id)
+{
+    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    if (fakecluster_leader(c) != id)
+        check(replica_transfer(fakecluster_replica(c, fakecluster_leader(c)), id) == 0);
+    fakecluster_run(c, ELECTED_MS);
+    check(fakecluster_leader(c) == id);
+}
+
+/* It is there and speaks, but has no vote to give: no change of members waits for it, and none counts on it. */
+static void who_has_no_state_does_not_count(uint64_t with_seed)
+{
+    begin_with(with_seed, PACED_CHUNKS, PACED_CHUNKS * CHUNK_BYTES / 20); /* All of it in 20 s. */
+    uint64_t hurt = 1 + seed % 3;
+    lose_state(hurt);
+    fakecluster_start_all(c);
+    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    uint64_t before = fakecluster_leader(c), after = 6 - hurt - before;
+    lead(after);
+    check(status(hurt).receiving.peer != 0);
+    check(change(after, CHANGE_ADD, 0, true) == 0);
+    check(change(after, CHANGE_REMOVE, before, true) == CHANGE_EQUORUM);
+    check(change(after, CHANGE_REMOVE, hurt, true) == 0);
+}
+
+/* The entries that named them never come here. */
+static void a_state_tells_of_ids_that_are_gone(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t hurt = 1 + seed % 3;
+    lose_state(hurt);
+    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    check(change(fakecluster_leader(c), CHANGE_ADD, 4, false) == 0);
+    fakecluster_run(c, 500);
+    if (seed % 2 == 0)
+        check(change(fakecluster_leader(c), CHANGE_REMOVE, 4, false) == 0);
+    propose(300);
+    fakecluster_run(c, 500);
+    check(fakecluster_start(c, hurt, NULL) == 0);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    lead(hurt);
+    if (seed % 2 != 0)
+        check(change(hurt, CHANGE_REMOVE, 4, false) == 0);
+    fakecluster_run(c, 500);
+    check(change(hurt, CHANGE_ADD, 0, true) == 0);
+    assert_int_equal(changed_id, 5);
+}
+
+/* In a cluster at rest, where between heartbeats nothing happens but the stream itself. */
+static void a_state_comes_at_the_pace_that_was_set(uint64_t with_seed)
+{
+    begin_with(with_seed, PACED_CHUNKS, 4 * PACED_CHUNKS * CHUNK_BYTES); /* All of it in 250 ms. */
+    uint64_t hurt = 1 + seed % 3;
+    lose_state(hurt);
+    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    fakecluster_run(c, 1000);
+    uint64_t began_ms = fakecluster_now_ms(c);
+    check(fakecluster_start(c, hurt, NULL) == 0);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    uint64_t took_ms = fakecluster_now_ms(c) - began_ms;
+    check(took_ms > 240 && took_ms < 750);
+}
+
+/* Nobody leads, and the one state that is left makes a majority of logs again. */
+static void one_state_is_enough(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t whole = 1 + seed % 3;
+    for (uint64_t id = 1; id <= 3; id++)
+        if (id != whole)
+            lose_state(id);
+    fakecluster_start_all(c);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    propose(20);
+    agree();
+}
+
+/* None is made up: they wait, and say for what, and every log stays as it is. */
+static void without_any_state_all_wait(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t last = status(1).last, first[4];
+    for (uint64_t id = 1; id <= 3; id++) {
+        first[id] = status(id).first;
+        lose_state(id);
+    }
+    fakecluster_start_all(c);
+    fakecluster_run(c, 20000);
+    for (uint64_t id = 1; id <= 3; id++) {
+        check(replica_awaits_state(fakecluster_replica(c, id)));
+        check(status(id).first == first[id] && status(id).last >= last - 1 && status(id).applied == 0);
+        check(strlen(status(id).awaits_words) > 10);
+    }
+}
+
+/* A state that is older than the log's beginning is of no use. */
+static void an_older_state_is_not_taken(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t behind = 1 + seed % 3, hurt = 1 + (seed + 1) % 3, away = 1 + (seed + 2) % 3;
+    fakecluster_crash(c, behind);
+    propose(600);
+    fakecluster_run(c, 300);
+    check(status(hurt).first > 310);
+    fakecluster_crash(c, away);
+    lose_state(hurt);
+    check(fakecluster_start(c, behind, NULL) == 0);
+    check(fakecluster_start(c, hurt, NULL) == 0);
+    fakecluster_run(c, 10000);
+    check(replica_awaits_state(fakecluster_replica(c, hurt)));
+    check(strstr(status(hurt).awaits_words, "stands at index") != NULL);
+    fakecluster_start_all(c);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    agree();
+}
+
+/* Nobody but who cut its log there knows any more that the entries before are committed; and it has no vote. */
+static void who_has_no_state_tells_what_is_committed(uint64_t with_seed)
+{
+    seed = with_seed;
+    struct fakecluster_options o = {.n = 3, .seed = seed, .state_bytes = CHUNK_BYTES, .keep_entries = 10};
+    uint64_t behind = 1 + seed % 3, hurt = 1 + (seed + 1) % 3;
+    c = fakecluster_new(&o);
+    fakecluster_start_all(c);
+    propose(50);
+    agree();
+    fakecluster_checkpoint(c, behind);
+    propose(600);
+    agree();
+    fakecluster_checkpoint(c, hurt);
+    fakecluster_run(c, 300);
+    check(status(hurt).first > 100);
+    for (uint64_t id = 1; id <= 3; id++)
+        fakecluster_crash(c, id);
+    fakedisk_remove(fakecluster_disk(c, hurt), FAKECLUSTER_STATE);
+    check(fakecluster_start(c, behind, NULL) == 0 && status(behind).applied < 100);
+    check(fakecluster_start(c, hurt, NULL) == 0);
+    check(fakecluster_until(c, fakecluster_has_leader, NULL, AGREED_MS));
+    propose(20);
+    fakecluster_start_all(c);
+    agree();
+}
+
+/* The power goes: at the one who gives, or the one who gets, before, amid and behind the transfer. */
+static void power_fails_anywhere(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t hurt = 1 + seed % 3;
+    lose_state(hurt);
+    if (seed % 4 == 0)
+        fakecluster_crash_installing(c, hurt);
+    fakecluster_start_all(c);
+    for (int k = 0; k < 6; k++) {
+        fakecluster_run(c, fakecluster_random(c, 60));
+        uint64_t id = 1 + fakecluster_random(c, 3);
+        if (fakecluster_runs(c, id))
+            fakecluster_crash(c, id);
+        fakecluster_run(c, fakecluster_random(c, 20));
+        fakecluster_start_all(c);
+    }
+    fakecluster_calm(c);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    propose(20);
+    agree();
+}
+
+static void a_damaged_snapshot_is_not_taken(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t hurt = 1 + seed % 3;
+    lose_state(hurt);
+    fakecluster_damage(c, hurt, 2);
+    fakecluster_start_all(c);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    check(fakecluster_counts(c)->damaged == 2);
+    agree();
+}
+
+static void links_fail_meanwhile(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t hurt = 1 + seed % 3;
+    lose_state(hurt);
+    fakecluster_weather(c)->loss_ppm = 100000;
+    fakecluster_start_all(c);
+    for (int k = 0; k < 8; k++) {
+        fakecluster_run(c, fakecluster_random(c, 100));
+        fakecluster_break(c, 1 + fakecluster_random(c, 3), hurt);
+        fakecluster_break(c, hurt, 1 + fakecluster_random(c, 3));
+    }
+    fakecluster_calm(c);
+    check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
+    agree();
+}
+
+/* A leader whose state is not trusted serves and proposes nothing, hands over, and does not stand again. */
+static void a_distrusted_leader_only_hands_over(uint64_t with_seed)
+{
+    begin(with_seed);
+    uint64_t old = fakecluster_leader(c), ticket;
+    struct replica *r = fakecluster_replica(c, old);
+    uint64_t applied = status(old).applied;
+    replica_distrust(r);
+    check(!replica_ready(r) && fakecluster_propose(c, old, ENTRY_BYTES) != 0);
+    check(replica_read(r, &ticket) == REPLICA_ENOTLEADER);
+    check(replica_transfer(r, 0) == 0);
+    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    check(fakecluster_leader(c) != old);
+    propose(50);
+    check(status(old).applied == applied);
+    fakecluster_crash(c, fakecluster_leader(c));
+    fakecluster_run(c, 5000);
+    check(status(old).role == REPLICA_FOLLOWER);
+}
+
+#define SCENARIO(name)                                                                                                 \
+    static void test_##name(void **state)                                                                              \
+    {                                                                                                                  \
+        (void)state;                                                                                                   \
+        for_seeds(SEEDS, name);                                                                                        \
+    }
+SCENARIO(a_lost_state_comes_back)
+SCENARIO(who_distrusts_its_state_takes_no_other)
+SCENARIO(a_node_may_rest_first)
+SCENARIO(a_state_comes_at_the_pace_that_was_set)
+SCENARIO(who_has_no_state_does_not_count)
+SCENARIO(a_state_tells_of_ids_that_are_gone)
+SCENARIO(one_state_is_enough)
+SCENARIO(without_any_state_all_wait)
+SCENARIO(an_older_state_is_not_taken)
+SCENARIO(who_has_no_state_tells_what_is_committed)
+SCENARIO(power_fails_anywhere)
+SCENARIO(a_damaged_snapshot_is_not_taken)
+SCENARIO(links_fail_meanwhile)
+SCENARIO(a_distrusted_leader_only_hands_over)
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_teardown(test_##name, clean)
+    const struct CMUnitTest tests[] = {
+        TEST(a_lost_state_comes_back),
+        TEST(who_distrusts_its_state_takes_no_other),
+        TEST(a_node_may_rest_first),
+        TEST(a_state_comes_at_the_pace_that_was_set),
+        TEST(who_has_no_state_does_not_count),
+        TEST(a_state_tells_of_ids_that_are_gone),
+        TEST(one_state_is_enough),
+        TEST(without_any_state_all_wait),
+        TEST(an_older_state_is_not_taken),
+        TEST(who_has_no_state_tells_what_is_committed),
+        TEST(power_fails_anywhere),
+        TEST(a_damaged_snapshot_is_not_taken),
+        TEST(links_fail_meanwhile),
+        TEST(a_distrusted_leader_only_hands_over),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
