@@ -6,12 +6,12 @@
  *
  * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew.
  * Exit statuses are in exit.h. */
-#include "node/config.h"
-#include "node/exit.h"
-#include "node/http.h"
-#include "node/log.h"
-#include "node/node.h"
-#include "node/server.h"
+#include "node/settings/config.h"
+#include "node/logging/exit.h"
+#include "node/monitor/http.h"
+#include "node/logging/log.h"
+#include "node/member/node.h"
+#include "node/conn/server.h"
 #include "node/whereabouts.h"
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* whereabouts.c - each address is looked up and bound to with any port: whether the right one is free is for those who
  * listen to find out. */
 #include "node/whereabouts.h"
-#include "node/log.h"
+#include "node/logging/log.h"
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
  * Invariants: between calls the connection holds no answer that is still owed; after any failure in the middle of
  * one the connection is closed. Failure: every way out that is not 0 leaves a sentence in c->message. */
 #include "node/client/client.h"
-#include "node/client/keeper.h"
+#include "node/client/keepalive.h"
 #include "node/client/pulse.h"
 #include <assert.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
  * stopped, or whose machine is gone, closes no connection. It is asked for something small now and then, on a
  * connection of its own. */
 #pragma once
-#include "node/client/seat.h"
+#include "node/client/leader_conn.h"
 
 struct pulse {
     struct channel channel;  /* To the node where the seat is. */

@@ -40,7 +40,7 @@ enum outcome_tag {
     OUTCOME_SET = 'e',
 };
 
-/* Why a command changed nothing. node/reply.c has the words; part of the peer wire: append only. */
+/* Why a command changed nothing. node/dispatch/reply.c has the words; part of the peer wire: append only. */
 enum refusal {
     REFUSAL_WRONGTYPE = 1,   /* The key holds another kind of value. */
     REFUSAL_NOT_INTEGER,     /* "value is not an integer or out of range" */

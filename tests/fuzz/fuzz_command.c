@@ -1,10 +1,10 @@
 /* fuzz_command.c - from a client's bytes to the state: requests are parsed, looked up, encoded, decoded, applied or
  * read, and answered. Whatever a client says, the encoder makes no command that the state does not know what to do
  * with. Input: requests, inline or not. */
-#include "node/commands.h"
-#include "node/reply.h"
+#include "node/dispatch/table.h"
+#include "node/dispatch/reply.h"
 #include "node/resp/value.h"
-#include "node/scripts.h"
+#include "node/commands/scripts.h"
 #include "tests/fuzz/fuzz_store.h"
 
 #define REQUESTS_MAX 64

@@ -1,6 +1,6 @@
 /* fuzz_config.c - settings of a file, as somebody types them. What is taken can be written down and read again.
  * Input: the file. */
-#include "node/config.h"
+#include "node/settings/config.h"
 #include "tests/fuzz/fuzz_store.h"
 
 static void write_file(const char *path, const uint8_t *bytes, size_t len)

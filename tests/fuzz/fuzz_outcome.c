@@ -1,6 +1,6 @@
 /* fuzz_outcome.c - what commands answered, as a peer may send it: what has a length can be walked and told to clients
  * in both protocols, as one whole reply. */
-#include "node/reply.h"
+#include "node/dispatch/reply.h"
 #include "node/resp/value.h"
 #include "store/language/outcome.h"
 #include "tests/fuzz/fuzz.h"

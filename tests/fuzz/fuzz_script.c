@@ -1,9 +1,9 @@
 /* fuzz_script.c - any text as a script, run by two states that know the real commands: it ends within its bounds, it
  * answers one whole value, both states come out the same, and what is on disk adds up. Where a bound stops it nothing
  * has changed. Input: the script. */
-#include "node/reply.h"
+#include "node/dispatch/reply.h"
 #include "node/resp/value.h"
-#include "node/scripts.h"
+#include "node/commands/scripts.h"
 #include "tests/fuzz/fuzz_store.h"
 #include <sys/stat.h>
 

@@ -127,7 +127,7 @@ breach|store/a.c|#include <uv.h>
 breach|store/a.c|#include <lua.h>
 breach|store/a.c|#include <sys/socket.h>
 breach|store/a.c|uint64_t t = time(NULL);
-breach|store/a.c|#  include "node/conn.h"
+breach|store/a.c|#  include "node/conn/conn.h"
 breach|raft/a.c|#include "store/store.h"
 breach|raft/a.c|#include <sqlite3.h>
 breach|raft/log/log.c|#include <openssl/ssl.h>
@@ -135,10 +135,10 @@ breach|node/a.c|#include <raft.h>
 breach|node/a.c|#include <raft/uv.h>
 breach|node/a.c|#include <sqlite3.h>
 breach|node/a.c|#include "node/client/client.h"
-breach|node/resp/a.c|#include "node/conn.h"
+breach|node/resp/a.c|#include "node/conn/conn.h"
 breach|node/resp/a.h|#include <uv.h>
 breach|node/client/a.c|#include "store/language/command.h"
-breach|node/ctl/a.c|#include "node/node.h"
+breach|node/ctl/a.c|#include "node/member/node.h"
 breach|node/ctl/a.c|#include <lua.h>
 breach|lua/core.c|#include "store/language/command.h"
 breach|node/a.c|#include "conn.h"
@@ -156,7 +156,7 @@ fine|store/a.c|#include <sqlite3.h>
 fine|raft/link_tls.c|#include <openssl/ssl.h>
 fine|node/a.c|#include "store/language/command.h"
 fine|node/a.c|#include "node/resp/resp.h"
-fine|node/ui/a.c|#include "node/node.h"
+fine|node/ui/a.c|#include "node/member/node.h"
 fine|node/client/a.c|#include <sys/socket.h>
 fine|lua/core.c|#include <lauxlib.h>
 fine|lua/core.c|#include "node/client/client.h"

@@ -10,7 +10,7 @@
 #include "tests/sim/peek.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
-#include "node/scripts.h"
+#include "node/commands/scripts.h"
 #include "raft/link/frames.h"
 #include <stddef.h>
 #include <limits.h>

@@ -2,7 +2,7 @@
 #include "tests/sim/words.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
-#include "node/config.h"
+#include "node/settings/config.h"
 #include <string.h>
 
 #define WORDS_MAX 24

@@ -1,6 +1,6 @@
 /* words.h - requests as a user types them, encoded by the command table as a connection's are. */
 #pragma once
-#include "node/commands.h"
+#include "node/dispatch/table.h"
 
 #define DIGITS_N 8
 

@@ -10,9 +10,9 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"
-#include "node/conn.h"
-#include "node/listeners.h"
-#include "node/node.h"
+#include "node/conn/conn.h"
+#include "node/listeners/listeners.h"
+#include "node/member/node.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

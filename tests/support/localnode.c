@@ -1,13 +1,13 @@
 /* localnode.c - two queues of encoded commands; each command becomes a batch of its own when its turn comes. */
 #include "tests/support/localnode.h"
-#include "node/changes.h"
-#include "node/tokens.h"
-#include "node/listeners.h"
-#include "node/waiters.h"
-#include "node/scripts.h"
-#include "node/marks.h"
-#include "node/rebuffs.h"
-#include "node/scrubber.h"
+#include "node/cluster/member_changes.h"
+#include "node/cluster/tokens.h"
+#include "node/listeners/listeners.h"
+#include "node/listeners/lock_waiters.h"
+#include "node/commands/scripts.h"
+#include "node/cluster/marks.h"
+#include "node/member/refused_peers.h"
+#include "node/member/scrubber.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,9 +2,9 @@
  * waits, limits, breakers, scripts, transactions - when memory or the disk fails at any call: an entry is answered as
  * ever, or the state says that it cannot go on; the log then brings it to where it would have been. The commands are
  * encoded by the table, as a node does it, and that is not under test here. */
-#include "node/commands.h"
-#include "node/config.h"
-#include "node/scripts.h"
+#include "node/dispatch/table.h"
+#include "node/settings/config.h"
+#include "node/commands/scripts.h"
 #include "tests/support/store_fixture.h"
 #include "tests/sweep/sweep.h"
 

@@ -1,5 +1,5 @@
 /* test_node_config.c - where values come from, what is refused and with which words. */
-#include "node/config.h"
+#include "node/settings/config.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>

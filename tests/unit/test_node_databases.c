@@ -1,8 +1,8 @@
 /* test_node_databases.c - sixteen databases with keys of their own, by the commands that users have: each against a
  * model, through flushes and a store opened anew. HOLDFAST_SEED replays a run. */
-#include "node/commands.h"
-#include "node/config.h"
-#include "node/scripts.h"
+#include "node/dispatch/table.h"
+#include "node/settings/config.h"
+#include "node/commands/scripts.h"
 #include "tests/support/store_coord.h"
 #include <sqlite3.h>
 

@@ -1,6 +1,6 @@
 /* test_node_reply.c - outcomes as RESP2 and RESP3, malformed ones, refusals, and the table of commands itself. */
-#include "node/commands.h"
-#include "node/reply.h"
+#include "node/dispatch/table.h"
+#include "node/dispatch/reply.h"
 #include "store/language/outcome.h"
 #include <stdarg.h>
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* test_node_requests.c - requests of a node that follows, and what its leader says to them. The replica and the
  * connections are these few lines: frames that are sent are kept, answers are written down in the order they come. */
-#include "node/queue.h"
+#include "node/cluster/requests_internal.h"
 #include "store/bytes/little.h"
 #include <setjmp.h>
 #include <stdarg.h>

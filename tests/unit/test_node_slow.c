@@ -1,9 +1,9 @@
 /* test_node_slow.c - what is kept of slow requests: their words, where the time went, spikes; and how SLOWLOG and
  * LATENCY tell it. */
 #include "tests/support/seed.h"
-#include "node/commands.h"
-#include "node/pace.h"
-#include "node/slow.h"
+#include "node/dispatch/table.h"
+#include "node/cluster/pace.h"
+#include "node/conn/slow.h"
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* test_node_stall.c - only a disk that is waited for, and does nothing, is silent. */
-#include "node/stall.h"
+#include "node/member/stall.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

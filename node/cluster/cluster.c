@@ -1,0 +1,746 @@
+/* cluster.c - down: batches are proposed to the replica. Up: each committed entry is applied to the store, and what it
+ * came to goes to the connections that asked (requests.c) or, when another node gathered the batch, to that node.
+ *
+ * The replicated clock: clock.h. A leader goes on with the count it had when it became ready, stamps entries with it,
+ * and tells the others of it.
+ *
+ * Failure: an entry that cannot be applied, or a disk that fails, ends the node at once. The log has everything that
+ * was acknowledged; going on could only tell two stories. A state that is damaged ends it, too, but in order: it hands
+ * over what it leads, and starts again without that state, which it gets from another node (raft/state_fetch.c). */
+#include "node/cluster/cluster.h"
+#include "store/bytes/little.h"
+#include <assert.h>
+#include <endian.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define EVENT_BYTES 16
+#define CLUSTER_CLOCK_MS 1000          /* The others are told so often what the leader's clock shows. */
+#define CLUSTER_TICK_MS 1000           /* Without traffic the clock still moves, so that far expiries come into view. */
+#define CLUSTER_DIRTY_LEAST (1u << 20) /* Less is not worth hurrying for. */
+#define CLUSTER_DUE_BATCH 1000         /* Rows named by one expiry entry: more would hold up the commands behind it. */
+
+/* All that there is of it is kept where it is, for there is no other one to be had. */
+static void condemn_the_only_one(struct cluster *c, const char *why)
+{
+    char text[400];
+    snprintf(text, sizeof text,
+             "the state is damaged, and no other node has one: the file " STORE_FILE
+             " is left as it is (docs/OPERATING.md, 'A node alone'): %s",
+             why);
+    c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, text);
+}
+
+void cluster_condemn(struct cluster *c, const char *why)
+{
+    char text[400];
+    if (c->damaged)
+        return;
+    c->damaged = true;
+    if (replica_is_alone(c->replica)) {
+        condemn_the_only_one(c, why);
+        return;
+    }
+    store_condemn(c->store, why);
+    replica_distrust(c->replica);
+    snprintf(text, sizeof text, "the state of this node is not to be trusted, and will be replaced: %s", why);
+    c->owner.log(c->owner.ctx, 0, text);
+    c->owner.damaged(c->owner.ctx, why);
+}
+
+/* A state that is damaged is replaced; of anything else the node dies. */
+static void store_failed(struct cluster *c, int rc)
+{
+    const char *words = store_error(c->store);
+    if (store_is_damaged(c->store))
+        cluster_condemn(c, words);
+    else
+        c->owner.die(c->owner.ctx,
+                     rc == STORE_EIO || rc == STORE_EDENIED ? NODE_EXIT_DISK
+                     : rc == STORE_ENOMEM                   ? NODE_EXIT_INTERNAL
+                                                            : NODE_EXIT_DATA_DIR,
+                     words != NULL && *words != '\0' ? words : "the state cannot be changed any more");
+}
+
+/* ---- Clock ---- */
+
+static uint64_t now_ms(const struct cluster *c)
+{
+    return c->owner.now_ms(c->owner.ctx);
+}
+
+/* For measuring only: nothing is decided by it. */
+static uint64_t now_us(void *ctx)
+{
+    struct cluster *c = ctx;
+    return c->io->ops->now_us(c->io);
+}
+
+/* Not the loop's time: that is when its turn began, and a turn may last. A stamp that is taken in at its end is
+ * younger, and the time between would count twice. */
+static uint64_t clock_now_ms(const struct cluster *c)
+{
+    return c->io->ops->now_ms(c->io);
+}
+
+uint64_t cluster_clock_ms(const struct cluster *c)
+{
+    return clock_now(&c->clock, clock_now_ms(c));
+}
+
+/* Count on from the stamp that the state stands at. */
+static void clock_set(struct cluster *c)
+{
+    clock_stamped(&c->clock, store_clock_ms(c->store), store_applied_term(c->store), clock_now_ms(c));
+}
+
+static void tell_clock(struct cluster *c, uint64_t peer)
+{
+    uint8_t head[16];
+    little_put_u64(head, replica_term(c->replica));
+    little_put_u64(head + 8, cluster_clock_ms(c));
+    replica_send(c->replica, peer, PEER_CLOCK, head, sizeof head, NULL, 0);
+}
+
+static void tell_clocks(struct cluster *c)
+{
+    struct replica_status s;
+    if (!replica_ready(c->replica) || clock_now_ms(c) < c->clock_told_ms + CLUSTER_CLOCK_MS)
+        return;
+    c->clock_told_ms = clock_now_ms(c);
+    replica_status(c->replica, &s);
+    for (size_t i = 0; i < s.n_members; i++)
+        if (s.members[i].member.id != c->id && s.members[i].link_up)
+            tell_clock(c, s.members[i].member.id);
+}
+
+/* Only who leads in a term says this of it; a node that was just started may not know yet that it does. */
+static void hear_clock(struct cluster *c, const uint8_t *payload, size_t len)
+{
+    if (len == 16 && little_u64(payload) >= replica_term(c->replica))
+        clock_told(&c->clock, little_u64(payload + 8), little_u64(payload), clock_now_ms(c));
+}
+
+static void on_stamp(void *ctx, uint8_t *payload, size_t len)
+{
+    struct cluster *c = ctx;
+    assert(len >= BATCH_HEADER_BYTES);
+    batch_stamp(payload, cluster_clock_ms(c));
+}
+
+/* ---- Events: those who wait here are told at once, and those who wait elsewhere by a frame ---- */
+
+/* Without memory the others find out with their next entry. */
+static void note_event(struct cluster *c, const struct store_event *e)
+{
+    if (replica_leader(c->replica) != c->id)
+        return;
+    if (c->events_cap - c->events_len < EVENT_BYTES) {
+        size_t cap = c->events_cap == 0 ? 16 * EVENT_BYTES : 2 * c->events_cap;
+        uint8_t *grown = realloc(c->events, cap);
+        if (grown == NULL)
+            return;
+        c->events = grown;
+        c->events_cap = cap;
+    }
+    uint64_t event[2] = {htole64((uint64_t)e->kind), htole64(e->token)};
+    memcpy(c->events + c->events_len, event, sizeof event);
+    c->events_len += sizeof event;
+}
+
+static void on_event(void *ctx, const struct store_event *e)
+{
+    struct cluster *c = ctx;
+    char text[512];
+    if (e->kind != STORE_LOCK_BROKEN) {
+        waiters_changed(&c->requests.waiters, e);
+        if (e->kind != STORE_ASKED_AGAIN)
+            note_event(c, e);
+        return;
+    }
+    snprintf(text, sizeof text, "lock %.*s was broken by %.*s%s%.*s", (int)(e->name.len < 128 ? e->name.len : 128),
+             (const char *)e->name.base, (int)(e->who.len < 128 ? e->who.len : 128), (const char *)e->who.base,
+             e->reason.len > 0 ? ": " : "", (int)(e->reason.len < 200 ? e->reason.len : 200),
+             (const char *)e->reason.base);
+    c->owner.log(c->owner.ctx, 1, text);
+}
+
+/* ---- Applying ---- */
+
+static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const uint8_t *payload, size_t len)
+{
+    struct batch_header h;
+    enum store_applied became = STORE_APPLIED;
+    c->outcomes.len = 0;
+    c->outcomes.failed = false;
+    c->events_len = 0;
+    if (batch_header_decode(payload, len, &h) != 0) {
+        c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, "a committed entry is not a batch that this version can read");
+        return;
+    }
+    listeners_begin(&c->listeners);
+    uint64_t begun_us = now_us(c);
+    trace_committed(&c->requests, index, begun_us);
+    int rc = store_apply(c->store, index, term, payload, len, &c->outcomes, &became);
+    uint64_t done_us = now_us(c);
+    histogram_record(&c->requests.apply_times, done_us - begun_us);
+    if (rc != 0 || c->outcomes.failed) {
+        store_failed(c, rc != 0 ? rc : STORE_ENOMEM);
+        return;
+    }
+    bool ours = h.node == c->id && h.start == c->start;
+    if (ours && became == STORE_APPLIED)
+        requests_applied(&c->requests, h.seq, c->outcomes.base, c->outcomes.len, begun_us, done_us);
+    else if (ours && became == STORE_OUT_OF_ORDER)
+        route_gap(&c->requests);
+    else if (h.node != 0 && became == STORE_APPLIED && replica_leader(c->replica) == c->id)
+        route_answer(&c->requests, &h, index, done_us, &c->outcomes);
+    if (c->events_len > 0)
+        route_events(&c->requests, c->events, c->events_len);
+    listeners_end(&c->listeners);
+    c->requests.duplicates += became == STORE_DUPLICATE;
+}
+
+static void on_apply(void *ctx, uint64_t index, uint64_t term, enum log_type type, const uint8_t *payload, size_t len)
+{
+    struct cluster *c = ctx;
+    if (type == LOG_COMMAND)
+        apply_batch(c, index, term, payload, len);
+    else if (type == LOG_BARRIER)
+        store_skip(c->store, index, term);
+    else if (store_configure(c->store, index, term, payload, len) != 0)
+        store_failed(c, STORE_ENOMEM);
+    if (c->damaged)
+        return;
+    compare_applied(&c->compare, index, store_fingerprint(c->store));
+    marks_note(&c->marks, index, store_hash(c->store));
+    if (type == LOG_COMMAND && !c->was_ready)
+        clock_set(c);
+}
+
+/* ---- Deadlines: the leader names what is due; the state decides ---- */
+
+static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
+{
+    batch_set_count(buf->base, n);
+    struct blob *blob = blob_own(buf->base, buf->len);
+    if (blob == NULL)
+        return; /* Tried again at the next turn. */
+    *buf = (struct command_buf){0};
+    struct replica_status status;
+    if (replica_propose(c->replica, blob) == 0) {
+        replica_status(c->replica, &status);
+        c->expiry_index = status.last;
+    }
+    blob_unref(blob);
+}
+
+static bool may_expire(const struct cluster *c)
+{
+    return replica_ready(c->replica) && store_applied(c->store) >= c->expiry_index;
+}
+
+void cluster_expire(struct cluster *c)
+{
+    uint64_t clock = cluster_clock_ms(c);
+    if (!may_expire(c))
+        return;
+    bool due = store_next_due_ms(c->store) <= clock;
+    if (!due && (!store_has_deadlines(c->store) || clock < store_clock_ms(c->store) + CLUSTER_TICK_MS))
+        return;
+    struct command_buf buf = {0};
+    batch_begin(&buf, 0, 0, 0);
+    uint32_t n = due ? store_due(c->store, clock, CLUSTER_DUE_BATCH, &buf) : 1;
+    if (!due)
+        command_add(&buf, OP_TICK, 0, NULL, 0, NULL, 0);
+    if (n > 0 && !buf.failed)
+        propose_own(c, &buf, n); /* Otherwise the state has only moved its view of the future; ask again. */
+    command_buf_release(&buf);
+}
+
+uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
+{
+    if (!may_expire(c))
+        return UINT64_MAX;
+    uint64_t at = store_next_due_ms(c->store), clock = cluster_clock_ms(c);
+    return at == UINT64_MAX ? UINT64_MAX : at > clock ? at - clock : 0;
+}
+
+/* ---- What the replica asks ---- */
+
+static void on_changed(void *ctx)
+{
+    static const char *const roles[] = {"follower", "candidate", "leader"};
+    struct cluster *c = ctx;
+    bool ready = replica_ready(c->replica);
+    struct replica_status s;
+    char text[160], leader[40] = "no leader";
+    if (ready && !c->was_ready) {
+        c->expiry_index = 0;
+        clock_lead(&c->clock, replica_term(c->replica), clock_now_ms(c));
+    }
+    c->was_ready = ready;
+    replica_status(c->replica, &s);
+    if (s.leader != 0)
+        snprintf(leader, sizeof leader, "leader: node %llu", (unsigned long long)s.leader);
+    snprintf(text, sizeof text, "%s in term %llu; %s%s", roles[s.role], (unsigned long long)s.term, leader,
+             s.ready ? ", ready" : "");
+    c->owner.log(c->owner.ctx, 2, text);
+    route_changed(&c->requests);
+}
+
+/* ---- Join tokens: every member is to know them, so that a new node may ask any ---- */
+
+static void tell_tokens(struct cluster *c, uint64_t peer)
+{
+    uint8_t frame[TOKEN_FRAME_BYTES];
+    for (size_t i = 0; i < TOKENS_MAX; i++)
+        if (tokens_tell(&c->tokens, i, now_ms(c), frame))
+            replica_send(c->replica, peer, PEER_TOKEN, frame, sizeof frame, NULL, 0);
+}
+
+void cluster_tell_tokens(struct cluster *c)
+{
+    struct replica_status s;
+    replica_status(c->replica, &s);
+    for (size_t i = 0; i < s.n_members; i++)
+        if (s.members[i].member.id != c->id)
+            tell_tokens(c, s.members[i].member.id);
+}
+
+/* ---- Who listens where ---- */
+
+struct to_peer {
+    struct cluster *c;
+    uint64_t id;
+};
+
+static void send_listens(void *ctx, const uint8_t *frame, size_t len)
+{
+    const struct to_peer *to = ctx;
+    replica_send(to->c->replica, to->id, PEER_LISTENS, frame, len, NULL, 0);
+}
+
+static void introduce_listeners(struct cluster *c, uint64_t peer, bool asks)
+{
+    audience_introduce(&c->listeners.pubsub, asks, send_listens, &(struct to_peer){c, peer});
+}
+
+static void hear_listens(struct cluster *c, uint64_t from, const uint8_t *payload, size_t len)
+{
+    if (audience_hear(&c->listeners.audience, from, payload, len))
+        introduce_listeners(c, from, false);
+}
+
+static void send_listens_to_all(void *ctx, const uint8_t *frame, size_t len)
+{
+    struct cluster *c = ctx;
+    struct replica_status s;
+    replica_status(c->replica, &s);
+    for (size_t i = 0; i < s.n_members; i++)
+        if (s.members[i].member.id != c->id && s.members[i].link_up)
+            send_listens(&(struct to_peer){c, s.members[i].member.id}, frame, len);
+}
+
+/* ---- Peers ---- */
+
+static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
+{
+    struct cluster *c = ctx;
+    if (kind == PEER_CHANGE || kind == PEER_CHANGE_ANSWER)
+        changes_message(&c->changes, from, kind, payload, len);
+    else if (kind == PEER_COMPARE || kind == PEER_COMPARED || kind == PEER_VERDICT)
+        compare_message(&c->compare, from, kind, payload, len);
+    else if (kind == PEER_CLOCK)
+        hear_clock(c, payload, len);
+    else if (kind == PEER_LISTENS)
+        hear_listens(c, from, payload, len);
+    else if (kind == PEER_TOKEN)
+        tokens_hear(&c->tokens, payload, len, now_ms(c));
+    else
+        route_message(&c->requests, from, kind, payload, len);
+}
+
+static void on_link(void *ctx, uint64_t peer, bool up)
+{
+    struct cluster *c = ctx;
+    if (up)
+        tell_tokens(c, peer);
+    if (up && replica_ready(c->replica))
+        tell_clock(c, peer);
+    if (up)
+        introduce_listeners(c, peer, true);
+    else
+        audience_forget(&c->listeners.audience, peer);
+    route_changed(&c->requests);
+}
+
+static void on_read_ready(void *ctx, uint64_t ticket, bool ok)
+{
+    struct cluster *c = ctx;
+    changes_read_ready(&c->changes, ticket, ok);
+    route_read_ready(&c->requests, ticket, ok);
+}
+
+static void on_failed(void *ctx, const char *why)
+{
+    struct cluster *c = ctx;
+    c->owner.die(c->owner.ctx, NODE_EXIT_DISK, why);
+}
+
+static void on_expelled(void *ctx, const char *why)
+{
+    struct cluster *c = ctx;
+    c->owner.die(c->owner.ctx, NODE_EXIT_EXPELLED, why);
+}
+
+static void on_log(void *ctx, int level, const char *text)
+{
+    struct cluster *c = ctx;
+    c->owner.log(c->owner.ctx, level, text);
+}
+
+/* ---- Snapshots ---- */
+
+/* A copy of the state file: that is to have what was applied when it was asked for, as the file may lag far behind. */
+static void make_snapshot_when_flushed(struct cluster *c)
+{
+    if (c->snapshot_least == 0)
+        return;
+    if (store_durable(c->store) < c->snapshot_least) {
+        store_checkpoint_soon(c->store);
+        return;
+    }
+    c->snapshot_least = 0;
+    if (c->owner.make_snapshot(c->owner.ctx) != 0)
+        replica_snapshot_made(c->replica, NULL);
+}
+
+static void on_snapshot_make(void *ctx)
+{
+    struct cluster *c = ctx;
+    c->snapshot_least = store_applied(c->store);
+    make_snapshot_when_flushed(c);
+}
+
+/* With it goes the list of members that is in it, whatever has become of them since. */
+void cluster_snapshot_made(struct cluster *c, bool ok, const struct snapshot_info *made)
+{
+    if (!ok) {
+        replica_snapshot_made(c->replica, NULL);
+        return;
+    }
+    struct replica_snapshot s = {made->applied, made->applied_term, made->conf_index,
+                                 made->bytes,   made->conf,         made->conf_len};
+    replica_snapshot_made(c->replica, &s);
+}
+
+static void on_snapshot_check(void *ctx)
+{
+    struct cluster *c = ctx;
+    if (c->owner.check_snapshot(c->owner.ctx) != 0)
+        replica_snapshot_checked(c->replica, false);
+}
+
+void cluster_snapshot_checked(struct cluster *c, bool ok)
+{
+    replica_snapshot_checked(c->replica, ok);
+}
+
+static int on_snapshot_install(void *ctx)
+{
+    struct cluster *c = ctx;
+    int rc = store_install(c->store);
+    if (rc != 0) {
+        on_log(c, 0, store_error(c->store));
+        return rc;
+    }
+    uint64_t start = 0, seq = 0;
+    store_origin(c->store, c->id, &start, &seq);
+    if (start == c->start)
+        requests_skipped(&c->requests, seq);
+    waiters_recheck(&c->requests.waiters);
+    listeners_recheck(&c->listeners);
+    c->checkpointed = 0;
+    marks_forget(&c->marks);
+    compare_forget(&c->compare);
+    compare_applied(&c->compare, store_applied(c->store), store_fingerprint(c->store));
+    clock_set(c);
+    return 0;
+}
+
+/* ---- Turns ---- */
+
+/* Whoever leads without disk space refuses writes that another one could take. */
+static void give_way(struct cluster *c)
+{
+    uint64_t to = c->compare.roomy;
+    if (to == 0 || !replica_ready(c->replica) || replica_has_reserve(c->replica))
+        return;
+    c->compare.roomy = 0; /* To be named again before it is asked again. */
+    on_log(c, 1, "short of disk space: another node that has some is to lead");
+    replica_transfer(c->replica, to);
+}
+
+void cluster_apply(struct cluster *c)
+{
+    replica_apply(c->replica);
+}
+
+void cluster_flush(struct cluster *c)
+{
+    replica_set_claim(c->replica, store_space_wanted(c->store));
+    changes_flush(&c->changes);
+    audience_tell(&c->listeners.audience, send_listens_to_all, c);
+    route_flush(&c->requests);
+    replica_reads_flush(c->replica);
+}
+
+void cluster_poll_store(struct cluster *c)
+{
+    if (c->damaged)
+        return;
+    int rc = store_poll(c->store, now_ms(c));
+    if (rc != 0) {
+        store_failed(c, rc);
+        return;
+    }
+    make_snapshot_when_flushed(c);
+    uint64_t durable = store_durable(c->store);
+    if (durable <= c->checkpointed)
+        return;
+    c->checkpointed = durable;
+    replica_checkpoint(c->replica, durable, store_durable_term(c->store));
+}
+
+/* What lags behind the log wants space to be written one day: on a disk that is filling up it may not grow so far that
+ * writes are refused for it. */
+static bool space_runs_short(const struct cluster *c)
+{
+    return store_dirty_bytes(c->store) > CLUSTER_DIRTY_LEAST &&
+           store_space_wanted(c->store) > replica_free_bytes(c->replica) / 4;
+}
+
+/* On a full disk even deleted rows need some, to give more of it back. */
+static void make_room(struct cluster *c)
+{
+    if (store_lacks_space(c->store) && replica_make_room(c->replica))
+        on_log(c, 1, "the disk is full: the state file takes the space of a spare log file");
+}
+
+void cluster_housekeep(struct cluster *c)
+{
+    cluster_poll_store(c);
+    replica_poll_disk(c->replica);
+    make_room(c);
+    if (space_runs_short(c))
+        store_checkpoint_soon(c->store);
+    else if (replica_wants_checkpoint(c->replica))
+        store_checkpoint_calmly(c->store);
+    cluster_expire(c);
+    tell_clocks(c);
+    promotion_tick(&c->promotion, &c->changes);
+    compare_tick(&c->compare);
+    give_way(c);
+    waiters_expire(&c->requests.waiters, now_ms(c));
+    keywaits_expire(&c->listeners.keywaits, now_ms(c));
+}
+
+/* ---- Life ---- */
+
+static uint64_t requests_now(void *ctx)
+{
+    return now_ms(ctx);
+}
+
+static uint64_t requests_clock(void *ctx)
+{
+    return cluster_clock_ms(ctx);
+}
+
+static void on_store_failed(void *ctx, int rc)
+{
+    store_failed(ctx, rc);
+}
+
+static bool members_are_new(void *ctx)
+{
+    const struct cluster *c = ctx;
+    return c->owner.members_are_new(c->owner.ctx);
+}
+
+static void open_requests(struct cluster *c, const struct cluster_options *o)
+{
+    struct requests *q = &c->requests;
+    q->value_bytes_max = o->value_bytes_max;
+    q->bytes_max = o->queue_bytes_max;
+    q->dirty_bytes_max = o->dirty_bytes_max;
+    q->now_ms = requests_now;
+    q->now_us = now_us;
+    q->clock_ms = requests_clock;
+    q->log = on_log;
+    q->store_failed = on_store_failed;
+    q->members_are_new = c->owner.members_are_new == NULL ? NULL : members_are_new;
+    q->ctx = c;
+    listeners_init(&c->listeners, c->store);
+    listeners_keep(&c->listeners, o->history_bytes);
+    q->listeners = &c->listeners;
+    requests_init(q, c->replica, c->store, c->id, c->start);
+}
+
+static void open_changes(struct cluster *c, const struct cluster_options *o)
+{
+    c->changes.now_ms = requests_now;
+    c->changes.ctx = c;
+    changes_init(&c->changes, c->replica, c->id, c->start);
+    c->promotion = (struct promotion){.wanted = o->wants_vote || o->replaces != 0,
+                                      .votes = o->wants_vote,
+                                      .replaces = o->replaces,
+                                      .log = on_log,
+                                      .ctx = c};
+}
+
+static void on_odd(void *ctx, const char *why)
+{
+    cluster_condemn(ctx, why);
+}
+
+static void open_compare(struct cluster *c)
+{
+    c->compare.replica = c->replica;
+    c->compare.self = c->id;
+    c->compare.now_ms = requests_now;
+    c->compare.log = on_log;
+    c->compare.odd = on_odd;
+    c->compare.ctx = c;
+    compare_init(&c->compare);
+    compare_applied(&c->compare, store_applied(c->store), store_fingerprint(c->store));
+}
+
+static int exit_from_store(int rc)
+{
+    return rc == STORE_ENOMEM ? NODE_EXIT_INTERNAL : rc == STORE_EIO ? NODE_EXIT_DISK : NODE_EXIT_DATA_DIR;
+}
+
+static int exit_from_replica(int rc)
+{
+    if (rc == REPLICA_ENOMEM || rc == REPLICA_EVERSION)
+        return NODE_EXIT_INTERNAL;
+    if (rc == REPLICA_EEXPELLED)
+        return NODE_EXIT_EXPELLED;
+    return rc == REPLICA_EINVAL ? NODE_EXIT_USAGE : NODE_EXIT_DATA_DIR;
+}
+
+/* Begin with an empty state. */
+static int open_anew(struct cluster *c, const struct cluster_options *o, uint64_t index, const char *why,
+                     char error[256])
+{
+    char text[400];
+    snprintf(c->aside_why, sizeof c->aside_why, "%s", why);
+    int rc = store_set_aside(o->store.dir, index, error, c->aside_name);
+    if (rc != 0)
+        return rc;
+    snprintf(text, sizeof text, "the state file was put aside as %s: %s", c->aside_name, c->aside_why);
+    on_log(c, 0, text);
+    return store_open(&o->store, error, &c->store);
+}
+
+static int open_store(struct cluster *c, const struct cluster_options *o, char error[256])
+{
+    char why[256];
+    int rc = store_open(&o->store, error, &c->store);
+    if (rc != STORE_ECORRUPT)
+        return rc;
+    memcpy(why, error, sizeof why);
+    return open_anew(c, o, 0, why, error);
+}
+
+/* What is in it cannot be made whole with the log, and another one takes its place. */
+static int drop_older_state(struct cluster *c, const struct cluster_options *o, char error[256])
+{
+    uint64_t index = store_applied(c->store);
+    if (!replica_awaits_state(c->replica) || index == 0)
+        return 0;
+    store_abandon(c->store);
+    c->store = NULL;
+    return open_anew(c, o, index, "it is older than the beginning of the log", error);
+}
+
+/* A log without the state before it, and nobody to ask. */
+static int refuse_alone(const struct cluster *c, char error[256])
+{
+    struct replica_status s;
+    if (!replica_awaits_state(c->replica) || !replica_is_alone(c->replica))
+        return 0;
+    replica_status(c->replica, &s);
+    snprintf(error, 256,
+             "the log begins at index %llu, the state file %s%s, and there is no other node to get a state from "
+             "(docs/OPERATING.md, 'A node alone')",
+             (unsigned long long)s.first,
+             c->aside_name[0] != '\0'       ? "was damaged, and is now "
+             : store_applied(c->store) == 0 ? "is missing or was put aside"
+                                            : "is older",
+             c->aside_name);
+    return STORE_ECORRUPT;
+}
+
+int cluster_open(struct cluster *c, const struct cluster_options *o, char error[256])
+{
+    memset(c, 0, sizeof *c);
+    c->owner = o->owner;
+    c->id = o->replica.id;
+    if (replica_make_room_to_start(o->io))
+        on_log(c, 1, "the disk is full: a spare log file makes room to start");
+    int rc = open_store(c, o, error);
+    if (rc != 0)
+        return exit_from_store(rc);
+    c->io = o->io;
+    struct replica_options r = o->replica;
+    uint64_t seq = 0;
+    r.io = o->io;
+    r.applied = store_applied(c->store);
+    r.applied_term = store_applied_term(c->store);
+    r.conf = store_configuration(c->store, &r.conf_len, &r.conf_index);
+    store_origin(c->store, c->id, &r.past_start, &seq);
+    r.past_id = store_origin_highest(c->store);
+    r.owner = (struct replica_owner){c,
+                                     on_stamp,
+                                     on_apply,
+                                     on_changed,
+                                     on_message,
+                                     on_link,
+                                     on_read_ready,
+                                     on_snapshot_make,
+                                     on_snapshot_check,
+                                     on_snapshot_install,
+                                     on_failed,
+                                     on_expelled,
+                                     on_log};
+    rc = replica_open(&r, error, &c->replica);
+    if (rc != 0)
+        return exit_from_replica(rc);
+    rc = refuse_alone(c, error);
+    if (rc == 0)
+        rc = drop_older_state(c, o, error);
+    if (rc != 0)
+        return exit_from_store(rc);
+    c->start = replica_start(c->replica);
+    open_requests(c, o);
+    open_changes(c, o);
+    open_compare(c);
+    store_on_event(c->store, on_event, c);
+    clock_set(c);
+    return 0;
+}
+
+void cluster_close(struct cluster *c)
+{
+    requests_release(&c->requests);
+    listeners_release(&c->listeners);
+    replica_close(c->replica);
+    store_close(c->store);
+    outcome_buf_release(&c->outcomes);
+    free(c->events);
+    memset(c, 0, sizeof *c);
+}

@@ -1,0 +1,54 @@
+/* scrub.c - SCRUB: have this node look at all of its state file now, and hear what it found. */
+#include "node/dispatch/table.h"
+#include "node/member/node.h"
+#include "node/dispatch/reply.h"
+#include "node/member/scrubber.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+static void put_hash(struct resp_buf *out, uint64_t hash)
+{
+    char text[17];
+    snprintf(text, sizeof text, "%016" PRIx64, hash);
+    resp_text(out, text);
+}
+
+static void put_number(struct resp_buf *out, const char *name, int64_t n)
+{
+    resp_text(out, name);
+    resp_int(out, n);
+}
+
+static void put_report(struct call *call)
+{
+    static const char *const states[] = {"running", "sound", "damaged", "failed"};
+    const struct scrubber *s = node_scrubber(call->node);
+    struct scrub_report r = {0};
+    bool any = scrubber_report(s, &r);
+    bool ended = any && r.state != SCRUB_RUNNING;
+    resp_map(call->out, call->proto, 8);
+    resp_text(call->out, "state");
+    resp_text(call->out, any ? states[r.state] : "never");
+    put_number(call->out, "rows", (int64_t)r.rows);
+    put_number(call->out, "of", (int64_t)r.of);
+    put_number(call->out, "index", (int64_t)r.applied);
+    resp_text(call->out, "hash");
+    put_hash(call->out, r.hash);
+    put_number(call->out, "took_ms", (int64_t)r.took_ms);
+    put_number(call->out, "ago_ms", ended ? (int64_t)(node_now_ms(call->node) - s->ended_ms) : -1);
+    resp_text(call->out, "error");
+    resp_text(call->out, r.error);
+}
+
+void run_scrub_start(struct call *call)
+{
+    if (node_scrub(call->node))
+        put_report(call);
+    else
+        resp_error(call->out, REPLY_NO_MEMORY);
+}
+
+void run_scrub_status(struct call *call)
+{
+    put_report(call);
+}

@@ -1,0 +1,105 @@
+/* conn_internal.h - struct conn, for the files that together serve one: conn.c (its life), input.c (bytes in),
+ * request.c (one request and its answer), output.c (bytes out), wait.c (answers that come later). Nobody
+ * else includes it. */
+#pragma once
+#include "node/conn/conn.h"
+#include "node/listeners/pubsub.h"
+#include "node/conn/timing.h"
+#include "node/conn/tx.h"
+#include "node/conn/slow_args.h"
+#include <stddef.h>
+
+#define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
+
+enum conn_life {
+    CONN_OPEN,
+    CONN_ENDING,    /* No more requests; closes when all is answered and sent. */
+    CONN_LINGERING, /* All is sent; input is read and dropped until the client hangs up, so that no reset overtakes it.
+                     */
+    CONN_CLOSED,
+};
+
+enum conn_hold {
+    HOLD_NONE,
+    HOLD_ANSWERS, /* Until nothing is unanswered. */
+    HOLD_PAUSE,   /* Until CLIENT PAUSE ends. */
+    HOLD_FLOOD,   /* Until the state file has taken enough of what was written before, or flood_until_ms. */
+};
+
+enum conn_queue { QUEUE_READS, QUEUE_WRITES };
+
+struct conn {
+    uv_tcp_t tcp;
+    uv_write_t write;
+    struct server *server; /* Not to be touched once CLOSED. */
+    struct node *node;
+    struct server_link link;
+    struct conn_facts facts;
+    unsigned refs; /* One for the open handle, one for each request under way, one while dirty. */
+    enum conn_life life;
+    bool is_reading, is_writing, at_eof, is_waiting, stalled, held_is_write, lingers;
+    bool is_blocked; /* The last of the unanswered requests may take its time; no other is run before its answer. */
+    enum conn_hold hold;
+    enum conn_queue queue; /* Which one the unanswered requests are in. */
+    size_t unanswered;
+    uint64_t answered_ms;    /* When the cluster last answered; 0: never. */
+    uint64_t flood_until_ms; /* Then it is told so; 0: its last write was taken in. */
+    bool was_held;           /* Its next request was held back for its share in the queue. */
+    struct timing timing;    /* Of the unanswered, */
+    struct words words;      /* and their words. */
+    uint64_t now_us;         /* While requests are run; 0: the clock is to be read. */
+    size_t reply_guess;      /* Bytes of a reply: the largest of late. */
+    enum resp_parse broken;  /* RESP_REQUEST: not broken. Otherwise what is to be said once all is answered. */
+    struct resp_parser parser;
+    char *in;
+    size_t in_len, in_cap;
+    struct resp_buf out;     /* Replies since the last write. */
+    struct resp_buf sending; /* Being written by libuv. */
+    struct tx tx;
+    struct subscriptions subscriptions;
+    unsigned wait_replicas;
+    uint64_t wait_index, wait_until_ms, closing_since_ms;
+    uint64_t change; /* Waited for rather than replicas: its ticket, or 0. */
+    conn_change_reply change_reply;
+    conn_wait_answer wait_answer; /* Or this; NULL: no. */
+    void *wait_ctx;
+};
+
+static inline uv_stream_t *conn_stream(struct conn *c)
+{
+    return (uv_stream_t *)&c->tcp;
+}
+
+static inline uint64_t conn_now_ms(const struct conn *c)
+{
+    return uv_now(c->tcp.loop);
+}
+
+/* conn.c */
+/* Close it for something it has done, and say so in the log. */
+void conn_cut_off(struct conn *c, const char *why);
+/* No more requests: it closes when all is answered and sent. */
+void conn_begin_ending(struct conn *c);
+
+/* input.c */
+/* Is there nothing that holds the next request back? */
+bool conn_may_run(struct conn *c);
+/* Run what its own buffer holds. */
+void conn_run_own_input(struct conn *c);
+void conn_release_input(struct conn *c);
+/* Read on, or pause, as things stand now. */
+void conn_update_reading(struct conn *c);
+
+/* request.c */
+/* Run the request that the parser has found. False: it is held back and must be parsed again later. */
+bool conn_run_request(struct conn *c);
+
+/* output.c */
+/* The reply that began at mark is complete. */
+void conn_seal(struct conn *c, size_t mark);
+/* Send what there is. */
+void conn_write_out(struct conn *c);
+
+/* wait.c */
+/* Whatever it waits for, nobody asks any more. */
+void conn_forget_wait(struct conn *c);

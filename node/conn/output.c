@@ -1,0 +1,113 @@
+/* output.c - bytes out: replies gather in one buffer while libuv writes another. */
+#include "node/conn/conn_internal.h"
+#include "node/conn/server.h"
+
+#define CONN_OUTPUT_KEEP (64u << 10) /* A larger buffer is given back when it is empty. */
+
+static void on_written(uv_write_t *write, int status);
+
+/* ---- Replies ---- */
+
+static void bound_output(struct conn *c)
+{
+    if (conn_output_bytes(c) > server_config(c->server)->max_output_bytes) {
+        server_stats(c->server)->output_cut_off++;
+        conn_cut_off(c, "it reads too slowly, max_output_bytes of replies are waiting");
+    }
+}
+
+/* The reply that began at mark is complete. */
+void conn_seal(struct conn *c, size_t mark)
+{
+    if (c->out.failed) {
+        conn_cut_off(c, "no memory for its replies");
+        return;
+    }
+    if (c->out.len == mark)
+        return;
+    if (c->out.base[mark] == '-')
+        server_count_error(c->server, c->out.base + mark, c->out.len - mark);
+    if (c->facts.reply_mode != CONN_REPLY_ON) {
+        c->out.len = mark;
+        if (c->facts.reply_mode == CONN_REPLY_SKIP)
+            c->facts.reply_mode = CONN_REPLY_ON;
+        return;
+    }
+    bound_output(c);
+}
+
+void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
+{
+    if (c->life != CONN_OPEN)
+        return;
+    resp_push(&c->out, c->facts.proto, pattern != NULL ? 4 : 3);
+    resp_text(&c->out, pattern != NULL ? "pmessage" : "message");
+    if (pattern != NULL)
+        resp_bulk(&c->out, pattern->base, pattern->len);
+    resp_bulk(&c->out, channel.base, channel.len);
+    resp_bulk(&c->out, message.base, message.len);
+    server_mark_dirty(c->server, c);
+    if (c->out.failed)
+        conn_cut_off(c, "no memory for its messages");
+    else
+        bound_output(c);
+}
+
+/* ---- Writing ---- */
+
+static void trim_output(struct resp_buf *b)
+{
+    b->len = 0;
+    if (b->cap > CONN_OUTPUT_KEEP)
+        resp_buf_release(b);
+}
+
+/* Hand what try_write left over to libuv; replies go on gathering in the other buffer. */
+static void write_rest(struct conn *c, size_t sent)
+{
+    struct resp_buf empty = c->sending;
+    c->sending = c->out;
+    c->out = empty;
+    uv_buf_t buf = uv_buf_init(c->sending.base + sent, (unsigned)(c->sending.len - sent));
+    c->is_writing = true;
+    if (uv_write(&c->write, conn_stream(c), &buf, 1, on_written) != 0) {
+        c->is_writing = false;
+        conn_close(c);
+    }
+}
+
+void conn_write_out(struct conn *c)
+{
+    struct server_stats *stats = server_stats(c->server);
+    if (c->out.len == 0 || c->is_writing)
+        return;
+    if (c->out.len > stats->max_output)
+        stats->max_output = c->out.len;
+    uv_buf_t buf = uv_buf_init(c->out.base, (unsigned)c->out.len);
+    int sent = uv_try_write(conn_stream(c), &buf, 1);
+    if (sent == UV_EAGAIN)
+        sent = 0;
+    if (sent < 0) {
+        conn_close(c);
+        return;
+    }
+    stats->output_bytes += c->out.len;
+    if ((size_t)sent == c->out.len)
+        trim_output(&c->out);
+    else
+        write_rest(c, (size_t)sent);
+}
+
+static void on_written(uv_write_t *write, int status)
+{
+    struct conn *c = container_of(write, struct conn, write);
+    c->is_writing = false;
+    if (c->life == CONN_CLOSED)
+        return;
+    if (status != 0) {
+        conn_close(c);
+        return;
+    }
+    trim_output(&c->sending);
+    server_mark_dirty(c->server, c);
+}

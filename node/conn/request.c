@@ -1,0 +1,375 @@
+/* request.c - one request, from its words to its answer: run here, sent to the cluster, or held back behind those
+ * that are unanswered; and what is counted and timed of it. */
+#include "node/dispatch/table.h"
+#include "node/conn/conn_internal.h"
+#include "node/member/node.h"
+#include "node/dispatch/reply.h"
+#include "node/conn/slow.h"
+#include "store/language/outcome.h"
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#define CONN_HELD_PART 5 /* Of its time is left to a request that was held back while the cluster stood still. */
+#define CONN_REPLIES_MAX (1u << 20) /* With replies of so many bytes to be expected, none is added to them. */
+
+/* ---- Answers ---- */
+
+static struct call call_of(struct conn *c, const struct command_row *row)
+{
+    return (struct call){
+        .conn = c,
+        .facts = &c->facts,
+        .server = c->server,
+        .node = c->node,
+        .row = row,
+        .args = c->parser.args,
+        .n = c->parser.n_args,
+        .out = &c->out,
+        .proto = c->facts.proto,
+        .tx = &c->tx,
+    };
+}
+
+static void guess_reply(struct conn *c, size_t len)
+{
+    size_t less = c->reply_guess - c->reply_guess / 8;
+    c->reply_guess = len > less ? len : less;
+}
+
+static void note_slow(struct conn *c, const struct timed *timed, struct words_note words)
+{
+    struct slow_request r = {
+        .row = timed->row, .us = timed->us, .words = words, .client = c->facts.address, .name = c->facts.name};
+    requests_phases(c->node, timed->begun_us, &r.phases);
+    slow_note(server_slow(c->server), &r);
+}
+
+static void count_found(struct server_stats *s, const struct outcome *o)
+{
+    bool is_counted = o->tag == OUTCOME_INT || o->tag == OUTCOME_ARRAY || o->tag == OUTCOME_MAP;
+    bool found = is_counted ? o->n > 0 : o->tag != OUTCOME_NIL;
+    s->hits += found;
+    s->misses += !found;
+}
+
+/* Does it look for a key, so that nil, 0 or nothing means that there was none? */
+static bool looks_for_key(const struct command_row *row)
+{
+    static const char *const names[] = {"get",  "getex", "getdel", "hget",   "hgetall", "hkeys",
+                                        "hlen", "hvals", "exists", "lindex", "llen",    "lrange"};
+    if (strchr("eghl", row->name[0]) == NULL)
+        return false;
+    size_t i = 0;
+    while (i < sizeof names / sizeof *names && strcmp(row->name, names[i]) != 0)
+        i++;
+    return i < sizeof names / sizeof *names;
+}
+
+/* What came of it, for INFO. As Redis does, as far as the answer tells: a field that is missing counts as a key. */
+static void note_outcome(struct conn *c, const struct command_row *row, const uint8_t *outcome, size_t len)
+{
+    struct outcome o;
+    size_t at = outcome_next(outcome, len, &o);
+    commands_counts(row)->failed += o.tag == OUTCOME_REFUSAL;
+    if (o.tag != OUTCOME_REFUSAL && looks_for_key(row))
+        count_found(server_stats(c->server), &o);
+    if (strcmp(row->name, "mget") != 0 || o.tag != OUTCOME_ARRAY)
+        return;
+    for (int64_t n = o.n; n > 0; n--) {
+        at += outcome_next(outcome + at, len - at, &o);
+        count_found(server_stats(c->server), &o);
+    }
+}
+
+/* Whose time is over; NULL: it was not taken. */
+static const struct command_row *count_answer(struct conn *c)
+{
+    assert(c->unanswered > 0);
+    struct timed timed = timing_end(&c->timing, requests_now_us(c->node));
+    c->unanswered--;
+    if (c->life != CONN_CLOSED) {
+        struct words_note words = words_pop(&c->words);
+        if (timed.row != NULL && timed.us >= server_slow(c->server)->floor_us)
+            note_slow(c, &timed, words);
+    }
+    if (c->unanswered == 0)
+        c->is_blocked = false;
+    return timed.row;
+}
+
+bool conn_waits(struct conn *c)
+{
+    return c->life == CONN_OPEN && !c->at_eof;
+}
+
+void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
+{
+    const struct command_row *row = count_answer(c);
+    if (row != NULL && c->life != CONN_CLOSED)
+        note_outcome(c, row, outcome, len);
+    c->answered_ms = node_now_ms(c->node);
+    guess_reply(c, len);
+    if (c->life == CONN_CLOSED)
+        return;
+    size_t mark = c->out.len;
+    struct call call = call_of(c, NULL);
+    server_mark_dirty(c->server, c);
+    if (c->tx.step != TX_IDLE)
+        tx_answered(&call, outcome, len);
+    else
+        reply_outcome(&c->out, c->facts.proto, outcome, len);
+    if (c->life != CONN_CLOSED)
+        conn_seal(c, mark);
+}
+
+void conn_fail(struct conn *c, enum request_failure why)
+{
+    count_answer(c);
+    if (c->life == CONN_CLOSED)
+        return;
+    size_t mark = c->out.len;
+    struct call call = call_of(c, NULL);
+    server_mark_dirty(c->server, c);
+    if (c->tx.step != TX_IDLE)
+        tx_failed(&call, why);
+    else
+        reply_failure(&c->out, why);
+    conn_seal(c, mark);
+}
+
+static void reply_error_text(struct conn *c, const char *text)
+{
+    size_t mark = c->out.len;
+    resp_error(&c->out, text);
+    conn_seal(c, mark);
+}
+
+/* ---- To the cluster ---- */
+
+static uint64_t patience_ms(const struct conn *c)
+{
+    unsigned own = c->facts.deadline_ms;
+    return own != 0 ? own : server_config(c->server)->request_timeout_ms;
+}
+
+static uint64_t request_deadline_ms(const struct conn *c)
+{
+    uint64_t full = patience_ms(c);
+    return node_now_ms(c->node) + (c->was_held && requests_stuck(c->node) ? full / CONN_HELD_PART : full);
+}
+
+/* Of one that has closed nobody waits for the answers. */
+uint64_t conn_turn_ends_ms(const struct conn *c)
+{
+    return c->answered_ms == 0 || c->life == CONN_CLOSED ? 0 : c->answered_ms + patience_ms(c);
+}
+
+static bool hold(struct conn *c, enum conn_hold why, bool is_write)
+{
+    c->hold = why;
+    c->held_is_write = is_write;
+    return false;
+}
+
+/* Put the encoded command into a queue: 0, or an enum requests_err. row: whose time is taken, or NULL. */
+static int enqueue(struct conn *c, const struct encoding *e, const struct command_row *row, enum conn_queue queue,
+                   bool local)
+{
+    struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(c->node) : requests_read_buf(c->node);
+    long at = encoding_add(e, buf);
+    if (at < 0)
+        return REQUESTS_ENOMEM;
+    c->queue = queue;
+    c->unanswered++; /* Before the call: a local read is answered inside it. */
+    if (c->now_us == 0)
+        c->now_us = requests_now_us(c->node);
+    timing_begin(&c->timing, row, c->now_us);
+    words_push(&c->words, c->parser.args, c->parser.n_args, row != NULL && server_slow(c->server)->slower_than_us >= 0);
+    int err;
+    if (local)
+        err = requests_read_local(c->node, c, at);
+    else if (queue == QUEUE_WRITES)
+        err = requests_write(c->node, c, at, request_deadline_ms(c));
+    else
+        err = requests_read(c->node, c, at, request_deadline_ms(c));
+    if (err != 0) {
+        c->unanswered--;
+        timing_undo(&c->timing);
+        words_undo(&c->words);
+    }
+    return err;
+}
+
+/* Must the request wait for the answers before it? One that answers a value also when those may be many bytes: a
+ * pipeline of large values is answered in portions, so that nobody has to hold it all at once. */
+static bool must_wait(const struct conn *c, const struct encoding *e, bool is_write, bool local)
+{
+    if (c->unanswered == 0)
+        return false;
+    if (local || (is_write && c->queue == QUEUE_READS) || (e->blocks && !is_write))
+        return true;
+    return command_answers_values((uint8_t)e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
+}
+
+/* So that a load goes on at the pace of the disk instead of being refused; but nobody waits longer than for an answer.
+ */
+static bool waits_for_room(struct conn *c, int err)
+{
+    if (err != REQUESTS_EFLOODED) {
+        c->flood_until_ms = 0;
+        return false;
+    }
+    if (c->flood_until_ms == 0)
+        c->flood_until_ms = conn_now_ms(c) + patience_ms(c);
+    return conn_now_ms(c) < c->flood_until_ms;
+}
+
+/* False: the request is held back. */
+static bool submit(struct conn *c, const struct encoding *e)
+{
+    bool is_write = command_is_write((uint8_t)e->op), local = !is_write && c->facts.readonly;
+    enum conn_queue queue = is_write ? QUEUE_WRITES : QUEUE_READS;
+    if (must_wait(c, e, is_write, local))
+        return hold(c, HOLD_ANSWERS, is_write);
+    if (c->unanswered > 0)
+        queue = c->queue;                                             /* A read behind writes rides with them. */
+    int err = enqueue(c, e, e->blocks ? NULL : e->row, queue, local); /* Waiting is not slowness. */
+    c->is_blocked = err == 0 && e->blocks && c->unanswered > 0;       /* A local read may be answered by now. */
+    if (err == 0) {
+        c->flood_until_ms = is_write ? 0 : c->flood_until_ms;
+        return true;
+    }
+    if (c->unanswered > 0) /* The refusal must not overtake the answers before it; perhaps there is room by then. */
+        return hold(c, HOLD_ANSWERS, is_write);
+    if (waits_for_room(c, err))
+        return hold(c, HOLD_FLOOD, is_write);
+    size_t mark = c->out.len;
+    reply_refused(&c->out, err);
+    conn_seal(c, mark);
+    return true;
+}
+
+int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale)
+{
+    bool is_write = command_is_write((uint8_t)e->op);
+    assert(c->unanswered == 0);
+    return enqueue(c, e, e->row, is_write ? QUEUE_WRITES : QUEUE_READS, !is_write && may_be_stale && c->facts.readonly);
+}
+
+/* ---- One request ---- */
+
+static void run_local(struct conn *c, const struct command_row *row, void (*run)(struct call *call))
+{
+    struct call call = call_of(c, row);
+    size_t mark = c->out.len;
+    c->now_us = 0; /* It may take its time. */
+    run(&call);
+    if (c->life != CONN_CLOSED)
+        conn_seal(c, mark);
+}
+
+static bool is_held_by_pause(struct conn *c, const struct command_row *row, bool is_write)
+{
+    return server_is_paused(c->server, is_write) && strncmp(row->name, "client|", 7) != 0;
+}
+
+static void count(struct conn *c, const struct command_row *row, bool rejected)
+{
+    c->facts.commands++;
+    server_stats(c->server)->commands++;
+    if (row == NULL)
+        return;
+    c->facts.last_row = row;
+    struct command_counts *counts = commands_counts(row);
+    counts->calls += !rejected;
+    counts->rejected += rejected;
+}
+
+/* Is it queued for EXEC? Inside MULTI all but the commands about the transaction are. */
+static bool is_queued(const struct conn *c, const struct command_row *row, enum prepared prepared)
+{
+    return c->tx.queueing && prepared != PREPARED_REFUSED && (row->flags & ROW_TX_NOW) == 0;
+}
+
+static bool may_write(const struct conn *c, const struct command_row *row, enum prepared prepared,
+                      const struct encoding *e)
+{
+    if (c->tx.queueing)
+        return row != NULL && row->run == run_exec && c->tx.may_write;
+    return prepared == PREPARED_DATA && command_is_write((uint8_t)e->op);
+}
+
+/* Of a RESP2 connection that is subscribed: any command that is not about that. */
+static bool is_deaf_to(const struct resp_arg *args, size_t n, char error[ENCODING_ERROR_MAX],
+                       const struct command_row **ret_row)
+{
+    const struct command_row *row = commands_find(args[0].base, args[0].len);
+    if (row != NULL && (row->flags & ROW_CONTAINER) != 0 && n > 1)
+        row = commands_find_sub(row, args[1].base, args[1].len);
+    *ret_row = row;
+    if (row == NULL || (row->flags & ROW_SUBSCRIBER) != 0)
+        return false;
+    snprintf(error, ENCODING_ERROR_MAX, REPLY_ONLY_LISTENS, row->name);
+    return true;
+}
+
+static enum prepared prepare(struct conn *c, struct encoding *e, const struct command_row **ret_row)
+{
+    const struct config *config = server_config(c->server);
+    const struct resp_arg *args = c->parser.args;
+    size_t n = c->parser.n_args;
+    if (conn_only_listens(c) && is_deaf_to(args, n, e->error, ret_row))
+        return PREPARED_REFUSED;
+    if (c->tx.queueing)
+        return commands_check(config, args, n, e, ret_row);
+    enum prepared prepared = commands_prepare(config, args, n, e, ret_row);
+    bool leaves = prepared == PREPARED_DATA && e->database != c->facts.database;
+    return leaves && !databases_are_open(c->node, e->error) ? PREPARED_REFUSED : prepared;
+}
+
+/* In a transaction what is refused spoils EXEC; an EXEC that is refused itself ends the transaction, as in Redis. */
+static void refuse(struct conn *c, const char *error)
+{
+    const struct resp_arg *name = &c->parser.args[0];
+    const struct command_row *row = commands_find(name->base, name->len);
+    if (row == NULL || row->run != run_exec) {
+        c->tx.spoiled |= c->tx.queueing;
+        reply_error_text(c, error);
+        return;
+    }
+    char aborted[ENCODING_ERROR_MAX + sizeof REPLY_EXECABORT_BY];
+    snprintf(aborted, sizeof aborted, REPLY_EXECABORT_BY, error + (strncmp(error, "ERR ", 4) == 0 ? 4 : 0));
+    tx_reset(&c->tx);
+    reply_error_text(c, aborted);
+}
+
+/* Run the request that the parser has found. False: it is held back and must be parsed again later. */
+bool conn_run_request(struct conn *c)
+{
+    struct encoding e;
+    e.who = c->facts.address;
+    e.proto = c->facts.proto;
+    e.session = 0;
+    e.database = c->facts.database;
+    const struct command_row *row = NULL;
+    enum prepared prepared = prepare(c, &e, &row);
+    bool is_write = may_write(c, row, prepared, &e);
+    if (row != NULL && is_held_by_pause(c, row, is_write))
+        return hold(c, HOLD_PAUSE, is_write);
+    if (prepared == PREPARED_DATA && !c->tx.queueing) {
+        if (!submit(c, &e))
+            return false;
+    } else if (c->unanswered > 0) {
+        return hold(c, HOLD_ANSWERS, false);
+    }
+    count(c, row, prepared == PREPARED_REFUSED);
+    if (prepared == PREPARED_REFUSED) {
+        refuse(c, e.error);
+    } else if (is_queued(c, row, prepared)) {
+        run_local(c, row, tx_run_queue);
+    } else if (prepared == PREPARED_LOCAL) {
+        run_local(c, row, row->run);
+    }
+    return true;
+}

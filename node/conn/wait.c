@@ -1,0 +1,146 @@
+/* wait.c - a connection that takes no requests until an answer is there that neither batch nor waiters bring: of
+ * WAIT, of a change of membership, of anything else. server.c asks each turn of the loop. */
+#include "node/cluster/member_changes.h"
+#include "node/conn/conn_internal.h"
+#include "node/member/node.h"
+#include "node/dispatch/reply.h"
+#include <stdlib.h>
+
+bool conn_is_waiting(const struct conn *c)
+{
+    return c->is_waiting || c->is_blocked;
+}
+
+uint64_t conn_wait_until_ms(const struct conn *c)
+{
+    return c->wait_until_ms;
+}
+
+static void forget_change(struct conn *c)
+{
+    if (c->change != 0)
+        changes_forget(node_changes(c->node), c->change);
+    c->change = 0;
+}
+
+static void forget_answer(struct conn *c)
+{
+    free(c->wait_ctx);
+    c->wait_ctx = NULL;
+    c->wait_answer = NULL;
+}
+
+void conn_forget_wait(struct conn *c)
+{
+    c->is_waiting = false;
+    forget_change(c);
+    forget_answer(c);
+}
+
+/* ---- Beginning ---- */
+
+static void end_wait(struct conn *c)
+{
+    c->is_waiting = false;
+    server_remove_blocked(c->server, c);
+    server_mark_dirty(c->server, c);
+}
+
+void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms)
+{
+    struct node_status status;
+    node_status(c->node, &status);
+    /* Everything applied by now includes the connection's own writes, since WAIT runs when all are answered. */
+    c->wait_index = status.applied_index;
+    unsigned have = node_replicas_at(c->node, c->wait_index);
+    if (have >= n) {
+        resp_int(&c->out, have);
+        return;
+    }
+    c->wait_replicas = n;
+    c->wait_until_ms = timeout_ms == 0 ? UINT64_MAX : conn_now_ms(c) + timeout_ms;
+    c->is_waiting = true;
+    server_add_blocked(c->server, c, c->wait_until_ms);
+}
+
+void conn_wait_change(struct conn *c, uint64_t ticket, uint64_t deadline_ms, conn_change_reply reply)
+{
+    c->change = ticket;
+    c->change_reply = reply;
+    c->wait_until_ms = deadline_ms;
+    c->is_waiting = true;
+    server_add_blocked(c->server, c, deadline_ms);
+}
+
+void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void *ctx)
+{
+    c->wait_answer = answer;
+    c->wait_ctx = ctx;
+    c->wait_until_ms = timeout_ms == 0 ? UINT64_MAX : conn_now_ms(c) + timeout_ms;
+    c->is_waiting = true;
+    server_add_blocked(c->server, c, c->wait_until_ms);
+}
+
+/* ---- Ending ---- */
+
+static void check_wait(struct conn *c, bool now)
+{
+    size_t mark = c->out.len;
+    if (!c->wait_answer(c->wait_ctx, &c->out, c->facts.proto, c->node, now))
+        return;
+    end_wait(c);
+    forget_answer(c);
+    conn_seal(c, mark);
+}
+
+static void check_change(struct conn *c)
+{
+    const struct change_answer *a = changes_answer(node_changes(c->node), c->change);
+    if (a == NULL)
+        return;
+    end_wait(c);
+    size_t mark = c->out.len;
+    c->change_reply(&c->out, c->facts.proto, c->node, a);
+    forget_change(c);
+    conn_seal(c, mark);
+}
+
+void conn_check_blocked(struct conn *c, uint64_t now_ms)
+{
+    if (c->change != 0) {
+        check_change(c);
+        return;
+    }
+    if (c->wait_answer != NULL) {
+        check_wait(c, now_ms >= c->wait_until_ms);
+        return;
+    }
+    unsigned have = node_replicas_at(c->node, c->wait_index);
+    if (have < c->wait_replicas && now_ms < c->wait_until_ms)
+        return;
+    end_wait(c);
+    size_t mark = c->out.len;
+    resp_int(&c->out, have);
+    conn_seal(c, mark);
+}
+
+bool conn_unblock(struct conn *c, bool with_error)
+{
+    if (c->is_blocked)
+        return requests_unblock(c->node, c, with_error);
+    if (!c->is_waiting || c->change != 0)
+        return false;
+    if (c->wait_answer != NULL && !with_error) {
+        check_wait(c, true);
+        return true;
+    }
+    end_wait(c);
+    forget_answer(c);
+    size_t mark = c->out.len;
+    if (with_error)
+        resp_error(&c->out, REPLY_UNBLOCKED);
+    else
+        resp_int(&c->out, node_replicas_at(c->node, c->wait_index));
+    conn_seal(c, mark);
+    return true;
+}

@@ -1,0 +1,301 @@
+/* reply.c - outcomes come from the store of this node or over a peer link; either way their bytes are checked as they
+ * are read. The nesting is bounded by outcome_span(), which refuses anything deeper than its limit. */
+#include "node/dispatch/reply.h"
+#include "store/language/outcome.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define UNKNOWN_NAME_MAX 128 /* Redis's bounds for what it repeats of an unknown command */
+#define UNKNOWN_ARGS_MAX 128
+#define STALE_NAME_MAX 600
+#define DOUBLE_TEXT_MAX 63
+
+/* NULL: they hold a detail, and reply_refusal() makes them. There is no default, so that no refusal is forgotten. */
+static const char *plain_words(enum refusal code)
+{
+    switch (code) {
+    case REFUSAL_WRONGTYPE:
+        return REPLY_WRONGTYPE;
+    case REFUSAL_NOT_INTEGER:
+        return REPLY_NOT_INTEGER;
+    case REFUSAL_NOT_FLOAT:
+        return REPLY_NOT_FLOAT;
+    case REFUSAL_OVERFLOW:
+        return REPLY_OVERFLOW;
+    case REFUSAL_NAN_OR_INFINITY:
+        return REPLY_NAN_OR_INFINITY;
+    case REFUSAL_NO_SUCH_KEY:
+        return REPLY_NO_SUCH_KEY;
+    case REFUSAL_VALUE_TOO_LONG:
+        return REPLY_STRING_TOO_LONG;
+    case REFUSAL_INVALID_CURSOR:
+        return REPLY_INVALID_CURSOR;
+    case REFUSAL_UNKNOWN_COMMAND:
+        return REPLY_NEWER_COMMAND;
+    case REFUSAL_NO_SORT:
+        return REPLY_NO_SORT;
+    case REFUSAL_BATCH_TOO_LARGE:
+        return REPLY_BATCH_TOO_LARGE;
+    case REFUSAL_SESSION_EXPIRED:
+        return REPLY_SESSION_EXPIRED;
+    case REFUSAL_ANSWER_NOT_KEPT:
+        return REPLY_ANSWER_NOT_KEPT;
+    case REFUSAL_TOO_MANY_LOCKS:
+        return REPLY_TOO_MANY_LOCKS;
+    case REFUSAL_QUEUE_FULL:
+        return REPLY_QUEUE_FULL;
+    case REFUSAL_TOO_MANY_SESSIONS:
+        return REPLY_TOO_MANY_SESSIONS;
+    case REFUSAL_INDEX:
+        return REPLY_INDEX;
+    case REFUSAL_HASH_NOT_INTEGER:
+        return REPLY_HASH_NOT_INTEGER;
+    case REFUSAL_HASH_NOT_FLOAT:
+        return REPLY_HASH_NOT_FLOAT;
+    case REFUSAL_VALUE_NAN_OR_INFINITY:
+        return REPLY_VALUE_NAN_OR_INFINITY;
+    case REFUSAL_TOO_MUCH_WORK:
+        return REPLY_TOO_MUCH_WORK;
+    case REFUSAL_NOT_STRINGS:
+        return REPLY_NOT_STRINGS;
+    case REFUSAL_LIMIT_ALGO:
+        return REPLY_LIMIT_ALGO;
+    case REFUSAL_UNBLOCKED:
+        return REPLY_FORCED;
+    case REFUSAL_ANSWER_TOO_LARGE:
+        return REPLY_ANSWER_TOO_LARGE;
+    case REFUSAL_REPLY_TOO_LARGE:
+    case REFUSAL_GROWN_TOO_LARGE:
+    case REFUSAL_SERIAL_PAST:
+    case REFUSAL_STALE_TOKEN:
+    case REFUSAL_LOCK_PERMITS:
+    case REFUSAL_SCRIPT:
+        return NULL;
+    }
+    return NULL; /* A newer node knows it. */
+}
+
+void reply_refusal(struct resp_buf *b, const struct outcome *o)
+{
+    const char *words = plain_words((enum refusal)o->n);
+    int number_len = (int)(o->len > 20 ? 20 : o->len);
+    if (words != NULL) {
+        resp_error(b, words);
+        return;
+    }
+    switch (o->n) {
+    case REFUSAL_REPLY_TOO_LARGE:
+        resp_errorf(b, REPLY_REPLY_TOO_LARGE, number_len, o->bytes);
+        break;
+    case REFUSAL_GROWN_TOO_LARGE:
+        resp_errorf(b, REPLY_GROWN_TOO_LARGE, number_len, o->bytes);
+        break;
+    case REFUSAL_SERIAL_PAST:
+        resp_errorf(b, REPLY_SERIAL_PAST, number_len, o->bytes);
+        break;
+    case REFUSAL_STALE_TOKEN:
+        resp_errorf(b, REPLY_STALE_TOKEN, (int)(o->len > STALE_NAME_MAX ? STALE_NAME_MAX : o->len), o->bytes);
+        break;
+    case REFUSAL_LOCK_PERMITS:
+        resp_errorf(b, REPLY_LOCK_PERMITS, number_len, o->bytes);
+        break;
+    case REFUSAL_SCRIPT:
+        resp_errorf(b, "%.*s", (int)o->len, o->bytes);
+        break;
+    default:
+        resp_errorf(b, "ERR refused (%d)%s%.*s", (int)o->n, o->len > 0 ? ": " : "", (int)(o->len > 200 ? 200 : o->len),
+                    o->bytes);
+        break;
+    }
+}
+
+/* A word that came from a peer may have line breaks, which would put the client out of step. */
+static void put_simple(struct resp_buf *b, const struct outcome *o)
+{
+    if (!resp_reserve(b, o->len + 3))
+        return;
+    resp_raw(b, "+", 1);
+    resp_raw(b, o->bytes, o->len);
+    for (char *at = b->base + b->len - o->len; at < b->base + b->len; at++)
+        if (*at == '\r' || *at == '\n')
+            *at = ' ';
+    resp_raw(b, "\r\n", 2);
+}
+
+/* A sign, perhaps, and digits. */
+static bool is_big_number(const struct outcome *o)
+{
+    size_t i = o->len > 0 && (*o->bytes == '-' || *o->bytes == '+'), first = i;
+    while (i < o->len && o->bytes[i] >= '0' && o->bytes[i] <= '9')
+        i++;
+    return i == o->len && i > first;
+}
+
+/* As numbers and the infinities are written; not what else strtod() takes. */
+static bool is_double(const struct outcome *o)
+{
+    char text[DOUBLE_TEXT_MAX + 1], *end;
+    if (o->len == 0 || o->len > DOUBLE_TEXT_MAX)
+        return false;
+    memcpy(text, o->bytes, o->len);
+    text[o->len] = '\0';
+    strtod(text, &end);
+    return end == text + o->len && text[strspn(text, "+-.0123456789aefin")] == '\0';
+}
+
+/* A number as text, of a type that only RESP3 has. What a script calls one and is none goes as the text it is. */
+static void put_number(struct resp_buf *b, int proto, char type, const struct outcome *o)
+{
+    if (proto == 2 || !(type == ',' ? is_double(o) : is_big_number(o))) {
+        resp_bulk(b, o->bytes, o->len);
+        return;
+    }
+    if (!resp_reserve(b, o->len + 3))
+        return;
+    resp_raw(b, &type, 1);
+    resp_raw(b, o->bytes, o->len);
+    resp_raw(b, "\r\n", 2);
+}
+
+/* One head. Returns how many further values belong to it. */
+static size_t put_head(struct resp_buf *b, int proto, const struct outcome *o)
+{
+    switch (o->tag) {
+    case OUTCOME_NIL:
+        resp_nil(b, proto);
+        return 0;
+    case OUTCOME_NIL_ARRAY:
+        resp_nil_array(b, proto);
+        return 0;
+    case OUTCOME_OK:
+        resp_ok(b);
+        return 0;
+    case OUTCOME_INT:
+        resp_int(b, o->n);
+        return 0;
+    case OUTCOME_BULK:
+        resp_bulk(b, o->bytes, o->len);
+        return 0;
+    case OUTCOME_SIMPLE:
+        put_simple(b, o);
+        return 0;
+    case OUTCOME_BOOL:
+        resp_bool(b, proto, o->n != 0);
+        return 0;
+    case OUTCOME_DOUBLE:
+        put_number(b, proto, ',', o);
+        return 0;
+    case OUTCOME_BIG_NUMBER:
+        put_number(b, proto, '(', o);
+        return 0;
+    case OUTCOME_SET:
+        resp_set(b, proto, (size_t)o->n);
+        return (size_t)o->n;
+    case OUTCOME_ARRAY:
+        resp_array(b, (size_t)o->n);
+        return (size_t)o->n;
+    case OUTCOME_MAP:
+        resp_map(b, proto, (size_t)o->n);
+        return 2 * (size_t)o->n;
+    case OUTCOME_REFUSAL:
+        reply_refusal(b, o);
+        return 0;
+    case OUTCOME_LATER: /* Of a request for which nobody expected to wait. */
+        resp_error(b, REPLY_OUTCOME_UNKNOWN);
+        return 0;
+    }
+    return 0;
+}
+
+void reply_outcome(struct resp_buf *b, int proto, const uint8_t *outcome, size_t len)
+{
+    size_t start = b->len, at = 0, left = 1;
+    while (left > 0) {
+        struct outcome o;
+        size_t took = outcome_next(outcome + at, len - at, &o);
+        if (took == 0) {
+            b->len = start; /* Half a reply would put the client out of step. */
+            resp_error(b, REPLY_UNREADABLE_OUTCOME);
+            return;
+        }
+        at += took;
+        left += put_head(b, proto, &o) - 1;
+    }
+}
+
+static const char *failure_words(enum request_failure why)
+{
+    switch (why) {
+    case REQUEST_NO_LEADER:
+        return REPLY_NO_LEADER;
+    case REQUEST_NO_QUORUM:
+        return REPLY_NO_QUORUM;
+    case REQUEST_NO_LINK:
+        return REPLY_NO_LINK;
+    case REQUEST_UNKNOWN:
+        return REPLY_OUTCOME_UNKNOWN;
+    case REQUEST_NO_SPACE:
+        return REPLY_NO_SPACE;
+    case REQUEST_STOPPING:
+        return REPLY_STOPPING;
+    case REQUEST_UNBLOCKED:
+        return REPLY_FORCED;
+    case REQUEST_UNBLOCKED_BY_CLIENT:
+        return REPLY_UNBLOCKED;
+    case REQUEST_OVERLOADED:
+        return REPLY_OVERLOADED;
+    }
+    return REPLY_OUTCOME_UNKNOWN; /* The safe side: nobody re-sends it. */
+}
+
+void reply_failure(struct resp_buf *b, enum request_failure why)
+{
+    resp_error(b, failure_words(why));
+}
+
+void reply_refused(struct resp_buf *b, int err)
+{
+    if (err == REQUESTS_ENOSPC)
+        resp_error(b, REPLY_NO_SPACE);
+    else if (err == REQUESTS_ENOMEM)
+        resp_error(b, REPLY_NO_MEMORY);
+    else if (err == REQUESTS_ESTOPPING)
+        resp_error(b, REPLY_STOPPING);
+    else if (err == REQUESTS_EHEALING)
+        resp_error(b, REPLY_HEALING);
+    else if (err == REQUESTS_ETOOLARGE)
+        resp_error(b, REPLY_COMMAND_TOO_LARGE);
+    else if (err == REQUESTS_EFLOODED)
+        resp_error(b, REPLY_FLOODED);
+    else
+        resp_error(b, REPLY_OVERLOADED);
+}
+
+void reply_unknown_command(char *text, size_t cap, const struct resp_arg *args, size_t n)
+{
+    int name_len = (int)(args[0].len < UNKNOWN_NAME_MAX ? args[0].len : UNKNOWN_NAME_MAX);
+    size_t len =
+        (size_t)snprintf(text, cap, "ERR unknown command '%.*s', with args beginning with: ", name_len, args[0].base);
+    size_t first = len;
+    for (size_t i = 1; i < n && len - first < UNKNOWN_ARGS_MAX && len < cap; i++) {
+        size_t room = UNKNOWN_ARGS_MAX - (len - first);
+        int arg_len = (int)(args[i].len < room ? args[i].len : room);
+        len += (size_t)snprintf(text + len, cap - len, "'%.*s' ", arg_len, args[i].base);
+    }
+}
+
+void reply_help(struct resp_buf *b, const char *command, const char *const *lines)
+{
+    size_t n = 0;
+    while (lines[n] != NULL)
+        n++;
+    char head[128];
+    snprintf(head, sizeof head, "%s <subcommand> [<arg> [value] [opt] ...]. Subcommands are:", command);
+    resp_array(b, n + 3);
+    resp_simple(b, head);
+    for (size_t i = 0; i < n; i++)
+        resp_simple(b, lines[i]);
+    resp_simple(b, "HELP");
+    resp_simple(b, "    Prints this help.");
+}

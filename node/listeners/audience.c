@@ -1,0 +1,259 @@
+/* audience.c - a table of topics for each node that has told of some. Without memory a count is missing: a frame that
+ * cannot be made is made anew with the next link. */
+#include "node/listeners/audience.h"
+#include "node/listeners/hash.h"
+#include "store/language/glob.h"
+#include "store/bytes/little.h"
+#include <stdlib.h>
+#include <string.h>
+
+#define HEAD_BYTES 8
+#define TOPIC_BYTES 8
+#define FRAME_BYTES ((size_t)256 << 10) /* Of one, unless a name alone is longer. */
+#define PATTERN_BIT 0x80000000u
+
+struct topic {
+    struct chain_link by_name;
+    bool pattern;
+    uint32_t n;
+    size_t len;
+    uint8_t name[];
+};
+
+static struct topic *topic_of(struct chain_link *link)
+{
+    return chain_entry(link, struct topic, by_name);
+}
+
+static struct bytes name_of(const struct topic *t)
+{
+    return (struct bytes){.base = t->name, .len = t->len};
+}
+
+static struct topic *find(const struct chains *topics, bool pattern, struct bytes name)
+{
+    struct chain_link *x = chains_first(topics, hash_of(name));
+    for (; x != NULL; x = chains_next(x)) {
+        const struct topic *t = topic_of(x);
+        if (t->pattern == pattern && t->len == name.len && (name.len == 0 || memcmp(t->name, name.base, name.len) == 0))
+            break;
+    }
+    return topic_of(x);
+}
+
+static void clear(struct chains *topics)
+{
+    for (size_t i = 0; i < topics->cap; i++)
+        for (struct chain_link *x = topics->list[i], *next; x != NULL; x = next) {
+            next = x->next;
+            free(topic_of(x));
+        }
+    chains_release(topics);
+    *topics = (struct chains){0};
+}
+
+void audience_release(struct audience *a)
+{
+    for (size_t i = 0; i < a->n; i++)
+        clear(&a->nodes[i].topics);
+    free(a->news);
+    *a = (struct audience){0};
+}
+
+/* ---- Telling ---- */
+
+static size_t put_topic(uint8_t *at, bool pattern, struct bytes name, uint32_t n)
+{
+    little_put_u32(at, (n < PATTERN_BIT ? n : PATTERN_BIT - 1) | (pattern ? PATTERN_BIT : 0));
+    little_put_u32(at + 4, (uint32_t)name.len);
+    if (name.len > 0)
+        memcpy(at + TOPIC_BYTES, name.base, name.len);
+    return TOPIC_BYTES + name.len;
+}
+
+void audience_note(struct audience *a, bool pattern, struct bytes name, uint32_t n)
+{
+    size_t used = a->news_len == 0 ? HEAD_BYTES : a->news_len, need = used + TOPIC_BYTES + name.len;
+    if (need > a->news_cap) {
+        uint8_t *grown = realloc(a->news, 2 * need);
+        if (grown == NULL)
+            return;
+        a->news = grown;
+        a->news_cap = 2 * need;
+    }
+    memset(a->news, 0, HEAD_BYTES);
+    a->news_len = used + put_topic(a->news + used, pattern, name, n);
+}
+
+void audience_tell(struct audience *a, audience_send send, void *ctx)
+{
+    if (a->news_len > 0)
+        send(ctx, a->news, a->news_len);
+    a->news_len = 0;
+}
+
+struct introduction {
+    struct audience frame; /* Only its news. */
+    uint32_t flags;
+    audience_send send;
+    void *ctx;
+};
+
+static void send_part(struct introduction *i)
+{
+    uint8_t empty[HEAD_BYTES] = {0}, *frame = i->frame.news_len > 0 ? i->frame.news : empty;
+    little_put_u32(frame, i->flags);
+    i->send(i->ctx, frame, i->frame.news_len > 0 ? i->frame.news_len : HEAD_BYTES);
+    i->frame.news_len = 0;
+    i->flags = 0;
+}
+
+static void introduce_one(void *ctx, bool pattern, struct bytes name, uint32_t n)
+{
+    struct introduction *i = ctx;
+    audience_note(&i->frame, pattern, name, n);
+    if (i->frame.news_len >= FRAME_BYTES)
+        send_part(i);
+}
+
+void audience_introduce(const struct pubsub *p, bool asks, audience_send send, void *ctx)
+{
+    struct introduction i = {.flags = AUDIENCE_ANEW | (asks ? AUDIENCE_ASKS : 0), .send = send, .ctx = ctx};
+    pubsub_each_topic(p, introduce_one, &i);
+    if (i.flags != 0 || i.frame.news_len > 0)
+        send_part(&i);
+    free(i.frame.news);
+}
+
+/* ---- Hearing ---- */
+
+static struct audience_node *node_of(struct audience *a, uint64_t id)
+{
+    for (size_t i = 0; i < a->n; i++)
+        if (a->nodes[i].id == id)
+            return &a->nodes[i];
+    if (a->n == AUDIENCE_NODES_MAX)
+        return NULL;
+    a->nodes[a->n] = (struct audience_node){.id = id};
+    return &a->nodes[a->n++];
+}
+
+void audience_forget(struct audience *a, uint64_t node)
+{
+    for (size_t i = 0; i < a->n; i++) {
+        if (a->nodes[i].id != node)
+            continue;
+        clear(&a->nodes[i].topics);
+        a->nodes[i] = a->nodes[--a->n];
+        return;
+    }
+}
+
+static void take_topic(struct chains *topics, bool pattern, struct bytes name, uint32_t n)
+{
+    struct topic *t = find(topics, pattern, name);
+    if (t != NULL && n == 0) {
+        chains_remove(topics, &t->by_name);
+        free(t);
+        return;
+    }
+    if (t == NULL && n > 0 && chains_reserve(topics) && (t = malloc(sizeof *t + name.len)) != NULL) {
+        *t = (struct topic){.pattern = pattern, .len = name.len};
+        if (name.len > 0)
+            memcpy(t->name, name.base, name.len);
+        chains_add(topics, &t->by_name, hash_of(name));
+    }
+    if (t != NULL)
+        t->n = n;
+}
+
+bool audience_hear(struct audience *a, uint64_t from, const uint8_t *payload, size_t len)
+{
+    struct audience_node *node = len < HEAD_BYTES ? NULL : node_of(a, from);
+    if (node == NULL)
+        return false;
+    uint32_t flags = little_u32(payload);
+    if ((flags & AUDIENCE_ANEW) != 0)
+        clear(&node->topics);
+    for (size_t at = HEAD_BYTES; len - at >= TOPIC_BYTES;) {
+        uint32_t n = little_u32(payload + at), name_len = little_u32(payload + at + 4);
+        at += TOPIC_BYTES;
+        if (name_len > len - at)
+            break;
+        take_topic(&node->topics, (n & PATTERN_BIT) != 0, (struct bytes){payload + at, name_len}, n & ~PATTERN_BIT);
+        at += name_len;
+    }
+    return (flags & AUDIENCE_ASKS) != 0;
+}
+
+/* ---- Counting ---- */
+
+bool audience_is_there(const struct audience *a)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < a->n; i++)
+        n += a->nodes[i].topics.n;
+    return n > 0;
+}
+
+uint32_t audience_listeners(const struct audience *a, struct bytes channel)
+{
+    uint32_t n = 0;
+    for (size_t i = 0; i < a->n; i++) {
+        const struct topic *t = find(&a->nodes[i].topics, false, channel);
+        n += t != NULL ? t->n : 0;
+    }
+    return n;
+}
+
+static void each_topic(const struct audience *a, void (*visit)(void *ctx, size_t node, const struct topic *t),
+                       void *ctx)
+{
+    for (size_t i = 0; i < a->n; i++)
+        for (size_t k = 0; k < a->nodes[i].topics.cap; k++)
+            for (struct chain_link *x = a->nodes[i].topics.list[k]; x != NULL; x = x->next)
+                visit(ctx, i, topic_of(x));
+}
+
+struct count {
+    struct bytes channel;
+    uint32_t n;
+};
+
+static void count_pattern(void *ctx, size_t node, const struct topic *t)
+{
+    struct count *c = ctx;
+    (void)node;
+    if (t->pattern && glob_match(t->name, t->len, c->channel.base, c->channel.len))
+        c->n += t->n;
+}
+
+uint32_t audience_receivers(const struct audience *a, struct bytes channel)
+{
+    struct count c = {.channel = channel};
+    each_topic(a, count_pattern, &c);
+    return c.n + audience_listeners(a, channel);
+}
+
+struct once {
+    const struct audience *a;
+    bool pattern;
+    void (*each)(void *ctx, struct bytes name);
+    void *ctx;
+};
+
+static void name_once(void *ctx, size_t node, const struct topic *t)
+{
+    struct once *o = ctx;
+    if (t->pattern != o->pattern)
+        return;
+    while (node-- > 0)
+        if (find(&o->a->nodes[node].topics, t->pattern, name_of(t)) != NULL)
+            return;
+    o->each(o->ctx, name_of(t));
+}
+
+void audience_each(const struct audience *a, bool pattern, void (*each)(void *ctx, struct bytes name), void *ctx)
+{
+    each_topic(a, name_once, &(struct once){a, pattern, each, ctx});
+}

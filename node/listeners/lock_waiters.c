@@ -1,0 +1,376 @@
+/* lock_waiters.c - a hash table by token, for events, with a second one by connection, for those that hang up.
+ * Invariants: each waiting is in both tables and holds a reference to its connection; a connection waits
+ * once at most. Whoever takes a waiting out answers or fails its connection, or knows that it is closed. A request that
+ * a session remembers (ONCE) does not leave the queue as soon as its connection is lost: its client may ask again,
+ * through another node; until then it is a stray. When it has asked more than once, nobody knows which of its
+ * connections is the last, and the request waits until its session ends. */
+#include "node/listeners/lock_waiters.h"
+#include "node/listeners/hash.h"
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct waiting {
+    struct chain_link by_token, by_conn;
+    struct conn *conn;
+    uint64_t token, session, deadline_ms;
+    bool kept;
+    bool again; /* It has been asked for more than once. */
+    size_t name_len;
+    uint8_t name[];
+};
+
+/* The name of a lock is not empty. */
+static bool waits_for_list(size_t name_len)
+{
+    return name_len == 0;
+}
+
+static struct bytes name_of(const struct waiting *x)
+{
+    return (struct bytes){.base = x->name, .len = x->name_len};
+}
+
+/* ---- The tables ---- */
+
+static struct waiting *of_token(struct chain_link *link)
+{
+    return chain_entry(link, struct waiting, by_token);
+}
+
+static struct waiting *find_token(const struct waiters *w, uint64_t token)
+{
+    struct chain_link *x = chains_first(&w->by_token, hash_of_number(token));
+    while (x != NULL && of_token(x)->token != token)
+        x = chains_next(x);
+    return of_token(x);
+}
+
+static struct waiting *find_conn(const struct waiters *w, const struct conn *conn)
+{
+    struct chain_link *x = chains_first(&w->by_conn, hash_of_pointer(conn));
+    while (x != NULL && chain_entry(x, struct waiting, by_conn)->conn != conn)
+        x = chains_next(x);
+    return chain_entry(x, struct waiting, by_conn);
+}
+
+static void unlink_waiting(struct waiters *w, struct waiting *x)
+{
+    chains_remove(&w->by_token, &x->by_token);
+    chains_remove(&w->by_conn, &x->by_conn);
+}
+
+/* ---- How a wait ends ---- */
+
+static void answer(struct conn *conn, const struct outcome_buf *out)
+{
+    if (out->failed)
+        conn_fail(conn, REQUEST_UNKNOWN);
+    else
+        conn_answer(conn, out->base, out->len);
+    conn_unref(conn);
+}
+
+static void answer_number(struct conn *conn, uint64_t token)
+{
+    uint8_t bytes[16];
+    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
+    outcome_int(&out, (int64_t)token);
+    answer(conn, &out);
+}
+
+/* Redis tells those who waited for a list with a null array. */
+static void answer_nothing(struct conn *conn, size_t name_len)
+{
+    uint8_t bytes[16];
+    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
+    if (waits_for_list(name_len))
+        outcome_nil_array(&out);
+    else
+        outcome_nil(&out);
+    answer(conn, &out);
+}
+
+static void answer_refusal(struct conn *conn, enum refusal code)
+{
+    uint8_t bytes[16];
+    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
+    outcome_refusal(&out, code, NULL, 0);
+    answer(conn, &out);
+}
+
+static void fail(struct conn *conn, enum request_failure why)
+{
+    conn_fail(conn, why);
+    conn_unref(conn);
+}
+
+static void leave(struct waiters *w, const struct waiting *x)
+{
+    if (!x->kept)
+        w->leave(w->ctx, name_of(x), x->session, x->token);
+}
+
+static void stray(struct waiters *w, const struct waiting *x)
+{
+    if (x->kept && !x->again)
+        strays_add(&w->strays, name_of(x), x->session, x->token);
+}
+
+static void end_wait(struct waiters *w, const struct waiting *x, enum store_event_kind why)
+{
+    switch (why) {
+    case STORE_LOCK_GRANTED:
+        answer_number(x->conn, x->token);
+        return;
+    case STORE_WAIT_OFFERED:
+        w->take(w->ctx, x->conn, x->token);
+        return;
+    case STORE_LOCK_ORPHANED:
+        answer_refusal(x->conn, REFUSAL_SESSION_EXPIRED);
+        return;
+    case STORE_WAIT_ENDED:
+        fail(x->conn, REQUEST_UNBLOCKED);
+        return;
+    case STORE_LOCK_TIMED_OUT:
+    case STORE_LOCK_WITHDRAWN:
+    case STORE_LOCK_BROKEN:
+    case STORE_WAIT_TIMED_OUT:
+        answer_nothing(x->conn, x->name_len);
+        return;
+    case STORE_ASKED_AGAIN:
+        return;
+    }
+}
+
+static void note_again(const struct waiters *w, uint64_t token)
+{
+    for (struct chain_link *x = chains_first(&w->by_token, hash_of_number(token)); x != NULL; x = chains_next(x))
+        of_token(x)->again |= of_token(x)->token == token;
+}
+
+/* More than one waits only where a client has asked again, through ONCE, for what it still waits for. */
+void waiters_changed(struct waiters *w, const struct store_event *event)
+{
+    struct waiting *x;
+    if (event->kind == STORE_ASKED_AGAIN) {
+        note_again(w, event->token);
+        return;
+    }
+    while (event->kind != STORE_LOCK_BROKEN && (x = find_token(w, event->token)) != NULL) {
+        unlink_waiting(w, x);
+        end_wait(w, x, event->kind);
+        free(x);
+    }
+}
+
+void waiters_gone(struct waiters *w, struct conn *conn)
+{
+    struct waiting *x = find_conn(w, conn);
+    if (x == NULL)
+        return;
+    unlink_waiting(w, x);
+    leave(w, x);
+    stray(w, x);
+    fail(conn, REQUEST_UNBLOCKED); /* Nobody hears it, but the connection counts its answers. */
+    free(x);
+}
+
+bool waiters_unblock(struct waiters *w, struct conn *conn, bool with_error)
+{
+    struct waiting *x = find_conn(w, conn);
+    if (x == NULL)
+        return false;
+    unlink_waiting(w, x);
+    w->leave(w->ctx, name_of(x), x->session, x->token); /* For good: its client is told so. */
+    if (with_error)
+        fail(conn, REQUEST_UNBLOCKED_BY_CLIENT);
+    else
+        answer_nothing(conn, x->name_len);
+    free(x);
+    return true;
+}
+
+/* ---- Beginning ---- */
+
+static bool wait_on(struct waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+{
+    if (!chains_reserve(&w->by_token) || !chains_reserve(&w->by_conn))
+        return false;
+    struct waiting *x = malloc(sizeof *x + later->len);
+    if (x == NULL)
+        return false;
+    *x = (struct waiting){.conn = conn,
+                          .token = (uint64_t)later->n,
+                          .session = later->session,
+                          .deadline_ms = deadline_ms,
+                          .kept = later->kept,
+                          .again = later->again,
+                          .name_len = later->len};
+    if (later->len > 0)
+        memcpy(x->name, later->bytes, later->len);
+    chains_add(&w->by_token, &x->by_token, hash_of_number(x->token));
+    chains_add(&w->by_conn, &x->by_conn, hash_of_pointer(conn));
+    if (deadline_ms < w->next_deadline_ms)
+        w->next_deadline_ms = deadline_ms;
+    return true;
+}
+
+static uint64_t plus(uint64_t a, uint64_t b)
+{
+    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+static void leave_later(struct waiters *w, const struct outcome *later)
+{
+    struct bytes name = {.base = (const uint8_t *)later->bytes, .len = later->len};
+    if (!later->kept)
+        w->leave(w->ctx, name, later->session, (uint64_t)later->n);
+}
+
+/* session: 0 where no session remembers the request. */
+static int standing_now(const struct waiters *w, struct bytes name, uint64_t token, uint64_t session,
+                        enum store_standing *ret, uint64_t *ret_left_ms)
+{
+    if (waits_for_list(name.len))
+        return store_wait_standing(w->store, token, session, ret, ret_left_ms);
+    return store_lock_standing(w->store, name.base, name.len, token, ret, ret_left_ms);
+}
+
+/* It waits no more: it holds the lock, or there is something to be taken; or it was in vain; or it has been answered
+ * on another connection, and only the session knows what: its client must ask once more. */
+static void end_decided(struct waiters *w, struct conn *conn, size_t name_len, uint64_t token,
+                        enum store_standing standing)
+{
+    if (standing == STORE_ANSWERED)
+        fail(conn, REQUEST_UNKNOWN);
+    else if (standing == STORE_GONE)
+        answer_nothing(conn, name_len);
+    else if (waits_for_list(name_len))
+        w->take(w->ctx, conn, token);
+    else
+        answer_number(conn, token);
+}
+
+void waiters_add(struct waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+{
+    enum store_standing standing = STORE_GONE;
+    uint64_t left_ms = 0;
+    if (conn == NULL) {
+        leave_later(w, later);
+        return;
+    }
+    const struct bytes name = {.base = (const uint8_t *)later->bytes, .len = later->len};
+    uint64_t token = (uint64_t)later->n;
+    int rc = standing_now(w, name, token, later->kept ? later->session : 0, &standing, &left_ms);
+    if (rc == 0 && standing != STORE_WAITING) {
+        end_decided(w, conn, later->len, token, standing);
+    } else if (w->ended) {
+        leave_later(w, later);
+        fail(conn, REQUEST_UNBLOCKED);
+    } else if (rc != 0 || !conn_waits(conn) || !wait_on(w, conn, later, plus(deadline_ms, left_ms))) {
+        leave_later(w, later);
+        fail(conn, REQUEST_UNKNOWN);
+    }
+}
+
+/* ---- All of them ---- */
+
+/* Take out the first waiting that `is_over` says; NULL when there is none any more. `chain` remembers where it was. */
+static struct waiting *take_first(struct waiters *w, size_t *chain,
+                                  bool (*is_over)(const struct waiters *w, const struct waiting *x, uint64_t now_ms),
+                                  uint64_t now_ms)
+{
+    for (; *chain < w->by_token.cap; ++*chain)
+        for (struct chain_link *x = w->by_token.list[*chain]; x != NULL; x = x->next)
+            if (is_over(w, of_token(x), now_ms)) {
+                unlink_waiting(w, of_token(x));
+                return of_token(x);
+            }
+    return NULL;
+}
+
+static bool is_late(const struct waiters *w, const struct waiting *x, uint64_t now_ms)
+{
+    (void)w;
+    return x->deadline_ms <= now_ms;
+}
+
+static bool is_any(const struct waiters *w, const struct waiting *x, uint64_t now_ms)
+{
+    (void)w;
+    (void)x;
+    (void)now_ms;
+    return true;
+}
+
+static enum store_standing standing_of(const struct waiters *w, const struct waiting *x)
+{
+    enum store_standing standing = STORE_WAITING;
+    uint64_t left_ms;
+    standing_now(w, name_of(x), x->token, x->kept ? x->session : 0, &standing, &left_ms);
+    return standing;
+}
+
+static bool is_decided(const struct waiters *w, const struct waiting *x, uint64_t now_ms)
+{
+    (void)now_ms;
+    return standing_of(w, x) != STORE_WAITING;
+}
+
+void waiters_recheck(struct waiters *w)
+{
+    size_t chain = 0;
+    for (struct waiting *x; (x = take_first(w, &chain, is_decided, 0)) != NULL; free(x))
+        end_decided(w, x->conn, x->name_len, x->token, standing_of(w, x));
+    for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
+        for (struct chain_link *x = w->by_token.list[i]; x != NULL; x = x->next)
+            of_token(x)->again = true;
+}
+
+void waiters_expire(struct waiters *w, uint64_t now_ms)
+{
+    size_t chain = 0;
+    strays_expire(&w->strays, now_ms, w->stray, w->ctx);
+    if (now_ms < w->next_deadline_ms)
+        return;
+    for (struct waiting *x; (x = take_first(w, &chain, is_late, now_ms)) != NULL; free(x)) {
+        leave(w, x);
+        fail(x->conn, REQUEST_UNKNOWN);
+    }
+    w->next_deadline_ms = UINT64_MAX;
+    for (size_t i = 0; i < w->by_token.cap; i++)
+        for (struct chain_link *x = w->by_token.list[i]; x != NULL; x = x->next)
+            if (of_token(x)->deadline_ms < w->next_deadline_ms)
+                w->next_deadline_ms = of_token(x)->deadline_ms;
+}
+
+void waiters_end(struct waiters *w)
+{
+    size_t chain = 0;
+    w->ended = true;
+    for (struct waiting *x; (x = take_first(w, &chain, is_any, 0)) != NULL; free(x)) {
+        leave(w, x);
+        fail(x->conn, REQUEST_UNBLOCKED);
+    }
+}
+
+void waiters_init(struct waiters *w, struct store *store, const struct waiters *with)
+{
+    *w = (struct waiters){.store = store,
+                          .leave = with->leave,
+                          .take = with->take,
+                          .stray = with->stray,
+                          .ctx = with->ctx,
+                          .strays = {.store = store},
+                          .next_deadline_ms = UINT64_MAX};
+}
+
+void waiters_release(struct waiters *w)
+{
+    waiters_end(w);
+    strays_release(&w->strays);
+    chains_release(&w->by_token);
+    chains_release(&w->by_conn);
+    *w = (struct waiters){0};
+}

@@ -1,0 +1,318 @@
+/* pubsub.c - two hash tables of topics (channels, patterns), each with a list of its subscriptions; a connection has a
+ * list of its own ones. Invariants: a connection is in a topic's list once; a topic without listeners is gone, but for
+ * the time in which a message is handed out, when a listener that reads too slowly may be cut off and take its
+ * subscriptions with it. */
+#include "node/listeners/pubsub.h"
+#include "node/listeners/hash.h"
+#include "node/cluster/requests.h"
+#include "store/language/glob.h"
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define KEYSPACE "__keyspace@"
+#define KEYEVENT "__keyevent@"
+
+struct topic {
+    struct chain_link by_name;
+    struct subscription *first;
+    uint32_t n;
+    bool pattern;
+    size_t len;
+    uint8_t name[];
+};
+
+struct subscription {
+    struct subscription *next_of_topic, *prev_of_topic, *next_of_conn, *prev_of_conn;
+    struct topic *topic;
+    struct conn *conn;
+    struct log_place since;
+};
+
+/* ---- Topics ---- */
+
+static struct topic *topic_of(struct chain_link *link)
+{
+    return chain_entry(link, struct topic, by_name);
+}
+
+static struct bytes name_of(const struct topic *x)
+{
+    return (struct bytes){.base = x->name, .len = x->len};
+}
+
+static bool has_name(const struct topic *x, struct bytes name)
+{
+    return x->len == name.len && (name.len == 0 || memcmp(x->name, name.base, name.len) == 0);
+}
+
+static struct topic *find(const struct chains *t, struct bytes name)
+{
+    struct chain_link *x = chains_first(t, hash_of(name));
+    while (x != NULL && !has_name(topic_of(x), name))
+        x = chains_next(x);
+    return topic_of(x);
+}
+
+static struct topic *topic_new(struct chains *t, bool pattern, struct bytes name)
+{
+    if (!chains_reserve(t))
+        return NULL;
+    struct topic *x = malloc(sizeof *x + name.len);
+    if (x == NULL)
+        return NULL;
+    *x = (struct topic){.pattern = pattern, .len = name.len};
+    if (name.len > 0)
+        memcpy(x->name, name.base, name.len);
+    chains_add(t, &x->by_name, hash_of(name));
+    return x;
+}
+
+static void topic_free(struct chains *t, struct topic *x)
+{
+    chains_remove(t, &x->by_name);
+    free(x);
+}
+
+static struct chains *table_of(struct pubsub *p, bool pattern)
+{
+    return pattern ? &p->patterns : &p->channels;
+}
+
+static void sweep(struct chains *t)
+{
+    for (size_t i = 0; i < t->cap; i++)
+        for (struct chain_link *x = t->list[i], *next; x != NULL; x = next) {
+            next = x->next;
+            if (topic_of(x)->first == NULL)
+                topic_free(t, topic_of(x));
+        }
+}
+
+/* ---- Subscriptions ---- */
+
+static bool begins_with(struct bytes name, const char *with)
+{
+    size_t len = strlen(with);
+    return name.len >= len && memcmp(name.base, with, len) == 0;
+}
+
+static bool is_key_channel(const struct topic *x)
+{
+    return !x->pattern && (begins_with(name_of(x), KEYSPACE) || begins_with(name_of(x), KEYEVENT));
+}
+
+static struct subscription *find_own(const struct subscriptions *of, const struct topic *topic)
+{
+    struct subscription *s = of->first;
+    while (s != NULL && s->topic != topic)
+        s = s->next_of_conn;
+    return s;
+}
+
+static void link_subscription(struct subscriptions *of, struct topic *topic, struct subscription *s)
+{
+    s->next_of_topic = topic->first;
+    s->next_of_conn = of->first;
+    if (topic->first != NULL)
+        topic->first->prev_of_topic = s;
+    if (of->first != NULL)
+        of->first->prev_of_conn = s;
+    topic->first = of->first = s;
+}
+
+static size_t *count_of(struct subscriptions *of, const struct topic *topic)
+{
+    return topic->pattern ? &of->n_patterns : &of->n_channels;
+}
+
+static void count(struct pubsub *p, struct subscriptions *of, struct topic *topic, int more)
+{
+    *count_of(of, topic) += (size_t)more;
+    topic->n += (uint32_t)more;
+    if (is_key_channel(topic))
+        p->n_key_channels += (size_t)more;
+    if (p->changed != NULL)
+        p->changed(p->ctx, topic->pattern, name_of(topic), topic->n);
+}
+
+static void end_subscription(struct pubsub *p, struct subscriptions *of, struct subscription *s)
+{
+    struct topic *topic = s->topic;
+    *(s->prev_of_topic != NULL ? &s->prev_of_topic->next_of_topic : &topic->first) = s->next_of_topic;
+    *(s->prev_of_conn != NULL ? &s->prev_of_conn->next_of_conn : &of->first) = s->next_of_conn;
+    if (s->next_of_topic != NULL)
+        s->next_of_topic->prev_of_topic = s->prev_of_topic;
+    if (s->next_of_conn != NULL)
+        s->next_of_conn->prev_of_conn = s->prev_of_conn;
+    count(p, of, topic, -1);
+    free(s);
+    if (topic->first != NULL)
+        return;
+    if (p->is_telling)
+        p->has_empty = true;
+    else
+        topic_free(table_of(p, topic->pattern), topic);
+}
+
+int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, bool pattern, struct bytes name,
+                     struct log_place since)
+{
+    struct chains *t = table_of(p, pattern);
+    struct topic *topic = find(t, name);
+    if (topic != NULL && find_own(of, topic) != NULL)
+        return 0;
+    struct subscription *s = calloc(1, sizeof *s);
+    if (topic == NULL && s != NULL)
+        topic = topic_new(t, pattern, name);
+    if (topic == NULL || s == NULL) {
+        free(s);
+        return -1;
+    }
+    s->topic = topic;
+    s->conn = c;
+    s->since = since;
+    link_subscription(of, topic, s);
+    count(p, of, topic, 1);
+    return 0;
+}
+
+void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, bool pattern, struct bytes name)
+{
+    struct topic *topic = find(table_of(p, pattern), name);
+    struct subscription *s = topic == NULL ? NULL : find_own(of, topic);
+    if (s != NULL)
+        end_subscription(p, of, s);
+}
+
+bool pubsub_any(const struct subscriptions *of, bool pattern, struct bytes *ret)
+{
+    const struct subscription *s = of->first;
+    while (s != NULL && s->topic->pattern != pattern)
+        s = s->next_of_conn;
+    if (s == NULL)
+        return false;
+    *ret = name_of(s->topic);
+    return true;
+}
+
+void pubsub_drop(struct pubsub *p, struct subscriptions *of)
+{
+    for (struct subscription *s = of->first, *next; s != NULL; s = next) {
+        next = s->next_of_conn;
+        end_subscription(p, of, s);
+    }
+}
+
+void pubsub_release(struct pubsub *p)
+{
+    sweep(&p->channels);
+    sweep(&p->patterns);
+    assert(p->channels.n == 0 && p->patterns.n == 0);
+    chains_release(&p->channels);
+    chains_release(&p->patterns);
+    *p = (struct pubsub){0};
+}
+
+/* ---- Who listens ---- */
+
+bool pubsub_listens(const struct pubsub *p)
+{
+    return p->channels.n > 0 || p->patterns.n > 0;
+}
+
+static uint32_t listeners_of(const struct topic *x)
+{
+    return x == NULL ? 0 : x->n;
+}
+
+uint32_t pubsub_n_listeners(const struct pubsub *p, bool pattern, struct bytes name)
+{
+    return listeners_of(find(pattern ? &p->patterns : &p->channels, name));
+}
+
+static bool matches(const struct topic *pattern, struct bytes channel)
+{
+    return glob_match(pattern->name, pattern->len, channel.base, channel.len);
+}
+
+uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel)
+{
+    uint32_t n = pubsub_n_listeners(p, false, channel);
+    for (size_t i = 0; i < p->patterns.cap; i++)
+        for (struct chain_link *x = p->patterns.list[i]; x != NULL; x = x->next)
+            n += matches(topic_of(x), channel) ? listeners_of(topic_of(x)) : 0;
+    return n;
+}
+
+void pubsub_each_topic(const struct pubsub *p, void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n),
+                       void *ctx)
+{
+    const struct chains *const both[] = {&p->channels, &p->patterns};
+    for (size_t k = 0; k < 2; k++)
+        for (size_t i = 0; i < both[k]->cap; i++)
+            for (struct chain_link *x = both[k]->list[i]; x != NULL; x = x->next)
+                if (topic_of(x)->n > 0)
+                    each(ctx, k == 1, name_of(topic_of(x)), topic_of(x)->n);
+}
+
+/* ---- Telling ---- */
+
+/* Logs that have an entry of the same index and term have the same entries before it, too. */
+static bool was_said_before(const struct pubsub *p, const struct subscription *s)
+{
+    return p->at.index != 0 && p->at.index <= s->since.index && p->at.term <= s->since.term;
+}
+
+/* A listener that is cut off meanwhile takes only subscriptions of its own out of the list. */
+static void tell(const struct pubsub *p, const struct topic *x, struct bytes channel, struct bytes message)
+{
+    const struct bytes pattern = name_of(x);
+    for (const struct subscription *s = x->first, *next; s != NULL; s = next) {
+        next = s->next_of_topic;
+        if (!was_said_before(p, s))
+            conn_message(s->conn, x->pattern ? &pattern : NULL, channel, message);
+    }
+}
+
+void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message)
+{
+    const struct topic *topic = find(&p->channels, channel);
+    p->is_telling = true;
+    if (topic != NULL)
+        tell(p, topic, channel, message);
+    for (size_t i = 0; i < p->patterns.cap; i++)
+        for (struct chain_link *x = p->patterns.list[i]; x != NULL; x = x->next)
+            if (matches(topic_of(x), channel))
+                tell(p, topic_of(x), channel, message);
+    p->is_telling = false;
+    if (p->has_empty) {
+        sweep(&p->channels);
+        sweep(&p->patterns);
+        p->has_empty = false;
+    }
+}
+
+static void tell_about(struct pubsub *p, const char *kind, unsigned database, struct bytes about, struct bytes what)
+{
+    char prefix[sizeof KEYSPACE + 8];
+    size_t prefix_len = (size_t)snprintf(prefix, sizeof prefix, "%s%u__:", kind, database);
+    uint8_t *channel = malloc(prefix_len + about.len);
+    if (channel == NULL)
+        return; /* Notifications are told at most once. */
+    memcpy(channel, prefix, prefix_len);
+    if (about.len > 0)
+        memcpy(channel + prefix_len, about.base, about.len);
+    pubsub_message(p, (struct bytes){.base = channel, .len = prefix_len + about.len}, what);
+    free(channel);
+}
+
+void pubsub_change(struct pubsub *p, const struct feed_item *item)
+{
+    const struct bytes event = {.base = (const uint8_t *)item->event, .len = strlen(item->event)};
+    if (p->n_key_channels == 0 && p->patterns.n == 0)
+        return;
+    tell_about(p, KEYSPACE, item->database, item->key, event);
+    tell_about(p, KEYEVENT, item->database, event, item->key);
+}

@@ -1,0 +1,51 @@
+/* pubsub.h - who listens to which channels and patterns at this node, and handing them what applied entries say: the
+ * messages of PUBLISH, and Redis's keyspace notifications. Loop thread. */
+#pragma once
+#include "node/listeners/hashtable.h"
+#include "store/language/feed.h"
+#include <stddef.h>
+
+struct conn;
+struct subscription;
+
+/* A place in the log. */
+struct log_place {
+    uint64_t index, term;
+};
+
+struct pubsub {
+    struct chains channels, patterns; /* By name. */
+    struct log_place at;              /* Of the entry whose messages are told; 0: they are of the node itself. */
+    /* So many listen to this name now; NULL: nobody wants to know. */
+    void (*changed)(void *ctx, bool pattern, struct bytes name, uint32_t n);
+    void *ctx;
+    size_t n_key_channels;      /* Channels that may name keyspace notifications. */
+    bool is_telling, has_empty; /* Topics without listeners stay until the telling is over. */
+};
+
+/* A connection's side; zero-initialise. */
+struct subscriptions {
+    struct subscription *first;
+    size_t n_channels, n_patterns;
+};
+
+void pubsub_release(struct pubsub *p); /* No connection may be subscribed any more. */
+/* since: where this node's log ends. What stands there was said before, though it may be applied here only later, and
+ * is not for the new listener. 0 (also when it was subscribed already), or -1 without memory. */
+int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, bool pattern, struct bytes name,
+                     struct log_place since);
+void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, bool pattern, struct bytes name);
+/* Any name it is subscribed to, valid until it is not; false when there is none of that kind. */
+bool pubsub_any(const struct subscriptions *of, bool pattern, struct bytes *ret);
+void pubsub_drop(struct pubsub *p, struct subscriptions *of);
+/* Does anybody listen to anything? */
+bool pubsub_listens(const struct pubsub *p);
+uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel);
+/* Each channel and pattern somebody listens to. */
+void pubsub_each_topic(const struct pubsub *p, void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n),
+                       void *ctx);
+uint32_t pubsub_n_listeners(const struct pubsub *p, bool pattern, struct bytes name);
+/* Hand out a message. */
+void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message);
+/* The notifications of one change. */
+void pubsub_change(struct pubsub *p, const struct feed_item *item);

@@ -1,0 +1,285 @@
+/* identity.c - which node of which cluster this is, and where it is found. A new directory gets its identity from
+ * the settings or, with join, from the cluster, and keeps it. */
+#include "node/member/node_internal.h"
+#include "node/logging/log.h"
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PLACE_DEADLINE_MS 5000
+
+static const char *place_in(const struct config *c, uint64_t id)
+{
+    for (size_t i = 0; i < c->n_members; i++)
+        if (c->members[i].id == id)
+            return c->members[i].address;
+    return NULL;
+}
+
+static const struct replica_member *self_in(const struct replica_status *s)
+{
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i].member.id == s->id)
+            return &s->members[i].member;
+    return NULL;
+}
+
+static int compare_members(const void *a, const void *b)
+{
+    const struct config_member *x = a, *y = b;
+    return x->id < y->id ? -1 : x->id > y->id;
+}
+
+/* Founding members must agree without having talked: the id is a digest of the cluster's name and its first members. */
+static int make_cluster_id(struct node *n)
+{
+    struct config_member members[CONFIG_MEMBERS_MAX];
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    memcpy(members, n->config.members, sizeof members);
+    qsort(members, n->config.n_members, sizeof *members, compare_members);
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    int ok = ctx != NULL && EVP_DigestInit_ex(ctx, EVP_sha256(), NULL) == 1;
+    ok = ok && EVP_DigestUpdate(ctx, n->config.cluster_name, strlen(n->config.cluster_name) + 1) == 1;
+    for (size_t i = 0; ok && i < n->config.n_members; i++) {
+        char line[300];
+        int k = snprintf(line, sizeof line, "%llu=%s", (unsigned long long)members[i].id, members[i].address);
+        ok = EVP_DigestUpdate(ctx, line, (size_t)k + 1) == 1;
+    }
+    ok = ok && EVP_DigestFinal_ex(ctx, digest, &len) == 1 && len >= sizeof n->cluster_id;
+    EVP_MD_CTX_free(ctx);
+    if (ok)
+        memcpy(n->cluster_id, digest, sizeof n->cluster_id);
+    return ok ? 0 : NODE_EXIT_INTERNAL;
+}
+
+/* A directory that holds a node, but not one that joined. */
+static bool holds_founder(const struct node *n)
+{
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, "meta", path);
+    return access(path, F_OK) == 0;
+}
+
+/* Once it is taken in it is a member, whether it can start or not: so what is wrong here is found before. */
+static int become_member(struct node *n, char error[256])
+{
+    if (join_try_listening(&n->config, error) != 0)
+        return NODE_EXIT_LISTEN;
+    log_info("asking %s to be taken in as a member", n->config.join);
+    if (join_ask(&n->config, &n->join, error) != 0)
+        return NODE_EXIT_USAGE;
+    if (join_store(n->config.data_dir, &n->join, error) != 0)
+        return NODE_EXIT_DATA_DIR;
+    log_info("taken in as node %llu of cluster %s, a learner%s", (unsigned long long)n->join.node_id,
+             n->join.cluster_id, n->join.wants_vote ? " until it has caught up" : "");
+    n->joined = true;
+    return 0;
+}
+
+static void take_identity(struct node *n)
+{
+    n->config.node_id = n->join.node_id;
+    for (size_t i = 0; i < sizeof n->cluster_id; i++) {
+        unsigned byte = 0;
+        sscanf(n->join.cluster_id + 2 * i, "%2x", &byte);
+        n->cluster_id[i] = (uint8_t)byte;
+    }
+}
+
+/* It would found a cluster of its own. */
+static bool forgot_join(const struct node *n)
+{
+    return n->config.join[0] == '\0' && (n->config.replace != 0 || n->config.learner) && !holds_founder(n);
+}
+
+/* It is founded once; after that the directory says who this is, whatever the settings say of the first members. */
+static int go_on(struct node *n, const struct replica_whose *past, char error[256])
+{
+    struct config *c = &n->config;
+    if (c->node_id_is_guessed)
+        c->node_id = past->id;
+    if (past->id != c->node_id) {
+        snprintf(error, 256,
+                 "the data directory is node %llu's, and this is node %llu by the settings: correct node_id, or give "
+                 "each node a directory of its own",
+                 (unsigned long long)past->id, (unsigned long long)c->node_id);
+        return NODE_EXIT_DATA_DIR;
+    }
+    if (past->cluster_name[0] != '\0' && strcmp(past->cluster_name, c->cluster_name) != 0) {
+        snprintf(error, 256,
+                 "the data directory is of the cluster '%s', and cluster_name is '%s': correct that, or give this node "
+                 "a directory of its own",
+                 past->cluster_name, c->cluster_name);
+        return NODE_EXIT_DATA_DIR;
+    }
+    n->founded_otherwise = memcmp(n->cluster_id, past->cluster_id, sizeof n->cluster_id) != 0;
+    memcpy(n->cluster_id, past->cluster_id, sizeof n->cluster_id);
+    if (n->founded_otherwise) /* The name may be another, too, and was not kept by earlier versions. */
+        memcpy(n->cluster_name, past->cluster_name, sizeof n->cluster_name);
+    return 0;
+}
+
+static int begin_or_go_on(struct node *n, char error[256])
+{
+    struct replica_whose past;
+    int rc = make_cluster_id(n);
+    snprintf(n->cluster_name, sizeof n->cluster_name, "%s", n->config.cluster_name);
+    if (rc != 0 || replica_whose(n->io, &past))
+        return rc != 0 ? rc : go_on(n, &past, error);
+    if (!n->config.node_id_is_guessed || n->config.n_members <= 1)
+        return 0;
+    snprintf(error, 256, CONFIG_WHICH_MEMBER, n->config.n_members);
+    return NODE_EXIT_USAGE;
+}
+
+int node_check_members(const struct node *n, char error[256])
+{
+    const struct replica *r = n->cluster.replica;
+    for (size_t i = 0; n->founded_otherwise && !replica_awaits_state(r) && i < n->config.n_members; i++) {
+        unsigned long long id = n->config.members[i].id;
+        if (replica_had_member(r, id))
+            continue;
+        snprintf(error, 256,
+                 "members names node %llu, which the cluster of this directory has never had: leave it out, and start "
+                 "that node with an empty directory and --join, so that it is taken in",
+                 id);
+        return NODE_EXIT_DATA_DIR;
+    }
+    return 0;
+}
+
+int node_find_identity(struct node *n, char error[256])
+{
+    int rc = join_load(n->config.data_dir, &n->join, error);
+    if (rc < 0)
+        return NODE_EXIT_DATA_DIR;
+    n->joined = rc == 1;
+    if (!n->joined && n->config.join[0] != '\0' && holds_founder(n)) {
+        if (n->config.n_members == 0 || n->config.node_id == 0) {
+            snprintf(error, 256,
+                     "the directory is not empty: it holds a node that did not join. Start that with its "
+                     "node_id and members, or give an empty directory to one that is to join");
+            return NODE_EXIT_DATA_DIR;
+        }
+        log_info("join is ignored: the directory holds a member already");
+    } else if (!n->joined && n->config.join[0] != '\0') {
+        rc = become_member(n, error);
+        if (rc != 0)
+            return rc;
+    }
+    if (!n->joined && forgot_join(n)) {
+        snprintf(error, 256, "replace and learner are for a node that joins; join, the addresses to ask, is missing");
+        return NODE_EXIT_USAGE;
+    }
+    rc = 0;
+    if (n->joined)
+        take_identity(n);
+    else
+        rc = begin_or_go_on(n, error);
+    const char *place = place_in(&n->config, n->config.node_id);
+    if (n->config.listens_by_members && place != NULL) /* The id was only a guess until now. */
+        snprintf(n->config.peer_listen, sizeof n->config.peer_listen, "%s", place);
+    n->config.listens_by_default |= n->config.listens_by_members && place == NULL;
+    return rc;
+}
+
+/* Without a word in the settings it listens where the others look for it. */
+void node_choose_place(struct node *n)
+{
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    const struct replica_member *self = self_in(&s);
+    if (!n->config.listens_by_default || self == NULL)
+        return;
+    snprintf(n->config.peer_listen, sizeof n->config.peer_listen, "%s", self->address);
+    n->config.n_members = 0;
+}
+
+/* ---- Where it is ---- */
+
+const char *node_place_by_settings(void *ctx, uint64_t id)
+{
+    const struct node *n = ctx;
+    return place_in(&n->config, id);
+}
+
+/* Where it listens by its own setting, unless that is no place to be found at. */
+static const char *own_place(const struct node *n)
+{
+    const struct config *c = &n->config;
+    const char *entry = n->joined ? NULL : place_in(c, c->node_id);
+    bool is_said = !c->listens_by_members && !c->listens_by_default && !replica_address_is_any(c->peer_listen);
+    return is_said || entry == NULL ? c->peer_listen : entry;
+}
+
+static bool is_own_place(const struct node *n, const char *address)
+{
+    const char *entry = place_in(&n->config, n->config.node_id);
+    return strcmp(own_place(n), address) == 0 || (entry != NULL && strcmp(entry, address) == 0);
+}
+
+/* Who leads hears the others, who have found it. */
+bool node_is_at(void *ctx, uint64_t id, const char *address)
+{
+    const struct node *n = ctx;
+    return id == n->config.node_id ? is_own_place(n, address) : links_finds(n->links, id, address);
+}
+
+void node_introduce(const struct node *n, struct frame_greeting *g)
+{
+    const char *place = own_place(n);
+    bool has_moved = g->peer[0] == '\0' || !is_own_place(n, g->peer); /* From where its cluster looks for it. */
+    if (has_moved && !replica_address_is_any(place) && strlen(place) < sizeof g->peer)
+        strcpy(g->peer, place);
+}
+
+static void hear_of_place(struct node *n)
+{
+    struct changes *changes = &n->cluster.changes;
+    const struct change_answer *a = changes_answer(changes, n->place_ticket);
+    if (a == NULL)
+        return;
+    if (a->code == ANSWER_DONE)
+        log_info("other nodes find this one at %s from now on", own_place(n));
+    n->is_placed = a->code == ANSWER_DONE || a->code == ANSWER_REFUSED;
+    changes_forget(changes, n->place_ticket);
+    n->place_ticket = 0;
+}
+
+/* The only member, which nobody could find, tells itself where it is found: others can join then. Of several the
+ * others are to be told by somebody who knows whether it has moved, or its settings are old. */
+static void compare_places(struct node *n, const char *known, const char *place, bool alone)
+{
+    unsigned long long id = n->config.node_id;
+    struct change_request q = {.kind = REQUEST_ADDRESS, .id = id};
+    n->is_placed = true;
+    if (is_own_place(n, known) || replica_address_is_any(place))
+        return;
+    if (alone && replica_address_is_here(known)) {
+        snprintf(q.address, sizeof q.address, "%s", place);
+        n->place_ticket = changes_ask(&n->cluster.changes, &q, uv_now(n->loop) + PLACE_DEADLINE_MS);
+        n->is_placed = false;
+    } else if (!replica_address_is_here(place) || replica_address_is_here(known)) {
+        log_warning("the other nodes look for this one at %s, and by its settings it is at %s: if it has moved, "
+                    "'holdfast member update-address %llu %s' tells them",
+                    known, place, id, place);
+    }
+}
+
+void node_settle_place(struct node *n)
+{
+    struct replica_status s;
+    if (n->is_placed)
+        return;
+    if (n->place_ticket != 0) {
+        hear_of_place(n);
+        return;
+    }
+    replica_status(n->cluster.replica, &s);
+    const struct replica_member *self = self_in(&s);
+    if (self != NULL && s.leader != 0)
+        compare_places(n, self->address, own_place(n), s.n_members == 1);
+}

@@ -1,0 +1,128 @@
+/* node.h - the daemon: where raft meets store, and what the rest of node/ may ask about both. Loop thread. */
+#pragma once
+#include "node/settings/config.h"
+#include "node/member/damage.h"
+#include "node/cluster/requests.h"
+#include <uv.h>
+
+struct node;
+
+/* Start everything of the cluster side: open the store and the log, start the replica and the peer listener.
+ * The RESP server is started by main.c after it. Failure: an error sentence, and an exit code (see main.c). */
+int node_open(uv_loop_t *loop, const struct config *config, char error[256], struct node **ret);
+/* Hand leadership over if this node leads, finish what is in flight (at most the request deadline), then call
+ * on_drained once. New writes and reads are refused with REQUEST_STOPPING meanwhile. */
+void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);
+/* After on_drained and after the server is closed: flush the store, close everything. NULL is fine. */
+void node_close(struct node *n);
+
+/* Whom to tell that the state of this node is damaged. It then drains and ends as if told to; node_close() puts the
+ * damaged state aside, and a node that is opened again gets another one. */
+void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx);
+
+uv_loop_t *node_loop(const struct node *n);
+const struct config *node_config(const struct node *n);
+/* The loop's monotonic clock, as of this iteration. */
+uint64_t node_now_ms(const struct node *n);
+
+#define NODE_MEMBERS_MAX 16
+struct node_member {
+    uint64_t id;
+    char peer_address[256];   /* host:port of the peer listener */
+    char client_address[256]; /* host:port told at the handshake, or "" when never heard */
+    bool voter, linked;       /* linked: both directions are up (self: true) */
+    uint64_t match_index;     /* leader only, else 0 */
+    uint64_t last_heard_ms;   /* since anything came from it; UINT64_MAX never; self: 0 */
+    char trouble[192];        /* Why we cannot send to it; "": we can, or have yet to try. */
+};
+
+/* How long things took since the start. */
+struct node_times {
+    const struct histogram *sync;   /* of the log to the disk */
+    const struct histogram *commit; /* batches of writes gathered here: sent until answered */
+    const struct histogram *queue;  /* batches gathered here: first command until sent */
+    const struct histogram *apply;  /* entries to the state */
+    /* While it led: */
+    const struct histogram *replication; /* entries proposed until a majority held them */
+    const struct histogram *round;       /* batches of reads until leadership was confirmed */
+};
+void node_times(const struct node *n, struct node_times *ret);
+/* node_drain() was called. */
+bool node_is_draining(const struct node *n);
+
+/* A snapshot on its way to or from a peer. */
+struct node_stream {
+    uint64_t peer;         /* 0: none is. */
+    uint64_t bytes, total; /* total 0: it is being made. */
+};
+
+struct node_status {
+    uint64_t id, start, term, leader; /* leader 0: none known, */
+    uint64_t leaderless_ms;           /* for so long; else 0 */
+    const char *role;                 /* "leader", "follower", "candidate" */
+    bool ready;                       /* leader: has committed and applied an entry of its own term */
+    uint64_t commit_index, applied_index, last_index, first_index, durable_index;
+    uint64_t behind; /* Committed entries not applied here, as far as this node has heard. */
+    bool caught_up;  /* It had them all, or nearly, at some time since its start. */
+    uint64_t revision, clock_ms, state_hash, keys, keys_with_ttl, expired_total, sessions, locks;
+    struct {
+        uint64_t keys, keys_with_ttl;
+    } databases[DATABASES];
+    uint64_t cache_bytes, dirty_bytes, file_bytes, log_bytes, checkpoint_index;
+    uint64_t syncs, sync_us_median;
+    uint64_t batches_proposed, batches_forwarded, batches_resent, batches_duplicate, reads_rounds, snapshots_sent,
+        snapshots_installed, elections;
+    uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */
+    char cluster_id[33];                    /* hex */
+    bool has_disk_reserve;
+    uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */
+    uint64_t change_index;                        /* Of a change of members that is not committed yet; 0: none. */
+    bool installing;                              /* Taking in a snapshot. */
+    bool wants_vote;                              /* It joined, and asks for its vote once it has caught up. */
+    bool draining;
+    bool awaits_state; /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing).
+                        */
+    uint64_t awaits_from, awaits_bytes, awaits_of;
+    char awaits_words[128];
+    uint64_t compares, compared_index; /* Leader: how often states of nodes were compared, where all agreed last, */
+    size_t compared_nodes;             /* and how many. */
+    bool split;                        /* They differ, and no majority is right. */
+    bool damaged;                      /* Its state is not to be trusted: it is about to start again without. */
+    struct damage damage;              /* The last time. */
+    struct node_stream sending, receiving;
+    size_t n_members;
+    struct node_member members[NODE_MEMBERS_MAX];
+};
+void node_status(const struct node *n, struct node_status *ret);
+/* A member that runs an earlier version, or did when it was last linked, and would stop at a command about another
+ * database than 0. 0: there is none, or they are in use already. */
+uint64_t node_without_databases(const struct node *n);
+/* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the disk.
+ */
+bool node_lost_state_file(const struct node *n);
+/* How many members besides the leader are known to hold log index `index`; a follower's answer counts itself if it
+ * applied it, and the rest of the majority that committed it. For WAIT. */
+unsigned node_replicas_at(const struct node *n, uint64_t index);
+/* Changes of membership asked for at this node; the join tokens it has made. */
+struct changes *node_changes(const struct node *n);
+/* listeners.h */
+struct listeners;
+struct listeners *node_listeners(struct node *n);
+/* Where this node's log ends. */
+struct log_place;
+struct log_place node_log_end(const struct node *n);
+/* marks.h */
+struct marks;
+const struct marks *node_marks(const struct node *n);
+/* refused_peers.h */
+struct rebuffs;
+const struct rebuffs *node_rebuffs(const struct node *n);
+struct tokens *node_tokens(const struct node *n);
+/* Tell the other members of the tokens made here. */
+void node_tell_tokens(struct node *n);
+/* What the looks at the whole state file have found (scrubber.h); look now. False: no memory. */
+struct scrubber;
+const struct scrubber *node_scrubber(const struct node *n);
+bool node_scrub(struct node *n);
+/* Best guess of the replicated clock now. */
+uint64_t node_clock_ms(const struct node *n);

@@ -1,0 +1,87 @@
+/* node_internal.h - struct node as the parts of it see it: node.c runs it, snapshot.c makes and judges snapshots,
+ * status.c tells how it is, identity.c who it is. */
+#pragma once
+#include "node/member/node.h"
+#include "node/cluster/cluster.h"
+#include "node/member/diskwatch.h"
+#include "node/member/facade.h"
+#include "node/member/join.h"
+#include "node/member/refused_peers.h"
+#include "node/member/scrubber.h"
+#include "raft/link/link.h"
+#include <stdatomic.h>
+
+#define NODE_PATH_BYTES (4096 + 64)
+
+enum node_work { WORK_NONE, WORK_MAKING, WORK_CHECKING };
+
+struct node {
+    uv_loop_t *loop;
+    uint64_t woke_ms; /* When the loop last had something to read. */
+    struct config config;
+    struct io *io;
+    struct links *links;
+    struct cluster cluster;
+    uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
+    char cluster_name[LOG_CLUSTER_NAME_BYTES]; /* "": not known. */
+    bool founded_otherwise;                    /* With other members than the settings name. */
+    bool is_placed;                            /* Where the others look for it has been looked at, */
+    uint64_t place_ticket;                     /* and is being changed. */
+    bool joined;                               /* Not one of the first members: `join` says who it is. */
+    struct join join;
+    struct rebuffs rebuffs;
+
+    uv_prepare_t prepare;
+    uv_check_t check;
+    uv_timer_t tick, housekeeping, due;
+    uv_async_t store_ready;
+    unsigned open_handles; /* Of the six above. */
+    struct facade_watch watch;
+    bool serves; /* It has begun to. */
+    bool closing, links_closed;
+
+    struct diskwatch *diskwatch; /* NULL: none was asked for. */
+    uv_work_t work;
+    enum node_work working;
+    bool check_waits; /* Until what is made has been. */
+    struct snapshot_info made;
+    char work_error[256];
+    int work_rc;
+    atomic_bool stop_work;
+
+    struct scrubber scrubber;
+    struct damage damage;
+    bool caught_up;
+    void (*on_damaged)(void *ctx);
+    void *damaged_ctx;
+
+    bool draining, drained;
+    uint64_t drain_until_ms;
+    void (*on_drained)(void *ctx);
+    void *drain_ctx;
+};
+
+/* Whose directory is this, and of which cluster? Fills in the config's node_id. */
+int node_find_identity(struct node *n, char error[256]);
+/* After cluster_open(): do the settings name nodes that were never taken in? These would begin a cluster of their own.
+ */
+int node_check_members(const struct node *n, char error[256]);
+/* After cluster_open(), before the links. */
+void node_choose_place(struct node *n);
+/* For a greeting: where this node is. */
+void node_introduce(const struct node *n, struct frame_greeting *g);
+/* Does that node answer there? */
+bool node_is_at(void *ctx, uint64_t id, const char *address);
+/* Where the settings say that a node is, for the links; NULL: they do not. */
+const char *node_place_by_settings(void *ctx, uint64_t id);
+/* Once this node knows its cluster: do the others look for it where it is? Now and then. */
+void node_settle_place(struct node *n);
+/* A file of the data directory. */
+void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BYTES]);
+/* Begin it on a thread; the cluster is told how it ended. -1: one is under way, or no memory. ctx: the node. */
+int node_make_snapshot(void *ctx);
+/* The same for one that has arrived. It waits for one that is being made. */
+int node_check_snapshot(void *ctx);
+
+/* status.c: has each member spoken with this process in this version? */
+bool node_members_are_new(void *ctx);

@@ -1,0 +1,74 @@
+/* snapshot.c - snapshots, made and judged on libuv's threads, one after another: a large one takes minutes. */
+#include "node/member/node_internal.h"
+#include "node/logging/log.h"
+
+static void make_work(uv_work_t *work)
+{
+    struct node *n = work->data;
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, REPLICA_SNAPSHOT_FILE, path);
+    struct snapshot_pace pace = {n->config.snapshot_bytes_per_s, n->config.disk_reserve_bytes, &n->stop_work};
+    n->work_rc = snapshot_make(n->config.data_dir, path, &pace, n->work_error, &n->made);
+}
+
+static void check_work(uv_work_t *work)
+{
+    struct node *n = work->data;
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, STORE_INCOMING, path);
+    struct snapshot_pace pace = {.stop = &n->stop_work};
+    n->work_rc = snapshot_check(path, n->cluster_id, &pace, n->work_error, &n->made);
+}
+
+static int begin_work(struct node *n, enum node_work what);
+
+/* One that came whole while another one was made. Before what was made is taken in: that may want the next made. */
+static void check_next(struct node *n)
+{
+    if (n->check_waits && begin_work(n, WORK_CHECKING) != 0)
+        cluster_snapshot_checked(&n->cluster, false);
+    n->check_waits = false;
+}
+
+static void work_done(uv_work_t *work, int status)
+{
+    struct node *n = work->data;
+    enum node_work was = n->working;
+    struct snapshot_info made = n->made;
+    bool ok = status == 0 && n->work_rc == 0;
+    n->working = WORK_NONE;
+    if (n->closing)
+        return;
+    if (was == WORK_MAKING && n->work_rc == STORE_ECORRUPT)
+        cluster_condemn(&n->cluster, n->work_error);
+    if (!ok)
+        log_error("a snapshot could not be %s: %s", was == WORK_MAKING ? "made" : "accepted", n->work_error);
+    check_next(n);
+    if (was == WORK_MAKING)
+        cluster_snapshot_made(&n->cluster, ok, &made);
+    else
+        cluster_snapshot_checked(&n->cluster, ok);
+}
+
+static int begin_work(struct node *n, enum node_work what)
+{
+    if (n->working != WORK_NONE)
+        return -1;
+    n->work.data = n;
+    if (uv_queue_work(n->loop, &n->work, what == WORK_MAKING ? make_work : check_work, work_done) != 0)
+        return -1;
+    n->working = what;
+    return 0;
+}
+
+int node_make_snapshot(void *ctx)
+{
+    return begin_work(ctx, WORK_MAKING);
+}
+
+int node_check_snapshot(void *ctx)
+{
+    struct node *n = ctx;
+    n->check_waits = n->working == WORK_MAKING;
+    return n->check_waits ? 0 : begin_work(n, WORK_CHECKING);
+}

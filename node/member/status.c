@@ -1,0 +1,233 @@
+/* status.c - what a node knows of itself and of the others, gathered from its parts for whoever asks. */
+#include "node/member/node_internal.h"
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+uv_loop_t *node_loop(const struct node *n)
+{
+    return n->loop;
+}
+
+const struct config *node_config(const struct node *n)
+{
+    return &n->config;
+}
+
+struct listeners *node_listeners(struct node *n)
+{
+    return &n->cluster.listeners;
+}
+
+struct changes *node_changes(const struct node *n)
+{
+    return (struct changes *)&n->cluster.changes;
+}
+
+struct tokens *node_tokens(const struct node *n)
+{
+    return (struct tokens *)&n->cluster.tokens;
+}
+
+void node_tell_tokens(struct node *n)
+{
+    cluster_tell_tokens(&n->cluster);
+}
+
+uint64_t node_now_ms(const struct node *n)
+{
+    return uv_now(n->loop);
+}
+
+uint64_t node_clock_ms(const struct node *n)
+{
+    return cluster_clock_ms(&n->cluster);
+}
+
+static void member_status(const struct node *n, const struct replica_status *s, size_t i, struct node_member *ret)
+{
+    uint64_t id = s->members[i].member.id;
+    bool self = id == s->id;
+    uint64_t heard = self ? 0 : links_last_heard_ms(n->links, id);
+    ret->id = id;
+    ret->voter = s->members[i].member.voter;
+    ret->linked = self || links_linked(n->links, id);
+    ret->match_index = s->members[i].match;
+    ret->last_heard_ms = self ? 0 : heard == 0 ? UINT64_MAX : uv_now(n->loop) - heard;
+    snprintf(ret->peer_address, sizeof ret->peer_address, "%s", s->members[i].member.address);
+    snprintf(ret->client_address, sizeof ret->client_address, "%s",
+             self ? n->config.advertise : links_peer_client_address(n->links, id));
+    snprintf(ret->trouble, sizeof ret->trouble, "%s", self ? "" : links_trouble(n->links, id));
+}
+
+static void fill_from_store(const struct node *n, struct node_status *ret)
+{
+    const struct store *store = n->cluster.store;
+    ret->revision = store_revision(store);
+    ret->clock_ms = node_clock_ms(n);
+    ret->state_hash = store_hash(store);
+    ret->keys = store_keys(store);
+    ret->keys_with_ttl = store_keys_with_ttl(store);
+    for (unsigned i = 0; i < DATABASES; i++)
+        store_database(store, i, &ret->databases[i].keys, &ret->databases[i].keys_with_ttl);
+    ret->sessions = store_sessions(store);
+    ret->locks = store_locks(store);
+    ret->expired_total = store_expired_total(store);
+    ret->cache_bytes = store_cache_bytes(store);
+    ret->dirty_bytes = store_unsaved_bytes(store);
+    ret->file_bytes = store_file_bytes(store);
+    ret->checkpoint_index = store_durable(store);
+}
+
+static void fill_from_requests(const struct requests *q, struct node_status *ret)
+{
+    ret->batches_proposed = q->proposed;
+    ret->batches_forwarded = q->forwarded;
+    ret->batches_resent = q->resent;
+    ret->batches_duplicate = q->duplicates;
+    ret->writes_waiting = q->waiting_writes;
+    ret->reads_waiting = q->waiting_reads;
+}
+
+static void fill_from_replica(const struct replica_status *s, struct node_status *ret)
+{
+    static const char *const roles[] = {"follower", "candidate", "leader"};
+    ret->id = s->id;
+    ret->start = s->start;
+    ret->term = s->term;
+    ret->leader = s->leader;
+    ret->role = roles[s->role];
+    ret->ready = s->ready;
+    ret->commit_index = s->commit;
+    ret->applied_index = s->applied;
+    ret->behind = s->behind;
+    ret->last_index = s->last;
+    ret->first_index = s->first;
+    ret->durable_index = s->durable;
+    ret->log_bytes = s->log_bytes;
+    ret->syncs = s->syncs;
+    ret->sync_us_median = s->sync_us_median;
+    ret->reads_rounds = s->read_rounds;
+    ret->snapshots_sent = s->snapshots_sent;
+    ret->sending = (struct node_stream){s->sending.peer, s->sending.bytes, s->sending.total};
+    ret->receiving = (struct node_stream){s->receiving.peer, s->receiving.bytes, s->receiving.total};
+    ret->snapshots_installed = s->snapshots_installed;
+    ret->elections = s->elections;
+    ret->has_disk_reserve = s->has_reserve;
+    ret->disk_free_bytes = s->free_bytes;
+    ret->change_index = s->change_index;
+    ret->installing = s->installing;
+    ret->awaits_state = s->awaits_state;
+    if (s->awaits_state && s->installing) {
+        ret->awaits_from = s->receiving.peer;
+        ret->awaits_bytes = s->receiving.bytes;
+        ret->awaits_of = s->receiving.total;
+    } else if (s->awaits_state) {
+        snprintf(ret->awaits_words, sizeof ret->awaits_words, "%s", s->awaits_words);
+    }
+}
+
+void node_times(const struct node *n, struct node_times *ret)
+{
+    ret->sync = replica_sync_times(n->cluster.replica);
+    ret->commit = &n->cluster.requests.commit_times;
+    const struct requests *q = &n->cluster.requests;
+    ret->queue = &q->queue_times;
+    ret->replication = &q->replication_times;
+    ret->apply = &q->apply_times;
+    ret->round = &q->round_times;
+}
+
+bool node_is_draining(const struct node *n)
+{
+    return n->draining;
+}
+
+void node_status(const struct node *n, struct node_status *ret)
+{
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    memset(ret, 0, sizeof *ret);
+    fill_from_replica(&s, ret);
+    ret->caught_up = n->caught_up;
+    ret->draining = n->draining;
+    ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;
+    ret->disk_reserve_bytes = n->config.disk_reserve_bytes;
+    ret->compares = n->cluster.compare.rounds;
+    ret->compared_index = n->cluster.compare.agreed_index;
+    ret->compared_nodes = n->cluster.compare.agreed_nodes;
+    ret->split = compare_is_split(&n->cluster.compare);
+    ret->damaged = n->cluster.damaged;
+    ret->damage = n->damage;
+    ret->leaderless_ms = s.leader == 0 ? uv_now(n->loop) - n->watch.lost_ms : 0;
+    fill_from_store(n, ret);
+    fill_from_requests(&n->cluster.requests, ret);
+    for (size_t i = 0; i < sizeof n->cluster_id; i++)
+        snprintf(ret->cluster_id + 2 * i, 3, "%02x", n->cluster_id[i]);
+    for (; ret->n_members < s.n_members && ret->n_members < NODE_MEMBERS_MAX; ret->n_members++)
+        member_status(n, &s, ret->n_members, &ret->members[ret->n_members]);
+}
+
+struct log_place node_log_end(const struct node *n)
+{
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    return (struct log_place){s.last, s.last_term};
+}
+
+#define WIRE_WITH_NEW_COMMANDS 2 /* Other databases than 0, and OP_ONCE_LEAVE: the released version speaks 1. */
+
+/* The first that spoke an earlier version, or that has not spoken yet, if that counts. 0: there is none. */
+static uint64_t older_member(const struct node *n, bool unknown_counts)
+{
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    for (size_t i = 0; i < s.n_members; i++) {
+        uint64_t id = s.members[i].member.id;
+        unsigned version = id == s.id ? WIRE_WITH_NEW_COMMANDS : links_version(n->links, id);
+        if (version < WIRE_WITH_NEW_COMMANDS && (version != 0 || unknown_counts))
+            return id;
+    }
+    return 0;
+}
+
+uint64_t node_without_databases(const struct node *n)
+{
+    return store_has_databases(n->cluster.store) ? 0 : older_member(n, false);
+}
+
+bool node_members_are_new(void *ctx)
+{
+    return older_member(ctx, true) == 0;
+}
+
+bool node_lost_state_file(const struct node *n)
+{
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, STORE_FILE, path);
+    return access(path, F_OK) == -1 && errno == ENOENT;
+}
+
+const struct marks *node_marks(const struct node *n)
+{
+    return &n->cluster.marks;
+}
+
+const struct rebuffs *node_rebuffs(const struct node *n)
+{
+    return &n->rebuffs;
+}
+
+unsigned node_replicas_at(const struct node *n, uint64_t index)
+{
+    struct replica_status s;
+    unsigned voters = 0, holders = 0;
+    replica_status(n->cluster.replica, &s);
+    for (size_t i = 0; i < s.n_members; i++) {
+        voters += s.members[i].member.voter;
+        holders += s.members[i].member.id != s.leader && s.members[i].match >= index;
+    }
+    unsigned least = voters / 2; /* A majority, the leader not counted. */
+    return s.role == REPLICA_LEADER && holders > least ? holders : least;
+}

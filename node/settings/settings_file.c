@@ -1,0 +1,164 @@
+/* settings_file.c - see settings_file.h */
+#include "node/settings/settings_file.h"
+#include <errno.h>
+#include <iconv.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FILE_BYTES_MAX ((size_t)1 << 20)
+#define BLANKS " \t\f\v"
+
+/* ---- The text ---- */
+
+/* malloc'ed, with room for two more bytes. */
+static char *read_all(const char *path, size_t *ret_len)
+{
+    FILE *file = fopen(path, "re");
+    char *bytes = file != NULL ? malloc(FILE_BYTES_MAX + 2) : NULL;
+    if (bytes == NULL) {
+        if (file != NULL)
+            fclose(file);
+        return NULL;
+    }
+    *ret_len = fread(bytes, 1, FILE_BYTES_MAX, file);
+    int error = ferror(file) ? errno : 0;
+    bool is_longer = error == 0 && !feof(file) && fgetc(file) != EOF;
+    fclose(file);
+    if (error == 0 && !is_longer)
+        return bytes;
+    free(bytes);
+    errno = is_longer ? EFBIG : error;
+    return NULL;
+}
+
+/* By its mark, or by the first letter, which is one that everybody has. NULL: it is in none of these. */
+static const char *wide_encoding(const char *bytes, size_t len)
+{
+    if (len < 2)
+        return NULL;
+    if (memcmp(bytes, "\xff\xfe", 2) == 0 || (bytes[0] != '\0' && bytes[1] == '\0'))
+        return "UTF-16LE";
+    return memcmp(bytes, "\xfe\xff", 2) == 0 || (bytes[0] == '\0' && bytes[1] != '\0') ? "UTF-16BE" : NULL;
+}
+
+static char *narrow(char *bytes, size_t *len, const char *encoding)
+{
+    size_t left = *len, room = 2 * *len, cap = room;
+    char *in = bytes, *text = malloc(cap + 2), *out = text;
+    iconv_t with = iconv_open("UTF-8", encoding);
+    bool done = text != NULL && with != (iconv_t)-1 && iconv(with, &in, &left, &out, &room) != (size_t)-1;
+    if (with != (iconv_t)-1)
+        iconv_close(with);
+    free(bytes);
+    if (!done) {
+        free(text);
+        errno = 0;
+        return NULL;
+    }
+    *len = cap - room;
+    return text;
+}
+
+bool settings_open(struct settings_file *f, const char *path)
+{
+    size_t len = 0;
+    *f = (struct settings_file){0};
+    char *text = read_all(path, &len);
+    const char *encoding = text != NULL ? wide_encoding(text, len) : NULL;
+    if (encoding != NULL)
+        text = narrow(text, &len, encoding);
+    if (text == NULL)
+        return false;
+    text[len] = '\0';
+    f->text = text;
+    f->next = text + (strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
+    if (strlen(text) == len)
+        return true;
+    settings_close(f);
+    errno = 0;
+    return false;
+}
+
+void settings_close(struct settings_file *f)
+{
+    free(f->text);
+    f->text = f->next = NULL;
+}
+
+/* ---- Lines ---- */
+
+/* Ends at \n, \r\n or \r. */
+static char *take_line(struct settings_file *f)
+{
+    char *line = f->next, *end = line + strcspn(line, "\r\n");
+    f->next = end[0] == '\r' && end[1] == '\n' ? end + 2 : end[0] != '\0' ? end + 1 : end;
+    *end = '\0';
+    f->line++;
+    return line;
+}
+
+static char *trim(char *text)
+{
+    text += strspn(text, BLANKS);
+    size_t len = strlen(text);
+    while (len > 0 && strchr(BLANKS, text[len - 1]) != NULL)
+        len--;
+    text[len] = '\0';
+    return text;
+}
+
+/* The one that ends a value in quotes; NULL: it is in none, or does not end. */
+static char *closing_quote(char *value)
+{
+    return value[0] == '"' || value[0] == '\'' ? strchr(value + 1, value[0]) : NULL;
+}
+
+static void cut_comment(char *text)
+{
+    char *quoted = closing_quote(text);
+    for (char *c = quoted != NULL ? quoted : text; *c != '\0'; c++)
+        if ((*c == '#' || *c == ';') && (c == text || strchr(BLANKS, c[-1]) != NULL)) {
+            *c = '\0';
+            return;
+        }
+}
+
+static bool unquote(struct settings_file *f, char **value)
+{
+    char *v = *value, *end = closing_quote(v);
+    if (v[0] != '"' && v[0] != '\'')
+        return true;
+    if (end == NULL || end[1] != '\0') {
+        snprintf(f->why, sizeof f->why, "the value begins with %c and does not end with it", v[0]);
+        return false;
+    }
+    *end = '\0';
+    *value = v + 1;
+    return true;
+}
+
+bool settings_next(struct settings_file *f, struct settings_line *ret)
+{
+    while (*f->next != '\0') {
+        char *line = take_line(f), *text = trim(line), *sign = text + strcspn(text, "=:");
+        bool has_sign = *sign != '\0' && text[0] != '[' && text[0] != '#' && text[0] != ';';
+        *ret = (struct settings_line){.number = f->line, .is_indented = text != line, .all = text};
+        if (has_sign) {
+            ret->value = trim(sign + 1);
+            cut_comment(ret->value);
+            ret->value = trim(ret->value);
+        } else {
+            cut_comment(text);
+            ret->all = trim(text);
+        }
+        if (ret->all[0] == '\0')
+            continue;
+        if (!has_sign)
+            return true;
+        snprintf(ret->name, sizeof ret->name, "%.*s", (int)(sign - text), text);
+        trim(ret->name);
+        return unquote(f, &ret->value);
+    }
+    return false;
+}
