@@ -16,13 +16,13 @@ static uint64_t cut_index(const struct replica *r, uint64_t index)
     if (mean > 0 && r->keep_bytes / mean < keep)
         keep = r->keep_bytes / mean;
     uint64_t cut = index > keep ? index - keep : 0;
-    uint64_t held = offer_holds(r);
+    uint64_t held = snapshot_send_holds(r);
     return cut < held ? cut : held;
 }
 
 void replica_checkpoint(struct replica *r, uint64_t index, uint64_t term)
 {
-    if (r->failed || !r->opened || r->refill.awaiting || r->distrusted || r->raft.snapshot.installing)
+    if (r->failed || !r->opened || r->fetch.awaiting || r->distrusted || r->raft.snapshot.installing)
         return;
     if (index <= r->snapshot_given || index > r->applied || index > raft_last_index(&r->raft))
         return;
@@ -49,7 +49,7 @@ void replica_checkpoint(struct replica *r, uint64_t index, uint64_t term)
 
 bool replica_wants_checkpoint(const struct replica *r)
 {
-    if (r->refill.awaiting || r->distrusted)
+    if (r->fetch.awaiting || r->distrusted)
         return false;
     uint64_t behind = r->applied > r->snapshot_given ? r->applied - r->snapshot_given : 0;
     uint64_t n = log_last(r->log) + 1 - log_first(r->log);

@@ -283,7 +283,7 @@ static unsigned place_among_voters(const struct replica *r, uint64_t gone)
 /* Liveness only: pre-vote makes a wrong guess harmless, since voters that still hear the leader refuse. */
 void replica_lost(struct replica *r, uint64_t peer)
 {
-    install_peer_down(r, peer);
+    snapshot_receive_peer_down(r, peer);
     if (r->failed || !r->opened || !has_leader(r) || r->raft.follower_state.current_leader.id != peer)
         return;
     uint64_t delay = r->io->ops->random(r->io) % ELECTION_KICK_SPREAD_MS;

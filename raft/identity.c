@@ -41,13 +41,13 @@ unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *
         snprintf(why, FRAME_GREETING_TEXT_MAX, "node %llu is not a member of this cluster", id);
         return FRAME_REFUSED_MEMBER;
     }
-    switch (known_meet(&r->known, g->from, g->incarnation, g->start, g->lot, g->last)) {
+    switch (peer_dirs_meet(&r->peer_dirs, g->from, g->incarnation, g->start, g->lot, g->last)) {
     case 0:
         return 0;
-    case KNOWN_EOTHER:
+    case PEER_DIRS_EOTHER:
         snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is not the one that node %llu had", id);
         return FRAME_REFUSED_LOST;
-    case KNOWN_EOLDER:
+    case PEER_DIRS_EOLDER:
         snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is an older copy of the one that node %llu had", id);
         return FRAME_REFUSED_LOST;
     default:
@@ -139,27 +139,28 @@ void identity_tell(struct replica *r, uint64_t peer)
 {
     const struct raft_configuration *c =
         &r->raft.configuration_committed; /* Who is still to be taken in has no id yet. */
-    uint8_t bytes[REPLICA_MEMBERS_MAX * KNOWN_NODE_BYTES];
+    uint8_t bytes[REPLICA_MEMBERS_MAX * PEER_DIRS_NODE_BYTES];
     uint64_t ids[REPLICA_MEMBERS_MAX];
     size_t n = 0;
     for (unsigned i = 0; i < c->n && n < REPLICA_MEMBERS_MAX; i++)
         ids[n++] = c->servers[i].id;
-    size_t len = known_tell(&r->known, ids, n, bytes);
+    size_t len = peer_dirs_tell(&r->peer_dirs, ids, n, bytes);
     if (len > 0)
-        r->io->ops->send(r->io, peer, FRAME_KNOWN, bytes, len, NULL, 0);
+        r->io->ops->send(r->io, peer, FRAME_PEER_DIRS, bytes, len, NULL, 0);
 }
 
 void identity_hear(struct replica *r, uint64_t from, const uint8_t *payload, size_t len)
 {
-    if (known_hear(&r->known, payload, len) != 0)
-        replica_say(r, 1, "dropped a malformed frame of kind %d from node %llu", FRAME_KNOWN, (unsigned long long)from);
+    if (peer_dirs_hear(&r->peer_dirs, payload, len) != 0)
+        replica_say(r, 1, "dropped a malformed frame of kind %d from node %llu", FRAME_PEER_DIRS,
+                    (unsigned long long)from);
 }
 
 static void spread_news(struct replica *r)
 {
-    if (!r->known.has_news)
+    if (!r->peer_dirs.has_news)
         return;
-    r->known.has_news = false;
+    r->peer_dirs.has_news = false;
     for (size_t k = 0; k < r->n_peers; k++)
         if (r->up[k])
             identity_tell(r, r->peers[k]);
@@ -169,12 +170,12 @@ void identity_note(struct replica *r)
 {
     const struct raft_configuration *c = &r->raft.configuration;
     uint64_t commit = raft_commit_index(&r->raft);
-    known_save(&r->known);
+    peer_dirs_save(&r->peer_dirs);
     spread_news(r);
     if (raft_state(&r->raft) != RAFT_LEADER)
         return;
     for (unsigned i = 0; i < c->n; i++) {
         uint64_t match = replica_match(r, c->servers[i].id);
-        known_holds(&r->known, c->servers[i].id, match < commit ? match : commit);
+        peer_dirs_holds(&r->peer_dirs, c->servers[i].id, match < commit ? match : commit);
     }
 }

@@ -62,7 +62,7 @@ static uint64_t highest_in(const struct raft_configuration *c)
 
 static uint64_t next_id(const struct replica *r)
 {
-    uint64_t known = known_highest(&r->known), named = highest_in(&r->raft.configuration);
+    uint64_t known = peer_dirs_highest(&r->peer_dirs), named = highest_in(&r->raft.configuration);
     return (known > named ? known : named) + 1;
 }
 
@@ -366,8 +366,8 @@ static void forget_peers(struct replica *r)
         r->heard_ms[k] = r->heard_ms[r->n_peers];
         r->sent[k] = r->sent[r->n_peers];
         r->told[k] = r->told[r->n_peers];
-        offer_stop(r, id);
-        install_peer_down(r, id);
+        snapshot_send_stop(r, id);
+        snapshot_receive_peer_down(r, id);
         r->io->ops->peer(r->io, id, NULL);
     }
 }
@@ -410,7 +410,7 @@ static bool has_all_there_is(const struct replica *r)
     const struct raft_configuration *now = &r->raft.configuration;
     for (unsigned i = 0; i < now->n; i++) {
         uint64_t id = now->servers[i].id;
-        if (id != r->id && (now->servers[i].role == RAFT_VOTER || known_has_met(&r->known, id)))
+        if (id != r->id && (now->servers[i].role == RAFT_VOTER || peer_dirs_has_met(&r->peer_dirs, id)))
             return false;
     }
     return replica_is_voter(r, r->id);
@@ -424,8 +424,8 @@ bool replica_is_alone(const struct replica *r)
     bool others = r->raft.configuration_committed.n > 1;
     for (size_t i = 0; now->n == 0 && i < r->n_contacts; i++)
         others = others || r->contacts[i].id != r->id;
-    for (size_t i = 0; now->n == 0 && i < r->known.n; i++)
-        others = others || r->known.nodes[i].id != r->id;
+    for (size_t i = 0; now->n == 0 && i < r->peer_dirs.n; i++)
+        others = others || r->peer_dirs.nodes[i].id != r->id;
     return now->n <= 1 && !others;
 }
 
@@ -488,7 +488,7 @@ void membership_committed(struct replica *r, const struct raft_configuration *c)
     bool was_member = r->is_member;
     for (unsigned i = 0; i < c->n && n < REPLICA_MEMBERS_MAX; i++)
         ids[n++] = c->servers[i].id;
-    known_members(&r->known, ids, n);
+    peer_dirs_members(&r->peer_dirs, ids, n);
     r->is_member = is_named(c, r->id);
     if (was_member && !r->is_member)
         replica_expel(r, "node %llu was removed from its cluster", (unsigned long long)r->id);
@@ -513,13 +513,13 @@ void membership_know(struct replica *r, uint64_t highest)
     uint64_t now = highest_in(&r->raft.configuration), before = highest_in(&r->raft.configuration_committed);
     highest = now > highest ? now : highest;
     highest = before > highest ? before : highest;
-    if (highest > known_highest(&r->known))
-        known_name(&r->known, &highest, 1);
+    if (highest > peer_dirs_highest(&r->peer_dirs))
+        peer_dirs_name(&r->peer_dirs, &highest, 1);
 }
 
 uint64_t membership_highest_gone(const struct replica *r)
 {
-    uint64_t id = known_highest(&r->known);
+    uint64_t id = peer_dirs_highest(&r->peer_dirs);
     return is_named(&r->raft.configuration, id) ? 0 : id;
 }
 

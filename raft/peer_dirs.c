@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#define KNOWN_HEAD_BYTES 24
-#define KNOWN_NODE_BYTES_V1 24
-#define KNOWN_FILE_BYTES (KNOWN_HEAD_BYTES + KNOWN_NODES_MAX * KNOWN_NODE_BYTES)
+#define PEER_DIRS_HEAD_BYTES 24
+#define PEER_DIRS_NODE_BYTES_V1 24
+#define PEER_DIRS_FILE_BYTES (PEER_DIRS_HEAD_BYTES + PEER_DIRS_NODES_MAX * PEER_DIRS_NODE_BYTES)
 
-static const uint8_t known_magic[8] = "HFLTKNOW";
+static const uint8_t peer_dirs_magic[8] = "HFLTKNOW";
 
-static struct known_node *find(struct known *k, uint64_t id)
+static struct peer_dir *find(struct peer_dirs *k, uint64_t id)
 {
     for (size_t i = 0; i < k->n; i++)
         if (k->nodes[i].id == id)
@@ -23,7 +23,7 @@ static struct known_node *find(struct known *k, uint64_t id)
 
 /* ---- The file ---- */
 
-static void node_encode(const struct known_node *node, uint8_t bytes[KNOWN_NODE_BYTES])
+static void node_encode(const struct peer_dir *node, uint8_t bytes[PEER_DIRS_NODE_BYTES])
 {
     le64_put(bytes, node->id);
     le64_put(bytes + 8, node->incarnation);
@@ -32,9 +32,9 @@ static void node_encode(const struct known_node *node, uint8_t bytes[KNOWN_NODE_
     le64_put(bytes + 32, node->lot);
 }
 
-static struct known_node node_decode(const uint8_t *bytes, bool is_first_version)
+static struct peer_dir node_decode(const uint8_t *bytes, bool is_first_version)
 {
-    struct known_node node = {.id = le64_get(bytes), .incarnation = le64_get(bytes + 8), .start = le64_get(bytes + 16)};
+    struct peer_dir node = {.id = le64_get(bytes), .incarnation = le64_get(bytes + 8), .start = le64_get(bytes + 16)};
     if (is_first_version)
         return node;
     node.held = le64_get(bytes + 24);
@@ -42,28 +42,28 @@ static struct known_node node_decode(const uint8_t *bytes, bool is_first_version
     return node;
 }
 
-static size_t encode(const struct known *k, uint8_t bytes[KNOWN_FILE_BYTES])
+static size_t encode(const struct peer_dirs *k, uint8_t bytes[PEER_DIRS_FILE_BYTES])
 {
-    size_t len = KNOWN_HEAD_BYTES;
-    memset(bytes, 0, KNOWN_HEAD_BYTES);
-    le32_put(bytes + 4, KNOWN_VERSION);
-    memcpy(bytes + 8, known_magic, sizeof known_magic);
+    size_t len = PEER_DIRS_HEAD_BYTES;
+    memset(bytes, 0, PEER_DIRS_HEAD_BYTES);
+    le32_put(bytes + 4, PEER_DIRS_VERSION);
+    memcpy(bytes + 8, peer_dirs_magic, sizeof peer_dirs_magic);
     le32_put(bytes + 16, (uint32_t)k->n);
-    for (size_t i = 0; i < k->n; i++, len += KNOWN_NODE_BYTES)
+    for (size_t i = 0; i < k->n; i++, len += PEER_DIRS_NODE_BYTES)
         node_encode(&k->nodes[i], bytes + len);
     le32_put(bytes, crc32c(0, bytes + 4, len - 4));
     return len;
 }
 
-static int write_new(struct known *k)
+static int write_new(struct peer_dirs *k)
 {
-    uint8_t bytes[KNOWN_FILE_BYTES];
+    uint8_t bytes[PEER_DIRS_FILE_BYTES];
     struct iovec iov = {bytes, encode(k, bytes)};
     const struct io_ops *ops = k->io->ops;
     struct io_file *file;
-    int rc = ops->unlink(k->io, KNOWN_NAME_NEW); /* Left by a crash. */
+    int rc = ops->unlink(k->io, PEER_DIRS_NAME_NEW); /* Left by a crash. */
     if (rc == 0 || rc == IO_ENOENT)
-        rc = ops->open(k->io, KNOWN_NAME_NEW, IO_READ | IO_WRITE | IO_CREATE, &file);
+        rc = ops->open(k->io, PEER_DIRS_NAME_NEW, IO_READ | IO_WRITE | IO_CREATE, &file);
     if (rc != 0)
         return rc;
     rc = ops->pwritev(file, &iov, 1, 0);
@@ -73,63 +73,64 @@ static int write_new(struct known *k)
     return rc;
 }
 
-static int store(struct known *k)
+static int store(struct peer_dirs *k)
 {
     int rc = write_new(k);
     if (rc == 0)
-        rc = k->io->ops->rename(k->io, KNOWN_NAME_NEW, KNOWN_NAME);
+        rc = k->io->ops->rename(k->io, PEER_DIRS_NAME_NEW, PEER_DIRS_NAME);
     if (rc == 0)
         rc = k->io->ops->sync_dir(k->io);
     k->unsaved = rc != 0;
-    return rc == 0 ? 0 : KNOWN_EIO;
+    return rc == 0 ? 0 : PEER_DIRS_EIO;
 }
 
-static int decode(struct known *k, const uint8_t *bytes, size_t len)
+static int decode(struct peer_dirs *k, const uint8_t *bytes, size_t len)
 {
-    if (len < KNOWN_HEAD_BYTES || memcmp(bytes + 8, known_magic, sizeof known_magic) != 0)
-        return KNOWN_ECORRUPT;
+    if (len < PEER_DIRS_HEAD_BYTES || memcmp(bytes + 8, peer_dirs_magic, sizeof peer_dirs_magic) != 0)
+        return PEER_DIRS_ECORRUPT;
     size_t n = le32_get(bytes + 16);
     uint32_t version = le32_get(bytes + 4);
-    size_t node_bytes = version == 1 ? KNOWN_NODE_BYTES_V1 : KNOWN_NODE_BYTES;
-    if (version == 0 || version > KNOWN_VERSION || n > KNOWN_NODES_MAX || len != KNOWN_HEAD_BYTES + n * node_bytes ||
-        le32_get(bytes) != crc32c(0, bytes + 4, len - 4))
-        return KNOWN_ECORRUPT;
+    size_t node_bytes = version == 1 ? PEER_DIRS_NODE_BYTES_V1 : PEER_DIRS_NODE_BYTES;
+    if (version == 0 || version > PEER_DIRS_VERSION || n > PEER_DIRS_NODES_MAX ||
+        len != PEER_DIRS_HEAD_BYTES + n * node_bytes || le32_get(bytes) != crc32c(0, bytes + 4, len - 4))
+        return PEER_DIRS_ECORRUPT;
     for (size_t i = 0; i < n; i++)
-        k->nodes[i] = node_decode(bytes + KNOWN_HEAD_BYTES + i * node_bytes, version == 1);
+        k->nodes[i] = node_decode(bytes + PEER_DIRS_HEAD_BYTES + i * node_bytes, version == 1);
     k->n = n;
     return 0;
 }
 
-int known_open(struct known *k, struct io *io, char error[256])
+int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
 {
-    uint8_t bytes[KNOWN_FILE_BYTES + 1];
+    uint8_t bytes[PEER_DIRS_FILE_BYTES + 1];
     struct io_file *file;
-    *k = (struct known){.io = io};
-    int rc = io->ops->open(io, KNOWN_NAME, IO_READ, &file);
+    *k = (struct peer_dirs){.io = io};
+    int rc = io->ops->open(io, PEER_DIRS_NAME, IO_READ, &file);
     if (rc == IO_ENOENT)
         return 0;
     long len = rc == 0 ? io->ops->pread(file, bytes, sizeof bytes, 0) : -1;
     if (rc == 0)
         io->ops->close(file);
     if (len < 0) {
-        snprintf(error, 256, "the file " KNOWN_NAME " cannot be read: %s", io->error);
-        return KNOWN_EIO;
+        snprintf(error, 256, "the file " PEER_DIRS_NAME " cannot be read: %s", io->error);
+        return PEER_DIRS_EIO;
     }
     rc = decode(k, bytes, (size_t)len);
     if (rc != 0)
         snprintf(error, 256,
-                 "the file " KNOWN_NAME " is damaged, or of another version: it says which data directories the other "
+                 "the file " PEER_DIRS_NAME
+                 " is damaged, or of another version: it says which data directories the other "
                  "nodes had. If none of them has lost its disk, it may be deleted");
     return rc;
 }
 
 /* ---- Meeting ---- */
 
-static int add(struct known *k, struct known_node node)
+static int add(struct peer_dirs *k, struct peer_dir node)
 {
-    if (k->n == KNOWN_NODES_MAX) {
-        snprintf(k->io->error, sizeof k->io->error, "more than %d nodes were met", KNOWN_NODES_MAX);
-        return KNOWN_EIO;
+    if (k->n == PEER_DIRS_NODES_MAX) {
+        snprintf(k->io->error, sizeof k->io->error, "more than %d nodes were met", PEER_DIRS_NODES_MAX);
+        return PEER_DIRS_EIO;
     }
     k->nodes[k->n++] = node;
     int rc = store(k);
@@ -138,7 +139,7 @@ static int add(struct known *k, struct known_node node)
     return rc;
 }
 
-static int meet_named(struct known *k, struct known_node *node, uint64_t incarnation, uint64_t start, uint64_t lot)
+static int meet_named(struct peer_dirs *k, struct peer_dir *node, uint64_t incarnation, uint64_t start, uint64_t lot)
 {
     node->incarnation = incarnation;
     node->start = start;
@@ -150,18 +151,18 @@ static int meet_named(struct known *k, struct known_node *node, uint64_t incarna
     return rc;
 }
 
-int known_meet(struct known *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last)
+int peer_dirs_meet(struct peer_dirs *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last)
 {
-    struct known_node *node = find(k, id);
+    struct peer_dir *node = find(k, id);
     if (node == NULL)
-        return add(k, (struct known_node){.id = id, .incarnation = incarnation, .start = start, .lot = lot});
+        return add(k, (struct peer_dir){.id = id, .incarnation = incarnation, .start = start, .lot = lot});
     if (node->incarnation == 0)
         return meet_named(k, node, incarnation, start, lot);
     if (node->incarnation != incarnation)
-        return KNOWN_EOTHER;
+        return PEER_DIRS_EOTHER;
     bool is_new = start > node->start || (start == node->start && node->lot == 0 && lot != 0);
     if (start < node->start || last < node->held || (!is_new && lot != 0 && lot != node->lot))
-        return KNOWN_EOLDER;
+        return PEER_DIRS_EOLDER;
     if (is_new) {
         node->start = start;
         node->lot = lot;
@@ -173,43 +174,43 @@ int known_meet(struct known *k, uint64_t id, uint64_t incarnation, uint64_t star
 
 /* ---- What others have met ---- */
 
-size_t known_tell(const struct known *k, const uint64_t *ids, size_t n, uint8_t *bytes)
+size_t peer_dirs_tell(const struct peer_dirs *k, const uint64_t *ids, size_t n, uint8_t *bytes)
 {
     size_t len = 0;
     for (size_t i = 0; i < n; i++) {
-        const struct known_node *met = find((struct known *)k, ids[i]);
+        const struct peer_dir *met = find((struct peer_dirs *)k, ids[i]);
         if (met == NULL || met->incarnation == 0)
             continue;
-        struct known_node node = *met;
+        struct peer_dir node = *met;
         node.held = 0; /* A greeting that is on its way may tell of a log that was shorter then. */
         node_encode(&node, bytes + len);
-        len += KNOWN_NODE_BYTES;
+        len += PEER_DIRS_NODE_BYTES;
     }
     return len;
 }
 
 /* Whom we have met ourselves we know better, but for later starts of him. */
-static bool hear_of(struct known *k, const struct known_node *told)
+static bool hear_of(struct peer_dirs *k, const struct peer_dir *told)
 {
-    struct known_node *node = find(k, told->id);
-    if (told->id == 0 || told->incarnation == 0 || (node == NULL && k->n == KNOWN_NODES_MAX))
+    struct peer_dir *node = find(k, told->id);
+    if (told->id == 0 || told->incarnation == 0 || (node == NULL && k->n == PEER_DIRS_NODES_MAX))
         return false;
     if (node == NULL)
         k->nodes[k->n++] = *told;
     else if (node->incarnation == 0 || (node->incarnation == told->incarnation && node->start < told->start))
-        *node = (struct known_node){told->id, told->incarnation, told->start, node->held, told->lot};
+        *node = (struct peer_dir){told->id, told->incarnation, told->start, node->held, told->lot};
     else
         return false;
     return true;
 }
 
-int known_hear(struct known *k, const uint8_t *bytes, size_t len)
+int peer_dirs_hear(struct peer_dirs *k, const uint8_t *bytes, size_t len)
 {
     bool any = false;
-    if (len % KNOWN_NODE_BYTES != 0 || len > KNOWN_NODES_MAX * KNOWN_NODE_BYTES)
-        return KNOWN_ECORRUPT;
-    for (size_t at = 0; at < len; at += KNOWN_NODE_BYTES) {
-        struct known_node told = node_decode(bytes + at, false);
+    if (len % PEER_DIRS_NODE_BYTES != 0 || len > PEER_DIRS_NODES_MAX * PEER_DIRS_NODE_BYTES)
+        return PEER_DIRS_ECORRUPT;
+    for (size_t at = 0; at < len; at += PEER_DIRS_NODE_BYTES) {
+        struct peer_dir told = node_decode(bytes + at, false);
         any |= hear_of(k, &told);
     }
     if (any)
@@ -218,38 +219,38 @@ int known_hear(struct known *k, const uint8_t *bytes, size_t len)
     return 0;
 }
 
-void known_save(struct known *k)
+void peer_dirs_save(struct peer_dirs *k)
 {
     if (k->unsaved)
         store(k);
 }
 
-bool known_has_met(const struct known *k, uint64_t id)
+bool peer_dirs_has_met(const struct peer_dirs *k, uint64_t id)
 {
-    const struct known_node *node = find((struct known *)k, id);
+    const struct peer_dir *node = find((struct peer_dirs *)k, id);
     return node != NULL && node->incarnation != 0;
 }
 
-void known_holds(struct known *k, uint64_t id, uint64_t index)
+void peer_dirs_holds(struct peer_dirs *k, uint64_t id, uint64_t index)
 {
-    struct known_node *node = find(k, id);
+    struct peer_dir *node = find(k, id);
     if (node != NULL && index > node->held)
         node->held = index;
 }
 
-static size_t name_all(struct known *k, const uint64_t *ids, size_t n)
+static size_t name_all(struct peer_dirs *k, const uint64_t *ids, size_t n)
 {
     size_t before = k->n;
-    for (size_t i = 0; i < n && k->n < KNOWN_NODES_MAX; i++)
+    for (size_t i = 0; i < n && k->n < PEER_DIRS_NODES_MAX; i++)
         if (find(k, ids[i]) == NULL)
-            k->nodes[k->n++] = (struct known_node){.id = ids[i]};
+            k->nodes[k->n++] = (struct peer_dir){.id = ids[i]};
     return k->n - before;
 }
 
-void known_name(struct known *k, const uint64_t *ids, size_t n)
+void peer_dirs_name(struct peer_dirs *k, const uint64_t *ids, size_t n)
 {
     if (name_all(k, ids, n) > 0)
-        store(k); /* A failure is made good by known_save(). */
+        store(k); /* A failure is made good by peer_dirs_save(). */
 }
 
 static bool has_gone(uint64_t id, const uint64_t *members, size_t n)
@@ -263,7 +264,7 @@ static bool has_gone(uint64_t id, const uint64_t *members, size_t n)
     return is_lower;
 }
 
-void known_members(struct known *k, const uint64_t *ids, size_t n)
+void peer_dirs_members(struct peer_dirs *k, const uint64_t *ids, size_t n)
 {
     size_t kept = 0, before = k->n;
     for (size_t i = 0; i < before; i++)
@@ -274,7 +275,7 @@ void known_members(struct known *k, const uint64_t *ids, size_t n)
         store(k);
 }
 
-uint64_t known_highest(const struct known *k)
+uint64_t peer_dirs_highest(const struct peer_dirs *k)
 {
     uint64_t highest = 0;
     for (size_t i = 0; i < k->n; i++)

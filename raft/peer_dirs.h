@@ -19,52 +19,52 @@
 #pragma once
 #include "raft/io/io.h"
 
-#define KNOWN_NAME "known"
-#define KNOWN_NAME_NEW "known.new"
-#define KNOWN_NODES_MAX 1024 /* Members, and guests of theirs: many more than there are. */
-#define KNOWN_VERSION 2
-#define KNOWN_NODE_BYTES 40
+#define PEER_DIRS_NAME "known"
+#define PEER_DIRS_NAME_NEW "known.new"
+#define PEER_DIRS_NODES_MAX 1024 /* Members, and guests of theirs: many more than there are. */
+#define PEER_DIRS_VERSION 2
+#define PEER_DIRS_NODE_BYTES 40
 
-enum known_err {
-    KNOWN_EIO = -1,      /* io->error has the words. */
-    KNOWN_ECORRUPT = -2, /* With a sentence. */
-    KNOWN_EOTHER = -3,   /* Not the directory that this id had. */
-    KNOWN_EOLDER = -4,   /* The directory, but as it was before. */
+enum peer_dirs_err {
+    PEER_DIRS_EIO = -1,      /* io->error has the words. */
+    PEER_DIRS_ECORRUPT = -2, /* With a sentence. */
+    PEER_DIRS_EOTHER = -3,   /* Not the directory that this id had. */
+    PEER_DIRS_EOLDER = -4,   /* The directory, but as it was before. */
 };
 
-struct known_node {
+struct peer_dir {
     uint64_t id, incarnation, start; /* incarnation 0: named, not met */
     uint64_t held; /* Committed entries up to here were acknowledged by it. Stored with the rest only. */
     uint64_t lot;  /* Of its last start; 0: not known */
 };
 
-struct known {
+struct peer_dirs {
     struct io *io;
-    struct known_node nodes[KNOWN_NODES_MAX];
+    struct peer_dir nodes[PEER_DIRS_NODES_MAX];
     size_t n;
     bool unsaved;  /* Something could not be stored yet. */
     bool has_news; /* Somebody was met for the first time, or after another start, that others may not know of. */
 };
 
-/* Read the file; without one nobody is known. Blocking. KNOWN_EIO, KNOWN_ECORRUPT, with a sentence. */
-int known_open(struct known *k, struct io *io, char error[256]);
+/* Read the file; without one nobody is known. Blocking. PEER_DIRS_EIO, PEER_DIRS_ECORRUPT, with a sentence. */
+int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256]);
 /* Is this the directory of node `id`? One met for the first time is, and is remembered durably before this returns.
- * lot: 0 when it drew none. last: index of the last entry in its log. KNOWN_EOTHER, KNOWN_EOLDER; KNOWN_EIO: it could
+ * lot: 0 when it drew none. last: index of the last entry in its log. PEER_DIRS_EOTHER, PEER_DIRS_EOLDER; PEER_DIRS_EIO: it could
  * not be remembered. */
-int known_meet(struct known *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last);
+int peer_dirs_meet(struct peer_dirs *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last);
 /* Nodes tell one another whom they have met of these members: who joined while a node was away would take any directory
- * for its own. bytes: KNOWN_NODE_BYTES for each, as in the file, without `held`. Returns how many bytes there are. */
-size_t known_tell(const struct known *k, const uint64_t *ids, size_t n, uint8_t *bytes);
-int known_hear(struct known *k, const uint8_t *bytes, size_t len); /* KNOWN_ECORRUPT: no such bytes. */
+ * for its own. bytes: PEER_DIRS_NODE_BYTES for each, as in the file, without `held`. Returns how many bytes there are. */
+size_t peer_dirs_tell(const struct peer_dirs *k, const uint64_t *ids, size_t n, uint8_t *bytes);
+int peer_dirs_hear(struct peer_dirs *k, const uint8_t *bytes, size_t len); /* PEER_DIRS_ECORRUPT: no such bytes. */
 /* Store what could not be stored when it was new. Now and then. */
-void known_save(struct known *k);
+void peer_dirs_save(struct peer_dirs *k);
 /* Has a directory of node `id` been met? */
-bool known_has_met(const struct known *k, uint64_t id);
+bool peer_dirs_has_met(const struct peer_dirs *k, uint64_t id);
 /* It has acknowledged committed entries up to index. */
-void known_holds(struct known *k, uint64_t id, uint64_t index);
+void peer_dirs_holds(struct peer_dirs *k, uint64_t id, uint64_t index);
 /* These are, or were, members, met or not: remembered if that can be done. */
-void known_name(struct known *k, const uint64_t *ids, size_t n);
+void peer_dirs_name(struct peer_dirs *k, const uint64_t *ids, size_t n);
 /* These are all members, by a committed list. */
-void known_members(struct known *k, const uint64_t *ids, size_t n);
+void peer_dirs_members(struct peer_dirs *k, const uint64_t *ids, size_t n);
 /* The highest id ever met or named; 0: none. */
-uint64_t known_highest(const struct known *k);
+uint64_t peer_dirs_highest(const struct peer_dirs *k);

@@ -8,14 +8,15 @@
 #include "raft/replica_internal.h"
 #include <assert.h>
 
-#define READS_RESEND_MS 50 /* Probes may be lost; a round that takes longer is asked again under the same number. */
+#define READ_INDEX_RESEND_MS                                                                                           \
+    50 /* Probes may be lost; a round that takes longer is asked again under the same number. */
 
 static void probe(struct replica *r)
 {
-    struct frame_probe p = {.term = raft_current_term(&r->raft), .round = r->reads.round};
+    struct frame_probe p = {.term = raft_current_term(&r->raft), .round = r->read_index.round};
     uint8_t buf[FRAME_PROBE_BYTES];
     size_t len = frame_probe_encode(&p, buf);
-    r->reads.sent_ms = replica_now(r);
+    r->read_index.sent_ms = replica_now(r);
     const struct raft_configuration *c = &r->raft.configuration;
     for (unsigned i = 0; i < c->n; i++)
         if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id)
@@ -33,8 +34,8 @@ static bool has_majority(const struct replica *r)
             continue;
         voters++;
         bool acked = c->servers[i].id == r->id;
-        for (size_t k = 0; k < r->reads.n_acked; k++)
-            acked = acked || r->reads.acked[k] == c->servers[i].id;
+        for (size_t k = 0; k < r->read_index.n_acked; k++)
+            acked = acked || r->read_index.acked[k] == c->servers[i].id;
         yes += acked;
     }
     return yes > voters / 2;
@@ -42,7 +43,7 @@ static bool has_majority(const struct replica *r)
 
 static void check_round(struct replica *r)
 {
-    struct reads *q = &r->reads;
+    struct read_index *q = &r->read_index;
     if (!q->running || r->applied < q->index || !has_majority(r))
         return;
     q->running = false;
@@ -55,7 +56,7 @@ static void check_round(struct replica *r)
 
 static void start_round(struct replica *r)
 {
-    struct reads *q = &r->reads;
+    struct read_index *q = &r->read_index;
     q->round++;
     q->term = raft_current_term(&r->raft);
     q->index = raft_commit_index(&r->raft);
@@ -65,7 +66,7 @@ static void start_round(struct replica *r)
     check_round(r); /* A lone voter is its own majority. */
 }
 
-void reads_applied(struct replica *r)
+void read_index_applied(struct replica *r)
 {
     if (!r->applying) /* The owner's state may be between two entries. */
         check_round(r);
@@ -73,37 +74,37 @@ void reads_applied(struct replica *r)
 
 int replica_read(struct replica *r, uint64_t *ret_ticket)
 {
-    struct reads *q = &r->reads;
+    struct read_index *q = &r->read_index;
     if (!replica_ready(r))
         return REPLICA_ENOTLEADER;
     q->wanted = q->round + 1;
     *ret_ticket = q->wanted;
     if (!q->running)
-        reads_ready(r);
+        read_index_ready(r);
     return 0;
 }
 
 /* Started from the timer rather than from inside replica_read(), so that read_ready() never comes before the caller
  * knows its ticket, and all reads of one turn of the loop share the round. */
-void reads_ready(struct replica *r)
+void read_index_ready(struct replica *r)
 {
-    if (r->reads.wanted <= r->reads.confirmed || r->reads.running)
+    if (r->read_index.wanted <= r->read_index.confirmed || r->read_index.running)
         return;
-    r->reads.due = true;
+    r->read_index.due = true;
 }
 
 void replica_reads_flush(struct replica *r)
 {
-    if (!r->reads.due || r->failed)
+    if (!r->read_index.due || r->failed)
         return;
-    r->reads.due = false;
-    if (replica_ready(r) && !r->reads.running)
+    r->read_index.due = false;
+    if (replica_ready(r) && !r->read_index.running)
         start_round(r);
 }
 
-void reads_lost(struct replica *r)
+void read_index_lost(struct replica *r)
 {
-    struct reads *q = &r->reads;
+    struct read_index *q = &r->read_index;
     q->running = q->due = false;
     if (q->wanted <= q->confirmed)
         return;
@@ -111,7 +112,7 @@ void reads_lost(struct replica *r)
     r->owner.read_ready(r->owner.ctx, q->wanted, false);
 }
 
-void reads_probe(struct replica *r, uint64_t from, const struct frame_probe *p)
+void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe *p)
 {
     uint8_t buf[FRAME_PROBE_BYTES];
     if (raft_current_term(&r->raft) != p->term || raft_state(&r->raft) == RAFT_LEADER)
@@ -120,9 +121,9 @@ void reads_probe(struct replica *r, uint64_t from, const struct frame_probe *p)
     r->io->ops->send(r->io, from, FRAME_PROBE_ACK, buf, len, NULL, 0);
 }
 
-void reads_ack(struct replica *r, uint64_t from, const struct frame_probe *p)
+void read_index_ack(struct replica *r, uint64_t from, const struct frame_probe *p)
 {
-    struct reads *q = &r->reads;
+    struct read_index *q = &r->read_index;
     if (!q->running || p->round != q->round || p->term != q->term || p->term != raft_current_term(&r->raft))
         return;
     for (size_t k = 0; k < q->n_acked; k++)
@@ -134,11 +135,11 @@ void reads_ack(struct replica *r, uint64_t from, const struct frame_probe *p)
     check_round(r);
 }
 
-uint64_t reads_timer(struct replica *r)
+uint64_t read_index_timer(struct replica *r)
 {
-    if (!r->reads.running)
+    if (!r->read_index.running)
         return UINT64_MAX;
-    if (replica_now(r) >= r->reads.sent_ms + READS_RESEND_MS)
+    if (replica_now(r) >= r->read_index.sent_ms + READ_INDEX_RESEND_MS)
         probe(r);
-    return r->reads.sent_ms + READS_RESEND_MS;
+    return r->read_index.sent_ms + READ_INDEX_RESEND_MS;
 }

@@ -160,8 +160,8 @@ void replica_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8
         return;
     if (!takes_no_part(kind))
         replica_heard(r, from);
-    if (r->refill.awaiting) {
-        refill_receive(r, from, kind, payload, len);
+    if (r->fetch.awaiting) {
+        state_fetch_receive(r, from, kind, payload, len);
         return;
     }
     switch (kind) {
@@ -179,25 +179,25 @@ void replica_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8
         break;
     case FRAME_PROBE:
         if (frame_probe_decode(payload, len, &probe) == 0)
-            reads_probe(r, from, &probe);
+            read_index_probe(r, from, &probe);
         break;
     case FRAME_PROBE_ACK:
         if (frame_probe_decode(payload, len, &probe) == 0)
-            reads_ack(r, from, &probe);
+            read_index_ack(r, from, &probe);
         break;
     case FRAME_INSTALL:
     case FRAME_SNAPSHOT_CHUNK:
-        install_receive(r, from, kind, payload, len);
+        snapshot_receive_frame(r, from, kind, payload, len);
         break;
     case FRAME_SNAPSHOT_ACK:
         if (frame_chunk_ack_decode(payload, len, &ack) == 0)
-            offer_ack(r, from, &ack);
+            snapshot_send_ack(r, from, &ack);
         break;
     case FRAME_STATE_WANTED:
         if (frame_wanted_decode(payload, len, &wanted) == 0)
-            offer_asked(r, from, &wanted);
+            snapshot_send_asked(r, from, &wanted);
         break;
-    case FRAME_KNOWN:
+    case FRAME_PEER_DIRS:
         identity_hear(r, from, payload, len);
         break;
     default:

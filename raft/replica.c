@@ -24,7 +24,7 @@ _Static_assert(GUARD_SERVERS_MAX > REPLICA_MEMBERS_MAX, "guard_voter_begin() has
 #define REPLICA_SEGMENT_SPARES 2
 #define START_ROOM_BYTES (4u << 20)
 #define REPLICA_INFLIGHT_ENTRIES 64
-/* A follower that takes longer to swallow a snapshot is offered it again; one that is still at it ignores that. Short,
+/* A follower that takes longer to swallow a snapshot is sent it again; one that is still at it ignores that. Short,
  * as the core may wait for a later one than the one under way, when the log has been cut meanwhile. */
 #define REPLICA_INSTALL_RETRY_MS 1000
 #define SILENT_ELECTIONS 5 /* Who has said nothing for so many election timeouts counts as away. */
@@ -175,7 +175,7 @@ void replica_apply(struct replica *r)
     apply_committed(r);
     if (r->failed)
         return;
-    reads_applied(r);
+    read_index_applied(r);
     replica_tell_owner(r); /* It may be ready to lead now. */
     replica_arm(r);
 }
@@ -183,8 +183,8 @@ void replica_apply(struct replica *r)
 void replica_arm(struct replica *r)
 {
     uint64_t at = election_timer(r);
-    uint64_t reads_at = reads_timer(r);
-    uint64_t offer_at = offer_timer(r);
+    uint64_t reads_at = read_index_timer(r);
+    uint64_t offer_at = snapshot_send_timer(r);
     uint64_t send_at = send_timer(r);
     if (reads_at < at)
         at = reads_at;
@@ -265,11 +265,11 @@ void replica_tell_owner(struct replica *r)
     r->term = term;
     r->leader = leader;
     if (was_leader) {
-        reads_lost(r);
-        offer_stop(r, 0);
+        read_index_lost(r);
+        snapshot_send_stop(r, 0);
     }
     if (now_ready)
-        reads_ready(r);
+        read_index_ready(r);
     replica_follow_members(r); /* With an old leader a list that was not committed may have gone. */
     r->owner.changed(r->owner.ctx);
 }
@@ -321,13 +321,13 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
     if (led && !leads)
         replica_tell_owner(r); /* Before it applies what its successor has said. */
     if (snapshot)
-        install_update(r, &metadata);
+        snapshot_receive_update(r, &metadata);
     if (commit)
         apply_committed(r);
     if (r->failed)
         return 0;
     if (commit)
-        reads_applied(r);
+        read_index_applied(r);
     replica_tell_owner(r);
     replica_arm(r);
     return 0;
@@ -348,7 +348,7 @@ int replica_step(struct replica *r, struct raft_event *event, struct batch *give
 static void log_is_durable(void *ctx, uint64_t index, uint64_t term)
 {
     struct replica *r = ctx;
-    if (r->refill.awaiting)
+    if (r->fetch.awaiting)
         return;
     if (r->failed || !r->opened || guard_stale_persist(&r->raft, index) || log_term_at(r->log, index) != term)
         return;
@@ -410,9 +410,9 @@ static int open_log(struct replica *r, const struct replica_options *o, char err
     return rc == 0 ? 0 : replica_from_log(rc);
 }
 
-static int replica_from_known(int rc)
+static int replica_from_peer_dirs(int rc)
 {
-    return rc == 0 ? 0 : rc == KNOWN_ECORRUPT ? REPLICA_ECORRUPT : REPLICA_EIO;
+    return rc == 0 ? 0 : rc == PEER_DIRS_ECORRUPT ? REPLICA_ECORRUPT : REPLICA_EIO;
 }
 
 static void configure_core(struct replica *r, const struct replica_options *o)
@@ -491,7 +491,7 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
     if (rc == 0)
         rc = open_log(r, o, error);
     if (rc == 0)
-        rc = replica_from_known(known_open(&r->known, o->io, error));
+        rc = replica_from_peer_dirs(peer_dirs_open(&r->peer_dirs, o->io, error));
     if (rc == 0 && raft_init(&r->raft, NULL, NULL, o->id, r->address[0] != '\0' ? r->address : "joining") != 0)
         rc = REPLICA_ENOMEM;
     if (rc != 0)
@@ -521,12 +521,12 @@ void replica_stop(struct replica *r)
 
 bool replica_begins_log(const struct replica *r)
 {
-    return !r->failed && r->opened && !r->refill.awaiting && log_durable(r->log) + 1 < log_first(r->log);
+    return !r->failed && r->opened && !r->fetch.awaiting && log_durable(r->log) + 1 < log_first(r->log);
 }
 
 bool replica_busy(const struct replica *r)
 {
-    return r->install.writing || r->offer.working;
+    return r->receiving.writing || r->sending.working;
 }
 
 void replica_close(struct replica *r)
@@ -535,8 +535,8 @@ void replica_close(struct replica *r)
         return;
     assert(!replica_busy(r));
     replica_stop(r);
-    install_release(r);
-    offer_release(r);
+    snapshot_receive_release(r);
+    snapshot_send_release(r);
     log_close(r->log);
     if (r->raft.address != NULL && !r->core_broken)
         raft_close(&r->raft, NULL);
@@ -565,8 +565,8 @@ void replica_timer(struct replica *r)
     if (r->failed)
         return;
     r->armed_ms = 0;
-    if (r->refill.awaiting) {
-        refill_timer(r);
+    if (r->fetch.awaiting) {
+        state_fetch_timer(r);
         return;
     }
     if (!r->opened)
@@ -579,8 +579,8 @@ void replica_timer(struct replica *r)
     if (r->handing_over)
         transfer_continue(r);
     send_commits(r);
-    offer_check(r);
-    install_tick(r);
+    snapshot_send_check(r);
+    snapshot_receive_tick(r);
     identity_note(r);
     replica_arm(r);
 }
@@ -635,10 +635,10 @@ void replica_link(struct replica *r, uint64_t peer, bool up)
     r->sent[k] = (struct sent){0};
     r->told[k] = 0;
     if (!up) {
-        install_peer_down(r, peer);
-        offer_stop(r, peer);
+        snapshot_receive_peer_down(r, peer);
+        snapshot_send_stop(r, peer);
     } else {
-        install_peer_up(r, peer);
+        snapshot_receive_peer_up(r, peer);
         identity_tell(r, peer);
     }
     if (r->opened)
@@ -759,14 +759,14 @@ uint64_t replica_match(const struct replica *r, uint64_t peer)
 
 bool replica_awaits_state(const struct replica *r)
 {
-    return r->refill.awaiting;
+    return r->fetch.awaiting;
 }
 
 void replica_distrust(struct replica *r)
 {
     r->distrusted = true;
     r->ready = false;
-    offer_stop(r, 0);
+    snapshot_send_stop(r, 0);
 }
 
 const struct histogram *replica_sync_times(const struct replica *r)
@@ -786,7 +786,7 @@ void replica_status(const struct replica *r, struct replica_status *ret)
     *ret = (struct replica_status){.role = r->role,
                                    .ready = r->ready,
                                    .installing =
-                                       r->install.state == INSTALL_FILLING || r->install.state == INSTALL_CHECKING,
+                                       r->receiving.state == RECEIVE_FILLING || r->receiving.state == RECEIVE_CHECKING,
                                    .id = r->id,
                                    .term = raft_current_term(&r->raft),
                                    .leader = r->leader,
@@ -806,15 +806,15 @@ void replica_status(const struct replica *r, struct replica_status *ret)
                                    .snapshots_sent = r->snapshots_sent,
                                    .snapshots_installed = r->snapshots_installed,
                                    .guarded = r->guarded,
-                                   .refills = r->refills,
-                                   .awaits_state = r->refill.awaiting,
-                                   .awaits_words = r->refill.words,
+                                   .states_fetched = r->states_fetched,
+                                   .awaits_state = r->fetch.awaiting,
+                                   .awaits_words = r->fetch.words,
                                    .has_reserve = log_has_reserve(r->log),
                                    .free_bytes = log_free_bytes(r->log),
                                    .members_index = r->raft.configuration_committed_index,
                                    .change_index = r->raft.configuration_uncommitted_index};
-    offer_stream(r, &ret->sending);
-    install_stream(r, &ret->receiving);
+    snapshot_send_stream(r, &ret->sending);
+    snapshot_receive_stream(r, &ret->receiving);
     const struct raft_configuration *c = &r->raft.configuration;
     for (unsigned i = 0; i < c->n && i < REPLICA_MEMBERS_MAX; i++) {
         ret->members[i].member.id = c->servers[i].id;
@@ -822,7 +822,7 @@ void replica_status(const struct replica *r, struct replica_status *ret)
         snprintf(ret->members[i].member.address, REPLICA_ADDRESS_MAX, "%s", c->servers[i].address);
         ret->members[i].match = c->servers[i].id == r->id ? log_durable(r->log) : replica_match(r, c->servers[i].id);
         ret->members[i].link_up = c->servers[i].id == r->id || replica_link_up(r, c->servers[i].id);
-        ret->members[i].was_met = known_has_met(&r->known, c->servers[i].id);
+        ret->members[i].was_met = peer_dirs_has_met(&r->peer_dirs, c->servers[i].id);
         ret->n_members++;
     }
 }

@@ -14,7 +14,7 @@ struct batch {
     bool taken; /* Set when the core took some of them into the log. */
 };
 
-struct reads {
+struct read_index {
     uint64_t round;     /* The round under way or last run; grows for ever. */
     uint64_t confirmed; /* Highest round known confirmed. */
     uint64_t wanted;    /* Highest round somebody waits for. */
@@ -27,11 +27,16 @@ struct reads {
     size_t n_acked;
 };
 
-enum install_state { INSTALL_IDLE, INSTALL_FILLING, INSTALL_BROKEN /* its sender is away */, INSTALL_CHECKING };
+enum snapshot_receive_state {
+    RECEIVE_IDLE,
+    RECEIVE_FILLING,
+    RECEIVE_BROKEN /* its sender is away */,
+    RECEIVE_CHECKING
+};
 
 /* Receiving a snapshot. */
-struct install {
-    enum install_state state;
+struct snapshot_receive {
+    enum snapshot_receive_state state;
     uint64_t from;
     struct frame_install head;
     uint8_t conf[FRAME_CONF_BYTES_MAX];
@@ -49,18 +54,18 @@ struct install {
     char why[IO_ERROR_MAX]; /* A write failed; the worker's until it is done. */
 };
 
-enum offer_state {
-    OFFER_IDLE,
-    OFFER_MAKING,
-    OFFER_SENDING,
-    OFFER_KEPT /* the file is there, nobody gets it now */,
-    OFFER_REMOVING
+enum snapshot_send_state {
+    SEND_IDLE,
+    SEND_MAKING,
+    SEND_SENDING,
+    SEND_KEPT /* the file is there, nobody gets it now */,
+    SEND_REMOVING
 };
-enum offer_wish { OFFER_GO_ON, OFFER_PAUSE, OFFER_END }; /* What is to become of it when the worker is done. */
+enum snapshot_send_wish { SEND_GO_ON, SEND_PAUSE, SEND_END }; /* What is to become of it when the worker is done. */
 
 /* Sending one. One follower at a time; the core asks again for the others. */
-struct offer {
-    enum offer_state state;
+struct snapshot_send {
+    enum snapshot_send_state state;
     uint64_t to;
     struct frame_install head;
     uint8_t conf[FRAME_CONF_BYTES_MAX];
@@ -70,11 +75,11 @@ struct offer {
     bool asked;                  /* By a node without its state, and not by the core. */
     uint64_t pace_us;            /* When the next chunk may leave; */
     bool waiting;                /* it is there, and has been asked for. */
-    uint64_t kept_ms, pause_ms;  /* Kept since, and not offered again for so long. */
+    uint64_t kept_ms, pause_ms;  /* Kept since, and not sent again for so long. */
     uint64_t rest_ms, failures;  /* No other is made before; how often it was in vain. */
     uint64_t trail_to, trail_ms; /* Who reads the log behind its snapshot (0: nobody), and since when. */
     bool working;                /* `job` is under way, and the worker has the file. */
-    enum offer_wish wish;
+    enum snapshot_send_wish wish;
     struct io_file *file;
     struct io_job job;
     uint8_t *chunk;
@@ -82,7 +87,7 @@ struct offer {
 };
 
 /* Waiting for a state (state_fetch.c). */
-struct refill {
+struct state_fetch {
     bool awaiting;
     uint64_t least; /* Index that it must have reached. */
     uint64_t asked; /* Who was asked last; 0: nobody was there. */
@@ -145,12 +150,12 @@ struct replica {
     uint64_t transfer_to, transfer_began_ms, transfer_asked_ms;
 
     uint64_t snapshot_given; /* Index of the last RAFT_SNAPSHOT, or of the one it started from. */
-    struct reads reads;
-    struct install install;
-    struct offer offer;
-    struct refill refill;
+    struct read_index read_index;
+    struct snapshot_receive receiving;
+    struct snapshot_send sending;
+    struct state_fetch fetch;
     bool distrusted; /* The owner's state is wrong: nothing is made of it any more. */
-    struct known known;
+    struct peer_dirs peer_dirs;
 
     bool up[REPLICA_PEERS_MAX]; /* By place in `peers`. */
     uint64_t heard_ms[REPLICA_PEERS_MAX];
@@ -167,7 +172,7 @@ struct replica {
     struct guest guests[REPLICA_MEMBERS_MAX];
     char change_words[64]; /* The last change of members that was begun here. */
 
-    uint64_t elections, read_rounds, snapshots_sent, snapshots_installed, refills, guarded;
+    uint64_t elections, read_rounds, snapshots_sent, snapshots_installed, states_fetched, guarded;
     struct io_slice *slices; /* Scratch of send.c, FRAME_ENTRIES_MAX. */
     struct frame_entry *table;
     uint8_t *head;
@@ -260,44 +265,44 @@ void send_commits(struct replica *r);
 uint64_t send_timer(struct replica *r); /* at this time. UINT64_MAX: need not. */
 
 /* read_index.c */
-void reads_lost(struct replica *r);    /* No longer leader. */
-void reads_ready(struct replica *r);   /* Became ready. */
-void reads_applied(struct replica *r); /* Entries were applied, later than they were committed. */
-void reads_probe(struct replica *r, uint64_t from, const struct frame_probe *p);
-void reads_ack(struct replica *r, uint64_t from, const struct frame_probe *p);
-uint64_t reads_timer(struct replica *r); /* When to be called again, UINT64_MAX: need not. */
+void read_index_lost(struct replica *r);    /* No longer leader. */
+void read_index_ready(struct replica *r);   /* Became ready. */
+void read_index_applied(struct replica *r); /* Entries were applied, later than they were committed. */
+void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe *p);
+void read_index_ack(struct replica *r, uint64_t from, const struct frame_probe *p);
+uint64_t read_index_timer(struct replica *r); /* When to be called again, UINT64_MAX: need not. */
 
 /* snapshot_receive.c */
 /* FRAME_INSTALL or FRAME_SNAPSHOT_CHUNK; one that makes no sense is dropped. */
-void install_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
+void snapshot_receive_frame(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
 /* The core accepted it; metadata (with its configuration) goes back to the core. */
-void install_update(struct replica *r, const struct raft_snapshot_metadata *metadata);
-void install_peer_down(struct replica *r, uint64_t peer);
-void install_peer_up(struct replica *r, uint64_t peer);
-void install_tick(struct replica *r); /* Now and then. */
-void install_stream(const struct replica *r, struct replica_stream *ret);
-void install_release(struct replica *r);
+void snapshot_receive_update(struct replica *r, const struct raft_snapshot_metadata *metadata);
+void snapshot_receive_peer_down(struct replica *r, uint64_t peer);
+void snapshot_receive_peer_up(struct replica *r, uint64_t peer);
+void snapshot_receive_tick(struct replica *r); /* Now and then. */
+void snapshot_receive_stream(const struct replica *r, struct replica_stream *ret);
+void snapshot_receive_release(struct replica *r);
 
 /* state_fetch.c */
-void refill_begin(struct replica *r);
-void refill_timer(struct replica *r);
-void refill_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
+void state_fetch_begin(struct replica *r);
+void state_fetch_timer(struct replica *r);
+void state_fetch_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
 /* May this one be taken in? */
-bool refill_takes(const struct replica *r, uint64_t from, const struct frame_install *m);
-void refill_installed(struct replica *r);
-void refill_answer(struct replica *r, uint64_t to, enum frame_wanted_code code);
+bool state_fetch_takes(const struct replica *r, uint64_t from, const struct frame_install *m);
+void state_fetch_installed(struct replica *r);
+void state_fetch_answer(struct replica *r, uint64_t to, enum frame_wanted_code code);
 
 /* snapshot_send.c */
 /* A node without its state asks for ours. */
-void offer_asked(struct replica *r, uint64_t to, const struct frame_wanted *w);
-void offer_wanted(struct replica *r, uint64_t to);
-void offer_check(struct replica *r);           /* Now and then; */
-uint64_t offer_timer(const struct replica *r); /* at this time at the latest. UINT64_MAX: no matter. */
-void offer_ack(struct replica *r, uint64_t from, const struct frame_chunk_ack *a);
-void offer_stream(const struct replica *r, struct replica_stream *ret);
-void offer_stop(struct replica *r, uint64_t peer); /* 0: whoever it is for. */
-void offer_release(struct replica *r);
-uint64_t offer_holds(const struct replica *r); /* The log may be cut up to this index; UINT64_MAX: to any. */
+void snapshot_send_asked(struct replica *r, uint64_t to, const struct frame_wanted *w);
+void snapshot_send_wanted(struct replica *r, uint64_t to);
+void snapshot_send_check(struct replica *r);           /* Now and then; */
+uint64_t snapshot_send_timer(const struct replica *r); /* at this time at the latest. UINT64_MAX: no matter. */
+void snapshot_send_ack(struct replica *r, uint64_t from, const struct frame_chunk_ack *a);
+void snapshot_send_stream(const struct replica *r, struct replica_stream *ret);
+void snapshot_send_stop(struct replica *r, uint64_t peer); /* 0: whoever it is for. */
+void snapshot_send_release(struct replica *r);
+uint64_t snapshot_send_holds(const struct replica *r); /* The log may be cut up to this index; UINT64_MAX: to any. */
 
 /* transfer.c */
 void transfer_continue(struct replica *r);

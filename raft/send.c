@@ -187,7 +187,7 @@ void send_message(struct replica *r, const struct raft_message *m)
         return;
     }
     if (m->type == RAFT_INSTALL_SNAPSHOT) {
-        offer_wanted(r, m->server_id);
+        snapshot_send_wanted(r, m->server_id);
         return;
     }
     size_t len = frame_small_encode(m, 0, &kind, buf);

@@ -7,7 +7,7 @@
  * The core hears of it only when the file is whole, synced and sound: from then on nothing may go wrong, since
  * between its UPDATE_SNAPSHOT and our PERSISTED_SNAPSHOT the core neither votes nor takes entries, and no event takes
  * it back. Until then any failure (a full disk, a bad file) just ends the attempt, and the old state stays as it was;
- * the leader offers it again. When only the link breaks, what has come is kept for a while, and the same file, offered
+ * the leader sends it again. When only the link breaks, what has come is kept for a while, and the same file, sent
  * again by the same leader, goes on from there. A crash after the file is in place and before the log was reset is
  * mended at start (start.c, second case). */
 #include "raft/replica_internal.h"
@@ -17,19 +17,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INSTALL_KEEP_MS 60000 /* A part whose sender is away. */
-#define INSTALL_TELL_MS 1000  /* While the file is checked, which may take long. */
-#define INSTALL_SAY_MS 10000  /* Progress, for the operator. */
+#define RECEIVE_KEEP_MS 60000 /* A part whose sender is away. */
+#define RECEIVE_TELL_MS 1000  /* While the file is checked, which may take long. */
+#define RECEIVE_SAY_MS 10000  /* Progress, for the operator. */
 
 static struct replica *replica_of(struct io_job *job)
 {
-    return (struct replica *)((char *)job - offsetof(struct replica, install.job));
+    return (struct replica *)((char *)job - offsetof(struct replica, receiving.job));
 }
 
 static void drop(struct replica *r, const char *why)
 {
-    struct install *in = &r->install;
-    if (in->state == INSTALL_IDLE)
+    struct snapshot_receive *in = &r->receiving;
+    if (in->state == RECEIVE_IDLE)
         return;
     if (in->writing) { /* The worker has the file: finish there. */
         in->failed = true;
@@ -38,8 +38,8 @@ static void drop(struct replica *r, const char *why)
     if (in->file != NULL)
         in->file_close(in->file);
     in->file = NULL;
-    in->state = INSTALL_IDLE;
-    r->refill.patience_ms = 0; /* Another one is asked, if this was for want of a state. */
+    in->state = RECEIVE_IDLE;
+    r->fetch.patience_ms = 0; /* Another one is asked, if this was for want of a state. */
     r->io->ops->unlink(r->io, REPLICA_INCOMING_FILE);
     if (why != NULL)
         replica_say(r, 1, "the snapshot from node %llu was given up: %s", (unsigned long long)in->from, why);
@@ -56,13 +56,13 @@ static void ack(struct replica *r, uint64_t to, uint64_t index, uint64_t written
 /* Said once, until one gets further: the leader goes on asking. */
 static void refuse(struct replica *r, uint64_t to, const struct frame_install *head, const char *why)
 {
-    if (!r->install.refusing)
+    if (!r->receiving.refusing)
         replica_say(r, 0,
                     "cannot take the snapshot of %llu bytes from node %llu: %s. The state here stays as it was; it is "
                     "asked for again until there is space",
                     (unsigned long long)head->file_bytes, (unsigned long long)to, why);
-    r->install.refusing = true;
-    snprintf(r->refill.words, sizeof r->refill.words, "%s", why);
+    r->receiving.refusing = true;
+    snprintf(r->fetch.words, sizeof r->fetch.words, "%s", why);
     ack(r, to, head->last_index, FRAME_SNAPSHOT_REFUSED);
 }
 
@@ -80,7 +80,7 @@ static bool has_space(struct replica *r, uint64_t from, const struct frame_insta
     return false;
 }
 
-static bool is_same_file(const struct install *in, uint64_t from, const struct frame_install *m)
+static bool is_same_file(const struct snapshot_receive *in, uint64_t from, const struct frame_install *m)
 {
     const struct frame_install *h = &in->head;
     return in->from == from && h->term == m->term && h->last_index == m->last_index && h->last_term == m->last_term &&
@@ -90,11 +90,11 @@ static bool is_same_file(const struct install *in, uint64_t from, const struct f
 /* On from where it stood. The chunk being written is acknowledged when it is. */
 static void resume(struct replica *r)
 {
-    struct install *in = &r->install;
-    if (in->state == INSTALL_BROKEN)
+    struct snapshot_receive *in = &r->receiving;
+    if (in->state == RECEIVE_BROKEN)
         replica_say(r, 2, "the snapshot from node %llu goes on at byte %llu", (unsigned long long)in->from,
                     (unsigned long long)in->written);
-    in->state = INSTALL_FILLING;
+    in->state = RECEIVE_FILLING;
     in->heard_ms = replica_now(r);
     if (!in->writing)
         ack(r, in->from, in->head.last_index, in->written);
@@ -102,7 +102,7 @@ static void resume(struct replica *r)
 
 static void begin(struct replica *r, uint64_t from, const struct frame_install *m)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     r->io->ops->unlink(r->io, REPLICA_INCOMING_FILE); /* Of an attempt that a crash ended. */
     if (!has_space(r, from, m))
         return;
@@ -110,7 +110,7 @@ static void begin(struct replica *r, uint64_t from, const struct frame_install *
         refuse(r, from, m, r->io->error);
         return;
     }
-    in->state = INSTALL_FILLING;
+    in->state = RECEIVE_FILLING;
     in->from = from;
     in->head = *m;
     memcpy(in->conf, m->conf, m->conf_len);
@@ -144,31 +144,31 @@ static void have_it(struct replica *r, uint64_t from, const struct frame_install
  * been acknowledged on the strength of it. */
 static void take_head(struct replica *r, uint64_t from, const struct frame_install *m)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     bool known = replica_link_up(r, from); /* Whoever leads may have got its vote after the last list that we have. */
     if (!known || r->distrusted || m->term < raft_current_term(&r->raft) || m->conf_len > sizeof in->conf ||
-        raft_state(&r->raft) == RAFT_LEADER || !refill_takes(r, from, m))
+        raft_state(&r->raft) == RAFT_LEADER || !state_fetch_takes(r, from, m))
         return;
     if (m->last_index <= r->applied) {
         have_it(r, from, m);
         return;
     }
-    bool filling = in->state == INSTALL_FILLING || in->state == INSTALL_BROKEN;
+    bool filling = in->state == RECEIVE_FILLING || in->state == RECEIVE_BROKEN;
     if (filling && !in->failed && is_same_file(in, from, m)) {
         resume(r);
         return;
     }
     /* It comes from the newest leader, who has begun anew. Even at the same index it may be another file. */
     if (filling)
-        drop(r, "another one was offered");
-    if (in->state == INSTALL_IDLE) /* Else still being written or checked; the leader will ask again. */
+        drop(r, "another one is being sent");
+    if (in->state == RECEIVE_IDLE) /* Else still being written or checked; the leader will ask again. */
         begin(r, from, m);
 }
 
 static void write_chunk(struct io_job *job)
 {
     struct replica *r = replica_of(job);
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     struct iovec iov = {in->chunk, in->chunk_len};
     const struct io_ops *ops = r->io->ops;
     int rc = ops->pwritev(in->file, &iov, 1, in->written);
@@ -181,7 +181,7 @@ static void write_chunk(struct io_job *job)
 
 static void could_not_write(struct replica *r)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     struct frame_install head = in->head;
     drop(r, NULL);
     refuse(r, in->from, &head, in->why);
@@ -189,8 +189,8 @@ static void could_not_write(struct replica *r)
 
 static void say_progress(struct replica *r)
 {
-    struct install *in = &r->install;
-    if (replica_now(r) < in->told_ms + INSTALL_SAY_MS)
+    struct snapshot_receive *in = &r->receiving;
+    if (replica_now(r) < in->told_ms + RECEIVE_SAY_MS)
         return;
     in->told_ms = replica_now(r);
     replica_say(r, 2, "the snapshot from node %llu: %llu of %llu bytes received", (unsigned long long)in->from,
@@ -200,10 +200,10 @@ static void say_progress(struct replica *r)
 static void chunk_written(struct io_job *job)
 {
     struct replica *r = replica_of(job);
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     in->writing = false;
     if (in->failed || r->failed) {
-        drop(r, "another one was offered");
+        drop(r, "another one is being sent");
         return;
     }
     if (in->why[0] != '\0') {
@@ -212,21 +212,21 @@ static void chunk_written(struct io_job *job)
     }
     in->written += in->chunk_len;
     in->refusing = false;
-    if (in->state == INSTALL_FILLING)
+    if (in->state == RECEIVE_FILLING)
         ack(r, in->from, in->head.last_index, in->written);
     say_progress(r);
     if (in->written < in->head.file_bytes)
         return;
     in->file_close(in->file);
     in->file = NULL;
-    in->state = INSTALL_CHECKING; /* Its sender is no longer needed. */
+    in->state = RECEIVE_CHECKING; /* Its sender is no longer needed. */
     r->owner.snapshot_check(r->owner.ctx);
 }
 
 static void take_chunk(struct replica *r, uint64_t from, const struct frame_chunk *c)
 {
-    struct install *in = &r->install;
-    if (in->state != INSTALL_FILLING || in->from != from || c->snapshot_index != in->head.last_index || in->writing)
+    struct snapshot_receive *in = &r->receiving;
+    if (in->state != RECEIVE_FILLING || in->from != from || c->snapshot_index != in->head.last_index || in->writing)
         return;
     if (c->offset < in->written)
         return; /* Sent twice. */
@@ -252,7 +252,7 @@ static void take_chunk(struct replica *r, uint64_t from, const struct frame_chun
     r->io->ops->submit(r->io, IO_LANE_SPARE, &in->job);
 }
 
-void install_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
+void snapshot_receive_frame(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct frame_install head;
     struct frame_chunk chunk;
@@ -262,33 +262,33 @@ void install_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8
         take_chunk(r, from, &chunk);
 }
 
-void install_peer_down(struct replica *r, uint64_t peer)
+void snapshot_receive_peer_down(struct replica *r, uint64_t peer)
 {
-    struct install *in = &r->install;
-    if (in->state != INSTALL_FILLING || in->from != peer)
+    struct snapshot_receive *in = &r->receiving;
+    if (in->state != RECEIVE_FILLING || in->from != peer)
         return;
-    in->state = INSTALL_BROKEN;
+    in->state = RECEIVE_BROKEN;
     replica_say(r, 1, "the snapshot from node %llu is interrupted at byte %llu of %llu: the link broke",
                 (unsigned long long)peer, (unsigned long long)in->written, (unsigned long long)in->head.file_bytes);
 }
 
 /* When only our direction was broken its sender still waits for an answer that was lost. */
-void install_peer_up(struct replica *r, uint64_t peer)
+void snapshot_receive_peer_up(struct replica *r, uint64_t peer)
 {
-    if (r->install.state == INSTALL_BROKEN && r->install.from == peer && !r->install.failed)
+    if (r->receiving.state == RECEIVE_BROKEN && r->receiving.from == peer && !r->receiving.failed)
         resume(r);
 }
 
-void install_tick(struct replica *r)
+void snapshot_receive_tick(struct replica *r)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     uint64_t now = replica_now(r);
-    bool filling = in->state == INSTALL_FILLING || in->state == INSTALL_BROKEN;
+    bool filling = in->state == RECEIVE_FILLING || in->state == RECEIVE_BROKEN;
     if (filling && r->applied >= in->head.last_index)
         drop(r, "it is no longer needed");
-    else if (filling && now > in->heard_ms + INSTALL_KEEP_MS)
+    else if (filling && now > in->heard_ms + RECEIVE_KEEP_MS)
         drop(r, "its sender did not go on");
-    if (in->state == INSTALL_CHECKING && now >= in->told_ms + INSTALL_TELL_MS) {
+    if (in->state == RECEIVE_CHECKING && now >= in->told_ms + RECEIVE_TELL_MS) {
         in->told_ms = now;
         ack(r, in->from, in->head.last_index, in->head.file_bytes);
     }
@@ -298,36 +298,36 @@ void install_tick(struct replica *r)
  * committed stays so. 0: nobody. */
 static uint64_t voucher(const struct replica *r)
 {
-    return r->install.head.term >= raft_current_term(&r->raft) ? r->install.from : r->leader;
+    return r->receiving.head.term >= raft_current_term(&r->raft) ? r->receiving.from : r->leader;
 }
 
 static bool is_needed(struct replica *r)
 {
-    return !r->distrusted && r->install.head.last_index > r->applied && raft_state(&r->raft) != RAFT_LEADER &&
+    return !r->distrusted && r->receiving.head.last_index > r->applied && raft_state(&r->raft) != RAFT_LEADER &&
            voucher(r) != 0;
 }
 
 /* Without a state there is no core that could be asked. */
 static void fill(struct replica *r, bool ok)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     if (!ok) {
         drop(r, "the file is damaged");
         ack(r, in->from, in->head.last_index, 0);
     } else if (r->owner.snapshot_install(r->owner.ctx) != 0) {
         replica_fail(r, "the snapshot could not be put in place");
     } else {
-        refill_installed(r);
+        state_fetch_installed(r);
     }
 }
 
 /* The core's view of it. */
 void replica_snapshot_checked(struct replica *r, bool ok)
 {
-    struct install *in = &r->install;
-    if (in->state != INSTALL_CHECKING || r->failed)
+    struct snapshot_receive *in = &r->receiving;
+    if (in->state != RECEIVE_CHECKING || r->failed)
         return;
-    if (r->refill.awaiting) {
+    if (r->fetch.awaiting) {
         fill(r, ok);
         return;
     }
@@ -363,7 +363,7 @@ void replica_snapshot_checked(struct replica *r, bool ok)
 
 static int put_in_place(struct replica *r)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     if (r->owner.snapshot_install(r->owner.ctx) != 0) {
         replica_fail(r, "the snapshot could not be put in place");
         return -1;
@@ -376,12 +376,12 @@ static int put_in_place(struct replica *r)
 }
 
 /* Everything here is blocking and in order: the state's file, the log, the core. */
-void install_update(struct replica *r, const struct raft_snapshot_metadata *metadata)
+void snapshot_receive_update(struct replica *r, const struct raft_snapshot_metadata *metadata)
 {
-    struct install *in = &r->install;
-    assert(in->state == INSTALL_CHECKING && metadata->index == in->head.last_index);
+    struct snapshot_receive *in = &r->receiving;
+    assert(in->state == RECEIVE_CHECKING && metadata->index == in->head.last_index);
     if (in->head.highest_id != 0) /* The entries that named it never come here. */
-        known_name(&r->known, &in->head.highest_id, 1);
+        peer_dirs_name(&r->peer_dirs, &in->head.highest_id, 1);
     if (put_in_place(r) != 0) {
         struct raft_configuration conf = metadata->configuration;
         raft_configuration_close(&conf);
@@ -390,7 +390,7 @@ void install_update(struct replica *r, const struct raft_snapshot_metadata *meta
     r->applied = in->head.last_index;
     r->snapshot_given = in->head.last_index;
     r->snapshots_installed++;
-    in->state = INSTALL_IDLE;
+    in->state = RECEIVE_IDLE;
     replica_say(r, 2, "installed the snapshot at index %llu", (unsigned long long)in->head.last_index);
     struct raft_event event = {.type = RAFT_PERSISTED_SNAPSHOT};
     event.persisted_snapshot.metadata = *metadata;
@@ -404,16 +404,16 @@ void install_update(struct replica *r, const struct raft_snapshot_metadata *meta
         replica_follow_members(r);
 }
 
-void install_stream(const struct replica *r, struct replica_stream *ret)
+void snapshot_receive_stream(const struct replica *r, struct replica_stream *ret)
 {
-    const struct install *in = &r->install;
-    if (in->state != INSTALL_IDLE)
+    const struct snapshot_receive *in = &r->receiving;
+    if (in->state != RECEIVE_IDLE)
         *ret = (struct replica_stream){in->from, in->written, in->head.file_bytes};
 }
 
-void install_release(struct replica *r)
+void snapshot_receive_release(struct replica *r)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     if (in->file != NULL)
         in->file_close(in->file);
     free(in->chunk);

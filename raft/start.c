@@ -196,7 +196,7 @@ static int feed_start(struct replica *r, const struct replica_options *o, struct
 int start_core(struct replica *r, const struct replica_options *o, char error[256])
 {
     if (log_first(r->log) > o->applied + 1) {
-        refill_begin(r);
+        state_fetch_begin(r);
         return 0;
     }
     int rc = o->applied > 0 ? fit_log(r, o) : 0;

@@ -13,14 +13,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#define REFILL_TICK_MS 100
-#define REFILL_ASK_MS 1000     /* For an answer, and until the next is asked when one cannot help. */
-#define REFILL_SILENCE_MS 5000 /* Between two pieces. */
-#define REFILL_SAY_MS 10000
+#define FETCH_TICK_MS 100
+#define FETCH_ASK_MS 1000     /* For an answer, and until the next is asked when one cannot help. */
+#define FETCH_SILENCE_MS 5000 /* Between two pieces. */
+#define FETCH_SAY_MS 10000
 
-void refill_begin(struct replica *r)
+void state_fetch_begin(struct replica *r)
 {
-    r->refill = (struct refill){.awaiting = true, .least = log_first(r->log) - 1};
+    r->fetch = (struct state_fetch){.awaiting = true, .least = log_first(r->log) - 1};
     r->applied = 0;
     replica_say(r, 1,
                 "the log begins at index %llu, and the state before is missing: fetching it from another node. Until "
@@ -30,32 +30,32 @@ void refill_begin(struct replica *r)
 
 void replica_rest(struct replica *r, uint64_t ms)
 {
-    r->refill.rests_until_ms = replica_now(r) + ms;
+    r->fetch.rests_until_ms = replica_now(r) + ms;
 }
 
 static bool rests(struct replica *r)
 {
-    uint64_t now = replica_now(r), until = r->refill.rests_until_ms;
+    uint64_t now = replica_now(r), until = r->fetch.rests_until_ms;
     if (now >= until)
         return false;
-    snprintf(r->refill.words, sizeof r->refill.words,
+    snprintf(r->fetch.words, sizeof r->fetch.words,
              "one after another was damaged soon after it had come, so the next is asked for in %llu s",
              (unsigned long long)(until - now + 999) / 1000);
     return true;
 }
 
-bool refill_takes(const struct replica *r, uint64_t from, const struct frame_install *m)
+bool state_fetch_takes(const struct replica *r, uint64_t from, const struct frame_install *m)
 {
-    const struct install *in = &r->install;
-    return !r->refill.awaiting || (replica_now(r) >= r->refill.rests_until_ms && m->last_index >= r->refill.least &&
-                                   (in->state != INSTALL_FILLING || in->from == from));
+    const struct snapshot_receive *in = &r->receiving;
+    return !r->fetch.awaiting || (replica_now(r) >= r->fetch.rests_until_ms && m->last_index >= r->fetch.least &&
+                                  (in->state != RECEIVE_FILLING || in->from == from));
 }
 
 /* Who is asked next: the same one while it says that it makes a snapshot; else who leads, as far as we hear, then all
  * in turn. 0: nobody is linked. */
 static uint64_t whom(struct replica *r)
 {
-    struct refill *f = &r->refill;
+    struct state_fetch *f = &r->fetch;
     uint64_t leader = f->leads;
     if (f->comes && replica_link_up(r, f->asked)) {
         f->comes = false; /* To be said again. */
@@ -76,51 +76,51 @@ static uint64_t whom(struct replica *r)
 
 static void ask(struct replica *r)
 {
-    struct frame_wanted w = {.least = r->refill.least, .term = log_term_at(r->log, r->refill.least)};
+    struct frame_wanted w = {.least = r->fetch.least, .term = log_term_at(r->log, r->fetch.least)};
     uint8_t buf[FRAME_WANTED_BYTES];
     size_t len = frame_wanted_encode(&w, buf);
-    r->refill.asked = whom(r);
-    r->refill.patience_ms = replica_now(r) + REFILL_ASK_MS;
-    if (r->refill.asked == 0)
-        snprintf(r->refill.words, sizeof r->refill.words, "no other node can be reached");
+    r->fetch.asked = whom(r);
+    r->fetch.patience_ms = replica_now(r) + FETCH_ASK_MS;
+    if (r->fetch.asked == 0)
+        snprintf(r->fetch.words, sizeof r->fetch.words, "no other node can be reached");
     else
-        r->io->ops->send(r->io, r->refill.asked, FRAME_STATE_WANTED, buf, len, NULL, 0);
+        r->io->ops->send(r->io, r->fetch.asked, FRAME_STATE_WANTED, buf, len, NULL, 0);
 }
 
 static void say_again(struct replica *r)
 {
-    struct refill *f = &r->refill;
-    if (r->install.state != INSTALL_IDLE || replica_now(r) < f->said_ms + REFILL_SAY_MS)
+    struct state_fetch *f = &r->fetch;
+    if (r->receiving.state != RECEIVE_IDLE || replica_now(r) < f->said_ms + FETCH_SAY_MS)
         return;
     if (f->said_ms != 0)
         replica_say(r, 1, "the state is still missing: %s", f->words[0] != '\0' ? f->words : "nobody has answered yet");
     f->said_ms = replica_now(r);
 }
 
-void refill_timer(struct replica *r)
+void state_fetch_timer(struct replica *r)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     uint64_t now = replica_now(r);
     if (!r->opened) {
         r->opened = true;
         replica_follow_members(r);
     }
-    if (in->state == INSTALL_FILLING && now > in->heard_ms + REFILL_SILENCE_MS)
-        install_peer_down(r, in->from);
-    if (!replica_link_up(r, r->refill.asked))
-        r->refill.patience_ms = now;
-    install_tick(r);
-    if ((in->state == INSTALL_IDLE || in->state == INSTALL_BROKEN) && now >= r->refill.patience_ms && !rests(r))
+    if (in->state == RECEIVE_FILLING && now > in->heard_ms + FETCH_SILENCE_MS)
+        snapshot_receive_peer_down(r, in->from);
+    if (!replica_link_up(r, r->fetch.asked))
+        r->fetch.patience_ms = now;
+    snapshot_receive_tick(r);
+    if ((in->state == RECEIVE_IDLE || in->state == RECEIVE_BROKEN) && now >= r->fetch.patience_ms && !rests(r))
         ask(r);
     say_again(r);
-    r->armed_ms = now + REFILL_TICK_MS;
+    r->armed_ms = now + FETCH_TICK_MS;
     r->io->ops->timer(r->io, r->armed_ms);
 }
 
 /* From who was asked: what may be expected of it. */
 static void answered(struct replica *r, uint64_t from, const struct frame_wanted_answer *a)
 {
-    struct refill *f = &r->refill;
+    struct state_fetch *f = &r->fetch;
     unsigned long long node = from, applied = a->applied;
     if (from != f->asked)
         return;
@@ -137,21 +137,21 @@ static void answered(struct replica *r, uint64_t from, const struct frame_wanted
     }
 }
 
-void refill_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
+void state_fetch_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct frame_wanted wanted;
     struct frame_wanted_answer answer;
     switch (kind) {
     case FRAME_APPEND:
-        r->refill.leads = from;
+        r->fetch.leads = from;
         break;
     case FRAME_INSTALL:
     case FRAME_SNAPSHOT_CHUNK:
-        install_receive(r, from, kind, payload, len);
+        snapshot_receive_frame(r, from, kind, payload, len);
         break;
     case FRAME_STATE_WANTED:
         if (frame_wanted_decode(payload, len, &wanted) == 0)
-            refill_answer(r, from, FRAME_STATE_NONE);
+            state_fetch_answer(r, from, FRAME_STATE_NONE);
         break;
     case FRAME_STATE_ANSWER:
         if (frame_wanted_answer_decode(payload, len, &answer) == 0)
@@ -162,7 +162,7 @@ void refill_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_
     }
 }
 
-void refill_answer(struct replica *r, uint64_t to, enum frame_wanted_code code)
+void state_fetch_answer(struct replica *r, uint64_t to, enum frame_wanted_code code)
 {
     struct frame_wanted_answer a = {.code = code, .applied = r->applied};
     uint8_t buf[FRAME_WANTED_BYTES];
@@ -171,9 +171,9 @@ void refill_answer(struct replica *r, uint64_t to, enum frame_wanted_code code)
 }
 
 /* The state is in its place: from here on it is a start like any other. */
-void refill_installed(struct replica *r)
+void state_fetch_installed(struct replica *r)
 {
-    struct install *in = &r->install;
+    struct snapshot_receive *in = &r->receiving;
     char error[256] = "out of memory";
     struct replica_options o = {.joins = r->joins,
                                 .joined_at = r->joined_at,
@@ -182,12 +182,12 @@ void refill_installed(struct replica *r)
                                 .conf_index = in->head.conf_index,
                                 .conf = in->conf,
                                 .conf_len = in->head.conf_len};
-    r->refill.awaiting = false;
+    r->fetch.awaiting = false;
     r->opened = false;
     r->applied = o.applied;
     r->snapshots_installed++;
-    r->refills++;
-    in->state = INSTALL_IDLE;
+    r->states_fetched++;
+    in->state = RECEIVE_IDLE;
     replica_say(r, 2, "the state is here again, as of index %llu, from node %llu", (unsigned long long)o.applied,
                 (unsigned long long)in->from);
     if (start_core(r, &o, error) != 0) {

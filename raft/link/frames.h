@@ -30,9 +30,9 @@ enum frame_kind {
     FRAME_SNAPSHOT_ACK = 10,
     FRAME_STATE_WANTED = 11,
     FRAME_STATE_ANSWER = 12,
-    FRAME_KNOWN = 13, /* known_tell() */
-    FRAME_KINDS,      /* One more than the last of raft's. */
-    FRAME_OWNER = 32, /* From here to 255: the daemon's own, payload opaque. */
+    FRAME_PEER_DIRS = 13, /* peer_dirs_tell() */
+    FRAME_KINDS,          /* One more than the last of raft's. */
+    FRAME_OWNER = 32,     /* From here to 255: the daemon's own, payload opaque. */
 };
 
 #define FRAME_BYTES_MAX (72u << 20) /* Payload of one frame: the largest log entry and room to spare. */

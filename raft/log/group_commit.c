@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-void group_add(struct group *g, const struct log_entry *e)
+void group_commit_add(struct group_commit *g, const struct log_entry *e)
 {
     assert(g->n < GROUP_ENTRIES_MAX);
     if (e->blob != NULL)
@@ -15,7 +15,7 @@ void group_add(struct group *g, const struct log_entry *e)
     g->entries[g->n++] = *e;
 }
 
-void group_clear(struct group *g)
+void group_commit_clear(struct group_commit *g)
 {
     for (size_t i = 0; i < g->n; i++)
         blob_unref(g->entries[i].blob);
@@ -24,7 +24,7 @@ void group_clear(struct group *g)
 
 /* ---- Turning to a new file ---- */
 
-static int open_new(struct group *g, struct io_file **ret)
+static int open_new(struct group_commit *g, struct io_file **ret)
 {
     const struct io_ops *ops = g->io->ops;
     int rc = g->spare[0] != '\0' ? ops->open(g->io, g->spare, IO_READ | IO_WRITE, ret) : IO_ENOENT;
@@ -41,7 +41,7 @@ static int open_new(struct group *g, struct io_file **ret)
     return rc;
 }
 
-static int write_header(struct group *g)
+static int write_header(struct group_commit *g)
 {
     uint8_t bytes[SEGMENT_HEADER_BYTES];
     g->seed = g->chain = segment_header_encode(bytes, &g->header);
@@ -50,7 +50,7 @@ static int write_header(struct group *g)
     return rc == 0 ? g->io->ops->sync(g->file) : rc;
 }
 
-static int turn(struct group *g)
+static int turn(struct group_commit *g)
 {
     struct io_file *file;
     int rc = open_new(g, &file);
@@ -73,7 +73,7 @@ static int turn(struct group *g)
 /* ---- Writing records ---- */
 
 /* Encode one record's head behind `pad` zeros that end the record before. */
-static void encode_one(struct group *g, size_t i, size_t pad, uint64_t synced)
+static void encode_one(struct group_commit *g, size_t i, size_t pad, uint64_t synced)
 {
     const struct log_entry *e = &g->entries[i];
     uint8_t *head = g->heads[i];
@@ -92,7 +92,7 @@ static void encode_one(struct group *g, size_t i, size_t pad, uint64_t synced)
     g->iov[2 * i + 1] = (struct iovec){(void *)payload, e->len};
 }
 
-static int write_records(struct group *g)
+static int write_records(struct group_commit *g)
 {
     static uint8_t zeros[RECORD_ALIGN];
     uint64_t start = g->offset;
@@ -118,7 +118,7 @@ static int write_records(struct group *g)
     return rc;
 }
 
-static int finish(struct group *g, int rc)
+static int finish(struct group_commit *g, int rc)
 {
     if (rc == 0)
         return 0;
@@ -128,7 +128,7 @@ static int finish(struct group *g, int rc)
     return rc == IO_ENOSPC ? LOG_ENOSPC : LOG_EIO;
 }
 
-void group_run(struct group *g)
+void group_commit_run(struct group_commit *g)
 {
     int rc = g->turn && !g->turned ? turn(g) : 0;
     g->turned = g->turn && rc == 0;
@@ -138,7 +138,7 @@ void group_run(struct group *g)
     g->ran = true;
 }
 
-int group_mark(struct group *g, uint64_t last_index)
+int group_commit_mark(struct group_commit *g, uint64_t last_index)
 {
     struct record r = {
         .previous_crc = g->chain, .type = RECORD_MARK, .segment = g->number, .index = last_index, .synced = g->offset};

@@ -7,7 +7,7 @@
 #define GROUP_ENTRIES_MAX 500
 #define GROUP_BYTES_MAX (4u << 20) /* A single larger entry is a group of its own. */
 
-struct group {
+struct group_commit {
     struct io *io;
     struct io_job job;
 
@@ -35,10 +35,10 @@ struct group {
 };
 
 /* Add an entry (takes a reference), for a group that is not under way. */
-void group_add(struct group *g, const struct log_entry *e);
+void group_commit_add(struct group_commit *g, const struct log_entry *e);
 /* Drop the entries' references. Loop thread. */
-void group_clear(struct group *g);
+void group_commit_clear(struct group_commit *g);
 /* Do it all, on the worker (or blocking, when the log is opened). */
-void group_run(struct group *g);
+void group_commit_run(struct group_commit *g);
 /* Write a mark at the end and sync; blocking, when nothing is under way. 0 or LOG_EIO, LOG_ENOSPC. */
-int group_mark(struct group *g, uint64_t last_index);
+int group_commit_mark(struct group_commit *g, uint64_t last_index);

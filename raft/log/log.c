@@ -25,7 +25,7 @@ static void pump(struct log *l);
 
 void log_destroy(struct log *l)
 {
-    group_clear(&l->group);
+    group_commit_clear(&l->group);
     if (l->group.file != NULL)
         l->io->ops->close(l->group.file);
     reader_release(&l->reader);
@@ -54,7 +54,7 @@ static void mark_end(struct log *l)
     state.segment = l->group.number;
     state.synced = entries_end(l, l->group.offset);
     if (!l->marked)
-        group_mark(&l->group, l->terms.last); /* Failing costs only the mark. */
+        group_commit_mark(&l->group, l->terms.last); /* Failing costs only the mark. */
     if (state.synced != l->meta.state.synced || state.segment != l->meta.state.segment)
         meta_store(&l->meta, &state);
 }
@@ -113,7 +113,7 @@ static bool must_turn(struct log *l)
 /* Let the group begin a new file whose first record may be as large as `need`. */
 void log_plan_turn(struct log *l, uint64_t need)
 {
-    struct group *g = &l->group;
+    struct group_commit *g = &l->group;
     uint64_t base = l->next_write - 1, spare = 0;
     g->turn = true;
     g->turned = false;
@@ -137,7 +137,7 @@ void log_plan_turn(struct log *l, uint64_t need)
 
 static void plan_entries(struct log *l)
 {
-    struct group *g = &l->group;
+    struct group_commit *g = &l->group;
     uint64_t at = g->turn ? SEGMENT_HEADER_BYTES : g->offset;
     uint64_t start = at;
     g->first_index = l->next_write;
@@ -146,7 +146,7 @@ static void plan_entries(struct log *l)
         uint64_t end = at + record_bytes(e->len);
         if (end > l->capacity || (g->n > 0 && end - start > GROUP_BYTES_MAX))
             break;
-        group_add(g, e);
+        group_commit_add(g, e);
         at = end;
         l->next_write++;
     }
@@ -155,7 +155,7 @@ static void plan_entries(struct log *l)
 
 static void write_group(struct io_job *job)
 {
-    group_run(&log_of_group_job(job)->group);
+    group_commit_run(&log_of_group_job(job)->group);
 }
 
 static void wrote(struct io_job *job);
@@ -169,7 +169,7 @@ static void submit_group(struct log *l)
 /* Start the next group if there is something to write and none is under way. */
 static void pump(struct log *l)
 {
-    struct group *g = &l->group;
+    struct group_commit *g = &l->group;
     if (l->writing || l->failed || l->closing || (!l->reset_pending && l->next_write > l->terms.last))
         return;
     g->turn = false;
@@ -222,7 +222,7 @@ int log_took_turn(struct log *l)
 
 static int took_entries(struct log *l)
 {
-    const struct group *g = &l->group;
+    const struct group_commit *g = &l->group;
     struct segment *s = segments_last(&l->segments);
     uint64_t at = s->end;
     int rc = 0;
@@ -258,7 +258,7 @@ static void evict(struct log *l)
 /* What of the group became durable and is still in the log; 0: nothing. */
 static uint64_t newly_durable(const struct log *l)
 {
-    const struct group *g = &l->group;
+    const struct group_commit *g = &l->group;
     if (g->n == 0)
         return l->stale_reset ? 0 : g->header.base_index;
     return l->still_valid >= g->first_index ? l->still_valid : 0;
@@ -285,7 +285,7 @@ static int take_result(struct log *l)
     if (rc == 0)
         rc = took_entries(l);
     count_sync(l);
-    group_clear(&l->group);
+    group_commit_clear(&l->group);
     return rc;
 }
 

@@ -28,7 +28,7 @@ struct log {
     uint64_t next_write; /* First index not yet given to a group. */
     bool reset_pending;  /* The next group begins the log anew. */
 
-    struct group group;
+    struct group_commit group;
     uint64_t again_ms;      /* It did not fit on the disk, and is written again then; 0: it does. */
     bool writing;           /* The group is under way: */
     uint64_t still_valid;   /* its entries up to this index have not been truncated since; */

@@ -41,12 +41,12 @@ static int open_meta(struct log *l, const struct recovery_names *names, char err
 /* The very first file. It is small; the log moves to a prepared one as soon as there is one. */
 static int create_first(struct log *l, char error[256])
 {
-    struct group *g = &l->group;
+    struct group_commit *g = &l->group;
     l->next_write = 1;
     log_plan_turn(l, 0);
     if (l->spares.keep > 0)
         g->allocate_bytes = 0;
-    group_run(g);
+    group_commit_run(g);
     if (g->rc != 0) {
         snprintf(error, 256, "%s", g->why);
         return g->rc;
@@ -59,7 +59,7 @@ static int create_first(struct log *l, char error[256])
  * did not sync, and mark it as synced. */
 static int continue_last(struct log *l, struct recovery *v, char error[256])
 {
-    struct group *g = &l->group;
+    struct group_commit *g = &l->group;
     char name[SEGMENT_NAME_BYTES];
     g->number = segments_last(&l->segments)->number;
     g->seed = v->seed;
@@ -84,7 +84,7 @@ static int mark_start(struct log *l, char error[256])
 {
     if (l->marked)
         return 0;
-    int rc = group_mark(&l->group, l->terms.last);
+    int rc = group_commit_mark(&l->group, l->terms.last);
     if (rc == LOG_ENOSPC) /* The disk is full: then without. */
         return 0;
     if (rc != 0)

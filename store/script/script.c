@@ -124,7 +124,7 @@ struct shebang {
     size_t len; /* Of the line, without its end. */
 };
 
-static bool known_flag(const char *flag, size_t len, struct shebang *ret)
+static bool peer_dirs_flag(const char *flag, size_t len, struct shebang *ret)
 {
     static const char *const flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"};
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
@@ -141,7 +141,7 @@ static bool read_flags(const char *at, const char *end, struct shebang *ret, cha
     while (at < end) {
         const char *comma = memchr(at, ',', (size_t)(end - at));
         size_t len = (size_t)((comma != NULL ? comma : end) - at);
-        if (len > 0 && !known_flag(at, len, ret)) {
+        if (len > 0 && !peer_dirs_flag(at, len, ret)) {
             snprintf(error, SCRIPT_ERROR_MAX, "ERR Unexpected flag in script shebang: %.*s", (int)(len < 64 ? len : 64),
                      at);
             return false;

@@ -79,8 +79,8 @@ void peek_decode(const struct log_entry *e, uint64_t index, struct peek_list *re
 
 bool peek_met(const struct replica *r, uint64_t id, uint64_t *ret_start)
 {
-    for (size_t i = 0; i < r->known.n; i++) {
-        const struct known_node *k = &r->known.nodes[i];
+    for (size_t i = 0; i < r->peer_dirs.n; i++) {
+        const struct peer_dir *k = &r->peer_dirs.nodes[i];
         *ret_start = k->start;
         if (k->id == id)
             return k->incarnation != 0;

@@ -13,7 +13,7 @@
 
 struct fixture {
     struct fakedisk *disk;
-    struct known known;
+    struct peer_dirs known;
     char error[256];
 };
 
@@ -22,7 +22,7 @@ static int setup(void **state)
     struct fixture *f = test_calloc(1, sizeof *f);
     f->disk = fakedisk_new(7);
     *state = f;
-    return known_open(&f->known, fakedisk_io(f->disk), f->error);
+    return peer_dirs_open(&f->known, fakedisk_io(f->disk), f->error);
 }
 
 static int teardown(void **state)
@@ -38,72 +38,72 @@ static void put_file(struct fixture *f, const uint8_t *bytes, size_t len)
     struct io *io = fakedisk_io(f->disk);
     struct iovec iov = {(void *)bytes, len};
     struct io_file *file;
-    assert_int_equal(io->ops->open(io, KNOWN_NAME, IO_READ | IO_WRITE | IO_CREATE, &file), 0);
+    assert_int_equal(io->ops->open(io, PEER_DIRS_NAME, IO_READ | IO_WRITE | IO_CREATE, &file), 0);
     assert_int_equal(io->ops->pwritev(file, &iov, 1, 0), 0);
     io->ops->close(file);
 }
 
 static void reopen(struct fixture *f)
 {
-    assert_int_equal(known_open(&f->known, fakedisk_io(f->disk), f->error), 0);
+    assert_int_equal(peer_dirs_open(&f->known, fakedisk_io(f->disk), f->error), 0);
 }
 
 static void the_first_directory_met_is_the_one(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(known_meet(&f->known, 3, 77, 1, 9, 0), 0);
-    assert_int_equal(known_meet(&f->known, 3, 77, 1, 9, 0), 0);
-    assert_int_equal(known_meet(&f->known, 3, 78, 1, 9, 0), KNOWN_EOTHER);
-    assert_int_equal(known_meet(&f->known, 2, 78, 1, 9, 0), 0);
-    assert_int_equal(known_highest(&f->known), 3);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 1, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 1, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 78, 1, 9, 0), PEER_DIRS_EOTHER);
+    assert_int_equal(peer_dirs_meet(&f->known, 2, 78, 1, 9, 0), 0);
+    assert_int_equal(peer_dirs_highest(&f->known), 3);
 }
 
 static void it_is_remembered_through_a_loss_of_power(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
     fakedisk_crash(f->disk);
     reopen(f);
-    assert_int_equal(known_meet(&f->known, 3, 78, 6, 9, 0), KNOWN_EOTHER);
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 78, 6, 9, 0), PEER_DIRS_EOTHER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
 }
 
 static void a_start_that_was_before_is_an_older_copy(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 0), 0);
-    assert_int_equal(known_meet(&f->known, 3, 77, 7, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 9, 0), 0);
     reopen(f);
-    assert_int_equal(known_meet(&f->known, 3, 77, 6, 9, 0), KNOWN_EOLDER);
-    assert_int_equal(known_meet(&f->known, 3, 77, 8, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 9, 0), PEER_DIRS_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 8, 9, 0), 0);
 }
 
 /* The copy was made before start 7, and its next start is the seventh, too. */
 static void another_start_with_the_same_number_is_an_older_copy(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(known_meet(&f->known, 3, 77, 6, 9, 0), 0);
-    assert_int_equal(known_meet(&f->known, 3, 77, 7, 5, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 5, 0), 0);
     fakedisk_crash(f->disk);
     reopen(f);
-    assert_int_equal(known_meet(&f->known, 3, 77, 7, 4, 0), KNOWN_EOLDER);
-    assert_int_equal(known_meet(&f->known, 3, 77, 7, 5, 0), 0);
-    assert_int_equal(known_meet(&f->known, 3, 77, 7, 0, 0), 0); /* An older version draws none. */
-    assert_int_equal(known_meet(&f->known, 3, 77, 8, 0, 0), 0);
-    assert_int_equal(known_meet(&f->known, 3, 77, 8, 3, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 4, 0), PEER_DIRS_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 5, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 7, 0, 0), 0); /* An older version draws none. */
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 8, 0, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 8, 3, 0), 0);
     reopen(f);
-    assert_int_equal(known_meet(&f->known, 3, 77, 8, 2, 0), KNOWN_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 8, 2, 0), PEER_DIRS_EOLDER);
 }
 
 static void what_was_held_is_stored_with_the_rest(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 10), 0);
-    known_holds(&f->known, 3, 100);
-    assert_int_equal(known_meet(&f->known, 2, 78, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 10), 0);
+    peer_dirs_holds(&f->known, 3, 100);
+    assert_int_equal(peer_dirs_meet(&f->known, 2, 78, 5, 9, 0), 0);
     reopen(f);
-    assert_int_equal(known_meet(&f->known, 3, 77, 6, 8, 99), KNOWN_EOLDER);
-    assert_int_equal(known_meet(&f->known, 3, 77, 6, 8, 100), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 8, 99), PEER_DIRS_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 8, 100), 0);
 }
 
 /* One node: id 3, incarnation 77, start 5. */
@@ -118,20 +118,20 @@ static void version_1_is_read(void **state)
     le32_put(bytes, crc32c(0, bytes + 4, sizeof bytes - 4));
     put_file(f, bytes, sizeof bytes);
     reopen(f);
-    assert_int_equal(known_meet(&f->known, 3, 77, 4, 9, 0), KNOWN_EOLDER);
-    assert_int_equal(known_meet(&f->known, 3, 78, 6, 9, 0), KNOWN_EOTHER);
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 0), 0);
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 8, 0), KNOWN_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 4, 9, 0), PEER_DIRS_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 78, 6, 9, 0), PEER_DIRS_EOTHER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 8, 0), PEER_DIRS_EOLDER);
 }
 
 static void a_log_that_lost_what_it_held_is_an_older_copy(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 10), 0);
-    known_holds(&f->known, 3, 100);
-    known_holds(&f->known, 3, 90); /* A new leader counts from below. */
-    assert_int_equal(known_meet(&f->known, 3, 77, 6, 9, 99), KNOWN_EOLDER);
-    assert_int_equal(known_meet(&f->known, 3, 77, 6, 9, 100), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 10), 0);
+    peer_dirs_holds(&f->known, 3, 100);
+    peer_dirs_holds(&f->known, 3, 90); /* A new leader counts from below. */
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 9, 99), PEER_DIRS_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 6, 9, 100), 0);
 }
 
 /* 4 has gone, since a higher one is there; 9 may have yet to come. */
@@ -139,25 +139,25 @@ static void who_has_gone_for_good_is_forgotten(void **state)
 {
     struct fixture *f = *state;
     for (uint64_t id = 3; id <= 9; id += id == 5 ? 4 : 1)
-        assert_int_equal(known_meet(&f->known, id, 70 + id, 1, 9, 0), 0);
-    known_members(&f->known, (const uint64_t[]){3, 5}, 2);
+        assert_int_equal(peer_dirs_meet(&f->known, id, 70 + id, 1, 9, 0), 0);
+    peer_dirs_members(&f->known, (const uint64_t[]){3, 5}, 2);
     fakedisk_crash(f->disk);
     reopen(f);
-    assert_false(known_has_met(&f->known, 4));
-    assert_int_equal(known_meet(&f->known, 3, 1, 2, 9, 0), KNOWN_EOTHER);
-    assert_int_equal(known_meet(&f->known, 5, 1, 2, 9, 0), KNOWN_EOTHER);
-    assert_int_equal(known_meet(&f->known, 9, 1, 2, 9, 0), KNOWN_EOTHER);
+    assert_false(peer_dirs_has_met(&f->known, 4));
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 1, 2, 9, 0), PEER_DIRS_EOTHER);
+    assert_int_equal(peer_dirs_meet(&f->known, 5, 1, 2, 9, 0), PEER_DIRS_EOTHER);
+    assert_int_equal(peer_dirs_meet(&f->known, 9, 1, 2, 9, 0), PEER_DIRS_EOTHER);
 }
 
 /* In the life of a cluster whose machines come and go. */
 static void any_number_may_come_and_go(void **state)
 {
     struct fixture *f = *state;
-    for (uint64_t id = 3; id < 3 + 2 * KNOWN_NODES_MAX; id++) {
-        known_members(&f->known, (const uint64_t[]){1, 2, id}, 3);
-        assert_int_equal(known_meet(&f->known, id, 70 + id, 1, 9, 0), 0);
-        known_members(&f->known, (const uint64_t[]){1, 2}, 2);
-        assert_int_equal(known_highest(&f->known), id);
+    for (uint64_t id = 3; id < 3 + 2 * PEER_DIRS_NODES_MAX; id++) {
+        peer_dirs_members(&f->known, (const uint64_t[]){1, 2, id}, 3);
+        assert_int_equal(peer_dirs_meet(&f->known, id, 70 + id, 1, 9, 0), 0);
+        peer_dirs_members(&f->known, (const uint64_t[]){1, 2}, 2);
+        assert_int_equal(peer_dirs_highest(&f->known), id);
     }
     assert_true(f->known.n < 5);
 }
@@ -167,13 +167,13 @@ static void a_directory_that_cannot_be_stored_is_not_met(void **state)
     struct fixture *f = *state;
     for (int nth = 0; nth < 20; nth++) {
         fakedisk_fail_at(f->disk, fakedisk_calls(f->disk) + (uint64_t)nth, FAKEDISK_ERROR);
-        int rc = known_meet(&f->known, 3, 77, 1, 9, 0);
+        int rc = peer_dirs_meet(&f->known, 3, 77, 1, 9, 0);
         if (rc == 0) {
             assert_true(nth > 4); /* Unlink, open, write, sync, rename, sync of the directory. */
             return;
         }
-        assert_int_equal(rc, KNOWN_EIO);
-        assert_int_equal(known_highest(&f->known), 0);
+        assert_int_equal(rc, PEER_DIRS_EIO);
+        assert_int_equal(peer_dirs_highest(&f->known), 0);
     }
     fail_msg("it never became possible");
 }
@@ -184,57 +184,57 @@ static void a_name_that_could_not_be_stored_is_stored_later(void **state)
     struct fixture *f = *state;
     const uint64_t ids[] = {1, 2, 4};
     fakedisk_fail_at(f->disk, fakedisk_calls(f->disk) + 1, FAKEDISK_ERROR);
-    known_members(&f->known, ids, 3);
-    assert_int_equal(known_highest(&f->known), 4);
-    known_save(&f->known);
+    peer_dirs_members(&f->known, ids, 3);
+    assert_int_equal(peer_dirs_highest(&f->known), 4);
+    peer_dirs_save(&f->known);
     fakedisk_crash(f->disk);
     reopen(f);
-    assert_int_equal(known_highest(&f->known), 4);
+    assert_int_equal(peer_dirs_highest(&f->known), 4);
 }
 
 /* By itself a node that joined while another was away would take any directory for the one that had. */
 static void who_joins_is_told_whom_others_have_met(void **state)
 {
     struct fixture *f = *state;
-    uint8_t told[4 * KNOWN_NODE_BYTES];
+    uint8_t told[4 * PEER_DIRS_NODE_BYTES];
     const uint64_t members[] = {2, 3, 4, 9};
-    struct known other = {.io = f->known.io, .n = 3};
-    other.nodes[0] = (struct known_node){.id = 2, .incarnation = 50, .start = 4, .held = 900, .lot = 6};
-    other.nodes[1] = (struct known_node){.id = 3, .incarnation = 77, .start = 5, .lot = 9};
-    other.nodes[2] = (struct known_node){.id = 4}; /* Named, not met. */
-    assert_int_equal(known_meet(&f->known, 3, 77, 3, 8, 0), 0);
-    assert_int_equal(known_meet(&f->known, 5, 60, 1, 7, 0), 0);
+    struct peer_dirs other = {.io = f->known.io, .n = 3};
+    other.nodes[0] = (struct peer_dir){.id = 2, .incarnation = 50, .start = 4, .held = 900, .lot = 6};
+    other.nodes[1] = (struct peer_dir){.id = 3, .incarnation = 77, .start = 5, .lot = 9};
+    other.nodes[2] = (struct peer_dir){.id = 4}; /* Named, not met. */
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 3, 8, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 5, 60, 1, 7, 0), 0);
     f->known.has_news = false;
-    size_t len = known_tell(&other, members, 4, told);
-    assert_int_equal(len, 2 * KNOWN_NODE_BYTES);
-    assert_int_equal(known_hear(&f->known, told, len), 0);
+    size_t len = peer_dirs_tell(&other, members, 4, told);
+    assert_int_equal(len, 2 * PEER_DIRS_NODE_BYTES);
+    assert_int_equal(peer_dirs_hear(&f->known, told, len), 0);
     assert_true(f->known.has_news);
     reopen(f);
-    assert_int_equal(known_meet(&f->known, 2, 51, 1, 1, 0), KNOWN_EOTHER);
-    assert_int_equal(known_meet(&f->known, 2, 50, 4, 6, 100), 0); /* What it held is not told. */
-    assert_int_equal(known_meet(&f->known, 3, 77, 4, 8, 0), KNOWN_EOLDER);
+    assert_int_equal(peer_dirs_meet(&f->known, 2, 51, 1, 1, 0), PEER_DIRS_EOTHER);
+    assert_int_equal(peer_dirs_meet(&f->known, 2, 50, 4, 6, 100), 0); /* What it held is not told. */
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 4, 8, 0), PEER_DIRS_EOLDER);
     other.nodes[1].start = 2;
     other.nodes[0].incarnation = 99;
-    known_hear(&f->known, told, known_tell(&other, members, 4, told));
+    peer_dirs_hear(&f->known, told, peer_dirs_tell(&other, members, 4, told));
     assert_false(f->known.has_news); /* It knows better. */
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 0), 0);
-    assert_int_equal(known_hear(&f->known, told, KNOWN_NODE_BYTES - 1), KNOWN_ECORRUPT);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_hear(&f->known, told, PEER_DIRS_NODE_BYTES - 1), PEER_DIRS_ECORRUPT);
 }
 
 static void damage_is_noticed(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(known_meet(&f->known, 3, 77, 5, 9, 0), 0);
-    assert_int_equal(known_meet(&f->known, 4, 79, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 3, 77, 5, 9, 0), 0);
+    assert_int_equal(peer_dirs_meet(&f->known, 4, 79, 5, 9, 0), 0);
     for (size_t at = 0; at < 24 + 2 * 40; at++) {
         size_t len;
-        fakedisk_bytes(f->disk, KNOWN_NAME, &len)[at] ^= 1;
-        assert_int_equal(known_open(&f->known, fakedisk_io(f->disk), f->error), KNOWN_ECORRUPT);
+        fakedisk_bytes(f->disk, PEER_DIRS_NAME, &len)[at] ^= 1;
+        assert_int_equal(peer_dirs_open(&f->known, fakedisk_io(f->disk), f->error), PEER_DIRS_ECORRUPT);
         assert_non_null(strstr(f->error, "known"));
-        fakedisk_bytes(f->disk, KNOWN_NAME, &len)[at] ^= 1;
+        fakedisk_bytes(f->disk, PEER_DIRS_NAME, &len)[at] ^= 1;
     }
     reopen(f);
-    assert_int_equal(known_highest(&f->known), 4);
+    assert_int_equal(peer_dirs_highest(&f->known), 4);
 }
 
 int main(void)

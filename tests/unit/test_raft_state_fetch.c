@@ -82,7 +82,7 @@ static void a_lost_state_comes_back(uint64_t with_seed)
     check(replica_awaits_state(fakecluster_replica(c, hurt)));
     check(status(hurt).role == REPLICA_FOLLOWER && status(hurt).leader == 0);
     check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
-    check(status(hurt).refills == 1 && status(hurt).term >= term && status(hurt).last >= last);
+    check(status(hurt).states_fetched == 1 && status(hurt).term >= term && status(hurt).last >= last);
     propose(20);
     agree();
 }
