@@ -202,7 +202,7 @@ void replica_snapshot_checked(struct replica *r, bool ok);
  * the owner to check and to put in place as any snapshot. Until then it takes no part in anything, and the owner's
  * state is as good as empty. */
 bool replica_awaits_state(const struct replica *r);
-/* A state was installed, and the log on the disk does not begin behind it yet: whoever puts that state aside now has
+/* A state was installed, and the log on the disk does not begin behind it yet: whoever quarantines that state now has
  * lost what it acknowledged with it. */
 bool replica_begins_log(const struct replica *r);
 /* Of a peer's address: does it stand for any of the machine that dials it? Nodes elsewhere would find themselves. */

@@ -140,7 +140,7 @@ static void have_it(struct replica *r, uint64_t from, const struct frame_install
     send_message(r, &result);
 }
 
-/* A state that is not trusted is about to be put aside: one that took its place now would go, too, with all that had
+/* A state that is not trusted is about to be quarantined: one that took its place now would go, too, with all that had
  * been acknowledged on the strength of it. */
 static void take_head(struct replica *r, uint64_t from, const struct frame_install *m)
 {

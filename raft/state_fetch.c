@@ -1,5 +1,5 @@
 /* state_fetch.c - a replica without its state: the log begins behind where the owner's state stands, since that was damaged
- * and put aside, deleted, or replaced by an older one. What the log no longer has is in the others' states only.
+ * and quarantined, deleted, or replaced by an older one. What the log no longer has is in the others' states only.
  *
  *     asks one after another, who leads first --> a snapshot not older than the log's beginning (snapshot_receive.c), checked
  *          --> put in place --> a start like any other: from that state and the log (start.c)

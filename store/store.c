@@ -349,7 +349,7 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
         if (rc != 0)
             return fail_entry(s, from_command(rc), "a batch changed while it was applied");
         f.grown = 0;
-        f.work = 0;
+        f.cost = 0;
         family_run(&f, &s->command);
         if (s->ready.len > 0)
             wait_serve(&f);

@@ -23,7 +23,7 @@ enum store_err {
 #define STORE_FILE "state.db"
 #define STORE_INCOMING "incoming.db" /* A snapshot being received; see store_install(). */
 #define STORE_CLUSTER_ID_BYTES 16
-#define STORE_ASIDE_NAME_MAX 64
+#define STORE_QUARANTINE_NAME_MAX 64
 
 struct store_options {
     const char *dir;            /* Existing directory; borrowed for the call. */
@@ -51,9 +51,9 @@ const char *store_error(const struct store *s);
 void store_condemn(struct store *s, const char *why);
 /* Is it the state that is damaged, and not an entry that was to be applied to it? */
 bool store_is_damaged(const struct store *s);
-/* Put the state file of dir, which nobody has open, aside as state.db.damaged-INDEX, with SQLite's journal; how it is
+/* Quarantine the state file of dir, which nobody has open, as state.db.damaged-INDEX, with SQLite's journal; how it is
  * called then. Without one, nothing happens. Durable. Errors: STORE_EIO. */
-int store_set_aside(const char *dir, uint64_t index, char error[256], char ret_name[STORE_ASIDE_NAME_MAX]);
+int store_quarantine(const char *dir, uint64_t index, char error[256], char ret_name[STORE_QUARANTINE_NAME_MAX]);
 
 /* Where the state stands. */
 uint64_t store_applied(const struct store *s);

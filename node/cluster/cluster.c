@@ -637,11 +637,11 @@ static int open_anew(struct cluster *c, const struct cluster_options *o, uint64_
                      char error[256])
 {
     char text[400];
-    snprintf(c->aside_why, sizeof c->aside_why, "%s", why);
-    int rc = store_set_aside(o->store.dir, index, error, c->aside_name);
+    snprintf(c->quarantine_why, sizeof c->quarantine_why, "%s", why);
+    int rc = store_quarantine(o->store.dir, index, error, c->quarantine_name);
     if (rc != 0)
         return rc;
-    snprintf(text, sizeof text, "the state file was put aside as %s: %s", c->aside_name, c->aside_why);
+    snprintf(text, sizeof text, "the state file was quarantined as %s: %s", c->quarantine_name, c->quarantine_why);
     on_log(c, 0, text);
     return store_open(&o->store, error, &c->store);
 }
@@ -678,10 +678,10 @@ static int refuse_alone(const struct cluster *c, char error[256])
              "the log begins at index %llu, the state file %s%s, and there is no other node to get a state from "
              "(docs/OPERATING.md, 'A node alone')",
              (unsigned long long)s.first,
-             c->aside_name[0] != '\0'       ? "was damaged, and is now "
-             : store_applied(c->store) == 0 ? "is missing or was put aside"
+             c->quarantine_name[0] != '\0'  ? "was damaged, and is now "
+             : store_applied(c->store) == 0 ? "is missing or was quarantined"
                                             : "is older",
-             c->aside_name);
+             c->quarantine_name);
     return STORE_ECORRUPT;
 }
 

@@ -20,7 +20,7 @@ struct cluster_owner {
      * again. */
     void (*die)(void *ctx, enum node_exit status, const char *why);
     /* The state is wrong, and nothing is made of it any more. Hand over leadership (replica_transfer()) for as long as
-     * that takes, close, put the state aside (store_set_aside()) and open again: the replica then gets another one. */
+     * that takes, close, quarantine the state (store_quarantine()) and open again: the replica then gets another one. */
     void (*damaged)(void *ctx, const char *why);
     /* Off the loop: snapshot_make() into REPLICA_SNAPSHOT_FILE, then cluster_snapshot_made(). 0, or it could not be
      * begun. */
@@ -57,8 +57,8 @@ struct cluster {
     uint64_t id, start;
     struct compare compare;
     bool damaged;
-    /* The last state that opening has put aside: as what, and why. "": none. */
-    char aside_name[STORE_ASIDE_NAME_MAX], aside_why[256];
+    /* The last state that opening has quarantined: as what, and why. "": none. */
+    char quarantine_name[STORE_QUARANTINE_NAME_MAX], quarantine_why[256];
 
     struct clock clock;
     uint64_t clock_told_ms; /* When this node, leading, last told the others. */

@@ -55,8 +55,8 @@ static const char *plain_words(enum refusal code)
         return REPLY_HASH_NOT_FLOAT;
     case REFUSAL_VALUE_NAN_OR_INFINITY:
         return REPLY_VALUE_NAN_OR_INFINITY;
-    case REFUSAL_TOO_MUCH_WORK:
-        return REPLY_TOO_MUCH_WORK;
+    case REFUSAL_TOO_COSTLY:
+        return REPLY_TOO_COSTLY;
     case REFUSAL_NOT_STRINGS:
         return REPLY_NOT_STRINGS;
     case REFUSAL_LIMIT_ALGO:

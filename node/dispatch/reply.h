@@ -116,7 +116,7 @@
 #define REPLY_REPLY_TOO_LARGE "TOOLARGE reply of more than %.*s bytes; ask for less at a time"
 #define REPLY_GROWN_TOO_LARGE                                                                                          \
     "TOOLARGE COPY and SETRANGE have made more than %.*s bytes in this transaction already; this was not done"
-#define REPLY_TOO_MUCH_WORK                                                                                            \
+#define REPLY_TOO_COSTLY                                                                                               \
     "TOOLARGE the commands before it in this transaction have taken too long together; this was not done"
 #define REPLY_BATCH_TOO_LARGE                                                                                          \
     "OVERLOADED the replies to the commands before it are too large; nothing was done, try again later"

@@ -1,5 +1,5 @@
 /* damage.h - the file `damage`: what was last found wrong with this node's state, and how it went on. It is for people,
- * but for one thing: the next start puts aside what was condemned and still in its place when this node died. Lines of
+ * but for one thing: the next start quarantines what was condemned and still in its place when this node died. Lines of
  * text, each a name and the rest. */
 #pragma once
 #include <stdbool.h>

@@ -100,11 +100,11 @@ void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx)
     n->damaged_ctx = ctx;
 }
 
-/* Nobody has the files open any more. What cannot be put aside is found damaged again. */
-static void put_aside(struct node *n)
+/* Nobody has the files open any more. What cannot be quarantined is found damaged again. */
+static void quarantine(struct node *n)
 {
     char error[256];
-    if (store_set_aside(n->config.data_dir, n->damage.condemned_at, error, n->damage.kept) != 0) {
+    if (store_quarantine(n->config.data_dir, n->damage.condemned_at, error, n->damage.kept) != 0) {
         log_error("the damaged state: %s", error);
         return;
     }
@@ -442,10 +442,10 @@ static int open_cluster(struct node *n, char error[256])
     memcpy(o.replica.cluster_name, n->cluster_name, sizeof o.replica.cluster_name);
     damage_load(n->config.data_dir, &n->damage);
     if (n->damage.condemned_at != 0)
-        put_aside(n); /* This node died before it could. */
+        quarantine(n); /* This node died before it could. */
     int rc = cluster_open(&n->cluster, &o, error);
-    if (n->cluster.aside_name[0] != '\0')
-        note_damage(n, n->cluster.aside_why, n->cluster.aside_name);
+    if (n->cluster.quarantine_name[0] != '\0')
+        note_damage(n, n->cluster.quarantine_why, n->cluster.quarantine_name);
     else if (rc == 0 && replica_awaits_state(n->cluster.replica) && !damage_is_open(&n->damage))
         note_damage(n, "the state file was missing", "");
     if (rc == 0 && replica_awaits_state(n->cluster.replica))
@@ -589,7 +589,7 @@ void node_close(struct node *n)
         history_save(&n->cluster.listeners.history, n->config.data_dir, store_hash(n->cluster.store));
     cluster_close(&n->cluster); /* Joins the flusher, which may call store_notify() until then. */
     if (damaged)
-        put_aside(n);
+        quarantine(n);
     diskwatch_stop(n->diskwatch);
     io_uv_close(n->io);
     close_handles(n);

@@ -16,8 +16,8 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);
 /* After on_drained and after the server is closed: flush the store, close everything. NULL is fine. */
 void node_close(struct node *n);
 
-/* Whom to tell that the state of this node is damaged. It then drains and ends as if told to; node_close() puts the
- * damaged state aside, and a node that is opened again gets another one. */
+/* Whom to tell that the state of this node is damaged. It then drains and ends as if told to; node_close() quarantines the
+ * damaged state, and a node that is opened again gets another one. */
 void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx);
 
 uv_loop_t *node_loop(const struct node *n);

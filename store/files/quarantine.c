@@ -1,4 +1,4 @@
-/* quarantine.c - a state file that is not to be trusted is put aside, never deleted: it may be all there is of something.
+/* quarantine.c - a state file that is not to be trusted is quarantined, never deleted: it may be all there is of something.
  * SQLite's journal goes with it, and first: a state file without one is an older state, a journal without one is
  * nothing, so that a crash in between leaves nothing that could be taken for what it is not. So many are kept under a
  * name of their own; after those, the newest takes the place of the newest. */
@@ -13,10 +13,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ASIDE_PREFIX STORE_FILE ".damaged-"
-#define ASIDE_LAST ASIDE_PREFIX "last"
-#define ASIDE_KEPT_MAX 3
-#define ASIDE_PATH_MAX 4300
+#define QUARANTINE_PREFIX STORE_FILE ".damaged-"
+#define QUARANTINE_LAST QUARANTINE_PREFIX "last"
+#define QUARANTINE_KEPT_MAX 3
+#define QUARANTINE_PATH_MAX 4300
 
 static int explain_errno(const char *what, const char *name, char error[256])
 {
@@ -26,8 +26,8 @@ static int explain_errno(const char *what, const char *name, char error[256])
 
 static bool is_kept(const char *name)
 {
-    return strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 && strstr(name, "-wal") == NULL &&
-           strcmp(name, ASIDE_LAST) != 0;
+    return strncmp(name, QUARANTINE_PREFIX, strlen(QUARANTINE_PREFIX)) == 0 && strstr(name, "-wal") == NULL &&
+           strcmp(name, QUARANTINE_LAST) != 0;
 }
 
 static size_t count_kept(const char *dir)
@@ -41,29 +41,29 @@ static size_t count_kept(const char *dir)
     return n;
 }
 
-static void choose_name(const char *dir, uint64_t index, char ret[STORE_ASIDE_NAME_MAX])
+static void choose_name(const char *dir, uint64_t index, char ret[STORE_QUARANTINE_NAME_MAX])
 {
-    char path[ASIDE_PATH_MAX];
-    for (unsigned i = 1; count_kept(dir) < ASIDE_KEPT_MAX && i <= ASIDE_KEPT_MAX; i++) {
+    char path[QUARANTINE_PATH_MAX];
+    for (unsigned i = 1; count_kept(dir) < QUARANTINE_KEPT_MAX && i <= QUARANTINE_KEPT_MAX; i++) {
         if (i == 1)
-            snprintf(ret, STORE_ASIDE_NAME_MAX, ASIDE_PREFIX "%" PRIu64, index);
+            snprintf(ret, STORE_QUARANTINE_NAME_MAX, QUARANTINE_PREFIX "%" PRIu64, index);
         else
-            snprintf(ret, STORE_ASIDE_NAME_MAX, ASIDE_PREFIX "%" PRIu64 "-%u", index, i);
+            snprintf(ret, STORE_QUARANTINE_NAME_MAX, QUARANTINE_PREFIX "%" PRIu64 "-%u", index, i);
         snprintf(path, sizeof path, "%s/%s", dir, ret);
         if (access(path, F_OK) == -1)
             return;
     }
-    snprintf(ret, STORE_ASIDE_NAME_MAX, ASIDE_LAST);
+    snprintf(ret, STORE_QUARANTINE_NAME_MAX, QUARANTINE_LAST);
 }
 
 static int move(const char *dir, const char *suffix, const char *name, char error[256])
 {
-    char from[ASIDE_PATH_MAX], to[ASIDE_PATH_MAX];
+    char from[QUARANTINE_PATH_MAX], to[QUARANTINE_PATH_MAX];
     snprintf(from, sizeof from, "%s/" STORE_FILE "%s", dir, suffix);
     snprintf(to, sizeof to, "%s/%s%s", dir, name, suffix);
     if (rename(from, to) == 0 || errno == ENOENT)
         return 0;
-    return explain_errno("putting aside", STORE_FILE, error);
+    return explain_errno("quarantining", STORE_FILE, error);
 }
 
 static int sync_dir(const char *dir, char error[256])
@@ -76,9 +76,9 @@ static int sync_dir(const char *dir, char error[256])
     return rc;
 }
 
-int store_set_aside(const char *dir, uint64_t index, char error[256], char ret_name[STORE_ASIDE_NAME_MAX])
+int store_quarantine(const char *dir, uint64_t index, char error[256], char ret_name[STORE_QUARANTINE_NAME_MAX])
 {
-    char name[STORE_ASIDE_NAME_MAX], path[ASIDE_PATH_MAX];
+    char name[STORE_QUARANTINE_NAME_MAX], path[QUARANTINE_PATH_MAX];
     run_remove_before(dir, UINT64_MAX); /* They go on from it, and may be as wrong. */
     choose_name(dir, index, name);
     int rc = move(dir, "-wal", name, error);

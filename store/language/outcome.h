@@ -71,7 +71,7 @@ enum refusal {
     REFUSAL_LIMIT_ALGO = 90,       /* The limit is one of the other algorithm. */
     REFUSAL_GROWN_TOO_LARGE,       /* A transaction's copies are too large together: detail is the limit in bytes. */
     REFUSAL_NO_SORT,               /* SORT of a list. */
-    REFUSAL_TOO_MUCH_WORK,         /* Those before it in its transaction have taken too long. */
+    REFUSAL_TOO_COSTLY,            /* Those before it in its transaction have taken too long. */
     REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 

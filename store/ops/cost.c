@@ -4,8 +4,8 @@
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
 
-#define WORK_COMMAND 200
-#define WORK_KEY 4          /* That KEYS looks at. */
+#define COST_COMMAND 200
+#define COST_KEY 4          /* That KEYS looks at. */
 #define CELLS_A_STEP 2      /* Of LCS. */
 #define ELEMENTS_A_STEP 2   /* Of a list or hash that are walked past. */
 #define REWRITTEN_A_STEP 64 /* Bytes. */
@@ -37,21 +37,21 @@ static uint64_t compared(struct family *f, const struct command *c)
     return cells < STRINGS_LCS_CELLS_MAX ? cells : 0; /* What is refused takes no time. */
 }
 
-static uint64_t work_here(struct family *f, const struct command *c)
+static uint64_t cost_here(struct family *f, const struct command *c)
 {
     if (c->n_args == 0)
-        return WORK_COMMAND;
+        return COST_COMMAND;
     switch (c->op) {
     case OP_KEYS:
-        return WORK_COMMAND + WORK_KEY * rows_total(f->rows, f->keys).count;
+        return COST_COMMAND + COST_KEY * rows_total(f->rows, f->keys).count;
     case OP_SCAN:
-        return WORK_COMMAND + WORK_KEY * scanned(f, c);
+        return COST_COMMAND + COST_KEY * scanned(f, c);
     case OP_LCS:
-        return WORK_COMMAND + compared(f, c) / CELLS_A_STEP;
+        return COST_COMMAND + compared(f, c) / CELLS_A_STEP;
     case OP_APPEND:
     case OP_VAPPEND:
     case OP_SETRANGE:
-        return WORK_COMMAND + value_len(f, c->args[0]) / REWRITTEN_A_STEP;
+        return COST_COMMAND + value_len(f, c->args[0]) / REWRITTEN_A_STEP;
     case OP_LSET:
     case OP_LREM:
     case OP_LTRIM:
@@ -61,16 +61,16 @@ static uint64_t work_here(struct family *f, const struct command *c)
     case OP_LPOS:
     case OP_COPY:
     case OP_HRANDFIELD:
-        return WORK_COMMAND + elements(f, c->args[0]) / ELEMENTS_A_STEP;
+        return COST_COMMAND + elements(f, c->args[0]) / ELEMENTS_A_STEP;
     default:
-        return WORK_COMMAND;
+        return COST_COMMAND;
     }
 }
 
-uint64_t work_of(struct family *f, const struct command *c)
+uint64_t cost_of(struct family *f, const struct command *c)
 {
     unsigned database = family_enter(f, c->database);
-    uint64_t work = work_here(f, c);
+    uint64_t cost = cost_here(f, c);
     family_enter(f, database);
-    return work;
+    return cost;
 }

@@ -5,7 +5,7 @@
 
 /* Of one script, or of the commands of one transaction: applying an entry holds up all that come after it, on every
  * node and again at each start that finds it in the log. */
-#define WORK_MAX 50000000u
+#define COST_MAX 50000000u
 
 /* Asked for before the command runs, as it may change what it looks at. */
-uint64_t work_of(struct family *f, const struct command *c);
+uint64_t cost_of(struct family *f, const struct command *c);

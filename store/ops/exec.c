@@ -84,11 +84,11 @@ static void exec_commands(struct family *f, const struct command *c, uint32_t n,
         size_t at = f->out->len;
         if (!exec_decode(f, c->args[i], nested))
             break; /* Out of memory: it was sound a moment ago. */
-        if (f->work > WORK_MAX) {
-            family_refuse(f, REFUSAL_TOO_MUCH_WORK);
+        if (f->cost > COST_MAX) {
+            family_refuse(f, REFUSAL_TOO_COSTLY);
             continue;
         }
-        f->work += work_of(f, nested);
+        f->cost += cost_of(f, nested);
         family_run(f, nested);
         exec_bound(f, start, at);
     }

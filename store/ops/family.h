@@ -46,7 +46,7 @@ struct family {
     struct wait_ready *ready;           /* NULL: a read, which changes no list. */
     unsigned depth;                     /* How many commands this one is nested in. */
     size_t grown;                       /* Bytes that the commands of this one made of few: see family_may_grow(). */
-    uint64_t work;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
+    uint64_t cost;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
     bool at_once; /* Inside a transaction or a script nothing waits: what would is answered as if its time were over. */
     void (*changed)(void *ctx, const struct store_event *event); /* NULL: nobody listens */
     void *changed_ctx;

@@ -6,13 +6,13 @@
 #include <math.h>
 #include <xxhash.h>
 
-#define HASHES_SLOTS 64          /* Of a part, for drawing lots; longer ones are drawn from whole. */
-#define HASHES_LOTS_MAX 1000     /* Drawn for one field at most, before all are walked over. */
-#define HASHES_RANDOM_MAX 262144 /* Fields of one HRANDFIELD that may come again. */
+#define HASH_OP_SLOTS 64          /* Of a part, for drawing lots; longer ones are drawn from whole. */
+#define HASH_OP_LOTS_MAX 1000     /* Drawn for one field at most, before all are walked over. */
+#define HASH_OP_RANDOM_MAX 262144 /* Fields of one HRANDFIELD that may come again. */
 
 /* ---- Writing ---- */
 
-void hashes_set(struct family *f, const struct command *c)
+void hash_op_set(struct family *f, const struct command *c)
 {
     struct hash h;
     struct bytes ignored;
@@ -32,7 +32,7 @@ void hashes_set(struct family *f, const struct command *c)
         outcome_int(f->out, n);
 }
 
-void hashes_del(struct family *f, const struct command *c)
+void hash_op_del(struct family *f, const struct command *c)
 {
     struct hash h;
     int64_t n = 0;
@@ -43,7 +43,7 @@ void hashes_del(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void hashes_incrby(struct family *f, const struct command *c)
+void hash_op_incrby(struct family *f, const struct command *c)
 {
     struct hash h;
     struct bytes old;
@@ -63,7 +63,7 @@ void hashes_incrby(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void hashes_incrbyfloat(struct family *f, const struct command *c)
+void hash_op_incrbyfloat(struct family *f, const struct command *c)
 {
     struct hash h;
     struct bytes old, delta_text = c->args[2];
@@ -104,26 +104,26 @@ static void answer_field(struct family *f, const struct row *row, struct bytes f
         outcome_nil(f->out);
 }
 
-void hashes_get(struct family *f, const struct command *c)
+void hash_op_get(struct family *f, const struct command *c)
 {
     answer_field(f, family_live(f, c->args[0]), c->args[1]);
 }
 
-void hashes_mget(struct family *f, const struct command *c)
+void hash_op_mget(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args - 1);
     for (uint32_t i = 1; i < c->n_args; i++)
         answer_field(f, family_live(f, c->args[0]), c->args[i]);
 }
 
-void hashes_exists(struct family *f, const struct command *c)
+void hash_op_exists(struct family *f, const struct command *c)
 {
     struct bytes value;
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row != NULL && hash_find(f, row, c->args[1], &value));
 }
 
-void hashes_strlen(struct family *f, const struct command *c)
+void hash_op_strlen(struct family *f, const struct command *c)
 {
     struct bytes value = {.len = 0};
     const struct row *row = family_live(f, c->args[0]);
@@ -131,7 +131,7 @@ void hashes_strlen(struct family *f, const struct command *c)
     outcome_int(f->out, found ? (int64_t)value.len : 0);
 }
 
-void hashes_len(struct family *f, const struct command *c)
+void hash_op_len(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
@@ -148,7 +148,7 @@ static void answer_record(struct outcome_buf *out, const struct hash_record *r, 
         outcome_bulk(out, r->value.base, r->value.len);
 }
 
-void hashes_getall(struct family *f, const struct command *c)
+void hash_op_getall(struct family *f, const struct command *c)
 {
     struct hash_walk w;
     struct hash_record r;
@@ -209,7 +209,7 @@ static uint64_t scan(struct family *f, const struct command *c, struct outcome_b
     return more && w.place >> 63 == 0 ? w.place >> family_cursor_shift(f) : 0; /* A stretch begins at a round place. */
 }
 
-void hashes_scan(struct family *f, const struct command *c)
+void hash_op_scan(struct family *f, const struct command *c)
 {
     struct outcome_buf found = {.bound = FAMILY_REPLY_BYTES_MAX};
     char cursor[NUMBER_INT_BYTES_MAX];
@@ -265,12 +265,12 @@ static struct hash_record pick(struct family *f, struct bytes key, bool packed, 
 {
     struct bytes records;
     struct hash_record r = {.field = {.len = 0}, .value = {.len = 0}};
-    for (int lots = 0; lots < HASHES_LOTS_MAX; lots++) {
+    for (int lots = 0; lots < HASH_OP_LOTS_MAX; lots++) {
         records = hash_stretch(f, key, draw(c));
         uint64_t n = count_records(records);
         if (packed && n == 0)
             return r; /* It could not be read, which the store looks at. */
-        uint64_t slot = draw(c) % (packed || n > HASHES_SLOTS ? n : HASHES_SLOTS);
+        uint64_t slot = draw(c) % (packed || n > HASH_OP_SLOTS ? n : HASH_OP_SLOTS);
         for (size_t at = 0; slot < n && hash_next(records, &at, &r); slot--)
             if (slot == 0)
                 return r;
@@ -323,7 +323,7 @@ static void refuse_so_many(struct family *f)
     outcome_refusal(f->out, REFUSAL_REPLY_TOO_LARGE, detail, number_write_int(detail, (int64_t)FAMILY_REPLY_BYTES_MAX));
 }
 
-void hashes_randfield(struct family *f, const struct command *c)
+void hash_op_randfield(struct family *f, const struct command *c)
 {
     struct chance chance = {.seed = (uint64_t)c->nums[2]};
     const struct row *row = family_live(f, c->args[0]);
@@ -341,7 +341,7 @@ void hashes_randfield(struct family *f, const struct command *c)
         answer_random(f, &r, WITHOUT_VALUES);
     } else if (c->nums[1] >= 0) {
         random_distinct(f, c, row, count, &chance);
-    } else if (count > HASHES_RANDOM_MAX) {
+    } else if (count > HASH_OP_RANDOM_MAX) {
         refuse_so_many(f);
     } else {
         random_any(f, c, packed, count, &chance);

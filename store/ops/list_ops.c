@@ -11,7 +11,7 @@ static enum list_where where_of(int64_t n)
 
 /* ---- Pushing ---- */
 
-void lists_push(struct family *f, const struct command *c)
+void list_op_push(struct family *f, const struct command *c)
 {
     struct list l;
     const struct row *row = family_live_for_write(f, c->args[0]);
@@ -36,7 +36,7 @@ static uint64_t find(struct list *l, struct bytes element)
     return i;
 }
 
-void lists_insert(struct family *f, const struct command *c)
+void list_op_insert(struct family *f, const struct command *c)
 {
     struct list l;
     const struct row *row = family_live_for_write(f, c->args[0]);
@@ -62,7 +62,7 @@ static void pop_many(struct family *f, struct list *l, enum list_where where, ui
     outcome_array_recount(f->out, at, (uint32_t)list_pop(l, where, max, f->out));
 }
 
-void lists_pop(struct family *f, const struct command *c)
+void list_op_pop(struct family *f, const struct command *c)
 {
     struct list l;
     bool one = c->nums[1] < 0;
@@ -107,7 +107,7 @@ static bool pop_first(struct family *f, const struct command *c, uint32_t n_keys
     return false;
 }
 
-void lists_mpop(struct family *f, const struct command *c)
+void list_op_mpop(struct family *f, const struct command *c)
 {
     bool refused;
     int64_t count = c->nums[1] < 1 ? 1 : c->nums[1];
@@ -137,7 +137,7 @@ static void move_live(struct family *f, const struct command *c, const struct ro
     outcome_bulk(f->out, e.base, e.len);
 }
 
-void lists_move(struct family *f, const struct command *c)
+void list_op_move(struct family *f, const struct command *c)
 {
     const struct row *from = family_live_for_write(f, c->args[0]);
     if (from == NULL)
@@ -151,7 +151,7 @@ void lists_move(struct family *f, const struct command *c)
 /* nums of OP_BPOP and OP_BMOVE. */
 enum { BPOP_TIMEOUT = 1, BPOP_COUNT = 2, BMOVE_TIMEOUT = 2 };
 
-void lists_bpop(struct family *f, const struct command *c)
+void list_op_bpop(struct family *f, const struct command *c)
 {
     bool refused;
     if (pop_first(f, c, c->n_args, c->nums[BPOP_COUNT], &refused) || refused)
@@ -165,7 +165,7 @@ void lists_bpop(struct family *f, const struct command *c)
     wait_begin(f, &want, c->nums[BPOP_TIMEOUT]);
 }
 
-void lists_bmove(struct family *f, const struct command *c)
+void list_op_bmove(struct family *f, const struct command *c)
 {
     const struct row *from = family_live_for_write(f, c->args[0]);
     const struct wait want = {.moves = true,
@@ -192,7 +192,7 @@ static bool index_of(uint64_t n, int64_t index, uint64_t *ret)
     return index >= 0 ? *ret < n : from_tail <= n;
 }
 
-void lists_set(struct family *f, const struct command *c)
+void list_op_set(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t index;
@@ -211,7 +211,7 @@ void lists_set(struct family *f, const struct command *c)
     list_close(&l);
 }
 
-void lists_rem(struct family *f, const struct command *c)
+void list_op_rem(struct family *f, const struct command *c)
 {
     struct list l;
     int64_t count = c->nums[0];
@@ -240,7 +240,7 @@ static uint64_t clamp(uint64_t n, int64_t start, int64_t end, uint64_t *ret_firs
     return start > end ? 0 : (uint64_t)(end - start) + 1;
 }
 
-void lists_trim(struct family *f, const struct command *c)
+void list_op_trim(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t first;
@@ -263,13 +263,13 @@ void lists_trim(struct family *f, const struct command *c)
 
 /* ---- Reading ---- */
 
-void lists_len(struct family *f, const struct command *c)
+void list_op_len(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
 }
 
-void lists_range(struct family *f, const struct command *c)
+void list_op_range(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t first, n;
@@ -283,7 +283,7 @@ void lists_range(struct family *f, const struct command *c)
     }
 }
 
-void lists_index(struct family *f, const struct command *c)
+void list_op_index(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t index;
@@ -334,7 +334,7 @@ static uint32_t search(struct family *f, struct list *l, struct search s)
     return n;
 }
 
-void lists_pos(struct family *f, const struct command *c)
+void list_op_pos(struct family *f, const struct command *c)
 {
     struct list l;
     bool one = c->nums[1] < 0;

@@ -42,20 +42,20 @@ void keys_memory_usage(struct family *f, const struct command *c);
 void keys_sort(struct family *f, const struct command *c);
 
 /* list_ops.c */
-void lists_push(struct family *f, const struct command *c);
-void lists_pop(struct family *f, const struct command *c);
-void lists_set(struct family *f, const struct command *c);
-void lists_rem(struct family *f, const struct command *c);
-void lists_trim(struct family *f, const struct command *c);
-void lists_insert(struct family *f, const struct command *c);
-void lists_move(struct family *f, const struct command *c);
-void lists_mpop(struct family *f, const struct command *c);
-void lists_len(struct family *f, const struct command *c);
-void lists_range(struct family *f, const struct command *c);
-void lists_index(struct family *f, const struct command *c);
-void lists_pos(struct family *f, const struct command *c);
-void lists_bpop(struct family *f, const struct command *c);
-void lists_bmove(struct family *f, const struct command *c);
+void list_op_push(struct family *f, const struct command *c);
+void list_op_pop(struct family *f, const struct command *c);
+void list_op_set(struct family *f, const struct command *c);
+void list_op_rem(struct family *f, const struct command *c);
+void list_op_trim(struct family *f, const struct command *c);
+void list_op_insert(struct family *f, const struct command *c);
+void list_op_move(struct family *f, const struct command *c);
+void list_op_mpop(struct family *f, const struct command *c);
+void list_op_len(struct family *f, const struct command *c);
+void list_op_range(struct family *f, const struct command *c);
+void list_op_index(struct family *f, const struct command *c);
+void list_op_pos(struct family *f, const struct command *c);
+void list_op_bpop(struct family *f, const struct command *c);
+void list_op_bmove(struct family *f, const struct command *c);
 
 /* wait.c */
 void wait_take(struct family *f, const struct command *c);
@@ -63,18 +63,18 @@ void wait_leave(struct family *f, const struct command *c);
 void wait_due(struct family *f, const struct command *c);
 
 /* hash_ops.c */
-void hashes_set(struct family *f, const struct command *c);
-void hashes_del(struct family *f, const struct command *c);
-void hashes_incrby(struct family *f, const struct command *c);
-void hashes_incrbyfloat(struct family *f, const struct command *c);
-void hashes_get(struct family *f, const struct command *c);
-void hashes_mget(struct family *f, const struct command *c);
-void hashes_getall(struct family *f, const struct command *c);
-void hashes_exists(struct family *f, const struct command *c);
-void hashes_len(struct family *f, const struct command *c);
-void hashes_strlen(struct family *f, const struct command *c);
-void hashes_scan(struct family *f, const struct command *c);
-void hashes_randfield(struct family *f, const struct command *c);
+void hash_op_set(struct family *f, const struct command *c);
+void hash_op_del(struct family *f, const struct command *c);
+void hash_op_incrby(struct family *f, const struct command *c);
+void hash_op_incrbyfloat(struct family *f, const struct command *c);
+void hash_op_get(struct family *f, const struct command *c);
+void hash_op_mget(struct family *f, const struct command *c);
+void hash_op_getall(struct family *f, const struct command *c);
+void hash_op_exists(struct family *f, const struct command *c);
+void hash_op_len(struct family *f, const struct command *c);
+void hash_op_strlen(struct family *f, const struct command *c);
+void hash_op_scan(struct family *f, const struct command *c);
+void hash_op_randfield(struct family *f, const struct command *c);
 
 /* parts.c */
 void parts_trash_due(struct family *f, const struct command *c);

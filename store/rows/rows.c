@@ -41,8 +41,8 @@ struct rows {
     sqlite3_stmt *begin, *end;
     bool reading; /* SQLite's view stays the same from the first read until rows_end_reads(): that costs it locks. */
     struct trash trash;
-    struct journal *journal; /* Borrowed; NULL: nobody wants to take changes back. */
-    uint64_t view;           /* Of SQLite: how often it has changed. */
+    struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
+    uint64_t view;     /* Of SQLite: how often it has changed. */
     int error;
 };
 
@@ -388,16 +388,16 @@ static void settle(struct rows *r, struct item *it, uint64_t version, int64_t ex
     total_in(r, it);
 }
 
-void rows_set_journal(struct rows *r, struct journal *j)
+void rows_set_undo(struct rows *r, struct undo *u)
 {
-    r->journal = j;
+    r->undo = u;
 }
 
 static void note_change(struct rows *r, const struct place *at, const struct item *old)
 {
     bool lives = old != NULL && !old->change.deleted;
-    if (r->journal != NULL)
-        journal_note(r->journal, at->space, at->key, at->len, lives ? &old->change.row : NULL);
+    if (r->undo != NULL)
+        undo_note(r->undo, at->space, at->key, at->len, lives ? &old->change.row : NULL);
 }
 
 void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, uint8_t type, const void *value,
@@ -408,8 +408,8 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
     if (r->error != 0)
         return; /* Nobody knows what the row was: the totals would go wrong. */
     note_change(r, &at, old);
-    if (r->journal != NULL)
-        r->journal->written += value_len;
+    if (r->undo != NULL)
+        r->undo->written += value_len;
     total_out(r, old);
     struct item *it = item_to_write(r, old, &at, value, value_len);
     if (it == NULL) {

@@ -75,9 +75,9 @@ void rows_set_expiry_in(struct rows *r, enum space space, const void *key, size_
 bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t len);
 /* All rows of a space at once, without walking them (FLUSHALL). */
 void rows_clear_in(struct rows *r, enum space space);
-/* Note rows in the journal before they change, until it is set to NULL. Clearing a space is not noted. */
-struct journal;
-void rows_set_journal(struct rows *r, struct journal *j);
+/* Note rows in the undo log before they change, until it is set to NULL. Clearing a space is not noted. */
+struct undo;
+void rows_set_undo(struct rows *r, struct undo *u);
 /* 0 or a store_err since the last call of this function. */
 int rows_error(struct rows *r);
 

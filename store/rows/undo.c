@@ -10,46 +10,46 @@ struct note {
     bool existed;
 };
 
-void journal_begin(struct journal *j, uint64_t revision)
+void undo_begin(struct undo *u, uint64_t revision)
 {
-    *j = (struct journal){.since = revision};
+    *u = (struct undo){.since = revision};
 }
 
-void journal_release(struct journal *j)
+void undo_release(struct undo *u)
 {
-    free(j->base);
-    *j = (struct journal){0};
+    free(u->base);
+    *u = (struct undo){0};
 }
 
-static uint8_t *take(struct journal *j, size_t bytes)
+static uint8_t *take(struct undo *u, size_t bytes)
 {
-    size_t cap = j->cap == 0 ? 1024 : j->cap;
-    while (cap - j->len < bytes)
+    size_t cap = u->cap == 0 ? 1024 : u->cap;
+    while (cap - u->len < bytes)
         cap *= 2;
-    if (cap != j->cap) {
-        uint8_t *grown = realloc(j->base, cap);
+    if (cap != u->cap) {
+        uint8_t *grown = realloc(u->base, cap);
         if (grown == NULL) {
-            j->failed = true;
+            u->failed = true;
             return NULL;
         }
-        j->base = grown;
-        j->cap = cap;
+        u->base = grown;
+        u->cap = cap;
     }
-    uint8_t *at = j->base + j->len;
-    j->len += bytes;
+    uint8_t *at = u->base + u->len;
+    u->len += bytes;
     return at;
 }
 
-void journal_note(struct journal *j, enum space space, const void *key, size_t len, const struct row *old)
+void undo_note(struct undo *u, enum space space, const void *key, size_t len, const struct row *old)
 {
     struct note n = {.row = {.space = (uint8_t)space, .key_len = len}, .existed = old != NULL};
-    if (old != NULL && old->version > j->since)
+    if (old != NULL && old->version > u->since)
         return;
     if (old != NULL)
         n.row = *old;
     size_t value_len = old != NULL ? old->value_len : 0;
     size_t bytes = sizeof n + len + value_len;
-    uint8_t *at = take(j, bytes + sizeof bytes);
+    uint8_t *at = take(u, bytes + sizeof bytes);
     if (at == NULL)
         return;
     memcpy(at, &n, sizeof n);
@@ -77,15 +77,15 @@ static int put_back(struct rows *r, struct due *d, const uint8_t *at)
     return row->expire_ms == ROW_NO_EXPIRY ? 0 : due_note(d, space, key, row->key_len, row->expire_ms);
 }
 
-int journal_undo(const struct journal *j, struct rows *r, struct due *d)
+int undo_apply(const struct undo *u, struct rows *r, struct due *d)
 {
     int rc = 0;
-    assert(!j->failed);
-    for (size_t end = j->len; end > 0 && rc == 0;) {
+    assert(!u->failed);
+    for (size_t end = u->len; end > 0 && rc == 0;) {
         size_t bytes;
-        memcpy(&bytes, j->base + end - sizeof bytes, sizeof bytes);
+        memcpy(&bytes, u->base + end - sizeof bytes, sizeof bytes);
         end -= bytes + sizeof bytes;
-        rc = put_back(r, d, j->base + end);
+        rc = put_back(r, d, u->base + end);
     }
     return rc;
 }

@@ -16,7 +16,7 @@
 #include <strings.h>
 
 #define CALL_ARGS_MAX 8000
-#define CALL_WORK 200       /* Instructions that a call counts for, besides its command ... */
+#define CALL_COST 200       /* Instructions that a call counts for, besides its command ... */
 #define CALL_BYTES_A_STEP 8 /* ... and so many bytes for one more. */
 
 /* ---- Errors ---- */
@@ -231,16 +231,16 @@ static size_t args_bytes(const struct bytes *args, size_t n)
 static void run_encoded(lua_State *L, struct script_run *run)
 {
     struct outcome_buf *out = run->f->out;
-    uint64_t work = work_of(run->f, &run->command), written = run->journal.written;
+    uint64_t cost = cost_of(run->f, &run->command), written = run->undo.written;
     run->out.len = 0;
     run->f->out = &run->out;
     family_run(run->f, &run->command);
     run->f->out = out;
-    if (run->out.failed || run->journal.failed)
+    if (run->out.failed || run->undo.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);
-    if (run->journal.len > SCRIPT_JOURNAL_BYTES_MAX)
-        script_stop(L, SCRIPT_STOP_JOURNAL);
-    script_charge(L, work + (run->out.len + run->journal.written - written) / CALL_BYTES_A_STEP);
+    if (run->undo.len > SCRIPT_UNDO_BYTES_MAX)
+        script_stop(L, SCRIPT_STOP_UNDO);
+    script_charge(L, cost + (run->out.len + run->undo.written - written) / CALL_BYTES_A_STEP);
 }
 
 /* Encode and decode; NULL, or the words why not. */
@@ -284,7 +284,7 @@ static int call(lua_State *L, bool raise)
     for (int i = 1; i <= n; i++)
         if (!take_arg(L, i, &args[i - 1]))
             return command_failed(L, raise, "ERR Lua redis lib command arguments must be strings or integers");
-    script_charge(L, CALL_WORK + args_bytes(args, (size_t)n) / CALL_BYTES_A_STEP);
+    script_charge(L, CALL_COST + args_bytes(args, (size_t)n) / CALL_BYTES_A_STEP);
     if (run_own(L, args, (size_t)n))
         return 1;
     const char *why = prepare(L, run, args, (size_t)n, error);
@@ -347,7 +347,7 @@ static int redis_sha1hex(lua_State *L)
     if (lua_gettop(L) != 1)
         return luaL_error(L, "wrong number of arguments");
     const char *text = luaL_checklstring(L, 1, &len);
-    script_charge(L, len / 4 + CALL_WORK);
+    script_charge(L, len / 4 + CALL_COST);
     if (!script_sha1(text, len, hex))
         return script_stop(L, SCRIPT_STOP_SYSTEM);
     lua_pushlstring(L, hex, 40);

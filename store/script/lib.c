@@ -19,8 +19,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PCALL_WORK 300 /* An error that is caught takes its time. */
-#define LOAD_WORK 8    /* For each byte of a source: its translation may have 13 for it. */
+#define PCALL_COST 300 /* An error that is caught takes its time. */
+#define LOAD_COST 8    /* For each byte of a source: its translation may have 13 for it. */
 #define MOVES_A_STEP 4 /* Elements of a table. */
 
 size_t script_number(char text[SCRIPT_NUMBER_MAX], double d)
@@ -202,7 +202,7 @@ static void show_text(lua_State *L, int at)
 static int lib_pcall(lua_State *L)
 {
     luaL_checkany(L, 1);
-    script_charge(L, PCALL_WORK);
+    script_charge(L, PCALL_COST);
     lua_Integer concats = script_of(L)->concats;
     int status = lua_pcall(L, lua_gettop(L) - 1, LUA_MULTRET, 0);
     script_of(L)->concats = concats;
@@ -218,7 +218,7 @@ static int lib_pcall(lua_State *L)
 static int lib_xpcall(lua_State *L)
 {
     luaL_checktype(L, 2, LUA_TFUNCTION);
-    script_charge(L, PCALL_WORK);
+    script_charge(L, PCALL_COST);
     lua_settop(L, 2);
     lua_insert(L, 1); /* The handler below the function. */
     lua_Integer concats = script_of(L)->concats;
@@ -445,7 +445,7 @@ static int lib_loadstring(lua_State *L)
     size_t len;
     const char *source = luaL_checklstring(L, 1, &len);
     const char *name = luaL_optstring(L, 2, source);
-    script_charge(L, LOAD_WORK * len);
+    script_charge(L, LOAD_COST * len);
     if (script_load(L, source, len, name) == LUA_OK)
         return 1;
     raise_stop(L, LUA_ERRRUN);

@@ -21,7 +21,7 @@ static void set_up(lua_State *L, struct pattern *p, bool *ret_anchored)
 static bool try_match(lua_State *L, struct pattern *p, const char *at, const char **ret_end)
 {
     struct script_run *run = script_of(L);
-    uint64_t left = run->work < WORK_MAX ? WORK_MAX - run->work : 0;
+    uint64_t left = run->cost < COST_MAX ? COST_MAX - run->cost : 0;
     p->steps = left;
     enum pattern_result r = pattern_match(p, at, ret_end);
     script_charge(L, left - p->steps + (r == PATTERN_TIRED) + 1);

@@ -5,7 +5,7 @@
 #include "store/script/lib.h"
 #include <math.h>
 
-#define MATH_WORK 300
+#define MATH_COST 300
 
 #ifdef __SIZEOF_FLOAT128__
 typedef __float128 wide;
@@ -35,7 +35,7 @@ static int lib_math(lua_State *L)
 {
     const struct math_function *function = lua_touserdata(L, lua_upvalueindex(1));
     double x = luaL_checknumber(L, 1);
-    script_charge(L, MATH_WORK);
+    script_charge(L, MATH_COST);
     lua_pushnumber(L, (double)function->f(x));
     return 1;
 }
@@ -56,7 +56,7 @@ static int lib_ceil(lua_State *L)
 static int lib_atan2(lua_State *L)
 {
     double y = luaL_checknumber(L, 1), x = luaL_checknumber(L, 2);
-    script_charge(L, MATH_WORK);
+    script_charge(L, MATH_COST);
     lua_pushnumber(L, (double)atan2f128(y, x));
     return 1;
 }
@@ -64,7 +64,7 @@ static int lib_atan2(lua_State *L)
 static int lib_pow(lua_State *L)
 {
     double x = luaL_checknumber(L, 1), y = luaL_checknumber(L, 2);
-    script_charge(L, MATH_WORK);
+    script_charge(L, MATH_COST);
     lua_pushnumber(L, (double)powf128(x, y));
     return 1;
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #define SHORT_TABLE 8
-#define END_WORK 20                /* To find the end of a longer one. */
+#define END_COST 20                /* To find the end of a longer one. */
 #define END_MAX (INT64_C(1) << 40) /* Nobody has so many elements; some may have that one. */
 
 static bool has_element(lua_State *L, int at, lua_Integer i)
@@ -24,7 +24,7 @@ lua_Integer lib_end_of(lua_State *L, int at)
             ;
         return low;
     }
-    script_charge(L, END_WORK);
+    script_charge(L, END_COST);
     for (; high < END_MAX && has_element(L, at, high); high *= 2)
         low = high;
     while (high - low > 1) {

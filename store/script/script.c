@@ -1,5 +1,5 @@
 /* script.c - how a script runs: a fresh Lua state for each, so that what ran before on this node cannot be told, with
- * an allocator and a count of instructions that end it, and a journal that takes back what it did when it is ended so.
+ * an allocator and a count of instructions that end it, and an undo log that takes back what it did when it is ended so.
  *
  *     source (or the one kept under its sha) --> dialect.c --> compile --> keep --> run --> answer
  *                                                                                   `--> stopped: undo, refusal
@@ -39,12 +39,12 @@ int script_stop(lua_State *L, enum script_stop why)
     return luaL_error(L, "script stopped");
 }
 
-void script_charge(lua_State *L, uint64_t work)
+void script_charge(lua_State *L, uint64_t cost)
 {
     struct script_run *run = script_of(L);
-    run->work += work;
-    if (run->work > WORK_MAX)
-        script_stop(L, SCRIPT_STOP_WORK);
+    run->cost += cost;
+    if (run->cost > COST_MAX)
+        script_stop(L, SCRIPT_STOP_COST);
     if (run->stop != SCRIPT_RUNS)
         script_stop(L, run->stop);
 }
@@ -69,11 +69,11 @@ static bool may_grow(struct script_run *run, size_t size, size_t more)
 {
     bool fits = more <= SCRIPT_MEMORY_BYTES_MAX && run->bytes <= SCRIPT_MEMORY_BYTES_MAX - more;
     bool again = run->short_of == size, first = run->short_of == 0;
-    run->work += more / BYTES_AN_INSTRUCTION;
+    run->cost += more / BYTES_AN_INSTRUCTION;
     run->short_of = 0;
     if (!fits && first && run->collects) {
         run->short_of = size;
-        run->work += run->bytes / BYTES_AN_INSTRUCTION; /* The collection's. */
+        run->cost += run->bytes / BYTES_AN_INSTRUCTION; /* The collection's. */
     } else if (run->stop == SCRIPT_RUNS && (!fits || !(first || again))) {
         run->stop = SCRIPT_STOP_MEMORY;
     }
@@ -103,11 +103,11 @@ static void *allocate(void *ctx, void *ptr, size_t old_size, size_t size)
 static const char *stop_words(enum script_stop why)
 {
     switch (why) {
-    case SCRIPT_STOP_WORK:
+    case SCRIPT_STOP_COST:
         return "it ran for more than 50000000 instructions";
     case SCRIPT_STOP_MEMORY:
         return "it took more than 64 MiB of memory";
-    case SCRIPT_STOP_JOURNAL:
+    case SCRIPT_STOP_UNDO:
         return "it changed more than 128 MiB of values";
     case SCRIPT_STOP_REPLY:
         return "its reply is too long or nested too deeply";
@@ -354,10 +354,10 @@ static bool run_open(struct script_run *run, struct family *f, const struct comm
 static void run_close(struct script_run *run)
 {
     if (run->L != NULL) {
-        run->f->work += run->work;
+        run->f->cost += run->cost;
         lua_close(run->L);
     }
-    journal_release(&run->journal);
+    undo_release(&run->undo);
     command_buf_release(&run->encoded);
     command_buf_release(&run->json);
     command_release(&run->command);
@@ -410,9 +410,9 @@ static void undo(struct script_run *run, uint64_t expired_total, size_t told)
     struct family *f = run->f;
     if (f->feed != NULL)
         f->feed->len = told;
-    if (run->journal.failed || journal_undo(&run->journal, f->rows, f->due) != 0)
+    if (run->undo.failed || undo_apply(&run->undo, f->rows, f->due) != 0)
         f->out->failed = true;
-    *f->revision = run->journal.since;
+    *f->revision = run->undo.since;
     *f->expired_total = expired_total;
 }
 
@@ -433,10 +433,10 @@ static void run_compiled(struct script_run *run, struct errand *e)
     const struct command *command = f->command;
     unsigned depth = f->depth++, database = f->database;
     size_t told = f->feed != NULL ? f->feed->len : 0;
-    journal_begin(&run->journal, *f->revision);
-    rows_set_journal(f->rows, &run->journal);
+    undo_begin(&run->undo, *f->revision);
+    rows_set_undo(f->rows, &run->undo);
     int rc = execute(run->L, e);
-    rows_set_journal(f->rows, NULL);
+    rows_set_undo(f->rows, NULL);
     f->out = out; /* An error may have leapt out of a command. */
     f->depth = depth;
     f->command = command;
@@ -452,7 +452,7 @@ static void run_compiled(struct script_run *run, struct errand *e)
     } else {
         refuse_with_top(f, run->L);
     }
-    out->failed |= run->stop == SCRIPT_STOP_SYSTEM || run->journal.failed;
+    out->failed |= run->stop == SCRIPT_STOP_SYSTEM || run->undo.failed;
 }
 
 /* ---- Kept scripts ---- */

@@ -6,8 +6,8 @@
 #include "store/language/outcome.h"
 #include <stdbool.h>
 
-#define SCRIPT_MEMORY_BYTES_MAX (64u << 20)   /* Of the script, its garbage included. */
-#define SCRIPT_JOURNAL_BYTES_MAX (128u << 20) /* Rows as they were before it changed them. */
+#define SCRIPT_MEMORY_BYTES_MAX (64u << 20) /* Of the script, its garbage included. */
+#define SCRIPT_UNDO_BYTES_MAX (128u << 20)  /* Rows as they were before it changed them. */
 #define SCRIPT_REPLY_BYTES_MAX (32u << 20)
 #define SCRIPT_NESTING_MAX 24 /* Tables in tables in a reply. */
 #define SCRIPT_SOURCE_BYTES_MAX (1u << 20)

@@ -9,11 +9,11 @@
 
 enum script_stop {
     SCRIPT_RUNS = 0,
-    SCRIPT_STOP_WORK,    /* WORK_MAX */
-    SCRIPT_STOP_MEMORY,  /* SCRIPT_MEMORY_BYTES_MAX */
-    SCRIPT_STOP_JOURNAL, /* SCRIPT_JOURNAL_BYTES_MAX */
-    SCRIPT_STOP_REPLY,   /* SCRIPT_REPLY_BYTES_MAX or SCRIPT_NESTING_MAX */
-    SCRIPT_STOP_SYSTEM,  /* This node has no memory: it must stop. */
+    SCRIPT_STOP_COST,   /* COST_MAX */
+    SCRIPT_STOP_MEMORY, /* SCRIPT_MEMORY_BYTES_MAX */
+    SCRIPT_STOP_UNDO,   /* SCRIPT_UNDO_BYTES_MAX */
+    SCRIPT_STOP_REPLY,  /* SCRIPT_REPLY_BYTES_MAX or SCRIPT_NESTING_MAX */
+    SCRIPT_STOP_SYSTEM, /* This node has no memory: it must stop. */
 };
 
 struct script_run {
@@ -24,14 +24,14 @@ struct script_run {
     int resp; /* redis.setresp() */
     int64_t wall_ms;
     uint64_t chance;
-    uint64_t work;
+    uint64_t cost;
     lua_Integer concats; /* Left sides of ".." that wait for their right ones. */
     double exponent;     /* Of the "^" whose base comes next. */
     size_t bytes;
     bool collects;   /* Garbage is to be collected before memory counts as short. */
     size_t short_of; /* What was asked for last, when there was no room; Lua collects then, and asks again. */
     enum script_stop stop;
-    struct journal journal;
+    struct undo undo;
     struct command_buf encoded;
     struct command command;
     struct outcome_buf out;  /* Of one command. */
@@ -44,7 +44,7 @@ static inline struct script_run *script_of(lua_State *L)
 }
 
 /* Count work; raises when there was too much. */
-void script_charge(lua_State *L, uint64_t work);
+void script_charge(lua_State *L, uint64_t cost);
 /* End the script: raises what no pcall catches. */
 int script_stop(lua_State *L, enum script_stop why);
 /* A number as 5.1 writes it. Returns the length. */

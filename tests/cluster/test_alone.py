@@ -104,7 +104,7 @@ def test_copy_put_back_alone():
         stop(node)
         with open(state_of(node), "wb") as f:
             f.write(b"no database at all" * 400)
-        for words in ("was damaged, and is now state.db.damaged-0", "is missing or was put aside"):
+        for words in ("was damaged, and is now state.db.damaged-0", "is missing or was quarantined"):
             node.start()
             expect(node.wait_exit() == EXIT_DATA_DIR and words in node.log_text(), "it does not say: %s", words)
         shutil.rmtree(node.dir)

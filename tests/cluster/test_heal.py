@@ -293,7 +293,7 @@ def test_killed_while_healing():
         expect_all(c, node)
 
 
-def test_killed_before_the_state_was_put_aside():
+def test_killed_before_the_state_was_quarantined():
     """What was found wrong is not served by the next start, nor called healed."""
     with Cluster(scrub_interval_s=0, **SETTINGS) as c:
         fill(c)
@@ -303,13 +303,13 @@ def test_killed_before_the_state_was_put_aside():
             f.write("found_ms 1\nhealed_ms 0\nhealings 0\ncondemned_at 7\nkept \nwhy for a test\n")
         node.start()
         info = healed(node)
-        expect(info["damage_kept"] == "state.db.damaged-7" and os.path.exists(state_of(node) + ".damaged-7"), "not put aside: %s", info)
+        expect(info["damage_kept"] == "state.db.damaged-7" and os.path.exists(state_of(node) + ".damaged-7"), "not quarantined: %s", info)
         c.wait_ready()
         expect_all(c, node)
         stop(node)
         node.start()
         c.wait_ready()
-        expect(node.info()["healings"] == "1" and not os.path.exists(state_of(node) + ".damaged-7-2"), "put aside twice")
+        expect(node.info()["healings"] == "1" and not os.path.exists(state_of(node) + ".damaged-7-2"), "quarantined twice")
 
 
 def test_a_disk_that_spoils_one_state_after_another():

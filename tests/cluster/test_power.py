@@ -268,7 +268,7 @@ def test_failing_reads():
 
 
 def test_a_disk_that_cannot_be_read_is_no_damage():
-    """A look at the state file says which it is, and the state is not put aside for it."""
+    """A look at the state file says which it is, and the state is not quarantined for it."""
     with DiskCluster(scrub_interval_s=0) as c:
         with c.nodes[0].wire() as w:
             w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(2000)])
@@ -280,7 +280,7 @@ def test_a_disk_that_cannot_be_read_is_no_damage():
         expect(report["state"] == b"failed", "a look at a disk that cannot be read says %s", report)
         c.disk(sick).heal()
         wait_for(lambda: scrubbed(sick)["state"] == b"sound", 10, "a sound state")
-        expect(sick.info()["healings"] == "0", "it was put aside")
+        expect(sick.info()["healings"] == "0", "it was quarantined")
 
 
 def write_some(c):

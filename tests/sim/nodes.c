@@ -229,11 +229,11 @@ static void owner_die(void *ctx, enum node_exit status, const char *why)
 #define PAGE_BYTES 4096u
 #define DRAIN_TRIES 30
 
-/* As the daemon does: hand over, give what is in flight its time, end, put the state aside, start. */
+/* As the daemon does: hand over, give what is in flight its time, end, quarantine the state, start. */
 static void heal(struct event *e)
 {
     struct sim_node *n = &nodes[e->node];
-    char error[256], name[STORE_ASIDE_NAME_MAX];
+    char error[256], name[STORE_QUARANTINE_NAME_MAX];
     uint64_t index = store_applied(n->cluster.store);
     int rc = replica_transfer(n->cluster.replica, 0);
     bool in_flight = rc == 0 || rc == REPLICA_EBUSY || !requests_idle(&n->cluster.requests);
@@ -242,7 +242,7 @@ static void heal(struct event *e)
         return;
     }
     node_stop(e->node, NODE_DIED, 1000 + below(CHANCE_NODES, 300000));
-    n->put_aside = store_set_aside(n->dir, index, error, name) == 0;
+    n->quarantined = store_quarantine(n->dir, index, error, name) == 0;
 }
 
 static void owner_damaged(void *ctx, const char *why)
@@ -289,14 +289,14 @@ void node_lose_page(int i, uint64_t which)
     if (bytes[page * PAGE_BYTES] == 0)
         return; /* No page of a tree. The rest of a long key may be there: in an index it would be another key then. */
     n->may_heal = true;
-    n->put_aside = false;
+    n->quarantined = false;
     zero_page(n, bytes, page);
 }
 
 /* What it lost is in its place again. */
 static void note_healing(struct sim_node *n)
 {
-    if (n->may_heal && n->put_aside)
+    if (n->may_heal && n->quarantined)
         n->may_heal = replica_awaits_state(n->cluster.replica);
 }
 
@@ -466,13 +466,13 @@ static bool lacks_state(struct sim_node *n, char error[256])
 {
     struct replica_status s;
     replica_status(n->cluster.replica, &s);
-    bool aside = n->cluster.aside_name[0] != '\0';
-    n->may_heal = n->may_heal || (aside && n->wounded); /* A file that cannot be read may look damaged. */
-    n->put_aside = n->put_aside || aside;
-    if (n->may_heal || (!aside && !s.awaits_state))
+    bool quarantined = n->cluster.quarantine_name[0] != '\0';
+    n->may_heal = n->may_heal || (quarantined && n->wounded); /* A file that cannot be read may look damaged. */
+    n->quarantined = n->quarantined || quarantined;
+    if (n->may_heal || (!quarantined && !s.awaits_state))
         return false;
     snprintf(error, 256, "its log begins at %llu, and the state before is missing: %.120s", (unsigned long long)s.first,
-             n->cluster.aside_why);
+             n->cluster.quarantine_why);
     return true;
 }
 

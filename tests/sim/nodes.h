@@ -46,7 +46,7 @@ struct sim_node {
     bool killed_soon;             /* What looks like a power failure while it starts is the end of the process. */
     bool full, failing;           /* Its disk is full; one of its next calls fails. */
     bool may_heal;                /* Its state may have been damaged; */
-    bool put_aside;               /* it was put aside. */
+    bool quarantined;             /* it was quarantined. */
     bool wounded;                 /* It has failed or been full in this life: that may end the node. */
 
     char address[NODE_ADDRESS_BYTES]; /* It listens there, and at this with a dot and a number behind it. */

@@ -67,9 +67,8 @@ static void each_refusal_has_words(void **state)
                                   "try again later\r\n"},
         {REFUSAL_GROWN_TOO_LARGE, "-TOOLARGE COPY and SETRANGE have made more than because bytes in this transaction "
                                   "already; this was not done\r\n"},
-        {REFUSAL_TOO_MUCH_WORK,
-         "-TOOLARGE the commands before it in this transaction have taken too long together; this "
-         "was not done\r\n"},
+        {REFUSAL_TOO_COSTLY, "-TOOLARGE the commands before it in this transaction have taken too long together; this "
+                             "was not done\r\n"},
         {(enum refusal)999, "-ERR refused (999): because\r\n"},
     };
     (void)state;

@@ -87,7 +87,7 @@ static void a_lost_state_comes_back(uint64_t with_seed)
     agree();
 }
 
-/* It would be put aside with the state whose place it took, and the log would not have what it stands for. */
+/* It would be quarantined with the state whose place it took, and the log would not have what it stands for. */
 static void who_distrusts_its_state_takes_no_other(uint64_t with_seed)
 {
     begin(with_seed);

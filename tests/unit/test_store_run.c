@@ -139,8 +139,8 @@ static void no_bit_of_a_run_may_be_wrong(void **state)
 static void runs_go_with_a_damaged_state(void **state)
 {
     const struct fixture *f = *state;
-    char error[256], name[STORE_ASIDE_NAME_MAX];
-    assert_int_equal(store_set_aside(f->dir, 1, error, name), 0);
+    char error[256], name[STORE_QUARANTINE_NAME_MAX];
+    assert_int_equal(store_quarantine(f->dir, 1, error, name), 0);
     struct store *s = fixture_open(&f->options);
     assert_int_equal(store_applied(s), 0);
     store_close(s);
