@@ -1,5 +1,5 @@
 /* client.c - one call: attempts at one node after another until an answer or the deadline.
- *   attempt: take a seat --> send --> receive --> judge the reply
+ *   attempt: connect --> send --> receive --> judge the reply
  *               |             |          |             `-- not now (CLUSTERDOWN, ...): pause, next node
  *               |             |          `-- lost: a read or a write with a serial goes on to the next node, another
  *               |             |              write is unknown
@@ -28,18 +28,18 @@
 #define ONCE_ARGS 5      /* ONCE session serial ACK n */
 
 struct client {
-    struct seat seat;
+    struct leader_conn leader_conn;
     unsigned timeout_ms;
-    pid_t pid;               /* The process that may use the seat's connection. */
+    pid_t pid;               /* The process that may use leader_conn. */
     struct resp_buf out;     /* The call under way as bytes. */
     const char *node;        /* Name of the last node that answered. */
     unsigned session_ttl_ms; /* 0: there are no sessions. */
     char *session_name;      /* NULL: the host and the process. */
     uint64_t session;        /* 0: none. */
     uint64_t serial;         /* Of the last write. */
-    struct keeper *keeper;
+    struct keepalive *keepalive;
     volatile sig_atomic_t is_interrupted;
-    char message[SEAT_MESSAGE_MAX + 128];
+    char message[LEADER_CONN_MESSAGE_MAX + 128];
 };
 
 /* ---- Opening ---- */
@@ -66,12 +66,12 @@ static int set_nodes(struct client *c, const char *given)
 {
     const char *nodes = given != NULL ? given : or_environment(NULL, "HOLDFAST_NODES"); /* "" given is a mistake. */
     char why[160];
-    int n = addresses_parse(nodes != NULL ? nodes : CLIENT_NODES_DEFAULT, c->seat.nodes, why, sizeof why);
+    int n = addresses_parse(nodes != NULL ? nodes : CLIENT_NODES_DEFAULT, c->leader_conn.nodes, why, sizeof why);
     if (n < 0) {
         snprintf(c->message, sizeof c->message, "nodes: %s", why);
         return CLIENT_EINVAL;
     }
-    c->seat.n_nodes = n;
+    c->leader_conn.n_nodes = n;
     return 0;
 }
 
@@ -87,7 +87,7 @@ static int set_database(struct client *c, const char *given)
                  CLIENT_DATABASES - 1);
         return CLIENT_EINVAL;
     }
-    c->seat.database = (unsigned)n;
+    c->leader_conn.database = (unsigned)n;
     return 0;
 }
 
@@ -96,14 +96,14 @@ int client_open(const struct client_options *options, struct client **ret)
     struct client *c = calloc(1, sizeof *c);
     if (c == NULL)
         return CLIENT_ENOMEM;
-    channel_init(&c->seat.channel);
+    channel_init(&c->leader_conn.channel);
     c->pid = getpid();
     c->node = "";
     c->timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
     c->session_ttl_ms = options->session_ttl_ms;
     bool named = options->session_name == NULL || (c->session_name = strdup(options->session_name)) != NULL;
-    if (!named || !copy_credential(options->user, "HOLDFAST_USER", &c->seat.user) ||
-        !copy_credential(options->password, "HOLDFAST_PASSWORD", &c->seat.password)) {
+    if (!named || !copy_credential(options->user, "HOLDFAST_USER", &c->leader_conn.user) ||
+        !copy_credential(options->password, "HOLDFAST_PASSWORD", &c->leader_conn.password)) {
         client_close(c);
         return CLIENT_ENOMEM;
     }
@@ -124,24 +124,24 @@ const char *client_node(const struct client *c)
 
 int client_node_count(const struct client *c)
 {
-    return c->seat.n_nodes;
+    return c->leader_conn.n_nodes;
 }
 
 const char *client_node_name(const struct client *c, int node)
 {
-    assert(node >= 0 && node < c->seat.n_nodes);
-    return c->seat.nodes[node].name;
+    assert(node >= 0 && node < c->leader_conn.n_nodes);
+    return c->leader_conn.nodes[node].name;
 }
 
 int client_add_node(struct client *c, const char *address)
 {
     struct address parsed;
-    if (c->seat.n_nodes == CLIENT_NODES_MAX)
+    if (c->leader_conn.n_nodes == CLIENT_NODES_MAX)
         snprintf(c->message, sizeof c->message, "more than %d nodes are listed", CLIENT_NODES_MAX);
     else if (!address_parse(address, strlen(address), &parsed))
         snprintf(c->message, sizeof c->message, "'%.80s' is not host:port", address);
     else {
-        c->seat.nodes[c->seat.n_nodes++] = parsed;
+        c->leader_conn.nodes[c->leader_conn.n_nodes++] = parsed;
         return 0;
     }
     return CLIENT_EINVAL;
@@ -166,8 +166,9 @@ struct call {
     size_t n;                    /* Requests in c->out. */
     struct resp_value **replies; /* n of them; NULL where none has come. */
     int rc;
-    int64_t refusal_ms;          /* How long the slowest refusal took; 0: there was none. */
-    char last[SEAT_MESSAGE_MAX]; /* Why it is not done yet: a node's own words before trouble with connections. */
+    int64_t refusal_ms; /* How long the slowest refusal took; 0: there was none. */
+    char
+        last[LEADER_CONN_MESSAGE_MAX]; /* Why it is not done yet: a node's own words before trouble with connections. */
 };
 
 static void drop_replies(struct call *call)
@@ -188,26 +189,26 @@ static enum attempt failed(struct call *call, int rc)
  */
 static enum attempt leave(struct client *c, struct call *call, int rc)
 {
-    snprintf(c->message, sizeof c->message, "%s", c->seat.message);
-    seat_leave(&c->seat, true);
+    snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);
+    leader_conn_move_on(&c->leader_conn, true);
     return rc == CLIENT_EUNAVAILABLE ? ATTEMPT_NEXT : failed(call, rc);
 }
 
 /* The request was handed over, and no whole answer came. */
 static enum attempt lost(struct client *c, struct call *call, int rc)
 {
-    rc = seat_from_channel(&c->seat, c->seat.at, &c->seat.channel, rc);
+    rc = leader_conn_from_channel(&c->leader_conn, c->leader_conn.at, &c->leader_conn.channel, rc);
     call->maybe = true;
     if (rc != CLIENT_EUNAVAILABLE || !call->is_write || call->is_once)
         return leave(c, call, rc);
-    snprintf(c->message, sizeof c->message, "the request was sent, and no answer came: %s", c->seat.message);
-    seat_leave(&c->seat, true);
+    snprintf(c->message, sizeof c->message, "the request was sent, and no answer came: %s", c->leader_conn.message);
+    leader_conn_move_on(&c->leader_conn, true);
     return failed(call, CLIENT_EUNKNOWN);
 }
 
 static bool reply_is_one_of(const struct resp_value *reply, const char *const *words)
 {
-    while (*words != NULL && !seat_reply_is(reply, *words))
+    while (*words != NULL && !leader_conn_reply_is(reply, *words))
         words++;
     return *words != NULL;
 }
@@ -223,7 +224,7 @@ static enum attempt judge(const struct resp_value *reply, struct call *call)
         return ATTEMPT_LATER;
     if (reply_is_one_of(reply, denied))
         return failed(call, CLIENT_EDENIED);
-    if (!seat_reply_is(reply, "UNKNOWN"))
+    if (!leader_conn_reply_is(reply, "UNKNOWN"))
         return ATTEMPT_DONE;
     call->maybe = true;
     return call->is_write && !call->is_once ? failed(call, CLIENT_EUNKNOWN) : ATTEMPT_LATER;
@@ -237,8 +238,8 @@ static enum attempt judge_all(struct client *c, struct call *call)
         if (verdict == ATTEMPT_DONE)
             continue;
         snprintf(c->message, sizeof c->message, "%s: %s", c->node, call->replies[i]->bytes);
-        if (verdict == ATTEMPT_LATER && c->seat.n_nodes > 1)
-            seat_leave(&c->seat, false);
+        if (verdict == ATTEMPT_LATER && c->leader_conn.n_nodes > 1)
+            leader_conn_move_on(&c->leader_conn, false);
         return verdict;
     }
     return ATTEMPT_DONE;
@@ -246,7 +247,7 @@ static enum attempt judge_all(struct client *c, struct call *call)
 
 static bool has_other(const struct client *c, const struct call *call)
 {
-    return (!call->is_write || call->is_once) && c->seat.n_nodes > 1;
+    return (!call->is_write || call->is_once) && c->leader_conn.n_nodes > 1;
 }
 
 /* What may be asked elsewhere gives one silent node half of the time only. */
@@ -261,9 +262,9 @@ static int64_t answer_deadline(const struct client *c, const struct call *call)
 /* What is in the list and no node gets no request, and is no reason not to ask the others. */
 static int arrive(struct client *c, struct call *call)
 {
-    int rc = seat_take(&c->seat, call->deadline_ms);
+    int rc = leader_conn_open(&c->leader_conn, call->deadline_ms);
     call->n_strangers = rc == CLIENT_EPROTOCOL ? call->n_strangers + 1 : 0;
-    return rc == CLIENT_EPROTOCOL && call->n_strangers < c->seat.n_nodes ? CLIENT_EUNAVAILABLE : rc;
+    return rc == CLIENT_EPROTOCOL && call->n_strangers < c->leader_conn.n_nodes ? CLIENT_EUNAVAILABLE : rc;
 }
 
 static bool is_interrupted(void *ctx)
@@ -277,26 +278,26 @@ static int receive_all(struct client *c, struct call *call, int64_t deadline_ms)
     int rc = 0;
     pulse_init(&pulse, is_interrupted, c);
     for (size_t i = 0; rc == 0 && i < call->n; i++)
-        rc = has_other(c, call) ? pulse_receive(&pulse, &c->seat, deadline_ms, &call->replies[i])
-                                : channel_receive(&c->seat.channel, deadline_ms, &call->replies[i]);
+        rc = has_other(c, call) ? pulse_receive(&pulse, &c->leader_conn, deadline_ms, &call->replies[i])
+                                : channel_receive(&c->leader_conn.channel, deadline_ms, &call->replies[i]);
     pulse_release(&pulse);
     return rc;
 }
 
 static enum attempt attempt(struct client *c, struct call *call)
 {
-    struct channel *channel = &c->seat.channel;
+    struct channel *channel = &c->leader_conn.channel;
     int rc = arrive(c, call);
     if (rc != 0)
         return leave(c, call, rc);
     int64_t deadline_ms = answer_deadline(c, call);
     rc = channel_send(channel, c->out.base, c->out.len, deadline_ms);
     if (rc != 0)
-        return leave(c, call, seat_from_channel(&c->seat, c->seat.at, channel, rc));
+        return leave(c, call, leader_conn_from_channel(&c->leader_conn, c->leader_conn.at, channel, rc));
     rc = receive_all(c, call, deadline_ms);
     if (rc != 0)
         return lost(c, call, rc);
-    c->node = c->seat.nodes[c->seat.at].name;
+    c->node = c->leader_conn.nodes[c->leader_conn.at].name;
     return judge_all(c, call);
 }
 
@@ -332,7 +333,7 @@ static void note_not_done(struct client *c, struct call *call, enum attempt outc
     if (outcome == ATTEMPT_LATER && took_ms >= call->refusal_ms)
         call->refusal_ms = took_ms + 1; /* Rounded up, so that 0 stays "none". */
     if (outcome == ATTEMPT_LATER || call->refusal_ms == 0)
-        snprintf(call->last, sizeof call->last, "%.*s", SEAT_MESSAGE_MAX - 1, c->message);
+        snprintf(call->last, sizeof call->last, "%.*s", LEADER_CONN_MESSAGE_MAX - 1, c->message);
 }
 
 /* Cut off by our deadline, a write that would have been refused once more becomes one of unknown outcome: better to
@@ -356,7 +357,7 @@ static int run(struct client *c, struct call *call)
             return call->rc;
         note_not_done(c, call, outcome, channel_now_ms() - start_ms);
         n_failed++;
-        if (outcome == ATTEMPT_LATER || n_failed % (unsigned)c->seat.n_nodes == 0)
+        if (outcome == ATTEMPT_LATER || n_failed % (unsigned)c->leader_conn.n_nodes == 0)
             pause_before_retry(n_pauses++, call->deadline_ms);
     } while (is_time_for_another(c, call));
     return unavailable(c, call);
@@ -366,9 +367,9 @@ static void check_process(struct client *c)
 {
     if (c->pid == getpid())
         return;
-    channel_close(&c->seat.channel); /* Only our copy of it: the parent's goes on undisturbed. */
-    keeper_abandon(c->keeper);
-    c->keeper = NULL;
+    channel_close(&c->leader_conn.channel); /* Only our copy of it: the parent's goes on undisturbed. */
+    keepalive_abandon(c->keepalive);
+    c->keepalive = NULL;
     c->session = 0;
     c->pid = getpid();
 }
@@ -388,7 +389,7 @@ static int begin(struct client *c, size_t n, const struct client_request *reques
     c->out.len = 0;
     for (size_t i = 0; i < n; i++) {
         assert(requests[i].argc > 0);
-        seat_encode(&c->out, requests[i].argc, requests[i].argv, requests[i].lens);
+        leader_conn_encode(&c->out, requests[i].argc, requests[i].argv, requests[i].lens);
     }
     return c->out.failed ? no_memory(c) : 0;
 }
@@ -407,8 +408,8 @@ static int call_many(struct client *c, struct call *call, const struct client_re
 
 static void drop_session(struct client *c)
 {
-    keeper_stop(c->keeper);
-    c->keeper = NULL;
+    keepalive_stop(c->keepalive);
+    c->keepalive = NULL;
     c->session = 0;
 }
 
@@ -433,7 +434,7 @@ static int open_session(struct client *c, int64_t deadline_ms)
     }
     uint64_t session = rc == 0 ? (uint64_t)reply->n : 0;
     resp_value_free(reply);
-    if (rc == 0 && keeper_start(&c->seat, session, c->session_ttl_ms, sent_ms, &c->keeper) != 0)
+    if (rc == 0 && keepalive_start(&c->leader_conn, session, c->session_ttl_ms, sent_ms, &c->keepalive) != 0)
         rc = no_memory(c);
     if (rc == 0) {
         c->session = session;
@@ -451,8 +452,8 @@ uint64_t client_session(const struct client *c)
 void client_interrupt(struct client *c)
 {
     c->is_interrupted = 1;
-    if (c->seat.channel.fd >= 0)
-        shutdown(c->seat.channel.fd, SHUT_RDWR);
+    if (c->leader_conn.channel.fd >= 0)
+        shutdown(c->leader_conn.channel.fd, SHUT_RDWR);
 }
 
 void client_resume(struct client *c)
@@ -463,13 +464,13 @@ void client_resume(struct client *c)
 bool client_session_alive(struct client *c, uint64_t session)
 {
     check_process(c);
-    return session != 0 && session == c->session && keeper_alive(c->keeper);
+    return session != 0 && session == c->session && keepalive_alive(c->keepalive);
 }
 
 int64_t client_session_left_ms(struct client *c, uint64_t session)
 {
     check_process(c);
-    return session != 0 && session == c->session ? keeper_left_ms(c->keeper) : 0;
+    return session != 0 && session == c->session ? keepalive_left_ms(c->keepalive) : 0;
 }
 
 /* The request with ONCE session serial ACK n before it. */
@@ -503,7 +504,7 @@ static int run_once(struct client *c, struct call *call, const struct client_req
         return rc;
     c->message[0] = '\0';
     if (call->replies[0]->type != RESP_ERROR) /* A refusal may be the node's own, which renews nothing. */
-        keeper_renewed(c->keeper, sent_ms);
+        keepalive_renewed(c->keepalive, sent_ms);
     return 0;
 }
 
@@ -526,7 +527,7 @@ static int call_once(struct client *c, struct call *call, const struct client_re
         int rc = c->session == 0 ? open_session(c, call->deadline_ms - call->wait_ms) : 0;
         if (rc == 0)
             rc = run_once(c, call, request);
-        if (rc != 0 || !seat_reply_is(call->replies[0], "SESSIONEXPIRED"))
+        if (rc != 0 || !leader_conn_reply_is(call->replies[0], "SESSIONEXPIRED"))
             return rc;
         rc = session_ended(c, call);
         if (rc != 0)
@@ -544,10 +545,10 @@ static void close_session(struct client *c)
     snprintf(session, sizeof session, "%llu", (unsigned long long)c->session);
     drop_session(c);
     c->out.len = 0;
-    seat_encode(&c->out, 3, argv, NULL);
-    if (!c->out.failed && seat_take(&c->seat, deadline_ms) == 0 &&
-        channel_send(&c->seat.channel, c->out.base, c->out.len, deadline_ms) == 0)
-        channel_receive(&c->seat.channel, deadline_ms, &reply);
+    leader_conn_encode(&c->out, 3, argv, NULL);
+    if (!c->out.failed && leader_conn_open(&c->leader_conn, deadline_ms) == 0 &&
+        channel_send(&c->leader_conn.channel, c->out.base, c->out.len, deadline_ms) == 0)
+        channel_receive(&c->leader_conn.channel, deadline_ms, &reply);
     resp_value_free(reply);
 }
 
@@ -558,7 +559,7 @@ void client_close(struct client *c)
     check_process(c);
     if (c->session != 0)
         close_session(c);
-    seat_release(&c->seat);
+    leader_conn_release(&c->leader_conn);
     resp_buf_release(&c->out);
     free(c->session_name);
     free(c);
@@ -604,20 +605,20 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
 {
     int rc = channel_send(ch, c->out.base, c->out.len, deadline_ms);
     if (rc != 0)
-        return seat_from_channel(&c->seat, node, ch, rc);
+        return leader_conn_from_channel(&c->leader_conn, node, ch, rc);
     rc = channel_receive(ch, deadline_ms, ret);
     if (rc == 0) {
-        c->node = c->seat.nodes[node].name;
+        c->node = c->leader_conn.nodes[node].name;
         return 0;
     }
-    rc = seat_from_channel(&c->seat, node, ch, rc);
+    rc = leader_conn_from_channel(&c->leader_conn, node, ch, rc);
     return rc == CLIENT_EUNAVAILABLE ? CLIENT_EUNKNOWN : rc;
 }
 
 int client_call_node(struct client *c, int node, int argc, const char *const *argv, const size_t *lens,
                      struct resp_value **ret)
 {
-    assert(node >= 0 && node < c->seat.n_nodes);
+    assert(node >= 0 && node < c->leader_conn.n_nodes);
     int64_t deadline_ms = channel_now_ms() + c->timeout_ms;
     struct client_request request = {argc, argv, lens};
     struct channel channel;
@@ -625,11 +626,11 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
     int rc = begin(c, 1, &request);
     if (rc != 0)
         return rc;
-    rc = seat_visit(&c->seat, node, deadline_ms, &channel);
+    rc = leader_conn_dial(&c->leader_conn, node, deadline_ms, &channel);
     if (rc == 0)
         rc = call_channel(c, node, &channel, deadline_ms, ret);
     channel_close(&channel);
     if (rc != 0)
-        snprintf(c->message, sizeof c->message, "%s", c->seat.message);
+        snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);
     return rc;
 }

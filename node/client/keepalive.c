@@ -1,6 +1,6 @@
 /* keepalive.c - a renewal when a third of the session's time has passed since the last, and after a failure again and
  * again. Renewals by the owner's own commands count, so a busy client sends none of these. Invariants: everything from
- * `mutex` on is under it; the seat is the thread's alone. */
+ * `mutex` on is under it; the connection is the thread's alone. */
 #include "node/client/keepalive.h"
 #include <pthread.h>
 #include <signal.h>
@@ -10,11 +10,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define KEEPER_RETRY_MS_MIN 20
-#define KEEPER_ATTEMPT_MS_MAX 1000
+#define KEEPALIVE_RETRY_MS_MIN 20
+#define KEEPALIVE_ATTEMPT_MS_MAX 1000
 
-struct keeper {
-    struct seat seat;
+struct keepalive {
+    struct leader_conn leader_conn;
     char session[24];
     unsigned ttl_ms;
     pthread_t thread;
@@ -31,36 +31,36 @@ enum renewal { RENEWED, GONE, FAILED };
 
 static enum renewal judge(const struct resp_value *reply)
 {
-    if (seat_reply_is(reply, "SESSIONEXPIRED"))
+    if (leader_conn_reply_is(reply, "SESSIONEXPIRED"))
         return GONE;
     return reply->type == RESP_ERROR ? FAILED : RENEWED;
 }
 
 /* One attempt at one node. */
-static enum renewal renew(struct keeper *k)
+static enum renewal renew(struct keepalive *k)
 {
     const char *const request[] = {"SESSION", "KEEPALIVE", k->session};
     struct resp_value *reply = NULL;
     struct resp_buf out = {0};
     unsigned third = k->ttl_ms / 3;
-    int64_t deadline_ms = channel_now_ms() + (third < KEEPER_ATTEMPT_MS_MAX ? third : KEEPER_ATTEMPT_MS_MAX);
-    int rc = seat_take(&k->seat, deadline_ms);
+    int64_t deadline_ms = channel_now_ms() + (third < KEEPALIVE_ATTEMPT_MS_MAX ? third : KEEPALIVE_ATTEMPT_MS_MAX);
+    int rc = leader_conn_open(&k->leader_conn, deadline_ms);
     if (rc == 0) {
-        seat_encode(&out, 3, request, NULL);
-        rc = out.failed ? CHANNEL_ENOMEM : channel_send(&k->seat.channel, out.base, out.len, deadline_ms);
+        leader_conn_encode(&out, 3, request, NULL);
+        rc = out.failed ? CHANNEL_ENOMEM : channel_send(&k->leader_conn.channel, out.base, out.len, deadline_ms);
     }
     if (rc == 0)
-        rc = channel_receive(&k->seat.channel, deadline_ms, &reply);
+        rc = channel_receive(&k->leader_conn.channel, deadline_ms, &reply);
     resp_buf_release(&out);
     enum renewal result = rc == 0 ? judge(reply) : FAILED;
     resp_value_free(reply);
     if (result == FAILED)
-        seat_leave(&k->seat, rc != 0);
+        leader_conn_move_on(&k->leader_conn, rc != 0);
     return result;
 }
 
 /* A condition cannot wait by the channel's clock. */
-static void wait_until(struct keeper *k, int64_t ms)
+static void wait_until(struct keepalive *k, int64_t ms)
 {
     struct timespec at;
     int64_t left_ms = ms - channel_now_ms();
@@ -76,9 +76,9 @@ static void wait_until(struct keeper *k, int64_t ms)
 }
 
 /* Under the mutex, but for the renewal itself. */
-static void keep(struct keeper *k)
+static void keep(struct keepalive *k)
 {
-    unsigned retry_ms = k->ttl_ms / 50 > KEEPER_RETRY_MS_MIN ? k->ttl_ms / 50 : KEEPER_RETRY_MS_MIN;
+    unsigned retry_ms = k->ttl_ms / 50 > KEEPALIVE_RETRY_MS_MIN ? k->ttl_ms / 50 : KEEPALIVE_RETRY_MS_MIN;
     int64_t now = channel_now_ms(), next = k->renewed_ms + k->ttl_ms / 3;
     if (now < next) {
         wait_until(k, next);
@@ -94,9 +94,9 @@ static void keep(struct keeper *k)
         wait_until(k, channel_now_ms() + retry_ms);
 }
 
-static void *keeper_main(void *arg)
+static void *keepalive_main(void *arg)
 {
-    struct keeper *k = arg;
+    struct keepalive *k = arg;
     pthread_mutex_lock(&k->mutex);
     while (!k->closing && !k->gone)
         keep(k);
@@ -105,17 +105,17 @@ static void *keeper_main(void *arg)
 }
 
 /* Signals are for the program's own threads. */
-static bool start_thread(struct keeper *k)
+static bool start_thread(struct keepalive *k)
 {
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    k->running = pthread_create(&k->thread, NULL, keeper_main, k) == 0;
+    k->running = pthread_create(&k->thread, NULL, keepalive_main, k) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return k->running;
 }
 
-static void init_sync(struct keeper *k)
+static void init_sync(struct keepalive *k)
 {
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
@@ -125,24 +125,25 @@ static void init_sync(struct keeper *k)
     pthread_mutex_init(&k->mutex, NULL);
 }
 
-int keeper_start(const struct seat *like, uint64_t session, unsigned ttl_ms, int64_t renewed_ms, struct keeper **ret)
+int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned ttl_ms, int64_t renewed_ms,
+                    struct keepalive **ret)
 {
-    struct keeper *k = calloc(1, sizeof *k);
+    struct keepalive *k = calloc(1, sizeof *k);
     if (k == NULL)
         return CLIENT_ENOMEM;
     init_sync(k);
     snprintf(k->session, sizeof k->session, "%llu", (unsigned long long)session);
     k->ttl_ms = ttl_ms;
     k->renewed_ms = renewed_ms;
-    if (!seat_init_like(&k->seat, like) || !start_thread(k)) {
-        keeper_stop(k);
+    if (!leader_conn_init_like(&k->leader_conn, like) || !start_thread(k)) {
+        keepalive_stop(k);
         return CLIENT_ENOMEM;
     }
     *ret = k;
     return 0;
 }
 
-void keeper_stop(struct keeper *k)
+void keepalive_stop(struct keepalive *k)
 {
     if (k == NULL)
         return;
@@ -152,19 +153,19 @@ void keeper_stop(struct keeper *k)
     pthread_mutex_unlock(&k->mutex);
     if (k->running)
         pthread_join(k->thread, NULL);
-    seat_release(&k->seat);
+    leader_conn_release(&k->leader_conn);
     pthread_cond_destroy(&k->changed);
     pthread_mutex_destroy(&k->mutex);
     free(k);
 }
 
-void keeper_abandon(struct keeper *k)
+void keepalive_abandon(struct keepalive *k)
 {
-    if (k != NULL && k->seat.channel.fd >= 0)
-        close(k->seat.channel.fd);
+    if (k != NULL && k->leader_conn.channel.fd >= 0)
+        close(k->leader_conn.channel.fd);
 }
 
-void keeper_renewed(struct keeper *k, int64_t sent_ms)
+void keepalive_renewed(struct keepalive *k, int64_t sent_ms)
 {
     pthread_mutex_lock(&k->mutex);
     if (sent_ms > k->renewed_ms)
@@ -172,12 +173,12 @@ void keeper_renewed(struct keeper *k, int64_t sent_ms)
     pthread_mutex_unlock(&k->mutex);
 }
 
-bool keeper_alive(struct keeper *k)
+bool keepalive_alive(struct keepalive *k)
 {
-    return keeper_left_ms(k) > 0;
+    return keepalive_left_ms(k) > 0;
 }
 
-int64_t keeper_left_ms(struct keeper *k)
+int64_t keepalive_left_ms(struct keepalive *k)
 {
     pthread_mutex_lock(&k->mutex);
     int64_t left_ms = k->gone ? 0 : k->renewed_ms + k->ttl_ms - channel_now_ms();

@@ -1,7 +1,7 @@
 /* leader_conn.c - finding the leader and staying with it.
- * A leader is asked for on arrival, then every second while we sit elsewhere and every ten while we believe to sit at
+ * A leader is asked for on arrival, then every second while we are elsewhere and every ten while we believe to be at
  * it: its successor would forward for us, at the price of a hop.
- * Failure: whatever goes wrong while looking for the leader, short of losing our own seat, leaves us where we sit. */
+ * Failure: whatever goes wrong while looking for the leader, short of losing the connection, leaves us where we are. */
 #include "node/client/leader_conn.h"
 #include "node/client/fields.h"
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #define SHARE_MS_MAX 1000
 
 /* Each node gets its part of the time left and one part is kept for the request itself. */
-static int64_t share_of(const struct seat *s, int64_t deadline_ms)
+static int64_t share_of(const struct leader_conn *s, int64_t deadline_ms)
 {
     int64_t now = channel_now_ms();
     int64_t share = (deadline_ms - now) / (s->n_nodes + 1);
@@ -23,7 +23,7 @@ static int64_t share_of(const struct seat *s, int64_t deadline_ms)
     return now + share;
 }
 
-int seat_from_channel(struct seat *s, int node, const struct channel *ch, int rc)
+int leader_conn_from_channel(struct leader_conn *s, int node, const struct channel *ch, int rc)
 {
     snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, ch->why);
     if (rc == CHANNEL_ENOMEM)
@@ -31,14 +31,14 @@ int seat_from_channel(struct seat *s, int node, const struct channel *ch, int rc
     return rc == CHANNEL_EPROTOCOL ? CLIENT_EPROTOCOL : CLIENT_EUNAVAILABLE;
 }
 
-void seat_encode(struct resp_buf *to, int argc, const char *const *argv, const size_t *lens)
+void leader_conn_encode(struct resp_buf *to, int argc, const char *const *argv, const size_t *lens)
 {
     resp_array(to, (size_t)argc);
     for (int i = 0; i < argc; i++)
         resp_bulk(to, argv[i], lens != NULL ? lens[i] : strlen(argv[i]));
 }
 
-bool seat_reply_is(const struct resp_value *reply, const char *word)
+bool leader_conn_reply_is(const struct resp_value *reply, const char *word)
 {
     size_t len = strlen(word);
     if (reply->type != RESP_ERROR || reply->len < len || memcmp(reply->bytes, word, len) != 0)
@@ -47,29 +47,29 @@ bool seat_reply_is(const struct resp_value *reply, const char *word)
 }
 
 /* One small question of our own. */
-static int ask(struct seat *s, int node, struct channel *ch, int argc, const char *const *argv, int64_t deadline_ms,
-               struct resp_value **ret)
+static int ask(struct leader_conn *s, int node, struct channel *ch, int argc, const char *const *argv,
+               int64_t deadline_ms, struct resp_value **ret)
 {
     struct resp_buf out = {0};
-    seat_encode(&out, argc, argv, NULL);
+    leader_conn_encode(&out, argc, argv, NULL);
     int rc = out.failed ? CHANNEL_ENOMEM : channel_send(ch, out.base, out.len, deadline_ms);
     resp_buf_release(&out);
     if (rc == 0)
         rc = channel_receive(ch, deadline_ms, ret);
-    return rc == 0 ? 0 : seat_from_channel(s, node, ch, rc);
+    return rc == 0 ? 0 : leader_conn_from_channel(s, node, ch, rc);
 }
 
 /* ---- Arriving ---- */
 
-static int judge_auth(struct seat *s, int node, const struct resp_value *reply)
+static int judge_auth(struct leader_conn *s, int node, const struct resp_value *reply)
 {
     if (reply->type != RESP_ERROR)
         return 0;
     snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, reply->bytes);
-    return seat_reply_is(reply, "LOADING") ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
+    return leader_conn_reply_is(reply, "LOADING") ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
 }
 
-static int authenticate(struct seat *s, int node, struct channel *ch, int64_t deadline_ms)
+static int authenticate(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)
 {
     const char *const full[] = {"AUTH", s->user, s->password};
     const char *const plain[] = {"AUTH", s->password};
@@ -85,7 +85,7 @@ static int authenticate(struct seat *s, int node, struct channel *ch, int64_t de
     return rc;
 }
 
-static int choose_database(struct seat *s, int node, struct channel *ch, int64_t deadline_ms)
+static int choose_database(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)
 {
     char number[12];
     const char *const request[] = {"SELECT", number};
@@ -101,11 +101,11 @@ static int choose_database(struct seat *s, int node, struct channel *ch, int64_t
     return rc;
 }
 
-int seat_visit(struct seat *s, int node, int64_t deadline_ms, struct channel *ret)
+int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
 {
     channel_init(ret);
     int rc = channel_connect(ret, &s->nodes[node], deadline_ms);
-    rc = rc == 0 ? authenticate(s, node, ret, deadline_ms) : seat_from_channel(s, node, ret, rc);
+    rc = rc == 0 ? authenticate(s, node, ret, deadline_ms) : leader_conn_from_channel(s, node, ret, rc);
     if (rc == 0)
         rc = choose_database(s, node, ret, deadline_ms);
     if (rc != 0)
@@ -115,7 +115,7 @@ int seat_visit(struct seat *s, int node, int64_t deadline_ms, struct channel *re
 
 /* ---- Following the leader ---- */
 
-static int find_node(const struct seat *s, const char *name)
+static int find_node(const struct leader_conn *s, const char *name)
 {
     struct address address;
     if (!address_parse(name, strlen(name), &address))
@@ -128,7 +128,7 @@ static int find_node(const struct seat *s, const char *name)
 }
 
 /* Where the leader is in our list as this reply tells it; -1: it does not, or the leader is not in the list. */
-static int leader_from_info(const struct seat *s, const struct resp_value *reply)
+static int leader_from_info(const struct leader_conn *s, const struct resp_value *reply)
 {
     char text[ADDRESS_HOST_MAX + 16];
     if (reply->type != RESP_BULK && reply->type != RESP_VERBATIM)
@@ -138,26 +138,26 @@ static int leader_from_info(const struct seat *s, const struct resp_value *reply
     return fields_copy(reply->bytes, "leader_client_address", text, sizeof text) ? find_node(s, text) : -1;
 }
 
-static int ask_info(struct seat *s, int node, struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
+static int ask_info(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
 {
     static const char *const info[] = {"INFO", "holdfast"};
     return ask(s, node, ch, 2, info, deadline_ms, ret);
 }
 
-static void cluster_from_info(const struct resp_value *reply, char ret[SEAT_CLUSTER_MAX])
+static void cluster_from_info(const struct resp_value *reply, char ret[LEADER_CONN_CLUSTER_MAX])
 {
     bool is_text = reply->type == RESP_BULK || reply->type == RESP_VERBATIM;
-    if (!is_text || !fields_copy(reply->bytes, "cluster_id", ret, SEAT_CLUSTER_MAX))
+    if (!is_text || !fields_copy(reply->bytes, "cluster_id", ret, LEADER_CONN_CLUSTER_MAX))
         ret[0] = '\0';
 }
 
 /* Has the node that told us of our cluster got this one since? It may have been founded anew. */
-static bool has_moved_to(struct seat *s, const char *cluster, int64_t deadline_ms)
+static bool has_moved_to(struct leader_conn *s, const char *cluster, int64_t deadline_ms)
 {
     struct channel there;
     struct resp_value *reply;
-    char now[SEAT_CLUSTER_MAX] = "";
-    if (seat_visit(s, s->cluster_at, deadline_ms, &there) != 0)
+    char now[LEADER_CONN_CLUSTER_MAX] = "";
+    if (leader_conn_dial(s, s->cluster_at, deadline_ms, &there) != 0)
         return false;
     if (ask_info(s, s->cluster_at, &there, deadline_ms, &reply) == 0) {
         cluster_from_info(reply, now);
@@ -168,9 +168,9 @@ static bool has_moved_to(struct seat *s, const char *cluster, int64_t deadline_m
 }
 
 /* Lists of nodes are written by people: what is asked of two clusters in turn would be true in neither. */
-static int check_cluster(struct seat *s, const struct resp_value *reply, int64_t deadline_ms)
+static int check_cluster(struct leader_conn *s, const struct resp_value *reply, int64_t deadline_ms)
 {
-    char cluster[SEAT_CLUSTER_MAX];
+    char cluster[LEADER_CONN_CLUSTER_MAX];
     cluster_from_info(reply, cluster);
     if (cluster[0] == '\0' || strcmp(cluster, s->cluster) == 0)
         return 0;
@@ -184,13 +184,13 @@ static int check_cluster(struct seat *s, const struct resp_value *reply, int64_t
     return 0;
 }
 
-static int ask_leader(struct seat *s, int64_t deadline_ms, int *ret_node)
+static int ask_leader(struct leader_conn *s, int64_t deadline_ms, int *ret_node)
 {
     struct resp_value *reply;
     int rc = ask_info(s, s->at, &s->channel, deadline_ms, &reply);
     if (rc != 0)
         return rc;
-    if (seat_reply_is(reply, "NOAUTH"))
+    if (leader_conn_reply_is(reply, "NOAUTH"))
         rc = judge_auth(s, s->at, reply);
     if (rc == 0)
         rc = check_cluster(s, reply, deadline_ms);
@@ -199,12 +199,12 @@ static int ask_leader(struct seat *s, int64_t deadline_ms, int *ret_node)
     return rc;
 }
 
-static void move_to(struct seat *s, int node, int64_t deadline_ms)
+static void move_to(struct leader_conn *s, int node, int64_t deadline_ms)
 {
     struct channel there;
     if (channel_now_ms() < s->shun_ms[node])
         return;
-    if (seat_visit(s, node, deadline_ms, &there) != 0) {
+    if (leader_conn_dial(s, node, deadline_ms, &there) != 0) {
         s->shun_ms[node] = channel_now_ms() + SHUN_MS;
         return;
     }
@@ -213,7 +213,7 @@ static void move_to(struct seat *s, int node, int64_t deadline_ms)
     s->at = node;
 }
 
-static int follow_leader(struct seat *s, int64_t deadline_ms)
+static int follow_leader(struct leader_conn *s, int64_t deadline_ms)
 {
     int leader = -1;
     int rc = ask_leader(s, share_of(s, deadline_ms), &leader);
@@ -229,12 +229,12 @@ static int follow_leader(struct seat *s, int64_t deadline_ms)
 
 /* ---- Taking and leaving ---- */
 
-int seat_take(struct seat *s, int64_t deadline_ms)
+int leader_conn_open(struct leader_conn *s, int64_t deadline_ms)
 {
     if (channel_is_open(&s->channel) && !channel_is_quiet(&s->channel))
         channel_close(&s->channel);
     if (!channel_is_open(&s->channel)) {
-        int rc = seat_visit(s, s->at, share_of(s, deadline_ms), &s->channel);
+        int rc = leader_conn_dial(s, s->at, share_of(s, deadline_ms), &s->channel);
         if (rc != 0)
             return rc;
         s->check_ms = 0;
@@ -242,7 +242,7 @@ int seat_take(struct seat *s, int64_t deadline_ms)
     return channel_now_ms() < s->check_ms ? 0 : follow_leader(s, deadline_ms);
 }
 
-void seat_leave(struct seat *s, bool failed)
+void leader_conn_move_on(struct leader_conn *s, bool failed)
 {
     channel_close(&s->channel);
     if (failed)
@@ -250,7 +250,7 @@ void seat_leave(struct seat *s, bool failed)
     s->at = (s->at + 1) % s->n_nodes;
 }
 
-void seat_release(struct seat *s)
+void leader_conn_release(struct leader_conn *s)
 {
     channel_close(&s->channel);
     if (s->password != NULL)
@@ -259,9 +259,9 @@ void seat_release(struct seat *s)
     free(s->user);
 }
 
-bool seat_init_like(struct seat *ret, const struct seat *like)
+bool leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *like)
 {
-    *ret = (struct seat){.n_nodes = like->n_nodes, .at = like->at, .database = like->database};
+    *ret = (struct leader_conn){.n_nodes = like->n_nodes, .at = like->at, .database = like->database};
     memcpy(ret->nodes, like->nodes, sizeof ret->nodes);
     memcpy(ret->cluster, like->cluster, sizeof ret->cluster);
     ret->cluster_at = like->cluster_at;

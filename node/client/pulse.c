@@ -18,29 +18,29 @@ void pulse_release(struct pulse *p)
     channel_close(&p->channel);
 }
 
-static int ask(struct pulse *p, struct seat *s, int64_t deadline_ms, struct resp_value **ret)
+static int ask(struct pulse *p, struct leader_conn *s, int64_t deadline_ms, struct resp_value **ret)
 {
     static const char *const request[] = {"DBSIZE"};
     struct resp_buf out = {0};
-    int rc = channel_is_open(&p->channel) ? 0 : seat_visit(s, s->at, deadline_ms, &p->channel);
+    int rc = channel_is_open(&p->channel) ? 0 : leader_conn_dial(s, s->at, deadline_ms, &p->channel);
     if (rc == 0) {
-        seat_encode(&out, 1, request, NULL);
+        leader_conn_encode(&out, 1, request, NULL);
         rc = out.failed ? CHANNEL_ENOMEM : channel_send(&p->channel, out.base, out.len, deadline_ms);
     }
     resp_buf_release(&out);
     return rc == 0 ? channel_receive(&p->channel, deadline_ms, ret) : rc;
 }
 
-static bool beats(struct pulse *p, struct seat *s)
+static bool beats(struct pulse *p, struct leader_conn *s)
 {
     struct resp_value *reply = NULL;
     int rc = ask(p, s, channel_now_ms() + PULSE_WAIT_MS, &reply);
-    bool serves = rc == 0 && !seat_reply_is(reply, "CLUSTERDOWN");
+    bool serves = rc == 0 && !leader_conn_reply_is(reply, "CLUSTERDOWN");
     resp_value_free(reply);
     return serves;
 }
 
-int pulse_receive(struct pulse *p, struct seat *s, int64_t deadline_ms, struct resp_value **ret)
+int pulse_receive(struct pulse *p, struct leader_conn *s, int64_t deadline_ms, struct resp_value **ret)
 {
     for (;;) {
         int64_t next_ms = channel_now_ms() + PULSE_EVERY_MS;

@@ -5,12 +5,12 @@
 #include "node/client/leader_conn.h"
 
 struct pulse {
-    struct channel channel;  /* To the node where the seat is. */
+    struct channel channel;  /* To the node that owes the answer. */
     bool (*ends)(void *ctx); /* The caller waits no more. */
     void *ctx;
 };
 
 void pulse_init(struct pulse *p, bool (*ends)(void *ctx), void *ctx);
 void pulse_release(struct pulse *p);
-/* channel_receive() on the seat's channel; CHANNEL_EDEADLINE, too, when the node serves no more. */
-int pulse_receive(struct pulse *p, struct seat *s, int64_t deadline_ms, struct resp_value **ret);
+/* channel_receive() on the leader_conn's channel; CHANNEL_EDEADLINE, too, when the node serves no more. */
+int pulse_receive(struct pulse *p, struct leader_conn *s, int64_t deadline_ms, struct resp_value **ret);

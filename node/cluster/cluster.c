@@ -154,7 +154,7 @@ static void on_event(void *ctx, const struct store_event *e)
     struct cluster *c = ctx;
     char text[512];
     if (e->kind != STORE_LOCK_BROKEN) {
-        waiters_changed(&c->requests.waiters, e);
+        lock_waiters_changed(&c->requests.lock_waiters, e);
         if (e->kind != STORE_ASKED_AGAIN)
             note_event(c, e);
         return;
@@ -349,7 +349,7 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
 {
     struct cluster *c = ctx;
     if (kind == PEER_CHANGE || kind == PEER_CHANGE_ANSWER)
-        changes_message(&c->changes, from, kind, payload, len);
+        member_changes_message(&c->member_changes, from, kind, payload, len);
     else if (kind == PEER_COMPARE || kind == PEER_COMPARED || kind == PEER_VERDICT)
         compare_message(&c->compare, from, kind, payload, len);
     else if (kind == PEER_CLOCK)
@@ -379,7 +379,7 @@ static void on_link(void *ctx, uint64_t peer, bool up)
 static void on_read_ready(void *ctx, uint64_t ticket, bool ok)
 {
     struct cluster *c = ctx;
-    changes_read_ready(&c->changes, ticket, ok);
+    member_changes_read_ready(&c->member_changes, ticket, ok);
     route_read_ready(&c->requests, ticket, ok);
 }
 
@@ -460,7 +460,7 @@ static int on_snapshot_install(void *ctx)
     store_origin(c->store, c->id, &start, &seq);
     if (start == c->start)
         requests_skipped(&c->requests, seq);
-    waiters_recheck(&c->requests.waiters);
+    lock_waiters_recheck(&c->requests.lock_waiters);
     listeners_recheck(&c->listeners);
     c->checkpointed = 0;
     marks_forget(&c->marks);
@@ -491,7 +491,7 @@ void cluster_apply(struct cluster *c)
 void cluster_flush(struct cluster *c)
 {
     replica_set_claim(c->replica, store_space_wanted(c->store));
-    changes_flush(&c->changes);
+    member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, send_listens_to_all, c);
     route_flush(&c->requests);
     replica_reads_flush(c->replica);
@@ -540,11 +540,11 @@ void cluster_housekeep(struct cluster *c)
         store_checkpoint_calmly(c->store);
     cluster_expire(c);
     tell_clocks(c);
-    promotion_tick(&c->promotion, &c->changes);
+    promotion_tick(&c->promotion, &c->member_changes);
     compare_tick(&c->compare);
     give_way(c);
-    waiters_expire(&c->requests.waiters, now_ms(c));
-    keywaits_expire(&c->listeners.keywaits, now_ms(c));
+    lock_waiters_expire(&c->requests.lock_waiters, now_ms(c));
+    key_waiters_expire(&c->listeners.key_waiters, now_ms(c));
 }
 
 /* ---- Life ---- */
@@ -589,11 +589,11 @@ static void open_requests(struct cluster *c, const struct cluster_options *o)
     requests_init(q, c->replica, c->store, c->id, c->start);
 }
 
-static void open_changes(struct cluster *c, const struct cluster_options *o)
+static void open_member_changes(struct cluster *c, const struct cluster_options *o)
 {
-    c->changes.now_ms = requests_now;
-    c->changes.ctx = c;
-    changes_init(&c->changes, c->replica, c->id, c->start);
+    c->member_changes.now_ms = requests_now;
+    c->member_changes.ctx = c;
+    member_changes_init(&c->member_changes, c->replica, c->id, c->start);
     c->promotion = (struct promotion){.wanted = o->wants_vote || o->replaces != 0,
                                       .votes = o->wants_vote,
                                       .replaces = o->replaces,
@@ -727,7 +727,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
         return exit_from_store(rc);
     c->start = replica_start(c->replica);
     open_requests(c, o);
-    open_changes(c, o);
+    open_member_changes(c, o);
     open_compare(c);
     store_on_event(c->store, on_event, c);
     clock_set(c);

@@ -50,7 +50,7 @@ struct cluster {
     struct replica *replica;
     struct requests requests;
     struct listeners listeners;
-    struct changes changes;
+    struct member_changes member_changes;
     struct promotion promotion;
     struct marks marks;
     struct tokens tokens;

@@ -2,7 +2,7 @@
  *
  *     asked --(frame, or at once when this node leads)--> served: does it lead? step, commit, step, commit --> answer
  *
- * A lost frame, a leader that falls: the request is sent again after CHANGES_RESEND_MS or with the next term. A step
+ * A lost frame, a leader that falls: the request is sent again after MEMBER_CHANGES_RESEND_MS or with the next term. A step
  * that turns out to be done already counts as done when it may have been this request that did it. Nor is a request
  * that was sent before told to wait its turn: the change that is under way may be its own.
  *
@@ -13,22 +13,22 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CHANGES_RESEND_MS 1000
-#define CHANGES_AGAIN_MS 50  /* Before a leader that was not ready is asked again in the same term. */
-#define CHANGES_TURN_MS 1000 /* A change that just ended is waited for so long before a request is told of it. */
-#define CHANGES_KEEP_MS 6000 /* Longer than anybody waits for an answer. */
+#define MEMBER_CHANGES_RESEND_MS 1000
+#define MEMBER_CHANGES_AGAIN_MS 50  /* Before a leader that was not ready is asked again in the same term. */
+#define MEMBER_CHANGES_TURN_MS 1000 /* A change that just ended is waited for so long before a request is told of it. */
+#define MEMBER_CHANGES_KEEP_MS 6000 /* Longer than anybody waits for an answer. */
 #define REQUEST_HEAD_BYTES 40
 #define ANSWER_HEAD_BYTES 32
 #define FLAG_FORCE 1
 #define FLAG_DRY_RUN 2
 #define FLAG_AGAIN 4
 
-static uint64_t now_ms(const struct changes *x)
+static uint64_t now_ms(const struct member_changes *x)
 {
     return x->now_ms(x->ctx);
 }
 
-void changes_init(struct changes *x, struct replica *replica, uint64_t self, uint64_t start)
+void member_changes_init(struct member_changes *x, struct replica *replica, uint64_t self, uint64_t start)
 {
     x->replica = replica;
     x->self = self;
@@ -72,9 +72,9 @@ static bool request_decode(const uint8_t *at, size_t len, struct change_request 
     return true;
 }
 
-static void answer_send(struct changes *x, uint64_t to, uint64_t ticket, const struct change_answer *a)
+static void answer_send(struct member_changes *x, uint64_t to, uint64_t ticket, const struct change_answer *a)
 {
-    uint8_t buf[ANSWER_HEAD_BYTES + CHANGES_TEXT_MAX];
+    uint8_t buf[ANSWER_HEAD_BYTES + MEMBER_CHANGES_TEXT_MAX];
     size_t len = strlen(a->text);
     little_put_u64(buf, ticket);
     little_put_u64(buf + 8, (uint64_t)a->code);
@@ -86,26 +86,26 @@ static void answer_send(struct changes *x, uint64_t to, uint64_t ticket, const s
 
 /* ---- Asking ---- */
 
-static struct asked *asked_find(const struct changes *x, uint64_t ticket)
+static struct asked *asked_find(const struct member_changes *x, uint64_t ticket)
 {
-    for (size_t i = 0; i < CHANGES_ASKED_MAX; i++)
+    for (size_t i = 0; i < MEMBER_CHANGES_ASKED_MAX; i++)
         if (x->asked[i].ticket == ticket)
             return (struct asked *)&x->asked[i];
     return NULL;
 }
 
-uint64_t changes_ask(struct changes *x, const struct change_request *request, uint64_t deadline_ms)
+uint64_t member_changes_ask(struct member_changes *x, const struct change_request *request, uint64_t deadline_ms)
 {
     struct asked *a = asked_find(x, 0);
     if (a == NULL)
         return 0;
     *a = (struct asked){.ticket = x->next_ticket++, .request = *request, .deadline_ms = deadline_ms};
     x->n_asked++;
-    changes_flush(x);
+    member_changes_flush(x);
     return a->ticket;
 }
 
-const struct change_answer *changes_answer(const struct changes *x, uint64_t ticket)
+const struct change_answer *member_changes_answer(const struct member_changes *x, uint64_t ticket)
 {
     const struct asked *a = asked_find(x, ticket);
     struct replica_status s;
@@ -115,7 +115,7 @@ const struct change_answer *changes_answer(const struct changes *x, uint64_t tic
     return s.applied >= a->answer.index || now_ms(x) >= a->deadline_ms ? &a->answer : NULL;
 }
 
-void changes_forget(struct changes *x, uint64_t ticket)
+void member_changes_forget(struct member_changes *x, uint64_t ticket)
 {
     struct asked *a = ticket != 0 ? asked_find(x, ticket) : NULL;
     if (a == NULL)
@@ -124,19 +124,19 @@ void changes_forget(struct changes *x, uint64_t ticket)
     x->n_asked--;
 }
 
-static void asked_answered(struct changes *x, struct asked *a, const struct change_answer *answer)
+static void asked_answered(struct member_changes *x, struct asked *a, const struct change_answer *answer)
 {
     if (a->is_answered)
         return;
     if (answer->code == ANSWER_AGAIN) {
-        a->sent_ms = now_ms(x) + CHANGES_AGAIN_MS - CHANGES_RESEND_MS;
+        a->sent_ms = now_ms(x) + MEMBER_CHANGES_AGAIN_MS - MEMBER_CHANGES_RESEND_MS;
         return;
     }
     a->answer = *answer;
     a->is_answered = true;
 }
 
-static void asked_expire(struct changes *x, struct asked *a)
+static void asked_expire(struct member_changes *x, struct asked *a)
 {
     struct change_answer answer = {.code = a->was_sent ? ANSWER_UNKNOWN : ANSWER_NO_LEADER};
     snprintf(answer.text, sizeof answer.text, "%s",
@@ -145,14 +145,14 @@ static void asked_expire(struct changes *x, struct asked *a)
     asked_answered(x, a, &answer);
 }
 
-static void serve(struct changes *x, uint64_t from, uint64_t ticket, const struct change_request *request);
+static void serve(struct member_changes *x, uint64_t from, uint64_t ticket, const struct change_request *request);
 
-static void asked_send(struct changes *x, struct asked *a)
+static void asked_send(struct member_changes *x, struct asked *a)
 {
     uint64_t leader = replica_leader(x->replica), term = replica_term(x->replica), now = now_ms(x);
     bool leads = leader == x->self && replica_ready(x->replica);
     if ((!leads && (leader == 0 || leader == x->self || !replica_link_up(x->replica, leader))) ||
-        (a->sent_term == term && now < a->sent_ms + CHANGES_RESEND_MS))
+        (a->sent_term == term && now < a->sent_ms + MEMBER_CHANGES_RESEND_MS))
         return;
     a->request.again = a->was_sent && !a->request.dry_run; /* Which has done nothing. */
     a->sent_term = term;
@@ -169,7 +169,7 @@ static void asked_send(struct changes *x, struct asked *a)
 
 /* ---- Serving ---- */
 
-static void served_end(struct changes *x, struct served *s, enum change_code code, const char *text)
+static void served_end(struct member_changes *x, struct served *s, enum change_code code, const char *text)
 {
     struct change_answer answer = {.code = code, .id = s->id, .index = s->index};
     snprintf(answer.text, sizeof answer.text, "%s", text);
@@ -195,7 +195,7 @@ struct tenant {
     bool was_met;
 };
 
-static bool find_at(const struct changes *x, const char *address, struct tenant *ret)
+static bool find_at(const struct member_changes *x, const char *address, struct tenant *ret)
 {
     struct replica_status status;
     replica_status(x->replica, &status);
@@ -218,7 +218,7 @@ static bool is_the_one(const struct tenant *t, const struct change_request *q)
 
 /* Whose place at its address the joining node takes: the one it replaces, or a learner that never came to be. Not one
  * that lives, for this request may have been long on its way. */
-static uint64_t predecessor(const struct changes *x, const struct change_request *q)
+static uint64_t predecessor(const struct member_changes *x, const struct change_request *q)
 {
     struct tenant t;
     if (!find_at(x, q->address, &t))
@@ -227,7 +227,7 @@ static uint64_t predecessor(const struct changes *x, const struct change_request
     return t.member.id == q->other || vain ? t.member.id : 0;
 }
 
-static void plan_join(const struct changes *x, struct served *s)
+static void plan_join(const struct member_changes *x, struct served *s)
 {
     uint64_t before = predecessor(x, &s->request);
     if (before != 0)
@@ -236,7 +236,7 @@ static void plan_join(const struct changes *x, struct served *s)
 }
 
 /* A dead one goes first, so that two of two decide instead of three of four; a living one last. */
-static void plan_replace(const struct changes *x, struct served *s)
+static void plan_replace(const struct member_changes *x, struct served *s)
 {
     uint64_t old = s->request.other, new = s->request.id;
     bool lives = old == x->self || replica_link_up(x->replica, old);
@@ -244,7 +244,7 @@ static void plan_replace(const struct changes *x, struct served *s)
     add_step(s, lives ? CHANGE_REMOVE : CHANGE_PROMOTE, lives ? old : new);
 }
 
-static void plan(const struct changes *x, struct served *s)
+static void plan(const struct member_changes *x, struct served *s)
 {
     static const enum change_kind plain[] = {[REQUEST_ADD] = CHANGE_ADD,
                                              [REQUEST_PROMOTE] = CHANGE_PROMOTE,
@@ -260,7 +260,7 @@ static void plan(const struct changes *x, struct served *s)
 }
 
 /* With the index of a list that has it, by which a joining node believes those who say later that it was removed. */
-static bool is_added_already(const struct changes *x, struct served *s)
+static bool is_added_already(const struct member_changes *x, struct served *s)
 {
     struct tenant t;
     struct replica_status status;
@@ -273,7 +273,7 @@ static bool is_added_already(const struct changes *x, struct served *s)
 }
 
 /* Refused, but as this very request wants it: by an earlier try of it, or before anybody asked. */
-static bool is_done_already(const struct changes *x, struct served *s, int rc)
+static bool is_done_already(const struct member_changes *x, struct served *s, int rc)
 {
     if (rc == CHANGE_EALREADY)
         return true;
@@ -283,7 +283,7 @@ static bool is_done_already(const struct changes *x, struct served *s, int rc)
            replica_had_member(x->replica, s->steps[s->step].id);
 }
 
-static void step_done(struct changes *x, struct served *s, const char *note)
+static void step_done(struct member_changes *x, struct served *s, const char *note)
 {
     s->is_waiting = false;
     if (++s->step == s->n_steps)
@@ -291,33 +291,33 @@ static void step_done(struct changes *x, struct served *s, const char *note)
 }
 
 /* It was so before anybody asked: whoever meant another node is to see that. */
-static void step_needless(struct changes *x, struct served *s, int rc, const char *why)
+static void step_needless(struct member_changes *x, struct served *s, int rc, const char *why)
 {
-    char note[CHANGES_TEXT_MAX] = "";
+    char note[MEMBER_CHANGES_TEXT_MAX] = "";
     if (rc == CHANGE_EALREADY && s->n_steps == 1 && !s->request.again)
         snprintf(note, sizeof note, "%s, so nothing changes", why);
     step_done(x, s, note);
 }
 
 /* To be tried again at the next turn? */
-static bool waits_its_turn(const struct changes *x, const struct served *s, int rc, const char *why)
+static bool waits_its_turn(const struct member_changes *x, const struct served *s, int rc, const char *why)
 {
     if (rc != CHANGE_EBUSY)
         return false;
     if (s->step > 0 || s->request.again)
-        return now_ms(x) < s->began_ms + CHANGES_KEEP_MS;
-    return now_ms(x) < s->began_ms + CHANGES_TURN_MS && strstr(why, "has yet to take in") != NULL;
+        return now_ms(x) < s->began_ms + MEMBER_CHANGES_KEEP_MS;
+    return now_ms(x) < s->began_ms + MEMBER_CHANGES_TURN_MS && strstr(why, "has yet to take in") != NULL;
 }
 
 /* What was done is said, too. */
-static void end_refused(struct changes *x, struct served *s, int rc, const char *why)
+static void end_refused(struct member_changes *x, struct served *s, int rc, const char *why)
 {
     static const char *const done[] = {[CHANGE_ADD] = "taken in",
                                        [CHANGE_PROMOTE] = "promoted",
                                        [CHANGE_DEMOTE] = "demoted",
                                        [CHANGE_REMOVE] = "removed",
                                        [CHANGE_ADDRESS] = "moved"};
-    char text[CHANGES_TEXT_MAX] = "";
+    char text[MEMBER_CHANGES_TEXT_MAX] = "";
     if (s->step > 0 && !s->request.dry_run)
         snprintf(text, sizeof text, "node %llu was %s, but then: ", (unsigned long long)s->steps[s->step - 1].id,
                  done[s->steps[s->step - 1].kind]);
@@ -328,7 +328,7 @@ static void end_refused(struct changes *x, struct served *s, int rc, const char 
     served_end(x, s, rc == CHANGE_EBUSY ? ANSWER_BUSY : ANSWER_REFUSED, text);
 }
 
-static void step_refused(struct changes *x, struct served *s, int rc, const char *why)
+static void step_refused(struct member_changes *x, struct served *s, int rc, const char *why)
 {
     if (waits_its_turn(x, s, rc, why))
         return;
@@ -345,7 +345,7 @@ static void step_refused(struct changes *x, struct served *s, int rc, const char
 }
 
 /* An even number of voters bears no more losses than one voter less. */
-static bool has_voter_to_spare(const struct changes *x)
+static bool has_voter_to_spare(const struct member_changes *x)
 {
     struct replica_status s;
     size_t voters = 0;
@@ -358,7 +358,7 @@ static bool has_voter_to_spare(const struct changes *x)
 /* A node is not removed for one that may not take its place yet, nor for a voter, which has one: that would only be one
  * voter less. But the vote may be from an earlier sending, or from an operator's request whose second half was lost
  * with the node that he had asked: then there is a voter too many. */
-static int check_successor(struct changes *x, const struct served *s, char why[CHANGE_WHY_MAX])
+static int check_successor(struct member_changes *x, const struct served *s, char why[CHANGE_WHY_MAX])
 {
     struct replica_change promote = {
         .kind = CHANGE_PROMOTE, .id = s->request.id, .force = s->request.force, .dry_run = true};
@@ -376,7 +376,7 @@ static int check_successor(struct changes *x, const struct served *s, char why[C
 
 /* Before the first step: is there somebody to be replaced, and by whom? One that has gone may have been by an earlier
  * try. Nobody goes for one that will not be taken in, or is the same. */
-static int check_places(struct changes *x, const struct served *s, char why[CHANGE_WHY_MAX])
+static int check_places(struct member_changes *x, const struct served *s, char why[CHANGE_WHY_MAX])
 {
     unsigned long long id = s->request.id;
     if (s->step > 0)
@@ -399,7 +399,7 @@ static int check_places(struct changes *x, const struct served *s, char why[CHAN
     return CHANGE_EINVAL;
 }
 
-static void step_begin(struct changes *x, struct served *s)
+static void step_begin(struct member_changes *x, struct served *s)
 {
     char why[CHANGE_WHY_MAX] = "";
     uint64_t id = 0, index = 0;
@@ -422,7 +422,7 @@ static void step_begin(struct changes *x, struct served *s)
         step_refused(x, s, rc, why);
 }
 
-static void step_wait(struct changes *x, struct served *s)
+static void step_wait(struct member_changes *x, struct served *s)
 {
     struct replica_status status;
     replica_status(x->replica, &status);
@@ -433,7 +433,7 @@ static void step_wait(struct changes *x, struct served *s)
 }
 
 /* As replica_transfer() would. */
-static bool could_take_over(const struct changes *x, uint64_t wanted)
+static bool could_take_over(const struct member_changes *x, uint64_t wanted)
 {
     struct replica_status s;
     replica_status(x->replica, &s);
@@ -446,13 +446,13 @@ static bool could_take_over(const struct changes *x, uint64_t wanted)
     return false;
 }
 
-static void transfer_refused(struct changes *x, struct served *s)
+static void transfer_refused(struct member_changes *x, struct served *s)
 {
     served_end(x, s, ANSWER_REFUSED, "there is no such voter that could take over and can be reached");
 }
 
 /* Done when another leads: the one that was asked for, if one was. */
-static void transfer_step(struct changes *x, struct served *s)
+static void transfer_step(struct member_changes *x, struct served *s)
 {
     uint64_t leader = replica_leader(x->replica), wanted = s->request.id;
     bool leads = leader == x->self && replica_ready(x->replica);
@@ -478,7 +478,7 @@ static void transfer_step(struct changes *x, struct served *s)
     }
 }
 
-static void served_advance(struct changes *x, struct served *s)
+static void served_advance(struct member_changes *x, struct served *s)
 {
     if (s->request.kind == REQUEST_TRANSFER)
         transfer_step(x, s);
@@ -488,22 +488,22 @@ static void served_advance(struct changes *x, struct served *s)
         step_begin(x, s);
 }
 
-static bool is_served(const struct changes *x, uint64_t from, uint64_t ticket)
+static bool is_served(const struct member_changes *x, uint64_t from, uint64_t ticket)
 {
-    for (size_t i = 0; i < CHANGES_SERVED_MAX; i++)
+    for (size_t i = 0; i < MEMBER_CHANGES_SERVED_MAX; i++)
         if (x->served[i].ticket == ticket && x->served[i].from == from)
             return true;
     return false;
 }
 
-static void serve(struct changes *x, uint64_t from, uint64_t ticket, const struct change_request *request)
+static void serve(struct member_changes *x, uint64_t from, uint64_t ticket, const struct change_request *request)
 {
     size_t i = 0;
     if (is_served(x, from, ticket))
         return; /* Sent again while it is under way. */
-    while (i < CHANGES_SERVED_MAX && x->served[i].ticket != 0)
+    while (i < MEMBER_CHANGES_SERVED_MAX && x->served[i].ticket != 0)
         i++;
-    if (i == CHANGES_SERVED_MAX)
+    if (i == MEMBER_CHANGES_SERVED_MAX)
         return; /* It will be sent again. */
     struct served *s = &x->served[i];
     *s = (struct served){.from = from, .ticket = ticket, .request = *request, .id = request->id, .began_ms = now_ms(x)};
@@ -514,9 +514,9 @@ static void serve(struct changes *x, uint64_t from, uint64_t ticket, const struc
 
 /* A leader that was cut off goes on for a while with a list that may be out of date: "it is so already" would be wrong.
  * The next turn goes on. */
-void changes_read_ready(struct changes *x, uint64_t ticket, bool ok)
+void member_changes_read_ready(struct member_changes *x, uint64_t ticket, bool ok)
 {
-    for (size_t i = 0; x->n_served > 0 && i < CHANGES_SERVED_MAX; i++) {
+    for (size_t i = 0; x->n_served > 0 && i < MEMBER_CHANGES_SERVED_MAX; i++) {
         struct served *s = &x->served[i];
         if (s->ticket == 0 || s->round == 0 || s->round > ticket)
             continue;
@@ -530,12 +530,12 @@ void changes_read_ready(struct changes *x, uint64_t ticket, bool ok)
 
 /* ---- Both ---- */
 
-void changes_flush(struct changes *x)
+void member_changes_flush(struct member_changes *x)
 {
-    for (size_t i = 0; x->n_served > 0 && i < CHANGES_SERVED_MAX; i++)
+    for (size_t i = 0; x->n_served > 0 && i < MEMBER_CHANGES_SERVED_MAX; i++)
         if (x->served[i].ticket != 0 && x->served[i].round == 0)
             served_advance(x, &x->served[i]);
-    for (size_t i = 0; x->n_asked > 0 && i < CHANGES_ASKED_MAX; i++) {
+    for (size_t i = 0; x->n_asked > 0 && i < MEMBER_CHANGES_ASKED_MAX; i++) {
         struct asked *a = &x->asked[i];
         if (a->ticket == 0 || a->is_answered)
             continue;
@@ -546,9 +546,9 @@ void changes_flush(struct changes *x)
     }
 }
 
-static void answer_received(struct changes *x, const uint8_t *at, size_t len)
+static void answer_received(struct member_changes *x, const uint8_t *at, size_t len)
 {
-    if (len < ANSWER_HEAD_BYTES || len - ANSWER_HEAD_BYTES >= CHANGES_TEXT_MAX)
+    if (len < ANSWER_HEAD_BYTES || len - ANSWER_HEAD_BYTES >= MEMBER_CHANGES_TEXT_MAX)
         return;
     uint64_t ticket = little_u64(at), code = little_u64(at + 8);
     struct asked *a = ticket != 0 ? asked_find(x, ticket) : NULL;
@@ -560,7 +560,7 @@ static void answer_received(struct changes *x, const uint8_t *at, size_t len)
     asked_answered(x, a, &answer);
 }
 
-void changes_message(struct changes *x, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
+void member_changes_message(struct member_changes *x, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct change_request request;
     uint64_t ticket;

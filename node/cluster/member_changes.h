@@ -6,10 +6,10 @@
 #pragma once
 #include "node/cluster/requests_internal.h"
 
-#define CHANGES_ASKED_MAX 16  /* Requests of this node's clients under way. */
-#define CHANGES_SERVED_MAX 32 /* Requests under way at a leader. */
-#define CHANGES_STEPS_MAX 2
-#define CHANGES_TEXT_MAX 512
+#define MEMBER_CHANGES_ASKED_MAX 16  /* Requests of this node's clients under way. */
+#define MEMBER_CHANGES_SERVED_MAX 32 /* Requests under way at a leader. */
+#define MEMBER_CHANGES_STEPS_MAX 2
+#define MEMBER_CHANGES_TEXT_MAX 512
 
 enum change_request_kind {
     REQUEST_ADD = 1,
@@ -43,7 +43,7 @@ struct change_request {
 struct change_answer {
     enum change_code code;
     uint64_t id, index; /* Whom it was about; where in the log (0: nothing had to be written). */
-    char text[CHANGES_TEXT_MAX];
+    char text[MEMBER_CHANGES_TEXT_MAX];
 };
 
 struct asked {
@@ -57,7 +57,7 @@ struct asked {
 struct served {
     uint64_t from, ticket; /* ticket 0: a free place. */
     struct change_request request;
-    struct replica_change steps[CHANGES_STEPS_MAX];
+    struct replica_change steps[MEMBER_CHANGES_STEPS_MAX];
     size_t n_steps, step;
     uint64_t round; /* Of reads, that is to prove that this node leads still; 0: it did. */
     uint64_t began_ms, term, index;
@@ -65,7 +65,7 @@ struct served {
     uint64_t id;
 };
 
-struct changes {
+struct member_changes {
     struct replica *replica;
     uint64_t self, next_ticket;
     uint64_t (*now_ms)(void *ctx);
@@ -73,21 +73,21 @@ struct changes {
     /* Does that node answer at this address? NULL: nobody knows. */
     bool (*is_at)(void *ctx, uint64_t id, const char *address);
     void *is_at_ctx;
-    struct asked asked[CHANGES_ASKED_MAX];
-    struct served served[CHANGES_SERVED_MAX];
+    struct asked asked[MEMBER_CHANGES_ASKED_MAX];
+    struct served served[MEMBER_CHANGES_SERVED_MAX];
     size_t n_asked, n_served;
 };
 
-void changes_init(struct changes *x, struct replica *replica, uint64_t self, uint64_t start);
+void member_changes_init(struct member_changes *x, struct replica *replica, uint64_t self, uint64_t start);
 /* A ticket for the answer, which comes before deadline_ms. 0: too many are under way. */
-uint64_t changes_ask(struct changes *x, const struct change_request *request, uint64_t deadline_ms);
-/* NULL: not yet. This node has applied the change then, too. Borrowed until changes_forget(). */
-const struct change_answer *changes_answer(const struct changes *x, uint64_t ticket);
+uint64_t member_changes_ask(struct member_changes *x, const struct change_request *request, uint64_t deadline_ms);
+/* NULL: not yet. This node has applied the change then, too. Borrowed until member_changes_forget(). */
+const struct change_answer *member_changes_answer(const struct member_changes *x, uint64_t ticket);
 /* Its asker has the answer, or has gone. */
-void changes_forget(struct changes *x, uint64_t ticket);
+void member_changes_forget(struct member_changes *x, uint64_t ticket);
 /* What replica_read() was asked for is there. */
-void changes_read_ready(struct changes *x, uint64_t ticket, bool ok);
+void member_changes_read_ready(struct member_changes *x, uint64_t ticket, bool ok);
 /* Once a turn of the loop. */
-void changes_flush(struct changes *x);
+void member_changes_flush(struct member_changes *x);
 /* PEER_CHANGE and PEER_CHANGE_ANSWER. */
-void changes_message(struct changes *x, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
+void member_changes_message(struct member_changes *x, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);

@@ -15,10 +15,10 @@ static const struct replica_member *member(const struct replica_status *s, uint6
     return NULL;
 }
 
-static void take_answer(struct promotion *p, struct changes *x, uint64_t now)
+static void take_answer(struct promotion *p, struct member_changes *x, uint64_t now)
 {
-    const struct change_answer *a = changes_answer(x, p->ticket);
-    char text[CHANGES_TEXT_MAX + 64];
+    const struct change_answer *a = member_changes_answer(x, p->ticket);
+    char text[MEMBER_CHANGES_TEXT_MAX + 64];
     if (a == NULL)
         return;
     if (a->code != ANSWER_DONE && strcmp(a->text, p->said) != 0) {
@@ -26,24 +26,24 @@ static void take_answer(struct promotion *p, struct changes *x, uint64_t now)
         snprintf(text, sizeof text, "%s: %s", p->votes ? "not a voter yet" : "not in its place yet", a->text);
         p->log(p->ctx, 2, text);
     }
-    changes_forget(x, p->ticket);
+    member_changes_forget(x, p->ticket);
     p->ticket = 0;
     p->retry_ms = now + PROMOTION_RETRY_MS;
 }
 
 /* With its vote from an earlier try, or without one for good, all that is left is that the old node goes: a voter's
  * REPLACE would be refused. */
-static void ask(struct promotion *p, struct changes *x, bool needs_vote, bool replace, uint64_t now)
+static void ask(struct promotion *p, struct member_changes *x, bool needs_vote, bool replace, uint64_t now)
 {
     struct change_request q = {
         .kind = replace ? REQUEST_REPLACE : REQUEST_PROMOTE, .id = x->self, .other = p->replaces};
     if (!needs_vote)
         q = (struct change_request){.kind = REQUEST_REMOVE, .id = p->replaces};
-    p->ticket = changes_ask(x, &q, now + PROMOTION_DEADLINE_MS);
+    p->ticket = member_changes_ask(x, &q, now + PROMOTION_DEADLINE_MS);
     p->retry_ms = now + PROMOTION_RETRY_MS;
 }
 
-void promotion_tick(struct promotion *p, struct changes *x)
+void promotion_tick(struct promotion *p, struct member_changes *x)
 {
     struct replica_status s;
     uint64_t now = x->now_ms(x->ctx);

@@ -8,10 +8,10 @@ struct promotion {
     bool votes;        /* It is to be a voter. */
     uint64_t replaces; /* Whose place it takes; 0: nobody's. */
     uint64_t ticket, retry_ms;
-    char said[CHANGES_TEXT_MAX]; /* The last reason logged. */
+    char said[MEMBER_CHANGES_TEXT_MAX]; /* The last reason logged. */
     void (*log)(void *ctx, int level, const char *text);
     void *ctx;
 };
 
 /* Now and then. */
-void promotion_tick(struct promotion *p, struct changes *x);
+void promotion_tick(struct promotion *p, struct member_changes *x);

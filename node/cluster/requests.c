@@ -81,7 +81,7 @@ void batch_free(struct requests *q, struct batch *b)
     q->waiting_own -= b->n_own;
     blob_unref(b->blob);
     b->blob = NULL;
-    if (q->spare == NULL && b->commands.cap <= 2 * QUEUE_BATCH_BYTES) {
+    if (q->spare == NULL && b->commands.cap <= 2 * REQUESTS_BATCH_BYTES) {
         q->spare = b;
         return;
     }
@@ -103,8 +103,8 @@ static void waiter_fail(struct requests *q, struct batch *b, struct waiter *w, b
     w->conn = NULL;
     b->n_dead++;
     --*waiting(q, writes);
-    struct queue_answering others = q->answering; /* Of the same batch may be answered around it. */
-    q->answering = (struct queue_answering){.batch = b, .writes = writes, .fails = true};
+    struct requests_answering others = q->answering; /* Of the same batch may be answered around it. */
+    q->answering = (struct requests_answering){.batch = b, .writes = writes, .fails = true};
     conn_fail(conn, w->refused ? w->refusal : why);
     q->answering = others;
     conn_unref(conn);
@@ -157,9 +157,9 @@ static void waiter_answer(struct requests *q, struct batch *b, struct waiter *w,
         --*waiting(q, writes);
     }
     if (writes && outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
-        waiters_add(&q->waiters, conn, &o, w->deadline_ms);
+        lock_waiters_add(&q->lock_waiters, conn, &o, w->deadline_ms);
     } else if (conn != NULL && outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
-        keywaits_add(&q->listeners->keywaits, conn, &o, q->now_ms(q->ctx));
+        key_waiters_add(&q->listeners->key_waiters, conn, &o, q->now_ms(q->ctx));
     } else if (conn != NULL) {
         conn_answer(conn, outcome, len);
         conn_unref(conn);
@@ -171,14 +171,14 @@ bool batch_answer(struct requests *q, struct batch *b, bool writes, uint32_t n, 
 {
     if (n > b->n - b->n_answered || !outcomes_fit(n, outcomes, len))
         return false;
-    q->answering = (struct queue_answering){.batch = b, .writes = writes, .now_us = now_us};
+    q->answering = (struct requests_answering){.batch = b, .writes = writes, .now_us = now_us};
     for (uint32_t i = 0; i < n; i++) {
         size_t span = outcome_span(outcomes, len);
         waiter_answer(q, b, &b->waiters[b->n_answered++], writes, outcomes, span);
         outcomes += span;
         len -= span;
     }
-    q->answering = (struct queue_answering){.batch = NULL};
+    q->answering = (struct requests_answering){.batch = NULL};
     return true;
 }
 
@@ -264,8 +264,8 @@ static void weigh(const struct requests *q, struct batch *b, size_t at)
 
 static bool is_full(const struct batch *b)
 {
-    return b->commands.len >= QUEUE_BATCH_BYTES || b->n >= QUEUE_BATCH_COMMANDS ||
-           b->n_rebuilds >= QUEUE_BATCH_REBUILDS || b->effort_us >= QUEUE_BATCH_US;
+    return b->commands.len >= REQUESTS_BATCH_BYTES || b->n >= REQUESTS_BATCH_COMMANDS ||
+           b->n_rebuilds >= REQUESTS_BATCH_REBUILDS || b->effort_us >= REQUESTS_BATCH_US;
 }
 
 /* Is there a leader that does what it is sent? */
@@ -277,7 +277,7 @@ static bool moves(const struct requests *q)
 static bool is_late(const struct requests *q)
 {
     const struct batch *b = q->unsent_writes.first;
-    return q->unsent_writes.n >= QUEUE_LATE && moves(q) && q->now_us(q->ctx) >= b->gathered_us + QUEUE_LATE_US;
+    return q->unsent_writes.n >= REQUESTS_LATE && moves(q) && q->now_us(q->ctx) >= b->gathered_us + REQUESTS_LATE_US;
 }
 
 static bool is_flooded(const struct requests *q)
@@ -294,7 +294,7 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
     int rc = 0;
     if (q->stopping)
         rc = REQUESTS_ESTOPPING;
-    else if (added > QUEUE_COMMAND_BYTES_MAX)
+    else if (added > REQUESTS_COMMAND_BYTES_MAX)
         rc = REQUESTS_ETOOLARGE;
     else if (replica_awaits_state(q->replica))
         rc = REQUESTS_EHEALING;
@@ -377,10 +377,11 @@ size_t requests_share(const struct node *n)
 {
     const struct requests *q = node_requests(n);
     const struct batch *next = q->unsent_writes.first;
-    if (q->unsent_writes.n < QUEUE_CROWDED || q->stuck)
+    if (q->unsent_writes.n < REQUESTS_CROWDED || q->stuck)
         return SIZE_MAX;
     double each_us = next->effort_us / next->n;
-    return each_us * QUEUE_SHARE_MIN < QUEUE_SHARE_US ? (size_t)(QUEUE_SHARE_US / (each_us + 0.001)) : QUEUE_SHARE_MIN;
+    return each_us * REQUESTS_SHARE_MIN < REQUESTS_SHARE_US ? (size_t)(REQUESTS_SHARE_US / (each_us + 0.001))
+                                                            : REQUESTS_SHARE_MIN;
 }
 
 bool requests_have_room(const struct node *n)
@@ -415,7 +416,7 @@ int requests_read_local(struct node *n, struct conn *c, long at)
         return REQUESTS_ENOMEM;
     struct outcome o;
     if (outcome_next(out->base, out->len, &o) > 0 && o.tag == OUTCOME_LATER)
-        keywaits_add(&q->listeners->keywaits, conn_ref(c), &o, q->now_ms(q->ctx));
+        key_waiters_add(&q->listeners->key_waiters, conn_ref(c), &o, q->now_ms(q->ctx));
     else
         conn_answer(c, out->base, out->len);
     return 0;
@@ -477,7 +478,7 @@ static void expire_batch(struct requests *q, struct batch *b, bool writes, enum 
             next = w->deadline_ms < next ? w->deadline_ms : next;
             continue;
         }
-        q->stuck |= writes && now_ms >= q->answered_ms + QUEUE_STUCK_MS;
+        q->stuck |= writes && now_ms >= q->answered_ms + REQUESTS_STUCK_MS;
         if (b->blob == NULL)
             command_cancel(b->commands.base + w->at);
         waiter_fail(q, b, w, writes, why);
@@ -552,25 +553,26 @@ void requests_stop(struct requests *q)
         batch_fail(q, b, false, REQUEST_STOPPING);
     drop_dead(q, &q->unsent_writes);
     drop_dead(q, &q->unsent_reads);
-    waiters_end(&q->waiters); /* What they leave behind is still sent. */
-    keywaits_end(&q->listeners->keywaits);
+    lock_waiters_end(&q->lock_waiters); /* What they leave behind is still sent. */
+    key_waiters_end(&q->listeners->key_waiters);
 }
 
 void requests_gone(struct node *n, struct conn *c)
 {
-    waiters_gone(&node_requests(n)->waiters, c);
-    keywaits_gone(&node_requests(n)->listeners->keywaits, c);
+    lock_waiters_gone(&node_requests(n)->lock_waiters, c);
+    key_waiters_gone(&node_requests(n)->listeners->key_waiters, c);
 }
 
 bool requests_unblock(struct node *n, struct conn *c, bool with_error)
 {
     struct requests *q = node_requests(n);
-    return waiters_unblock(&q->waiters, c, with_error) || keywaits_unblock(&q->listeners->keywaits, c, with_error);
+    return lock_waiters_unblock(&q->lock_waiters, c, with_error) ||
+           key_waiters_unblock(&q->listeners->key_waiters, c, with_error);
 }
 
 size_t requests_n_waiting(const struct node *n)
 {
-    return node_requests(n)->waiters.by_token.n + node_requests(n)->listeners->keywaits.by_key.n;
+    return node_requests(n)->lock_waiters.by_token.n + node_requests(n)->listeners->key_waiters.by_key.n;
 }
 
 bool requests_idle(const struct requests *q)
@@ -602,7 +604,7 @@ static void take_offer(void *ctx, struct conn *conn, uint64_t token)
     struct requests *q = ctx;
     const int64_t num = (int64_t)token;
     long at = command_add(gather_buf(q, &q->gather_writes, true), OP_WAIT_TAKE, 0, &num, 1, NULL, 0);
-    if (at < 0 || take_in(q, &q->gather_writes, true, conn, at, q->now_ms(q->ctx) + WAITERS_TAKE_MS) != 0) {
+    if (at < 0 || take_in(q, &q->gather_writes, true, conn, at, q->now_ms(q->ctx) + LOCK_WAITERS_TAKE_MS) != 0) {
         leave_queue(q, (struct bytes){.len = 0}, 0, token);
         conn_fail(conn, REQUEST_UNBLOCKED);
     }
@@ -619,8 +621,9 @@ void requests_init(struct requests *q, struct replica *replica, struct store *st
     q->next_read_id = (start << 32) + 1; /* A leader may answer what an earlier start of this node asked. */
     q->foreign_last = &q->foreign;
     effort_init(&q->effort);
-    waiters_init(&q->waiters, store,
-                 &(struct waiters){.leave = leave_queue, .take = take_offer, .stray = leave_as_stray, .ctx = q});
+    lock_waiters_init(
+        &q->lock_waiters, store,
+        &(struct lock_waiters){.leave = leave_queue, .take = take_offer, .stray = leave_as_stray, .ctx = q});
     struct batch_list *all[] = {&q->unsent_writes, &q->flying_writes, &q->unsent_reads, &q->round_reads,
                                 &q->remote_reads};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
@@ -638,7 +641,7 @@ void requests_release(struct requests *q)
     if (q->foreign_last == NULL)
         return; /* Never initialised. */
     q->stopping = true;
-    waiters_release(&q->waiters);
+    lock_waiters_release(&q->lock_waiters);
     close_gather(q, &q->gather_writes, &q->unsent_writes);
     close_gather(q, &q->gather_reads, &q->unsent_reads);
     release_list(q, &q->flying_writes, true);

@@ -31,35 +31,36 @@ enum peer_kind {
 };
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 
-#define QUEUE_BATCH_BYTES (1u << 20) /* A gathering batch past this is closed and the next begun. */
-#define QUEUE_BATCH_COMMANDS 65536
+#define REQUESTS_BATCH_BYTES (1u << 20) /* A gathering batch past this is closed and the next begun. */
+#define REQUESTS_BATCH_COMMANDS 65536
 /* With the gathering batch that it closes it must fit into an entry of the log, whatever the settings allow. */
-#define QUEUE_COMMAND_BYTES_MAX (LOG_ENTRY_BYTES_MAX - QUEUE_BATCH_BYTES)
-#define QUEUE_BATCH_REBUILDS 16 /* Commands that copy a value; an entry with many would hold up every node's loop. */
-#define QUEUE_BATCH_US 10000    /* Nor may applying one take longer than about this. */
-#define QUEUE_WRITES_IN_FLIGHT 4
+#define REQUESTS_COMMAND_BYTES_MAX (LOG_ENTRY_BYTES_MAX - REQUESTS_BATCH_BYTES)
+#define REQUESTS_BATCH_REBUILDS 16 /* Commands that copy a value; an entry with many would hold up every node's loop. */
+#define REQUESTS_BATCH_US 10000    /* Nor may applying one take longer than about this. */
+#define REQUESTS_WRITES_IN_FLIGHT 4
 /* More than those may be in flight while they are small, for the log syncs many at once. */
-#define QUEUE_WRITES_IN_FLIGHT_MAX 32
-#define QUEUE_BYTES_IN_FLIGHT (4u << 20)
-#define QUEUE_US_IN_FLIGHT 200000 /* To apply them all. */
-#define QUEUE_CROWDED 2           /* With so many full batches waiting to leave, a connection's share is limited: */
-#define QUEUE_SHARE_US 100000     /* to what takes so long to apply, */
-#define QUEUE_SHARE_MIN 16        /* and to as many requests at least. */
-#define QUEUE_LATE 100       /* With so many, and the first waiting to leave for so long, who comes now would come */
-#define QUEUE_LATE_US 500000 /* too late. */
-#define QUEUE_STUCK_MS 1000  /* Without an answer to any write. */
-#define QUEUE_READS_IN_FLIGHT 4
+#define REQUESTS_WRITES_IN_FLIGHT_MAX 32
+#define REQUESTS_BYTES_IN_FLIGHT (4u << 20)
+#define REQUESTS_US_IN_FLIGHT 200000 /* To apply them all. */
+#define REQUESTS_CROWDED 2           /* With so many full batches waiting to leave, a connection's share is limited: */
+#define REQUESTS_SHARE_US 100000     /* to what takes so long to apply, */
+#define REQUESTS_SHARE_MIN 16        /* and to as many requests at least. */
+#define REQUESTS_LATE 100       /* With so many, and the first waiting to leave for so long, who comes now would come */
+#define REQUESTS_LATE_US 500000 /* too late. */
+#define REQUESTS_STUCK_MS 1000  /* Without an answer to any write. */
+#define REQUESTS_READS_IN_FLIGHT 4
 /* With little space on the disk, changes that SQLite has not taken yet are kept few: its journal holds each once more.
  */
-#define QUEUE_LOW_SPACE_DIRTY (1u << 20)
-#define QUEUE_RETRY_MS 10        /* Before what a node refused is offered again; doubles each time, */
-#define QUEUE_RETRY_MAX_MS 160   /* up to here. */
-#define QUEUE_SILENCE_US 1000000 /* Of a leader about what it was sent, before it is sent again; doubles likewise. */
-#define QUEUE_FOREIGN_MAX 10000  /* Read batches of other nodes waiting here. */
-#define QUEUE_TELL_US 1000       /* What a leader did for others in less it does not account for. */
-#define QUEUE_ANSWER_BYTES (4u << 20) /* Reads are answered in pieces of this size, and what the last of them adds. */
-#define QUEUE_READ_US 10000           /* So long a turn of the loop; the rest in the next. */
-#define QUEUE_READ_LOOKS 16           /* The clock is looked at after so many. */
+#define REQUESTS_LOW_SPACE_DIRTY (1u << 20)
+#define REQUESTS_RETRY_MS 10        /* Before what a node refused is offered again; doubles each time, */
+#define REQUESTS_RETRY_MAX_MS 160   /* up to here. */
+#define REQUESTS_SILENCE_US 1000000 /* Of a leader about what it was sent, before it is sent again; doubles likewise. */
+#define REQUESTS_FOREIGN_MAX 10000  /* Read batches of other nodes waiting here. */
+#define REQUESTS_TELL_US 1000       /* What a leader did for others in less it does not account for. */
+#define REQUESTS_ANSWER_BYTES                                                                                          \
+    (4u << 20)                 /* Reads are answered in pieces of this size, and what the last of them adds. */
+#define REQUESTS_READ_US 10000 /* So long a turn of the loop; the rest in the next. */
+#define REQUESTS_READ_LOOKS 16 /* The clock is looked at after so many. */
 
 struct waiter {
     struct conn *conn; /* NULL: it has had its answer (the deadline passed), or the command is the node's own. */
@@ -110,12 +111,12 @@ struct foreign_reads {
 enum route { ROUTE_NONE, ROUTE_SELF, ROUTE_PEER };
 
 /* What the leader says of the batch that it answers next. */
-struct queue_told {
+struct requests_told {
     uint64_t seq, us[3];
 };
 
 /* What is being answered, for those who ask where its time went. */
-struct queue_answering {
+struct requests_answering {
     const struct batch *batch; /* NULL: none, or a read of this node's own state. */
     bool writes, fails;
     uint64_t now_us; /* 0: ask the clock. */
@@ -132,7 +133,7 @@ struct requests {
     uint64_t value_bytes_max;               /* Goes with every batch. */
     uint64_t waiting_writes, waiting_reads; /* Requests without an answer. */
     uint64_t waiting_own;                   /* The node's own commands on their way. */
-    struct waiters waiters;                 /* Requests that are done and have no answer yet. */
+    struct lock_waiters lock_waiters;       /* Requests that are done and have no answer yet. */
     struct listeners *listeners;            /* The owner's. */
     uint64_t (*now_ms)(void *ctx);
     uint64_t (*now_us)(void *ctx);   /* Finer, for measuring. */
@@ -164,7 +165,7 @@ struct requests {
     uint64_t term;                                /* Of that route. */
     uint64_t retry_ms;                            /* Nothing is sent before. */
     unsigned refusals;                            /* In a row. */
-    uint64_t write_patience_us, read_patience_us; /* How long a leader may say nothing; 0: QUEUE_SILENCE_US. */
+    uint64_t write_patience_us, read_patience_us; /* How long a leader may say nothing; 0: REQUESTS_SILENCE_US. */
     bool stopping;
     struct batch *spare;               /* One batch kept for reuse. */
     struct outcome_buf outcomes;       /* Scratch for reads that went through a round. */
@@ -177,8 +178,8 @@ struct requests {
     struct histogram replication_times; /* Leader: from being proposed until a majority had it. */
     struct pace pace;
     uint64_t away_us, away_since_us; /* How long there was no leader in all, but for now; since when there is none. */
-    struct queue_told told_writes, told_reads;
-    struct queue_answering answering;
+    struct requests_told told_writes, told_reads;
+    struct requests_answering answering;
 };
 
 struct requests *node_requests(const struct node *n);

@@ -51,10 +51,10 @@ void route_changed(struct requests *q)
 /* Not now: all is tried again in a while, which is longer the more often that was in vain. */
 static void retry_later(struct requests *q)
 {
-    uint64_t wait_ms = (uint64_t)QUEUE_RETRY_MS << q->refusals;
+    uint64_t wait_ms = (uint64_t)REQUESTS_RETRY_MS << q->refusals;
     if (q->retry_ms != 0)
         return; /* Nothing has left since: this is about what is to be sent again already. */
-    if (wait_ms < QUEUE_RETRY_MAX_MS)
+    if (wait_ms < REQUESTS_RETRY_MAX_MS)
         q->refusals++;
     q->retry_ms = q->now_ms(q->ctx) + wait_ms;
     begin_epoch(q);
@@ -78,8 +78,8 @@ void route_answered(struct requests *q, const struct batch *b, bool writes, uint
 /* Is the first of those that wait at the leader overdue? Then the next time it may take twice as long. */
 static bool is_overdue(struct requests *q, const struct batch *b, uint64_t *patience_us)
 {
-    if (*patience_us < QUEUE_SILENCE_US)
-        *patience_us = QUEUE_SILENCE_US;
+    if (*patience_us < REQUESTS_SILENCE_US)
+        *patience_us = REQUESTS_SILENCE_US;
     if (b == NULL || q->now_us(q->ctx) < b->routed_us + *patience_us)
         return false;
     *patience_us *= 2;
@@ -147,7 +147,7 @@ static bool send_write(struct requests *q, struct batch *b)
 
 static bool must_go_slowly(const struct requests *q)
 {
-    return !replica_has_reserve(q->replica) && store_dirty_bytes(q->store) > QUEUE_LOW_SPACE_DIRTY;
+    return !replica_has_reserve(q->replica) && store_dirty_bytes(q->store) > REQUESTS_LOW_SPACE_DIRTY;
 }
 
 /* May another batch leave? One that is full need not wait for the others: the disk syncs many at once. */
@@ -155,15 +155,15 @@ static bool has_room(const struct requests *q)
 {
     size_t bytes = 0;
     double us = 0;
-    if (q->flying_writes.n < QUEUE_WRITES_IN_FLIGHT)
+    if (q->flying_writes.n < REQUESTS_WRITES_IN_FLIGHT)
         return true;
-    if (q->unsent_writes.first == NULL || q->flying_writes.n >= QUEUE_WRITES_IN_FLIGHT_MAX)
+    if (q->unsent_writes.first == NULL || q->flying_writes.n >= REQUESTS_WRITES_IN_FLIGHT_MAX)
         return false;
     for (const struct batch *b = q->flying_writes.first; b != NULL; b = b->next) {
         bytes += b->blob->len;
         us += b->effort_us;
     }
-    return bytes < QUEUE_BYTES_IN_FLIGHT && us < QUEUE_US_IN_FLIGHT;
+    return bytes < REQUESTS_BYTES_IN_FLIGHT && us < REQUESTS_US_IN_FLIGHT;
 }
 
 static void flush_writes(struct requests *q)
@@ -223,7 +223,7 @@ static bool send_read(struct requests *q, struct batch *b)
 
 static void flush_reads(struct requests *q)
 {
-    size_t in_flight = q->large_answers ? 1 : QUEUE_READS_IN_FLIGHT;
+    size_t in_flight = q->large_answers ? 1 : REQUESTS_READS_IN_FLIGHT;
     while (q->route == ROUTE_SELF || q->remote_reads.n < in_flight) {
         struct batch *b = batch_list_pop(&q->unsent_reads);
         if (b == NULL && q->gather_reads != NULL && q->gather_reads->n > 0) {
@@ -259,7 +259,7 @@ void route_flush(struct requests *q)
 
 /* ---- Answers to reads ---- */
 
-/* Run as many of n reads (n > 0) as answer QUEUE_ANSWER_BYTES or as this turn has time for, one at least. Returns how
+/* Run as many of n reads (n > 0) as answer REQUESTS_ANSWER_BYTES or as this turn has time for, one at least. Returns how
  * many; 0: they cannot be run. A few bytes can ask for a large value many times over, and rows that are not in memory
  * take a disk's time: hence never all at once. */
 static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n)
@@ -267,9 +267,9 @@ static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t le
     uint32_t done = 0;
     q->outcomes.len = 0;
     q->outcomes.failed = false;
-    while (done < n && q->outcomes.len < QUEUE_ANSWER_BYTES) {
+    while (done < n && q->outcomes.len < REQUESTS_ANSWER_BYTES) {
         size_t used = 0;
-        if (done > 0 && done % QUEUE_READ_LOOKS == 0 && q->now_us(q->ctx) >= q->read_until_us)
+        if (done > 0 && done % REQUESTS_READ_LOOKS == 0 && q->now_us(q->ctx) >= q->read_until_us)
             break;
         int rc = store_read(q->store, commands, len, q->clock_ms(q->ctx), &q->outcomes, &used);
         if (rc != 0) {
@@ -286,7 +286,7 @@ static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t le
 /* Memory for a large answer is not kept. */
 static void trim_outcomes(struct requests *q)
 {
-    if (q->outcomes.cap > 2 * QUEUE_ANSWER_BYTES)
+    if (q->outcomes.cap > 2 * REQUESTS_ANSWER_BYTES)
         outcome_buf_release(&q->outcomes);
 }
 
@@ -358,7 +358,7 @@ static void answer_reads(struct requests *q)
 {
     if (!route_has_reads(q))
         return;
-    q->read_until_us = q->now_us(q->ctx) + QUEUE_READ_US;
+    q->read_until_us = q->now_us(q->ctx) + REQUESTS_READ_US;
     do {
         if (has_foreign(q))
             end_foreign(q, true);
@@ -463,7 +463,7 @@ static void reads_asked(struct requests *q, uint64_t from, const uint8_t *payloa
         return;
     size_t bytes = len - 16, at = 0;
     uint64_t n = little_u64(payload + 8);
-    if (n == 0 || n > QUEUE_BATCH_COMMANDS) {
+    if (n == 0 || n > REQUESTS_BATCH_COMMANDS) {
         q->log(q->ctx, 1, "dropped malformed reads from a peer");
         return;
     }
@@ -481,7 +481,7 @@ static void reads_asked(struct requests *q, uint64_t from, const uint8_t *payloa
     *f = (struct foreign_reads){
         .from = from, .id = little_u64(payload), .n = n, .asked_us = q->now_us(q->ctx), .len = bytes};
     memcpy(f->commands, payload + 16, bytes);
-    if (q->n_foreign >= QUEUE_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
+    if (q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
         answer_foreign(q, f, false);
         free(f);
         return;
@@ -506,7 +506,7 @@ static void reads_answered(struct requests *q, uint64_t from, const uint8_t *pay
         retry_later(q);
         return;
     }
-    q->large_answers = len >= QUEUE_ANSWER_BYTES / QUEUE_READS_IN_FLIGHT;
+    q->large_answers = len >= REQUESTS_ANSWER_BYTES / REQUESTS_READS_IN_FLIGHT;
     if (b->n_answered < b->n) { /* The rest is asked next, before what was asked after it. */
         batch_list_prepend(&q->unsent_reads, &q->remote_reads);
         return;
@@ -522,7 +522,7 @@ static void events_told(struct requests *q, const uint8_t *payload, size_t len)
         const struct store_event e = {.kind = (enum store_event_kind)little_u64(payload),
                                       .token = little_u64(payload + 8)};
         if (e.kind != STORE_LOCK_BROKEN && e.kind <= STORE_WAIT_ENDED)
-            waiters_changed(&q->waiters, &e);
+            lock_waiters_changed(&q->lock_waiters, &e);
     }
 }
 

@@ -8,7 +8,7 @@
  *
  * Sync and replication overlap: a write waits for the sync as far as its commit did not come before it, and for the
  * majority with the rest. While a node applies a long entry it hears of nothing, so all applying that was done since a
- * batch was sent counts as apply. A leader's account goes to the origin only when it took QUEUE_TELL_US, just before
+ * batch was sent counts as apply. A leader's account goes to the origin only when it took REQUESTS_TELL_US, just before
  * the answer and over the same link. */
 #include "node/cluster/requests_internal.h"
 #include "store/bytes/little.h"
@@ -96,7 +96,7 @@ static void add_leaders_part(const struct requests *q, const struct pace_note *n
     phases_take(p, PHASE_REPLICATION, left, &left);
 }
 
-static void tell(struct requests *q, uint64_t to, uint64_t kind, uint64_t start, const struct queue_told *t)
+static void tell(struct requests *q, uint64_t to, uint64_t kind, uint64_t start, const struct requests_told *t)
 {
     uint8_t frame[TIMES_BYTES];
     little_put_u64(frame, kind);
@@ -111,18 +111,18 @@ void trace_tell_writes(struct requests *q, const struct batch_header *h, uint64_
 {
     const struct pace_note *note = pace_of(&q->pace, index);
     struct phases p = {{0}};
-    if (note == NULL || since(note->proposed_us, now_us) < QUEUE_TELL_US)
+    if (note == NULL || since(note->proposed_us, now_us) < REQUESTS_TELL_US)
         return;
     add_leaders_part(q, note, now_us, false, &p);
-    struct queue_told t = {h->seq, {p.us[PHASE_SYNC], p.us[PHASE_REPLICATION], p.us[PHASE_APPLY]}};
+    struct requests_told t = {h->seq, {p.us[PHASE_SYNC], p.us[PHASE_REPLICATION], p.us[PHASE_APPLY]}};
     tell(q, h->node, PEER_ANSWER, h->start, &t);
 }
 
 void trace_tell_reads(struct requests *q, const struct foreign_reads *f)
 {
     uint64_t now_us = q->now_us(q->ctx);
-    struct queue_told t = {f->id, {since(f->asked_us, f->ready_us), since(f->ready_us, now_us), 0}};
-    if (since(f->asked_us, now_us) >= QUEUE_TELL_US)
+    struct requests_told t = {f->id, {since(f->asked_us, f->ready_us), since(f->ready_us, now_us), 0}};
+    if (since(f->asked_us, now_us) >= REQUESTS_TELL_US)
         tell(q, f->from, PEER_READ_ANSWERS, 0, &t);
 }
 
@@ -131,7 +131,7 @@ void trace_told(struct requests *q, uint64_t from, const uint8_t *payload, size_
     if (len != TIMES_BYTES || from != q->leader)
         return;
     uint64_t kind = little_u64(payload), start = little_u64(payload + 8);
-    struct queue_told t = {.seq = little_u64(payload + 16)};
+    struct requests_told t = {.seq = little_u64(payload + 16)};
     for (size_t i = 0; i < 3; i++)
         t.us[i] = little_u64(payload + 24 + 8 * i);
     if (kind == PEER_ANSWER && start == q->start)
@@ -145,7 +145,7 @@ void trace_told(struct requests *q, uint64_t from, const uint8_t *payload, size_
 static void add_writes(const struct requests *q, const struct batch *b, uint64_t now_us, struct phases *p)
 {
     const struct pace_note *note = b->index != 0 ? pace_of(&q->pace, b->index) : NULL;
-    const struct queue_told *t = &q->told_writes;
+    const struct requests_told *t = &q->told_writes;
     uint64_t left = since(b->routed_us, now_us);
     if (note != NULL) {
         add_leaders_part(q, note, now_us, q->answering.fails, p);
@@ -161,7 +161,7 @@ static void add_writes(const struct requests *q, const struct batch *b, uint64_t
 
 static void add_reads(const struct requests *q, const struct batch *b, uint64_t now_us, struct phases *p)
 {
-    const struct queue_told *t = &q->told_reads;
+    const struct requests_told *t = &q->told_reads;
     uint64_t left = since(b->routed_us, now_us);
     if (q->route == ROUTE_SELF) {
         phases_take(p, PHASE_READ, b->ready_us != 0 ? since(b->ready_us, now_us) : 0, &left);
@@ -178,7 +178,7 @@ static void add_reads(const struct requests *q, const struct batch *b, uint64_t 
 /* What all of a batch have in common. */
 static const struct phases *batch_phases(struct requests *q, uint64_t now_us)
 {
-    struct queue_answering *a = &q->answering;
+    struct requests_answering *a = &q->answering;
     if (a->known)
         return &a->phases;
     a->phases = (struct phases){{0}};

@@ -126,9 +126,9 @@ static bool read_options(struct call *call, size_t at, struct change_request *q)
 
 static void ask(struct call *call, const struct change_request *q, conn_change_reply reply)
 {
-    struct changes *changes = node_changes(call->node);
+    struct member_changes *changes = node_member_changes(call->node);
     uint64_t deadline_ms = node_now_ms(call->node) + MEMBER_DEADLINE_MS;
-    uint64_t ticket = changes_ask(changes, q, deadline_ms);
+    uint64_t ticket = member_changes_ask(changes, q, deadline_ms);
     if (ticket == 0)
         resp_error(call->out, REPLY_OVERLOADED);
     else

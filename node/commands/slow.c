@@ -35,9 +35,9 @@ static bool wanted_entries(struct call *call, size_t *ret)
 
 static void put_words(struct resp_buf *out, const struct slow_entry *e)
 {
-    struct words_note words = slow_words(e);
+    struct slow_args_note words = slow_entry_args(e);
     if (words.base != NULL) {
-        words_write(out, words);
+        slow_args_write(out, words);
         return;
     }
     resp_array(out, 1); /* Clients expect one at least. */
@@ -58,7 +58,7 @@ void run_slowlog_get(struct call *call)
         resp_int(call->out, (int64_t)e->us);
         put_words(call->out, e);
         resp_text(call->out, e->client);
-        resp_bulk(call->out, e->bytes + e->words_len, e->name_len);
+        resp_bulk(call->out, e->bytes + e->args_len, e->name_len);
     }
 }
 
@@ -83,7 +83,7 @@ static void put_entry(struct call *call, const struct slow_entry *e)
     resp_text(call->out, "client");
     resp_text(call->out, e->client);
     resp_text(call->out, "name");
-    resp_bulk(call->out, e->bytes + e->words_len, e->name_len);
+    resp_bulk(call->out, e->bytes + e->args_len, e->name_len);
 }
 
 void run_slowlog_phases(struct call *call)

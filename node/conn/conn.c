@@ -131,7 +131,7 @@ static void on_closed(uv_handle_t *handle)
     resp_buf_release(&c->out);
     resp_buf_release(&c->sending);
     tx_reset(&c->tx);
-    words_release(&c->words);
+    slow_args_release(&c->slow_args);
     free(c->in);
     c->in = NULL;
     server_conn_gone(c->server);
@@ -355,7 +355,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
         return;
     if (c->in_len == 0)
         conn_release_input(c);
-    words_shrink(&c->words);
+    slow_args_shrink(&c->slow_args);
     if (c->out.len == 0)
         resp_buf_release(&c->out);
     if (!c->is_writing)

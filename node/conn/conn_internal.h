@@ -42,14 +42,14 @@ struct conn {
     enum conn_hold hold;
     enum conn_queue queue; /* Which one the unanswered requests are in. */
     size_t unanswered;
-    uint64_t answered_ms;    /* When the cluster last answered; 0: never. */
-    uint64_t flood_until_ms; /* Then it is told so; 0: its last write was taken in. */
-    bool was_held;           /* Its next request was held back for its share in the queue. */
-    struct timing timing;    /* Of the unanswered, */
-    struct words words;      /* and their words. */
-    uint64_t now_us;         /* While requests are run; 0: the clock is to be read. */
-    size_t reply_guess;      /* Bytes of a reply: the largest of late. */
-    enum resp_parse broken;  /* RESP_REQUEST: not broken. Otherwise what is to be said once all is answered. */
+    uint64_t answered_ms;       /* When the cluster last answered; 0: never. */
+    uint64_t flood_until_ms;    /* Then it is told so; 0: its last write was taken in. */
+    bool was_held;              /* Its next request was held back for its share in the queue. */
+    struct timing timing;       /* Of the unanswered, */
+    struct slow_args slow_args; /* and their arguments. */
+    uint64_t now_us;            /* While requests are run; 0: the clock is to be read. */
+    size_t reply_guess;         /* Bytes of a reply: the largest of late. */
+    enum resp_parse broken;     /* RESP_REQUEST: not broken. Otherwise what is to be said once all is answered. */
     struct resp_parser parser;
     char *in;
     size_t in_len, in_cap;

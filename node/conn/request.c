@@ -37,10 +37,10 @@ static void guess_reply(struct conn *c, size_t len)
     c->reply_guess = len > less ? len : less;
 }
 
-static void note_slow(struct conn *c, const struct timed *timed, struct words_note words)
+static void note_slow(struct conn *c, const struct timed *timed, struct slow_args_note args)
 {
     struct slow_request r = {
-        .row = timed->row, .us = timed->us, .words = words, .client = c->facts.address, .name = c->facts.name};
+        .row = timed->row, .us = timed->us, .args = args, .client = c->facts.address, .name = c->facts.name};
     requests_phases(c->node, timed->begun_us, &r.phases);
     slow_note(server_slow(c->server), &r);
 }
@@ -89,9 +89,9 @@ static const struct command_row *count_answer(struct conn *c)
     struct timed timed = timing_end(&c->timing, requests_now_us(c->node));
     c->unanswered--;
     if (c->life != CONN_CLOSED) {
-        struct words_note words = words_pop(&c->words);
+        struct slow_args_note args = slow_args_pop(&c->slow_args);
         if (timed.row != NULL && timed.us >= server_slow(c->server)->floor_us)
-            note_slow(c, &timed, words);
+            note_slow(c, &timed, args);
     }
     if (c->unanswered == 0)
         c->is_blocked = false;
@@ -185,7 +185,8 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
     if (c->now_us == 0)
         c->now_us = requests_now_us(c->node);
     timing_begin(&c->timing, row, c->now_us);
-    words_push(&c->words, c->parser.args, c->parser.n_args, row != NULL && server_slow(c->server)->slower_than_us >= 0);
+    slow_args_push(&c->slow_args, c->parser.args, c->parser.n_args,
+                   row != NULL && server_slow(c->server)->slower_than_us >= 0);
     int err;
     if (local)
         err = requests_read_local(c->node, c, at);
@@ -196,7 +197,7 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
     if (err != 0) {
         c->unanswered--;
         timing_undo(&c->timing);
-        words_undo(&c->words);
+        slow_args_undo(&c->slow_args);
     }
     return err;
 }

@@ -52,7 +52,7 @@ static bool resize(struct slow *s)
 
 static bool keep_bytes(struct slow_entry *e, const struct slow_request *r)
 {
-    size_t name_len = strlen(r->name), need = r->words.len + name_len;
+    size_t name_len = strlen(r->name), need = r->args.len + name_len;
     if (need > e->cap) {
         char *bytes = realloc(e->bytes, need);
         if (bytes == NULL)
@@ -60,11 +60,11 @@ static bool keep_bytes(struct slow_entry *e, const struct slow_request *r)
         e->bytes = bytes;
         e->cap = need;
     }
-    if (r->words.len > 0)
-        memcpy(e->bytes, r->words.base, r->words.len);
+    if (r->args.len > 0)
+        memcpy(e->bytes, r->args.base, r->args.len);
     if (name_len > 0)
-        memcpy(e->bytes + r->words.len, r->name, name_len);
-    e->words_len = r->words.len;
+        memcpy(e->bytes + r->args.len, r->name, name_len);
+    e->args_len = r->args.len;
     e->name_len = name_len;
     return true;
 }
@@ -109,9 +109,9 @@ const struct slow_entry *slow_at(const struct slow *s, size_t i)
     return i < s->n ? &s->entries[(s->next_id - 1 - i) % s->cap] : NULL;
 }
 
-struct words_note slow_words(const struct slow_entry *e)
+struct slow_args_note slow_entry_args(const struct slow_entry *e)
 {
-    return (struct words_note){e->words_len > 0 ? e->bytes : NULL, e->words_len};
+    return (struct slow_args_note){e->args_len > 0 ? e->bytes : NULL, e->args_len};
 }
 
 void slow_reset(struct slow *s)

@@ -17,8 +17,8 @@ struct slow_entry {
     struct phases phases;
     const struct command_row *row;
     char client[SLOW_CLIENT_BYTES];
-    char *bytes; /* The words, then the client's name. */
-    size_t words_len, name_len, cap;
+    char *bytes; /* The arguments, then the client's name. */
+    size_t args_len, name_len, cap;
 };
 
 struct slow {
@@ -41,11 +41,11 @@ struct slow_request {
     const struct command_row *row;
     uint64_t us;
     struct phases phases;
-    struct words_note words;
+    struct slow_args_note args;
     const char *client, *name; /* client: SLOW_CLIENT_BYTES of it */
 };
 void slow_note(struct slow *s, const struct slow_request *r);
 /* The i-th entry, newest first; NULL past the last. */
 const struct slow_entry *slow_at(const struct slow *s, size_t i);
-struct words_note slow_words(const struct slow_entry *e);
+struct slow_args_note slow_entry_args(const struct slow_entry *e);
 void slow_reset(struct slow *s);

@@ -11,16 +11,16 @@
 #include <string.h>
 
 #define HEAD_BYTES (2 * sizeof(uint32_t))
-#define WORDS_FIRST_BYTES 256
+#define SLOW_ARGS_FIRST_BYTES 256
 
 static size_t kept_args(size_t n)
 {
-    return n <= WORDS_ARGS_MAX ? n : WORDS_ARGS_MAX - 1;
+    return n <= SLOW_ARGS_MAX ? n : SLOW_ARGS_MAX - 1;
 }
 
 static size_t kept_bytes(size_t len)
 {
-    return len < WORDS_ARG_BYTES_MAX ? len : WORDS_ARG_BYTES_MAX;
+    return len < SLOW_ARG_BYTES_MAX ? len : SLOW_ARG_BYTES_MAX;
 }
 
 static uint32_t number_at(const char *at)
@@ -37,7 +37,7 @@ static char *put_number(char *at, size_t n)
     return at + sizeof small;
 }
 
-static bool reserve(struct words *w, size_t more)
+static bool reserve(struct slow_args *w, size_t more)
 {
     if (w->cap - w->len >= more)
         return true;
@@ -47,10 +47,10 @@ static bool reserve(struct words *w, size_t more)
         w->lost_at -= w->n_lost > 0 ? w->first : 0;
         w->first = 0;
     }
-    size_t cap = w->cap < WORDS_FIRST_BYTES ? WORDS_FIRST_BYTES : w->cap;
-    while (cap - w->len < more && cap <= WORDS_BYTES_MAX)
+    size_t cap = w->cap < SLOW_ARGS_FIRST_BYTES ? SLOW_ARGS_FIRST_BYTES : w->cap;
+    while (cap - w->len < more && cap <= SLOW_ARGS_BYTES_MAX)
         cap *= 2;
-    if (cap == w->cap || cap > WORDS_BYTES_MAX)
+    if (cap == w->cap || cap > SLOW_ARGS_BYTES_MAX)
         return w->cap - w->len >= more;
     char *grown = realloc(w->base, cap);
     if (grown == NULL)
@@ -69,7 +69,7 @@ static size_t note_bytes(const struct resp_arg *args, size_t kept)
 }
 
 /* The newest request has no words, and so neither have those between it and the gap before. */
-static void lose(struct words *w)
+static void lose(struct slow_args *w)
 {
     if (w->n_lost == 0)
         w->lost_at = w->len;
@@ -79,7 +79,7 @@ static void lose(struct words *w)
     w->n_lost++;
 }
 
-void words_push(struct words *w, const struct resp_arg *args, size_t n, bool keep)
+void slow_args_push(struct slow_args *w, const struct resp_arg *args, size_t n, bool keep)
 {
     size_t kept = keep ? kept_args(n) : 0, bytes = note_bytes(args, kept);
     if (!reserve(w, bytes)) {
@@ -96,12 +96,12 @@ void words_push(struct words *w, const struct resp_arg *args, size_t n, bool kee
     w->len += bytes;
 }
 
-static bool newest_is_lost(const struct words *w)
+static bool newest_is_lost(const struct slow_args *w)
 {
     return w->n_lost > 0 && w->lost_at == w->len;
 }
 
-void words_undo(struct words *w)
+void slow_args_undo(struct slow_args *w)
 {
     if (newest_is_lost(w))
         w->n_lost--;
@@ -109,53 +109,53 @@ void words_undo(struct words *w)
         w->len = w->last;
 }
 
-struct words_note words_pop(struct words *w)
+struct slow_args_note slow_args_pop(struct slow_args *w)
 {
     if (w->n_lost > 0 && w->first == w->lost_at) {
         w->n_lost--;
-        return (struct words_note){NULL, 0};
+        return (struct slow_args_note){NULL, 0};
     }
     assert(w->first < w->len);
-    struct words_note note = {w->base + w->first, number_at(w->base + w->first)};
+    struct slow_args_note note = {w->base + w->first, number_at(w->base + w->first)};
     w->first += note.len;
     if (w->first == w->len && w->n_lost == 0)
         w->first = w->len = 0;
     return note;
 }
 
-void words_shrink(struct words *w)
+void slow_args_shrink(struct slow_args *w)
 {
     if (w->first == w->len && w->n_lost == 0)
-        words_release(w);
+        slow_args_release(w);
 }
 
-void words_release(struct words *w)
+void slow_args_release(struct slow_args *w)
 {
     free(w->base);
-    *w = (struct words){0};
+    *w = (struct slow_args){0};
 }
 
 /* ---- Showing ---- */
 
 static void write_arg(struct resp_buf *out, const char *bytes, size_t len)
 {
-    char text[WORDS_ARG_BYTES_MAX + 48];
-    if (len <= WORDS_ARG_BYTES_MAX) {
+    char text[SLOW_ARG_BYTES_MAX + 48];
+    if (len <= SLOW_ARG_BYTES_MAX) {
         resp_bulk(out, bytes, len);
         return;
     }
-    memcpy(text, bytes, WORDS_ARG_BYTES_MAX);
-    int more = snprintf(text + WORDS_ARG_BYTES_MAX, sizeof text - WORDS_ARG_BYTES_MAX, "... (%zu more bytes)",
-                        len - WORDS_ARG_BYTES_MAX);
-    resp_bulk(out, text, WORDS_ARG_BYTES_MAX + (size_t)more);
+    memcpy(text, bytes, SLOW_ARG_BYTES_MAX);
+    int more = snprintf(text + SLOW_ARG_BYTES_MAX, sizeof text - SLOW_ARG_BYTES_MAX, "... (%zu more bytes)",
+                        len - SLOW_ARG_BYTES_MAX);
+    resp_bulk(out, text, SLOW_ARG_BYTES_MAX + (size_t)more);
 }
 
-void words_write(struct resp_buf *out, struct words_note words)
+void slow_args_write(struct resp_buf *out, struct slow_args_note args)
 {
-    size_t n = words.base != NULL ? number_at(words.base + sizeof(uint32_t)) : 0, kept = kept_args(n);
-    const char *at = words.base + HEAD_BYTES;
+    size_t n = args.base != NULL ? number_at(args.base + sizeof(uint32_t)) : 0, kept = kept_args(n);
+    const char *at = args.base + HEAD_BYTES;
     char text[64];
-    resp_array(out, n <= WORDS_ARGS_MAX ? n : WORDS_ARGS_MAX);
+    resp_array(out, n <= SLOW_ARGS_MAX ? n : SLOW_ARGS_MAX);
     for (size_t i = 0; i < kept; i++) {
         size_t len = number_at(at);
         at += sizeof(uint32_t);

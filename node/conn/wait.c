@@ -19,7 +19,7 @@ uint64_t conn_wait_until_ms(const struct conn *c)
 static void forget_change(struct conn *c)
 {
     if (c->change != 0)
-        changes_forget(node_changes(c->node), c->change);
+        member_changes_forget(node_member_changes(c->node), c->change);
     c->change = 0;
 }
 
@@ -95,7 +95,7 @@ static void check_wait(struct conn *c, bool now)
 
 static void check_change(struct conn *c)
 {
-    const struct change_answer *a = changes_answer(node_changes(c->node), c->change);
+    const struct change_answer *a = member_changes_answer(node_member_changes(c->node), c->change);
     if (a == NULL)
         return;
     end_wait(c);

@@ -13,16 +13,16 @@
 #define PATTERN_BIT 0x80000000u
 
 struct topic {
-    struct chain_link by_name;
+    struct hashtable_link by_name;
     bool pattern;
     uint32_t n;
     size_t len;
     uint8_t name[];
 };
 
-static struct topic *topic_of(struct chain_link *link)
+static struct topic *topic_of(struct hashtable_link *link)
 {
-    return chain_entry(link, struct topic, by_name);
+    return hashtable_entry(link, struct topic, by_name);
 }
 
 static struct bytes name_of(const struct topic *t)
@@ -30,10 +30,10 @@ static struct bytes name_of(const struct topic *t)
     return (struct bytes){.base = t->name, .len = t->len};
 }
 
-static struct topic *find(const struct chains *topics, bool pattern, struct bytes name)
+static struct topic *find(const struct hashtable *topics, bool pattern, struct bytes name)
 {
-    struct chain_link *x = chains_first(topics, hash_of(name));
-    for (; x != NULL; x = chains_next(x)) {
+    struct hashtable_link *x = hashtable_first(topics, hash_of(name));
+    for (; x != NULL; x = hashtable_next(x)) {
         const struct topic *t = topic_of(x);
         if (t->pattern == pattern && t->len == name.len && (name.len == 0 || memcmp(t->name, name.base, name.len) == 0))
             break;
@@ -41,15 +41,15 @@ static struct topic *find(const struct chains *topics, bool pattern, struct byte
     return topic_of(x);
 }
 
-static void clear(struct chains *topics)
+static void clear(struct hashtable *topics)
 {
     for (size_t i = 0; i < topics->cap; i++)
-        for (struct chain_link *x = topics->list[i], *next; x != NULL; x = next) {
+        for (struct hashtable_link *x = topics->list[i], *next; x != NULL; x = next) {
             next = x->next;
             free(topic_of(x));
         }
-    chains_release(topics);
-    *topics = (struct chains){0};
+    hashtable_release(topics);
+    *topics = (struct hashtable){0};
 }
 
 void audience_release(struct audience *a)
@@ -149,19 +149,19 @@ void audience_forget(struct audience *a, uint64_t node)
     }
 }
 
-static void take_topic(struct chains *topics, bool pattern, struct bytes name, uint32_t n)
+static void take_topic(struct hashtable *topics, bool pattern, struct bytes name, uint32_t n)
 {
     struct topic *t = find(topics, pattern, name);
     if (t != NULL && n == 0) {
-        chains_remove(topics, &t->by_name);
+        hashtable_remove(topics, &t->by_name);
         free(t);
         return;
     }
-    if (t == NULL && n > 0 && chains_reserve(topics) && (t = malloc(sizeof *t + name.len)) != NULL) {
+    if (t == NULL && n > 0 && hashtable_reserve(topics) && (t = malloc(sizeof *t + name.len)) != NULL) {
         *t = (struct topic){.pattern = pattern, .len = name.len};
         if (name.len > 0)
             memcpy(t->name, name.base, name.len);
-        chains_add(topics, &t->by_name, hash_of(name));
+        hashtable_add(topics, &t->by_name, hash_of(name));
     }
     if (t != NULL)
         t->n = n;
@@ -211,7 +211,7 @@ static void each_topic(const struct audience *a, void (*visit)(void *ctx, size_t
 {
     for (size_t i = 0; i < a->n; i++)
         for (size_t k = 0; k < a->nodes[i].topics.cap; k++)
-            for (struct chain_link *x = a->nodes[i].topics.list[k]; x != NULL; x = x->next)
+            for (struct hashtable_link *x = a->nodes[i].topics.list[k]; x != NULL; x = x->next)
                 visit(ctx, i, topic_of(x));
 }
 

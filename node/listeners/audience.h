@@ -16,7 +16,7 @@ enum audience_flag {
 struct audience {
     struct audience_node {
         uint64_t id;
-        struct chains topics;
+        struct hashtable topics;
     } nodes[AUDIENCE_NODES_MAX];
     size_t n;
     uint8_t *news; /* What has changed here, as a frame has it. */

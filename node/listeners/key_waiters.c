@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct keywait {
-    struct chain_link by_key, by_conn;
+struct key_waiter {
+    struct hashtable_link by_key, by_conn;
     struct conn *conn;
     uint64_t since; /* The revision of the last look. */
     uint64_t deadline_ms;
@@ -21,28 +21,28 @@ struct keywait {
 
 /* ---- The tables ---- */
 
-static struct keywait *of_key(struct chain_link *link)
+static struct key_waiter *of_key(struct hashtable_link *link)
 {
-    return chain_entry(link, struct keywait, by_key);
+    return hashtable_entry(link, struct key_waiter, by_key);
 }
 
-static void unlink_wait(struct keywaits *k, struct keywait *x)
+static void unlink_wait(struct key_waiters *k, struct key_waiter *x)
 {
-    chains_remove(&k->by_key, &x->by_key);
-    chains_remove(&k->by_conn, &x->by_conn);
+    hashtable_remove(&k->by_key, &x->by_key);
+    hashtable_remove(&k->by_conn, &x->by_conn);
 }
 
-static struct keywait *find_conn(const struct keywaits *k, const struct conn *conn)
+static struct key_waiter *find_conn(const struct key_waiters *k, const struct conn *conn)
 {
-    struct chain_link *x = chains_first(&k->by_conn, hash_of_pointer(conn));
-    while (x != NULL && chain_entry(x, struct keywait, by_conn)->conn != conn)
-        x = chains_next(x);
-    return chain_entry(x, struct keywait, by_conn);
+    struct hashtable_link *x = hashtable_first(&k->by_conn, hash_of_pointer(conn));
+    while (x != NULL && hashtable_entry(x, struct key_waiter, by_conn)->conn != conn)
+        x = hashtable_next(x);
+    return hashtable_entry(x, struct key_waiter, by_conn);
 }
 
 /* ---- How a wait ends ---- */
 
-static void fail(struct keywaits *k, struct keywait *x, enum request_failure why)
+static void fail(struct key_waiters *k, struct key_waiter *x, enum request_failure why)
 {
     unlink_wait(k, x);
     conn_fail(x->conn, why);
@@ -50,7 +50,7 @@ static void fail(struct keywaits *k, struct keywait *x, enum request_failure why
     free(x);
 }
 
-static void answer(struct keywaits *k, struct keywait *x)
+static void answer(struct key_waiters *k, struct key_waiter *x)
 {
     unlink_wait(k, x);
     conn_answer(x->conn, k->out.base, k->out.len);
@@ -58,7 +58,7 @@ static void answer(struct keywaits *k, struct keywait *x)
     free(x);
 }
 
-static void answer_nil(struct keywaits *k, struct keywait *x)
+static void answer_nil(struct key_waiters *k, struct key_waiter *x)
 {
     k->out.len = 0;
     outcome_nil(&k->out);
@@ -69,7 +69,7 @@ static void answer_nil(struct keywaits *k, struct keywait *x)
 }
 
 /* Ask our own state; an answer that is not LATER is the answer. */
-static void look(struct keywaits *k, struct keywait *x)
+static void look(struct key_waiters *k, struct key_waiter *x)
 {
     struct outcome o;
     size_t used;
@@ -84,43 +84,43 @@ static void look(struct keywaits *k, struct keywait *x)
         answer(k, x);
 }
 
-static bool concerns(const struct keywait *x, const struct feed_item *item)
+static bool concerns(const struct key_waiter *x, const struct feed_item *item)
 {
     return x->since < item->revision && x->database == item->database && x->key.len == item->key.len &&
            (item->key.len == 0 || memcmp(x->key.base, item->key.base, item->key.len) == 0);
 }
 
-void keywaits_changed(struct keywaits *k, const struct feed_item *item)
+void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
 {
     if (k->by_key.n == 0)
         return;
     if (item->kind == FEED_CLEARED) {
-        keywaits_recheck(k);
+        key_waiters_recheck(k);
         return;
     }
-    for (struct chain_link *x = chains_first(&k->by_key, hash_of(item->key)), *next; x != NULL; x = next) {
-        next = chains_next(x);
+    for (struct hashtable_link *x = hashtable_first(&k->by_key, hash_of(item->key)), *next; x != NULL; x = next) {
+        next = hashtable_next(x);
         if (concerns(of_key(x), item))
             look(k, of_key(x));
     }
 }
 
-static void each(struct keywaits *k, void (*visit)(struct keywaits *k, struct keywait *x))
+static void each(struct key_waiters *k, void (*visit)(struct key_waiters *k, struct key_waiter *x))
 {
     for (size_t i = 0; i < k->by_key.cap; i++)
-        for (struct chain_link *x = k->by_key.list[i], *next; x != NULL; x = next) {
+        for (struct hashtable_link *x = k->by_key.list[i], *next; x != NULL; x = next) {
             next = x->next;
             visit(k, of_key(x));
         }
 }
 
-static void look_if_newer(struct keywaits *k, struct keywait *x)
+static void look_if_newer(struct key_waiters *k, struct key_waiter *x)
 {
     if (store_revision(k->store) > x->since)
         look(k, x);
 }
 
-void keywaits_recheck(struct keywaits *k)
+void key_waiters_recheck(struct key_waiters *k)
 {
     each(k, look_if_newer);
 }
@@ -128,7 +128,7 @@ void keywaits_recheck(struct keywaits *k)
 /* ---- Beginning ---- */
 
 /* The key stands first among the arguments of the encoded question. */
-static bool find_key(struct keywait *x)
+static bool find_key(struct key_waiter *x)
 {
     struct command c = {0};
     size_t used;
@@ -141,18 +141,19 @@ static bool find_key(struct keywait *x)
     return found;
 }
 
-static struct keywait *wait_new(struct keywaits *k, struct conn *conn, const struct outcome *later, uint64_t now_ms)
+static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, const struct outcome *later,
+                                   uint64_t now_ms)
 {
-    if (!chains_reserve(&k->by_key) || !chains_reserve(&k->by_conn))
+    if (!hashtable_reserve(&k->by_key) || !hashtable_reserve(&k->by_conn))
         return NULL;
-    struct keywait *x = malloc(sizeof *x + later->len);
+    struct key_waiter *x = malloc(sizeof *x + later->len);
     if (x == NULL)
         return NULL;
     uint64_t left_ms = later->session;
-    *x = (struct keywait){.conn = conn,
-                          .since = (uint64_t)later->n,
-                          .deadline_ms = left_ms > UINT64_MAX - now_ms ? UINT64_MAX : now_ms + left_ms,
-                          .len = later->len};
+    *x = (struct key_waiter){.conn = conn,
+                             .since = (uint64_t)later->n,
+                             .deadline_ms = left_ms > UINT64_MAX - now_ms ? UINT64_MAX : now_ms + left_ms,
+                             .len = later->len};
     memcpy(x->question, later->bytes, later->len);
     if (find_key(x))
         return x;
@@ -160,16 +161,16 @@ static struct keywait *wait_new(struct keywaits *k, struct conn *conn, const str
     return NULL;
 }
 
-void keywaits_add(struct keywaits *k, struct conn *conn, const struct outcome *later, uint64_t now_ms)
+void key_waiters_add(struct key_waiters *k, struct conn *conn, const struct outcome *later, uint64_t now_ms)
 {
-    struct keywait *x = k->ended || !conn_waits(conn) ? NULL : wait_new(k, conn, later, now_ms);
+    struct key_waiter *x = k->ended || !conn_waits(conn) ? NULL : wait_new(k, conn, later, now_ms);
     if (x == NULL) {
         conn_fail(conn, k->ended ? REQUEST_UNBLOCKED : REQUEST_UNKNOWN);
         conn_unref(conn);
         return;
     }
-    chains_add(&k->by_key, &x->by_key, hash_of(x->key));
-    chains_add(&k->by_conn, &x->by_conn, hash_of_pointer(conn));
+    hashtable_add(&k->by_key, &x->by_key, hash_of(x->key));
+    hashtable_add(&k->by_conn, &x->by_conn, hash_of_pointer(conn));
     if (x->deadline_ms < k->next_deadline_ms)
         k->next_deadline_ms = x->deadline_ms;
     look_if_newer(k, x); /* The key may have changed here between the leader's look and now. */
@@ -177,19 +178,19 @@ void keywaits_add(struct keywaits *k, struct conn *conn, const struct outcome *l
 
 /* ---- The others ---- */
 
-uint64_t keywaits_next_ms(const struct keywaits *k)
+uint64_t key_waiters_next_ms(const struct key_waiters *k)
 {
     return k->by_key.n == 0 ? UINT64_MAX : k->next_deadline_ms;
 }
 
-void keywaits_expire(struct keywaits *k, uint64_t now_ms)
+void key_waiters_expire(struct key_waiters *k, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
     if (now_ms < k->next_deadline_ms)
         return;
     for (size_t i = 0; i < k->by_key.cap; i++)
-        for (struct chain_link *link = k->by_key.list[i], *next; link != NULL; link = next) {
-            struct keywait *x = of_key(link);
+        for (struct hashtable_link *link = k->by_key.list[i], *next; link != NULL; link = next) {
+            struct key_waiter *x = of_key(link);
             next = link->next;
             if (x->deadline_ms <= now_ms)
                 answer_nil(k, x);
@@ -199,16 +200,16 @@ void keywaits_expire(struct keywaits *k, uint64_t now_ms)
     k->next_deadline_ms = next_ms;
 }
 
-void keywaits_gone(struct keywaits *k, struct conn *conn)
+void key_waiters_gone(struct key_waiters *k, struct conn *conn)
 {
-    struct keywait *x = find_conn(k, conn);
+    struct key_waiter *x = find_conn(k, conn);
     if (x != NULL)
         fail(k, x, REQUEST_UNBLOCKED); /* Nobody hears it, but the connection counts its answers. */
 }
 
-bool keywaits_unblock(struct keywaits *k, struct conn *conn, bool with_error)
+bool key_waiters_unblock(struct key_waiters *k, struct conn *conn, bool with_error)
 {
-    struct keywait *x = find_conn(k, conn);
+    struct key_waiter *x = find_conn(k, conn);
     if (x != NULL && with_error)
         fail(k, x, REQUEST_UNBLOCKED_BY_CLIENT);
     else if (x != NULL)
@@ -216,27 +217,27 @@ bool keywaits_unblock(struct keywaits *k, struct conn *conn, bool with_error)
     return x != NULL;
 }
 
-static void end(struct keywaits *k, struct keywait *x)
+static void end(struct key_waiters *k, struct key_waiter *x)
 {
     fail(k, x, REQUEST_UNBLOCKED);
 }
 
-void keywaits_end(struct keywaits *k)
+void key_waiters_end(struct key_waiters *k)
 {
     k->ended = true;
     each(k, end);
 }
 
-void keywaits_init(struct keywaits *k, struct store *store)
+void key_waiters_init(struct key_waiters *k, struct store *store)
 {
-    *k = (struct keywaits){.store = store, .next_deadline_ms = UINT64_MAX};
+    *k = (struct key_waiters){.store = store, .next_deadline_ms = UINT64_MAX};
 }
 
-void keywaits_release(struct keywaits *k)
+void key_waiters_release(struct key_waiters *k)
 {
-    keywaits_end(k);
-    chains_release(&k->by_key);
-    chains_release(&k->by_conn);
+    key_waiters_end(k);
+    hashtable_release(&k->by_key);
+    hashtable_release(&k->by_conn);
     outcome_buf_release(&k->out);
-    *k = (struct keywaits){0};
+    *k = (struct key_waiters){0};
 }

@@ -17,7 +17,7 @@ void listeners_init(struct listeners *l, struct store *store)
 {
     *l = (struct listeners){
         .store = store, .feed = {.receivers = receivers, .ctx = l}, .pubsub = {.changed = audience_changed, .ctx = l}};
-    keywaits_init(&l->keywaits, store);
+    key_waiters_init(&l->key_waiters, store);
 }
 
 void listeners_keep(struct listeners *l, size_t bytes)
@@ -28,7 +28,7 @@ void listeners_keep(struct listeners *l, size_t bytes)
 void listeners_release(struct listeners *l)
 {
     history_release(&l->history);
-    keywaits_release(&l->keywaits);
+    key_waiters_release(&l->key_waiters);
     pubsub_release(&l->pubsub);
     audience_release(&l->audience);
     feed_release(&l->feed);
@@ -36,7 +36,7 @@ void listeners_release(struct listeners *l)
 
 void listeners_begin(struct listeners *l)
 {
-    bool listens = pubsub_listens(&l->pubsub) || l->keywaits.by_key.n > 0 || history_on(&l->history) ||
+    bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_key.n > 0 || history_on(&l->history) ||
                    audience_is_there(&l->audience);
     feed_clear(&l->feed);
     store_feed(l->store, listens ? &l->feed : NULL);
@@ -50,7 +50,7 @@ static void hand_out(struct listeners *l, const struct feed_item *item)
         pubsub_change(&l->pubsub, item);
     if (item->kind == FEED_MESSAGE || item->kind == FEED_TOLD)
         return;
-    keywaits_changed(&l->keywaits, item);
+    key_waiters_changed(&l->key_waiters, item);
     if (history_on(&l->history))
         history_add(&l->history, item);
 }
@@ -58,7 +58,7 @@ static void hand_out(struct listeners *l, const struct feed_item *item)
 void listeners_recheck(struct listeners *l)
 {
     history_reset(&l->history, store_revision(l->store));
-    keywaits_recheck(&l->keywaits);
+    key_waiters_recheck(&l->key_waiters);
 }
 
 void listeners_end(struct listeners *l)

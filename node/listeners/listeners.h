@@ -12,7 +12,7 @@ struct listeners {
     struct feed feed;
     struct pubsub pubsub;
     struct audience audience; /* At the other nodes. */
-    struct keywaits keywaits;
+    struct key_waiters key_waiters;
     struct history history;
 };
 

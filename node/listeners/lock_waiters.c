@@ -11,7 +11,7 @@
 #include <string.h>
 
 struct waiting {
-    struct chain_link by_token, by_conn;
+    struct hashtable_link by_token, by_conn;
     struct conn *conn;
     uint64_t token, session, deadline_ms;
     bool kept;
@@ -33,31 +33,31 @@ static struct bytes name_of(const struct waiting *x)
 
 /* ---- The tables ---- */
 
-static struct waiting *of_token(struct chain_link *link)
+static struct waiting *of_token(struct hashtable_link *link)
 {
-    return chain_entry(link, struct waiting, by_token);
+    return hashtable_entry(link, struct waiting, by_token);
 }
 
-static struct waiting *find_token(const struct waiters *w, uint64_t token)
+static struct waiting *find_token(const struct lock_waiters *w, uint64_t token)
 {
-    struct chain_link *x = chains_first(&w->by_token, hash_of_number(token));
+    struct hashtable_link *x = hashtable_first(&w->by_token, hash_of_number(token));
     while (x != NULL && of_token(x)->token != token)
-        x = chains_next(x);
+        x = hashtable_next(x);
     return of_token(x);
 }
 
-static struct waiting *find_conn(const struct waiters *w, const struct conn *conn)
+static struct waiting *find_conn(const struct lock_waiters *w, const struct conn *conn)
 {
-    struct chain_link *x = chains_first(&w->by_conn, hash_of_pointer(conn));
-    while (x != NULL && chain_entry(x, struct waiting, by_conn)->conn != conn)
-        x = chains_next(x);
-    return chain_entry(x, struct waiting, by_conn);
+    struct hashtable_link *x = hashtable_first(&w->by_conn, hash_of_pointer(conn));
+    while (x != NULL && hashtable_entry(x, struct waiting, by_conn)->conn != conn)
+        x = hashtable_next(x);
+    return hashtable_entry(x, struct waiting, by_conn);
 }
 
-static void unlink_waiting(struct waiters *w, struct waiting *x)
+static void unlink_waiting(struct lock_waiters *w, struct waiting *x)
 {
-    chains_remove(&w->by_token, &x->by_token);
-    chains_remove(&w->by_conn, &x->by_conn);
+    hashtable_remove(&w->by_token, &x->by_token);
+    hashtable_remove(&w->by_conn, &x->by_conn);
 }
 
 /* ---- How a wait ends ---- */
@@ -105,19 +105,19 @@ static void fail(struct conn *conn, enum request_failure why)
     conn_unref(conn);
 }
 
-static void leave(struct waiters *w, const struct waiting *x)
+static void leave(struct lock_waiters *w, const struct waiting *x)
 {
     if (!x->kept)
         w->leave(w->ctx, name_of(x), x->session, x->token);
 }
 
-static void stray(struct waiters *w, const struct waiting *x)
+static void stray(struct lock_waiters *w, const struct waiting *x)
 {
     if (x->kept && !x->again)
         strays_add(&w->strays, name_of(x), x->session, x->token);
 }
 
-static void end_wait(struct waiters *w, const struct waiting *x, enum store_event_kind why)
+static void end_wait(struct lock_waiters *w, const struct waiting *x, enum store_event_kind why)
 {
     switch (why) {
     case STORE_LOCK_GRANTED:
@@ -143,14 +143,15 @@ static void end_wait(struct waiters *w, const struct waiting *x, enum store_even
     }
 }
 
-static void note_again(const struct waiters *w, uint64_t token)
+static void note_again(const struct lock_waiters *w, uint64_t token)
 {
-    for (struct chain_link *x = chains_first(&w->by_token, hash_of_number(token)); x != NULL; x = chains_next(x))
+    for (struct hashtable_link *x = hashtable_first(&w->by_token, hash_of_number(token)); x != NULL;
+         x = hashtable_next(x))
         of_token(x)->again |= of_token(x)->token == token;
 }
 
 /* More than one waits only where a client has asked again, through ONCE, for what it still waits for. */
-void waiters_changed(struct waiters *w, const struct store_event *event)
+void lock_waiters_changed(struct lock_waiters *w, const struct store_event *event)
 {
     struct waiting *x;
     if (event->kind == STORE_ASKED_AGAIN) {
@@ -164,7 +165,7 @@ void waiters_changed(struct waiters *w, const struct store_event *event)
     }
 }
 
-void waiters_gone(struct waiters *w, struct conn *conn)
+void lock_waiters_gone(struct lock_waiters *w, struct conn *conn)
 {
     struct waiting *x = find_conn(w, conn);
     if (x == NULL)
@@ -176,7 +177,7 @@ void waiters_gone(struct waiters *w, struct conn *conn)
     free(x);
 }
 
-bool waiters_unblock(struct waiters *w, struct conn *conn, bool with_error)
+bool lock_waiters_unblock(struct lock_waiters *w, struct conn *conn, bool with_error)
 {
     struct waiting *x = find_conn(w, conn);
     if (x == NULL)
@@ -193,9 +194,9 @@ bool waiters_unblock(struct waiters *w, struct conn *conn, bool with_error)
 
 /* ---- Beginning ---- */
 
-static bool wait_on(struct waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+static bool wait_on(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
 {
-    if (!chains_reserve(&w->by_token) || !chains_reserve(&w->by_conn))
+    if (!hashtable_reserve(&w->by_token) || !hashtable_reserve(&w->by_conn))
         return false;
     struct waiting *x = malloc(sizeof *x + later->len);
     if (x == NULL)
@@ -209,8 +210,8 @@ static bool wait_on(struct waiters *w, struct conn *conn, const struct outcome *
                           .name_len = later->len};
     if (later->len > 0)
         memcpy(x->name, later->bytes, later->len);
-    chains_add(&w->by_token, &x->by_token, hash_of_number(x->token));
-    chains_add(&w->by_conn, &x->by_conn, hash_of_pointer(conn));
+    hashtable_add(&w->by_token, &x->by_token, hash_of_number(x->token));
+    hashtable_add(&w->by_conn, &x->by_conn, hash_of_pointer(conn));
     if (deadline_ms < w->next_deadline_ms)
         w->next_deadline_ms = deadline_ms;
     return true;
@@ -221,7 +222,7 @@ static uint64_t plus(uint64_t a, uint64_t b)
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
-static void leave_later(struct waiters *w, const struct outcome *later)
+static void leave_later(struct lock_waiters *w, const struct outcome *later)
 {
     struct bytes name = {.base = (const uint8_t *)later->bytes, .len = later->len};
     if (!later->kept)
@@ -229,7 +230,7 @@ static void leave_later(struct waiters *w, const struct outcome *later)
 }
 
 /* session: 0 where no session remembers the request. */
-static int standing_now(const struct waiters *w, struct bytes name, uint64_t token, uint64_t session,
+static int standing_now(const struct lock_waiters *w, struct bytes name, uint64_t token, uint64_t session,
                         enum store_standing *ret, uint64_t *ret_left_ms)
 {
     if (waits_for_list(name.len))
@@ -239,7 +240,7 @@ static int standing_now(const struct waiters *w, struct bytes name, uint64_t tok
 
 /* It waits no more: it holds the lock, or there is something to be taken; or it was in vain; or it has been answered
  * on another connection, and only the session knows what: its client must ask once more. */
-static void end_decided(struct waiters *w, struct conn *conn, size_t name_len, uint64_t token,
+static void end_decided(struct lock_waiters *w, struct conn *conn, size_t name_len, uint64_t token,
                         enum store_standing standing)
 {
     if (standing == STORE_ANSWERED)
@@ -252,7 +253,7 @@ static void end_decided(struct waiters *w, struct conn *conn, size_t name_len, u
         answer_number(conn, token);
 }
 
-void waiters_add(struct waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
 {
     enum store_standing standing = STORE_GONE;
     uint64_t left_ms = 0;
@@ -277,12 +278,12 @@ void waiters_add(struct waiters *w, struct conn *conn, const struct outcome *lat
 /* ---- All of them ---- */
 
 /* Take out the first waiting that `is_over` says; NULL when there is none any more. `chain` remembers where it was. */
-static struct waiting *take_first(struct waiters *w, size_t *chain,
-                                  bool (*is_over)(const struct waiters *w, const struct waiting *x, uint64_t now_ms),
-                                  uint64_t now_ms)
+static struct waiting *
+take_first(struct lock_waiters *w, size_t *chain,
+           bool (*is_over)(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms), uint64_t now_ms)
 {
     for (; *chain < w->by_token.cap; ++*chain)
-        for (struct chain_link *x = w->by_token.list[*chain]; x != NULL; x = x->next)
+        for (struct hashtable_link *x = w->by_token.list[*chain]; x != NULL; x = x->next)
             if (is_over(w, of_token(x), now_ms)) {
                 unlink_waiting(w, of_token(x));
                 return of_token(x);
@@ -290,13 +291,13 @@ static struct waiting *take_first(struct waiters *w, size_t *chain,
     return NULL;
 }
 
-static bool is_late(const struct waiters *w, const struct waiting *x, uint64_t now_ms)
+static bool is_late(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms)
 {
     (void)w;
     return x->deadline_ms <= now_ms;
 }
 
-static bool is_any(const struct waiters *w, const struct waiting *x, uint64_t now_ms)
+static bool is_any(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms)
 {
     (void)w;
     (void)x;
@@ -304,7 +305,7 @@ static bool is_any(const struct waiters *w, const struct waiting *x, uint64_t no
     return true;
 }
 
-static enum store_standing standing_of(const struct waiters *w, const struct waiting *x)
+static enum store_standing standing_of(const struct lock_waiters *w, const struct waiting *x)
 {
     enum store_standing standing = STORE_WAITING;
     uint64_t left_ms;
@@ -312,23 +313,23 @@ static enum store_standing standing_of(const struct waiters *w, const struct wai
     return standing;
 }
 
-static bool is_decided(const struct waiters *w, const struct waiting *x, uint64_t now_ms)
+static bool is_decided(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms)
 {
     (void)now_ms;
     return standing_of(w, x) != STORE_WAITING;
 }
 
-void waiters_recheck(struct waiters *w)
+void lock_waiters_recheck(struct lock_waiters *w)
 {
     size_t chain = 0;
     for (struct waiting *x; (x = take_first(w, &chain, is_decided, 0)) != NULL; free(x))
         end_decided(w, x->conn, x->name_len, x->token, standing_of(w, x));
     for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
-        for (struct chain_link *x = w->by_token.list[i]; x != NULL; x = x->next)
+        for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
             of_token(x)->again = true;
 }
 
-void waiters_expire(struct waiters *w, uint64_t now_ms)
+void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms)
 {
     size_t chain = 0;
     strays_expire(&w->strays, now_ms, w->stray, w->ctx);
@@ -340,12 +341,12 @@ void waiters_expire(struct waiters *w, uint64_t now_ms)
     }
     w->next_deadline_ms = UINT64_MAX;
     for (size_t i = 0; i < w->by_token.cap; i++)
-        for (struct chain_link *x = w->by_token.list[i]; x != NULL; x = x->next)
+        for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
             if (of_token(x)->deadline_ms < w->next_deadline_ms)
                 w->next_deadline_ms = of_token(x)->deadline_ms;
 }
 
-void waiters_end(struct waiters *w)
+void lock_waiters_end(struct lock_waiters *w)
 {
     size_t chain = 0;
     w->ended = true;
@@ -355,22 +356,22 @@ void waiters_end(struct waiters *w)
     }
 }
 
-void waiters_init(struct waiters *w, struct store *store, const struct waiters *with)
+void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct lock_waiters *with)
 {
-    *w = (struct waiters){.store = store,
-                          .leave = with->leave,
-                          .take = with->take,
-                          .stray = with->stray,
-                          .ctx = with->ctx,
-                          .strays = {.store = store},
-                          .next_deadline_ms = UINT64_MAX};
+    *w = (struct lock_waiters){.store = store,
+                               .leave = with->leave,
+                               .take = with->take,
+                               .stray = with->stray,
+                               .ctx = with->ctx,
+                               .strays = {.store = store},
+                               .next_deadline_ms = UINT64_MAX};
 }
 
-void waiters_release(struct waiters *w)
+void lock_waiters_release(struct lock_waiters *w)
 {
-    waiters_end(w);
+    lock_waiters_end(w);
     strays_release(&w->strays);
-    chains_release(&w->by_token);
-    chains_release(&w->by_conn);
-    *w = (struct waiters){0};
+    hashtable_release(&w->by_token);
+    hashtable_release(&w->by_conn);
+    *w = (struct lock_waiters){0};
 }

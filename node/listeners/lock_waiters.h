@@ -8,9 +8,9 @@
 #include "node/listeners/strays.h"
 #include "store/store.h"
 
-#define WAITERS_TAKE_MS 5000 /* How long taking an offer may take: as long as it stands. */
+#define LOCK_WAITERS_TAKE_MS 5000 /* How long taking an offer may take: as long as it stands. */
 
-struct waiters {
+struct lock_waiters {
     struct store *store;
     /* Propose that a request leaves the queue of a lock; with an empty name, that it waits for a list no more. name
      * lives for the call. */
@@ -22,28 +22,28 @@ struct waiters {
     void (*stray)(void *ctx, struct bytes name, uint64_t session, uint64_t token, uint64_t version);
     void *ctx;
     struct strays strays;
-    struct chains by_token, by_conn; /* As many in each. */
-    uint64_t next_deadline_ms;       /* None of them ends before. */
-    bool ended;                      /* Nobody waits any more. */
+    struct hashtable by_token, by_conn; /* As many in each. */
+    uint64_t next_deadline_ms;          /* None of them ends before. */
+    bool ended;                         /* Nobody waits any more. */
 };
 
 /* `with`: what it proposes; the rest is filled in. */
-void waiters_init(struct waiters *w, struct store *store, const struct waiters *with);
+void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct lock_waiters *with);
 /* Those that are left end. */
-void waiters_release(struct waiters *w);
+void lock_waiters_release(struct lock_waiters *w);
 
 /* The request of conn was applied just now and came to this OUTCOME_LATER: answer it at once if it has been decided
  * meanwhile, else when it is. Takes over the caller's reference. conn NULL: its client was told something else already.
  * deadline_ms: when it fails if the cluster does not decide it in its own time, which is added. */
-void waiters_add(struct waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms);
+void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms);
 /* While an entry is applied. */
-void waiters_changed(struct waiters *w, const struct store_event *event);
+void lock_waiters_changed(struct lock_waiters *w, const struct store_event *event);
 /* The state has jumped ahead, and events were missed. */
-void waiters_recheck(struct waiters *w);
-void waiters_expire(struct waiters *w, uint64_t now_ms);
+void lock_waiters_recheck(struct lock_waiters *w);
+void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms);
 /* The connection is closed. */
-void waiters_gone(struct waiters *w, struct conn *conn);
+void lock_waiters_gone(struct lock_waiters *w, struct conn *conn);
 /* Answer its wait now, as if its time were over or with a failure. False when it does not wait. */
-bool waiters_unblock(struct waiters *w, struct conn *conn, bool with_error);
+bool lock_waiters_unblock(struct lock_waiters *w, struct conn *conn, bool with_error);
 /* The node stops: all waits end with REQUEST_UNBLOCKED, those that would begin from now on, too. */
-void waiters_end(struct waiters *w);
+void lock_waiters_end(struct lock_waiters *w);

@@ -15,7 +15,7 @@
 #define KEYEVENT "__keyevent@"
 
 struct topic {
-    struct chain_link by_name;
+    struct hashtable_link by_name;
     struct subscription *first;
     uint32_t n;
     bool pattern;
@@ -32,9 +32,9 @@ struct subscription {
 
 /* ---- Topics ---- */
 
-static struct topic *topic_of(struct chain_link *link)
+static struct topic *topic_of(struct hashtable_link *link)
 {
-    return chain_entry(link, struct topic, by_name);
+    return hashtable_entry(link, struct topic, by_name);
 }
 
 static struct bytes name_of(const struct topic *x)
@@ -47,17 +47,17 @@ static bool has_name(const struct topic *x, struct bytes name)
     return x->len == name.len && (name.len == 0 || memcmp(x->name, name.base, name.len) == 0);
 }
 
-static struct topic *find(const struct chains *t, struct bytes name)
+static struct topic *find(const struct hashtable *t, struct bytes name)
 {
-    struct chain_link *x = chains_first(t, hash_of(name));
+    struct hashtable_link *x = hashtable_first(t, hash_of(name));
     while (x != NULL && !has_name(topic_of(x), name))
-        x = chains_next(x);
+        x = hashtable_next(x);
     return topic_of(x);
 }
 
-static struct topic *topic_new(struct chains *t, bool pattern, struct bytes name)
+static struct topic *topic_new(struct hashtable *t, bool pattern, struct bytes name)
 {
-    if (!chains_reserve(t))
+    if (!hashtable_reserve(t))
         return NULL;
     struct topic *x = malloc(sizeof *x + name.len);
     if (x == NULL)
@@ -65,25 +65,25 @@ static struct topic *topic_new(struct chains *t, bool pattern, struct bytes name
     *x = (struct topic){.pattern = pattern, .len = name.len};
     if (name.len > 0)
         memcpy(x->name, name.base, name.len);
-    chains_add(t, &x->by_name, hash_of(name));
+    hashtable_add(t, &x->by_name, hash_of(name));
     return x;
 }
 
-static void topic_free(struct chains *t, struct topic *x)
+static void topic_free(struct hashtable *t, struct topic *x)
 {
-    chains_remove(t, &x->by_name);
+    hashtable_remove(t, &x->by_name);
     free(x);
 }
 
-static struct chains *table_of(struct pubsub *p, bool pattern)
+static struct hashtable *table_of(struct pubsub *p, bool pattern)
 {
     return pattern ? &p->patterns : &p->channels;
 }
 
-static void sweep(struct chains *t)
+static void sweep(struct hashtable *t)
 {
     for (size_t i = 0; i < t->cap; i++)
-        for (struct chain_link *x = t->list[i], *next; x != NULL; x = next) {
+        for (struct hashtable_link *x = t->list[i], *next; x != NULL; x = next) {
             next = x->next;
             if (topic_of(x)->first == NULL)
                 topic_free(t, topic_of(x));
@@ -159,7 +159,7 @@ static void end_subscription(struct pubsub *p, struct subscriptions *of, struct 
 int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, bool pattern, struct bytes name,
                      struct log_place since)
 {
-    struct chains *t = table_of(p, pattern);
+    struct hashtable *t = table_of(p, pattern);
     struct topic *topic = find(t, name);
     if (topic != NULL && find_own(of, topic) != NULL)
         return 0;
@@ -210,8 +210,8 @@ void pubsub_release(struct pubsub *p)
     sweep(&p->channels);
     sweep(&p->patterns);
     assert(p->channels.n == 0 && p->patterns.n == 0);
-    chains_release(&p->channels);
-    chains_release(&p->patterns);
+    hashtable_release(&p->channels);
+    hashtable_release(&p->patterns);
     *p = (struct pubsub){0};
 }
 
@@ -241,7 +241,7 @@ uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel)
 {
     uint32_t n = pubsub_n_listeners(p, false, channel);
     for (size_t i = 0; i < p->patterns.cap; i++)
-        for (struct chain_link *x = p->patterns.list[i]; x != NULL; x = x->next)
+        for (struct hashtable_link *x = p->patterns.list[i]; x != NULL; x = x->next)
             n += matches(topic_of(x), channel) ? listeners_of(topic_of(x)) : 0;
     return n;
 }
@@ -249,10 +249,10 @@ uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel)
 void pubsub_each_topic(const struct pubsub *p, void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n),
                        void *ctx)
 {
-    const struct chains *const both[] = {&p->channels, &p->patterns};
+    const struct hashtable *const both[] = {&p->channels, &p->patterns};
     for (size_t k = 0; k < 2; k++)
         for (size_t i = 0; i < both[k]->cap; i++)
-            for (struct chain_link *x = both[k]->list[i]; x != NULL; x = x->next)
+            for (struct hashtable_link *x = both[k]->list[i]; x != NULL; x = x->next)
                 if (topic_of(x)->n > 0)
                     each(ctx, k == 1, name_of(topic_of(x)), topic_of(x)->n);
 }
@@ -283,7 +283,7 @@ void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message
     if (topic != NULL)
         tell(p, topic, channel, message);
     for (size_t i = 0; i < p->patterns.cap; i++)
-        for (struct chain_link *x = p->patterns.list[i]; x != NULL; x = x->next)
+        for (struct hashtable_link *x = p->patterns.list[i]; x != NULL; x = x->next)
             if (matches(topic_of(x), channel))
                 tell(p, topic_of(x), channel, message);
     p->is_telling = false;

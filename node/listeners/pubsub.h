@@ -14,8 +14,8 @@ struct log_place {
 };
 
 struct pubsub {
-    struct chains channels, patterns; /* By name. */
-    struct log_place at;              /* Of the entry whose messages are told; 0: they are of the node itself. */
+    struct hashtable channels, patterns; /* By name. */
+    struct log_place at;                 /* Of the entry whose messages are told; 0: they are of the node itself. */
     /* So many listen to this name now; NULL: nobody wants to know. */
     void (*changed)(void *ctx, bool pattern, struct bytes name, uint32_t n);
     void *ctx;

@@ -238,14 +238,14 @@ void node_introduce(const struct node *n, struct frame_greeting *g)
 
 static void hear_of_place(struct node *n)
 {
-    struct changes *changes = &n->cluster.changes;
-    const struct change_answer *a = changes_answer(changes, n->place_ticket);
+    struct member_changes *changes = &n->cluster.member_changes;
+    const struct change_answer *a = member_changes_answer(changes, n->place_ticket);
     if (a == NULL)
         return;
     if (a->code == ANSWER_DONE)
         log_info("other nodes find this one at %s from now on", own_place(n));
     n->is_placed = a->code == ANSWER_DONE || a->code == ANSWER_REFUSED;
-    changes_forget(changes, n->place_ticket);
+    member_changes_forget(changes, n->place_ticket);
     n->place_ticket = 0;
 }
 
@@ -260,7 +260,7 @@ static void compare_places(struct node *n, const char *known, const char *place,
         return;
     if (alone && replica_address_is_here(known)) {
         snprintf(q.address, sizeof q.address, "%s", place);
-        n->place_ticket = changes_ask(&n->cluster.changes, &q, uv_now(n->loop) + PLACE_DEADLINE_MS);
+        n->place_ticket = member_changes_ask(&n->cluster.member_changes, &q, uv_now(n->loop) + PLACE_DEADLINE_MS);
         n->is_placed = false;
     } else if (!replica_address_is_here(place) || replica_address_is_here(known)) {
         log_warning("the other nodes look for this one at %s, and by its settings it is at %s: if it has moved, "

@@ -188,13 +188,13 @@ static void on_due(uv_timer_t *h)
 {
     struct node *n = h->data;
     cluster_expire(&n->cluster);
-    keywaits_expire(&n->cluster.listeners.keywaits, node_now_ms(n));
+    key_waiters_expire(&n->cluster.listeners.key_waiters, node_now_ms(n));
 }
 
 /* Until the next wait for a key is over. */
 static uint64_t next_wait_in_ms(const struct node *n)
 {
-    uint64_t at = keywaits_next_ms(&n->cluster.listeners.keywaits), now = node_now_ms(n);
+    uint64_t at = key_waiters_next_ms(&n->cluster.listeners.key_waiters), now = node_now_ms(n);
     return at == UINT64_MAX ? UINT64_MAX : at > now ? at - now : 0;
 }
 
@@ -356,9 +356,9 @@ static unsigned judge(void *ctx, const struct frame_greeting *g, char why[FRAME_
     struct node *n = ctx;
     unsigned code = replica_judge(n->cluster.replica, g, why);
     if (code != 0)
-        rebuffs_note(&n->rebuffs, g->from, why, uv_now(n->loop));
+        refused_peers_note(&n->refused_peers, g->from, why, uv_now(n->loop));
     else
-        rebuffs_forget(&n->rebuffs, g->from);
+        refused_peers_forget(&n->refused_peers, g->from);
     return code;
 }
 
@@ -515,8 +515,8 @@ int node_open(uv_loop_t *loop, const struct config *config, char error[256], str
         rc = node_check_members(n, error);
     if (rc == 0) {
         node_choose_place(n);
-        n->cluster.changes.is_at = node_is_at;
-        n->cluster.changes.is_at_ctx = n;
+        n->cluster.member_changes.is_at = node_is_at;
+        n->cluster.member_changes.is_at_ctx = n;
         rc = open_links(n, error);
     }
     if (rc != 0) {
@@ -623,7 +623,7 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
     n->on_drained = on_drained;
     n->drain_ctx = ctx;
     n->drain_until_ms = uv_now(n->loop) + n->config.request_timeout_ms;
-    waiters_end(&n->cluster.requests.waiters); /* While their leaving can still be proposed. */
+    lock_waiters_end(&n->cluster.requests.lock_waiters); /* While their leaving can still be proposed. */
     log_info("draining: handing over leadership, finishing what is in flight");
     uv_timer_start(&n->housekeeping, on_housekeeping, 0, NODE_TICK_MS); /* Look often from now on. */
 }

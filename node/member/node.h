@@ -104,7 +104,7 @@ bool node_lost_state_file(const struct node *n);
  * applied it, and the rest of the majority that committed it. For WAIT. */
 unsigned node_replicas_at(const struct node *n, uint64_t index);
 /* Changes of membership asked for at this node; the join tokens it has made. */
-struct changes *node_changes(const struct node *n);
+struct member_changes *node_member_changes(const struct node *n);
 /* listeners.h */
 struct listeners;
 struct listeners *node_listeners(struct node *n);
@@ -115,8 +115,8 @@ struct log_place node_log_end(const struct node *n);
 struct marks;
 const struct marks *node_marks(const struct node *n);
 /* refused_peers.h */
-struct rebuffs;
-const struct rebuffs *node_rebuffs(const struct node *n);
+struct refused_peers;
+const struct refused_peers *node_refused_peers(const struct node *n);
 struct tokens *node_tokens(const struct node *n);
 /* Tell the other members of the tokens made here. */
 void node_tell_tokens(struct node *n);

@@ -29,7 +29,7 @@ struct node {
     uint64_t place_ticket;                     /* and is being changed. */
     bool joined;                               /* Not one of the first members: `join` says who it is. */
     struct join join;
-    struct rebuffs rebuffs;
+    struct refused_peers refused_peers;
 
     uv_prepare_t prepare;
     uv_check_t check;

@@ -2,26 +2,26 @@
 #include "node/member/refused_peers.h"
 #include <stdio.h>
 
-static struct rebuff *place_of(struct rebuffs *r, uint64_t id)
+static struct refused_peer *place_of(struct refused_peers *r, uint64_t id)
 {
-    for (size_t i = 0; i < REBUFFS_MAX; i++)
+    for (size_t i = 0; i < REFUSED_PEERS_MAX; i++)
         if (r->list[i].id == id)
             return &r->list[i];
     return NULL;
 }
 
-static struct rebuff *oldest(struct rebuffs *r)
+static struct refused_peer *oldest(struct refused_peers *r)
 {
-    struct rebuff *found = &r->list[0];
-    for (size_t i = 1; i < REBUFFS_MAX; i++)
+    struct refused_peer *found = &r->list[0];
+    for (size_t i = 1; i < REFUSED_PEERS_MAX; i++)
         if (r->list[i].at_ms < found->at_ms)
             found = &r->list[i];
     return found;
 }
 
-void rebuffs_note(struct rebuffs *r, uint64_t id, const char *why, uint64_t now_ms)
+void refused_peers_note(struct refused_peers *r, uint64_t id, const char *why, uint64_t now_ms)
 {
-    struct rebuff *place = place_of(r, id);
+    struct refused_peer *place = place_of(r, id);
     if (place == NULL)
         place = place_of(r, 0);
     if (place == NULL)
@@ -31,9 +31,9 @@ void rebuffs_note(struct rebuffs *r, uint64_t id, const char *why, uint64_t now_
     snprintf(place->why, sizeof place->why, "%s", why);
 }
 
-void rebuffs_forget(struct rebuffs *r, uint64_t id)
+void refused_peers_forget(struct refused_peers *r, uint64_t id)
 {
-    struct rebuff *place = id != 0 ? place_of(r, id) : NULL;
+    struct refused_peer *place = id != 0 ? place_of(r, id) : NULL;
     if (place != NULL)
-        *place = (struct rebuff){.id = 0};
+        *place = (struct refused_peer){.id = 0};
 }

@@ -4,14 +4,14 @@
 #include "raft/link/frames.h"
 #include <stddef.h>
 
-#define REBUFFS_MAX 8
+#define REFUSED_PEERS_MAX 8
 
-struct rebuffs {
-    struct rebuff {
+struct refused_peers {
+    struct refused_peer {
         uint64_t id, at_ms; /* id 0: a free place. */
         char why[FRAME_GREETING_TEXT_MAX];
-    } list[REBUFFS_MAX];
+    } list[REFUSED_PEERS_MAX];
 };
 
-void rebuffs_note(struct rebuffs *r, uint64_t id, const char *why, uint64_t now_ms);
-void rebuffs_forget(struct rebuffs *r, uint64_t id);
+void refused_peers_note(struct refused_peers *r, uint64_t id, const char *why, uint64_t now_ms);
+void refused_peers_forget(struct refused_peers *r, uint64_t id);

@@ -20,9 +20,9 @@ struct listeners *node_listeners(struct node *n)
     return &n->cluster.listeners;
 }
 
-struct changes *node_changes(const struct node *n)
+struct member_changes *node_member_changes(const struct node *n)
 {
-    return (struct changes *)&n->cluster.changes;
+    return (struct member_changes *)&n->cluster.member_changes;
 }
 
 struct tokens *node_tokens(const struct node *n)
@@ -214,9 +214,9 @@ const struct marks *node_marks(const struct node *n)
     return &n->cluster.marks;
 }
 
-const struct rebuffs *node_rebuffs(const struct node *n)
+const struct refused_peers *node_refused_peers(const struct node *n)
 {
-    return &n->rebuffs;
+    return &n->refused_peers;
 }
 
 unsigned node_replicas_at(const struct node *n, uint64_t index)

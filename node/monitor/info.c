@@ -305,15 +305,15 @@ static void put_members(struct facts *f)
 /* Lines of their own: a reason may hold any character but the line's end. */
 static void put_troubles(struct facts *f)
 {
-    const struct rebuffs *rebuffs = node_rebuffs(server_node(f->server));
+    const struct refused_peers *refused_peers = node_refused_peers(server_node(f->server));
     uint64_t now_ms = uv_now(server_loop(f->server));
     for (size_t i = 0; i < f->node.n_members; i++)
         if (f->node.members[i].trouble[0] != '\0')
             say(f, "unlinked_%" PRIu64 ":%s", f->node.members[i].id, f->node.members[i].trouble);
-    for (size_t i = 0; i < REBUFFS_MAX; i++)
-        if (rebuffs->list[i].id != 0)
-            say(f, "turned_away_%" PRIu64 ":%" PRIu64 ",%s", rebuffs->list[i].id, now_ms - rebuffs->list[i].at_ms,
-                rebuffs->list[i].why);
+    for (size_t i = 0; i < REFUSED_PEERS_MAX; i++)
+        if (refused_peers->list[i].id != 0)
+            say(f, "turned_away_%" PRIu64 ":%" PRIu64 ",%s", refused_peers->list[i].id,
+                now_ms - refused_peers->list[i].at_ms, refused_peers->list[i].why);
 }
 
 static void put_slow(struct facts *f)

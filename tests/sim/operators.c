@@ -151,13 +151,13 @@ static void poll(struct event *e)
     }
     const struct change_answer *answer = NULL;
     if (n->paused_until_us <= world.now_us)
-        answer = changes_answer(&n->cluster.changes, a->ticket);
+        answer = member_changes_answer(&n->cluster.member_changes, a->ticket);
     if (answer == NULL) {
         world_in(POLL_US, -1, poll)->a = e->a;
         return;
     }
     struct change_answer its = *answer;
-    changes_forget(&n->cluster.changes, a->ticket);
+    member_changes_forget(&n->cluster.member_changes, a->ticket);
     ended(a, &its);
 }
 
@@ -182,7 +182,7 @@ static void ask(struct asking *a)
     uint64_t deadline_ms = node_now_us(n) / 1000 + between(CHANCE_OPERATORS, 500, 4000);
     a->life = n->life;
     a->n_lists = members_n();
-    a->ticket = changes_ask(&n->cluster.changes, &a->q, deadline_ms);
+    a->ticket = member_changes_ask(&n->cluster.member_changes, &a->q, deadline_ms);
     checks_node(a->node); /* Before a link goes down and the change looks as if it had been begun without it. */
     if (a->ticket == 0) {
         try_again(a);

@@ -184,7 +184,7 @@ static void choose(struct op *op)
     a->len = a->n = 0;
     op->kind = a->session == 0 ? OPEN : choose_kind();
     op->is_write = true;
-    op->wait_ms = 2 * WAIT_MS_MAX + WAITERS_TAKE_MS;
+    op->wait_ms = 2 * WAIT_MS_MAX + LOCK_WAITERS_TAKE_MS;
     if (percent(CHANCE_CLIENTS, 10))
         op->patience_us = 1000 + below(CHANCE_CLIENTS, 300000);
     if (op->kind == OPEN)

@@ -226,7 +226,7 @@ static void choose(struct op *op)
     op->is_write = w->kind != LENGTH || w->keeps;
     if (!waits(w->kind))
         return;
-    op->wait_ms = w->wait_ms + WAITERS_TAKE_MS;
+    op->wait_ms = w->wait_ms + LOCK_WAITERS_TAKE_MS;
     op->remembered = w->keeps;
     if (percent(CHANCE_CLIENTS, 30))
         op->patience_us = 1000 + below(CHANCE_CLIENTS, 300000);

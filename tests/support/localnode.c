@@ -35,7 +35,7 @@ struct node {
     struct store *store;
     struct localnode_knobs knobs;
     struct queue writes, reads;
-    struct waiters waiters;
+    struct lock_waiters lock_waiters;
     struct listeners listeners;
     uint64_t clock_ms, index, seq;
     uv_idle_t work; /* Active while there is something to answer. */
@@ -126,9 +126,9 @@ void localnode_answer(struct node *n, bool writes)
     struct outcome o;
     bool waits = outcome_next(out.base, out.len, &o) > 0 && o.tag == OUTCOME_LATER;
     if (waits && !writes)
-        keywaits_add(&n->listeners.keywaits, conn_ref(p->conn), &o, uv_now(n->loop));
+        key_waiters_add(&n->listeners.key_waiters, conn_ref(p->conn), &o, uv_now(n->loop));
     else if (waits)
-        waiters_add(&n->waiters, conn_ref(p->conn), &o, uv_now(n->loop) + LOCALNODE_LATE_MS);
+        lock_waiters_add(&n->lock_waiters, conn_ref(p->conn), &o, uv_now(n->loop) + LOCALNODE_LATE_MS);
     else
         conn_answer(p->conn, out.base, out.len);
     outcome_buf_release(&out);
@@ -157,7 +157,7 @@ static void on_work(uv_idle_t *handle)
 static void on_event(void *ctx, const struct store_event *event)
 {
     struct node *n = ctx;
-    waiters_changed(&n->waiters, event);
+    lock_waiters_changed(&n->lock_waiters, event);
 }
 
 static void leave(void *ctx, struct bytes name, uint64_t session, uint64_t token)
@@ -189,18 +189,19 @@ static void leave_as_stray(void *ctx, struct bytes name, uint64_t session, uint6
 
 void requests_gone(struct node *n, struct conn *c)
 {
-    waiters_gone(&n->waiters, c);
-    keywaits_gone(&n->listeners.keywaits, c);
+    lock_waiters_gone(&n->lock_waiters, c);
+    key_waiters_gone(&n->listeners.key_waiters, c);
 }
 
 bool requests_unblock(struct node *n, struct conn *c, bool with_error)
 {
-    return waiters_unblock(&n->waiters, c, with_error) || keywaits_unblock(&n->listeners.keywaits, c, with_error);
+    return lock_waiters_unblock(&n->lock_waiters, c, with_error) ||
+           key_waiters_unblock(&n->listeners.key_waiters, c, with_error);
 }
 
 size_t requests_n_waiting(const struct node *n)
 {
-    return n->waiters.by_token.n + n->listeners.keywaits.by_key.n;
+    return n->lock_waiters.by_token.n + n->listeners.key_waiters.by_key.n;
 }
 
 /* ---- requests.h ---- */
@@ -285,7 +286,7 @@ int requests_read_local(struct node *n, struct conn *c, long at)
     n->reads.gather.len = 0;
     struct outcome o;
     if (outcome_next(out.base, out.len, &o) > 0 && o.tag == OUTCOME_LATER)
-        keywaits_add(&n->listeners.keywaits, conn_ref(c), &o, uv_now(n->loop));
+        key_waiters_add(&n->listeners.key_waiters, conn_ref(c), &o, uv_now(n->loop));
     else
         conn_answer(c, out.base, out.len);
     outcome_buf_release(&out);
@@ -330,8 +331,8 @@ struct node *localnode_open(uv_loop_t *loop, const struct config *config, const 
     n->clock_ms = store_clock_ms(n->store);
     listeners_init(&n->listeners, n->store);
     listeners_keep(&n->listeners, LOCALNODE_HISTORY_BYTES);
-    waiters_init(&n->waiters, n->store,
-                 &(struct waiters){.leave = leave, .take = take, .stray = leave_as_stray, .ctx = n});
+    lock_waiters_init(&n->lock_waiters, n->store,
+                      &(struct lock_waiters){.leave = leave, .take = take, .stray = leave_as_stray, .ctx = n});
     store_on_event(n->store, on_event, n);
     n->knobs = (struct localnode_knobs){.step_ms = 2, .is_leader = true, .leader = config->node_id};
     queue_init(&n->writes);
@@ -352,7 +353,7 @@ void localnode_close(struct node *n)
         localnode_fail(n, true, REQUEST_STOPPING);
     while (n->reads.n > 0)
         localnode_fail(n, false, REQUEST_STOPPING);
-    waiters_release(&n->waiters);
+    lock_waiters_release(&n->lock_waiters);
     listeners_release(&n->listeners);
     command_buf_release(&n->writes.gather);
     command_buf_release(&n->reads.gather);
@@ -478,10 +479,10 @@ struct listeners *node_listeners(struct node *n)
     return &n->listeners;
 }
 
-struct changes *node_changes(const struct node *n)
+struct member_changes *node_member_changes(const struct node *n)
 {
     (void)n;
-    static struct changes none; /* Its replica is NULL: no test here changes members. */
+    static struct member_changes none; /* Its replica is NULL: no test here changes members. */
     return &none;
 }
 
@@ -505,9 +506,9 @@ bool node_lost_state_file(const struct node *n)
     return false;
 }
 
-const struct rebuffs *node_rebuffs(const struct node *n)
+const struct refused_peers *node_refused_peers(const struct node *n)
 {
-    static const struct rebuffs none;
+    static const struct refused_peers none;
     (void)n;
     return &none;
 }

@@ -28,29 +28,29 @@ static void marks_are_the_last_round_indexes(void **state)
     assert_int_equal(hash_at(&m, (uint64_t)MARKS_EVERY * MARKS_KEPT), 0);
 }
 
-static const struct rebuff *rebuff_of(const struct rebuffs *r, uint64_t id)
+static const struct refused_peer *rebuff_of(const struct refused_peers *r, uint64_t id)
 {
-    for (size_t i = 0; i < REBUFFS_MAX; i++)
+    for (size_t i = 0; i < REFUSED_PEERS_MAX; i++)
         if (r->list[i].id == id)
             return &r->list[i];
     return NULL;
 }
 
-static void rebuffs_are_the_last_ones(void **state)
+static void refused_peers_are_the_last_ones(void **state)
 {
-    struct rebuffs r = {0};
+    struct refused_peers r = {0};
     (void)state;
-    for (uint64_t id = 1; id <= REBUFFS_MAX + 2; id++)
-        rebuffs_note(&r, id, "why", 1000 * id);
+    for (uint64_t id = 1; id <= REFUSED_PEERS_MAX + 2; id++)
+        refused_peers_note(&r, id, "why", 1000 * id);
     assert_null(rebuff_of(&r, 1));
     assert_null(rebuff_of(&r, 2));
-    rebuffs_note(&r, 3, "another", 99000);
+    refused_peers_note(&r, 3, "another", 99000);
     assert_string_equal(rebuff_of(&r, 3)->why, "another");
-    rebuffs_note(&r, 99, "new", 99001); /* 4 is the oldest now. */
+    refused_peers_note(&r, 99, "new", 99001); /* 4 is the oldest now. */
     assert_null(rebuff_of(&r, 4));
     assert_non_null(rebuff_of(&r, 3));
-    rebuffs_forget(&r, 3);
-    rebuffs_forget(&r, 12345);
+    refused_peers_forget(&r, 3);
+    refused_peers_forget(&r, 12345);
     assert_null(rebuff_of(&r, 3));
 }
 
@@ -58,7 +58,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(marks_are_the_last_round_indexes),
-        cmocka_unit_test(rebuffs_are_the_last_ones),
+        cmocka_unit_test(refused_peers_are_the_last_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -134,7 +134,7 @@ static uint64_t now(void *ctx)
 
 static int setup(void **state)
 {
-    struct changes *x = test_calloc(1, sizeof *x);
+    struct member_changes *x = test_calloc(1, sizeof *x);
     memset(&it, 0, sizeof it);
     it.leader = SELF;
     it.term = it.last = it.applied = 7;
@@ -143,7 +143,7 @@ static int setup(void **state)
     it.refuse_kind = -1;
     it.why = "because";
     x->now_ms = now;
-    changes_init(x, NULL, SELF, 1);
+    member_changes_init(x, NULL, SELF, 1);
     *state = x;
     return 0;
 }
@@ -155,81 +155,81 @@ static int teardown(void **state)
 }
 
 /* Rounds of reads end at once. */
-static void turn(struct changes *x)
+static void turn(struct member_changes *x)
 {
-    changes_read_ready(x, it.round, true);
-    changes_flush(x);
+    member_changes_read_ready(x, it.round, true);
+    member_changes_flush(x);
 }
 
-static uint64_t ask(struct changes *x, struct change_request q)
+static uint64_t ask(struct member_changes *x, struct change_request q)
 {
-    uint64_t ticket = changes_ask(x, &q, it.now_ms + 5000);
+    uint64_t ticket = member_changes_ask(x, &q, it.now_ms + 5000);
     assert_true(ticket != 0);
     turn(x);
     return ticket;
 }
 
 /* What was proposed is committed and applied, step by step. */
-static const struct change_answer *settle(struct changes *x, uint64_t ticket)
+static const struct change_answer *settle(struct member_changes *x, uint64_t ticket)
 {
     for (int i = 0; i < 10; i++) {
         it.applied = it.last;
-        changes_flush(x);
+        member_changes_flush(x);
     }
-    return changes_answer(x, ticket);
+    return member_changes_answer(x, ticket);
 }
 
 static void an_answer_waits_for_the_commit(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_ADD, .address = "a:1"});
-    changes_flush(x);
-    assert_null(changes_answer(x, ticket));
+    member_changes_flush(x);
+    assert_null(member_changes_answer(x, ticket));
     const struct change_answer *a = settle(x, ticket);
     assert_non_null(a);
     assert_int_equal(a->code, ANSWER_DONE);
     assert_int_equal(a->id, 4);
     assert_int_equal(a->index, 8);
-    changes_forget(x, ticket);
-    assert_null(changes_answer(x, ticket));
+    member_changes_forget(x, ticket);
+    assert_null(member_changes_answer(x, ticket));
     assert_int_equal(x->n_asked + x->n_served, 0);
 }
 
 static void a_leader_that_falls_is_followed_by_the_next(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
     it.leader = 2; /* Before it was committed. */
     it.term++;
     it.ready = false;
-    changes_flush(x);
-    changes_flush(x);
+    member_changes_flush(x);
+    member_changes_flush(x);
     assert_int_equal(it.n_sent, 1);
     assert_int_equal(it.sent[0].to, 2);
     assert_int_equal(it.sent[0].kind, PEER_CHANGE);
     it.leader = 0;
     it.now_ms += 5000;
-    changes_flush(x);
-    assert_int_equal(changes_answer(x, ticket)->code, ANSWER_UNKNOWN);
+    member_changes_flush(x);
+    assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_UNKNOWN);
 }
 
 static void without_a_leader_nothing_was_done(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.leader = 0;
     it.ready = false;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
     it.now_ms += 5000;
-    changes_flush(x);
-    assert_int_equal(changes_answer(x, ticket)->code, ANSWER_NO_LEADER);
+    member_changes_flush(x);
+    assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_NO_LEADER);
     assert_int_equal(it.n_sent, 0);
 }
 
 /* One node's frames, fed to another: done once however often it is sent, and the answer finds back. */
 static void a_request_travels(void **state)
 {
-    struct changes *x = *state, far = {.now_ms = now};
-    changes_init(&far, NULL, 2, 1);
+    struct member_changes *x = *state, far = {.now_ms = now};
+    member_changes_init(&far, NULL, 2, 1);
     it.leader = 9;
     it.ready = false;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_PROMOTE, .id = 3});
@@ -237,20 +237,20 @@ static void a_request_travels(void **state)
     it.leader = SELF;
     it.ready = true;
     for (int k = 0; k < 2; k++)
-        changes_message(&far, SELF, PEER_CHANGE, it.sent[0].bytes, it.sent[0].len);
+        member_changes_message(&far, SELF, PEER_CHANGE, it.sent[0].bytes, it.sent[0].len);
     turn(&far);
     assert_int_equal(it.n_done, 1);
     it.applied = it.last;
-    changes_flush(&far);
+    member_changes_flush(&far);
     assert_int_equal(it.n_sent, 2);
     assert_int_equal(it.sent[1].kind, PEER_CHANGE_ANSWER);
-    changes_message(x, 9, PEER_CHANGE_ANSWER, it.sent[1].bytes, it.sent[1].len);
-    assert_int_equal(changes_answer(x, ticket)->code, ANSWER_DONE);
+    member_changes_message(x, 9, PEER_CHANGE_ANSWER, it.sent[1].bytes, it.sent[1].len);
+    assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_DONE);
 }
 
 static void frames_that_make_no_sense_are_dropped(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.leader = 9;
     it.ready = false;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_ADD, .address = "host:7501"});
@@ -261,40 +261,40 @@ static void frames_that_make_no_sense_are_dropped(void **state)
     for (size_t cut = 0; cut < len; cut++) {
         uint8_t *exact = test_malloc(cut + 1);
         memcpy(exact, bytes, cut);
-        changes_message(x, 3, PEER_CHANGE, exact, cut);
-        changes_message(x, 3, PEER_CHANGE_ANSWER, exact, cut);
+        member_changes_message(x, 3, PEER_CHANGE, exact, cut);
+        member_changes_message(x, 3, PEER_CHANGE_ANSWER, exact, cut);
         test_free(exact);
     }
     bytes[8] = 99; /* The kind. */
-    changes_message(x, 3, PEER_CHANGE, bytes, len);
+    member_changes_message(x, 3, PEER_CHANGE, bytes, len);
     bytes[8] = 1;
     bytes[32] = 255; /* The length of the address. */
-    changes_message(x, 3, PEER_CHANGE, bytes, len);
+    member_changes_message(x, 3, PEER_CHANGE, bytes, len);
     assert_int_equal(it.n_done, 0);
     assert_int_equal(x->n_served, 0);
-    assert_null(changes_answer(x, ticket));
+    assert_null(member_changes_answer(x, ticket));
 }
 
 static void a_refusal_has_its_reason(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.refuse_kind = CHANGE_REMOVE;
     it.refusal = CHANGE_EQUORUM;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
-    assert_int_equal(changes_answer(x, ticket)->code, ANSWER_REFUSED);
-    assert_string_equal(changes_answer(x, ticket)->text, "because");
+    assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_REFUSED);
+    assert_string_equal(member_changes_answer(x, ticket)->text, "because");
     it.refusal = CHANGE_EBUSY;
     ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
-    assert_int_equal(changes_answer(x, ticket)->code, ANSWER_BUSY);
+    assert_int_equal(member_changes_answer(x, ticket)->code, ANSWER_BUSY);
     it.refusal = CHANGE_EHANDOVER;
     ticket = ask(x, (struct change_request){.kind = REQUEST_REMOVE, .id = SELF});
     assert_int_equal(it.n_transfers, 1);
-    assert_null(changes_answer(x, ticket)); /* The next leader will be asked. */
+    assert_null(member_changes_answer(x, ticket)); /* The next leader will be asked. */
 }
 
 static void the_dead_go_first_and_the_living_last(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     struct change_request q = {.kind = REQUEST_REPLACE, .id = 4, .other = 3};
     uint64_t ticket = ask(x, q);
     assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
@@ -312,7 +312,7 @@ static void the_dead_go_first_and_the_living_last(void **state)
 }
 
 /* The request goes to a leader that falls, and then here; `kind` is refused so by what the first has left behind. */
-static uint64_t ask_twice(struct changes *x, struct change_request q)
+static uint64_t ask_twice(struct member_changes *x, struct change_request q)
 {
     it.leader = 2;
     it.ready = false;
@@ -321,7 +321,7 @@ static uint64_t ask_twice(struct changes *x, struct change_request q)
     it.leader = SELF;
     it.term++;
     it.ready = true;
-    changes_flush(x);
+    member_changes_flush(x);
     turn(x);
     return ticket;
 }
@@ -336,7 +336,7 @@ static void have_voters(size_t n)
 /* Whichever node the operator asks: the voter itself, too. */
 static void a_voter_takes_nobodys_place(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     static const uint64_t voters[] = {4, SELF};
     have_voters(3);
     it.refuse_kind = CHANGE_PROMOTE;
@@ -344,7 +344,7 @@ static void a_voter_takes_nobodys_place(void **state)
     for (size_t i = 0; i < 2; i++) {
         uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = voters[i], .other = 3});
         assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
-        assert_non_null(strstr(changes_answer(x, ticket)->text, "remove it"));
+        assert_non_null(strstr(member_changes_answer(x, ticket)->text, "remove it"));
     }
     assert_int_equal(it.n_done, 0);
 }
@@ -352,7 +352,7 @@ static void a_voter_takes_nobodys_place(void **state)
 /* The node that was asked first died with the answer, so the operator asks again. */
 static void half_a_replacement_is_finished(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     have_voters(4);
     it.refuse_kind = CHANGE_PROMOTE;
     it.refusal = CHANGE_EALREADY;
@@ -364,7 +364,7 @@ static void half_a_replacement_is_finished(void **state)
 
 static void who_got_its_vote_from_an_earlier_leader_takes_the_place(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     have_voters(3);
     it.refuse_kind = CHANGE_PROMOTE;
     it.refusal = CHANGE_EALREADY;
@@ -376,49 +376,49 @@ static void who_got_its_vote_from_an_earlier_leader_takes_the_place(void **state
 
 static void who_never_was_there_is_not_replaced(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     static const enum change_request_kind kinds[] = {REQUEST_REPLACE, REQUEST_JOIN};
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         uint64_t ticket = ask(x, (struct change_request){.kind = kinds[i], .id = 4, .other = 9, .address = "d:1"});
         assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
-        assert_string_equal(changes_answer(x, ticket)->text, "there never was a node 9 that could be replaced");
+        assert_string_equal(member_changes_answer(x, ticket)->text, "there never was a node 9 that could be replaced");
     }
     assert_int_equal(it.n_done, 0);
 }
 
 static void what_was_so_before_is_said(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.refuse_kind = CHANGE_PROMOTE;
     it.refusal = CHANGE_EALREADY;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_PROMOTE, .id = 3});
     assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
-    assert_string_equal(changes_answer(x, ticket)->text, "because, so nothing changes");
+    assert_string_equal(member_changes_answer(x, ticket)->text, "because, so nothing changes");
 }
 
 /* Whoever was cut off from the others, and does not know it yet, says nothing of its list. */
 static void who_may_not_lead_any_more_says_nothing(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.refuse_kind = CHANGE_PROMOTE;
     it.refusal = CHANGE_EALREADY;
     struct change_request q = {.kind = REQUEST_PROMOTE, .id = 3};
-    uint64_t ticket = changes_ask(x, &q, it.now_ms + 5000);
-    changes_flush(x);
-    assert_null(changes_answer(x, ticket));
+    uint64_t ticket = member_changes_ask(x, &q, it.now_ms + 5000);
+    member_changes_flush(x);
+    assert_null(member_changes_answer(x, ticket));
     it.leader = 2; /* As it learns now, */
     it.ready = false;
-    changes_read_ready(x, it.round, false);
-    assert_null(changes_answer(x, ticket));
+    member_changes_read_ready(x, it.round, false);
+    assert_null(member_changes_answer(x, ticket));
     assert_int_equal(x->n_served, 0);
     it.now_ms += 1000;
-    changes_flush(x);
+    member_changes_flush(x);
     assert_int_equal(it.n_sent, 1); /* and asks that one. */
 }
 
 static void a_dry_handover_looks_for_who_could_lead(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.n_members = 2;
     it.members[0] = (struct replica_member){.id = 2, .address = "b:1", .voter = true};
     it.members[1] = (struct replica_member){.id = 3, .address = "c:1"};
@@ -431,7 +431,7 @@ static void a_dry_handover_looks_for_who_could_lead(void **state)
 
 static void who_joins_at_the_address_of_a_learner_takes_its_place(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.n_members = 2;
     it.members[0] = (struct replica_member){.id = 2, .address = "b:1", .voter = true};
     it.members[1] = (struct replica_member){.id = 3, .address = "c:1"};
@@ -455,7 +455,7 @@ static void who_joins_at_the_address_of_a_learner_takes_its_place(void **state)
 /* The answer of the first leader may come yet, and must have been true. */
 static void who_was_taken_in_stays_so_when_the_request_comes_again(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.n_members = 1;
     it.members[0] = (struct replica_member){.id = 3, .address = "c:1"};
     it.link_up = true;
@@ -471,7 +471,7 @@ static void who_was_taken_in_stays_so_when_the_request_comes_again(void **state)
 
 static void who_asks_for_an_id_gets_it_when_the_answer_was_lost(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.n_members = 1;
     it.members[0] = (struct replica_member){.id = 3, .address = "c:1"};
     it.link_up = false;
@@ -490,7 +490,7 @@ static void who_asks_for_an_id_gets_it_when_the_answer_was_lost(void **state)
 /* Whoever is to be replaced stays when nobody would come. */
 static void nobody_goes_for_himself(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.n_members = 1;
     it.members[0] = (struct replica_member){.id = 3, .address = "c:1", .voter = true};
     static const enum change_request_kind kinds[] = {REQUEST_REPLACE, REQUEST_JOIN};
@@ -504,7 +504,7 @@ static void nobody_goes_for_himself(void **state)
 /* The only voter can be replaced, by one that gets its vote first. */
 static void a_dry_replacement_counts_on_the_new_voter(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     static const int refusals[] = {CHANGE_ELAST, CHANGE_EQUORUM, CHANGE_EINVAL};
     it.refuse_kind = CHANGE_REMOVE;
     for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
@@ -518,7 +518,7 @@ static void a_dry_replacement_counts_on_the_new_voter(void **state)
 /* The change that is under way may be the one the first leader began. */
 static void who_asks_again_is_not_told_that_nothing_was_done(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.refuse_kind = CHANGE_REMOVE;
     it.refusal = CHANGE_EBUSY;
     uint64_t ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 3});
@@ -530,7 +530,7 @@ static void who_asks_again_is_not_told_that_nothing_was_done(void **state)
 /* Nobody can have removed who never was there, and a dry run has removed nobody. */
 static void who_asks_again_is_not_told_of_what_nobody_did(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     it.refuse_kind = CHANGE_REMOVE;
     it.refusal = CHANGE_ENOENT;
     uint64_t ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REMOVE, .id = 9});
@@ -542,7 +542,7 @@ static void who_asks_again_is_not_told_of_what_nobody_did(void **state)
 
 static void what_stops_half_way_says_what_was_done(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3});
     it.refuse_kind = CHANGE_REMOVE;
     it.refusal = CHANGE_EBUSY; /* Another operator's change came in between. */
@@ -561,13 +561,13 @@ static void what_stops_half_way_says_what_was_done(void **state)
 
 static void there_is_room_for_so_many(void **state)
 {
-    struct changes *x = *state;
+    struct member_changes *x = *state;
     struct change_request q = {.kind = REQUEST_REMOVE, .id = 3};
     it.leader = 0;
     it.ready = false;
-    for (int i = 0; i < CHANGES_ASKED_MAX; i++)
+    for (int i = 0; i < MEMBER_CHANGES_ASKED_MAX; i++)
         ask(x, q);
-    assert_int_equal(changes_ask(x, &q, it.now_ms + 100), 0);
+    assert_int_equal(member_changes_ask(x, &q, it.now_ms + 100), 0);
 }
 
 int main(void)

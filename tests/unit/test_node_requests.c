@@ -316,7 +316,7 @@ static void refuse(struct requests *q, uint64_t seq)
 
 static void again(struct requests *q)
 {
-    now_ms += QUEUE_RETRY_MS;
+    now_ms += REQUESTS_RETRY_MS;
     route_flush(q);
 }
 
@@ -449,7 +449,7 @@ static void what_nothing_is_said_about_is_sent_again(void **state)
     ask(&a, OP_SET);
     ask_read(&b);
     pass(q, 0);
-    pass(q, QUEUE_SILENCE_US / 1000 - 1);
+    pass(q, REQUESTS_SILENCE_US / 1000 - 1);
     assert_int_equal(replica.n_sent, 1);
     assert_int_equal(replica.n_asked, 1);
     pass(q, 1);
@@ -501,7 +501,7 @@ static void who_is_refused_waits_longer_each_time(void **state)
     pass(q, 0);
     ask(&b, OP_SET);
     pass(q, 0);
-    for (unsigned wait_ms = QUEUE_RETRY_MS; wait_ms < QUEUE_RETRY_MAX_MS; wait_ms *= 2) {
+    for (unsigned wait_ms = REQUESTS_RETRY_MS; wait_ms < REQUESTS_RETRY_MAX_MS; wait_ms *= 2) {
         unsigned before = replica.n_sent;
         refuse_for(q, 1, PEER_NOT_LEADER);
         refuse_for(q, 2, PEER_NOT_LEADER); /* The same refusal, as it were. */
@@ -512,7 +512,7 @@ static void who_is_refused_waits_longer_each_time(void **state)
     }
     answer(q, 1, 1);
     refuse_for(q, 2, PEER_NOT_LEADER);
-    pass(q, QUEUE_RETRY_MS);
+    pass(q, REQUESTS_RETRY_MS);
     answer(q, 2, 1);
     assert_string_equal(told, "a 1; b 2; ");
 }
@@ -530,14 +530,14 @@ static unsigned ask_many(struct requests *q, struct conn *c, unsigned n)
 }
 
 #define SLOW_US 250
-#define SLOW_FULL (QUEUE_BATCH_US / SLOW_US) /* So many of them fill a batch. */
+#define SLOW_FULL (REQUESTS_BATCH_US / SLOW_US) /* So many of them fill a batch. */
 
 /* Commands take so long from now on. */
 static void be_slow(struct requests *q)
 {
     static const uint32_t n[EFFORT_KINDS] = {SLOW_FULL, 0};
     effort_begin(&q->effort, 1000, n);
-    effort_end(&q->effort, 1000, QUEUE_BATCH_US);
+    effort_end(&q->effort, 1000, REQUESTS_BATCH_US);
 }
 
 /* While an entry is applied, nobody is heard: what takes long is not put into one. */
@@ -556,7 +556,8 @@ static void what_is_in_flight_is_bounded(void **state)
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
     be_slow(q);
-    assert_int_equal(ask_many(q, &a, 2 * QUEUE_WRITES_IN_FLIGHT_MAX * SLOW_FULL), QUEUE_US_IN_FLIGHT / QUEUE_BATCH_US);
+    assert_int_equal(ask_many(q, &a, 2 * REQUESTS_WRITES_IN_FLIGHT_MAX * SLOW_FULL),
+                     REQUESTS_US_IN_FLIGHT / REQUESTS_BATCH_US);
     assert_int_equal(ask_many(q, &a, 1), 0);
 }
 
@@ -589,8 +590,8 @@ static void a_connection_has_its_share(void **state)
     static struct conn a = {.name = 'a'};
     assert_true(requests_share(&node) == SIZE_MAX);
     be_slow(q);
-    ask_many(q, &a, (QUEUE_WRITES_IN_FLIGHT_MAX + QUEUE_CROWDED) * SLOW_FULL);
-    assert_in_range(requests_share(&node), QUEUE_SHARE_US / SLOW_US - 1, QUEUE_SHARE_US / SLOW_US);
+    ask_many(q, &a, (REQUESTS_WRITES_IN_FLIGHT_MAX + REQUESTS_CROWDED) * SLOW_FULL);
+    assert_in_range(requests_share(&node), REQUESTS_SHARE_US / SLOW_US - 1, REQUESTS_SHARE_US / SLOW_US);
     now_ms += DEADLINE_MS;
     requests_expire(q, now_ms);
     assert_true(requests_stuck(&node));
@@ -606,17 +607,17 @@ static void many_reads_are_answered_in_turns(void **state)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
-    const unsigned n = 10 * QUEUE_READ_LOOKS;
+    const unsigned n = 10 * REQUESTS_READ_LOOKS;
     replica.leads = true;
     for (unsigned i = 0; i < n; i++)
         ask_read(&a);
     route_flush(q);
-    look_us = QUEUE_READ_US;
+    look_us = REQUESTS_READ_US;
     route_read_ready(q, replica.ticket, true);
-    assert_int_equal(a.answers, QUEUE_READ_LOOKS);
+    assert_int_equal(a.answers, REQUESTS_READ_LOOKS);
     for (unsigned turn = 2; route_has_reads(q); turn++) {
         route_flush(q);
-        assert_int_equal(a.answers, turn * QUEUE_READ_LOOKS);
+        assert_int_equal(a.answers, turn * REQUESTS_READ_LOOKS);
     }
     assert_int_equal(a.answers, n);
 }
@@ -626,9 +627,9 @@ static void foreign_reads_are_answered_in_part(void **state)
 {
     struct requests *q = *state;
     static const struct bytes key = {(const uint8_t *)"k", 1};
-    const unsigned n = 10 * QUEUE_READ_LOOKS;
+    const unsigned n = 10 * REQUESTS_READ_LOOKS;
     struct command_buf frame = {0};
-    uint8_t bytes[16 + 10 * QUEUE_READ_LOOKS * 32];
+    uint8_t bytes[16 + 10 * REQUESTS_READ_LOOKS * 32];
     replica.leads = true;
     for (unsigned i = 0; i < n; i++)
         command_add(&frame, OP_GET, 0, NULL, 0, &key, 1);
@@ -638,9 +639,9 @@ static void foreign_reads_are_answered_in_part(void **state)
     memcpy(bytes + 16, frame.base, frame.len);
     route_message(q, LEADER, PEER_READS, bytes, 16 + frame.len);
     command_buf_release(&frame);
-    look_us = QUEUE_READ_US;
+    look_us = REQUESTS_READ_US;
     route_read_ready(q, replica.ticket, true);
-    assert_int_equal(replica.answered, QUEUE_READ_LOOKS);
+    assert_int_equal(replica.answered, REQUESTS_READ_LOOKS);
     assert_false(route_has_reads(q));
 }
 
@@ -651,17 +652,17 @@ static void who_would_come_too_late_is_refused(void **state)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'};
-    const unsigned in_flight = QUEUE_US_IN_FLIGHT / QUEUE_BATCH_US;
+    const unsigned in_flight = REQUESTS_US_IN_FLIGHT / REQUESTS_BATCH_US;
     be_slow(q);
-    ask_many(q, &a, (in_flight + QUEUE_LATE) * SLOW_FULL);
-    now_ms += QUEUE_LATE_US / 1000;
+    ask_many(q, &a, (in_flight + REQUESTS_LATE) * SLOW_FULL);
+    now_ms += REQUESTS_LATE_US / 1000;
     long at = command_add(requests_write_buf(&node), OP_TICK, 0, NULL, 0, NULL, 0);
     assert_int_equal(requests_write(&node, &b, at, now_ms + DEADLINE_MS), REQUESTS_EOVERLOADED);
     assert_int_equal(b.refs, 0);
     for (uint64_t seq = 1; seq <= in_flight; seq++)
         answer(q, seq, SLOW_FULL);
     told[0] = '\0';
-    now_ms += DEADLINE_MS - QUEUE_LATE_US / 1000;
+    now_ms += DEADLINE_MS - REQUESTS_LATE_US / 1000;
     requests_expire(q, now_ms);
     assert_memory_equal(told, "a overloaded; ", 14);
 }

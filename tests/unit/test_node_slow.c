@@ -15,16 +15,16 @@
 
 /* ---- Words ---- */
 
-static void push_text(struct words *w, const char *text)
+static void push_text(struct slow_args *w, const char *text)
 {
     const struct resp_arg args[] = {{"get", 3}, {text, strlen(text)}};
-    words_push(w, args, 2, true);
+    slow_args_push(w, args, 2, true);
 }
 
-static void expect_words(struct words_note note, const char *want)
+static void expect_words(struct slow_args_note note, const char *want)
 {
     struct resp_buf out = {0};
-    words_write(&out, note);
+    slow_args_write(&out, note);
     assert_int_equal(out.len, strlen(want));
     assert_memory_equal(out.base, want, out.len);
     resp_buf_release(&out);
@@ -33,45 +33,45 @@ static void expect_words(struct words_note note, const char *want)
 static void words_come_back_in_order(void **state)
 {
     (void)state;
-    struct words w = {0};
+    struct slow_args w = {0};
     push_text(&w, "a");
     push_text(&w, "");
     push_text(&w, "undone");
-    words_undo(&w);
-    words_push(&w, NULL, 7, false);
-    expect_words(words_pop(&w), "*2\r\n$3\r\nget\r\n$1\r\na\r\n");
+    slow_args_undo(&w);
+    slow_args_push(&w, NULL, 7, false);
+    expect_words(slow_args_pop(&w), "*2\r\n$3\r\nget\r\n$1\r\na\r\n");
     push_text(&w, "c");
-    expect_words(words_pop(&w), "*2\r\n$3\r\nget\r\n$0\r\n\r\n");
-    expect_words(words_pop(&w), "*0\r\n");
-    expect_words(words_pop(&w), "*2\r\n$3\r\nget\r\n$1\r\nc\r\n");
-    words_shrink(&w);
+    expect_words(slow_args_pop(&w), "*2\r\n$3\r\nget\r\n$0\r\n\r\n");
+    expect_words(slow_args_pop(&w), "*0\r\n");
+    expect_words(slow_args_pop(&w), "*2\r\n$3\r\nget\r\n$1\r\nc\r\n");
+    slow_args_shrink(&w);
     assert_null(w.base);
 }
 
 static void long_words_are_shortened(void **state)
 {
     (void)state;
-    struct words w = {0};
-    char many[WORDS_ARG_BYTES_MAX + 10], want[512];
-    struct resp_arg args[WORDS_ARGS_MAX + 5];
+    struct slow_args w = {0};
+    char many[SLOW_ARG_BYTES_MAX + 10], want[512];
+    struct resp_arg args[SLOW_ARGS_MAX + 5];
     memset(many, 'x', sizeof many);
-    const struct resp_arg longer[] = {{many, WORDS_ARG_BYTES_MAX}, {many, sizeof many}};
-    words_push(&w, longer, 2, true);
-    snprintf(want, sizeof want, "*2\r\n$%d\r\n%.*s\r\n$%d\r\n%.*s... (10 more bytes)\r\n", WORDS_ARG_BYTES_MAX,
-             WORDS_ARG_BYTES_MAX, many, WORDS_ARG_BYTES_MAX + 19, WORDS_ARG_BYTES_MAX, many);
-    expect_words(words_pop(&w), want);
-    for (size_t i = 0; i < WORDS_ARGS_MAX + 5; i++)
+    const struct resp_arg longer[] = {{many, SLOW_ARG_BYTES_MAX}, {many, sizeof many}};
+    slow_args_push(&w, longer, 2, true);
+    snprintf(want, sizeof want, "*2\r\n$%d\r\n%.*s\r\n$%d\r\n%.*s... (10 more bytes)\r\n", SLOW_ARG_BYTES_MAX,
+             SLOW_ARG_BYTES_MAX, many, SLOW_ARG_BYTES_MAX + 19, SLOW_ARG_BYTES_MAX, many);
+    expect_words(slow_args_pop(&w), want);
+    for (size_t i = 0; i < SLOW_ARGS_MAX + 5; i++)
         args[i] = (struct resp_arg){"k", 1};
-    size_t len = (size_t)snprintf(want, sizeof want, "*%d\r\n", WORDS_ARGS_MAX);
-    for (size_t i = 0; i < WORDS_ARGS_MAX - 1; i++)
+    size_t len = (size_t)snprintf(want, sizeof want, "*%d\r\n", SLOW_ARGS_MAX);
+    for (size_t i = 0; i < SLOW_ARGS_MAX - 1; i++)
         len += (size_t)snprintf(want + len, sizeof want - len, "$1\r\nk\r\n");
-    words_push(&w, args, WORDS_ARGS_MAX, true);
+    slow_args_push(&w, args, SLOW_ARGS_MAX, true);
     snprintf(want + len, sizeof want - len, "$1\r\nk\r\n");
-    expect_words(words_pop(&w), want);
-    words_push(&w, args, WORDS_ARGS_MAX + 5, true);
+    expect_words(slow_args_pop(&w), want);
+    slow_args_push(&w, args, SLOW_ARGS_MAX + 5, true);
     snprintf(want + len, sizeof want - len, "$22\r\n... (6 more arguments)\r\n");
-    expect_words(words_pop(&w), want);
-    words_release(&w);
+    expect_words(slow_args_pop(&w), want);
+    slow_args_release(&w);
 }
 
 /* Past the bound requests have none, and those behind them keep theirs apart: against a list of what was pushed. */
@@ -81,7 +81,7 @@ static void words_are_never_another_requests(void **state)
     const char *given = getenv("HOLDFAST_SEED");
     unsigned seed = given != NULL ? (unsigned)strtoul(given, NULL, 10) : (unsigned)seed_unless_given();
     print_message("HOLDFAST_SEED=%u\n", seed);
-    struct words w = {0};
+    struct slow_args w = {0};
     size_t pushed = 0, popped = 0, lost = 0, lost_late = 0;
     char text[120], want[160];
     memset(text, 'v', sizeof text);
@@ -92,17 +92,17 @@ static void words_are_never_another_requests(void **state)
             push_text(&w, text);
             continue;
         }
-        struct words_note note = words_pop(&w);
+        struct slow_args_note note = slow_args_pop(&w);
         snprintf(want, sizeof want, "*2\r\n$3\r\nget\r\n$100\r\n%0100zu\r\n", popped++);
         if (note.base != NULL)
             expect_words(note, want);
         lost += note.base == NULL;
         lost_late += note.base == NULL && popped % 4000 > 3500;
-        assert_true(w.cap <= WORDS_BYTES_MAX);
+        assert_true(w.cap <= SLOW_ARGS_BYTES_MAX);
     }
     assert_true(lost > 0);
     assert_int_equal(lost_late, 0); /* The crowd has gone by then. */
-    words_release(&w);
+    slow_args_release(&w);
 }
 
 /* ---- The ring ---- */
@@ -305,7 +305,7 @@ static void each_has_its_own_words(void **state)
     };
     assert_int_equal(server_slow(h->server)->n, sizeof want / sizeof *want);
     for (size_t i = 0; i < sizeof want / sizeof *want; i++)
-        expect_words(slow_words(slow_at(server_slow(h->server), i)), want[i]);
+        expect_words(slow_entry_args(slow_at(server_slow(h->server), i)), want[i]);
     client_free(other);
     client_free(c);
 }
