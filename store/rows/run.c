@@ -76,7 +76,7 @@ struct writer {
     uint64_t at; /* In the file, behind what is in the buffer. */
     XXH3_state_t *digest;
     size_t len;
-    uint8_t buffer[RUN_BUFFER_BYTES];
+    uint8_t buffer[]; /* RUN_BUFFER_BYTES */
 };
 
 static bool write_all(int fd, const uint8_t *from, size_t len, uint64_t at)
@@ -294,12 +294,11 @@ static void writer_close(struct writer *w)
 
 static int writer_open(const char *dir, uint64_t index, struct writer **ret)
 {
-    struct writer *w = calloc(1, sizeof *w);
+    struct writer *w = malloc(sizeof *w + RUN_BUFFER_BYTES);
     if (w == NULL)
         return STORE_ENOMEM;
     *ret = w;
-    w->fd = -1;
-    w->digest = XXH3_createState();
+    *w = (struct writer){.fd = -1, .digest = XXH3_createState()};
     if (w->digest == NULL)
         return STORE_ENOMEM;
     unlink_run(dir, index); /* One that no start has counted. */
