@@ -7,6 +7,8 @@
  * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew.
  * Exit statuses are in exit.h. */
 #include "node/settings/config.h"
+#include "node/commands/scripts.h"
+#include "node/conn/conn.h"
 #include "node/logging/exit.h"
 #include "node/monitor/http.h"
 #include "node/logging/log.h"
@@ -153,7 +155,8 @@ static int serve(struct daemon *d)
     http_open(d->config.metrics_listen, error, &d->http); /* So early it may fail: it is tried again. */
     d->config.metrics_listens = d->http != NULL;
     whereabouts_await(&d->config);
-    int status = node_open(&d->loop, &d->config, error, &d->node);
+    const struct node_clients clients = {.conns = &conn_calls, .scripts = &scripts_host};
+    int status = node_open(&d->loop, &d->config, &clients, error, &d->node);
     if (status != 0) {
         http_close(d->http);
         return say_error(&d->config, status, error);

@@ -24,8 +24,6 @@ list(APPEND SIM_WRAP -Wl,--wrap=sync_file_range)
 list(APPEND SIM_WRAP -Wl,--wrap=pread,--wrap=pwrite,--wrap=opendir,--wrap=readdir,--wrap=closedir)
 list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=batch_stamp,--wrap=store_poll,--wrap=getrandom) # checks.c, flushes.c, work_any.c
 list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
-# The command table's handlers know connections and the server, which it stands in for: what is linked first wins.
-list(APPEND SIM_WRAP -Wl,--allow-multiple-definition)
 add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
 target_link_libraries(sim hf_node hf_raft hf_store ${SIM_WRAP})
 add_test(NAME sim COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/sim/seeds.txt 1 40)

@@ -583,7 +583,8 @@ static void open_requests(struct cluster *c, const struct cluster_options *o)
     q->store_failed = on_store_failed;
     q->members_are_new = c->owner.members_are_new == NULL ? NULL : members_are_new;
     q->ctx = c;
-    listeners_init(&c->listeners, c->store);
+    q->conns = o->conns;
+    listeners_init(&c->listeners, c->store, o->conns);
     listeners_keep(&c->listeners, o->history_bytes);
     q->listeners = &c->listeners;
     requests_init(q, c->replica, c->store, c->id, c->start);

@@ -40,6 +40,7 @@ struct cluster_options {
     uint64_t replaces;              /* and for this one to go (0: nobody). */
     size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
     size_t history_bytes; /* listeners_keep() */
+    const struct conn_calls *conns;
     struct cluster_owner owner;
 };
 

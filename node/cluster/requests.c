@@ -105,9 +105,9 @@ static void waiter_fail(struct requests *q, struct batch *b, struct waiter *w, b
     --*waiting(q, writes);
     struct requests_answering others = q->answering; /* Of the same batch may be answered around it. */
     q->answering = (struct requests_answering){.batch = b, .writes = writes, .fails = true};
-    conn_fail(conn, w->refused ? w->refusal : why);
+    q->conns->fail(conn, w->refused ? w->refusal : why);
     q->answering = others;
-    conn_unref(conn);
+    q->conns->unref(conn);
 }
 
 void batch_fail(struct requests *q, struct batch *b, bool writes, enum request_failure why)
@@ -161,8 +161,8 @@ static void waiter_answer(struct requests *q, struct batch *b, struct waiter *w,
     } else if (conn != NULL && outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
         key_waiters_add(&q->listeners->key_waiters, conn, &o, q->now_ms(q->ctx));
     } else if (conn != NULL) {
-        conn_answer(conn, outcome, len);
-        conn_unref(conn);
+        q->conns->answer(conn, outcome, len);
+        q->conns->unref(conn);
     }
 }
 
@@ -202,20 +202,18 @@ static struct command_buf *gather_buf(struct requests *q, struct batch **gather,
     return buf;
 }
 
-struct command_buf *requests_write_buf(struct node *n)
+struct command_buf *requests_write_buf(struct requests *q)
 {
-    struct requests *q = node_requests(n);
     return gather_buf(q, &q->gather_writes, true);
 }
 
-struct command_buf *requests_read_buf(struct node *n)
+struct command_buf *requests_read_buf(struct requests *q)
 {
-    struct requests *q = node_requests(n);
     return gather_buf(q, &q->gather_reads, false);
 }
 
 /* c NULL: a command of the node's own. */
-static int add_waiter(struct batch *b, struct conn *c, long at, uint64_t deadline_ms)
+static int add_waiter(const struct requests *q, struct batch *b, struct conn *c, long at, uint64_t deadline_ms)
 {
     if (b->n == b->cap) {
         uint32_t cap = b->cap == 0 ? 64 : b->cap * 2;
@@ -226,7 +224,7 @@ static int add_waiter(struct batch *b, struct conn *c, long at, uint64_t deadlin
         b->cap = cap;
     }
     b->waiters[b->n] = (struct waiter){
-        .conn = c == NULL ? NULL : conn_ref(c), .own = c == NULL, .deadline_ms = deadline_ms, .at = (uint32_t)at};
+        .conn = c == NULL ? NULL : q->conns->ref(c), .own = c == NULL, .deadline_ms = deadline_ms, .at = (uint32_t)at};
     if (b->n == 0 || deadline_ms < b->deadline_ms)
         b->deadline_ms = deadline_ms;
     b->n++;
@@ -303,7 +301,7 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
     else if (writes && is_flooded(q))
         rc = REQUESTS_EFLOODED;
     else
-        rc = add_waiter(b, c, at, deadline_ms);
+        rc = add_waiter(q, b, c, at, deadline_ms);
     if (rc != 0) {
         b->commands.len = (size_t)at;
         return rc;
@@ -340,9 +338,8 @@ bool request_frees_space(const uint8_t *command, size_t len)
     return false;
 }
 
-int requests_write(struct node *n, struct conn *c, long at, uint64_t deadline_ms)
+int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
-    struct requests *q = node_requests(n);
     struct command_buf *buf = &q->gather_writes->commands;
     if (!replica_has_reserve(q->replica) && replica_ready(q->replica) &&
         !request_frees_space(buf->base + at, buf->len - (size_t)at)) {
@@ -358,7 +355,7 @@ void requests_post(struct requests *q, enum command_op op, const int64_t *nums, 
     long at = command_add(buf, op, 0, nums, n_nums, &arg, 1);
     if (at < 0)
         return;
-    if (add_waiter(q->gather_writes, NULL, at, UINT64_MAX) != 0) {
+    if (add_waiter(q, q->gather_writes, NULL, at, UINT64_MAX) != 0) {
         buf->len = (size_t)at;
         return;
     }
@@ -367,15 +364,13 @@ void requests_post(struct requests *q, enum command_op op, const int64_t *nums, 
     q->waiting_own++;
 }
 
-int requests_read(struct node *n, struct conn *c, long at, uint64_t deadline_ms)
+int requests_read(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
-    struct requests *q = node_requests(n);
     return take_in(q, &q->gather_reads, false, c, at, deadline_ms);
 }
 
-size_t requests_share(const struct node *n)
+size_t requests_share(const struct requests *q)
 {
-    const struct requests *q = node_requests(n);
     const struct batch *next = q->unsent_writes.first;
     if (q->unsent_writes.n < REQUESTS_CROWDED || q->stuck)
         return SIZE_MAX;
@@ -384,19 +379,18 @@ size_t requests_share(const struct node *n)
                                                             : REQUESTS_SHARE_MIN;
 }
 
-bool requests_have_room(const struct node *n)
+bool requests_have_room(const struct requests *q)
 {
-    return !is_flooded(node_requests(n));
+    return !is_flooded(q);
 }
 
-bool requests_stuck(const struct node *n)
+bool requests_stuck(const struct requests *q)
 {
-    return node_requests(n)->stuck;
+    return q->stuck;
 }
 
-int requests_read_local(struct node *n, struct conn *c, long at)
+int requests_read_local(struct requests *q, struct conn *c, long at)
 {
-    struct requests *q = node_requests(n);
     struct command_buf *buf = &q->gather_reads->commands;
     struct outcome_buf *out = &q->local_outcomes;
     size_t used = 0, len = buf->len - (size_t)at;
@@ -416,9 +410,9 @@ int requests_read_local(struct node *n, struct conn *c, long at)
         return REQUESTS_ENOMEM;
     struct outcome o;
     if (outcome_next(out->base, out->len, &o) > 0 && o.tag == OUTCOME_LATER)
-        key_waiters_add(&q->listeners->key_waiters, conn_ref(c), &o, q->now_ms(q->ctx));
+        key_waiters_add(&q->listeners->key_waiters, q->conns->ref(c), &o, q->now_ms(q->ctx));
     else
-        conn_answer(c, out->base, out->len);
+        q->conns->answer(c, out->base, out->len);
     return 0;
 }
 
@@ -457,9 +451,9 @@ void requests_skipped(struct requests *q, uint64_t seq)
     }
 }
 
-static uint64_t waiter_deadline_ms(const struct waiter *w)
+static uint64_t waiter_deadline_ms(const struct requests *q, const struct waiter *w)
 {
-    uint64_t turn_ends_ms = conn_turn_ends_ms(w->conn);
+    uint64_t turn_ends_ms = q->conns->turn_ends_ms(w->conn);
     return turn_ends_ms > w->deadline_ms ? turn_ends_ms : w->deadline_ms;
 }
 
@@ -473,7 +467,7 @@ static void expire_batch(struct requests *q, struct batch *b, bool writes, enum 
         if (w->conn == NULL)
             continue;
         if (w->deadline_ms <= now_ms)
-            w->deadline_ms = waiter_deadline_ms(w);
+            w->deadline_ms = waiter_deadline_ms(q, w);
         if (w->deadline_ms > now_ms) {
             next = w->deadline_ms < next ? w->deadline_ms : next;
             continue;
@@ -557,22 +551,21 @@ void requests_stop(struct requests *q)
     key_waiters_end(&q->listeners->key_waiters);
 }
 
-void requests_gone(struct node *n, struct conn *c)
+void requests_gone(struct requests *q, struct conn *c)
 {
-    lock_waiters_gone(&node_requests(n)->lock_waiters, c);
-    key_waiters_gone(&node_requests(n)->listeners->key_waiters, c);
+    lock_waiters_gone(&q->lock_waiters, c);
+    key_waiters_gone(&q->listeners->key_waiters, c);
 }
 
-bool requests_unblock(struct node *n, struct conn *c, bool with_error)
+bool requests_unblock(struct requests *q, struct conn *c, bool with_error)
 {
-    struct requests *q = node_requests(n);
     return lock_waiters_unblock(&q->lock_waiters, c, with_error) ||
            key_waiters_unblock(&q->listeners->key_waiters, c, with_error);
 }
 
-size_t requests_n_waiting(const struct node *n)
+size_t requests_n_waiting(const struct requests *q)
 {
-    return node_requests(n)->lock_waiters.by_token.n + node_requests(n)->listeners->key_waiters.by_key.n;
+    return q->lock_waiters.by_token.n + q->listeners->key_waiters.by_key.n;
 }
 
 bool requests_idle(const struct requests *q)
@@ -606,9 +599,9 @@ static void take_offer(void *ctx, struct conn *conn, uint64_t token)
     long at = command_add(gather_buf(q, &q->gather_writes, true), OP_WAIT_TAKE, 0, &num, 1, NULL, 0);
     if (at < 0 || take_in(q, &q->gather_writes, true, conn, at, q->now_ms(q->ctx) + LOCK_WAITERS_TAKE_MS) != 0) {
         leave_queue(q, (struct bytes){.len = 0}, 0, token);
-        conn_fail(conn, REQUEST_UNBLOCKED);
+        q->conns->fail(conn, REQUEST_UNBLOCKED);
     }
-    conn_unref(conn);
+    q->conns->unref(conn);
 }
 
 void requests_init(struct requests *q, struct replica *replica, struct store *store, uint64_t self, uint64_t start)
@@ -623,7 +616,8 @@ void requests_init(struct requests *q, struct replica *replica, struct store *st
     effort_init(&q->effort);
     lock_waiters_init(
         &q->lock_waiters, store,
-        &(struct lock_waiters){.leave = leave_queue, .take = take_offer, .stray = leave_as_stray, .ctx = q});
+        &(struct lock_waiters){
+            .conns = q->conns, .leave = leave_queue, .take = take_offer, .stray = leave_as_stray, .ctx = q});
     struct batch_list *all[] = {&q->unsent_writes, &q->flying_writes, &q->unsent_reads, &q->round_reads,
                                 &q->remote_reads};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)

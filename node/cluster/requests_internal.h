@@ -1,8 +1,9 @@
 /* requests_internal.h - inside of requests.h: the batches on their way, for requests.c (gathering, deadlines, answers), route.c
- * (who leads, and getting batches there) and node.c (which joins them to raft and store). Free of libuv, so that a
+ * (who leads, and getting batches there) and cluster.c (which joins them to raft and store). Free of libuv, so that a
  * simulated node runs the same code. */
 #pragma once
 #include "node/cluster/effort.h"
+#include "node/cluster/requests.h"
 #include "node/listeners/listeners.h"
 #include "node/cluster/pace.h"
 #include "node/listeners/lock_waiters.h"
@@ -127,6 +128,7 @@ struct requests_answering {
 struct requests {
     struct replica *replica;
     struct store *store;
+    const struct conn_calls *conns;
     uint64_t self, start;
     size_t bytes, bytes_max; /* Of commands waiting or in flight. */
     size_t dirty_bytes_max;
@@ -182,9 +184,7 @@ struct requests {
     struct requests_answering answering;
 };
 
-struct requests *node_requests(const struct node *n);
-
-/* requests.c */
+/* requests.c. `conns` is filled in before. */
 void requests_init(struct requests *q, struct replica *replica, struct store *store, uint64_t self, uint64_t start);
 void requests_release(struct requests *q);
 /* Put a command of the node's own into the gathering batch of writes. Without memory it is dropped. */

@@ -15,9 +15,8 @@
 
 #define TIMES_BYTES 48
 
-uint64_t requests_now_us(const struct node *n)
+uint64_t requests_now_us(const struct requests *q)
 {
-    const struct requests *q = node_requests(n);
     return q->answering.now_us != 0 ? q->answering.now_us : q->now_us(q->ctx);
 }
 
@@ -191,11 +190,10 @@ static const struct phases *batch_phases(struct requests *q, uint64_t now_us)
     return &a->phases;
 }
 
-void requests_phases(const struct node *n, uint64_t begun_us, struct phases *ret)
+void requests_phases(struct requests *q, uint64_t begun_us, struct phases *ret)
 {
-    struct requests *q = node_requests(n);
     const struct batch *b = q->answering.batch;
-    uint64_t now_us = requests_now_us(n), sent_us = b != NULL && b->sent_us != 0 ? b->sent_us : now_us;
+    uint64_t now_us = requests_now_us(q), sent_us = b != NULL && b->sent_us != 0 ? b->sent_us : now_us;
     uint64_t waited_us = since(begun_us, sent_us);
     *ret = (struct phases){{0}};
     if (b == NULL) {

@@ -1,6 +1,7 @@
 /* history.c - HISTORY prefix FROM revision [COUNT n] [BLOCK ms]: the changes of keys, from this node's memory of
  * them. It needs no look at the leader: a node that is behind answers fewer, and the reader goes on where that ended.
  */
+#include "node/commands/history.h"
 #include "node/dispatch/table.h"
 #include "node/listeners/listeners.h"
 #include "node/member/node.h"
@@ -12,7 +13,7 @@
 #define BLOCK_MS_MAX ((int64_t)1 << 40)
 
 /* What is asked; kept while it waits. */
-struct watch {
+struct history_query {
     uint64_t from;
     size_t count;
     int64_t block_ms; /* -1: not at all; 0: for ever */
@@ -21,7 +22,7 @@ struct watch {
     uint8_t prefix[];
 };
 
-static struct history_wish wish_of(const struct watch *w)
+static struct history_wish wish_of(const struct history_query *w)
 {
     return (struct history_wish){.database = w->database, .prefix = {.base = w->prefix, .len = w->prefix_len}};
 }
@@ -34,7 +35,7 @@ static void put_change(struct resp_buf *out, const struct feed_item *item)
     resp_bulk(out, item->key.base, item->key.len);
 }
 
-static void put_page(struct resp_buf *out, const struct watch *w, const struct history_page *page)
+static void put_page(struct resp_buf *out, const struct history_query *w, const struct history_page *page)
 {
     struct history_cursor at = page->start;
     struct feed_item item;
@@ -46,14 +47,10 @@ static void put_page(struct resp_buf *out, const struct watch *w, const struct h
     resp_int(out, (int64_t)page->next);
 }
 
-/* Answer if there is something to say, or it has to be said now. */
-static bool answer(void *ctx, struct resp_buf *out, int proto, struct node *node, bool now)
+bool history_query_answer(struct history_query *w, const struct history *h, struct resp_buf *out, bool now)
 {
-    struct watch *w = ctx;
-    const struct history *h = &node_listeners(node)->history;
     struct history_page page;
     const struct history_wish wish = wish_of(w);
-    (void)proto;
     if (!now && w->from > h->revision && w->from > h->floor)
         return false;
     if (history_read(h, &wish, w->from, w->count, &page) != 0) {
@@ -67,7 +64,7 @@ static bool answer(void *ctx, struct resp_buf *out, int proto, struct node *node
     return true;
 }
 
-static const char *take_options(const struct call *call, struct watch *w)
+static const char *take_options(const struct call *call, struct history_query *w)
 {
     for (size_t i = 4; i < call->n; i += 2) {
         int64_t n;
@@ -84,9 +81,8 @@ static const char *take_options(const struct call *call, struct watch *w)
 }
 
 /* FROM 0 is from now on. */
-static const char *take_question(const struct call *call, struct watch *w)
+static const char *take_question(const struct call *call, const struct history *h, struct history_query *w)
 {
-    const struct history *h = &node_listeners(call->node)->history;
     int64_t from;
     if (!history_on(h))
         return REPLY_HISTORY_OFF;
@@ -94,24 +90,39 @@ static const char *take_question(const struct call *call, struct watch *w)
         return REPLY_SYNTAX;
     if (!arg_int(&call->args[3], &from) || from < 0)
         return REPLY_HISTORY_FROM;
-    *w = (struct watch){.from = from > 0 ? (uint64_t)from : h->revision + 1,
-                        .count = COUNT_DEFAULT,
-                        .block_ms = -1,
-                        .database = call->facts->database,
-                        .prefix_len = call->args[1].len};
+    *w = (struct history_query){.from = from > 0 ? (uint64_t)from : h->revision + 1,
+                                .count = COUNT_DEFAULT,
+                                .block_ms = -1,
+                                .database = call->facts->database,
+                                .prefix_len = call->args[1].len};
     memcpy(w->prefix, call->args[1].base, w->prefix_len);
     return take_options(call, w);
 }
 
-void run_history(struct call *call)
+struct history_query *history_query_begin(const struct call *call, const struct history *h, uint64_t *ret_block_ms)
 {
-    struct watch *w = malloc(sizeof *w + call->args[1].len);
-    const char *wrong = w == NULL ? REPLY_NO_MEMORY : take_question(call, w);
+    struct history_query *w = malloc(sizeof *w + call->args[1].len);
+    const char *wrong = w == NULL ? REPLY_NO_MEMORY : take_question(call, h, w);
     if (wrong != NULL)
         resp_error(call->out, wrong);
-    else if (!answer(w, call->out, call->proto, call->node, w->block_ms < 0 || call->in_exec)) {
-        conn_wait_for(call->conn, (uint64_t)w->block_ms, answer, w);
-        return;
+    else if (!history_query_answer(w, h, call->out, w->block_ms < 0 || call->in_exec)) {
+        *ret_block_ms = (uint64_t)w->block_ms;
+        return w;
     }
     free(w);
+    return NULL;
+}
+
+static bool answer(void *ctx, struct resp_buf *out, int proto, struct node *node, bool now)
+{
+    (void)proto;
+    return history_query_answer(ctx, &node_listeners(node)->history, out, now);
+}
+
+void run_history(struct call *call)
+{
+    uint64_t block_ms = 0;
+    struct history_query *w = history_query_begin(call, &node_listeners(call->node)->history, &block_ms);
+    if (w != NULL)
+        conn_wait_for(call->conn, block_ms, answer, w);
 }

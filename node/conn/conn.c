@@ -146,7 +146,7 @@ void conn_close(struct conn *c)
     c->life = CONN_CLOSED;
     conn_forget_wait(c);
     if (c->is_blocked)
-        requests_gone(c->node, c);
+        requests_gone(c->requests, c);
     pubsub_drop(&node_listeners(c->node)->pubsub, &c->subscriptions);
     server_remove_conn(c->server, c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
@@ -219,6 +219,7 @@ static struct conn *conn_make(struct server *s)
     }
     c->server = s;
     c->node = server_node(s);
+    c->requests = node_requests(c->node);
     c->refs = 1;
     c->broken = RESP_REQUEST;
     c->reply_guess = CONN_REPLY_GUESS;
@@ -361,3 +362,13 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     if (!c->is_writing)
         resp_buf_release(&c->sending);
 }
+
+const struct conn_calls conn_calls = {
+    .answer = conn_answer,
+    .fail = conn_fail,
+    .turn_ends_ms = conn_turn_ends_ms,
+    .message = conn_message,
+    .waits = conn_waits,
+    .ref = conn_ref,
+    .unref = conn_unref,
+};

@@ -1,5 +1,4 @@
-/* conn.h - one client connection: bytes in, requests in order, replies in order, bytes out.
- * Also implements the half of requests.h that is "provided by conn.c". Loop thread. */
+/* conn.h - one client connection: bytes in, requests in order, replies in order, bytes out. Loop thread. */
 #pragma once
 #include "node/cluster/requests.h"
 #include "node/resp/resp.h"
@@ -28,6 +27,9 @@ struct conn_facts {
     uint64_t commands;
     const struct command_row *last_row; /* NULL before the first command. */
 };
+
+/* How the cluster side answers connections. */
+extern const struct conn_calls conn_calls;
 
 /* Take the next connection off the listener. UV_ENOMEM: it is still there. */
 int conn_accept(struct server *s, uv_stream_t *listener);
@@ -77,6 +79,8 @@ bool conn_unblock(struct conn *c, bool with_error);
 
 /* ---- For server.c ---- */
 
+struct conn *conn_ref(struct conn *c);
+void conn_unref(struct conn *c);
 /* End of a loop iteration: take up held-back requests, write what there is. True when it took up requests. */
 bool conn_tick(struct conn *c);
 void conn_check_blocked(struct conn *c, uint64_t now_ms);

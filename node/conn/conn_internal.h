@@ -33,6 +33,7 @@ struct conn {
     uv_write_t write;
     struct server *server; /* Not to be touched once CLOSED. */
     struct node *node;
+    struct requests *requests; /* The node's. */
     struct server_link link;
     struct conn_facts facts;
     unsigned refs; /* One for the open handle, one for each request under way, one while dirty. */
@@ -93,12 +94,19 @@ void conn_update_reading(struct conn *c);
 /* request.c */
 /* Run the request that the parser has found. False: it is held back and must be parsed again later. */
 bool conn_run_request(struct conn *c);
+/* For conn_calls. */
+void conn_answer(struct conn *c, const uint8_t *outcome, size_t len);
+void conn_fail(struct conn *c, enum request_failure why);
+uint64_t conn_turn_ends_ms(const struct conn *c);
+bool conn_waits(struct conn *c);
 
 /* output.c */
 /* The reply that began at mark is complete. */
 void conn_seal(struct conn *c, size_t mark);
 /* Send what there is. */
 void conn_write_out(struct conn *c);
+/* For conn_calls. */
+void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message);
 
 /* wait.c */
 /* Whatever it waits for, nobody asks any more. */

@@ -24,11 +24,11 @@ bool conn_may_run(struct conn *c)
         return false;
     if (c->hold == HOLD_PAUSE && server_is_paused(c->server, c->held_is_write))
         return false;
-    if (c->hold == HOLD_FLOOD && conn_now_ms(c) < c->flood_until_ms && !requests_have_room(c->node)) {
+    if (c->hold == HOLD_FLOOD && conn_now_ms(c) < c->flood_until_ms && !requests_have_room(c->requests)) {
         server_look_for_room(c->server);
         return false;
     }
-    if (c->unanswered > 0 && c->unanswered >= requests_share(c->node)) {
+    if (c->unanswered > 0 && c->unanswered >= requests_share(c->requests)) {
         c->was_held = true; /* Its next answer looks again. */
         return false;
     }

@@ -41,7 +41,7 @@ static void note_slow(struct conn *c, const struct timed *timed, struct slow_arg
 {
     struct slow_request r = {
         .row = timed->row, .us = timed->us, .args = args, .client = c->facts.address, .name = c->facts.name};
-    requests_phases(c->node, timed->begun_us, &r.phases);
+    requests_phases(c->requests, timed->begun_us, &r.phases);
     slow_note(server_slow(c->server), &r);
 }
 
@@ -86,7 +86,7 @@ static void note_outcome(struct conn *c, const struct command_row *row, const ui
 static const struct command_row *count_answer(struct conn *c)
 {
     assert(c->unanswered > 0);
-    struct timed timed = timing_end(&c->timing, requests_now_us(c->node));
+    struct timed timed = timing_end(&c->timing, requests_now_us(c->requests));
     c->unanswered--;
     if (c->life != CONN_CLOSED) {
         struct slow_args_note args = slow_args_pop(&c->slow_args);
@@ -156,7 +156,7 @@ static uint64_t patience_ms(const struct conn *c)
 static uint64_t request_deadline_ms(const struct conn *c)
 {
     uint64_t full = patience_ms(c);
-    return node_now_ms(c->node) + (c->was_held && requests_stuck(c->node) ? full / CONN_HELD_PART : full);
+    return node_now_ms(c->node) + (c->was_held && requests_stuck(c->requests) ? full / CONN_HELD_PART : full);
 }
 
 /* Of one that has closed nobody waits for the answers. */
@@ -176,24 +176,24 @@ static bool hold(struct conn *c, enum conn_hold why, bool is_write)
 static int enqueue(struct conn *c, const struct encoding *e, const struct command_row *row, enum conn_queue queue,
                    bool local)
 {
-    struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(c->node) : requests_read_buf(c->node);
+    struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(c->requests) : requests_read_buf(c->requests);
     long at = encoding_add(e, buf);
     if (at < 0)
         return REQUESTS_ENOMEM;
     c->queue = queue;
     c->unanswered++; /* Before the call: a local read is answered inside it. */
     if (c->now_us == 0)
-        c->now_us = requests_now_us(c->node);
+        c->now_us = requests_now_us(c->requests);
     timing_begin(&c->timing, row, c->now_us);
     slow_args_push(&c->slow_args, c->parser.args, c->parser.n_args,
                    row != NULL && server_slow(c->server)->slower_than_us >= 0);
     int err;
     if (local)
-        err = requests_read_local(c->node, c, at);
+        err = requests_read_local(c->requests, c, at);
     else if (queue == QUEUE_WRITES)
-        err = requests_write(c->node, c, at, request_deadline_ms(c));
+        err = requests_write(c->requests, c, at, request_deadline_ms(c));
     else
-        err = requests_read(c->node, c, at, request_deadline_ms(c));
+        err = requests_read(c->requests, c, at, request_deadline_ms(c));
     if (err != 0) {
         c->unanswered--;
         timing_undo(&c->timing);

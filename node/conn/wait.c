@@ -127,7 +127,7 @@ void conn_check_blocked(struct conn *c, uint64_t now_ms)
 bool conn_unblock(struct conn *c, bool with_error)
 {
     if (c->is_blocked)
-        return requests_unblock(c->node, c, with_error);
+        return requests_unblock(c->requests, c, with_error);
     if (!c->is_waiting || c->change != 0)
         return false;
     if (c->wait_answer != NULL && !with_error) {

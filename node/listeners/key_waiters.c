@@ -45,16 +45,16 @@ static struct key_waiter *find_conn(const struct key_waiters *k, const struct co
 static void fail(struct key_waiters *k, struct key_waiter *x, enum request_failure why)
 {
     unlink_wait(k, x);
-    conn_fail(x->conn, why);
-    conn_unref(x->conn);
+    k->conns->fail(x->conn, why);
+    k->conns->unref(x->conn);
     free(x);
 }
 
 static void answer(struct key_waiters *k, struct key_waiter *x)
 {
     unlink_wait(k, x);
-    conn_answer(x->conn, k->out.base, k->out.len);
-    conn_unref(x->conn);
+    k->conns->answer(x->conn, k->out.base, k->out.len);
+    k->conns->unref(x->conn);
     free(x);
 }
 
@@ -163,10 +163,10 @@ static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, con
 
 void key_waiters_add(struct key_waiters *k, struct conn *conn, const struct outcome *later, uint64_t now_ms)
 {
-    struct key_waiter *x = k->ended || !conn_waits(conn) ? NULL : wait_new(k, conn, later, now_ms);
+    struct key_waiter *x = k->ended || !k->conns->waits(conn) ? NULL : wait_new(k, conn, later, now_ms);
     if (x == NULL) {
-        conn_fail(conn, k->ended ? REQUEST_UNBLOCKED : REQUEST_UNKNOWN);
-        conn_unref(conn);
+        k->conns->fail(conn, k->ended ? REQUEST_UNBLOCKED : REQUEST_UNKNOWN);
+        k->conns->unref(conn);
         return;
     }
     hashtable_add(&k->by_key, &x->by_key, hash_of(x->key));
@@ -228,9 +228,9 @@ void key_waiters_end(struct key_waiters *k)
     each(k, end);
 }
 
-void key_waiters_init(struct key_waiters *k, struct store *store)
+void key_waiters_init(struct key_waiters *k, struct store *store, const struct conn_calls *conns)
 {
-    *k = (struct key_waiters){.store = store, .next_deadline_ms = UINT64_MAX};
+    *k = (struct key_waiters){.store = store, .conns = conns, .next_deadline_ms = UINT64_MAX};
 }
 
 void key_waiters_release(struct key_waiters *k)

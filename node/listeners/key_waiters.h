@@ -3,19 +3,20 @@
  * memory. Loop thread. */
 #pragma once
 #include "node/listeners/hashtable.h"
-#include "node/cluster/requests.h"
+#include "node/listeners/conn_calls.h"
 #include "store/language/feed.h"
 #include "store/store.h"
 
 struct key_waiters {
     struct store *store;
+    const struct conn_calls *conns;
     struct hashtable by_key, by_conn; /* As many in each. */
     uint64_t next_deadline_ms;        /* None of them ends before. */
     bool ended;
     struct outcome_buf out; /* Scratch. */
 };
 
-void key_waiters_init(struct key_waiters *k, struct store *store);
+void key_waiters_init(struct key_waiters *k, struct store *store, const struct conn_calls *conns);
 /* Those that are left end. */
 void key_waiters_release(struct key_waiters *k);
 /* The look of conn came to this OUTCOME_LATER. Takes over the caller's reference. */

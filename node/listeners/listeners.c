@@ -13,11 +13,12 @@ static void audience_changed(void *ctx, bool pattern, struct bytes name, uint32_
     audience_note(&l->audience, pattern, name, n);
 }
 
-void listeners_init(struct listeners *l, struct store *store)
+void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns)
 {
-    *l = (struct listeners){
-        .store = store, .feed = {.receivers = receivers, .ctx = l}, .pubsub = {.changed = audience_changed, .ctx = l}};
-    key_waiters_init(&l->key_waiters, store);
+    *l = (struct listeners){.store = store,
+                            .feed = {.receivers = receivers, .ctx = l},
+                            .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l}};
+    key_waiters_init(&l->key_waiters, store, conns);
 }
 
 void listeners_keep(struct listeners *l, size_t bytes)

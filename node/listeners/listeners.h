@@ -16,7 +16,7 @@ struct listeners {
     struct history history;
 };
 
-void listeners_init(struct listeners *l, struct store *store);
+void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns);
 /* Keep so many bytes of changes for HISTORY, from now on; none at first. */
 void listeners_keep(struct listeners *l, size_t bytes);
 /* No connection is left. */

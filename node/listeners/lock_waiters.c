@@ -62,25 +62,25 @@ static void unlink_waiting(struct lock_waiters *w, struct waiting *x)
 
 /* ---- How a wait ends ---- */
 
-static void answer(struct conn *conn, const struct outcome_buf *out)
+static void answer(const struct lock_waiters *w, struct conn *conn, const struct outcome_buf *out)
 {
     if (out->failed)
-        conn_fail(conn, REQUEST_UNKNOWN);
+        w->conns->fail(conn, REQUEST_UNKNOWN);
     else
-        conn_answer(conn, out->base, out->len);
-    conn_unref(conn);
+        w->conns->answer(conn, out->base, out->len);
+    w->conns->unref(conn);
 }
 
-static void answer_number(struct conn *conn, uint64_t token)
+static void answer_number(const struct lock_waiters *w, struct conn *conn, uint64_t token)
 {
     uint8_t bytes[16];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
     outcome_int(&out, (int64_t)token);
-    answer(conn, &out);
+    answer(w, conn, &out);
 }
 
 /* Redis tells those who waited for a list with a null array. */
-static void answer_nothing(struct conn *conn, size_t name_len)
+static void answer_nothing(const struct lock_waiters *w, struct conn *conn, size_t name_len)
 {
     uint8_t bytes[16];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
@@ -88,21 +88,21 @@ static void answer_nothing(struct conn *conn, size_t name_len)
         outcome_nil_array(&out);
     else
         outcome_nil(&out);
-    answer(conn, &out);
+    answer(w, conn, &out);
 }
 
-static void answer_refusal(struct conn *conn, enum refusal code)
+static void answer_refusal(const struct lock_waiters *w, struct conn *conn, enum refusal code)
 {
     uint8_t bytes[16];
     struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
     outcome_refusal(&out, code, NULL, 0);
-    answer(conn, &out);
+    answer(w, conn, &out);
 }
 
-static void fail(struct conn *conn, enum request_failure why)
+static void fail(const struct lock_waiters *w, struct conn *conn, enum request_failure why)
 {
-    conn_fail(conn, why);
-    conn_unref(conn);
+    w->conns->fail(conn, why);
+    w->conns->unref(conn);
 }
 
 static void leave(struct lock_waiters *w, const struct waiting *x)
@@ -121,22 +121,22 @@ static void end_wait(struct lock_waiters *w, const struct waiting *x, enum store
 {
     switch (why) {
     case STORE_LOCK_GRANTED:
-        answer_number(x->conn, x->token);
+        answer_number(w, x->conn, x->token);
         return;
     case STORE_WAIT_OFFERED:
         w->take(w->ctx, x->conn, x->token);
         return;
     case STORE_LOCK_ORPHANED:
-        answer_refusal(x->conn, REFUSAL_SESSION_EXPIRED);
+        answer_refusal(w, x->conn, REFUSAL_SESSION_EXPIRED);
         return;
     case STORE_WAIT_ENDED:
-        fail(x->conn, REQUEST_UNBLOCKED);
+        fail(w, x->conn, REQUEST_UNBLOCKED);
         return;
     case STORE_LOCK_TIMED_OUT:
     case STORE_LOCK_WITHDRAWN:
     case STORE_LOCK_BROKEN:
     case STORE_WAIT_TIMED_OUT:
-        answer_nothing(x->conn, x->name_len);
+        answer_nothing(w, x->conn, x->name_len);
         return;
     case STORE_ASKED_AGAIN:
         return;
@@ -173,7 +173,7 @@ void lock_waiters_gone(struct lock_waiters *w, struct conn *conn)
     unlink_waiting(w, x);
     leave(w, x);
     stray(w, x);
-    fail(conn, REQUEST_UNBLOCKED); /* Nobody hears it, but the connection counts its answers. */
+    fail(w, conn, REQUEST_UNBLOCKED); /* Nobody hears it, but the connection counts its answers. */
     free(x);
 }
 
@@ -185,9 +185,9 @@ bool lock_waiters_unblock(struct lock_waiters *w, struct conn *conn, bool with_e
     unlink_waiting(w, x);
     w->leave(w->ctx, name_of(x), x->session, x->token); /* For good: its client is told so. */
     if (with_error)
-        fail(conn, REQUEST_UNBLOCKED_BY_CLIENT);
+        fail(w, conn, REQUEST_UNBLOCKED_BY_CLIENT);
     else
-        answer_nothing(conn, x->name_len);
+        answer_nothing(w, conn, x->name_len);
     free(x);
     return true;
 }
@@ -244,13 +244,13 @@ static void end_decided(struct lock_waiters *w, struct conn *conn, size_t name_l
                         enum store_standing standing)
 {
     if (standing == STORE_ANSWERED)
-        fail(conn, REQUEST_UNKNOWN);
+        fail(w, conn, REQUEST_UNKNOWN);
     else if (standing == STORE_GONE)
-        answer_nothing(conn, name_len);
+        answer_nothing(w, conn, name_len);
     else if (waits_for_list(name_len))
         w->take(w->ctx, conn, token);
     else
-        answer_number(conn, token);
+        answer_number(w, conn, token);
 }
 
 void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
@@ -268,10 +268,10 @@ void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct ou
         end_decided(w, conn, later->len, token, standing);
     } else if (w->ended) {
         leave_later(w, later);
-        fail(conn, REQUEST_UNBLOCKED);
-    } else if (rc != 0 || !conn_waits(conn) || !wait_on(w, conn, later, plus(deadline_ms, left_ms))) {
+        fail(w, conn, REQUEST_UNBLOCKED);
+    } else if (rc != 0 || !w->conns->waits(conn) || !wait_on(w, conn, later, plus(deadline_ms, left_ms))) {
         leave_later(w, later);
-        fail(conn, REQUEST_UNKNOWN);
+        fail(w, conn, REQUEST_UNKNOWN);
     }
 }
 
@@ -337,7 +337,7 @@ void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms)
         return;
     for (struct waiting *x; (x = take_first(w, &chain, is_late, now_ms)) != NULL; free(x)) {
         leave(w, x);
-        fail(x->conn, REQUEST_UNKNOWN);
+        fail(w, x->conn, REQUEST_UNKNOWN);
     }
     w->next_deadline_ms = UINT64_MAX;
     for (size_t i = 0; i < w->by_token.cap; i++)
@@ -352,13 +352,14 @@ void lock_waiters_end(struct lock_waiters *w)
     w->ended = true;
     for (struct waiting *x; (x = take_first(w, &chain, is_any, 0)) != NULL; free(x)) {
         leave(w, x);
-        fail(x->conn, REQUEST_UNBLOCKED);
+        fail(w, x->conn, REQUEST_UNBLOCKED);
     }
 }
 
 void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct lock_waiters *with)
 {
     *w = (struct lock_waiters){.store = store,
+                               .conns = with->conns,
                                .leave = with->leave,
                                .take = with->take,
                                .stray = with->stray,

@@ -4,7 +4,7 @@
  * that has nobody to hear its end is told to the cluster, so that it leaves the queue. Loop thread. */
 #pragma once
 #include "node/listeners/hashtable.h"
-#include "node/cluster/requests.h"
+#include "node/listeners/conn_calls.h"
 #include "node/listeners/strays.h"
 #include "store/store.h"
 
@@ -12,6 +12,7 @@
 
 struct lock_waiters {
     struct store *store;
+    const struct conn_calls *conns;
     /* Propose that a request leaves the queue of a lock; with an empty name, that it waits for a list no more. name
      * lives for the call. */
     void (*leave)(void *ctx, struct bytes name, uint64_t session, uint64_t token);
@@ -27,7 +28,7 @@ struct lock_waiters {
     bool ended;                         /* Nobody waits any more. */
 };
 
-/* `with`: what it proposes; the rest is filled in. */
+/* `with`: whom it answers and what it proposes; the rest is filled in. */
 void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct lock_waiters *with);
 /* Those that are left end. */
 void lock_waiters_release(struct lock_waiters *w);

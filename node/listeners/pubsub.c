@@ -4,7 +4,6 @@
  * subscriptions with it. */
 #include "node/listeners/pubsub.h"
 #include "node/listeners/hash.h"
-#include "node/cluster/requests.h"
 #include "store/language/glob.h"
 #include <assert.h>
 #include <stdio.h>
@@ -272,7 +271,7 @@ static void tell(const struct pubsub *p, const struct topic *x, struct bytes cha
     for (const struct subscription *s = x->first, *next; s != NULL; s = next) {
         next = s->next_of_topic;
         if (!was_said_before(p, s))
-            conn_message(s->conn, x->pattern ? &pattern : NULL, channel, message);
+            p->conns->message(s->conn, x->pattern ? &pattern : NULL, channel, message);
     }
 }
 

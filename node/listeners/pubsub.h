@@ -1,11 +1,11 @@
 /* pubsub.h - who listens to which channels and patterns at this node, and handing them what applied entries say: the
  * messages of PUBLISH, and Redis's keyspace notifications. Loop thread. */
 #pragma once
+#include "node/listeners/conn_calls.h"
 #include "node/listeners/hashtable.h"
 #include "store/language/feed.h"
 #include <stddef.h>
 
-struct conn;
 struct subscription;
 
 /* A place in the log. */
@@ -14,6 +14,7 @@ struct log_place {
 };
 
 struct pubsub {
+    const struct conn_calls *conns;
     struct hashtable channels, patterns; /* By name. */
     struct log_place at;                 /* Of the entry whose messages are told; 0: they are of the node itself. */
     /* So many listen to this name now; NULL: nobody wants to know. */

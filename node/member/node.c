@@ -6,7 +6,6 @@
 #include "node/member/node_internal.h"
 #include "node/listeners/history_file.h"
 #include "node/logging/log.h"
-#include "node/commands/scripts.h"
 #include "raft/io_uv.h"
 #include "raft/link/link.h"
 #include <assert.h>
@@ -399,12 +398,13 @@ static size_t list_members(const struct node *n, struct replica_member *members)
     return count;
 }
 
-static int open_cluster(struct node *n, char error[256])
+static int open_cluster(struct node *n, const struct node_clients *clients, char error[256])
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
     size_t n_members = list_members(n, members);
     struct cluster_options o = {
         .io = n->io,
+        .conns = clients->conns,
         .store = {.dir = n->config.data_dir,
                   .cluster_id = n->cluster_id,
                   .cache_bytes = n->config.cache_bytes,
@@ -413,7 +413,7 @@ static int open_cluster(struct node *n, char error[256])
                   .checkpoint_bytes = n->config.checkpoint_bytes,
                   .notify = store_notify,
                   .notify_ctx = n,
-                  .script_host = &scripts_host},
+                  .script_host = clients->scripts},
         .replica = {.id = n->config.node_id,
                     .members = members,
                     .n_members = n_members,
@@ -497,7 +497,8 @@ static void start_handles(struct node *n)
     uv_timer_start(&n->housekeeping, on_housekeeping, NODE_HOUSEKEEPING_MS, NODE_HOUSEKEEPING_MS);
 }
 
-int node_open(uv_loop_t *loop, const struct config *config, char error[256], struct node **ret)
+int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
+              struct node **ret)
 {
     struct node *n = calloc(1, sizeof *n);
     snprintf(error, 256, "out of memory");
@@ -510,7 +511,7 @@ int node_open(uv_loop_t *loop, const struct config *config, char error[256], str
     if (rc == 0)
         rc = node_find_identity(n, error);
     if (rc == 0)
-        rc = open_cluster(n, error);
+        rc = open_cluster(n, clients, error);
     if (rc == 0)
         rc = node_check_members(n, error);
     if (rc == 0) {

@@ -6,10 +6,18 @@
 #include <uv.h>
 
 struct node;
+struct script_host;
+
+/* What the client side lends to the cluster side, for good. */
+struct node_clients {
+    const struct conn_calls *conns;
+    const struct script_host *scripts;
+};
 
 /* Start everything of the cluster side: open the store and the log, start the replica and the peer listener.
  * The RESP server is started by main.c after it. Failure: an error sentence, and an exit code (see main.c). */
-int node_open(uv_loop_t *loop, const struct config *config, char error[256], struct node **ret);
+int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
+              struct node **ret);
 /* Hand leadership over if this node leads, finish what is in flight (at most the request deadline), then call
  * on_drained once. New writes and reads are refused with REQUEST_STOPPING meanwhile. */
 void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);
@@ -20,6 +28,7 @@ void node_close(struct node *n);
  * damaged state, and a node that is opened again gets another one. */
 void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx);
 
+struct requests *node_requests(const struct node *n);
 uv_loop_t *node_loop(const struct node *n);
 const struct config *node_config(const struct node *n);
 /* The loop's monotonic clock, as of this iteration. */

@@ -102,7 +102,8 @@ static void put_clients(struct facts *f)
     say(f, "maxclients:%u", f->config->max_clients);
     say(f, "client_recent_max_input_buffer:%zu", f->stats->max_input);
     say(f, "client_recent_max_output_buffer:%zu", f->stats->max_output);
-    say(f, "blocked_clients:%zu", server_n_blocked(f->server) + requests_n_waiting(server_node(f->server)));
+    say(f, "blocked_clients:%zu",
+        server_n_blocked(f->server) + requests_n_waiting(node_requests(server_node(f->server))));
     say(f, "tracking_clients:0");
     say(f, "clients_in_timeout_table:0");
 }

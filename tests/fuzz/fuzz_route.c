@@ -18,14 +18,9 @@ struct replica {
     uint64_t leader, term, ticket, last;
 };
 
-/* struct node is opaque to requests.c: it asks node_requests() only. */
-struct node {
-    struct requests requests;
-};
-
 static struct replica replica;
 static struct conn conn;
-static struct node node;
+static struct requests requests;
 static uint64_t now_ms;
 
 /* ---- In place of replica.c ---- */
@@ -114,46 +109,46 @@ static void check_phases(void)
 {
     struct phases p;
     uint64_t sum = 0;
-    requests_phases(&node, 0, &p);
+    requests_phases(&requests, 0, &p);
     for (unsigned i = 0; i < PHASES_N; i++)
         sum += p.us[i];
-    fuzz_must(sum == requests_now_us(&node), "phases add up");
+    fuzz_must(sum == requests_now_us(&requests), "phases add up");
 }
 
-void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
+static void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
 {
     check_phases();
     fuzz_must(outcome_span(outcome, len) == len, "an answer is one whole outcome");
     c->answered++;
 }
 
-uint64_t conn_turn_ends_ms(const struct conn *c)
+static uint64_t conn_turn_ends_ms(const struct conn *c)
 {
     (void)c;
     return 0;
 }
 
-void conn_fail(struct conn *c, enum request_failure why)
+static void conn_fail(struct conn *c, enum request_failure why)
 {
     check_phases();
     fuzz_must(why <= REQUEST_STOPPING || why == REQUEST_OVERLOADED, "a failure has a reason");
     c->answered++;
 }
 
-struct conn *conn_ref(struct conn *c)
+static struct conn *conn_ref(struct conn *c)
 {
     c->refs++;
     return c;
 }
 
-void conn_unref(struct conn *c)
+static void conn_unref(struct conn *c)
 {
     fuzz_must(c->refs > 0, "what is let go was held");
     c->refs--;
 }
 
 /* Nobody is subscribed. */
-void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
+static void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
 {
     (void)c;
     (void)pattern;
@@ -162,15 +157,20 @@ void conn_message(struct conn *c, const struct bytes *pattern, struct bytes chan
     fuzz_must(false, "messages are for subscribers");
 }
 
-bool conn_waits(struct conn *c)
+static bool conn_waits(struct conn *c)
 {
     return c->answered == 0;
 }
 
-struct requests *node_requests(const struct node *n)
-{
-    return (struct requests *)(uintptr_t)&n->requests;
-}
+static const struct conn_calls conns = {
+    .answer = conn_answer,
+    .fail = conn_fail,
+    .turn_ends_ms = conn_turn_ends_ms,
+    .message = conn_message,
+    .waits = conn_waits,
+    .ref = conn_ref,
+    .unref = conn_unref,
+};
 
 static uint64_t get_now(void *ctx)
 {
@@ -188,10 +188,11 @@ static void log_nothing(void *ctx, int level, const char *text)
 static void ask(bool write, uint8_t op)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
-    struct command_buf *b = write ? requests_write_buf(&node) : requests_read_buf(&node);
+    struct command_buf *b = write ? requests_write_buf(&requests) : requests_read_buf(&requests);
     long at = command_add(b, write ? (op % 2 == 0 ? OP_SET : OP_DEL) : OP_GET, 0, NULL, 0, args, write ? 2 : 1);
     fuzz_must(at >= 0, "memory suffices");
-    int rc = write ? requests_write(&node, &conn, at, now_ms + 100) : requests_read(&node, &conn, at, now_ms + 100);
+    int rc =
+        write ? requests_write(&requests, &conn, at, now_ms + 100) : requests_read(&requests, &conn, at, now_ms + 100);
     conn.asked += rc == 0;
 }
 
@@ -221,7 +222,7 @@ static void forward_some(struct fuzz_input *in)
     size_t n = some_commands(in, &b);
     batch_set_count(b.base, (uint32_t)(n + (fuzz_take(in, 1) == 255)));
     uint8_t *copy = fuzz_copy(b.base, b.len);
-    route_message(&node.requests, 2, PEER_FORWARD, copy, b.len);
+    route_message(&requests, 2, PEER_FORWARD, copy, b.len);
     free(copy);
     command_buf_release(&b);
 }
@@ -239,7 +240,7 @@ static void ask_reads(struct fuzz_input *in)
     memcpy(frame, head, 16);
     if (b.len > 0)
         memcpy(frame + 16, b.base, b.len);
-    route_message(&node.requests, 2, PEER_READS, frame, 16 + b.len);
+    route_message(&requests, 2, PEER_READS, frame, 16 + b.len);
     free(frame);
     command_buf_release(&b);
 }
@@ -256,7 +257,7 @@ static void answer_some(struct fuzz_input *in, uint8_t kind)
     memcpy(frame, head, 16);
     if (out.len > 0)
         memcpy(frame + 16, out.base, out.len);
-    route_message(&node.requests, 2 + fuzz_take(in, 1) % 2, kind, frame, 16 + out.len);
+    route_message(&requests, 2 + fuzz_take(in, 1) % 2, kind, frame, 16 + out.len);
     free(frame);
     outcome_buf_release(&out);
 }
@@ -269,7 +270,7 @@ static void raw_frame(struct fuzz_input *in, uint8_t kind, size_t head_numbers)
     memcpy(frame + at, bytes, len);
     free(bytes);
     uint8_t *copy = fuzz_copy(frame, at + len);
-    route_message(&node.requests, 2, kind, copy, at + len);
+    route_message(&requests, 2, kind, copy, at + len);
     free(copy);
 }
 
@@ -283,7 +284,7 @@ static void change_route(struct fuzz_input *in)
                                .term = how / 32,
                                .ticket = replica.ticket + 1,
                                .last = replica.last};
-    route_changed(&node.requests);
+    route_changed(&requests);
 }
 
 static void step(struct fuzz_input *in)
@@ -297,7 +298,7 @@ static void step(struct fuzz_input *in)
         ask(false, 0);
         break;
     case 2:
-        route_flush(&node.requests);
+        route_flush(&requests);
         break;
     case 3:
         change_route(in);
@@ -321,17 +322,17 @@ static void step(struct fuzz_input *in)
         raw_frame(in, PEER_REFUSED, 3);
         break;
     case 10:
-        route_read_ready(&node.requests, fuzz_take(in, 1), fuzz_take(in, 1) % 2 == 0);
+        route_read_ready(&requests, fuzz_take(in, 1), fuzz_take(in, 1) % 2 == 0);
         break;
     case 11:
         now_ms += fuzz_take(in, 1);
-        requests_expire(&node.requests, now_ms);
+        requests_expire(&requests, now_ms);
         break;
     case 12:
-        requests_skipped(&node.requests, fuzz_take(in, 1) % 8);
+        requests_skipped(&requests, fuzz_take(in, 1) % 8);
         break;
     default:
-        route_gap(&node.requests);
+        route_gap(&requests);
     }
 }
 
@@ -346,22 +347,23 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     replica = (struct replica){.leader = 2, .term = 1, .link = true, .reserve = true};
     conn = (struct conn){0};
     now_ms = 1000;
-    node.requests = (struct requests){.bytes_max = 1 << 20,
-                                      .dirty_bytes_max = 1 << 20,
-                                      .now_ms = get_now,
-                                      .now_us = get_now,
-                                      .clock_ms = get_now,
-                                      .log = log_nothing};
+    requests = (struct requests){.bytes_max = 1 << 20,
+                                 .dirty_bytes_max = 1 << 20,
+                                 .now_ms = get_now,
+                                 .now_us = get_now,
+                                 .clock_ms = get_now,
+                                 .log = log_nothing};
     static struct listeners listeners;
-    listeners_init(&listeners, store);
-    node.requests.listeners = &listeners;
-    requests_init(&node.requests, &replica, store, 1, 1);
+    listeners_init(&listeners, store, &conns);
+    requests.listeners = &listeners;
+    requests.conns = &conns;
+    requests_init(&requests, &replica, store, 1, 1);
     for (int i = 0; i < STEPS_MAX && in.left > 0; i++)
         step(&in);
-    requests_stop(&node.requests);
-    requests_expire(&node.requests, now_ms + 1000);
+    requests_stop(&requests);
+    requests_expire(&requests, now_ms + 1000);
     fuzz_must(conn.answered == conn.asked, "every request is answered exactly once");
-    requests_release(&node.requests);
+    requests_release(&requests);
     listeners_release(&listeners);
     fuzz_must(conn.refs == 0, "and its connection is let go");
     return 0;

@@ -50,20 +50,20 @@ const struct workload *const workloads[] = {
     &work_counter, &work_register, &work_set,   &work_pair,    &work_ttl,   &work_pipeline, &work_once, &work_lock,
     &work_bank,    &work_list,     &work_limit, &work_breaker, &work_watch, &work_await,    &work_any,  NULL};
 
-struct conn *conn_ref(struct conn *c)
+static struct conn *sim_conn_ref(struct conn *c)
 {
     c->refs++;
     return c;
 }
 
-void conn_unref(struct conn *c)
+static void sim_conn_unref(struct conn *c)
 {
     if (--c->refs == 0)
         free(c);
 }
 
 /* Nobody is subscribed. */
-void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
+static void sim_conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
 {
     (void)c;
     (void)pattern;
@@ -72,7 +72,7 @@ void conn_message(struct conn *c, const struct bytes *pattern, struct bytes chan
     assert(false);
 }
 
-bool conn_waits(struct conn *c)
+static bool sim_conn_waits(struct conn *c)
 {
     if (c->client < 0)
         return false;
@@ -80,14 +80,9 @@ bool conn_waits(struct conn *c)
     return true;
 }
 
-struct requests *node_requests(const struct node *n)
+static struct requests *requests_at(int i)
 {
-    return &((struct sim_node *)(uintptr_t)n)->cluster.requests;
-}
-
-static struct node *as_node(int i)
-{
-    return (struct node *)(void *)&nodes[i];
+    return &nodes[i].cluster.requests;
 }
 
 uint64_t clients_answers(void)
@@ -113,7 +108,7 @@ static void leave(int k)
 {
     struct client *c = &clients[k];
     c->conn->client = -1;
-    conn_unref(c->conn);
+    sim_conn_unref(c->conn);
     c->conn = NULL;
     c->unanswered = 0;
     think(k);
@@ -152,17 +147,17 @@ static void notice(struct event *e)
     int node = (int)e->a;
     memcpy(&conn, e->bytes, sizeof conn);
     if (node_counts(&nodes[node])) {
-        requests_gone(as_node(node), conn);
+        requests_gone(requests_at(node), conn);
         node_wants_turn(node);
     }
-    conn_unref(conn);
+    sim_conn_unref(conn);
 }
 
 /* Its client may have asked elsewhere by then. */
 static void notice_late(const struct client *c)
 {
     struct event *e = world_in(below(CHANCE_HANGUPS, NOTICED_LATE_US), -1, notice);
-    struct conn *conn = conn_ref(c->conn);
+    struct conn *conn = sim_conn_ref(c->conn);
     e->a = (uint64_t)c->node;
     e->len = sizeof conn; /* Not a number of the event: those count in the digest. */
     e->bytes = must(malloc(e->len));
@@ -176,15 +171,15 @@ static void lose_patience(struct event *e)
     struct client *c = &clients[k];
     if (c->conn == NULL || c->first == NULL || c->first->ask_order != e->b)
         return; /* It has its answer. */
-    struct node *n = as_node(c->node);
-    size_t waiting = requests_n_waiting(n);
+    struct requests *q = requests_at(c->node);
+    size_t waiting = requests_n_waiting(q);
     c->conn->client = -1;
     if (c->first->remembered && percent(CHANCE_HANGUPS, 30)) {
         notice_late(c);
         c->first->left_queue = c->first->queued_order != 0;
     } else {
-        requests_gone(n, c->conn);
-        c->first->left_queue = requests_n_waiting(n) < waiting;
+        requests_gone(q, c->conn);
+        c->first->left_queue = requests_n_waiting(q) < waiting;
     }
     say("client %d, %s: hangs up%s", k, c->work->name, c->first->left_queue ? " while it waits" : "");
     node_wants_turn(c->node);
@@ -196,17 +191,17 @@ static void lose_patience(struct event *e)
 /* 0, or requests' refusal. */
 static int ask(struct client *c, struct op *op)
 {
-    struct node *n = as_node(c->node);
+    struct requests *q = requests_at(c->node);
     enum queue queue = op->is_write ? QUEUE_WRITES : QUEUE_READS;
     if (c->unanswered > 0)
         queue = c->queue;
-    struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(n) : requests_read_buf(n);
+    struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(q) : requests_read_buf(q);
     long at = op->work->encode(op, buf);
     c->unanswered++;
     calm_writes[c->node].asked += op->is_write;
     c->queue = queue;
-    int rc = queue == QUEUE_WRITES ? requests_write(n, c->conn, at, op->deadline_ms)
-                                   : requests_read(n, c->conn, at, op->deadline_ms);
+    int rc = queue == QUEUE_WRITES ? requests_write(q, c->conn, at, op->deadline_ms)
+                                   : requests_read(q, c->conn, at, op->deadline_ms);
     if (rc != 0)
         c->unanswered--;
     return rc;
@@ -319,7 +314,7 @@ static void answered(int k)
         leave(k);
 }
 
-void conn_answer(struct conn *conn, const uint8_t *outcome, size_t len)
+static void sim_conn_answer(struct conn *conn, const uint8_t *outcome, size_t len)
 {
     struct outcome o;
     struct client *c = client_of(conn);
@@ -341,13 +336,13 @@ void conn_answer(struct conn *conn, const uint8_t *outcome, size_t len)
 }
 
 /* No request has more time than its own. */
-uint64_t conn_turn_ends_ms(const struct conn *c)
+static uint64_t sim_conn_turn_ends_ms(const struct conn *c)
 {
     (void)c;
     return 0;
 }
 
-void conn_fail(struct conn *conn, enum request_failure why)
+static void sim_conn_fail(struct conn *conn, enum request_failure why)
 {
     static const char *const words[] = {"no leader", "no quorum", "no link",   "unknown",
                                         "no space",  "stopping",  "unblocked", "unblocked by a client",
@@ -599,3 +594,13 @@ const uint8_t *state_outcomes(int node, size_t n, const char *const *words, size
     *ret_len = state_out.len;
     return state_out.base;
 }
+
+const struct conn_calls clients_conns = {
+    .answer = sim_conn_answer,
+    .fail = sim_conn_fail,
+    .turn_ends_ms = sim_conn_turn_ends_ms,
+    .message = sim_conn_message,
+    .waits = sim_conn_waits,
+    .ref = sim_conn_ref,
+    .unref = sim_conn_unref,
+};

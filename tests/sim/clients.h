@@ -80,3 +80,6 @@ struct outcome state_answer(int node, enum command_op op, const char *key);
 struct outcome state_words(int node, size_t n, const char *const *words);
 /* All of the answer; lives until the next of these three. */
 const uint8_t *state_outcomes(int node, size_t n, const char *const *words, size_t *ret_len);
+
+/* How nodes answer these clients. */
+extern const struct conn_calls clients_conns;

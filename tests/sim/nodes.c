@@ -428,6 +428,7 @@ static int open_cluster(struct sim_node *n, char error[256])
         .queue_bytes_max = 1 << 20,
         .dirty_bytes_max = 1 << 24,
         .history_bytes = workload_runs(&work_watch) || workload_runs(&work_any) ? HISTORY_BYTES : 0,
+        .conns = &clients_conns,
         .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check},
     };
     memcpy(o.replica.cluster_id, cluster_id, sizeof cluster_id);

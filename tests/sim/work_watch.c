@@ -7,6 +7,7 @@
  *   - nobody who waits is told of nothing before his time;
  *   - at the end every node knows all that came after where its history begins. */
 #include "tests/sim/clients.h"
+#include "node/commands/history.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"
@@ -36,9 +37,8 @@ static size_t cap;
 static struct reader {
     uint64_t from;
     int node;
-    unsigned life;           /* Of the node, when it began to wait. */
-    conn_wait_answer answer; /* NULL: it does not wait. */
-    void *ctx;
+    unsigned life;               /* Of the node, when it began to wait. */
+    struct history_query *query; /* NULL: it does not wait. */
     uint64_t until_us;
 } readers[READERS];
 static uint64_t highest, told, pages, found, moves, compacted, waits_over;
@@ -196,34 +196,25 @@ static uint64_t take_answer(const struct resp_buf *out, uint64_t from, int node,
 
 /* ---- Readers ---- */
 
-struct listeners *node_listeners(struct node *n)
+static const struct history *history_at(int node)
 {
-    return &((struct sim_node *)(void *)n)->cluster.listeners;
+    return &nodes[node].cluster.listeners.history;
 }
 
-/* Stands in for that of conn.c: the reader is the connection. */
-void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void *ctx)
-{
-    struct reader *r = (struct reader *)(void *)c;
-    r->answer = answer;
-    r->ctx = ctx;
-    r->until_us = world.now_us + timeout_ms * 1000;
-}
-
-static void run_words(struct conn *conn, int node, size_t n, const char *const *words, struct resp_buf *out)
+/* r: who waits, if the words say BLOCK. */
+static void run_words(struct reader *r, int node, size_t n, const char *const *words, struct resp_buf *out)
 {
     struct resp_arg args[8];
     for (size_t i = 0; i < n; i++)
         args[i] = (struct resp_arg){words[i], strlen(words[i])};
     struct conn_facts facts = {.database = profile.database};
-    struct call call = {.conn = conn,
-                        .facts = &facts,
-                        .node = (struct node *)(void *)&nodes[node],
-                        .args = args,
-                        .n = n,
-                        .out = out,
-                        .proto = 2};
-    run_history(&call);
+    struct call call = {.facts = &facts, .args = args, .n = n, .out = out, .proto = 2};
+    uint64_t block_ms = 0;
+    struct history_query *query = history_query_begin(&call, history_at(node), &block_ms);
+    if (query != NULL) {
+        r->query = query;
+        r->until_us = world.now_us + block_ms * 1000;
+    }
     resp_raw(out, "", 1); /* Its end, for who reads it as text. */
 }
 
@@ -237,25 +228,24 @@ static void ask(struct reader *r, const char *who)
         words[n++] = "BLOCK";
         words[n++] = digits(between(CHANCE_WORKLOADS, 1, 500));
     }
-    run_words((struct conn *)(void *)r, r->node, n, words, &out);
+    run_words(r, r->node, n, words, &out);
     r->life = nodes[r->node].life;
-    if (r->answer == NULL)
+    if (r->query == NULL)
         r->from = take_answer(&out, r->from, r->node, who);
     resp_buf_release(&out);
 }
 
 static void stop_waiting(struct reader *r)
 {
-    free(r->ctx);
-    r->ctx = NULL;
-    r->answer = NULL;
+    free(r->query);
+    r->query = NULL;
 }
 
 static void look_again(struct reader *r, const char *who)
 {
     struct resp_buf out = {0};
     bool now = world.now_us >= r->until_us;
-    if (!r->answer(r->ctx, &out, 2, (struct node *)(void *)&nodes[r->node], now))
+    if (!history_query_answer(r->query, history_at(r->node), &out, now))
         return;
     resp_raw(&out, "", 1);
     uint64_t from = r->from;
@@ -286,17 +276,17 @@ static void step(struct event *e)
 {
     struct reader *r = &readers[e->a];
     world_in(1 + below(CHANCE_WORKLOADS, READER_STEP_US), -1, step)->a = e->a;
-    if (r->answer != NULL && (!node_counts(&nodes[r->node]) || nodes[r->node].life != r->life))
+    if (r->query != NULL && (!node_counts(&nodes[r->node]) || nodes[r->node].life != r->life))
         stop_waiting(r); /* Its connection broke. */
-    if (r->answer == NULL && percent(CHANCE_WORKLOADS, 15)) {
+    if (r->query == NULL && percent(CHANCE_WORKLOADS, 15)) {
         r->node = (int)below(CHANCE_WORKLOADS, (uint64_t)n_nodes);
         moves++;
     }
     if (!can_be_asked(r->node)) {
-        r->node = r->answer != NULL ? r->node : (int)below(CHANCE_WORKLOADS, (uint64_t)n_nodes);
+        r->node = r->query != NULL ? r->node : (int)below(CHANCE_WORKLOADS, (uint64_t)n_nodes);
         return;
     }
-    if (r->answer != NULL)
+    if (r->query != NULL)
         look_again(r, name_of(e->a, r->node));
     else
         ask(r, name_of(e->a, r->node));

@@ -2,6 +2,7 @@
 #include "tests/support/localnode.h"
 #include "node/cluster/member_changes.h"
 #include "node/cluster/tokens.h"
+#include "node/conn/conn.h"
 #include "node/listeners/listeners.h"
 #include "node/listeners/lock_waiters.h"
 #include "node/commands/scripts.h"
@@ -42,6 +43,17 @@ struct node {
     bool drained;
     bool reading; /* A read is being answered. */
 };
+
+/* To connections both are opaque, and here they are one. */
+struct requests *node_requests(const struct node *n)
+{
+    return (struct requests *)(uintptr_t)n;
+}
+
+static struct node *node_of(const struct requests *q)
+{
+    return (struct node *)(uintptr_t)q;
+}
 
 static void queue_init(struct queue *q)
 {
@@ -130,7 +142,7 @@ void localnode_answer(struct node *n, bool writes)
     else if (waits)
         lock_waiters_add(&n->lock_waiters, conn_ref(p->conn), &o, uv_now(n->loop) + LOCALNODE_LATE_MS);
     else
-        conn_answer(p->conn, out.base, out.len);
+        conn_calls.answer(p->conn, out.base, out.len);
     outcome_buf_release(&out);
     pending_free(p);
 }
@@ -138,7 +150,7 @@ void localnode_answer(struct node *n, bool writes)
 void localnode_fail(struct node *n, bool writes, enum request_failure why)
 {
     struct pending *p = queue_pop(writes ? &n->writes : &n->reads);
-    conn_fail(p->conn, why);
+    conn_calls.fail(p->conn, why);
     pending_free(p);
 }
 
@@ -187,33 +199,38 @@ static void leave_as_stray(void *ctx, struct bytes name, uint64_t session, uint6
     outcome_buf_release(&out);
 }
 
-void requests_gone(struct node *n, struct conn *c)
+void requests_gone(struct requests *q, struct conn *c)
 {
+    struct node *n = node_of(q);
     lock_waiters_gone(&n->lock_waiters, c);
     key_waiters_gone(&n->listeners.key_waiters, c);
 }
 
-bool requests_unblock(struct node *n, struct conn *c, bool with_error)
+bool requests_unblock(struct requests *q, struct conn *c, bool with_error)
 {
+    struct node *n = node_of(q);
     return lock_waiters_unblock(&n->lock_waiters, c, with_error) ||
            key_waiters_unblock(&n->listeners.key_waiters, c, with_error);
 }
 
-size_t requests_n_waiting(const struct node *n)
+size_t requests_n_waiting(const struct requests *q)
 {
+    const struct node *n = node_of(q);
     return n->lock_waiters.by_token.n + n->listeners.key_waiters.by_key.n;
 }
 
 /* ---- requests.h ---- */
 
-struct command_buf *requests_write_buf(struct node *n)
+struct command_buf *requests_write_buf(struct requests *q)
 {
+    struct node *n = node_of(q);
     n->writes.gather.failed = 0; /* As in requests.c: the next command may find memory. */
     return &n->writes.gather;
 }
 
-struct command_buf *requests_read_buf(struct node *n)
+struct command_buf *requests_read_buf(struct requests *q)
 {
+    struct node *n = node_of(q);
     n->reads.gather.failed = 0;
     return &n->reads.gather;
 }
@@ -244,42 +261,48 @@ static void take(void *ctx, struct conn *conn, uint64_t token)
 {
     struct node *n = ctx;
     const int64_t num = (int64_t)token;
-    long at = command_add(requests_write_buf(n), OP_WAIT_TAKE, 0, &num, 1, NULL, 0);
+    long at = command_add(requests_write_buf(node_requests(n)), OP_WAIT_TAKE, 0, &num, 1, NULL, 0);
     int rc = take_in(n, &n->writes, conn, at, 0);
     assert(rc == 0);
     conn_unref(conn);
 }
 
-size_t requests_share(const struct node *n)
+size_t requests_share(const struct requests *q)
 {
+    const struct node *n = node_of(q);
     return n->knobs.share != 0 ? n->knobs.share : SIZE_MAX;
 }
 
-bool requests_have_room(const struct node *n)
+bool requests_have_room(const struct requests *q)
 {
+    const struct node *n = node_of(q);
     return n->knobs.refuse_writes != REQUESTS_EFLOODED;
 }
 
-bool requests_stuck(const struct node *n)
+bool requests_stuck(const struct requests *q)
 {
+    const struct node *n = node_of(q);
     return n->knobs.stuck;
 }
 
-int requests_write(struct node *n, struct conn *c, long at, uint64_t deadline_ms)
+int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
+    struct node *n = node_of(q);
     n->knobs.deadline_ms = deadline_ms;
     return take_in(n, &n->writes, c, at, n->knobs.refuse_writes);
 }
 
-int requests_read(struct node *n, struct conn *c, long at, uint64_t deadline_ms)
+int requests_read(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
+    struct node *n = node_of(q);
     (void)deadline_ms;
     assert(!command_is_write(n->reads.gather.base[at]));
     return take_in(n, &n->reads, c, at, n->knobs.refuse_reads);
 }
 
-int requests_read_local(struct node *n, struct conn *c, long at)
+int requests_read_local(struct requests *q, struct conn *c, long at)
 {
+    struct node *n = node_of(q);
     struct outcome_buf out = {0};
     assert(at == 0);
     read_one(n, n->reads.gather.base, n->reads.gather.len, &out);
@@ -288,22 +311,23 @@ int requests_read_local(struct node *n, struct conn *c, long at)
     if (outcome_next(out.base, out.len, &o) > 0 && o.tag == OUTCOME_LATER)
         key_waiters_add(&n->listeners.key_waiters, conn_ref(c), &o, uv_now(n->loop));
     else
-        conn_answer(c, out.base, out.len);
+        conn_calls.answer(c, out.base, out.len);
     outcome_buf_release(&out);
     return 0;
 }
 
-uint64_t requests_now_us(const struct node *n)
+uint64_t requests_now_us(const struct requests *q)
 {
-    (void)n;
+    (void)q;
     return uv_hrtime() / 1000;
 }
 
 /* A held write is one for which the leader's disk is waited for; a held read waits for its round. */
-void requests_phases(const struct node *n, uint64_t begun_us, struct phases *ret)
+void requests_phases(struct requests *q, uint64_t begun_us, struct phases *ret)
 {
+    const struct node *n = node_of(q);
     *ret = (struct phases){{0}};
-    ret->us[n->reading ? PHASE_ROUND : PHASE_SYNC] = requests_now_us(n) - begun_us;
+    ret->us[n->reading ? PHASE_ROUND : PHASE_SYNC] = requests_now_us(q) - begun_us;
 }
 
 /* ---- node.h ---- */
@@ -329,10 +353,11 @@ struct node *localnode_open(uv_loop_t *loop, const struct config *config, const 
     n->config = config;
     n->index = store_applied(n->store);
     n->clock_ms = store_clock_ms(n->store);
-    listeners_init(&n->listeners, n->store);
+    listeners_init(&n->listeners, n->store, &conn_calls);
     listeners_keep(&n->listeners, LOCALNODE_HISTORY_BYTES);
-    lock_waiters_init(&n->lock_waiters, n->store,
-                      &(struct lock_waiters){.leave = leave, .take = take, .stray = leave_as_stray, .ctx = n});
+    lock_waiters_init(
+        &n->lock_waiters, n->store,
+        &(struct lock_waiters){.conns = &conn_calls, .leave = leave, .take = take, .stray = leave_as_stray, .ctx = n});
     store_on_event(n->store, on_event, n);
     n->knobs = (struct localnode_knobs){.step_ms = 2, .is_leader = true, .leader = config->node_id};
     queue_init(&n->writes);

@@ -450,11 +450,12 @@ static void an_answer_gives_those_behind_it_time(void **state)
     client_send_text(c, "INCR n\r\nINCR n\r\nINCR n\r\n");
     harness_expect_waiting(h, 3, 0);
     struct conn *conn = server_first_conn(h->server);
-    assert_int_equal(conn_turn_ends_ms(conn), 0);
+    assert_int_equal(conn_calls.turn_ends_ms(conn), 0);
     localnode_fail(h->node, true, REQUEST_NO_LEADER);
-    assert_int_equal(conn_turn_ends_ms(conn), 0);
+    assert_int_equal(conn_calls.turn_ends_ms(conn), 0);
     localnode_answer(h->node, true);
-    assert_int_equal(conn_turn_ends_ms(conn), node_now_ms(h->node) + server_config(h->server)->request_timeout_ms);
+    assert_int_equal(conn_calls.turn_ends_ms(conn),
+                     node_now_ms(h->node) + server_config(h->server)->request_timeout_ms);
     harness_hold(h, false, false);
     client_free(c);
 }
@@ -732,12 +733,12 @@ static void who_waits_is_answered_when_it_is_granted(void **state)
     long token = read_number(a.c);
     send_number(b.c, "LOCK ACQUIRE l", b.session, "WAIT 100000\r\nPING\r\nSET k v");
     client_expect_silence(b.c); /* What stands behind it waits, too. */
-    assert_int_equal(requests_n_waiting(h->node), 1);
+    assert_int_equal(requests_n_waiting(node_requests(h->node)), 1);
     send_number(a.c, "LOCK RELEASE l", a.session, "");
     client_expect(a.c, ":1\r\n");
     assert_true(read_number(b.c) > token);
     client_expect(b.c, "+PONG\r\n+OK\r\n");
-    assert_int_equal(requests_n_waiting(h->node), 0);
+    assert_int_equal(requests_n_waiting(node_requests(h->node)), 0);
     client_free(a.c);
     client_free(b.c);
 }
@@ -776,11 +777,11 @@ static void who_hangs_up_leaves_the_queue(void **state)
     client_expect_silence(b.c);
     send_number(c.c, "ONCE", c.session, "1 LOCK ACQUIRE l - WAIT 100000");
     client_expect_silence(c.c);
-    assert_int_equal(requests_n_waiting(h->node), 2);
+    assert_int_equal(requests_n_waiting(node_requests(h->node)), 2);
     client_free(b.c);
     client_free(c.c);
     harness_settle(h);
-    assert_int_equal(requests_n_waiting(h->node), 0);
+    assert_int_equal(requests_n_waiting(node_requests(h->node)), 0);
     send_number(a.c, "LOCK RELEASE l", a.session, "");
     client_expect(a.c, ":1\r\n");
     send_number(a.c, "LOCK ACQUIRE l", a.session, ""); /* c has it, though it is not there. */
@@ -836,7 +837,7 @@ static void who_hangs_up_early_does_not_wait(void **state)
     harness_settle(h);
     harness_hold(h, false, false);
     harness_settle(h);
-    assert_int_equal(requests_n_waiting(h->node), 0);
+    assert_int_equal(requests_n_waiting(node_requests(h->node)), 0);
     client_send_text(a.c, "LOCK LIST MATCH *\r\n");
     char want[128];
     client_expect(a.c, "*1\r\n*10\r\n$4\r\nname\r\n$1\r\nl\r\n$7\r\nsession\r\n");

@@ -30,13 +30,8 @@ struct replica {
     uint64_t answered; /* Reads of the other node, in its last answer. */
 };
 
-/* struct node is opaque to requests.c: it asks node_requests() only. */
-struct node {
-    struct requests requests;
-};
-
 static struct replica replica;
-static struct node node;
+static struct requests requests;
 static struct listeners listeners;
 static char dir[32];
 static uint64_t now_ms;
@@ -144,7 +139,7 @@ static void write_down(const struct conn *c, const char *what)
     snprintf(told + len, sizeof told - len, "%c %s; ", c->name, what);
 }
 
-void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
+static void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
 {
     struct outcome o;
     char number[32];
@@ -154,12 +149,12 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
     write_down(c, number);
 }
 
-uint64_t conn_turn_ends_ms(const struct conn *c)
+static uint64_t conn_turn_ends_ms(const struct conn *c)
 {
     return c->turn_ends_ms;
 }
 
-void conn_fail(struct conn *c, enum request_failure why)
+static void conn_fail(struct conn *c, enum request_failure why)
 {
     write_down(c, why == REQUEST_NO_SPACE     ? "no space"
                   : why == REQUEST_OVERLOADED ? "overloaded"
@@ -167,19 +162,19 @@ void conn_fail(struct conn *c, enum request_failure why)
                                               : "failed");
 }
 
-struct conn *conn_ref(struct conn *c)
+static struct conn *conn_ref(struct conn *c)
 {
     c->refs++;
     return c;
 }
 
-void conn_unref(struct conn *c)
+static void conn_unref(struct conn *c)
 {
     assert_true(c->refs > 0);
     c->refs--;
 }
 
-void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
+static void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
 {
     (void)c;
     (void)pattern;
@@ -188,16 +183,21 @@ void conn_message(struct conn *c, const struct bytes *pattern, struct bytes chan
     fail_msg("nobody is subscribed");
 }
 
-bool conn_waits(struct conn *c)
+static bool conn_waits(struct conn *c)
 {
     (void)c;
     return true;
 }
 
-struct requests *node_requests(const struct node *n)
-{
-    return (struct requests *)(uintptr_t)&n->requests;
-}
+static const struct conn_calls conns = {
+    .answer = conn_answer,
+    .fail = conn_fail,
+    .turn_ends_ms = conn_turn_ends_ms,
+    .message = conn_message,
+    .waits = conn_waits,
+    .ref = conn_ref,
+    .unref = conn_unref,
+};
 
 static uint64_t get_now(void *ctx)
 {
@@ -254,13 +254,14 @@ static void remove_store(void)
 
 static int setup(void **state)
 {
-    struct requests *q = &node.requests;
+    struct requests *q = &requests;
     struct store *store = open_store();
-    memset(&node, 0, sizeof node);
+    memset(&requests, 0, sizeof requests);
     memset(&listeners, 0, sizeof listeners);
     told[0] = '\0';
     now_ms = 1;
     look_us = 0;
+    requests.conns = &conns;
     requests_init(q, &replica, store, SELF, START);
     q->bytes_max = q->dirty_bytes_max = 1 << 20;
     q->listeners = &listeners;
@@ -287,17 +288,17 @@ static int teardown(void **state)
 static void ask(struct conn *c, enum command_op op)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
-    long at = command_add(requests_write_buf(&node), op, 0, NULL, 0, args, op == OP_SET ? 2 : 1);
+    long at = command_add(requests_write_buf(&requests), op, 0, NULL, 0, args, op == OP_SET ? 2 : 1);
     assert_true(at >= 0);
-    assert_int_equal(requests_write(&node, c, at, now_ms + DEADLINE_MS), 0);
+    assert_int_equal(requests_write(&requests, c, at, now_ms + DEADLINE_MS), 0);
 }
 
 static void ask_read(struct conn *c)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1};
-    long at = command_add(requests_read_buf(&node), OP_GET, 0, NULL, 0, &key, 1);
+    long at = command_add(requests_read_buf(&requests), OP_GET, 0, NULL, 0, &key, 1);
     assert_true(at >= 0);
-    assert_int_equal(requests_read(&node, c, at, now_ms + 100 * DEADLINE_MS), 0);
+    assert_int_equal(requests_read(&requests, c, at, now_ms + 100 * DEADLINE_MS), 0);
 }
 
 static void refuse_for(struct requests *q, uint64_t seq, enum peer_refusal why)
@@ -348,8 +349,8 @@ static void a_damaged_state_is_no_lack_of_memory(void **state)
     struct conn a = {.name = 'a'};
     static const struct bytes key = {(const uint8_t *)"k", 1};
     store_condemn(q->store, "damaged");
-    long at = command_add(requests_read_buf(&node), OP_GET, 0, NULL, 0, &key, 1);
-    assert_int_equal(requests_read_local(&node, &a, at), REQUESTS_EHEALING);
+    long at = command_add(requests_read_buf(&requests), OP_GET, 0, NULL, 0, &key, 1);
+    assert_int_equal(requests_read_local(&requests, &a, at), REQUESTS_EHEALING);
 }
 
 /* ---- A leader without space ---- */
@@ -588,16 +589,16 @@ static void a_connection_has_its_share(void **state)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'};
-    assert_true(requests_share(&node) == SIZE_MAX);
+    assert_true(requests_share(&requests) == SIZE_MAX);
     be_slow(q);
     ask_many(q, &a, (REQUESTS_WRITES_IN_FLIGHT_MAX + REQUESTS_CROWDED) * SLOW_FULL);
-    assert_in_range(requests_share(&node), REQUESTS_SHARE_US / SLOW_US - 1, REQUESTS_SHARE_US / SLOW_US);
+    assert_in_range(requests_share(&requests), REQUESTS_SHARE_US / SLOW_US - 1, REQUESTS_SHARE_US / SLOW_US);
     now_ms += DEADLINE_MS;
     requests_expire(q, now_ms);
-    assert_true(requests_stuck(&node));
-    assert_true(requests_share(&node) == SIZE_MAX);
+    assert_true(requests_stuck(&requests));
+    assert_true(requests_share(&requests) == SIZE_MAX);
     answer(q, 1, SLOW_FULL);
-    assert_false(requests_stuck(&node));
+    assert_false(requests_stuck(&requests));
 }
 
 /* ---- A leader's reads ---- */
@@ -656,8 +657,8 @@ static void who_would_come_too_late_is_refused(void **state)
     be_slow(q);
     ask_many(q, &a, (in_flight + REQUESTS_LATE) * SLOW_FULL);
     now_ms += REQUESTS_LATE_US / 1000;
-    long at = command_add(requests_write_buf(&node), OP_TICK, 0, NULL, 0, NULL, 0);
-    assert_int_equal(requests_write(&node, &b, at, now_ms + DEADLINE_MS), REQUESTS_EOVERLOADED);
+    long at = command_add(requests_write_buf(&requests), OP_TICK, 0, NULL, 0, NULL, 0);
+    assert_int_equal(requests_write(&requests, &b, at, now_ms + DEADLINE_MS), REQUESTS_EOVERLOADED);
     assert_int_equal(b.refs, 0);
     for (uint64_t seq = 1; seq <= in_flight; seq++)
         answer(q, seq, SLOW_FULL);

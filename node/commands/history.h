@@ -1,0 +1,12 @@
+/* history.h - the command HISTORY apart from connections, so that the simulator can ask it, too. */
+#pragma once
+#include "node/listeners/history.h"
+#include "node/resp/resp.h"
+
+struct call;
+struct history_query;
+
+/* Answer the call, and NULL; or what it waits for, from malloc(), and for how long (0: for ever). */
+struct history_query *history_query_begin(const struct call *call, const struct history *h, uint64_t *ret_block_ms);
+/* Answer if there is something to say, or it has to be said now. False: it goes on waiting. */
+bool history_query_answer(struct history_query *w, const struct history *h, struct resp_buf *out, bool now);
