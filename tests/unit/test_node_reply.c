@@ -137,80 +137,6 @@ static void malformed_outcomes_are_answered(void **state)
     outcome_buf_release(&o);
 }
 
-static void the_table_is_consistent(void **state)
-{
-    size_t n;
-    (void)state;
-    commands_init();
-    const struct command_row *rows = commands_table(&n);
-    for (size_t i = 0; i < n; i++) {
-        const struct command_row *row = &rows[i];
-        bool is_container = (row->flags & ROW_CONTAINER) != 0;
-        assert_ptr_equal(commands_find(row->name, strlen(row->name)), row);
-        assert_true(is_container ? row->encode == NULL : (row->encode == NULL) != (row->run == NULL));
-        assert_true(row->arity != 0);
-        assert_true((row->first_key == 0 && row->key_count_at == 0) == (row->key_use == KEYS_NONE));
-        assert_false((row->flags & ROW_WRITE) != 0 && (row->flags & ROW_READONLY) != 0);
-        if (command_row_is_sub(row)) {
-            const char *bar = strchr(row->name, '|');
-            const struct command_row *container = commands_find(row->name, (size_t)(bar - row->name));
-            assert_non_null(container);
-            assert_ptr_equal(commands_find_sub(container, bar + 1, strlen(bar + 1)), row);
-        }
-    }
-    assert_ptr_equal(commands_find("GeT", 3), commands_find("get", 3));
-    assert_null(commands_find("ge", 2));
-    assert_null(commands_find("gett", 4));
-    assert_null(commands_find("get\0", 4));
-    assert_null(commands_find("", 0));
-}
-
-/* Whatever arguments a command is given, preparing it reads nothing outside them (the sanitizers watch). */
-static void any_arguments_are_prepared(void **state)
-{
-    static const char *const words[] = {
-        "",    "0",       "-1",    "1",       "9223372036854775807",  "ex",    "PXAT",  "nx",   "XX",
-        "get", "keepttl", "ifeq",  "k",       "18446744073709551615", "count", "match", "type", "types",
-        "int", "db",      "limit", "\xff\x00"};
-    enum { WORDS = sizeof words / sizeof *words };
-    struct config config;
-    char error[CONFIG_ERROR_MAX];
-    enum config_action action;
-    size_t n_rows;
-    (void)state;
-    assert_int_equal(config_load(0, NULL, NULL, &config, &action, error), 0);
-    commands_init();
-    const struct command_row *rows = commands_table(&n_rows);
-    uint64_t seed = 1;
-    for (size_t i = 0; i < 200000; i++) {
-        struct resp_arg args[8];
-        struct encoding e = {.who = ""};
-        const struct command_row *row = &rows[i % n_rows], *found;
-        char *copies[8];
-        size_t n = 1 + i / n_rows % 7;
-        for (size_t a = 0; a < n; a++) {
-            seed = seed * 6364136223846793005u + 1442695040888963407u;
-            const char *word = a == 0 ? row->name : words[(seed >> 33) % WORDS];
-            size_t len = strlen(word);
-            copies[a] = test_malloc(len > 0 ? len : 1); /* So that one byte too far is seen. */
-            memcpy(copies[a], word, len);
-            args[a] = (struct resp_arg){copies[a], len};
-        }
-        enum prepared prepared = commands_prepare(&config, args, n, &e, &found);
-        if (prepared == PREPARED_DATA) {
-            struct command_buf b = {0};
-            assert_true(e.n_nums <= COMMAND_NUMS_MAX);
-            assert_int_equal(command_add(&b, e.op, e.flags, e.nums, e.n_nums, e.args, e.n_args), 0);
-            assert_int_equal(command_span(b.base, b.len), b.len);
-            command_buf_release(&b);
-        } else if (prepared == PREPARED_REFUSED) {
-            assert_true(strlen(e.error) > 0 && strlen(e.error) < sizeof e.error);
-        }
-        for (size_t a = 0; a < n; a++)
-            test_free(copies[a]);
-    }
-}
-
 static void unknown_commands_are_told_in_redis_words(void **state)
 {
     char text[ENCODING_ERROR_MAX], many[400];
@@ -231,8 +157,7 @@ int main(void)
         cmocka_unit_test(each_refusal_has_words),
         cmocka_unit_test(numbers_that_are_none_are_text),
         cmocka_unit_test(malformed_outcomes_are_answered),
-        cmocka_unit_test(the_table_is_consistent),
-        cmocka_unit_test(any_arguments_are_prepared),
+
         cmocka_unit_test(unknown_commands_are_told_in_redis_words),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

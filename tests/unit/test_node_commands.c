@@ -1,0 +1,144 @@
+/* test_node_commands.c - what holds for every row of the command table. */
+#include "node/dispatch/table.h"
+#include "node/settings/config.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+#include <cmocka.h>
+
+static size_t draw(uint64_t *seed, size_t below)
+{
+    *seed = *seed * 6364136223846793005u + 1442695040888963407u;
+    return (*seed >> 33) % below;
+}
+
+static void the_table_is_consistent(void **state)
+{
+    size_t n;
+    (void)state;
+    commands_init();
+    const struct command_row *rows = commands_table(&n);
+    for (size_t i = 0; i < n; i++) {
+        const struct command_row *row = &rows[i];
+        bool is_container = (row->flags & ROW_CONTAINER) != 0;
+        assert_ptr_equal(commands_find(row->name, strlen(row->name)), row);
+        assert_true(is_container ? row->encode == NULL : (row->encode == NULL) != (row->run == NULL));
+        assert_true(row->arity != 0);
+        assert_true((row->first_key == 0 && row->key_count_at == 0) == (row->key_use == KEYS_NONE));
+        assert_false((row->flags & ROW_WRITE) != 0 && (row->flags & ROW_READONLY) != 0);
+        if (command_row_is_sub(row)) {
+            const char *bar = strchr(row->name, '|');
+            const struct command_row *container = commands_find(row->name, (size_t)(bar - row->name));
+            assert_non_null(container);
+            assert_ptr_equal(commands_find_sub(container, bar + 1, strlen(bar + 1)), row);
+        }
+    }
+    assert_ptr_equal(commands_find("GeT", 3), commands_find("get", 3));
+    assert_null(commands_find("ge", 2));
+    assert_null(commands_find("gett", 4));
+    assert_null(commands_find("get\0", 4));
+    assert_null(commands_find("", 0));
+}
+
+/* Whatever arguments a command is given, preparing it reads nothing outside them (the sanitizers watch). */
+static void any_arguments_are_prepared(void **state)
+{
+    static const char *const words[] = {
+        "",    "0",       "-1",    "1",       "9223372036854775807",  "ex",    "PXAT",  "nx",   "XX",
+        "get", "keepttl", "ifeq",  "k",       "18446744073709551615", "count", "match", "type", "types",
+        "int", "db",      "limit", "\xff\x00"};
+    enum { WORDS = sizeof words / sizeof *words };
+    struct config config;
+    char error[CONFIG_ERROR_MAX];
+    enum config_action action;
+    size_t n_rows;
+    (void)state;
+    assert_int_equal(config_load(0, NULL, NULL, &config, &action, error), 0);
+    commands_init();
+    const struct command_row *rows = commands_table(&n_rows);
+    uint64_t seed = 1;
+    for (size_t i = 0; i < 200000; i++) {
+        struct resp_arg args[8];
+        struct encoding e = {.who = ""};
+        const struct command_row *row = &rows[i % n_rows], *found;
+        char *copies[8];
+        size_t n = 1 + i / n_rows % 7;
+        for (size_t a = 0; a < n; a++) {
+            const char *word = a == 0 ? row->name : words[draw(&seed, WORDS)];
+            size_t len = strlen(word);
+            copies[a] = test_malloc(len > 0 ? len : 1); /* So that one byte too far is seen. */
+            memcpy(copies[a], word, len);
+            args[a] = (struct resp_arg){copies[a], len};
+        }
+        enum prepared prepared = commands_prepare(&config, args, n, &e, &found);
+        if (prepared == PREPARED_DATA) {
+            struct command_buf b = {0};
+            assert_true(e.n_nums <= COMMAND_NUMS_MAX);
+            assert_int_equal(command_add(&b, e.op, e.flags, e.nums, e.n_nums, e.args, e.n_args), 0);
+            assert_int_equal(command_span(b.base, b.len), b.len);
+            command_buf_release(&b);
+        } else if (prepared == PREPARED_REFUSED) {
+            assert_true(strlen(e.error) > 0 && strlen(e.error) < sizeof e.error);
+        }
+        for (size_t a = 0; a < n; a++)
+            test_free(copies[a]);
+    }
+}
+
+#define TRIES 20000
+#define ARGS_MAX 6
+
+/* The row's name, and arguments by chance: how many words these are. */
+static size_t make_request(const struct command_row *row, uint64_t *seed, struct resp_arg ret[2 + ARGS_MAX])
+{
+    static const char *const words[] = {"0", "1", "k", "count", "match", "timeout", "exists", "store", "len"};
+    const char *bar = strchr(row->name, '|');
+    size_t n = 0;
+    ret[n++] = (struct resp_arg){row->name, strcspn(row->name, "|")};
+    if (bar != NULL)
+        ret[n++] = (struct resp_arg){bar + 1, strlen(bar + 1)};
+    for (size_t left = draw(seed, ARGS_MAX + 1); left > 0; left--) {
+        const char *word = words[draw(seed, sizeof words / sizeof *words)];
+        ret[n++] = (struct resp_arg){word, strlen(word)};
+    }
+    return n;
+}
+
+/* Else it would go through the log, be refused on a full disk and in EVAL_RO, and have no bound to its answer. */
+static void read_only_rows_encode_no_writes(void **state)
+{
+    static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 1000};
+    size_t n_rows;
+    uint64_t seed = 1;
+    (void)state;
+    commands_init();
+    const struct command_row *rows = commands_table(&n_rows), *found;
+    for (const struct command_row *row = rows; row < rows + n_rows; row++) {
+        size_t encoded = 0;
+        if ((row->flags & ROW_READONLY) == 0 || row->encode == NULL)
+            continue;
+        for (int i = 0; i < TRIES; i++) {
+            struct resp_arg args[2 + ARGS_MAX];
+            struct encoding e = {.who = ""};
+            size_t n = make_request(row, &seed, args);
+            if (commands_prepare(&limits, args, n, &e, &found) != PREPARED_DATA)
+                continue;
+            encoded++;
+            if (command_is_write(e.op))
+                fail_msg("%s is read-only, and op %d is a write", row->name, e.op);
+        }
+        if (encoded == 0)
+            fail_msg("%s took none of the requests: make_request() lacks a word for it", row->name);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_table_is_consistent),
+        cmocka_unit_test(any_arguments_are_prepared),
+        cmocka_unit_test(read_only_rows_encode_no_writes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
