@@ -13,7 +13,9 @@
 #include "store/store_internal.h"
 #include "store/bytes/little.h"
 #include "store/ops/lock.h"
+#include "store/ops/op_table.h"
 #include "store/ops/session.h"
+#include "store/script/script.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -308,6 +310,7 @@ static struct family family_of(struct store *s, struct outcome_buf *out, uint64_
                            .expired_total = &s->expired_total,
                            .value_bytes_max = BATCH_VALUE_BYTES_MAX,
                            .keeps = &s->keeps,
+                           .scripts = &script_ops,
                            .host = s->script_host,
                            .out = out};
 }
@@ -426,7 +429,7 @@ int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now
     if (rc != 0)
         return from_command(rc); /* One bad request, not a damaged store. */
     struct family f = family_of(s, ret, now_ms);
-    if (command_is_write(s->command.op))
+    if (op_is_write(s->command.op))
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
     else
         family_run(&f, &s->command);

@@ -116,7 +116,7 @@ int store_configure(struct store *s, uint64_t index, uint64_t term, const uint8_
 /* The last configuration applied; *ret_len 0 when none. Lives until the next store_configure(). */
 const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint64_t *ret_index);
 
-/* Answer one encoded read against the present state. Only opcodes for which command_is_write() is
+/* Answer one encoded read against the present state. Only opcodes for which op_is_write() is
  * false; anything else is REFUSAL_UNKNOWN_COMMAND. now_ms is the caller's best guess of the replicated
  * clock now (>= store_clock_ms), used only to say how much of a TTL is left.
  * Returns the bytes the command took in ret_used. Errors as store_apply(). */

@@ -8,6 +8,7 @@
  * passed while its batch was in flight is told UNKNOWN, and is blanked out of the batch before that is sent again, so
  * that it is not executed long after its client gave up. Reads have no effect, so they are simply asked again. */
 #include "node/cluster/requests_internal.h"
+#include "store/ops/op_table.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -243,10 +244,10 @@ static void close_gather(struct requests *q, struct batch **gather, struct batch
 /* Scripts and transactions, whatever frames they stand in. */
 static enum effort_kind effort_kind_of(const uint8_t *command, size_t len)
 {
-    for (int depth = 0; depth < 2 && len > 0 && (command[0] == OP_ONCE || command[0] == OP_GUARD); depth++)
+    for (int depth = 0; depth < 2 && len > 0 && op_is(command[0], TRAIT_FRAME); depth++)
         if ((command = command_first_arg(command, len, &len)) == NULL)
             return EFFORT_COMMAND;
-    bool program = len > 0 && (command[0] == OP_EVAL || command[0] == OP_EXEC);
+    bool program = len > 0 && op_is(command[0], TRAIT_PROGRAM);
     return program ? EFFORT_PROGRAM : EFFORT_COMMAND;
 }
 
@@ -257,7 +258,7 @@ static void weigh(const struct requests *q, struct batch *b, size_t at)
     enum effort_kind kind = effort_kind_of(command, b->commands.len - at);
     b->n_of[kind]++;
     b->effort_us += effort_us(&q->effort, kind);
-    b->n_rebuilds += command_rebuilds_value(command[0]) ? 1 : 0;
+    b->n_rebuilds += op_is(command[0], TRAIT_REBUILDS) ? 1 : 0;
 }
 
 static bool is_full(const struct batch *b)
@@ -315,22 +316,12 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
     return 0;
 }
 
-/* And the little without which a client could free none: its session, the lock under which it tidies up. */
-static bool op_frees_space(uint8_t op)
-{
-    return !command_is_write(op) || op == OP_NOP || op == OP_DEL || op == OP_GETDEL || op == OP_DELIF ||
-           op == OP_FLUSHALL || op == OP_SESSION_KEEPALIVE || op == OP_SESSION_CLOSE || op == OP_LOCK_RELEASE ||
-           op == OP_SESSION_OPEN || op == OP_LOCK_ACQUIRE || op == OP_LOCK_BREAK || op == OP_LOCK_LEAVE ||
-           op == OP_ONCE_LEAVE || op == OP_POP || op == OP_BPOP || op == OP_LREM || op == OP_LTRIM || op == OP_LMPOP ||
-           op == OP_WAIT_TAKE || op == OP_WAIT_LEAVE || op == OP_HDEL;
-}
-
 /* What stands in a frame (ONCE, GUARD, or one in the other) decides. */
 bool request_frees_space(const uint8_t *command, size_t len)
 {
     for (int depth = 0; command != NULL && len > 0; depth++) {
-        if (command[0] != OP_ONCE && command[0] != OP_GUARD)
-            return op_frees_space(command[0]);
+        if (!op_is(command[0], TRAIT_FRAME))
+            return op_is(command[0], TRAIT_READS | TRAIT_FREES_SPACE);
         if (depth == 2)
             return false;
         command = command_first_arg(command, len, &len);

@@ -1,6 +1,7 @@
 /* sessions.c - SESSION and ONCE: arguments in, the log's language out. */
 #include "node/dispatch/table.h"
 #include "node/dispatch/reply.h"
+#include "store/ops/op_table.h"
 #include "store/ops/session.h"
 
 #define SESSION_TTL_MS_DEFAULT 10000
@@ -71,12 +72,6 @@ int encode_session_open(struct encoding *e)
     return 0;
 }
 
-static bool may_be_once(enum command_op op)
-{
-    return command_is_write((uint8_t)op) && op != OP_ONCE && op != OP_SESSION_OPEN && op != OP_SESSION_KEEPALIVE &&
-           op != OP_SESSION_CLOSE;
-}
-
 /* ONCE session serial [ACK n] command... The loop thread is alone here, so one buffer serves all. */
 int encode_once(struct encoding *e)
 {
@@ -94,7 +89,7 @@ int encode_once(struct encoding *e)
     e->nums[e->n_nums++] = ack;
     if (encode_nested(e, first, &buf, &op) != 0)
         return -1;
-    if (!may_be_once(op))
+    if (op_is((uint8_t)op, TRAIT_READS | TRAIT_ALONE))
         return encode_refuse(e, REPLY_NOT_NESTED, "a command that writes nothing, or is about sessions,", e->row->name);
     e->few[0] = (struct bytes){.base = buf.base, .len = buf.len};
     e->op = OP_ONCE;

@@ -6,6 +6,7 @@
 #include "node/dispatch/reply.h"
 #include "node/conn/slow.h"
 #include "store/language/outcome.h"
+#include "store/ops/op_table.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -210,7 +211,7 @@ static bool must_wait(const struct conn *c, const struct encoding *e, bool is_wr
         return false;
     if (local || (is_write && c->queue == QUEUE_READS) || (e->blocks && !is_write))
         return true;
-    return command_answers_values((uint8_t)e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
+    return op_answers_values((uint8_t)e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
 }
 
 /* So that a load goes on at the pace of the disk instead of being refused; but nobody waits longer than for an answer.
@@ -229,7 +230,7 @@ static bool waits_for_room(struct conn *c, int err)
 /* False: the request is held back. */
 static bool submit(struct conn *c, const struct encoding *e)
 {
-    bool is_write = command_is_write((uint8_t)e->op), local = !is_write && c->facts.readonly;
+    bool is_write = op_is_write((uint8_t)e->op), local = !is_write && c->facts.readonly;
     enum conn_queue queue = is_write ? QUEUE_WRITES : QUEUE_READS;
     if (must_wait(c, e, is_write, local))
         return hold(c, HOLD_ANSWERS, is_write);
@@ -253,7 +254,7 @@ static bool submit(struct conn *c, const struct encoding *e)
 
 int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale)
 {
-    bool is_write = command_is_write((uint8_t)e->op);
+    bool is_write = op_is_write((uint8_t)e->op);
     assert(c->unanswered == 0);
     return enqueue(c, e, e->row, is_write ? QUEUE_WRITES : QUEUE_READS, !is_write && may_be_stale && c->facts.readonly);
 }
@@ -298,7 +299,7 @@ static bool may_write(const struct conn *c, const struct command_row *row, enum 
 {
     if (c->tx.queueing)
         return row != NULL && row->run == run_exec && c->tx.may_write;
-    return prepared == PREPARED_DATA && command_is_write((uint8_t)e->op);
+    return prepared == PREPARED_DATA && op_is_write((uint8_t)e->op);
 }
 
 /* Of a RESP2 connection that is subscribed: any command that is not about that. */

@@ -10,6 +10,7 @@
 #include "node/dispatch/reply.h"
 #include "node/conn/tx.h"
 #include "store/language/outcome.h"
+#include "store/ops/op_table.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -144,7 +145,7 @@ static bool encode_data(struct tx *t, struct tx_command *c, const struct encodin
     c->at = (size_t)at;
     c->len = t->encoded.len - (size_t)at;
     t->n_data++;
-    *ret_writes |= command_is_write((uint8_t)e->op) != 0;
+    *ret_writes |= op_is_write((uint8_t)e->op);
     return true;
 }
 

@@ -312,22 +312,3 @@ int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *r
         *ret_used = span;
     return rc;
 }
-
-int command_is_write(uint8_t op)
-{
-    bool is_read = (op >= OP_GET && op <= OP_LCS) || (op >= OP_SESSION_INFO && op <= OP_LOCK_LIST) ||
-                   (op >= OP_EXEC_READ && op <= OP_AWAIT) || (op >= OP_LLEN && op <= OP_HRANDFIELD);
-    return !is_read;
-}
-
-int command_rebuilds_value(uint8_t op)
-{
-    return op == OP_APPEND || op == OP_SETRANGE || op == OP_VAPPEND || op == OP_COPY || op == OP_RENAME;
-}
-
-int command_answers_values(uint8_t op, uint16_t flags)
-{
-    bool pops = (op >= OP_POP && op <= OP_LMPOP && op != OP_LSET) || (op >= OP_BPOP && op <= OP_WAIT_TAKE);
-    return !command_is_write(op) || pops || op == OP_GETDEL || op == OP_GETEX || op == OP_EXEC || op == OP_EVAL ||
-           (flags & CMD_GET) != 0;
-}

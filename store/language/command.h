@@ -22,8 +22,9 @@
 
 enum command_err { COMMAND_ENOMEM = -1, COMMAND_EMALFORMED = -2, COMMAND_EVERSION = -3 };
 
-/* Part of the log's format: never renumber, append only. Reads stand here too, since a read that
- * follows unanswered writes of its connection rides in the log with them. */
+/* Part of the log's format: never renumber, never give an op another meaning. Old logs are replayed, so a new meaning
+ * is a new op or flag. Any free number will do: what an op is, write or read, says its row in store/ops/op_table.c.
+ * Reads stand here too, since a read that follows unanswered writes of its connection rides in the log with them. */
 enum command_op {
     OP_NOP = 0, /* Answers nil; what an expired request is turned into before a re-send. */
 
@@ -279,9 +280,3 @@ size_t command_span(const uint8_t *at, size_t len);
 const uint8_t *command_first_arg(const uint8_t *at, size_t len, size_t *ret_len);
 /* Decode the command at `at`. Errors: COMMAND_EMALFORMED, COMMAND_ENOMEM. */
 int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *ret_used);
-/* Does this opcode change state (true for unknown ones)? */
-int command_is_write(uint8_t op);
-/* Does it cost what the stored value is long, however short the command is? */
-int command_rebuilds_value(uint8_t op);
-/* May its answer be as long as what is stored? */
-int command_answers_values(uint8_t op, uint16_t flags);

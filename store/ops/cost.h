@@ -9,3 +9,10 @@
 
 /* Asked for before the command runs, as it may change what it looks at. */
 uint64_t cost_of(struct family *f, const struct command *c);
+
+/* For the table of operations: what a command with at least one arg costs beyond any other. */
+uint64_t cost_all_keys(struct family *f, const struct command *c); /* Looks at every key. */
+uint64_t cost_scan(struct family *f, const struct command *c);     /* Looks at nums[1] keys. */
+uint64_t cost_compare(struct family *f, const struct command *c);  /* Each byte of one value with each of another. */
+uint64_t cost_rewrite(struct family *f, const struct command *c);  /* Writes the value of args[0] anew. */
+uint64_t cost_elements(struct family *f, const struct command *c); /* Walks the list or hash args[0]. */

@@ -8,6 +8,7 @@
 #include "store/bytes/little.h"
 #include "store/language/number.h"
 #include "store/ops/cost.h"
+#include "store/ops/op_table.h"
 
 #define EXEC_OUTCOME_BYTES_MAX ((size_t)32 << 20) /* Of one transaction; half of what a frame between nodes holds. */
 
@@ -29,9 +30,9 @@ static bool exec_decode(struct family *f, struct bytes encoded, struct command *
 /* Transactions do not nest, and one that came as a read holds reads only. Sessions stand outside of them. */
 static bool exec_may_hold(uint8_t outer, uint8_t op)
 {
-    if (op == OP_EXEC || op == OP_EXEC_READ || !family_may_nest(op))
+    if (op_is(op, TRAIT_NO_EXEC | TRAIT_ALONE))
         return false;
-    return outer == OP_EXEC || !command_is_write(op);
+    return outer == OP_EXEC || !op_is_write(op);
 }
 
 static bool exec_sound(struct family *f, const struct command *c, uint32_t n, struct command *nested)

@@ -1,8 +1,9 @@
-/* family.c - from opcode to function, and what all families do alike.
+/* family.c - running a command by its row of op_table.c, and what all families do alike.
  * The rules that hold for every command live here: a due row is no row; each change of a row takes the next revision; a
  * change of expiry is told to `due`. When memory runs out in the middle of a command, out->failed is set, and the store
  * stops the node before anything of it is answered. */
 #include "store/ops/ops.h"
+#include "store/ops/op_table.h"
 #include "store/rows/due.h"
 #include "store/language/number.h"
 #include "store/ops/parts.h"
@@ -10,145 +11,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ARGS_ANY UINT32_MAX
 #define FAMILY_DEPTH_MAX 2
 
-/* What a command must bring; `run` is NULL for opcodes there are none of. */
-struct family_rule {
-    void (*run)(struct family *f, const struct command *c);
-    uint32_t args_min, args_max;
-    uint8_t nums_min;
-    uint8_t of; /* What args[0] must hold, if anything; ANY: the function looks itself. */
-};
-enum { ANY = 0, OF_STRING, OF_LIST, OF_HASH, OF_LIMIT, OF_BREAKER };
-static const enum value_kind rule_kinds[] = {[OF_STRING] = KIND_STRING,
-                                             [OF_LIST] = KIND_LIST,
-                                             [OF_HASH] = KIND_HASH,
-                                             [OF_LIMIT] = KIND_LIMIT,
-                                             [OF_BREAKER] = KIND_BREAKER};
-
-static void family_nop(struct family *f, const struct command *c)
+/* Has the command the args and nums that its function relies on? */
+static bool family_is_complete(const struct op_row *op, const struct command *c)
 {
-    (void)c;
-    outcome_nil(f->out);
-}
-
-static const struct family_rule rules[256] = {
-    [OP_NOP] = {family_nop, 0, ARGS_ANY, 0}, /* A cancelled command keeps its args. */
-    [OP_SET] = {strings_set, 2, 3, 0},
-    [OP_MSET] = {strings_mset, 2, ARGS_ANY, 0},
-    [OP_APPEND] = {strings_append, 2, 2, 0, OF_STRING},
-    [OP_SETRANGE] = {strings_setrange, 2, 2, 1, OF_STRING},
-    [OP_GETDEL] = {strings_getdel, 1, 1, 0, OF_STRING},
-    [OP_GETEX] = {strings_getex, 1, 1, 0, OF_STRING},
-    [OP_INCRBY] = {counters_incrby, 1, 1, 1, OF_STRING},
-    [OP_INCRBYFLOAT] = {counters_incrbyfloat, 2, 2, 0, OF_STRING},
-    [OP_DEL] = {keys_del, 1, ARGS_ANY, 0},
-    [OP_EXPIRE] = {expiry_expire, 1, 1, 2},
-    [OP_PERSIST] = {expiry_persist, 1, 1, 0},
-    [OP_RENAME] = {keys_rename, 2, 2, 0},
-    [OP_COPY] = {keys_copy, 2, 2, 0},
-    [OP_FLUSHALL] = {keys_flushall, 0, 0, 0},
-    [OP_VSET] = {typed_vset, 2, 3, 4},
-    [OP_CAS] = {typed_cas, 3, 3, 2, OF_STRING},
-    [OP_DELIF] = {strings_delif, 2, 2, 0, OF_STRING},
-    [OP_EXPIRED] = {expiry_expired, 0, ARGS_ANY, 0},
-    [OP_TICK] = {expiry_tick, 0, 0, 0},
-    [OP_VINCR] = {counters_vincr, 2, 2, 1, OF_STRING},
-    [OP_VAPPEND] = {typed_vappend, 3, 3, 0, OF_STRING},
-    [OP_MOVE] = {keys_move, 1, 1, 1},
-    [OP_SWAPDB] = {keys_swapdb, 0, 0, 2},
-    [OP_SESSION_OPEN] = {session_open, 1, 1, 1},
-    [OP_SESSION_KEEPALIVE] = {session_keepalive, 0, 0, 1},
-    [OP_SESSION_CLOSE] = {session_close, 0, 0, 1},
-    [OP_SESSION_EXPIRED] = {session_expired, 2, ARGS_ANY, 0},
-    [OP_ONCE] = {session_once, 1, 1, 3},
-    [OP_ONCE_LEAVE] = {session_once_leave, 1, 1, 3},
-    [OP_LOCK_ACQUIRE] = {lock_acquire, 1, 1, 6},
-    [OP_LOCK_RELEASE] = {lock_release, 1, 1, 2},
-    [OP_LOCK_BREAK] = {lock_break, 3, 3, 0},
-    [OP_LOCK_LEAVE] = {lock_leave, 1, 1, 2},
-    [OP_GUARD] = {lock_guard, 2, 2, 1},
-    [OP_LOCK_DUE] = {lock_due, 1, ARGS_ANY, 0},
-    [OP_LOCK_INFO] = {lock_info, 1, 1, 0},
-    [OP_LOCK_LIST] = {lock_list, 1, 1, 0},
-    [OP_SESSION_INFO] = {session_info, 0, 0, 1},
-    [OP_SESSION_LIST] = {session_list, 0, 0, 0},
-    [OP_GET] = {strings_get, 1, 1, 0, OF_STRING},
-    [OP_MGET] = {strings_mget, 1, ARGS_ANY, 0},
-    [OP_STRLEN] = {strings_strlen, 1, 1, 0, OF_STRING},
-    [OP_GETRANGE] = {strings_getrange, 1, 1, 2, OF_STRING},
-    [OP_EXISTS] = {keys_exists, 1, ARGS_ANY, 0},
-    [OP_TYPE] = {keys_type, 1, 1, 0},
-    [OP_TTL] = {keys_ttl, 1, 1, 1},
-    [OP_KEYS] = {keys_keys, 1, 1, 0},
-    [OP_SCAN] = {keys_scan, 1, 1, 3},
-    [OP_RANDOMKEY] = {keys_randomkey, 0, 0, 0},
-    [OP_DBSIZE] = {keys_dbsize, 0, 0, 0},
-    [OP_OBJECT] = {keys_object, 1, 1, 1},
-    [OP_MEMORY_USAGE] = {keys_memory_usage, 1, 1, 0},
-    [OP_VGET] = {typed_vget, 1, 1, 0, OF_STRING},
-    [OP_SORT] = {keys_sort, 1, 1, 0},
-    [OP_VMGET] = {typed_vmget, 1, ARGS_ANY, 0},
-    [OP_LCS] = {strings_lcs, 2, 2, 1},
-    [OP_LIMIT] = {limit_take, 1, 1, 5, OF_LIMIT},
-    [OP_BREAKER] = {breaker_run, 1, 1, 5, OF_BREAKER},
-    [OP_EXEC] = {exec_run, 0, ARGS_ANY, 1},
-    [OP_EXEC_READ] = {exec_run, 0, ARGS_ANY, 1},
-    [OP_VERSIONS] = {exec_versions, 1, ARGS_ANY, 0},
-    [OP_EVAL] = {script_eval, 2, ARGS_ANY, 2},
-    [OP_EVAL_RO] = {script_eval, 2, ARGS_ANY, 2},
-    [OP_SCRIPT_LOAD] = {script_load_command, 1, 1, 0},
-    [OP_SCRIPT_FLUSH] = {script_flush, 0, 0, 0},
-    [OP_PUBLISH] = {notify_publish, 2, 2, 0},
-    [OP_AWAIT] = {await_look, 1, 2, 3},
-    [OP_SCRIPT_EXISTS] = {script_exists, 1, ARGS_ANY, 0},
-    [OP_PUSH] = {list_op_push, 2, ARGS_ANY, 1, OF_LIST},
-    [OP_POP] = {list_op_pop, 1, 1, 2, OF_LIST},
-    [OP_LSET] = {list_op_set, 2, 2, 1, OF_LIST},
-    [OP_LREM] = {list_op_rem, 2, 2, 1, OF_LIST},
-    [OP_LTRIM] = {list_op_trim, 1, 1, 2, OF_LIST},
-    [OP_LINSERT] = {list_op_insert, 3, 3, 1, OF_LIST},
-    [OP_LMOVE] = {list_op_move, 2, 2, 2, OF_LIST},
-    [OP_LMPOP] = {list_op_mpop, 1, ARGS_ANY, 2},
-    [OP_LLEN] = {list_op_len, 1, 1, 0, OF_LIST},
-    [OP_LRANGE] = {list_op_range, 1, 1, 2, OF_LIST},
-    [OP_LINDEX] = {list_op_index, 1, 1, 1, OF_LIST},
-    [OP_LPOS] = {list_op_pos, 2, 2, 3, OF_LIST},
-    [OP_BPOP] = {list_op_bpop, 1, ARGS_ANY, 3},
-    [OP_BMOVE] = {list_op_bmove, 2, 2, 3, OF_LIST},
-    [OP_WAIT_TAKE] = {wait_take, 0, 1, 1},
-    [OP_WAIT_LEAVE] = {wait_leave, 0, 1, 1},
-    [OP_WAIT_DUE] = {wait_due, 1, ARGS_ANY, 0},
-    [OP_HSET] = {hash_op_set, 3, ARGS_ANY, 1, OF_HASH},
-    [OP_HDEL] = {hash_op_del, 2, ARGS_ANY, 0, OF_HASH},
-    [OP_HINCRBY] = {hash_op_incrby, 2, 2, 1, OF_HASH},
-    [OP_HINCRBYFLOAT] = {hash_op_incrbyfloat, 3, 3, 0, OF_HASH},
-    [OP_HGET] = {hash_op_get, 2, 2, 0, OF_HASH},
-    [OP_HMGET] = {hash_op_mget, 2, ARGS_ANY, 0, OF_HASH},
-    [OP_HGETALL] = {hash_op_getall, 1, 1, 1, OF_HASH},
-    [OP_HEXISTS] = {hash_op_exists, 2, 2, 0, OF_HASH},
-    [OP_HLEN] = {hash_op_len, 1, 1, 0, OF_HASH},
-    [OP_HSTRLEN] = {hash_op_strlen, 2, 2, 0, OF_HASH},
-    [OP_HSCAN] = {hash_op_scan, 2, 2, 2, OF_HASH},
-    [OP_HRANDFIELD] = {hash_op_randfield, 1, 1, 3, OF_HASH},
-    [OP_TRASH_DUE] = {parts_trash_due, 1, ARGS_ANY, 0},
-};
-
-/* CMD_EXPIRE promises left and wall where the opcode keeps them; without it they may be missing. */
-static bool family_expiry_given(const struct command *c)
-{
-    if ((c->flags & CMD_EXPIRE) == 0)
-        return true;
-    switch (c->op) {
-    case OP_SET:
-    case OP_GETEX:
-        return c->n_nums >= 2;
-    case OP_CAS:
-        return c->n_nums >= 4;
-    default:
-        return true;
-    }
+    return c->n_args >= op->args_min && c->n_args <= op->args_max && c->n_nums >= op->nums_min &&
+           ((c->flags & CMD_EXPIRE) == 0 || c->n_nums >= op->nums_expiring);
 }
 
 /* The limit is the detail. */
@@ -172,52 +41,27 @@ static void family_run_bounded(struct family *f, const struct command *c,
     family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, FAMILY_REPLY_BYTES_MAX);
 }
 
-bool family_may_nest(uint8_t op)
-{
-    switch (op) {
-    case OP_NOP:
-    case OP_EXPIRED:
-    case OP_TICK:
-    case OP_SESSION_OPEN:
-    case OP_SESSION_KEEPALIVE:
-    case OP_SESSION_CLOSE:
-    case OP_SESSION_EXPIRED:
-    case OP_ONCE:
-    case OP_ONCE_LEAVE:
-    case OP_LOCK_LEAVE:
-    case OP_LOCK_DUE:
-    case OP_TRASH_DUE:
-    case OP_WAIT_TAKE:
-    case OP_WAIT_LEAVE:
-    case OP_WAIT_DUE:
-        return false;
-    default:
-        return true;
-    }
-}
-
-static bool family_kind_fits(struct family *f, const struct family_rule *rule, const struct command *c)
+static bool family_kind_fits(struct family *f, const struct op_row *op, const struct command *c)
 {
     const struct row *row;
-    return rule->of == ANY || family_of_kind(f, c->args[0], rule_kinds[rule->of], &row);
+    return op->kind == ANY_KIND || family_of_kind(f, c->args[0], (enum value_kind)op->kind, &row);
 }
 
 static void family_run_checked(struct family *f, const struct command *c)
 {
-    const struct family_rule *rule = &rules[c->op];
-    if (rule->run == NULL || c->n_args < rule->args_min || c->n_args > rule->args_max || c->n_nums < rule->nums_min ||
-        !family_expiry_given(c))
+    const struct op_row *op = &op_table[c->op];
+    if (op->run == NULL || !family_is_complete(op, c))
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
-    else if (!family_kind_fits(f, rule, c))
+    else if (!family_kind_fits(f, op, c))
         return;
-    else if (!command_answers_values(c->op, c->flags))
-        rule->run(f, c);
+    else if (!op_answers_values(c->op, c->flags))
+        op->run(f, c);
     else if (f->out->len > FAMILY_BATCH_BYTES_MAX)
         family_refuse(f, REFUSAL_BATCH_TOO_LARGE);
-    else if (command_is_write(c->op)) /* One value at most. */
-        rule->run(f, c);
+    else if (op_is_write(c->op)) /* One value at most. */
+        op->run(f, c);
     else
-        family_run_bounded(f, c, rule->run);
+        family_run_bounded(f, c, op->run);
 }
 
 unsigned family_enter(struct family *f, unsigned database)
@@ -251,7 +95,7 @@ bool family_run_nested(struct family *f, struct bytes nested)
     size_t used = 0;
     struct command c = {0};
     int rc = command_decode(nested.base, nested.len, &c, &used);
-    bool sound = rc == 0 && used == nested.len && family_may_nest(c.op) && f->depth < FAMILY_DEPTH_MAX;
+    bool sound = rc == 0 && used == nested.len && !op_is(c.op, TRAIT_ALONE) && f->depth < FAMILY_DEPTH_MAX;
     f->out->failed = f->out->failed || rc == COMMAND_ENOMEM;
     if (sound) {
         f->depth++;

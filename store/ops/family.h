@@ -9,6 +9,7 @@
 struct due; /* due.h: what is due when */
 struct feed;
 struct script_host;
+struct script_ops;
 struct wait_ready; /* wait.h: lists that have got elements */
 
 /* Memory kept from one command to the next for values so large that getting it anew each time would cost more than the
@@ -50,8 +51,9 @@ struct family {
     bool at_once; /* Inside a transaction or a script nothing waits: what would is answered as if its time were over. */
     void (*changed)(void *ctx, const struct store_event *event); /* NULL: nobody listens */
     void *changed_ctx;
-    struct feed *feed;              /* NULL: nobody listens */
-    const struct command *command;  /* The one that runs, of those nested the innermost. */
+    struct feed *feed;             /* NULL: nobody listens */
+    const struct command *command; /* The one that runs, of those nested the innermost. */
+    const struct script_ops *scripts;
     const struct script_host *host; /* What scripts need to be told; NULL: there are no scripts */
     struct outcome_buf *out; /* `failed` after a command: memory ran out in it, the state may be half changed: stop */
 };
@@ -71,10 +73,6 @@ void family_run(struct family *f, const struct command *c);
 unsigned family_enter(struct family *f, unsigned database);
 /* Databases are in use, or change places. */
 void family_use_databases(struct family *f);
-
-/* May the command stand inside another one? What ends or renews sessions, and what only the leader proposes, stands
- * alone. */
-bool family_may_nest(uint8_t op);
 
 /* Run the command nested in an argument, if it may run inside another one. Exactly one outcome either way; true when it
  * was run. Nesting is two deep at most (GUARD in ONCE): encoders keep to that, what comes over a link may not. */

@@ -1,85 +1,37 @@
 /* notify.c - what a change of a key is called, by the command that makes it; and messages, which change nothing. */
 #include "store/ops/ops.h"
 #include "store/language/feed.h"
+#include "store/ops/op_table.h"
 
 static const char *end_name(int64_t where, const char *head, const char *tail)
 {
     return where == 0 ? head : tail;
 }
 
-/* What lists call it: LMOVE pops from its first key and pushes to its second. */
-static const char *list_name(const struct command *c, struct bytes key)
+const char *notify_name_push(const struct command *c, struct bytes key)
 {
-    switch (c->op) {
-    case OP_PUSH:
-        return end_name(c->nums[0], "lpush", "rpush");
-    case OP_LSET:
-        return "lset";
-    case OP_LREM:
-        return "lrem";
-    case OP_LTRIM:
-        return "ltrim";
-    case OP_LINSERT:
-        return "linsert";
-    case OP_LMOVE:
-    case OP_BMOVE:
-        return family_bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush")
-                                                   : end_name(c->nums[0], "lpop", "rpop");
-    case OP_POP:
-    case OP_LMPOP:
-    case OP_BPOP:
-        return end_name(c->nums[0], "lpop", "rpop");
-    case OP_WAIT_TAKE:
-        return "lpop";
-    default:
-        return NULL;
-    }
+    (void)key;
+    return end_name(c->nums[0], "lpush", "rpush");
 }
 
-static const char *hash_name(const struct command *c)
+const char *notify_name_pop(const struct command *c, struct bytes key)
 {
-    switch (c->op) {
-    case OP_HSET:
-        return "hset";
-    case OP_HDEL:
-        return "hdel";
-    case OP_HINCRBY:
-        return "hincrby";
-    case OP_HINCRBYFLOAT:
-        return "hincrbyfloat";
-    default:
-        return NULL;
-    }
+    (void)key;
+    return end_name(c->nums[0], "lpop", "rpop");
 }
 
-static const char *string_name(const struct command *c)
+/* It pops from its first key and pushes to its second. */
+const char *notify_name_move(const struct command *c, struct bytes key)
 {
-    switch (c->op) {
-    case OP_APPEND:
-    case OP_VAPPEND:
-        return "append";
-    case OP_SETRANGE:
-        return "setrange";
-    case OP_INCRBY:
-    case OP_VINCR:
-        return "incrby";
-    case OP_INCRBYFLOAT:
-        return "incrbyfloat";
-    case OP_COPY:
-        return "copy_to";
-    case OP_RENAME:
-        return "rename_to";
-    case OP_MOVE:
-        return "move_to";
-    default:
-        return "set";
-    }
+    return family_bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush") : notify_name_pop(c, key);
 }
 
-static const char *part_name(const struct command *c, struct bytes key)
+static const char *event_name(const struct command *c, struct bytes key)
 {
-    const char *name = list_name(c, key);
-    return name != NULL ? name : hash_name(c);
+    const struct op_row *op = &op_table[c->op];
+    if (op->event_of != NULL)
+        return op->event_of(c, key);
+    return op->event != NULL ? op->event : "set";
 }
 
 static void put(struct family *f, enum feed_kind kind, unsigned database, const char *event, struct bytes key,
@@ -133,12 +85,11 @@ void notify_put(struct family *f, struct bytes key, bool ends)
     const struct command *c = f->command;
     if (f->feed == NULL || c == NULL)
         return;
-    const char *name = part_name(c, key);
     if (c->op == OP_RENAME)
         note(f, "rename_from", c->args[0]);
     if (c->op == OP_MOVE)
         put(f, FEED_CHANGE, (unsigned)c->nums[0], "move_from", key, false);
-    note(f, name != NULL ? name : string_name(c), key);
+    note(f, event_name(c, key), key);
     if (ends && (c->flags & CMD_EXPIRE) != 0)
         note(f, "expire", key);
 }
@@ -155,9 +106,8 @@ void notify_delete(struct family *f, struct bytes key, bool expired)
     const struct command *c = f->command;
     if (f->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
         return;
-    const char *name = expired ? NULL : part_name(c, key);
-    if (name != NULL)
-        note(f, name, key);
+    if (!expired && op_is(c->op, TRAIT_ELEMENTS))
+        note(f, event_name(c, key), key);
     if (expired)
         put(f, FEED_CHANGE, f->database, "expired", key, false);
     else

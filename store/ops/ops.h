@@ -1,4 +1,4 @@
-/* ops.h - the families' functions, one an opcode, for the table in family.c. What each answers stands in
+/* ops.h - the families' functions, one an opcode, for the table in op_table.c. What each answers stands in
  * command.h. Each may rely on the counts of args and nums that its row of the table demands. */
 #pragma once
 #include "store/ops/family.h"
@@ -105,12 +105,18 @@ void notify_set_past(struct family *f, struct bytes key);
 /* The keys of the database are gone, or of all. */
 void notify_cleared(struct family *f, bool all);
 void notify_publish(struct family *f, const struct command *c);
+/* Events that are named by the end of the list. */
+const char *notify_name_push(const struct command *c, struct bytes key);
+const char *notify_name_pop(const struct command *c, struct bytes key);
+const char *notify_name_move(const struct command *c, struct bytes key);
 
-/* script.c */
-void script_eval(struct family *f, const struct command *c);
-void script_load_command(struct family *f, const struct command *c);
-void script_flush(struct family *f, const struct command *c);
-void script_exists(struct family *f, const struct command *c);
+/* Scripts call the other ops, so their room stands above this one and hands its functions down. */
+struct script_ops {
+    void (*eval)(struct family *f, const struct command *c);
+    void (*load)(struct family *f, const struct command *c);
+    void (*flush)(struct family *f, const struct command *c);
+    void (*exists)(struct family *f, const struct command *c);
+};
 
 /* exec.c */
 void exec_run(struct family *f, const struct command *c);

@@ -9,6 +9,7 @@
 #include "store/script/script_internal.h"
 #include "store/language/number.h"
 #include "store/ops/cost.h"
+#include "store/ops/op_table.h"
 #include <math.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -201,24 +202,6 @@ static const char *verdict_words(enum script_verdict verdict)
     }
 }
 
-/* Commands of the log that hold others, or run without their opcode's own checks, or cannot be taken back. */
-static bool op_allowed(uint8_t op)
-{
-    switch (op) {
-    case OP_EXEC:
-    case OP_EXEC_READ:
-    case OP_EVAL:
-    case OP_EVAL_RO:
-    case OP_SCRIPT_LOAD:
-    case OP_SCRIPT_FLUSH:
-    case OP_FLUSHALL:
-    case OP_SWAPDB:
-        return false;
-    default:
-        return true;
-    }
-}
-
 static size_t args_bytes(const struct bytes *args, size_t n)
 {
     size_t bytes = 0;
@@ -264,9 +247,9 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
     int rc = command_decode(run->encoded.base, run->encoded.len, &run->command, &used);
     if (rc != 0)
         script_stop(L, SCRIPT_STOP_SYSTEM); /* Only memory can be missing: it is our own encoding. */
-    if (!op_allowed(run->command.op))
+    if (op_is(run->command.op, TRAIT_NO_SCRIPT))
         return verdict_words(SCRIPT_NOT_ALLOWED);
-    if (run->read_only && (writes || command_is_write(run->command.op)))
+    if (run->read_only && (writes || op_is_write(run->command.op)))
         return "ERR Write commands are not allowed from read-only scripts.";
     return NULL;
 }

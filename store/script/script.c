@@ -539,7 +539,7 @@ static void eval_source(struct script_run *run, const struct command *c, struct 
     run_compiled(run, &e);
 }
 
-void script_eval(struct family *f, const struct command *c)
+static void script_eval(struct family *f, const struct command *c)
 {
     struct script_run run = {0};
     char sha[SHA_LEN + 1];
@@ -587,7 +587,7 @@ static void load_compiled(struct script_run *run, const struct command *c)
     }
 }
 
-void script_load_command(struct family *f, const struct command *c)
+static void script_load_command(struct family *f, const struct command *c)
 {
     struct script_run run = {0};
     char sha[SHA_LEN + 1];
@@ -600,7 +600,7 @@ void script_load_command(struct family *f, const struct command *c)
     run_close(&run);
 }
 
-void script_flush(struct family *f, const struct command *c)
+static void script_flush(struct family *f, const struct command *c)
 {
     (void)c;
     if (rows_total(f->rows, SPACE_SCRIPTS).count > 0) {
@@ -610,10 +610,13 @@ void script_flush(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
-void script_exists(struct family *f, const struct command *c)
+static void script_exists(struct family *f, const struct command *c)
 {
     char sha[SHA_LEN + 1];
     outcome_array(f->out, c->n_args);
     for (uint32_t i = 0; i < c->n_args; i++)
         outcome_int(f->out, sha_from(c->args[i], sha) && find_kept(f, sha) != NULL);
 }
+
+const struct script_ops script_ops = {
+    .eval = script_eval, .load = script_load_command, .flush = script_flush, .exists = script_exists};

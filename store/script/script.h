@@ -40,3 +40,6 @@ struct script_host {
     /* The words of a refusal, without '-'. */
     void (*words)(const struct outcome *refusal, char text[SCRIPT_ERROR_MAX]);
 };
+
+/* EVAL and SCRIPT, for the table of operations (ops.h). */
+extern const struct script_ops script_ops;

@@ -5,6 +5,7 @@
 #include "node/dispatch/reply.h"
 #include "node/resp/value.h"
 #include "node/commands/scripts.h"
+#include "store/ops/op_table.h"
 #include "tests/fuzz/fuzz_store.h"
 
 #define REQUESTS_MAX 64
@@ -75,7 +76,7 @@ static void request(struct store *s, const struct resp_parser *p)
     e.who = "somebody";
     switch (commands_prepare(&config, p->args, p->n_args, &e, &row)) {
     case PREPARED_DATA:
-        if (!command_is_write(e.op))
+        if (!op_is_write(e.op))
             read_now(s, &e);
         apply(s, &e, store_applied(s) + 1);
         break;

@@ -3,6 +3,7 @@
  * must come to the same: checks.c compares what each entry was answered with, and at the end each node is asked for all
  * it has. */
 #include "tests/sim/checks.h"
+#include "store/ops/op_table.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
@@ -198,7 +199,7 @@ static void choose(struct op *op)
     if (op->kind != PLAIN)
         return;
     words_prepare(&e, &row, a->n, a->words);
-    op->is_write = command_is_write(e.op);
+    op->is_write = op_is_write(e.op);
 }
 
 static long encode_script(struct asker *a, struct command_buf *buf)

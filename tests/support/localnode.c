@@ -9,6 +9,7 @@
 #include "node/cluster/marks.h"
 #include "node/member/refused_peers.h"
 #include "node/member/scrubber.h"
+#include "store/ops/op_table.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -296,7 +297,7 @@ int requests_read(struct requests *q, struct conn *c, long at, uint64_t deadline
 {
     struct node *n = node_of(q);
     (void)deadline_ms;
-    assert(!command_is_write(n->reads.gather.base[at]));
+    assert(!op_is_write(n->reads.gather.base[at]));
     return take_in(n, &n->reads, c, at, n->knobs.refuse_reads);
 }
 

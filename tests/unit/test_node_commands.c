@@ -1,6 +1,7 @@
 /* test_node_commands.c - what holds for every row of the command table. */
 #include "node/dispatch/table.h"
 #include "node/settings/config.h"
+#include "store/ops/op_table.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -125,7 +126,7 @@ static void read_only_rows_encode_no_writes(void **state)
             if (commands_prepare(&limits, args, n, &e, &found) != PREPARED_DATA)
                 continue;
             encoded++;
-            if (command_is_write(e.op))
+            if (op_is_write(e.op))
                 fail_msg("%s is read-only, and op %d is a write", row->name, e.op);
         }
         if (encoded == 0)

@@ -1,4 +1,4 @@
-/* test_node_reply.c - outcomes as RESP2 and RESP3, malformed ones, refusals, and the table of commands itself. */
+/* test_node_reply.c - outcomes as RESP2 and RESP3, malformed ones, and refusals. */
 #include "node/dispatch/table.h"
 #include "node/dispatch/reply.h"
 #include "store/language/outcome.h"

@@ -1,6 +1,7 @@
 /* test_store_command.c - commands and batches survive their encoding; damaged ones are refused without a step outside.
  */
 #include "store/language/command.h"
+#include "store/ops/op_table.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>
@@ -225,18 +226,18 @@ static void type_names_go_both_ways(void **state)
 static void reads_are_told_from_writes(void **state)
 {
     (void)state;
-    assert_true(command_is_write(OP_NOP));
-    assert_true(command_is_write(OP_VAPPEND));
-    assert_true(command_is_write(127)); /* Unknown: the careful answer. */
-    assert_false(command_is_write(OP_GET));
-    assert_false(command_is_write(OP_LCS));
-    assert_true(command_is_write(255));
-    assert_true(command_answers_values(OP_GET, 0));
-    assert_true(command_answers_values(OP_SET, CMD_GET));
-    assert_true(command_answers_values(OP_GETDEL, 0));
-    assert_false(command_answers_values(OP_SET, 0));
-    assert_true(command_rebuilds_value(OP_APPEND));
-    assert_false(command_rebuilds_value(OP_SET)); /* As long as the command. */
+    assert_true(op_is_write(OP_NOP));
+    assert_true(op_is_write(OP_VAPPEND));
+    assert_true(op_is_write(127)); /* Unknown: the careful answer. */
+    assert_false(op_is_write(OP_GET));
+    assert_false(op_is_write(OP_LCS));
+    assert_true(op_is_write(255));
+    assert_true(op_answers_values(OP_GET, 0));
+    assert_true(op_answers_values(OP_SET, CMD_GET));
+    assert_true(op_answers_values(OP_GETDEL, 0));
+    assert_false(op_answers_values(OP_SET, 0));
+    assert_true(op_is(OP_APPEND, TRAIT_REBUILDS));
+    assert_false(op_is(OP_SET, TRAIT_REBUILDS)); /* As long as the command. */
 }
 
 int main(void)

@@ -3,6 +3,7 @@
  * log, where it must answer the same and change nothing; a refusal must change nothing either. */
 #include "tests/support/seed.h"
 #include "store/store.h"
+#include "store/ops/op_table.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>
@@ -197,7 +198,7 @@ static void check(struct fixture *f, int line, const char *want, enum command_op
                   struct args args)
 {
     uint64_t revision = store_revision(f->store), hash = store_hash(f->store);
-    if (!command_is_write(op)) {
+    if (!op_is_write(op)) {
         const char *got = answer(f, op, nums, args);
         if (strcmp(got, want) != 0)
             fail_msg("line %d, read: got %s, not %s", line, got, want);
@@ -207,7 +208,7 @@ static void check(struct fixture *f, int line, const char *want, enum command_op
     const char *got = applied(f, op, flags, nums, args);
     if (strcmp(got, want) != 0)
         fail_msg("line %d: got %s, not %s", line, got, want);
-    if (!command_is_write(op) || got[0] == '!') {
+    if (!op_is_write(op) || got[0] == '!') {
         assert_int_equal(store_revision(f->store), revision);
         assert_true(store_hash(f->store) == hash);
     }

@@ -1,0 +1,167 @@
+/* op_table.c - a row an op.
+ *
+ * An op never changes its meaning: old logs are replayed, and nodes of two versions apply the same entries. A new
+ * meaning is a new op, or a new flag of the command. That holds for its row, too: traits and cost decide what a
+ * transaction or a script is refused. */
+#include "store/ops/op_table.h"
+#include "store/ops/cost.h"
+#include "store/ops/ops.h"
+
+#define ARGS_ANY UINT32_MAX
+
+static void nop(struct family *f, const struct command *c)
+{
+    (void)c;
+    outcome_nil(f->out);
+}
+
+static void script_eval(struct family *f, const struct command *c)
+{
+    f->scripts->eval(f, c);
+}
+
+static void script_load(struct family *f, const struct command *c)
+{
+    f->scripts->load(f, c);
+}
+
+static void script_flush(struct family *f, const struct command *c)
+{
+    f->scripts->flush(f, c);
+}
+
+static void script_exists(struct family *f, const struct command *c)
+{
+    f->scripts->exists(f, c);
+}
+
+/* function, args at least and at most, nums at least, kind of args[0], traits */
+const struct op_row op_table[UINT8_MAX + 1] = {
+    /* Keys and their times. */
+    [OP_NOP] = {nop, 0, ARGS_ANY, 0, ANY_KIND,
+                TRAIT_FREES_SPACE | TRAIT_ALONE}, /* A cancelled command keeps its args. */
+    [OP_DEL] = {keys_del, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_FREES_SPACE},
+    [OP_EXPIRE] = {expiry_expire, 1, 1, 2, ANY_KIND, 0},
+    [OP_PERSIST] = {expiry_persist, 1, 1, 0, ANY_KIND, 0},
+    [OP_RENAME] = {keys_rename, 2, 2, 0, ANY_KIND, TRAIT_REBUILDS, .event = "rename_to"},
+    [OP_COPY] = {keys_copy, 2, 2, 0, ANY_KIND, TRAIT_REBUILDS, .cost = cost_elements, .event = "copy_to"},
+    [OP_FLUSHALL] = {keys_flushall, 0, 0, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_NO_SCRIPT},
+    [OP_EXPIRED] = {expiry_expired, 0, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    [OP_TICK] = {expiry_tick, 0, 0, 0, ANY_KIND, TRAIT_ALONE},
+    [OP_MOVE] = {keys_move, 1, 1, 1, ANY_KIND, 0, .event = "move_to"},
+    [OP_SWAPDB] = {keys_swapdb, 0, 0, 2, ANY_KIND, TRAIT_NO_SCRIPT},
+    [OP_EXISTS] = {keys_exists, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    [OP_TYPE] = {keys_type, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    [OP_TTL] = {keys_ttl, 1, 1, 1, ANY_KIND, TRAIT_READS},
+    [OP_KEYS] = {keys_keys, 1, 1, 0, ANY_KIND, TRAIT_READS, .cost = cost_all_keys},
+    [OP_SCAN] = {keys_scan, 1, 1, 3, ANY_KIND, TRAIT_READS, .cost = cost_scan},
+    [OP_RANDOMKEY] = {keys_randomkey, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    [OP_DBSIZE] = {keys_dbsize, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    [OP_OBJECT] = {keys_object, 1, 1, 1, ANY_KIND, TRAIT_READS},
+    [OP_MEMORY_USAGE] = {keys_memory_usage, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    [OP_SORT] = {keys_sort, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    [OP_TRASH_DUE] = {parts_trash_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+
+    /* Strings and numbers. */
+    [OP_SET] = {strings_set, 2, 3, 0, ANY_KIND, 0, .nums_expiring = 2},
+    [OP_MSET] = {strings_mset, 2, ARGS_ANY, 0, ANY_KIND, 0},
+    [OP_APPEND] = {strings_append, 2, 2, 0, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "append"},
+    [OP_SETRANGE] = {strings_setrange, 2, 2, 1, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "setrange"},
+    [OP_GETDEL] = {strings_getdel, 1, 1, 0, KIND_STRING, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE},
+    [OP_GETEX] = {strings_getex, 1, 1, 0, KIND_STRING, TRAIT_ANSWERS_VALUES, .nums_expiring = 2},
+    [OP_INCRBY] = {counters_incrby, 1, 1, 1, KIND_STRING, 0, .event = "incrby"},
+    [OP_INCRBYFLOAT] = {counters_incrbyfloat, 2, 2, 0, KIND_STRING, 0, .event = "incrbyfloat"},
+    [OP_VSET] = {typed_vset, 2, 3, 4, ANY_KIND, 0},
+    [OP_CAS] = {typed_cas, 3, 3, 2, KIND_STRING, 0, .nums_expiring = 4},
+    [OP_DELIF] = {strings_delif, 2, 2, 0, KIND_STRING, TRAIT_FREES_SPACE},
+    [OP_VINCR] = {counters_vincr, 2, 2, 1, KIND_STRING, 0, .event = "incrby"},
+    [OP_VAPPEND] = {typed_vappend, 3, 3, 0, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "append"},
+    [OP_GET] = {strings_get, 1, 1, 0, KIND_STRING, TRAIT_READS},
+    [OP_MGET] = {strings_mget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    [OP_STRLEN] = {strings_strlen, 1, 1, 0, KIND_STRING, TRAIT_READS},
+    [OP_GETRANGE] = {strings_getrange, 1, 1, 2, KIND_STRING, TRAIT_READS},
+    [OP_VGET] = {typed_vget, 1, 1, 0, KIND_STRING, TRAIT_READS},
+    [OP_VMGET] = {typed_vmget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    [OP_LCS] = {strings_lcs, 2, 2, 1, ANY_KIND, TRAIT_READS, .cost = cost_compare},
+
+    /* Sessions. */
+    [OP_SESSION_OPEN] = {session_open, 1, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_SESSION_KEEPALIVE] = {session_keepalive, 0, 0, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_SESSION_CLOSE] = {session_close, 0, 0, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_SESSION_EXPIRED] = {session_expired, 2, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    [OP_ONCE] = {session_once, 1, 1, 3, ANY_KIND, TRAIT_ALONE | TRAIT_FRAME},
+    [OP_ONCE_LEAVE] = {session_once_leave, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_SESSION_INFO] = {session_info, 0, 0, 1, ANY_KIND, TRAIT_READS},
+    [OP_SESSION_LIST] = {session_list, 0, 0, 0, ANY_KIND, TRAIT_READS},
+
+    /* Locks. */
+    [OP_LOCK_ACQUIRE] = {lock_acquire, 1, 1, 6, ANY_KIND, TRAIT_FREES_SPACE},
+    [OP_LOCK_RELEASE] = {lock_release, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},
+    [OP_LOCK_BREAK] = {lock_break, 3, 3, 0, ANY_KIND, TRAIT_FREES_SPACE},
+    [OP_LOCK_LEAVE] = {lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_GUARD] = {lock_guard, 2, 2, 1, ANY_KIND, TRAIT_FRAME},
+    [OP_LOCK_DUE] = {lock_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    [OP_LOCK_INFO] = {lock_info, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    [OP_LOCK_LIST] = {lock_list, 1, 1, 0, ANY_KIND, TRAIT_READS},
+
+    /* Limits and breakers. */
+    [OP_LIMIT] = {limit_take, 1, 1, 5, KIND_LIMIT, 0},
+    [OP_BREAKER] = {breaker_run, 1, 1, 5, KIND_BREAKER, 0},
+
+    /* Transactions and scripts. */
+    [OP_EXEC] = {exec_run, 0, ARGS_ANY, 1, ANY_KIND,
+                 TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_PROGRAM},
+    [OP_EXEC_READ] = {exec_run, 0, ARGS_ANY, 1, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT | TRAIT_NO_EXEC},
+    [OP_VERSIONS] = {exec_versions, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    [OP_EVAL] = {script_eval, 2, ARGS_ANY, 2, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_PROGRAM},
+    [OP_EVAL_RO] = {script_eval, 2, ARGS_ANY, 2, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT},
+    [OP_SCRIPT_LOAD] = {script_load, 1, 1, 0, ANY_KIND, TRAIT_NO_SCRIPT},
+    [OP_SCRIPT_FLUSH] = {script_flush, 0, 0, 0, ANY_KIND, TRAIT_NO_SCRIPT},
+    [OP_SCRIPT_EXISTS] = {script_exists, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+
+    /* Messages and waiting. */
+    [OP_PUBLISH] = {notify_publish, 2, 2, 0, ANY_KIND, 0},
+    [OP_AWAIT] = {await_look, 1, 2, 3, ANY_KIND, TRAIT_READS},
+
+    /* Lists. */
+    [OP_PUSH] = {list_op_push, 2, ARGS_ANY, 1, KIND_LIST, TRAIT_ELEMENTS, .event_of = notify_name_push},
+    [OP_POP] = {list_op_pop, 1, 1, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+                .event_of = notify_name_pop},
+    [OP_LSET] = {list_op_set, 2, 2, 1, KIND_LIST, TRAIT_ELEMENTS, .cost = cost_elements, .event = "lset"},
+    [OP_LREM] = {list_op_rem, 2, 2, 1, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+                 .cost = cost_elements, .event = "lrem"},
+    [OP_LTRIM] = {list_op_trim, 1, 1, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+                  .cost = cost_elements, .event = "ltrim"},
+    [OP_LINSERT] = {list_op_insert, 3, 3, 1, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS, .cost = cost_elements,
+                    .event = "linsert"},
+    [OP_LMOVE] = {list_op_move, 2, 2, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS,
+                  .event_of = notify_name_move},
+    [OP_LMPOP] = {list_op_mpop, 1, ARGS_ANY, 2, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+                  .event_of = notify_name_pop},
+    [OP_LLEN] = {list_op_len, 1, 1, 0, KIND_LIST, TRAIT_READS},
+    [OP_LRANGE] = {list_op_range, 1, 1, 2, KIND_LIST, TRAIT_READS, .cost = cost_elements},
+    [OP_LINDEX] = {list_op_index, 1, 1, 1, KIND_LIST, TRAIT_READS, .cost = cost_elements},
+    [OP_LPOS] = {list_op_pos, 2, 2, 3, KIND_LIST, TRAIT_READS, .cost = cost_elements},
+    [OP_BPOP] = {list_op_bpop, 1, ARGS_ANY, 3, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+                 .event_of = notify_name_pop},
+    [OP_BMOVE] = {list_op_bmove, 2, 2, 3, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS,
+                  .event_of = notify_name_move},
+    [OP_WAIT_TAKE] = {wait_take, 0, 1, 1, ANY_KIND,
+                      TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_ELEMENTS, .event = "lpop"},
+    [OP_WAIT_LEAVE] = {wait_leave, 0, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_WAIT_DUE] = {wait_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+
+    /* Hashes. */
+    [OP_HSET] = {hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hset"},
+    [OP_HDEL] = {hash_op_del, 2, ARGS_ANY, 0, KIND_HASH, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "hdel"},
+    [OP_HINCRBY] = {hash_op_incrby, 2, 2, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hincrby"},
+    [OP_HINCRBYFLOAT] = {hash_op_incrbyfloat, 3, 3, 0, KIND_HASH, TRAIT_ELEMENTS, .event = "hincrbyfloat"},
+    [OP_HGET] = {hash_op_get, 2, 2, 0, KIND_HASH, TRAIT_READS},
+    [OP_HMGET] = {hash_op_mget, 2, ARGS_ANY, 0, KIND_HASH, TRAIT_READS},
+    [OP_HGETALL] = {hash_op_getall, 1, 1, 1, KIND_HASH, TRAIT_READS},
+    [OP_HEXISTS] = {hash_op_exists, 2, 2, 0, KIND_HASH, TRAIT_READS},
+    [OP_HLEN] = {hash_op_len, 1, 1, 0, KIND_HASH, TRAIT_READS},
+    [OP_HSTRLEN] = {hash_op_strlen, 2, 2, 0, KIND_HASH, TRAIT_READS},
+    [OP_HSCAN] = {hash_op_scan, 2, 2, 2, KIND_HASH, TRAIT_READS},
+    [OP_HRANDFIELD] = {hash_op_randfield, 1, 1, 3, KIND_HASH, TRAIT_READS, .cost = cost_elements},
+};
