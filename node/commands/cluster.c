@@ -25,14 +25,14 @@ static uint16_t crc16(const char *bytes, size_t len)
 }
 
 /* Only what stands between the first '{' and the next '}' counts, when there is anything. */
-static unsigned key_slot(const struct resp_arg *key)
+static unsigned key_slot(const struct bytes *key)
 {
-    const char *end = key->base + key->len;
+    const char *end = (const char *)key->base + key->len;
     const char *open = memchr(key->base, '{', key->len);
     const char *close = open != NULL ? memchr(open, '}', (size_t)(end - open)) : NULL;
     if (close != NULL && close > open + 1)
         return crc16(open + 1, (size_t)(close - open - 1)) % SLOTS;
-    return crc16(key->base, key->len) % SLOTS;
+    return crc16((const char *)key->base, key->len) % SLOTS;
 }
 
 void run_cluster_keyslot(struct call *call)
@@ -188,7 +188,7 @@ void run_cluster_nodes(struct call *call)
 void run_cluster_replicas(struct call *call)
 {
     struct facade_view v;
-    const struct resp_arg *of = &call->args[2];
+    const struct bytes *of = &call->args[2];
     char line[NODES_TEXT_MAX / NODE_MEMBERS_MAX];
     if (!look(call, &v))
         return;

@@ -5,7 +5,7 @@
 #include <ctype.h>
 #include <string.h>
 
-bool arg_matches_name(const struct resp_arg *pattern, const char *name)
+bool arg_matches_name(const struct bytes *pattern, const char *name)
 {
     char lowered[128];
     size_t len = pattern->len < sizeof lowered ? pattern->len : sizeof lowered;
@@ -273,7 +273,7 @@ void run_command_docs(struct call *call)
     }
 }
 
-static bool has_category(const struct command_row *row, const struct resp_arg *category)
+static bool has_category(const struct command_row *row, const struct bytes *category)
 {
     const char *words[CATEGORIES_MAX];
     size_t n = categories_of(row, words);
@@ -315,7 +315,7 @@ void run_command_list(struct call *call)
 }
 
 /* A script may have none, and whatever count it names. */
-static void put_counted_keys(struct call *call, const struct command_row *row, const struct resp_arg *args, size_t n)
+static void put_counted_keys(struct call *call, const struct command_row *row, const struct bytes *args, size_t n)
 {
     size_t at = (size_t)row->key_count_at;
     int64_t keys = 0;
@@ -331,7 +331,7 @@ static void put_counted_keys(struct call *call, const struct command_row *row, c
 
 void run_command_getkeys(struct call *call)
 {
-    const struct resp_arg *args = call->args + 2;
+    const struct bytes *args = call->args + 2;
     size_t n = call->n - 2;
     const struct command_row *row = commands_find(args[0].base, args[0].len);
     if (row != NULL && (row->flags & ROW_CONTAINER) != 0 && n > 1)

@@ -147,7 +147,7 @@ void run_config_get(struct call *call)
     }
 }
 
-static const struct parameter *find_parameter(const struct resp_arg *name)
+static const struct parameter *find_parameter(const struct bytes *name)
 {
     for (size_t i = 0; i < PARAMETERS_N; i++)
         if (arg_is(name, parameters[i].name))
@@ -217,11 +217,11 @@ static bool change_parameter(struct call *call, struct config *changed, const st
 }
 
 /* One name and value. False: the error is written. */
-static bool change_one(struct call *call, struct config *changed, const struct resp_arg *name)
+static bool change_one(struct call *call, struct config *changed, const struct bytes *name)
 {
-    const struct resp_arg *arg = name + 1;
+    const struct bytes *arg = name + 1;
     const struct parameter *p = find_parameter(name);
-    const struct config_setting *setting = config_setting_find(name->base, name->len);
+    const struct config_setting *setting = config_setting_find((const char *)name->base, name->len);
     int shown = (int)(name->len < 128 ? name->len : 128);
     char value[CONFIG_VALUE_MAX], why[CONFIG_ERROR_MAX] = "";
     if (p == NULL && setting == NULL) {

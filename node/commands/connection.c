@@ -75,7 +75,7 @@ bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX])
     return !node_config(node)->cluster_facade && older == 0;
 }
 
-bool select_target(const struct call *call, const struct resp_arg *arg, unsigned *ret, char error[ENCODING_ERROR_MAX])
+bool select_target(const struct call *call, const struct bytes *arg, unsigned *ret, char error[ENCODING_ERROR_MAX])
 {
     int64_t database;
     bool is_number = arg_int(arg, &database), is_there = is_number && database >= 0 && database < DATABASES;
@@ -119,7 +119,7 @@ void run_asking(struct call *call)
 /* ---- Who is there ---- */
 
 /* No passwords are configured, so there is one user, "default", who may do anything with any password. */
-static bool is_default_user(const struct resp_arg *user)
+static bool is_default_user(const struct bytes *user)
 {
     return user->len == 7 && memcmp(user->base, "default", 7) == 0;
 }
@@ -137,7 +137,7 @@ void run_auth(struct call *call)
 }
 
 /* Names stand in lists of fields: no blanks, no control characters. */
-static bool is_plain(const struct resp_arg *name)
+static bool is_plain(const struct bytes *name)
 {
     for (size_t i = 0; i < name->len; i++)
         if (name->base[i] < '!' || name->base[i] > '~')
@@ -145,7 +145,7 @@ static bool is_plain(const struct resp_arg *name)
     return name->len < CONN_NAME_MAX;
 }
 
-static void keep_name(char to[CONN_NAME_MAX], const struct resp_arg *name)
+static void keep_name(char to[CONN_NAME_MAX], const struct bytes *name)
 {
     memcpy(to, name->base, name->len);
     to[name->len] = '\0';
@@ -173,14 +173,14 @@ static void put_hello(struct call *call)
 }
 
 struct hello {
-    const struct resp_arg *user, *name;
+    const struct bytes *user, *name;
 };
 
 /* AUTH user password, SETNAME name. False: the error is written. */
 static bool hello_options(struct call *call, struct hello *ret)
 {
     for (size_t i = 2; i < call->n; i++) {
-        const struct resp_arg *arg = &call->args[i];
+        const struct bytes *arg = &call->args[i];
         size_t more = call->n - 1 - i;
         if (arg_is(arg, "auth") && more >= 2) {
             ret->user = arg + 1;
@@ -251,7 +251,7 @@ void run_client_setname(struct call *call)
 
 void run_client_setinfo(struct call *call)
 {
-    const struct resp_arg *field = &call->args[2], *value = &call->args[3];
+    const struct bytes *field = &call->args[2], *value = &call->args[3];
     bool is_name = arg_is(field, "lib-name");
     if (!is_name && !arg_is(field, "lib-ver")) {
         resp_errorf(call->out, REPLY_CLIENT_SETINFO, (int)(field->len < 128 ? field->len : 128), field->base);
@@ -315,7 +315,7 @@ static bool read_ids(struct call *call)
 }
 
 /* Nobody replicates by this port. */
-static bool has_type(struct conn *c, const struct resp_arg *type)
+static bool has_type(struct conn *c, const struct bytes *type)
 {
     return arg_is(type, conn_subscriptions(c)->first != NULL ? "pubsub" : "normal");
 }
@@ -333,7 +333,7 @@ static bool is_listed(struct call *call, struct conn *c)
     return false;
 }
 
-static bool is_client_type(const struct resp_arg *type)
+static bool is_client_type(const struct bytes *type)
 {
     return arg_is(type, "normal") || arg_is(type, "master") || arg_is(type, "replica") || arg_is(type, "slave") ||
            arg_is(type, "pubsub");
@@ -348,7 +348,7 @@ void run_client_list(struct call *call)
         return;
     }
     if (by_type && !is_client_type(&call->args[3])) {
-        const struct resp_arg *type = &call->args[3];
+        const struct bytes *type = &call->args[3];
         resp_errorf(call->out, REPLY_CLIENT_TYPE, (int)(type->len < 128 ? type->len : 128), type->base);
         return;
     }
@@ -374,12 +374,12 @@ void run_client_list(struct call *call)
 
 struct kill_filter {
     uint64_t id;
-    const struct resp_arg *address, *local_address, *type;
+    const struct bytes *address, *local_address, *type;
     bool skip_me;
     int64_t max_age_s;
 };
 
-static bool same_text(const struct resp_arg *arg, const char *text)
+static bool same_text(const struct bytes *arg, const char *text)
 {
     return strlen(text) == arg->len && memcmp(arg->base, text, arg->len) == 0;
 }
@@ -411,9 +411,9 @@ static int64_t kill_all(struct call *call, const struct kill_filter *f)
 }
 
 /* One "FILTER value" pair. False: the error is written. */
-static bool kill_option(struct call *call, const struct resp_arg *option, struct kill_filter *f)
+static bool kill_option(struct call *call, const struct bytes *option, struct kill_filter *f)
 {
-    const struct resp_arg *value = option + 1;
+    const struct bytes *value = option + 1;
     int shown = (int)(value->len < 128 ? value->len : 128);
     int64_t n;
     if (arg_is(option, "id") || arg_is(option, "maxage")) {
@@ -523,7 +523,7 @@ void run_client_unpause(struct call *call)
 
 void run_client_reply(struct call *call)
 {
-    const struct resp_arg *mode = &call->args[2];
+    const struct bytes *mode = &call->args[2];
     if (arg_is(mode, "on")) {
         call->facts->reply_mode = CONN_REPLY_ON;
         resp_ok(call->out);
@@ -538,7 +538,7 @@ void run_client_reply(struct call *call)
 
 static void on_or_off(struct call *call, bool *ret)
 {
-    const struct resp_arg *arg = &call->args[2];
+    const struct bytes *arg = &call->args[2];
     if (!arg_is(arg, "on") && !arg_is(arg, "off")) {
         resp_error(call->out, REPLY_SYNTAX);
         return;

@@ -22,7 +22,7 @@ static int option_read(struct encoding *e, size_t i, struct option *o)
     return 0;
 }
 
-static struct option *option_find(const struct resp_arg *arg, struct option *options, size_t n)
+static struct option *option_find(const struct bytes *arg, struct option *options, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (arg_is(arg, options[i].word))
@@ -45,7 +45,7 @@ static int options_read(struct encoding *e, size_t i, struct option *options, si
 
 static void put_key(struct encoding *e)
 {
-    e->few[0] = (struct bytes){.base = (const uint8_t *)e->argv[1].base, .len = e->argv[1].len};
+    e->few[0] = e->argv[1];
     e->args = e->few;
     e->n_args = 1;
 }
@@ -81,7 +81,7 @@ int encode_limit(struct encoding *e)
     return 0;
 }
 
-static int breaker_verb(const struct resp_arg *arg)
+static int breaker_verb(const struct bytes *arg)
 {
     static const char *const verbs[BREAKER_VERB_N] = {[BREAKER_ALLOW] = "allow",
                                                       [BREAKER_SUCCESS] = "success",

@@ -10,19 +10,14 @@
 static int put_args(struct encoding *e, enum command_op op, size_t first, size_t n)
 {
     e->op = op;
-    e->args = (const struct bytes *)(const void *)(e->argv + first);
+    e->args = e->argv + first;
     e->n_args = (uint32_t)n;
     return 0;
 }
 
-static struct bytes bytes_of(const struct resp_arg *arg)
+static void put_few(struct encoding *e, const struct bytes *arg)
 {
-    return (struct bytes){.base = (const uint8_t *)arg->base, .len = arg->len};
-}
-
-static void put_few(struct encoding *e, const struct resp_arg *arg)
-{
-    e->few[e->n_args++] = bytes_of(arg);
+    e->few[e->n_args++] = *arg;
     e->args = e->few;
 }
 
@@ -249,7 +244,7 @@ int encode_lmpop(struct encoding *e)
 static int put_timeout(struct encoding *e, size_t i)
 {
     long double seconds;
-    const struct resp_arg *arg = &e->argv[i];
+    const struct bytes *arg = &e->argv[i];
     if (!number_read_long_double(arg->base, arg->len, &seconds))
         return encode_refuse(e, REPLY_TIMEOUT_NOT_FLOAT);
     if (seconds < 0)
@@ -398,7 +393,7 @@ int encode_hscan(struct encoding *e)
 {
     if (encode_scan_options(e, 2, &e->few[1], NULL) != 0)
         return -1;
-    e->few[0] = bytes_of(&e->argv[1]);
+    e->few[0] = e->argv[1];
     e->args = e->few;
     e->n_args = 2;
     e->op = OP_HSCAN;

@@ -18,17 +18,17 @@ static int put_session(struct encoding *e, size_t i)
 /* The lock's name at argv[i] as the next argument. */
 static int put_name(struct encoding *e, size_t i)
 {
-    const struct resp_arg *arg = &e->argv[i];
+    const struct bytes *arg = &e->argv[i];
     if (arg->len == 0 || arg->len > LOCK_NAME_BYTES_MAX)
         return encode_refuse(e, REPLY_LOCK_NAME, LOCK_NAME_BYTES_MAX);
-    e->few[e->n_args++] = (struct bytes){.base = (const uint8_t *)arg->base, .len = arg->len};
+    e->few[e->n_args++] = *arg;
     e->args = e->few;
     return 0;
 }
 
-static void put_text(struct encoding *e, const char *base, size_t len)
+static void put_few(struct encoding *e, struct bytes arg)
 {
-    e->few[e->n_args++] = (struct bytes){.base = (const uint8_t *)base, .len = len};
+    e->few[e->n_args++] = arg;
 }
 
 /* ---- LOCK ACQUIRE name session [TTL ms] [WAIT ms] [MAXHOLD ms] [REENTRANT] [SHARED] [PERMITS n OF m] ---- */
@@ -64,7 +64,7 @@ static int acquire_permits(struct encoding *e, size_t i, struct acquire *a)
 /* The option at *i; steps past its arguments. */
 static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
 {
-    const struct resp_arg *arg = &e->argv[*i];
+    const struct bytes *arg = &e->argv[*i];
     if (arg_is(arg, "reentrant") || arg_is(arg, "shared")) {
         e->flags |= arg_is(arg, "shared") ? CMD_SHARED : CMD_REENTRANT;
         return 0;
@@ -128,8 +128,8 @@ int encode_lock_break(struct encoding *e)
         return encode_refuse(e, REPLY_REASON, LOCK_REASON_BYTES_MAX);
     if (put_name(e, 2) != 0)
         return -1;
-    put_text(e, has_reason ? e->argv[4].base : "", has_reason ? e->argv[4].len : 0);
-    put_text(e, e->who, strlen(e->who));
+    put_few(e, has_reason ? e->argv[4] : bytes_of_text(""));
+    put_few(e, bytes_of_text(e->who));
     e->op = OP_LOCK_BREAK;
     return 0;
 }
@@ -146,7 +146,7 @@ int encode_lock_list(struct encoding *e)
     bool has_glob = e->argc == 4 && arg_is(&e->argv[2], "match");
     if (e->argc != 2 && !has_glob)
         return encode_refuse(e, REPLY_SYNTAX);
-    put_text(e, has_glob ? e->argv[3].base : "*", has_glob ? e->argv[3].len : 1);
+    put_few(e, has_glob ? e->argv[3] : bytes_of_text("*"));
     e->op = OP_LOCK_LIST;
     e->args = e->few;
     return 0;
@@ -162,7 +162,7 @@ int encode_guard(struct encoding *e)
         return encode_refuse(e, REPLY_TOKEN);
     if (encode_nested(e, 3, &buf, &op) != 0)
         return -1;
-    put_text(e, (const char *)buf.base, buf.len);
+    put_few(e, bytes_at(buf.base, buf.len));
     if (put_name(e, 1) != 0)
         return -1;
     e->nums[e->n_nums++] = token;

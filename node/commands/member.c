@@ -73,7 +73,7 @@ static void put_join(struct resp_buf *out, int proto, struct node *node, const s
 
 /* ---- Requests ---- */
 
-static bool read_id(struct call *call, const struct resp_arg *arg, uint64_t *ret)
+static bool read_id(struct call *call, const struct bytes *arg, uint64_t *ret)
 {
     int64_t n;
     if (arg_int(arg, &n) && n > 0 && n <= UINT32_MAX) {
@@ -84,7 +84,7 @@ static bool read_id(struct call *call, const struct resp_arg *arg, uint64_t *ret
     return false;
 }
 
-static bool read_address(struct call *call, const struct resp_arg *arg, char ret[REPLICA_ADDRESS_MAX])
+static bool read_address(struct call *call, const struct bytes *arg, char ret[REPLICA_ADDRESS_MAX])
 {
     char host[256], port[16], text[REPLICA_ADDRESS_MAX];
     bool fits = arg->len > 0 && arg->len < sizeof text && memchr(arg->base, '\0', arg->len) == NULL;
@@ -195,11 +195,11 @@ void run_member_transfer(struct call *call)
 
 /* ---- Joining ---- */
 
-static bool token_is_good(const struct call *call, const struct resp_arg *token)
+static bool token_is_good(const struct call *call, const struct bytes *token)
 {
     const char *standing = node_config(call->node)->join_token;
-    return tokens_same(standing, strlen(standing), token->base, token->len) ||
-           tokens_accept(node_tokens(call->node), token->base, token->len, node_now_ms(call->node));
+    return tokens_same(standing, strlen(standing), (const char *)token->base, token->len) ||
+           tokens_accept(node_tokens(call->node), (const char *)token->base, token->len, node_now_ms(call->node));
 }
 
 void run_member_join(struct call *call)

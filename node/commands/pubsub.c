@@ -14,11 +14,6 @@ static struct pubsub *pubsub_of(const struct call *call)
     return &node_listeners(call->node)->pubsub;
 }
 
-static struct bytes arg_bytes(const struct resp_arg *arg)
-{
-    return (struct bytes){.base = (const uint8_t *)arg->base, .len = arg->len};
-}
-
 /* name NULL: there was none. */
 static void put_subscribed(struct call *call, const char *kind, const struct bytes *name)
 {
@@ -36,7 +31,7 @@ static void subscribe(struct call *call, bool pattern)
 {
     const struct log_place now = node_log_end(call->node);
     for (size_t i = 1; i < call->n; i++) {
-        struct bytes name = arg_bytes(&call->args[i]);
+        struct bytes name = call->args[i];
         if (pubsub_subscribe(pubsub_of(call), conn_subscriptions(call->conn), call->conn, pattern, name, now) != 0)
             resp_error(call->out, REPLY_NO_MEMORY);
         else
@@ -76,7 +71,7 @@ static void unsubscribe(struct call *call, bool pattern)
 {
     struct bytes name;
     for (size_t i = 1; i < call->n; i++)
-        unsubscribe_one(call, pattern, arg_bytes(&call->args[i]));
+        unsubscribe_one(call, pattern, call->args[i]);
     if (call->n > 1)
         return;
     if (!pubsub_any(conn_subscriptions(call->conn), pattern, &name)) {
@@ -105,9 +100,9 @@ void run_punsubscribe(struct call *call)
 
 struct listing {
     const struct pubsub *own;
-    bool patterns;               /* Rather than channels. */
-    const struct resp_arg *glob; /* NULL: all */
-    struct resp_buf *out;        /* NULL: count only */
+    bool patterns;            /* Rather than channels. */
+    const struct bytes *glob; /* NULL: all */
+    struct resp_buf *out;     /* NULL: count only */
     size_t n;
 };
 
@@ -161,7 +156,7 @@ void run_pubsub_numsub(struct call *call)
     resp_map(call->out, 2, call->n - 2);
     for (size_t i = 2; i < call->n; i++) {
         resp_bulk(call->out, call->args[i].base, call->args[i].len);
-        struct bytes name = arg_bytes(&call->args[i]);
+        struct bytes name = call->args[i];
         resp_int(call->out, pubsub_n_listeners(pubsub_of(call), false, name) +
                                 audience_listeners(&node_listeners(call->node)->audience, name));
     }
@@ -197,7 +192,7 @@ void run_pubsub_help(struct call *call)
 int encode_publish(struct encoding *e)
 {
     e->op = OP_PUBLISH;
-    e->args = (const struct bytes *)(const void *)(e->argv + 1);
+    e->args = e->argv + 1;
     e->n_args = 2;
     return 0;
 }
@@ -208,7 +203,7 @@ int encode_publish(struct encoding *e)
 
 struct waitfor {
     int64_t mode, version, timeout_ms; /* mode -1: not given yet. */
-    const struct resp_arg *value;
+    const struct bytes *value;
 };
 
 static int set_mode(struct encoding *e, struct waitfor *w, enum await_mode mode)
@@ -229,7 +224,7 @@ static int take_number(struct encoding *e, size_t i, int64_t max, const char *wh
 /* One option at *i, which is moved to its last argument. */
 static int take_option(struct encoding *e, struct waitfor *w, size_t *i)
 {
-    const struct resp_arg *arg = &e->argv[*i];
+    const struct bytes *arg = &e->argv[*i];
     if (arg_is(arg, "ABSENT"))
         return set_mode(e, w, AWAIT_ABSENT);
     if (arg_is(arg, "EXISTS"))
@@ -260,9 +255,9 @@ int encode_waitfor(struct encoding *e)
     e->nums[1] = w.version;
     e->nums[2] = w.timeout_ms;
     e->n_nums = 3;
-    e->few[0] = arg_bytes(&e->argv[1]);
+    e->few[0] = e->argv[1];
     if (w.value != NULL)
-        e->few[1] = arg_bytes(w.value);
+        e->few[1] = *w.value;
     e->args = e->few;
     e->n_args = w.value != NULL ? 2 : 1;
     e->blocks = w.timeout_ms > 0;

@@ -43,7 +43,7 @@ static int encode_script(struct encoding *e, enum command_op op, uint16_t flags)
     e->nums[0] = encoding_wall_ms(e);
     e->nums[1] = fresh_seed(e->nums[0]);
     e->n_nums = 2;
-    e->args = (const struct bytes *)(const void *)(e->argv + 1);
+    e->args = e->argv + 1;
     e->n_args = (uint32_t)e->argc - 1;
     return 0;
 }
@@ -73,7 +73,7 @@ int encode_evalsha_ro(struct encoding *e)
 int encode_script_load(struct encoding *e)
 {
     e->op = OP_SCRIPT_LOAD;
-    e->args = (const struct bytes *)(const void *)(e->argv + 2);
+    e->args = e->argv + 2;
     e->n_args = 1;
     return 0;
 }
@@ -81,7 +81,7 @@ int encode_script_load(struct encoding *e)
 int encode_script_exists(struct encoding *e)
 {
     e->op = OP_SCRIPT_EXISTS;
-    e->args = (const struct bytes *)(const void *)(e->argv + 2);
+    e->args = e->argv + 2;
     e->n_args = (uint32_t)e->argc - 2;
     return 0;
 }
@@ -119,12 +119,12 @@ void run_script_help(struct call *call)
 
 static const struct command_row *find(const struct script_request *r)
 {
-    const struct command_row *row = commands_find((const char *)r->args[0].base, r->args[0].len);
+    const struct command_row *row = commands_find(r->args[0].base, r->args[0].len);
     if (row == NULL || command_row_is_sub(row))
         return NULL;
     if ((row->flags & ROW_CONTAINER) == 0 || r->n < 2)
         return row;
-    return commands_find_sub(row, (const char *)r->args[1].base, r->args[1].len);
+    return commands_find_sub(row, r->args[1].base, r->args[1].len);
 }
 
 static enum script_verdict put(const struct encoding *e, struct command_buf *ret)
@@ -149,8 +149,7 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
     *ret_writes = (row->flags & ROW_WRITE) != 0;
     limits.max_key_bytes = SCRIPT_KEY_BYTES_MAX;
     limits.max_value_bytes = r->value_bytes_max;
-    const struct resp_arg *args = (const struct resp_arg *)(const void *)r->args;
-    if (commands_prepare_at(&limits, args, r->n, &e, &row, r->wall_ms, r->chance) == PREPARED_DATA)
+    if (commands_prepare_at(&limits, r->args, r->n, &e, &row, r->wall_ms, r->chance) == PREPARED_DATA)
         return put(&e, ret);
     snprintf(error, SCRIPT_ERROR_MAX, "%s", e.error);
     return SCRIPT_REFUSED;

@@ -16,7 +16,7 @@
 static bool names_master(const struct call *call)
 {
     const char *name = node_config(call->node)->sentinel_name;
-    const struct resp_arg *arg = &call->args[2];
+    const struct bytes *arg = &call->args[2];
     return arg->len == strlen(name) && memcmp(arg->base, name, arg->len) == 0;
 }
 

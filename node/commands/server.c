@@ -138,7 +138,7 @@ void run_shutdown(struct call *call)
     static int held = -1;
     bool abort_it = false;
     for (size_t i = 1; i < call->n; i++) {
-        const struct resp_arg *arg = &call->args[i];
+        const struct bytes *arg = &call->args[i];
         abort_it |= arg_is(arg, "abort");
         if (arg_is(arg, "nosave") || arg_is(arg, "save") || arg_is(arg, "now") || arg_is(arg, "force") ||
             arg_is(arg, "abort"))

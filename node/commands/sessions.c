@@ -7,7 +7,7 @@
 #define SESSION_TTL_MS_DEFAULT 10000
 
 /* A positive integer as the next number of the command. */
-static bool put_positive(struct encoding *e, const struct resp_arg *arg)
+static bool put_positive(struct encoding *e, const struct bytes *arg)
 {
     int64_t n;
     if (!arg_int(arg, &n) || n <= 0)
@@ -48,15 +48,15 @@ int encode_session_list(struct encoding *e)
 int encode_session_open(struct encoding *e)
 {
     int64_t ttl_ms = SESSION_TTL_MS_DEFAULT;
-    e->few[0] = (struct bytes){.base = (const uint8_t *)"", .len = 0};
+    e->few[0] = bytes_at("", 0);
     for (size_t i = 2; i < e->argc; i += 2) {
-        const struct resp_arg *value = &e->argv[i + 1];
+        const struct bytes *value = &e->argv[i + 1];
         bool has_value = i + 1 < e->argc;
         if (has_value && arg_is(&e->argv[i], "ttl")) {
             if (!arg_int(value, &ttl_ms))
                 return encode_refuse(e, REPLY_NOT_INTEGER);
         } else if (has_value && arg_is(&e->argv[i], "name")) {
-            e->few[0] = (struct bytes){.base = (const uint8_t *)value->base, .len = value->len};
+            e->few[0] = *value;
         } else {
             return encode_refuse(e, REPLY_SYNTAX);
         }

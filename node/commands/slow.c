@@ -35,7 +35,7 @@ static bool wanted_entries(struct call *call, size_t *ret)
 
 static void put_words(struct resp_buf *out, const struct slow_entry *e)
 {
-    struct slow_args_note words = slow_entry_args(e);
+    struct bytes words = slow_entry_args(e);
     if (words.base != NULL) {
         slow_args_write(out, words);
         return;
@@ -153,7 +153,7 @@ void run_latency_latest(struct call *call)
     }
 }
 
-static unsigned event_named(const struct resp_arg *name)
+static unsigned event_named(const struct bytes *name)
 {
     unsigned i = 0;
     while (i < LATENCY_EVENTS && !arg_is(name, latency_event_name(i)))
@@ -279,10 +279,10 @@ static void put_histogram(struct call *call, const char *name, const struct hist
 }
 
 /* By its name or its container's. */
-static bool asks_for(const struct resp_arg *arg, const struct command_row *row)
+static bool asks_for(const struct bytes *arg, const struct command_row *row)
 {
     bool of_container = strlen(row->name) > arg->len && row->name[arg->len] == '|';
-    return arg_is(arg, row->name) || (of_container && strncasecmp(row->name, arg->base, arg->len) == 0);
+    return arg_is(arg, row->name) || (of_container && strncasecmp(row->name, (const char *)arg->base, arg->len) == 0);
 }
 
 static bool is_wanted(const struct call *call, const struct command_row *row)
@@ -301,8 +301,8 @@ static bool names_family_of(const struct call *call, const struct command_row *r
         if (strcmp(r->group, row->group) == 0)
             return false;
     for (size_t i = 2; i < call->n; i++) {
-        const struct resp_arg *arg = &call->args[i];
-        if (arg->len == len + 1 && *arg->base == '@' && strncasecmp(arg->base + 1, row->group, len) == 0)
+        const struct bytes *arg = &call->args[i];
+        if (arg->len == len + 1 && *arg->base == '@' && strncasecmp((const char *)arg->base + 1, row->group, len) == 0)
             return true;
     }
     return false;
@@ -311,7 +311,7 @@ static bool names_family_of(const struct call *call, const struct command_row *r
 /* The sum of it, as /metrics has it. */
 static bool is_family_wanted(const struct call *call, const struct command_row *row, struct histogram *ret)
 {
-    struct resp_arg name = {row->group, strlen(row->group)};
+    struct bytes name = bytes_of_text(row->group);
     return names_family_of(call, row) && commands_family(&name, ret) != NULL && ret->n > 0;
 }
 

@@ -26,7 +26,7 @@
 static int encode_args(struct encoding *e, enum command_op op, size_t first, size_t n)
 {
     e->op = op;
-    e->args = (const struct bytes *)(const void *)(e->argv + first);
+    e->args = e->argv + first;
     e->n_args = (uint32_t)n;
     return 0;
 }
@@ -40,11 +40,6 @@ static int encode_none(struct encoding *e, enum command_op op)
 {
     e->op = op;
     return 0;
-}
-
-static struct bytes bytes_of(const struct resp_arg *arg)
-{
-    return (struct bytes){.base = (const uint8_t *)arg->base, .len = arg->len};
 }
 
 static void put_num(struct encoding *e, int64_t n)
@@ -63,7 +58,7 @@ enum time_unit { IN_SECONDS, IN_MS };
 enum time_base { FROM_NOW, FROM_EPOCH };
 
 /* SET, GETEX and their kin: a time must be positive. Puts left and wall. */
-static int put_expiry(struct encoding *e, const struct resp_arg *arg, enum time_unit unit, enum time_base base)
+static int put_expiry(struct encoding *e, const struct bytes *arg, enum time_unit unit, enum time_base base)
 {
     int64_t ms, now = encoding_wall_ms(e);
     if (!arg_int(arg, &ms))
@@ -79,7 +74,7 @@ static int put_expiry(struct encoding *e, const struct resp_arg *arg, enum time_
 }
 
 /* EX PX EXAT PXAT as options: false when the word is none of them. */
-static bool is_expiry_option(const struct resp_arg *arg, enum time_unit *ret_unit, enum time_base *ret_base)
+static bool is_expiry_option(const struct bytes *arg, enum time_unit *ret_unit, enum time_base *ret_base)
 {
     static const struct {
         const char *word;
@@ -103,10 +98,10 @@ static bool is_expiry_option(const struct resp_arg *arg, enum time_unit *ret_uni
 
 /* What the options of SET, GETEX and VSET say; the time is judged when all of them are read. */
 struct options {
-    const struct resp_arg *expiry; /* The option's argument, or NULL. */
+    const struct bytes *expiry; /* The option's argument, or NULL. */
     enum time_unit unit;
     enum time_base base;
-    const struct resp_arg *ifeq, *type, *ifver;
+    const struct bytes *ifeq, *type, *ifver;
 };
 
 static int put_options_expiry(struct encoding *e, const struct options *o)
@@ -117,7 +112,7 @@ static int put_options_expiry(struct encoding *e, const struct options *o)
 /* ---- SET and its kin ---- */
 
 /* A flag-like option of SET. False when it is none, or excluded by one before it. */
-static bool set_flag(struct encoding *e, const struct resp_arg *arg, const struct options *o)
+static bool set_flag(struct encoding *e, const struct bytes *arg, const struct options *o)
 {
     uint16_t flag;
     if (arg_is(arg, "nx") && (e->flags & (CMD_XX | CMD_IFEQ)) == 0)
@@ -137,7 +132,7 @@ static bool set_flag(struct encoding *e, const struct resp_arg *arg, const struc
 /* An option of SET with an argument, at i. False when it is none, or excluded. */
 static bool set_option(struct encoding *e, size_t i, struct options *o)
 {
-    const struct resp_arg *arg = &e->argv[i];
+    const struct bytes *arg = &e->argv[i];
     if (!next_arg_is_there(e, i))
         return false;
     if (is_expiry_option(arg, &o->unit, &o->base)) {
@@ -167,9 +162,9 @@ int encode_set(struct encoding *e)
         return -1;
     if (o.ifeq == NULL)
         return encode_args(e, OP_SET, 1, 2);
-    e->few[0] = bytes_of(&e->argv[1]);
-    e->few[1] = bytes_of(&e->argv[2]);
-    e->few[2] = bytes_of(o.ifeq);
+    e->few[0] = e->argv[1];
+    e->few[1] = e->argv[2];
+    e->few[2] = *o.ifeq;
     e->op = OP_SET;
     e->args = e->few;
     e->n_args = 3;
@@ -186,8 +181,8 @@ static int set_with_expiry(struct encoding *e, enum time_unit unit)
 {
     if (put_expiry(e, &e->argv[2], unit, FROM_NOW) != 0)
         return -1;
-    e->few[0] = bytes_of(&e->argv[1]);
-    e->few[1] = bytes_of(&e->argv[3]);
+    e->few[0] = e->argv[1];
+    e->few[1] = e->argv[3];
     e->op = OP_SET;
     e->args = e->few;
     e->n_args = 2;
@@ -296,8 +291,8 @@ int encode_setrange(struct encoding *e)
     if (len > 0 && (len > e->value_bytes_max || (uint64_t)offset > e->value_bytes_max - len))
         return encode_refuse(e, REPLY_STRING_TOO_LONG);
     put_num(e, offset);
-    e->few[0] = bytes_of(&e->argv[1]);
-    e->few[1] = bytes_of(&e->argv[3]);
+    e->few[0] = e->argv[1];
+    e->few[1] = e->argv[3];
     e->op = OP_SETRANGE;
     e->args = e->few;
     e->n_args = 2;
@@ -378,8 +373,8 @@ int encode_delex(struct encoding *e)
         e->flags = CMD_IFNE;
     else
         return encode_refuse(e, REPLY_SYNTAX);
-    e->few[0] = bytes_of(&e->argv[1]);
-    e->few[1] = bytes_of(&e->argv[3]);
+    e->few[0] = e->argv[1];
+    e->few[1] = e->argv[3];
     e->op = OP_DELIF;
     e->args = e->few;
     e->n_args = 2;
@@ -388,7 +383,7 @@ int encode_delex(struct encoding *e)
 
 /* ---- Values with a type and a version ---- */
 
-static int refuse_type(struct encoding *e, const struct resp_arg *arg)
+static int refuse_type(struct encoding *e, const struct bytes *arg)
 {
     char name[33];
     size_t len = arg->len < sizeof name - 1 ? arg->len : sizeof name - 1;
@@ -410,7 +405,7 @@ int encode_vmget(struct encoding *e)
 /* TYPE and IFVER of VSET, at i. */
 static bool vset_option(struct encoding *e, size_t i, struct options *o)
 {
-    const struct resp_arg *arg = &e->argv[i];
+    const struct bytes *arg = &e->argv[i];
     if (!next_arg_is_there(e, i))
         return false;
     if (arg_is(arg, "type") && o->type == NULL) {
@@ -440,7 +435,7 @@ static int vset_read_options(struct encoding *e, struct options *o)
 }
 
 /* Not in scripts: those of old log entries are run again, and come to what they came to then. */
-static int check_type(struct encoding *e, int type, const struct resp_arg *value)
+static int check_type(struct encoding *e, int type, const struct bytes *value)
 {
     if (e->wall_ms != 0 || value_text_fits(type, value))
         return 0;
@@ -466,10 +461,10 @@ int encode_vset(struct encoding *e)
     while (e->n_nums < 3)
         put_num(e, 0);
     put_num(e, version);
-    e->few[0] = bytes_of(&e->argv[1]);
-    e->few[1] = bytes_of(&e->argv[2]);
+    e->few[0] = e->argv[1];
+    e->few[1] = e->argv[2];
     if (o.ifeq != NULL)
-        e->few[2] = bytes_of(o.ifeq);
+        e->few[2] = *o.ifeq;
     e->op = OP_VSET;
     e->args = e->few;
     e->n_args = o.ifeq != NULL ? 3 : 2;
@@ -526,9 +521,9 @@ int encode_vappend(struct encoding *e)
         return encode_refuse(e, REPLY_SYNTAX);
     if (e->argc == 4)
         return encode_args(e, OP_VAPPEND, 1, 3);
-    e->few[0] = bytes_of(&e->argv[1]);
-    e->few[1] = bytes_of(&e->argv[2]);
-    e->few[2] = (struct bytes){.base = (const uint8_t *)"", .len = 0};
+    e->few[0] = e->argv[1];
+    e->few[1] = e->argv[2];
+    e->few[2] = bytes_at("", 0);
     e->op = OP_VAPPEND;
     e->args = e->few;
     e->n_args = 3;
@@ -563,7 +558,7 @@ int encode_renamenx(struct encoding *e)
     return encode_args(e, OP_RENAME, 1, 2);
 }
 
-static int read_database(struct encoding *e, const struct resp_arg *arg, const char *no_number, unsigned *ret)
+static int read_database(struct encoding *e, const struct bytes *arg, const char *no_number, unsigned *ret)
 {
     int64_t database;
     *ret = 0;
@@ -595,7 +590,7 @@ int encode_copy(struct encoding *e)
             return encode_refuse(e, REPLY_SYNTAX);
         }
     }
-    const struct resp_arg *from = &e->argv[1], *to = &e->argv[2];
+    const struct bytes *from = &e->argv[1], *to = &e->argv[2];
     if (database != e->database)
         turn_to(e, database);
     else if (from->len == to->len && memcmp(from->base, to->base, to->len) == 0)
@@ -632,7 +627,7 @@ int encode_keys(struct encoding *e)
 }
 
 /* Redis reads cursors with strtoul(): a sign is tolerated, a leading blank is not. */
-static bool cursor_read(const struct resp_arg *arg, uint64_t *ret)
+static bool cursor_read(const struct bytes *arg, uint64_t *ret)
 {
     char text[CURSOR_DIGITS_MAX + 1], *end;
     if (arg->len == 0 || arg->len > CURSOR_DIGITS_MAX || (unsigned char)arg->base[0] <= ' ')
@@ -650,14 +645,14 @@ static int scan_options(struct encoding *e, size_t i, struct bytes *ret_glob, in
     for (; i < e->argc; i += 2) {
         if (!next_arg_is_there(e, i))
             return encode_refuse(e, REPLY_SYNTAX);
-        const struct resp_arg *option = &e->argv[i], *value = option + 1;
+        const struct bytes *option = &e->argv[i], *value = option + 1;
         if (arg_is(option, "count")) {
             if (!arg_int(value, ret_count))
                 return encode_refuse(e, REPLY_NOT_INTEGER);
             if (*ret_count < 1)
                 return encode_refuse(e, REPLY_SYNTAX);
         } else if (arg_is(option, "match")) {
-            *ret_glob = bytes_of(value);
+            *ret_glob = *value;
         } else if (ret_type != NULL && arg_is(option, "type")) {
             *ret_type = value_kind_from_name(value->base, value->len);
         } else {
@@ -671,7 +666,7 @@ int encode_scan_options(struct encoding *e, size_t i, struct bytes *ret_glob, in
 {
     uint64_t cursor;
     int64_t n = SCAN_COUNT_DEFAULT;
-    *ret_glob = (struct bytes){.base = (const uint8_t *)"", .len = 0};
+    *ret_glob = bytes_at("", 0);
     if (!cursor_read(&e->argv[i], &cursor))
         return encode_refuse(e, REPLY_INVALID_CURSOR);
     if (scan_options(e, i + 1, ret_glob, &n, ret_type) != 0)
@@ -722,7 +717,7 @@ int encode_flush(struct encoding *e)
 int encode_sort(struct encoding *e)
 {
     for (size_t i = 2; i < e->argc; i++) {
-        const struct resp_arg *arg = &e->argv[i];
+        const struct bytes *arg = &e->argv[i];
         int64_t ignored;
         if (arg_is(arg, "asc") || arg_is(arg, "desc") || arg_is(arg, "alpha"))
             continue;
@@ -784,7 +779,7 @@ int encode_memory_usage(struct encoding *e)
 static int expire_options(struct encoding *e)
 {
     for (size_t i = 3; i < e->argc; i++) {
-        const struct resp_arg *arg = &e->argv[i];
+        const struct bytes *arg = &e->argv[i];
         if (arg_is(arg, "nx"))
             e->flags |= CMD_NX;
         else if (arg_is(arg, "xx"))

@@ -5,31 +5,32 @@
 #include <jansson.h>
 #include <string.h>
 
-static bool is_word(const struct resp_arg *text, const char *word)
+static bool is_word(const struct bytes *text, const char *word)
 {
     return text->len == strlen(word) && memcmp(text->base, word, text->len) == 0;
 }
 
 /* Lua has these, too. */
-static bool is_no_number(const struct resp_arg *text)
+static bool is_no_number(const struct bytes *text)
 {
     return is_word(text, "nan") || is_word(text, "-nan") || is_word(text, "inf") || is_word(text, "-inf");
 }
 
 /* Whole numbers with more digits than Jansson takes are numbers all the same, and read as fractions are. */
-static bool is_json(const struct resp_arg *text)
+static bool is_json(const struct bytes *text)
 {
     json_error_t error;
     if (text->len > VALUE_TEXT_JSON_MAX)
         return true;
-    json_t *value = json_loadb(text->base, text->len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+    json_t *value = json_loadb((const char *)text->base, text->len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     if (value == NULL && json_error_code(&error) == json_error_numeric_overflow)
-        value = json_loadb(text->base, text->len, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
+        value = json_loadb((const char *)text->base, text->len,
+                           JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
     json_decref(value);
     return value != NULL;
 }
 
-bool value_text_fits(int type, const struct resp_arg *text)
+bool value_text_fits(int type, const struct bytes *text)
 {
     int64_t n;
     double d;

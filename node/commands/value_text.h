@@ -7,4 +7,4 @@
 #define VALUE_TEXT_JSON_MAX ((size_t)1 << 20) /* Longer JSON is not looked at: that would hold up everybody else. */
 
 /* type: enum value_type. */
-bool value_text_fits(int type, const struct resp_arg *text);
+bool value_text_fits(int type, const struct bytes *text);

@@ -38,7 +38,7 @@ static void guess_reply(struct conn *c, size_t len)
     c->reply_guess = len > less ? len : less;
 }
 
-static void note_slow(struct conn *c, const struct timed *timed, struct slow_args_note args)
+static void note_slow(struct conn *c, const struct timed *timed, struct bytes args)
 {
     struct slow_request r = {
         .row = timed->row, .us = timed->us, .args = args, .client = c->facts.address, .name = c->facts.name};
@@ -90,7 +90,7 @@ static const struct command_row *count_answer(struct conn *c)
     struct timed timed = timing_end(&c->timing, requests_now_us(c->requests));
     c->unanswered--;
     if (c->life != CONN_CLOSED) {
-        struct slow_args_note args = slow_args_pop(&c->slow_args);
+        struct bytes args = slow_args_pop(&c->slow_args);
         if (timed.row != NULL && timed.us >= server_slow(c->server)->floor_us)
             note_slow(c, &timed, args);
     }
@@ -303,7 +303,7 @@ static bool may_write(const struct conn *c, const struct command_row *row, enum 
 }
 
 /* Of a RESP2 connection that is subscribed: any command that is not about that. */
-static bool is_deaf_to(const struct resp_arg *args, size_t n, char error[ENCODING_ERROR_MAX],
+static bool is_deaf_to(const struct bytes *args, size_t n, char error[ENCODING_ERROR_MAX],
                        const struct command_row **ret_row)
 {
     const struct command_row *row = commands_find(args[0].base, args[0].len);
@@ -319,7 +319,7 @@ static bool is_deaf_to(const struct resp_arg *args, size_t n, char error[ENCODIN
 static enum prepared prepare(struct conn *c, struct encoding *e, const struct command_row **ret_row)
 {
     const struct config *config = server_config(c->server);
-    const struct resp_arg *args = c->parser.args;
+    const struct bytes *args = c->parser.args;
     size_t n = c->parser.n_args;
     if (conn_only_listens(c) && is_deaf_to(args, n, e->error, ret_row))
         return PREPARED_REFUSED;
@@ -333,7 +333,7 @@ static enum prepared prepare(struct conn *c, struct encoding *e, const struct co
 /* In a transaction what is refused spoils EXEC; an EXEC that is refused itself ends the transaction, as in Redis. */
 static void refuse(struct conn *c, const char *error)
 {
-    const struct resp_arg *name = &c->parser.args[0];
+    const struct bytes *name = &c->parser.args[0];
     const struct command_row *row = commands_find(name->base, name->len);
     if (row == NULL || row->run != run_exec) {
         c->tx.spoiled |= c->tx.queueing;

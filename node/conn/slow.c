@@ -109,9 +109,9 @@ const struct slow_entry *slow_at(const struct slow *s, size_t i)
     return i < s->n ? &s->entries[(s->next_id - 1 - i) % s->cap] : NULL;
 }
 
-struct slow_args_note slow_entry_args(const struct slow_entry *e)
+struct bytes slow_entry_args(const struct slow_entry *e)
 {
-    return (struct slow_args_note){e->args_len > 0 ? e->bytes : NULL, e->args_len};
+    return bytes_at(e->args_len > 0 ? e->bytes : NULL, e->args_len);
 }
 
 void slow_reset(struct slow *s)

@@ -41,11 +41,11 @@ struct slow_request {
     const struct command_row *row;
     uint64_t us;
     struct phases phases;
-    struct slow_args_note args;
+    struct bytes args;
     const char *client, *name; /* client: SLOW_CLIENT_BYTES of it */
 };
 void slow_note(struct slow *s, const struct slow_request *r);
 /* The i-th entry, newest first; NULL past the last. */
 const struct slow_entry *slow_at(const struct slow *s, size_t i);
-struct slow_args_note slow_entry_args(const struct slow_entry *e);
+struct bytes slow_entry_args(const struct slow_entry *e);
 void slow_reset(struct slow *s);

@@ -60,7 +60,7 @@ static bool reserve(struct slow_args *w, size_t more)
     return true;
 }
 
-static size_t note_bytes(const struct resp_arg *args, size_t kept)
+static size_t note_bytes(const struct bytes *args, size_t kept)
 {
     size_t bytes = HEAD_BYTES;
     for (size_t i = 0; i < kept; i++)
@@ -79,7 +79,7 @@ static void lose(struct slow_args *w)
     w->n_lost++;
 }
 
-void slow_args_push(struct slow_args *w, const struct resp_arg *args, size_t n, bool keep)
+void slow_args_push(struct slow_args *w, const struct bytes *args, size_t n, bool keep)
 {
     size_t kept = keep ? kept_args(n) : 0, bytes = note_bytes(args, kept);
     if (!reserve(w, bytes)) {
@@ -109,14 +109,14 @@ void slow_args_undo(struct slow_args *w)
         w->len = w->last;
 }
 
-struct slow_args_note slow_args_pop(struct slow_args *w)
+struct bytes slow_args_pop(struct slow_args *w)
 {
     if (w->n_lost > 0 && w->first == w->lost_at) {
         w->n_lost--;
-        return (struct slow_args_note){NULL, 0};
+        return bytes_at(NULL, 0);
     }
     assert(w->first < w->len);
-    struct slow_args_note note = {w->base + w->first, number_at(w->base + w->first)};
+    struct bytes note = bytes_at(w->base + w->first, number_at(w->base + w->first));
     w->first += note.len;
     if (w->first == w->len && w->n_lost == 0)
         w->first = w->len = 0;
@@ -150,10 +150,10 @@ static void write_arg(struct resp_buf *out, const char *bytes, size_t len)
     resp_bulk(out, text, SLOW_ARG_BYTES_MAX + (size_t)more);
 }
 
-void slow_args_write(struct resp_buf *out, struct slow_args_note args)
+void slow_args_write(struct resp_buf *out, struct bytes args)
 {
-    size_t n = args.base != NULL ? number_at(args.base + sizeof(uint32_t)) : 0, kept = kept_args(n);
-    const char *at = args.base + HEAD_BYTES;
+    size_t n = args.base != NULL ? number_at((const char *)args.base + sizeof(uint32_t)) : 0, kept = kept_args(n);
+    const char *at = (const char *)args.base + HEAD_BYTES;
     char text[64];
     resp_array(out, n <= SLOW_ARGS_MAX ? n : SLOW_ARGS_MAX);
     for (size_t i = 0; i < kept; i++) {

@@ -15,21 +15,15 @@ struct slow_args {
     size_t n_lost, lost_at; /* So many requests have none: those between the notes before lost_at and those behind. */
 };
 
-/* One note, borrowed: base NULL, the request has none. */
-struct slow_args_note {
-    const char *base;
-    size_t len;
-};
-
 /* A request is under way. keep: false, its arguments will not be wanted. */
-void slow_args_push(struct slow_args *w, const struct resp_arg *args, size_t n, bool keep);
+void slow_args_push(struct slow_args *w, const struct bytes *args, size_t n, bool keep);
 /* The newest was refused after all. */
 void slow_args_undo(struct slow_args *w);
-/* The oldest is answered; its arguments live until the next slow_args_push(). */
-struct slow_args_note slow_args_pop(struct slow_args *w);
+/* The oldest is answered; its arguments live until the next slow_args_push(). base NULL: it has none. */
+struct bytes slow_args_pop(struct slow_args *w);
 /* Give the memory back; with notes still there it does nothing. */
 void slow_args_shrink(struct slow_args *w);
 void slow_args_release(struct slow_args *w);
 
 /* The arguments as a RESP array of strings, as SLOWLOG GET answers them. */
-void slow_args_write(struct resp_buf *out, struct slow_args_note args);
+void slow_args_write(struct resp_buf *out, struct bytes args);

@@ -36,7 +36,7 @@ void tx_reset(struct tx *t)
     *t = (struct tx){0};
 }
 
-static size_t copy_bytes(const struct resp_arg *args, size_t n)
+static size_t copy_bytes(const struct bytes *args, size_t n)
 {
     size_t bytes = sizeof(struct tx_command) + n * sizeof *args;
     for (size_t i = 0; i < n; i++)
@@ -44,19 +44,19 @@ static size_t copy_bytes(const struct resp_arg *args, size_t n)
     return bytes;
 }
 
-static void copy_args(struct tx_command *c, const struct resp_arg *args, size_t n)
+static void copy_args(struct tx_command *c, const struct bytes *args, size_t n)
 {
     char *to = (char *)(c->args + n);
     for (size_t i = 0; i < n; i++) {
         if (args[i].len > 0)
             memcpy(to, args[i].base, args[i].len);
-        c->args[i] = (struct resp_arg){.base = to, .len = args[i].len};
+        c->args[i] = bytes_at(to, args[i].len);
         to += args[i].len;
     }
     c->n = n;
 }
 
-int tx_queue(struct tx *t, const struct command_row *row, const struct resp_arg *args, size_t n, size_t bytes_max)
+int tx_queue(struct tx *t, const struct command_row *row, const struct bytes *args, size_t n, size_t bytes_max)
 {
     size_t bytes = copy_bytes(args, n);
     assert(t->queueing && t->step == TX_IDLE);
@@ -80,7 +80,7 @@ int tx_queue(struct tx *t, const struct command_row *row, const struct resp_arg 
     return 0;
 }
 
-static bool is_watched(const struct tx *t, unsigned database, const struct resp_arg *key)
+static bool is_watched(const struct tx *t, unsigned database, const struct bytes *key)
 {
     for (size_t i = 0; i < t->n_watches; i++) {
         const struct tx_watch *w = &t->watches[i];
@@ -104,7 +104,7 @@ static bool reserve_watch(struct tx *t)
     return true;
 }
 
-int tx_watch(struct tx *t, unsigned database, const struct resp_arg *key, size_t bytes_max)
+int tx_watch(struct tx *t, unsigned database, const struct bytes *key, size_t bytes_max)
 {
     size_t bytes = sizeof *t->watches + key->len;
     if (is_watched(t, database, key))

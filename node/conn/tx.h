@@ -32,7 +32,7 @@ struct tx_command {
     size_t at, len; /* TX_DATA: where it is in `encoded`. */
     char *error;
     size_t n;
-    struct resp_arg args[]; /* Their bytes stand behind them. */
+    struct bytes args[]; /* Their bytes stand behind them. */
 };
 
 struct tx_watch {
@@ -61,9 +61,9 @@ void tx_reset(struct tx *t);
 /* UNWATCH. */
 void tx_unwatch(struct tx *t);
 /* Copy a command to the end of the queue. Errors: enum tx_err; nothing was queued. */
-int tx_queue(struct tx *t, const struct command_row *row, const struct resp_arg *args, size_t n, size_t bytes_max);
+int tx_queue(struct tx *t, const struct command_row *row, const struct bytes *args, size_t n, size_t bytes_max);
 /* Watch one more key, unless it is watched. Errors: enum tx_err. */
-int tx_watch(struct tx *t, unsigned database, const struct resp_arg *key, size_t bytes_max);
+int tx_watch(struct tx *t, unsigned database, const struct bytes *key, size_t bytes_max);
 /* Forget the keys whose versions have not come. */
 void tx_drop_unseen(struct tx *t);
 /* Take in the answer to OP_VERSIONS of the unseen keys. False: it is not one. */

@@ -272,7 +272,7 @@ void reply_refused(struct resp_buf *b, int err)
         resp_error(b, REPLY_OVERLOADED);
 }
 
-void reply_unknown_command(char *text, size_t cap, const struct resp_arg *args, size_t n)
+void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n)
 {
     int name_len = (int)(args[0].len < UNKNOWN_NAME_MAX ? args[0].len : UNKNOWN_NAME_MAX);
     size_t len =

@@ -194,6 +194,6 @@ void reply_failure(struct resp_buf *b, enum request_failure why);
 /* Why a request was not taken: an enum requests_err. */
 void reply_refused(struct resp_buf *b, int err);
 /* "unknown command 'NAME', with args beginning with: ...", as Redis words it, into text. */
-void reply_unknown_command(char *text, size_t cap, const struct resp_arg *args, size_t n);
+void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
 /* A HELP array: the usual head and tail around lines, which ends with NULL. */
 void reply_help(struct resp_buf *b, const char *command, const char *const *lines);

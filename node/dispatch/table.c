@@ -12,11 +12,6 @@
 #include <strings.h>
 #include <time.h>
 
-_Static_assert(sizeof(struct bytes) == sizeof(struct resp_arg) &&
-                   offsetof(struct bytes, base) == offsetof(struct resp_arg, base) &&
-                   offsetof(struct bytes, len) == offsetof(struct resp_arg, len),
-               "a request's arguments are handed to command_add() as they lie");
-
 #define W ROW_WRITE
 #define R ROW_READONLY
 #define F ROW_FAST
@@ -630,7 +625,7 @@ void commands_init(void)
     }
 }
 
-const struct command_row *commands_find(const char *name, size_t len)
+const struct command_row *commands_find(const void *name, size_t len)
 {
     assert(index_built);
     for (uint32_t at = name_hash(name, len) % INDEX_N; name_index[at] != 0; at = (at + 1) % INDEX_N) {
@@ -641,7 +636,7 @@ const struct command_row *commands_find(const char *name, size_t len)
     return NULL;
 }
 
-const struct command_row *commands_find_sub(const struct command_row *container, const char *sub, size_t len)
+const struct command_row *commands_find_sub(const struct command_row *container, const void *sub, size_t len)
 {
     size_t prefix = strlen(container->name);
     for (const struct command_row *row = container + 1; row < rows + ROWS_N; row++) {
@@ -669,7 +664,7 @@ struct command_counts *commands_counts(const struct command_row *row)
     return &counts[row - rows];
 }
 
-const char *commands_family(const struct resp_arg *name, struct histogram *ret)
+const char *commands_family(const struct bytes *name, struct histogram *ret)
 {
     const char *family = NULL;
     memset(ret, 0, sizeof *ret);
@@ -691,14 +686,14 @@ size_t command_row_last_key(const struct command_row *row, size_t argc)
 
 /* ---- Arguments ---- */
 
-bool arg_is(const struct resp_arg *arg, const char *word)
+bool arg_is(const struct bytes *arg, const char *word)
 {
-    return strlen(word) == arg->len && strncasecmp(arg->base, word, arg->len) == 0;
+    return strlen(word) == arg->len && strncasecmp((const char *)arg->base, word, arg->len) == 0;
 }
 
-bool arg_int(const struct resp_arg *arg, int64_t *ret)
+bool arg_int(const struct bytes *arg, int64_t *ret)
 {
-    const char *at = arg->base, *end = at + arg->len;
+    const char *at = (const char *)arg->base, *end = at + arg->len;
     bool negative = at < end && *at == '-';
     at += negative;
     if (at == end || end - at > 19 || (*at == '0' && (negative || end - at > 1)))
@@ -735,7 +730,7 @@ static bool has_arity(const struct command_row *row, size_t n)
 }
 
 /* Redis shows a container in the upper case of the table, not as the client wrote it. */
-static void put_unknown_subcommand(struct encoding *e, const struct command_row *row, const struct resp_arg *sub)
+static void put_unknown_subcommand(struct encoding *e, const struct command_row *row, const struct bytes *sub)
 {
     char text[129], name[32];
     size_t len = sub->len < sizeof text - 1 ? sub->len : sizeof text - 1;
@@ -749,7 +744,7 @@ static void put_unknown_subcommand(struct encoding *e, const struct command_row 
 }
 
 /* The row that handles the request, or NULL with the error. */
-static const struct command_row *find_row(struct encoding *e, const struct resp_arg *args, size_t n)
+static const struct command_row *find_row(struct encoding *e, const struct bytes *args, size_t n)
 {
     const struct command_row *row = commands_find(args[0].base, args[0].len);
     if (row == NULL || command_row_is_sub(row)) {
@@ -771,8 +766,8 @@ static const struct command_row *find_row(struct encoding *e, const struct resp_
 }
 
 /* Some argument is past a limit: say which, if it is one for its place. */
-static bool is_too_large(const struct config *config, const struct command_row *row, const struct resp_arg *args,
-                         size_t n, char error[ENCODING_ERROR_MAX])
+static bool is_too_large(const struct config *config, const struct command_row *row, const struct bytes *args, size_t n,
+                         char error[ENCODING_ERROR_MAX])
 {
     size_t last = command_row_last_key(row, n);
     for (size_t i = 1; i < n; i++) {
@@ -790,7 +785,7 @@ static bool is_too_large(const struct config *config, const struct command_row *
     return false;
 }
 
-static bool any_longer(const struct resp_arg *args, size_t n, size_t limit)
+static bool any_longer(const struct bytes *args, size_t n, size_t limit)
 {
     for (size_t i = 1; i < n; i++)
         if (args[i].len > limit)
@@ -798,7 +793,7 @@ static bool any_longer(const struct resp_arg *args, size_t n, size_t limit)
     return false;
 }
 
-enum prepared commands_check(const struct config *config, const struct resp_arg *args, size_t n, struct encoding *e,
+enum prepared commands_check(const struct config *config, const struct bytes *args, size_t n, struct encoding *e,
                              const struct command_row **ret_row)
 {
     const struct command_row *row = find_row(e, args, n);
@@ -814,15 +809,14 @@ enum prepared commands_check(const struct config *config, const struct resp_arg 
     return PREPARED_DATA;
 }
 
-enum prepared commands_prepare(const struct config *config, const struct resp_arg *args, size_t n, struct encoding *e,
+enum prepared commands_prepare(const struct config *config, const struct bytes *args, size_t n, struct encoding *e,
                                const struct command_row **ret_row)
 {
     return commands_prepare_at(config, args, n, e, ret_row, 0, 0);
 }
 
-enum prepared commands_prepare_at(const struct config *config, const struct resp_arg *args, size_t n,
-                                  struct encoding *e, const struct command_row **ret_row, int64_t wall_ms,
-                                  uint64_t chance)
+enum prepared commands_prepare_at(const struct config *config, const struct bytes *args, size_t n, struct encoding *e,
+                                  const struct command_row **ret_row, int64_t wall_ms, uint64_t chance)
 {
     enum prepared checked = commands_check(config, args, n, e, ret_row);
     if (checked != PREPARED_DATA)

@@ -57,7 +57,7 @@ struct call {
     struct server *server;
     struct node *node;
     const struct command_row *row;
-    const struct resp_arg *args; /* args[0] is the command's name. */
+    const struct bytes *args; /* args[0] is the command's name. */
     size_t n;
     struct resp_buf *out;
     int proto;
@@ -71,7 +71,7 @@ struct call {
 struct encoding {
     const struct config *config;
     const struct command_row *row;
-    const struct resp_arg *argv;
+    const struct bytes *argv;
     size_t argc;
     size_t value_bytes_max;
     const char *who;   /* The client, for people. Set by the caller, as are session and proto. */
@@ -117,11 +117,11 @@ void commands_init(void);
 const struct command_row *commands_table(size_t *ret_n);
 struct command_counts *commands_counts(const struct command_row *row);
 /* The times of a family of commands (their group) together. Its name as the table has it; NULL: there is none. */
-const char *commands_family(const struct resp_arg *name, struct histogram *ret);
+const char *commands_family(const struct bytes *name, struct histogram *ret);
 /* A top-level row, or with a '|' in name a subcommand's, in any case; NULL when there is none. */
-const struct command_row *commands_find(const char *name, size_t len);
+const struct command_row *commands_find(const void *name, size_t len);
 /* The subcommand `sub` of a container. */
-const struct command_row *commands_find_sub(const struct command_row *container, const char *sub, size_t len);
+const struct command_row *commands_find_sub(const struct command_row *container, const void *sub, size_t len);
 bool command_row_is_sub(const struct command_row *row);
 
 /* The position of the last key in a request of argc arguments, 0 without keys. */
@@ -134,22 +134,21 @@ enum prepared {
     PREPARED_REFUSED, /* e->error is the answer; ret_row may be NULL */
 };
 /* The checks that come before the encoder: PREPARED_DATA says that the row has one, which has not run. */
-enum prepared commands_check(const struct config *config, const struct resp_arg *args, size_t n, struct encoding *e,
+enum prepared commands_check(const struct config *config, const struct bytes *args, size_t n, struct encoding *e,
                              const struct command_row **ret_row);
-enum prepared commands_prepare_at(const struct config *config, const struct resp_arg *args, size_t n,
-                                  struct encoding *e, const struct command_row **ret_row, int64_t wall_ms,
-                                  uint64_t chance);
-enum prepared commands_prepare(const struct config *config, const struct resp_arg *args, size_t n, struct encoding *e,
+enum prepared commands_prepare_at(const struct config *config, const struct bytes *args, size_t n, struct encoding *e,
+                                  const struct command_row **ret_row, int64_t wall_ms, uint64_t chance);
+enum prepared commands_prepare(const struct config *config, const struct bytes *args, size_t n, struct encoding *e,
                                const struct command_row **ret_row);
 
 /* ---- For the handlers ---- */
 
 /* Is the argument this word, in any case? */
-bool arg_is(const struct resp_arg *arg, const char *word);
+bool arg_is(const struct bytes *arg, const char *word);
 /* Does the glob in it match a name, in any case? */
-bool arg_matches_name(const struct resp_arg *pattern, const char *name);
+bool arg_matches_name(const struct bytes *pattern, const char *name);
 /* Redis's integers: no blanks, no plus sign, no leading zeros. */
-bool arg_int(const struct resp_arg *arg, int64_t *ret);
+bool arg_int(const struct bytes *arg, int64_t *ret);
 int64_t wall_now_ms(void);
 /* The wall clock for what is being encoded. */
 int64_t encoding_wall_ms(const struct encoding *e);
@@ -157,7 +156,7 @@ int64_t encoding_wall_ms(const struct encoding *e);
 /* Append what was encoded, as command_add() does. */
 long encoding_add(const struct encoding *e, struct command_buf *buf);
 /* The database that SELECT is to turn to; false, with the error, when it may not. */
-bool select_target(const struct call *call, const struct resp_arg *arg, unsigned *ret, char error[ENCODING_ERROR_MAX]);
+bool select_target(const struct call *call, const struct bytes *arg, unsigned *ret, char error[ENCODING_ERROR_MAX]);
 /* Has the cluster other databases than 0? Not while members of an earlier version are in it. False: error says so. */
 bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX]);
 /* Put a refusal's text into e->error; -1. */

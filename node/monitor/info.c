@@ -466,7 +466,7 @@ static const struct {
     {"marks", put_marks, false},
 };
 
-static bool is_wanted(size_t section, const struct resp_arg *args, size_t n)
+static bool is_wanted(size_t section, const struct bytes *args, size_t n)
 {
     if (n == 0)
         return sections[section].by_default;
@@ -479,7 +479,7 @@ static bool is_wanted(size_t section, const struct resp_arg *args, size_t n)
     return false;
 }
 
-void info_write(struct server *s, const struct resp_arg *args, size_t n, struct resp_buf *text)
+void info_write(struct server *s, const struct bytes *args, size_t n, struct resp_buf *text)
 {
     struct facts f = {.server = s, .stats = server_stats(s), .config = server_config(s), .text = text};
     node_status(server_node(s), &f.node);

@@ -88,7 +88,7 @@ static bool is_first_of_family(const struct command_row *rows, size_t i)
 
 static void put_family(struct resp_buf *text, const char *family)
 {
-    const struct resp_arg name = {family, strlen(family)};
+    const struct bytes name = bytes_of_text(family);
     struct histogram sum;
     char label[64];
     commands_family(&name, &sum);

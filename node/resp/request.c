@@ -39,7 +39,7 @@ void resp_parser_release(struct resp_parser *p)
 static bool args_grow(struct resp_parser *p)
 {
     size_t cap = p->args_cap == 0 ? ARGS_CAP_FIRST : p->args_cap * 2;
-    struct resp_arg *args = realloc(p->args, cap * sizeof *args);
+    struct bytes *args = realloc(p->args, cap * sizeof *args);
     if (args == NULL)
         return false;
     p->args = args;
@@ -63,7 +63,7 @@ static bool args_push(struct resp_parser *p, size_t offset, size_t len)
 static void args_point_into(struct resp_parser *p, const char *base)
 {
     for (size_t i = 0; i < p->n_args; i++)
-        p->args[i].base = base + p->offsets[i];
+        p->args[i].base = (const uint8_t *)base + p->offsets[i];
 }
 
 /* One huge request must not keep its memory for the life of a connection. */
@@ -92,9 +92,9 @@ static enum resp_parse oversize(struct resp_parser *p, const char *what, size_t 
     return RESP_OVERSIZE;
 }
 
-static bool arg_is(const struct resp_arg *arg, const char *word)
+static bool arg_is(const struct bytes *arg, const char *word)
 {
-    return arg->len == strlen(word) && strncasecmp(arg->base, word, arg->len) == 0;
+    return arg->len == strlen(word) && strncasecmp((const char *)arg->base, word, arg->len) == 0;
 }
 
 /* Browsers can be made to post to any port; Redis hangs up at the words "POST" and "Host:" wherever they stand as a
@@ -102,7 +102,7 @@ static bool arg_is(const struct resp_arg *arg, const char *word)
 static bool is_http(const struct resp_parser *p)
 {
     static const char *const methods[] = {"GET", "HEAD", "PUT", "DELETE", "OPTIONS", "PATCH", "CONNECT", "TRACE"};
-    const struct resp_arg *args = p->args;
+    const struct bytes *args = p->args;
     if (p->n_args == 0)
         return false;
     if (arg_is(&args[0], "POST") || arg_is(&args[0], "Host:"))

@@ -1,16 +1,12 @@
 /* resp.h - the wire: RESP2 and RESP3 as bytes, no sockets.
  * Source: the Redis serialization protocol specification; limits from COMMANDS' table of limits. */
 #pragma once
+#include "store/bytes/bytes.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 /* ---- Requests: what a server reads ---- */
-
-struct resp_arg {
-    const char *base; /* Points into the caller's buffer; not terminated. */
-    size_t len;
-};
 
 struct resp_limits {
     size_t inline_bytes_max;  /* 64 KiB */
@@ -36,7 +32,7 @@ enum resp_parse {
  * arriving in small pieces is scanned once. Zero-initialise with resp_parser_init(). */
 struct resp_parser {
     const struct resp_limits *limits;
-    struct resp_arg *args;
+    struct bytes *args;
     size_t n_args, args_cap;
     char error[160];
     /* Progress inside the unfinished request; offsets count from its first byte. */

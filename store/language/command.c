@@ -30,7 +30,7 @@ const char *value_type_name(int type)
     return type >= 0 && type < VALUE_TYPE_N ? value_type_names[type] : NULL;
 }
 
-int value_type_from_name(const char *name, size_t len)
+int value_type_from_name(const void *name, size_t len)
 {
     for (int type = 0; type < VALUE_TYPE_N; type++)
         if (strlen(value_type_names[type]) == len && strncasecmp(value_type_names[type], name, len) == 0)
@@ -68,7 +68,7 @@ const char *value_kind_name(enum value_kind kind)
     return value_kind_names[kind];
 }
 
-enum value_kind value_kind_from_name(const char *name, size_t len)
+enum value_kind value_kind_from_name(const void *name, size_t len)
 {
     for (int kind = KIND_STRING; kind < KIND_N; kind++)
         if (kind != KIND_OTHER && strlen(value_kind_names[kind]) == len &&

@@ -17,6 +17,7 @@
  * is outside the exactly-once bookkeeping. Encoded by the receiving node, which has checked every
  * limit; decoded by every node, which checks bounds again: the bytes come from disks and peers. */
 #pragma once
+#include "store/bytes/bytes.h"
 #include <stddef.h>
 #include <stdint.h>
 
@@ -210,16 +211,11 @@ int value_has_parts(int type);
 /* "string", "list", "hash", "limit", "breaker"; for KIND_OTHER "none". */
 const char *value_kind_name(enum value_kind kind);
 /* The kind of that name (case-insensitive); KIND_OTHER when there is none. */
-enum value_kind value_kind_from_name(const char *name, size_t len);
+enum value_kind value_kind_from_name(const void *name, size_t len);
 /* "raw", "int", ...; NULL for an unknown number. */
 const char *value_type_name(int type);
 /* The number for a name of len bytes (case-insensitive), or -1. */
-int value_type_from_name(const char *name, size_t len);
-
-struct bytes {
-    const uint8_t *base;
-    size_t len;
-};
+int value_type_from_name(const void *name, size_t len);
 
 #define COMMAND_NUMS_MAX 8
 #define EXEC_COMMANDS_MAX 10000 /* In one OP_EXEC. */

@@ -11,7 +11,7 @@ static bool await_holds(const struct row *row, const struct command *c)
         return row != NULL && row->version > (uint64_t)c->nums[NUM_VERSION];
     case AWAIT_EQ:
         return row != NULL && value_kind(row->type) == KIND_STRING && c->n_args == 2 &&
-               family_bytes_equal(family_value(row), c->args[1]);
+               bytes_equal(family_value(row), c->args[1]);
     case AWAIT_ABSENT:
         return row == NULL;
     case AWAIT_EXISTS:

@@ -12,7 +12,7 @@ static struct expiry counters_expiry(const struct row *row)
 
 static struct bytes counters_text(const char *text, size_t len)
 {
-    return (struct bytes){.base = (const uint8_t *)text, .len = len};
+    return bytes_at(text, len);
 }
 
 void counters_incrby(struct family *f, const struct command *c)

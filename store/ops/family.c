@@ -279,11 +279,6 @@ struct bytes family_value(const struct row *row)
     return (struct bytes){.base = row->value, .len = row->value_len};
 }
 
-bool family_bytes_equal(struct bytes a, struct bytes b)
-{
-    return a.len == b.len && (a.len == 0 || memcmp(a.base, b.base, a.len) == 0);
-}
-
 void *family_scratch(struct family *f, size_t bytes)
 {
     void *scratch = malloc(bytes > 0 ? bytes : 1);

@@ -140,7 +140,6 @@ void family_tell(const struct family *f, const struct store_event *event);
 bool family_may_grow(struct family *f, size_t bytes);
 
 struct bytes family_value(const struct row *row);
-bool family_bytes_equal(struct bytes a, struct bytes b);
 /* Memory for building a value; NULL (and out->failed) when there is none. The caller frees it. */
 void *family_scratch(struct family *f, size_t bytes);
 /* Not to be freed, and good until the next call for the same keep. NULL as above. */

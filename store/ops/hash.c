@@ -87,7 +87,7 @@ bool hash_next(struct bytes all, size_t *at, struct hash_record *ret)
 static bool find(struct bytes all, struct bytes field, size_t *ret_at, struct hash_record *ret)
 {
     for (size_t at = 0, next = 0; hash_next(all, &next, ret); at = next) {
-        if (!family_bytes_equal(ret->field, field))
+        if (!bytes_equal(ret->field, field))
             continue;
         *ret_at = at;
         return true;

@@ -58,7 +58,7 @@ void hash_op_incrby(struct family *f, const struct command *c)
         family_refuse(f, REFUSAL_OVERFLOW);
         return;
     }
-    hash_set(&h, c->args[1], (struct bytes){.base = (const uint8_t *)text, .len = number_write_int(text, n)});
+    hash_set(&h, c->args[1], bytes_at(text, number_write_int(text, n)));
     hash_close(&h);
     outcome_int(f->out, n);
 }

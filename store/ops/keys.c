@@ -82,7 +82,7 @@ void keys_rename(struct family *f, const struct command *c)
     }
     const struct row *to_row = family_live_for_write(f, to);
     bool renamed = !only_new || to_row == NULL;
-    if (renamed && !family_bytes_equal(from, to)) {
+    if (renamed && !bytes_equal(from, to)) {
         keys_put_like(f, f->database, from, to, to_row);
         family_delete_moved(f, from, family_live(f, from));
         wait_note(f, to);
@@ -98,7 +98,7 @@ void keys_copy(struct family *f, const struct command *c)
     struct bytes from = c->args[0], to = c->args[1];
     bool replace = (c->flags & CMD_XX) != 0;
     unsigned database = c->n_nums > 0 ? (unsigned)c->nums[0] % DATABASES : f->database;
-    bool same = database == f->database && family_bytes_equal(from, to);
+    bool same = database == f->database && bytes_equal(from, to);
     if (same || keys_live_in(f, database, from) == NULL) {
         outcome_int(f->out, 0);
         return;

@@ -471,7 +471,7 @@ static uint32_t count_equal(const struct list_part *p, struct bytes element)
 {
     uint32_t n = 0;
     for (size_t at = 0; at < p->len; at += ELEMENT_HEAD_BYTES + little_u32(elements(p) + at))
-        n += family_bytes_equal(element_at(p, at), element);
+        n += bytes_equal(element_at(p, at), element);
     return n;
 }
 
@@ -483,7 +483,7 @@ static void part_sift(struct list *l, struct bytes element, uint32_t skip, uint3
     uint32_t seen = 0, taken = 0;
     for (size_t at = 0; at < p->len; at = next) {
         next = at + ELEMENT_HEAD_BYTES + little_u32(elements(p) + at);
-        bool equal = taken < take && family_bytes_equal(element_at(p, at), element);
+        bool equal = taken < take && bytes_equal(element_at(p, at), element);
         if (equal && seen++ >= skip) {
             taken++;
             continue;

@@ -31,7 +31,7 @@ void list_op_push(struct family *f, const struct command *c)
 static uint64_t find(struct list *l, struct bytes element)
 {
     uint64_t i = 0;
-    while (i < list_n(l) && !family_bytes_equal(list_at(l, i), element))
+    while (i < list_n(l) && !bytes_equal(list_at(l, i), element))
         i++;
     return i;
 }
@@ -126,7 +126,7 @@ static void move_live(struct family *f, const struct command *c, const struct ro
     enum list_where end = where_of(c->nums[0]);
     struct bytes e = family_kept_copy(f, KEEP_ELEMENT, list_at(&l, end == LIST_HEAD ? 0 : list_n(&l) - 1));
     list_cut(&l, end, 1);
-    if (!family_bytes_equal(c->args[0], c->args[1])) {
+    if (!bytes_equal(c->args[0], c->args[1])) {
         list_close(&l);
         list_open(f, c->args[1], family_live_for_write(f, c->args[1]), &l);
     }
@@ -322,7 +322,7 @@ static uint32_t search(struct family *f, struct list *l, struct search s)
     uint32_t n = 0;
     for (uint64_t i = 0; i < s.look && n < s.max && !f->out->full && !f->out->failed; i++) {
         uint64_t index = s.from_tail ? list_n(l) - 1 - i : i;
-        if (!family_bytes_equal(list_at(l, index), s.element))
+        if (!bytes_equal(list_at(l, index), s.element))
             continue;
         if (s.skip > 0) {
             s.skip--;

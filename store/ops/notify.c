@@ -23,7 +23,7 @@ const char *notify_name_pop(const struct command *c, struct bytes key)
 /* It pops from its first key and pushes to its second. */
 const char *notify_name_move(const struct command *c, struct bytes key)
 {
-    return family_bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush") : notify_name_pop(c, key);
+    return bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush") : notify_name_pop(c, key);
 }
 
 static const char *event_name(const struct command *c, struct bytes key)

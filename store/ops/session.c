@@ -42,7 +42,7 @@ struct session_key {
 static void key_of(uint64_t id, struct session_key *ret)
 {
     size_t len = number_write_int(ret->text, (int64_t)id);
-    ret->bytes = (struct bytes){.base = (const uint8_t *)ret->text, .len = len};
+    ret->bytes = bytes_at(ret->text, len);
 }
 
 /* A value taken apart; the parts lie in the row. */
@@ -268,7 +268,7 @@ bool session_touch(struct family *f, uint64_t id)
 static size_t find_lock(const struct session *s, struct bytes lock)
 {
     size_t at = 0;
-    while (at < s->locks.len && !family_bytes_equal(lock_at(s->locks.base + at), lock))
+    while (at < s->locks.len && !bytes_equal(lock_at(s->locks.base + at), lock))
         at += LOCK_HEAD_BYTES + lock_at(s->locks.base + at).len;
     return at;
 }

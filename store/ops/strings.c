@@ -10,7 +10,7 @@ static bool strings_set_wanted(const struct row *row, const struct command *c)
         return false;
     if ((c->flags & CMD_XX) != 0 && row == NULL)
         return false;
-    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && family_bytes_equal(family_value(row), c->args[2]));
+    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(family_value(row), c->args[2]));
 }
 
 static struct expiry strings_set_expiry(const struct family *f, const struct row *row, const struct command *c)
@@ -171,7 +171,7 @@ void strings_getex(struct family *f, const struct command *c)
 void strings_delif(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
-    bool same = row != NULL && family_bytes_equal(family_value(row), c->args[1]);
+    bool same = row != NULL && bytes_equal(family_value(row), c->args[1]);
     bool wanted = row != NULL && same == ((c->flags & CMD_IFNE) == 0);
     if (wanted)
         family_delete(f, c->args[0], row);

@@ -22,7 +22,7 @@ static bool typed_vset_wanted(const struct row *row, const struct command *c)
         return false;
     if ((c->flags & CMD_IFVER) != 0 && version != c->nums[VSET_IFVER])
         return false;
-    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && family_bytes_equal(family_value(row), c->args[2]));
+    return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(family_value(row), c->args[2]));
 }
 
 /* What the write will do to the row; its version is known before it is done, so that the old row can be answered first.
@@ -86,7 +86,7 @@ static bool typed_is_float(struct bytes text)
     if (text.len > sizeof written || !number_read_double(text.base, text.len, &d) || !isfinite(d))
         return false;
     struct bytes canonical = {.base = (const uint8_t *)written, .len = number_write_double(written, d)};
-    return family_bytes_equal(canonical, text);
+    return bytes_equal(canonical, text);
 }
 
 /* The type Lua sees. */
@@ -111,7 +111,7 @@ static bool typed_equal(int64_t type_a, struct bytes a, int64_t type_b, struct b
     enum value_type as_a = typed_read_as(type_a, a), as_b = typed_read_as(type_b, b);
     if (as_a != as_b)
         return false;
-    return family_bytes_equal(a, b) || (as_a == VALUE_FLOAT && typed_same_float(a, b));
+    return bytes_equal(a, b) || (as_a == VALUE_FLOAT && typed_same_float(a, b));
 }
 
 static void typed_cas_do(struct family *f, const struct row *row, const struct command *c)

@@ -381,7 +381,7 @@ static void serve_waiter(struct family *f, const struct waiter *w, struct bytes 
     name_end(f, &name);
     for (uint32_t i = 0; i < w->n_keys; i++) {
         struct bytes other = waiter_nth(w, i);
-        if (family_bytes_equal(other, key))
+        if (bytes_equal(other, key))
             place = i;
         else
             queue_leave(f, other, w->token);
@@ -457,7 +457,7 @@ static void give_back(struct family *f, const struct waiter *w)
         name_begin(f, &name, OP_PUSH, w, key);
         list_open(f, key, row, &l);
         while (n-- > 0)
-            list_push(&l, w->where, (struct bytes){.base = (const uint8_t *)elements[n].bytes, .len = elements[n].len});
+            list_push(&l, w->where, bytes_at(elements[n].bytes, elements[n].len));
         list_close(&l);
         name_end(f, &name);
         wait_note(f, key);
@@ -493,7 +493,7 @@ static void take_moved(struct family *f, const struct waiter *w)
     struct naming name;
     name_begin(f, &name, OP_BMOVE, w, from);
     list_open(f, to, family_live_for_write(f, to), &l);
-    list_push(&l, w->to_where, (struct bytes){.base = (const uint8_t *)o.bytes, .len = o.len});
+    list_push(&l, w->to_where, bytes_at(o.bytes, o.len));
     list_close(&l);
     notify_moved(f, &name.named);
     name_end(f, &name);

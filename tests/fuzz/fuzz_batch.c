@@ -19,7 +19,7 @@ static void some_arg(struct fuzz_input *in, struct bytes *ret, uint8_t **ret_fre
     size_t n = sizeof words / sizeof *words;
     *ret_free = NULL;
     if (how < 240) {
-        *ret = (struct bytes){(const uint8_t *)words[how % n], strlen(words[how % n])};
+        *ret = bytes_of_text(words[how % n]);
         return;
     }
     *ret_free = fuzz_take_bytes(in, 300, &ret->len);

@@ -56,11 +56,6 @@ static struct store *open_twin(void)
     return open_at(twin_dir());
 }
 
-static struct bytes text(const char *s)
-{
-    return (struct bytes){.base = (const uint8_t *)s, .len = strlen(s)};
-}
-
 static void apply(struct store *s, uint64_t index, enum command_op op, const int64_t *nums, uint8_t n_nums,
                   const struct bytes *args, uint32_t n_args, struct outcome_buf *out)
 {
@@ -80,7 +75,8 @@ static void fill(struct store *s)
 {
     static const int64_t soon[] = {2500, 0};
     struct outcome_buf out = {0};
-    const struct bytes a[] = {text("a"), text("1")}, b[] = {text("b"), text("some text")}, key_b[] = {text("b")};
+    const struct bytes a[] = {bytes_of_text("a"), bytes_of_text("1")},
+                       b[] = {bytes_of_text("b"), bytes_of_text("some text")}, key_b[] = {bytes_of_text("b")};
     apply(s, 1, OP_SET, NULL, 0, a, 2, &out);
     apply(s, 2, OP_SET, NULL, 0, b, 2, &out);
     apply(s, 3, OP_EXPIRE, soon, 2, key_b, 1, &out);
@@ -113,7 +109,8 @@ static bool was_stopped(const struct outcome_buf *out)
 static void run(struct store *s, struct bytes source, struct outcome_buf *out)
 {
     static const int64_t nums[] = {WALL_MS, CHANCE};
-    const struct bytes args[] = {source, text("2"), text("a"), text("b"), text("7"), text("x")};
+    const struct bytes args[] = {
+        source, bytes_of_text("2"), bytes_of_text("a"), bytes_of_text("b"), bytes_of_text("7"), bytes_of_text("x")};
     fill(s);
     apply(s, 4, OP_SCRIPT_LOAD, NULL, 0, args, 1, out); /* Or EVAL would keep it, which is a change. */
     out->len = 0;

@@ -47,7 +47,7 @@ check_includes() {
             return 0
         }
         function may_see(room, other) {
-            if (room == other) return 1
+            if (room == other || h ~ /^store\/(bytes|thread)\//) return 1
             if (room == "node") return other == "store" || other == "raft" || other == "node/resp"
             if (room == "node/client") return other == "node/resp"
             if (room == "node/ctl" || room == "lua") return other == "node/client" || other == "node/resp"

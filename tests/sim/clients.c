@@ -534,7 +534,7 @@ void clients_end(void)
 
 struct bytes text_of(const char *text)
 {
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
+    return bytes_at(text, strlen(text));
 }
 
 uint64_t number_in(const struct op *op, const uint8_t *outcome, size_t len)
@@ -558,7 +558,7 @@ struct bytes padded(uint64_t number)
     size_t len = (size_t)snprintf(text, sizeof text, "%llu ", (unsigned long long)number);
     size_t more = below(CHANCE_CLIENTS, profile.value_bytes);
     memset(text + len, 'x', more);
-    return (struct bytes){(const uint8_t *)text, len + more};
+    return bytes_at(text, len + more);
 }
 
 static struct outcome read_state(int node, struct command_buf *buf)

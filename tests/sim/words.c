@@ -23,7 +23,7 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
 {
     static const struct config limits = {
         .max_key_bytes = 1 << 16, .max_value_bytes = 1 << 20, .max_request_bytes = 1 << 24, .max_args = 1 << 16};
-    static struct resp_arg args[WORDS_MAX];
+    static struct bytes args[WORDS_MAX];
     static bool began;
     if (!began)
         commands_init();
@@ -31,7 +31,7 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
     if (n > WORDS_MAX)
         fail("a request of %zu words", n);
     for (size_t i = 0; i < n; i++)
-        args[i] = (struct resp_arg){words[i], strlen(words[i])};
+        args[i] = bytes_of_text(words[i]);
     *e = (struct encoding){.who = "sim", .database = profile.database};
     if (commands_prepare_at(&limits, args, n, e, ret_row, (int64_t)(world.now_us / 1000), world.now_us) !=
         PREPARED_DATA)

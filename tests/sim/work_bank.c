@@ -65,7 +65,7 @@ static long encode_watch(struct teller *t, struct command_buf *buf)
     const unsigned both[] = {t->from, t->to};
     tx_reset(&t->tx);
     for (int i = 0; i < 2; i++) {
-        const struct resp_arg key = {names[both[i]], strlen(names[both[i]])};
+        const struct bytes key = bytes_of_text(names[both[i]]);
         if (tx_watch(&t->tx, 0, &key, TX_BYTES_MAX) != 0)
             abort();
     }
@@ -80,7 +80,7 @@ static void queue(struct tx *t, size_t n, const char *const *words)
 {
     struct encoding e;
     const struct command_row *row;
-    const struct resp_arg name = {words[0], strlen(words[0])};
+    const struct bytes name = bytes_of_text(words[0]);
     words_prepare(&e, &row, n, words);
     t->queueing = true; /* As after MULTI. */
     if (tx_queue(t, row, &name, 1, TX_BYTES_MAX) != 0)

@@ -204,9 +204,9 @@ static const struct history *history_at(int node)
 /* r: who waits, if the words say BLOCK. */
 static void run_words(struct reader *r, int node, size_t n, const char *const *words, struct resp_buf *out)
 {
-    struct resp_arg args[8];
+    struct bytes args[8];
     for (size_t i = 0; i < n; i++)
-        args[i] = (struct resp_arg){words[i], strlen(words[i])};
+        args[i] = bytes_of_text(words[i]);
     struct conn_facts facts = {.database = profile.database};
     struct call call = {.facts = &facts, .args = args, .n = n, .out = out, .proto = 2};
     uint64_t block_ms = 0;

@@ -135,7 +135,7 @@ static inline struct store *fixture_open(const struct store_options *o)
 
 static inline struct bytes text(const char *t)
 {
-    return (struct bytes){.base = (const uint8_t *)t, .len = strlen(t)};
+    return bytes_at(t, strlen(t));
 }
 
 static inline void entry_key(struct chance *c, char key[32])

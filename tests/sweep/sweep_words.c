@@ -79,17 +79,17 @@ static struct store_options options(void)
 
 /* ---- Words ---- */
 
-static void add_word(struct resp_arg *args, size_t *n, const char *word)
+static void add_word(struct bytes *args, size_t *n, const char *word)
 {
     static char many[90][104];
     if (strcmp(word, MANY) != 0) {
         const char *text = strcmp(word, SESSION) == 0 ? session : strcmp(word, TOKEN) == 0 ? token : word;
-        args[(*n)++] = (struct resp_arg){text, strlen(text)};
+        args[(*n)++] = bytes_of_text(text);
         return;
     }
     for (unsigned i = 0; i < 90; i++) {
         snprintf(many[i], sizeof many[i], "w%u%*s", i, i % 2 * 100, "");
-        args[(*n)++] = (struct resp_arg){many[i], strlen(many[i])};
+        args[(*n)++] = bytes_of_text(many[i]);
     }
 }
 
@@ -98,7 +98,7 @@ static void encode_command(struct command_buf *buf, const char *line)
     static const struct config limits = {
         .max_key_bytes = 1 << 16, .max_value_bytes = 1 << 20, .max_request_bytes = 1 << 24, .max_args = 1 << 16};
     static char text[1024];
-    struct resp_arg args[WORDS_MAX];
+    struct bytes args[WORDS_MAX];
     const struct command_row *row;
     struct encoding e = {.who = "sweep"};
     size_t n = 0;

@@ -66,7 +66,7 @@ static void conn_close(struct fake *f, struct fake_conn *conn)
     pthread_cond_broadcast(&f->changed);
 }
 
-static bool arg_is(const struct resp_arg *arg, const char *word)
+static bool arg_is(const struct bytes *arg, const char *word)
 {
     return arg->len == strlen(word) && memcmp(arg->base, word, arg->len) == 0;
 }

@@ -60,7 +60,7 @@ static void any_arguments_are_prepared(void **state)
     const struct command_row *rows = commands_table(&n_rows);
     uint64_t seed = 1;
     for (size_t i = 0; i < 200000; i++) {
-        struct resp_arg args[8];
+        struct bytes args[8];
         struct encoding e = {.who = ""};
         const struct command_row *row = &rows[i % n_rows], *found;
         char *copies[8];
@@ -70,7 +70,7 @@ static void any_arguments_are_prepared(void **state)
             size_t len = strlen(word);
             copies[a] = test_malloc(len > 0 ? len : 1); /* So that one byte too far is seen. */
             memcpy(copies[a], word, len);
-            args[a] = (struct resp_arg){copies[a], len};
+            args[a] = bytes_at(copies[a], len);
         }
         enum prepared prepared = commands_prepare(&config, args, n, &e, &found);
         if (prepared == PREPARED_DATA) {
@@ -91,17 +91,17 @@ static void any_arguments_are_prepared(void **state)
 #define ARGS_MAX 6
 
 /* The row's name, and arguments by chance: how many words these are. */
-static size_t make_request(const struct command_row *row, uint64_t *seed, struct resp_arg ret[2 + ARGS_MAX])
+static size_t make_request(const struct command_row *row, uint64_t *seed, struct bytes ret[2 + ARGS_MAX])
 {
     static const char *const words[] = {"0", "1", "k", "count", "match", "timeout", "exists", "store", "len"};
     const char *bar = strchr(row->name, '|');
     size_t n = 0;
-    ret[n++] = (struct resp_arg){row->name, strcspn(row->name, "|")};
+    ret[n++] = bytes_at(row->name, strcspn(row->name, "|"));
     if (bar != NULL)
-        ret[n++] = (struct resp_arg){bar + 1, strlen(bar + 1)};
+        ret[n++] = bytes_of_text(bar + 1);
     for (size_t left = draw(seed, ARGS_MAX + 1); left > 0; left--) {
         const char *word = words[draw(seed, sizeof words / sizeof *words)];
-        ret[n++] = (struct resp_arg){word, strlen(word)};
+        ret[n++] = bytes_of_text(word);
     }
     return n;
 }
@@ -120,7 +120,7 @@ static void read_only_rows_encode_no_writes(void **state)
         if ((row->flags & ROW_READONLY) == 0 || row->encode == NULL)
             continue;
         for (int i = 0; i < TRIES; i++) {
-            struct resp_arg args[2 + ARGS_MAX];
+            struct bytes args[2 + ARGS_MAX];
             struct encoding e = {.who = ""};
             size_t n = make_request(row, &seed, args);
             if (commands_prepare(&limits, args, n, &e, &found) != PREPARED_DATA)

@@ -29,7 +29,7 @@ static const char *say(struct coord *f, unsigned database, const char *format, .
 static const char *say(struct coord *f, unsigned database, const char *format, ...)
 {
     static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};
-    struct resp_arg words[WORDS_MAX];
+    struct bytes words[WORDS_MAX];
     struct encoding e = {.who = "test", .database = database};
     const struct command_row *row;
     struct command_buf b = {0};
@@ -40,7 +40,7 @@ static const char *say(struct coord *f, unsigned database, const char *format, .
     vsnprintf(line, sizeof line, format, args);
     va_end(args);
     for (char *word; (word = strsep(&rest, " ")) != NULL; n++)
-        words[n] = (struct resp_arg){.base = word, .len = strlen(word)};
+        words[n] = bytes_of_text(word);
     if (commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, 1) != PREPARED_DATA) {
         snprintf(f->text, sizeof f->text, "%s", e.error);
         return f->text;

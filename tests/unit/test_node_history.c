@@ -12,22 +12,18 @@
 
 #define BYTES_MAX (1u << 20)
 
-static struct bytes text(const char *s)
-{
-    return (struct bytes){.base = (const uint8_t *)s, .len = strlen(s)};
-}
-
 /* Of database 0. */
 static const struct history_wish *wish(const char *prefix)
 {
     static struct history_wish w;
-    w.prefix = text(prefix);
+    w.prefix = bytes_of_text(prefix);
     return &w;
 }
 
 static void add(struct history *h, uint64_t revision, const char *event, const char *key)
 {
-    const struct feed_item item = {.kind = FEED_CHANGE, .revision = revision, .event = event, .key = text(key)};
+    const struct feed_item item = {
+        .kind = FEED_CHANGE, .revision = revision, .event = event, .key = bytes_of_text(key)};
     history_add(h, &item);
     history_told(h, revision);
 }
@@ -96,7 +92,7 @@ static void a_cleared_state_belongs_to_every_prefix(void **state)
 static void databases_have_their_own(void **state)
 {
     struct history h;
-    struct feed_item item = {.kind = FEED_CHANGE, .event = "set", .key = text("a")};
+    struct feed_item item = {.kind = FEED_CHANGE, .event = "set", .key = bytes_of_text("a")};
     (void)state;
     history_init(&h, BYTES_MAX, 0);
     for (item.revision = 1; item.revision <= 3; item.revision++) {

@@ -142,7 +142,8 @@ static void unknown_commands_are_told_in_redis_words(void **state)
     char text[ENCODING_ERROR_MAX], many[400];
     (void)state;
     memset(many, 'x', sizeof many);
-    struct resp_arg args[] = {{many, sizeof many}, {"ab", 2}, {many, sizeof many}, {"c", 1}};
+    struct bytes args[] = {bytes_at(many, sizeof many), bytes_at("ab", 2), bytes_at(many, sizeof many),
+                           bytes_at("c", 1)};
     reply_unknown_command(text, sizeof text, args, 4);
     assert_int_equal(strlen(text),
                      strlen("ERR unknown command '', with args beginning with: 'ab' '' ") + 128 + 128 - 5);

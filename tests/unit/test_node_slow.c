@@ -17,11 +17,11 @@
 
 static void push_text(struct slow_args *w, const char *text)
 {
-    const struct resp_arg args[] = {{"get", 3}, {text, strlen(text)}};
+    const struct bytes args[] = {bytes_at("get", 3), bytes_of_text(text)};
     slow_args_push(w, args, 2, true);
 }
 
-static void expect_words(struct slow_args_note note, const char *want)
+static void expect_words(struct bytes note, const char *want)
 {
     struct resp_buf out = {0};
     slow_args_write(&out, note);
@@ -53,15 +53,15 @@ static void long_words_are_shortened(void **state)
     (void)state;
     struct slow_args w = {0};
     char many[SLOW_ARG_BYTES_MAX + 10], want[512];
-    struct resp_arg args[SLOW_ARGS_MAX + 5];
+    struct bytes args[SLOW_ARGS_MAX + 5];
     memset(many, 'x', sizeof many);
-    const struct resp_arg longer[] = {{many, SLOW_ARG_BYTES_MAX}, {many, sizeof many}};
+    const struct bytes longer[] = {bytes_at(many, SLOW_ARG_BYTES_MAX), bytes_at(many, sizeof many)};
     slow_args_push(&w, longer, 2, true);
     snprintf(want, sizeof want, "*2\r\n$%d\r\n%.*s\r\n$%d\r\n%.*s... (10 more bytes)\r\n", SLOW_ARG_BYTES_MAX,
              SLOW_ARG_BYTES_MAX, many, SLOW_ARG_BYTES_MAX + 19, SLOW_ARG_BYTES_MAX, many);
     expect_words(slow_args_pop(&w), want);
     for (size_t i = 0; i < SLOW_ARGS_MAX + 5; i++)
-        args[i] = (struct resp_arg){"k", 1};
+        args[i] = bytes_at("k", 1);
     size_t len = (size_t)snprintf(want, sizeof want, "*%d\r\n", SLOW_ARGS_MAX);
     for (size_t i = 0; i < SLOW_ARGS_MAX - 1; i++)
         len += (size_t)snprintf(want + len, sizeof want - len, "$1\r\nk\r\n");
@@ -92,7 +92,7 @@ static void words_are_never_another_requests(void **state)
             push_text(&w, text);
             continue;
         }
-        struct slow_args_note note = slow_args_pop(&w);
+        struct bytes note = slow_args_pop(&w);
         snprintf(want, sizeof want, "*2\r\n$3\r\nget\r\n$100\r\n%0100zu\r\n", popped++);
         if (note.base != NULL)
             expect_words(note, want);
@@ -340,7 +340,7 @@ static void histograms_by_command_and_family(void **state)
     client_talk(c, "CONFIG RESETSTAT\r\nLATENCY HISTOGRAM\r\n", "+OK\r\n*0\r\n");
     client_talk(c, "SET k v\r\nLPUSH l 1\r\n", "+OK\r\n:1\r\n");
     struct histogram sum;
-    const struct resp_arg string = {"STRING", 6};
+    const struct bytes string = bytes_at("STRING", 6);
     assert_string_equal(commands_family(&string, &sum), "string");
     assert_int_equal(sum.n, 1);
     client_talk(c, "LATENCY HISTOGRAM set nosuch @nosuch\r\n",

@@ -11,7 +11,7 @@
 
 static bool fits(enum value_type type, const char *text)
 {
-    return value_text_fits(type, &(const struct resp_arg){text, strlen(text)});
+    return value_text_fits(type, (const struct bytes[]){bytes_of_text(text)});
 }
 
 static void texts_fit_their_types(void **state)
@@ -46,8 +46,8 @@ static void long_json_is_taken_as_it_is(void **state)
     char *text = malloc(VALUE_TEXT_JSON_MAX + 1);
     (void)state;
     memset(text, '[', VALUE_TEXT_JSON_MAX + 1);
-    assert_false(value_text_fits(VALUE_JSON, &(const struct resp_arg){text, VALUE_TEXT_JSON_MAX}));
-    assert_true(value_text_fits(VALUE_JSON, &(const struct resp_arg){text, VALUE_TEXT_JSON_MAX + 1}));
+    assert_false(value_text_fits(VALUE_JSON, (const struct bytes[]){bytes_at(text, VALUE_TEXT_JSON_MAX)}));
+    assert_true(value_text_fits(VALUE_JSON, (const struct bytes[]){bytes_at(text, VALUE_TEXT_JSON_MAX + 1)}));
     free(text);
 }
 

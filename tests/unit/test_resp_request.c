@@ -108,7 +108,7 @@ static void log_request(struct fixture *f)
     for (size_t i = 0; i < f->parser.n_args; i++) {
         if (i > 0)
             log_text(f, "|");
-        log_bytes(f, f->parser.args[i].base, f->parser.args[i].len);
+        log_bytes(f, (const char *)f->parser.args[i].base, f->parser.args[i].len);
     }
     log_text(f, "]");
 }

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BYTES(text) ((struct bytes){.base = (const uint8_t *)(text), .len = sizeof(text) - 1})
+#define BYTES(text) (bytes_at((text), sizeof(text) - 1))
 
 static long add_sample(struct command_buf *b)
 {

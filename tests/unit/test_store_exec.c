@@ -34,11 +34,6 @@ static int teardown(void **state)
 
 /* ---- Making and running commands ---- */
 
-static struct bytes literal(const char *s)
-{
-    return (struct bytes){.base = (const uint8_t *)s, .len = strlen(s)};
-}
-
 /* A transaction being put together. */
 struct tx {
     struct command_buf commands[8];
@@ -50,7 +45,7 @@ struct tx {
 
 static void add(struct tx *t, enum command_op op, const char *a, const char *b)
 {
-    struct bytes args[2] = {literal(a), literal(b != NULL ? b : "")};
+    struct bytes args[2] = {bytes_of_text(a), bytes_of_text(b != NULL ? b : "")};
     int64_t one = 1;
     command_add(&t->commands[t->n++], op, 0, &one, op == OP_INCRBY, args, b != NULL ? 2 : 1);
 }
@@ -69,7 +64,7 @@ static void encode(struct tx *t, enum command_op op, struct command_buf *ret)
     for (size_t i = 0; i < t->n; i++)
         args[n_args++] = (struct bytes){t->commands[i].base, t->commands[i].len};
     for (size_t i = 0; i < t->n_watches; i++) {
-        args[n_args++] = literal(t->keys[i]);
+        args[n_args++] = bytes_of_text(t->keys[i]);
         args[n_args++] = (struct bytes){t->versions[i], EXEC_VERSION_BYTES};
     }
     assert_true(command_add(ret, op, 0, &n, 1, args, n_args) >= 0);
@@ -127,7 +122,7 @@ static void apply_one(struct fixture *f, enum command_op op, const char *a, cons
 static uint64_t version_of(struct fixture *f, const char *key)
 {
     struct command_buf b = {0};
-    struct bytes arg = literal(key);
+    struct bytes arg = bytes_of_text(key);
     struct outcome o;
     command_add(&b, OP_VERSIONS, 0, NULL, 0, &arg, 1);
     read_encoded(f, &b);
@@ -178,7 +173,8 @@ static void add_much_work(struct fixture *f, struct tx *t)
     apply_one(f, OP_SET, "a", a);
     apply_one(f, OP_SET, "b", b);
     for (int i = 0; i < 7; i++)
-        command_add(&t->commands[t->n++], OP_LCS, 0, &only_length, 1, (struct bytes[]){literal("a"), literal("b")}, 2);
+        command_add(&t->commands[t->n++], OP_LCS, 0, &only_length, 1,
+                    (struct bytes[]){bytes_of_text("a"), bytes_of_text("b")}, 2);
 }
 
 /* Nothing else is applied meanwhile, on any node, and again at each start. */
@@ -204,7 +200,8 @@ static void what_is_refused_is_no_work(void **state)
     memset(value, 'x', 20000);
     apply_one(f, OP_SET, "a", value);
     free(value);
-    command_add(&t.commands[t.n++], OP_LCS, 0, &only_length, 1, (struct bytes[]){literal("a"), literal("a")}, 2);
+    command_add(&t.commands[t.n++], OP_LCS, 0, &only_length, 1,
+                (struct bytes[]){bytes_of_text("a"), bytes_of_text("a")}, 2);
     add(&t, OP_INCRBY, "n", NULL);
     apply(f, &t);
     expect_tags(f, "ari");
@@ -284,7 +281,7 @@ static void expiry_is_a_change(void **state)
 {
     struct fixture *f = *state;
     struct command_buf b = {0};
-    struct bytes args[] = {literal("k"), literal("v")};
+    struct bytes args[] = {bytes_of_text("k"), bytes_of_text("v")};
     int64_t left[] = {50, 1};
     command_add(&b, OP_SET, CMD_EXPIRE, left, 2, args, 2);
     apply_encoded(f, b.base, b.len);
@@ -366,7 +363,7 @@ static void malformed_does_nothing(void **state)
         expect_tags(f, "r");
         command_buf_release(&b);
     }
-    struct bytes short_version[] = {literal("k"), literal("1234567")};
+    struct bytes short_version[] = {bytes_of_text("k"), bytes_of_text("1234567")};
     struct command_buf b = {0};
     int64_t none = 0;
     command_add(&b, OP_EXEC, 0, &none, 1, short_version, 2);

@@ -160,7 +160,7 @@ static struct args args_from(size_t n, const char *const *texts)
 {
     struct args a = {.n = n};
     for (size_t i = 0; i < n; i++)
-        a.at[i] = (struct bytes){.base = (const uint8_t *)texts[i], .len = strlen(texts[i])};
+        a.at[i] = bytes_of_text(texts[i]);
     return a;
 }
 #define A(...) args_from(sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *), (const char *[]){__VA_ARGS__})
@@ -351,7 +351,7 @@ static void one_reply_has_a_limit(void **state)
     size_t used;
     assert_non_null(value.base);
     for (size_t i = 0; i < 7; i++)
-        keys[i] = (struct bytes){.base = (const uint8_t *)"k", .len = 1};
+        keys[i] = bytes_at("k", 1);
     batch_begin(&b, 0, 0, 0);
     batch_set_count(b.base, 1);
     add_large(&b, OP_SET, 0, keys[0], value, 1);

@@ -230,7 +230,7 @@ static uint32_t many_args(struct bytes *args, char names[][16], int first, bool 
     for (int i = 0; i < AT_ONCE; i++) {
         int len = snprintf(names[i], 16, "field-%d", first + i);
         for (int twice = values ? 2 : 1; twice > 0; twice--)
-            args[n++] = (struct bytes){(const uint8_t *)names[i], (size_t)len};
+            args[n++] = bytes_at(names[i], (size_t)len);
     }
     return n;
 }

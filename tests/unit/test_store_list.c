@@ -53,11 +53,6 @@ static void model_remove(struct model *m, size_t at, size_t n)
     m->n -= n;
 }
 
-static bool same(struct bytes a, struct bytes b)
-{
-    return a.len == b.len && memcmp(a.base, b.base, a.len) == 0;
-}
-
 static void assert_number(const char *text, int64_t n)
 {
     assert_int_equal(strtoll(text, NULL, 10), n);
@@ -89,7 +84,7 @@ static void step_insert(struct coord *f, struct model *m)
     struct bytes pivot = some_element(m), e = some_element(m);
     bool after = below(m, 2) != 0;
     size_t at = 0;
-    while (at < m->n && !same(m->items[at], pivot))
+    while (at < m->n && !bytes_equal(m->items[at], pivot))
         at++;
     bool found = at < m->n;
     if (found)
@@ -115,7 +110,7 @@ static void step_remove(struct coord *f, struct model *m)
     int64_t max = count == 0 ? INT64_MAX : count < 0 ? -count : count;
     for (size_t i = 0; i < m->n && removed < max;) {
         size_t at = count < 0 ? m->n - 1 - i : i;
-        if (same(m->items[at], e)) {
+        if (bytes_equal(m->items[at], e)) {
             model_remove(m, at, 1);
             removed++;
         } else {
@@ -155,7 +150,7 @@ static void assert_same(struct coord *f, struct model *m)
     assert_int_equal(o.n, m->n);
     for (size_t i = 0; i < m->n; i++) {
         at += outcome_next(f->out.base + at, f->out.len - at, &o);
-        assert_true(same((struct bytes){(const uint8_t *)o.bytes, o.len}, m->items[i]));
+        assert_true(bytes_equal(bytes_at(o.bytes, o.len), m->items[i]));
     }
     if (m->n == 0)
         return;
@@ -165,7 +160,7 @@ static void assert_same(struct coord *f, struct model *m)
     coord_apply(f, &b, 1);
     command_buf_release(&b);
     assert_true(outcome_next(f->out.base, f->out.len, &o) > 0);
-    assert_true(same((struct bytes){(const uint8_t *)o.bytes, o.len}, m->items[i]));
+    assert_true(bytes_equal(bytes_at(o.bytes, o.len), m->items[i]));
 }
 
 /* Rows of parts and of trash in the file. */

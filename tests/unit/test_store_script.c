@@ -104,11 +104,6 @@ static int teardown(void **state)
     return 0;
 }
 
-static struct bytes literal(const char *s)
-{
-    return (struct bytes){.base = (const uint8_t *)s, .len = strlen(s)};
-}
-
 /* The outcome as text: 5 'bulk' +status !refusal [parts] nil */
 static size_t show(struct fixture *f, size_t at)
 {
@@ -165,7 +160,7 @@ static const char *apply(struct fixture *f, enum command_op op, uint16_t flags, 
 
 static const char *eval(struct fixture *f, const char *source)
 {
-    struct bytes args[] = {literal(source), literal("1"), literal("key"), literal("arg")};
+    struct bytes args[] = {bytes_of_text(source), bytes_of_text("1"), bytes_of_text("key"), bytes_of_text("arg")};
     return apply(f, OP_EVAL, 0, args, 4);
 }
 
@@ -202,7 +197,8 @@ static void same_on_stores_of_different_pasts(void **state)
         const char *script = busy_scripts[chance_below(&chance, BUSY_N - (i % 8 != 0 ? 2 : 0))];
         for (uint64_t n = chance_below(&chance, 3); n > 0; n--) { /* Reads leave no trace, and garbage. */
             struct command_buf read = {0};
-            struct bytes args[] = {literal("local t = {} for i = 1, 500 do t[i] = {} end return t"), literal("0")};
+            struct bytes args[] = {bytes_of_text("local t = {} for i = 1, 500 do t[i] = {} end return t"),
+                                   bytes_of_text("0")};
             int64_t nums[] = {0, 7};
             size_t used;
             command_add(&read, OP_EVAL_RO, 0, nums, 2, args, 2);
@@ -355,7 +351,7 @@ static const char *const stopped[] = {
 
 static void fill(struct fixture *f)
 {
-    struct bytes a[] = {literal("a"), literal("old")}, n[] = {literal("n"), literal("7")};
+    struct bytes a[] = {bytes_of_text("a"), bytes_of_text("old")}, n[] = {bytes_of_text("n"), bytes_of_text("7")};
     apply(f, OP_SET, 0, a, 2);
     apply(f, OP_SET, 0, n, 2);
     eval(f, "redis.call('set', 'ttl', 'v') redis.call('soon', 'ttl')");
@@ -366,7 +362,7 @@ static void what_a_bound_stops_changes_nothing(void **state)
     struct fixture *f = *state;
     fill(f);
     for (size_t i = 0; i < sizeof stopped / sizeof *stopped; i++) {
-        struct bytes load = literal(stopped[i]);
+        struct bytes load = bytes_of_text(stopped[i]);
         apply(f, OP_SCRIPT_LOAD, 0, &load, 1); /* Keeping it is a change of its own. */
         uint64_t hash = store_hash(f->store), revision = store_revision(f->store), keys = store_keys(f->store),
                  with_ttl = store_keys_with_ttl(f->store);
@@ -386,15 +382,15 @@ static void what_a_bound_stops_changes_nothing(void **state)
 static void garbage_does_not_count(void **state)
 {
     struct fixture *f = *state;
-    struct bytes sources[] = {literal("local kept = {} for i = 1, 40 do kept[i] = ('x'):rep(2^20 - i) end "
-                                      "for i = 1, 40 do kept[i] = ('y'):rep(2^20 + i) end return #kept"),
-                              literal("0")};
+    struct bytes sources[] = {bytes_of_text("local kept = {} for i = 1, 40 do kept[i] = ('x'):rep(2^20 - i) end "
+                                            "for i = 1, 40 do kept[i] = ('y'):rep(2^20 + i) end return #kept"),
+                              bytes_of_text("0")};
     assert_string_equal(apply(f, OP_EVAL, CMD_NX, sources, 2), "40");
     struct bytes caught[] = {
-        literal("local kept = {} local ok = true "
-                "while ok do ok = pcall(function() kept[#kept + 1] = ('x'):rep(2^20 - #kept) end) end "
-                "redis.call('set', 'caught', 'it') return 1"),
-        literal("0")};
+        bytes_of_text("local kept = {} local ok = true "
+                      "while ok do ok = pcall(function() kept[#kept + 1] = ('x'):rep(2^20 - #kept) end) end "
+                      "redis.call('set', 'caught', 'it') return 1"),
+        bytes_of_text("0")};
     assert_non_null(strstr(apply(f, OP_EVAL, CMD_NX, caught, 2), "it took more than 64 MiB of memory"));
     EXPECT("return #redis.call('keys', '*')", "0");
 }
@@ -408,10 +404,10 @@ static void commands_count_for_what_they_may_look_at(void **state)
     struct bytes *args = calloc(LONG + 1, sizeof *args);
     assert_non_null(args);
     for (size_t i = 1; i <= LONG; i++)
-        args[i] = literal("element");
-    args[0] = literal("long");
+        args[i] = bytes_of_text("element");
+    args[0] = bytes_of_text("long");
     apply(f, OP_PUSH, 0, args, LONG + 1);
-    args[0] = literal("short");
+    args[0] = bytes_of_text("short");
     apply(f, OP_PUSH, 0, args, SHORT + 1);
     free(args);
     EXPECT("local e for i = 1, 2000 do e = redis.call('tenth', 'short') end return e", "'element'");
@@ -469,7 +465,8 @@ static void its_own_error_leaves_what_was_done(void **state)
 static void scripts_are_kept(void **state)
 {
     struct fixture *f = *state;
-    struct bytes source = literal("return 42"), bad = literal("bad bad"), sha[] = {literal(SHA_OF_42), literal("0")};
+    struct bytes source = bytes_of_text("return 42"), bad = bytes_of_text("bad bad"),
+                 sha[] = {bytes_of_text(SHA_OF_42), bytes_of_text("0")};
     assert_string_equal(apply(f, OP_EVAL, CMD_BY_SHA, sha, 2), "!NOSCRIPT No matching script. Please use EVAL.");
     assert_string_equal(apply(f, OP_SCRIPT_LOAD, 0, &source, 1), "'" SHA_OF_42 "'");
     uint64_t revision = store_revision(f->store);
@@ -482,9 +479,9 @@ static void scripts_are_kept(void **state)
     assert_true(store_hash(f->store) == hash);
     assert_int_equal(store_keys(f->store), 0); /* They are no keys. */
     assert_string_equal(apply(f, OP_EVAL, CMD_BY_SHA, sha, 2), "42");
-    struct bytes upper[] = {literal("1FA00E76656CC152AD327C13FE365858FD7BE306"), literal("0")};
+    struct bytes upper[] = {bytes_of_text("1FA00E76656CC152AD327C13FE365858FD7BE306"), bytes_of_text("0")};
     assert_string_equal(apply(f, OP_EVAL, CMD_BY_SHA, upper, 2), "42");
-    struct bytes asked[] = {literal(SHA_OF_42), literal("x")};
+    struct bytes asked[] = {bytes_of_text(SHA_OF_42), bytes_of_text("x")};
     assert_string_equal(apply(f, OP_SCRIPT_EXISTS, 0, asked, 2), "[1 0]");
     apply(f, OP_FLUSHALL, 0, NULL, 0);
     assert_string_equal(apply(f, OP_SCRIPT_EXISTS, 0, asked, 2), "[1 0]");
@@ -503,17 +500,17 @@ static void eval_keeps_no_more_than_some(void **state)
         eval(f, source);
     }
     assert_string_equal(f->text, "519");
-    struct bytes last[] = {literal("bd7ae43ed6cd6d1fbe1a3a34b8a9b3e3b2a1f0c0"), literal("0")};
+    struct bytes last[] = {bytes_of_text("bd7ae43ed6cd6d1fbe1a3a34b8a9b3e3b2a1f0c0"), bytes_of_text("0")};
     assert_true(strncmp(apply(f, OP_EVAL, CMD_BY_SHA, last, 2), "!NOSCRIPT", 9) == 0);
-    struct bytes more = literal("return 'loaded'");
+    struct bytes more = bytes_of_text("return 'loaded'");
     assert_true(apply(f, OP_SCRIPT_LOAD, 0, &more, 1)[0] == '\''); /* That one was asked for. */
 }
 
 static void reading_scripts_change_nothing(void **state)
 {
     struct fixture *f = *state;
-    struct bytes write[] = {literal("return redis.call('set', 'k', 1)"), literal("0")};
-    struct bytes read[] = {literal("return redis.call('get', 'k')"), literal("0")};
+    struct bytes write[] = {bytes_of_text("return redis.call('set', 'k', 1)"), bytes_of_text("0")};
+    struct bytes read[] = {bytes_of_text("return redis.call('get', 'k')"), bytes_of_text("0")};
     uint64_t revision = store_revision(f->store);
     assert_true(strncmp(apply(f, OP_EVAL_RO, 0, write, 2), "!ERR Write commands are not allowed", 35) == 0);
     assert_string_equal(apply(f, OP_EVAL_RO, 0, read, 2), "nil");
@@ -526,10 +523,11 @@ static void malformed_is_refused(void **state)
     struct fixture *f = *state;
     static const char *const counts[] = {"-1", "3", "x", "", "99999999999999999999", "01"};
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
-        struct bytes args[] = {literal("return 1"), literal(counts[i]), literal("a"), literal("b")};
+        struct bytes args[] = {bytes_of_text("return 1"), bytes_of_text(counts[i]), bytes_of_text("a"),
+                               bytes_of_text("b")};
         assert_string_equal(apply(f, OP_EVAL, 0, args, 4), "!");
     }
-    struct bytes one = literal("return 1");
+    struct bytes one = bytes_of_text("return 1");
     assert_string_equal(apply(f, OP_EVAL, 0, &one, 1), "!");
     EXPECT("\033Lua", "!ERR Error compiling script (new function): binary chunks are not loaded");
     EXPECT("", "nil");

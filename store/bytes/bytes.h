@@ -1,0 +1,27 @@
+/* bytes.h - bytes that somebody else owns: an argument of a request, a key, a value. Not terminated. */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+struct bytes {
+    const uint8_t *base;
+    size_t len;
+};
+
+static inline struct bytes bytes_at(const void *base, size_t len)
+{
+    return (struct bytes){.base = base, .len = len};
+}
+
+/* Without its terminator. */
+static inline struct bytes bytes_of_text(const char *text)
+{
+    return bytes_at(text, strlen(text));
+}
+
+static inline bool bytes_equal(struct bytes a, struct bytes b)
+{
+    return a.len == b.len && (a.len == 0 || memcmp(a.base, b.base, a.len) == 0);
+}
