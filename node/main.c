@@ -7,6 +7,7 @@
  * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew.
  * Exit statuses are in exit.h. */
 #include "node/settings/config.h"
+#include "node/commands/commands.h"
 #include "node/commands/scripts.h"
 #include "node/conn/conn.h"
 #include "node/logging/exit.h"
@@ -155,6 +156,7 @@ static int serve(struct daemon *d)
     http_open(d->config.metrics_listen, error, &d->http); /* So early it may fail: it is tried again. */
     d->config.metrics_listens = d->http != NULL;
     whereabouts_await(&d->config);
+    commands_init();
     const struct node_clients clients = {.conns = &conn_calls, .scripts = &scripts_host};
     int status = node_open(&d->loop, &d->config, &clients, error, &d->node);
     if (status != 0) {

@@ -1,10 +1,9 @@
 /* cluster.c - CLUSTER. With cluster_facade this is a Redis Cluster of one shard, whose master is the leader.
  * Without it clients that probe for one are told no, and only what is true of any cluster (is it up, how many nodes,
  * which am I, which slot would that key have) is answered. */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/member/facade.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +34,7 @@ static unsigned key_slot(const struct bytes *key)
     return crc16((const char *)key->base, key->len) % SLOTS;
 }
 
-void run_cluster_keyslot(struct call *call)
+static void run_cluster_keyslot(struct call *call)
 {
     resp_int(call->out, key_slot(&call->args[2]));
 }
@@ -49,7 +48,7 @@ void run_cluster_myid(struct call *call)
     resp_text(call->out, id);
 }
 
-void run_cluster_info(struct call *call)
+static void run_cluster_info(struct call *call)
 {
     struct node_status s;
     char text[512];
@@ -68,7 +67,7 @@ void run_cluster_info(struct call *call)
     resp_verbatim(call->out, call->proto, text, (size_t)len);
 }
 
-void run_cluster_disabled(struct call *call)
+static void run_cluster_disabled(struct call *call)
 {
     resp_error(call->out, REPLY_NO_CLUSTER);
 }
@@ -92,7 +91,7 @@ static bool is_up(const struct facade_place *p)
 }
 
 /* As Redis has it, only nodes that can be reached. The master stands first, though it may just have fallen. */
-void run_cluster_slots(struct call *call)
+static void run_cluster_slots(struct call *call)
 {
     struct facade_view v;
     size_t shown = 0;
@@ -138,7 +137,7 @@ static void put_shard_node(struct call *call, const struct facade_view *v, const
     resp_text(call->out, is_up(p) ? "online" : "fail");
 }
 
-void run_cluster_shards(struct call *call)
+static void run_cluster_shards(struct call *call)
 {
     struct facade_view v;
     if (!look(call, &v))
@@ -171,7 +170,7 @@ static size_t format_node(const struct facade_view *v, const struct facade_place
     return len < 0 ? 0 : (size_t)len < cap ? (size_t)len : cap - 1;
 }
 
-void run_cluster_nodes(struct call *call)
+static void run_cluster_nodes(struct call *call)
 {
     struct facade_view v;
     char text[NODES_TEXT_MAX];
@@ -185,7 +184,7 @@ void run_cluster_nodes(struct call *call)
     resp_verbatim(call->out, call->proto, text, len);
 }
 
-void run_cluster_replicas(struct call *call)
+static void run_cluster_replicas(struct call *call)
 {
     struct facade_view v;
     const struct bytes *of = &call->args[2];
@@ -208,7 +207,7 @@ void run_cluster_replicas(struct call *call)
         resp_bulk(call->out, line, format_node(&v, &v.places[i], line, sizeof line));
 }
 
-void run_cluster_help(struct call *call)
+static void run_cluster_help(struct call *call)
 {
     static const char *const lines[] = {
         "INFO",
@@ -229,3 +228,31 @@ void run_cluster_help(struct call *call)
     };
     reply_help(call->out, "CLUSTER", lines);
 }
+
+const struct command_row cluster_commands[] = {
+    {"cluster", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "cluster", "3.0.0", "depends on the subcommand",
+     "Redis Cluster's view of this cluster"},
+    {"cluster|countkeysinslot", 3, ROW_STALE, NO_KEYS, LOCAL(run_cluster_disabled), "cluster", "3.0.0", "O(1)",
+     "Redis Cluster's view (off)"},
+    {"cluster|getkeysinslot", 4, ROW_STALE, NO_KEYS, LOCAL(run_cluster_disabled), "cluster", "3.0.0", "O(1)",
+     "Redis Cluster's view (off)"},
+    {"cluster|help", 2, ANYTIME, NO_KEYS, LOCAL(run_cluster_help), "cluster", "5.0.0", "O(1)", "The subcommands"},
+    {"cluster|info", 2, ROW_STALE, NO_KEYS, LOCAL(run_cluster_info), "cluster", "3.0.0", "O(1)",
+     "Does the cluster have a leader, and how many nodes?"},
+    {"cluster|keyslot", 3, ROW_STALE, NO_KEYS, LOCAL(run_cluster_keyslot), "cluster", "3.0.0",
+     "O(N) in the key's length", "The hash slot of a key"},
+    {"cluster|links", 2, ROW_STALE, NO_KEYS, LOCAL(run_cluster_disabled), "cluster", "7.0.0", "O(1)",
+     "Redis Cluster's view (off)"},
+    {"cluster|myid", 2, ROW_STALE, NO_KEYS, LOCAL(run_cluster_myid), "cluster", "3.0.0", "O(1)", "This node's name"},
+    {"cluster|nodes", 2, ROW_STALE, NO_KEYS, LOCAL(run_cluster_nodes), "cluster", "3.0.0", "O(N) in the nodes",
+     "The nodes, a line each"},
+    {"cluster|replicas", 3, ROW_STALE, NO_KEYS, LOCAL(run_cluster_replicas), "cluster", "5.0.0", "O(N) in the nodes",
+     "The nodes that do not lead, a line each"},
+    {"cluster|shards", 2, ROW_STALE, NO_KEYS, LOCAL(run_cluster_shards), "cluster", "7.0.0", "O(N) in the nodes",
+     "The one shard and its nodes"},
+    {"cluster|slaves", 3, ROW_STALE, NO_KEYS, LOCAL(run_cluster_replicas), "cluster", "3.0.0", "O(N) in the nodes",
+     "The nodes that do not lead, a line each"},
+    {"cluster|slots", 2, ROW_STALE, NO_KEYS, LOCAL(run_cluster_slots), "cluster", "3.0.0", "O(N) in the nodes",
+     "All slots and their nodes"},
+    {NULL},
+};

@@ -1,19 +1,6 @@
 /* command.c - COMMAND: what commands there are, told from their table. */
-#include "node/dispatch/table.h"
-#include "node/dispatch/reply.h"
-#include "store/language/glob.h"
-#include <ctype.h>
+#include "node/commands/commands_internal.h"
 #include <string.h>
-
-bool arg_matches_name(const struct bytes *pattern, const char *name)
-{
-    char lowered[128];
-    size_t len = pattern->len < sizeof lowered ? pattern->len : sizeof lowered;
-    for (size_t i = 0; i < len; i++)
-        lowered[i] = (char)tolower((unsigned char)pattern->base[i]);
-    return pattern->len <= sizeof lowered &&
-           glob_match((const uint8_t *)lowered, len, (const uint8_t *)name, strlen(name));
-}
 
 static void put_words(struct call *call, const char *const *words, size_t n)
 {
@@ -205,13 +192,13 @@ static void put_each_command(struct call *call, void (*put)(struct call *call, c
             put(call, &rows[i]);
 }
 
-void run_command(struct call *call)
+static void run_command(struct call *call)
 {
     resp_array(call->out, count_commands());
     put_each_command(call, put_row_info);
 }
 
-void run_command_info(struct call *call)
+static void run_command_info(struct call *call)
 {
     if (call->n == 2) {
         run_command(call);
@@ -227,7 +214,7 @@ void run_command_info(struct call *call)
     }
 }
 
-void run_command_count(struct call *call)
+static void run_command_count(struct call *call)
 {
     resp_int(call->out, (int64_t)count_commands());
 }
@@ -255,7 +242,7 @@ static void put_row_docs(struct call *call, const struct command_row *row)
         put_row_docs(call, &row[i]);
 }
 
-void run_command_docs(struct call *call)
+static void run_command_docs(struct call *call)
 {
     if (call->n == 2) {
         resp_map(call->out, call->proto, count_commands());
@@ -295,7 +282,7 @@ static bool is_command_listed(struct call *call, const struct command_row *row)
                                              : has_category(row, &call->args[4]);
 }
 
-void run_command_list(struct call *call)
+static void run_command_list(struct call *call)
 {
     bool filtered =
         call->n == 5 && arg_is(&call->args[2], "filterby") &&
@@ -329,7 +316,7 @@ static void put_counted_keys(struct call *call, const struct command_row *row, c
         resp_bulk(call->out, args[at + i].base, args[at + i].len);
 }
 
-void run_command_getkeys(struct call *call)
+static void run_command_getkeys(struct call *call)
 {
     const struct bytes *args = call->args + 2;
     size_t n = call->n - 2;
@@ -358,7 +345,7 @@ void run_command_getkeys(struct call *call)
         resp_bulk(call->out, args[i].base, args[i].len);
 }
 
-void run_command_help(struct call *call)
+static void run_command_help(struct call *call)
 {
     static const char *const lines[] = {
         "(no subcommand)",
@@ -377,3 +364,21 @@ void run_command_help(struct call *call)
     };
     reply_help(call->out, "COMMAND", lines);
 }
+
+const struct command_row command_commands[] = {
+    {"command", -1, ANYTIME | ROW_CONTAINER | ROW_CONNECTION, NO_KEYS, LOCAL(run_command), "server", "2.8.13",
+     "O(N) in the commands", "About commands"},
+    {"command|count", 2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_count), "server", "2.8.13", "O(1)",
+     "How many commands there are"},
+    {"command|docs", -2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_docs), "server", "7.0.0",
+     "O(N) in the commands asked for", "Documentation of commands"},
+    {"command|getkeys", -4, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_getkeys), "server", "2.8.13",
+     "O(N) in the arguments", "The keys of a command"},
+    {"command|help", 2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_help), "server", "5.0.0", "O(1)",
+     "The subcommands"},
+    {"command|info", -2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_info), "server", "2.8.13",
+     "O(N) in the commands asked for", "Arity, flags and keys of commands"},
+    {"command|list", -2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_list), "server", "7.0.0",
+     "O(N) in the commands", "Names of commands"},
+    {NULL},
+};

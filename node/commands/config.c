@@ -1,8 +1,7 @@
 /* config.c - CONFIG: our own settings, and those of Redis that tools ask for. */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -120,7 +119,7 @@ static bool any_matches(struct call *call, const char *name)
     return false;
 }
 
-void run_config_get(struct call *call)
+static void run_config_get(struct call *call)
 {
     const struct config_setting *setting;
     char value[CONFIG_VALUE_MAX];
@@ -249,7 +248,7 @@ static bool clients_fit(const struct config *now, const struct config *changed, 
 }
 
 /* All or nothing: the settings are changed in a copy, which is taken if it holds together. */
-void run_config_set(struct call *call)
+static void run_config_set(struct call *call)
 {
     char why[CONFIG_ERROR_MAX];
     if (call->n % 2 != 0) {
@@ -279,7 +278,7 @@ void run_config_set(struct call *call)
     free(changed);
 }
 
-void run_config_resetstat(struct call *call)
+static void run_config_resetstat(struct call *call)
 {
     struct node_status status;
     node_status(call->node, &status);
@@ -288,12 +287,12 @@ void run_config_resetstat(struct call *call)
     resp_ok(call->out);
 }
 
-void run_config_rewrite(struct call *call)
+static void run_config_rewrite(struct call *call)
 {
     resp_error(call->out, REPLY_CONFIG_NO_FILE);
 }
 
-void run_config_help(struct call *call)
+static void run_config_help(struct call *call)
 {
     static const char *const lines[] = {
         "GET <pattern>",
@@ -308,3 +307,18 @@ void run_config_help(struct call *call)
     };
     reply_help(call->out, "CONFIG", lines);
 }
+
+const struct command_row config_commands[] = {
+    {"config", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.0.0", "depends on the subcommand",
+     "This node's settings"},
+    {"config|get", -3, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_get), "server", "2.0.0", "O(N) in the settings",
+     "Settings that match patterns"},
+    {"config|help", 2, ANYTIME, NO_KEYS, LOCAL(run_config_help), "server", "5.0.0", "O(1)", "The subcommands"},
+    {"config|resetstat", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_resetstat), "server", "2.0.0", "O(1)",
+     "Set the counters of INFO to zero"},
+    {"config|rewrite", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_rewrite), "server", "2.8.0", "O(1)",
+     "Not supported: the file is the operator's"},
+    {"config|set", -4, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_set), "server", "2.0.0", "O(N) in the settings given",
+     "Change settings while the node runs"},
+    {NULL},
+};

@@ -1,11 +1,10 @@
 /* connection.c - commands about the connection itself. All are local: they run when nothing of the connection is
  * unanswered, so a change (of protocol, of name, of mode) takes effect between two requests. */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/monitor/info.h"
 #include "node/listeners/listeners.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include "node/conn/tx.h"
 #include <stdio.h>
 #include <string.h>
@@ -20,7 +19,7 @@ static void reply_arity(struct call *call)
 
 /* ---- PING to SELECT ---- */
 
-void run_ping(struct call *call)
+static void run_ping(struct call *call)
 {
     bool listens = conn_only_listens(call->conn);
     if (call->n > 2) {
@@ -39,18 +38,18 @@ void run_ping(struct call *call)
         resp_simple(call->out, "PONG");
 }
 
-void run_echo(struct call *call)
+static void run_echo(struct call *call)
 {
     resp_bulk(call->out, call->args[1].base, call->args[1].len);
 }
 
-void run_quit(struct call *call)
+static void run_quit(struct call *call)
 {
     resp_ok(call->out);
     conn_close_after_output(call->conn);
 }
 
-void run_reset(struct call *call)
+static void run_reset(struct call *call)
 {
     struct conn_facts *facts = call->facts;
     facts->proto = 2;
@@ -65,29 +64,7 @@ void run_reset(struct call *call)
     resp_simple(call->out, "RESET");
 }
 
-bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX])
-{
-    uint64_t older = node_without_databases(node);
-    if (node_config(node)->cluster_facade)
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_DB_CLUSTER);
-    else if (older != 0)
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_DB_OLDER, (unsigned long long)older);
-    return !node_config(node)->cluster_facade && older == 0;
-}
-
-bool select_target(const struct call *call, const struct bytes *arg, unsigned *ret, char error[ENCODING_ERROR_MAX])
-{
-    int64_t database;
-    bool is_number = arg_int(arg, &database), is_there = is_number && database >= 0 && database < DATABASES;
-    if (!is_there)
-        snprintf(error, ENCODING_ERROR_MAX, "%s", is_number ? REPLY_DB_INDEX : REPLY_NOT_INTEGER);
-    if (!is_there || (database != 0 && !databases_are_open(call->node, error)))
-        return false;
-    *ret = (unsigned)database;
-    return true;
-}
-
-void run_select(struct call *call)
+static void run_select(struct call *call)
 {
     char error[ENCODING_ERROR_MAX];
     if (select_target(call, &call->args[1], &call->facts->database, error))
@@ -96,19 +73,19 @@ void run_select(struct call *call)
         resp_error(call->out, error);
 }
 
-void run_readonly(struct call *call)
+static void run_readonly(struct call *call)
 {
     call->facts->readonly = true;
     resp_ok(call->out);
 }
 
-void run_readwrite(struct call *call)
+static void run_readwrite(struct call *call)
 {
     call->facts->readonly = false;
     resp_ok(call->out);
 }
 
-void run_asking(struct call *call)
+static void run_asking(struct call *call)
 {
     if (node_config(call->node)->cluster_facade)
         resp_ok(call->out); /* Slots do not move: there is nothing to ask for. */
@@ -124,7 +101,7 @@ static bool is_default_user(const struct bytes *user)
     return user->len == 7 && memcmp(user->base, "default", 7) == 0;
 }
 
-void run_auth(struct call *call)
+static void run_auth(struct call *call)
 {
     if (call->n > 3)
         resp_error(call->out, REPLY_SYNTAX);
@@ -200,7 +177,7 @@ static bool hello_options(struct call *call, struct hello *ret)
     return true;
 }
 
-void run_hello(struct call *call)
+static void run_hello(struct call *call)
 {
     int64_t proto = call->facts->proto;
     struct hello hello = {0};
@@ -226,12 +203,12 @@ void run_hello(struct call *call)
 
 /* ---- CLIENT ---- */
 
-void run_client_id(struct call *call)
+static void run_client_id(struct call *call)
 {
     resp_int(call->out, (int64_t)call->facts->id);
 }
 
-void run_client_getname(struct call *call)
+static void run_client_getname(struct call *call)
 {
     if (call->facts->name[0] == '\0')
         resp_nil(call->out, call->proto);
@@ -239,7 +216,7 @@ void run_client_getname(struct call *call)
         resp_text(call->out, call->facts->name);
 }
 
-void run_client_setname(struct call *call)
+static void run_client_setname(struct call *call)
 {
     if (!is_plain(&call->args[2])) {
         resp_error(call->out, REPLY_CLIENT_NAME);
@@ -249,7 +226,7 @@ void run_client_setname(struct call *call)
     resp_ok(call->out);
 }
 
-void run_client_setinfo(struct call *call)
+static void run_client_setinfo(struct call *call)
 {
     const struct bytes *field = &call->args[2], *value = &call->args[3];
     bool is_name = arg_is(field, "lib-name");
@@ -292,7 +269,7 @@ static int client_line(struct conn *c, char *line, size_t cap)
 
 #define CLIENT_LINE_MAX 2048
 
-void run_client_info(struct call *call)
+static void run_client_info(struct call *call)
 {
     char line[CLIENT_LINE_MAX];
     int len = client_line(call->conn, line, sizeof line - 1);
@@ -339,7 +316,7 @@ static bool is_client_type(const struct bytes *type)
            arg_is(type, "pubsub");
 }
 
-void run_client_list(struct call *call)
+static void run_client_list(struct call *call)
 {
     bool by_type = call->n == 4 && arg_is(&call->args[2], "type");
     bool by_id = call->n >= 4 && arg_is(&call->args[2], "id");
@@ -449,7 +426,7 @@ static bool kill_option(struct call *call, const struct bytes *option, struct ki
     return true;
 }
 
-void run_client_kill(struct call *call)
+static void run_client_kill(struct call *call)
 {
     struct kill_filter f = {.skip_me = true};
     if (call->n == 3) { /* The old form: CLIENT KILL address. */
@@ -471,7 +448,7 @@ void run_client_kill(struct call *call)
     resp_int(call->out, kill_all(call, &f));
 }
 
-void run_client_unblock(struct call *call)
+static void run_client_unblock(struct call *call)
 {
     bool with_error = call->n == 4 && arg_is(&call->args[3], "error");
     int64_t id;
@@ -492,7 +469,7 @@ void run_client_unblock(struct call *call)
     resp_int(call->out, unblocked);
 }
 
-void run_client_pause(struct call *call)
+static void run_client_pause(struct call *call)
 {
     int64_t ms;
     bool writes_only = call->n == 4 && arg_is(&call->args[3], "write");
@@ -513,7 +490,7 @@ void run_client_pause(struct call *call)
     resp_ok(call->out);
 }
 
-void run_client_unpause(struct call *call)
+static void run_client_unpause(struct call *call)
 {
     server_unpause(call->server);
     resp_ok(call->out);
@@ -521,7 +498,7 @@ void run_client_unpause(struct call *call)
 
 /* ---- Modes of the connection ---- */
 
-void run_client_reply(struct call *call)
+static void run_client_reply(struct call *call)
 {
     const struct bytes *mode = &call->args[2];
     if (arg_is(mode, "on")) {
@@ -547,24 +524,24 @@ static void on_or_off(struct call *call, bool *ret)
     resp_ok(call->out);
 }
 
-void run_client_no_evict(struct call *call)
+static void run_client_no_evict(struct call *call)
 {
     on_or_off(call, &call->facts->no_evict);
 }
 
-void run_client_no_touch(struct call *call)
+static void run_client_no_touch(struct call *call)
 {
     on_or_off(call, &call->facts->no_touch);
 }
 
-void run_client_capa(struct call *call)
+static void run_client_capa(struct call *call)
 {
     for (size_t i = 2; i < call->n; i++) /* Unknown ones are ignored: they are about what the client can do. */
         call->facts->capa_redirect |= arg_is(&call->args[i], "redirect");
     resp_ok(call->out);
 }
 
-void run_client_deadline(struct call *call)
+static void run_client_deadline(struct call *call)
 {
     int64_t ms;
     if (!arg_int(&call->args[2], &ms)) {
@@ -581,7 +558,7 @@ void run_client_deadline(struct call *call)
 
 /* Tracking would have to tell every change of a key that was read; a client that asks for it must not believe it has
  * it. */
-void run_client_tracking(struct call *call)
+static void run_client_tracking(struct call *call)
 {
     if (arg_is(&call->args[2], "off"))
         resp_ok(call->out);
@@ -591,7 +568,7 @@ void run_client_tracking(struct call *call)
         resp_error(call->out, REPLY_SYNTAX);
 }
 
-void run_client_trackinginfo(struct call *call)
+static void run_client_trackinginfo(struct call *call)
 {
     resp_map(call->out, call->proto, 3);
     resp_text(call->out, "flags");
@@ -603,7 +580,7 @@ void run_client_trackinginfo(struct call *call)
     resp_array(call->out, 0);
 }
 
-void run_client_caching(struct call *call)
+static void run_client_caching(struct call *call)
 {
     if (arg_is(&call->args[2], "yes") || arg_is(&call->args[2], "no"))
         resp_error(call->out, REPLY_CACHING);
@@ -611,12 +588,12 @@ void run_client_caching(struct call *call)
         resp_error(call->out, REPLY_SYNTAX);
 }
 
-void run_client_getredir(struct call *call)
+static void run_client_getredir(struct call *call)
 {
     resp_int(call->out, -1);
 }
 
-void run_client_help(struct call *call)
+static void run_client_help(struct call *call)
 {
     static const char *const lines[] = {
         "CAPA <option> [<option> ...]",
@@ -655,3 +632,66 @@ void run_client_help(struct call *call)
     };
     reply_help(call->out, "CLIENT", lines);
 }
+
+const struct command_row connection_commands[] = {
+    {"ping", -1, FAST | ROW_SUBSCRIBER | ROW_CONNECTION, NO_KEYS, LOCAL(run_ping), "connection", "1.0.0", "O(1)",
+     "Is the node there?"},
+    {"echo", 2, FAST | ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_echo), "connection", "1.0.0", "O(1)",
+     "The argument back"},
+    {"quit", -1, FAST | ROW_SUBSCRIBER | CONN | ROW_NO_AUTH | ROW_TX_NOW, NO_KEYS, LOCAL(run_quit), "connection",
+     "1.0.0", "O(1)", "Close the connection"},
+    {"reset", 1, FAST | ROW_SUBSCRIBER | CONN | ROW_NO_AUTH | ROW_TX_NOW, NO_KEYS, LOCAL(run_reset), "connection",
+     "6.2.0", "O(1)", "Bring the connection back to how it began"},
+    {"hello", -1, FAST | CONN | ROW_NO_AUTH, NO_KEYS, LOCAL(run_hello), "connection", "6.0.0", "O(1)",
+     "Choose the protocol's version and introduce oneself"},
+    {"auth", -2, FAST | CONN | ROW_NO_AUTH, NO_KEYS, LOCAL(run_auth), "connection", "1.0.0", "O(1)", "Authenticate"},
+    {"select", 2, FAST | ANYTIME | ROW_CONNECTION | ROW_SELECTS, NO_KEYS, LOCAL(run_select), "connection", "1.0.0",
+     "O(1)", "Choose one of 16 databases"},
+    {"readonly", 1, FAST | ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_readonly), "cluster", "3.0.0", "O(1)",
+     "Answer this connection's reads from this node's own, possibly stale state"},
+    {"readwrite", 1, FAST | ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_readwrite), "cluster", "3.0.0", "O(1)",
+     "End READONLY: reads are linearizable again"},
+    {"asking", 1, FAST | ROW_CONNECTION, NO_KEYS, LOCAL(run_asking), "cluster", "3.0.0", "O(1)",
+     "For Redis Cluster's slot moves, which there are none of"},
+    {"client", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "connection", "2.4.0", "depends on the subcommand",
+     "About client connections"},
+    {"client|caching", 3, CONN, NO_KEYS, LOCAL(run_client_caching), "connection", "6.0.0", "O(1)",
+     "For client tracking, which is not supported"},
+    {"client|capa", -3, CONN, NO_KEYS, LOCAL(run_client_capa), "connection", "7.2.0", "O(1)",
+     "Say what this client can do"},
+    {"client|deadline", 3, CONN, NO_KEYS, LOCAL(run_client_deadline), "connection", "7.2.0", "O(1)",
+     "Set the connection's own request deadline in milliseconds; 0: the node's"},
+    {"client|getname", 2, CONN, NO_KEYS, LOCAL(run_client_getname), "connection", "2.6.9", "O(1)",
+     "The connection's name"},
+    {"client|getredir", 2, CONN, NO_KEYS, LOCAL(run_client_getredir), "connection", "6.0.0", "O(1)",
+     "For client tracking, which is not supported"},
+    {"client|help", 2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_client_help), "connection", "5.0.0", "O(1)",
+     "The subcommands"},
+    {"client|id", 2, CONN, NO_KEYS, LOCAL(run_client_id), "connection", "5.0.0", "O(1)", "The connection's number"},
+    {"client|info", 2, CONN, NO_KEYS, LOCAL(run_client_info), "connection", "6.2.0", "O(1)", "About this connection"},
+    {"client|kill", -3, ADMIN_CONN, NO_KEYS, LOCAL(run_client_kill), "connection", "2.4.0", "O(N) in the connections",
+     "Close connections"},
+    {"client|list", -2, ADMIN_CONN, NO_KEYS, LOCAL(run_client_list), "connection", "2.4.0", "O(N) in the connections",
+     "About all connections"},
+    {"client|no-evict", 3, ADMIN_CONN, NO_KEYS, LOCAL(run_client_no_evict), "connection", "7.0.0", "O(1)",
+     "Accepted; connections are not evicted"},
+    {"client|no-touch", 3, CONN, NO_KEYS, LOCAL(run_client_no_touch), "connection", "7.2.0", "O(1)",
+     "Accepted; there are no access times"},
+    {"client|pause", -3, ADMIN_CONN, NO_KEYS, LOCAL(run_client_pause), "connection", "3.0.0", "O(1)",
+     "Hold back this node's clients for some milliseconds"},
+    {"client|reply", 3, CONN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_client_reply), "connection", "3.2.0", "O(1)",
+     "Switch replies on or off, or skip one"},
+    {"client|setinfo", 4, CONN, NO_KEYS, LOCAL(run_client_setinfo), "connection", "7.2.0", "O(1)",
+     "Tell the client library's name or version"},
+    {"client|setname", 3, CONN, NO_KEYS, LOCAL(run_client_setname), "connection", "2.6.9", "O(1)",
+     "Name the connection"},
+    {"client|tracking", -3, CONN, NO_KEYS, LOCAL(run_client_tracking), "connection", "6.0.0", "O(1)",
+     "Not supported but for OFF"},
+    {"client|trackinginfo", 2, CONN, NO_KEYS, LOCAL(run_client_trackinginfo), "connection", "6.2.0", "O(1)",
+     "For client tracking, which is not supported"},
+    {"client|unblock", -3, ADMIN_CONN, NO_KEYS, LOCAL(run_client_unblock), "connection", "5.0.0",
+     "O(N) in the connections", "End another connection's WAIT"},
+    {"client|unpause", 2, ADMIN_CONN, NO_KEYS, LOCAL(run_client_unpause), "connection", "6.2.0",
+     "O(N) in the connections", "End CLIENT PAUSE"},
+    {NULL},
+};

@@ -2,10 +2,9 @@
  * them. It needs no look at the leader: a node that is behind answers fewer, and the reader goes on where that ended.
  */
 #include "node/commands/history.h"
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/listeners/listeners.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -119,10 +118,17 @@ static bool answer(void *ctx, struct resp_buf *out, int proto, struct node *node
     return history_query_answer(ctx, &node_listeners(node)->history, out, now);
 }
 
-void run_history(struct call *call)
+static void run_history(struct call *call)
 {
     uint64_t block_ms = 0;
     struct history_query *w = history_query_begin(call, &node_listeners(call->node)->history, &block_ms);
     if (w != NULL)
         conn_wait_for(call->conn, block_ms, answer, w);
 }
+
+const struct command_row history_commands[] = {
+    {"history", -4, READ | ROW_BLOCKING | ROW_NOSCRIPT, NO_KEYS, LOCAL(run_history), "generic", "7.2.0",
+     "O(N) in the changes looked at",
+     "The changes of keys that begin with a prefix, by revision; may wait for the next"},
+    {NULL},
+};

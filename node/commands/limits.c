@@ -1,6 +1,5 @@
 /* limits.c - LIMIT and BREAKER: arguments in, the log's language out. */
-#include "node/dispatch/table.h"
-#include "node/dispatch/reply.h"
+#include "node/commands/commands_internal.h"
 #include "store/ops/breaker.h"
 #include "store/ops/limit.h"
 
@@ -43,15 +42,8 @@ static int options_read(struct encoding *e, size_t i, struct option *options, si
     return 0;
 }
 
-static void put_key(struct encoding *e)
-{
-    e->few[0] = e->argv[1];
-    e->args = e->few;
-    e->n_args = 1;
-}
-
 /* LIMIT key ALGO gcra|window RATE n PER ms [BURST b] [COST c] */
-int encode_limit(struct encoding *e)
+static int encode_limit(struct encoding *e)
 {
     enum { RATE, PER, BURST, COST, N };
     struct option options[N] = {
@@ -75,10 +67,9 @@ int encode_limit(struct encoding *e)
     const int64_t nums[] = {is_window ? LIMIT_WINDOW : LIMIT_GCRA, options[RATE].value, options[PER].value, burst,
                             options[COST].value};
     for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
-        e->nums[e->n_nums++] = nums[i];
-    put_key(e);
-    e->op = OP_LIMIT;
-    return 0;
+        encode_num(e, nums[i]);
+    encode_arg(e, e->argv[1]);
+    return encode_op(e, OP_LIMIT);
 }
 
 static int breaker_verb(const struct bytes *arg)
@@ -95,7 +86,7 @@ static int breaker_verb(const struct bytes *arg)
 }
 
 /* BREAKER name ALLOW|SUCCESS|FAILURE|STATE|RESET [FAILURES n] [WINDOW ms] [COOLDOWN ms] [PROBES p] */
-int encode_breaker(struct encoding *e)
+static int encode_breaker(struct encoding *e)
 {
     enum { FAILURES, WINDOW, COOLDOWN, PROBES, N };
     struct option options[N] = {
@@ -109,10 +100,17 @@ int encode_breaker(struct encoding *e)
         return encode_refuse(e, REPLY_BREAKER_VERB);
     if (options_read(e, 3, options, N) != 0)
         return -1;
-    e->nums[e->n_nums++] = verb;
+    encode_num(e, verb);
     for (int i = 0; i < N; i++)
-        e->nums[e->n_nums++] = options[i].value;
-    put_key(e);
-    e->op = OP_BREAKER;
-    return 0;
+        encode_num(e, options[i].value);
+    encode_arg(e, e->argv[1]);
+    return encode_op(e, OP_BREAKER);
 }
+
+const struct command_row limits_commands[] = {
+    {"limit", -8, WRITE | OOM | FAST, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_limit), "limit", "7.2.0", "O(1)",
+     "May this be done now? Counts it against a rate, if so"},
+    {"breaker", -3, WRITE | OOM | FAST, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_breaker), "limit", "7.2.0",
+     "O(N) in the failures that open it", "May calls be made, and how they went: a circuit breaker for all workers"},
+    {NULL},
+};

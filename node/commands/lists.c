@@ -1,74 +1,41 @@
-/* lists.c - lists and hashes: arguments in, the log's language out. The order of the checks is Redis's. */
-#include "node/dispatch/table.h"
-#include "node/dispatch/reply.h"
+/* lists.c - lists: arguments in, the log's language out. The order of the checks is Redis's. */
+#include "node/commands/commands_internal.h"
 #include "store/ops/list.h"
 #include "store/language/number.h"
 #include <math.h>
-#include <sys/random.h>
-
-/* The request's own arguments, from the first-th on, are the command's. */
-static int put_args(struct encoding *e, enum command_op op, size_t first, size_t n)
-{
-    e->op = op;
-    e->args = e->argv + first;
-    e->n_args = (uint32_t)n;
-    return 0;
-}
-
-static void put_few(struct encoding *e, const struct bytes *arg)
-{
-    e->few[e->n_args++] = *arg;
-    e->args = e->few;
-}
-
-static void put_num(struct encoding *e, int64_t n)
-{
-    e->nums[e->n_nums++] = n;
-}
-
-static int put_int(struct encoding *e, size_t i)
-{
-    int64_t n;
-    if (!arg_int(&e->argv[i], &n))
-        return encode_refuse(e, REPLY_NOT_INTEGER);
-    put_num(e, n);
-    return 0;
-}
 
 /* LEFT or RIGHT. */
 static int put_where(struct encoding *e, size_t i)
 {
     if (!arg_is(&e->argv[i], "left") && !arg_is(&e->argv[i], "right"))
         return encode_refuse(e, REPLY_SYNTAX);
-    put_num(e, arg_is(&e->argv[i], "left") ? LIST_HEAD : LIST_TAIL);
+    encode_num(e, arg_is(&e->argv[i], "left") ? LIST_HEAD : LIST_TAIL);
     return 0;
 }
-
-/* ---- Lists ---- */
 
 static int push(struct encoding *e, enum list_where where, uint16_t flags)
 {
     e->flags = flags;
-    put_num(e, where);
-    return put_args(e, OP_PUSH, 1, e->argc - 1);
+    encode_num(e, where);
+    return encode_args(e, OP_PUSH, 1, e->argc - 1);
 }
 
-int encode_lpush(struct encoding *e)
+static int encode_lpush(struct encoding *e)
 {
     return push(e, LIST_HEAD, 0);
 }
 
-int encode_rpush(struct encoding *e)
+static int encode_rpush(struct encoding *e)
 {
     return push(e, LIST_TAIL, 0);
 }
 
-int encode_lpushx(struct encoding *e)
+static int encode_lpushx(struct encoding *e)
 {
     return push(e, LIST_HEAD, CMD_XX);
 }
 
-int encode_rpushx(struct encoding *e)
+static int encode_rpushx(struct encoding *e)
 {
     return push(e, LIST_TAIL, CMD_XX);
 }
@@ -80,80 +47,78 @@ static int pop(struct encoding *e, enum list_where where)
         return encode_refuse(e, REPLY_ARITY, e->row->name);
     if (e->argc == 3 && (!arg_int(&e->argv[2], &count) || count < 0))
         return encode_refuse(e, REPLY_NOT_IN_RANGE);
-    put_num(e, where);
-    put_num(e, count);
-    return put_args(e, OP_POP, 1, 1);
+    encode_num(e, where);
+    encode_num(e, count);
+    return encode_args(e, OP_POP, 1, 1);
 }
 
-int encode_lpop(struct encoding *e)
+static int encode_lpop(struct encoding *e)
 {
     return pop(e, LIST_HEAD);
 }
 
-int encode_rpop(struct encoding *e)
+static int encode_rpop(struct encoding *e)
 {
     return pop(e, LIST_TAIL);
 }
 
-int encode_llen(struct encoding *e)
+static int encode_llen(struct encoding *e)
 {
-    return put_args(e, OP_LLEN, 1, 1);
+    return encode_args(e, OP_LLEN, 1, 1);
 }
 
 static int range(struct encoding *e, enum command_op op)
 {
-    if (put_int(e, 2) != 0 || put_int(e, 3) != 0)
+    if (encode_int(e, 2) != 0 || encode_int(e, 3) != 0)
         return -1;
-    return put_args(e, op, 1, 1);
+    return encode_args(e, op, 1, 1);
 }
 
-int encode_lrange(struct encoding *e)
+static int encode_lrange(struct encoding *e)
 {
     return range(e, OP_LRANGE);
 }
 
-int encode_ltrim(struct encoding *e)
+static int encode_ltrim(struct encoding *e)
 {
     return range(e, OP_LTRIM);
 }
 
-int encode_lindex(struct encoding *e)
+static int encode_lindex(struct encoding *e)
 {
-    return put_int(e, 2) != 0 ? -1 : put_args(e, OP_LINDEX, 1, 1);
+    return encode_int(e, 2) != 0 ? -1 : encode_args(e, OP_LINDEX, 1, 1);
 }
 
 /* A number stands between the key and the element. */
 static int key_number_element(struct encoding *e, enum command_op op)
 {
-    if (put_int(e, 2) != 0)
+    if (encode_int(e, 2) != 0)
         return -1;
-    put_few(e, &e->argv[1]);
-    put_few(e, &e->argv[3]);
-    e->op = op;
-    return 0;
+    encode_arg(e, e->argv[1]);
+    encode_arg(e, e->argv[3]);
+    return encode_op(e, op);
 }
 
-int encode_lset(struct encoding *e)
+static int encode_lset(struct encoding *e)
 {
     return key_number_element(e, OP_LSET);
 }
 
-int encode_lrem(struct encoding *e)
+static int encode_lrem(struct encoding *e)
 {
     return key_number_element(e, OP_LREM);
 }
 
-int encode_linsert(struct encoding *e)
+static int encode_linsert(struct encoding *e)
 {
     bool before = arg_is(&e->argv[2], "before");
     if (!before && !arg_is(&e->argv[2], "after"))
         return encode_refuse(e, REPLY_SYNTAX);
-    put_num(e, before ? 0 : 1);
-    put_few(e, &e->argv[1]);
-    put_few(e, &e->argv[3]);
-    put_few(e, &e->argv[4]);
-    e->op = OP_LINSERT;
-    return 0;
+    encode_num(e, before ? 0 : 1);
+    encode_arg(e, e->argv[1]);
+    encode_arg(e, e->argv[3]);
+    encode_arg(e, e->argv[4]);
+    return encode_op(e, OP_LINSERT);
 }
 
 /* An option's number that may not be negative. */
@@ -174,7 +139,7 @@ static int lpos_rank(struct encoding *e, size_t i, int64_t *ret)
 }
 
 /* LPOS key element [RANK rank] [COUNT n] [MAXLEN n] */
-int encode_lpos(struct encoding *e)
+static int encode_lpos(struct encoding *e)
 {
     int64_t rank = 1, count = -1, most = 0;
     int rc = 0;
@@ -189,24 +154,24 @@ int encode_lpos(struct encoding *e)
         else
             rc = encode_refuse(e, REPLY_SYNTAX);
     }
-    put_num(e, rank);
-    put_num(e, count);
-    put_num(e, most);
-    return rc != 0 ? rc : put_args(e, OP_LPOS, 1, 2);
+    encode_num(e, rank);
+    encode_num(e, count);
+    encode_num(e, most);
+    return rc != 0 ? rc : encode_args(e, OP_LPOS, 1, 2);
 }
 
-int encode_lmove(struct encoding *e)
+static int encode_lmove(struct encoding *e)
 {
     if (put_where(e, 3) != 0 || put_where(e, 4) != 0)
         return -1;
-    return put_args(e, OP_LMOVE, 1, 2);
+    return encode_args(e, OP_LMOVE, 1, 2);
 }
 
-int encode_rpoplpush(struct encoding *e)
+static int encode_rpoplpush(struct encoding *e)
 {
-    put_num(e, LIST_TAIL);
-    put_num(e, LIST_HEAD);
-    return put_args(e, OP_LMOVE, 1, 2);
+    encode_num(e, LIST_TAIL);
+    encode_num(e, LIST_HEAD);
+    return encode_args(e, OP_LMOVE, 1, 2);
 }
 
 /* numkeys key... LEFT|RIGHT [COUNT n], from argument i on. Puts where, and tells the count. */
@@ -229,13 +194,13 @@ static int mpop(struct encoding *e, size_t i, int64_t *ret_keys, int64_t *ret_co
     return 0;
 }
 
-int encode_lmpop(struct encoding *e)
+static int encode_lmpop(struct encoding *e)
 {
     int64_t keys, count;
     if (mpop(e, 1, &keys, &count) != 0)
         return -1;
-    put_num(e, count);
-    return put_args(e, OP_LMPOP, 2, (size_t)keys);
+    encode_num(e, count);
+    return encode_args(e, OP_LMPOP, 2, (size_t)keys);
 }
 
 /* ---- Those that wait ---- */
@@ -251,45 +216,45 @@ static int put_timeout(struct encoding *e, size_t i)
         return encode_refuse(e, REPLY_TIMEOUT_NEGATIVE);
     if (seconds > (long double)(INT64_MAX / 1000))
         return encode_refuse(e, REPLY_TIMEOUT_RANGE);
-    put_num(e, (int64_t)ceill(seconds * 1000));
+    encode_num(e, (int64_t)ceill(seconds * 1000));
     e->blocks = true;
     return 0;
 }
 
 static int bpop(struct encoding *e, enum list_where where)
 {
-    put_num(e, where);
+    encode_num(e, where);
     if (put_timeout(e, e->argc - 1) != 0)
         return -1;
-    put_num(e, -1);
-    return put_args(e, OP_BPOP, 1, e->argc - 2);
+    encode_num(e, -1);
+    return encode_args(e, OP_BPOP, 1, e->argc - 2);
 }
 
-int encode_blpop(struct encoding *e)
+static int encode_blpop(struct encoding *e)
 {
     return bpop(e, LIST_HEAD);
 }
 
-int encode_brpop(struct encoding *e)
+static int encode_brpop(struct encoding *e)
 {
     return bpop(e, LIST_TAIL);
 }
 
-int encode_blmove(struct encoding *e)
+static int encode_blmove(struct encoding *e)
 {
     if (put_where(e, 3) != 0 || put_where(e, 4) != 0 || put_timeout(e, 5) != 0)
         return -1;
-    return put_args(e, OP_BMOVE, 1, 2);
+    return encode_args(e, OP_BMOVE, 1, 2);
 }
 
-int encode_brpoplpush(struct encoding *e)
+static int encode_brpoplpush(struct encoding *e)
 {
-    put_num(e, LIST_TAIL);
-    put_num(e, LIST_HEAD);
-    return put_timeout(e, 3) != 0 ? -1 : put_args(e, OP_BMOVE, 1, 2);
+    encode_num(e, LIST_TAIL);
+    encode_num(e, LIST_HEAD);
+    return put_timeout(e, 3) != 0 ? -1 : encode_args(e, OP_BMOVE, 1, 2);
 }
 
-int encode_blmpop(struct encoding *e)
+static int encode_blmpop(struct encoding *e)
 {
     int64_t keys, count, timeout_ms;
     if (put_timeout(e, 1) != 0)
@@ -297,134 +262,56 @@ int encode_blmpop(struct encoding *e)
     timeout_ms = e->nums[--e->n_nums]; /* It goes behind where. */
     if (mpop(e, 2, &keys, &count) != 0)
         return -1;
-    put_num(e, timeout_ms);
-    put_num(e, count);
-    return put_args(e, OP_BPOP, 3, (size_t)keys);
+    encode_num(e, timeout_ms);
+    encode_num(e, count);
+    return encode_args(e, OP_BPOP, 3, (size_t)keys);
 }
 
-/* ---- Hashes ---- */
-
-static int hset(struct encoding *e, int64_t answers_ok)
-{
-    if (e->argc % 2 != 0)
-        return encode_refuse(e, REPLY_ARITY, e->row->name);
-    put_num(e, answers_ok);
-    return put_args(e, OP_HSET, 1, e->argc - 1);
-}
-
-int encode_hset(struct encoding *e)
-{
-    return hset(e, 0);
-}
-
-int encode_hmset(struct encoding *e)
-{
-    return hset(e, 1);
-}
-
-int encode_hsetnx(struct encoding *e)
-{
-    e->flags = CMD_NX;
-    return hset(e, 0);
-}
-
-int encode_hget(struct encoding *e)
-{
-    return put_args(e, OP_HGET, 1, 2);
-}
-
-int encode_hmget(struct encoding *e)
-{
-    return put_args(e, OP_HMGET, 1, e->argc - 1);
-}
-
-static int hgetall(struct encoding *e, int64_t what)
-{
-    put_num(e, what);
-    return put_args(e, OP_HGETALL, 1, 1);
-}
-
-int encode_hgetall(struct encoding *e)
-{
-    return hgetall(e, 0);
-}
-
-int encode_hkeys(struct encoding *e)
-{
-    return hgetall(e, 1);
-}
-
-int encode_hvals(struct encoding *e)
-{
-    return hgetall(e, 2);
-}
-
-int encode_hdel(struct encoding *e)
-{
-    return put_args(e, OP_HDEL, 1, e->argc - 1);
-}
-
-int encode_hexists(struct encoding *e)
-{
-    return put_args(e, OP_HEXISTS, 1, 2);
-}
-
-int encode_hlen(struct encoding *e)
-{
-    return put_args(e, OP_HLEN, 1, 1);
-}
-
-int encode_hstrlen(struct encoding *e)
-{
-    return put_args(e, OP_HSTRLEN, 1, 2);
-}
-
-int encode_hincrby(struct encoding *e)
-{
-    return put_int(e, 3) != 0 ? -1 : put_args(e, OP_HINCRBY, 1, 2);
-}
-
-int encode_hincrbyfloat(struct encoding *e)
-{
-    return put_args(e, OP_HINCRBYFLOAT, 1, 3);
-}
-
-int encode_hscan(struct encoding *e)
-{
-    if (encode_scan_options(e, 2, &e->few[1], NULL) != 0)
-        return -1;
-    e->few[0] = e->argv[1];
-    e->args = e->few;
-    e->n_args = 2;
-    e->op = OP_HSCAN;
-    return 0;
-}
-
-static int64_t seed_of(const struct encoding *e)
-{
-    int64_t seed;
-    if (e->wall_ms != 0)
-        return (int64_t)e->chance;
-    if (getrandom(&seed, sizeof seed, GRND_NONBLOCK) != (ssize_t)sizeof seed)
-        return wall_now_ms(); /* Only evenness suffers. */
-    return seed;
-}
-
-/* HRANDFIELD key [count [WITHVALUES]] */
-int encode_hrandfield(struct encoding *e)
-{
-    enum { ONE, FIELDS, WITH_VALUES, PAIRS };
-    int64_t count = 1;
-    if (e->argc > 2 && !arg_int(&e->argv[2], &count))
-        return encode_refuse(e, REPLY_NOT_INTEGER);
-    if (count == INT64_MIN)
-        return encode_refuse(e, REPLY_LONG_RANGE);
-    if (e->argc > 4 || (e->argc == 4 && !arg_is(&e->argv[3], "withvalues")))
-        return encode_refuse(e, REPLY_SYNTAX);
-    if (e->argc == 4 && (count < -(INT64_MAX / 2) || count > INT64_MAX / 2))
-        return encode_refuse(e, REPLY_VALUE_RANGE);
-    put_num(e, e->argc == 2 ? ONE : e->argc == 3 ? FIELDS : e->proto == 3 ? PAIRS : WITH_VALUES);
-    put_num(e, count);
-    put_num(e, seed_of(e));
-    return put_args(e, OP_HRANDFIELD, 1, 1);
-}
+const struct command_row lists_commands[] = {
+    {"lpush", -3, WRITE | OOM | FAST | LIST, ONE_KEY(KEYS_RW_INSERT), DATA(encode_lpush), "list", "1.0.0",
+     "O(1) for each element", "Add elements at the head of a list, the last one given first"},
+    {"rpush", -3, WRITE | OOM | FAST | LIST, ONE_KEY(KEYS_RW_INSERT), DATA(encode_rpush), "list", "1.0.0",
+     "O(1) for each element", "Add elements at the tail of a list"},
+    {"lpushx", -3, WRITE | OOM | FAST | LIST, ONE_KEY(KEYS_RW_INSERT), DATA(encode_lpushx), "list", "2.2.0",
+     "O(1) for each element", "Add elements at the head of a list that exists"},
+    {"rpushx", -3, WRITE | OOM | FAST | LIST, ONE_KEY(KEYS_RW_INSERT), DATA(encode_rpushx), "list", "2.2.0",
+     "O(1) for each element", "Add elements at the tail of a list that exists"},
+    {"linsert", 5, WRITE | OOM | LIST, ONE_KEY(KEYS_RW_INSERT), DATA(encode_linsert), "list", "2.2.0",
+     "O(N) in the elements before the pivot", "Insert an element before or after another"},
+    {"lpop", -2, WRITE | FAST | LIST, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_lpop), "list", "1.0.0",
+     "O(N) in the elements popped", "Take elements from the head of a list"},
+    {"rpop", -2, WRITE | FAST | LIST, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_rpop), "list", "1.0.0",
+     "O(N) in the elements popped", "Take elements from the tail of a list"},
+    {"lmpop", -4, WRITE | LIST, COUNTED_KEYS(KEYS_RW_ACCESS_DELETE), DATA(encode_lmpop), "list", "7.0.0",
+     "O(N) in the keys and the elements popped", "Take elements from the first list that has some", 1},
+    {"llen", 2, READ | FAST | LIST | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_llen), "list", "1.0.0", "O(1)",
+     "Length of a list"},
+    {"lindex", 3, READ | LIST | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_lindex), "list", "1.0.0",
+     "O(N) in the elements to the nearer end", "The element at an index"},
+    {"lrange", 4, READ | LIST | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_lrange), "list", "1.0.0",
+     "O(N) in the elements returned and those before them", "The elements of a range of indexes"},
+    {"lpos", -3, READ | LIST, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_lpos), "list", "6.0.6", "O(N) in the elements",
+     "The indexes of equal elements"},
+    {"lset", 4, WRITE | OOM | LIST, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_lset), "list", "1.0.0",
+     "O(N) in the elements to the nearer end", "Set the element at an index"},
+    {"lrem", 4, WRITE | LIST, ONE_KEY(KEYS_RW_DELETE), DATA(encode_lrem), "list", "1.0.0", "O(N) in the elements",
+     "Remove elements that are equal to one"},
+    {"ltrim", 4, WRITE | LIST, ONE_KEY(KEYS_RW_DELETE), DATA(encode_ltrim), "list", "1.0.0",
+     "O(N) in the elements removed", "Keep the elements of a range of indexes only"},
+    {"lmove", 5, WRITE | OOM | LIST, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_lmove), "list", "6.2.0", "O(1)",
+     "Move an element from an end of a list to an end of another"},
+    {"rpoplpush", 3, WRITE | OOM | LIST, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_rpoplpush), "list", "1.2.0",
+     "O(1)", "Move an element from the tail of a list to the head of another"},
+    {"blpop", -3, WRITE | BLOCK | LIST, 1, -2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_blpop), "list", "2.0.0",
+     "O(N) in the keys", "Take an element from the head of the first list that has one, or wait for it"},
+    {"brpop", -3, WRITE | BLOCK | LIST, 1, -2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_brpop), "list", "2.0.0",
+     "O(N) in the keys", "Take an element from the tail of the first list that has one, or wait for it"},
+    {"blmove", 6, WRITE | OOM | BLOCK | LIST, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_blmove), "list", "6.2.0",
+     "O(1)", "Move an element from an end of a list to an end of another, or wait for one"},
+    {"brpoplpush", 4, WRITE | OOM | BLOCK | LIST, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_brpoplpush), "list",
+     "2.2.0", "O(1)", "Move an element from the tail of a list to the head of another, or wait for one"},
+    {"blmpop", -5, WRITE | BLOCK | LIST, COUNTED_KEYS(KEYS_RW_ACCESS_DELETE), DATA(encode_blmpop), "list", "7.0.0",
+     "O(N) in the keys and the elements popped", "Take elements from the first list that has some, or wait for them",
+     2},
+    {NULL},
+};

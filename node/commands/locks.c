@@ -1,7 +1,6 @@
 /* locks.c - LOCK and GUARD: arguments in, the log's language out.
  * Inside ONCE a session may be written as "-": it is ONCE's own, which its client need not know. */
-#include "node/dispatch/table.h"
-#include "node/dispatch/reply.h"
+#include "node/commands/commands_internal.h"
 #include "store/ops/lock.h"
 #include <string.h>
 
@@ -11,7 +10,7 @@ static int put_session(struct encoding *e, size_t i)
     int64_t n = e->session;
     if (!(n > 0 && arg_is(&e->argv[i], "-")) && (!arg_int(&e->argv[i], &n) || n <= 0))
         return encode_refuse(e, REPLY_SESSION_ID);
-    e->nums[e->n_nums++] = n;
+    encode_num(e, n);
     return 0;
 }
 
@@ -21,14 +20,8 @@ static int put_name(struct encoding *e, size_t i)
     const struct bytes *arg = &e->argv[i];
     if (arg->len == 0 || arg->len > LOCK_NAME_BYTES_MAX)
         return encode_refuse(e, REPLY_LOCK_NAME, LOCK_NAME_BYTES_MAX);
-    e->few[e->n_args++] = *arg;
-    e->args = e->few;
+    encode_arg(e, *arg);
     return 0;
-}
-
-static void put_few(struct encoding *e, struct bytes arg)
-{
-    e->few[e->n_args++] = arg;
 }
 
 /* ---- LOCK ACQUIRE name session [TTL ms] [WAIT ms] [MAXHOLD ms] [REENTRANT] [SHARED] [PERMITS n OF m] ---- */
@@ -83,7 +76,7 @@ static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
     return encode_refuse(e, REPLY_SYNTAX);
 }
 
-int encode_lock_acquire(struct encoding *e)
+static int encode_lock_acquire(struct encoding *e)
 {
     struct acquire a = {0};
     if (put_name(e, 2) != 0 || put_session(e, 3) != 0)
@@ -95,7 +88,7 @@ int encode_lock_acquire(struct encoding *e)
         return encode_refuse(e, REPLY_SYNTAX);
     const int64_t nums[] = {a.ttl_ms, a.wait_ms, a.longest_ms, a.permits, a.of};
     for (size_t i = 0; i < sizeof nums / sizeof *nums; i++)
-        e->nums[e->n_nums++] = nums[i];
+        encode_num(e, nums[i]);
     e->op = OP_LOCK_ACQUIRE;
     e->blocks = a.wait_ms > 0;
     return 0;
@@ -104,7 +97,7 @@ int encode_lock_acquire(struct encoding *e)
 /* ---- The others ---- */
 
 /* LOCK RELEASE name session [TOKEN t] */
-int encode_lock_release(struct encoding *e)
+static int encode_lock_release(struct encoding *e)
 {
     int64_t token = 0;
     if (e->argc != 4 && (e->argc != 6 || !arg_is(&e->argv[4], "token")))
@@ -113,13 +106,12 @@ int encode_lock_release(struct encoding *e)
         return encode_refuse(e, REPLY_TOKEN);
     if (put_name(e, 2) != 0 || put_session(e, 3) != 0)
         return -1;
-    e->nums[e->n_nums++] = token;
-    e->op = OP_LOCK_RELEASE;
-    return 0;
+    encode_num(e, token);
+    return encode_op(e, OP_LOCK_RELEASE);
 }
 
 /* LOCK BREAK name [REASON text] */
-int encode_lock_break(struct encoding *e)
+static int encode_lock_break(struct encoding *e)
 {
     bool has_reason = e->argc == 5 && arg_is(&e->argv[3], "reason");
     if (e->argc != 3 && !has_reason)
@@ -128,32 +120,29 @@ int encode_lock_break(struct encoding *e)
         return encode_refuse(e, REPLY_REASON, LOCK_REASON_BYTES_MAX);
     if (put_name(e, 2) != 0)
         return -1;
-    put_few(e, has_reason ? e->argv[4] : bytes_of_text(""));
-    put_few(e, bytes_of_text(e->who));
-    e->op = OP_LOCK_BREAK;
-    return 0;
+    encode_arg(e, has_reason ? e->argv[4] : bytes_of_text(""));
+    encode_arg(e, bytes_of_text(e->who));
+    return encode_op(e, OP_LOCK_BREAK);
 }
 
-int encode_lock_info(struct encoding *e)
+static int encode_lock_info(struct encoding *e)
 {
     e->op = OP_LOCK_INFO;
     return put_name(e, 2);
 }
 
 /* LOCK LIST [MATCH glob] */
-int encode_lock_list(struct encoding *e)
+static int encode_lock_list(struct encoding *e)
 {
     bool has_glob = e->argc == 4 && arg_is(&e->argv[2], "match");
     if (e->argc != 2 && !has_glob)
         return encode_refuse(e, REPLY_SYNTAX);
-    put_few(e, has_glob ? e->argv[3] : bytes_of_text("*"));
-    e->op = OP_LOCK_LIST;
-    e->args = e->few;
-    return 0;
+    encode_arg(e, has_glob ? e->argv[3] : bytes_of_text("*"));
+    return encode_op(e, OP_LOCK_LIST);
 }
 
 /* GUARD name token command... The loop thread is alone here, so one buffer serves all. */
-int encode_guard(struct encoding *e)
+static int encode_guard(struct encoding *e)
 {
     static struct command_buf buf;
     enum command_op op;
@@ -162,15 +151,14 @@ int encode_guard(struct encoding *e)
         return encode_refuse(e, REPLY_TOKEN);
     if (encode_nested(e, 3, &buf, &op) != 0)
         return -1;
-    put_few(e, bytes_at(buf.base, buf.len));
+    encode_arg(e, bytes_at(buf.base, buf.len));
     if (put_name(e, 1) != 0)
         return -1;
-    e->nums[e->n_nums++] = token;
-    e->op = OP_GUARD;
-    return 0;
+    encode_num(e, token);
+    return encode_op(e, OP_GUARD);
 }
 
-void run_lock_help(struct call *call)
+static void run_lock_help(struct call *call)
 {
     static const char *const lines[] = {
         "ACQUIRE <name> <session> [TTL <ms>] [WAIT <ms>] [MAXHOLD <ms>] [REENTRANT] [SHARED] [PERMITS <n> OF <m>]",
@@ -186,3 +174,22 @@ void run_lock_help(struct call *call)
         NULL};
     reply_help(call->out, "LOCK", lines);
 }
+
+const struct command_row locks_commands[] = {
+    {"lock", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "session", "7.2.0", "depends on the subcommand",
+     "Locks and semaphores, owned by sessions, granted in arrival order"},
+    {"lock|acquire", -4, WRITE | OOM | ROW_NOSCRIPT | ROW_BLOCKING, NO_KEYS, DATA(encode_lock_acquire), "session",
+     "7.2.0", "O(N) in the waiters", "Hold a lock or permits of a semaphore, now or when it is this request's turn"},
+    {"lock|release", -4, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0",
+     "O(N) in the waiters", "Let go of a lock; the next waiter gets it"},
+    {"lock|break", -3, WRITE | ROW_NOSCRIPT | ROW_ADMIN | ROW_DANGEROUS, NO_KEYS, DATA(encode_lock_break), "session",
+     "7.2.0", "O(N) in the waiters", "Put out whoever holds a lock"},
+    {"lock|info", 3, READ, NO_KEYS, DATA(encode_lock_info), "session", "7.2.0", "O(N) in holders and waiters",
+     "Who holds a lock, and who waits for it"},
+    {"lock|list", -2, READ | ROW_DANGEROUS, NO_KEYS, DATA(encode_lock_list), "session", "7.2.0", "O(N) in the locks",
+     "Locks that are held"},
+    {"lock|help", 2, ANYTIME, NO_KEYS, LOCAL(run_lock_help), "session", "7.2.0", "O(1)", "The subcommands"},
+    {"guard", -4, WRITE | OOM | ROW_NOSCRIPT | ROW_FRAMED, NO_KEYS, DATA(encode_guard), "session", "7.2.0",
+     "that of the command", "Do a command only if the token is that of a present holder of the lock"},
+    {NULL},
+};

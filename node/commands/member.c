@@ -1,10 +1,9 @@
 /* member.c - MEMBER: who the members are, and changing that. The changes go to whoever leads (member_changes.h); the
  * connection waits for the answer. */
 #include "node/cluster/member_changes.h"
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/member/join.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include "node/cluster/tokens.h"
 #include <stdio.h>
 #include <string.h>
@@ -142,36 +141,36 @@ static void ask_about_id(struct call *call, enum change_request_kind kind)
         ask(call, &q, put_change);
 }
 
-void run_member_promote(struct call *call)
+static void run_member_promote(struct call *call)
 {
     ask_about_id(call, REQUEST_PROMOTE);
 }
 
-void run_member_demote(struct call *call)
+static void run_member_demote(struct call *call)
 {
     ask_about_id(call, REQUEST_DEMOTE);
 }
 
-void run_member_remove(struct call *call)
+static void run_member_remove(struct call *call)
 {
     ask_about_id(call, REQUEST_REMOVE);
 }
 
-void run_member_add(struct call *call)
+static void run_member_add(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_ADD};
     if (read_address(call, &call->args[2], q.address) && read_options(call, 3, &q))
         ask(call, &q, put_change);
 }
 
-void run_member_replace(struct call *call)
+static void run_member_replace(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_REPLACE};
     if (read_id(call, &call->args[2], &q.other) && read_id(call, &call->args[3], &q.id) && read_options(call, 4, &q))
         ask(call, &q, put_change);
 }
 
-void run_member_update_address(struct call *call)
+static void run_member_update_address(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_ADDRESS};
     if (read_id(call, &call->args[2], &q.id) && read_address(call, &call->args[3], q.address) &&
@@ -179,7 +178,7 @@ void run_member_update_address(struct call *call)
         ask(call, &q, put_change);
 }
 
-void run_member_transfer(struct call *call)
+static void run_member_transfer(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_TRANSFER};
     int64_t n;
@@ -202,7 +201,7 @@ static bool token_is_good(const struct call *call, const struct bytes *token)
            tokens_accept(node_tokens(call->node), (const char *)token->base, token->len, node_now_ms(call->node));
 }
 
-void run_member_join(struct call *call)
+static void run_member_join(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_JOIN};
     if (!token_is_good(call, &call->args[2]))
@@ -211,7 +210,7 @@ void run_member_join(struct call *call)
         ask(call, &q, put_join);
 }
 
-void run_member_token(struct call *call)
+static void run_member_token(struct call *call)
 {
     uint8_t chance[TOKEN_CHARS / 2];
     char token[TOKEN_CHARS + 1];
@@ -268,7 +267,7 @@ static void put_member(struct call *call, const struct node_status *s, const str
     put_number(call, "snapshot_percent", snapshot_percent(s, m->id));
 }
 
-void run_member_list(struct call *call)
+static void run_member_list(struct call *call)
 {
     struct node_status s;
     node_status(call->node, &s);
@@ -281,7 +280,7 @@ void run_member_list(struct call *call)
         put_member(call, &s, &s.members[i]);
 }
 
-void run_member_help(struct call *call)
+static void run_member_help(struct call *call)
 {
     static const char *const lines[] = {
         "ADD <host:port> [ID <id>] [FORCE] [DRYRUN]",
@@ -308,3 +307,30 @@ void run_member_help(struct call *call)
     };
     reply_help(call->out, "MEMBER", lines);
 }
+
+const struct command_row member_commands[] = {
+    {"member", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "cluster", "7.2.0", "depends on the subcommand",
+     "Who the members of the cluster are"},
+    {"member|add", -3, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_add), "cluster", "7.2.0", "O(1)",
+     "Take a node in as a learner"},
+    {"member|demote", -3, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_demote), "cluster", "7.2.0",
+     "O(1)", "Make a voter a learner"},
+    {"member|help", 2, ANYTIME, NO_KEYS, LOCAL(run_member_help), "cluster", "7.2.0", "O(1)", "The subcommands"},
+    {"member|join", -4, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_join), "cluster", "7.2.0", "O(1)",
+     "Be taken in, as a node that starts"},
+    {"member|list", 2, ANYTIME, NO_KEYS, LOCAL(run_member_list), "cluster", "7.2.0", "O(1)",
+     "The members as this node knows them"},
+    {"member|promote", -3, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_promote), "cluster", "7.2.0",
+     "O(1)", "Make a learner a voter"},
+    {"member|remove", -3, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_remove), "cluster", "7.2.0",
+     "O(1)", "Take a node out for good"},
+    {"member|replace", -4, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_replace), "cluster", "7.2.0",
+     "O(1)", "Put a learner in the place of a voter"},
+    {"member|token", -2, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_token), "cluster", "7.2.0", "O(1)",
+     "Make a token with which nodes may join"},
+    {"member|transfer", -2, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_transfer), "cluster", "7.2.0",
+     "O(1)", "Hand leadership over"},
+    {"member|update-address", -4, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_member_update_address),
+     "cluster", "7.2.0", "O(1)", "Tell the cluster the new peer address of a node"},
+    {NULL},
+};

@@ -1,10 +1,9 @@
-/* pubsub.c - SUBSCRIBE and its kin, PUBSUB, PUBLISH, WAITFOR.
+/* pubsub.c - SUBSCRIBE and its kin, PUBSUB, PUBLISH.
  * What SUBSCRIBE answers are messages themselves, one for each name. A message goes through the log, so that the
  * subscribers of all nodes hear it, in one order. Source: https://redis.io/docs/latest/develop/pubsub/ */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/listeners/listeners.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include "store/language/glob.h"
 #include <stdlib.h>
 #include <string.h>
@@ -39,12 +38,12 @@ static void subscribe(struct call *call, bool pattern)
     }
 }
 
-void run_subscribe(struct call *call)
+static void run_subscribe(struct call *call)
 {
     subscribe(call, false);
 }
 
-void run_psubscribe(struct call *call)
+static void run_psubscribe(struct call *call)
 {
     subscribe(call, true);
 }
@@ -86,12 +85,12 @@ static void unsubscribe(struct call *call, bool pattern)
     } while (pubsub_any(conn_subscriptions(call->conn), pattern, &name));
 }
 
-void run_unsubscribe(struct call *call)
+static void run_unsubscribe(struct call *call)
 {
     unsubscribe(call, false);
 }
 
-void run_punsubscribe(struct call *call)
+static void run_punsubscribe(struct call *call)
 {
     unsubscribe(call, true);
 }
@@ -138,7 +137,7 @@ static void list(const struct call *call, struct listing *l)
     audience_each(&node_listeners(call->node)->audience, l->patterns, list_others, l);
 }
 
-void run_pubsub_channels(struct call *call)
+static void run_pubsub_channels(struct call *call)
 {
     struct listing count = {.glob = call->n > 2 ? &call->args[2] : NULL}, all = count;
     if (call->n > 3) {
@@ -151,7 +150,7 @@ void run_pubsub_channels(struct call *call)
     list(call, &all);
 }
 
-void run_pubsub_numsub(struct call *call)
+static void run_pubsub_numsub(struct call *call)
 {
     resp_map(call->out, 2, call->n - 2);
     for (size_t i = 2; i < call->n; i++) {
@@ -162,14 +161,14 @@ void run_pubsub_numsub(struct call *call)
     }
 }
 
-void run_pubsub_numpat(struct call *call)
+static void run_pubsub_numpat(struct call *call)
 {
     struct listing count = {.patterns = true};
     list(call, &count);
     resp_int(call->out, (int64_t)count.n);
 }
 
-void run_pubsub_help(struct call *call)
+static void run_pubsub_help(struct call *call)
 {
     static const char *const lines[] = {
         "PUBSUB <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
@@ -189,77 +188,30 @@ void run_pubsub_help(struct call *call)
 
 /* ---- PUBLISH channel message ---- */
 
-int encode_publish(struct encoding *e)
+static int encode_publish(struct encoding *e)
 {
-    e->op = OP_PUBLISH;
-    e->args = e->argv + 1;
-    e->n_args = 2;
-    return 0;
+    return encode_args(e, OP_PUBLISH, 1, 2);
 }
 
-/* ---- WAITFOR key [VERSION n | EQ value | ABSENT | EXISTS] TIMEOUT ms ---- */
-
-#define WAITFOR_MS_MAX ((int64_t)1 << 40)
-
-struct waitfor {
-    int64_t mode, version, timeout_ms; /* mode -1: not given yet. */
-    const struct bytes *value;
+const struct command_row pubsub_commands[] = {
+    {"publish", 3, FAST | SUB, NO_KEYS, DATA(encode_publish), "pubsub", "2.0.0", "O(N) in the subscribers",
+     "Send a message to the subscribers of a channel, at all nodes"},
+    {"subscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_subscribe), "pubsub", "2.0.0", "O(N) in the channels",
+     "Hear what is published to channels"},
+    {"unsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_unsubscribe), "pubsub", "2.0.0", "O(N) in the channels",
+     "Hear of channels, or of any, no more"},
+    {"psubscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_psubscribe), "pubsub", "2.0.0", "O(N) in the patterns",
+     "Hear what is published to channels that match patterns"},
+    {"punsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_punsubscribe), "pubsub", "2.0.0", "O(N) in the patterns",
+     "Hear of patterns, or of any, no more"},
+    {"pubsub", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "pubsub", "2.8.0", "depends on the subcommand",
+     "Who is subscribed to what at this node"},
+    {"pubsub|channels", -2, SUB, NO_KEYS, LOCAL(run_pubsub_channels), "pubsub", "2.8.0", "O(N) in the channels",
+     "The channels that clients of this node are subscribed to"},
+    {"pubsub|help", 2, ANYTIME, NO_KEYS, LOCAL(run_pubsub_help), "pubsub", "6.2.0", "O(1)", "The subcommands"},
+    {"pubsub|numpat", 2, SUB, NO_KEYS, LOCAL(run_pubsub_numpat), "pubsub", "2.8.0", "O(1)",
+     "How many patterns clients of this node are subscribed to"},
+    {"pubsub|numsub", -2, SUB, NO_KEYS, LOCAL(run_pubsub_numsub), "pubsub", "2.8.0", "O(N) in the channels asked for",
+     "How many clients of this node are subscribed to each channel"},
+    {NULL},
 };
-
-static int set_mode(struct encoding *e, struct waitfor *w, enum await_mode mode)
-{
-    if (w->mode >= 0)
-        return encode_refuse(e, "ERR syntax error: WAITFOR waits for one of VERSION, EQ, ABSENT and EXISTS");
-    w->mode = mode;
-    return 0;
-}
-
-static int take_number(struct encoding *e, size_t i, int64_t max, const char *what, int64_t *ret)
-{
-    if (i >= e->argc || !arg_int(&e->argv[i], ret) || *ret < 0 || *ret > max)
-        return encode_refuse(e, "ERR %s must be an integer from 0 to %lld", what, (long long)max);
-    return 0;
-}
-
-/* One option at *i, which is moved to its last argument. */
-static int take_option(struct encoding *e, struct waitfor *w, size_t *i)
-{
-    const struct bytes *arg = &e->argv[*i];
-    if (arg_is(arg, "ABSENT"))
-        return set_mode(e, w, AWAIT_ABSENT);
-    if (arg_is(arg, "EXISTS"))
-        return set_mode(e, w, AWAIT_EXISTS);
-    if (++*i >= e->argc)
-        return encode_refuse(e, "ERR syntax error");
-    if (arg_is(arg, "TIMEOUT"))
-        return take_number(e, *i, WAITFOR_MS_MAX, "TIMEOUT (ms)", &w->timeout_ms);
-    if (arg_is(arg, "EQ")) {
-        w->value = &e->argv[*i];
-        return set_mode(e, w, AWAIT_EQ);
-    }
-    if (arg_is(arg, "VERSION"))
-        return set_mode(e, w, AWAIT_VERSION) != 0 ? -1 : take_number(e, *i, INT64_MAX, "VERSION", &w->version);
-    return encode_refuse(e, "ERR syntax error");
-}
-
-int encode_waitfor(struct encoding *e)
-{
-    struct waitfor w = {.mode = -1, .timeout_ms = -1};
-    for (size_t i = 2; i < e->argc; i++)
-        if (take_option(e, &w, &i) != 0)
-            return -1;
-    if (w.timeout_ms < 0)
-        return encode_refuse(e, "ERR syntax error: WAITFOR needs a TIMEOUT in ms");
-    e->op = OP_AWAIT;
-    e->nums[0] = w.mode < 0 ? AWAIT_EXISTS : w.mode;
-    e->nums[1] = w.version;
-    e->nums[2] = w.timeout_ms;
-    e->n_nums = 3;
-    e->few[0] = e->argv[1];
-    if (w.value != NULL)
-        e->few[1] = *w.value;
-    e->args = e->few;
-    e->n_args = w.value != NULL ? 2 : 1;
-    e->blocks = w.timeout_ms > 0;
-    return 0;
-}

@@ -1,11 +1,11 @@
-/* scripts.c - EVAL and its kin, SCRIPT, and the other direction: the commands that scripts call.
+/* scripts.c - EVAL and its kin, SCRIPT, FUNCTION, and the other direction: the commands that scripts call.
  * A script runs inside the state, on every node, and so does the encoding of what it calls: it must depend on nothing
  * but the request. So the limits are the entry's and the defaults, the wall clock is the one that the node which took
  * the EVAL in has read, and chance is the script's. Whoever changes an encoder changes what scripts of old log entries
  * do. */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
+#include "node/commands/commands.h"
 #include "node/settings/config.h"
-#include "node/dispatch/reply.h"
 #include "node/commands/scripts.h"
 #include <stdio.h>
 #include <string.h>
@@ -14,12 +14,6 @@
 #define SCRIPT_KEY_BYTES_MAX (64u << 10) /* A command's in a script, whatever this node is set to. */
 
 /* ---- EVAL ---- */
-
-static int refuse(struct encoding *e, const char *words)
-{
-    snprintf(e->error, sizeof e->error, "%s", words);
-    return -1;
-}
 
 static int64_t fresh_seed(int64_t wall_ms)
 {
@@ -33,11 +27,11 @@ static int encode_script(struct encoding *e, enum command_op op, uint16_t flags)
 {
     int64_t n_keys;
     if (!arg_int(&e->argv[2], &n_keys))
-        return refuse(e, REPLY_NOT_INTEGER);
+        return encode_refuse(e, REPLY_NOT_INTEGER);
     if (n_keys > (int64_t)e->argc - 3)
-        return refuse(e, REPLY_KEYS_MORE_THAN_ARGS);
+        return encode_refuse(e, REPLY_KEYS_MORE_THAN_ARGS);
     if (n_keys < 0)
-        return refuse(e, REPLY_KEYS_NEGATIVE);
+        return encode_refuse(e, REPLY_KEYS_NEGATIVE);
     e->op = op;
     e->flags = flags | CMD_NX;
     e->nums[0] = encoding_wall_ms(e);
@@ -48,58 +42,51 @@ static int encode_script(struct encoding *e, enum command_op op, uint16_t flags)
     return 0;
 }
 
-int encode_eval(struct encoding *e)
+static int encode_eval(struct encoding *e)
 {
     return encode_script(e, OP_EVAL, 0);
 }
 
-int encode_evalsha(struct encoding *e)
+static int encode_evalsha(struct encoding *e)
 {
     return encode_script(e, OP_EVAL, CMD_BY_SHA);
 }
 
-int encode_eval_ro(struct encoding *e)
+static int encode_eval_ro(struct encoding *e)
 {
     return encode_script(e, OP_EVAL_RO, 0);
 }
 
-int encode_evalsha_ro(struct encoding *e)
+static int encode_evalsha_ro(struct encoding *e)
 {
     return encode_script(e, OP_EVAL_RO, CMD_BY_SHA);
 }
 
 /* ---- SCRIPT ---- */
 
-int encode_script_load(struct encoding *e)
+static int encode_script_load(struct encoding *e)
 {
-    e->op = OP_SCRIPT_LOAD;
-    e->args = e->argv + 2;
-    e->n_args = 1;
-    return 0;
+    return encode_args(e, OP_SCRIPT_LOAD, 2, 1);
 }
 
-int encode_script_exists(struct encoding *e)
+static int encode_script_exists(struct encoding *e)
 {
-    e->op = OP_SCRIPT_EXISTS;
-    e->args = e->argv + 2;
-    e->n_args = (uint32_t)e->argc - 2;
-    return 0;
+    return encode_args(e, OP_SCRIPT_EXISTS, 2, e->argc - 2);
 }
 
-int encode_script_flush(struct encoding *e)
+static int encode_script_flush(struct encoding *e)
 {
     if (e->argc > 3 || (e->argc == 3 && !arg_is(&e->argv[2], "async") && !arg_is(&e->argv[2], "sync")))
-        return refuse(e, REPLY_SCRIPT_FLUSH);
-    e->op = OP_SCRIPT_FLUSH;
-    return 0;
+        return encode_refuse(e, REPLY_SCRIPT_FLUSH);
+    return encode_op(e, OP_SCRIPT_FLUSH);
 }
 
-void run_script_kill(struct call *call)
+static void run_script_kill(struct call *call)
 {
     resp_error(call->out, REPLY_NOTBUSY); /* They end by themselves: their instructions are counted. */
 }
 
-void run_script_help(struct call *call)
+static void run_script_help(struct call *call)
 {
     static const char *const lines[] = {
         "EXISTS <sha1> [<sha1> ...]",
@@ -113,6 +100,56 @@ void run_script_help(struct call *call)
         NULL,
     };
     reply_help(call->out, "SCRIPT", lines);
+}
+
+/* ---- FUNCTION: there are none, and test suites begin by flushing them ---- */
+
+static void run_function_flush(struct call *call)
+{
+    if (call->n > 3)
+        resp_errorf(call->out, REPLY_ARITY, call->row->name);
+    else if (call->n == 3 && !arg_is(&call->args[2], "sync") && !arg_is(&call->args[2], "async"))
+        resp_error(call->out, REPLY_FUNCTION_FLUSH);
+    else
+        resp_ok(call->out);
+}
+
+static void run_function_list(struct call *call)
+{
+    resp_array(call->out, 0);
+}
+
+static void put_zero(struct call *call, const char *name)
+{
+    resp_text(call->out, name);
+    resp_int(call->out, 0);
+}
+
+static void run_function_stats(struct call *call)
+{
+    resp_map(call->out, call->proto, 2);
+    resp_text(call->out, "running_script");
+    resp_nil(call->out, call->proto);
+    resp_text(call->out, "engines");
+    resp_map(call->out, call->proto, 1);
+    resp_text(call->out, "LUA");
+    resp_map(call->out, call->proto, 2);
+    put_zero(call, "libraries_count");
+    put_zero(call, "functions_count");
+}
+
+static void run_function_help(struct call *call)
+{
+    static const char *const lines[] = {
+        "FLUSH [ASYNC|SYNC]",
+        "    Return OK: there are no functions.",
+        "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
+        "    Return an empty list.",
+        "STATS",
+        "    Return that no function runs.",
+        NULL,
+    };
+    reply_help(call->out, "FUNCTION", lines);
 }
 
 /* ---- What scripts call ---- */
@@ -165,3 +202,37 @@ static void words_for_script(const struct outcome *refusal, char text[SCRIPT_ERR
 }
 
 const struct script_host scripts_host = {.encode = encode_for_script, .words = words_for_script};
+
+const struct command_row scripts_commands[] = {
+    {"eval", -3, SCRIPT, COUNTED_KEYS(KEYS_RW_ACCESS_UPDATE), DATA(encode_eval), "scripting", "2.6.0",
+     "depends on the script", "Run a Lua script", 2},
+    {"evalsha", -3, SCRIPT, COUNTED_KEYS(KEYS_RW_ACCESS_UPDATE), DATA(encode_evalsha), "scripting", "2.6.0",
+     "depends on the script", "Run a kept Lua script, named by its SHA-1", 2},
+    {"eval_ro", -3, SCRIPT | READ, COUNTED_KEYS(KEYS_RO_ACCESS), DATA(encode_eval_ro), "scripting", "7.0.0",
+     "depends on the script", "Run a Lua script that only reads, without a write to the log", 2},
+    {"evalsha_ro", -3, SCRIPT | READ, COUNTED_KEYS(KEYS_RO_ACCESS), DATA(encode_evalsha_ro), "scripting", "7.0.0",
+     "depends on the script", "Run a kept Lua script that only reads", 2},
+    {"script", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "scripting", "2.6.0", "depends on the subcommand",
+     "Kept Lua scripts"},
+    {"script|exists", -3, ROW_NOSCRIPT | ROW_SCRIPTING | READ, NO_KEYS, DATA(encode_script_exists), "scripting",
+     "2.6.0", "O(N) in the scripts asked for", "Which scripts are kept"},
+    {"script|flush", -2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, DATA(encode_script_flush), "scripting", "2.6.0", "O(1)",
+     "Forget all kept scripts, on all nodes"},
+    {"script|help", 2, ANYTIME | ROW_SCRIPTING, NO_KEYS, LOCAL(run_script_help), "scripting", "5.0.0", "O(1)",
+     "The subcommands"},
+    {"script|kill", 2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_script_kill), "scripting", "2.6.0", "O(1)",
+     "Nothing to do: scripts end by themselves"},
+    {"script|load", 3, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, DATA(encode_script_load), "scripting", "2.6.0",
+     "O(N) in the script's length", "Keep a script on all nodes; answers its SHA-1"},
+    {"function", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "scripting", "7.0.0", "depends on the subcommand",
+     "Libraries of functions (there are none)"},
+    {"function|flush", -2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_flush), "scripting", "7.0.0",
+     "O(1)", "Nothing to do: there are no functions"},
+    {"function|help", 2, ANYTIME | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_help), "scripting", "7.0.0", "O(1)",
+     "The subcommands"},
+    {"function|list", -2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_list), "scripting", "7.0.0", "O(1)",
+     "Libraries of functions (there are none)"},
+    {"function|stats", 2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_stats), "scripting", "7.0.0",
+     "O(1)", "Which function runs (none does)"},
+    {NULL},
+};

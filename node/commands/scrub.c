@@ -1,7 +1,6 @@
 /* scrub.c - SCRUB: have this node look at all of its state file now, and hear what it found. */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include "node/member/scrubber.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -40,7 +39,7 @@ static void put_report(struct call *call)
     resp_text(call->out, r.error);
 }
 
-void run_scrub_start(struct call *call)
+static void run_scrub_start(struct call *call)
 {
     if (node_scrub(call->node))
         put_report(call);
@@ -48,7 +47,18 @@ void run_scrub_start(struct call *call)
         resp_error(call->out, REPLY_NO_MEMORY);
 }
 
-void run_scrub_status(struct call *call)
+static void run_scrub_status(struct call *call)
 {
     put_report(call);
 }
+
+const struct command_row scrub_commands[] = {
+    {"scrub", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "7.2.0", "depends on the subcommand",
+     "Whether this node's state file is whole"},
+    {"scrub|start", 2, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_scrub_start), "server", "7.2.0",
+     "O(N) in all rows, beside everything else",
+     "Look at all of this node's state file now; SCRUB STATUS says what was found"},
+    {"scrub|status", 2, ANYTIME, NO_KEYS, LOCAL(run_scrub_status), "server", "7.2.0", "O(1)",
+     "The look under way, or what the last one found"},
+    {NULL},
+};

@@ -1,8 +1,7 @@
 /* sentinel.c - SENTINEL, so that clients which ask one for the master are led to the leader. Every node is a
  * Sentinel that watches one master, by the name in the setting sentinel_name, and the others are its fellows. */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/member/facade.h"
-#include "node/dispatch/reply.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -112,7 +111,7 @@ static void put_sentinel(struct call *call, const struct facade_view *v, const s
     put(call, "voted-leader-epoch", "%" PRIu64, v->status.term);
 }
 
-void run_sentinel_get_master_addr(struct call *call)
+static void run_sentinel_get_master_addr(struct call *call)
 {
     struct facade_view v;
     facade_look(call->node, &v);
@@ -127,14 +126,14 @@ void run_sentinel_get_master_addr(struct call *call)
     resp_text(call->out, port);
 }
 
-void run_sentinel_master(struct call *call)
+static void run_sentinel_master(struct call *call)
 {
     struct facade_view v;
     if (look(call, &v))
         put_master(call, &v);
 }
 
-void run_sentinel_masters(struct call *call)
+static void run_sentinel_masters(struct call *call)
 {
     struct facade_view v;
     facade_look(call->node, &v);
@@ -143,7 +142,7 @@ void run_sentinel_masters(struct call *call)
         put_master(call, &v);
 }
 
-void run_sentinel_replicas(struct call *call)
+static void run_sentinel_replicas(struct call *call)
 {
     struct facade_view v;
     if (!look(call, &v))
@@ -153,7 +152,7 @@ void run_sentinel_replicas(struct call *call)
         put_replica(call, &v, &v.places[i]);
 }
 
-void run_sentinel_sentinels(struct call *call)
+static void run_sentinel_sentinels(struct call *call)
 {
     struct facade_view v;
     size_t others = 0;
@@ -167,7 +166,7 @@ void run_sentinel_sentinels(struct call *call)
             put_sentinel(call, &v, &v.places[i]);
 }
 
-void run_sentinel_ckquorum(struct call *call)
+static void run_sentinel_ckquorum(struct call *call)
 {
     struct facade_view v;
     char text[128];
@@ -186,7 +185,7 @@ void run_sentinel_ckquorum(struct call *call)
     resp_simple(call->out, text);
 }
 
-void run_sentinel_help(struct call *call)
+static void run_sentinel_help(struct call *call)
 {
     static const char *const lines[] = {
         "CKQUORUM <name>",
@@ -207,3 +206,25 @@ void run_sentinel_help(struct call *call)
     };
     reply_help(call->out, "SENTINEL", lines);
 }
+
+const struct command_row sentinel_commands[] = {
+    {"sentinel", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "sentinel", "2.8.4", "depends on the subcommand",
+     "Redis Sentinel's view of this cluster"},
+    {"sentinel|ckquorum", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_ckquorum), "sentinel", "2.8.4", "O(N) in the nodes",
+     "Does this node reach a majority of the voters?"},
+    {"sentinel|get-master-addr-by-name", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_get_master_addr), "sentinel", "2.8.4",
+     "O(N) in the nodes", "The client address of the leader"},
+    {"sentinel|help", 2, ANYTIME, NO_KEYS, LOCAL(run_sentinel_help), "sentinel", "6.2.0", "O(1)", "The subcommands"},
+    {"sentinel|master", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_master), "sentinel", "2.8.4", "O(N) in the nodes",
+     "What this node knows of the leader"},
+    {"sentinel|masters", 2, ANYTIME, NO_KEYS, LOCAL(run_sentinel_masters), "sentinel", "2.8.4", "O(N) in the nodes",
+     "The leader, as a list of one"},
+    {"sentinel|myid", 2, ANYTIME, NO_KEYS, LOCAL(run_cluster_myid), "sentinel", "6.2.0", "O(1)", "This node's name"},
+    {"sentinel|replicas", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_replicas), "sentinel", "5.0.0", "O(N) in the nodes",
+     "The nodes that do not lead"},
+    {"sentinel|sentinels", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_sentinels), "sentinel", "2.8.4", "O(N) in the nodes",
+     "The other nodes"},
+    {"sentinel|slaves", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_replicas), "sentinel", "2.8.4", "O(N) in the nodes",
+     "The nodes that do not lead"},
+    {NULL},
+};

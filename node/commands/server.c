@@ -1,126 +1,21 @@
-/* server.c - what the node is and does: INFO, ROLE, WAIT, SHUTDOWN and the like. All are local. */
-#include "node/dispatch/table.h"
+/* server.c - the process: SAVE and its kin, SHUTDOWN, DEBUG, LOLWUT. All are local. */
+#include "node/commands/commands_internal.h"
 #include "node/conn/conn.h"
 #include "node/monitor/info.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-void run_info(struct call *call)
-{
-    struct resp_buf text = {0};
-    info_write(call->server, call->args + 1, call->n - 1, &text);
-    if (text.failed)
-        resp_error(call->out, REPLY_NO_MEMORY);
-    else
-        resp_verbatim(call->out, call->proto, text.base, text.len);
-    resp_buf_release(&text);
-}
-
-void run_time(struct call *call)
-{
-    char text[32];
-    int64_t us = 0;
-    uv_timeval64_t now;
-    if (uv_gettimeofday(&now) == 0)
-        us = now.tv_sec * 1000000 + now.tv_usec;
-    resp_array(call->out, 2);
-    snprintf(text, sizeof text, "%" PRId64, us / 1000000);
-    resp_text(call->out, text);
-    snprintf(text, sizeof text, "%" PRId64, us % 1000000);
-    resp_text(call->out, text);
-}
-
-static void put_number_text(struct resp_buf *out, uint64_t n)
-{
-    char text[24];
-    snprintf(text, sizeof text, "%" PRIu64, n);
-    resp_text(out, text);
-}
-
-static void put_master_role(struct call *call, const struct node_status *s)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < s->n_members; i++)
-        n += s->members[i].id != s->id && s->members[i].linked;
-    resp_array(call->out, 3);
-    resp_text(call->out, "master");
-    resp_int(call->out, (int64_t)s->applied_index);
-    resp_array(call->out, n);
-    for (size_t i = 0; i < s->n_members; i++) {
-        const struct node_member *m = &s->members[i];
-        char host[256] = "", port[16] = "0";
-        if (m->id == s->id || !m->linked)
-            continue;
-        config_split_address(m->client_address, host, sizeof host, port, sizeof port);
-        resp_array(call->out, 3);
-        resp_text(call->out, host);
-        resp_text(call->out, port);
-        put_number_text(call->out, m->match_index);
-    }
-}
-
-static void put_slave_role(struct call *call, const struct node_status *s)
-{
-    char host[256] = "", port[16] = "0";
-    bool linked = false;
-    for (size_t i = 0; i < s->n_members; i++) {
-        if (s->leader == 0 || s->members[i].id != s->leader)
-            continue;
-        config_split_address(s->members[i].client_address, host, sizeof host, port, sizeof port);
-        linked = s->members[i].linked;
-    }
-    resp_array(call->out, 5);
-    resp_text(call->out, "slave");
-    resp_text(call->out, host);
-    resp_int(call->out, atoi(port));
-    resp_text(call->out, linked ? "connected" : "connect");
-    resp_int(call->out, (int64_t)s->applied_index);
-}
-
-/* The leader is the master, others are its slaves: clients that ask for ROLE want to be where writes need no second
- * step, and go where a slave points. HELLO and INFO say master everywhere, because those who read that ask whether
- * this node takes writes, and every node does. */
-void run_role(struct call *call)
-{
-    struct node_status s;
-    node_status(call->node, &s);
-    if (s.leader == s.id && s.leader != 0)
-        put_master_role(call, &s);
-    else
-        put_slave_role(call, &s);
-}
-
-void run_wait(struct call *call)
-{
-    int64_t n, timeout_ms;
-    if (!arg_int(&call->args[1], &n)) {
-        resp_error(call->out, REPLY_NOT_INTEGER);
-        return;
-    }
-    if (!arg_int(&call->args[2], &timeout_ms)) {
-        resp_error(call->out, REPLY_TIMEOUT_NOT_INTEGER);
-        return;
-    }
-    if (timeout_ms < 0) {
-        resp_error(call->out, REPLY_TIMEOUT_NEGATIVE);
-        return;
-    }
-    unsigned wanted = n <= 0 || call->in_exec ? 0 : n > UINT16_MAX ? UINT16_MAX : (unsigned)n;
-    conn_wait_replicas(call->conn, wanted, (uint64_t)timeout_ms);
-}
-
-void run_lastsave(struct call *call)
+static void run_lastsave(struct call *call)
 {
     resp_int(call->out, wall_now_ms() / 1000);
 }
 
-void run_save(struct call *call)
+static void run_save(struct call *call)
 {
     bool background = strcmp(call->row->name, "bgsave") == 0;
     if (call->n > 2 || (call->n == 2 && !arg_is(&call->args[1], "schedule")))
@@ -133,7 +28,7 @@ void run_save(struct call *call)
 
 /* No answer when it is accepted: the connection ends with the process, as clients expect. Held open by one more file,
  * it does not before the data directory is free: who waits for it may start the next process at once. */
-void run_shutdown(struct call *call)
+static void run_shutdown(struct call *call)
 {
     static int held = -1;
     bool abort_it = false;
@@ -156,12 +51,12 @@ void run_shutdown(struct call *call)
     server_request_shutdown(call->server);
 }
 
-void run_debug(struct call *call)
+static void run_debug(struct call *call)
 {
     resp_error(call->out, REPLY_DEBUG);
 }
 
-void run_lolwut(struct call *call)
+static void run_lolwut(struct call *call)
 {
     static const char text[] = "        .--.\n"
                                "       ( () )   hold fast\n"
@@ -173,22 +68,15 @@ void run_lolwut(struct call *call)
     resp_verbatim(call->out, call->proto, text, sizeof text - 1);
 }
 
-void run_object_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "ENCODING <key>",
-        "    Return the kind of internal representation used in order to store the value",
-        "    associated with a <key>.",
-        "FREQ <key>",
-        "    Return the access frequency index of the <key>. The returned integer is",
-        "    proportional to the logarithm of the recent access frequency of the key.",
-        "IDLETIME <key>",
-        "    Return the idle time of the <key>, that is the approximated number of",
-        "    seconds elapsed since the last access to the key.",
-        "REFCOUNT <key>",
-        "    Return the number of references of the value associated with the specified",
-        "    <key>.",
-        NULL,
-    };
-    reply_help(call->out, "OBJECT", lines);
-}
+const struct command_row server_commands[] = {
+    {"lastsave", 1, FAST | ANYTIME | ROW_ADMIN | ROW_DANGEROUS, NO_KEYS, LOCAL(run_lastsave), "server", "1.0.0", "O(1)",
+     "When the state was last saved: now, since every write is durable"},
+    {"save", 1, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_save), "server", "1.0.0", "O(1)",
+     "Nothing to do: every write is durable"},
+    {"bgsave", -1, ADMIN, NO_KEYS, LOCAL(run_save), "server", "1.0.0", "O(1)", "Nothing to do: every write is durable"},
+    {"shutdown", -1, ADMIN | ROW_NO_MULTI | ANYTIME, NO_KEYS, LOCAL(run_shutdown), "server", "1.0.0", "O(1)",
+     "Hand leadership over, finish what is under way, and end this node"},
+    {"debug", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_debug), "server", "1.0.0", "O(1)", "Not allowed"},
+    {"lolwut", -1, READ | FAST, NO_KEYS, LOCAL(run_lolwut), "server", "5.0.0", "O(1)", "A picture and the version"},
+    {NULL},
+};

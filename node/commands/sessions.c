@@ -1,6 +1,5 @@
 /* sessions.c - SESSION and ONCE: arguments in, the log's language out. */
-#include "node/dispatch/table.h"
-#include "node/dispatch/reply.h"
+#include "node/commands/commands_internal.h"
 #include "store/ops/op_table.h"
 #include "store/ops/session.h"
 
@@ -12,7 +11,7 @@ static bool put_positive(struct encoding *e, const struct bytes *arg)
     int64_t n;
     if (!arg_int(arg, &n) || n <= 0)
         return false;
-    e->nums[e->n_nums++] = n;
+    encode_num(e, n);
     return true;
 }
 
@@ -20,32 +19,30 @@ static int encode_session(struct encoding *e, enum command_op op)
 {
     if (!put_positive(e, &e->argv[2]))
         return encode_refuse(e, REPLY_SESSION_ID);
-    e->op = op;
-    return 0;
+    return encode_op(e, op);
 }
 
-int encode_session_keepalive(struct encoding *e)
+static int encode_session_keepalive(struct encoding *e)
 {
     return encode_session(e, OP_SESSION_KEEPALIVE);
 }
 
-int encode_session_close(struct encoding *e)
+static int encode_session_close(struct encoding *e)
 {
     return encode_session(e, OP_SESSION_CLOSE);
 }
 
-int encode_session_info(struct encoding *e)
+static int encode_session_info(struct encoding *e)
 {
     return encode_session(e, OP_SESSION_INFO);
 }
 
-int encode_session_list(struct encoding *e)
+static int encode_session_list(struct encoding *e)
 {
-    e->op = OP_SESSION_LIST;
-    return 0;
+    return encode_op(e, OP_SESSION_LIST);
 }
 
-int encode_session_open(struct encoding *e)
+static int encode_session_open(struct encoding *e)
 {
     int64_t ttl_ms = SESSION_TTL_MS_DEFAULT;
     e->few[0] = bytes_at("", 0);
@@ -66,14 +63,14 @@ int encode_session_open(struct encoding *e)
     if (e->few[0].len > SESSION_NAME_BYTES_MAX)
         return encode_refuse(e, REPLY_SESSION_NAME, SESSION_NAME_BYTES_MAX);
     e->op = OP_SESSION_OPEN;
-    e->nums[e->n_nums++] = ttl_ms;
+    encode_num(e, ttl_ms);
     e->args = e->few;
     e->n_args = 1;
     return 0;
 }
 
 /* ONCE session serial [ACK n] command... The loop thread is alone here, so one buffer serves all. */
-int encode_once(struct encoding *e)
+static int encode_once(struct encoding *e)
 {
     static struct command_buf buf;
     enum command_op op;
@@ -86,19 +83,16 @@ int encode_once(struct encoding *e)
         return encode_refuse(e, REPLY_ARITY, e->row->name);
     if (!put_positive(e, &e->argv[2]) || (acks && (!arg_int(&e->argv[4], &ack) || ack < 0 || ack >= e->nums[1])))
         return encode_refuse(e, REPLY_SERIAL);
-    e->nums[e->n_nums++] = ack;
+    encode_num(e, ack);
     if (encode_nested(e, first, &buf, &op) != 0)
         return -1;
     if (op_is((uint8_t)op, TRAIT_READS | TRAIT_ALONE))
         return encode_refuse(e, REPLY_NOT_NESTED, "a command that writes nothing, or is about sessions,", e->row->name);
-    e->few[0] = (struct bytes){.base = buf.base, .len = buf.len};
-    e->op = OP_ONCE;
-    e->args = e->few;
-    e->n_args = 1;
-    return 0;
+    encode_arg(e, (struct bytes){.base = buf.base, .len = buf.len});
+    return encode_op(e, OP_ONCE);
 }
 
-void run_session_help(struct call *call)
+static void run_session_help(struct call *call)
 {
     static const char *const lines[] = {
         "OPEN [TTL <ms>] [NAME <name>]",
@@ -114,3 +108,23 @@ void run_session_help(struct call *call)
         NULL};
     reply_help(call->out, "SESSION", lines);
 }
+
+const struct command_row sessions_commands[] = {
+    {"session", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "session", "7.2.0", "depends on the subcommand",
+     "Who is there, and which of their commands are done"},
+    {"session|open", -2, WRITE | ALONE | FAST, NO_KEYS, DATA(encode_session_open), "session", "7.2.0", "O(1)",
+     "Open a session that ends when it is not used for its time to live; answers its id"},
+    {"session|keepalive", 3, WRITE | ALONE | FAST, NO_KEYS, DATA(encode_session_keepalive), "session", "7.2.0", "O(1)",
+     "Renew a session"},
+    {"session|close", 3, WRITE | ALONE, NO_KEYS, DATA(encode_session_close), "session", "7.2.0", "O(N) in what it owns",
+     "End a session and free what it owns"},
+    {"session|info", 3, READ | FAST, NO_KEYS, DATA(encode_session_info), "session", "7.2.0",
+     "O(N) in the locks it owns", "About a session"},
+    {"session|list", 2, READ | ROW_DANGEROUS, NO_KEYS, DATA(encode_session_list), "session", "7.2.0",
+     "O(N) in the sessions", "All sessions"},
+    {"session|help", 2, ANYTIME, NO_KEYS, LOCAL(run_session_help), "session", "7.2.0", "O(1)", "The subcommands"},
+    {"once", -4, WRITE | OOM | ALONE | ROW_FRAMED | ROW_IN_SESSION, NO_KEYS, DATA(encode_once), "session", "7.2.0",
+     "that of the command",
+     "Do a write once for a session's serial number, however often it is sent; answers the first answer"},
+    {NULL},
+};

@@ -3,9 +3,8 @@
  * SLOWLOG GET answers Redis's six fields and no more: go-redis reads just as many and takes a seventh for the next
  * entry, and newer Redises have a meaning of their own for it. The phases are told by SLOWLOG PHASES, which only those
  * ask who know it. */
-#include "node/dispatch/table.h"
+#include "node/commands/commands_internal.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include "node/conn/slow.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -44,7 +43,7 @@ static void put_words(struct resp_buf *out, const struct slow_entry *e)
     resp_text(out, e->row->name);
 }
 
-void run_slowlog_get(struct call *call)
+static void run_slowlog_get(struct call *call)
 {
     size_t n;
     if (!wanted_entries(call, &n))
@@ -86,7 +85,7 @@ static void put_entry(struct call *call, const struct slow_entry *e)
     resp_bulk(call->out, e->bytes + e->args_len, e->name_len);
 }
 
-void run_slowlog_phases(struct call *call)
+static void run_slowlog_phases(struct call *call)
 {
     size_t n;
     if (!wanted_entries(call, &n))
@@ -96,18 +95,18 @@ void run_slowlog_phases(struct call *call)
         put_entry(call, slow_at(server_slow(call->server), i));
 }
 
-void run_slowlog_len(struct call *call)
+static void run_slowlog_len(struct call *call)
 {
     resp_int(call->out, (int64_t)server_slow(call->server)->n);
 }
 
-void run_slowlog_reset(struct call *call)
+static void run_slowlog_reset(struct call *call)
 {
     slow_reset(server_slow(call->server));
     resp_ok(call->out);
 }
 
-void run_slowlog_help(struct call *call)
+static void run_slowlog_help(struct call *call)
 {
     static const char *const lines[] = {
         "GET [<count>]",
@@ -133,7 +132,7 @@ static struct latency *latency_of(struct call *call)
     return &server_slow(call->server)->latency;
 }
 
-void run_latency_latest(struct call *call)
+static void run_latency_latest(struct call *call)
 {
     const struct latency *l = latency_of(call);
     size_t n = 0;
@@ -161,7 +160,7 @@ static unsigned event_named(const struct bytes *name)
     return i;
 }
 
-void run_latency_history(struct call *call)
+static void run_latency_history(struct call *call)
 {
     unsigned event = event_named(&call->args[2]);
     const struct latency_event *e = event < LATENCY_EVENTS ? &latency_of(call)->events[event] : NULL;
@@ -174,7 +173,7 @@ void run_latency_history(struct call *call)
     }
 }
 
-void run_latency_reset(struct call *call)
+static void run_latency_reset(struct call *call)
 {
     int64_t n = 0;
     for (unsigned i = 0; i < LATENCY_EVENTS && call->n == 2; i++)
@@ -228,7 +227,7 @@ static void say(struct resp_buf *text, const char *words)
     resp_raw(text, words, strlen(words));
 }
 
-void run_latency_doctor(struct call *call)
+static void run_latency_doctor(struct call *call)
 {
     const struct slow *s = server_slow(call->server);
     struct resp_buf text = {0};
@@ -315,7 +314,7 @@ static bool is_family_wanted(const struct call *call, const struct command_row *
     return names_family_of(call, row) && commands_family(&name, ret) != NULL && ret->n > 0;
 }
 
-void run_latency_histogram(struct call *call)
+static void run_latency_histogram(struct call *call)
 {
     size_t n, found = 0;
     const struct command_row *rows = commands_table(&n);
@@ -335,7 +334,7 @@ void run_latency_histogram(struct call *call)
     }
 }
 
-void run_latency_help(struct call *call)
+static void run_latency_help(struct call *call)
 {
     static const char *const lines[] = {
         "DOCTOR",
@@ -355,3 +354,31 @@ void run_latency_help(struct call *call)
     };
     reply_help(call->out, "LATENCY", lines);
 }
+
+const struct command_row slow_commands[] = {
+    {"latency", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.8.13", "depends on the subcommand",
+     "How long requests of this node's clients take"},
+    {"latency|doctor", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_doctor), "server", "2.8.13", "O(1)",
+     "What took too long, and what to look at"},
+    {"latency|help", 2, ANYTIME, NO_KEYS, LOCAL(run_latency_help), "server", "2.8.13", "O(1)", "The subcommands"},
+    {"latency|histogram", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_histogram), "server", "7.0.0",
+     "O(N) in the commands", "How many requests took how long, by command; @FAMILY for all of a family"},
+    {"latency|history", 3, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_history), "server", "2.8.13", "O(1)",
+     "When an event took too long, and how long"},
+    {"latency|latest", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_latest), "server", "2.8.13", "O(1)",
+     "The last spike of each event, and the worst"},
+    {"latency|reset", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_reset), "server", "2.8.13", "O(1)",
+     "Forget the spikes of events, or of all"},
+    {"slowlog", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.2.12", "depends on the subcommand",
+     "Slow requests of this node's clients"},
+    {"slowlog|get", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_get), "server", "2.2.12",
+     "O(N) in the entries asked for", "Slow requests, newest first"},
+    {"slowlog|help", 2, ANYTIME, NO_KEYS, LOCAL(run_slowlog_help), "server", "6.2.0", "O(1)", "The subcommands"},
+    {"slowlog|len", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_len), "server", "2.2.12", "O(1)",
+     "How many slow requests are kept"},
+    {"slowlog|phases", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_phases), "server", "7.2.0",
+     "O(N) in the entries asked for", "Slow requests, and what their time went to"},
+    {"slowlog|reset", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_reset), "server", "2.2.12", "O(1)",
+     "Forget the slow requests"},
+    {NULL},
+};

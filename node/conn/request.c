@@ -2,6 +2,7 @@
  * that are unanswered; and what is counted and timed of it. */
 #include "node/dispatch/table.h"
 #include "node/conn/conn_internal.h"
+#include "node/conn/tx_run.h"
 #include "node/member/node.h"
 #include "node/dispatch/reply.h"
 #include "node/conn/slow.h"
@@ -54,28 +55,15 @@ static void count_found(struct server_stats *s, const struct outcome *o)
     s->misses += !found;
 }
 
-/* Does it look for a key, so that nil, 0 or nothing means that there was none? */
-static bool looks_for_key(const struct command_row *row)
-{
-    static const char *const names[] = {"get",  "getex", "getdel", "hget",   "hgetall", "hkeys",
-                                        "hlen", "hvals", "exists", "lindex", "llen",    "lrange"};
-    if (strchr("eghl", row->name[0]) == NULL)
-        return false;
-    size_t i = 0;
-    while (i < sizeof names / sizeof *names && strcmp(row->name, names[i]) != 0)
-        i++;
-    return i < sizeof names / sizeof *names;
-}
-
 /* What came of it, for INFO. As Redis does, as far as the answer tells: a field that is missing counts as a key. */
 static void note_outcome(struct conn *c, const struct command_row *row, const uint8_t *outcome, size_t len)
 {
     struct outcome o;
     size_t at = outcome_next(outcome, len, &o);
     commands_counts(row)->failed += o.tag == OUTCOME_REFUSAL;
-    if (o.tag != OUTCOME_REFUSAL && looks_for_key(row))
+    if (o.tag != OUTCOME_REFUSAL && (row->flags & ROW_LOOKS_UP) != 0)
         count_found(server_stats(c->server), &o);
-    if (strcmp(row->name, "mget") != 0 || o.tag != OUTCOME_ARRAY)
+    if ((row->flags & ROW_LOOKS_UP_EACH) == 0 || o.tag != OUTCOME_ARRAY)
         return;
     for (int64_t n = o.n; n > 0; n--) {
         at += outcome_next(outcome + at, len - at, &o);
@@ -298,7 +286,7 @@ static bool may_write(const struct conn *c, const struct command_row *row, enum 
                       const struct encoding *e)
 {
     if (c->tx.queueing)
-        return row != NULL && row->run == run_exec && c->tx.may_write;
+        return row != NULL && row->run == tx_run_exec && c->tx.may_write;
     return prepared == PREPARED_DATA && op_is_write((uint8_t)e->op);
 }
 
@@ -335,7 +323,7 @@ static void refuse(struct conn *c, const char *error)
 {
     const struct bytes *name = &c->parser.args[0];
     const struct command_row *row = commands_find(name->base, name->len);
-    if (row == NULL || row->run != run_exec) {
+    if (row == NULL || row->run != tx_run_exec) {
         c->tx.spoiled |= c->tx.queueing;
         reply_error_text(c, error);
         return;

@@ -549,7 +549,6 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
         snprintf(error, 256, "out of memory");
         return NODE_EXIT_INTERNAL;
     }
-    commands_init();
     s->loop = loop;
     s->node = node;
     s->config = *config;

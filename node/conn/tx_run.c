@@ -1,10 +1,10 @@
-/* tx_run.c - MULTI, EXEC, DISCARD, WATCH, UNWATCH.
+/* tx_run.c - queueing, WATCH and EXEC.
  * All of them run when nothing of the connection is unanswered. WATCH and EXEC then ask the cluster one thing, and the
  * connection runs nothing else until that is answered: so the answer below is always the one to the step under way,
  * and what a local command of a transaction changes (the protocol, the name) holds for the request that follows it.
  *
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
-#include "node/dispatch/table.h"
+#include "node/conn/tx_run.h"
 #include "node/settings/config.h"
 #include "node/member/node.h"
 #include "node/dispatch/reply.h"
@@ -14,33 +14,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-
-void run_multi(struct call *call)
-{
-    if (call->tx->queueing) {
-        resp_error(call->out, REPLY_MULTI_NESTED);
-        return;
-    }
-    call->tx->queueing = true;
-    resp_ok(call->out);
-}
-
-void run_discard(struct call *call)
-{
-    if (!call->tx->queueing) {
-        resp_error(call->out, REPLY_DISCARD_WITHOUT_MULTI);
-        return;
-    }
-    tx_reset(call->tx);
-    resp_ok(call->out);
-}
-
-void run_unwatch(struct call *call)
-{
-    if (!call->in_exec) /* EXEC itself ends all watches. */
-        tx_unwatch(call->tx);
-    resp_ok(call->out);
-}
 
 static void put_tx_error(struct call *call, int err)
 {
@@ -97,7 +70,7 @@ static void ask_versions(struct call *call)
     reply_refused(call->out, err);
 }
 
-void run_watch(struct call *call)
+void tx_run_watch(struct call *call)
 {
     struct tx *t = call->tx;
     size_t key_max = server_config(call->server)->max_key_bytes;
@@ -168,7 +141,7 @@ static bool encode_all(struct call *call, bool *ret_writes)
         switch (prepare(call, c, &e, database)) {
         case PREPARED_LOCAL:
             c->kind = TX_LOCAL;
-            if (c->row->run == run_select)
+            if ((c->row->flags & ROW_SELECTS) != 0)
                 select_target(call, &c->args[1], &database, e.error);
             break;
         case PREPARED_DATA:
@@ -248,7 +221,7 @@ static void ask_exec(struct call *call, bool writes)
     tx_reset(t);
 }
 
-void run_exec(struct call *call)
+void tx_run_exec(struct call *call)
 {
     struct tx *t = call->tx;
     bool writes = false;

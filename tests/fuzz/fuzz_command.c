@@ -2,9 +2,11 @@
  * read, and answered. Whatever a client says, the encoder makes no command that the state does not know what to do
  * with. Input: requests, inline or not. */
 #include "node/dispatch/table.h"
+#include "node/commands/commands.h"
 #include "node/dispatch/reply.h"
 #include "node/resp/value.h"
 #include "node/commands/scripts.h"
+#include "node/settings/config.h"
 #include "store/ops/op_table.h"
 #include "tests/fuzz/fuzz_store.h"
 

@@ -1,5 +1,6 @@
 /* words.c - see words.h */
 #include "tests/sim/words.h"
+#include "node/commands/commands.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/world.h"
 #include "node/settings/config.h"
@@ -24,10 +25,7 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
     static const struct config limits = {
         .max_key_bytes = 1 << 16, .max_value_bytes = 1 << 20, .max_request_bytes = 1 << 24, .max_args = 1 << 16};
     static struct bytes args[WORDS_MAX];
-    static bool began;
-    if (!began)
-        commands_init();
-    began = true;
+    commands_init();
     if (n > WORDS_MAX)
         fail("a request of %zu words", n);
     for (size_t i = 0; i < n; i++)

@@ -8,6 +8,7 @@
  *   - at the end every node knows all that came after where its history begins. */
 #include "tests/sim/clients.h"
 #include "node/commands/history.h"
+#include "node/conn/call.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"

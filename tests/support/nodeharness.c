@@ -1,5 +1,6 @@
 /* nodeharness.c - sockets of the clients are non-blocking; waiting means running the loop and looking again. */
 #include "tests/support/nodeharness.h"
+#include "node/commands/commands.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>
@@ -35,6 +36,7 @@ void harness_start(struct harness *h)
 {
     char error[256];
     h->node = localnode_open(&h->loop, &h->config, h->dir);
+    commands_init();
     int rc = server_open(&h->loop, h->node, &h->config, error, &h->server);
     if (rc != 0)
         print_error("%s\n", error);

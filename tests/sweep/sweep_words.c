@@ -7,6 +7,7 @@
 #include "node/commands/scripts.h"
 #include "tests/support/store_fixture.h"
 #include "tests/sweep/sweep.h"
+#include "node/commands/commands.h"
 
 #define WORDS_MAX 300
 #define FLUSH_EVERY 5

@@ -2,6 +2,7 @@
 #include "node/dispatch/table.h"
 #include "node/settings/config.h"
 #include "store/ops/op_table.h"
+#include "node/commands/commands.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -4,6 +4,7 @@
 #include "node/settings/config.h"
 #include "node/commands/scripts.h"
 #include "tests/support/store_coord.h"
+#include "node/commands/commands.h"
 #include <sqlite3.h>
 
 #define WORDS_MAX 16

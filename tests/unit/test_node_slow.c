@@ -5,6 +5,7 @@
 #include "node/cluster/pace.h"
 #include "node/conn/slow.h"
 #include "tests/support/nodeharness.h"
+#include "node/commands/commands.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>

@@ -1,15 +1,12 @@
-/* tools.c - MEMORY, FUNCTION, MODULE: what monitoring asks a Redis for, answered as far as it means
- * something here. */
-#include "node/dispatch/table.h"
+/* memory.c - MEMORY: what monitoring asks a Redis for, answered as far as it means something here. */
+#include "node/commands/commands_internal.h"
 #include "node/monitor/info.h"
-#include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>
 
-void run_memory_doctor(struct call *call)
+static void run_memory_doctor(struct call *call)
 {
     char text[256];
     struct node_status s;
@@ -21,13 +18,13 @@ void run_memory_doctor(struct call *call)
     resp_verbatim(call->out, call->proto, text, (size_t)len);
 }
 
-void run_memory_purge(struct call *call)
+static void run_memory_purge(struct call *call)
 {
     malloc_trim(0);
     resp_ok(call->out);
 }
 
-void run_memory_malloc_stats(struct call *call)
+static void run_memory_malloc_stats(struct call *call)
 {
     struct mallinfo2 m = mallinfo2();
     char text[256];
@@ -36,7 +33,7 @@ void run_memory_malloc_stats(struct call *call)
     resp_verbatim(call->out, call->proto, text, (size_t)len);
 }
 
-void run_memory_stats(struct call *call)
+static void run_memory_stats(struct call *call)
 {
     struct node_status s;
     node_status(call->node, &s);
@@ -57,7 +54,7 @@ void run_memory_stats(struct call *call)
     }
 }
 
-void run_memory_help(struct call *call)
+static void run_memory_help(struct call *call)
 {
     static const char *const lines[] = {
         "DOCTOR",
@@ -75,57 +72,28 @@ void run_memory_help(struct call *call)
     reply_help(call->out, "MEMORY", lines);
 }
 
-/* ---- FUNCTION: there are none, and test suites begin by flushing them ---- */
-
-void run_function_flush(struct call *call)
+static int encode_memory_usage(struct encoding *e)
 {
-    if (call->n > 3)
-        resp_errorf(call->out, REPLY_ARITY, call->row->name);
-    else if (call->n == 3 && !arg_is(&call->args[2], "sync") && !arg_is(&call->args[2], "async"))
-        resp_error(call->out, REPLY_FUNCTION_FLUSH);
-    else
-        resp_ok(call->out);
+    int64_t samples;
+    if (e->argc > 3 && (e->argc != 5 || !arg_is(&e->argv[3], "samples")))
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (e->argc == 5 && !arg_int(&e->argv[4], &samples))
+        return encode_refuse(e, REPLY_NOT_INTEGER);
+    if (e->argc == 5 && samples < 0)
+        return encode_refuse(e, REPLY_SYNTAX);
+    return encode_args(e, OP_MEMORY_USAGE, 2, 1);
 }
 
-void run_function_list(struct call *call)
-{
-    resp_array(call->out, 0);
-}
-
-static void put_zero(struct call *call, const char *name)
-{
-    resp_text(call->out, name);
-    resp_int(call->out, 0);
-}
-
-void run_function_stats(struct call *call)
-{
-    resp_map(call->out, call->proto, 2);
-    resp_text(call->out, "running_script");
-    resp_nil(call->out, call->proto);
-    resp_text(call->out, "engines");
-    resp_map(call->out, call->proto, 1);
-    resp_text(call->out, "LUA");
-    resp_map(call->out, call->proto, 2);
-    put_zero(call, "libraries_count");
-    put_zero(call, "functions_count");
-}
-
-void run_function_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "FLUSH [ASYNC|SYNC]",
-        "    Return OK: there are no functions.",
-        "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-        "    Return an empty list.",
-        "STATS",
-        "    Return that no function runs.",
-        NULL,
-    };
-    reply_help(call->out, "FUNCTION", lines);
-}
-
-void run_module_list(struct call *call)
-{
-    resp_array(call->out, 0);
-}
+const struct command_row memory_commands[] = {
+    {"memory", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "4.0.0", "depends on the subcommand", "About memory"},
+    {"memory|doctor", 2, 0, NO_KEYS, LOCAL(run_memory_doctor), "server", "4.0.0", "O(1)", "Is memory used well?"},
+    {"memory|help", 2, ANYTIME, NO_KEYS, LOCAL(run_memory_help), "server", "4.0.0", "O(1)", "The subcommands"},
+    {"memory|malloc-stats", 2, 0, NO_KEYS, LOCAL(run_memory_malloc_stats), "server", "4.0.0", "O(1)",
+     "What the allocator says of itself"},
+    {"memory|purge", 2, 0, NO_KEYS, LOCAL(run_memory_purge), "server", "4.0.0", "O(N) in the free memory",
+     "Give free memory back to the system"},
+    {"memory|stats", 2, 0, NO_KEYS, LOCAL(run_memory_stats), "server", "4.0.0", "O(1)", "Where memory is"},
+    {"memory|usage", -3, READ, 2, 2, 1, KEYS_RO, DATA(encode_memory_usage), "server", "4.0.0", "O(1)",
+     "Bytes a key takes"},
+    {NULL},
+};

@@ -1,0 +1,47 @@
+/* commands_internal.h - what each family of commands is written with. A family is one file: its encoders and handlers,
+ * their help, and at its end their rows of the table.
+ *
+ *     name, arity, flags, keys, DATA(encoder) or LOCAL(handler), group, since, complexity, summary
+ *
+ * Syntax is checked in Redis's order, which decides which of two errors a client sees. What only the state can tell
+ * (wrong type, not an integer, no such key) is left to the store. */
+#pragma once
+#include "node/conn/call.h"
+#include "node/dispatch/reply.h"
+
+#define WRITE ROW_WRITE
+#define READ ROW_READONLY
+#define FAST ROW_FAST
+#define OOM ROW_DENYOOM
+#define ADMIN (ROW_ADMIN | ROW_DANGEROUS | ROW_NOSCRIPT)
+#define ANYTIME (ROW_LOADING | ROW_STALE)
+#define ADMIN_CONN (ROW_ADMIN | ROW_DANGEROUS | ROW_NOSCRIPT | ROW_LOADING | ROW_STALE | ROW_CONNECTION)
+#define CONN (ROW_NOSCRIPT | ROW_LOADING | ROW_STALE | ROW_CONNECTION)
+#define STRING ROW_STRING
+#define LIST ROW_LIST
+#define BLOCK (ROW_NOSCRIPT | ROW_BLOCKING)
+#define HASH ROW_HASH
+#define SCRIPT (ROW_NOSCRIPT | ROW_SCRIPTING)
+#define ALONE (ROW_NOSCRIPT | ROW_NO_MULTI) /* Renews or ends sessions. */
+#define SUB (ROW_PUBSUB | ROW_LOADING | ROW_STALE)
+#define SUBSCRIBES (SUB | ROW_NOSCRIPT | ROW_SUBSCRIBER)
+#define TX (ROW_NOSCRIPT | ROW_LOADING | ROW_STALE | ROW_TRANSACTION | ROW_TX_NOW)
+#define KEYSPACE ROW_KEYSPACE
+#define NO_KEYS 0, 0, 0, KEYS_NONE
+#define COUNTED_KEYS(use) 0, 0, 0, use /* And key_count_at behind the summary. */
+#define ONE_KEY(use) 1, 1, 1, use
+#define ALL_KEYS(use) 1, -1, 1, use
+#define DATA(f) NULL, f
+#define LOCAL(f) f, NULL
+#define CONTAINER NULL, NULL
+
+/* Each ends with a row that has no name. */
+extern const struct command_row strings_commands[], typed_commands[], lists_commands[], hashes_commands[],
+    keys_commands[], expiry_commands[], sessions_commands[], locks_commands[], limits_commands[],
+    transactions_commands[], scripts_commands[], pubsub_commands[], history_commands[], waitfor_commands[],
+    connection_commands[], info_commands[], command_commands[], config_commands[], status_commands[], scrub_commands[],
+    server_commands[], memory_commands[], slow_commands[], module_commands[], cluster_commands[], sentinel_commands[],
+    member_commands[];
+
+/* CLUSTER MYID, which is SENTINEL MYID, too. */
+void run_cluster_myid(struct call *call);

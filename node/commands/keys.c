@@ -1,0 +1,247 @@
+/* keys.c - commands about keys, whatever their values. */
+#include "node/commands/commands_internal.h"
+
+static int encode_del(struct encoding *e)
+{
+    return encode_args(e, OP_DEL, 1, e->argc - 1);
+}
+
+static int encode_exists(struct encoding *e)
+{
+    return encode_args(e, OP_EXISTS, 1, e->argc - 1);
+}
+
+static int encode_type(struct encoding *e)
+{
+    return encode_key(e, OP_TYPE);
+}
+
+static int encode_rename(struct encoding *e)
+{
+    return encode_args(e, OP_RENAME, 1, 2);
+}
+
+static int encode_renamenx(struct encoding *e)
+{
+    e->flags = CMD_NX;
+    return encode_args(e, OP_RENAME, 1, 2);
+}
+
+static int read_database(struct encoding *e, const struct bytes *arg, const char *no_number, unsigned *ret)
+{
+    int64_t database;
+    *ret = 0;
+    if (!arg_int(arg, &database))
+        return encode_refuse(e, "%s", no_number);
+    if (database < 0 || database >= DATABASES)
+        return encode_refuse(e, REPLY_DB_INDEX);
+    *ret = (unsigned)database;
+    return 0;
+}
+
+/* The command is about the keys of that database, and is told where it comes from. */
+static void turn_to(struct encoding *e, unsigned database)
+{
+    encode_num(e, e->database);
+    e->database = database;
+}
+
+static int encode_copy(struct encoding *e)
+{
+    unsigned database = e->database;
+    for (size_t i = 3; i < e->argc; i++) {
+        if (arg_is(&e->argv[i], "replace")) {
+            e->flags = CMD_XX;
+        } else if (arg_is(&e->argv[i], "db") && encoding_has_next(e, i)) {
+            if (read_database(e, &e->argv[++i], REPLY_NOT_INTEGER, &database) != 0)
+                return -1;
+        } else {
+            return encode_refuse(e, REPLY_SYNTAX);
+        }
+    }
+    const struct bytes *from = &e->argv[1], *to = &e->argv[2];
+    if (database != e->database)
+        turn_to(e, database);
+    else if (from->len == to->len && memcmp(from->base, to->base, to->len) == 0)
+        return encode_refuse(e, REPLY_SAME_OBJECT);
+    return encode_args(e, OP_COPY, 1, 2);
+}
+
+static int encode_move(struct encoding *e)
+{
+    unsigned database;
+    if (read_database(e, &e->argv[2], REPLY_NOT_INTEGER, &database) != 0)
+        return -1;
+    if (database == e->database)
+        return encode_refuse(e, REPLY_SAME_OBJECT);
+    turn_to(e, database);
+    return encode_key(e, OP_MOVE);
+}
+
+static int encode_swapdb(struct encoding *e)
+{
+    unsigned first, second;
+    if (read_database(e, &e->argv[1], REPLY_DB_FIRST, &first) != 0 ||
+        read_database(e, &e->argv[2], REPLY_DB_SECOND, &second) != 0)
+        return -1;
+    encode_num(e, first);
+    encode_num(e, second);
+    e->database = first > second ? first : second;
+    return encode_op(e, OP_SWAPDB);
+}
+
+static int encode_keys(struct encoding *e)
+{
+    return encode_key(e, OP_KEYS);
+}
+
+static int encode_scan(struct encoding *e)
+{
+    int64_t type = -1;
+    if (encode_scan_options(e, 1, &e->few[0], &type) != 0)
+        return -1;
+    encode_num(e, type);
+    e->op = OP_SCAN;
+    e->args = e->few;
+    e->n_args = 1;
+    return 0;
+}
+
+static int encode_randomkey(struct encoding *e)
+{
+    encode_num(e, encoding_chance(e));
+    return encode_op(e, OP_RANDOMKEY);
+}
+
+static int encode_dbsize(struct encoding *e)
+{
+    return encode_op(e, OP_DBSIZE);
+}
+
+static int encode_flush(struct encoding *e)
+{
+    bool known = e->argc == 2 && (arg_is(&e->argv[1], "async") || arg_is(&e->argv[1], "sync"));
+    if (e->argc > 1 && !known)
+        return encode_refuse(e, REPLY_SYNTAX);
+    e->flags = e->row->name[5] == 'd' ? CMD_XX : 0; /* FLUSHDB */
+    return encode_op(e, OP_FLUSHALL);
+}
+
+/* Every option that Redis has is read, though nothing is sorted. */
+static int encode_sort(struct encoding *e)
+{
+    for (size_t i = 2; i < e->argc; i++) {
+        const struct bytes *arg = &e->argv[i];
+        int64_t ignored;
+        if (arg_is(arg, "asc") || arg_is(arg, "desc") || arg_is(arg, "alpha"))
+            continue;
+        if (arg_is(arg, "limit") && i + 2 < e->argc) {
+            if (!arg_int(&e->argv[i + 1], &ignored) || !arg_int(&e->argv[i + 2], &ignored))
+                return encode_refuse(e, REPLY_NOT_INTEGER);
+            i += 2;
+        } else if ((arg_is(arg, "by") || arg_is(arg, "get")) && encoding_has_next(e, i)) {
+            i++;
+        } else if (arg_is(arg, "store") && encoding_has_next(e, i) && (e->row->flags & ROW_WRITE) != 0) {
+            return encode_refuse(e, REPLY_SORT_STORE);
+        } else {
+            return encode_refuse(e, REPLY_SYNTAX);
+        }
+    }
+    return encode_key(e, OP_SORT);
+}
+
+static int object(struct encoding *e, int64_t what)
+{
+    encode_num(e, what);
+    return encode_args(e, OP_OBJECT, 2, 1);
+}
+
+static int encode_object_encoding(struct encoding *e)
+{
+    return object(e, 0);
+}
+
+static int encode_object_refcount(struct encoding *e)
+{
+    return object(e, 1);
+}
+
+static int encode_object_idletime(struct encoding *e)
+{
+    return object(e, 2);
+}
+
+static int encode_object_freq(struct encoding *e)
+{
+    return object(e, 3);
+}
+
+static void run_object_help(struct call *call)
+{
+    static const char *const lines[] = {
+        "ENCODING <key>",
+        "    Return the kind of internal representation used in order to store the value",
+        "    associated with a <key>.",
+        "FREQ <key>",
+        "    Return the access frequency index of the <key>. The returned integer is",
+        "    proportional to the logarithm of the recent access frequency of the key.",
+        "IDLETIME <key>",
+        "    Return the idle time of the <key>, that is the approximated number of",
+        "    seconds elapsed since the last access to the key.",
+        "REFCOUNT <key>",
+        "    Return the number of references of the value associated with the specified",
+        "    <key>.",
+        NULL,
+    };
+    reply_help(call->out, "OBJECT", lines);
+}
+
+const struct command_row keys_commands[] = {
+    {"del", -2, WRITE | KEYSPACE, ALL_KEYS(KEYS_RM_DELETE), DATA(encode_del), "generic", "1.0.0",
+     "O(N) in the number of keys", "Delete keys"},
+    {"unlink", -2, WRITE | FAST | KEYSPACE, ALL_KEYS(KEYS_RM_DELETE), DATA(encode_del), "generic", "4.0.0",
+     "O(N) in the number of keys", "Delete keys (the same as DEL)"},
+    {"exists", -2, READ | FAST | KEYSPACE | ROW_LOOKS_UP, ALL_KEYS(KEYS_RO), DATA(encode_exists), "generic", "1.0.0",
+     "O(N) in the number of keys", "How many of the keys exist"},
+    {"touch", -2, READ | FAST | KEYSPACE, ALL_KEYS(KEYS_RO), DATA(encode_exists), "generic", "3.2.1",
+     "O(N) in the number of keys", "How many of the keys exist (there is no access time to change)"},
+    {"type", 2, READ | FAST | KEYSPACE, ONE_KEY(KEYS_RO), DATA(encode_type), "generic", "1.0.0", "O(1)",
+     "The type of a key's value"},
+    {"rename", 3, WRITE | KEYSPACE, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_rename), "generic", "1.0.0", "O(1)",
+     "Rename a key"},
+    {"renamenx", 3, WRITE | FAST | KEYSPACE, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_renamenx), "generic", "1.0.0",
+     "O(1)", "Rename a key if the new name is free"},
+    {"copy", -3, WRITE | OOM | KEYSPACE, 1, 2, 1, KEYS_RO_ACCESS, DATA(encode_copy), "generic", "6.2.0",
+     "O(N) in the length of the value", "Copy a key's value to another key"},
+    {"move", 3, WRITE | FAST | KEYSPACE, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_move), "generic", "1.0.0", "O(1)",
+     "Move a key to another database"},
+    {"keys", 2, READ | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_keys), "generic", "1.0.0",
+     "O(N) in the number of all keys", "All keys that match a pattern"},
+    {"scan", -2, READ | KEYSPACE, NO_KEYS, DATA(encode_scan), "generic", "2.8.0", "O(1) a call",
+     "Walk through the keys; a cursor is good on every node"},
+    {"randomkey", 1, READ | KEYSPACE, NO_KEYS, DATA(encode_randomkey), "generic", "1.0.0", "O(1)", "A random key"},
+    {"dbsize", 1, READ | FAST | KEYSPACE, NO_KEYS, DATA(encode_dbsize), "server", "1.0.0", "O(1)", "Number of keys"},
+    {"flushdb", -1, WRITE | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_flush), "server", "1.0.0",
+     "O(N) in the number of all keys", "Delete all keys of the database"},
+    {"flushall", -1, WRITE | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_flush), "server", "1.0.0",
+     "O(N) in the number of all keys", "Delete all keys of all databases"},
+    {"swapdb", 3, WRITE | FAST | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_swapdb), "server", "4.0.0", "O(1)",
+     "Let two databases change places"},
+    {"sort", -2, WRITE | OOM | ROW_DANGEROUS, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sort), "generic", "1.0.0", "O(1)",
+     "Sort elements (not supported: only for a key that is missing)"},
+    {"sort_ro", -2, READ | ROW_DANGEROUS, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sort), "generic", "7.0.0", "O(1)",
+     "Sort elements (not supported: only for a key that is missing)"},
+    {"object", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "generic", "2.2.3", "depends on the subcommand",
+     "About a key's value"},
+    {"object|encoding", 3, READ | KEYSPACE, 2, 2, 1, KEYS_RO, DATA(encode_object_encoding), "generic", "2.2.3", "O(1)",
+     "How a value is represented"},
+    {"object|freq", 3, READ | KEYSPACE, 2, 2, 1, KEYS_RO, DATA(encode_object_freq), "generic", "4.0.0", "O(1)",
+     "Access frequency of a key (not counted)"},
+    {"object|idletime", 3, READ | KEYSPACE, 2, 2, 1, KEYS_RO, DATA(encode_object_idletime), "generic", "2.2.3", "O(1)",
+     "Seconds since the last access (not kept)"},
+    {"object|refcount", 3, READ | KEYSPACE, 2, 2, 1, KEYS_RO, DATA(encode_object_refcount), "generic", "2.2.3", "O(1)",
+     "References to a value"},
+    {"object|help", 2, ANYTIME | KEYSPACE, NO_KEYS, LOCAL(run_object_help), "generic", "6.2.0", "O(1)",
+     "The subcommands"},
+    {NULL},
+};

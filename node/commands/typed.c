@@ -1,0 +1,162 @@
+/* typed.c - values with a type and a version, as the Lua client keeps them. */
+#include "node/commands/commands_internal.h"
+#include "node/commands/set_options.h"
+#include "node/commands/value_text.h"
+
+static int refuse_type(struct encoding *e, const struct bytes *arg)
+{
+    char name[33];
+    size_t len = arg->len < sizeof name - 1 ? arg->len : sizeof name - 1;
+    memcpy(name, arg->base, len);
+    name[len] = '\0';
+    return encode_refuse(e, REPLY_TYPE_NAME, name);
+}
+
+static int encode_vget(struct encoding *e)
+{
+    return encode_key(e, OP_VGET);
+}
+
+static int encode_vmget(struct encoding *e)
+{
+    return encode_args(e, OP_VMGET, 1, e->argc - 1);
+}
+
+/* TYPE and IFVER of VSET, at i. */
+static bool vset_option(struct encoding *e, size_t i, struct set_options *o)
+{
+    const struct bytes *arg = &e->argv[i];
+    if (!encoding_has_next(e, i))
+        return false;
+    if (arg_is(arg, "type") && o->type == NULL) {
+        o->type = arg + 1;
+        return true;
+    }
+    if (!arg_is(arg, "ifver") || (e->flags & (CMD_NX | CMD_XX | CMD_IFEQ | CMD_IFVER)) != 0)
+        return false;
+    e->flags |= CMD_IFVER;
+    o->ifver = arg + 1;
+    return true;
+}
+
+static int vset_read_options(struct encoding *e, struct set_options *o)
+{
+    for (size_t i = 3; i < e->argc; i++) {
+        if (set_options_take_flag(e, &e->argv[i], o))
+            continue;
+        if (!set_options_take(e, i, o) && !vset_option(e, i, o))
+            return encode_refuse(e, REPLY_SYNTAX);
+        i++;
+    }
+    bool other_condition = (e->flags & (CMD_NX | CMD_XX | CMD_IFEQ)) != 0;
+    if (o->ifver != NULL && other_condition)
+        return encode_refuse(e, REPLY_SYNTAX);
+    return 0;
+}
+
+/* Not in scripts: those of old log entries are run again, and come to what they came to then. */
+static int check_type(struct encoding *e, int type, const struct bytes *value)
+{
+    if (e->wall_ms != 0 || value_text_fits(type, value))
+        return 0;
+    return encode_refuse(e, REPLY_NOT_OF_TYPE, value_type_name(type));
+}
+
+static int encode_vset(struct encoding *e)
+{
+    struct set_options o = {0};
+    int64_t version = 0;
+    if (vset_read_options(e, &o) != 0)
+        return -1;
+    int type = o.type == NULL ? VALUE_RAW : value_type_from_name(o.type->base, o.type->len);
+    if (type < 0 || type == VALUE_NIL)
+        return refuse_type(e, o.type);
+    if (check_type(e, type, &e->argv[2]) != 0)
+        return -1;
+    if (o.ifver != NULL && (!arg_int(o.ifver, &version) || version < 0))
+        return encode_refuse(e, REPLY_NOT_INTEGER);
+    encode_num(e, type);
+    if (set_options_encode_expiry(e, &o) != 0)
+        return -1;
+    while (e->n_nums < 3)
+        encode_num(e, 0);
+    encode_num(e, version);
+    encode_arg(e, e->argv[1]);
+    encode_arg(e, e->argv[2]);
+    if (o.ifeq != NULL)
+        encode_arg(e, *o.ifeq);
+    return encode_op(e, OP_VSET);
+}
+
+static int encode_cas(struct encoding *e)
+{
+    struct set_options o = {0};
+    int told = VALUE_RAW, tnew = VALUE_RAW;
+    for (size_t i = 4; i < e->argc; i++) {
+        if (arg_is(&e->argv[i], "types") && i + 2 < e->argc && o.type == NULL) {
+            o.type = &e->argv[i + 1];
+            i += 2;
+        } else if (o.expiry == NULL && encoding_has_next(e, i) &&
+                   set_options_is_expiry(&e->argv[i], &o.unit, &o.base)) {
+            o.expiry = &e->argv[++i];
+        } else {
+            return encode_refuse(e, REPLY_SYNTAX);
+        }
+    }
+    if (o.type != NULL && (told = value_type_from_name(o.type[0].base, o.type[0].len)) < 0)
+        return refuse_type(e, &o.type[0]);
+    if (o.type != NULL && (tnew = value_type_from_name(o.type[1].base, o.type[1].len)) < 0)
+        return refuse_type(e, &o.type[1]);
+    if (check_type(e, tnew, &e->argv[3]) != 0)
+        return -1;
+    encode_num(e, told);
+    encode_num(e, tnew);
+    if (set_options_encode_expiry(e, &o) != 0)
+        return -1;
+    return encode_args(e, OP_CAS, 1, 3);
+}
+
+/* VINCR key delta [TYPE] int|float: without a type, an integer where the text is one. */
+static int encode_vincr(struct encoding *e)
+{
+    int64_t ignored;
+    int type = arg_int(&e->argv[2], &ignored) ? VALUE_INT : VALUE_FLOAT;
+    size_t at = e->argc == 5 && arg_is(&e->argv[3], "type") ? 4 : 3;
+    if (e->argc > at + 1)
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (e->argc == at + 1)
+        type = value_type_from_name(e->argv[at].base, e->argv[at].len);
+    if (type != VALUE_INT && type != VALUE_FLOAT)
+        return refuse_type(e, &e->argv[at]);
+    e->flags = e->wall_ms == 0 ? CMD_NX : 0; /* Old scripts are run again. */
+    encode_num(e, type);
+    return encode_args(e, OP_VINCR, 1, 2);
+}
+
+static int encode_vappend(struct encoding *e)
+{
+    if (e->argc > 4)
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (e->argc == 4)
+        return encode_args(e, OP_VAPPEND, 1, 3);
+    encode_arg(e, e->argv[1]);
+    encode_arg(e, e->argv[2]);
+    encode_arg(e, bytes_at("", 0));
+    return encode_op(e, OP_VAPPEND);
+}
+
+const struct command_row typed_commands[] = {
+    {"vget", 2, READ | FAST | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_vget), "string", "7.2.0", "O(1)",
+     "Value, type, version and milliseconds left of a key"},
+    {"vmget", -2, READ | FAST | STRING, ALL_KEYS(KEYS_RO_ACCESS), DATA(encode_vmget), "string", "7.2.0",
+     "O(N) in the number of keys", "VGET of several keys"},
+    {"vset", -3, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_VARIABLE), DATA(encode_vset), "string", "7.2.0", "O(1)",
+     "Set a key's value and type, on condition of its version, value or presence; answers the new version"},
+    {"cas", -4, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_cas), "string", "7.2.0",
+     "O(1)", "Replace a value, or create or delete a key, if the old value and type are the ones given"},
+    {"vincr", -3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_vincr), "string", "7.2.0",
+     "O(1)", "Add an integer or a float to a number that keeps its type"},
+    {"vappend", -3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_INSERT), DATA(encode_vappend), "string", "7.2.0",
+     "O(N) in the length of the new value", "Append to a value with a separator between"},
+    {NULL},
+};

@@ -1,0 +1,60 @@
+/* encoding.h - what encoders work with: from a request's arguments to one command of the log.
+ * Encoders run inside the state, too, when a script calls the command: they may depend on the request,
+ * encoding_wall_ms() and encoding_chance() only. Those that return an int answer as encoders do: 0, or -1 with
+ * e->error set. */
+#pragma once
+#include "node/dispatch/arg.h"
+#include "store/language/command.h"
+
+/* A data command being turned into the log's language. The encoder fills op to args; `few` is space for args that do
+ * not lie as they came. args otherwise points at the request's own. */
+#define ENCODING_ERROR_MAX 640
+struct encoding {
+    const struct config *config;
+    const struct command_row *row;
+    const struct bytes *argv;
+    size_t argc;
+    size_t value_bytes_max;
+    const char *who;   /* The client, for people. Set by the caller, as are session and proto. */
+    int proto;         /* Of RESP; not 3: 2. */
+    int64_t session;   /* Inside ONCE: its session, for which "-" stands; else 0. */
+    unsigned database; /* Whose keys it is about: set by the caller, too; MOVE and its kin turn to the other one. */
+    bool blocks;       /* The answer may be OUTCOME_LATER. */
+    int64_t wall_ms;   /* 0: ask the clock. In a script it is the script's, and so is chance. */
+    uint64_t chance;
+
+    enum command_op op;
+    uint16_t flags;
+    uint8_t n_nums;
+    int64_t nums[COMMAND_NUMS_MAX];
+    const struct bytes *args;
+    uint32_t n_args;
+    struct bytes few[4];
+    char error[ENCODING_ERROR_MAX]; /* After a refusal: the reply, without '-'. */
+};
+
+int64_t wall_now_ms(void);
+/* The wall clock, and a random number, for what is being encoded. */
+int64_t encoding_wall_ms(const struct encoding *e);
+int64_t encoding_chance(const struct encoding *e);
+/* Append what was encoded, as command_add() does. */
+long encoding_add(const struct encoding *e, struct command_buf *buf);
+
+/* Is there an argument behind the i-th? */
+bool encoding_has_next(const struct encoding *e, size_t i);
+
+/* The command's next number; its next arg, where they do not lie as they came. */
+void encode_num(struct encoding *e, int64_t n);
+void encode_arg(struct encoding *e, struct bytes arg);
+/* Argument i, an integer, as the next number. */
+int encode_int(struct encoding *e, size_t i);
+/* The cursor at argument i as a number, then COUNT as another, and MATCH; TYPE unless ret_type is NULL. */
+int encode_scan_options(struct encoding *e, size_t i, struct bytes *ret_glob, int64_t *ret_type);
+
+/* An encoder ends with one of these. The op, with the args of encode_arg(); */
+int encode_op(struct encoding *e, enum command_op op);
+/* with n of the request's own arguments from the first-th on; with its key alone; */
+int encode_args(struct encoding *e, enum command_op op, size_t first, size_t n);
+int encode_key(struct encoding *e, enum command_op op);
+/* or a refusal. */
+int encode_refuse(struct encoding *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
