@@ -6,7 +6,6 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/compare.h"
 #include "node/logging/exit.h"
-#include "node/cluster/marks.h"
 #include "node/cluster/promotion.h"
 #include "node/cluster/requests_internal.h"
 #include "node/cluster/tokens.h"

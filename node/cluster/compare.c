@@ -252,3 +252,16 @@ bool compare_is_split(const struct compare *x)
 {
     return x->split_ms != 0 && x->now_ms(x->ctx) < x->split_ms + COMPARE_SPLIT_MS;
 }
+
+/* ---- Marks: a ring in which each round index has its place ---- */
+
+void marks_note(struct marks *m, uint64_t index, uint64_t hash)
+{
+    if (index % MARKS_EVERY == 0)
+        m->list[index / MARKS_EVERY % MARKS_KEPT] = (struct mark){index, hash};
+}
+
+void marks_forget(struct marks *m)
+{
+    memset(m, 0, sizeof *m);
+}

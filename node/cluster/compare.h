@@ -49,3 +49,20 @@ void compare_tick(struct compare *x);
 void compare_message(struct compare *x, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
 /* Do states differ, as of a moment ago, without a majority that is right? */
 bool compare_is_split(const struct compare *x);
+
+/* ---- Marks: the state hash at the last few round indexes. By them `holdfast check` compares nodes that are never at
+ * the same index in the same moment, without an entry of the log. ---- */
+
+#define MARKS_EVERY 512 /* Entries; on all nodes the same, or they have no index in common. */
+#define MARKS_KEPT 64
+
+struct marks {
+    struct mark {
+        uint64_t index, hash; /* index 0: none yet. */
+    } list[MARKS_KEPT];
+};
+
+/* The state has this hash after the entry at `index`. */
+void marks_note(struct marks *m, uint64_t index, uint64_t hash);
+/* The state was replaced as a whole: what it was before is not its past. */
+void marks_forget(struct marks *m);

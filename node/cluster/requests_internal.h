@@ -4,8 +4,8 @@
 #pragma once
 #include "node/cluster/effort.h"
 #include "node/cluster/requests.h"
+#include "node/cluster/trace.h"
 #include "node/listeners/listeners.h"
-#include "node/cluster/pace.h"
 #include "node/listeners/lock_waiters.h"
 #include "raft/io/histogram.h"
 #include "raft/replica.h"
@@ -109,8 +109,6 @@ struct foreign_reads {
     uint8_t commands[];
 };
 
-enum route { ROUTE_NONE, ROUTE_SELF, ROUTE_PEER };
-
 /* What the leader says of the batch that it answers next. */
 struct requests_told {
     uint64_t seq, us[3];
@@ -178,7 +176,7 @@ struct requests {
     struct histogram round_times;       /* Leader: of batches of reads, until their round had confirmed them. */
     struct histogram apply_times;       /* Of entries with commands. */
     struct histogram replication_times; /* Leader: from being proposed until a majority had it. */
-    struct pace pace;
+    struct trace trace;
     uint64_t away_us, away_since_us; /* How long there was no leader in all, but for now; since when there is none. */
     struct requests_told told_writes, told_reads;
     struct requests_answering answering;
@@ -214,22 +212,6 @@ void batch_free(struct requests *q, struct batch *b);
  * answered then. */
 bool batch_answer(struct requests *q, struct batch *b, bool writes, uint32_t n, const uint8_t *outcomes, size_t len,
                   uint64_t now_us);
-
-/* trace.c */
-/* The route may have become another than `before`. */
-void trace_route(struct requests *q, enum route before);
-/* The first command is about to be put into a batch; the batch was sent just now. */
-void trace_gathers(struct requests *q, struct batch *b);
-void trace_sent(struct requests *q, struct batch *b);
-/* Leader: a batch was proposed just now as the last entry of the log. */
-void trace_proposed(struct requests *q, uint64_t now_us);
-/* Leader: it is about to be applied. */
-void trace_committed(struct requests *q, uint64_t index, uint64_t now_us);
-/* Leader: tell the origin what took long, before its answer. */
-void trace_tell_writes(struct requests *q, const struct batch_header *h, uint64_t index, uint64_t now_us);
-void trace_tell_reads(struct requests *q, const struct foreign_reads *f);
-/* And what the leader told us. */
-void trace_told(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
 
 /* route.c */
 /* Send what can be sent: called once each turn of the loop. */

@@ -12,8 +12,26 @@
  * the answer and over the same link. */
 #include "node/cluster/requests_internal.h"
 #include "store/bytes/little.h"
+#include <string.h>
 
 #define TIMES_BYTES 48
+
+/* The place of a note is its index; a newer one takes it over. */
+void trace_note(struct trace *p, uint64_t index, uint64_t now_us, uint64_t applied_us)
+{
+    p->notes[index % TRACE_NOTES] = (struct trace_note){index, now_us, applied_us};
+}
+
+const struct trace_note *trace_of(const struct trace *p, uint64_t index)
+{
+    const struct trace_note *note = &p->notes[index % TRACE_NOTES];
+    return note->index == index && index != 0 ? note : NULL;
+}
+
+void trace_forget(struct trace *p)
+{
+    memset(p, 0, sizeof *p);
+}
 
 uint64_t requests_now_us(const struct requests *q)
 {
@@ -35,7 +53,7 @@ static uint64_t away_us(const struct requests *q, uint64_t now_us)
 void trace_route(struct requests *q, enum route before)
 {
     if (before == ROUTE_SELF && q->route != ROUTE_SELF)
-        pace_forget(&q->pace);
+        trace_forget(&q->trace);
     if ((q->away_since_us != 0) == (q->route == ROUTE_NONE))
         return;
     uint64_t now_us = q->now_us(q->ctx);
@@ -53,7 +71,7 @@ void trace_gathers(struct requests *q, struct batch *b)
 
 void trace_proposed(struct requests *q, uint64_t now_us)
 {
-    pace_note(&q->pace, replica_last(q->replica), now_us, q->apply_times.sum_us);
+    trace_note(&q->trace, replica_last(q->replica), now_us, q->apply_times.sum_us);
 }
 
 void trace_sent(struct requests *q, struct batch *b)
@@ -77,13 +95,13 @@ void trace_sent(struct requests *q, struct batch *b)
 
 void trace_committed(struct requests *q, uint64_t index, uint64_t now_us)
 {
-    const struct pace_note *note = pace_of(&q->pace, index);
+    const struct trace_note *note = trace_of(&q->trace, index);
     if (note != NULL)
         histogram_record(&q->replication_times, since(note->proposed_us, now_us));
 }
 
 /* Of an entry proposed here, up to now. */
-static void add_leaders_part(const struct requests *q, const struct pace_note *note, uint64_t now_us, bool fails,
+static void add_leaders_part(const struct requests *q, const struct trace_note *note, uint64_t now_us, bool fails,
                              struct phases *p)
 {
     uint64_t left = since(note->proposed_us, now_us), durable_us = replica_durable_us(q->replica, note->index);
@@ -108,7 +126,7 @@ static void tell(struct requests *q, uint64_t to, uint64_t kind, uint64_t start,
 
 void trace_tell_writes(struct requests *q, const struct batch_header *h, uint64_t index, uint64_t now_us)
 {
-    const struct pace_note *note = pace_of(&q->pace, index);
+    const struct trace_note *note = trace_of(&q->trace, index);
     struct phases p = {{0}};
     if (note == NULL || since(note->proposed_us, now_us) < REQUESTS_TELL_US)
         return;
@@ -143,7 +161,7 @@ void trace_told(struct requests *q, uint64_t from, const uint8_t *payload, size_
 
 static void add_writes(const struct requests *q, const struct batch *b, uint64_t now_us, struct phases *p)
 {
-    const struct pace_note *note = b->index != 0 ? pace_of(&q->pace, b->index) : NULL;
+    const struct trace_note *note = b->index != 0 ? trace_of(&q->trace, b->index) : NULL;
     const struct requests_told *t = &q->told_writes;
     uint64_t left = since(b->routed_us, now_us);
     if (note != NULL) {

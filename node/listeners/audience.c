@@ -1,7 +1,7 @@
 /* audience.c - a table of topics for each node that has told of some. Without memory a count is missing: a frame that
  * cannot be made is made anew with the next link. */
 #include "node/listeners/audience.h"
-#include "node/listeners/hash.h"
+#include "node/listeners/hashtable.h"
 #include "store/language/glob.h"
 #include "store/bytes/little.h"
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /* hashtable.h - hash tables of things that carry their own links. There are twice as many chains whenever there are as
  * many things as chains; a link knows its hash, so that this needs to know nothing else of them. Loop thread. */
 #pragma once
+#include "store/bytes/bytes.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -29,3 +30,23 @@ struct hashtable_link *hashtable_first(const struct hashtable *t, uint64_t hash)
 struct hashtable_link *hashtable_next(const struct hashtable_link *x);
 /* Lets go of the table, not of what is in it. */
 void hashtable_release(struct hashtable *t);
+
+/* Hashes for the tables of this node only. FNV-1a, folded so that the low bits can be used.
+ * Source: https://datatracker.ietf.org/doc/html/draft-eastlake-fnv */
+static inline uint64_t hash_of(struct bytes name)
+{
+    uint64_t h = 0xcbf29ce484222325u;
+    for (size_t i = 0; i < name.len; i++)
+        h = (h ^ name.base[i]) * 0x100000001b3u;
+    return h ^ h >> 32;
+}
+
+static inline uint64_t hash_of_number(uint64_t n)
+{
+    return n * 0x9e3779b97f4a7c15u >> 32;
+}
+
+static inline uint64_t hash_of_pointer(const void *p)
+{
+    return hash_of_number((uint64_t)(uintptr_t)p);
+}

@@ -3,7 +3,7 @@
  * Right because: the leader's look was linearizable and told its revision. Only a state after that one is asked again,
  * so no answer is older than the question. */
 #include "node/listeners/key_waiters.h"
-#include "node/listeners/hash.h"
+#include "node/listeners/hashtable.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,7 @@
  * through another node; until then it is a stray. When it has asked more than once, nobody knows which of its
  * connections is the last, and the request waits until its session ends. */
 #include "node/listeners/lock_waiters.h"
-#include "node/listeners/hash.h"
+#include "node/listeners/hashtable.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

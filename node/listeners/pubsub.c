@@ -3,7 +3,7 @@
  * the time in which a message is handed out, when a listener that reads too slowly may be cut off and take its
  * subscriptions with it. */
 #include "node/listeners/pubsub.h"
-#include "node/listeners/hash.h"
+#include "node/listeners/hashtable.h"
 #include "store/language/glob.h"
 #include <assert.h>
 #include <stdio.h>

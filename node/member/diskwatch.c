@@ -1,6 +1,5 @@
-/* diskwatch.c - looks at two counters a few times a second; stall.c tells silence from its own sleep. */
+/* diskwatch.c - looks at two counters a few times a second; stall_look() tells silence from its own sleep. */
 #include "node/member/diskwatch.h"
-#include "node/member/stall.h"
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,6 +25,18 @@ static uint64_t now_ms(void)
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+uint64_t stall_look(struct stall *s, uint64_t now_ms, bool waiting, uint64_t progress)
+{
+    uint64_t since_ms = now_ms - s->looked_ms;
+    if (!waiting || progress != s->progress)
+        s->ms = 0;
+    else
+        s->ms += since_ms < STALL_LOOK_MS_MAX ? since_ms : STALL_LOOK_MS_MAX;
+    s->looked_ms = now_ms;
+    s->progress = progress;
+    return s->ms;
 }
 
 static bool is_silent(struct diskwatch *w)

@@ -120,7 +120,7 @@ struct listeners *node_listeners(struct node *n);
 /* Where this node's log ends. */
 struct log_place;
 struct log_place node_log_end(const struct node *n);
-/* marks.h */
+/* compare.h */
 struct marks;
 const struct marks *node_marks(const struct node *n);
 /* refused_peers.h */

@@ -1,9 +1,9 @@
 /* info.c - each section is one function over the same snapshot of facts. Redis's names are used where a tool may look
  * for them; what has no meaning here has the value that a quiet Redis would show. */
 #include "node/monitor/info.h"
+#include "node/cluster/compare.h"
 #include "node/dispatch/table.h"
 #include "node/listeners/listeners.h"
-#include "node/cluster/marks.h"
 #include "node/monitor/metrics.h"
 #include "node/member/node.h"
 #include "node/member/refused_peers.h"

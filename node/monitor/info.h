@@ -30,7 +30,7 @@
  *   unlinked_ID          why this node cannot send to the member; no such line: it can
  *   turned_away_ID       ms ago,why: this node refused that one at its greeting, and has not welcomed it since
  *
- * "# Marks": mark_INDEX:HASH, the state hash after round indexes of the log (marks.h), the last few. */
+ * "# Marks": mark_INDEX:HASH, the state hash after round indexes of the log (compare.h), the last few. */
 #pragma once
 #include "node/resp/resp.h"
 

@@ -1,12 +1,12 @@
 /* localnode.c - two queues of encoded commands; each command becomes a batch of its own when its turn comes. */
 #include "tests/support/localnode.h"
+#include "node/cluster/compare.h"
 #include "node/cluster/member_changes.h"
 #include "node/cluster/tokens.h"
 #include "node/conn/conn.h"
 #include "node/listeners/listeners.h"
 #include "node/listeners/lock_waiters.h"
 #include "node/commands/scripts.h"
-#include "node/cluster/marks.h"
 #include "node/member/refused_peers.h"
 #include "node/member/scrubber.h"
 #include "store/ops/op_table.h"

@@ -1,6 +1,6 @@
 /* test_node_marks.c - the hashes at round indexes, and the nodes that were turned away: both keep the last few. */
-#include "node/cluster/marks.h"
 #include "node/member/refused_peers.h"
+#include "node/cluster/compare.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

@@ -670,9 +670,23 @@ static void who_would_come_too_late_is_refused(void **state)
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
+static void only_its_own_proposals_are_known(void **state)
+{
+    (void)state;
+    static struct trace p;
+    assert_null(trace_of(&p, 0));
+    for (uint64_t i = 1; i <= TRACE_NOTES + 3; i++)
+        trace_note(&p, i, 1000 + i, 0);
+    assert_null(trace_of(&p, 3));
+    assert_int_equal(trace_of(&p, 4)->proposed_us, 1004);
+    trace_forget(&p);
+    assert_null(trace_of(&p, 4));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_its_own_proposals_are_known),
         TEST(a_damaged_state_is_no_lack_of_memory),
         TEST(only_what_needs_space_is_refused),
         TEST(who_waits_for_elements_is_served),

@@ -2,7 +2,6 @@
  * LATENCY tell it. */
 #include "tests/support/seed.h"
 #include "node/dispatch/table.h"
-#include "node/cluster/pace.h"
 #include "node/conn/slow.h"
 #include "tests/support/nodeharness.h"
 #include "node/commands/commands.h"
@@ -177,19 +176,6 @@ static void spikes_of_one_second_are_one(void **state)
     assert_false(latency_reset(&l, PHASE_SYNC));
 }
 
-static void only_its_own_proposals_are_known(void **state)
-{
-    (void)state;
-    static struct pace p;
-    assert_null(pace_of(&p, 0));
-    for (uint64_t i = 1; i <= PACE_NOTES + 3; i++)
-        pace_note(&p, i, 1000 + i, 0);
-    assert_null(pace_of(&p, 3));
-    assert_int_equal(pace_of(&p, 4)->proposed_us, 1004);
-    pace_forget(&p);
-    assert_null(pace_of(&p, 4));
-}
-
 /* ---- SLOWLOG and LATENCY ---- */
 
 static struct client *start_one(struct harness *h, int64_t slower_than_us)
@@ -360,7 +346,6 @@ int main(void)
         cmocka_unit_test(words_are_never_another_requests),
         cmocka_unit_test(the_newest_entries_are_kept),
         cmocka_unit_test(spikes_of_one_second_are_one),
-        cmocka_unit_test(only_its_own_proposals_are_known),
         cmocka_unit_test_setup_teardown(get_tells_what_was_asked, harness_setup, harness_teardown),
         cmocka_unit_test_setup_teardown(phases_name_what_took_long, harness_setup, harness_teardown),
         cmocka_unit_test_setup_teardown(only_what_is_slow_is_noted, harness_setup, harness_teardown),
