@@ -56,6 +56,7 @@ build = {
         "node/resp/digits.c",
         "node/resp/value.c",
         "node/resp/write.c",
+        "store/thread/thread.c",
       },
       defines = { "_GNU_SOURCE", 'HOLDFAST_VERSION="scm"' },
       incdirs = { ".", "$(JANSSON_INCDIR)" },

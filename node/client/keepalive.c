@@ -1,13 +1,11 @@
 /* keepalive.c - a renewal when a third of the session's time has passed since the last, and after a failure again and
  * again. Renewals by the owner's own commands count, so a busy client sends none of these. Invariants: everything from
- * `mutex` on is under it; the connection is the thread's alone. */
+ * `thread` on is under its lock; the connection is the thread's alone. */
 #include "node/client/keepalive.h"
-#include <pthread.h>
-#include <signal.h>
+#include "store/thread/thread.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define KEEPALIVE_RETRY_MS_MIN 20
@@ -17,14 +15,10 @@ struct keepalive {
     struct leader_conn leader_conn;
     char session[24];
     unsigned ttl_ms;
-    pthread_t thread;
-    bool running;
 
-    pthread_mutex_t mutex;
-    pthread_cond_t changed;
+    struct thread thread;
     int64_t renewed_ms; /* When the last renewal that was answered was sent. */
     bool gone;          /* A node has said that there is no such session any more. */
-    bool closing;
 };
 
 enum renewal { RENEWED, GONE, FAILED };
@@ -59,23 +53,14 @@ static enum renewal renew(struct keepalive *k)
     return result;
 }
 
-/* A condition cannot wait by the channel's clock. */
+/* A thread cannot wait by the channel's clock. */
 static void wait_until(struct keepalive *k, int64_t ms)
 {
-    struct timespec at;
     int64_t left_ms = ms - channel_now_ms();
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    left_ms = left_ms < 0 ? 0 : left_ms;
-    at.tv_sec += left_ms / 1000;
-    at.tv_nsec += left_ms % 1000 * 1000000;
-    if (at.tv_nsec >= 1000000000) {
-        at.tv_sec++;
-        at.tv_nsec -= 1000000000;
-    }
-    pthread_cond_timedwait(&k->changed, &k->mutex, &at);
+    thread_wait_until(&k->thread, thread_now_ms() + (left_ms < 0 ? 0 : (uint64_t)left_ms));
 }
 
-/* Under the mutex, but for the renewal itself. */
+/* Under the lock, but for the renewal itself. */
 static void keep(struct keepalive *k)
 {
     unsigned retry_ms = k->ttl_ms / 50 > KEEPALIVE_RETRY_MS_MIN ? k->ttl_ms / 50 : KEEPALIVE_RETRY_MS_MIN;
@@ -84,45 +69,24 @@ static void keep(struct keepalive *k)
         wait_until(k, next);
         return;
     }
-    pthread_mutex_unlock(&k->mutex);
+    thread_unlock(&k->thread);
     enum renewal result = renew(k);
-    pthread_mutex_lock(&k->mutex);
+    thread_lock(&k->thread);
     if (result == RENEWED && now > k->renewed_ms)
         k->renewed_ms = now;
     k->gone = k->gone || result == GONE;
-    if (result == FAILED && !k->closing)
+    if (result == FAILED && !k->thread.stopping)
         wait_until(k, channel_now_ms() + retry_ms);
 }
 
 static void *keepalive_main(void *arg)
 {
     struct keepalive *k = arg;
-    pthread_mutex_lock(&k->mutex);
-    while (!k->closing && !k->gone)
+    thread_lock(&k->thread);
+    while (!k->thread.stopping && !k->gone)
         keep(k);
-    pthread_mutex_unlock(&k->mutex);
+    thread_unlock(&k->thread);
     return NULL;
-}
-
-/* Signals are for the program's own threads. */
-static bool start_thread(struct keepalive *k)
-{
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    k->running = pthread_create(&k->thread, NULL, keepalive_main, k) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return k->running;
-}
-
-static void init_sync(struct keepalive *k)
-{
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&k->changed, &attr);
-    pthread_condattr_destroy(&attr);
-    pthread_mutex_init(&k->mutex, NULL);
 }
 
 int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned ttl_ms, int64_t renewed_ms,
@@ -131,11 +95,11 @@ int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned t
     struct keepalive *k = calloc(1, sizeof *k);
     if (k == NULL)
         return CLIENT_ENOMEM;
-    init_sync(k);
+    thread_init(&k->thread);
     snprintf(k->session, sizeof k->session, "%llu", (unsigned long long)session);
     k->ttl_ms = ttl_ms;
     k->renewed_ms = renewed_ms;
-    if (!leader_conn_init_like(&k->leader_conn, like) || !start_thread(k)) {
+    if (!leader_conn_init_like(&k->leader_conn, like) || !thread_start(&k->thread, keepalive_main, k)) {
         keepalive_stop(k);
         return CLIENT_ENOMEM;
     }
@@ -147,15 +111,8 @@ void keepalive_stop(struct keepalive *k)
 {
     if (k == NULL)
         return;
-    pthread_mutex_lock(&k->mutex);
-    k->closing = true;
-    pthread_cond_signal(&k->changed);
-    pthread_mutex_unlock(&k->mutex);
-    if (k->running)
-        pthread_join(k->thread, NULL);
+    thread_release(&k->thread);
     leader_conn_release(&k->leader_conn);
-    pthread_cond_destroy(&k->changed);
-    pthread_mutex_destroy(&k->mutex);
     free(k);
 }
 
@@ -167,10 +124,10 @@ void keepalive_abandon(struct keepalive *k)
 
 void keepalive_renewed(struct keepalive *k, int64_t sent_ms)
 {
-    pthread_mutex_lock(&k->mutex);
+    thread_lock(&k->thread);
     if (sent_ms > k->renewed_ms)
         k->renewed_ms = sent_ms;
-    pthread_mutex_unlock(&k->mutex);
+    thread_unlock(&k->thread);
 }
 
 bool keepalive_alive(struct keepalive *k)
@@ -180,8 +137,8 @@ bool keepalive_alive(struct keepalive *k)
 
 int64_t keepalive_left_ms(struct keepalive *k)
 {
-    pthread_mutex_lock(&k->mutex);
+    thread_lock(&k->thread);
     int64_t left_ms = k->gone ? 0 : k->renewed_ms + k->ttl_ms - channel_now_ms();
-    pthread_mutex_unlock(&k->mutex);
+    thread_unlock(&k->thread);
     return left_ms > 0 ? left_ms : 0;
 }

@@ -1,21 +1,17 @@
-/* holdwatch.c - one LOCK INFO, a pause, and again. Invariant: `gone` and `closing` are under the mutex; the client is
+/* holdwatch.c - one LOCK INFO, a pause, and again. Invariant: `gone` is under the lock; the client is
  * the thread's alone. */
 #include "node/ctl/holdwatch.h"
 #include "node/ctl/show.h"
-#include <pthread.h>
-#include <signal.h>
+#include "store/thread/thread.h"
 #include <stdlib.h>
-#include <time.h>
 
 struct holdwatch {
     struct client *client;
     const char *name;
     int64_t token;
     unsigned every_ms;
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    bool gone, closing;
+    struct thread thread;
+    bool gone;
 };
 
 static bool is_among(const struct resp_value *holders, int64_t token)
@@ -41,44 +37,19 @@ static bool ask_gone(struct holdwatch *w)
     return gone;
 }
 
-/* Under the mutex. By a clock that nobody sets back. */
-static void pause_a_while(struct holdwatch *w)
-{
-    struct timespec at;
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    at.tv_sec += w->every_ms / 1000;
-    at.tv_nsec += w->every_ms % 1000 * 1000000L;
-    if (at.tv_nsec >= 1000000000) {
-        at.tv_sec++;
-        at.tv_nsec -= 1000000000;
-    }
-    pthread_cond_clockwait(&w->changed, &w->mutex, CLOCK_MONOTONIC, &at);
-}
-
 static void *watch(void *arg)
 {
     struct holdwatch *w = arg;
-    pthread_mutex_lock(&w->mutex);
-    while (!w->closing && !w->gone) {
-        pause_a_while(w);
-        pthread_mutex_unlock(&w->mutex);
+    thread_lock(&w->thread);
+    while (!w->thread.stopping && !w->gone) {
+        thread_wait_until(&w->thread, thread_now_ms() + w->every_ms);
+        thread_unlock(&w->thread);
         bool gone = ask_gone(w);
-        pthread_mutex_lock(&w->mutex);
+        thread_lock(&w->thread);
         w->gone = gone;
     }
-    pthread_mutex_unlock(&w->mutex);
+    thread_unlock(&w->thread);
     return NULL;
-}
-
-/* Signals are for the main thread. */
-static int start_thread(struct holdwatch *w)
-{
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int rc = pthread_create(&w->thread, NULL, watch, w);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return rc;
 }
 
 struct holdwatch *holdwatch_start(struct client *client, const char *name, int64_t token, unsigned every_ms)
@@ -87,19 +58,18 @@ struct holdwatch *holdwatch_start(struct client *client, const char *name, int64
     if (w == NULL)
         return NULL;
     *w = (struct holdwatch){.client = client, .name = name, .token = token, .every_ms = every_ms};
-    pthread_mutex_init(&w->mutex, NULL);
-    pthread_cond_init(&w->changed, NULL);
-    if (start_thread(w) == 0)
+    thread_init(&w->thread);
+    if (thread_start(&w->thread, watch, w))
         return w;
-    free(w);
+    holdwatch_stop(w);
     return NULL;
 }
 
 bool holdwatch_gone(struct holdwatch *w)
 {
-    pthread_mutex_lock(&w->mutex);
+    thread_lock(&w->thread);
     bool gone = w->gone;
-    pthread_mutex_unlock(&w->mutex);
+    thread_unlock(&w->thread);
     return gone;
 }
 
@@ -107,12 +77,6 @@ void holdwatch_stop(struct holdwatch *w)
 {
     if (w == NULL)
         return;
-    pthread_mutex_lock(&w->mutex);
-    w->closing = true;
-    pthread_cond_signal(&w->changed);
-    pthread_mutex_unlock(&w->mutex);
-    pthread_join(w->thread, NULL);
-    pthread_cond_destroy(&w->changed);
-    pthread_mutex_destroy(&w->mutex);
+    thread_release(&w->thread);
     free(w);
 }

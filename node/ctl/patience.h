@@ -2,17 +2,13 @@
 #pragma once
 #include "node/ctl/ctl.h"
 #include "node/ctl/progress.h"
-#include <pthread.h>
+#include "store/thread/thread.h"
 #include <stdbool.h>
 
 struct patience {
     struct progress line;
     unsigned timeout_ms;
-    pthread_mutex_t mutex;
-    pthread_cond_t answered;
-    bool over;    /* Under the mutex. */
-    bool watches; /* There is a thread. */
-    pthread_t thread;
+    struct thread thread;
 };
 
 /* Around a call that blocks for up to timeout_ms. Nothing is shown without a terminal, nor in somebody's picture. */

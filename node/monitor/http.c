@@ -10,12 +10,10 @@
 #include "node/logging/exit.h"
 #include "node/monitor/metrics.h"
 #include "node/member/node.h"
+#include "store/thread/thread.h"
 #include <errno.h>
 #include <microhttpd.h>
 #include <netdb.h>
-#include <pthread.h>
-#include <signal.h>
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,9 +33,7 @@ struct http {
     struct node *node;
     struct server *server; /* NULL: not there yet. */
     struct MHD_Daemon *daemon;
-    pthread_t thread; /* Until http_serve(). */
-    bool has_thread;
-    atomic_bool thread_ends;
+    struct thread thread; /* Until http_serve(). */
     uv_poll_t poll;
     uv_timer_t timer;
     unsigned open_handles;
@@ -186,27 +182,9 @@ static struct MHD_Daemon *start_daemon(struct http *h, int fd)
 static void *answer_meanwhile(void *ctx)
 {
     struct http *h = ctx;
-    while (!atomic_load(&h->thread_ends))
+    while (thread_sleep_ms(&h->thread, 0))
         MHD_run_wait(h->daemon, HTTP_LOOK_MS);
     return NULL;
-}
-
-/* Without a thread nobody answers until the loop does. Signals are for the main thread. */
-static void start_thread(struct http *h)
-{
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    h->has_thread = pthread_create(&h->thread, NULL, answer_meanwhile, h) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-}
-
-static void end_thread(struct http *h)
-{
-    atomic_store(&h->thread_ends, true);
-    if (h->has_thread)
-        pthread_join(h->thread, NULL);
-    h->has_thread = false;
 }
 
 static void join_loop(struct http *h, uv_loop_t *loop)
@@ -234,7 +212,8 @@ int http_open(const char *address, char error[256], struct http **ret)
         free(h);
         return NODE_EXIT_INTERNAL;
     }
-    start_thread(h);
+    thread_init(&h->thread);
+    thread_start(&h->thread, answer_meanwhile, h); /* Without one nobody answers until the loop does. */
     *ret = h;
     return 0;
 }
@@ -243,7 +222,7 @@ void http_serve(struct http *h, uv_loop_t *loop, struct node *node, struct serve
 {
     if (h == NULL)
         return;
-    end_thread(h);
+    thread_stop(&h->thread);
     h->node = node;
     h->server = server;
     join_loop(h, loop);
@@ -261,7 +240,7 @@ void http_close(struct http *h)
 {
     if (h == NULL)
         return;
-    end_thread(h);
+    thread_release(&h->thread);
     if (h->open_handles == 0) { /* It never served. */
         MHD_stop_daemon(h->daemon);
         free(h);

@@ -11,6 +11,7 @@
 #include "store/rows/streams.h"
 #include "store/files/worker.h"
 #include "store/rows/writeout.h"
+#include "store/thread/thread.h"
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +19,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define MERGE_CACHE_KIB "8192" /* SQLite pages the writing connection keeps. */
@@ -136,13 +136,6 @@ static int wipe(struct merger *f, enum space space)
 
 /* ---- all rows ---- */
 
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 /* A merge that is ahead of its time rests. */
 static void keep_pace(struct merger *f, uint64_t rows)
 {
@@ -151,7 +144,7 @@ static void keep_pace(struct merger *f, uint64_t rows)
     p->done += rows;
     if (p->spread_ms == 0 || p->done / MERGE_PACE_ROWS == before)
         return;
-    uint64_t due_ms = p->began_ms + p->spread_ms * p->done / p->rows, now = now_ms();
+    uint64_t due_ms = p->began_ms + p->spread_ms * p->done / p->rows, now = thread_now_ms();
     if (due_ms > now && !worker_rest(f->worker, due_ms - now))
         p->spread_ms = 0;
 }
@@ -372,7 +365,7 @@ static bool give_back(struct merger *f)
 
 static void set_pace(struct merger *f, const struct merge *m)
 {
-    f->pace = (struct pace){.began_ms = now_ms(), .spread_ms = m->spread_ms};
+    f->pace = (struct pace){.began_ms = thread_now_ms(), .spread_ms = m->spread_ms};
     for (size_t i = 0; i < m->n_runs; i++)
         f->pace.rows += m->runs[i].rows;
 }

@@ -1,16 +1,14 @@
 /* scrub.c - one pass over the state file. SQLite calls back every so many steps and pages: there a pass that has
  * worked for a slice of time rests three times as long, unless it is hurried, and there it is stopped.
- * The thread has everything between start and end but `mutex` and what that guards. */
+ * The thread has everything between start and end but what is under the lock. */
 #include "store/files/scrub.h"
 #include "store/files/check.h"
-#include <pthread.h>
-#include <signal.h>
+#include "store/thread/thread.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 /* Between two looks at the clock: steps of SQLite's machine, and reads of pages. On a busy machine each look may find
@@ -32,21 +30,11 @@ struct scrub {
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
     uint64_t began_ms, slice_ms; /* slice: when the one at work began. */
     atomic_uint_least64_t rows;
-    pthread_t thread;
-    bool started;
 
-    pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    bool gentle, stopping; /* From here on guarded by mutex. */
+    struct thread thread;
+    bool gentle; /* From here on under the lock. */
     struct scrub_report report;
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 static bool journal_grows(const struct scrub *s)
 {
@@ -54,15 +42,11 @@ static bool journal_grows(const struct scrub *s)
     return stat(s->wal_path, &st) == 0 && st.st_size >= SCRUB_WAL_BYTES;
 }
 
-/* With the mutex. */
+/* With the lock. */
 static void rest(struct scrub *s, uint64_t ms)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += (long)(ms % 1000) * 1000000;
-    until.tv_sec += (time_t)(ms / 1000) + until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
-    while (s->gentle && !s->stopping && pthread_cond_clockwait(&s->changed, &s->mutex, CLOCK_MONOTONIC, &until) == 0)
+    uint64_t until_ms = thread_now_ms() + ms;
+    while (s->gentle && !s->thread.stopping && thread_wait_until(&s->thread, until_ms))
         ;
 }
 
@@ -70,16 +54,16 @@ static void rest(struct scrub *s, uint64_t ms)
 static int step_on(void *ctx)
 {
     struct scrub *s = ctx;
-    uint64_t now = now_ms(), worked = now - s->slice_ms;
+    uint64_t now = thread_now_ms(), worked = now - s->slice_ms;
     bool may_rest = worked >= SCRUB_SLICE_MS && !journal_grows(s);
     uint64_t ms = worked * SCRUB_REST_SLICES;
-    pthread_mutex_lock(&s->mutex);
+    thread_lock(&s->thread);
     if (may_rest)
         rest(s, ms < SCRUB_REST_MS_MAX ? ms : SCRUB_REST_MS_MAX);
-    bool stopping = s->stopping;
-    pthread_mutex_unlock(&s->mutex);
+    bool stopping = s->thread.stopping;
+    thread_unlock(&s->thread);
     if (may_rest)
-        s->slice_ms = now_ms();
+        s->slice_ms = thread_now_ms();
     return stopping;
 }
 
@@ -125,11 +109,11 @@ static void note_view(struct scrub *s, const struct meta *m)
     uint64_t of = 0;
     for (size_t i = 0; i < SPACE_N; i++)
         of += m->totals[i].count;
-    pthread_mutex_lock(&s->mutex);
+    thread_lock(&s->thread);
     s->report.of = of;
     s->report.applied = m->applied;
     s->report.hash = m->hash;
-    pthread_mutex_unlock(&s->mutex);
+    thread_unlock(&s->thread);
 }
 
 /* All of it in one view: what is flushed meanwhile does not show. */
@@ -151,12 +135,12 @@ static int check_view(struct scrub *s, sqlite3 *db, char error[SCHEMA_ERROR_BYTE
 
 static void finish(struct scrub *s, int rc, const char *error)
 {
-    pthread_mutex_lock(&s->mutex);
+    thread_lock(&s->thread);
     s->report.state = rc == 0 ? SCRUB_SOUND : rc == STORE_ECORRUPT ? SCRUB_DAMAGED : SCRUB_FAILED;
     s->report.rc = rc;
-    s->report.took_ms = now_ms() - s->began_ms;
+    s->report.took_ms = thread_now_ms() - s->began_ms;
     snprintf(s->report.error, sizeof s->report.error, "%s", rc == 0 ? "" : error);
-    pthread_mutex_unlock(&s->mutex);
+    thread_unlock(&s->thread);
 }
 
 static void *scrub_main(void *arg)
@@ -177,32 +161,20 @@ static void *scrub_main(void *arg)
     return NULL;
 }
 
-/* Signals are for the main thread. */
-static bool start_thread(struct scrub *s)
-{
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    s->started = pthread_create(&s->thread, NULL, scrub_main, s) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return s->started;
-}
-
 int scrub_start(const char *dir, const uint8_t *cluster_id, bool gentle, struct scrub **ret)
 {
     struct scrub *s = calloc(1, sizeof *s);
     if (s == NULL)
         return STORE_ENOMEM;
     memcpy(s->cluster_id, cluster_id, sizeof s->cluster_id);
-    pthread_mutex_init(&s->mutex, NULL);
-    pthread_cond_init(&s->changed, NULL);
+    thread_init(&s->thread);
     s->gentle = gentle;
-    s->began_ms = s->slice_ms = now_ms();
+    s->began_ms = s->slice_ms = thread_now_ms();
     if (asprintf(&s->path, "%s/%s", dir, STORE_FILE) == -1)
         s->path = NULL;
     if (asprintf(&s->wal_path, "%s/%s-wal", dir, STORE_FILE) == -1)
         s->wal_path = NULL;
-    if (s->path == NULL || s->wal_path == NULL || !start_thread(s)) {
+    if (s->path == NULL || s->wal_path == NULL || !thread_start(&s->thread, scrub_main, s)) {
         scrub_end(s);
         return STORE_ENOMEM;
     }
@@ -212,34 +184,27 @@ int scrub_start(const char *dir, const uint8_t *cluster_id, bool gentle, struct 
 
 void scrub_hurry(struct scrub *s)
 {
-    pthread_mutex_lock(&s->mutex);
+    thread_lock(&s->thread);
     s->gentle = false;
-    pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->mutex);
+    thread_wake(&s->thread);
+    thread_unlock(&s->thread);
 }
 
 void scrub_report(struct scrub *s, struct scrub_report *ret)
 {
-    pthread_mutex_lock(&s->mutex);
+    thread_lock(&s->thread);
     *ret = s->report;
-    pthread_mutex_unlock(&s->mutex);
+    thread_unlock(&s->thread);
     ret->rows = atomic_load(&s->rows);
     if (ret->state == SCRUB_RUNNING)
-        ret->took_ms = now_ms() - s->began_ms;
+        ret->took_ms = thread_now_ms() - s->began_ms;
 }
 
 void scrub_end(struct scrub *s)
 {
     if (s == NULL)
         return;
-    pthread_mutex_lock(&s->mutex);
-    s->stopping = true;
-    pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->mutex);
-    if (s->started)
-        pthread_join(s->thread, NULL);
-    pthread_cond_destroy(&s->changed);
-    pthread_mutex_destroy(&s->mutex);
+    thread_release(&s->thread);
     free(s->path);
     free(s->wal_path);
     free(s);
