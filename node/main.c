@@ -6,15 +6,15 @@
  *
  * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew.
  * Exit statuses are in exit.h. */
-#include "node/settings/config.h"
 #include "node/commands/commands.h"
 #include "node/commands/scripts.h"
 #include "node/conn/conn.h"
+#include "node/conn/server.h"
 #include "node/logging/exit.h"
-#include "node/monitor/http.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/conn/server.h"
+#include "node/monitor/http.h"
+#include "node/settings/config.h"
 #include "node/whereabouts.h"
 #include <errno.h>
 #include <fcntl.h>

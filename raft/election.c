@@ -24,8 +24,8 @@
  * that is missing.
  *
  * All of it decides only how soon there is a leader, never who may be one. */
-#include "raft/guard.h"
 #include "raft/replica_internal.h"
+#include "raft/guard.h"
 #include <assert.h>
 
 #define ELECTION_GAP_MS 10000    /* For so long a gap is remembered. */

@@ -2,28 +2,15 @@
  * Knows nothing of raft, sockets or the time of day. All calls are made on one thread (the loop
  * thread) unless a comment says otherwise; a flusher thread of its own does what waits for a disk. */
 #pragma once
+#include "store/files/quarantine.h"
+#include "store/files/snapshot.h"
 #include "store/language/command.h"
 #include "store/language/event.h"
 #include "store/language/outcome.h"
-#include <stdatomic.h>
+#include "store/rows/state_file.h"
 
 struct store;
 struct script_host; /* script.h */
-
-enum store_err {
-    STORE_ENOMEM = -1,
-    STORE_EIO = -2,      /* The disk failed or is full; store_error() has the words. */
-    STORE_ECORRUPT = -3, /* The file, or an entry, is damaged. */
-    STORE_EVERSION = -4, /* Written by a version of Holdfast that this one cannot read. */
-    STORE_EFOREIGN = -5, /* An SQLite file, but not ours, or of another cluster. */
-    STORE_EMISSING = -6, /* No such snapshot file. */
-    STORE_EDENIED = -7,  /* The file cannot be opened or written, though the disk does not complain. */
-};
-
-#define STORE_FILE "state.db"
-#define STORE_INCOMING "incoming.db" /* A snapshot being received; see store_install(). */
-#define STORE_CLUSTER_ID_BYTES 16
-#define STORE_QUARANTINE_NAME_MAX 64
 
 struct store_options {
     const char *dir;            /* Existing directory; borrowed for the call. */
@@ -51,9 +38,6 @@ const char *store_error(const struct store *s);
 void store_condemn(struct store *s, const char *why);
 /* Is it the state that is damaged, and not an entry that was to be applied to it? */
 bool store_is_damaged(const struct store *s);
-/* Quarantine the state file of dir, which nobody has open, as state.db.damaged-INDEX, with SQLite's journal; how it is
- * called then. Without one, nothing happens. Durable. Errors: STORE_EIO. */
-int store_quarantine(const char *dir, uint64_t index, char error[256], char ret_name[STORE_QUARANTINE_NAME_MAX]);
 
 /* Where the state stands. */
 uint64_t store_applied(const struct store *s);
@@ -155,27 +139,6 @@ void store_checkpoint_calmly(struct store *s);
 /* Flush all, checkpoint, and wait for it. For shutdown, snapshots in tests, and the simulator. */
 int store_flush_now(struct store *s);
 
-/* Snapshots. */
-#define SNAPSHOT_CONF_BYTES_MAX 8192
-struct snapshot_info {
-    uint64_t applied, applied_term, bytes, revision, hash;
-    uint64_t conf_index; /* The configuration that was in force there, as store_configure() had it. */
-    size_t conf_len;
-    uint8_t conf[SNAPSHOT_CONF_BYTES_MAX];
-};
-/* How gently, for what takes long beside a node that serves. NULL: as fast as it goes, to the end. */
-struct snapshot_pace {
-    uint64_t bytes_per_s;    /* 0: as fast as it goes. */
-    uint64_t reserve_bytes;  /* Of disk space that a copy leaves to others. */
-    const atomic_bool *stop; /* Ends early, with some error, once it is true; never NULL. */
-};
-/* Write a consistent copy of the state file at db_dir/state.db to dest (replaced if it exists), synced.
- * Any thread: it opens its own connection. The copy is at some applied index >= the last finished flush. */
-int snapshot_make(const char *db_dir, const char *dest, const struct snapshot_pace *pace, char error[256],
-                  struct snapshot_info *ret);
-/* Open a snapshot file and check that it is whole, ours and of this cluster. Any thread. Of the pace only `stop`. */
-int snapshot_check(const char *path, const uint8_t *cluster_id, const struct snapshot_pace *pace, char error[256],
-                   struct snapshot_info *ret);
 /* Replace the state by dir/incoming.db, which snapshot_check() accepted: rename, sync, reopen, forget all
  * rows in memory. On failure the store is unusable and the node must stop. */
 int store_install(struct store *s);

@@ -2,16 +2,16 @@
  * store_flush.c writes files when it is time, store_warm.c reads them ahead, store_open.c opens, installs and closes.
  */
 #pragma once
-#include "store/rows/due.h"
-#include "store/ops/family.h"
 #include "store/files/flush.h"
 #include "store/files/lag.h"
 #include "store/files/merge.h"
+#include "store/files/warmer.h"
+#include "store/ops/family.h"
+#include "store/ops/wait.h"
+#include "store/rows/due.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/schema.h"
 #include "store/store.h"
-#include "store/ops/wait.h"
-#include "store/files/warmer.h"
 
 #define STORE_DUE_WINDOW_MS 60000 /* How far ahead the due keys are in memory. */
 

@@ -25,7 +25,7 @@ list(APPEND SIM_WRAP -Wl,--wrap=pread,--wrap=pwrite,--wrap=opendir,--wrap=readdi
 list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=batch_stamp,--wrap=store_poll,--wrap=getrandom) # checks.c, flushes.c, work_any.c
 list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
 add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
-target_link_libraries(sim hf_node hf_raft hf_store ${SIM_WRAP})
+target_link_libraries(sim hf_node ${SIM_WRAP})
 add_test(NAME sim COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/sim/seeds.txt 1 40)
 add_test(NAME sim_fresh COMMAND sim fresh 10)
 add_test(NAME sim_campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/campaign_test.sh)
@@ -59,7 +59,7 @@ endif()
 add_executable(sim_planted EXCLUDE_FROM_ALL ${SIM_SOURCES} support/fakedisk.c ${PLANTED_OUT})
 target_compile_definitions(sim_planted PRIVATE HOLDFAST_PLANT)
 target_include_directories(sim_planted PRIVATE ${PLANTED_DIR})
-target_link_libraries(sim_planted hf_node hf_raft hf_store ${SIM_WRAP})
+target_link_libraries(sim_planted hf_node ${SIM_WRAP})
 
 # These stand in for the cluster side (node.c, requests.c) with a store alone: what is linked first wins.
 set(NODE_SUPPORT ${CMAKE_CURRENT_SOURCE_DIR}/support/localnode.c ${CMAKE_CURRENT_SOURCE_DIR}/support/nodeharness.c)

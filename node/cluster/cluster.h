@@ -2,13 +2,13 @@
  * meets store. Free of libuv: time, randomness and disks come through struct io and the owner's functions, so that a
  * simulated node runs this very code. Loop thread. */
 #pragma once
-#include "node/cluster/member_changes.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/compare.h"
-#include "node/logging/exit.h"
+#include "node/cluster/member_changes.h"
 #include "node/cluster/promotion.h"
 #include "node/cluster/requests_internal.h"
 #include "node/cluster/tokens.h"
+#include "node/logging/exit.h"
 
 /* What the owner (node.c, or a simulator) provides. */
 struct cluster_owner {

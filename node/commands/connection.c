@@ -1,11 +1,11 @@
 /* connection.c - commands about the connection itself. All are local: they run when nothing of the connection is
  * unanswered, so a change (of protocol, of name, of mode) takes effect between two requests. */
 #include "node/commands/commands_internal.h"
-#include "node/monitor/info.h"
+#include "node/conn/tx.h"
 #include "node/listeners/listeners.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/conn/tx.h"
+#include "node/monitor/info.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* lists.c - lists: arguments in, the log's language out. The order of the checks is Redis's. */
 #include "node/commands/commands_internal.h"
-#include "store/ops/list.h"
 #include "store/language/number.h"
+#include "store/ops/list.h"
 #include <math.h>
 
 /* LEFT or RIGHT. */

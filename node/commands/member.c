@@ -1,10 +1,10 @@
 /* member.c - MEMBER: who the members are, and changing that. The changes go to whoever leads (member_changes.h); the
  * connection waits for the answer. */
-#include "node/cluster/member_changes.h"
 #include "node/commands/commands_internal.h"
+#include "node/cluster/member_changes.h"
+#include "node/cluster/tokens.h"
 #include "node/member/join.h"
 #include "node/member/node.h"
-#include "node/cluster/tokens.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* memory.c - MEMORY: what monitoring asks a Redis for, answered as far as it means something here. */
 #include "node/commands/commands_internal.h"
-#include "node/monitor/info.h"
 #include "node/member/node.h"
+#include "node/monitor/info.h"
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>

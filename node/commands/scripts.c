@@ -3,10 +3,10 @@
  * but the request. So the limits are the entry's and the defaults, the wall clock is the one that the node which took
  * the EVAL in has read, and chance is the script's. Whoever changes an encoder changes what scripts of old log entries
  * do. */
+#include "node/commands/scripts.h"
 #include "node/commands/commands_internal.h"
 #include "node/commands/commands.h"
 #include "node/settings/config.h"
-#include "node/commands/scripts.h"
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>

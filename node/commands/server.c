@@ -1,9 +1,9 @@
 /* server.c - the process: SAVE and its kin, SHUTDOWN, DEBUG, LOLWUT. All are local. */
 #include "node/commands/commands_internal.h"
 #include "node/conn/conn.h"
-#include "node/monitor/info.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
+#include "node/monitor/info.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>

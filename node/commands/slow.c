@@ -4,8 +4,8 @@
  * entry, and newer Redises have a meaning of their own for it. The phases are told by SLOWLOG PHASES, which only those
  * ask who know it. */
 #include "node/commands/commands_internal.h"
-#include "node/member/node.h"
 #include "node/conn/slow.h"
+#include "node/member/node.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -22,10 +22,10 @@
  * protocol error) is closed only when everything it asked for has been answered: a client that sees a closed
  * connection may send its commands again elsewhere. */
 #include "node/conn/conn_internal.h"
+#include "node/dispatch/reply.h"
 #include "node/listeners/listeners.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include <assert.h>
 #include <netinet/in.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* conn.h - one client connection: bytes in, requests in order, replies in order, bytes out. Loop thread. */
 #pragma once
 #include "node/cluster/requests.h"
-#include "node/resp/resp.h"
 #include "node/conn/server.h"
+#include "node/resp/resp.h"
 #include <uv.h>
 
 struct command_row;

@@ -3,10 +3,10 @@
  * else includes it. */
 #pragma once
 #include "node/conn/conn.h"
-#include "node/listeners/pubsub.h"
+#include "node/conn/slow_args.h"
 #include "node/conn/timing.h"
 #include "node/conn/tx.h"
-#include "node/conn/slow_args.h"
+#include "node/listeners/pubsub.h"
 #include <stddef.h>
 
 #define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))

@@ -1,11 +1,11 @@
 /* request.c - one request, from its words to its answer: run here, sent to the cluster, or held back behind those
  * that are unanswered; and what is counted and timed of it. */
-#include "node/dispatch/table.h"
 #include "node/conn/conn_internal.h"
-#include "node/conn/tx_run.h"
-#include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include "node/conn/slow.h"
+#include "node/conn/tx_run.h"
+#include "node/dispatch/reply.h"
+#include "node/dispatch/table.h"
+#include "node/member/node.h"
 #include "store/language/outcome.h"
 #include "store/ops/op_table.h"
 #include <assert.h>

@@ -7,11 +7,11 @@
  * connections is closed: handles counts them. */
 #include "node/conn/server.h"
 #include "node/conn/conn.h"
+#include "node/conn/slow.h"
 #include "node/dispatch/table.h"
 #include "node/logging/exit.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
-#include "node/conn/slow.h"
 #include <assert.h>
 #include <netdb.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* server.h - the client side of the daemon: the listening socket, the connections there are, what is counted.
  * Loop thread. */
 #pragma once
-#include "node/settings/config.h"
 #include "node/resp/resp.h"
+#include "node/settings/config.h"
 #include <uv.h>
 
 struct server;

@@ -1,13 +1,12 @@
 /* slow.h - the requests that took too long: the last of them whole, with where their time went, and counts of all.
  * Noting one uses the memory of the one it pushes out. Loop thread. */
 #pragma once
-#include "node/conn/slow_args.h"
-#include "node/conn/latency.h"
 #include "node/cluster/phases.h"
+#include "node/conn/latency.h"
+#include "node/conn/slow_args.h"
 
 struct command_row;
 
-#define SLOW_ENTRIES_MAX 100000
 #define SLOW_CLIENT_BYTES 64
 
 struct slow_entry {

@@ -5,10 +5,10 @@
  *
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
 #include "node/conn/tx_run.h"
-#include "node/settings/config.h"
-#include "node/member/node.h"
-#include "node/dispatch/reply.h"
 #include "node/conn/tx.h"
+#include "node/dispatch/reply.h"
+#include "node/member/node.h"
+#include "node/settings/config.h"
 #include "store/language/outcome.h"
 #include "store/ops/op_table.h"
 #include <assert.h>

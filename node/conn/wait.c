@@ -1,9 +1,9 @@
 /* wait.c - a connection that takes no requests until an answer is there that neither batch nor waiters bring: of
  * WAIT, of a change of membership, of anything else. server.c asks each turn of the loop. */
-#include "node/cluster/member_changes.h"
 #include "node/conn/conn_internal.h"
-#include "node/member/node.h"
+#include "node/cluster/member_changes.h"
 #include "node/dispatch/reply.h"
+#include "node/member/node.h"
 #include <stdlib.h>
 
 bool conn_is_waiting(const struct conn *c)

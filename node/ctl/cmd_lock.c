@@ -4,10 +4,10 @@
  * beside another holder: it is told to end a grace before, and killed at that moment, with all it has started. The same
  * befalls what is left when it was told to end, or was killed. Who is told to end while it waits leaves the queue. */
 #include "node/client/channel.h"
-#include "node/ctl/json.h"
 #include "node/ctl/child.h"
 #include "node/ctl/guard.h"
 #include "node/ctl/holdwatch.h"
+#include "node/ctl/json.h"
 #include "node/ctl/offspring.h"
 #include "node/ctl/patience.h"
 #include "node/ctl/show.h"

@@ -3,8 +3,8 @@
  * table built once; the checks that hold for every command (is there such a one, does it have its arguments, are they
  * within the limits) are made here, so that encoders see only what is theirs to judge. */
 #include "node/dispatch/table.h"
-#include "node/settings/config.h"
 #include "node/dispatch/reply.h"
+#include "node/settings/config.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>

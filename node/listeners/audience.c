@@ -2,8 +2,8 @@
  * cannot be made is made anew with the next link. */
 #include "node/listeners/audience.h"
 #include "node/listeners/hashtable.h"
-#include "store/language/glob.h"
 #include "store/bytes/little.h"
+#include "store/language/glob.h"
 #include <stdlib.h>
 #include <string.h>
 

@@ -2,8 +2,8 @@
  * again whenever an entry after that changes its key. They are woken, and never look by themselves; ten thousand cost
  * memory. Loop thread. */
 #pragma once
-#include "node/listeners/hashtable.h"
 #include "node/listeners/conn_calls.h"
+#include "node/listeners/hashtable.h"
 #include "store/language/feed.h"
 #include "store/store.h"
 

@@ -3,8 +3,8 @@
  * answer. They are woken by the events of the store, never by looking again; ten thousand of them cost memory. A wait
  * that has nobody to hear its end is told to the cluster, so that it leaves the queue. Loop thread. */
 #pragma once
-#include "node/listeners/hashtable.h"
 #include "node/listeners/conn_calls.h"
+#include "node/listeners/hashtable.h"
 #include "node/listeners/strays.h"
 #include "store/store.h"
 

@@ -1,8 +1,8 @@
 /* join_ask.c - a few blocking requests, before the node's own life begins. Every address of the list is tried in turn
  * until one takes us in. A node that refuses may not be the last word (it may have heard of a token too late), but when
  * all that answered have refused, it is. A signal ends the process meanwhile: there is nothing yet to be finished. */
-#include "node/member/join.h"
 #include "node/logging/log.h"
+#include "node/member/join.h"
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* node.h - the daemon: where raft meets store, and what the rest of node/ may ask about both. Loop thread. */
 #pragma once
-#include "node/settings/config.h"
-#include "node/member/damage.h"
 #include "node/cluster/requests.h"
+#include "node/member/damage.h"
+#include "node/settings/config.h"
 #include <uv.h>
 
 struct node;

@@ -1,11 +1,11 @@
 /* node_internal.h - struct node as the parts of it see it: node.c runs it, snapshot.c makes and judges snapshots,
  * status.c tells how it is, identity.c who it is. */
 #pragma once
-#include "node/member/node.h"
 #include "node/cluster/cluster.h"
 #include "node/member/diskwatch.h"
 #include "node/member/facade.h"
 #include "node/member/join.h"
+#include "node/member/node.h"
 #include "node/member/refused_peers.h"
 #include "node/member/scrubber.h"
 #include "raft/link/link.h"

@@ -6,10 +6,10 @@
  * answer in memory and nobody waiting. What strangers can take is bounded: connections, memory for a request's head,
  * and the time for which one may be silent; a body is not read. */
 #include "node/monitor/http.h"
-#include "node/settings/config.h"
 #include "node/logging/exit.h"
-#include "node/monitor/metrics.h"
 #include "node/member/node.h"
+#include "node/monitor/metrics.h"
+#include "node/settings/config.h"
 #include "store/thread/thread.h"
 #include <errno.h>
 #include <microhttpd.h>

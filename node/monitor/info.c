@@ -2,13 +2,13 @@
  * for them; what has no meaning here has the value that a quiet Redis would show. */
 #include "node/monitor/info.h"
 #include "node/cluster/compare.h"
-#include "node/dispatch/table.h"
-#include "node/listeners/listeners.h"
-#include "node/monitor/metrics.h"
-#include "node/member/node.h"
-#include "node/member/refused_peers.h"
 #include "node/conn/server.h"
 #include "node/conn/slow.h"
+#include "node/dispatch/table.h"
+#include "node/listeners/listeners.h"
+#include "node/member/node.h"
+#include "node/member/refused_peers.h"
+#include "node/monitor/metrics.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* metrics.c - the same facts as INFO's (node_status, server_stats, commands_counts, node_times), so that the two agree.
  * Source: Prometheus's exposition format 0.0.4 and its advice on names: base units, _total for what only grows. */
 #include "node/monitor/metrics.h"
-#include "node/dispatch/table.h"
-#include "node/monitor/info.h"
 #include "node/conn/server.h"
 #include "node/conn/slow.h"
+#include "node/dispatch/table.h"
+#include "node/monitor/info.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -8,8 +8,8 @@
  * known next request, so the caller closes it.
  * Source: Redis 7's behaviour, including what it leaves unchecked: the LF of a header line and the two bytes after
  * a bulk's body may be anything. */
-#include "node/resp/resp.h"
 #include "node/resp/digits.h"
+#include "node/resp/resp.h"
 #include <assert.h>
 #include <limits.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* write.c - replies as bytes.
  * Every call makes room for its whole reply before it writes a byte, so a buffer never ends inside one when memory
  * runs out. Failure is sticky: after one reply was lost the rest would answer the wrong requests. */
-#include "node/resp/resp.h"
 #include "node/resp/digits.h"
+#include "node/resp/resp.h"
 #include <assert.h>
 #include <math.h>
 #include <stdarg.h>

@@ -3,7 +3,6 @@
  * `members` may stand on several lines; a second line adds to the first. */
 #include "node/settings/config.h"
 #include "node/settings/settings_file.h"
-#include "node/conn/slow.h"
 #include "node/settings/spelling.h"
 #include <ctype.h>
 #include <errno.h>
@@ -129,7 +128,7 @@ static const struct config_setting settings[] = {
      "Clients idle for so long are closed; 0: never."},
     {"slowlog_log_slower_than", SETTING_US, true, FIELD(slowlog_log_slower_than), 0, INT64_MAX, "10000",
      "Requests that took so many microseconds are noted for SLOWLOG; -1: none are."},
-    {"slowlog_max_len", SETTING_SIZE, true, FIELD(slowlog_max_len), 0, SLOW_ENTRIES_MAX, "128",
+    {"slowlog_max_len", SETTING_SIZE, true, FIELD(slowlog_max_len), 0, CONFIG_SLOWLOG_MAX, "128",
      "Slow requests that are kept."},
     {"latency_monitor_threshold", SETTING_MS, true, FIELD(latency_monitor_threshold), 0, 86400000, "100",
      "What took so long is noted for LATENCY; 0: nothing is."},

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define CONFIG_SLOWLOG_MAX 100000
 #define CONFIG_MEMBERS_MAX 16
 struct config_member {
     uint64_t id;

@@ -6,8 +6,8 @@
  * Callbacks may call anything here, links_close() too; on_log may call nothing. What comes from outside is checked,
  * answered and cut off, never asserted. The program must ignore SIGPIPE. */
 #pragma once
-#include "raft/link/frames.h"
 #include "raft/io/io.h"
+#include "raft/link/frames.h"
 #include <uv.h>
 
 struct links;

@@ -1,9 +1,9 @@
 /* log_internal.h - struct log as the parts of it see it: log.c writes and forgets, open.c finds what the last
  * process left, read.c reads entries back from the files. */
 #pragma once
-#include "raft/log/log.h"
 #include "raft/log/cache.h"
 #include "raft/log/group_commit.h"
+#include "raft/log/log.h"
 #include "raft/log/meta.h"
 #include "raft/log/recovery.h"
 #include "raft/log/segments.h"

@@ -8,8 +8,8 @@
  * as good, and grows for a while. Failure: the transaction is rolled back and the merge says why; nothing is tried
  * again, but a full disk is waited for. */
 #include "store/files/merge.h"
-#include "store/rows/streams.h"
 #include "store/files/worker.h"
+#include "store/rows/streams.h"
 #include "store/rows/writeout.h"
 #include "store/thread/thread.h"
 #include <assert.h>

@@ -2,9 +2,9 @@
  * SQLite's journal goes with it, and first: a state file without one is an older state, a journal without one is
  * nothing, so that a crash in between leaves nothing that could be taken for what it is not. So many are kept under a
  * name of their own; after those, the newest takes the place of the newest. */
-#include "store/rows/schema.h"
+#include "store/files/quarantine.h"
 #include "store/rows/run.h"
-#include "store/store.h"
+#include "store/rows/schema.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,9 @@
  * forget in silence, and what nobody reads is damaged unseen. Every page, every row, and whether the rows of one view
  * add up to the state hash of that view. */
 #pragma once
-#include "store/store.h"
+#include "store/rows/state_file.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 struct scrub;
 

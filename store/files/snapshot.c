@@ -3,9 +3,9 @@
  * written under another name, synced, judged and renamed, so that what is called dest is whole. What was copied is sent
  * to the disk at once, piece by piece: gigabytes left to one sync at the end would hold up that of the log, and every
  * write with it. Judging is check.c's. */
+#include "store/files/snapshot.h"
 #include "store/files/check.h"
 #include "store/rows/schema.h"
-#include "store/store.h"
 #include "store/rows/writeout.h"
 #include <errno.h>
 #include <fcntl.h>

@@ -1,9 +1,9 @@
 /* warmer.c - one connection, and a statement for the space that is being read. No view of the file outlives a piece, so
  * that checkpoints pass. Nobody waits for the thread: it has the least priority, and rests longer than it reads. */
 #include "store/files/warmer.h"
+#include "store/files/worker.h"
 #include "store/rows/item.h"
 #include "store/rows/schema.h"
-#include "store/files/worker.h"
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>

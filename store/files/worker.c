@@ -2,7 +2,7 @@
  * Invariants: one job at most is under way, and trash is freed only between jobs, as it may hold what the job reads. */
 #include "store/files/worker.h"
 #include "store/rows/recall.h"
-#include "store/store.h"
+#include "store/rows/state_file.h"
 #include "store/thread/thread.h"
 #include <assert.h>
 #include <stdlib.h>

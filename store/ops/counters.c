@@ -1,7 +1,7 @@
 /* counters.c - numbers that change in place. The row's text is what clients see, and is read strictly each time; all
  * counters keep the row's time to live. */
-#include "store/ops/ops.h"
 #include "store/language/number.h"
+#include "store/ops/ops.h"
 #include <ctype.h>
 #include <math.h>
 

@@ -4,11 +4,11 @@
  * The nested commands run one after another with nothing between them; a refusal keeps its place and the rest runs.
  * So do those that are left when it has taken as long as a script may. Nothing of a transaction that is not well-formed
  * is run. */
-#include "store/ops/ops.h"
 #include "store/bytes/little.h"
 #include "store/language/number.h"
 #include "store/ops/cost.h"
 #include "store/ops/op_table.h"
+#include "store/ops/ops.h"
 
 #define EXEC_OUTCOME_BYTES_MAX ((size_t)32 << 20) /* Of one transaction; half of what a frame between nodes holds. */
 

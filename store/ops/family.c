@@ -2,11 +2,11 @@
  * The rules that hold for every command live here: a due row is no row; each change of a row takes the next revision; a
  * change of expiry is told to `due`. When memory runs out in the middle of a command, out->failed is set, and the store
  * stops the node before anything of it is answered. */
-#include "store/ops/ops.h"
-#include "store/ops/op_table.h"
-#include "store/rows/due.h"
 #include "store/language/number.h"
+#include "store/ops/op_table.h"
+#include "store/ops/ops.h"
 #include "store/ops/parts.h"
+#include "store/rows/due.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

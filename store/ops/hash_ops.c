@@ -1,8 +1,8 @@
 /* hash_ops.c - commands about hashes. A key whose hash has no field left is gone. */
-#include "store/ops/ops.h"
 #include "store/language/glob.h"
-#include "store/ops/hash.h"
 #include "store/language/number.h"
+#include "store/ops/hash.h"
+#include "store/ops/ops.h"
 #include <math.h>
 #include <xxhash.h>
 

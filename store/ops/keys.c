@@ -1,12 +1,12 @@
 /* keys.c - commands about keys, whatever their values.
  * Walks see rows in the order of their keys' hashes, which is the same on all nodes and does not change when rows come
  * and go: so a SCAN cursor is a hash, good on any node, and what was there throughout is met. */
-#include "store/ops/ops.h"
-#include "store/rows/due.h"
 #include "store/language/glob.h"
 #include "store/language/number.h"
+#include "store/ops/ops.h"
 #include "store/ops/parts.h"
 #include "store/ops/wait.h"
+#include "store/rows/due.h"
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>

@@ -15,8 +15,8 @@
  *
  * A call that is refused, or costs nothing, changes nothing. */
 #include "store/ops/limit.h"
-#include "store/ops/ops.h"
 #include "store/bytes/little.h"
+#include "store/ops/ops.h"
 #include <string.h>
 
 enum { NUM_ALGO, NUM_RATE, NUM_PER, NUM_BURST, NUM_COST };

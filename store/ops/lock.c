@@ -11,10 +11,10 @@
  * grants what can be granted, and writes the row back if anything changed. schema.c shows some of the value to shells.
  * Invariant: a session is listed with exactly the locks in which it has a record (session_own, session_disown). */
 #include "store/ops/lock.h"
-#include "store/ops/ops.h"
-#include "store/language/glob.h"
 #include "store/bytes/little.h"
+#include "store/language/glob.h"
 #include "store/language/number.h"
+#include "store/ops/ops.h"
 #include "store/ops/session.h"
 #include <assert.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* notify.c - what a change of a key is called, by the command that makes it; and messages, which change nothing. */
-#include "store/ops/ops.h"
 #include "store/language/feed.h"
 #include "store/ops/op_table.h"
+#include "store/ops/ops.h"
 
 static const char *end_name(int64_t where, const char *head, const char *tail)
 {

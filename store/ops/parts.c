@@ -3,8 +3,8 @@
  * due at once, so the leader names it, and each naming takes away some parts, until none is left and the row goes too.
  * So deleting a list of any length holds up nobody. Only ids that no key has any more are there. */
 #include "store/ops/parts.h"
-#include "store/ops/ops.h"
 #include "store/bytes/little.h"
+#include "store/ops/ops.h"
 
 #define KEY_BYTES 16
 #define TRASH_BYTES 24

@@ -12,10 +12,10 @@
  * a value that does not parse is a bug, asserted. schema.c shows some of it to shells: places there are places here.
  * Whether a session is over only OP_SESSION_EXPIRED decides; a due one that is renewed before that lives on. */
 #include "store/ops/session.h"
-#include "store/ops/ops.h"
 #include "store/bytes/little.h"
-#include "store/ops/lock.h"
 #include "store/language/number.h"
+#include "store/ops/lock.h"
+#include "store/ops/ops.h"
 #include "store/ops/wait.h"
 #include <assert.h>
 #include <stdlib.h>

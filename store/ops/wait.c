@@ -10,8 +10,8 @@
  * Invariants: a token stands in the queue of each of its keys while it is not offered anything, and in none afterwards;
  * after each command a list is empty or has no queue. Failure: memory that runs out stops the store (out->failed). */
 #include "store/ops/wait.h"
-#include "store/ops/ops.h"
 #include "store/bytes/little.h"
+#include "store/ops/ops.h"
 #include "store/ops/session.h"
 #include <stdlib.h>
 

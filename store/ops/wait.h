@@ -7,8 +7,8 @@
  * was, or to the next in the queue. An offer that is not taken in time is void, and since a node takes at once, the
  * node counts as gone with all who wait there. One that began with ONCE belongs to its session, not to a node. */
 #pragma once
-#include "store/ops/list.h"
 #include "store/language/outcome.h"
+#include "store/ops/list.h"
 
 #define WAIT_QUEUE_MAX 20000 /* Waiters for one key. */
 #define WAIT_KEYS_MAX 1024   /* Of one waiter. */

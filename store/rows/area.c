@@ -4,7 +4,7 @@
 #include "store/rows/area.h"
 #include "store/rows/recall.h"
 #include "store/rows/schema.h"
-#include "store/store.h"
+#include "store/rows/state_file.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

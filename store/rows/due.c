@@ -2,7 +2,7 @@
  * Invariants: each entry is in the heap at heap[entry->place] and in the chain of its hash, once; a row has one entry
  * at most. Failure: a note that finds no memory leaves everything as it was. */
 #include "store/rows/due.h"
-#include "store/store.h"
+#include "store/rows/state_file.h"
 #include <assert.h>
 #include <stdbool.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * forgotten; older ones of the same key may be left, which is why memory is to be asked before. */
 #include "store/rows/recall.h"
 #include "store/rows/area.h"
-#include "store/store.h"
+#include "store/rows/state_file.h"
 #include "store/rows/streams.h"
 #include <assert.h>
 #include <stdlib.h>

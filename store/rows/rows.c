@@ -16,10 +16,10 @@
  * committed. Failure: the first error is kept for rows_error(); totals then no longer mean anything and the store must
  * stop. */
 #include "store/rows/area.h"
-#include "store/rows/undo.h"
 #include "store/rows/recall.h"
 #include "store/rows/schema.h"
-#include "store/store.h"
+#include "store/rows/state_file.h"
+#include "store/rows/undo.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
  * The one file that knows SQLite's settings, the columns, and how SQLite's errors are told. */
 #pragma once
 #include "store/rows/rows.h"
-#include "store/store.h"
+#include "store/rows/state_file.h"
 #include <sqlite3.h>
 
 #define SCHEMA_ERROR_BYTES 256

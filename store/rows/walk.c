@@ -2,7 +2,7 @@
  * Where both have a row, memory's counts. */
 #include "store/rows/area.h"
 #include "store/rows/schema.h"
-#include "store/store.h"
+#include "store/rows/state_file.h"
 #include <stdlib.h>
 #include <string.h>
 

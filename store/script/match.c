@@ -1,7 +1,7 @@
 /* match.c - find, match, gmatch and gsub over store/pattern, whose steps are counted. */
+#include "store/ops/cost.h"
 #include "store/script/lib.h"
 #include "store/script/pattern.h"
-#include "store/ops/cost.h"
 #include <string.h>
 
 static void set_up(lua_State *L, struct pattern *p, bool *ret_anchored)

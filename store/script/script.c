@@ -9,12 +9,12 @@
  * may show the order of a table, nor where one with holes ends: order.c walks and measures them. Kept scripts
  * are rows of their own space, by sha: replicated, in snapshots, and the same on all nodes. */
 #include "store/script/script.h"
-#include "store/script/dialect.h"
-#include "store/ops/ops.h"
+#include "store/script/script_internal.h"
 #include "store/language/feed.h"
 #include "store/language/number.h"
-#include "store/script/script_internal.h"
 #include "store/ops/cost.h"
+#include "store/ops/ops.h"
+#include "store/script/dialect.h"
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,14 +1,54 @@
 #!/usr/bin/env bash
-# layers.sh [TREE] - who may include whom: the table of rooms, checked on every #include line and file name.
-# Prints each breach as file:line and exits 1. layers.sh --self-test plants breaches in a scratch tree and
+# layers.sh [TREE] - who may include whom: the table of rooms, checked for circles, and on every #include line and file
+# name. Prints each breach as file:line and exits 1. layers.sh --self-test plants breaches in a scratch tree and
 # fails unless each of them, and nothing else, is reported.
 set -euo pipefail
 self=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/layers.sh
 
+# room | the libraries it may use | the rooms it may include. Each folder with C in it is a room, and a library of
+# CMakeLists.txt; docs/ARCHITECTURE.md says what lives there.
+rooms='
+store/bytes    |                               |
+store/thread   |                               |
+store/language |                               | store/bytes
+store/rows     | SQLite xxHash                 | store/bytes store/language
+store/files    | SQLite                        | store/rows store/thread
+store/ops      | xxHash                        | store/bytes store/language store/rows
+store/script   | Lua OpenSSL                   | store/language store/rows store/ops
+store          |                               | store/bytes store/language store/rows store/files store/ops store/script
+raft/io        |                               |
+raft/log       |                               | raft/io
+raft/link      | libraft libuv OpenSSL sockets | raft/io raft/log
+raft           | libraft libuv                 | raft/io raft/log raft/link
+node/logging   |                               |
+node/settings  |                               |
+node/resp      |                               | store/bytes
+node/listeners |                               | store store/bytes store/language raft/io
+node/cluster   | OpenSSL                       | store store/bytes store/language store/ops raft raft/io node/listeners node/logging
+node/member    | libuv OpenSSL sockets         | store/files store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings
+node/dispatch  |                               | store/bytes store/language raft/io node/cluster node/resp node/settings
+node/conn      | libuv sockets                 | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings
+node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings
+node/commands  | jansson                       | store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
+node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/settings
+node/client    | OpenSSL sockets               | store/thread node/resp
+node/ctl       | jansson sockets               | store/thread node/client node/resp
+lua            | Lua jansson                   | node/client node/resp
+'
+
+# check_circles TABLE
+check_circles() {
+    local said
+    said=$(awk -F'|' '{ n = split($3, seen, " "); for (i = 1; i <= n; i++) print $1, seen[i] }' <<<"$1" |
+        tsort 2>&1 >/dev/null) && return 0
+    printf 'tests/lint/layers.sh: rooms may include one another in a circle:\n%s\n' "$said"
+    return 1
+}
+
 # A header of one of our rooms may be included only by the path from the top of the tree; a system header must be in
 # this list or belong to a library that the room is allowed.
 check_includes() {
-    { find store raft node lua -type f -name '*.[ch]' -print0 2>/dev/null || true; } | sort -z | xargs -0 -r awk '
+    { find store raft node lua -type f -name '*.[ch]' -print0 2>/dev/null || true; } | sort -z | ROOMS=$rooms xargs -0 -r awk '
         BEGIN {
             split("assert ctype errno fcntl float fnmatch iconv inttypes limits locale math pthread sched setjmp signal spawn " \
                   "stdalign stdarg stdatomic stdbool stddef stdint stdio stdlib stdnoreturn string strings sys/file sys/ioctl " \
@@ -19,12 +59,13 @@ check_includes() {
             for (i in c) plain[c[i] ".h"] = 1
             split("sys/socket netinet/in netinet/tcp arpa/inet netdb poll sys/poll sys/select sys/un sys/epoll net/if sys/eventfd", c)
             for (i in c) socket[c[i] ".h"] = 1
+            split(ENVIRON["ROOMS"], rows, "\n")
+            for (r in rows) {
+                split(rows[r], c, /[ |]+/)
+                for (i in c) may[c[1], c[i]] = 1
+            }
         }
-        # The room of a path: its own folder, or its parent where the folder has no rule of its own (node/ui).
-        function room_of(path) {
-            if (path ~ /^node\/(resp|client|ctl)\//) { sub(/^node\//, "", path); return "node/" substr(path, 1, index(path, "/") - 1) }
-            return substr(path, 1, index(path, "/") - 1)
-        }
+        function room_of(path) { sub(/\/[^\/]*$/, "", path); return path }
         function library_of(h) {
             if (h ~ /^sqlite3(ext)?\.h$/) return "SQLite"
             if (h ~ /^xxh(ash|3)\.h$/) return "xxHash"
@@ -33,48 +74,28 @@ check_includes() {
             if (h ~ /^uv\.h$/ || h ~ /^uv\//) return "libuv"
             if (h ~ /^openssl\//) return "OpenSSL"
             if (h ~ /^jansson/) return "jansson"
-            if (h ~ /^(readline|histedit|editline)/) return "a line editor"
+            if (h in socket) return "sockets"
             if (h ~ /^(microhttpd|llhttp|http_parser)/) return "HTTP"
             return ""
         }
-        function may_link(room, lib, path) {
-            if (room == "store") return lib == "SQLite" || lib == "xxHash" || (lib == "Lua" && path ~ /^store\/script\//) || (lib == "OpenSSL" && path == "store/script/call.c")
-            if (room == "raft") return lib == "libraft" || lib == "libuv" || (lib == "OpenSSL" && path ~ /^raft\/link[^\/]*\.c$/)
-            if (room == "node") return lib == "libuv" || lib == "OpenSSL" || lib == "HTTP" || lib == "jansson"
-            if (room == "node/client") return lib == "OpenSSL"
-            if (room == "node/ctl") return lib == "jansson" || lib == "a line editor"
-            if (room == "lua") return lib == "Lua" || lib == "jansson"
-            return 0
-        }
-        function may_see(room, other) {
-            if (room == other || h ~ /^store\/(bytes|thread)\//) return 1
-            if (room == "node") return other == "store" || other == "raft" || other == "node/resp"
-            if (room == "node/client") return other == "node/resp"
-            if (room == "node/ctl" || room == "lua") return other == "node/client" || other == "node/resp"
-            return 0
-        }
         function breach(text) { printf "%s:%d: %s\n", FILENAME, FNR, text; bad = 1 }
-        FNR == 1 { room = room_of(FILENAME) }
-        room == "store" && /CLOCK_REALTIME|gettimeofday *\(|[^a-z_]time *\( *(NULL|0) *\)/ { breach("store/ must not know the time of day") }
+        FNR == 1 { room = room_of(FILENAME); if (!may[room, room]) breach(room "/ has no row in the table of rooms") }
+        room ~ /^store/ && /CLOCK_REALTIME|gettimeofday *\(|[^a-z_]time *\( *(NULL|0) *\)/ { breach("store/ must not know the time of day") }
         !/^[[:space:]]*#[[:space:]]*include[[:space:]]/ { next }
         match($0, /"[^"]*"/) {
             h = substr($0, RSTART + 1, RLENGTH - 2)
             if (h !~ /^(store|raft|node|lua)\// || h ~ /(^|\/)\.\.?\//)
                 breach("\"" h "\": name our headers by their path from the top of the tree, others with <>")
-            else if (!may_see(room, room_of(h)))
+            else if (!may[room, room_of(h)])
                 breach(room "/ may not include " h)
             next
         }
         match($0, /<[^>]*>/) {
             h = substr($0, RSTART + 1, RLENGTH - 2)
             if (h in plain) next
-            if (h in socket) {
-                if (room == "store" || room == "node/resp") breach(room "/ must not know sockets: <" h ">")
-                next
-            }
             lib = library_of(h)
             if (lib == "") breach("<" h "> belongs to no library this project uses; a new one needs a place in the table")
-            else if (!may_link(room, lib, FILENAME)) breach(room "/ may not use " lib ": <" h ">")
+            else if (!may[room, lib]) breach(room "/ may not use " lib ": <" h ">")
         }
         END { exit bad }'
 }
@@ -94,6 +115,7 @@ check_names() {
 check_tree() {
     local bad=0
     cd "$1"
+    check_circles "$rooms" || bad=1
     check_includes || bad=1
     check_names || bad=1
     return "$bad"
@@ -149,19 +171,28 @@ breach|lua/lua.h|
 breach|node/util/a.h|
 breach|raft/fixture.h|
 breach|include/a.h|
-fine|store/script/script.c|#include <lua.h>
-fine|store/script/call.c|#include <openssl/evp.h>
-breach|store/script/script.c|#include <openssl/evp.h>
-fine|store/a.c|#include <sqlite3.h>
-fine|raft/link_tls.c|#include <openssl/ssl.h>
-fine|node/a.c|#include "store/language/command.h"
-fine|node/a.c|#include "node/resp/resp.h"
-fine|node/ui/a.c|#include "node/member/node.h"
+breach|store/rows/a.c|#include "store/store.h"
+breach|store/ops/a.c|#include "store/script/script.h"
+breach|store/ops/a.c|uint64_t t = time(NULL);
+breach|raft/log/a.c|#include "raft/replica.h"
+breach|node/cluster/a.c|#include "node/conn/conn.h"
+breach|node/cluster/a.c|#include <uv.h>
+breach|node/conn/a.c|#include "node/commands/commands.h"
+breach|node/ui/a.c|int page;
+fine|store/script/a.c|#include <lua.h>
+fine|store/rows/a.c|#include <sqlite3.h>
+fine|raft/link/tls.c|#include <openssl/ssl.h>
+fine|node/cluster/a.c|#include "store/language/command.h"
+fine|node/conn/a.c|#include "node/resp/resp.h"
 fine|node/client/a.c|#include <sys/socket.h>
 fine|lua/core.c|#include <lauxlib.h>
 fine|lua/core.c|#include "node/client/client.h"
 fine|tests/unit/a.c|#include <sqlite3.h>
 CASES
+    if check_circles "$rooms"$'node/listeners | | node/commands\n' >/dev/null; then
+        echo "layers.sh: self-test: a circle of rooms was not reported"
+        failed=1
+    fi
     [ $failed -eq 0 ] && echo "layers.sh: every planted breach was caught"
     return $failed
 }

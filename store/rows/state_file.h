@@ -1,0 +1,16 @@
+/* state_file.h - the names of the state file, and the errors that all rooms of store/ answer with. */
+#pragma once
+
+enum store_err {
+    STORE_ENOMEM = -1,
+    STORE_EIO = -2,      /* The disk failed or is full; store_error() has the words. */
+    STORE_ECORRUPT = -3, /* The file, or an entry, is damaged. */
+    STORE_EVERSION = -4, /* Written by a version of Holdfast that this one cannot read. */
+    STORE_EFOREIGN = -5, /* An SQLite file, but not ours, or of another cluster. */
+    STORE_EMISSING = -6, /* No such snapshot file. */
+    STORE_EDENIED = -7,  /* The file cannot be opened or written, though the disk does not complain. */
+};
+
+#define STORE_FILE "state.db"
+#define STORE_INCOMING "incoming.db" /* A snapshot being received; see store_install(). */
+#define STORE_CLUSTER_ID_BYTES 16
