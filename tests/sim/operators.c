@@ -140,9 +140,16 @@ static void ended(struct asking *a, const struct change_answer *answer)
         try_again(a);
 }
 
+/* A node that was removed may never hear of it, and on a slow clock its deadline outlasts the run. */
+static bool asks_in_vain(const struct asking *a)
+{
+    return ceased && !members_count(a->node) && replica_leader(nodes[a->node].cluster.replica) == 0;
+}
+
 static void poll(struct event *e)
 {
     static const struct change_answer lost = {.code = ANSWER_UNKNOWN, .text = "the node has ended"};
+    static const struct change_answer given_up = {.code = ANSWER_UNKNOWN, .text = "the node is no member"};
     struct asking *a = &askings[e->a];
     struct sim_node *n = &nodes[a->node];
     if (!node_counts(n) || n->life != a->life) {
@@ -152,6 +159,8 @@ static void poll(struct event *e)
     const struct change_answer *answer = NULL;
     if (n->paused_until_us <= world.now_us)
         answer = member_changes_answer(&n->cluster.member_changes, a->ticket);
+    if (answer == NULL && asks_in_vain(a))
+        answer = &given_up;
     if (answer == NULL) {
         world_in(POLL_US, -1, poll)->a = e->a;
         return;
