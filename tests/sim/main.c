@@ -24,7 +24,7 @@ static const char usage[] = "usage: sim [options] [SEED [COUNT]]\n"
                             "  SEED          the first seed (1); \"fresh\": a new one, printed\n"
                             "  COUNT         how many seeds from there on (1)\n"
                             "  -v            tell everything that happens\n"
-                            "  --seeds FILE  run the seeds of a file, one at the start of a line, before\n"
+                            "  --seeds FILE  run the seeds of a file, one a line with its options, before\n"
                             "  --fault-ms N  faults begin in the first N ms only (15000)\n"
                             "  --skip LIST   leave faults out, by their numbers: 0,3,7\n"
                             "  --print       print the schedule of faults of SEED, and do not run it\n"
@@ -96,39 +96,6 @@ static void remember(const char *option, const char *value)
 {
     size_t len = strlen(replay);
     snprintf(replay + len, sizeof replay - len, " %s%s%s", option, value[0] != '\0' ? " " : "", value);
-}
-
-/* A seed of the file, which may need operators. */
-static void run_line(uint64_t seed, bool operators)
-{
-    size_t len = strlen(replay);
-    bool before = options.operators;
-    if (operators && !before)
-        remember("--operators", "");
-    options.operators = before || operators;
-    run_one(seed);
-    options.operators = before;
-    replay[len] = '\0';
-}
-
-static uint64_t run_file(const char *path)
-{
-    char line[200];
-    uint64_t n = 0;
-    FILE *f = fopen(path, "r");
-    if (f == NULL) {
-        perror(path);
-        exit(2);
-    }
-    for (uint64_t seed; fgets(line, sizeof line, f) != NULL;) {
-        char word[16] = "";
-        if (sscanf(line, "%" SCNu64 " %15s", &seed, word) < 1)
-            continue;
-        run_line(seed, strcmp(word, "--operators") == 0);
-        n++;
-    }
-    fclose(f);
-    return n;
 }
 
 /* Wake one of the planted bugs. False: there is none of that name here. */
@@ -225,6 +192,49 @@ static void take_option(int opt, struct wishes *w)
         fputs(usage, stderr);
         exit(2);
     }
+}
+
+/* An option without a value, by the word that a line of the file has for it. */
+static void take_word(const char *word)
+{
+    const struct option *o = long_options;
+    while (o->name != NULL && (o->has_arg != no_argument || strcmp(o->name, word + 2) != 0))
+        o++;
+    if (o->name == NULL)
+        fprintf(stderr, "sim: %s is no option for a file of seeds\n", word);
+    take_option(o->val, &(struct wishes){0});
+}
+
+/* rest: the options that this seed alone runs with, then what it once showed. */
+static void run_line(uint64_t seed, char *rest)
+{
+    const struct run_options before = options;
+    size_t len = strlen(replay);
+    for (char *word; (word = strsep(&rest, " \r\n")) != NULL && strncmp(word, "--", 2) == 0;)
+        take_word(word);
+    run_one(seed);
+    options = before;
+    replay[len] = '\0';
+}
+
+static uint64_t run_file(const char *path)
+{
+    char line[200];
+    uint64_t n = 0;
+    FILE *f = fopen(path, "r");
+    if (f == NULL) {
+        perror(path);
+        exit(2);
+    }
+    for (uint64_t seed; fgets(line, sizeof line, f) != NULL;) {
+        int used = 0;
+        if (sscanf(line, "%" SCNu64 " %n", &seed, &used) < 1)
+            continue;
+        run_line(seed, line + used);
+        n++;
+    }
+    fclose(f);
+    return n;
 }
 
 int main(int argc, char **argv)
