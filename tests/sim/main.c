@@ -3,13 +3,13 @@
 #include "tests/sim/run.h"
 #include "tests/sim/shrink.h"
 #include "tests/sim/world.h"
+#include "tests/support/seed.h"
 #include <getopt.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #ifdef HOLDFAST_PLANT /* sim_planted: see plants.txt. */
@@ -20,21 +20,22 @@ enum plant planted = PLANT_NONE;
 #define SEED_SECONDS_MAX 600 /* A run that takes longer is taken to be stuck. */
 #define REPLAY_BYTES 2048
 
-static const char usage[] = "usage: sim [options] [SEED [COUNT]]\n"
-                            "  SEED          the first seed (1); \"fresh\": a new one, printed\n"
-                            "  COUNT         how many seeds from there on (1)\n"
-                            "  -v            tell everything that happens\n"
-                            "  --seeds FILE  run the seeds of a file, one a line with its options, before\n"
-                            "  --fault-ms N  faults begin in the first N ms only (15000)\n"
-                            "  --skip LIST   leave faults out, by their numbers: 0,3,7\n"
-                            "  --print       print the schedule of faults of SEED, and do not run it\n"
-                            "  --twice       run every seed twice: both must go the same way\n"
-                            "  --operators   in every run the members change, not only in some\n"
-                            "  --lose-pages  pages of state files turn into zeros, and nodes heal\n"
-                            "  --anything    in every run clients ask for all there is, not only in some\n"
-                            "  --strangers   machines that are no members speak to the nodes, and were let in\n"
-                            "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
-                            "  --plant NAME  (sim_planted) with this bug of plants.txt\n";
+static const char usage[] =
+    "usage: sim [options] [SEED [COUNT]]\n"
+    "  SEED          the first seed (1); \"fresh\": a new one, printed (a fixed one where CI is set)\n"
+    "  COUNT         how many seeds from there on (1)\n"
+    "  -v            tell everything that happens\n"
+    "  --seeds FILE  run the seeds of a file, one a line with its options, before\n"
+    "  --fault-ms N  faults begin in the first N ms only (15000)\n"
+    "  --skip LIST   leave faults out, by their numbers: 0,3,7\n"
+    "  --print       print the schedule of faults of SEED, and do not run it\n"
+    "  --twice       run every seed twice: both must go the same way\n"
+    "  --operators   in every run the members change, not only in some\n"
+    "  --lose-pages  pages of state files turn into zeros, and nodes heal\n"
+    "  --anything    in every run clients ask for all there is, not only in some\n"
+    "  --strangers   machines that are no members speak to the nodes, and were let in\n"
+    "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
+    "  --plant NAME  (sim_planted) with this bug of plants.txt\n";
 
 static struct run_options options = {.fault_ms = RUN_FAULT_MS};
 static bool skip[FAULTS_MAX];
@@ -83,10 +84,7 @@ static void take_skip(const char *list)
 
 static uint64_t fresh_seed(void)
 {
-    uint64_t seed = 0;
-    if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
-        abort();
-    seed = seed % 1000000000 + 1000000;
+    uint64_t seed = seed_unless_given() % 1000000000 + 1000000;
     printf("seeds from %" PRIu64 " on\n", seed);
     return seed;
 }
