@@ -3,11 +3,7 @@ import signal
 import time
 
 from cluster import IMPATIENT, Cluster, expect, wait_for
-from load import GOING_ON_WITHIN_S, Load
-
-
-def counter(c):
-    return int(c.wait_leader().call("GET", "counter") or 0)
+from load import GOING_ON_WITHIN_S, Load, counter
 
 
 def test_two_of_five_die():

@@ -3,14 +3,10 @@ import random
 import time
 
 from cluster import SEED, expect, wait_for
-from load import GOING_ON_WITHIN_S, Load
+from load import GOING_ON_WITHIN_S, Load, counter
 from switch import SwitchedCluster
 
 WITH_FAULT_S = 1.5  # Longer than the election timeout.
-
-
-def counter(c):
-    return int(c.wait_leader().call("GET", "counter") or 0)
 
 
 def pairs(c):

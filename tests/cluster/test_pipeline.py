@@ -4,6 +4,7 @@ import threading
 import time
 
 from cluster import SEED, Cluster, expect, wait_for
+from load import disturb
 from wire import Lost, ReplyError, Wire
 
 DEPTH = 200
@@ -58,19 +59,6 @@ class Pipeliner(threading.Thread):
                         self.one(wire)
             except Lost:
                 self.stopping.wait(0.01)
-
-
-def disturb(c, chance):
-    victim = c.wait_leader() if chance.random() < 0.7 else chance.choice(c.nodes)
-    if chance.random() < 0.6:
-        victim.kill()
-        c.wait_leader()
-        victim.start()
-        return "killed %d" % victim.id
-    victim.pause()
-    c.wait_leader(not_node=victim)
-    victim.resume()
-    return "stopped %d" % victim.id
 
 
 def test_pipelines_under_faults():

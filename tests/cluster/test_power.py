@@ -7,7 +7,7 @@ import time
 
 from cluster import PATIENCE, SEED, Failed, expect, wait_for
 from disks import DiskCluster, mounted
-from load import GOING_ON_WITHIN_S, Load
+from load import GOING_ON_WITHIN_S, Load, counter
 from test_heal import scrubbed
 from wire import Lost, ReplyError
 
@@ -15,10 +15,6 @@ EXIT_DATA_DIR, EXIT_DISK = 2, 4
 ROUNDS = 5
 SLOW_MS = 300
 HUNG_MS = 3600 * 1000
-
-
-def counter(c):
-    return int(c.wait_leader().call("GET", "counter") or 0)
 
 
 def cut_under_load(c, rounds, choose):

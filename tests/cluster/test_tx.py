@@ -4,6 +4,7 @@ import random
 import threading
 
 from cluster import SEED, Cluster, expect, wait_for
+from load import disturb
 from wire import Lost, ReplyError, Wire
 
 ACCOUNTS = 6
@@ -74,19 +75,6 @@ class Teller(threading.Thread):
                 self.stopping.wait(0.01)
 
 
-def disturb(c, chance):
-    victim = c.wait_leader() if chance.random() < 0.8 else chance.choice(c.nodes)
-    if chance.random() < 0.7:
-        victim.kill()
-        c.wait_leader()
-        victim.start()
-        return "killed %d" % victim.id
-    victim.pause()
-    c.wait_leader(not_node=victim)
-    victim.resume()
-    return "stopped %d" % victim.id
-
-
 def check(c, tellers):
     leader = c.wait_leader()
     for t in tellers:
@@ -115,7 +103,7 @@ def test_transfers_under_faults():
                 before = [(len(t.done), t.looked) for t in tellers]
                 wait_for(lambda: all(len(t.done) >= d + 3 and t.looked >= l + 3 for t, (d, l) in zip(tellers, before)),
                          30, "transfers through all nodes")
-                happened.append(disturb(c, chance))
+                happened.append(disturb(c, chance, leader=0.8, kill=0.7))
                 c.wait_ready()
         finally:
             for t in tellers:

@@ -58,3 +58,9 @@ static inline uint8_t *fuzz_take_bytes(struct fuzz_input *in, size_t len_max, si
     *ret_len = len;
     return copy;
 }
+
+static inline void fuzz_write_file(const char *path, const uint8_t *bytes, size_t len)
+{
+    FILE *f = fopen(path, "wb");
+    fuzz_must(f != NULL && fwrite(bytes, 1, len, f) == len && fclose(f) == 0, "a file can be written");
+}

@@ -3,11 +3,10 @@
  * with. Input: requests, inline or not. */
 #include "node/dispatch/table.h"
 #include "node/commands/commands.h"
-#include "node/dispatch/reply.h"
-#include "node/resp/value.h"
 #include "node/commands/scripts.h"
 #include "node/settings/config.h"
 #include "store/ops/op_table.h"
+#include "tests/fuzz/fuzz_reply.h"
 #include "tests/fuzz/fuzz_store.h"
 
 #define REQUESTS_MAX 64
@@ -30,16 +29,7 @@ static void check_outcomes(const struct outcome_buf *out)
     fuzz_outcomes_check(out, 1);
     fuzz_must(outcome_next(out->base, out->len, &o) > 0, "an outcome has a head");
     fuzz_must(o.tag != OUTCOME_REFUSAL || o.n != REFUSAL_UNKNOWN_COMMAND, "what was encoded makes sense");
-    for (int proto = 2; proto <= 3; proto++) {
-        struct resp_buf reply = {0};
-        struct resp_value *v = NULL;
-        size_t used = 0;
-        reply_outcome(&reply, proto, out->base, out->len);
-        fuzz_must(resp_value_parse(reply.base, reply.len, &used, &v) == RESP_VALUE_DONE && used == reply.len,
-                  "a reply is one whole value");
-        resp_value_free(v);
-        resp_buf_release(&reply);
-    }
+    fuzz_reply_check(out);
 }
 
 /* As a write of its own, or as a read that follows a write of its connection: through the log. */

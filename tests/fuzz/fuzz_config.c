@@ -3,12 +3,6 @@
 #include "node/settings/config.h"
 #include "tests/fuzz/fuzz_store.h"
 
-static void write_file(const char *path, const uint8_t *bytes, size_t len)
-{
-    FILE *f = fopen(path, "wb");
-    fuzz_must(f != NULL && fwrite(bytes, 1, len, f) == len && fclose(f) == 0, "a file can be written");
-}
-
 static void check_settings(const struct config *c)
 {
     char text[8192], again[8192], error[CONFIG_ERROR_MAX];
@@ -47,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     char *argv[] = {"holdfastd", flag, path, NULL};
     enum config_action action;
     snprintf(path, sizeof path, "%s", fuzz_file("made.db"));
-    write_file(path, bytes, len);
+    fuzz_write_file(path, bytes, len);
     int rc = config_load(3, argv, NULL, &c, &action, error);
     fuzz_must(rc == 0 || error[0] != '\0', "a refusal has words");
     if (rc == 0)

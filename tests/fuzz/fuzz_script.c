@@ -1,9 +1,8 @@
 /* fuzz_script.c - any text as a script, run by two states that know the real commands: it ends within its bounds, it
  * answers one whole value, both states come out the same, and what is on disk adds up. Where a bound stops it nothing
  * has changed. Input: the script. */
-#include "node/dispatch/reply.h"
-#include "node/resp/value.h"
 #include "node/commands/scripts.h"
+#include "tests/fuzz/fuzz_reply.h"
 #include "tests/fuzz/fuzz_store.h"
 #include <sys/stat.h>
 
@@ -86,16 +85,7 @@ static void fill(struct store *s)
 static void check_answer(const struct outcome_buf *out)
 {
     fuzz_outcomes_check(out, 1);
-    for (int proto = 2; proto <= 3; proto++) {
-        struct resp_buf reply = {0};
-        struct resp_value *v = NULL;
-        size_t used = 0;
-        reply_outcome(&reply, proto, out->base, out->len);
-        fuzz_must(resp_value_parse(reply.base, reply.len, &used, &v) == RESP_VALUE_DONE && used == reply.len,
-                  "a reply is one whole value");
-        resp_value_free(v);
-        resp_buf_release(&reply);
-    }
+    fuzz_reply_check(out);
 }
 
 static bool was_stopped(const struct outcome_buf *out)

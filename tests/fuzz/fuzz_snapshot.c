@@ -52,12 +52,6 @@ static void prepare(void)
     fuzz_dir_empty();
 }
 
-static void write_file(const char *path, const uint8_t *bytes, size_t len)
-{
-    FILE *f = fopen(path, "wb");
-    fuzz_must(f != NULL && fwrite(bytes, 1, len, f) == len && fclose(f) == 0, "a file can be written");
-}
-
 static void write_changed(const char *path, struct fuzz_input *in)
 {
     uint8_t *copy = fuzz_copy(whole, whole_len);
@@ -69,7 +63,7 @@ static void write_changed(const char *path, struct fuzz_input *in)
         else
             copy[at % whole_len] ^= (uint8_t)fuzz_take(in, 1);
     }
-    write_file(path, copy, len);
+    fuzz_write_file(path, copy, len);
     free(copy);
 }
 
@@ -103,7 +97,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         prepare();
     const char *path = fuzz_file(STORE_INCOMING);
     if (fuzz_take(&in, 1) == 0)
-        write_file(path, in.at, in.left);
+        fuzz_write_file(path, in.at, in.left);
     else
         write_changed(path, &in);
     int rc = snapshot_check(path, fuzz_cluster, NULL, error, &info);

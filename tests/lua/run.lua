@@ -59,6 +59,24 @@ function context.connect(options)
   return require("state").connect(options)
 end
 
+-- A connect() whose clients all have this namespace.
+function context.connect_in(namespace)
+  return function(options)
+    options = options or {}
+    options.namespace = namespace
+    return context.connect(options)
+  end
+end
+
+-- Ask until it is so; the tests' one way to let time pass.
+function context.until_true(condition, what)
+  local stop = os.time() + 60
+  while not condition() do
+    context.check.truthy(os.time() < stop, what)
+    require("state").exists("until_true")
+  end
+end
+
 -- The module of fork.c, compiled for this run; nil without a compiler, which is said: the test is left out then.
 function context.fork_module()
   local path = os.tmpname()

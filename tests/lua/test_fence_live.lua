@@ -3,12 +3,7 @@ local context = ...
 local check = context.check
 
 local run = string.format("fence%d-%p", os.time(), {})
-
-local function connect(options)
-  options = options or {}
-  options.namespace = run
-  return context.connect(options)
-end
+local connect = context.connect_in(run)
 
 -- Every call that writes, with what comes last. -> its answers
 local WRITES = {

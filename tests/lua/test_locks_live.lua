@@ -1,24 +1,10 @@
 --- test_locks_live.lua - locks and semaphores against a cluster: who gets them, who loses them, and what a program hears.
 local context = ...
 local check = context.check
-local state = require "state"
 
 local run = string.format("locks%d-%p", os.time(), {})
-
-local function connect(options)
-  options = options or {}
-  options.namespace = run
-  return context.connect(options)
-end
-
--- Ask until it is so; the tests' one way to let time pass.
-local function until_true(condition, what)
-  local stop = os.time() + 60
-  while not condition() do
-    check.truthy(os.time() < stop, what)
-    state.exists("until_true")
-  end
-end
+local connect = context.connect_in(run)
+local until_true = context.until_true
 
 return {
   { "one holds a lock, and tokens grow", function()

@@ -4,12 +4,8 @@ local check = context.check
 local state = require "state"
 
 local run = string.format("together%d-%p", os.time(), {})
-
-local function connect(options)
-  options = options or {}
-  options.namespace = run
-  return context.connect(options)
-end
+local connect = context.connect_in(run)
+local until_true = context.until_true
 
 local fork = context.fork_module()
 
@@ -37,14 +33,6 @@ local function many(n, fn)
     fns[i] = fn
   end
   return table.unpack(fns)
-end
-
-local function until_true(condition, what)
-  local stop = os.time() + 60
-  while not condition() do
-    check.truthy(os.time() < stop, what)
-    state.exists("until_true")
-  end
 end
 
 local tests = {

@@ -2,6 +2,7 @@
  * present moment, nearly half of all, are in order anyway and wait in a queue beside it. */
 #include "tests/sim/world.h"
 #include "tests/sim/nodes.h"
+#include "tests/support/chance.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,10 +37,7 @@ void *must(void *p)
 
 uint64_t chance(enum stream s)
 {
-    uint64_t z = streams[s] += 0x9e3779b97f4a7c15u;
-    z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ z >> 27) * 0x94d049bb133111ebu;
-    return z ^ z >> 31;
+    return chance_draw(&streams[s]);
 }
 
 uint64_t below(enum stream s, uint64_t n)

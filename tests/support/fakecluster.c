@@ -1,6 +1,7 @@
 /* fakecluster.c - one queue of events (frames, jobs of workers, news of links) and the replicas' timers, in order of
  * virtual time. */
 #include "tests/support/fakecluster.h"
+#include "tests/support/chance.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <limits.h>
@@ -155,17 +156,9 @@ static void __attribute__((format(printf, 2, 3))) tell(const struct fakecluster 
     va_end(args);
 }
 
-/* splitmix64 */
-static uint64_t mix(uint64_t z)
-{
-    z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ z >> 27) * 0x94d049bb133111ebu;
-    return z ^ z >> 31;
-}
-
 static uint64_t roll(struct fakecluster *c, uint64_t below)
 {
-    uint64_t z = mix(c->random_state += 0x9e3779b97f4a7c15u);
+    uint64_t z = chance_mix(c->random_state += 0x9e3779b97f4a7c15u);
     return below > 0 ? z % below : 0;
 }
 
@@ -181,7 +174,7 @@ static uint64_t hash_bytes(uint64_t h, const uint8_t *bytes, size_t len)
     }
     for (; len > 0; len--)
         h = (h ^ *bytes++) * 0x100000001b3u;
-    return mix(h);
+    return chance_mix(h);
 }
 
 /* ---- The queue ---- */
@@ -528,7 +521,7 @@ static void record(struct fakecluster *c, const struct node *n, uint64_t index, 
     }
     struct entry *e = &c->chronicle[index];
     if (index == c->counts.applied + 1) {
-        *e = (struct entry){term, hash, mix(c->chronicle[index - 1].chain ^ hash)};
+        *e = (struct entry){term, hash, chance_mix(c->chronicle[index - 1].chain ^ hash)};
         c->counts.applied = index;
     } else if (e->term != term || e->hash != hash) {
         trouble(c, "node %llu applies another entry at %llu (term %llu, not %llu)", (unsigned long long)n->id,

@@ -1,6 +1,7 @@
 /* fakedisk.c - two images of every file and of the directory: as written, and as the disk would have it.
  * A write changes the first and marks sectors dirty; a sync copies them; a crash copies a random part of them. */
 #include "tests/support/fakedisk.h"
+#include "tests/support/chance.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -68,10 +69,7 @@ struct io_file {
 /* splitmix64 */
 static uint64_t roll(struct fakedisk *d)
 {
-    uint64_t z = d->random_state += 0x9e3779b97f4a7c15u;
-    z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ z >> 27) * 0x94d049bb133111ebu;
-    return z ^ z >> 31;
+    return chance_draw(&d->random_state);
 }
 
 static bool coin(struct fakedisk *d)

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 #include "tests/support/seed.h"
 #include "tests/support/logmodel.h"
+#include "tests/support/chance.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,17 +14,10 @@
 
 #define PAYLOAD_MAX (64u << 10)
 
-static uint64_t mix(uint64_t z)
-{
-    z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ z >> 27) * 0x94d049bb133111ebu;
-    return z ^ z >> 31;
-}
-
 uint64_t logmodel_roll(struct logmodel *m, uint64_t below)
 {
     m->random_state += 0x9e3779b97f4a7c15u;
-    return mix(m->random_state) % below;
+    return chance_mix(m->random_state) % below;
 }
 
 uint64_t logmodel_seed(void)
@@ -45,7 +39,7 @@ static size_t payload_len(const struct logmodel *m, uint64_t h)
 const uint8_t *logmodel_payload(const struct logmodel *m, uint64_t index, uint64_t term, size_t *ret_len)
 {
     static uint8_t bytes[PAYLOAD_MAX];
-    uint64_t h = mix(index * 1000003 + term);
+    uint64_t h = chance_mix(index * 1000003 + term);
     *ret_len = payload_len(m, h);
     assert_true(*ret_len <= PAYLOAD_MAX);
     for (size_t i = 0; i < *ret_len; i++)
@@ -75,8 +69,8 @@ static void failed(void *ctx, const char *why)
 void logmodel_init(struct logmodel *m, uint64_t seed, uint64_t segment_bytes, unsigned spares, size_t memory_bytes)
 {
     memset(m, 0, sizeof *m);
-    m->random_state = mix(seed + 1);
-    m->d = fakedisk_new(mix(seed + 2));
+    m->random_state = chance_mix(seed + 1);
+    m->d = fakedisk_new(chance_mix(seed + 2));
     m->options = (struct log_options){.cluster_id = "a test cluster.",
                                       .node_id = 3,
                                       .segment_bytes = segment_bytes,

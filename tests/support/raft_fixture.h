@@ -43,3 +43,10 @@ static inline void for_seeds(uint64_t n, void (*scenario)(uint64_t with_seed))
         clean(NULL);
     }
 }
+
+static inline struct replica_status status(uint64_t id)
+{
+    struct replica_status s;
+    replica_status(fakecluster_replica(c, id), &s);
+    return s;
+}

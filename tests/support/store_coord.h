@@ -258,3 +258,14 @@ static inline const char *coord_get(struct coord *f, const char *key)
     const struct coord_command c = {OP_GET, .args = {text(key)}, .n_args = 1};
     return coord_read(f, &c);
 }
+
+__attribute__((format(printf, 2, 3))) static inline void assert_events(struct coord *f, const char *format, ...)
+{
+    char want[256];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(want, sizeof want, format, args);
+    va_end(args);
+    assert_string_equal(f->events, want);
+    f->events[0] = '\0';
+}

@@ -3,6 +3,7 @@
 #pragma once
 #include "tests/support/seed.h"
 #include "store/store.h"
+#include "tests/support/chance.h"
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,10 +30,7 @@ struct chance {
 
 static inline uint64_t chance_next(struct chance *c)
 {
-    uint64_t z = (c->state += 0x9e3779b97f4a7c15u);
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return z ^ (z >> 31);
+    return chance_draw(&c->state);
 }
 
 static inline uint64_t chance_below(struct chance *c, uint64_t n)

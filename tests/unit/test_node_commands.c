@@ -3,17 +3,12 @@
 #include "node/settings/config.h"
 #include "store/ops/op_table.h"
 #include "node/commands/commands.h"
+#include "tests/support/chance.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
 #include <cmocka.h>
-
-static size_t draw(uint64_t *seed, size_t below)
-{
-    *seed = *seed * 6364136223846793005u + 1442695040888963407u;
-    return (*seed >> 33) % below;
-}
 
 static void the_table_is_consistent(void **state)
 {
@@ -67,7 +62,7 @@ static void any_arguments_are_prepared(void **state)
         char *copies[8];
         size_t n = 1 + i / n_rows % 7;
         for (size_t a = 0; a < n; a++) {
-            const char *word = a == 0 ? row->name : words[draw(&seed, WORDS)];
+            const char *word = a == 0 ? row->name : words[chance_draw(&seed) % WORDS];
             size_t len = strlen(word);
             copies[a] = test_malloc(len > 0 ? len : 1); /* So that one byte too far is seen. */
             memcpy(copies[a], word, len);
@@ -100,8 +95,8 @@ static size_t make_request(const struct command_row *row, uint64_t *seed, struct
     ret[n++] = bytes_at(row->name, strcspn(row->name, "|"));
     if (bar != NULL)
         ret[n++] = bytes_of_text(bar + 1);
-    for (size_t left = draw(seed, ARGS_MAX + 1); left > 0; left--) {
-        const char *word = words[draw(seed, sizeof words / sizeof *words)];
+    for (size_t left = chance_draw(seed) % (ARGS_MAX + 1); left > 0; left--) {
+        const char *word = words[chance_draw(seed) % (sizeof words / sizeof *words)];
         ret[n++] = bytes_of_text(word);
     }
     return n;

@@ -3,6 +3,7 @@
 #include "node/conn/conn.h"
 #include "node/logging/log.h"
 #include "tests/support/nodeharness.h"
+#include "tests/support/chance.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>
@@ -100,10 +101,7 @@ struct chance {
 
 static uint64_t chance_below(struct chance *r, uint64_t n)
 {
-    uint64_t z = (r->state += 0x9e3779b97f4a7c15u);
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return (z ^ (z >> 31)) % n;
+    return chance_draw(&r->state) % n;
 }
 
 static uint64_t chance_seed(void)

@@ -4,6 +4,7 @@
 #include "raft/io/crc32c.h"
 #include "raft/link/inbox.h"
 #include "raft/link/outbox.h"
+#include "tests/support/chance.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,14 +17,6 @@
 #define SAMPLE_BYTES_MAX (FRAME_HEAD_MAX + 8192)
 
 static uint64_t chance;
-
-static uint64_t next_random(void)
-{
-    chance ^= chance << 13;
-    chance ^= chance >> 7;
-    chance ^= chance << 17;
-    return chance;
-}
 
 static int setup(void **state)
 {
@@ -343,9 +336,9 @@ static void random_damage_does_no_harm(void **state)
     struct sample s;
     for (unsigned i = 0; i < FLIPS; i++) {
         sample_of((uint8_t)(FRAME_APPEND + i % FRAME_SNAPSHOT_ACK), &s);
-        for (unsigned n = 1 + next_random() % 4; n > 0; n--)
-            s.bytes[next_random() % s.len] = (uint8_t)next_random();
-        decode(s.kind, s.bytes, next_random() % 4 == 0 ? next_random() % (s.len + 9) : s.len);
+        for (unsigned n = 1 + chance_draw(&chance) % 4; n > 0; n--)
+            s.bytes[chance_draw(&chance) % s.len] = (uint8_t)chance_draw(&chance);
+        decode(s.kind, s.bytes, chance_draw(&chance) % 4 == 0 ? chance_draw(&chance) % (s.len + 9) : s.len);
     }
 }
 
@@ -449,7 +442,7 @@ static void damaged_configurations_are_harmless(void **state)
         uint8_t *bytes = malloc(len > 0 ? len : 1);
         memcpy(bytes, whole, len);
         if (i >= whole_len)
-            bytes[next_random() % len] = (uint8_t)next_random();
+            bytes[chance_draw(&chance) % len] = (uint8_t)chance_draw(&chance);
         struct raft_configuration c;
         struct raft_buffer buf = {.base = bytes, .len = len};
         raft_configuration_init(&c);
@@ -572,9 +565,9 @@ static void garbage_is_no_greeting(void **state)
     assert_int_equal(frame_greeting_decode((const uint8_t *)"GET", 3, &out), FRAME_EMALFORMED);
     size_t len = frame_greeting_encode(&in, buf);
     for (unsigned i = 0; i < FLIPS; i++) {
-        size_t at = next_random() % len;
+        size_t at = chance_draw(&chance) % len;
         uint8_t was = buf[at];
-        buf[at] = (uint8_t)next_random();
+        buf[at] = (uint8_t)chance_draw(&chance);
         long rc = frame_greeting_decode(buf, len, &out);
         bool checked = at < FRAME_GREETING_HEAD_BYTES + strlen(in.text);
         assert_true(rc <= 0 || buf[at] == was || !checked);
@@ -629,7 +622,7 @@ static void pipe_drain(struct pipe *p, const size_t *lens)
 static void pipe_carry(struct pipe *p, const uint8_t *bytes, size_t len, const size_t *lens)
 {
     while (len > 0) {
-        size_t room, n = 1 + next_random() % 100000;
+        size_t room, n = 1 + chance_draw(&chance) % 100000;
         uint8_t *to = inbox_room(&p->in, &room);
         assert_true(room > 0);
         n = n < room ? n : room;
@@ -648,7 +641,7 @@ static void pipe_flush(struct pipe *p, const size_t *lens)
     long n = outbox_take(&p->out, &bufs);
     assert_true(n >= 0);
     while (n > 0) {
-        size_t sent = next_random() % 2 == 0 ? bufs[0].len : next_random() % (bufs[0].len + 1);
+        size_t sent = chance_draw(&chance) % 2 == 0 ? bufs[0].len : chance_draw(&chance) % (bufs[0].len + 1);
         pipe_carry(p, (const uint8_t *)bufs[0].base, sent, lens);
         n = (long)outbox_advance(&p->out, sent, &bufs);
     }
@@ -663,10 +656,10 @@ static void frames_pass_through_boxes(void **state)
     struct pipe p = {0};
     size_t *lens = calloc(PIPE_FRAMES, sizeof *lens);
     for (unsigned i = 0; i < PIPE_FRAMES; i++) {
-        uint64_t r = next_random();
+        uint64_t r = chance_draw(&chance);
         lens[i] = r % 100 == 0 ? r / 100 % (3u << 20) : r % 10 == 0 ? r / 100 % 5000 : r / 100 % 100;
         pipe_add(&p, i, lens[i]);
-        if (next_random() % 20 == 0)
+        if (chance_draw(&chance) % 20 == 0)
             pipe_flush(&p, lens);
     }
     pipe_flush(&p, lens);
@@ -688,7 +681,7 @@ static void damage_on_the_way_is_noticed(void **state)
         size_t room;
         assert_int_equal(outbox_add(&out, FRAME_PROBE, "0123456789abcdef", 16, NULL, 0), 0);
         assert_int_equal(outbox_take(&out, &bufs), 1);
-        bufs[0].base[next_random() % bufs[0].len] ^= (char)(1 << next_random() % 8);
+        bufs[0].base[chance_draw(&chance) % bufs[0].len] ^= (char)(1 << chance_draw(&chance) % 8);
         memcpy(inbox_room(&in, &room), bufs[0].base, bufs[0].len);
         inbox_received(&in, bufs[0].len);
         int rc = inbox_next(&in, &h, &payload);

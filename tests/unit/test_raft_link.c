@@ -2,6 +2,7 @@
 #include "tests/support/seed.h"
 #include "raft/link/link.h"
 #include "raft/io/crc32c.h"
+#include "tests/support/chance.h"
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -48,14 +49,6 @@ struct node {
 };
 
 static struct node nodes[NODES + 1];
-
-static uint64_t next_random(void)
-{
-    chance ^= chance << 13;
-    chance ^= chance >> 7;
-    chance ^= chance << 17;
-    return chance;
-}
 
 static void node_closed(void *ctx)
 {
@@ -1122,14 +1115,14 @@ static void chaos_frame(struct node *n, struct node *to)
     static uint64_t number;
     if (n->links == NULL)
         return;
-    uint64_t r = next_random();
+    uint64_t r = chance_draw(&chance);
     node_send(n, to->id, ++number, r % 50 == 0 ? r / 50 % 400000 : r / 50 % 300);
 }
 
 static void chaos_step(void)
 {
-    struct node *n = &nodes[1 + next_random() % 3], *to = &nodes[1 + next_random() % 3];
-    switch (next_random() % 400) { /* Mostly frames. */
+    struct node *n = &nodes[1 + chance_draw(&chance) % 3], *to = &nodes[1 + chance_draw(&chance) % 3];
+    switch (chance_draw(&chance) % 400) { /* Mostly frames. */
     case 0:
         node_close(n);
         break;
@@ -1138,7 +1131,7 @@ static void chaos_step(void)
             links_peer(n->links, to->id, NULL);
         break;
     case 2:
-        n->refuse_all = next_random() % 4 == 0;
+        n->refuse_all = chance_draw(&chance) % 4 == 0;
         break;
     case 3 ... 19:
         if (n->links == NULL)
@@ -1148,8 +1141,8 @@ static void chaos_step(void)
     default:
         chaos_frame(n, to);
     }
-    if (next_random() % 4 == 0)
-        uv_run(loop, next_random() % 2 == 0 ? UV_RUN_NOWAIT : UV_RUN_ONCE);
+    if (chance_draw(&chance) % 4 == 0)
+        uv_run(loop, chance_draw(&chance) % 2 == 0 ? UV_RUN_NOWAIT : UV_RUN_ONCE);
 }
 
 static void chaos_ends_well(void **state)

@@ -29,13 +29,6 @@ static uint64_t leader(void)
     return fakecluster_leader(c);
 }
 
-static struct replica_status status(uint64_t id)
-{
-    struct replica_status s;
-    replica_status(fakecluster_replica(c, id), &s);
-    return s;
-}
-
 static int change_at(uint64_t id, struct replica_change change)
 {
     if (change.kind == CHANGE_ADD && change.address[0] == '\0')

@@ -44,13 +44,6 @@ static const struct fakecluster_counts *counts(void)
     return fakecluster_counts(c);
 }
 
-static struct replica_status status(uint64_t id)
-{
-    struct replica_status s;
-    replica_status(fakecluster_replica(c, id), &s);
-    return s;
-}
-
 static uint64_t other_than(uint64_t a, uint64_t b)
 {
     uint64_t id = 1;

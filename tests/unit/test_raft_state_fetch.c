@@ -11,13 +11,6 @@
 #define CHUNK_BYTES (256u << 10)
 #define SEEDS 12
 
-static struct replica_status status(uint64_t id)
-{
-    struct replica_status s;
-    replica_status(fakecluster_replica(c, id), &s);
-    return s;
-}
-
 static void agree(void)
 {
     check(fakecluster_until(c, fakecluster_agrees, NULL, AGREED_MS));

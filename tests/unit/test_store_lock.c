@@ -64,19 +64,6 @@ static const char *guard(struct coord *f, const char *name, uint64_t token, cons
     return f->text;
 }
 
-/* The events since the last call are these. */
-static void assert_events(struct coord *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void assert_events(struct coord *f, const char *format, ...)
-{
-    char want[256];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(want, sizeof want, format, args);
-    va_end(args);
-    assert_string_equal(f->events, want);
-    f->events[0] = '\0';
-}
-
 static void assert_no_events(struct coord *f)
 {
     assert_string_equal(f->events, "");

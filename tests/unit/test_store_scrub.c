@@ -1,43 +1,10 @@
 /* test_store_scrub.c - all of the state file looked at, beside a store that works: what is whole is called so, and what
  * is not is found wherever it is. */
 #include "store/files/scrub.h"
-#include "tests/support/store_fixture.h"
+#include "tests/support/store_history.h"
 #include <pthread.h>
 #include <sched.h>
 #include <sqlite3.h>
-
-#define ENTRIES 400
-
-struct fixture {
-    char dir[FIXTURE_PATH], path[FIXTURE_PATH];
-    struct store_options options;
-    struct store *store;
-    struct history history;
-    struct chance chance;
-};
-
-static int setup(void **state)
-{
-    struct fixture *f = calloc(1, sizeof *f);
-    f->chance.state = fixture_seed();
-    f->history = history_make(chance_next(&f->chance), ENTRIES);
-    fixture_dir(f->dir);
-    fixture_path(f->path, f->dir, STORE_FILE);
-    f->options = fixture_options(f->dir);
-    f->store = fixture_open(&f->options);
-    *state = f;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct fixture *f = *state;
-    store_close(f->store);
-    history_release(&f->history);
-    fixture_remove_dir(f->dir);
-    free(f);
-    return 0;
-}
 
 static struct scrub *start(struct fixture *f, bool gentle)
 {

@@ -1,41 +1,8 @@
 /* test_store_snapshot.c - the whole state as one file: made while the store works, judged before it is believed, put in
  * its place whole. */
-#include "tests/support/store_fixture.h"
+#include "tests/support/store_history.h"
 #include <pthread.h>
 #include <sqlite3.h>
-
-#define ENTRIES 400
-
-struct fixture {
-    char dir[FIXTURE_PATH], copy[FIXTURE_PATH];
-    struct store_options options;
-    struct store *store;
-    struct history history;
-    struct chance chance;
-};
-
-static int setup(void **state)
-{
-    struct fixture *f = calloc(1, sizeof *f);
-    f->chance.state = fixture_seed();
-    f->history = history_make(chance_next(&f->chance), ENTRIES);
-    fixture_dir(f->dir);
-    fixture_path(f->copy, f->dir, "copy.db");
-    f->options = fixture_options(f->dir);
-    f->store = fixture_open(&f->options);
-    *state = f;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct fixture *f = *state;
-    store_close(f->store);
-    history_release(&f->history);
-    fixture_remove_dir(f->dir);
-    free(f);
-    return 0;
-}
 
 static void advance(struct fixture *f, uint64_t to)
 {

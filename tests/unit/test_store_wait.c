@@ -78,18 +78,6 @@ static const char *range(struct coord *f, const char *key)
     return coord_read(f, &c);
 }
 
-static void assert_events(struct coord *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void assert_events(struct coord *f, const char *format, ...)
-{
-    char want[256];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(want, sizeof want, format, args);
-    va_end(args);
-    assert_string_equal(f->events, want);
-    f->events[0] = '\0';
-}
-
 #define OFFERED "offered %" PRIu64 ";"
 #define ENDED "wait-ended %" PRIu64 ";"
 

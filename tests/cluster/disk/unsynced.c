@@ -1,6 +1,7 @@
 /* unsynced.c - the folder always holds what was written last; beside it, in memory, stands what a cut may bring back.
  * A page is copied when it is first changed after a sync. A name that goes is kept as a link in the attic. */
 #include "tests/cluster/disk/unsynced.h"
+#include "tests/support/chance.h"
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -64,10 +65,7 @@ struct unsynced *unsynced_open(int folder, int attic)
 /* splitmix64 */
 static uint64_t chance_next(struct unsynced *u)
 {
-    uint64_t z = u->chance += 0x9e3779b97f4a7c15u;
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return z ^ (z >> 31);
+    return chance_draw(&u->chance);
 }
 
 static bool chance_percent(struct unsynced *u, unsigned percent)
