@@ -177,7 +177,7 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
     struct encoding e = {.who = "a script", .database = r->database};
     commands_init();
     const struct command_row *row = find(r);
-    if (row == NULL)
+    if (row == NULL || (row->flags & ROW_NEW) != 0)
         return SCRIPT_UNKNOWN;
     if (row->encode == NULL || (row->flags & (ROW_NOSCRIPT | ROW_BLOCKING)) != 0)
         return SCRIPT_NOT_ALLOWED;

@@ -131,6 +131,15 @@ static int encode_getrange(struct encoding *e)
     return encode_key(e, OP_GETRANGE);
 }
 
+static int encode_getbit(struct encoding *e)
+{
+    int64_t offset;
+    if (!arg_int(&e->argv[2], &offset) || offset < 0 || offset > UINT32_MAX)
+        return encode_refuse(e, REPLY_BIT_OFFSET);
+    encode_num(e, offset);
+    return encode_key(e, OP_GETBIT);
+}
+
 static int encode_setrange(struct encoding *e)
 {
     int64_t offset;
@@ -257,6 +266,8 @@ const struct command_row strings_commands[] = {
      "O(N) in the length returned", "Part of a value"},
     {"substr", 4, READ | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getrange), "string", "1.0.0",
      "O(N) in the length returned", "Part of a value (old name of GETRANGE)"},
+    {"getbit", 3, READ | FAST | STRING | ROW_NEW, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getbit), "string", "2.2.0",
+     "O(1)", "One bit of a value"},
     {"setrange", 4, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_setrange), "string", "2.2.0",
      "O(N) in the length of the new value", "Overwrite part of a value from an offset on"},
     {"incr", 2, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_incr), "string", "1.0.0",

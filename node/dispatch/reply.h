@@ -33,6 +33,7 @@
 #define REPLY_TIMEOUT_RANGE "ERR timeout is out of range"
 #define REPLY_VALUE_RANGE "ERR value is out of range"
 #define REPLY_STRING_TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+#define REPLY_BIT_OFFSET "ERR bit offset is not an integer or out of range"
 #define REPLY_OFFSET "ERR offset is out of range"
 #define REPLY_INVALID_CURSOR "ERR invalid cursor"
 #define REPLY_INVALID_EXPIRE "ERR invalid expire time in '%s' command"

@@ -242,6 +242,10 @@ int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enu
     nested.database = e->database;
     nested.session = (e->row->flags & ROW_IN_SESSION) != 0 ? e->nums[0] : e->session;
     const struct command_row *row = commands_find(e->argv[first].base, e->argv[first].len);
+    if (row != NULL && (row->flags & ROW_NEW) != 0) {
+        reply_unknown_command(e->error, sizeof e->error, e->argv + first, e->argc - first);
+        return -1;
+    }
     if (row != NULL && (row->flags & ROW_FRAMED) != 0 && (row == e->row || (e->row->flags & ROW_IN_SESSION) == 0))
         return encode_refuse(e, REPLY_NOT_NESTED, row->name, e->row->name); /* So that frames are two deep at most. */
     switch (commands_prepare_at(e->config, e->argv + first, e->argc - first, &nested, &row, e->wall_ms, e->chance)) {

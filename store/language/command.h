@@ -99,6 +99,7 @@ enum command_op {
     OP_SORT = 142,         /* args: key; empty array when missing, else refused */
     OP_VMGET = 143,        /* args: keys; ARRAY of VGET answers */
     OP_LCS = 144,          /* args: key key; nums: 0 the string, 1 LEN */
+    OP_GETBIT = 145,       /* args: key; nums: offset, from the highest bit of the first byte; answers 1/0 */
 
     OP_SESSION_INFO = 160, /* nums: session; a MAP, or a refusal when there is none */
     OP_SESSION_LIST = 161, /* ARRAY of MAPs, in no order that means anything */

@@ -80,6 +80,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_MGET] = {strings_mget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
     [OP_STRLEN] = {strings_strlen, 1, 1, 0, KIND_STRING, TRAIT_READS},
     [OP_GETRANGE] = {strings_getrange, 1, 1, 2, KIND_STRING, TRAIT_READS},
+    [OP_GETBIT] = {strings_getbit, 1, 1, 1, KIND_STRING, TRAIT_READS},
     [OP_VGET] = {typed_vget, 1, 1, 0, KIND_STRING, TRAIT_READS},
     [OP_VMGET] = {typed_vmget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
     [OP_LCS] = {strings_lcs, 2, 2, 1, ANY_KIND, TRAIT_READS, .cost = cost_compare},

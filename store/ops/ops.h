@@ -15,6 +15,7 @@ void strings_get(struct family *f, const struct command *c);
 void strings_mget(struct family *f, const struct command *c);
 void strings_strlen(struct family *f, const struct command *c);
 void strings_getrange(struct family *f, const struct command *c);
+void strings_getbit(struct family *f, const struct command *c);
 #define STRINGS_LCS_CELLS_MAX ((size_t)16 << 20) /* Of the table of LCS; past that it is refused. */
 void strings_lcs(struct family *f, const struct command *c);
 

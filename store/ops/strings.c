@@ -229,6 +229,14 @@ void strings_getrange(struct family *f, const struct command *c)
     outcome_bulk(f->out, part.base, part.len);
 }
 
+void strings_getbit(struct family *f, const struct command *c)
+{
+    const struct row *row = family_live(f, c->args[0]);
+    uint64_t offset = (uint64_t)c->nums[0];
+    bool inside = row != NULL && offset / 8 < row->value_len;
+    outcome_int(f->out, inside && (row->value[offset / 8] & 0x80 >> offset % 8) != 0);
+}
+
 /* cells[i * (b.len + 1) + j] is the length of the longest common subsequence of a's first i and b's first j bytes. */
 static void strings_lcs_fill(uint32_t *cells, struct bytes a, struct bytes b)
 {
