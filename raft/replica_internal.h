@@ -1,10 +1,12 @@
-/* replica_internal.h - struct replica, for the files that together drive the core: replica.c (the step loop), start.c,
- * election.c, receive.c, send.c, read_index.c, snapshot_receive.c, snapshot_send.c, compact.c, transfer.c, membership.c,
- * identity.c. Nobody else includes it. */
+/* replica_internal.h - struct replica, for the files of this folder, which together drive the core; replica.c has the
+ * step loop. Nobody else includes it. */
 #pragma once
 #include "raft/link/frames.h"
 #include "raft/peer_dirs.h"
 #include "raft/replica.h"
+#include "raft/snapshot_receive.h"
+#include "raft/snapshot_send.h"
+#include "raft/state_fetch.h"
 
 /* Entries of one submit or one received message, as the core and as the log see them, side by side. */
 struct batch {
@@ -25,78 +27,6 @@ struct read_index {
     bool due; /* A round is to be started by replica_reads_flush(). */
     uint64_t acked[REPLICA_MEMBERS_MAX];
     size_t n_acked;
-};
-
-enum snapshot_receive_state {
-    RECEIVE_IDLE,
-    RECEIVE_FILLING,
-    RECEIVE_BROKEN /* its sender is away */,
-    RECEIVE_CHECKING
-};
-
-/* Receiving a snapshot. */
-struct snapshot_receive {
-    enum snapshot_receive_state state;
-    uint64_t from;
-    struct frame_install head;
-    uint8_t conf[FRAME_CONF_BYTES_MAX];
-    uint64_t written;  /* Bytes on its way to disk and acknowledged. */
-    uint64_t told_ms;  /* When the sender was last told that we are still at it, */
-    uint64_t heard_ms; /* and when it last sent something. */
-    bool failed;       /* A write failed or the attempt was given up while one was under way. */
-    bool refusing;     /* It was said that there is no space. */
-    bool writing;
-    struct io_file *file;
-    void (*file_close)(struct io_file *);
-    struct io_job job;
-    uint8_t *chunk;
-    size_t chunk_len, chunk_cap;
-    char why[IO_ERROR_MAX]; /* A write failed; the worker's until it is done. */
-};
-
-enum snapshot_send_state {
-    SEND_IDLE,
-    SEND_MAKING,
-    SEND_SENDING,
-    SEND_KEPT /* the file is there, nobody gets it now */,
-    SEND_REMOVING
-};
-enum snapshot_send_wish { SEND_GO_ON, SEND_PAUSE, SEND_END }; /* What is to become of it when the worker is done. */
-
-/* Sending one. One follower at a time; the core asks again for the others. */
-struct snapshot_send {
-    enum snapshot_send_state state;
-    uint64_t to;
-    struct frame_install head;
-    uint8_t conf[FRAME_CONF_BYTES_MAX];
-    uint64_t acked;    /* Bytes the follower has written. */
-    uint64_t heard_ms; /* Since when its word is waited for. */
-    uint64_t begun_ms, said_ms, asked_ms;
-    bool asked;                  /* By a node without its state, and not by the core. */
-    uint64_t pace_us;            /* When the next chunk may leave; */
-    bool waiting;                /* it is there, and has been asked for. */
-    uint64_t kept_ms, pause_ms;  /* Kept since, and not sent again for so long. */
-    uint64_t rest_ms, failures;  /* No other is made before; how often it was in vain. */
-    uint64_t trail_to, trail_ms; /* Who reads the log behind its snapshot (0: nobody), and since when. */
-    bool working;                /* `job` is under way, and the worker has the file. */
-    enum snapshot_send_wish wish;
-    struct io_file *file;
-    struct io_job job;
-    uint8_t *chunk;
-    long chunk_len;
-};
-
-/* Waiting for a state (state_fetch.c). */
-struct state_fetch {
-    bool awaiting;
-    uint64_t least; /* Index that it must have reached. */
-    uint64_t asked; /* Who was asked last; 0: nobody was there. */
-    uint64_t leads; /* Who was heard leading since. */
-    bool comes;     /* Who was asked makes one. */
-    size_t turn;    /* Place in `peers` of who was asked last in turn. */
-    uint64_t patience_ms, said_ms;
-    uint64_t rests_until_ms; /* Nobody is asked, and nothing taken, before. */
-    char words[128];         /* What stands in the way. */
 };
 
 #define REPLICA_PEERS_MAX (2 * REPLICA_MEMBERS_MAX) /* Those of two lists of members. */
@@ -271,38 +201,6 @@ void read_index_applied(struct replica *r); /* Entries were applied, later than 
 void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe *p);
 void read_index_ack(struct replica *r, uint64_t from, const struct frame_probe *p);
 uint64_t read_index_timer(struct replica *r); /* When to be called again, UINT64_MAX: need not. */
-
-/* snapshot_receive.c */
-/* FRAME_INSTALL or FRAME_SNAPSHOT_CHUNK; one that makes no sense is dropped. */
-void snapshot_receive_frame(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
-/* The core accepted it; metadata (with its configuration) goes back to the core. */
-void snapshot_receive_update(struct replica *r, const struct raft_snapshot_metadata *metadata);
-void snapshot_receive_peer_down(struct replica *r, uint64_t peer);
-void snapshot_receive_peer_up(struct replica *r, uint64_t peer);
-void snapshot_receive_tick(struct replica *r); /* Now and then. */
-void snapshot_receive_stream(const struct replica *r, struct replica_stream *ret);
-void snapshot_receive_release(struct replica *r);
-
-/* state_fetch.c */
-void state_fetch_begin(struct replica *r);
-void state_fetch_timer(struct replica *r);
-void state_fetch_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
-/* May this one be taken in? */
-bool state_fetch_takes(const struct replica *r, uint64_t from, const struct frame_install *m);
-void state_fetch_installed(struct replica *r);
-void state_fetch_answer(struct replica *r, uint64_t to, enum frame_wanted_code code);
-
-/* snapshot_send.c */
-/* A node without its state asks for ours. */
-void snapshot_send_asked(struct replica *r, uint64_t to, const struct frame_wanted *w);
-void snapshot_send_wanted(struct replica *r, uint64_t to);
-void snapshot_send_check(struct replica *r);           /* Now and then; */
-uint64_t snapshot_send_timer(const struct replica *r); /* at this time at the latest. UINT64_MAX: no matter. */
-void snapshot_send_ack(struct replica *r, uint64_t from, const struct frame_chunk_ack *a);
-void snapshot_send_stream(const struct replica *r, struct replica_stream *ret);
-void snapshot_send_stop(struct replica *r, uint64_t peer); /* 0: whoever it is for. */
-void snapshot_send_release(struct replica *r);
-uint64_t snapshot_send_holds(const struct replica *r); /* The log may be cut up to this index; UINT64_MAX: to any. */
 
 /* transfer.c */
 void transfer_continue(struct replica *r);

@@ -1,9 +1,5 @@
 /* snapshot_receive.c - receiving a snapshot.
  *
- *     head --> chunks into REPLICA_INCOMING_FILE, each written and then acknowledged --> synced --> checked by the
- * owner
- *          --> told to the core --> put in place --> the log begins anew behind it
- *
  * The core hears of it only when the file is whole, synced and sound: from then on nothing may go wrong, since
  * between its UPDATE_SNAPSHOT and our PERSISTED_SNAPSHOT the core neither votes nor takes entries, and no event takes
  * it back. Until then any failure (a full disk, a bad file) just ends the attempt, and the old state stays as it was;

@@ -1,9 +1,5 @@
 /* snapshot_send.c - sending a snapshot to a follower whose next entry is no longer in the log.
  *
- *     the core asks --> the owner makes the file (off the loop) --> head --> one chunk at a time, read off the loop,
- * the next when the last was acknowledged as written and the pace allows --> the follower says so by its AppendEntries
- * result
- *
  * One chunk under way bounds memory at both ends and leaves the link to entries and heartbeats. One follower at a
  * time; the core asks again for others, and for one whose attempt ended. When a link breaks, a follower falls silent or
  * its disk is full, the file is kept for a while: the attempt goes on where it stood, or begins again, without another

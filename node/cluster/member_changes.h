@@ -2,7 +2,34 @@
  *
  * A request is kept here until it is answered or its deadline has passed, and sent again when leadership moves: all it
  * asks for can be asked twice. The leader does its steps one after another, each when the one before is committed.
- * Free of libuv. Loop thread. */
+ * Free of libuv. Loop thread.
+ *
+ * At the node that was asked (struct asked):
+ *
+ *     state     event                                        then
+ *     unsent    a leader is linked, or this node is ready    sent
+ *               the deadline                                 answered: NO_LEADER
+ *     sent      another term; MEMBER_CHANGES_RESEND_MS pass  sent again, as `again`
+ *               answer AGAIN                                 the same, after MEMBER_CHANGES_AGAIN_MS
+ *               answer DONE, BUSY or REFUSED                 answered
+ *               the deadline                                 answered: UNKNOWN
+ *     answered  the change is applied here, or the deadline  its asker is told
+ *
+ * At the leader (struct served), where an answer is the end:
+ *
+ *     state       event                                       then
+ *     confirming  the read round succeeds                     stepping, with one or two steps planned
+ *                 it fails                                    AGAIN
+ *     stepping    the step is appended, or a transfer begun   waiting
+ *                 it is so already, or a dry run              the next step; after the last DONE
+ *                 another change is under way                 tried again for a while, or BUSY
+ *                 the leader itself is to go                  it hands over: AGAIN
+ *                 it leads no more                            AGAIN
+ *                 anything else is against it                 REFUSED
+ *     waiting     the entry is applied                        the next step; after the last DONE
+ *                 leadership is lost before                   AGAIN
+ *                 a transfer: a node that was wanted leads    DONE
+ *                 a transfer: another one, or this one still  REFUSED */
 #pragma once
 #include "node/cluster/requests_internal.h"
 

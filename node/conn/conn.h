@@ -1,4 +1,27 @@
-/* conn.h - one client connection: bytes in, requests in order, replies in order, bytes out. Loop thread. */
+/* conn.h - one client connection: bytes in, requests in order, replies in order, bytes out. Loop thread.
+ *
+ * Its life (enum conn_life):
+ *
+ *     state      event                                                             then
+ *     OPEN       QUIT; one past max_clients                                        ENDING
+ *                end of input, or broken protocol, and all before is answered      ENDING
+ *                end of input while it waits; it speaks HTTP; client_idle_s        CLOSED
+ *     ENDING     all is answered and sent                                          CLOSED
+ *                the same, but it was told of an error and may still be sending    LINGERING
+ *                CONN_ENDING_MS pass                                               CLOSED
+ *     LINGERING  end of input; CONN_LINGER_MS pass                                 CLOSED
+ *     any        a read or write fails; max_output_bytes; no memory; conn_close()  CLOSED
+ *     CLOSED     the handle is closed and the last answer dropped                  freed
+ *
+ * While OPEN its next request may be held back (enum conn_hold), and is parsed again afterwards:
+ *
+ *     state    event                                              then
+ *     NONE     it may not join the requests that are unanswered   ANSWERS
+ *              CLIENT PAUSE covers it                             PAUSE
+ *              a write, and the state file has too much to take   FLOOD
+ *     ANSWERS  the last answer                                    NONE
+ *     PAUSE    the pause ends                                     NONE
+ *     FLOOD    there is room; or its deadline, and it is refused  NONE */
 #pragma once
 #include "node/cluster/requests.h"
 #include "node/conn/server.h"
