@@ -2,8 +2,8 @@
  * A client is a userdata over struct client; values cross through value.h. What the calls mean is state.lua's.
  * Refusals and failures return (false, message, code), with the codes of state.lua's conventions; only a caller's
  * wrong argument and a failing allocation raise.
- * Invariant: a reply hangs on its client's userdata while it is turned into Lua values, so that a raise loses nothing.
- */
+ * Invariant: a reply hangs on its client's userdata while it is turned into Lua values, so that a raise loses
+ * nothing. */
 #include "lua/table.h"
 #include "lua/value.h"
 #include "node/client/channel.h"

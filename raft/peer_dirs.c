@@ -1,4 +1,5 @@
-/* peer_dirs.c - see peer_dirs.h. The file is small and is written whole, once for each directory met and each new start of one:
+/* peer_dirs.c - see peer_dirs.h. The file is small and is written whole, once for each directory met and each new start
+ * of one:
  * a crash leaves the old file or the new one. A start number that cannot be stored is no reason to turn a peer away; a
  * directory that cannot be is, since after our next start another one could pass for it. */
 #include "raft/peer_dirs.h"

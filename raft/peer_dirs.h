@@ -49,11 +49,12 @@ struct peer_dirs {
 /* Read the file; without one nobody is known. Blocking. PEER_DIRS_EIO, PEER_DIRS_ECORRUPT, with a sentence. */
 int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256]);
 /* Is this the directory of node `id`? One met for the first time is, and is remembered durably before this returns.
- * lot: 0 when it drew none. last: index of the last entry in its log. PEER_DIRS_EOTHER, PEER_DIRS_EOLDER; PEER_DIRS_EIO: it could
- * not be remembered. */
+ * lot: 0 when it drew none. last: index of the last entry in its log. PEER_DIRS_EOTHER, PEER_DIRS_EOLDER;
+ * PEER_DIRS_EIO: it could not be remembered. */
 int peer_dirs_meet(struct peer_dirs *k, uint64_t id, uint64_t incarnation, uint64_t start, uint64_t lot, uint64_t last);
 /* Nodes tell one another whom they have met of these members: who joined while a node was away would take any directory
- * for its own. bytes: PEER_DIRS_NODE_BYTES for each, as in the file, without `held`. Returns how many bytes there are. */
+ * for its own. bytes: PEER_DIRS_NODE_BYTES for each, as in the file, without `held`. Returns how many bytes there
+ * are. */
 size_t peer_dirs_tell(const struct peer_dirs *k, const uint64_t *ids, size_t n, uint8_t *bytes);
 int peer_dirs_hear(struct peer_dirs *k, const uint8_t *bytes, size_t len); /* PEER_DIRS_ECORRUPT: no such bytes. */
 /* Store what could not be stored when it was new. Now and then. */

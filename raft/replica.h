@@ -139,8 +139,8 @@ uint64_t replica_uncommitted(const struct replica *r);
 int replica_read(struct replica *r, uint64_t *ret_ticket);
 /* Apply what is committed and had no time when it was. Once each turn of the loop, when what has come is read. */
 void replica_apply(struct replica *r);
-/* Start the round that reads registered since the last call wait for, if none is under way. Once each turn of the loop.
- */
+/* Start the round that reads registered since the last call wait for, if none is under way. Once each turn of the
+ * loop. */
 void replica_reads_flush(struct replica *r);
 /* Send a frame of the owner's to a peer; lost without a word when the link is down. */
 void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,

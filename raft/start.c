@@ -3,12 +3,12 @@
  * The state file is the snapshot: it stands at some applied index A, which is committed for ever, and the log holds
  * what came after (and, for slow followers, some of what came before). Three cases:
  *   - the log reaches A with the same term there: the usual one. The core starts from snapshot A and the entries after
- * it;
+ *     it;
  *   - the log ends before A, or has another term at A: entries that committed on other disks were applied here before
- * our own log was synced, or a snapshot was installed and the crash came before the log was reset. What the log holds
- * is a prefix of the state, or was never committed: it starts anew behind A;
+ *     our own log was synced, or a snapshot was installed and the crash came before the log was reset. What the log
+ *     holds is a prefix of the state, or was never committed: it starts anew behind A;
  *   - the log begins after A + 1: the state is older than the log allows, damaged, or was taken away. Nothing may be
- * guessed: another node is asked for its state (state_fetch.c). */
+ *     guessed: another node is asked for its state (state_fetch.c). */
 #include "raft/replica_internal.h"
 #include <assert.h>
 #include <stdio.h>

@@ -1,14 +1,12 @@
-/* state_fetch.c - a replica without its state: the log begins behind where the owner's state stands, since that was damaged
- * and quarantined, deleted, or replaced by an older one. What the log no longer has is in the others' states only.
+/* state_fetch.c - a replica without its state: the log begins behind where the owner's state stands, since that was
+ * damaged and quarantined, deleted, or replaced by an older one. What the log no longer has is in the others' states
+ * only.
  *
- *     asks one after another, who leads first --> a snapshot not older than the log's beginning (snapshot_receive.c), checked
- *          --> put in place --> a start like any other: from that state and the log (start.c)
- *
- * Until then the core has not been started: this node neither votes nor acknowledges nor leads, as if it were down, so
- * that nothing can be promised on the strength of what is not there. Its term, vote and log stay as they are, and
- * nothing is cut off them. Any committed state that reaches the log is right, whoever has it: so a follower may give
- * it, too, and a majority can be made again of logs when only one state is left. A crash at any point leads here
- * again, or to a start with the new state. */
+ * Until one is in place the core has not been started: this node neither votes nor acknowledges nor leads, as if it
+ * were down, so that nothing can be promised on the strength of what is not there. Its term, vote and log stay as they
+ * are, and nothing is cut off them. Any committed state that reaches the log is right, whoever has it: so a follower
+ * may give it, too, and a majority can be made again of logs when only one state is left. A crash at any point leads
+ * here again, or to a start with the new state. */
 #include "raft/replica_internal.h"
 #include <stdio.h>
 #include <string.h>

@@ -4,8 +4,8 @@
 #include "raft/replica_internal.h"
 #include "raft/guard.h"
 
-/* Who is furthest; of those that are alike, another one than was asked in vain: it may be silent, or without a state.
- */
+/* Who is furthest; of those that are alike, another one than was asked in vain: it may be silent, or without a
+ * state. */
 static uint64_t best_target(struct replica *r)
 {
     const struct raft_configuration *c = &r->raft.configuration;

@@ -1,6 +1,6 @@
 /* store_internal.h - struct store as the parts of it see it: store.c applies and reads, store_due.c knows what is due,
- * store_flush.c writes files when it is time, store_warm.c reads them ahead, store_open.c opens, installs and closes.
- */
+ * store_flush.c writes files when it is time, store_warm.c reads them ahead, store_open.c opens, installs and
+ * closes. */
 #pragma once
 #include "store/files/flush.h"
 #include "store/files/lag.h"

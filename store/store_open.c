@@ -9,9 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define STORE_ACCEPTED                                                                                                 \
-    "install.db" /* A whole snapshot that is to become the state; finished on open after a crash.                      \
-                  */
+/* A whole snapshot that is to become the state; finished on open after a crash. */
+#define STORE_ACCEPTED "install.db"
 
 static int join_path(const char *dir, const char *name, char **ret)
 {
@@ -50,8 +49,8 @@ static int remove_beside(const struct store *s, const char *suffix, char error[S
 }
 
 /* Put an accepted snapshot in the place of the state file. The old WAL must be gone for good before the new file has
- * the name, or SQLite would play it onto it; a crash in between leaves the accepted file, and opening comes here again.
- */
+ * the name, or SQLite would play it onto it; a crash in between leaves the accepted file, and opening comes here
+ * again. */
 static int install_accepted(struct store *s, const char *accepted, char error[SCHEMA_ERROR_BYTES])
 {
     run_remove_before(s->dir, UINT64_MAX);

@@ -185,8 +185,8 @@ static enum attempt failed(struct call *call, int rc)
     return ATTEMPT_FAILED;
 }
 
-/* Nothing was done, or doing it twice does no harm: another node may be asked, unless rc is about more than this one.
- */
+/* Nothing was done, or doing it twice does no harm: another node may be asked, unless rc is about more than this
+ * one. */
 static enum attempt leave(struct client *c, struct call *call, int rc)
 {
     snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);

@@ -19,13 +19,14 @@ struct cluster_owner {
      * again. */
     void (*die)(void *ctx, enum node_exit status, const char *why);
     /* The state is wrong, and nothing is made of it any more. Hand over leadership (replica_transfer()) for as long as
-     * that takes, close, quarantine the state (store_quarantine()) and open again: the replica then gets another one. */
+     * that takes, close, quarantine the state (store_quarantine()) and open again: the replica then gets another
+     * one. */
     void (*damaged)(void *ctx, const char *why);
     /* Off the loop: snapshot_make() into REPLICA_SNAPSHOT_FILE, then cluster_snapshot_made(). 0, or it could not be
      * begun. */
     int (*make_snapshot)(void *ctx);
-    /* Off the loop: snapshot_check() of STORE_INCOMING, then cluster_snapshot_checked(). 0, or it could not be begun.
-     */
+    /* Off the loop: snapshot_check() of STORE_INCOMING, then cluster_snapshot_checked(). 0, or it could not be
+     * begun. */
     int (*check_snapshot)(void *ctx);
     /* Do all members run this version? NULL: yes. */
     bool (*members_are_new)(void *ctx);

@@ -2,9 +2,9 @@
  *
  *     asked --(frame, or at once when this node leads)--> served: does it lead? step, commit, step, commit --> answer
  *
- * A lost frame, a leader that falls: the request is sent again after MEMBER_CHANGES_RESEND_MS or with the next term. A step
- * that turns out to be done already counts as done when it may have been this request that did it. Nor is a request
- * that was sent before told to wait its turn: the change that is under way may be its own.
+ * A lost frame, a leader that falls: the request is sent again after MEMBER_CHANGES_RESEND_MS or with the next term. A
+ * step that turns out to be done already counts as done when it may have been this request that did it. Nor is a
+ * request that was sent before told to wait its turn: the change that is under way may be its own.
  *
  * An answer to the first sending may come after the second is under way, so both must say the same: who was taken in
  * stays in, under the id it was told. */

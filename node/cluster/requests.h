@@ -52,8 +52,8 @@ void requests_gone(struct requests *q, struct conn *c);
 bool requests_unblock(struct requests *q, struct conn *c, bool with_error);
 size_t requests_n_waiting(const struct requests *q);
 
-/* Inside a connection's answer() and fail(): where the time has gone of the request that is being answered, which was read
- * at begun_us. */
+/* Inside a connection's answer() and fail(): where the time has gone of the request that is being answered, which was
+ * read at begun_us. */
 void requests_phases(struct requests *q, uint64_t begun_us, struct phases *ret);
 /* Now, for measuring; while a batch is answered it is the time at which that began. */
 uint64_t requests_now_us(const struct requests *q);

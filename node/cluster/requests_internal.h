@@ -1,6 +1,6 @@
-/* requests_internal.h - inside of requests.h: the batches on their way, for requests.c (gathering, deadlines, answers), route.c
- * (who leads, and getting batches there) and cluster.c (which joins them to raft and store). Free of libuv, so that a
- * simulated node runs the same code. */
+/* requests_internal.h - inside of requests.h: the batches on their way, for requests.c (gathering, deadlines, answers),
+ * route.c (who leads, and getting batches there) and cluster.c (which joins them to raft and store). Free of libuv, so
+ * that a simulated node runs the same code. */
 #pragma once
 #include "node/cluster/effort.h"
 #include "node/cluster/requests.h"
@@ -50,8 +50,8 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_LATE_US 500000 /* too late. */
 #define REQUESTS_STUCK_MS 1000  /* Without an answer to any write. */
 #define REQUESTS_READS_IN_FLIGHT 4
-/* With little space on the disk, changes that SQLite has not taken yet are kept few: its journal holds each once more.
- */
+/* With little space on the disk, changes that SQLite has not taken yet are kept few: its journal holds each once
+ * more. */
 #define REQUESTS_LOW_SPACE_DIRTY (1u << 20)
 #define REQUESTS_RETRY_MS 10        /* Before what a node refused is offered again; doubles each time, */
 #define REQUESTS_RETRY_MAX_MS 160   /* up to here. */

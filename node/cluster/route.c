@@ -259,9 +259,9 @@ void route_flush(struct requests *q)
 
 /* ---- Answers to reads ---- */
 
-/* Run as many of n reads (n > 0) as answer REQUESTS_ANSWER_BYTES or as this turn has time for, one at least. Returns how
- * many; 0: they cannot be run. A few bytes can ask for a large value many times over, and rows that are not in memory
- * take a disk's time: hence never all at once. */
+/* Run as many of n reads (n > 0) as answer REQUESTS_ANSWER_BYTES or as this turn has time for, one at least. Returns
+ * how many; 0: they cannot be run. A few bytes can ask for a large value many times over, and rows that are not in
+ * memory take a disk's time: hence never all at once. */
 static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n)
 {
     uint32_t done = 0;

@@ -1,6 +1,6 @@
 /* history.c - HISTORY prefix FROM revision [COUNT n] [BLOCK ms]: the changes of keys, from this node's memory of
- * them. It needs no look at the leader: a node that is behind answers fewer, and the reader goes on where that ended.
- */
+ * them. It needs no look at the leader: a node that is behind answers fewer, and the reader goes on where that
+ * ended. */
 #include "node/commands/history.h"
 #include "node/commands/commands_internal.h"
 #include "node/listeners/listeners.h"

@@ -242,8 +242,8 @@ static void put_text(struct call *call, const char *name, const char *text)
     resp_text(call->out, text);
 }
 
-/* How much of its snapshot a member has, as far as this node knows: the leader, or the member itself. -1: none comes.
- */
+/* How much of its snapshot a member has, as far as this node knows: the leader, or the member itself. -1: none
+ * comes. */
 static int64_t snapshot_percent(const struct node_status *s, uint64_t id)
 {
     const struct node_stream *stream = id == s->id ? &s->receiving : &s->sending;

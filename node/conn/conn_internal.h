@@ -13,9 +13,9 @@
 
 enum conn_life {
     CONN_OPEN,
-    CONN_ENDING,    /* No more requests; closes when all is answered and sent. */
-    CONN_LINGERING, /* All is sent; input is read and dropped until the client hangs up, so that no reset overtakes it.
-                     */
+    CONN_ENDING, /* No more requests; closes when all is answered and sent. */
+    /* All is sent; input is read and dropped until the client hangs up, so that no reset overtakes it. */
+    CONN_LINGERING,
     CONN_CLOSED,
 };
 

@@ -202,8 +202,8 @@ static bool must_wait(const struct conn *c, const struct encoding *e, bool is_wr
     return op_answers_values((uint8_t)e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
 }
 
-/* So that a load goes on at the pace of the disk instead of being refused; but nobody waits longer than for an answer.
- */
+/* So that a load goes on at the pace of the disk instead of being refused; but nobody waits longer than for an
+ * answer. */
 static bool waits_for_room(struct conn *c, int err)
 {
     if (err != REQUESTS_EFLOODED) {

@@ -1,5 +1,5 @@
-/* slow_args.c - a note is its length in bytes and the number of arguments, then for each that is kept its length and its
- * first bytes; all numbers u32. Notes are taken from the front while new ones are put at the end; when the end is
+/* slow_args.c - a note is its length in bytes and the number of arguments, then for each that is kept its length and
+ * its first bytes; all numbers u32. Notes are taken from the front while new ones are put at the end; when the end is
  * reached they move to the front.
  * There is one gap at most of requests without words; when there would be a second one, what is between them is let go,
  * too. So counting always tells whose words are whose, and a connection that has caught up is noted again. */

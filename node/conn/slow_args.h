@@ -1,5 +1,6 @@
-/* slow_args.h - the arguments of a connection's unanswered requests, shortened as the slow log shows them, oldest first. They
- * stand in one buffer that is used again; past a bound, or without memory, requests go without theirs. Loop thread. */
+/* slow_args.h - the arguments of a connection's unanswered requests, shortened as the slow log shows them, oldest
+ * first. They stand in one buffer that is used again; past a bound, or without memory, requests go without theirs. Loop
+ * thread. */
 #pragma once
 #include "node/resp/resp.h"
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 /* timing.c - a ring of runs of alike requests. The last place is only ever taken by a run that is not timed, which all
- * further requests join until the ring has emptied: so there is always a run to join, and none is counted as another.
- */
+ * further requests join until the ring has emptied: so there is always a run to join, and none is counted as
+ * another. */
 #include "node/conn/timing.h"
 #include "node/dispatch/table.h"
 #include <assert.h>

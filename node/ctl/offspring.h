@@ -1,6 +1,6 @@
 /* offspring.h - all processes below this one, whatever group or session they have moved to. Those whose parents end
- * come to this one, so none gets out of sight, but who was started by another process on request: at, docker, systemd.
- */
+ * come to this one, so none gets out of sight, but who was started by another process on request: at, docker,
+ * systemd. */
 #pragma once
 #include <stddef.h>
 #include <sys/types.h>
@@ -9,8 +9,8 @@
 void offspring_adopt(void);
 /* To each that lives; how many do. Signal 0 only counts. A process of another user may not take it. */
 size_t offspring_signal(int signal);
-/* What a terminal has sent that is still pending here, such as Ctrl-C, and may have come before this child was there.
- */
+/* What a terminal has sent that is still pending here, such as Ctrl-C, and may have come before this child was
+ * there. */
 void offspring_catch_up(pid_t child);
 /* Orphans that have ended; not this child. */
 void offspring_reap(pid_t but);

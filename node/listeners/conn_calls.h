@@ -23,7 +23,8 @@ struct conn_calls {
     /* One of these two ends each request. outcome: one whole value (checked), borrowed for the call. */
     void (*answer)(struct conn *c, const uint8_t *outcome, size_t len);
     void (*fail)(struct conn *c, enum request_failure why);
-    /* When the first of its unanswered requests is to be failed, reckoned from the answer before it. 0: there was none. */
+    /* When the first of its unanswered requests is to be failed, reckoned from the answer before it. 0: there was
+     * none. */
     uint64_t (*turn_ends_ms)(const struct conn *c);
     /* What the connection is subscribed to says something; pattern: the one by which it hears it, or NULL. */
     void (*message)(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message);

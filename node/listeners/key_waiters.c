@@ -1,5 +1,5 @@
-/* key_waiters.c - a hash table by key, for changes, and one by connection, for those that hang up. The question is kept as
- * the encoded read it came as.
+/* key_waiters.c - a hash table by key, for changes, and one by connection, for those that hang up. The question is kept
+ * as the encoded read it came as.
  * Right because: the leader's look was linearizable and told its revision. Only a state after that one is asked again,
  * so no answer is older than the question. */
 #include "node/listeners/key_waiters.h"

@@ -1,6 +1,5 @@
 /* listeners.h - all who want to hear at this node what entries do: subscribers, those who wait for a key, and
- * the history. Between
- * listeners_begin() and listeners_end() the store applies an entry. Loop thread. */
+ * the history. Between listeners_begin() and listeners_end() the store applies an entry. Loop thread. */
 #pragma once
 #include "node/listeners/audience.h"
 #include "node/listeners/history.h"

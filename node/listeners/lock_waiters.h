@@ -1,7 +1,7 @@
-/* lock_waiters.h - connections whose request is done, but whose answer comes later: they wait in the queue of a lock, or for
- * a list to have something. What is offered to one of these is taken by a command of its own, whose answer is the
- * answer. They are woken by the events of the store, never by looking again; ten thousand of them cost memory. A wait
- * that has nobody to hear its end is told to the cluster, so that it leaves the queue. Loop thread. */
+/* lock_waiters.h - connections whose request is done, but whose answer comes later: they wait in the queue of a lock,
+ * or for a list to have something. What is offered to one of these is taken by a command of its own, whose answer is
+ * the answer. They are woken by the events of the store, never by looking again; ten thousand of them cost memory. A
+ * wait that has nobody to hear its end is told to the cluster, so that it leaves the queue. Loop thread. */
 #pragma once
 #include "node/listeners/conn_calls.h"
 #include "node/listeners/hashtable.h"

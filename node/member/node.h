@@ -24,8 +24,8 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);
 /* After on_drained and after the server is closed: flush the store, close everything. NULL is fine. */
 void node_close(struct node *n);
 
-/* Whom to tell that the state of this node is damaged. It then drains and ends as if told to; node_close() quarantines the
- * damaged state, and a node that is opened again gets another one. */
+/* Whom to tell that the state of this node is damaged. It then drains and ends as if told to; node_close() quarantines
+ * the damaged state, and a node that is opened again gets another one. */
 void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx);
 
 struct requests *node_requests(const struct node *n);
@@ -89,8 +89,8 @@ struct node_status {
     bool installing;                              /* Taking in a snapshot. */
     bool wants_vote;                              /* It joined, and asks for its vote once it has caught up. */
     bool draining;
-    bool awaits_state; /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing).
-                        */
+    /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
+    bool awaits_state;
     uint64_t awaits_from, awaits_bytes, awaits_of;
     char awaits_words[128];
     uint64_t compares, compared_index; /* Leader: how often states of nodes were compared, where all agreed last, */
@@ -106,8 +106,8 @@ void node_status(const struct node *n, struct node_status *ret);
 /* A member that runs an earlier version, or did when it was last linked, and would stop at a command about another
  * database than 0. 0: there is none, or they are in use already. */
 uint64_t node_without_databases(const struct node *n);
-/* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the disk.
- */
+/* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the
+ * disk. */
 bool node_lost_state_file(const struct node *n);
 /* How many members besides the leader are known to hold log index `index`; a follower's answer counts itself if it
  * applied it, and the rest of the majority that committed it. For WAIT. */

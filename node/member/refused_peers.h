@@ -1,5 +1,5 @@
-/* refused_peers.h - nodes that this one has turned away at their greeting, and why: for INFO, since the node that was turned
- * away has often ended by then. The last few; who is welcome again is forgotten. */
+/* refused_peers.h - nodes that this one has turned away at their greeting, and why: for INFO, since the node that was
+ * turned away has often ended by then. The last few; who is welcome again is forgotten. */
 #pragma once
 #include "raft/link/frames.h"
 #include <stddef.h>

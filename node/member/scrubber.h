@@ -1,4 +1,5 @@
-/* scrubber.h - when the state file is looked at as a whole (store/files/scrub.h), and what was found last. Loop thread. */
+/* scrubber.h - when the state file is looked at as a whole (store/files/scrub.h), and what was found last. Loop
+ * thread. */
 #pragma once
 #include "store/files/scrub.h"
 

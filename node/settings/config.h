@@ -30,8 +30,8 @@ struct config {
     char peer_listen[256];    /* peer_listen = 127.0.0.1:7501; default: own entry of members */
     struct config_member members[CONFIG_MEMBERS_MAX]; /* members = 1=127.0.0.1:7501,2=...: the first, fixed set */
     size_t n_members;
-    char join[1024]; /* join = host:port,...: client addresses of a running cluster; on an empty directory, be taken in
-                      */
+    /* join = host:port,...: client addresses of a running cluster; on an empty directory, be taken in */
+    char join[1024];
     char join_token[128]; /* sent when joining; and what others may send to this node, besides tokens it made */
     bool learner;         /* joining: stay without a vote */
     uint64_t replace;     /* joining: the node whose place it takes; 0: nobody's */

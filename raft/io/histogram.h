@@ -18,6 +18,6 @@ void histogram_record(struct histogram *h, uint64_t us);
 void histogram_add(struct histogram *h, const struct histogram *from);
 /* How many took at most 2^power us; power 2 to HISTOGRAM_DOUBLINGS. */
 uint64_t histogram_at_most(const struct histogram *h, unsigned power);
-/* The time that a share of them, 0 to 1, did not exceed: the upper end of its bucket, never above the longest. 0: none.
- */
+/* The time that a share of them, 0 to 1, did not exceed: the upper end of its bucket, never above the longest. 0:
+ * none. */
 uint64_t histogram_quantile_us(const struct histogram *h, double share);

@@ -2,7 +2,7 @@
  * payloads of raft's messages. Little-endian, explicit fields, no padding left to the compiler.
  *
  * Encoders fill a caller's buffer and trust their arguments. Decoders trust nothing: every length is checked, what
- * the core could not survive is refused (RAFT.md, guard G6), and a frame that decodes can be handed to raft_step().
+ * the core could not survive is refused, and a frame that decodes can be handed to raft_step().
  * Pure functions, any thread; no memory is allocated. Numbers of kinds and layouts are for ever: peers of two
  * versions talk to each other while a cluster is upgraded. */
 #pragma once

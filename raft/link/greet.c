@@ -120,8 +120,8 @@ static void peer_heard(struct link_peer *p, const struct frame_greeting *g)
     snprintf(p->told, sizeof p->told, "%s", g->peer);
 }
 
-/* The peer dialled us, so it lives: what we have with an older process of it is worthless, and now is the time to dial.
- */
+/* The peer dialled us, so it lives: what we have with an older process of it is worthless, and now is the time to
+ * dial. */
 static void peer_dial_again(struct link_peer *p, uint64_t start)
 {
     if (p->dialled != NULL && p->dialled->state == LINK_UP && p->dialled->start != start)

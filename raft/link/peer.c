@@ -85,8 +85,8 @@ static bool has_another_place(struct link_peer *p)
     return false;
 }
 
-/* Dial again: at once while there are places that were not tried, else after twice the last wait, less a bit of chance.
- */
+/* Dial again: at once while there are places that were not tried, else after twice the last wait, less a bit of
+ * chance. */
 void link_peer_retry(struct link_peer *p)
 {
     const struct links_options *o = &p->l->o;

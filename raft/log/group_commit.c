@@ -1,7 +1,7 @@
-/* group_commit.c - headers are encoded beside the entries and written together with the payloads where they lie: nothing is
- * copied. A turn makes the new file durable under its name before any record goes into it; the file before it
- * was synced by the group before. Failure: rc and why are set, and the group's file must not be written again, unless
- * it was for want of space: then all of the group is, from where it began. */
+/* group_commit.c - headers are encoded beside the entries and written together with the payloads where they lie:
+ * nothing is copied. A turn makes the new file durable under its name before any record goes into it; the file before
+ * it was synced by the group before. Failure: rc and why are set, and the group's file must not be written again,
+ * unless it was for want of space: then all of the group is, from where it began. */
 #include "raft/log/group_commit.h"
 #include <assert.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* group_commit.h - one write of the log: up to GROUP_ENTRIES_MAX entries into one segment file, with one sync, and before
- * that, if need be, the turn to a new file. The loop thread fills it in, a worker runs it, the loop thread takes
+/* group_commit.h - one write of the log: up to GROUP_ENTRIES_MAX entries into one segment file, with one sync, and
+ * before that, if need be, the turn to a new file. The loop thread fills it in, a worker runs it, the loop thread takes
  * the result. Only one is ever under way. */
 #pragma once
 #include "raft/log/segment.h"

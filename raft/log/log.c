@@ -44,8 +44,8 @@ static uint64_t entries_end(const struct log *l, uint64_t end)
 }
 
 /* Leave a mark that everything is synced, so that damage to the last group can be told from a torn tail. Where the
- * segment is full it becomes a little longer. The sector that holds both may be lost, so the other file tells it, too.
- */
+ * segment is full it becomes a little longer. The sector that holds both may be lost, so the other file tells it,
+ * too. */
 static void mark_end(struct log *l)
 {
     if (l->failed)

@@ -54,8 +54,8 @@ struct log_options {
  * Errors come with a sentence in error. Blocking; before the loop runs. */
 int log_open(struct io *io, const struct log_options *options, char error[256], struct log **ret);
 /* Close. Does not write what is still queued. Memory is freed at once if nothing is under way, else when io calls
- * done() of the last job, which it may do without having called run(); no callback is made from now on. NULL is fine.
- */
+ * done() of the last job, which it may do without having called run(); no callback is made from now on. NULL is
+ * fine. */
 void log_close(struct log *l);
 
 /* Had nothing been stored before log_open()? Then term, vote, first and last are 0, 0, 1, 0. */

@@ -1,4 +1,5 @@
-/* quarantine.c - a state file that is not to be trusted is quarantined, never deleted: it may be all there is of something.
+/* quarantine.c - a state file that is not to be trusted is quarantined, never deleted: it may be all there is of
+ * something.
  * SQLite's journal goes with it, and first: a state file without one is an older state, a journal without one is
  * nothing, so that a crash in between leaves nothing that could be taken for what it is not. So many are kept under a
  * name of their own; after those, the newest takes the place of the newest. */

@@ -18,10 +18,8 @@
 #define SCRUB_SLICE_MS 10
 #define SCRUB_REST_SLICES 3
 #define SCRUB_REST_MS_MAX 1000
-#define SCRUB_WAL_BYTES                                                                                                \
-    ((off_t)64                                                                                                         \
-     << 20) /* A journal that has grown so far is not to grow on account of our rests.                       \
-                       */
+/* A journal that has grown so far is not to grow on account of our rests. */
+#define SCRUB_WAL_BYTES ((off_t)64 << 20)
 #define SCRUB_NICE 10
 #define SCRUB_SUBJECT "the state file"
 

@@ -8,8 +8,8 @@
 
 enum feed_kind {
     FEED_CHANGE, /* key: what happened to it (event). */
-    FEED_TOLD, /* key: likewise, but only in Redis's words, for subscribers: nothing was changed by it, or another way.
-                */
+    /* key: likewise, but only in Redis's words, for subscribers: nothing was changed by it, or another way. */
+    FEED_TOLD,
     FEED_MESSAGE, /* key: the channel; message. */
     FEED_CLEARED, /* All keys of the database are gone. */
 };

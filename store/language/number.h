@@ -9,8 +9,8 @@
 #define NUMBER_DOUBLE_BYTES_MAX 32
 #define NUMBER_LONG_DOUBLE_BYTES_MAX 5120 /* 4,933 digits, a sign, a point and 17 decimals fit. */
 
-/* An int64 in its one canonical spelling: no space, plus, leading zero, "-0" or empty text. *ret is untouched on false.
- */
+/* An int64 in its one canonical spelling: no space, plus, leading zero, "-0" or empty text. *ret is untouched on
+ * false. */
 bool number_read_int(const void *text, size_t len, int64_t *ret);
 /* Not terminated; returns its length. */
 size_t number_write_int(char out[NUMBER_INT_BYTES_MAX], int64_t n);

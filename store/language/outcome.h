@@ -14,8 +14,8 @@
  *     SET              u32 n, then n values
  *     REFUSAL          u16 code, u32 length, detail bytes (may be empty)
  *     LATER            u8 kept (2: and asked for again), u64 token, u64 session, u32 length, name: the request waits
- * for a lock, or with an empty name for a list, and the answer comes as an event (event.h); kept: the session remembers
- * it
+ *                      for a lock, or with an empty name for a list, and the answer comes as an event (event.h);
+ *                      kept: the session remembers it
  *
  * Lengths and numbers are little-endian. One command gives exactly one value (which may nest). */
 #pragma once

@@ -1,16 +1,16 @@
 /* breaker.c - closed, open, half open.
  *
  *     closed     every call may be made; `failures` of them within `window` ms open it. A success forgives nothing:
- * what counts is how many fail in a time open       no call may be made for `cooldown` ms; who reports now began before
- * it opened, and is not heard half open  at most `probes` calls at once try. One that succeeds closes it, one that
- * fails opens it again; one that does not report for `cooldown` ms is given back. A report when no probe is out is not
- * heard
+ *                what counts is how many fail in a time
+ *     open       no call may be made for `cooldown` ms; who reports now began before it opened, and is not heard
+ *     half open  at most `probes` calls at once try. One that succeeds closes it, one that fails opens it again; one
+ *                that does not report for `cooldown` ms is given back. A report when no probe is out is not heard
  *
  * The row exists while there is something to remember: a closed breaker's until its last failure leaves the window, an
  * opened one's for another `cooldown` and `window` after it could have been tried. Each call brings its settings.
  *
- *     u8 1 when it has opened, u8[7] zero, i64 when it is half open (ms on the replicated clock), i64 each: when the
- * last failures were, or when the probes that are out began, oldest first */
+ *     u8 1 when it has opened, u8[7] zero, i64 when it is half open (ms on the replicated clock),
+ *     i64 each: when the last failures were, or when the probes that are out began, oldest first */
 #include "store/ops/breaker.h"
 #include "store/bytes/little.h"
 #include "store/ops/ops.h"

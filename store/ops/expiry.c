@@ -1,5 +1,5 @@
-/* expiry.c - commands about when rows end. Only the replicated clock decides; see family.c for how a due row is no row.
- */
+/* expiry.c - commands about when rows end. Only the replicated clock decides; see family.c for how a due row is no
+ * row. */
 #include "store/ops/ops.h"
 
 /* NX XX GT LT: a row without an expiry lasts longer than any other. */

@@ -1,5 +1,6 @@
 /* family.h - what each command does to rows: the seam between store.c, which knows entries, and the
- * families of commands (keys.c, strings.c, counters.c, typed.c, list_ops.c, hash_ops.c, expiry.c), which know their rules.
+ * families of commands (keys.c, strings.c, counters.c, typed.c, list_ops.c, hash_ops.c, expiry.c), which know their
+ * rules.
  * A family's function reads and changes rows, and appends exactly one outcome. */
 #pragma once
 #include "store/language/event.h"

@@ -11,7 +11,7 @@
  *
  *     GCRA:   u8 0, u8[7] zero, i64 paid off at (ns)
  *     window: u8 1, u8[7] zero, i64 piece ms, i64 number of the newest piece, u32 counts, newest first, up to the
- * oldest that is not 0
+ *             oldest that is not 0
  *
  * A call that is refused, or costs nothing, changes nothing. */
 #include "store/ops/limit.h"

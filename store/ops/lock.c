@@ -3,8 +3,8 @@
  *
  *     u32 n holders, u32 n waiters, u32 permits (0: a plain lock), u32 0
  *     one record each, holders first, then waiters in the order of their arrival:
- *         u64 session, u64 token, i64 until, u64 since, i64 lease, i64 longest (all ms), u32 permits, u16 flags, u16
- * depth
+ *         u64 session, u64 token, i64 until, u64 since, i64 lease, i64 longest (all ms),
+ *         u32 permits, u16 flags, u16 depth
  *
  * A waiter's `until` is when it gives up, a holder's when it loses the lock. Granting moves no record: the first waiter
  * becomes the last holder. Each operation takes the row apart, first lets go what is over by the clock, does its work,

@@ -25,8 +25,8 @@ static bool typed_vset_wanted(const struct row *row, const struct command *c)
     return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(family_value(row), c->args[2]));
 }
 
-/* What the write will do to the row; its version is known before it is done, so that the old row can be answered first.
- */
+/* What the write will do to the row; its version is known before it is done, so that the old row can be answered
+ * first. */
 enum typed_change { TYPED_NOTHING, TYPED_PUT, TYPED_DELETE };
 
 static enum typed_change typed_vset_change(const struct row *row, const struct command *c)

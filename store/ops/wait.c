@@ -3,8 +3,9 @@
  *     'k' and a key        the queue of that key: u64 tokens, in the order of their arrival; in other databases than 0,
  *                          their number and 128 stand for the 'k'
  *     't' and u64 token    one waiter; its expiry is when it has waited long enough, or until when its offer stands:
- *         u8 moves, u8 where, u8 to where and in its upper half the database, u8 offered, u32 keys, i64 count, u64
- * node, u64 start, u64 session, u64 serial; then each key it waits for, and the one it moves to: u32 length and bytes;
+ *         u8 moves, u8 where, u8 to where and in its upper half the database, u8 offered, u32 keys, i64 count,
+ *         u64 node, u64 start, u64 session, u64 serial;
+ *         then each key it waits for, and the one it moves to: u32 length and bytes;
  *         and when it was offered something: u32 place of the key, u32 elements, the elements as outcomes
  *
  * Invariants: a token stands in the queue of each of its keys while it is not offered anything, and in none afterwards;

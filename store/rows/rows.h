@@ -5,8 +5,8 @@
  * generation is being flushed its rows are frozen: a change to one makes a new row (copy on write), so that the
  * flusher reads without locks. Clean rows may be evicted whenever the cache is past its bound.
  * Rows are in buckets by the high bits of their key's hash, so that a walk by buckets is a walk in hash order (SCAN).
- * Everything replicated is a row; what kind of thing it is, its space tells. The calls without _in are about user keys.
- */
+ * Everything replicated is a row; what kind of thing it is, its space tells. The calls without _in are about user
+ * keys. */
 #pragma once
 #include "store/language/command.h"
 #include <stdbool.h>
@@ -64,8 +64,8 @@ uint64_t rows_hash_in(enum space space, const void *key, size_t len);
 /* The row, whatever its expiry (the caller compares expire_ms with the clock), or NULL when there is none. On a failed
  * read of SQLite NULL too, and rows_error() is set: check it once per batch, before answers leave. */
 const struct row *rows_get_in(struct rows *r, enum space space, const void *key, size_t len);
-/* Insert or replace. The bytes are copied; value may point into a borrowed row. Sets rows_error() when out of memory.
- */
+/* Insert or replace. The bytes are copied; value may point into a borrowed row. Sets rows_error() when out of
+ * memory. */
 void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, uint8_t type, const void *value,
                  size_t value_len, uint64_t version, int64_t expire_ms, int64_t wall_ms);
 /* Change expiry and version only, value kept (no copy of the value). */

@@ -9,9 +9,10 @@
  *     part_rows     the same for what large lists and hashes consist of (parts.c); trash_rows for deleted ones of which
  *     trash_rows    some parts are left, wait_rows for who waits for a list (wait.c)
  *     wait_rows
- *     more_keys     the keys of all databases but one. It is there, and the file of version 4, once a second one is
- * used origins       what each node's last applied batch was meta          names and values: how far the log is
- * applied, the replicated clock, the revision, totals; meta_digest is over the numbers, for the same reason
+ *     more_keys     the keys of all databases but one: there, and the file of version 4, once a second one is used
+ *     origins       what each node's last applied batch was
+ *     meta          names and values: how far the log is applied, the replicated clock, the revision, totals;
+ *                   meta_digest is over the numbers, for the same reason
  *
  * Opening first reads and judges, and only then changes anything, settings of the file included. A file of an earlier
  * version is brought to this one in one transaction. */

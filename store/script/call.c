@@ -2,7 +2,7 @@
  *
  *     outcome -> Lua    nil: false   int: number   bulk: string   OK: {ok=...}   array, map: table   refusal: {err=...}
  *     Lua -> outcome    number: its integer part   string   true: 1   false, nil: nil   {ok=}, {err=}, {double=},
- * {map=}, {set=}, {big_number=}: what they say   table: array up to its first nil
+ *                       {map=}, {set=}, {big_number=}: what they say   table: array up to its first nil
  *
  * redis.setresp(3) makes nil and maps come as RESP3 has them. A command's error is a table with err, which call raises
  * and pcall returns. */

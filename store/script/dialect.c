@@ -1,10 +1,10 @@
 /* dialect.c - a walk over the words of a script. What differs between the versions and can be seen in the words:
  *     5             5.0            all numbers of 5.1 are floats; integers would wrap around and divide differently
  *     a .. b        a <<X<< b      numbers are written without ".0"; X is told the left side, then the right one, by
- * its metamethod. A shift, which 5.1 does not have, binds as a concatenation does; and Lua 5.4.4 loses its way when the
- * stack moves under a metamethod of a concatenation
- *     a ^ b         a ^X^ b        the processor's own differ: X is told b first, as ^ binds to the right, then a. (A
- * table with a __pow of its own is told X for b.)
+ *                                  its metamethod. A shift, which 5.1 does not have, binds as a concatenation does;
+ *                                  and Lua 5.4.4 loses its way when the stack moves under a metamethod of `..`
+ *     a ^ b         a ^X^ b        the processor's own differ: X is told b first, as ^ binds to the right, then a.
+ *                                  (A table with a __pow of its own is told X for b.)
  *     #a            L^a            lengths depend on what is in a table, not on how it came there
  *     "\q"          "q"            unknown escapes stand for themselves, those that 5.4 added among them
  *     goto          goto_          is a name

@@ -1,7 +1,7 @@
 /* json.c - cjson for scripts: encode, decode, null. Objects are written with their keys in order, so that all
  * nodes write the same. A table is an array when its keys are 1 to n, give or take holes; an empty one is an object, as
- * in cjson. Text is gathered outside of Lua, where an error that leaps out of here does not lose it: the run frees it.
- */
+ * in cjson. Text is gathered outside of Lua, where an error that leaps out of here does not lose it: the run frees
+ * it. */
 #include "store/script/script_internal.h"
 #include <math.h>
 #include <stdlib.h>

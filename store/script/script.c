@@ -1,5 +1,6 @@
 /* script.c - how a script runs: a fresh Lua state for each, so that what ran before on this node cannot be told, with
- * an allocator and a count of instructions that end it, and an undo log that takes back what it did when it is ended so.
+ * an allocator and a count of instructions that end it, and an undo log that takes back what it did when it is ended
+ * so.
  *
  *     source (or the one kept under its sha) --> dialect.c --> compile --> keep --> run --> answer
  *                                                                                   `--> stopped: undo, refusal

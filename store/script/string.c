@@ -1,5 +1,4 @@
-/* string.c - `string`: Lua's own functions charged for what they read, and those that can make much of little.
- */
+/* string.c - `string`: Lua's own functions charged for what they read, and those that can make much of little. */
 #include "store/script/lib.h"
 #include <lualib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* fuzz_batch.c - what the log may hold for the state: batches made of any bytes, and batches of commands that decode
- * but make no sense. Two stores, one of which has no memory to speak of and is flushed all the time, come to the same.
- */
+ * but make no sense. Two stores, one of which has no memory to speak of and is flushed all the time, come to the
+ * same. */
 #include "tests/fuzz/fuzz_store.h"
 
 #define BATCHES_MAX 12

@@ -1,6 +1,6 @@
 /* flushes.c - flushes that last, as those of the daemon's thread do: entries go on being applied meanwhile, beside
- * frozen rows. The run is written when the flush begins or when it ends; all that lies between looks like one of these.
- */
+ * frozen rows. The run is written when the flush begins or when it ends; all that lies between looks like one of
+ * these. */
 #include "store/files/flush.h"
 #include "store/files/lag.h"
 #include "store/store.h"

@@ -1,6 +1,6 @@
 /* linear.h - is there an order of these operations on one register that explains every answer, and in which each stands
- * somewhere between its asking and its answer? Search after Wing and Gong, with the memory of states that Lowe added.
- */
+ * somewhere between its asking and its answer? Search after Wing and Gong, with the memory of states that Lowe
+ * added. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* work_watch.c - HISTORY: clients change keys, and readers follow the changes by revision at one node after the other,
  * through the handler that connections call, waiting for a change or not, and going on from where they were told to.
  *   - what a revision changed is the same whoever is asked, wherever, and each answer is whole up to where it ends: so
- * a reader misses nothing and meets nothing twice, at whatever nodes it reads;
+ *     a reader misses nothing and meets nothing twice, at whatever nodes it reads;
  *   - a write that was told its revision is the change of that revision;
  *   - who is told that changes are not kept any more did ask for such;
  *   - nobody who waits is told of nothing before his time;

@@ -1,6 +1,6 @@
 /* sweep_conn.c - a client's session with a server that finds no memory at any one call: each request is answered as
- * ever, or refused with nothing done, or the connection ends. The state behind it, and the clients, never lack memory.
- */
+ * ever, or refused with nothing done, or the connection ends. The state behind it, and the clients, never lack
+ * memory. */
 #include "node/resp/value.h"
 #include "tests/support/nodeharness.h"
 #include "tests/sweep/sweep.h"

@@ -23,8 +23,8 @@ static struct store_options options(void)
 }
 
 /* Memory and disks may fail; that is no reason to call the data damaged or foreign. (When SQLite, looking at every
- * page, finds one that cannot be read, it counts that as found, and says so.) words: NULL when there need not be any.
- */
+ * page, finds one that cannot be read, it counts that as found, and says so.) words: NULL when there need not be
+ * any. */
 static void assert_honest(int rc, const char *words)
 {
     if (rc == STORE_ECORRUPT && words != NULL && strstr(words, "in database main") != NULL)

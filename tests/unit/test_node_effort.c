@@ -69,8 +69,8 @@ static void single_commands_weigh_little(void **state)
     assert_true(effort_us(&effort, EFFORT_COMMAND) < 50);
 }
 
-/* The state has outgrown the memory: the next batches are small already. Faster ones are believed only after a while.
- */
+/* The state has outgrown the memory: the next batches are small already. Faster ones are believed only after a
+ * while. */
 static void slowness_is_learned_at_once(void **state)
 {
     (void)state;

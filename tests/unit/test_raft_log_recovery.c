@@ -265,8 +265,8 @@ static void every_byte_flipped(void **state)
     model_free(m);
 }
 
-/* In a file that was not the last, and in the last before what later records vouch for, damage is named with its place.
- */
+/* In a file that was not the last, and in the last before what later records vouch for, damage is named with its
+ * place. */
 static void damage_is_named(void **state)
 {
     (void)state;

@@ -1,5 +1,5 @@
-/* test_raft_state_fetch.c - replicas whose state is gone while their log, term and vote are not: they take no part until
- * another one's state is here, and then as if nothing had been. The fake cluster watches what must never happen.
+/* test_raft_state_fetch.c - replicas whose state is gone while their log, term and vote are not: they take no part
+ * until another one's state is here, and then as if nothing had been. The fake cluster watches what must never happen.
  * HOLDFAST_SEED=n runs n alone; HOLDFAST_VERBOSE=1 tells all. */
 #include "tests/support/raft_fixture.h"
 

@@ -243,8 +243,8 @@ static void nothing_shows_addresses_or_order(void **state)
            "1000");
 }
 
-/* Tables with holes that have been through much: Lua itself says for some of these one thing today, another tomorrow.
- */
+/* Tables with holes that have been through much: Lua itself says for some of these one thing today, another
+ * tomorrow. */
 static void tables_end_where_their_elements_do(void **state)
 {
     struct fixture *f = *state;
