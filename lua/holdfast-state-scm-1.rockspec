@@ -11,6 +11,7 @@ description = {
     require "state" gives values that keep their Lua type, counters, lists, compare-and-swap and time to live,
     linearizable across machines. Needs libjansson (Debian: libjansson-dev).
   ]],
+  license = "MIT",
 }
 dependencies = {
   "lua ~> 5.4",
