@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # planted.sh SIM_PLANTED [SEEDS [NAME...]] - does the simulator find the bugs of plants.txt? Runs each (or those named) with
-# seeds from 1 on until one fails, SEEDS at most (200), and prints a table for docs/SIMULATOR.md: the bug, the seed that
+# seeds from 1 on until one fails, SEEDS at most (200), and prints a table: the bug, the seed that
 # found it, and what was seen. Exits 1 if one was not found.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
