@@ -43,6 +43,7 @@ static size_t categories_of(const struct command_row *row, const char *words[CAT
         {ROW_LIST, "@list"},
         {ROW_HASH, "@hash"},
         {ROW_STRING, "@string"},
+        {ROW_BITMAP, "@bitmap"},
         {ROW_ADMIN, "@admin"},
         {ROW_FAST, "@fast"},
         {ROW_BLOCKING, "@blocking"},

@@ -266,7 +266,7 @@ const struct command_row strings_commands[] = {
      "O(N) in the length returned", "Part of a value"},
     {"substr", 4, READ | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getrange), "string", "1.0.0",
      "O(N) in the length returned", "Part of a value (old name of GETRANGE)"},
-    {"getbit", 3, READ | FAST | STRING | ROW_NEW, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getbit), "string", "2.2.0",
+    {"getbit", 3, READ | FAST | ROW_BITMAP | ROW_NEW, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getbit), "bitmap", "2.2.0",
      "O(1)", "One bit of a value"},
     {"setrange", 4, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_setrange), "string", "2.2.0",
      "O(N) in the length of the new value", "Overwrite part of a value from an offset on"},

@@ -234,6 +234,14 @@ enum prepared commands_prepare_at(const struct config *config, const struct byte
     return row->encode(e) == 0 ? PREPARED_DATA : PREPARED_REFUSED;
 }
 
+/* An older node would answer otherwise, and that answer would get into the state: by a script, or as what a session
+ * remembers of a read. */
+static bool is_too_new(const struct encoding *e, const struct command_row *row)
+{
+    bool in_script = e->wall_ms != 0, remembered = e->session != 0 && (row->flags & ROW_READONLY) != 0;
+    return (row->flags & ROW_NEW) != 0 && (in_script || remembered);
+}
+
 int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enum command_op *ret_op)
 {
     struct encoding nested;
@@ -242,7 +250,7 @@ int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enu
     nested.database = e->database;
     nested.session = (e->row->flags & ROW_IN_SESSION) != 0 ? e->nums[0] : e->session;
     const struct command_row *row = commands_find(e->argv[first].base, e->argv[first].len);
-    if (row != NULL && (row->flags & ROW_NEW) != 0) {
+    if (row != NULL && is_too_new(e, row)) {
         reply_unknown_command(e->error, sizeof e->error, e->argv + first, e->argc - first);
         return -1;
     }

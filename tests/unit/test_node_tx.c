@@ -34,6 +34,8 @@ static void new_commands_sway_no_state(void **state)
     client_expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n");
     client_send_text(c, "EVAL \"return redis.pcall('GETBIT', 'a', 1)\" 0\r\n");
     client_expect(c, "-ERR Unknown Redis command called from script\r\n");
+    client_send_text(c, "GUARD l 1 GETBIT a 1\r\n");
+    client_expect(c, "-STALETOKEN l 0\r\n");
     client_send_text(c, "ONCE 1 1 GUARD l 1 GETBIT a 1\r\n");
     client_expect(c, "-ERR unknown command 'GETBIT', with args beginning with: 'a' '1' \r\n");
     client_free(c);
