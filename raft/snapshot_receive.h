@@ -8,17 +8,17 @@
  *                 a chunk that does not fit; no memory             IDLE
  *                 the link breaks                                  BROKEN
  *     BROKEN      the link is back                                 FILLING, from where it stood
- *     FILLING or  the same head again                              FILLING, from where it stood
- *     BROKEN      another head                                     IDLE, and on as there
+ *     both        the same head again                              FILLING, from where it stood
+ *                 another head                                     IDLE, and on as there
  *                 the last chunk is written and synced             CHECKING, by the owner
  *                 a write fails                                    refused, IDLE
  *                 the log gets there; silence for RECEIVE_KEEP_MS  IDLE
  *     CHECKING    every RECEIVE_TELL_MS                            the sender hears that we are at it
  *                 damaged, or no longer needed                     IDLE
- *                 sound                                            put in place, IDLE
+ *                 sound                                            put in place, IDLE; if that fails the node ends
  *
- * Heads of an older term are ignored, and all while this node leads or distrusts its state. Giving up removes the file;
- * if a chunk is being written, only after that. */
+ * Heads of an older term are ignored, and all while this node leads or distrusts its state. While it fetches a state,
+ * so are those of a second sender. Giving up removes the file; if a chunk is being written, only after that. */
 #pragma once
 #include "raft/link/frames.h"
 #include "raft/replica.h"

@@ -8,16 +8,17 @@
  *               not made, or of no use any more                                    REMOVING
  *     SENDING   a part is acknowledged                                             the next chunk, at the pace
  *               silence for SEND_ASK_MS                                            the head again
- *               silence for SEND_SILENCE_MS; the link breaks; refused              KEPT
+ *               silence for SEND_SILENCE_MS; the link breaks; refused; no memory   KEPT
  *               the peer goes back; the file cannot be read                        REMOVING
  *               all is acknowledged, and the peer's log is there or it had asked   REMOVING: done
  *               all is acknowledged, then silence for SEND_CHECK_MS                REMOVING
- *     KEPT      wanted, and the file will do                                       SENDING
+ *     KEPT      wanted, and the file will do (after a refusal: SEND_REST_MS later) SENDING
  *               wanted, and it will not; SEND_KEEP_MS pass; the log is too long    REMOVING
- *     not IDLE  leadership ends, unless a peer had asked; our state is distrusted  REMOVING
+ *     not IDLE  leadership ends, and it was the core that wanted it                REMOVING
+ *               our state is distrusted                                            REMOVING
  *     REMOVING  the file is gone                                                   IDLE
  *
- * While the file is made or read, KEPT and REMOVING are only noted as a `wish`, and follow afterwards. */
+ * While the file is made or read, an end of the attempt is only noted as a `wish`, and follows afterwards. */
 #pragma once
 #include "raft/link/frames.h"
 #include "raft/replica.h"

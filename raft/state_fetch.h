@@ -1,10 +1,10 @@
 /* state_fetch.h - a replica whose state is missing gets one from any other node. Inside the replica only; loop thread.
- * While `awaiting`, its states are those of snapshot_receive.h: asking is IDLE or BROKEN, receiving the other two.
+ * While `awaiting`, it is receiving when snapshot_receive.h is FILLING or CHECKING, else asking or resting.
  *
  *     state      event                                           then
  *     (start)    the log begins behind the state                 asking
  *     asking     replica_rest()                                  resting
- *                FETCH_ASK_MS pass; who was asked is gone        ask the leader, else the next peer
+ *                FETCH_ASK_MS pass; who was asked is gone        ask the leader and the others by turns
  *                answer COMES                                    the same peer is asked next
  *                answer BUSY, BEHIND or NONE                     noted for the operator
  *                a head that reaches the log                     receiving

@@ -9,7 +9,7 @@
  *     state     event                                        then
  *     unsent    a leader is linked, or this node is ready    sent
  *               the deadline                                 answered: NO_LEADER
- *     sent      another term; MEMBER_CHANGES_RESEND_MS pass  sent again, as `again`
+ *     sent      another term; MEMBER_CHANGES_RESEND_MS pass  sent again
  *               answer AGAIN                                 the same, after MEMBER_CHANGES_AGAIN_MS
  *               answer DONE, BUSY or REFUSED                 answered
  *               the deadline                                 answered: UNKNOWN
@@ -18,12 +18,12 @@
  * At the leader (struct served), where an answer is the end:
  *
  *     state       event                                       then
- *     confirming  the read round succeeds                     stepping, with one or two steps planned
+ *     confirming  the read round succeeds                     stepping, with up to two steps planned
  *                 it fails                                    AGAIN
  *     stepping    the step is appended, or a transfer begun   waiting
  *                 it is so already, or a dry run              the next step; after the last DONE
  *                 another change is under way                 tried again for a while, or BUSY
- *                 the leader itself is to go                  it hands over: AGAIN
+ *                 the leader itself is to go                  it hands over: AGAIN; nobody could take over: REFUSED
  *                 it leads no more                            AGAIN
  *                 anything else is against it                 REFUSED
  *     waiting     the entry is applied                        the next step; after the last DONE

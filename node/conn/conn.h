@@ -3,14 +3,15 @@
  * Its life (enum conn_life):
  *
  *     state      event                                                             then
- *     OPEN       QUIT; one past max_clients                                        ENDING
+ *     OPEN       QUIT; CLIENT KILL of itself; it is past max_clients               ENDING
  *                end of input, or broken protocol, and all before is answered      ENDING
- *                end of input while it waits; it speaks HTTP; client_idle_s        CLOSED
+ *                end of input while it waits; HTTP; far past max_clients           CLOSED
  *     ENDING     all is answered and sent                                          CLOSED
  *                the same, but it was told of an error and may still be sending    LINGERING
  *                CONN_ENDING_MS pass                                               CLOSED
  *     LINGERING  end of input; CONN_LINGER_MS pass                                 CLOSED
- *     any        a read or write fails; max_output_bytes; no memory; conn_close()  CLOSED
+ *     any        a read or write fails; max_output_bytes; no memory                CLOSED
+ *                client_idle_s; CLIENT KILL; the node stops                        CLOSED
  *     CLOSED     the handle is closed and the last answer dropped                  freed
  *
  * While OPEN its next request may be held back (enum conn_hold), and is parsed again afterwards:

@@ -1,4 +1,4 @@
-/* op_table.h - what each op of the log is. Whoever needs to know asks this table; nobody keeps a list of ops.
+/* op_table.h - what each op of the log is. What several ops have in common is a trait here, not a list elsewhere.
  * Their numbers, args and answers stand in store/language/command.h. Any thread. */
 #pragma once
 #include "store/language/command.h"
