@@ -8,8 +8,8 @@
 #include "raft/replica_internal.h"
 #include <assert.h>
 
-#define READ_INDEX_RESEND_MS                                                                                           \
-    50 /* Probes may be lost; a round that takes longer is asked again under the same number. */
+/* Probes may be lost; a round that takes longer is asked again under the same number. */
+#define READ_INDEX_RESEND_MS 50
 
 static void probe(struct replica *r)
 {

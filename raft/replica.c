@@ -184,14 +184,14 @@ void replica_arm(struct replica *r)
 {
     uint64_t at = election_timer(r);
     uint64_t reads_at = read_index_timer(r);
-    uint64_t offer_at = snapshot_send_timer(r);
+    uint64_t snapshot_at = snapshot_send_timer(r);
     uint64_t send_at = send_timer(r);
     if (reads_at < at)
         at = reads_at;
     if (send_at < at)
         at = send_at;
-    if (offer_at < at)
-        at = offer_at;
+    if (snapshot_at < at)
+        at = snapshot_at;
     if (has_to_apply(r) && replica_now(r) + 1 < at)
         at = replica_now(r) + 1; /* replica_apply() is called in every turn; let there be one. */
     if (r->armed_ms != 0 && r->armed_ms <= at)

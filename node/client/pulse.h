@@ -12,5 +12,5 @@ struct pulse {
 
 void pulse_init(struct pulse *p, bool (*ends)(void *ctx), void *ctx);
 void pulse_release(struct pulse *p);
-/* channel_receive() on the leader_conn's channel; CHANNEL_EDEADLINE, too, when the node serves no more. */
+/* channel_receive() on s->channel; CHANNEL_EDEADLINE, too, when the node serves no more. */
 int pulse_receive(struct pulse *p, struct leader_conn *s, int64_t deadline_ms, struct resp_value **ret);

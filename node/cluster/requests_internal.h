@@ -58,8 +58,8 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_SILENCE_US 1000000 /* Of a leader about what it was sent, before it is sent again; doubles likewise. */
 #define REQUESTS_FOREIGN_MAX 10000  /* Read batches of other nodes waiting here. */
 #define REQUESTS_TELL_US 1000       /* What a leader did for others in less it does not account for. */
-#define REQUESTS_ANSWER_BYTES                                                                                          \
-    (4u << 20)                 /* Reads are answered in pieces of this size, and what the last of them adds. */
+/* Reads are answered in pieces of this size, and what the last of them adds. */
+#define REQUESTS_ANSWER_BYTES (4u << 20)
 #define REQUESTS_READ_US 10000 /* So long a turn of the loop; the rest in the next. */
 #define REQUESTS_READ_LOOKS 16 /* The clock is looked at after so many. */
 

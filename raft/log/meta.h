@@ -11,10 +11,10 @@
  *   56 term u64
  *   64 vote u64
  *   72 segment u64      a segment file of this or a higher number must exist; 0: none was ever made
- *   80 incarnation u64 drawn by chance when the directory was made: an emptied directory is another one
+ *   80 incarnation u64  drawn by chance when the directory was made: an emptied directory is another one
  *   88 synced u64       the entries in that file reach at least to this offset
  *   96 alone u64        the lot of the last start while that has met no other node, else 0
- *  104 cluster name    64 bytes, with zeros behind it; all zeros: not known
+ *  104 cluster name     64 bytes, with zeros behind it; all zeros: not known
  *  168 zeros
  * Each store writes the first slot, syncs, writes the second, syncs. So once a store has returned, either slot
  * alone tells it, and one damaged slot loses nothing; a crash in between leaves at least one slot whole,

@@ -46,7 +46,7 @@ struct waiter {
     int64_t count;
     uint64_t node, start, session, serial;
     int64_t until_ms;
-    size_t offer_at; /* Where the offer begins, behind the keys. */
+    size_t send_at; /* Where the offer begins, behind the keys. */
 };
 
 /* ---- Rows ---- */
@@ -98,9 +98,9 @@ static void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret)
                            .start = little_u64(v + AT_START),
                            .session = little_u64(v + AT_SESSION),
                            .serial = little_u64(v + AT_SERIAL)};
-    ret->offer_at = HEAD_BYTES;
+    ret->send_at = HEAD_BYTES;
     for (uint32_t i = 0; i < ret->n_keys + ret->moves; i++)
-        key_at(value, &ret->offer_at);
+        key_at(value, &ret->send_at);
 }
 
 /* False: there is none (any more). */
@@ -354,15 +354,15 @@ void wait_note_all(struct family *f, unsigned database)
 static void offer(struct family *f, const struct waiter *w, uint32_t place, uint32_t n,
                   const struct outcome_buf *popped)
 {
-    size_t len = w->offer_at + 2 * LENGTH_BYTES + popped->len;
+    size_t len = w->send_at + 2 * LENGTH_BYTES + popped->len;
     uint8_t *value = family_kept(f, KEEP_VALUE, len);
     if (value == NULL || popped->failed)
         return;
-    memcpy(value, w->value.base, w->offer_at);
+    memcpy(value, w->value.base, w->send_at);
     value[AT_OFFERED] = 1;
-    little_put_u32(value + w->offer_at, place);
-    little_put_u32(value + w->offer_at + LENGTH_BYTES, n);
-    memcpy(value + w->offer_at + 2 * LENGTH_BYTES, popped->base, popped->len);
+    little_put_u32(value + w->send_at, place);
+    little_put_u32(value + w->send_at + LENGTH_BYTES, n);
+    memcpy(value + w->send_at + 2 * LENGTH_BYTES, popped->base, popped->len);
     waiter_put(f, w->token, (struct bytes){.base = value, .len = len},
                w->session != 0 ? ROW_NO_EXPIRY : after_ms(f, WAIT_OFFER_MS));
     tell(f, STORE_WAIT_OFFERED, w->token);
@@ -434,10 +434,10 @@ void wait_serve(struct family *f)
 
 static struct bytes offer_elements(const struct waiter *w, struct bytes *ret_key, uint32_t *ret_n)
 {
-    const uint8_t *at = w->value.base + w->offer_at;
+    const uint8_t *at = w->value.base + w->send_at;
     *ret_key = waiter_nth(w, little_u32(at));
     *ret_n = little_u32(at + LENGTH_BYTES);
-    size_t head = w->offer_at + 2 * LENGTH_BYTES;
+    size_t head = w->send_at + 2 * LENGTH_BYTES;
     return (struct bytes){.base = w->value.base + head, .len = w->value.len - head};
 }
 

@@ -1,6 +1,6 @@
 /* undo.h - rows as they were before a script changed them, so that one that is stopped changes nothing.
  * While rows_set_undo() has given it to the rows, every change notes the row as it stood, unless that was changed
- * since the undo log began already: its version tells. Undoing goes backwards, so the oldest note of a row has the last
+ * since the undo log began: its version tells. Undoing goes backwards, so the oldest note of a row has the last
  * word. */
 #pragma once
 #include "store/rows/due.h"

@@ -11,7 +11,7 @@
  *     setmetatable   without finalizers: those run when the collector likes
  *     __mode         is a field like any other: weak tables would show when the collector has come by
  *     random         from the script's own chance
- * Whatever takes long for a few instructions of Lua is charged as work. */
+ * Whatever takes long for a few instructions of Lua is charged as cost. */
 #include "store/script/lib.h"
 #include "store/script/dialect.h"
 #include <lualib.h>

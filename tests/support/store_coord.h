@@ -14,7 +14,7 @@ struct coord {
     uint64_t clock_ms; /* Stamped on the next batch. */
     struct outcome_buf out;
     char text[COORD_TEXT_MAX];
-    char events[COORD_TEXT_MAX]; /* Since coord_events(), a semicolon after each. */
+    char events[COORD_TEXT_MAX]; /* Since assert_events(), a semicolon after each. */
 };
 
 static inline int coord_teardown(void **state)

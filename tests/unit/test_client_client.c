@@ -27,8 +27,8 @@
 #define CUT "cut"       /* Close when the request has been read. */
 #define SILENT "silent" /* Read and say nothing. */
 #define GARBAGE "HTTP/1.1 400 Bad Request\r\n"
-#define SLOW                                                                                                           \
-    "-CLUSTERDOWN no leader, after a while\r\n" /* Said after SLOW_MS, as a node does that waits for a leader. */
+/* Said after SLOW_MS, as a node does that waits for a leader. */
+#define SLOW "-CLUSTERDOWN no leader, after a while\r\n"
 #define SLOW_MS 900
 
 struct fake {
@@ -930,7 +930,7 @@ static void session_is_kept_alive(void **state)
     assert_true(client_session(f->client) == 7);
 }
 
-static void keeper_hears_that_it_is_over(void **state)
+static void keepalive_hears_that_it_is_over(void **state)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
@@ -1078,7 +1078,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(session_that_ends_under_a_write_leaves_it_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(sessions_that_end_at_once_end_the_call, setup, teardown),
         cmocka_unit_test_setup_teardown(session_is_kept_alive, setup, teardown),
-        cmocka_unit_test_setup_teardown(keeper_hears_that_it_is_over, setup, teardown),
+        cmocka_unit_test_setup_teardown(keepalive_hears_that_it_is_over, setup, teardown),
         cmocka_unit_test_setup_teardown(child_opens_its_own_session, setup, teardown),
         cmocka_unit_test(node_lists),
         cmocka_unit_test(info_fields),

@@ -282,13 +282,40 @@ static void what_strangers_say_counts_for_nothing(void **state)
     expect_odd(0, 1, 0);
 }
 
+static uint64_t hash_at(const struct marks *m, uint64_t index)
+{
+    for (size_t i = 0; i < MARKS_KEPT; i++)
+        if (m->list[i].index == index)
+            return m->list[i].hash;
+    return 0;
+}
+
+static void marks_are_the_last_round_indexes(void **state)
+{
+    struct marks m = {0};
+    const uint64_t last = (uint64_t)MARKS_EVERY * (MARKS_KEPT + 3) + 7;
+    (void)state;
+    for (uint64_t index = 1; index <= last; index++)
+        marks_note(&m, index, index + 1);
+    for (uint64_t k = 4; k <= MARKS_KEPT + 3; k++)
+        assert_int_equal(hash_at(&m, k * MARKS_EVERY), k * MARKS_EVERY + 1);
+    assert_int_equal(hash_at(&m, (uint64_t)3 * MARKS_EVERY), 0);
+    marks_forget(&m);
+    assert_int_equal(hash_at(&m, (uint64_t)MARKS_EVERY * MARKS_KEPT), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(those_who_agree_are_left_alone),        cmocka_unit_test(the_odd_one_is_told),
-        cmocka_unit_test(it_does_not_matter_who_is_ahead),       cmocka_unit_test(without_a_majority_nobody_is),
-        cmocka_unit_test(two_pairs_of_five_are_no_majority),     cmocka_unit_test(learners_do_not_vote),
-        cmocka_unit_test(what_strangers_say_counts_for_nothing), cmocka_unit_test(who_could_lead_with_space_is_known),
+        cmocka_unit_test(marks_are_the_last_round_indexes),
+        cmocka_unit_test(those_who_agree_are_left_alone),
+        cmocka_unit_test(the_odd_one_is_told),
+        cmocka_unit_test(it_does_not_matter_who_is_ahead),
+        cmocka_unit_test(without_a_majority_nobody_is),
+        cmocka_unit_test(two_pairs_of_five_are_no_majority),
+        cmocka_unit_test(learners_do_not_vote),
+        cmocka_unit_test(what_strangers_say_counts_for_nothing),
+        cmocka_unit_test(who_could_lead_with_space_is_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* test_store_families.c - what each command does to rows, through store_apply() and store_read().
+/* test_store_ops.c - what each command does to rows, through store_apply() and store_read().
  * Outcomes are compared as text: nil, OK, 5, 'bulk', +word, [parts], !WORD detail. Each read is also sent through the
  * log, where it must answer the same and change nothing; a refusal must change nothing either. */
 #include "tests/support/seed.h"
