@@ -5,9 +5,10 @@ import signal
 import sqlite3
 
 from cluster import PATIENCE, Cluster, expect, free_ports, wait_for
+from members import insist, wait_voters
 from wire import Lost, ReplyError
 from test_ctl import tool
-from test_heal import ROWS, SETTINGS, VALUE, damage_row, fill, state_of, stop
+from test_heal import ROWS, SETTINGS, VALUE, damage_row, expect_all, fill, healed, state_of, stop
 
 EXIT_DATA_DIR = 2
 
@@ -69,6 +70,24 @@ def test_damage_before_others_have_anything():
         code, _, err = tool(c, "member", "add", "127.0.0.1:%d" % free_ports(1)[0])
         expect(code == 0, "%s", err)
     damage_alone(prepare)
+
+
+def test_only_voter_heals_from_a_learner():
+    """Also when the damage shows after a restart, before the learner has said again what it has."""
+    with Cluster(2, scrub_interval_s=0, **SETTINGS) as c:
+        node, learner = c.wait_leader(), c.followers()[0]
+        insist(c, "DEMOTE", learner.id)
+        wait_voters(c, [node.id])
+        fill(c)
+        stop(node)
+        stop(learner)
+        damage_row(node)
+        node.start()
+        wait_for(lambda: node.call("SCRUB", "START"), 10, "the node to look at its file")
+        wait_for(lambda: node.info()["healing"] == "1", 30, "the node to ask for another state")
+        learner.start()
+        healed(node)
+        expect_all(c, node)
 
 
 def test_log_larger_than_memory():
