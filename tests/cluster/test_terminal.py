@@ -104,10 +104,10 @@ def test_stopped_and_continued():
         s.shows("\nbegun")
         s.type("\x1a")
         s.shows("Stopped")
-        s.type("bg\n")
+        s.says("bg", "&\r\n\\$ ")
         with open(os.path.join(s.dir, "go"), "w", encoding="ascii"):
             pass
-        s.shows("\\$ over\r")
+        s.shows("^over\r")
         s.says("echo $((40 + 3))", "\n43")
 
 
