@@ -122,9 +122,10 @@ class Operator:
         """A member that runs, or is thought to."""
         return self.chance.choice([n for n in self.c.up() if n not in self.crowd.leaving] or self.c.nodes)
 
-    def ask(self, *words, about, roles):
-        """MEMBER words until it is acknowledged that `about` is one of roles; the answer, None when it turned out to be so."""
-        unsure, end = False, time.monotonic() + INSIST_S * PATIENCE
+    def ask(self, *words, about, roles, unsure=False):
+        """MEMBER words until it is acknowledged that `about` is one of roles; the answer, None when it turned out to be so.
+        unsure: it may be so already."""
+        end = time.monotonic() + INSIST_S * PATIENCE
         self.roster.tried(about, roles)
         while True:
             node = self.anyone()
@@ -435,7 +436,7 @@ def add_nobody(op, address):
     def left():
         there = [i for i, m in members(op.anyone()).items() if m["peer_address"].decode() == address]
         for i in there:
-            op.ask("REMOVE", i, about=i, roles=GONE)
+            op.ask("REMOVE", i, about=i, roles=GONE, unsure=True)  # Who listed it may be behind.
         return not there
 
     wait_for(asked, INSIST_S, "an address to be taken in")
