@@ -15,7 +15,7 @@ for i = 1, tonumber(ARGV[1]) do
   else redis.call('set', k, cjson.encode({i / 4, time = redis.call('time')[1]}), 'PX', 1000 + math.random(100000)) end
   t[#t + 1] = redis.call('get', k)
 end
-if ARGV[2] == '1' then while true do t[#t + 1] = 1 end end
+if ARGV[2] == '1' then for i = 1, 30 do t = {t} end return t end
 if ARGV[2] == '2' then error('on purpose') end
 return #t"""
 
@@ -28,7 +28,7 @@ def test_scripts_are_the_same_everywhere():
         for i in range(120):
             try:
                 n = 1 + chance.randrange(60)
-                expect(chance.choice(c.nodes).call("EVALSHA", sha, 0, n, int(chance.random() < 0.05) + 2 * (i % 9 == 0)) is not None, "an answer")
+                expect(chance.choice(c.nodes).call("EVALSHA", sha, 0, n, (i % 20 == 7) + 2 * (i % 9 == 0)) is not None, "an answer")
                 outcomes["done"] += 1
             except ReplyError as e:
                 expect("script stopped" in str(e) or "on purpose" in str(e), "%s", e)
@@ -41,6 +41,7 @@ def test_scripts_are_the_same_everywhere():
                 c.wait_ready()
         for n in c.nodes:
             expect(n.call("SCRIPT", "EXISTS", sha, "0" * 40) == [1, 0], "the script is kept by %s", n)
+        expect(all(outcomes.values()), "not every way was gone: %s", outcomes)
         c.wait_same_state()
         c.nodes[1].call("SCRIPT", "FLUSH")
         for n in c.nodes:
