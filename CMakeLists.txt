@@ -1,6 +1,6 @@
 # Holdfast. Release by default; -DHOLDFAST_SANITIZE=ON for ASan and UBSan.
 cmake_minimum_required(VERSION 3.25)
-project(holdfast VERSION 0.1.0 LANGUAGES C)
+project(holdfast VERSION 0.2.0 LANGUAGES C)
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)

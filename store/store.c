@@ -92,7 +92,7 @@ uint64_t store_hash(const struct store *s)
 uint64_t store_fingerprint(const struct store *s)
 {
     uint64_t sum = store_hash(s) + s->revision * FINGERPRINT_REVISION + s->clock_ms * FINGERPRINT_CLOCK +
-                   s->databases * FINGERPRINT_DATABASES;
+                   (s->databases + s->level) * FINGERPRINT_DATABASES;
     for (size_t i = 0; i < s->n_origins; i++)
         sum += (s->origins[i].node ^ s->origins[i].start * FINGERPRINT_START) * FINGERPRINT_REVISION +
                s->origins[i].seq * FINGERPRINT_SEQ;
@@ -126,9 +126,9 @@ void store_database(const struct store *s, unsigned database, uint64_t *ret_keys
     *ret_with_ttl = total.expiring;
 }
 
-bool store_has_databases(const struct store *s)
+unsigned store_level(const struct store *s)
 {
-    return s->databases != 0;
+    return s->level == 0 ? LEVEL_FIRST : (unsigned)s->level;
 }
 
 uint64_t store_sessions(const struct store *s)
@@ -302,6 +302,7 @@ static struct family family_of(struct store *s, struct outcome_buf *out, uint64_
 {
     return (struct family){.rows = s->rows,
                            .databases = &s->databases,
+                           .level = store_level(s),
                            .keys = space_of_database(s->databases, 0),
                            .due = s->due,
                            .revision = &s->revision,
@@ -367,6 +368,15 @@ static void advance(struct store *s, uint64_t index, uint64_t term)
     s->applied_term = term;
 }
 
+/* The state file is to say so soon: then an older program does not even start on it. */
+static void raise_level(struct store *s, unsigned level)
+{
+    s->level = level;
+    if (s->databases == 0)
+        s->databases = DATABASES_IN_ORDER;
+    store_checkpoint_calmly(s);
+}
+
 int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                 struct outcome_buf *ret_outcomes, enum store_applied *ret)
 {
@@ -379,6 +389,8 @@ int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *b
         return rc;
     if (h.clock_ms > s->clock_ms)
         s->clock_ms = h.clock_ms;
+    if (h.level > store_level(s))
+        raise_level(s, h.level);
     enum store_applied judged = judge(s, &h);
     if (judged == STORE_APPLIED) {
         uint64_t start, seq;

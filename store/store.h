@@ -51,7 +51,7 @@ uint64_t store_keys(const struct store *s);          /* Of all databases, those 
 uint64_t store_expired_total(const struct store *s); /* Keys removed by expiry since start. */
 uint64_t store_keys_with_ttl(const struct store *s);
 void store_database(const struct store *s, unsigned database, uint64_t *ret_keys, uint64_t *ret_with_ttl);
-bool store_has_databases(const struct store *s); /* Has anybody ever used another than 0? */
+unsigned store_level(const struct store *s); /* enum feature_level */
 uint64_t store_sessions(const struct store *s);
 uint64_t store_locks(const struct store *s);     /* Held or waited for. */
 bool store_has_deadlines(const struct store *s); /* Is there anything, of any kind, that will be due? */

@@ -54,6 +54,7 @@ struct store {
 
     uint64_t applied, applied_term, clock_ms, revision;
     uint64_t databases; /* space_of_database() */
+    uint64_t level;     /* As in struct meta. */
     uint64_t durable, durable_term;
     uint64_t expired_total;
     struct origin *origins;

@@ -22,7 +22,7 @@ endif()
 set(SIM_WRAP -Wl,--wrap=open,--wrap=close,--wrap=fsync,--wrap=fdatasync,--wrap=rename,--wrap=unlink,--wrap=access,--wrap=stat)
 list(APPEND SIM_WRAP -Wl,--wrap=sync_file_range)
 list(APPEND SIM_WRAP -Wl,--wrap=pread,--wrap=pwrite,--wrap=opendir,--wrap=readdir,--wrap=closedir)
-list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=batch_stamp,--wrap=store_poll,--wrap=getrandom) # checks.c, flushes.c, work_any.c
+list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=batch_stamp,--wrap=store_poll) # checks.c, flushes.c
 list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
 add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
 target_link_libraries(sim hf_node ${SIM_WRAP})

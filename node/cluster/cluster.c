@@ -168,6 +168,14 @@ static void on_event(void *ctx, const struct store_event *e)
 
 /* ---- Applying ---- */
 
+static void log_level_risen(struct cluster *c)
+{
+    char text[100];
+    snprintf(text, sizeof text, "the feature level is %u: older versions cannot take part any more",
+             store_level(c->store));
+    c->owner.log(c->owner.ctx, 2, text);
+}
+
 static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const uint8_t *payload, size_t len)
 {
     struct batch_header h;
@@ -189,6 +197,8 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
         store_failed(c, rc != 0 ? rc : STORE_ENOMEM);
         return;
     }
+    if (h.level != 0)
+        log_level_risen(c);
     bool ours = h.node == c->id && h.start == c->start;
     if (ours && became == STORE_APPLIED)
         requests_applied(&c->requests, h.seq, c->outcomes.base, c->outcomes.len, begun_us, done_us);
@@ -231,20 +241,20 @@ static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
     struct replica_status status;
     if (replica_propose(c->replica, blob) == 0) {
         replica_status(c->replica, &status);
-        c->expiry_index = status.last;
+        c->own_index = status.last;
     }
     blob_unref(blob);
 }
 
-static bool may_expire(const struct cluster *c)
+static bool may_propose_own(const struct cluster *c)
 {
-    return replica_ready(c->replica) && store_applied(c->store) >= c->expiry_index;
+    return replica_ready(c->replica) && store_applied(c->store) >= c->own_index;
 }
 
 void cluster_expire(struct cluster *c)
 {
     uint64_t clock = cluster_clock_ms(c);
-    if (!may_expire(c))
+    if (!may_propose_own(c))
         return;
     bool due = store_next_due_ms(c->store) <= clock;
     if (!due && (!store_has_deadlines(c->store) || clock < store_clock_ms(c->store) + CLUSTER_TICK_MS))
@@ -261,10 +271,29 @@ void cluster_expire(struct cluster *c)
 
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
 {
-    if (!may_expire(c))
+    if (!may_propose_own(c))
         return UINT64_MAX;
     uint64_t at = store_next_due_ms(c->store), clock = cluster_clock_ms(c);
     return at == UINT64_MAX ? UINT64_MAX : at > clock ? at - clock : 0;
+}
+
+/* ---- The feature level ---- */
+
+static void raise_level(struct cluster *c)
+{
+    uint64_t holder;
+    if (store_level(c->store) >= c->levels.own || !may_propose_own(c))
+        return;
+    unsigned level = levels_agreed(&c->levels, now_ms(c), &holder);
+    if (level <= store_level(c->store))
+        return;
+    struct command_buf buf = {0};
+    batch_begin(&buf, 0, 0, 0);
+    if (!buf.failed) {
+        batch_set_level(buf.base, level);
+        propose_own(c, &buf, 0);
+    }
+    command_buf_release(&buf);
 }
 
 /* ---- What the replica asks ---- */
@@ -277,7 +306,7 @@ static void on_changed(void *ctx)
     struct replica_status s;
     char text[160], leader[40] = "no leader";
     if (ready && !c->was_ready) {
-        c->expiry_index = 0;
+        c->own_index = 0;
         clock_lead(&c->clock, replica_term(c->replica), clock_now_ms(c));
     }
     c->was_ready = ready;
@@ -356,6 +385,8 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
         hear_clock(c, payload, len);
     else if (kind == PEER_LISTENS)
         hear_listens(c, from, payload, len);
+    else if (kind == PEER_LEVEL)
+        levels_hear(&c->levels, from, payload, len, now_ms(c));
     else if (kind == PEER_TOKEN)
         tokens_hear(&c->tokens, payload, len, now_ms(c));
     else
@@ -365,6 +396,7 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
 static void on_link(void *ctx, uint64_t peer, bool up)
 {
     struct cluster *c = ctx;
+    levels_link(&c->levels, peer, up);
     if (up)
         tell_tokens(c, peer);
     if (up && replica_ready(c->replica))
@@ -491,6 +523,7 @@ void cluster_apply(struct cluster *c)
 void cluster_flush(struct cluster *c)
 {
     replica_set_claim(c->replica, store_space_wanted(c->store));
+    raise_level(c);
     member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, send_listens_to_all, c);
     route_flush(&c->requests);
@@ -540,6 +573,8 @@ void cluster_housekeep(struct cluster *c)
         store_checkpoint_calmly(c->store);
     cluster_expire(c);
     tell_clocks(c);
+    if (store_level(c->store) < LEVEL_NEWEST)
+        levels_tick(&c->levels, now_ms(c));
     promotion_tick(&c->promotion, &c->member_changes);
     compare_tick(&c->compare);
     give_way(c);
@@ -564,12 +599,6 @@ static void on_store_failed(void *ctx, int rc)
     store_failed(ctx, rc);
 }
 
-static bool members_are_new(void *ctx)
-{
-    const struct cluster *c = ctx;
-    return c->owner.members_are_new(c->owner.ctx);
-}
-
 static void open_requests(struct cluster *c, const struct cluster_options *o)
 {
     struct requests *q = &c->requests;
@@ -581,7 +610,6 @@ static void open_requests(struct cluster *c, const struct cluster_options *o)
     q->clock_ms = requests_clock;
     q->log = on_log;
     q->store_failed = on_store_failed;
-    q->members_are_new = c->owner.members_are_new == NULL ? NULL : members_are_new;
     q->ctx = c;
     q->conns = o->conns;
     listeners_init(&c->listeners, c->store, o->conns);
@@ -730,6 +758,8 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     open_requests(c, o);
     open_member_changes(c, o);
     open_compare(c);
+    c->levels.replica = c->replica;
+    levels_limit(&c->levels, o->level_max);
     store_on_event(c->store, on_event, c);
     clock_set(c);
     return 0;

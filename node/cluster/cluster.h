@@ -4,6 +4,7 @@
 #pragma once
 #include "node/cluster/clock.h"
 #include "node/cluster/compare.h"
+#include "node/cluster/levels.h"
 #include "node/cluster/member_changes.h"
 #include "node/cluster/promotion.h"
 #include "node/cluster/requests_internal.h"
@@ -28,8 +29,6 @@ struct cluster_owner {
     /* Off the loop: snapshot_check() of STORE_INCOMING, then cluster_snapshot_checked(). 0, or it could not be
      * begun. */
     int (*check_snapshot)(void *ctx);
-    /* Do all members run this version? NULL: yes. */
-    bool (*members_are_new)(void *ctx);
 };
 
 struct cluster_options {
@@ -40,6 +39,7 @@ struct cluster_options {
     uint64_t replaces;              /* and for this one to go (0: nobody). */
     size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
     size_t history_bytes; /* listeners_keep() */
+    unsigned level_max;   /* levels_limit() */
     const struct conn_calls *conns;
     struct cluster_owner owner;
 };
@@ -53,6 +53,7 @@ struct cluster {
     struct listeners listeners;
     struct member_changes member_changes;
     struct promotion promotion;
+    struct levels levels;
     struct marks marks;
     struct tokens tokens;
     uint64_t id, start;
@@ -64,7 +65,7 @@ struct cluster {
     struct clock clock;
     uint64_t clock_told_ms; /* When this node, leading, last told the others. */
     bool was_ready;
-    uint64_t expiry_index;   /* The last expiry entry proposed: the next waits until it is applied. */
+    uint64_t own_index;      /* The last entry of the leader's own: the next waits until it is applied. */
     uint64_t checkpointed;   /* Last durable index told to the replica. */
     uint64_t snapshot_least; /* One is made as soon as the state file has reached this index; 0: none is wanted. */
     struct outcome_buf outcomes;

@@ -578,7 +578,7 @@ static void leave_as_stray(void *ctx, struct bytes name, uint64_t session, uint6
 {
     const struct requests *q = ctx;
     const int64_t nums[] = {(int64_t)session, (int64_t)token, (int64_t)version};
-    if (q->members_are_new == NULL || q->members_are_new(q->ctx))
+    if (store_level(q->store) >= LEVEL_DATABASES)
         requests_post(ctx, OP_ONCE_LEAVE, nums, 3, name);
 }
 

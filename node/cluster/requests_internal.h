@@ -29,6 +29,7 @@ enum peer_kind {
     PEER_VERDICT = 44,  /* u64 index, u64 fingerprint, u64 1: that is what most have; u64 2: no majority agrees */
     PEER_CLOCK = 45,    /* u64 term, u64 ms: the replicated clock as the leader counts it (clock.h) */
     PEER_LISTENS = 46,  /* what clients here are subscribed to (audience.h) */
+    PEER_LEVEL = 47,    /* u64: how far the sender lets the feature level rise (levels.h) */
 };
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 
@@ -140,7 +141,6 @@ struct requests {
     uint64_t (*clock_ms)(void *ctx); /* Best guess of the replicated clock. */
     void (*log)(void *ctx, int level, const char *text);
     void (*store_failed)(void *ctx, int rc); /* A store_err: this node cannot go on. */
-    bool (*members_are_new)(void *ctx);      /* All know this version's commands. NULL: yes. */
     void *ctx;
 
     /* Writes: closed and gathering batches that were never sent, then those in flight, oldest first. */

@@ -271,6 +271,7 @@ static void run_config_set(struct call *call)
     if (ok) {
         *server_config(call->server) = *changed;
         server_apply_limits(call->server);
+        node_limit_level(call->node, changed->feature_level_max);
         log_set_level((enum log_level)log_level_from_name(changed->log_level));
         log_info("settings changed by client %s", call->facts->address);
         resp_ok(call->out);

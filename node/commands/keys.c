@@ -33,7 +33,7 @@ static int read_database(struct encoding *e, const struct bytes *arg, const char
     *ret = 0;
     if (!arg_int(arg, &database))
         return encode_refuse(e, "%s", no_number);
-    if (database < 0 || database >= DATABASES)
+    if (database < 0 || database >= DATABASES || (database != 0 && !encoding_has_level(e, LEVEL_DATABASES)))
         return encode_refuse(e, REPLY_DB_INDEX);
     *ret = (unsigned)database;
     return 0;
@@ -214,7 +214,7 @@ const struct command_row keys_commands[] = {
     {"copy", -3, WRITE | OOM | KEYSPACE, 1, 2, 1, KEYS_RO_ACCESS, DATA(encode_copy), "generic", "6.2.0",
      "O(N) in the length of the value", "Copy a key's value to another key"},
     {"move", 3, WRITE | FAST | KEYSPACE, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_move), "generic", "1.0.0", "O(1)",
-     "Move a key to another database"},
+     "Move a key to another database", .level = LEVEL_DATABASES},
     {"keys", 2, READ | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_keys), "generic", "1.0.0",
      "O(N) in the number of all keys", "All keys that match a pattern"},
     {"scan", -2, READ | KEYSPACE, NO_KEYS, DATA(encode_scan), "generic", "2.8.0", "O(1) a call",
@@ -226,7 +226,7 @@ const struct command_row keys_commands[] = {
     {"flushall", -1, WRITE | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_flush), "server", "1.0.0",
      "O(N) in the number of all keys", "Delete all keys of all databases"},
     {"swapdb", 3, WRITE | FAST | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_swapdb), "server", "4.0.0", "O(1)",
-     "Let two databases change places"},
+     "Let two databases change places", .level = LEVEL_DATABASES},
     {"sort", -2, WRITE | OOM | ROW_DANGEROUS, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sort), "generic", "1.0.0", "O(1)",
      "Sort elements (not supported: only for a key that is missing)"},
     {"sort_ro", -2, READ | ROW_DANGEROUS, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sort), "generic", "7.0.0", "O(1)",

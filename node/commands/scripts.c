@@ -9,19 +9,10 @@
 #include "node/settings/config.h"
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 #define SCRIPT_KEY_BYTES_MAX (64u << 10) /* A command's in a script, whatever this node is set to. */
 
 /* ---- EVAL ---- */
-
-static int64_t fresh_seed(int64_t wall_ms)
-{
-    int64_t seed;
-    if (getrandom(&seed, sizeof seed, GRND_NONBLOCK) != (ssize_t)sizeof seed)
-        return wall_ms; /* Scripts at one instant then have one chance. */
-    return seed;
-}
 
 static int encode_script(struct encoding *e, enum command_op op, uint16_t flags)
 {
@@ -33,9 +24,9 @@ static int encode_script(struct encoding *e, enum command_op op, uint16_t flags)
     if (n_keys < 0)
         return encode_refuse(e, REPLY_KEYS_NEGATIVE);
     e->op = op;
-    e->flags = flags | CMD_NX;
+    e->flags = flags | (e->level >= LEVEL_DATABASES ? CMD_NX : 0);
     e->nums[0] = encoding_wall_ms(e);
-    e->nums[1] = fresh_seed(e->nums[0]);
+    e->nums[1] = encoding_chance(e);
     e->n_nums = 2;
     e->args = e->argv + 1;
     e->n_args = (uint32_t)e->argc - 1;
@@ -174,10 +165,10 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
                                              char error[SCRIPT_ERROR_MAX])
 {
     static struct config limits; /* Only its limits are looked at. */
-    struct encoding e = {.who = "a script", .database = r->database};
+    struct encoding e = {.who = "a script", .database = r->database, .level = r->level};
     commands_init();
     const struct command_row *row = find(r);
-    if (row == NULL || (row->flags & ROW_NEW) != 0)
+    if (row == NULL || row->level > r->level)
         return SCRIPT_UNKNOWN;
     if (row->encode == NULL || (row->flags & (ROW_NOSCRIPT | ROW_BLOCKING)) != 0)
         return SCRIPT_NOT_ALLOWED;

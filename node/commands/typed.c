@@ -128,7 +128,7 @@ static int encode_vincr(struct encoding *e)
         type = value_type_from_name(e->argv[at].base, e->argv[at].len);
     if (type != VALUE_INT && type != VALUE_FLOAT)
         return refuse_type(e, &e->argv[at]);
-    e->flags = e->wall_ms == 0 ? CMD_NX : 0; /* Old scripts are run again. */
+    e->flags = e->wall_ms == 0 && e->level >= LEVEL_DATABASES ? CMD_NX : 0; /* Old scripts are run again. */
     encode_num(e, type);
     return encode_args(e, OP_VINCR, 1, 2);
 }

@@ -1,17 +1,35 @@
-/* call.c - which databases a connection may turn to: by SELECT, in a transaction, or with MOVE and its kin. */
+/* call.c - what a connection may not ask of this cluster: for its feature level, or as it poses as a Redis Cluster. */
 #include "node/conn/call.h"
 #include "node/dispatch/reply.h"
 #include "node/member/node.h"
 #include <stdio.h>
 
-bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX])
+static void explain_level(struct node *node, unsigned level, char error[ENCODING_ERROR_MAX])
 {
-    uint64_t older = node_without_databases(node);
+    unsigned long long holder = node_level_holder(node);
+    if (holder != 0)
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_HELD, level, node_level(node), holder);
+    else
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_UNKNOWN, level);
+}
+
+static bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX])
+{
     if (node_config(node)->cluster_facade)
         snprintf(error, ENCODING_ERROR_MAX, REPLY_DB_CLUSTER);
-    else if (older != 0)
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_DB_OLDER, (unsigned long long)older);
-    return !node_config(node)->cluster_facade && older == 0;
+    else if (node_level(node) < LEVEL_DATABASES)
+        explain_level(node, LEVEL_DATABASES, error);
+    else
+        return true;
+    return false;
+}
+
+enum prepared call_admit(struct node *node, enum prepared prepared, struct encoding *e, unsigned database)
+{
+    if (e->lacks_level != 0)
+        explain_level(node, e->lacks_level, e->error);
+    bool leaves = prepared == PREPARED_DATA && e->database != database;
+    return leaves && !databases_are_open(node, e->error) ? PREPARED_REFUSED : prepared;
 }
 
 bool select_target(const struct call *call, const struct bytes *arg, unsigned *ret, char error[ENCODING_ERROR_MAX])

@@ -20,5 +20,5 @@ struct call {
 
 /* The database that SELECT is to turn to; false, with the error, when it may not. */
 bool select_target(const struct call *call, const struct bytes *arg, unsigned *ret, char error[ENCODING_ERROR_MAX]);
-/* Has the cluster other databases than 0? Not while members of an earlier version are in it. False: error says so. */
-bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX]);
+/* The last word on a request that was prepared in that database; a refusal is in e->error. */
+enum prepared call_admit(struct node *node, enum prepared prepared, struct encoding *e, unsigned database);

@@ -20,6 +20,8 @@
  *     NONE     it may not join the requests that are unanswered   ANSWERS
  *              CLIENT PAUSE covers it                             PAUSE
  *              a write, and the state file has too much to take   FLOOD
+ *              it needs a feature level that is about to come     LEVEL
+ *     LEVEL    it has come, or is held back; or its deadline      NONE
  *     ANSWERS  the last answer                                    NONE
  *     PAUSE    the pause ends                                     NONE
  *     FLOOD    there is room; or its deadline, and it is refused  NONE */

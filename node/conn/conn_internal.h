@@ -24,6 +24,7 @@ enum conn_hold {
     HOLD_ANSWERS, /* Until nothing is unanswered. */
     HOLD_PAUSE,   /* Until CLIENT PAUSE ends. */
     HOLD_FLOOD,   /* Until the state file has taken enough of what was written before, or flood_until_ms. */
+    HOLD_LEVEL,   /* Until the feature level has risen or is known to stay, or level_until_ms. */
 };
 
 enum conn_queue { QUEUE_READS, QUEUE_WRITES };
@@ -45,6 +46,7 @@ struct conn {
     size_t unanswered;
     uint64_t answered_ms;       /* When the cluster last answered; 0: never. */
     uint64_t flood_until_ms;    /* Then it is told so; 0: its last write was taken in. */
+    uint64_t level_until_ms;    /* 0: it has never waited for a feature level. */
     bool was_held;              /* Its next request was held back for its share in the queue. */
     struct timing timing;       /* Of the unanswered, */
     struct slow_args slow_args; /* and their arguments. */

@@ -2,6 +2,7 @@
  * into the connection's own buffer, and reading pauses when that has grown. */
 #include "node/conn/conn_internal.h"
 #include "node/conn/server.h"
+#include "node/member/node.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +17,14 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf);
 
 /* ---- The stream of requests ---- */
 
+static bool waits_for_cluster(struct conn *c)
+{
+    if (c->hold == HOLD_LEVEL)
+        return conn_now_ms(c) < c->level_until_ms && node_level(c->node) < LEVEL_NEWEST &&
+               node_level_holder(c->node) == 0;
+    return c->hold == HOLD_FLOOD && conn_now_ms(c) < c->flood_until_ms && !requests_have_room(c->requests);
+}
+
 bool conn_may_run(struct conn *c)
 {
     if (c->life != CONN_OPEN || c->broken != RESP_REQUEST || c->is_waiting || c->is_blocked || c->tx.step != TX_IDLE)
@@ -24,7 +33,7 @@ bool conn_may_run(struct conn *c)
         return false;
     if (c->hold == HOLD_PAUSE && server_is_paused(c->server, c->held_is_write))
         return false;
-    if (c->hold == HOLD_FLOOD && conn_now_ms(c) < c->flood_until_ms && !requests_have_room(c->requests)) {
+    if (waits_for_cluster(c)) {
         server_look_for_room(c->server);
         return false;
     }

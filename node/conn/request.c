@@ -311,11 +311,21 @@ static enum prepared prepare(struct conn *c, struct encoding *e, const struct co
     size_t n = c->parser.n_args;
     if (conn_only_listens(c) && is_deaf_to(args, n, e->error, ret_row))
         return PREPARED_REFUSED;
-    if (c->tx.queueing)
-        return commands_check(config, args, n, e, ret_row);
-    enum prepared prepared = commands_prepare(config, args, n, e, ret_row);
-    bool leaves = prepared == PREPARED_DATA && e->database != c->facts.database;
-    return leaves && !databases_are_open(c->node, e->error) ? PREPARED_REFUSED : prepared;
+    enum prepared prepared = (c->tx.queueing ? commands_check : commands_prepare)(config, args, n, e, ret_row);
+    return call_admit(c->node, prepared, e, c->facts.database);
+}
+
+/* A new cluster raises its level with its first leader, and a new node hears of it as it catches up. Many clients
+ * whose SELECT is refused go on in database 0: so they wait for that. */
+static bool waits_for_level(struct conn *c, const struct command_row *row, const struct encoding *e)
+{
+    bool selects = row != NULL && (row->flags & ROW_SELECTS) != 0 && e->level < LEVEL_DATABASES &&
+                   c->parser.n_args > 1 && !arg_is(&c->parser.args[1], "0");
+    if ((e->lacks_level == 0 && !selects) || node_level_holder(c->node) != 0)
+        return false;
+    if (c->level_until_ms == 0)
+        c->level_until_ms = conn_now_ms(c) + patience_ms(c);
+    return conn_now_ms(c) < c->level_until_ms;
 }
 
 /* In a transaction what is refused spoils EXEC; an EXEC that is refused itself ends the transaction, as in Redis. */
@@ -342,8 +352,12 @@ bool conn_run_request(struct conn *c)
     e.proto = c->facts.proto;
     e.session = 0;
     e.database = c->facts.database;
+    e.level = node_level(c->node);
+    e.lacks_level = 0;
     const struct command_row *row = NULL;
     enum prepared prepared = prepare(c, &e, &row);
+    if (waits_for_level(c, row, &e))
+        return hold(c, HOLD_LEVEL, false);
     bool is_write = may_write(c, row, prepared, &e);
     if (row != NULL && is_held_by_pause(c, row, is_write))
         return hold(c, HOLD_PAUSE, is_write);

@@ -125,10 +125,12 @@ static bool encode_data(struct tx *t, struct tx_command *c, const struct encodin
 static enum prepared prepare(struct call *call, const struct tx_command *c, struct encoding *e, unsigned database)
 {
     const struct command_row *row;
-    *e = (struct encoding){.who = call->facts->address, .proto = call->facts->proto, .database = database};
+    *e = (struct encoding){.who = call->facts->address,
+                           .proto = call->facts->proto,
+                           .database = database,
+                           .level = node_level(call->node)};
     enum prepared prepared = commands_prepare(server_config(call->server), c->args, c->n, e, &row);
-    bool leaves = prepared == PREPARED_DATA && e->database != database;
-    return leaves && !databases_are_open(call->node, e->error) ? PREPARED_REFUSED : prepared;
+    return call_admit(call->node, prepared, e, database);
 }
 
 /* Turn what was queued into the log's language. What stands behind a SELECT is about that database. False: out of

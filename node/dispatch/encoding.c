@@ -42,6 +42,13 @@ long encoding_add(const struct encoding *e, struct command_buf *buf)
     return at;
 }
 
+bool encoding_has_level(struct encoding *e, unsigned level)
+{
+    if (e->level < level)
+        e->lacks_level = level;
+    return e->level >= level;
+}
+
 bool encoding_has_next(const struct encoding *e, size_t i)
 {
     return i + 1 < e->argc;

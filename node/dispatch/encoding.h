@@ -15,12 +15,14 @@ struct encoding {
     const struct bytes *argv;
     size_t argc;
     size_t value_bytes_max;
-    const char *who;   /* The client, for people. Set by the caller, as are session and proto. */
-    int proto;         /* Of RESP; not 3: 2. */
-    int64_t session;   /* Inside ONCE: its session, for which "-" stands; else 0. */
-    unsigned database; /* Whose keys it is about: set by the caller, too; MOVE and its kin turn to the other one. */
-    bool blocks;       /* The answer may be OUTCOME_LATER. */
-    int64_t wall_ms;   /* 0: ask the clock. In a script it is the script's, and so is chance. */
+    const char *who;      /* The client, for people. Set by the caller, as are session and proto. */
+    int proto;            /* Of RESP; not 3: 2. */
+    int64_t session;      /* Inside ONCE: its session, for which "-" stands; else 0. */
+    unsigned database;    /* Whose keys it is about: set by the caller, too; MOVE and its kin turn to the other one. */
+    unsigned level;       /* The cluster's feature level: set by the caller, too. */
+    unsigned lacks_level; /* It was refused, as an older node would, for want of this level; else 0. */
+    bool blocks;          /* The answer may be OUTCOME_LATER. */
+    int64_t wall_ms;      /* 0: ask the clock. In a script it is the script's, and so is chance. */
     uint64_t chance;
 
     enum command_op op;
@@ -39,6 +41,9 @@ int64_t encoding_wall_ms(const struct encoding *e);
 int64_t encoding_chance(const struct encoding *e);
 /* Append what was encoded, as command_add() does. */
 long encoding_add(const struct encoding *e, struct command_buf *buf);
+
+/* Has the cluster this feature level? If not, the encoder refuses as the versions before that level did. */
+bool encoding_has_level(struct encoding *e, unsigned level);
 
 /* Is there an argument behind the i-th? */
 bool encoding_has_next(const struct encoding *e, size_t i);

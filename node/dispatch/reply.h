@@ -45,7 +45,10 @@
 #define REPLY_DB_FIRST "ERR invalid first DB index"
 #define REPLY_DB_SECOND "ERR invalid second DB index"
 #define REPLY_DB_CLUSTER "ERR SELECT is not allowed in cluster mode"
-#define REPLY_DB_OLDER "ERR there is only database 0 until node %llu runs this version, too"
+#define REPLY_LEVEL_HELD                                                                                               \
+    "ERR this needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version and is "    \
+    "not held back by feature_level_max"
+#define REPLY_LEVEL_UNKNOWN "LOADING this needs feature level %u, which this node has yet to hear of; nothing was done"
 #define REPLY_LCS_BOTH "ERR If you want both the length and indexes, please just use IDX."
 #define REPLY_ARITY "ERR wrong number of arguments for '%s' command"
 #define REPLY_UNKNOWN_SUBCOMMAND "ERR unknown subcommand '%.128s'. Try %s HELP."

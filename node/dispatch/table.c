@@ -144,7 +144,7 @@ static void put_unknown_subcommand(struct encoding *e, const struct command_row 
 static const struct command_row *find_row(struct encoding *e, const struct bytes *args, size_t n)
 {
     const struct command_row *row = commands_find(args[0].base, args[0].len);
-    if (row == NULL || command_row_is_sub(row)) {
+    if (row == NULL || command_row_is_sub(row) || !encoding_has_level(e, row->level)) {
         reply_unknown_command(e->error, sizeof e->error, args, n);
         return NULL;
     }
@@ -193,6 +193,7 @@ static bool any_longer(const struct bytes *args, size_t n, size_t limit)
 enum prepared commands_check(const struct config *config, const struct bytes *args, size_t n, struct encoding *e,
                              const struct command_row **ret_row)
 {
+    e->lacks_level = 0;
     const struct command_row *row = find_row(e, args, n);
     *ret_row = row;
     if (row == NULL)
@@ -234,30 +235,20 @@ enum prepared commands_prepare_at(const struct config *config, const struct byte
     return row->encode(e) == 0 ? PREPARED_DATA : PREPARED_REFUSED;
 }
 
-/* An older node would answer otherwise, and that answer would get into the state: by a script, or as what a session
- * remembers of a read. */
-static bool is_too_new(const struct encoding *e, const struct command_row *row)
-{
-    bool in_script = e->wall_ms != 0, remembered = e->session != 0 && (row->flags & ROW_READONLY) != 0;
-    return (row->flags & ROW_NEW) != 0 && (in_script || remembered);
-}
-
 int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enum command_op *ret_op)
 {
     struct encoding nested;
     nested.who = e->who;
     nested.proto = e->proto;
     nested.database = e->database;
+    nested.level = e->level;
     nested.session = (e->row->flags & ROW_IN_SESSION) != 0 ? e->nums[0] : e->session;
     const struct command_row *row = commands_find(e->argv[first].base, e->argv[first].len);
-    if (row != NULL && is_too_new(e, row)) {
-        reply_unknown_command(e->error, sizeof e->error, e->argv + first, e->argc - first);
-        return -1;
-    }
     if (row != NULL && (row->flags & ROW_FRAMED) != 0 && (row == e->row || (e->row->flags & ROW_IN_SESSION) == 0))
         return encode_refuse(e, REPLY_NOT_NESTED, row->name, e->row->name); /* So that frames are two deep at most. */
     switch (commands_prepare_at(e->config, e->argv + first, e->argc - first, &nested, &row, e->wall_ms, e->chance)) {
     case PREPARED_REFUSED:
+        e->lacks_level = nested.lacks_level;
         return encode_refuse(e, "%s", nested.error);
     case PREPARED_LOCAL:
         return encode_refuse(e, REPLY_NOT_NESTED, row->name, e->row->name);

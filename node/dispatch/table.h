@@ -18,7 +18,6 @@ enum command_row_flag {
     ROW_NO_AUTH = 1 << 9,
     /* Not shown: of our own. */
     ROW_BITMAP = 1 << 10,        /* ACL category */
-    ROW_NEW = 1 << 11,           /* Unknown to scripts, as it is to older nodes and was to old entries. */
     ROW_LOOKS_UP = 1 << 12,      /* Counts as a hit or a miss: nil, 0 or nothing means that there was no key. */
     ROW_LOOKS_UP_EACH = 1 << 13, /* The same for each element of its answer. */
     ROW_SELECTS = 1 << 14,       /* args[1] is the database of what follows it. */
@@ -68,6 +67,7 @@ struct command_row {
     int (*encode)(struct encoding *e); /* 0, or -1 with e->error set */
     const char *group, *since, *complexity, *summary;
     int key_count_at; /* Where it says how many keys follow; 0: first_key tells. */
+    unsigned level;   /* The feature level that brought it; 0: it always was there. */
 };
 
 /* Per row, in the table's order. */

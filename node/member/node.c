@@ -350,10 +350,21 @@ static void introduce(void *ctx, struct frame_greeting *g)
     node_introduce(n, g);
 }
 
+/* It would stop at the first entry that it cannot read: this tells it, and `holdfast status`, why. */
+static bool is_too_old(const struct node *n, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
+{
+    if (node_level(n) == LEVEL_FIRST || g->version_max >= FRAME_VERSION_LEVELS)
+        return false;
+    snprintf(why, FRAME_GREETING_TEXT_MAX,
+             "the cluster is at feature level %u, and node %llu runs a version from before that: upgrade it",
+             node_level(n), (unsigned long long)g->from);
+    return true;
+}
+
 static unsigned judge(void *ctx, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
 {
     struct node *n = ctx;
-    unsigned code = replica_judge(n->cluster.replica, g, why);
+    unsigned code = is_too_old(n, g, why) ? FRAME_REFUSED_VERSION : replica_judge(n->cluster.replica, g, why);
     if (code != 0)
         refused_peers_note(&n->refused_peers, g->from, why, uv_now(n->loop));
     else
@@ -434,9 +445,10 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .replaces = n->joined ? n->join.replaces : 0,
         .value_bytes_max = n->config.max_value_bytes,
         .queue_bytes_max = n->config.max_queue_bytes,
+        .level_max = n->config.feature_level_max,
         .history_bytes = n->config.history_bytes,
         .dirty_bytes_max = NODE_DIRTY_CACHES * n->config.cache_bytes,
-        .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot, node_members_are_new},
+        .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot},
     };
     memcpy(o.replica.cluster_id, n->cluster_id, sizeof o.replica.cluster_id);
     memcpy(o.replica.cluster_name, n->cluster_name, sizeof o.replica.cluster_name);
@@ -528,6 +540,7 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     n->woke_ms = uv_now(n->loop);
     history_load(&n->cluster.listeners.history, n->config.data_dir, store_hash(n->cluster.store));
     n->serves = true;
+    n->began_ms = uv_now(n->loop);
     start_handles(n);
     *ret = n;
     return 0;

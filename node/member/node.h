@@ -103,9 +103,12 @@ struct node_status {
     struct node_member members[NODE_MEMBERS_MAX];
 };
 void node_status(const struct node *n, struct node_status *ret);
-/* A member that runs an earlier version, or did when it was last linked, and would stop at a command about another
- * database than 0. 0: there is none, or they are in use already. */
-uint64_t node_without_databases(const struct node *n);
+/* The feature level (store/language/level.h), as far as this node has applied the log. */
+unsigned node_level(const struct node *n);
+/* A member that keeps it from rising. 0: it is the newest, is about to rise, or this node cannot tell yet. */
+uint64_t node_level_holder(const struct node *n);
+/* The setting feature_level_max has changed. */
+void node_limit_level(struct node *n, unsigned most);
 /* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the
  * disk. */
 bool node_lost_state_file(const struct node *n);

@@ -37,7 +37,8 @@ struct node {
     uv_async_t store_ready;
     unsigned open_handles; /* Of the six above. */
     struct facade_watch watch;
-    bool serves; /* It has begun to. */
+    bool serves;       /* It has begun to, */
+    uint64_t began_ms; /* then. */
     bool closing, links_closed;
 
     struct diskwatch *diskwatch; /* NULL: none was asked for. */
@@ -82,6 +83,3 @@ void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BY
 int node_make_snapshot(void *ctx);
 /* The same for one that has arrived. It waits for one that is being made. */
 int node_check_snapshot(void *ctx);
-
-/* status.c: has each member spoken with this process in this version? */
-bool node_members_are_new(void *ctx);

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define NODE_YOUNG_MS 3000 /* Until then others may not have had their say. */
+
 uv_loop_t *node_loop(const struct node *n)
 {
     return n->loop;
@@ -176,30 +178,22 @@ struct log_place node_log_end(const struct node *n)
     return (struct log_place){s.last, s.last_term};
 }
 
-#define WIRE_WITH_NEW_COMMANDS 2 /* Other databases than 0, and OP_ONCE_LEAVE: the released version speaks 1. */
-
-/* The first that spoke an earlier version, or that has not spoken yet, if that counts. 0: there is none. */
-static uint64_t older_member(const struct node *n, bool unknown_counts)
+unsigned node_level(const struct node *n)
 {
-    struct replica_status s;
-    replica_status(n->cluster.replica, &s);
-    for (size_t i = 0; i < s.n_members; i++) {
-        uint64_t id = s.members[i].member.id;
-        unsigned version = id == s.id ? WIRE_WITH_NEW_COMMANDS : links_version(n->links, id);
-        if (version < WIRE_WITH_NEW_COMMANDS && (version != 0 || unknown_counts))
-            return id;
-    }
-    return 0;
+    return store_level(n->cluster.store);
 }
 
-uint64_t node_without_databases(const struct node *n)
+uint64_t node_level_holder(const struct node *n)
 {
-    return store_has_databases(n->cluster.store) ? 0 : older_member(n, false);
+    uint64_t holder = 0;
+    if (n->caught_up && node_level(n) < LEVEL_NEWEST)
+        levels_agreed(&n->cluster.levels, node_now_ms(n), &holder);
+    return holder == n->config.node_id || node_now_ms(n) >= n->began_ms + NODE_YOUNG_MS ? holder : 0;
 }
 
-bool node_members_are_new(void *ctx)
+void node_limit_level(struct node *n, unsigned most)
 {
-    return older_member(ctx, true) == 0;
+    levels_limit(&n->cluster.levels, most);
 }
 
 bool node_lost_state_file(const struct node *n)

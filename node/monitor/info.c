@@ -374,6 +374,9 @@ static void put_holdfast(struct facts *f)
     if (!f->has_server)
         say(f, "holdfast_version:" HOLDFAST_VERSION);
     say(f, "cluster_id:%s", n->cluster_id);
+    say(f, "feature_level:%u", node_level(server_node(f->server)));
+    say(f, "feature_level_known:%d", LEVEL_NEWEST);
+    say(f, "feature_level_held_by:%" PRIu64, node_level_holder(server_node(f->server)));
     say(f, "node_id:%" PRIu64, n->id);
     say(f, "start:%" PRIu64, n->start);
     say(f, "node_role:%s", n->role);

@@ -220,6 +220,7 @@ void metrics_write(struct server *s, struct resp_buf *text)
            status.leaderless_ms / 1000);
     sample(text, "holdfast_disk_reserve", "gauge", "0: short of disk space.", status.has_disk_reserve);
     sample(text, "holdfast_clients", "gauge", "Connected clients.", server_n_clients(s));
+    sample(text, "holdfast_feature_level", "gauge", "Of the cluster, as applied here.", node_level(server_node(s)));
     sample(text, "holdfast_healing", "gauge", "1: without a state, or about to be.",
            status.awaits_state || status.damaged);
     sample(text, "holdfast_states_split", "gauge", "1: nodes have different states, and no majority agrees.",

@@ -78,6 +78,9 @@ static const struct config_setting settings[] = {
      "When joining: stay a learner, which follows the log and has no vote."},
     {"replace", SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
      "When joining: take the place of this node, which is removed. 0: of nobody."},
+    {"feature_level_max", SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",
+     "The cluster's feature level does not rise past this, so that an upgrade can be taken back; 0: it rises when all "
+     "members can."},
     {"election_timeout_ms", SETTING_MS, false, FIELD(election_timeout_ms), 50, 60000, "600",
      "A leader unheard of for so long is replaced."},
     {"heartbeat_ms", SETTING_MS, false, FIELD(heartbeat_ms), 5, 10000, "60",

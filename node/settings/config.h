@@ -32,9 +32,10 @@ struct config {
     size_t n_members;
     /* join = host:port,...: client addresses of a running cluster; on an empty directory, be taken in */
     char join[1024];
-    char join_token[128]; /* sent when joining; and what others may send to this node, besides tokens it made */
-    bool learner;         /* joining: stay without a vote */
-    uint64_t replace;     /* joining: the node whose place it takes; 0: nobody's */
+    char join_token[128];       /* sent when joining; and what others may send to this node, besides tokens it made */
+    bool learner;               /* joining: stay without a vote */
+    uint64_t replace;           /* joining: the node whose place it takes; 0: nobody's */
+    unsigned feature_level_max; /* 0: none */
     unsigned election_timeout_ms, heartbeat_ms; /* 600, 60 */
     unsigned request_timeout_ms;                /* 1500: a request's deadline */
     size_t max_key_bytes, max_value_bytes, max_request_bytes, max_args, max_inline_bytes; /* 64K 8M 16M 65536 64K */

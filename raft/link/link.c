@@ -342,12 +342,6 @@ void links_close(struct links *l, void (*on_closed)(void *ctx), void *ctx)
 
 /* ---- Looking ---- */
 
-unsigned links_version(const struct links *l, uint64_t peer)
-{
-    const struct link_peer *p = link_peer_find(l, peer);
-    return p != NULL ? p->version : 0;
-}
-
 bool links_linked(const struct links *l, uint64_t peer)
 {
     const struct link_peer *p = link_peer_find(l, peer);

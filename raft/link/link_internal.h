@@ -30,7 +30,6 @@ struct link_conn {
     struct link_peer *peer; /* NULL: a stranger, or CLOSING. */
     uint64_t id;            /* Of the peer, once known. */
     uint64_t start;         /* Start number of the peer's process, once UP. */
-    uint16_t version;       /* Dialled, once UP: what both speak. */
     enum link_state state;
     bool dialled;
     bool was_up;                    /* on_up was called, on_down not yet. */
@@ -56,7 +55,6 @@ struct link_peer {
     uint64_t id;
     bool wanted; /* links_peer() gave an address. */
     char address[LINKS_ADDRESS_MAX];
-    unsigned version;             /* Of the last link that was up. */
     char told[LINKS_ADDRESS_MAX]; /* Where it says that it is; "": it has not said. */
     unsigned place;               /* Which of peer.c's places was dialled last. */
     struct link_conn *dialled, *accepted;

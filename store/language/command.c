@@ -134,6 +134,12 @@ void batch_set_count(uint8_t *batch, uint32_t n)
     little_put_u32(batch + BATCH_AT_N, n);
 }
 
+void batch_set_level(uint8_t *batch, unsigned level)
+{
+    batch[0] = BATCH_VERSION_LEVEL;
+    batch[1] = (uint8_t)level;
+}
+
 void batch_set_seq(uint8_t *batch, uint64_t seq)
 {
     little_put_u64(batch + BATCH_AT_SEQ, seq);
@@ -153,17 +159,19 @@ int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *r
 {
     if (len < BATCH_HEADER_BYTES)
         return COMMAND_EMALFORMED;
-    if (batch[0] != BATCH_VERSION)
+    bool raises = batch[0] == BATCH_VERSION_LEVEL && batch[1] > LEVEL_FIRST && batch[1] <= LEVEL_NEWEST;
+    if (batch[0] != BATCH_VERSION && !raises)
         return COMMAND_EVERSION;
     /* Kept zero by version 1: anything else is damage, since a newer format has a newer version. */
-    if (batch[1] != 0 || batch[2] != 0 || batch[3] != 0)
+    if ((batch[1] != 0 && !raises) || batch[2] != 0 || batch[3] != 0)
         return COMMAND_EMALFORMED;
     *ret = (struct batch_header){.node = little_u64(batch + BATCH_AT_NODE),
                                  .start = little_u64(batch + BATCH_AT_START),
                                  .seq = little_u64(batch + BATCH_AT_SEQ),
                                  .clock_ms = little_u64(batch + BATCH_AT_CLOCK),
                                  .value_bytes_max = little_u64(batch + BATCH_AT_VALUE_MAX),
-                                 .n = little_u32(batch + BATCH_AT_N)};
+                                 .n = little_u32(batch + BATCH_AT_N),
+                                 .level = batch[1]};
     return 0;
 }
 

@@ -2,7 +2,9 @@
  * A log entry of type command holds one batch:
  *
  *     batch header, 48 bytes:
- *       u8  version (1)   u8[3] zero     u32 n commands
+ *       u8  version       1; 2 in a batch that raises the feature level, so that older programs stop at it
+ *       u8  level         version 2: the feature level from this batch on; else 0
+ *       u8[2] zero        u32 n commands
  *       u64 node          the origin: id of the node that gathered the batch
  *       u64 start         the origin's start number, which grows with each start of that node
  *       u64 seq           1 for the origin's first batch, then one more for each
@@ -18,6 +20,7 @@
  * limit; decoded by every node, which checks bounds again: the bytes come from disks and peers. */
 #pragma once
 #include "store/bytes/bytes.h"
+#include "store/language/level.h"
 #include <stddef.h>
 #include <stdint.h>
 
@@ -224,10 +227,12 @@ int value_type_from_name(const void *name, size_t len);
 #define DATABASES 16 /* Each has keys of its own; all else there is once. Four bits: for ever. */
 #define BATCH_HEADER_BYTES 48
 #define BATCH_VERSION 1
+#define BATCH_VERSION_LEVEL 2
 
 struct batch_header {
     uint64_t node, start, seq, clock_ms, value_bytes_max;
     uint32_t n;
+    uint8_t level; /* 0: it stays. */
 };
 
 /* A command as read back. `args` is the decoder's scratch array, valid until the next decode. */
@@ -255,6 +260,7 @@ void command_buf_release(struct command_buf *b);
 /* Append a batch header (n is patched by batch_set_count). */
 void batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq);
 void batch_set_count(uint8_t *batch, uint32_t n);
+void batch_set_level(uint8_t *batch, unsigned level);
 void batch_set_seq(uint8_t *batch, uint64_t seq);
 void batch_set_value_max(uint8_t *batch, uint64_t bytes);
 #define BATCH_VALUE_BYTES_MAX (8u << 20) /* The default. */

@@ -36,6 +36,7 @@ struct family {
     unsigned database;   /* Whose keys the command is about: */
     enum space keys;     /* they are here; see family_enter(). */
     uint64_t *databases; /* space_of_database() */
+    unsigned level;      /* enum feature_level */
     struct due *due;
     uint64_t *revision; /* ++ for each change of a row; the new number is the row's version */
     uint64_t clock_ms;  /* the replicated clock; for reads, the last stamp applied */

@@ -22,6 +22,7 @@
 
 #define RUN_MAGIC 0x3130306e75724648u           /* "HFrun001" */
 #define RUN_MAGIC_DATABASES 0x3230306e75724648u /* "HFrun002": with several databases */
+#define RUN_MAGIC_LEVEL 0x3330306e75724648u     /* "HFrun003": with them, and a feature level */
 #define RUN_HEADER_BYTES 32
 #define RUN_ROW_BYTES 50 /* Of a row's numbers. */
 #define RUN_BUFFER_BYTES ((size_t)256 << 10)
@@ -195,13 +196,21 @@ static void put_rows(struct writer *w, const struct changes *rows, struct run *r
     free(places);
 }
 
-/* The numbers of the index, which run_read() takes in again in the same order. Of these, those about more databases are
- * left out where only 0 is in use. */
-#define RUN_NUMBERS (12 + 6 * SPACE_N + 1)
+/* The numbers of the index, which run_read() takes in again in the same order. Earlier formats lack the last ones. */
+#define RUN_NUMBERS (12 + 6 * SPACE_N + 2)
 
-static size_t n_numbers(bool databases)
+/* The oldest format that holds it. */
+static uint64_t magic_of(const struct meta *m)
 {
-    return databases ? RUN_NUMBERS : 12 + 6 * SPACE_MORE_KEYS;
+    return m->level != 0 ? RUN_MAGIC_LEVEL : m->databases != 0 ? RUN_MAGIC_DATABASES : RUN_MAGIC;
+}
+
+/* 0: there is no such format. */
+static size_t n_numbers(uint64_t magic)
+{
+    if (magic == RUN_MAGIC)
+        return 12 + 6 * SPACE_MORE_KEYS;
+    return magic == RUN_MAGIC_DATABASES ? RUN_NUMBERS - 1 : magic == RUN_MAGIC_LEVEL ? RUN_NUMBERS : 0;
 }
 
 static void numbers_of(const struct run *r, uint64_t n[RUN_NUMBERS])
@@ -216,14 +225,15 @@ static void numbers_of(const struct run *r, uint64_t n[RUN_NUMBERS])
                                    r->parts[i].at,     r->parts[i].n,         r->parts[i].wipe};
         memcpy(n + 12 + 6 * i, space, sizeof space);
     }
-    n[RUN_NUMBERS - 1] = m->databases;
+    n[RUN_NUMBERS - 2] = m->databases;
+    n[RUN_NUMBERS - 1] = m->level;
 }
 
 static void put_index(struct writer *w, const struct run *r)
 {
     uint64_t n[RUN_NUMBERS];
     numbers_of(r, n);
-    for (size_t i = 0; i < n_numbers(r->meta.databases != 0); i++)
+    for (size_t i = 0; i < n_numbers(magic_of(&r->meta)); i++)
         put_number(w, n[i]);
     put_number(w, (uint64_t)r->due_from);
     put_number(w, (uint64_t)r->due_to);
@@ -278,7 +288,7 @@ static void write_run(struct writer *w, const struct generation *rows, struct ru
         put_rows(w, &rows->spaces[i], r, &r->parts[i]);
     uint64_t index_at = w->at;
     put_index(w, r);
-    finish(w, r->meta.databases != 0 ? RUN_MAGIC_DATABASES : RUN_MAGIC, index_at);
+    finish(w, magic_of(&r->meta), index_at);
     r->bytes = w->at;
 }
 
@@ -390,7 +400,8 @@ static void take_numbers(const uint8_t *at, size_t count, struct run *r)
     r->base = (struct run_base){n[0], n[1], n[2], n[3]};
     r->meta = (struct meta){
         .applied = n[4], .applied_term = n[5], .clock_ms = n[6], .revision = n[7], .hash = n[8], .conf_index = n[9]};
-    r->meta.databases = n[RUN_NUMBERS - 1];
+    r->meta.databases = n[RUN_NUMBERS - 2];
+    r->meta.level = n[RUN_NUMBERS - 1];
     r->n_origins = n[10];
     r->rows = n[11];
     for (size_t i = 0; i < SPACE_N; i++) {
@@ -403,9 +414,9 @@ static void take_numbers(const uint8_t *at, size_t count, struct run *r)
 }
 
 /* The digest was right, so the index is as it was written. But lengths are believed only within it. */
-static int take_index(const uint8_t *at, size_t len, bool databases, struct run *r)
+static int take_index(const uint8_t *at, size_t len, size_t numbers, struct run *r)
 {
-    const size_t numbers = n_numbers(databases), head = 8 * (numbers + 2);
+    const size_t head = 8 * (numbers + 2);
     if (len < head + 16)
         return STORE_ECORRUPT;
     take_numbers(at, numbers, r);
@@ -432,7 +443,7 @@ static int take_index(const uint8_t *at, size_t len, bool databases, struct run 
     return 0;
 }
 
-static int read_index(int fd, uint64_t bytes, uint64_t len, bool databases, struct run *r)
+static int read_index(int fd, uint64_t bytes, uint64_t len, size_t numbers, struct run *r)
 {
     size_t got = 0;
     if (len > bytes)
@@ -442,7 +453,7 @@ static int read_index(int fd, uint64_t bytes, uint64_t len, bool databases, stru
         return STORE_ENOMEM;
     int rc = read_all(fd, index, len, RUN_HEADER_BYTES + bytes - len, &got);
     if (rc == 0)
-        rc = got == len ? take_index(index, len, databases, r) : STORE_ECORRUPT;
+        rc = got == len ? take_index(index, len, numbers, r) : STORE_ECORRUPT;
     free(index);
     r->bytes = RUN_HEADER_BYTES + bytes;
     return rc;
@@ -456,16 +467,16 @@ int run_read(const char *dir, uint64_t index, struct run *ret)
     int fd = -1, rc = run_open(dir, index, O_RDONLY, &fd);
     if (rc == 0)
         rc = read_all(fd, header, sizeof header, 0, &len);
-    bool databases = len == sizeof header && little_u64(header) == RUN_MAGIC_DATABASES;
-    if (rc == 0 && (len != sizeof header || (little_u64(header) != RUN_MAGIC && !databases)))
+    size_t numbers = len == sizeof header ? n_numbers(little_u64(header)) : 0;
+    if (rc == 0 && numbers == 0)
         rc = STORE_ECORRUPT;
     if (rc == 0)
         rc = check_digest(fd, little_u64(header + 16), little_u64(header + 8));
     if (rc == 0)
-        rc = read_index(fd, little_u64(header + 16), little_u64(header + 24), databases, &r);
+        rc = read_index(fd, little_u64(header + 16), little_u64(header + 24), numbers, &r);
     if (fd != -1)
         close(fd);
-    if (rc == 0 && r.base.applied != index)
+    if (rc == 0 && (r.base.applied != index || r.meta.level > LEVEL_NEWEST))
         rc = STORE_ECORRUPT;
     if (rc != 0) {
         run_release(&r);

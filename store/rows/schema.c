@@ -30,6 +30,7 @@
 #define SCHEMA_APPLICATION_ID 0x48466473 /* "HFds" */
 #define SCHEMA_VERSION 3                 /* Of a new file. */
 #define SCHEMA_VERSION_DATABASES 4       /* With several databases. */
+#define SCHEMA_VERSION_LEVEL 5           /* With them, and a feature level. */
 #define SCHEMA_VERSION_OLDEST 1          /* That can still be read. */
 #define SCHEMA_VERSION_PLAUSIBLE 1000
 #define SCHEMA_PATH_MAX 4096
@@ -297,13 +298,13 @@ static int judge(sqlite3 *db, char error[SCHEMA_ERROR_BYTES], enum file_kind *re
                  version);
         return STORE_ECORRUPT;
     }
-    if (version < SCHEMA_VERSION_OLDEST || version > SCHEMA_VERSION_DATABASES) {
+    if (version < SCHEMA_VERSION_OLDEST || version > SCHEMA_VERSION_LEVEL) {
         snprintf(
             error, SCHEMA_ERROR_BYTES,
             "the state file has format version %" PRId64
             ", this program reads versions %d to %d. If no newer one ran here, the file is damaged: move it away, and "
             "the node gets its state from the others",
-            version, SCHEMA_VERSION_OLDEST, SCHEMA_VERSION_DATABASES);
+            version, SCHEMA_VERSION_OLDEST, SCHEMA_VERSION_LEVEL);
         return STORE_EVERSION;
     }
     *ret = version >= SCHEMA_VERSION ? FILE_OURS : FILE_EARLIER;
@@ -611,7 +612,8 @@ static const struct meta_number {
     {"waits_hash", offsetof(struct meta, totals[SPACE_WAITS].hash)},
 };
 #define META_NUMBERS (sizeof meta_numbers / sizeof meta_numbers[0])
-static const size_t meta_numbers_by_version[SCHEMA_VERSION_DATABASES + 1] = {0, 7, 15, META_NUMBERS, META_NUMBERS};
+static const size_t meta_numbers_by_version[SCHEMA_VERSION_LEVEL + 1] = {0,           7, 15, META_NUMBERS, META_NUMBERS,
+                                                                         META_NUMBERS};
 
 /* With several databases: where they are, and of each space of them its total. In the file it is one value. */
 #define META_DATABASES (1 + 3 * (DATABASES - 1))
@@ -647,7 +649,7 @@ static uint64_t *meta_number_at(struct meta *m, size_t i)
 /* Over all numbers and the state hash: a damaged `applied` would replay entries or skip them. */
 static uint64_t meta_digest(struct meta *m, size_t n)
 {
-    uint64_t parts[META_NUMBERS + 1 + META_DATABASES];
+    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 1];
     for (size_t i = 0; i < n; i++)
         parts[i] = htole64(*meta_number_at(m, i));
     parts[n++] = htole64(m->hash);
@@ -655,6 +657,8 @@ static uint64_t meta_digest(struct meta *m, size_t n)
         databases_of(m, parts + n);
         n += META_DATABASES;
     }
+    if (m->level != 0)
+        parts[n++] = htole64(m->level);
     return XXH3_64bits(parts, n * sizeof parts[0]);
 }
 
@@ -691,6 +695,8 @@ static int load_name(sqlite3_stmt *stmt, struct meta *ret, uint64_t *digest, siz
         const void *bytes = column_bytes(stmt, 1, &len);
         *found += load_databases(bytes, len, ret);
     }
+    if (strcmp(name, "feature_level") == 0)
+        ret->level = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "state_hash") == 0)
         *found += load_hex(stmt, &ret->hash);
     if (strcmp(name, "meta_digest") == 0)
@@ -720,8 +726,8 @@ int schema_meta_load(sqlite3 *db, struct meta *ret)
     if (rc == 0 && step != SQLITE_DONE)
         rc = schema_err(step);
     sqlite3_finalize(stmt);
-    bool databases = version == SCHEMA_VERSION_DATABASES;
-    n = meta_numbers_by_version[version >= 0 && version <= SCHEMA_VERSION_DATABASES ? version : 0];
+    bool databases = version >= SCHEMA_VERSION_DATABASES;
+    n = meta_numbers_by_version[version >= 0 && version <= SCHEMA_VERSION_LEVEL ? version : 0];
     if (rc == 0 &&
         (n == 0 || found != n + 2 + databases || databases != (m.databases != 0) || digest != meta_digest(&m, n)))
         rc = STORE_ECORRUPT;
@@ -772,6 +778,17 @@ static int save_databases(sqlite3_stmt *stmt, const struct meta *m)
     return rc != 0 ? rc : schema_run_prepared(stmt);
 }
 
+/* An older program is to refuse the file from then on. */
+static int save_level(struct schema_saver *s, const struct meta *m)
+{
+    _Static_assert(LEVEL_NEWEST == LEVEL_DATABASES, "each level gets a format version of its own");
+    if (m->level == 0 || (s->known && s->saved.level == m->level))
+        return 0;
+    int rc = save_number(s->meta, "feature_level", m->level);
+    return rc != 0 ? rc
+                   : schema_run(sqlite3_db_handle(s->meta), "PRAGMA user_version = " TEXT_OF(SCHEMA_VERSION_LEVEL));
+}
+
 static int save_numbers(struct schema_saver *s, struct meta *m)
 {
     int rc = 0;
@@ -791,6 +808,8 @@ int schema_meta_save(struct schema_saver *s, const struct meta *m)
         rc = save_hex(s->meta, "meta_digest", meta_digest(&copy, META_NUMBERS));
     if (rc == 0 && m->databases != 0)
         rc = save_databases(s->meta, m);
+    if (rc == 0)
+        rc = save_level(s, m);
     if (rc == 0 && m->conf != NULL)
         rc = save_conf(s->meta, m);
     s->known = rc == 0;

@@ -166,8 +166,8 @@ static void push_time(lua_State *L)
 /* For the rest of the script. */
 static bool select_database(lua_State *L, struct bytes arg)
 {
-    int64_t database;
-    if (!number_read_int(arg.base, arg.len, &database) || database < 0 || database >= DATABASES)
+    int64_t database, databases = script_of(L)->level < LEVEL_DATABASES ? 1 : DATABASES;
+    if (!number_read_int(arg.base, arg.len, &database) || database < 0 || database >= databases)
         return false;
     family_enter(script_of(L)->f, (unsigned)database);
     push_status(L, "OK", 2);
@@ -233,6 +233,7 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
     struct script_request r = {.args = args,
                                .n = n,
                                .database = run->f->database,
+                               .level = run->level,
                                .value_bytes_max = run->f->value_bytes_max,
                                .wall_ms = run->wall_ms,
                                .chance = script_chance(run)};

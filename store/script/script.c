@@ -344,6 +344,8 @@ static bool run_open(struct script_run *run, struct family *f, const struct comm
     *run = (struct script_run){.f = f, .resp = 2, .wall_ms = c->n_nums > 0 ? c->nums[0] : 0};
     run->chance = seed ^ *f->revision ^ f->clock_ms << 20;
     run->collects = (c->flags & CMD_NX) != 0;
+    /* Logs from before there were levels tell by that flag alone. */
+    run->level = run->collects && f->level < LEVEL_DATABASES ? LEVEL_DATABASES : f->level;
     run->L = lua_newstate(allocate, run);
     if (run->L == NULL)
         return false;

@@ -29,6 +29,7 @@ struct script_run {
     double exponent;     /* Of the "^" whose base comes next. */
     size_t bytes;
     bool collects;   /* Garbage is to be collected before memory counts as short. */
+    unsigned level;  /* enum feature_level */
     size_t short_of; /* What was asked for last, when there was no room; Lua collects then, and asks again. */
     enum script_stop stop;
     struct undo undo;

@@ -87,25 +87,3 @@ def test_transactions_and_events():
             other.call("SET", "seen", 2)
             got = wire.pipeline([("MULTI",), ("SET", "k", 3), ("EXEC",)])
             expect(got[-1] is None, "a watched key of another database had changed: %s", got)
-
-
-def test_not_before_all_nodes_have_them():
-    """HOLDFAST_RELEASED is a build of the released version."""
-    build = os.environ.get("HOLDFAST_RELEASED")
-    if not build:
-        raise Unavailable("HOLDFAST_RELEASED names no build")
-    c = Cluster(3)
-    for node in c.nodes[1:]:
-        node.prefix = ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(build, "holdfastd")]
-    with c:
-        for words in [("SELECT", 1), ("MOVE", "k", 1), ("SWAPDB", 0, 1), ("COPY", "k", "l", "DB", 2)]:
-            expect("until node" in (refusal(c.nodes[0], *words) or ""), "%s beside older nodes", words)
-        for node in c.nodes[1:]:
-            node.kill(signal.SIGTERM)
-            node.prefix = []
-            node.start()
-            c.wait_ready()
-        wait_for(lambda: refusal(c.nodes[0], "SELECT", 1) is None, 10, "databases, as all nodes have them")
-        with chosen(c.nodes[1], 1) as wire:
-            expect(wire.call("SET", "k", 1) == "OK", "a write there")
-        c.wait_same_state()

@@ -3,7 +3,7 @@ import os
 import signal
 import tarfile
 
-from cluster import Cluster, Unavailable, expect, free_ports, wait_for
+from cluster import expect, free_ports
 from released import HERE, WORDS, alone, check_rows, words_of, write_rows
 
 
@@ -48,38 +48,3 @@ def test_words():
         write_rows(c.nodes[0])
         gone = sorted(then - words_of(c.nodes[0], port))
     expect(len(then) > 500 and not gone, "not known any more: %s", gone)
-
-
-def lead(c, node):
-    def led():
-        leader = c.leader()
-        if leader not in (None, node):
-            leader.call("MEMBER", "TRANSFER", node.id)
-        return c.leader() is node
-
-    wait_for(led, 15, "%s leads" % node)
-
-
-def test_nodes_are_upgraded_one_by_one():
-    """HOLDFAST_RELEASED is a build of the released version."""
-    build = os.environ.get("HOLDFAST_RELEASED")
-    if not build:
-        raise Unavailable("HOLDFAST_RELEASED names no build")
-    c = Cluster(3)
-    for node in c.nodes:
-        node.prefix = ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(build, "holdfastd")]
-    with c:
-        write_rows(c.nodes[0])
-        count = 0
-        for node in c.nodes:
-            node.kill(signal.SIGTERM)
-            node.prefix = []
-            node.start()
-            c.wait_ready()
-            for leader in c.nodes:
-                lead(c, leader)
-                for other in c.nodes:
-                    count += 1
-                    expect(other.call("INCR", "upgraded") == count, "a write through %s under %s", other, leader)
-            c.wait_same_state()
-        check_rows(c.nodes[0])

@@ -63,7 +63,7 @@ static void read_now(struct store *s, const struct encoding *e)
 
 static void request(struct store *s, const struct resp_parser *p)
 {
-    static struct encoding e;
+    static struct encoding e = {.level = LEVEL_NEWEST};
     const struct command_row *row = NULL;
     e.who = "somebody";
     switch (commands_prepare(&config, p->args, p->n_args, &e, &row)) {

@@ -296,8 +296,36 @@ static void check_step(int i, uint64_t before_ms, uint64_t clock_ms)
              (unsigned long long)(clock_ms - before_ms), (double)(world.now_us - then_us) / 1e3);
 }
 
+/* A member that this leader has met, and that does not allow the level; 0: there is none. */
+static int left_behind_by(int i, unsigned level)
+{
+    struct replica_status s;
+    replica_status(replica_at(i), &s);
+    for (size_t m = 0; m < s.n_members; m++) {
+        int id = (int)s.members[m].member.id;
+        if (id <= profile.n_nodes && (s.members[m].was_met || id == i + 1) && nodes[id - 1].level_max < level)
+            return id;
+    }
+    return 0;
+}
+
+/* Of those who take themselves for leaders, any may be the one that proposes it. */
+static void check_level(const uint8_t *batch)
+{
+    struct batch_header h;
+    int left = 0;
+    if (batch_header_decode(batch, BATCH_HEADER_BYTES, &h) != 0 || h.level == 0)
+        return;
+    for (int i = 0; i < n_nodes; i++)
+        if (nodes[i].up && peek_leads(replica_at(i)) && (left = left_behind_by(i, h.level)) == 0)
+            return;
+    if (left != 0)
+        fail("the feature level is raised to %u, which n%d does not allow", h.level, left);
+}
+
 void __wrap_batch_stamp(uint8_t *batch, uint64_t clock_ms)
 {
+    check_level(batch);
     for (int i = 0; i < n_nodes; i++)
         if (node_counts(&nodes[i]) && peek_leads(replica_at(i)) && cluster_clock_ms(&nodes[i].cluster) == clock_ms)
             check_step(i, store_clock_ms(nodes[i].cluster.store), clock_ms);

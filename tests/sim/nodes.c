@@ -345,7 +345,7 @@ static int owner_check(void *ctx)
 static void note_expiry(int i)
 {
     const struct cluster *c = &nodes[i].cluster;
-    if (c->expiry_index > store_applied(c->store))
+    if (c->own_index > store_applied(c->store))
         faults_at_expiry(i);
 }
 
@@ -397,10 +397,18 @@ static void fill_members(struct replica_member members[NODES_MAX])
     }
 }
 
+/* Of three clusters one is new, one is upgraded as its nodes start again, and one never is. */
+static unsigned level_max_of(const struct sim_node *n)
+{
+    bool is_old = world.seed % 3 == 2 || (world.seed % 3 == 1 && n->level_max == 0 && n->join == NULL);
+    return is_old ? LEVEL_FIRST : LEVEL_NEWEST;
+}
+
 static int open_cluster(struct sim_node *n, char error[256])
 {
     static struct replica_member members[NODES_MAX];
     fill_members(members);
+    n->level_max = level_max_of(n);
     struct cluster_options o = {
         .io = fakedisk_io(n->disk),
         .store = {.dir = n->dir,
@@ -428,6 +436,7 @@ static int open_cluster(struct sim_node *n, char error[256])
         .queue_bytes_max = 1 << 20,
         .dirty_bytes_max = 1 << 24,
         .history_bytes = workload_runs(&work_watch) || workload_runs(&work_any) ? HISTORY_BYTES : 0,
+        .level_max = n->level_max,
         .conns = &clients_conns,
         .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check},
     };

@@ -24,6 +24,7 @@ struct sim_node {
     unsigned lot_of; /* The life that has drawn its lot, */
     uint64_t lot;    /* and which it was. */
     int index;
+    unsigned level_max; /* The feature level that it allows; 0: it has never started. */
     struct cluster cluster;
     char dir[24]; /* disks.h */
     struct fakedisk *disk;

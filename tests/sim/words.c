@@ -30,7 +30,7 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
         fail("a request of %zu words", n);
     for (size_t i = 0; i < n; i++)
         args[i] = bytes_of_text(words[i]);
-    *e = (struct encoding){.who = "sim", .database = profile.database};
+    *e = (struct encoding){.who = "sim", .level = LEVEL_NEWEST, .database = profile.database};
     if (commands_prepare_at(&limits, args, n, e, ret_row, (int64_t)(world.now_us / 1000), world.now_us) !=
         PREPARED_DATA)
         fail("a request is refused by its node: %s", e->error);

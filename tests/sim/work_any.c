@@ -342,16 +342,3 @@ time_t time(time_t *ret)
         *ret = now;
     return now;
 }
-
-ssize_t __real_getrandom(void *buf, size_t len, unsigned flags);
-ssize_t __wrap_getrandom(void *buf, size_t len, unsigned flags);
-
-/* What a script's chance begins with, when it is encoded. */
-ssize_t __wrap_getrandom(void *buf, size_t len, unsigned flags)
-{
-    uint64_t n = world.seed != 0 ? chance(CHANCE_ANY) : 0;
-    if (world.seed == 0 || len != sizeof n)
-        return __real_getrandom(buf, len, flags);
-    memcpy(buf, &n, sizeof n);
-    return (ssize_t)len;
-}

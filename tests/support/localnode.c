@@ -425,10 +425,22 @@ struct log_place node_log_end(const struct node *n)
     return (struct log_place){store_applied(n->store), store_applied_term(n->store)};
 }
 
-uint64_t node_without_databases(const struct node *n)
+unsigned node_level(const struct node *n)
+{
+    (void)n;
+    return LEVEL_NEWEST;
+}
+
+uint64_t node_level_holder(const struct node *n)
 {
     (void)n;
     return 0;
+}
+
+void node_limit_level(struct node *n, unsigned most)
+{
+    (void)n;
+    (void)most;
 }
 
 const struct config *node_config(const struct node *n)

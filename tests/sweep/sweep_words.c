@@ -101,7 +101,7 @@ static void encode_command(struct command_buf *buf, const char *line)
     static char text[1024];
     struct bytes args[WORDS_MAX];
     const struct command_row *row;
-    struct encoding e = {.who = "sweep"};
+    struct encoding e = {.who = "sweep", .level = LEVEL_NEWEST};
     size_t n = 0;
     char *rest = text;
     snprintf(text, sizeof text, "%s", line);

@@ -57,7 +57,7 @@ static void any_arguments_are_prepared(void **state)
     uint64_t seed = 1;
     for (size_t i = 0; i < 200000; i++) {
         struct bytes args[8];
-        struct encoding e = {.who = ""};
+        struct encoding e = {.who = "", .level = LEVEL_NEWEST};
         const struct command_row *row = &rows[i % n_rows], *found;
         char *copies[8];
         size_t n = 1 + i / n_rows % 7;
@@ -117,7 +117,7 @@ static void read_only_rows_encode_no_writes(void **state)
             continue;
         for (int i = 0; i < TRIES; i++) {
             struct bytes args[2 + ARGS_MAX];
-            struct encoding e = {.who = ""};
+            struct encoding e = {.who = "", .level = LEVEL_NEWEST};
             size_t n = make_request(row, &seed, args);
             if (commands_prepare(&limits, args, n, &e, &found) != PREPARED_DATA)
                 continue;

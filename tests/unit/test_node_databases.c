@@ -31,7 +31,7 @@ static const char *say(struct coord *f, unsigned database, const char *format, .
 {
     static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};
     struct bytes words[WORDS_MAX];
-    struct encoding e = {.who = "test", .database = database};
+    struct encoding e = {.who = "test", .level = LEVEL_NEWEST, .database = database};
     const struct command_row *row;
     struct command_buf b = {0};
     char line[512], *rest = line;

@@ -26,21 +26,6 @@ static void one_entry_for_all(void **state)
     client_free(c);
 }
 
-/* What a script makes of an answer, and what a session remembers, would differ at a node that lacks the command. */
-static void new_commands_sway_no_state(void **state)
-{
-    struct client *c = harness_start_one(*state);
-    client_send_text(c, "MULTI\r\nSET a a\r\nGETBIT a 1\r\nEXEC\r\n");
-    client_expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n");
-    client_send_text(c, "EVAL \"return redis.pcall('GETBIT', 'a', 1)\" 0\r\n");
-    client_expect(c, "-ERR Unknown Redis command called from script\r\n");
-    client_send_text(c, "GUARD l 1 GETBIT a 1\r\n");
-    client_expect(c, "-STALETOKEN l 0\r\n");
-    client_send_text(c, "ONCE 1 1 GUARD l 1 GETBIT a 1\r\n");
-    client_expect(c, "-ERR unknown command 'GETBIT', with args beginning with: 'a' '1' \r\n");
-    client_free(c);
-}
-
 static void reads_are_one_read(void **state)
 {
     struct harness *h = *state;
@@ -326,12 +311,23 @@ static void scripts_know_one_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(one_entry_for_all),        TEST(new_commands_sway_no_state),       TEST(reads_are_one_read),
-        TEST(nothing_overtakes),        TEST(local_commands_stand_between),     TEST(protocol_changes_in_the_middle),
-        TEST(what_is_refused_aborts),   TEST(syntax_is_judged_at_exec),         TEST(watched_and_changed),
-        TEST(discard_and_reset_forget), TEST(failed_watch_spoils_what_follows), TEST(exec_without_an_outcome),
-        TEST(closing_drops_all),        TEST(readonly_reads_are_this_nodes),    TEST(transactions_are_bounded),
-        TEST(commands_are_counted),     TEST(paused_writes_hold_exec),          TEST(scripts_stand_in_transactions),
+        TEST(one_entry_for_all),
+        TEST(reads_are_one_read),
+        TEST(nothing_overtakes),
+        TEST(local_commands_stand_between),
+        TEST(protocol_changes_in_the_middle),
+        TEST(what_is_refused_aborts),
+        TEST(syntax_is_judged_at_exec),
+        TEST(watched_and_changed),
+        TEST(discard_and_reset_forget),
+        TEST(failed_watch_spoils_what_follows),
+        TEST(exec_without_an_outcome),
+        TEST(closing_drops_all),
+        TEST(readonly_reads_are_this_nodes),
+        TEST(transactions_are_bounded),
+        TEST(commands_are_counted),
+        TEST(paused_writes_hold_exec),
+        TEST(scripts_stand_in_transactions),
         TEST(scripts_know_one_time),
     };
     log_set_level(LOG_ERROR);

@@ -1,0 +1,10 @@
+/* level.h - feature levels: what may stand in the log. A cluster's level is part of its state, and only rises: by an
+ * entry that the leader appends when every member can follow (node/cluster/levels.h). Whatever an earlier program
+ * would apply in another way waits for its level. docs/UPGRADING.md has the policy. */
+#pragma once
+
+enum feature_level {
+    LEVEL_FIRST = 1,     /* Version 0.1. */
+    LEVEL_DATABASES = 2, /* Version 0.2: other databases than 0, ops 22 to 24, 35 and 145, CMD_NX of EVAL and VINCR. */
+    LEVEL_NEWEST = LEVEL_DATABASES,
+};

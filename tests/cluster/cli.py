@@ -1,0 +1,27 @@
+"""cli.py - the command line, as tests call it."""
+import json
+import os
+import subprocess
+
+from cluster import HOLDFAST, PATIENCE, expect
+
+WAIT_S = 180
+
+
+def begin(c, *words, **how):
+    """A process of `holdfast` that knows the nodes of c."""
+    how = dict(dict(stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace"), **how)
+    return subprocess.Popen([HOLDFAST, *map(str, words)], env=dict(os.environ, HOLDFAST_NODES=c.addresses()), cwd=c.dir, **how)
+
+
+def holdfast(c, *words, status=0, says="", **how):
+    """All that it said; it must end with that status (None: any), and say those words."""
+    process = begin(c, "--timeout", 30, *words, **how)
+    said = process.communicate(timeout=WAIT_S * PATIENCE)[0]
+    expect(status in (None, process.returncode) and says in said, "holdfast %s ended with %d: %s", words, process.returncode, said)
+    return said
+
+
+def answer(c, *words, status=0):
+    """What it says to programs."""
+    return json.loads(holdfast(c, "-o", "json", *words, status=status, stderr=subprocess.DEVNULL))

@@ -1,0 +1,179 @@
+"""Nodes of the released version beside today's, under load, and the feature level. HOLDFAST_RELEASED is a build of it."""
+import os
+import signal
+import sqlite3
+import time
+from contextlib import closing
+
+from cluster import Cluster, Unavailable, expect, wait_for
+from load import Load, counter
+from released import check_rows, write_rows
+from wire import ReplyError
+
+EXIT_DATA_DIR = 2
+NEW = [("SELECT", 1), ("MOVE", "k", 1), ("SWAPDB", 0, 1), ("COPY", "k", "l", "DB", 2), ("GETBIT", "k", 1),
+       ("GUARD", "l", 1, "GETBIT", "k", 1), ("GUARD", "l", 1, "MOVE", "k", 1)]
+NOTED = "return redis.call('RPUSH', 'answers', cjson.encode(redis.pcall(unpack(ARGV))))"
+
+
+def released():
+    """The prefix of a node that runs it."""
+    build = os.environ.get("HOLDFAST_RELEASED", "")
+    if not build or not os.path.exists(os.path.join(build, "holdfastd")):
+        raise Unavailable("HOLDFAST_RELEASED names no build")
+    return ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(build, "holdfastd")]
+
+
+def old_cluster():
+    prefix = released()
+    c = Cluster()
+    for node in c.nodes:
+        node.prefix = prefix
+    return c
+
+
+def lead(c, node):
+    def led():
+        leader = c.leader()
+        if leader not in (None, node):
+            leader.call("MEMBER", "TRANSFER", node.id)
+        return c.leader() is node
+
+    wait_for(led, 15, "%s leads" % node)
+
+
+def swap(c, load, node, prefix, how=signal.SIGTERM, **settings):
+    """Another program on the same directory; then work goes on under it, and under another node."""
+    node.kill(how)
+    node.prefix = prefix
+    node.start(**settings)
+    c.wait_ready()
+    for leader in (node, c.nodes[node.id % 3]):
+        lead(c, leader)
+        load.wait_going_on(c.nodes, time.monotonic())
+
+
+def refusal(node, *words):
+    try:
+        node.call(*words)
+    except ReplyError as e:
+        return str(e)
+    return ""
+
+
+def wait_level(c, level):
+    wait_for(lambda: all(n.info()["feature_level"] == str(level) for n in c.up()), 15, "feature level %d" % level)
+
+
+def wait_held(node, by):
+    wait_for(lambda: node.info()["feature_level_held_by"] in [str(n.id) for n in by], 15, "%s to know who holds the level" % node)
+    expect(node.info()["feature_level"] == "1", "it has risen")
+
+
+def upgrade(leader_first):
+    with old_cluster() as c:
+        write_rows(c.nodes[0])
+        with Load(c.nodes, readers=1) as load:
+            for node in c.nodes:
+                expect(c.nodes[0].info().get("feature_level", "1") == "1", "it has risen beside an old node")
+                lead(c, node if leader_first else c.nodes[-1])
+                swap(c, load, node, [])
+            wait_level(c, 2)
+        c.wait_same_state()
+        check_rows(c.nodes[0])
+        expect(c.nodes[1].call("MOVE", "text", 1) == 1, "what is new works")
+        expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
+        return "%d acknowledged, %d unknown" % load.check(counter(c))
+
+
+def test_followers_first():
+    return upgrade(False)
+
+
+def test_leader_first():
+    return upgrade(True)
+
+
+def test_and_back_while_the_level_is_held():
+    with old_cluster() as c:
+        write_rows(c.nodes[0])
+        with Load(c.nodes, readers=1) as load:
+            for node in c.nodes:
+                swap(c, load, node, [], feature_level_max=1 if node.id == 1 else None)
+            wait_held(c.nodes[2], c.nodes[:1])
+            for node, how in zip(c.nodes, (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM)):
+                swap(c, load, node, released(), how)
+        c.wait_same_state()
+        check_rows(c.nodes[0])
+        return "%d acknowledged, %d unknown" % load.check(counter(c))
+
+
+def test_nothing_new_beside_an_old_node():
+    """Clients are told why; scripts and sums come to the same on both versions."""
+    with old_cluster() as c:
+        new = c.nodes[0]
+        new.kill(signal.SIGTERM)
+        new.prefix = []
+        new.start()
+        c.wait_ready()
+        wait_held(new, c.nodes[1:])
+        new.call("MSET", "k", "v", "huge", "9" * 30)
+        for words in NEW:
+            expect("needs feature level 2" in refusal(new, *words), "%s: %s", words, refusal(new, *words))
+            new.call("EVAL", NOTED, 0, *words)
+        refusal(new, "VINCR", "huge", 1)
+        c.wait_same_state()
+        expect(new.info()["healings"] == "0", "its state has differed")
+
+
+def test_a_member_that_is_down_holds_the_level():
+    with Cluster(feature_level_max=1) as c:
+        away = c.nodes[2]
+        away.kill()
+        for n in c.up():
+            n.call("CONFIG", "SET", "feature_level_max", 0)
+        wait_held(c.wait_ready(), [away])
+        away.start(feature_level_max=None)
+        wait_level(c, 2)
+        c.nodes[0].call("SET", "k", "a")
+        expect(c.nodes[1].call("EVAL", "return redis.call('GETBIT', 'k', 1)", 0) == 1, "a new command in a script")
+        for n in c.nodes:
+            n.kill()
+        c.start()  # Held back again, too late.
+        wait_level(c, 2)
+
+
+def test_the_first_client_of_a_new_cluster_gets_its_database():
+    c = Cluster(request_timeout_ms=60000)
+    try:
+        with wait_for(lambda n=c.nodes[0].start(): n.wire(60), 10, "the first node") as wire:
+            wire.send("SELECT", 1)
+            c.nodes[1].start()  # The third never comes.
+            expect(wire.reply() == "OK" and wire.call("SET", "k", 1) == "OK", "it was refused")
+    finally:
+        c.close()
+
+
+def contents(node):
+    names = [name for name in os.listdir(node.dir) if name in ("meta", "state.db") or name.startswith("log-")]
+    return {name: open(os.path.join(node.dir, name), "rb").read() for name in names}
+
+
+def test_no_way_back_once_it_has_risen():
+    prefix = released()
+    with Cluster(segment_bytes="1m") as c:
+        wait_level(c, 2)
+        node = c.nodes[0]
+        node.kill(signal.SIGTERM)
+        with closing(sqlite3.connect(os.path.join(node.dir, "state.db"))) as db:
+            expect(db.execute("PRAGMA user_version").fetchone() == (5,), "the format's number")
+        before = contents(node)
+        node.prefix = prefix
+        expect(node.start().wait_exit() == EXIT_DATA_DIR and "format version 5" in node.log_text(), "the old program started")
+        expect(contents(node) == before, "it has changed files")
+        node.prefix = []
+        node.start()
+        late = c.newcomer(4)
+        late.prefix = prefix
+        late.join(c.wait_ready())
+        wait_for(lambda: "runs a version from before that: upgrade it" in late.log_text(), 15, "an old node to be told")
