@@ -112,6 +112,11 @@ int client_open(const struct client_options *options, struct client **ret)
     return rc != 0 ? rc : set_database(c, options->database);
 }
 
+void client_set_name(struct client *c, const char *name)
+{
+    snprintf(c->leader_conn.name, sizeof c->leader_conn.name, "%s", name);
+}
+
 const char *client_message(const struct client *c)
 {
     return c->message;

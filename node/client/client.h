@@ -43,6 +43,8 @@ bool client_guesses_nodes(const char *given);
  * for client_message() and client_close(). */
 int client_open(const struct client_options *options, struct client **ret);
 void client_close(struct client *c); /* NULL is fine. */
+/* What its connections call themselves from now on. Copied. */
+void client_set_name(struct client *c, const char *name);
 /* What went wrong last, for people; "" when nothing. Lives until the next call. */
 const char *client_message(const struct client *c);
 /* host:port of the node the last answer came from; "" before the first. */

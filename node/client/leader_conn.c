@@ -101,6 +101,16 @@ static int choose_database(struct leader_conn *s, int node, struct channel *ch, 
     return rc;
 }
 
+/* A name that is refused is done without. */
+static int give_name(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)
+{
+    const char *const request[] = {"CLIENT", "SETNAME", s->name};
+    struct resp_value *reply = NULL;
+    int rc = s->name[0] == '\0' ? 0 : ask(s, node, ch, 3, request, deadline_ms, &reply);
+    resp_value_free(reply);
+    return rc;
+}
+
 int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
 {
     channel_init(ret);
@@ -108,6 +118,8 @@ int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struc
     rc = rc == 0 ? authenticate(s, node, ret, deadline_ms) : leader_conn_from_channel(s, node, ret, rc);
     if (rc == 0)
         rc = choose_database(s, node, ret, deadline_ms);
+    if (rc == 0)
+        rc = give_name(s, node, ret, deadline_ms);
     if (rc != 0)
         channel_close(ret);
     return rc;

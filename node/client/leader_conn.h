@@ -12,6 +12,7 @@ struct leader_conn {
     struct address nodes[CLIENT_NODES_MAX];
     int n_nodes;
     char *user, *password; /* Owned; NULL: none. */
+    char name[128];        /* For CLIENT SETNAME; "": none. */
     unsigned database;
     struct channel channel;                /* To nodes[at], authenticated whenever it is open. */
     int at;                                /* The node we are connected to, or shall try next. */

@@ -273,7 +273,6 @@ static void run_config_set(struct call *call)
         server_apply_limits(call->server);
         node_limit_level(call->node, changed->feature_level_max);
         log_set_level((enum log_level)log_level_from_name(changed->log_level));
-        log_info("settings changed by client %s", call->facts->address);
         resp_ok(call->out);
     }
     free(changed);
@@ -319,7 +318,7 @@ const struct command_row config_commands[] = {
      "Set the counters of INFO to zero"},
     {"config|rewrite", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_rewrite), "server", "2.8.0", "O(1)",
      "Not supported: the file is the operator's"},
-    {"config|set", -4, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_set), "server", "2.0.0", "O(N) in the settings given",
-     "Change settings while the node runs"},
+    {"config|set", -4, ADMIN | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_config_set), "server", "2.0.0",
+     "O(N) in the settings given", "Change settings while the node runs"},
     {NULL},
 };

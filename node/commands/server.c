@@ -1,7 +1,6 @@
 /* server.c - the process: SAVE and its kin, SHUTDOWN, DEBUG, LOLWUT. All are local. */
 #include "node/commands/commands_internal.h"
 #include "node/conn/conn.h"
-#include "node/logging/log.h"
 #include "node/member/node.h"
 #include "node/monitor/info.h"
 #include <fcntl.h>
@@ -45,10 +44,15 @@ static void run_shutdown(struct call *call)
         resp_error(call->out, call->n > 2 ? REPLY_SYNTAX : REPLY_SHUTDOWN_ABORT);
         return;
     }
-    log_info("client %s asks for the end (SHUTDOWN)", call->facts->address);
     if (held < 0)
         held = fcntl(conn_fd(call->conn), F_DUPFD_CLOEXEC, 0);
     server_request_shutdown(call->server);
+}
+
+/* All that it does is done by its flag. */
+static void run_audit(struct call *call)
+{
+    resp_ok(call->out);
 }
 
 static void run_debug(struct call *call)
@@ -74,8 +78,10 @@ const struct command_row server_commands[] = {
     {"save", 1, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_save), "server", "1.0.0", "O(1)",
      "Nothing to do: every write is durable"},
     {"bgsave", -1, ADMIN, NO_KEYS, LOCAL(run_save), "server", "1.0.0", "O(1)", "Nothing to do: every write is durable"},
-    {"shutdown", -1, ADMIN | ROW_NO_MULTI | ANYTIME, NO_KEYS, LOCAL(run_shutdown), "server", "1.0.0", "O(1)",
-     "Hand leadership over, finish what is under way, and end this node"},
+    {"shutdown", -1, ADMIN | ROW_NO_MULTI | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_shutdown), "server", "1.0.0",
+     "O(1)", "Hand leadership over, finish what is under way, and end this node"},
+    {"audit", -2, ADMIN | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_audit), "server", "7.2.0", "O(1)",
+     "Note words in this node's log, with who said them"},
     {"debug", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_debug), "server", "1.0.0", "O(1)", "Not allowed"},
     {"lolwut", -1, READ | FAST, NO_KEYS, LOCAL(run_lolwut), "server", "5.0.0", "O(1)", "A picture and the version"},
     {NULL},

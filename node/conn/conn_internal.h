@@ -2,6 +2,7 @@
  * request.c (one request and its answer), output.c (bytes out), wait.c (answers that come later). Nobody
  * else includes it. */
 #pragma once
+#include "node/conn/audit.h"
 #include "node/conn/conn.h"
 #include "node/conn/slow_args.h"
 #include "node/conn/timing.h"
@@ -44,10 +45,11 @@ struct conn {
     enum conn_hold hold;
     enum conn_queue queue; /* Which one the unanswered requests are in. */
     size_t unanswered;
-    uint64_t answered_ms;       /* When the cluster last answered; 0: never. */
-    uint64_t flood_until_ms;    /* Then it is told so; 0: its last write was taken in. */
-    uint64_t level_until_ms;    /* 0: it has never waited for a feature level. */
-    bool was_held;              /* Its next request was held back for its share in the queue. */
+    uint64_t answered_ms;    /* When the cluster last answered; 0: never. */
+    uint64_t flood_until_ms; /* Then it is told so; 0: its last write was taken in. */
+    uint64_t level_until_ms; /* 0: it has never waited for a feature level. */
+    bool was_held;           /* Its next request was held back for its share in the queue. */
+    struct audit audit;
     struct timing timing;       /* Of the unanswered, */
     struct slow_args slow_args; /* and their arguments. */
     uint64_t now_us;            /* While requests are run; 0: the clock is to be read. */

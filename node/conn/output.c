@@ -25,6 +25,8 @@ void conn_seal(struct conn *c, size_t mark)
     }
     if (c->out.len == mark)
         return;
+    if (c->audit.awaits_answer)
+        audit_reply(c, c->out.base + mark, c->out.len - mark);
     if (c->out.base[mark] == '-')
         server_count_error(c->server, c->out.base + mark, c->out.len - mark);
     if (c->facts.reply_mode != CONN_REPLY_ON) {

@@ -361,6 +361,11 @@ bool conn_run_request(struct conn *c)
     bool is_write = may_write(c, row, prepared, &e);
     if (row != NULL && is_held_by_pause(c, row, is_write))
         return hold(c, HOLD_PAUSE, is_write);
+    if (audit_wants(c, row)) {
+        if (c->unanswered > 0)
+            return hold(c, HOLD_ANSWERS, is_write);
+        audit_request(c);
+    }
     if (prepared == PREPARED_DATA && !c->tx.queueing) {
         if (!submit(c, &e))
             return false;

@@ -3,6 +3,7 @@
 #include "node/client/channel.h"
 #include "node/client/fields.h"
 #include "node/ctl/members.h"
+#include "node/ctl/operator.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -239,6 +240,7 @@ static enum ctl_exit drain_in_turn(struct ctl *ctl, int node, int64_t id)
 
 enum ctl_exit cmd_drain(struct ctl *ctl)
 {
+    operator_sign(ctl->client);
     int node;
     struct members list;
     const struct member *m = NULL;

@@ -9,6 +9,7 @@
 #include "node/ctl/holdwatch.h"
 #include "node/ctl/json.h"
 #include "node/ctl/offspring.h"
+#include "node/ctl/operator.h"
 #include "node/ctl/patience.h"
 #include "node/ctl/show.h"
 #include <errno.h>
@@ -298,6 +299,7 @@ static enum ctl_exit lock_info(struct ctl *ctl)
 
 static enum ctl_exit lock_break(struct ctl *ctl)
 {
+    operator_sign(ctl->client);
     const char *reason = ctl->options->reason;
     const char *const argv[] = {"LOCK", "BREAK", ctl->argv[1], "REASON", reason};
     struct resp_value *reply;

@@ -1,5 +1,6 @@
 /* cmd_member.c - the members of the cluster, shown and changed: the list before, the change, the list after. */
 #include "node/ctl/members.h"
+#include "node/ctl/operator.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -275,6 +276,7 @@ static const struct ctl_verb verbs[] = {
 
 enum ctl_exit cmd_member(struct ctl *ctl)
 {
+    operator_sign(ctl->client);
     return ctl_run_verb(ctl, "member", verbs, sizeof verbs / sizeof *verbs);
 }
 
@@ -282,6 +284,7 @@ enum ctl_exit cmd_member(struct ctl *ctl)
 
 enum ctl_exit cmd_leader(struct ctl *ctl)
 {
+    operator_sign(ctl->client);
     char node[MEMBERS_ID_MAX];
     if (strcmp(ctl->argv[0], "transfer") != 0) {
         fprintf(stderr, "Usage: holdfast leader transfer [NODE]\n");

@@ -1,5 +1,6 @@
 /* cmd_session.c - the sessions of clients, shown and ended. */
 #include "node/ctl/json.h"
+#include "node/ctl/operator.h"
 #include "node/ctl/show.h"
 #include <stdio.h>
 
@@ -29,6 +30,8 @@ static enum ctl_exit session_info(struct ctl *ctl)
 
 static enum ctl_exit session_close(struct ctl *ctl)
 {
+    operator_sign(ctl->client);
+    operator_audit(ctl->client, "session close", ctl->argv[1]);
     const char *const argv[] = {"SESSION", "CLOSE", ctl->argv[1]};
     struct resp_value *reply;
     enum ctl_exit status = ctl_ask(ctl, true, 3, argv, NULL, &reply);

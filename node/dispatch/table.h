@@ -18,6 +18,7 @@ enum command_row_flag {
     ROW_NO_AUTH = 1 << 9,
     /* Not shown: of our own. */
     ROW_BITMAP = 1 << 10,        /* ACL category */
+    ROW_AUDITED = 1 << 11,       /* Who asks for it is noted in the log (node/conn/audit.h). */
     ROW_LOOKS_UP = 1 << 12,      /* Counts as a hit or a miss: nil, 0 or nothing means that there was no key. */
     ROW_LOOKS_UP_EACH = 1 << 13, /* The same for each element of its answer. */
     ROW_SELECTS = 1 << 14,       /* args[1] is the database of what follows it. */

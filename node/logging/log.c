@@ -32,7 +32,7 @@ int log_level_from_name(const char *name)
 
 const char *log_level_name(enum log_level level)
 {
-    return level_names[level];
+    return level == LOG_AUDIT ? "audit" : level_names[level];
 }
 
 static int open_path(const char *path)
@@ -96,7 +96,7 @@ static size_t put_head(char *line, size_t cap, enum log_level level)
     clock_gettime(CLOCK_REALTIME, &now);
     gmtime_r(&now.tv_sec, &utc);
     size_t n = strftime(line, cap, "%Y-%m-%dT%H:%M:%S", &utc);
-    return n + (size_t)snprintf(line + n, cap - n, ".%03ldZ %-7s ", now.tv_nsec / 1000000, level_names[level]);
+    return n + (size_t)snprintf(line + n, cap - n, ".%03ldZ %-7s ", now.tv_nsec / 1000000, log_level_name(level));
 }
 
 /* Text from outside (names, error words of peers) must not forge a line of its own. */

@@ -7,7 +7,8 @@
 #pragma once
 #include <stdbool.h>
 
-enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO, LOG_DEBUG };
+/* LOG_AUDIT is written whatever the level is set to. */
+enum log_level { LOG_AUDIT = -1, LOG_ERROR, LOG_WARNING, LOG_INFO, LOG_DEBUG };
 
 /* The level for a word ("error", "warning", "info", "debug"), or -1. */
 int log_level_from_name(const char *name);
