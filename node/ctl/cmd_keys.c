@@ -1,6 +1,7 @@
 /* cmd_keys.c - get, set, incr, del, keys, ping: one request each, and what of its reply goes where.
  * Results go to stdout, everything said to people to stderr, so that a script can use one and show the other. */
 #include "node/ctl/json.h"
+#include "node/ctl/scan.h"
 #include "node/ctl/show.h"
 #include "node/resp/resp.h"
 #include <inttypes.h>
@@ -10,7 +11,6 @@
 #include <time.h>
 
 #define VALUE_BYTES_MAX (512u << 20) /* Of standard input; the cluster's own limit is lower. */
-#define SCAN_COUNT "1000"
 
 /* ---- Output ---- */
 
@@ -106,7 +106,7 @@ static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *r
 
 static enum ctl_exit set_value(const struct ctl *ctl, const char *value, size_t len)
 {
-    unsigned given = ctl->options->given;
+    uint64_t given = ctl->options->given;
     char ttl_ms[24];
     const char *argv[8] = {ctl->options->type != NULL ? "VSET" : "SET", ctl->argv[0], value};
     int argc = 3;
@@ -164,6 +164,14 @@ enum ctl_exit cmd_incr(struct ctl *ctl)
 
 enum ctl_exit cmd_del(struct ctl *ctl)
 {
+    uint64_t given = ctl->options->given;
+    if (ctl->argc == 0 && (given & (OPTION_PREFIX | OPTION_MATCH)) != 0)
+        return scan_delete(ctl);
+    if (ctl->argc == 0 || (given & (OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN)) != 0) {
+        fputs("Usage: holdfast del KEY...\n   or: holdfast del --prefix TEXT | --match PATTERN [--dry-run] [--yes]\n",
+              stderr);
+        return CTL_USAGE;
+    }
     const char **argv = malloc(((size_t)ctl->argc + 1) * sizeof *argv);
     struct resp_value *reply;
     int64_t n = 0;
@@ -181,8 +189,9 @@ enum ctl_exit cmd_del(struct ctl *ctl)
 
 /* ---- keys ---- */
 
-static enum ctl_exit print_key(const struct ctl *ctl, const struct resp_value *key)
+static enum ctl_exit print_key(const struct ctl *ctl, void *ctx, const struct resp_value *key)
 {
+    (void)ctx;
     if (ctl->options->json)
         return ctl_print_json(ctl_json_bytes(key->bytes, key->len));
     if ((ctl->options->given & OPTION_RAW) == 0) {
@@ -195,38 +204,9 @@ static enum ctl_exit print_key(const struct ctl *ctl, const struct resp_value *k
     return CTL_OK;
 }
 
-/* One page of SCAN: [cursor, [key, ...]]. */
-static enum ctl_exit print_page(const struct ctl *ctl, const struct resp_value *page, char cursor[32])
-{
-    if (page->type != RESP_ARRAY || page->n != 2 || page->parts[0].type != RESP_BULK ||
-        page->parts[1].type != RESP_ARRAY || page->parts[0].len >= 32)
-        return ctl_surprised();
-    memcpy(cursor, page->parts[0].bytes, page->parts[0].len + 1);
-    for (int64_t i = 0; i < page->parts[1].n; i++) {
-        if (page->parts[1].parts[i].type != RESP_BULK)
-            return ctl_surprised();
-        enum ctl_exit status = print_key(ctl, &page->parts[1].parts[i]);
-        if (status != CTL_OK)
-            return status;
-    }
-    return CTL_OK;
-}
-
 enum ctl_exit cmd_keys(struct ctl *ctl)
 {
-    char cursor[32] = "0";
-    const char *const argv[] = {"SCAN", cursor, "COUNT", SCAN_COUNT, "MATCH", ctl->argc > 0 ? ctl->argv[0] : "*"};
-    do {
-        struct resp_value *page;
-        enum ctl_exit status = ctl_ask(ctl, false, 6, argv, NULL, &page);
-        if (status != CTL_OK)
-            return status;
-        status = print_page(ctl, page, cursor);
-        resp_value_free(page);
-        if (status != CTL_OK)
-            return status;
-    } while (strcmp(cursor, "0") != 0 && !ferror(stdout));
-    return CTL_OK;
+    return scan_keys(ctl, ctl->argc > 0 ? ctl->argv[0] : "*", print_key, NULL);
 }
 
 /* ---- ping ---- */

@@ -49,7 +49,7 @@ struct ctl_verb {
     const char *name, *usage;
     int args_min, args_max;
     enum ctl_exit (*run)(struct ctl *ctl); /* argv[0] is the verb. */
-    unsigned options;                      /* Beside --output and those of every command. */
+    uint64_t options;                      /* Beside --output and those of every command. */
 };
 enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs, size_t n);
 

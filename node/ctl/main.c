@@ -12,7 +12,7 @@
 static const struct command {
     const char *name, *usage, *help;
     const char *more; /* Shown by help NAME only. */
-    unsigned options; /* Besides those of every command. */
+    uint64_t options; /* Besides those of every command. */
     int args_min, args_max;
     unsigned timeout_ms; /* 0: the client's default */
     bool is_local;       /* Talks to no node. */
@@ -55,8 +55,12 @@ static const struct command {
     {"incr", "KEY [BY]", "Add the integer BY (1) to the one under KEY and print it",
      "A missing key counts as 0. When the outcome is unknown (exit status 4) it may have been added once, never twice.",
      OPTION_DATABASE | OPTION_OUTPUT, 1, 2, 0, false, cmd_incr},
-    {"del", "KEY...", "Delete keys and print how many there were", "Exit status 1 when there was none of them.",
-     OPTION_DATABASE | OPTION_OUTPUT, 1, ARGS_ANY, 0, false, cmd_del},
+    {"del", "KEY...", "Delete keys and print how many there were",
+     "With --prefix or --match instead of keys it counts them first, and on a terminal asks; elsewhere only\n"
+     "deleting every key takes --yes. They go a few hundred at a time, not at one instant.\n"
+     "Exit status 1 when there was none of them, or the answer was no.",
+     OPTION_DATABASE | OPTION_OUTPUT | OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN | OPTION_YES, 0, ARGS_ANY, 0,
+     false, cmd_del},
     {"keys", "[PATTERN]", "Print the keys, or those that match a pattern of * ? [a-z]",
      "Keys are printed as they are found, one a line, in no order; control characters appear as \\xNN unless --raw is\n"
      "given. Keys written meanwhile may or may not appear.",
@@ -267,7 +271,7 @@ enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ct
 {
     for (size_t i = 0; i < n; i++) {
         const struct ctl_verb *v = &verbs[i];
-        unsigned foreign = ctl->options->given & ~(v->options | OPTION_OUTPUT | OPTION_EVERYWHERE);
+        uint64_t foreign = ctl->options->given & ~(v->options | OPTION_OUTPUT | OPTION_EVERYWHERE);
         if (strcmp(v->name, ctl->argv[0]) != 0)
             continue;
         if (foreign != 0) {
@@ -352,7 +356,7 @@ enum ctl_exit ctl_surprised(void)
 
 static bool check_usage(const struct command *command, const struct options *o)
 {
-    unsigned foreign = o->given & ~(command->options | OPTION_EVERYWHERE);
+    uint64_t foreign = o->given & ~(command->options | OPTION_EVERYWHERE);
     int n = o->argc - 1;
     if (foreign != 0) {
         fprintf(stderr, "holdfast: '%s' takes no --%s\n", command->name, options_name(foreign));

@@ -12,7 +12,7 @@
 #define DURATION_MS_MAX (100.0 * 365 * 24 * 3600 * 1000)
 
 static const struct option_row {
-    unsigned bit;
+    uint64_t bit;
     const char *name;
     char letter;              /* 0: none */
     const char *value, *help; /* value NULL: takes none; [in brackets]: may be left out */
@@ -42,13 +42,16 @@ static const struct option_row {
     {OPTION_FROM, "from", 0, "REVISION", "the first revision to tell of; else what happens from now on"},
     {OPTION_WATCH, "watch", 0, "[TIME]", "look again every TIME (2s), until Ctrl-C"},
     {OPTION_QUICK, "quick", 0, NULL, "without the state files, which take the longest"},
+    {OPTION_PREFIX, "prefix", 0, "TEXT", "the keys that begin with TEXT"},
+    {OPTION_MATCH, "match", 0, "PATTERN", "the keys that match a pattern of * ? [a-z]"},
+    {OPTION_YES, "yes", 'y', NULL, "without asking"},
     {OPTION_HELP, "help", 'h', NULL, "this help"},
     {OPTION_VERSION, "version", 'V', NULL, "the version"},
 };
 #define N_ROWS (sizeof rows / sizeof *rows)
 #define LONG_ONLY 256 /* getopt_long() answers LONG_ONLY + row for every option. */
 
-const char *options_name(unsigned bits)
+const char *options_name(uint64_t bits)
 {
     for (size_t i = 0; i < N_ROWS; i++) {
         if ((rows[i].bit & bits) != 0)
@@ -57,7 +60,7 @@ const char *options_name(unsigned bits)
     return "";
 }
 
-void options_names(unsigned mask, char *ret, size_t size)
+void options_names(uint64_t mask, char *ret, size_t size)
 {
     size_t len = 0;
     ret[0] = '\0';
@@ -66,7 +69,7 @@ void options_names(unsigned mask, char *ret, size_t size)
             len += (size_t)snprintf(ret + len, size - len, "%s--%s", len > 0 ? " " : "", rows[i].name);
 }
 
-void options_print(unsigned mask)
+void options_print(uint64_t mask)
 {
     for (size_t i = 0; i < N_ROWS; i++) {
         const struct option_row *row = &rows[i];
@@ -166,6 +169,12 @@ static bool option_take(struct options *o, const struct option_row *row, const c
                bad_value(row, value, "a time like 5 or 500ms is needed");
     case OPTION_REASON:
         o->reason = value;
+        return true;
+    case OPTION_PREFIX:
+    case OPTION_MATCH:
+        if (o->prefix != NULL || o->match != NULL)
+            return bad_value(row, value, "one --prefix or --match at a time");
+        *(row->bit == OPTION_PREFIX ? &o->prefix : &o->match) = value;
         return true;
     case OPTION_TYPE:
     case OPTION_JSON:

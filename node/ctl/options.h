@@ -31,13 +31,16 @@ enum option_bit {
     OPTION_TYPE = 1 << 21,
     OPTION_JSON = 1 << 22,
     OPTION_DATABASE = 1 << 23,
+    OPTION_PREFIX = 1ull << 24,
+    OPTION_MATCH = 1ull << 25,
+    OPTION_YES = 1ull << 26,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 
 struct options {
-    unsigned given; /* enum option_bit, or'ed */
+    uint64_t given; /* enum option_bit, or'ed */
     const char *nodes, *user, *database;
-    const char *reason, *type;
+    const char *reason, *type, *prefix, *match;
     int64_t timeout_ms, ttl_ms, wait_ms;
     int64_t per_ms, from, watch_ms;
     unsigned permits, permits_of, rate;
@@ -52,8 +55,8 @@ bool options_parse(int argc, char **argv, struct options *ret);
 /* "30", "1.5s", "500ms", "10m", "2h", "7d"; more than nothing. */
 bool options_duration(const char *text, int64_t *ret_ms);
 /* The options of `mask`, one a line, as help shows them. */
-void options_print(unsigned mask);
+void options_print(uint64_t mask);
 /* "--nodes --timeout ...": those of `mask`. */
-void options_names(unsigned mask, char *ret, size_t size);
+void options_names(uint64_t mask, char *ret, size_t size);
 /* The name of the first option in `bits`. */
-const char *options_name(unsigned bits);
+const char *options_name(uint64_t bits);
