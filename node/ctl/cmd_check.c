@@ -148,6 +148,7 @@ static bool log_joins(struct report *r, const struct report_node *node)
                 "the log of %s has a gap: it holds entries %" PRId64 " to %" PRId64
                 ", the state file those up to %" PRId64 ", and %" PRId64 " were applied",
                 node->name, first, last, synced, node->applied_index);
+    report_advise(r, "put another node in its place: holdfast member replace %s", node->name);
     return false;
 }
 
@@ -227,6 +228,7 @@ static void print_check(const struct check *c)
     else
         printf("%d thing%s wrong", n_wrong, n_wrong == 1 ? " is" : "s are");
     printf("%s\n", screen_color(SCREEN_PLAIN));
+    report_print_advice(r);
 }
 
 /* ---- For programs ---- */
@@ -271,6 +273,7 @@ static enum ctl_exit print_json(const struct check *c)
                              (int)r->serves, "compared_index", (json_int_t)c->comparison.index, "compared_hash", hash,
                              "checks", json_items(c), "problems", report_json_findings(r, false), "notes",
                              report_json_findings(r, true), "nodes", json_nodes(c));
+    json_object_set_new(json, "next", report_json_advice(r));
     int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_INDENT(2));
     putchar('\n');
     json_decref(json);

@@ -138,6 +138,7 @@ static void print_report(const struct report *r)
         fill_row(&rows[i + 1], r, &r->nodes[i]);
     puts("");
     print_table(rows, r->n_nodes + 1);
+    report_print_advice(r);
 }
 
 /* ---- For programs ---- */
@@ -193,6 +194,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
                   (json_int_t)(leader ? leader->id : r->followed_id), "leader_address", leader ? leader->address : "",
                   "term", (json_int_t)(leader ? leader->term : r->followed_term), "problems",
                   report_json_findings(r, false), "notes", report_json_findings(r, true), "nodes", json_nodes(r));
+    json_object_set_new(json, "next", report_json_advice(r));
     int rc = json == NULL ? -1 : json_dumpf(json, stdout, repeated ? JSON_COMPACT : JSON_INDENT(2));
     putchar('\n');
     json_decref(json);

@@ -196,6 +196,8 @@ static void judge_hashes(struct report *r, const struct telling *all, struct com
                     "the state of %s is not that of the %d of %d nodes that agree: %016" PRIx64 ", not %016" PRIx64
                     " at index %" PRId64,
                     all->nodes[i].node->name, most, c->n_nodes, s->hash, c->hash, c->index);
+        report_advise(
+            r, "check again in a minute: a node that differs from most heals itself. Then test its disk and memory");
     }
 }
 

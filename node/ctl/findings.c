@@ -2,6 +2,7 @@
 #include "node/ctl/report.h"
 #include "node/ctl/screen.h"
 #include <stdio.h>
+#include <string.h>
 
 static void print_findings(const struct report *r, bool notes)
 {
@@ -30,5 +31,39 @@ json_t *report_json_findings(const struct report *r, bool notes)
     for (int i = 0; i < r->n_findings; i++)
         if ((r->findings[i].weight == FINDING_NOTE) == notes)
             json_array_append_new(list, report_json_text(r->findings[i].text));
+    return list;
+}
+
+/* Each piece once. */
+static size_t gather_advice(const struct report *r, const char *ret[REPORT_FINDINGS_MAX])
+{
+    size_t n = 0;
+    for (enum finding_weight weight = FINDING_STOPPED; weight != FINDING_NOTE; weight--) {
+        for (int i = 0; i < r->n_findings; i++) {
+            bool is_new = r->findings[i].weight == weight && r->findings[i].advice[0] != '\0';
+            for (size_t k = 0; is_new && k < n; k++)
+                is_new = strcmp(ret[k], r->findings[i].advice) != 0;
+            if (is_new)
+                ret[n++] = r->findings[i].advice;
+        }
+    }
+    if (n == 0 && report_status(r) != CTL_OK)
+        ret[n++] = "look again in a moment; if it stays so, the logs of the nodes named above say why";
+    return n;
+}
+
+void report_print_advice(const struct report *r)
+{
+    const char *advice[REPORT_FINDINGS_MAX];
+    for (size_t i = 0, n = gather_advice(r, advice); i < n; i++)
+        printf("%s  %zu. %s\n", i == 0 ? "\nWhat to do next:\n" : "", i + 1, advice[i]);
+}
+
+json_t *report_json_advice(const struct report *r)
+{
+    const char *advice[REPORT_FINDINGS_MAX];
+    json_t *list = json_array();
+    for (size_t i = 0, n = gather_advice(r, advice); i < n; i++)
+        json_array_append_new(list, report_json_text(advice[i]));
     return list;
 }

@@ -60,10 +60,14 @@ static void judge_silent(struct report *r, const struct report_node *node)
     if (node->is_stray)
         report_find(r, FINDING_NOTE, "%s %s, and no member serves there: take it out of your list of nodes",
                     node->address, node->why);
-    else if (node->id != 0)
+    else if (node->id != 0) {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
-    else
+        report_advise(r, "start %s, or read its log; if it is gone for good: holdfast member replace %s", node->name,
+                      node->name);
+    } else {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        report_advise(r, "start the node at %s, or correct your list of nodes", node->address);
+    }
 }
 
 /* A member that is reached by nobody, and that we cannot ask. A learner may be on its way. */
@@ -75,10 +79,13 @@ static void judge_unasked(struct report *r)
             continue;
         if (!member->voter && member->heard_ms < 0)
             report_find(r, FINDING_NOTE, "n%" PRId64 " was taken in as a learner, and has not come yet", member->id);
-        else
+        else {
             report_find(r, FINDING_WRONG,
                         "n%" PRId64 " cannot be reached by the leader, nor asked: its address for clients is not known",
                         member->id);
+            report_advise(r, "start n%" PRId64 "; if it is gone for good: holdfast member replace n%" PRId64,
+                          member->id, member->id);
+        }
     }
 }
 
@@ -131,24 +138,30 @@ static void judge_quorum(struct report *r)
     int spare = r->n_reachable - (r->n_voters / 2 + 1);
     bool ready = r->leader >= 0 && r->nodes[r->leader].ready;
     r->serves = r->followed_id != 0 || (ready && spare >= 0);
-    if (r->followed_id != 0)
+    if (r->followed_id != 0) {
         report_find(r, FINDING_WRONG,
                     "n%" PRId64 ", the leader, cannot be asked from here: which voters it reaches is not known",
                     r->followed_id);
-    else if (r->n_up == 0)
+        report_advise(r, "run holdfast status where the leader's client address can be reached");
+    } else if (r->n_up == 0) {
         report_find(r, FINDING_STOPPED, "none of them answers: from here nothing can be read or written");
-    else if (spare < 0)
+        report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are gone: holdfast "
+                         "recover plan BACKUP");
+    } else if (spare < 0) {
         report_find(r, FINDING_STOPPED,
                     "only %d of %d voters can be reached: no majority, nothing can be read or written", r->n_reachable,
                     r->n_voters);
-    else if (r->leader < 0)
+        report_advise(r, "bring voters back, which loses nothing; if they are gone for good, stop the rest and: "
+                         "holdfast recover plan DIR");
+    } else if (r->leader < 0)
         judge_no_leader(r);
     else if (!ready)
         report_find(r, FINDING_STOPPED, "%s was elected a moment ago and is not ready yet", r->nodes[r->leader].name);
-    else if (spare == 0 && r->n_reachable < r->n_voters)
+    else if (spare == 0 && r->n_reachable < r->n_voters) {
         report_find(r, FINDING_WRONG, "%d of %d voters are there: one more loss stops reads and writes", r->n_reachable,
                     r->n_voters);
-    else if (r->n_voters == 2)
+        report_advise(r, "restart or upgrade no other voter until the missing ones are back");
+    } else if (r->n_voters == 2)
         report_find(r, FINDING_NOTE, "there are 2 voters only: the loss of either stops reads and writes; add a third");
     else if (r->n_voters == 1 && r->n_members > 1)
         report_find(r, FINDING_NOTE, "there is 1 voter only: its loss stops reads and writes; promote the learners");
@@ -181,6 +194,7 @@ static void judge_link(struct report *r, const struct report_node *a, const stru
         copy_trouble(b, a->id, why, sizeof why);
     report_find(r, FINDING_WRONG, "%s and %s cannot hear each other%s%s", titled(r, a, title), b->name,
                 why[0] != '\0' ? ": " : "", why);
+    report_advise(r, "check the network and the firewalls between the peer addresses: holdfast member list");
 }
 
 /* A process that is stopped keeps its connections, and is silent all the same. */
@@ -230,6 +244,10 @@ static void judge_turned_away(struct report *r)
                 continue;
             report_find(r, FINDING_WRONG, "n%" PRId64 " was turned away by %s %s ago: %s", r->members[m].id,
                         r->nodes[i].name, in_words(ms, words), why);
+            report_advise(r,
+                          "give n%" PRId64
+                          " its own data directory and the cluster's version, or: holdfast member replace n%" PRId64,
+                          r->members[m].id, r->members[m].id);
             break;
         }
     }
@@ -240,10 +258,13 @@ static void judge_turned_away(struct report *r)
 static void judge_addresses(struct report *r)
 {
     for (int m = 0; m < r->n_members; m++)
-        if (report_is_wildcard(r->members[m].client_address))
+        if (report_is_wildcard(r->members[m].client_address)) {
             report_find(r, FINDING_WRONG,
                         "n%" PRId64 " tells clients the address %s, which leads nowhere: set 'advertise' on it",
                         r->members[m].id, r->members[m].client_address);
+            report_advise(r, "set advertise on n%" PRId64 " to an address that clients can reach, and restart it",
+                          r->members[m].id);
+        }
 }
 
 /* ---- One node ---- */
@@ -254,8 +275,11 @@ static void judge_lag(struct report *r, const struct report_node *node)
     if (!node->voter && node->wants_vote)
         report_find(r, FINDING_NOTE, "%s is a learner that is catching up: it has %" PRId64 " of %" PRId64 " entries%s",
                     node->name, node->applied_index, node->applied_index + node->lag, how);
-    else if (node->healing == 0 && (node->lag > REPORT_LAG_WORTH_TELLING || node->installing))
+    else if (node->healing == 0 && (node->lag > REPORT_LAG_WORTH_TELLING || node->installing)) {
         report_find(r, FINDING_WRONG, "%s is %" PRId64 " entries behind%s", node->name, node->lag, how);
+        report_advise(r, "see whether %s catches up (holdfast status --watch); if not, look at its disk and network",
+                      node->name);
+    }
 }
 
 /* A state that was damaged is replaced by the node itself: how far it is with that. */
@@ -275,14 +299,20 @@ static void judge_healing(struct report *r, const struct report_node *node)
     else if (node->healing == 1)
         report_find(r, FINDING_WRONG, "%s has no state and waits for that of another node%s%s", node->name,
                     waits_for[0] != '\0' ? ": " : "", waits_for);
+    if (node->healing != 0)
+        report_advise(r, "wait until %s has healed itself (holdfast status --watch), then test its disk", node->name);
 }
 
 static void judge_lost_file(struct report *r, const struct report_node *node)
 {
-    if (report_number(node, "state_file_lost") != 0)
+    if (report_number(node, "state_file_lost") != 0) {
         report_find(r, FINDING_WRONG, "the state file of %s was deleted while it runs: %s", node->name,
                     r->n_members > 1 ? "restart it, and it gets its state again"
                                      : "do not stop it before another node has joined, or what it holds is lost");
+        report_advise(
+            r, r->n_members > 1 ? "holdfast drain %s, then start it" : "let a node join %s: holdfast member token",
+            node->name);
+    }
 }
 
 /* For a day: somebody should look at the disk. */
@@ -309,6 +339,9 @@ static void judge_disk(struct report *r, const struct report_node *node)
                     "the disk of %s is nearly full: %" PRId64 " MiB are free, and below %" PRId64
                     " MiB a leader refuses writes",
                     node->name, node->disk_free / MIB, node->disk_reserve / MIB);
+    else
+        return;
+    report_advise(r, "make room on the disk of %s, or delete keys: holdfast del --prefix TEXT", node->name);
 }
 
 static void judge_node(struct report *r, const struct report_node *node)
@@ -341,15 +374,19 @@ static void judge_pair(struct report *r, const struct report_node *a, const stru
     if (!same_cluster(a, b)) {
         report_find(r, FINDING_WRONG, "%s (%s) and %s (%s) belong to different clusters", a->name, a->address, b->name,
                     b->address);
+        report_advise(r, "stop the node that does not belong here, or take it out of your list of nodes");
         return;
     }
     judge_two_leaders(r, a, b);
-    if (a->id == b->id && a->process_id != b->process_id)
+    if (a->id == b->id && a->process_id != b->process_id) {
         report_find(r, FINDING_WRONG, "%s and %s both run as node %" PRId64 ": stop the wrong one at once", a->address,
                     b->address, a->id);
-    else if (a->applied_index == b->applied_index && strcmp(a->state_hash, b->state_hash) != 0)
+        report_advise(r, "stop the one of %s and %s that runs on a copied directory", a->address, b->address);
+    } else if (a->applied_index == b->applied_index && strcmp(a->state_hash, b->state_hash) != 0) {
         report_find(r, FINDING_WRONG, "the states of %s and %s differ at index %" PRId64, a->name, b->name,
                     a->applied_index);
+        report_advise(r, "holdfast check says which state most nodes have");
+    }
 }
 
 /* ---- All nodes ---- */
@@ -368,8 +405,21 @@ static void judge_versions(struct report *r)
         differ = differ || strcmp(first->version, node->version) != 0;
         snprintf(all + len, sizeof all - len, "%s%s %s", len > 0 ? ", " : "", node->name, node->version);
     }
-    if (differ)
+    if (differ) {
         report_find(r, FINDING_WRONG, "the nodes run different versions: %s; bring all to the newest", all);
+        report_advise(r, "finish the upgrade, one node at a time: holdfast drain NODE, then start the new program");
+    }
+}
+
+static void judge_level(struct report *r)
+{
+    const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
+    int64_t holder = leader != NULL ? report_number(leader, "feature_level_held_by") : 0;
+    if (holder != 0)
+        report_find(r, FINDING_NOTE,
+                    "the feature level stays at %" PRId64 " of %" PRId64 " while n%" PRId64
+                    " is older, down, or set to hold it (feature_level_max)",
+                    report_number(leader, "feature_level"), report_number(leader, "feature_level_known"), holder);
 }
 
 static int by_size(const void *a, const void *b)
@@ -402,6 +452,7 @@ static void judge_clocks(struct report *r)
         report_find(r, FINDING_WRONG,
                     "the clock of %s is %s %s those of the others: EXPIREAT by it and its log's times are wrong",
                     node->name, in_words(llabs(apart_ms), words), apart_ms < 0 ? "behind" : "ahead of");
+        report_advise(r, "set the clock of %s, and keep it right with NTP", node->name);
     }
 }
 
@@ -414,6 +465,7 @@ static void judge_split(struct report *r)
         report_find(r, FINDING_WRONG,
                     "the nodes have different states, and no majority agrees on one: stop all writes, keep "
                     "copies of all data directories, and find out which is right");
+        report_advise(r, "stop all writes, copy every data directory, and compare them: holdfast recover plan DIR...");
         return;
     }
 }
@@ -449,6 +501,7 @@ void report_judge(struct report *r)
     judge_addresses(r);
     judge_nodes(r);
     judge_versions(r);
+    judge_level(r);
     judge_clocks(r);
     judge_split(r);
     judge_change(r);

@@ -24,6 +24,15 @@ void report_find(struct report *r, enum finding_weight weight, const char *forma
     va_end(args);
 }
 
+void report_advise(struct report *r, const char *format, ...)
+{
+    va_list args;
+    struct finding *f = &r->findings[r->n_findings - 1];
+    va_start(args, format);
+    vsnprintf(f->advice, sizeof f->advice, format, args);
+    va_end(args);
+}
+
 /* ---- One node ---- */
 
 int64_t report_number(const struct report_node *node, const char *key)

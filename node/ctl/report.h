@@ -25,7 +25,7 @@ struct report_node {
 /* A member as the cluster itself lists it. */
 struct report_member {
     int64_t id, heard_ms, match_index;
-    char client_address[64], peer_address[64];
+    char client_address[256], peer_address[256];
     bool voter, linked;
 };
 
@@ -37,6 +37,7 @@ enum finding_weight {
 struct finding {
     enum finding_weight weight;
     char text[320];
+    char advice[400]; /* What to do about it; "": nothing of its own. */
 };
 
 #define REPORT_LAG_WORTH_TELLING 1000 /* Entries; less is the traffic of a moment. */
@@ -63,6 +64,8 @@ void report_release(struct report *r);
 void report_judge(struct report *r);
 void report_find(struct report *r, enum finding_weight weight, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* What to do about the last finding. */
+void report_advise(struct report *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* The exit status it comes to: all well, something wrong, nothing served. */
 enum ctl_exit report_status(const struct report *r);
 
@@ -77,4 +80,7 @@ bool report_is_wildcard(const char *address);
 /* findings.c: for people, for programs; and text from a node, which may be none. */
 void report_print_findings(const struct report *r);
 json_t *report_json_findings(const struct report *r, bool notes);
+/* What to do next, the most urgent first; nothing when all is well. */
+void report_print_advice(const struct report *r);
+json_t *report_json_advice(const struct report *r);
 json_t *report_json_text(const char *text);

@@ -119,6 +119,10 @@ static void judge(struct report *r, const struct report_node *node, const struct
                     node->name);
     else if (s->state == SCRUB_UNABLE)
         report_find(r, FINDING_WRONG, "%s cannot look at its state file: %s", node->name, s->error);
+    else
+        return;
+    report_advise(r, "read the log of %s and test its disk; a damaged state file is replaced from the other nodes",
+                  node->name);
 }
 
 int scrub_files(const struct ctl *ctl, struct report *r, struct scrub ret[CLIENT_NODES_MAX])
