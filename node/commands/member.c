@@ -178,6 +178,14 @@ static void run_member_update_address(struct call *call)
         ask(call, &q, put_change);
 }
 
+static void run_member_seek(struct call *call)
+{
+    uint64_t id;
+    char address[REPLICA_ADDRESS_MAX];
+    if (read_id(call, &call->args[2], &id) && read_address(call, &call->args[3], address))
+        resp_int(call->out, node_seek(call->node, id, address));
+}
+
 static void run_member_transfer(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_TRANSFER};
@@ -297,6 +305,8 @@ static void run_member_help(struct call *call)
         "    Take a node out; it ends. Its id is never given again.",
         "REPLACE <old> <new> [FORCE] [DRYRUN]",
         "    Put a learner in the place of a voter.",
+        "SEEK <id> <host:port>",
+        "    Let this node look for a member there, too. Needs no leader, and lasts until a restart.",
         "TOKEN [<seconds>]",
         "    Make a token with which nodes may join, by any member.",
         "TRANSFER [<id>] [DRYRUN]",
@@ -326,6 +336,8 @@ const struct command_row member_commands[] = {
      "7.2.0", "O(1)", "Take a node out for good"},
     {"member|replace", -4, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_replace),
      "cluster", "7.2.0", "O(1)", "Put a learner in the place of a voter"},
+    {"member|seek", 4, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_seek), "cluster",
+     "7.2.0", "O(1)", "Let this node look for a member at another address"},
     {"member|token", -2, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_token), "cluster",
      "7.2.0", "O(1)", "Make a token with which nodes may join"},
     {"member|transfer", -2, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_transfer),

@@ -1,5 +1,6 @@
 /* cmd_member.c - the members of the cluster, shown and changed: the list before, the change, the list after. */
 #include "node/ctl/members.h"
+#include "node/ctl/moves.h"
 #include "node/ctl/operator.h"
 #include <inttypes.h>
 #include <jansson.h>
@@ -271,6 +272,7 @@ static const struct ctl_verb verbs[] = {
     {"remove", "NODE", 1, 1, member_remove, OPTION_DRY_RUN | OPTION_FORCE},
     {"replace", "OLD [NEW]", 1, 2, member_replace, OPTION_DRY_RUN | OPTION_FORCE},
     {"update-address", "NODE HOST:PORT", 2, 2, member_update_address, OPTION_DRY_RUN | OPTION_FORCE},
+    {"relocate", "", 0, 0, moves_settle, OPTION_DRY_RUN},
     {"token", "[SECONDS]", 0, 1, member_token},
 };
 

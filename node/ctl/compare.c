@@ -3,6 +3,7 @@
  * until all have told of one index. An entry of the log at which all would note their hash was rejected: it would need
  * a new kind of entry that nodes of an older version do not know, and a cluster that can write. */
 #include "node/ctl/compare.h"
+#include "node/client/channel.h"
 #include "node/client/fields.h"
 #include "node/ctl/progress.h"
 #include <inttypes.h>
@@ -131,7 +132,7 @@ static const struct told *slowest(const struct telling *all)
 static bool is_hopeless(const struct progress *p, struct telling *all, bool any_common)
 {
     const struct told *t = slowest(all);
-    int64_t now_ms = progress_now_ms();
+    int64_t now_ms = channel_now_ms();
     if (t == NULL || t->applied > all->slowest || all->moved_ms == 0) {
         all->slowest = t != NULL ? t->applied : 0;
         all->moved_ms = now_ms;

@@ -1,6 +1,7 @@
 /* judge.c - what is wrong, from what the nodes say, in words an operator can act on. Each function looks for one kind
  * of trouble; the order of the calls is that of the findings. */
 #include "node/client/fields.h"
+#include "node/ctl/moves.h"
 #include "node/ctl/report.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -496,6 +497,7 @@ void report_judge(struct report *r)
     judge_unasked(r);
     count_voters(r);
     judge_quorum(r);
+    moves_judge(r);
     judge_turned_away(r);
     judge_links(r);
     judge_addresses(r);

@@ -74,6 +74,7 @@ static const struct command {
      "  member remove NODE                it leaves for good and ends\n"
      "  member replace OLD [NEW]          the learner NEW, or the only one there is, takes the place of OLD\n"
      "  member update-address NODE HOST:PORT\n"
+     "  member relocate                   the same for all of --nodes that have moved; needs no leader\n"
      "NODE is n1, 1 or HOST:PORT, its address for clients or for peers. Shows the members before and after. A refusal "
      "is\n"
      "exit status 5, with the reason.",
@@ -206,7 +207,7 @@ enum ctl_exit cmd_help(struct ctl *ctl)
 static const struct {
     const char *command, *words;
 } followers[] = {
-    {"member", "list token add promote demote remove replace update-address"},
+    {"member", "list token add promote demote remove replace update-address relocate"},
     {"leader", "transfer"},
     {"lock", "list info break"},
     {"session", "list info close"},

@@ -1,5 +1,6 @@
 /* patience.c - a thread for each call, since clients block; it sleeps until the call is over, or a second is. */
 #include "node/ctl/patience.h"
+#include "node/client/channel.h"
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -10,7 +11,7 @@ static void *watch(void *arg)
     struct patience *p = arg;
     while (thread_sleep_ms(&p->thread, LOOK_MS))
         progress_say(&p->line, "waiting for an answer: %" PRId64 " of %u s",
-                     (progress_now_ms() - p->line.began_ms) / 1000, (p->timeout_ms + 999) / 1000);
+                     (channel_now_ms() - p->line.began_ms) / 1000, (p->timeout_ms + 999) / 1000);
     return NULL;
 }
 

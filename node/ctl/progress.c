@@ -1,28 +1,21 @@
 /* progress.c - silent for the first second: what is quick needs no words. */
 #include "node/ctl/progress.h"
+#include "node/client/channel.h"
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #define QUIET_MS 1000
 #define LINES_EVERY_MS 10000 /* Without a terminal: a log of it, no flood. */
 
-int64_t progress_now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 void progress_begin(struct progress *p)
 {
-    *p = (struct progress){.began_ms = progress_now_ms()};
+    *p = (struct progress){.began_ms = channel_now_ms()};
 }
 
 void progress_say(struct progress *p, const char *format, ...)
 {
-    int64_t now_ms = progress_now_ms();
+    int64_t now_ms = channel_now_ms();
     int on_terminal = isatty(STDERR_FILENO);
     va_list args;
     if (on_terminal && tcgetpgrp(STDERR_FILENO) > 0 && tcgetpgrp(STDERR_FILENO) != getpgrp())

@@ -12,5 +12,3 @@ void progress_begin(struct progress *p);
 void progress_say(struct progress *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Take the line away. */
 void progress_end(struct progress *p);
-/* A monotonic clock. */
-int64_t progress_now_ms(void);

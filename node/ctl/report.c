@@ -2,6 +2,7 @@
  * A node that cannot be asked is a finding, not a failure. The member list is taken from the leader, else from any
  * node that answers: it names the nodes that do not answer, and tells how many voters there are. */
 #include "node/ctl/report.h"
+#include "node/client/channel.h"
 #include "node/client/fields.h"
 #include "node/ctl/progress.h"
 #include <inttypes.h>
@@ -378,12 +379,12 @@ static void measure_lag(struct report *r)
 
 int report_gather(const struct ctl *ctl, struct report *ret)
 {
-    int64_t began_ms = progress_now_ms();
+    int64_t began_ms = channel_now_ms();
     *ret = (struct report){.leader = -1};
     int rc = ask_nodes(ctl, ret);
     if (rc == 0)
         rc = ask_the_others(ctl, ret);
-    if (rc == 0 && progress_now_ms() >= began_ms + OLD_MS)
+    if (rc == 0 && channel_now_ms() >= began_ms + OLD_MS)
         rc = ask_again(ctl, ret);
     if (rc != 0)
         return rc;

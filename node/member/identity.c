@@ -206,11 +206,10 @@ const char *node_place_by_settings(void *ctx, uint64_t id)
     return place_in(&n->config, id);
 }
 
-/* Where it listens by its own setting, unless that is no place to be found at. */
-static const char *own_place(const struct node *n)
+const char *node_own_place(const struct node *n)
 {
     const struct config *c = &n->config;
-    const char *entry = n->joined ? NULL : place_in(c, c->node_id);
+    const char *entry = place_in(c, c->node_id);
     bool is_said = !c->listens_by_members && !c->listens_by_default && !replica_address_is_any(c->peer_listen);
     return is_said || entry == NULL ? c->peer_listen : entry;
 }
@@ -218,7 +217,7 @@ static const char *own_place(const struct node *n)
 static bool is_own_place(const struct node *n, const char *address)
 {
     const char *entry = place_in(&n->config, n->config.node_id);
-    return strcmp(own_place(n), address) == 0 || (entry != NULL && strcmp(entry, address) == 0);
+    return strcmp(node_own_place(n), address) == 0 || (entry != NULL && strcmp(entry, address) == 0);
 }
 
 /* Who leads hears the others, who have found it. */
@@ -228,9 +227,14 @@ bool node_is_at(void *ctx, uint64_t id, const char *address)
     return id == n->config.node_id ? is_own_place(n, address) : links_finds(n->links, id, address);
 }
 
+bool node_seek(struct node *n, uint64_t id, const char *address)
+{
+    return links_seek(n->links, id, address);
+}
+
 void node_introduce(const struct node *n, struct frame_greeting *g)
 {
-    const char *place = own_place(n);
+    const char *place = node_own_place(n);
     bool has_moved = g->peer[0] == '\0' || !is_own_place(n, g->peer); /* From where its cluster looks for it. */
     if (has_moved && !replica_address_is_any(place) && strlen(place) < sizeof g->peer)
         strcpy(g->peer, place);
@@ -243,7 +247,7 @@ static void hear_of_place(struct node *n)
     if (a == NULL)
         return;
     if (a->code == ANSWER_DONE)
-        log_info("other nodes find this one at %s from now on", own_place(n));
+        log_info("other nodes find this one at %s from now on", node_own_place(n));
     n->is_placed = a->code == ANSWER_DONE || a->code == ANSWER_REFUSED;
     member_changes_forget(changes, n->place_ticket);
     n->place_ticket = 0;
@@ -281,5 +285,5 @@ void node_settle_place(struct node *n)
     replica_status(n->cluster.replica, &s);
     const struct replica_member *self = self_in(&s);
     if (self != NULL && s.leader != 0)
-        compare_places(n, self->address, own_place(n), s.n_members == 1);
+        compare_places(n, self->address, node_own_place(n), s.n_members == 1);
 }

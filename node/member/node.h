@@ -40,6 +40,7 @@ struct node_member {
     char peer_address[256];   /* host:port of the peer listener */
     char client_address[256]; /* host:port told at the handshake, or "" when never heard */
     bool voter, linked;       /* linked: both directions are up (self: true) */
+    bool is_there;            /* This node has dialled it at peer_address, and is linked. */
     uint64_t match_index;     /* leader only, else 0 */
     uint64_t last_heard_ms;   /* since anything came from it; UINT64_MAX never; self: 0 */
     char trouble[192];        /* Why we cannot send to it; "": we can, or have yet to try. */
@@ -83,6 +84,7 @@ struct node_status {
         snapshots_installed, elections;
     uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */
     char cluster_id[33];                    /* hex */
+    char peer_address[256];                 /* Where it is by its settings. */
     bool has_disk_reserve;
     uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */
     uint64_t change_index;                        /* Of a change of members that is not committed yet; 0: none. */
@@ -115,6 +117,8 @@ bool node_lost_state_file(const struct node *n);
 /* How many members besides the leader are known to hold log index `index`; a follower's answer counts itself if it
  * applied it, and the rest of the majority that committed it. For WAIT. */
 unsigned node_replicas_at(const struct node *n, uint64_t index);
+/* links_seek() */
+bool node_seek(struct node *n, uint64_t id, const char *address);
 /* Changes of membership asked for at this node; the join tokens it has made. */
 struct member_changes *node_member_changes(const struct node *n);
 /* listeners.h */

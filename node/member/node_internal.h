@@ -69,6 +69,8 @@ int node_find_identity(struct node *n, char error[256]);
 int node_check_members(const struct node *n, char error[256]);
 /* After cluster_open(), before the links. */
 void node_choose_place(struct node *n);
+/* Where it listens by its own setting, unless that is no place to be found at. */
+const char *node_own_place(const struct node *n);
 /* For a greeting: where this node is. */
 void node_introduce(const struct node *n, struct frame_greeting *g);
 /* Does that node answer there? */

@@ -55,6 +55,7 @@ static void member_status(const struct node *n, const struct replica_status *s, 
     ret->id = id;
     ret->voter = s->members[i].member.voter;
     ret->linked = self || links_linked(n->links, id);
+    ret->is_there = links_finds(n->links, id, s->members[i].member.address);
     ret->match_index = s->members[i].match;
     ret->last_heard_ms = self ? 0 : heard == 0 ? UINT64_MAX : uv_now(n->loop) - heard;
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", s->members[i].member.address);
@@ -152,6 +153,7 @@ void node_status(const struct node *n, struct node_status *ret)
     replica_status(n->cluster.replica, &s);
     memset(ret, 0, sizeof *ret);
     fill_from_replica(&s, ret);
+    snprintf(ret->peer_address, sizeof ret->peer_address, "%s", node_own_place(n));
     ret->caught_up = n->caught_up;
     ret->draining = n->draining;
     ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;

@@ -300,6 +300,8 @@ static void put_members(struct facts *f)
         say(f, "member_%" PRIu64 ":address=%s,client=%s,voter=%d,linked=%d,match=%" PRIu64 ",last_heard_ms=%" PRId64,
             m->id, m->peer_address, m->client_address, m->voter, m->linked, m->match_index,
             m->last_heard_ms == UINT64_MAX ? (int64_t)-1 : (int64_t)m->last_heard_ms);
+        if (m->linked && !m->is_there && m->id != f->node.id)
+            say(f, "found_elsewhere_%" PRIu64 ":1", m->id);
     }
 }
 
@@ -378,6 +380,7 @@ static void put_holdfast(struct facts *f)
     say(f, "feature_level_known:%d", LEVEL_NEWEST);
     say(f, "feature_level_held_by:%" PRIu64, node_level_holder(server_node(f->server)));
     say(f, "node_id:%" PRIu64, n->id);
+    say(f, "peer_address:%s", n->peer_address);
     say(f, "start:%" PRIu64, n->start);
     say(f, "node_role:%s", n->role);
     if (!f->has_replication)

@@ -9,7 +9,7 @@ bool link_address_split(const char *address, char host[LINKS_ADDRESS_MAX], char 
 {
     const char *colon = strrchr(address, ':');
     size_t host_len = colon != NULL ? (size_t)(colon - address) : 0;
-    if (colon == NULL || host_len >= LINKS_ADDRESS_MAX || strlen(colon + 1) == 0 || strlen(colon + 1) > 5)
+    if (colon == NULL || host_len >= LINKS_ADDRESS_MAX || strlen(colon + 1) == 0 || strlen(colon + 1) > 7)
         return false;
     if (strspn(colon + 1, "0123456789") != strlen(colon + 1) || atoi(colon + 1) > 65535)
         return false;

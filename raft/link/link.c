@@ -145,6 +145,14 @@ bool links_finds(const struct links *l, uint64_t peer, const char *address)
            strcmp(link_peer_place(p), address) == 0;
 }
 
+bool links_seek(struct links *l, uint64_t peer, const char *address)
+{
+    struct link_peer *p = link_peer_find(l, peer);
+    if (p != NULL)
+        snprintf(p->sought, sizeof p->sought, "%s", address);
+    return p != NULL;
+}
+
 void links_peer(struct links *l, uint64_t peer, const char *address)
 {
     if (peer == 0 || peer == l->o.node_id || l->closing)

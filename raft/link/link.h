@@ -90,3 +90,6 @@ const char *links_trouble(const struct links *l, uint64_t peer);
 const char *links_peer_client_address(const struct links *l, uint64_t peer);
 /* uv_now() when the peer's last bytes came; 0 when none ever did. */
 uint64_t links_last_heard_ms(const struct links *l, uint64_t peer);
+
+/* Look for a peer there, too, instead of where the owner thinks. False: there is no such peer. */
+bool links_seek(struct links *l, uint64_t peer, const char *address);

@@ -57,7 +57,8 @@ static void retry_due(uv_timer_t *timer)
 static const char *place_of(const struct link_peer *p, unsigned place)
 {
     const struct links_options *o = &p->l->o;
-    const char *other = place == 1 ? p->told : place == 2 && o->elsewhere != NULL ? o->elsewhere(o->ctx, p->id) : NULL;
+    const char *thought = p->sought[0] == '\0' && o->elsewhere != NULL ? o->elsewhere(o->ctx, p->id) : p->sought;
+    const char *other = place == 1 ? p->told : thought;
     if (place == 0)
         return p->address;
     bool is_new = other != NULL && other[0] != '\0' && strcmp(other, p->address) != 0;

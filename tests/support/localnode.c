@@ -425,6 +425,14 @@ struct log_place node_log_end(const struct node *n)
     return (struct log_place){store_applied(n->store), store_applied_term(n->store)};
 }
 
+bool node_seek(struct node *n, uint64_t id, const char *address)
+{
+    (void)n;
+    (void)id;
+    (void)address;
+    return false;
+}
+
 unsigned node_level(const struct node *n)
 {
     (void)n;
