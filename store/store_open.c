@@ -9,9 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A whole snapshot that is to become the state; finished on open after a crash. */
-#define STORE_ACCEPTED "install.db"
-
 static int join_path(const char *dir, const char *name, char **ret)
 {
     return asprintf(ret, "%s/%s", dir, name) == -1 ? STORE_ENOMEM : 0;

@@ -2,6 +2,7 @@
 #include "node/commands/commands_internal.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
+#include "node/member/saver.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +34,7 @@ static const struct parameter parameters[] = {
     {"client-query-buffer-limit", FROM_SETTING, "max_request_bytes"},
     {"cluster-enabled", FROM_SETTING, "cluster_facade"},
     {"databases", FROM_FIXED, "16"},
+    {"dbfilename", FROM_FIXED, SAVER_FILE},
     {"dir", FROM_SETTING, "data_dir"},
     {"enable-debug-command", FROM_FIXED, "no"},
     {"hz", FROM_FIXED, "10"},

@@ -1,4 +1,4 @@
-/* server.c - the process: SAVE and its kin, SHUTDOWN, DEBUG, LOLWUT. All are local. */
+/* server.c - the process: SHUTDOWN, AUDIT, DEBUG, LOLWUT. All are local. */
 #include "node/commands/commands_internal.h"
 #include "node/conn/conn.h"
 #include "node/member/node.h"
@@ -8,22 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-static void run_lastsave(struct call *call)
-{
-    resp_int(call->out, wall_now_ms() / 1000);
-}
-
-static void run_save(struct call *call)
-{
-    bool background = strcmp(call->row->name, "bgsave") == 0;
-    if (call->n > 2 || (call->n == 2 && !arg_is(&call->args[1], "schedule")))
-        resp_error(call->out, REPLY_SYNTAX);
-    else if (background)
-        resp_simple(call->out, "Background saving started");
-    else
-        resp_ok(call->out);
-}
 
 /* No answer when it is accepted: the connection ends with the process, as clients expect. Held open by one more file,
  * it does not before the data directory is free: who waits for it may start the next process at once. */
@@ -73,11 +57,6 @@ static void run_lolwut(struct call *call)
 }
 
 const struct command_row server_commands[] = {
-    {"lastsave", 1, FAST | ANYTIME | ROW_ADMIN | ROW_DANGEROUS, NO_KEYS, LOCAL(run_lastsave), "server", "1.0.0", "O(1)",
-     "When the state was last saved: now, since every write is durable"},
-    {"save", 1, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_save), "server", "1.0.0", "O(1)",
-     "Nothing to do: every write is durable"},
-    {"bgsave", -1, ADMIN, NO_KEYS, LOCAL(run_save), "server", "1.0.0", "O(1)", "Nothing to do: every write is durable"},
     {"shutdown", -1, ADMIN | ROW_NO_MULTI | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_shutdown), "server", "1.0.0",
      "O(1)", "Hand leadership over, finish what is under way, and end this node"},
     {"audit", -2, ADMIN | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_audit), "server", "7.2.0", "O(1)",

@@ -45,6 +45,12 @@
 #define REPLY_DB_FIRST "ERR invalid first DB index"
 #define REPLY_DB_SECOND "ERR invalid second DB index"
 #define REPLY_DB_CLUSTER "ERR SELECT is not allowed in cluster mode"
+#define REPLY_SAVE_BUSY "ERR Background save already in progress"
+#define REPLY_SAVE_GOES_ON "ERR it is not saved yet, and goes on in the background"
+#define REPLY_BACKUP_BUSY "INPROGRESS this node makes another backup"
+#define REPLY_BACKUP_FAILED "ERR no backup was made: %s"
+#define REPLY_BACKUP_GONE "ERR there is no such backup: it was ended, or not asked about for %d s"
+#define REPLY_BACKUP_OFFSET "ERR the backup is not ready, or has no such offset"
 #define REPLY_LEVEL_HELD                                                                                               \
     "ERR this needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version and is "    \
     "not held back by feature_level_max"

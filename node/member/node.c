@@ -299,6 +299,7 @@ static void note_promotion(struct node *n)
 static void on_housekeeping(uv_timer_t *h)
 {
     struct node *n = h->data;
+    node_tick_saver(n);
     cluster_housekeep(&n->cluster);
     scrub_when_due(n);
     note_healing(n);
@@ -504,6 +505,7 @@ static void start_handles(struct node *n)
     uv_prepare_start(&n->prepare, on_prepare); /* Last started, first run: before the links' own. */
     uv_check_start(&n->check, on_check);
     n->watch.lost_ms = uv_now(n->loop);
+    saver_init(&n->saver, &n->config, n->cluster.start);
     scrubber_init(&n->scrubber, n->config.data_dir, n->cluster_id, n->config.scrub_interval_s, uv_now(n->loop));
     uv_timer_start(&n->tick, on_tick, NODE_TICK_MS, NODE_TICK_MS);
     uv_timer_start(&n->housekeeping, on_housekeeping, NODE_HOUSEKEEPING_MS, NODE_HOUSEKEEPING_MS);
@@ -588,6 +590,7 @@ void node_close(struct node *n)
     struct replica *replica = n->cluster.replica;
     n->closing = true;
     atomic_store(&n->stop_work, true);
+    saver_end(&n->saver, true);
     scrubber_end(&n->scrubber);
     n->links_closed = n->links == NULL;
     if (n->io != NULL)

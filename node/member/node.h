@@ -140,5 +140,7 @@ void node_tell_tokens(struct node *n);
 struct scrubber;
 const struct scrubber *node_scrubber(const struct node *n);
 bool node_scrub(struct node *n);
+/* saver.h */
+struct saver *node_saver(struct node *n);
 /* Best guess of the replicated clock now. */
 uint64_t node_clock_ms(const struct node *n);

@@ -7,6 +7,7 @@
 #include "node/member/join.h"
 #include "node/member/node.h"
 #include "node/member/refused_peers.h"
+#include "node/member/saver.h"
 #include "node/member/scrubber.h"
 #include "raft/link/link.h"
 #include <stdatomic.h>
@@ -51,6 +52,7 @@ struct node {
     atomic_bool stop_work;
 
     struct scrubber scrubber;
+    struct saver saver;
     struct damage damage;
     bool caught_up;
     void (*on_damaged)(void *ctx);
@@ -85,3 +87,5 @@ void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BY
 int node_make_snapshot(void *ctx);
 /* The same for one that has arrived. It waits for one that is being made. */
 int node_check_snapshot(void *ctx);
+/* Now and then. */
+void node_tick_saver(struct node *n);

@@ -1,4 +1,5 @@
-/* snapshot.c - snapshots, made and judged on libuv's threads, one after another: a large one takes minutes. */
+/* snapshot.c - snapshots, made and judged on libuv's threads, one after another: a large one takes minutes.
+ * And the moment at which a backup is copied. */
 #include "node/member/node_internal.h"
 #include "node/logging/log.h"
 
@@ -71,4 +72,58 @@ int node_check_snapshot(void *ctx)
     struct node *n = ctx;
     n->check_waits = n->working == WORK_MAKING;
     return n->check_waits ? 0 : begin_work(n, WORK_CHECKING);
+}
+
+/* ---- Backups: the table of saver.h ---- */
+
+struct saver *node_saver(struct node *n)
+{
+    return &n->saver;
+}
+
+/* A backup from a node that is cut off would look like any other, for weeks. */
+static bool is_confirmed(struct cluster *c, struct saver *s)
+{
+    uint64_t start, seq;
+    if (s->state == SAVER_ASKED && replica_leader(c->replica) != 0) {
+        s->awaited = c->requests.next_seq; /* No batch of this number has left yet. */
+        requests_post(&c->requests, OP_NOP, NULL, 0, bytes_of_text(""));
+        s->state = SAVER_CONFIRMING;
+    }
+    store_origin(c->store, c->id, &start, &seq);
+    return s->state == SAVER_CONFIRMING && start == c->start && seq >= s->awaited;
+}
+
+static void confirm(struct cluster *c, struct saver *s, uint64_t now_ms)
+{
+    if (s->kind == SAVER_FETCHED_STALE ? store_applied(c->store) > 0 : is_confirmed(c, s)) {
+        s->awaited = store_applied(c->store);
+        s->state = SAVER_FLUSHING;
+    } else if (now_ms >= s->began_ms + SAVER_CONFIRM_MS) {
+        saver_fail(s, "this node cannot tell that it has all writes: it has no leader, or is far behind");
+    }
+}
+
+static void flush_for_backup(struct store *store, struct saver *s)
+{
+    if (store_durable(store) >= s->awaited)
+        saver_copy(s);
+    else if (store_lacks_space(store))
+        saver_fail(s, "the disk is full");
+    else
+        store_checkpoint_soon(store);
+}
+
+void node_tick_saver(struct node *n)
+{
+    struct saver *s = &n->saver;
+    saver_tick(s, node_now_ms(n));
+    if (s->state == SAVER_IDLE || s->state > SAVER_FLUSHING)
+        return;
+    if (n->draining || replica_awaits_state(n->cluster.replica))
+        saver_fail(s, n->draining ? "this node is about to end" : "this node has no state");
+    else if (s->state != SAVER_FLUSHING)
+        confirm(&n->cluster, s, node_now_ms(n));
+    if (s->state == SAVER_FLUSHING)
+        flush_for_backup(n->cluster.store, s);
 }

@@ -167,8 +167,7 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->leaderless_ms = s.leader == 0 ? uv_now(n->loop) - n->watch.lost_ms : 0;
     fill_from_store(n, ret);
     fill_from_requests(&n->cluster.requests, ret);
-    for (size_t i = 0; i < sizeof n->cluster_id; i++)
-        snprintf(ret->cluster_id + 2 * i, 3, "%02x", n->cluster_id[i]);
+    store_cluster_hex(n->cluster_id, ret->cluster_id);
     for (; ret->n_members < s.n_members && ret->n_members < NODE_MEMBERS_MAX; ret->n_members++)
         member_status(n, &s, ret->n_members, &ret->members[ret->n_members]);
 }

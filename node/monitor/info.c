@@ -8,6 +8,7 @@
 #include "node/listeners/listeners.h"
 #include "node/member/node.h"
 #include "node/member/refused_peers.h"
+#include "node/member/saver.h"
 #include "node/monitor/metrics.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -145,16 +146,17 @@ static void put_memory(struct facts *f)
     say(f, "lazyfree_pending_objects:0");
 }
 
-/* Every acknowledged write is synced on a majority: there is never anything left to save. */
+/* Every acknowledged write is synced on a majority: no change waits for a save. */
 static void put_persistence(struct facts *f)
 {
+    const struct saver *saver = node_saver(server_node(f->server));
     say(f, "# Persistence");
     say(f, "loading:0");
     say(f, "async_loading:0");
     say(f, "rdb_changes_since_last_save:0");
-    say(f, "rdb_bgsave_in_progress:0");
-    say(f, "rdb_last_save_time:%" PRId64, wall_now_ms() / 1000);
-    say(f, "rdb_last_bgsave_status:ok");
+    say(f, "rdb_bgsave_in_progress:%d", saver_is_saving(saver));
+    say(f, "rdb_last_save_time:%" PRId64, saver->saved_s);
+    say(f, "rdb_last_bgsave_status:%s", saver->save_error[0] == '\0' ? "ok" : "err");
     say(f, "rdb_last_bgsave_time_sec:-1");
     say(f, "rdb_current_bgsave_time_sec:-1");
     say(f, "aof_enabled:1");
@@ -415,6 +417,7 @@ static void put_holdfast(struct facts *f)
     say(f, "dirty_bytes:%" PRIu64, n->dirty_bytes);
     say(f, "file_bytes:%" PRIu64, n->file_bytes);
     say(f, "state_file_lost:%d", node_lost_state_file(server_node(f->server)));
+    say(f, "last_backup_time:%" PRId64, saver_last_s(node_saver(server_node(f->server))));
     say(f, "log_bytes:%" PRIu64, n->log_bytes);
     say(f, "disk_reserve:%d", n->has_disk_reserve);
     say(f, "disk_reserve_bytes:%" PRIu64, n->disk_reserve_bytes);

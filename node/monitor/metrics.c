@@ -4,6 +4,7 @@
 #include "node/conn/server.h"
 #include "node/conn/slow.h"
 #include "node/dispatch/table.h"
+#include "node/member/saver.h"
 #include "node/monitor/info.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -221,6 +222,8 @@ void metrics_write(struct server *s, struct resp_buf *text)
     sample(text, "holdfast_disk_reserve", "gauge", "0: short of disk space.", status.has_disk_reserve);
     sample(text, "holdfast_clients", "gauge", "Connected clients.", server_n_clients(s));
     sample(text, "holdfast_feature_level", "gauge", "Of the cluster, as applied here.", node_level(server_node(s)));
+    sample(text, "holdfast_last_backup_timestamp_seconds", "gauge",
+           "Of the last backup that this node knows of; 0: none.", (uint64_t)saver_last_s(node_saver(server_node(s))));
     sample(text, "holdfast_healing", "gauge", "1: without a state, or about to be.",
            status.awaits_state || status.damaged);
     sample(text, "holdfast_states_split", "gauge", "1: nodes have different states, and no majority agrees.",

@@ -97,14 +97,15 @@ static int check_length(sqlite3 *db, uint64_t bytes, char error[SCHEMA_ERROR_BYT
     return STORE_ECORRUPT;
 }
 
-static int check(sqlite3 *db, const char *path, char error[SCHEMA_ERROR_BYTES], struct snapshot_info *ret)
+static int check(sqlite3 *db, const char *path, bool has_journal, char error[SCHEMA_ERROR_BYTES],
+                 struct snapshot_info *ret)
 {
     struct snapshot_info info = {0};
     struct meta m = {0};
     int rc = check_pages(db, "the snapshot", error);
     if (rc == 0)
         rc = fill_info(db, path, error, &m, &info);
-    if (rc == 0)
+    if (rc == 0 && !has_journal)
         rc = check_length(db, info.bytes, error);
     if (rc == 0)
         rc = check_rows(db, &m, "the snapshot", NULL, error);
@@ -113,6 +114,11 @@ static int check(sqlite3 *db, const char *path, char error[SCHEMA_ERROR_BYTES], 
     if (rc == 0)
         *ret = info;
     return rc;
+}
+
+int snapshot_check_open(sqlite3 *db, bool has_journal, char error[256], struct snapshot_info *ret)
+{
+    return check(db, sqlite3_db_filename(db, "main"), has_journal, error, ret);
 }
 
 #define CHECK_STOP_STEPS 10000 /* Of SQLite's machine, between two looks at whether to stop. */
@@ -139,7 +145,7 @@ int snapshot_check(const char *path, const uint8_t *cluster_id, const struct sna
         return rc;
     if (pace != NULL)
         heed_stop(db, pace->stop);
-    rc = check(db, path, error, ret);
+    rc = check(db, path, false, error, ret);
     sqlite3_close(db);
     return rc;
 }

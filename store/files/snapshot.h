@@ -2,6 +2,7 @@
 #pragma once
 #include "store/rows/state_file.h"
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -25,3 +26,6 @@ int snapshot_make(const char *db_dir, const char *dest, const struct snapshot_pa
 /* Open a snapshot file and check that it is whole, ours and of this cluster. Any thread. Of the pace only `stop`. */
 int snapshot_check(const char *path, const uint8_t *cluster_id, const struct snapshot_pace *pace, char error[256],
                    struct snapshot_info *ret);
+/* The same of one that is open. has_journal: not all of its pages need be in the file. */
+struct sqlite3;
+int snapshot_check_open(struct sqlite3 *db, bool has_journal, char error[256], struct snapshot_info *ret);

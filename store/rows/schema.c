@@ -36,7 +36,6 @@
 #define SCHEMA_PATH_MAX 4096
 #define SCHEMA_SQL_MAX 1024
 #define SCHEMA_BUSY_MS 10000
-#define SCHEMA_HEX_BYTES (2 * STORE_CLUSTER_ID_BYTES + 1)
 #define SCHEMA_MORE_KEYS "more_keys"
 #define TEXT_OF(number) TEXT_OF_(number)
 #define TEXT_OF_(number) #number
@@ -231,10 +230,11 @@ int schema_number(sqlite3 *db, const char *sql, int64_t *ret)
     return rc == SQLITE_ROW || rc == SQLITE_DONE ? 0 : schema_err(rc);
 }
 
-static void hex_from_id(const uint8_t *id, char hex[SCHEMA_HEX_BYTES])
+const char *store_cluster_hex(const uint8_t *cluster_id, char hex[STORE_CLUSTER_HEX_BYTES])
 {
     for (size_t i = 0; i < STORE_CLUSTER_ID_BYTES; i++)
-        snprintf(hex + 2 * i, 3, "%02x", id[i]);
+        snprintf(hex + 2 * i, 3, "%02x", cluster_id[i]);
+    return hex;
 }
 
 static int bind_name(sqlite3_stmt *stmt, const char *name)
@@ -245,7 +245,7 @@ static int bind_name(sqlite3_stmt *stmt, const char *name)
 /* Is meta.cluster_id this one? */
 static int check_cluster(sqlite3 *db, const uint8_t *cluster_id, char error[SCHEMA_ERROR_BYTES])
 {
-    char hex[SCHEMA_HEX_BYTES], found[SCHEMA_HEX_BYTES] = "";
+    char hex[STORE_CLUSTER_HEX_BYTES], found[STORE_CLUSTER_HEX_BYTES] = "";
     sqlite3_stmt *stmt = NULL;
     int rc = sqlite3_prepare_v2(db, "SELECT value FROM meta WHERE name = 'cluster_id'", -1, &stmt, NULL);
     if (rc == SQLITE_OK)
@@ -255,7 +255,7 @@ static int check_cluster(sqlite3 *db, const uint8_t *cluster_id, char error[SCHE
     sqlite3_finalize(stmt);
     if (rc != SQLITE_ROW && rc != SQLITE_DONE)
         return schema_explain(db, schema_err(rc), "reading the cluster id", error);
-    hex_from_id(cluster_id, hex);
+    store_cluster_hex(cluster_id, hex);
     if (strcmp(hex, found) == 0)
         return 0;
     snprintf(error, SCHEMA_ERROR_BYTES,
@@ -313,9 +313,9 @@ static int judge(sqlite3 *db, char error[SCHEMA_ERROR_BYTES], enum file_kind *re
 
 static int settle_cluster_id(sqlite3 *db, const uint8_t *cluster_id)
 {
-    char hex[SCHEMA_HEX_BYTES];
+    char hex[STORE_CLUSTER_HEX_BYTES];
     sqlite3_stmt *stmt = NULL;
-    hex_from_id(cluster_id, hex);
+    store_cluster_hex(cluster_id, hex);
     int rc = sqlite3_prepare_v2(db, "INSERT INTO meta VALUES ('cluster_id', ?)", -1, &stmt, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_bind_text(stmt, 1, hex, -1, SQLITE_STATIC);

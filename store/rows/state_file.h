@@ -1,5 +1,6 @@
 /* state_file.h - the names of the state file, and the errors that all rooms of store/ answer with. */
 #pragma once
+#include <stdint.h>
 
 enum store_err {
     STORE_ENOMEM = -1,
@@ -14,3 +15,9 @@ enum store_err {
 #define STORE_FILE "state.db"
 #define STORE_INCOMING "incoming.db" /* A snapshot being received; see store_install(). */
 #define STORE_CLUSTER_ID_BYTES 16
+#define STORE_CLUSTER_HEX_BYTES (2 * STORE_CLUSTER_ID_BYTES + 1)
+/* A whole snapshot that is to become the state; finished on open after a crash. */
+#define STORE_ACCEPTED "install.db"
+
+/* Returns hex. */
+const char *store_cluster_hex(const uint8_t *cluster_id, char hex[STORE_CLUSTER_HEX_BYTES]);

@@ -8,6 +8,7 @@
 #include "node/listeners/lock_waiters.h"
 #include "node/commands/scripts.h"
 #include "node/member/refused_peers.h"
+#include "node/member/saver.h"
 #include "node/member/scrubber.h"
 #include "store/ops/op_table.h"
 #include <assert.h>
@@ -431,6 +432,15 @@ bool node_seek(struct node *n, uint64_t id, const char *address)
     (void)id;
     (void)address;
     return false;
+}
+
+/* Always at work, so that nobody waits for it. */
+struct saver *node_saver(struct node *n)
+{
+    static const struct config nowhere = {.data_dir = "/dev/null"};
+    static struct saver saver = {.config = &nowhere, .state = SAVER_ASKED, .kind = SAVER_FETCHED, .id = UINT64_MAX};
+    (void)n;
+    return &saver;
 }
 
 unsigned node_level(const struct node *n)

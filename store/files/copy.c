@@ -1,0 +1,136 @@
+/* copy.c - the time of a backup is one more name in the table meta, which nodes pass over. */
+#include "store/files/copy.h"
+#include "store/rows/run.h"
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define REVISION_LEAP 1000000000u
+#define REVISION_EPOCH_S 1767225600 /* 2026 */
+#define REVISIONS_A_SECOND 100000u  /* More than a cluster keeps up; within the 14 digits of scripts until 2057. */
+
+static bool has_journal(const char *path)
+{
+    char wal[PATH_MAX + 8];
+    struct stat st;
+    snprintf(wal, sizeof wal, "%s-wal", path);
+    return stat(wal, &st) == 0 && st.st_size > 0;
+}
+
+int copy_open(const char *path, char error[256], sqlite3 **ret)
+{
+    struct stat st;
+    if (access(path, R_OK) != 0 || stat(path, &st) != 0) {
+        snprintf(error, 256, "%s", strerror(errno));
+        return STORE_EMISSING;
+    }
+    if (!S_ISREG(st.st_mode)) {
+        snprintf(error, 256, "it is not a file");
+        return STORE_EFOREIGN;
+    }
+    int rc = schema_open(path, has_journal(path) ? SCHEMA_READ : SCHEMA_SNAPSHOT, NULL, error, ret);
+    if (rc == STORE_EVERSION)
+        error[strcspn(error, ".")] = '\0'; /* What follows is advice for a node. */
+    else if (rc == STORE_ECORRUPT)
+        snprintf(error + strlen(error), 256 - strlen(error),
+                 " (cut short, damaged, compressed, or no copy of a state)");
+    return rc;
+}
+
+static int read_cluster_id(sqlite3 *db, uint8_t ret[STORE_CLUSTER_ID_BYTES])
+{
+    sqlite3_stmt *stmt = NULL;
+    int rc = schema_prepare(db, "SELECT value FROM meta WHERE name = 'cluster_id'", &stmt);
+    const char *hex = rc == 0 && sqlite3_step(stmt) == SQLITE_ROW ? (const char *)sqlite3_column_text(stmt, 0) : NULL;
+    if (rc == 0 && (hex == NULL || strspn(hex, "0123456789abcdef") != 2 * STORE_CLUSTER_ID_BYTES))
+        rc = STORE_ECORRUPT;
+    for (size_t i = 0; rc == 0 && i < STORE_CLUSTER_ID_BYTES; i++)
+        sscanf(hex + 2 * i, "%2" SCNx8, &ret[i]);
+    sqlite3_finalize(stmt);
+    return rc;
+}
+
+static int read_info(sqlite3 *db, struct copy_info *ret)
+{
+    struct meta m;
+    int rc = schema_meta_load(db, &m);
+    if (rc != 0)
+        return rc;
+    free(m.conf);
+    ret->level = m.level != 0 ? m.level : LEVEL_FIRST;
+    for (size_t i = 0; i < SPACE_N; i++)
+        ret->keys += space_has_keys((enum space)i) ? m.totals[i].count : 0;
+    rc = schema_number(db, "SELECT ifnull(max(value), 0) FROM meta WHERE name = 'backup_time'", &ret->made_s);
+    return rc != 0 ? rc : read_cluster_id(db, ret->cluster_id);
+}
+
+int copy_look(const char *path, bool verifies, char error[256], struct copy_info *ret)
+{
+    sqlite3 *db;
+    *ret = (struct copy_info){0};
+    int rc = copy_open(path, error, &db);
+    if (rc != 0)
+        return rc;
+    rc = read_info(db, ret);
+    if (rc != 0)
+        snprintf(error, 256, "it is damaged: its table meta cannot be read");
+    else if (verifies)
+        rc = snapshot_check_open(db, has_journal(path), error, &ret->state);
+    sqlite3_close(db);
+    return rc;
+}
+
+void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term)
+{
+    struct run_base at = {info->state.applied, info->state.applied_term, info->state.revision, info->state.hash};
+    struct run r;
+    for (bool goes_on = true; goes_on && run_read(dir, at.applied, &r) == 0; run_release(&r)) {
+        goes_on = memcmp(&at, &r.base, sizeof at) == 0 && r.meta.applied > at.applied;
+        at = goes_on ? run_base_of(&r.meta) : at;
+    }
+    *ret_index = at.applied;
+    *ret_term = at.applied_term;
+}
+
+static int change(const char *path, const char *sql, char error[256])
+{
+    sqlite3 *db;
+    int rc = schema_open(path, SCHEMA_WRITE, NULL, error, &db);
+    if (rc != 0)
+        return rc;
+    sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, NULL);
+    rc = schema_run(db, "PRAGMA synchronous = FULL; PRAGMA journal_mode = DELETE");
+    if (rc == 0)
+        rc = schema_run(db, sql);
+    if (rc != 0)
+        schema_explain(db, rc, "marking the copy", error);
+    sqlite3_close(db);
+    return rc;
+}
+
+int copy_stamp(const char *path, int64_t made_s, char error[256])
+{
+    char sql[96];
+    snprintf(sql, sizeof sql, "INSERT OR REPLACE INTO meta VALUES ('backup_time', %" PRId64 ")", made_s);
+    return change(path, sql, error);
+}
+
+int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256])
+{
+    char sql[256], hex[STORE_CLUSTER_HEX_BYTES];
+    snprintf(sql, sizeof sql,
+             "DELETE FROM origins; DELETE FROM meta WHERE name = 'backup_time';"
+             "UPDATE meta SET value = '%s' WHERE name = 'cluster_id'",
+             store_cluster_hex(cluster_id, hex));
+    return change(path, sql, error);
+}
+
+uint64_t copy_next_revision(uint64_t revision, int64_t now_s)
+{
+    uint64_t by_time = now_s > REVISION_EPOCH_S ? (uint64_t)(now_s - REVISION_EPOCH_S) * REVISIONS_A_SECOND : 0;
+    return (by_time > revision ? by_time : revision) + REVISION_LEAP;
+}

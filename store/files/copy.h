@@ -1,0 +1,29 @@
+/* copy.h - a state file that no node has open: a backup, or that of a stopped node. Any thread. Errors: enum store_err
+ * and a sentence. */
+#pragma once
+#include "store/files/snapshot.h"
+#include <stdbool.h>
+
+struct copy_info {
+    struct snapshot_info state;
+    uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
+    uint64_t keys, level;
+    int64_t made_s; /* Unix time of a backup; 0: it is none. */
+};
+
+/* Read only; with its journal, if it has one. */
+struct sqlite3;
+int copy_open(const char *path, char error[256], struct sqlite3 **ret);
+/* What it says of itself. verifies: and every page and row is checked; without it, `state` stays empty. */
+int copy_look(const char *path, bool verifies, char error[256], struct copy_info *ret);
+/* Where the runs of that directory lead from it. */
+void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term);
+
+/* Both leave one synced file, without a journal. It is a backup made at that time; */
+int copy_stamp(const char *path, int64_t made_s, char error[256]);
+/* or the state of another cluster, none of whose nodes has written yet. */
+int copy_hand_over(const char *path, const uint8_t *cluster_id, char error[256]);
+
+/* The revision that a cluster goes on with when it is made of a copy. The old one may have given fencing tokens,
+ * versions and session ids that the copy lacks, and so may an earlier cluster made of the same copy. */
+uint64_t copy_next_revision(uint64_t revision, int64_t now_s);
