@@ -1,5 +1,5 @@
 /* backup.c - SAVE and its kin, and BACKUP, by which a client fetches a copy of the state. node/member/saver.h makes
- * both. */
+ * both. STAGED is how a restore takes effect at one instant. */
 #include "node/commands/commands_internal.h"
 #include "node/member/node.h"
 #include "node/member/saver.h"
@@ -156,6 +156,19 @@ static void run_backup_help(struct call *call)
     reply_help(call->out, "BACKUP", lines);
 }
 
+/* STAGED RESET [revision] | ADOPT */
+static int encode_staged(struct encoding *e)
+{
+    int64_t revision = 0;
+    e->flags = arg_is(&e->argv[1], "adopt") ? CMD_XX : 0;
+    if (e->flags != 0 ? e->argc > 2 : e->argc > 3 || !arg_is(&e->argv[1], "reset"))
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (e->argc == 3 && (!arg_int(&e->argv[2], &revision) || revision < 0 || revision > STAGED_REVISION_MAX))
+        return encode_refuse(e, REPLY_NOT_INTEGER);
+    encode_num(e, revision);
+    return encode_op(e, OP_STAGED);
+}
+
 const struct command_row backup_commands[] = {
     {"lastsave", 1, FAST | ANYTIME | ROW_ADMIN | ROW_DANGEROUS, NO_KEYS, LOCAL(run_lastsave), "server", "1.0.0", "O(1)",
      "When this node last wrote " SAVER_FILE "; 0: never"},
@@ -174,5 +187,8 @@ const struct command_row backup_commands[] = {
      "The bytes of a copy, once it is made"},
     {"backup|start", -2, ADMIN | ROW_NO_MULTI | ROW_AUDITED, NO_KEYS, LOCAL(run_backup_start), "server", "7.2.0",
      "O(N) in all rows, beside everything else", "Begin a copy"},
+    {"staged", -2, WRITE | ADMIN | KEYSPACE | ROW_AUDITED, NO_KEYS, DATA(encode_staged), "server", "7.2.0",
+     "O(N) in the keys that are dropped", "Drop the databases that a restore fills, or put them in their places",
+     .level = LEVEL_DATABASES},
     {NULL},
 };

@@ -59,6 +59,9 @@ enum command_op {
     OP_VAPPEND = 21,    /* args: key tail separator; answers length; separator only between */
     OP_MOVE = 22,       /* args: key; nums: the database it comes from; answers 1/0 */
     OP_SWAPDB = 23,     /* nums: two databases; answers OK */
+    OP_STAGED = 24,     /* A database that has the key STAGED_KEY is being filled for the one which its value names.
+                           nums: a revision to go on from, if it is higher. All such are emptied; with CMD_XX they take
+                           their places, unless one of those has keys. Answers how many, or nil */
 
     /* Sessions. A nested command is one encoded command as an argument. */
     OP_SESSION_OPEN = 30,      /* args: name; nums: ttl ms; answers the session's id */
@@ -221,6 +224,8 @@ const char *value_type_name(int type);
 /* The number for a name of len bytes (case-insensitive), or -1. */
 int value_type_from_name(const void *name, size_t len);
 
+#define STAGED_KEY "holdfast:staged"
+#define STAGED_REVISION_MAX (1ll << 52)
 #define COMMAND_NUMS_MAX 8
 #define EXEC_COMMANDS_MAX 10000 /* In one OP_EXEC. */
 #define EXEC_VERSION_BYTES 8

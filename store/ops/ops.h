@@ -29,8 +29,6 @@ void keys_del(struct family *f, const struct command *c);
 void keys_rename(struct family *f, const struct command *c);
 void keys_copy(struct family *f, const struct command *c);
 void keys_move(struct family *f, const struct command *c);
-void keys_swapdb(struct family *f, const struct command *c);
-void keys_flushall(struct family *f, const struct command *c);
 void keys_exists(struct family *f, const struct command *c);
 void keys_type(struct family *f, const struct command *c);
 void keys_ttl(struct family *f, const struct command *c);
@@ -41,6 +39,11 @@ void keys_dbsize(struct family *f, const struct command *c);
 void keys_object(struct family *f, const struct command *c);
 void keys_memory_usage(struct family *f, const struct command *c);
 void keys_sort(struct family *f, const struct command *c);
+
+/* databases.c */
+void databases_flush(struct family *f, const struct command *c);
+void databases_swap(struct family *f, const struct command *c);
+void databases_staged(struct family *f, const struct command *c);
 
 /* list_ops.c */
 void list_op_push(struct family *f, const struct command *c);

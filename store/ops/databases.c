@@ -1,0 +1,169 @@
+/* databases.c - whole databases: emptied, changing places, and staged for a restore. */
+#include "store/language/number.h"
+#include "store/ops/ops.h"
+#include "store/ops/parts.h"
+#include "store/ops/wait.h"
+#include "store/rows/due.h"
+#include <stdlib.h>
+
+static void clear_space(struct family *f, enum space space)
+{
+    rows_clear_in(f->rows, space);
+    due_clear(f->due, space);
+}
+
+/* One change, however many rows there were. */
+static void clear_all(struct family *f)
+{
+    for (size_t i = 0; i < SPACE_N; i++)
+        if (space_has_keys((enum space)i) && rows_total(f->rows, (enum space)i).count > 0)
+            clear_space(f, (enum space)i);
+    clear_space(f, SPACE_PARTS);
+    clear_space(f, SPACE_TRASH);
+}
+
+/* Large values of the one database. */
+struct large {
+    struct parts *list;
+    size_t n, cap;
+    bool failed;
+};
+
+static bool keep_large(void *ctx, const struct row *row)
+{
+    struct large *l = ctx;
+    struct parts parts = parts_of(row);
+    if (parts.id == 0)
+        return true;
+    if (l->n == l->cap) {
+        size_t cap = l->cap == 0 ? 64 : 2 * l->cap;
+        struct parts *grown = realloc(l->list, cap * sizeof *grown);
+        l->failed = grown == NULL;
+        if (l->failed)
+            return false;
+        l->list = grown;
+        l->cap = cap;
+    }
+    l->list[l->n++] = parts;
+    return true;
+}
+
+/* What the values of other databases consist of stays. */
+static void clear_one(struct family *f)
+{
+    struct large l = {0};
+    if (rows_total(f->rows, SPACE_PARTS).count > 0)
+        rows_walk_in(f->rows, f->keys, 0, keep_large, &l);
+    f->out->failed = f->out->failed || l.failed;
+    clear_space(f, f->keys);
+    for (size_t i = 0; i < l.n; i++)
+        parts_discard(f, &l.list[i]);
+    free(l.list);
+}
+
+void databases_flush(struct family *f, const struct command *c)
+{
+    bool one = (c->flags & CMD_XX) != 0;
+    uint64_t all = rows_all_keys(f->rows), own = rows_total(f->rows, f->keys).count;
+    if ((one ? own : all) > 0) {
+        ++*f->revision;
+        if (own < all && one)
+            clear_one(f);
+        else
+            clear_all(f);
+        notify_cleared(f, !one);
+    }
+    outcome_ok(f->out);
+}
+
+static void tell_swapped(struct family *f, unsigned database)
+{
+    unsigned own = family_enter(f, database);
+    notify_cleared(f, false); /* Whoever follows its keys has to read them anew. */
+    family_enter(f, own);
+}
+
+static void swap(struct family *f, unsigned a, unsigned b)
+{
+    family_use_databases(f);
+    uint64_t differ = (*f->databases >> 4 * a ^ *f->databases >> 4 * b) % DATABASES;
+    *f->databases ^= differ << 4 * a | differ << 4 * b;
+    ++*f->revision;
+    family_enter(f, f->database);
+    tell_swapped(f, a);
+    tell_swapped(f, b);
+    wait_note_all(f, a);
+    wait_note_all(f, b);
+}
+
+void databases_swap(struct family *f, const struct command *c)
+{
+    unsigned a = (unsigned)c->nums[0] % DATABASES, b = (unsigned)c->nums[1] % DATABASES;
+    if (a != b)
+        swap(f, a, b);
+    outcome_ok(f->out);
+}
+
+/* ---- Staged ones ---- */
+
+/* The database that it is filled for; -1: it is not staged. */
+static int target_of(struct family *f, unsigned database)
+{
+    int64_t target;
+    family_enter(f, database);
+    const struct row *row = family_live(f, bytes_of_text(STAGED_KEY));
+    bool names_one =
+        row != NULL && number_read_int(row->value, row->value_len, &target) && target >= 0 && target < DATABASES;
+    return names_one ? (int)target : -1;
+}
+
+/* Each empty, and wanted once. */
+static bool are_free(const struct family *f, const int targets[DATABASES])
+{
+    bool wanted[DATABASES] = {false};
+    for (unsigned i = 0; i < DATABASES; i++) {
+        if (targets[i] < 0)
+            continue;
+        if (wanted[targets[i]] || rows_total(f->rows, space_of_database(*f->databases, (unsigned)targets[i])).count > 0)
+            return false;
+        wanted[targets[i]] = true;
+    }
+    return true;
+}
+
+static void settle(struct family *f, unsigned database, unsigned target, bool adopts)
+{
+    const struct bytes key = bytes_of_text(STAGED_KEY);
+    family_enter(f, database);
+    const struct row *row = family_live(f, key);
+    if (row == NULL)
+        return; /* The state file could not be read: the node ends. */
+    family_delete(f, key, row);
+    if (adopts) {
+        swap(f, database, target);
+        return;
+    }
+    ++*f->revision;
+    clear_one(f);
+    notify_cleared(f, false);
+}
+
+void databases_staged(struct family *f, const struct command *c)
+{
+    int targets[DATABASES], n = 0;
+    bool adopts = (c->flags & CMD_XX) != 0;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        targets[i] = target_of(f, i);
+        n += targets[i] >= 0;
+    }
+    if (adopts && !are_free(f, targets)) {
+        outcome_nil(f->out);
+        return;
+    }
+    if (c->nums[0] > (int64_t)*f->revision && c->nums[0] <= STAGED_REVISION_MAX)
+        *f->revision = (uint64_t)c->nums[0];
+    for (unsigned i = 0; i < DATABASES; i++)
+        if (targets[i] >= 0)
+            settle(f, i, (unsigned)targets[i], adopts);
+    outcome_int(f->out, n);
+}
