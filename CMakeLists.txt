@@ -93,12 +93,13 @@ room(node/monitor hf_node_conn lib_microhttpd)
 room(node/commands hf_node_monitor lib_jansson)
 room(node hf_node_commands)
 room(node/client hf_node_resp hf_store_thread)
-room(node/ctl hf_node_client lib_jansson m)
+room(node/recover hf_node_commands)
+room(node/ctl hf_node_client hf_node_recover lib_jansson m)
 
 add_executable(holdfastd node/main.c)
 target_link_libraries(holdfastd hf_node)
 add_executable(holdfast node/ctl/main.c)
-target_link_libraries(holdfast hf_node_ctl)
+target_link_libraries(holdfast -Wl,--as-needed hf_node_ctl)
 
 # Loaded as require "state.core": lua/state/core.so beside lua/state.lua in the build folder.
 file(GLOB LUA_SOURCES CONFIGURE_DEPENDS lua/*.c)

@@ -40,6 +40,7 @@ struct lane {
 
 struct io_uv {
     struct io io;
+    bool only_reads;
     uv_loop_t *loop;
     struct links *links;
     void (*on_timer)(struct replica *replica);
@@ -97,7 +98,7 @@ static int failed(struct io *io, const char *what, const char *name)
 static int file_open(struct io *io, const char *name, int flags, struct io_file **ret)
 {
     assert(strchr(name, '/') == NULL);
-    int how = O_CLOEXEC | O_NOFOLLOW | ((flags & IO_WRITE) != 0 ? O_RDWR : O_RDONLY);
+    int how = O_CLOEXEC | O_NOFOLLOW | ((flags & IO_WRITE) != 0 && !io_uv_of(io)->only_reads ? O_RDWR : O_RDONLY);
     how |= (flags & IO_CREATE) != 0 ? O_CREAT | O_EXCL : 0;
     how |= (flags & IO_TRUNCATE) != 0 ? O_TRUNC : 0;
     struct io_file *f = malloc(sizeof *f);
@@ -495,6 +496,27 @@ static bool sync_parent(const char *directory)
     return !failed; /* One that may not be read, or knows no syncs, is left to its file system. */
 }
 
+static int lock_directory(struct io_uv *u, const char *directory, char error[256])
+{
+    if (flock(u->lock, (u->only_reads ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
+        return 0;
+    if (errno != EWOULDBLOCK)
+        return refuse(IO_UV_EIO, error, "cannot lock the directory", directory);
+    snprintf(error, 256, "another process uses the directory %s", directory);
+    return IO_UV_EBUSY;
+}
+
+static int look_at_directory(struct io_uv *u, const char *directory, char error[256])
+{
+    u->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (u->directory < 0)
+        return refuse(IO_UV_EIO, error, "cannot open the directory", directory);
+    u->lock = openat(u->directory, LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (u->lock < 0)
+        return errno == ENOENT ? 0 : refuse(IO_UV_EIO, error, "cannot open the file " LOCK_NAME " in", directory);
+    return lock_directory(u, directory, error);
+}
+
 static int open_directory(struct io_uv *u, const char *directory, char error[256])
 {
     bool is_new = mkdir(directory, 0700) == 0;
@@ -511,12 +533,7 @@ static int open_directory(struct io_uv *u, const char *directory, char error[256
     u->lock = openat(u->directory, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (u->lock < 0)
         return refuse(IO_UV_EIO, error, "cannot open the file " LOCK_NAME " in", directory);
-    if (flock(u->lock, LOCK_EX | LOCK_NB) == 0)
-        return 0;
-    if (errno != EWOULDBLOCK)
-        return refuse(IO_UV_EIO, error, "cannot lock the directory", directory);
-    snprintf(error, 256, "another process uses the directory %s", directory);
-    return IO_UV_EBUSY;
+    return lock_directory(u, directory, error);
 }
 
 static int start_lanes(struct io_uv *u, char error[256])
@@ -575,6 +592,7 @@ static struct io_uv *new_io_uv(const struct io_uv_options *options)
         return NULL;
     u->io.ops = &io_uv_ops;
     u->loop = options->loop;
+    u->only_reads = options->only_reads;
     u->links = options->links;
     u->on_timer = options->on_timer;
     u->directory = u->lock = -1;
@@ -595,7 +613,7 @@ int io_uv_open(const struct io_uv_options *options, char error[256], struct io *
         snprintf(error, 256, "out of memory");
         return IO_UV_ENOMEM;
     }
-    int rc = open_directory(u, options->directory, error);
+    int rc = (u->only_reads ? look_at_directory : open_directory)(u, options->directory, error);
     if (rc == 0 && uv_async_init(u->loop, &u->async, on_async) != 0)
         rc = refuse(IO_UV_EIO, error, "cannot make a wake-up for", "the log");
     if (rc != 0) {

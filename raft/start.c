@@ -10,6 +10,7 @@
  *   - the log begins after A + 1: the state is older than the log allows, damaged, or was taken away. Nothing may be
  *     guessed: another node is asked for its state (state_fetch.c). */
 #include "raft/replica_internal.h"
+#include "raft/member_list.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,42 +18,22 @@
 
 #define START_TERM 1 /* Of the first configuration, the same on every founding member. */
 
-static int encode_members(const struct replica_options *o, struct raft_buffer *ret)
-{
-    struct raft_configuration conf;
-    raft_configuration_init(&conf);
-    int rv = 0;
-    for (size_t i = 0; i < o->n_members && rv == 0; i++)
-        rv = raft_configuration_add(&conf, o->members[i].id, o->members[i].address,
-                                    o->members[i].voter ? RAFT_VOTER : RAFT_STANDBY);
-    if (rv == 0)
-        rv = raft_configuration_encode(&conf, ret);
-    raft_configuration_close(&conf);
-    return rv;
-}
-
 /* Every founding member writes the very same first entry. It is repeated when a crash took it before it was synced:
  * nothing can stand in the log behind it then. */
 static int bootstrap(struct replica *r, const struct replica_options *o, char error[256])
 {
-    struct raft_buffer buf;
+    struct blob *blob;
     if (o->founded_otherwise) {
         snprintf(error, 256,
                  "members or cluster_name were changed before this node had begun to take part: set them as they "
                  "were, or give it an empty directory");
         return REPLICA_EFOREIGN;
     }
-    int rv = encode_members(o, &buf);
-    if (rv != 0) {
-        snprintf(error, 256, "the members cannot form a cluster: %s", raft_strerror(rv));
-        return rv == RAFT_NOMEM ? REPLICA_ENOMEM : REPLICA_EINVAL;
-    }
-    struct blob *blob = blob_copy(buf.base, buf.len);
-    raft_free(buf.base);
-    if (blob == NULL)
-        return REPLICA_ENOMEM;
+    int rc = member_list_encode(o->members, o->n_members, error, &blob);
+    if (rc != 0)
+        return rc;
     struct log_entry entry = {.term = START_TERM, .type = LOG_CHANGE, .blob = blob, .offset = 0, .len = blob->len};
-    int rc = log_append(r->log, 1, &entry, 1);
+    rc = log_append(r->log, 1, &entry, 1);
     blob_unref(blob);
     if (rc != 0)
         return REPLICA_ENOMEM;

@@ -142,3 +142,7 @@ int store_flush_now(struct store *s);
 /* Replace the state by dir/incoming.db, which snapshot_check() accepted: rename, sync, reopen, forget all
  * rows in memory. On failure the store is unusable and the node must stop. */
 int store_install(struct store *s);
+
+/* Make it the first state of a new cluster, by entries of the next term that no log has: all sessions and waits end,
+ * with their locks, the revision becomes this one, and the members these. Errors as store_apply(). */
+int store_refound(struct store *s, uint64_t revision, const uint8_t *conf, size_t len);

@@ -11,7 +11,8 @@ enum ctl_exit {
     CTL_UNKNOWN = 4,     /* It may or may not have been done. */
     CTL_REFUSED = 5,     /* The cluster said no, and why. */
     CTL_PROTOCOL = 6,    /* What answered does not speak RESP, or not as a Holdfast node does. */
-    CTL_OUTPUT = 7,      /* Standard output could not be written. */
+    CTL_OUTPUT = 7,      /* Standard output, or a file, could not be written. */
+    CTL_INPUT = 8,       /* A file, directory or source that was named cannot be used. */
     /* Of `holdfast lock`, which otherwise ends as its command does: */
     CTL_LOCK_TAKEN = 121,  /* Not got in time; the command was not run. */
     CTL_LOCK_LOST = 122,   /* The command was ended, for its lock was lost. */
@@ -32,6 +33,8 @@ struct ctl {
 /* A client of one's own, for commands that run without one; 0: no session; 0: the default time. NULL: why was told on
  * stderr. */
 struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned timeout_ms, enum ctl_exit *ret_status);
+/* Tell it on stderr; returns the status. */
+enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* A client's error as an exit status, told on stderr. */
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc);
 /* One request whose reply must be no error; anything but CTL_OK has been told on stderr. lens NULL: C strings. */
@@ -66,6 +69,7 @@ enum ctl_exit cmd_keys(struct ctl *ctl);
 enum ctl_exit cmd_member(struct ctl *ctl);
 enum ctl_exit cmd_leader(struct ctl *ctl);
 enum ctl_exit cmd_drain(struct ctl *ctl);
+enum ctl_exit cmd_recover(struct ctl *ctl);
 enum ctl_exit cmd_lock(struct ctl *ctl);
 /* Is the last of these words, from the name of the command on, the first of one that is to run under a lock? */
 bool cmd_lock_has_begun(int argc, char **argv);

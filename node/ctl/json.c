@@ -1,5 +1,7 @@
 /* json.c - what is not text must not be lost in text's clothes. */
 #include "node/ctl/json.h"
+#include "store/files/copy.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -16,6 +18,16 @@ json_t *ctl_json_bytes(const char *bytes, size_t len)
     json_t *object = json_pack("{s:s}", "hex", hex);
     free(hex);
     return object;
+}
+
+json_t *ctl_json_copy(const struct copy_info *c)
+{
+    char hex[STORE_CLUSTER_HEX_BYTES];
+    return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:I, s:I}", "cluster_id", store_cluster_hex(c->cluster_id, hex),
+                     "index", (json_int_t)c->state.applied, "term", (json_int_t)c->state.applied_term, "keys",
+                     (json_int_t)c->keys, "bytes", (json_int_t)c->state.bytes, "state_hash",
+                     json_sprintf("%016" PRIx64, c->state.hash), "feature_level", (json_int_t)c->level, "made",
+                     (json_int_t)c->made_s);
 }
 
 enum ctl_exit ctl_print_json(json_t *json)

@@ -1,6 +1,7 @@
 /* main.c - `holdfast`: the table of commands, help made from it, and the way from a command line to an exit status. */
 #include "node/ctl/patience.h"
 #include <limits.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -86,6 +87,14 @@ static const struct command {
      "NODE is n1, 1 or HOST:PORT. Its clients go on at the others. Refused (exit status 5) when the cluster would\n"
      "stand still without it: another voter is down, or there are only two. Exit status 4: it has not ended in time.",
      OPTION_DRY_RUN | OPTION_FORCE, 1, 1, DRAIN_TIMEOUT_MS, false, cmd_drain},
+    {"recover", "VERB COPY...", "Make a new cluster of data directories or backups, offline",
+     "  recover plan COPY...               what each holds, which is best, what may be missing\n"
+     "  recover apply COPY... --into DIR   make the best the first node of a new cluster\n"
+     "A COPY is the data directory of a stopped node, or a backup; its data stays as it is. The state of one is\n"
+     "combined with the log of another where that leads further. DIR becomes the first of --members, and the others\n"
+     "join it; without --members it is the node of the first COPY, where that was. The cluster has a new identity,\n"
+     "so old members cannot come back into it. Sessions end and locks are free; fencing tokens leap ahead.",
+     OPTION_OUTPUT | OPTION_INTO | OPTION_MEMBERS | OPTION_UNTIL, 1, ARGS_ANY, 0, true, cmd_recover},
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock; list, show, break locks",
      "  lock NAME -- COMMAND [ARGUMENT...]  wait for the lock and run the command under it\n"
      "  lock list [PATTERN]                 the locks that are held\n"
@@ -145,6 +154,7 @@ static void print_exit_status(void)
          "  5  refused by the cluster\n"
          "  6  what answered is not a Holdfast node\n"
          "  7  the output could not be written\n"
+         "  8  a file, directory or source that was named cannot be used; nothing was done\n"
          "'holdfast help lock' has those of a command that runs under a lock.");
 }
 
@@ -209,6 +219,7 @@ static const struct {
 } followers[] = {
     {"member", "list token add promote demote remove replace update-address relocate"},
     {"leader", "transfer"},
+    {"recover", "plan apply"},
     {"lock", "list info break"},
     {"session", "list info close"},
     {"completion", "bash zsh"},
@@ -286,6 +297,18 @@ enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ct
     }
     fprintf(stderr, "holdfast: there is no '%s %s'; 'holdfast help %s' lists them\n", command, ctl->argv[0], command);
     return CTL_USAGE;
+}
+
+enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
+{
+    va_list args;
+    fflush(stdout);
+    fputs("holdfast: ", stderr);
+    va_start(args, format);
+    vfprintf(stderr, format, args);
+    va_end(args);
+    fputc('\n', stderr);
+    return status;
 }
 
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)

@@ -45,6 +45,9 @@ static const struct option_row {
     {OPTION_PREFIX, "prefix", 0, "TEXT", "the keys that begin with TEXT"},
     {OPTION_MATCH, "match", 0, "PATTERN", "the keys that match a pattern of * ? [a-z]"},
     {OPTION_YES, "yes", 'y', NULL, "without asking"},
+    {OPTION_INTO, "into", 0, "DIR", "the new data directory: empty, or not there yet"},
+    {OPTION_MEMBERS, "members", 0, "LIST", "id=host:port,... of the new members' peer addresses, that of DIR first"},
+    {OPTION_UNTIL, "until", 0, "INDEX", "leave out the log after this index"},
     {OPTION_HELP, "help", 'h', NULL, "this help"},
     {OPTION_VERSION, "version", 'V', NULL, "the version"},
 };
@@ -176,6 +179,14 @@ static bool option_take(struct options *o, const struct option_row *row, const c
             return bad_value(row, value, "one --prefix or --match at a time");
         *(row->bit == OPTION_PREFIX ? &o->prefix : &o->match) = value;
         return true;
+    case OPTION_INTO:
+        o->into = value;
+        return true;
+    case OPTION_MEMBERS:
+        o->members = value;
+        return true;
+    case OPTION_UNTIL:
+        return revision_read(value, &o->until) || bad_value(row, value, "an index, a number from 1 on, is needed");
     case OPTION_TYPE:
     case OPTION_JSON:
         o->type = value != NULL ? value : "json";

@@ -34,15 +34,18 @@ enum option_bit {
     OPTION_PREFIX = 1ull << 24,
     OPTION_MATCH = 1ull << 25,
     OPTION_YES = 1ull << 26,
+    OPTION_INTO = 1ull << 27,
+    OPTION_MEMBERS = 1ull << 28,
+    OPTION_UNTIL = 1ull << 29,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 
 struct options {
     uint64_t given; /* enum option_bit, or'ed */
     const char *nodes, *user, *database;
-    const char *reason, *type, *prefix, *match;
+    const char *reason, *type, *prefix, *match, *into, *members;
     int64_t timeout_ms, ttl_ms, wait_ms;
-    int64_t per_ms, from, watch_ms;
+    int64_t per_ms, from, watch_ms, until;
     unsigned permits, permits_of, rate;
     bool json;
     int argc;     /* What is no option: the command's name and its arguments. */

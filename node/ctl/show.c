@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #define CELL_BYTES 64
 
@@ -27,6 +28,14 @@ void show_key(const char *bytes, size_t len)
         else
             putchar(c);
     }
+}
+
+const char *show_time(int64_t s, char text[SHOW_TIME_BYTES])
+{
+    struct tm utc = {0};
+    gmtime_r(&(time_t){s}, &utc);
+    strftime(text, SHOW_TIME_BYTES, "%Y-%m-%d %H:%M:%S UTC", &utc);
+    return text;
 }
 
 static json_t *to_json(const struct resp_value *v)

@@ -4,6 +4,9 @@
 
 /* A key on a line for people: it may hold anything, a terminal may not; control characters appear as \xNN. */
 void show_key(const char *bytes, size_t len);
+/* Unix time, in UTC. Returns text. */
+#define SHOW_TIME_BYTES 40
+const char *show_time(int64_t s, char text[SHOW_TIME_BYTES]);
 /* A map, one field a line. */
 enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map);
 /* An array of maps with the same fields, a row each; `none` when it is empty. */

@@ -153,6 +153,12 @@ int node_check_members(const struct node *n, char error[256])
 
 int node_find_identity(struct node *n, char error[256])
 {
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, JOIN_RECOVERING, path);
+    if (access(path, F_OK) == 0) {
+        snprintf(error, 256, "'holdfast recover apply' into this directory was broken off: run it again");
+        return NODE_EXIT_DATA_DIR;
+    }
     int rc = join_load(n->config.data_dir, &n->join, error);
     if (rc < 0)
         return NODE_EXIT_DATA_DIR;

@@ -53,6 +53,10 @@ struct log_options {
 /* Open or create the log in io's directory: read meta, scan the segments, cut a torn tail, bump the start number.
  * Errors come with a sentence in error. Blocking; before the loop runs. */
 int log_open(struct io *io, const struct log_options *options, char error[256], struct log **ret);
+/* Open it only to read, whoever's it is; nothing is written, by log_close() neither. One that is damaged is opened as far
+ * as it is whole, and error says what ends it; else error is "". ret_whose: its cluster_id and node_id. Errors:
+ * LOG_ENOENT (there is none); others with a sentence. */
+int log_look(struct io *io, char error[256], struct log_options *ret_whose, struct log **ret);
 /* Close. Does not write what is still queued. Memory is freed at once if nothing is under way, else when io calls
  * done() of the last job, which it may do without having called run(); no callback is made from now on. NULL is
  * fine. */

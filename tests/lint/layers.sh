@@ -32,7 +32,8 @@ node/monitor   | libuv HTTP sockets            | store/thread raft/io node/clust
 node/commands  | jansson                       | store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
 node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/settings
 node/client    | OpenSSL sockets               | store/thread node/resp
-node/ctl       | jansson sockets               | store/thread node/client node/resp
+node/recover   | libuv                         | store store/files raft node/commands node/member
+node/ctl       | jansson sockets               | store/files store/thread node/client node/recover node/resp
 lua            | Lua jansson                   | node/client node/resp
 '
 
@@ -52,7 +53,7 @@ check_includes() {
         BEGIN {
             split("assert ctype errno fcntl float fnmatch iconv inttypes limits locale math pthread sched setjmp signal spawn " \
                   "stdalign stdarg stdatomic stdbool stddef stdint stdio stdlib stdnoreturn string strings sys/file sys/ioctl " \
-                  "sys/mman sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
+                  "sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
                   "sys/wait sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \
                   "nmmintrin x86intrin arm_acle cpuid sys/auxv sys/statfs sys/sysinfo sys/syscall pwd grp syslog " \
                   "termios linux/fs linux/falloc sanitizer/lsan_interface", c)

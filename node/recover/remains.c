@@ -1,0 +1,105 @@
+/* remains.c - state and log are judged apart: either may be of use without the other. */
+#include "node/recover/remains.h"
+#include "raft/io_uv.h"
+#include "raft/member_list.h"
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static bool look_at_state(struct remains *r, char error[256])
+{
+    int rc = copy_look(r->state_path, true, r->state_trouble, &r->copy);
+    memcpy(error, r->state_trouble, 256);
+    if (rc != 0)
+        return rc != STORE_EVERSION && rc != STORE_ENOMEM;
+    r->has_state = true;
+    memcpy(r->cluster_id, r->copy.cluster_id, sizeof r->cluster_id);
+    r->n_members = member_list_decode(r->copy.state.conf, r->copy.state.conf_len, r->members);
+    if (r->is_directory)
+        copy_follow_runs(r->path, &r->copy, &r->runs_index, &r->runs_term);
+    return true;
+}
+
+static void find_members(struct remains *r)
+{
+    struct log_entry e;
+    uint64_t index = r->copy.state.applied >= log_first(r->log) ? r->copy.state.applied + 1 : log_first(r->log);
+    for (; log_read(r->log, index, &e) == 0; index++) {
+        if (e.type == LOG_CHANGE)
+            r->n_members = member_list_decode(e.blob->bytes + e.offset, e.len, r->members);
+        blob_unref(e.blob);
+    }
+}
+
+static bool look_at_log(struct remains *r, char error[256])
+{
+    struct log_options whose;
+    int rc = log_look(r->io, r->log_trouble, &whose, &r->log);
+    if (rc == LOG_ENOENT)
+        snprintf(r->log_trouble, sizeof r->log_trouble, "there are no log files");
+    memcpy(error, r->log_trouble, 256);
+    if (rc != 0)
+        return rc != LOG_EVERSION && rc != LOG_ENOMEM;
+    if (r->has_state && memcmp(r->cluster_id, whose.cluster_id, sizeof r->cluster_id) != 0) {
+        snprintf(error, 256, "its state file is of another cluster than its log: move that out, and name one of them");
+        return false;
+    }
+    memcpy(r->cluster_id, whose.cluster_id, sizeof r->cluster_id);
+    r->node_id = whose.node_id;
+    find_members(r);
+    return true;
+}
+
+static bool open_directory(struct remains *r, char error[256])
+{
+    snprintf(error, 256, "out of memory or files");
+    r->is_directory = uv_loop_init(&r->loop) == 0;
+    const struct io_uv_options o = {.directory = r->path, .only_reads = true, .loop = &r->loop};
+    int rc = r->is_directory ? io_uv_open(&o, error, &r->io) : IO_UV_ENOMEM;
+    if (rc == IO_UV_EBUSY)
+        snprintf(error, 256, "it is in use: stop its node first");
+    snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_ACCEPTED, r->path);
+    if (access(r->state_path, F_OK) != 0)
+        snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_FILE, r->path);
+    return rc == 0 && look_at_state(r, error) && look_at_log(r, error);
+}
+
+static bool is_beside_its_log(const char *path)
+{
+    char meta[PATH_MAX];
+    const char *name = basename(path);
+    snprintf(meta, sizeof meta, "%.*smeta", (int)(name - path), path);
+    return strcmp(name, STORE_FILE) == 0 && access(meta, F_OK) == 0;
+}
+
+bool remains_open(struct remains *r, const char *path, char error[256])
+{
+    struct stat st;
+    *r = (struct remains){.path = path};
+    if (access(path, R_OK) != 0 || stat(path, &st) != 0) {
+        snprintf(error, 256, "%s", strerror(errno));
+        return false;
+    }
+    if (S_ISDIR(st.st_mode))
+        return open_directory(r, error);
+    snprintf(error, 256, "name its directory instead: the log there has later writes");
+    snprintf(r->state_path, sizeof r->state_path, "%s", path);
+    return !is_beside_its_log(path) && look_at_state(r, error);
+}
+
+void remains_close(struct remains *r)
+{
+    if (!r->is_directory)
+        return;
+    log_close(r->log);
+    io_uv_close(r->io);
+    uv_run(&r->loop, UV_RUN_DEFAULT);
+    uv_loop_close(&r->loop);
+}
+
+bool remains_hold_anything(const struct remains *r)
+{
+    return r->has_state || r->log != NULL;
+}

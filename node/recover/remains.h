@@ -1,0 +1,32 @@
+/* remains.h - what is left of one node: its data directory, or a backup. Only read, and held against a node's start
+ * while it is open. */
+#pragma once
+#include "raft/replica.h"
+#include "store/files/copy.h"
+#include <limits.h>
+#include <uv.h>
+
+struct remains {
+    const char *path; /* Borrowed. */
+    bool is_directory;
+    uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
+    uint64_t node_id;                                   /* 0: not known. */
+    struct replica_member members[REPLICA_MEMBERS_MAX]; /* The last list in it. */
+    size_t n_members;
+
+    bool has_state; /* One that is whole. */
+    char state_path[PATH_MAX], state_trouble[256];
+    struct copy_info copy;
+    uint64_t runs_index, runs_term; /* Where its runs lead from there. */
+
+    struct log *log;       /* NULL: it has none that can be read. */
+    char log_trouble[256]; /* Why; or what ends it early; or "". */
+    struct io *io;
+    uv_loop_t loop;
+};
+
+/* Reads and checks all of it; damage is noted, and no failure. False, with a sentence: it is not there, is in use, or
+ * was written by a newer program. Close it either way. */
+bool remains_open(struct remains *r, const char *path, char error[256]);
+void remains_close(struct remains *r);
+bool remains_hold_anything(const struct remains *r);

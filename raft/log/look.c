@@ -1,0 +1,87 @@
+/* look.c - the log of a node that does not run, for whoever saves what is in it: reading as a start does, but taking
+ * what a start refuses. */
+#include "raft/log/log_internal.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* By its first file, as meta may be what was lost. */
+static int read_whose(struct log *l, uint64_t number, char error[256])
+{
+    struct segment_header header;
+    int rc = reader_open(&l->reader, l->io, number, &header, error);
+    reader_close(&l->reader);
+    if (rc != 0)
+        return rc;
+    memcpy(l->options.cluster_id, header.cluster_id, LOG_CLUSTER_ID_BYTES);
+    l->options.node_id = header.node_id;
+    return 0;
+}
+
+static int read_files(struct log *l, const struct recovery_names *names, uint64_t floor, char error[256])
+{
+    struct recovery v = {.io = l->io,
+                         .options = &l->options,
+                         .segments = &l->segments,
+                         .terms = &l->terms,
+                         .cache = &l->cache,
+                         .error = error};
+    int rc = recovery_run(&v, names, floor, floor != 0 ? l->meta.state.synced : 0);
+    recovery_release(&v);
+    return rc;
+}
+
+static bool is_damage(int rc)
+{
+    return rc == LOG_ECORRUPT || rc == LOG_EIO;
+}
+
+/* A file that is missing, or has no header, keeps all from being read: then those before it are. */
+static int read_what_is_whole(struct log *l, struct recovery_names names, char error[256])
+{
+    char later[256];
+    if (meta_open(&l->meta, l->io, later) == LOG_EVERSION) {
+        memcpy(error, later, sizeof later);
+        return LOG_EVERSION;
+    }
+    error[0] = '\0';
+    int rc = read_files(l, &names, l->meta.state.segment, error);
+    for (; is_damage(rc) && l->segments.n == 0 && names.n_logs > 0; names.n_logs--)
+        rc = read_files(l, &names, 0, later);
+    return is_damage(rc) && l->segments.n > 0 ? 0 : rc;
+}
+
+static int look(struct log *l, char error[256])
+{
+    struct recovery_names names;
+    int rc = recovery_list(l->io, &names, error);
+    if (rc != 0)
+        return rc;
+    rc = names.n_logs > 0 ? read_whose(l, names.logs[0], error) : LOG_ENOENT;
+    if (rc == 0)
+        rc = read_what_is_whole(l, names, error);
+    recovery_names_release(&names);
+    return rc;
+}
+
+int log_look(struct io *io, char error[256], struct log_options *ret_whose, struct log **ret)
+{
+    struct log *l = calloc(1, sizeof *l);
+    snprintf(error, 256, "out of memory");
+    if (l == NULL)
+        return LOG_ENOMEM;
+    l->io = l->group.io = io;
+    l->failed = true; /* It writes nothing. */
+    cache_init(&l->cache, 1);
+    spares_init(&l->spares, io, 0, 0, log_spares_changed);
+    int rc = terms_init(&l->terms, 0, 0);
+    if (rc == 0)
+        rc = look(l, error);
+    if (rc != 0) {
+        log_destroy(l);
+        return rc;
+    }
+    *ret_whose = l->options;
+    *ret = l;
+    return 0;
+}
