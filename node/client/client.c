@@ -620,6 +620,13 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
     return rc == CLIENT_EUNAVAILABLE ? CLIENT_EUNKNOWN : rc;
 }
 
+int client_dial(struct client *c, int node, struct channel *ret)
+{
+    int rc = leader_conn_dial(&c->leader_conn, node, channel_now_ms() + c->timeout_ms, ret);
+    snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn.message : "");
+    return rc;
+}
+
 int client_call_node(struct client *c, int node, int argc, const char *const *argv, const size_t *lens,
                      struct resp_value **ret)
 {

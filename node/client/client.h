@@ -80,6 +80,9 @@ int client_read_many(struct client *c, size_t n, const struct client_request *re
  * (status asks every node). client_node_count() says how many there are; client_node_name() what they are. */
 int client_call_node(struct client *c, int node, int argc, const char *const *argv, const size_t *lens,
                      struct resp_value **ret);
+/* A connection of the caller's own to that node, logged in (channel.h). On failure it is closed. */
+struct channel;
+int client_dial(struct client *c, int node, struct channel *ret);
 int client_node_count(const struct client *c);
 const char *client_node_name(const struct client *c, int node);
 /* One more node, "host:port", at the end of the list; its place is the count before. CLIENT_EINVAL: that is no address,

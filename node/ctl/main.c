@@ -8,6 +8,7 @@
 
 #define QUICK_TIMEOUT_MS 2000 /* Of commands that ask every node, one of which may be silent. */
 #define ARGS_ANY INT_MAX
+#define BULK_TIMEOUT_MS 30000  /* For each step of what takes long anyway. */
 #define DRAIN_TIMEOUT_MS 15000 /* More than a node takes to finish what is in flight. */
 
 static const struct command {
@@ -87,6 +88,14 @@ static const struct command {
      "NODE is n1, 1 or HOST:PORT. Its clients go on at the others. Refused (exit status 5) when the cluster would\n"
      "stand still without it: another voter is down, or there are only two. Exit status 4: it has not ended in time.",
      OPTION_DRY_RUN | OPTION_FORCE, 1, 1, DRAIN_TIMEOUT_MS, false, cmd_drain},
+    {"backup", "FILE", "Fetch a copy of all data while the cluster serves; verify one",
+     "  backup FILE              from a follower if there is one, with all that was acknowledged before\n"
+     "  backup FOLDER            the same, named by its time in UTC; --keep removes the oldest\n"
+     "  backup verify FILE...    check every page and row; needs no cluster\n"
+     "It is an SQLite file, and gets its name when it is checked and synced. Only earlier backups of the same cluster\n"
+     "are replaced or removed. --force takes one from a cluster without a leader. --timeout (30s) is for each step.\n"
+     "Exit status 3 when no node could make one, 7 when it cannot be written, 8 when a FILE is not whole.",
+     OPTION_OUTPUT | OPTION_KEEP | OPTION_FORCE, 1, ARGS_ANY, BULK_TIMEOUT_MS, true, cmd_backup},
     {"recover", "VERB COPY...", "Make a new cluster of data directories or backups, offline",
      "  recover plan COPY...               what each holds, which is best, what may be missing\n"
      "  recover apply COPY... --into DIR   make the best the first node of a new cluster\n"
@@ -219,6 +228,7 @@ static const struct {
 } followers[] = {
     {"member", "list token add promote demote remove replace update-address relocate"},
     {"leader", "transfer"},
+    {"backup", "verify"},
     {"recover", "plan apply"},
     {"lock", "list info break"},
     {"session", "list info close"},

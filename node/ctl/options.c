@@ -48,6 +48,7 @@ static const struct option_row {
     {OPTION_INTO, "into", 0, "DIR", "the new data directory: empty, or not there yet"},
     {OPTION_MEMBERS, "members", 0, "LIST", "id=host:port,... of the new members' peer addresses, that of DIR first"},
     {OPTION_UNTIL, "until", 0, "INDEX", "leave out the log after this index"},
+    {OPTION_KEEP, "keep", 0, "N", "how many backups stay in the folder"},
     {OPTION_HELP, "help", 'h', NULL, "this help"},
     {OPTION_VERSION, "version", 'V', NULL, "the version"},
 };
@@ -187,6 +188,8 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         return true;
     case OPTION_UNTIL:
         return revision_read(value, &o->until) || bad_value(row, value, "an index, a number from 1 on, is needed");
+    case OPTION_KEEP:
+        return revision_read(value, &o->keep) || bad_value(row, value, "a number from 1 on is needed");
     case OPTION_TYPE:
     case OPTION_JSON:
         o->type = value != NULL ? value : "json";

@@ -37,6 +37,7 @@ enum option_bit {
     OPTION_INTO = 1ull << 27,
     OPTION_MEMBERS = 1ull << 28,
     OPTION_UNTIL = 1ull << 29,
+    OPTION_KEEP = 1ull << 30,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 
@@ -45,7 +46,7 @@ struct options {
     const char *nodes, *user, *database;
     const char *reason, *type, *prefix, *match, *into, *members;
     int64_t timeout_ms, ttl_ms, wait_ms;
-    int64_t per_ms, from, watch_ms, until;
+    int64_t per_ms, from, watch_ms, until, keep;
     unsigned permits, permits_of, rate;
     bool json;
     int argc;     /* What is no option: the command's name and its arguments. */

@@ -25,7 +25,8 @@ static bool look_at_state(struct remains *r, char error[256])
 static void find_members(struct remains *r)
 {
     struct log_entry e;
-    uint64_t index = r->copy.state.applied >= log_first(r->log) ? r->copy.state.applied + 1 : log_first(r->log);
+    uint64_t index =
+        r->has_state && r->copy.state.applied >= log_first(r->log) ? r->copy.state.applied + 1 : log_first(r->log);
     for (; log_read(r->log, index, &e) == 0; index++) {
         if (e.type == LOG_CHANGE)
             r->n_members = member_list_decode(e.blob->bytes + e.offset, e.len, r->members);

@@ -61,6 +61,7 @@ static int read_info(sqlite3 *db, struct copy_info *ret)
     if (rc != 0)
         return rc;
     free(m.conf);
+    ret->state.applied = m.applied;
     ret->level = m.level != 0 ? m.level : LEVEL_FIRST;
     for (size_t i = 0; i < SPACE_N; i++)
         ret->keys += space_has_keys((enum space)i) ? m.totals[i].count : 0;

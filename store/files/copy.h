@@ -14,7 +14,7 @@ struct copy_info {
 /* Read only; with its journal, if it has one. */
 struct sqlite3;
 int copy_open(const char *path, char error[256], struct sqlite3 **ret);
-/* What it says of itself. verifies: and every page and row is checked; without it, `state` stays empty. */
+/* What it says of itself. verifies: every page and row is checked; else `state` has only `applied`. */
 int copy_look(const char *path, bool verifies, char error[256], struct copy_info *ret);
 /* Where the runs of that directory lead from it. */
 void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term);

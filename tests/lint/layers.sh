@@ -33,7 +33,8 @@ node/commands  | jansson                       | store/language store/ops store/
 node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/settings
 node/client    | OpenSSL sockets               | store/thread node/resp
 node/recover   | libuv                         | store store/files raft node/commands node/member
-node/ctl       | jansson sockets               | store/files store/thread node/client node/recover node/resp
+node/transfer  | sockets                       | store/files node/client
+node/ctl       | jansson sockets               | store/files store/thread node/client node/recover node/resp node/transfer
 lua            | Lua jansson                   | node/client node/resp
 '
 

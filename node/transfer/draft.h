@@ -1,0 +1,22 @@
+/* draft.h - a file that gets its name only when it is whole; and files that never get one. */
+#pragma once
+#include "node/transfer/job.h"
+#include <limits.h>
+#include <stdio.h>
+
+struct draft {
+    FILE *file; /* NULL: not open. */
+    char path[PATH_MAX];
+};
+
+/* `beside` with ".part" behind it, for the owner alone. One that was left over is used again; one that another process
+ * is writing is JOB_BUSY. */
+bool draft_open(struct job *j, struct draft *d, const char *beside);
+/* In draft_folder(). */
+bool draft_open_temporary(struct job *j, struct draft *d);
+/* Synced, and renamed over what is there. */
+bool draft_publish(struct job *j, struct draft *d, const char *path);
+/* Removes it, unless it was published. */
+void draft_close(struct draft *d);
+/* $TMPDIR, else /var/tmp: what goes there may be as large as the state. */
+const char *draft_folder(void);
