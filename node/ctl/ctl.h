@@ -70,6 +70,9 @@ enum ctl_exit cmd_member(struct ctl *ctl);
 enum ctl_exit cmd_leader(struct ctl *ctl);
 enum ctl_exit cmd_drain(struct ctl *ctl);
 enum ctl_exit cmd_backup(struct ctl *ctl);
+enum ctl_exit cmd_restore(struct ctl *ctl);
+enum ctl_exit cmd_export(struct ctl *ctl);
+enum ctl_exit cmd_import(struct ctl *ctl);
 enum ctl_exit cmd_recover(struct ctl *ctl);
 enum ctl_exit cmd_lock(struct ctl *ctl);
 /* Is the last of these words, from the name of the command on, the first of one that is to run under a lock? */

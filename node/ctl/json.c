@@ -1,5 +1,6 @@
 /* json.c - what is not text must not be lost in text's clothes. */
 #include "node/ctl/json.h"
+#include "node/records/json_out.h"
 #include "store/files/copy.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,17 +8,7 @@
 
 json_t *ctl_json_bytes(const char *bytes, size_t len)
 {
-    json_t *text = json_stringn(bytes, len);
-    if (text != NULL)
-        return text;
-    char *hex = malloc(2 * len + 1);
-    if (hex == NULL)
-        return NULL;
-    for (size_t i = 0; i < len; i++)
-        snprintf(hex + 2 * i, 3, "%02x", (unsigned char)bytes[i]);
-    json_t *object = json_pack("{s:s}", "hex", hex);
-    free(hex);
-    return object;
+    return json_out_bytes(bytes_at(bytes, len));
 }
 
 json_t *ctl_json_copy(const struct copy_info *c)

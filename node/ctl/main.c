@@ -7,6 +7,7 @@
 #include <string.h>
 
 #define QUICK_TIMEOUT_MS 2000 /* Of commands that ask every node, one of which may be silent. */
+#define OPTION_SOME_KEYS (OPTION_PREFIX | OPTION_MATCH | OPTION_DATABASE)
 #define ARGS_ANY INT_MAX
 #define BULK_TIMEOUT_MS 30000  /* For each step of what takes long anyway. */
 #define DRAIN_TIMEOUT_MS 15000 /* More than a node takes to finish what is in flight. */
@@ -96,6 +97,31 @@ static const struct command {
      "are replaced or removed. --force takes one from a cluster without a leader. --timeout (30s) is for each step.\n"
      "Exit status 3 when no node could make one, 7 when it cannot be written, 8 when a FILE is not whole.",
      OPTION_OUTPUT | OPTION_KEEP | OPTION_FORCE, 1, ARGS_ANY, BULK_TIMEOUT_MS, true, cmd_backup},
+    {"restore", "FILE", "Put a backup into an empty cluster, or some of its keys into any",
+     "Alone it fills a cluster that has no keys, at one instant or not at all; fencing tokens leap ahead. With "
+     "--prefix,\n"
+     "--match or --database it adds those keys, each whole, and keeps what is there unless --replace is given.\n"
+     "Keys get the time to live that they had left. Sessions, locks, limits and breakers are not restored.\n"
+     "Exit status 8 when FILE is not whole, 4 when it was broken off: run it again.",
+     OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN, 1, 1, BULK_TIMEOUT_MS, true,
+     cmd_restore},
+    {"export", "[FILE]", "Write the keys of all databases as lines of JSON",
+     "  {\"key\":\"jobs\",\"type\":\"list\",\"value\":[\"a\",\"b\"],\"ttl_ms\":60000,\"database\":1}\n"
+     "To FILE, else to standard output. All are of one instant: a backup is fetched into $TMPDIR (/var/tmp) for it.\n"
+     "Bytes that are not UTF-8 appear as {\"hex\":\"00ff\"}. Limits and breakers are left out.",
+     OPTION_SOME_KEYS | OPTION_BACKUP, 0, 1, BULK_TIMEOUT_MS, true, cmd_export},
+    {"import", "SOURCE", "Add keys from lines of JSON, from Redis or from etcd",
+     "  FILE, -                            lines as export writes them; only key and value are needed\n"
+     "  FILE, -                            what etcdctl get --prefix '' -w json prints; leased keys get --ttl\n"
+     "  dump.rdb, FILE.aof, appendonlydir  Redis's files; needs redis-server or valkey-server in PATH\n"
+     "  redis://HOST[:PORT][/DATABASE]     a Redis that runs; its password in $REDISCLI_AUTH, or USER:PASSWORD@\n"
+     "All is read and checked before anything is written. Each key is written whole, into the database that it was "
+     "in;\n"
+     "keys that are there are kept unless --replace is given. Sets, sorted sets and streams stop it, unless --skip "
+     "is.\n"
+     "Exit status 8 when SOURCE cannot be used, 4 when it was broken off: run it again.",
+     OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN | OPTION_TTL, 1, 1,
+     BULK_TIMEOUT_MS, true, cmd_import},
     {"recover", "VERB COPY...", "Make a new cluster of data directories or backups, offline",
      "  recover plan COPY...               what each holds, which is best, what may be missing\n"
      "  recover apply COPY... --into DIR   make the best the first node of a new cluster\n"

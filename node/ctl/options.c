@@ -22,7 +22,8 @@ static const struct option_row {
     {OPTION_TIMEOUT, "timeout", 't', "TIME",
      "how long to try in all: 2, 1.5s, 300ms; the help of a command has its default"},
     {OPTION_USER, "user", 'u', "NAME", "log in as NAME; the password comes from $HOLDFAST_PASSWORD"},
-    {OPTION_DATABASE, "database", 'd', "N", "which of the sixteen databases, 0 to 15; else $HOLDFAST_DATABASE, else 0"},
+    {OPTION_DATABASE, "database", 'd', "N",
+     "which database, 0 to 15; else $HOLDFAST_DATABASE, else 0 (export, import, restore: all)"},
     {OPTION_OUTPUT, "output", 'o', "FORM", "table (for people) or json (stable, for programs)"},
     {OPTION_TTL, "ttl", 0, "TIME", "the key (a lock: unless renewed) is gone after TIME: 30, 1.5s, 500ms, 10m, 2h, 7d"},
     {OPTION_TYPE, "type", 0, "TYPE",
@@ -49,6 +50,9 @@ static const struct option_row {
     {OPTION_MEMBERS, "members", 0, "LIST", "id=host:port,... of the new members' peer addresses, that of DIR first"},
     {OPTION_UNTIL, "until", 0, "INDEX", "leave out the log after this index"},
     {OPTION_KEEP, "keep", 0, "N", "how many backups stay in the folder"},
+    {OPTION_REPLACE, "replace", 0, NULL, "write over keys that are there"},
+    {OPTION_SKIP, "skip", 0, NULL, "leave out keys that the cluster cannot hold, and count them"},
+    {OPTION_BACKUP, "backup", 0, "FILE", "from this backup instead of the cluster"},
     {OPTION_HELP, "help", 'h', NULL, "this help"},
     {OPTION_VERSION, "version", 'V', NULL, "the version"},
 };
@@ -179,6 +183,9 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         if (o->prefix != NULL || o->match != NULL)
             return bad_value(row, value, "one --prefix or --match at a time");
         *(row->bit == OPTION_PREFIX ? &o->prefix : &o->match) = value;
+        return true;
+    case OPTION_BACKUP:
+        o->backup = value;
         return true;
     case OPTION_INTO:
         o->into = value;

@@ -38,13 +38,16 @@ enum option_bit {
     OPTION_MEMBERS = 1ull << 28,
     OPTION_UNTIL = 1ull << 29,
     OPTION_KEEP = 1ull << 30,
+    OPTION_REPLACE = 1ull << 31,
+    OPTION_SKIP = 1ull << 32,
+    OPTION_BACKUP = 1ull << 33,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 
 struct options {
     uint64_t given; /* enum option_bit, or'ed */
     const char *nodes, *user, *database;
-    const char *reason, *type, *prefix, *match, *into, *members;
+    const char *reason, *type, *prefix, *match, *into, *members, *backup;
     int64_t timeout_ms, ttl_ms, wait_ms;
     int64_t per_ms, from, watch_ms, until, keep;
     unsigned permits, permits_of, rate;

@@ -2,7 +2,7 @@
 #include "node/ctl/scan.h"
 #include "node/ctl/json.h"
 #include "node/ctl/operator.h"
-#include "node/resp/resp.h"
+#include "node/records/record.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -46,7 +46,7 @@ enum ctl_exit scan_keys(const struct ctl *ctl, const char *pattern, scan_each ea
 /* ---- Deleting ---- */
 
 struct doomed {
-    struct resp_buf keys; /* Each a size_t and so many bytes. */
+    struct resp_buf keys; /* Pieces. */
     size_t at;            /* Those before have been deleted. */
     int64_t n, deleted;
 };
@@ -54,8 +54,7 @@ struct doomed {
 static enum ctl_exit doom(const struct ctl *ctl, void *ctx, const struct resp_value *key)
 {
     struct doomed *d = ctx;
-    resp_raw(&d->keys, &key->len, sizeof key->len);
-    resp_raw(&d->keys, key->bytes, key->len);
+    pieces_add(&d->keys, bytes_at(key->bytes, key->len));
     d->n++;
     return d->keys.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : CTL_OK;
 }
@@ -79,10 +78,9 @@ static enum ctl_exit delete_some(const struct ctl *ctl, struct doomed *d)
     size_t lens[1 + DEL_KEYS] = {strlen("DEL")}, until = d->at + DEL_BYTES;
     struct resp_value *reply = NULL;
     int argc = 1;
-    for (; argc <= DEL_KEYS && d->at < d->keys.len && d->at < until; argc++) {
-        memcpy(&lens[argc], d->keys.base + d->at, sizeof *lens);
-        argv[argc] = d->keys.base + d->at + sizeof *lens;
-        d->at += sizeof *lens + lens[argc];
+    for (struct bytes key; argc <= DEL_KEYS && d->at < until && pieces_next(&d->keys, &d->at, &key); argc++) {
+        argv[argc] = (const char *)key.base;
+        lens[argc] = key.len;
     }
     enum ctl_exit status = ctl_ask(ctl, true, argc, argv, lens, &reply);
     if (status == CTL_OK)

@@ -8,18 +8,15 @@
 #include "store/store.h"
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/random.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #define REBUILD_CACHE_BYTES (256u << 20)
 #define REBUILD_PROGRESS_ENTRIES 1000
-#define COPY_BYTES (64u << 20)
 #define PATH_BYTES (PATH_MAX + 300)
 
 static bool failed(struct rebuild *b, const char *what, const char *path)
@@ -87,18 +84,7 @@ static bool give_to_owner(struct rebuild *b, const char *dir, const char *name)
 static bool copy_file(struct rebuild *b, const char *source, const char *name)
 {
     char path[PATH_BYTES];
-    int from = open(source, O_RDONLY | O_CLOEXEC);
-    if (from < 0)
-        return failed(b, "cannot read", source);
-    int to = open(work_path(b, name, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    ssize_t n = to < 0 ? -1 : 1;
-    while (n > 0)
-        n = sendfile(to, from, NULL, COPY_BYTES);
-    bool ok = (n == 0 && fsync(to) == 0) || failed(b, "cannot write", path);
-    if (to >= 0)
-        close(to);
-    close(from);
-    return ok;
+    return copy_bytes(source, work_path(b, name, path), b->error) == 0;
 }
 
 static bool copy_run(struct rebuild *b, const char *dir, const char *name)

@@ -2,16 +2,36 @@
 #include "store/files/copy.h"
 #include "store/rows/run.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define COPY_STEP_BYTES (64u << 20)
 #define REVISION_LEAP 1000000000u
 #define REVISION_EPOCH_S 1767225600 /* 2026 */
 #define REVISIONS_A_SECOND 100000u  /* More than a cluster keeps up; within the 14 digits of scripts until 2057. */
+
+int copy_bytes(const char *source, const char *target, char error[256])
+{
+    int from = open(source, O_RDONLY | O_CLOEXEC);
+    int to = from < 0 ? -1 : open(target, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    ssize_t n = to < 0 ? -1 : 1;
+    while (n > 0)
+        n = sendfile(to, from, NULL, COPY_STEP_BYTES);
+    int rc = n == 0 && fsync(to) == 0 ? 0 : STORE_EIO;
+    if (rc != 0)
+        snprintf(error, 256, "copying %.90s to %.90s: %s", source, target, strerror(errno));
+    if (to >= 0)
+        close(to);
+    if (from >= 0)
+        close(from);
+    return rc;
+}
 
 static bool has_journal(const char *path)
 {

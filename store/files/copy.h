@@ -11,6 +11,9 @@ struct copy_info {
     int64_t made_s; /* Unix time of a backup; 0: it is none. */
 };
 
+/* Any file, byte for byte, to a new one for the owner alone; synced. */
+int copy_bytes(const char *source, const char *target, char error[256]);
+
 /* Read only; with its journal, if it has one. */
 struct sqlite3;
 int copy_open(const char *path, char error[256], struct sqlite3 **ret);

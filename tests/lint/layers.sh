@@ -34,7 +34,8 @@ node           | libuv sockets                 | node/commands node/conn node/lo
 node/client    | OpenSSL sockets               | store/thread node/resp
 node/recover   | libuv                         | store store/files raft node/commands node/member
 node/transfer  | sockets                       | store/files node/client
-node/ctl       | jansson sockets               | store/files store/thread node/client node/recover node/resp node/transfer
+node/records   | jansson OpenSSL sockets       | store store/files store/language node/client node/commands node/resp node/settings node/transfer
+node/ctl       | jansson sockets               | store/files store/language store/thread node/client node/records node/recover node/resp node/transfer
 lua            | Lua jansson                   | node/client node/resp
 '
 
@@ -52,7 +53,7 @@ check_circles() {
 check_includes() {
     { find store raft node lua -type f -name '*.[ch]' -print0 2>/dev/null || true; } | sort -z | ROOMS=$rooms xargs -0 -r awk '
         BEGIN {
-            split("assert ctype errno fcntl float fnmatch iconv inttypes limits locale math pthread sched setjmp signal spawn " \
+            split("assert ctype errno fcntl float fnmatch ftw iconv inttypes limits locale math pthread sched setjmp signal spawn " \
                   "stdalign stdarg stdatomic stdbool stddef stdint stdio stdlib stdnoreturn string strings sys/file sys/ioctl " \
                   "sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
                   "sys/wait sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \

@@ -1,0 +1,222 @@
+/* json_in.c - one JSON document after another, however they are spread over lines. What people write by hand is taken,
+ * too: numbers, booleans, arrays and objects without a type. */
+#include "node/commands/value_text.h"
+#include "node/records/sources.h"
+#include <ctype.h>
+#include <jansson.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
+#define JSON_FLAGS (JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES)
+
+struct reading {
+    const struct source *source;
+    struct sink *sink;
+    size_t line; /* Where the document begins. */
+    struct resp_buf scratch;
+};
+
+static bool refuse(const struct reading *r, const char *why)
+{
+    return job_fail(r->sink->job, JOB_INPUT, "%s, line %zu: %s", r->source->name, r->line, why);
+}
+
+/* ---- Bytes, good until the next ---- */
+
+static bool from_hex(struct reading *r, const json_t *hex, struct bytes *ret)
+{
+    size_t len = json_string_length(hex);
+    if (!json_is_string(hex) || !resp_reserve(&r->scratch, len + 1))
+        return false;
+    *ret = bytes_at(r->scratch.base, 0);
+    return OPENSSL_hexstr2buf_ex((uint8_t *)r->scratch.base, len + 1, &ret->len, json_string_value(hex), '\0') == 1;
+}
+
+static bool from_base64(struct reading *r, const char *text, struct bytes *ret)
+{
+    size_t len = strlen(text), padding = strlen(text + strcspn(text, "="));
+    int n = resp_reserve(&r->scratch, len + 1)
+                ? EVP_DecodeBlock((uint8_t *)r->scratch.base, (const uint8_t *)text, (int)len)
+                : -1;
+    *ret = bytes_at(r->scratch.base, (size_t)n - padding);
+    return (n >= (int)padding && padding <= 2) || refuse(r, "a key or value of etcd is not base64");
+}
+
+/* A fraction with 15 digits, as it was probably written, unless that is another number. */
+static bool spell(struct reading *r, const json_t *json, struct bytes *ret)
+{
+    char short_form[32];
+    snprintf(short_form, sizeof short_form, "%.15g", json_real_value(json));
+    bool is_short = json_is_real(json) && strtod(short_form, NULL) == json_real_value(json);
+    size_t flags = JSON_ENCODE_ANY | JSON_COMPACT | JSON_REAL_PRECISION(is_short ? 15 : 17);
+    size_t len = json_dumpb(json, NULL, 0, flags);
+    bool ok = len > 0 && resp_reserve(&r->scratch, len) && json_dumpb(json, r->scratch.base, len, flags) == len;
+    *ret = bytes_at(r->scratch.base, len);
+    return ok || refuse(r, "out of memory");
+}
+
+static bool is_hex(const json_t *json)
+{
+    return json_object_size(json) == 1 && json_object_get(json, "hex") != NULL;
+}
+
+static bool bytes_of(struct reading *r, const json_t *json, struct bytes *ret)
+{
+    *ret = bytes_at(json_string_value(json), json_string_length(json));
+    if (json_is_number(json) || json_is_boolean(json))
+        return spell(r, json, ret);
+    return json_is_string(json) || (is_hex(json) && from_hex(r, json_object_get(json, "hex"), ret)) ||
+           refuse(r, "a key, value or element must be text, a number, true, false or {\"hex\": \"00ff\"}; what is "
+                     "nested takes \"type\": \"json\"");
+}
+
+/* ---- Our own ---- */
+
+static bool add(struct reading *r, const json_t *json)
+{
+    struct bytes piece;
+    if (!bytes_of(r, json, &piece))
+        return false;
+    pieces_add(&r->sink->record.pieces, piece);
+    return true;
+}
+
+static bool add_parts(struct reading *r, int type, json_t *value)
+{
+    bool ok = json_is_array(value) ? type == VALUE_LIST || json_array_size(value) % 2 == 0
+                                   : type == VALUE_HASH && json_is_object(value);
+    if (!ok)
+        return refuse(r, "a list is an array; a hash is an object, or an array of fields and values in turn");
+    for (size_t i = 0; ok && i < json_array_size(value); i++)
+        ok = add(r, json_array_get(value, i));
+    for (void *it = json_object_iter(value); ok && it != NULL; it = json_object_iter_next(value, it)) {
+        pieces_add(&r->sink->record.pieces, bytes_of_text(json_object_iter_key(it)));
+        ok = add(r, json_object_iter_value(it));
+    }
+    return ok;
+}
+
+static bool add_value(struct reading *r, int type, const json_t *value)
+{
+    struct bytes text;
+    if (!(type == VALUE_JSON && !json_is_string(value) && !is_hex(value) ? spell(r, value, &text)
+                                                                         : bytes_of(r, value, &text)))
+        return false;
+    pieces_add(&r->sink->record.pieces, text);
+    return value_text_fits(type, &text) || refuse(r, "the value is not of its type");
+}
+
+static int type_by_looks(const json_t *value)
+{
+    if (json_is_array(value) || (json_is_object(value) && !is_hex(value)))
+        return json_is_array(value) ? VALUE_LIST : VALUE_HASH;
+    return json_is_integer(value)   ? VALUE_INT
+           : json_is_real(value)    ? VALUE_FLOAT
+           : json_is_boolean(value) ? VALUE_BOOL
+                                    : VALUE_RAW;
+}
+
+static bool read_record(struct reading *r, json_t *json)
+{
+    json_t *key, *value, *ttl = json_null();
+    const char *name = NULL;
+    json_int_t database = 0;
+    json_error_t error;
+    struct bytes key_bytes;
+    char why[sizeof error.text + 100];
+    if (json_unpack_ex(json, &error, JSON_STRICT, "{s:o, s:o, s?s, s?o, s?I}", "key", &key, "value", &value, "type",
+                       &name, "ttl_ms", &ttl, "database", &database) != 0) {
+        snprintf(why, sizeof why, "%s (a line has key and value, and may have type, ttl_ms and database)", error.text);
+        return refuse(r, why);
+    }
+    int type = name != NULL ? record_type_from_name(name) : type_by_looks(value);
+    if (type < 0)
+        return refuse(r, "type must be string, list, hash, str, int, float, bool or json");
+    if (!json_is_null(ttl) && json_integer_value(ttl) <= 0)
+        return refuse(r, "ttl_ms must be a whole number from 1 on");
+    if (database < 0 || database >= DATABASES)
+        return refuse(r, "database must be 0 to 15");
+    if (!bytes_of(r, key, &key_bytes))
+        return false;
+    record_begin(&r->sink->record, (unsigned)database, key_bytes, (enum value_type)type, json_integer_value(ttl));
+    return (value_has_parts(type) ? add_parts(r, type, value) : add_value(r, type, value)) && sink_put(r->sink);
+}
+
+/* ---- etcd's ---- */
+
+static bool is_etcds(const json_t *json)
+{
+    return json_object_get(json, "header") != NULL;
+}
+
+static bool read_etcd_pair(struct reading *r, json_t *pair)
+{
+    const char *key, *value = "";
+    struct bytes bytes;
+    bool is_leased = json_object_get(pair, "lease") != NULL;
+    if (json_unpack(pair, "{s:s, s?s}", "key", &key, "value", &value) != 0)
+        return refuse(r, "one of etcd's kvs has no key");
+    if (!from_base64(r, key, &bytes))
+        return false;
+    if (is_leased && r->source->lease_ms == 0)
+        return !sink_wants(r->sink, 0, bytes) ||
+               sink_skip(r->sink, bytes, "has a lease, whose time etcd does not print: --ttl gives it one");
+    record_begin(&r->sink->record, 0, bytes, VALUE_RAW, is_leased ? r->source->lease_ms : 0);
+    if (!from_base64(r, value, &bytes))
+        return false;
+    pieces_add(&r->sink->record.pieces, bytes);
+    return sink_put(r->sink);
+}
+
+/* ---- Documents ---- */
+
+static bool read_document(struct reading *r, json_t *json)
+{
+    const json_t *list = is_etcds(json) ? json_object_get(json, "kvs") : json;
+    bool ok = true;
+    if (json_is_object(list))
+        return read_record(r, json);
+    for (size_t i = 0; ok && i < json_array_size(list); i++)
+        ok = (is_etcds(json) ? read_etcd_pair : read_record)(r, json_array_get(list, i));
+    return ok;
+}
+
+/* etcd's ids have 64 bits without a sign, which are too many for Jansson's integers. */
+static json_t *parse(const char *text, size_t len, json_error_t *error)
+{
+    json_error_t again;
+    json_t *json = json_loadb(text, len, JSON_FLAGS, error);
+    if (json != NULL || json_error_code(error) != json_error_numeric_overflow)
+        return json;
+    json = json_loadb(text, len, JSON_FLAGS | JSON_DECODE_INT_AS_REAL, &again);
+    if (json == NULL || is_etcds(json)) {
+        *error = again;
+        return json;
+    }
+    json_decref(json);
+    return NULL;
+}
+
+/* How many bytes it took; 0: it has failed. */
+static size_t read_next(struct reading *r, const char *text, size_t len)
+{
+    json_error_t error;
+    json_t *json = parse(text, len < INT_MAX ? len : INT_MAX, &error);
+    r->line += json == NULL && error.line > 0 ? (size_t)error.line - 1 : 0;
+    bool ok = json != NULL ? read_document(r, json) : refuse(r, error.text);
+    json_decref(json);
+    return ok ? (size_t)error.position : 0;
+}
+
+bool source_read_json(const struct source *source, struct bytes text, struct sink *s)
+{
+    struct reading r = {.source = source, .sink = s, .line = 1};
+    size_t used = 1;
+    for (size_t at = 0; used > 0 && at < text.len;) {
+        used = isspace(text.base[at]) ? 1 : read_next(&r, (const char *)text.base + at, text.len - at);
+        for (size_t end = at + used; at < end; at++)
+            r.line += text.base[at] == '\n';
+    }
+    resp_buf_release(&r.scratch);
+    return used > 0;
+}

@@ -1,0 +1,9 @@
+/* json_out.h - records as lines of JSON (docs/FORMATS.md). */
+#pragma once
+#include "node/records/record.h"
+#include <jansson.h>
+
+/* Text where the bytes are UTF-8, else {"hex": "..."}. NULL: out of memory. */
+json_t *json_out_bytes(struct bytes bytes);
+/* False: errno says why. */
+bool json_out_record(const struct record *r, FILE *file);

@@ -1,0 +1,389 @@
+/* loader.c - records wait in a file without a name, and go to the cluster as the arguments of one script, a few hundred
+ * at a time, under a lock's token. A list or hash too large for one request grows under another name and is renamed.
+ * To fill a cluster they go to databases that are not in use, which then take their places (OP_STAGED). */
+#include "node/records/loader.h"
+#include "node/settings/config.h"
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define LOADER_NAME "holdfast:loading" /* Of the lock, and of the key that grows. */
+#define LOCK_WAIT "15000"              /* Longer than the session of a loader that was killed. */
+#define REQUEST_ARGS 4000
+#define REQUEST_BYTES (256 << 10)
+#define SLACK_ARGS 16    /* For ONCE, and the head of one more record with two pieces; */
+#define SLACK_BYTES 4096 /* and for the script. */
+#define SCRIPT_KEY_BYTES (64 << 10)
+#define TTL_MS_MAX (INT64_MAX / 2)
+
+/* ARGV: replaces; then for each: database, key, type, ttl, is it the first and the last stretch, n, n pieces. */
+static const char write_script[] =
+    "local at, written, call = 2, 0, redis.call\n"
+    "while ARGV[at] do\n"
+    "  local database, key, kind, ttl, ends, n = unpack(ARGV, at, at + 5)\n"
+    "  call('SELECT', database)\n"
+    "  local to = ends == '[]' and key or KEYS[1]\n"
+    "  local wanted = ARGV[1] == '1' or call('EXISTS', key) == 0\n"
+    "  if kind ~= 'list' and kind ~= 'hash' then\n"
+    "    if wanted then call('VSET', key, ARGV[at + 6], 'TYPE', kind) end\n"
+    "  elseif wanted or ends ~= '[]' then\n"
+    "    if ends == '[]' or ends == '[-' then call('DEL', to)\n"
+    "    elseif call('EXISTS', to) == 0 then error(to .. ' was deleted meanwhile') end\n"
+    "    call(kind == 'list' and 'RPUSH' or 'HSET', to, unpack(ARGV, at + 6, at + 5 + n))\n"
+    "    if ends == '-]' and wanted then call('PERSIST', to) call('RENAME', to, key)\n"
+    "    elseif ends == '-]' then call('DEL', to)\n"
+    "    elseif ends ~= '[]' then call('EXPIRE', to, 600) wanted = false end\n"
+    "  end\n"
+    "  if wanted and ttl ~= '0' then call('PEXPIRE', key, ttl) end\n"
+    "  if wanted then written = written + 1 end\n"
+    "  at = at + 6 + n\n"
+    "end\n"
+    "return written";
+
+static const char count_script[] =
+    "local n = 0\n"
+    "for database = 0, 15 do\n"
+    "  redis.call('SELECT', database)\n"
+    "  if redis.call('EXISTS', '" STAGED_KEY "') == 0 then n = n + redis.call('DBSIZE') end\n"
+    "end\n"
+    "return n";
+
+/* ---- Requests ---- */
+
+static void add(struct loader *l, struct bytes arg)
+{
+    pieces_add(&l->request, arg);
+    l->n_args++;
+}
+
+static void add_words(struct loader *l, const char *const *words)
+{
+    for (; *words != NULL; words++)
+        add(l, bytes_of_text(*words));
+}
+#define ADD(l, ...) add_words(l, (const char *const[]){__VA_ARGS__, NULL})
+
+static void add_number(struct loader *l, int64_t n)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%" PRId64, n);
+    add(l, bytes_of_text(text));
+}
+
+/* What was added. True: l->reply is its answer, and no error. */
+static bool ask(struct loader *l, bool is_write, unsigned wait_ms)
+{
+    const char *argv[REQUEST_ARGS + SLACK_ARGS];
+    size_t lens[REQUEST_ARGS + SLACK_ARGS], at = 0;
+    int argc = 0;
+    for (struct bytes arg; pieces_next(&l->request, &at, &arg); argc++) {
+        argv[argc] = (const char *)arg.base;
+        lens[argc] = arg.len;
+    }
+    l->request.len = 0;
+    l->n_args = 0;
+    resp_value_free(l->reply);
+    l->reply = NULL;
+    if (l->request.failed)
+        return job_fail(l->job, JOB_OUTPUT, "out of memory");
+    int rc = client_call_wait(l->client, is_write, wait_ms, argc, argv, lens, &l->reply);
+    if (rc != 0)
+        return job_fail(l->job,
+                        rc == CLIENT_EUNKNOWN  ? JOB_UNKNOWN
+                        : rc == CLIENT_EDENIED ? JOB_REFUSED
+                                               : JOB_UNAVAILABLE,
+                        "%s", client_message(l->client));
+    return l->reply->type != RESP_ERROR || job_fail(l->job, JOB_REFUSED, "%s", l->reply->bytes);
+}
+
+/* ---- Taking records in ---- */
+
+static bool read_limit(struct loader *l, const char *name, int64_t *ret)
+{
+    uint64_t n = 0;
+    ADD(l, "CONFIG", "GET", name);
+    if (!ask(l, false, 0))
+        return false;
+    bool is_told = l->reply->type == RESP_ARRAY && l->reply->n == 2 && l->reply->parts[1].type == RESP_BULK &&
+                   config_bytes_from_text(l->reply->parts[1].bytes, &n);
+    *ret = (int64_t)n;
+    return is_told || job_fail(l->job, JOB_REFUSED, "%s is not a Holdfast node", client_node(l->client));
+}
+
+static bool is_past(int64_t n, int64_t most, const char *what, const char *limit, char why[160])
+{
+    if (n > most)
+        snprintf(why, 160, "%s %" PRId64 ", past %" PRId64 " (%s)", what, n, most, limit);
+    return n > most;
+}
+
+static bool is_too_large(const struct loader *l, const struct record *r, char why[160])
+{
+    struct bytes key, piece;
+    size_t at = 0, before = 0;
+    pieces_next(&r->pieces, &at, &key);
+    for (; pieces_next(&r->pieces, &at, &piece); before = r->type == VALUE_HASH ? piece.len : 0)
+        if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "max_value_bytes", why) ||
+            is_past((int64_t)(key.len + before + piece.len), l->bytes_max - SLACK_BYTES, "needs a request of length",
+                    "max_request_bytes", why))
+            return true;
+    return is_past((int64_t)key.len, l->key_max < SCRIPT_KEY_BYTES ? l->key_max : SCRIPT_KEY_BYTES,
+                   "is a key of length", "max_key_bytes, and 64k at most", why) ||
+           is_past(r->database, DATABASES - 1, "is in database", "the last one", why);
+}
+
+static bool take_record(void *ctx, const struct record *r)
+{
+    struct loader *l = ctx;
+    char why[160];
+    if (bytes_equal(record_key(r), bytes_of_text(LOADER_NAME)))
+        return true;
+    if (is_too_large(l, r, why))
+        return sink_skip(l->sink, record_key(r), why);
+    const int64_t head[] = {r->database, r->type, r->ttl_ms < TTL_MS_MAX ? r->ttl_ms : TTL_MS_MAX,
+                            (int64_t)r->pieces.len};
+    l->n++;
+    l->uses[r->database] = true;
+    return (fwrite(head, sizeof head, 1, l->spool.file) == 1 &&
+            fwrite(r->pieces.base, r->pieces.len, 1, l->spool.file) == 1) ||
+           job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
+}
+
+static bool read_back(struct loader *l, struct record *r)
+{
+    int64_t head[4];
+    r->pieces.len = 0;
+    if (fread(head, sizeof head, 1, l->spool.file) != 1 || !resp_reserve(&r->pieces, (size_t)head[3]) ||
+        fread(r->pieces.base, (size_t)head[3], 1, l->spool.file) != 1)
+        return job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
+    *r = (struct record){l->places[head[0]], (enum value_type)head[1], head[2], r->pieces};
+    r->pieces.len = (size_t)head[3];
+    return true;
+}
+
+static bool take_script(void *ctx, struct bytes source)
+{
+    struct loader *l = ctx;
+    pieces_add(&l->scripts, source);
+    return !l->scripts.failed || job_fail(l->job, JOB_OUTPUT, "out of memory");
+}
+
+bool loader_open(struct loader *l, struct sink *sink)
+{
+    l->sink = sink;
+    sink->put = take_record;
+    sink->put_script = take_script;
+    sink->ctx = l;
+    if (!draft_open_temporary(l->job, &l->spool))
+        return false;
+    unlink(l->spool.path);
+    return read_limit(l, "max_key_bytes", &l->key_max) && read_limit(l, "max_value_bytes", &l->value_max) &&
+           read_limit(l, "max_request_bytes", &l->bytes_max) && read_limit(l, "max_args", &l->args_max);
+}
+
+void loader_close(struct loader *l)
+{
+    draft_close(&l->spool);
+    resp_buf_release(&l->scripts);
+    resp_buf_release(&l->request);
+    resp_value_free(l->reply);
+}
+
+/* ---- Writing them ---- */
+
+static bool flush(struct loader *l)
+{
+    if (l->n_args == 0)
+        return true;
+    bool ok = ask(l, true, 0);
+    l->n_written += ok ? (uint64_t)l->reply->n : 0;
+    return ok;
+}
+
+/* Would the request have room for so many more arguments and bytes? */
+static bool has_room(const struct loader *l, int args, size_t bytes)
+{
+    args += l->n_args + 2 * SLACK_ARGS;
+    bytes += l->request.len;
+    return args <= REQUEST_ARGS && args <= l->args_max && bytes <= REQUEST_BYTES && (int64_t)bytes <= l->bytes_max / 2;
+}
+
+/* How many pieces from there on go into the request: an element, or a field with its value, at least. */
+static int measure(const struct loader *l, const struct record *r, size_t from, size_t *ret_end)
+{
+    const int unit = r->type == VALUE_HASH ? 2 : 1;
+    struct bytes piece;
+    size_t at = from;
+    int fit = 0;
+    for (int n = 1;
+         pieces_next(&r->pieces, &at, &piece) && (n <= unit || has_room(l, n, record_key(r).len + at - from)); n++) {
+        if (n % unit == 0 || at == r->pieces.len) {
+            fit = n;
+            *ret_end = at;
+        }
+    }
+    return fit;
+}
+
+static void add_stretch(struct loader *l, const struct record *r, bool is_first, size_t *at)
+{
+    size_t end = *at;
+    int n = measure(l, r, *at, &end);
+    if (l->n_args == 0)
+        ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", write_script, "1", LOADER_NAME, l->replaces ? "1" : "0");
+    add_number(l, r->database);
+    add(l, record_key(r));
+    ADD(l, value_has_parts(r->type) ? record_type_name(r->type) : value_type_name(r->type));
+    add_number(l, r->ttl_ms);
+    add(l, bytes_at((const char[]){is_first ? '[' : '-', end == r->pieces.len ? ']' : '-'}, 2));
+    add_number(l, n);
+    for (struct bytes piece; *at < end && pieces_next(&r->pieces, at, &piece);)
+        add(l, piece);
+}
+
+static bool write_record(struct loader *l, const struct record *r)
+{
+    struct bytes piece;
+    size_t at = 0;
+    int n = 0;
+    while (n < REQUEST_ARGS && pieces_next(&r->pieces, &at, &piece))
+        n++;
+    at = 0;
+    pieces_next(&r->pieces, &at, &piece);
+    for (bool is_first = true; at < r->pieces.len; is_first = false) {
+        if (!(is_first && has_room(l, n, r->pieces.len)) && !flush(l))
+            return false;
+        add_stretch(l, r, is_first, &at);
+    }
+    return true;
+}
+
+static bool write_all(struct loader *l)
+{
+    struct record *r = &l->sink->record;
+    bool ok = true;
+    for (uint64_t i = 0; ok && i < l->n; i++) {
+        job_tell(l->job, "%" PRIu64 " of %" PRIu64 " keys written", i, l->n);
+        ok = read_back(l, r) && write_record(l, r);
+    }
+    return ok && flush(l);
+}
+
+static bool take_lock(struct loader *l)
+{
+    if (fflush(l->spool.file) != 0 || fseek(l->spool.file, 0, SEEK_SET) != 0)
+        return job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
+    ADD(l, "LOCK", "ACQUIRE", LOADER_NAME, "-", "WAIT", LOCK_WAIT);
+    if (!ask(l, true, (unsigned)atoi(LOCK_WAIT)))
+        return false;
+    snprintf(l->token, sizeof l->token, "%" PRId64, l->reply->n);
+    return l->reply->type == RESP_INT ||
+           job_fail(l->job, JOB_BUSY, "another restore or import is under way: holdfast lock info " LOADER_NAME);
+}
+
+/* Any command of that level tells, and waits where the level is about to come. */
+static bool has_databases(struct loader *l)
+{
+    ADD(l, "GETBIT", STAGED_KEY, "0");
+    if (ask(l, false, 0) || l->reply == NULL)
+        return l->reply != NULL;
+    l->job->fault = JOB_FINE;
+    return job_fail(l->job, JOB_REFUSED,
+                    "other databases than 0 and whole restores need feature level %d: finish the upgrade, or add the "
+                    "keys of one with --database 0",
+                    LEVEL_DATABASES);
+}
+
+bool loader_merge(struct loader *l)
+{
+    bool uses_others = false;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        l->places[i] = i;
+        uses_others |= i > 0 && l->uses[i];
+    }
+    return (!uses_others || has_databases(l)) && (l->is_dry || (take_lock(l) && write_all(l)));
+}
+
+/* ---- All at one instant ---- */
+
+static bool choose_places(struct loader *l)
+{
+    unsigned spare = DATABASES;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        if (!l->uses[i])
+            continue;
+        while (--spare > 0 && l->uses[spare])
+            continue;
+        if (spare == 0)
+            return job_fail(
+                l->job, JOB_REFUSED,
+                "too many databases are in use to restore all at one instant: take 'holdfast recover', or --prefix ''");
+        l->places[i] = spare;
+    }
+    return true;
+}
+
+static bool is_empty(struct loader *l)
+{
+    ADD(l, "EVAL_RO", count_script, "0");
+    return ask(l, false, 0) &&
+           (l->reply->n == 0 ||
+            job_fail(l->job, JOB_REFUSED,
+                     "the cluster has %" PRId64
+                     " keys. Say which to add, with --prefix, --match or --database; --prefix '' is all",
+                     l->reply->n));
+}
+
+static bool reset(struct loader *l, uint64_t revision)
+{
+    l->request.len = 0;
+    l->n_args = 0;
+    ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "RESET");
+    add_number(l, (int64_t)revision);
+    return ask(l, true, 0);
+}
+
+static bool stage(struct loader *l)
+{
+    struct record *r = &l->sink->record;
+    struct bytes source;
+    char target[12];
+    bool ok = true;
+    for (size_t at = 0; ok && pieces_next(&l->scripts, &at, &source);) {
+        ADD(l, "SCRIPT", "LOAD");
+        add(l, source);
+        ok = ask(l, true, 0);
+    }
+    for (unsigned i = 0; ok && i < DATABASES; i++) {
+        snprintf(target, sizeof target, "%u", i);
+        record_begin(r, l->places[i], bytes_of_text(STAGED_KEY), VALUE_RAW, 0);
+        pieces_add(&r->pieces, bytes_of_text(target));
+        ok = !l->uses[i] || write_record(l, r);
+    }
+    return ok && write_all(l);
+}
+
+static bool adopt(struct loader *l)
+{
+    int64_t staged = 0;
+    for (unsigned i = 0; i < DATABASES; i++)
+        staged += l->uses[i];
+    ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "ADOPT");
+    return ask(l, true, 0) &&
+           ((l->reply->type == RESP_INT && l->reply->n == staged) ||
+            job_fail(l->job, JOB_REFUSED,
+                     "others have written meanwhile: stop them, or add to their keys with --prefix ''"));
+}
+
+bool loader_fill(struct loader *l, uint64_t revision)
+{
+    if (!has_databases(l) || !choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
+        return false;
+    if (l->is_dry)
+        return true;
+    bool ok = reset(l, revision) && stage(l) && adopt(l);
+    if (!ok && l->reply != NULL)
+        reset(l, 0);
+    l->n_written = ok ? l->n : 0;
+    return ok;
+}

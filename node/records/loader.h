@@ -1,0 +1,32 @@
+/* loader.h - records into a cluster that runs. All are read and held against its limits before the first is written.
+ * Each key is written whole and once, through changes of leader; one loader works at a time. */
+#pragma once
+#include "node/records/record.h"
+#include "node/transfer/draft.h"
+
+struct loader {
+    struct job *job;
+    struct client *client; /* With a session. */
+    bool replaces;         /* Keys that are there already. */
+    bool is_dry;           /* All is checked, and nothing written. */
+    uint64_t n, n_written; /* Records. */
+
+    struct sink *sink;
+    struct draft spool;
+    struct resp_buf scripts; /* Pieces. */
+    bool uses[DATABASES];
+    unsigned places[DATABASES]; /* Where the keys of each database are written. */
+    int64_t key_max, value_max, args_max, bytes_max;
+    char token[24];
+    struct resp_buf request; /* Pieces: */
+    int n_args;              /* so many. */
+    struct resp_value *reply;
+};
+
+/* Become where the sink puts its records. Close it, also when this fails. */
+bool loader_open(struct loader *l, struct sink *sink);
+/* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
+bool loader_merge(struct loader *l);
+/* Give them, and the scripts, to a cluster without keys, all at one instant. It goes on from that revision. */
+bool loader_fill(struct loader *l, uint64_t revision);
+void loader_close(struct loader *l);

@@ -1,0 +1,123 @@
+/* sources.c - a file is known by its first bytes, never by its name. */
+#include "node/records/sources.h"
+#include "store/dump.h"
+#include <iconv.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#define READ_BYTES (64u << 10)
+
+/* ---- A backup ---- */
+
+static bool on_key(void *ctx, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms)
+{
+    struct sink *s = ctx;
+    bool is_held = type <= VALUE_HASH;
+    if (!sink_wants(s, database, key))
+        return false;
+    s->n_skipped += !is_held;
+    record_begin(&s->record, database, key, type, ttl_ms);
+    return is_held;
+}
+
+static void on_part(void *ctx, struct bytes part)
+{
+    struct sink *s = ctx;
+    pieces_add(&s->record.pieces, part);
+}
+
+static bool on_end(void *ctx)
+{
+    return sink_put(ctx);
+}
+
+static bool on_script(void *ctx, struct bytes source)
+{
+    const struct sink *s = ctx;
+    return s->put_script != NULL && s->put_script(s->ctx, source);
+}
+
+bool source_read_backup(const char *path, struct sink *s)
+{
+    char error[256];
+    if (dump_file(path, &(struct dump_calls){s, on_key, on_part, on_end, on_script}, error) != 0)
+        job_fail(s->job, JOB_INPUT, "%s: %s", path, error);
+    return s->job->fault == JOB_FINE;
+}
+
+/* ---- Any file ---- */
+
+static bool begins(const struct resp_buf *text, const char *with)
+{
+    return text->len >= strlen(with) && memcmp(text->base, with, strlen(with)) == 0;
+}
+
+static bool read_more(FILE *file, struct resp_buf *text)
+{
+    size_t n = resp_reserve(text, READ_BYTES) ? fread(text->base + text->len, 1, READ_BYTES, file) : 0;
+    text->len += n;
+    return n > 0;
+}
+
+/* As a redirection in PowerShell leaves it. */
+static bool from_utf16(struct resp_buf *text)
+{
+    struct resp_buf utf8 = {0};
+    iconv_t converter = iconv_open("UTF-8", "UTF-16");
+    if (converter == (iconv_t)-1)
+        return false;
+    bool ok = resp_reserve(&utf8, 2 * text->len);
+    char *in = text->base, *out = utf8.base;
+    size_t room = utf8.cap;
+    ok = ok && iconv(converter, &in, &text->len, &out, &room) != (size_t)-1;
+    iconv_close(converter);
+    utf8.len = utf8.cap - room;
+    resp_buf_release(text);
+    *text = utf8;
+    return ok;
+}
+
+static bool read_text(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
+{
+    static const char mark[] = "\xef\xbb\xbf";
+    while (read_more(file, text))
+        continue;
+    if (ferror(file) || text->failed)
+        return job_fail_errno(s->job, JOB_INPUT, source->name);
+    if ((begins(text, "\xff\xfe") || begins(text, "\xfe\xff")) && !from_utf16(text))
+        return job_fail(s->job, JOB_INPUT, "%s begins as UTF-16, and is not", source->name);
+    size_t at = begins(text, mark) ? strlen(mark) : 0;
+    return source_read_json(source, bytes_at(text->base + at, text->len - at), s);
+}
+
+static bool read_file(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
+{
+    struct stat st = {0};
+    fstat(fileno(file), &st);
+    read_more(file, text);
+    bool is_redis = begins(text, "REDIS") || begins(text, "VALKEY") || begins(text, "*") || begins(text, "#TS:") ||
+                    begins(text, "file ");
+    if (file != stdin && (S_ISDIR(st.st_mode) || (is_redis && S_ISREG(st.st_mode))))
+        return source_read_redis_files(source, s);
+    if (is_redis)
+        return job_fail(s->job, JOB_INPUT, "Redis's files are not read from a pipe: name the file");
+    if (begins(text, "SQLite format"))
+        return job_fail(s->job, JOB_INPUT, "%s is an SQLite file: backups are for 'holdfast restore'", source->name);
+    if (begins(text, "\x1f\x8b"))
+        return job_fail(s->job, JOB_INPUT, "%s is compressed: unpack it first", source->name);
+    return read_text(source, file, text, s);
+}
+
+bool source_read(const struct source *source, struct sink *s)
+{
+    struct resp_buf text = {0};
+    if (strstr(source->name, "://") != NULL)
+        return source_read_redis(source, s);
+    FILE *file = strcmp(source->name, "-") == 0 ? stdin : fopen(source->name, "re");
+    if (file == NULL)
+        return job_fail_errno(s->job, JOB_INPUT, source->name);
+    bool ok = read_file(source, file, &text, s);
+    resp_buf_release(&text);
+    fclose(file);
+    return ok;
+}

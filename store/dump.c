@@ -1,0 +1,117 @@
+/* dump.c - keys come straight from SQLite; lists and hashes are read by the code that serves them, through a small
+ * cache of its own. */
+#include "store/dump.h"
+#include "store/files/copy.h"
+#include "store/ops/hash.h"
+#include "store/ops/list.h"
+#include "store/rows/rows_internal.h"
+#include "store/rows/schema.h"
+#include <stdlib.h>
+
+#define DUMP_CACHE_BYTES (16u << 20)
+
+struct dump {
+    const struct dump_calls *calls;
+    sqlite3 *db;
+    struct family family;
+    struct family_keeps keeps;
+    struct outcome_buf out; /* Says only whether memory ran out. */
+    bool goes_on;
+};
+
+static void dump_list(struct dump *d, struct bytes key, const struct row *row)
+{
+    struct list l;
+    list_open(&d->family, key, row, &l);
+    for (uint64_t i = 0; i < list_n(&l); i++)
+        d->calls->part(d->calls->ctx, list_at(&l, i));
+}
+
+static void dump_hash(struct dump *d, struct bytes key, const struct row *row)
+{
+    struct hash_walk walk;
+    struct hash_record r;
+    struct bytes records;
+    hash_walk_begin(&d->family, key, row, 0, &walk);
+    while (hash_walk_next(&walk, &records)) {
+        for (size_t at = 0; hash_next(records, &at, &r);) {
+            d->calls->part(d->calls->ctx, r.field);
+            d->calls->part(d->calls->ctx, r.value);
+        }
+    }
+}
+
+static int dump_key(struct dump *d, const struct row *row)
+{
+    struct family *f = &d->family;
+    struct bytes key = bytes_at(row->key, row->key_len);
+    int64_t ttl_ms = row->expire_ms == ROW_NO_EXPIRY ? 0 : family_left_ms(f, row);
+    if (family_row_due(f, row) || !d->calls->key(d->calls->ctx, f->database, key, row->type, ttl_ms))
+        return 0;
+    if (row->type == VALUE_LIST)
+        dump_list(d, key, row);
+    else if (row->type == VALUE_HASH)
+        dump_hash(d, key, row);
+    else
+        d->calls->part(d->calls->ctx, family_value(row));
+    int rc = d->out.failed ? STORE_ENOMEM : rows_error(f->rows);
+    d->goes_on = rc == 0 && d->calls->end(d->calls->ctx);
+    rows_trim(f->rows);
+    return rc;
+}
+
+static int dump_space(struct dump *d, enum space space)
+{
+    sqlite3_stmt *stmt = NULL;
+    struct row row;
+    if (rows_total(d->family.rows, space).count == 0)
+        return 0; /* It may have no table. */
+    int step, rc = schema_prepare_in(d->db, "SELECT " SCHEMA_ROW " FROM", space, NULL, &stmt);
+    while (rc == 0 && d->goes_on && (step = sqlite3_step(stmt)) != SQLITE_DONE) {
+        rc = step == SQLITE_ROW ? schema_row_read(stmt, space, &row) : schema_err(step);
+        if (rc == 0 && space == SPACE_SCRIPTS)
+            d->goes_on = d->calls->script(d->calls->ctx, family_value(&row));
+        else if (rc == 0)
+            rc = dump_key(d, &row);
+    }
+    sqlite3_finalize(stmt);
+    return rc;
+}
+
+static int dump_all(struct dump *d, struct meta *m)
+{
+    struct family *f = &d->family;
+    *f = (struct family){.databases = &m->databases,
+                         .revision = &m->revision,
+                         .clock_ms = m->clock_ms,
+                         .now_ms = m->clock_ms,
+                         .keeps = &d->keeps,
+                         .out = &d->out};
+    int rc = rows_open(d->db, DUMP_CACHE_BYTES, m->totals, &f->rows);
+    for (unsigned i = 0; rc == 0 && i < DATABASES; i++) {
+        family_enter(f, i);
+        rc = dump_space(d, f->keys);
+    }
+    if (rc == 0)
+        rc = dump_space(d, SPACE_SCRIPTS);
+    rows_close(f->rows);
+    family_keeps_release(&d->keeps);
+    return rc;
+}
+
+int dump_file(const char *path, const struct dump_calls *calls, char error[256])
+{
+    struct dump d = {.calls = calls, .goes_on = true};
+    struct meta m = {0};
+    int rc = copy_open(path, error, &d.db);
+    if (rc != 0)
+        return rc;
+    rc = schema_meta_load(d.db, &m);
+    if (rc == 0)
+        rc = dump_all(&d, &m);
+    if (rc != 0)
+        schema_explain(d.db, rc, "its rows cannot be read", error);
+    free(m.conf);
+    sqlite3_close(d.db);
+    return rc;
+}
