@@ -55,9 +55,10 @@ struct link_peer {
     uint64_t id;
     bool wanted; /* links_peer() gave an address. */
     char address[LINKS_ADDRESS_MAX];
-    char told[LINKS_ADDRESS_MAX];   /* Where it says that it is; "": it has not said. */
-    char sought[LINKS_ADDRESS_MAX]; /* links_seek() */
-    unsigned place;                 /* Which of peer.c's places was dialled last. */
+    char told[LINKS_ADDRESS_MAX];       /* Where it says that it is; "": it has not said. */
+    char sought[LINKS_ADDRESS_MAX];     /* links_seek() */
+    unsigned place;                     /* Which of peer.c's places was dialled last, */
+    char dialled_at[LINKS_ADDRESS_MAX]; /* and what it was then. */
     struct link_conn *dialled, *accepted;
     uv_timer_t retry;
     unsigned backoff_ms;     /* Of the last failed dial; 0 after a success. */

@@ -69,12 +69,12 @@ static const char *place_of(const struct link_peer *p, unsigned place)
 
 bool link_peer_is_elsewhere(const struct link_peer *p)
 {
-    return p->place != 0 && place_of(p, p->place) != NULL;
+    return strcmp(p->dialled_at, p->address) != 0;
 }
 
 const char *link_peer_place(const struct link_peer *p)
 {
-    return link_peer_is_elsewhere(p) ? place_of(p, p->place) : p->address;
+    return p->dialled_at;
 }
 
 static bool has_another_place(struct link_peer *p)
@@ -176,6 +176,8 @@ void link_peer_dial(struct link_peer *p)
     assert(p->wanted && p->dialled == NULL && !p->l->closing);
     uv_timer_stop(&p->retry);
     p->more_addresses = false;
+    const char *place = place_of(p, p->place);
+    strcpy(p->dialled_at, place != NULL && strlen(place) < sizeof p->dialled_at ? place : p->address);
     struct link_conn *c = link_conn_new(p->l);
     if (c == NULL) {
         link_peer_trouble(p, "out of memory");
