@@ -1,0 +1,182 @@
+"""Backups through the client port, SAVE, and restores into clusters that run."""
+import fcntl
+import os
+import shutil
+import sqlite3
+import subprocess
+from contextlib import closing
+
+from cli import answer, begin, holdfast
+from cluster import Cluster, expect, wait_for
+from load import Load
+from stock import holdings, read, small_disk, stock, write
+
+
+def stocked(c):
+    """The path of its backup."""
+    with c.nodes[0].wire(30) as w:
+        stock(w)
+    holdfast(c, "backup", "b.db")
+    return os.path.join(c.dir, "b.db")
+
+
+def counter_in(path):
+    return int(subprocess.check_output(["sqlite3", path, "SELECT value FROM keys WHERE key = CAST('counter' AS BLOB)"]))
+
+
+def test_hot_and_from_a_follower():
+    with Cluster(election_timeout_ms=3000) as c, Load(c.nodes) as load:
+        load.wait_done(10)
+        expect(c.nodes[0].info()["last_backup_time"] == "0", "none was made yet")
+        leader = c.wait_leader()
+        before = leader.call("INCR", "counter")
+        made = answer(c, "--nodes", leader.address(), "backup", "b.db")
+        expect(made["from"] != leader.address(), "it came from the leader")
+        expect(counter_in(os.path.join(c.dir, "b.db")) >= before, "it lacks a write from before it")
+        expect(answer(c, "backup", "verify", "b.db") == dict(made, **{"from": None}), "verify tells the same")
+        expect([n for n in os.listdir(c.dir) if n.startswith("b.db")] == ["b.db"], "there are files beside it")
+        expect(all(int(n.info()["last_backup_time"]) >= made["made"] for n in c.nodes), "not every node knows of it")
+
+
+def test_save_saves():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        path = os.path.join(node.dir, node.call("CONFIG", "GET", "dbfilename")[1].decode())
+        expect(node.call("LASTSAVE") == 0, "nothing was saved yet")
+        node.call("INCR", "counter")
+        expect(node.call("SAVE", timeout=60) == "OK" and counter_in(path) == 1, "SAVE")
+        with node.wire() as w:
+            said = w.pipeline([("INCR", "counter"), ("BGSAVE",), ("BGSAVE",)])
+        expect("already in progress" in str(said[2]), "two at once: %s", said)
+        wait_for(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "0", 20, "BGSAVE to end")
+        node.kill()
+        node.start(disk_reserve_bytes="1000000g")
+        c.wait_ready()
+        with node.wire(60) as w:
+            expect("reserved" in str(w.pipeline([("SAVE",)])), "a save without room")
+        expect(node.info("persistence")["rdb_last_bgsave_status"] == "err", "its status")
+        expect(node.call("LASTSAVE") == int(os.stat(path).st_mtime) and counter_in(path) == 2, "the one before stays")
+
+
+def test_not_from_a_node_that_is_cut_off():
+    with Cluster() as c:
+        c.nodes[0].call("INCR", "counter")
+        c.wait_same_state()
+        for n in c.nodes[1:]:
+            n.kill()
+        holdfast(c, "backup", "b.db", status=3, says="cannot tell that it has all writes")
+        expect(answer(c, "backup", "b.db", "--force")["keys"] == 1, "what it has")
+        expect(c.nodes[0].info()["last_backup_time"] == "0", "that one silences no alert")
+
+
+def test_only_earlier_backups_are_replaced_or_removed():
+    with Cluster(1) as c, Cluster(1) as other:
+        path, folder = stocked(c), os.path.join(c.dir, "kept")
+        os.mkdir(folder)
+        names = ["holdfast-2020010%d-000000.db" % day for day in (1, 2, 3)]
+        holdfast(other, "backup", os.path.join(folder, names[0]))
+        for name in names[1:] + ["mine.db"]:
+            shutil.copy(path, os.path.join(folder, name))
+        new = os.path.basename(answer(c, "backup", "kept/", "--keep", 2)["path"])
+        expect(sorted(os.listdir(folder)) == [names[0], names[2], new, "mine.db"], "kept: %s", os.listdir(folder))
+        holdfast(other, "backup", path, status=7, says="not an earlier backup")
+        holdfast(c, "backup", os.path.join(c.nodes[0].dir, "state.db"), status=7, says="not an earlier backup")
+        holdfast(c, "export", path, status=7, says="--backup")
+
+
+def test_two_operators():
+    with Cluster(1) as c:
+        both = [begin(c, "backup", name) for name in ("a.db", "b.db")]
+        expect([p.wait() for p in both] == [0, 0], "each in its turn: %s", [p.stdout.read() for p in both])
+        with open(os.path.join(c.dir, "a.db.part"), "w") as held:
+            fcntl.flock(held, fcntl.LOCK_EX)
+            holdfast(c, "backup", "a.db", status=5, says="another process")
+        holdfast(c, "backup", "a.db")
+
+
+def test_a_full_disk_keeps_the_backup_before():
+    with Cluster(1) as c, small_disk(os.path.join(c.dir, "small"), 400) as small:
+        holdfast(c, "backup", "small/b.db")
+        before = read(small + "/b.db")
+        stocked(c)
+        holdfast(c, "backup", "small/b.db", status=7, says="No space left")
+        expect(os.listdir(small) == ["b.db"] and read(small + "/b.db") == before, "it was harmed")
+
+
+def changed(path, sql):
+    with closing(sqlite3.connect(path, isolation_level=None)) as db:
+        db.execute(sql)
+    return path
+
+
+def test_files_that_are_no_whole_backups():
+    with Cluster(1) as c:
+        path = stocked(c)
+        whole = read(path)
+        c.nodes[0].call("FLUSHALL")
+        bad = {write(path + ".cut", whole[:len(whole) // 2]): "cut short", write(path + ".byte", whole[:-1]): "damaged",
+               write(path + ".empty", b""): "empty", write(path + ".text", b"some text\n" * 99): "no copy of a state",
+               write(path + ".bit", whole.replace("caf\u00e9".encode(), "Caf\u00e9".encode())): "digest",
+               changed(path + ".foreign", "CREATE TABLE t (a)"): "not a Holdfast state file", path + ".none": "No such file",
+               changed(write(path + ".newer", whole), "PRAGMA user_version = 99"): "format version 99"}
+        for name, says in bad.items():
+            for words in ("backup verify", "restore", "export --backup", "recover apply --into new --members 1=a:1"):
+                holdfast(c, *words.split(), name, status=8, says=says)
+        expect(holdings(c.nodes[0]) == {} and not os.path.exists(os.path.join(c.dir, "new")), "something was done")
+
+
+def token_of(node):
+    return node.call("LOCK", "ACQUIRE", "deploy", node.call("SESSION", "OPEN", "TTL", 600000))
+
+
+def test_restore_into_an_empty_cluster():
+    with Cluster(1) as old, Cluster() as new:
+        sha = old.nodes[0].call("SCRIPT", "LOAD", "return 7")
+        path = stocked(old)
+        old.nodes[0].call("EVAL", "for i = 1, 5000 do redis.call('INCR', 'gone') end redis.call('DEL', 'gone')", 0)
+        holdfast(new, "restore", path, "--dry-run", says="written: 0")
+        holdfast(new, "restore", path)
+        expect(holdings(new.nodes[1]) == holdings(old.nodes[0]) and new.nodes[2].call("EVALSHA", sha, 0) == 7, "it differs")
+        expect(token_of(new.nodes[0]) > token_of(old.nodes[0]), "fencing tokens went back")
+        holdfast(new, "restore", path, status=5, says="the cluster has")
+        new.wait_same_state()
+
+
+def test_restore_of_some_keys():
+    with Cluster(1, max_request_bytes="512k", max_value_bytes="400k") as c:
+        node, path = c.nodes[0], stocked(c)
+        before = holdings(node)
+        node.call("DEL", "job:1", "job:2", "text")
+        node.call("MSET", "job:3", "newer", "long", "newer")
+        expect(answer(c, "restore", path, "--prefix", "job:") == dict(read=900, written=2, kept=898, skipped=0), "the counts")
+        holdfast(c, "restore", path, "--match", "l?ng", says="written: 0")
+        expect(node.call("MGET", "job:1", "job:3", "long", "text") == [b"1", b"newer", b"newer", None], "only what was missing")
+        holdfast(c, "restore", path, "--database", 0, "--replace")
+        expect(holdings(node) == before, "it differs")
+
+
+def half_restored(c, path):
+    """A restore that is held when it has written something: by a pause, in one pipeline with the look."""
+    process = begin(c, "restore", path)
+    with c.nodes[0].wire(60) as w:
+        w.pipeline([("SELECT", 14), ("WAITFOR", "holdfast:staged", "TIMEOUT", 60000), ("CLIENT", "PAUSE", 600000, "WRITE")])
+        expect(w.call("DBSIZE") > 0, "it was not caught half-way")
+    return process
+
+
+def test_a_restore_is_whole_or_nothing():
+    with Cluster(1) as old, Cluster(1, max_args=100) as c:
+        node, path = c.nodes[0], stocked(old)
+        process = half_restored(c, path)
+        with node.wire() as w:
+            w.pipeline([("CLIENT", "UNPAUSE"), ("SET", "early", 1)])
+        expect(process.wait() == 5 and list(holdings(node)) == [(0, b"early")], "beside another writer: %s", process.stdout.read())
+        node.call("DEL", "early")
+        process = half_restored(c, path)
+        process.kill()
+        node.call("CLIENT", "UNPAUSE")
+        expect(node.call("DBSIZE") == 0, "a part of it shows")
+        node.call("LOCK", "BREAK", "holdfast:loading")
+        node.call("EVAL", "redis.call('SELECT', 14) redis.call('SET', 'left over', 1)", 0)
+        holdfast(c, "restore", path)
+        expect(holdings(node) == holdings(old.nodes[0]), "it differs")

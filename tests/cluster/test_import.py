@@ -1,0 +1,97 @@
+"""Keys as lines of JSON, and from Redis and etcd."""
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+
+from cli import answer, holdfast
+from cluster import Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
+from stock import holdings, read, stock, write
+from wire import Wire
+
+
+def test_there_and_back():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        with node.wire(30) as w:
+            stock(w)
+        before = holdings(node)
+        node.call("LIMIT", "api", "ALGO", "window", "RATE", 5, "PER", 10000000)
+        holdfast(c, "export", "all.jsonl", says="left out: 1")
+        line = holdfast(c, "export", "--prefix", "text", "-d", 15, stderr=subprocess.DEVNULL)
+        expect(json.loads(line) == dict(key="text", type="string", value="other", database=15), "%s", line)
+        node.call("FLUSHALL")
+        with open(os.path.join(c.dir, "all.jsonl")) as lines:
+            holdfast(c, "import", "-", stdin=lines)
+        expect(holdings(node) == before, "it differs")
+
+
+def test_files_as_people_save_them():
+    rows = [dict(key="n", value=5), dict(key="f", value=0.1), dict(key="\u00e9", value=True), dict(key="l", value=["a", 1]),
+            dict(key="h", value=dict(a="b")), dict(key="j", type="json", value=dict(a=[1]))]
+    held = [[b"5", "int"], [b"0.1", "float"], [b"true", "bool"], [b"a", b"1"], {b"a": b"b"}, [b'{"a":[1]}', "json"]]
+    lines = [json.dumps(row, ensure_ascii=False) for row in rows]
+    with Cluster(1) as c:
+        for content in ("\n".join(lines).encode(), "\r\n\r\n".join(lines + [""]).encode("utf-8-sig"),
+                        "\r\n".join(lines).encode("utf-16"), json.dumps(rows, indent=2).encode()):
+            holdfast(c, "import", write(os.path.join(c.dir, "in"), content))
+            expect(holdings(c.nodes[0]) == {(0, r["key"].encode()): (h, -1) for r, h in zip(rows, held)}, "of %s", content)
+            c.nodes[0].call("FLUSHALL")
+
+
+def test_a_bad_line_writes_nothing():
+    bad = {'{"key":"b","val': "line 2", '{"key":"b"}': "line 2: Object item not found: value", '{"key":"b","value":1,"ttl":5}': "ttl",
+           '{"key":"b","value":"x","type":"int"}': "not of its type", '{"key":"b","value":{"hex":"0"}}': "hex",
+           '{"key":"b","value":1,"database":16}': "0 to 15", '{"key":"b","value":1,"ttl_ms":0}': "ttl_ms",
+           '{"key":"b","value":["f"],"type":"hash"}': "in turn", '{"key":"b","value":%s}' % ("9" * 30): "too big",
+           '{"key":"b","value":"%s"}' % ("x" * 5000): "max_value_bytes"}
+    with Cluster(1, max_value_bytes="4k") as c:
+        for line, says in bad.items():
+            holdfast(c, "import", write(os.path.join(c.dir, "in"), b'{"key":"a","value":1}\n' + line.encode()), status=8, says=says)
+        expect(c.nodes[0].call("DBSIZE") == 0, "the line before it was written")
+
+
+def test_from_etcd():
+    """As etcdctl prints it: an empty value is left out, and ids need all of 64 bits."""
+    printed = (b'{"header":{"cluster_id":14841639068965178418,"member_id":10276657743932975437,"revision":4,"raft_term":2},"kvs":['
+               b'{"key":"L2E=","create_revision":2,"mod_revision":2,"version":1,"value":"AA=="},{"key":"L2Vy","version":1},'
+               b'{"key":"L2w=","version":1,"value":"eHl6","lease":7587869753216489000}],"count":3}\n')
+    with Cluster(1) as c:
+        path = write(os.path.join(c.dir, "etcd.json"), printed)
+        holdfast(c, "import", path, status=8, says="'/l' has a lease")
+        holdfast(c, "import", path, "--ttl", 5000)
+        expect(holdings(c.nodes[0]) == {(0, b"/a"): ([b"\0", "raw"], -1), (0, b"/er"): ([b"", "raw"], -1), (0, b"/l"): ([b"xyz", "raw"], 4)}, "it differs")
+
+
+@contextlib.contextmanager
+def redis(folder):
+    if shutil.which("redis-server") is None:
+        raise Unavailable("redis-server is not here")
+    port, = free_ports(1)
+    line = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--appendonly", "yes", "--appendfsync", "always", "--requirepass", "p@ss"]
+    process = subprocess.Popen(line, cwd=folder, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
+    try:
+        with wait_for(lambda: Wire(port, 60), 10, "Redis") as wire:
+            wait_for(lambda: wire.call("AUTH", "p@ss") and wire.call("DBSIZE") == 0, 10, "Redis to have loaded")
+            yield port, wire
+    finally:
+        process.kill()
+        process.wait()
+
+
+def test_from_redis():
+    with Cluster(1) as c, redis(c.dir) as (port, wire), c.nodes[0].wire(30) as ours:
+        for w in (wire, ours):
+            stock(w, typed=False)
+        want = holdings(c.nodes[0])
+        wire.pipeline([("SADD", "tags", "a"), ("SAVE",)])
+        holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="NOAUTH")
+        holdfast(c, "import", "dump.rdb", status=8, says="'tags' is a set")
+        aof = "appendonlydir/appendonly.aof.1.incr.aof"
+        for source in ("redis://:p%%40ss@127.0.0.1:%d" % port, "dump.rdb", "appendonlydir", aof):
+            ours.call("FLUSHALL")
+            expect(answer(c, "import", source, "--skip")["skipped"] == 1 and holdings(c.nodes[0]) == want, "from %s", source)
+        expect("40ss" not in c.nodes[0].log_text(), "the password is in the log")
+        for name in ("dump.rdb", aof):
+            holdfast(c, "import", write(os.path.join(c.dir, "cut"), read(os.path.join(c.dir, name))[:-20]), status=8, says="Redis cannot read")

@@ -1,0 +1,179 @@
+"""holdfast recover: whatever is left of a cluster becomes one again."""
+import glob
+import os
+import signal
+import tarfile
+
+from cli import answer, holdfast
+from cluster import Cluster, expect, wait_for
+from load import Load
+from members import wait_voters
+from released import HERE, ROWS, alike
+from stock import holdings, read, small_disk, stock, write
+
+EXIT_DATA_DIR = 2
+SMALL = dict(segment_bytes="64k")
+FORGETFUL = dict(SMALL, log_keep_entries=0)
+
+
+def kill_all(c):
+    for n in c.up():
+        n.pause()
+    for n in c.nodes:
+        if n.alive():
+            n.process.kill()
+            n.paused = False
+            n.wait_exit()
+
+
+def recovered(c, *copies, ids=(7,)):
+    """The new nodes, of which the first runs; and what was said."""
+    nodes = [c.newcomer(i) for i in ids]
+    members = ",".join("%d=%s" % (n.id, n.peer_address()) for n in nodes)
+    said = answer(c, "recover", "apply", *copies, "--into", nodes[0].dir, "--members", members)
+    nodes[0].start(peer_listen=None)
+    wait_for(lambda: nodes[0].call("DBSIZE") >= 0, 20, "the recovered node to serve")
+    return nodes, said
+
+
+def files_of(node):
+    return {path: read(path) for path in glob.glob(node.dir + "/*") if not path.endswith("-shm")}
+
+
+def test_two_logs_of_three_have_every_acknowledged_write():
+    with Cluster(**SMALL) as c:
+        with Load(c.nodes, per_node=2) as load:
+            load.wait_done(50)
+            left = c.followers()
+            kill_all(c)
+        before = [files_of(n) for n in left]
+        expect(not answer(c, "recover", "plan", left[0].dir)["complete"], "one of three is not sure to have all")
+        (first,), said = recovered(c, *(n.dir for n in left))
+        expect(said["complete"] and [files_of(n) for n in left] == before, "%s", said)
+        return "%d acknowledged, %d unknown" % load.check(int(first.call("GET", "counter")))
+
+
+def test_a_survivor_of_replaced_machines():
+    """With other ids and addresses; an old member that finds it is turned away."""
+    with Cluster(**SMALL) as c:
+        for old, new, voters in ((1, 4, (2, 3, 4)), (2, 5, (3, 4, 5))):
+            c.nodes[old - 1].kill()
+            c.newcomer(new).join(c.wait_ready(), replace=old)
+            wait_voters(c, voters)
+        survivor = c.nodes[4]
+        with survivor.wire(30) as w:
+            stock(w)
+        before = holdings(survivor)
+        wait_for(lambda i=int(c.wait_leader().info()["commit_index"]): int(survivor.info()["durable_index"]) >= i, 10, "its log")
+        kill_all(c)
+        nodes, _ = recovered(c, survivor.dir, ids=(12, 11, 13))
+        nodes[1].peer_port = survivor.peer_port
+        nodes[0].call("MEMBER", "UPDATE-ADDRESS", 11, survivor.peer_address())
+        for n in nodes[1:]:
+            n.join(nodes[0], node_id=n.id)
+        wait_voters(c, (11, 12, 13))
+        nodes[0].kill()
+        expect(holdings(c.wait_ready()) == before, "it differs")
+        old = c.nodes[2].start()
+        wait_for(lambda: "of another cluster" in old.log_text(), 15, "a refusal")
+
+
+def test_a_rehearsal_beside_production():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+        node.call("LOCK", "ACQUIRE", "deploy", session)
+        with node.wire() as waiter:
+            waiter.send("BLPOP", "jobs", 0)
+            wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 10, "a waiter")
+            holdfast(c, "backup", "b.db")
+        node.call("EVAL", "for i = 1, 500 do redis.call('INCR', 'later') end", 0)
+        token = node.call("LOCK", "ACQUIRE", "other", session)
+        (first,), said = recovered(c, "b.db")
+        expect("after this copy" in said["missing"] and first.call("SESSION", "LIST") == [], "sessions end")
+        expect(first.call("LOCK", "ACQUIRE", "deploy", first.call("SESSION", "OPEN")) > token, "fencing tokens went back")
+        first.call("RPUSH", "jobs", "a")
+        expect(first.call("LPOP", "jobs") == b"a" and node.call("INCR", "later") == 501, "both go on")
+        holdfast(c, "backup", "c.db", status=5, says="different clusters")
+        kill_all(c)
+        holdfast(c, "recover", "plan", node.dir, first.dir, status=8, says="different clusters")
+
+
+def count(node, n):
+    with node.wire() as w:
+        for _ in range(n):
+            w.call("EVAL", "redis.call('INCR', 'counter')", 0, "x" * 4000)
+
+
+def test_a_backup_and_a_log_without_its_state():
+    with Cluster(1, **FORGETFUL) as c:
+        node = c.nodes[0]
+        holdfast(c, "backup", "old.db")
+        count(node, 100)
+        holdfast(c, "backup", "b.db")
+        wait_for(lambda: not os.path.exists(node.dir + "/log-%016x" % 1), 20, "the log to be cut")
+        node.kill(signal.SIGTERM)
+        node.start(log_keep_entries=None)
+        count(c.wait_ready(), 20)
+        node.kill(signal.SIGTERM)
+        write(node.dir + "/state.db", b"lost" * 2000)
+        os.unlink(node.dir + "/meta")
+        holdfast(c, "recover", "plan", node.dir, status=8, says="name a backup, too")
+        holdfast(c, "recover", "plan", node.dir, "old.db", says="goes further, but needs a state")
+        (first,), _ = recovered(c, "old.db", node.dir, "b.db")
+        expect(first.call("GET", "counter") == b"120", "counted %s", first.call("GET", "counter"))
+
+
+def test_a_damaged_log_as_far_as_it_is_whole():
+    with Cluster(1, **SMALL) as c:
+        node = c.nodes[0]
+        count(node, 100)
+        node.kill()
+        for path in glob.glob(node.dir + "/state.db*"):
+            os.unlink(path)
+        logs, counts = sorted(glob.glob(node.dir + "/log-*")), [100]
+        for spoil in (lambda: write(logs[4], read(logs[4]).replace(b"xx", b"xy", 1)), lambda: os.unlink(logs[2])):
+            spoil()
+            (first,), said = recovered(c, node.dir, ids=(len(counts) + 1,))
+            counts.append(int(first.call("GET", "counter")))
+            expect(not said["complete"] and said["copies"][0]["log_trouble"] and counts[-1] < counts[-2], "%s: %s", counts, said)
+
+
+def test_a_directory_of_the_released_version():
+    with Cluster(1) as c, tarfile.open(os.path.join(HERE, "killed.tar.xz")) as archive:
+        archive.extractall(c.dir + "/old")
+        (first,), _ = recovered(c, "old")
+        expect(int(first.call("GET", "load")) >= int(read(c.dir + "/old/acknowledged")), "writes are lost")
+        expect(all(alike(first.call(*ask), want) for _, ask, want in ROWS), "rows are lost")
+
+
+def test_nothing_is_half_done():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        node.call("SET", "k", "v")
+        holdfast(c, "recover", "plan", node.dir, status=8, says="in use")
+        node.kill()
+        holdfast(c, "recover", "plan", node.dir + "/state.db", status=8, says="name its directory")
+        holdfast(c, "recover", "apply", node.dir, "--into", node.dir, status=7, says="not empty")
+        holdfast(c, "recover", "apply", node.dir, "--into", "new", "--members", "1=a", status=2, says="--members")
+        os.rename(node.dir, c.dir + "/old")
+        os.makedirs(node.dir + "/recovering")  # As a kill leaves it.
+        for name in ("state.db", "recovering/state.db"):
+            write(os.path.join(node.dir, name), b"half")
+        expect(node.start().wait_exit() == EXIT_DATA_DIR and "broken off" in node.log_text(), "a node started on it")
+        holdfast(c, "recover", "apply", "old", "--into", node.dir)
+        holdfast(c, "recover", "apply", "old", "--into", node.dir, status=7, says="not empty")
+        node.start()
+        expect(c.wait_ready().call("INCR", "n") == 1 and node.call("GET", "k") == b"v", "with the settings that it had")
+
+
+def test_a_disk_that_is_too_small():
+    with Cluster(1, **SMALL) as c:
+        c.nodes[0].call("SET", "large", "x" * 400000)
+        c.nodes[0].kill()
+        for path in glob.glob(c.nodes[0].dir + "/state.db*"):
+            os.unlink(path)
+        for kib in (16, 400, 800):
+            with small_disk(os.path.join(c.dir, "small%d" % kib), kib) as small:
+                holdfast(c, "recover", "apply", c.nodes[0].dir, "--into", small, status=7, says="nothing was made")
+                expect(os.listdir(small) == ["lock"], "left: %s", os.listdir(small))
