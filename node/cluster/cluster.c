@@ -27,7 +27,7 @@ static void condemn_the_only_one(struct cluster *c, const char *why)
     char text[400];
     snprintf(text, sizeof text,
              "the state is damaged, and no other node has one: the file " STORE_FILE
-             " is left as it is (docs/OPERATING.md, 'A node alone'): %s",
+             " is left as it is (docs/OPERATING.md, 'All nodes are lost'): %s",
              why);
     c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, text);
 }
@@ -705,7 +705,7 @@ static int refuse_alone(const struct cluster *c, char error[256])
     replica_status(c->replica, &s);
     snprintf(error, 256,
              "the log begins at index %llu, the state file %s%s, and there is no other node to get a state from "
-             "(docs/OPERATING.md, 'A node alone')",
+             "(docs/OPERATING.md, 'All nodes are lost')",
              (unsigned long long)s.first,
              c->quarantine_name[0] != '\0'  ? "was damaged, and is now "
              : store_applied(c->store) == 0 ? "is missing or was quarantined"

@@ -3,7 +3,7 @@ import os
 import signal
 import subprocess
 
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, Unavailable, expect, wait_for
 from wire import Lost, ReplyError
 
 EXIT_DISK = 4
@@ -23,7 +23,7 @@ class SmallDisks(Cluster):
         for n in self.nodes:
             os.makedirs(n.dir)
             if subprocess.call(["mount", "-t", "tmpfs", "-o", "size=%dm" % self.size_mib, "holdfast-test", n.dir], stderr=subprocess.DEVNULL) != 0:
-                raise PermissionError
+                raise Unavailable("this user may not mount a small file system")
             self.mounted.append(n.dir)
         return super().start()
 
@@ -90,111 +90,96 @@ def come_back(c):
 
 def test_full_disk_of_leader():
     """Filled by someone else, from one moment to the next."""
-    try:
-        with SmallDisks(**SETTINGS) as c:
-            leader = c.wait_leader()
-            leader.call("SET", "k", "v")
-            path = fill(leader)
-            try:
-                said = write_until_refused(leader, {"MISCONF", "UNKNOWN", "CLUSTERDOWN"})
-            except Lost:
-                said = "the leader stopped"
-            serving = c.wait_leader()
-            expect(serving.call("GET", "k") == b"v", "reads stopped with the writes")
-            os.remove(path)
-            come_back(c)
-            wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
-            c.wait_same_state()
-    except PermissionError:
-        return "skipped: this user may not mount a small file system"
+    with SmallDisks(**SETTINGS) as c:
+        leader = c.wait_leader()
+        leader.call("SET", "k", "v")
+        path = fill(leader)
+        try:
+            said = write_until_refused(leader, {"MISCONF", "UNKNOWN", "CLUSTERDOWN"})
+        except Lost:
+            said = "the leader stopped"
+        serving = c.wait_leader()
+        expect(serving.call("GET", "k") == b"v", "reads stopped with the writes")
+        os.remove(path)
+        come_back(c)
+        wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
+        c.wait_same_state()
     return str(said)
 
 
 def test_a_leader_without_space_gives_way():
     """Another node has some: it takes over by itself, and the full one's clients go on."""
-    try:
-        with SmallDisks(**SETTINGS) as c:
-            leader = c.wait_leader()
-            leader.call("SET", "k", "v")
-            left = int(leader.info()["disk_free_bytes"]) - (16 << 20)  # Half of the reserve.
-            with open(os.path.join(leader.dir, "filler"), "wb") as f:
-                os.posix_fallocate(f.fileno(), 0, left)
-            wait_for(lambda: c.leader() not in (None, leader), 20, "another node to lead")
-            wait_for(lambda: leader.call("SET", "k", "w") == "OK", 20, "a write through the full node")
-            expect(leader.info()["disk_reserve"] == "0", "it has space")
-    except PermissionError:
-        return "skipped: this user may not mount a small file system"
+    with SmallDisks(**SETTINGS) as c:
+        leader = c.wait_leader()
+        leader.call("SET", "k", "v")
+        left = int(leader.info()["disk_free_bytes"]) - (16 << 20)  # Half of the reserve.
+        with open(os.path.join(leader.dir, "filler"), "wb") as f:
+            os.posix_fallocate(f.fileno(), 0, left)
+        wait_for(lambda: c.leader() not in (None, leader), 20, "another node to lead")
+        wait_for(lambda: leader.call("SET", "k", "w") == "OK", 20, "a write through the full node")
+        expect(leader.info()["disk_reserve"] == "0", "it has space")
     return None
 
 
 def test_disks_that_fill_up():
     """Filled by what is written, all at the same pace: writes are refused while every node still serves reads, and
     deleting helps."""
-    try:
-        with SmallDisks(**SETTINGS) as c:
-            leader = c.wait_leader()
-            try:
-                said = write_until_refused(leader, {"MISCONF"})
-            except Lost:
-                said = None
-            for n in c.nodes:
-                expect(n.alive(), "%s stopped instead of refusing writes: %s", n, n.log_text().splitlines()[-1])
-                expect(n.call("GET", "fill:0") == b"v" * 1000, "reads stopped with the writes")
-            for start in range(0, 200000, 1000):
-                if delete(c, ["fill:%d" % i for i in range(start, start + 1000)]) == 0:
-                    break
-            wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
-            c.wait_same_state()
-    except PermissionError:
-        return "skipped: this user may not mount a small file system"
+    with SmallDisks(**SETTINGS) as c:
+        leader = c.wait_leader()
+        try:
+            said = write_until_refused(leader, {"MISCONF"})
+        except Lost:
+            said = None
+        for n in c.nodes:
+            expect(n.alive(), "%s stopped instead of refusing writes: %s", n, n.log_text().splitlines()[-1])
+            expect(n.call("GET", "fill:0") == b"v" * 1000, "reads stopped with the writes")
+        for start in range(0, 200000, 1000):
+            if delete(c, ["fill:%d" % i for i in range(start, start + 1000)]) == 0:
+                break
+        wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
+        c.wait_same_state()
     return str(said)
 
 
 def test_full_disk_of_follower():
     """One full disk of three stops nobody."""
-    try:
-        with SmallDisks(**SETTINGS) as c:
-            follower = c.followers()[0]
-            path = fill(follower)
-            leader = c.wait_leader()
-            with leader.wire(20) as w:
-                for start in range(0, 5000, 100):
-                    replies = w.pipeline([("SET", "fill:%d" % (i % 1000), "v" * 1000) for i in range(start, start + 100)])
-                    bad = [r for r in replies if r != "OK"]
-                    expect(not bad, "a write was refused because a follower's disk is full: %s", bad[:1])
-            os.remove(path)
-            died = come_back(c)
-            c.wait_same_state()
-    except PermissionError:
-        return "skipped: this user may not mount a small file system"
+    with SmallDisks(**SETTINGS) as c:
+        follower = c.followers()[0]
+        path = fill(follower)
+        leader = c.wait_leader()
+        with leader.wire(20) as w:
+            for start in range(0, 5000, 100):
+                replies = w.pipeline([("SET", "fill:%d" % (i % 1000), "v" * 1000) for i in range(start, start + 100)])
+                bad = [r for r in replies if r != "OK"]
+                expect(not bad, "a write was refused because a follower's disk is full: %s", bad[:1])
+        os.remove(path)
+        died = come_back(c)
+        c.wait_same_state()
     return "it exited with status 4, and came back" if died else "it stayed"
 
 
 def test_all_disks_are_filled_by_others():
     """With the settings that everybody has. Nobody ends, deletes go on, a node starts without a byte left, and all clears itself."""
-    try:
-        with SmallDisks(size_mib=500) as c:
-            leader = c.wait_leader()
-            with leader.wire(20) as w:
-                w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(20000)])
-            paths = [fill(n) for n in c.nodes]
-            for n in c.nodes:
-                write_until_refused(n, {"MISCONF"})
-            session = leader.call("SESSION", "OPEN")
-            expect(leader.call("LOCK", "ACQUIRE", "tidy up", session) > 0, "a lock on a full disk")
-            for start in range(0, 10000, 1000):
-                expect(delete(c, ["row:%d" % i for i in range(start, start + 1000)]) == 1000, "rows were not there")
-            for signum in (signal.SIGKILL, signal.SIGTERM):
-                node = c.followers()[0]
-                node.kill(signum)
-                node.start()
-                c.wait_ready(30)
-            for n in c.nodes:
-                expect(n.call("GET", "row:19999") == b"v" * 1000, "reads stopped with the writes")
-            for path in paths:
-                os.remove(path)
-            wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
-            c.wait_same_state()
-    except PermissionError:
-        return "skipped: this user may not mount a small file system"
+    with SmallDisks(size_mib=500) as c:
+        leader = c.wait_leader()
+        with leader.wire(20) as w:
+            w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(20000)])
+        paths = [fill(n) for n in c.nodes]
+        for n in c.nodes:
+            write_until_refused(n, {"MISCONF"})
+        session = leader.call("SESSION", "OPEN")
+        expect(leader.call("LOCK", "ACQUIRE", "tidy up", session) > 0, "a lock on a full disk")
+        for start in range(0, 10000, 1000):
+            expect(delete(c, ["row:%d" % i for i in range(start, start + 1000)]) == 1000, "rows were not there")
+        for signum in (signal.SIGKILL, signal.SIGTERM):
+            node = c.followers()[0]
+            node.kill(signum)
+            node.start()
+            c.wait_ready(30)
+        for n in c.nodes:
+            expect(n.call("GET", "row:19999") == b"v" * 1000, "reads stopped with the writes")
+        for path in paths:
+            os.remove(path)
+        wait_for(lambda: c.wait_leader().call("SET", "k", "w") == "OK", 20, "writes when there is space again")
+        c.wait_same_state()
     return None
