@@ -229,6 +229,7 @@ static void watch_leader(struct node *n)
     char message[FACADE_SWITCH_MAX];
     if (leader == n->watch.leader && (leader == 0 || leader == n->watch.told))
         return;
+    leaders_note(&n->leaders, leader, replica_term(n->cluster.replica), uv_now(n->loop));
     const char *address = leader == n->config.node_id ? n->config.advertise
                           : leader != 0               ? links_peer_client_address(n->links, leader)
                                                       : "";
@@ -304,6 +305,7 @@ static void on_housekeeping(uv_timer_t *h)
     scrub_when_due(n);
     note_healing(n);
     note_catching_up(n);
+    round_trips_ask(n);
     if (n->cluster.promotion.done)
         note_promotion(n);
     node_settle_place(n);
@@ -316,7 +318,10 @@ static void on_housekeeping(uv_timer_t *h)
 static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct node *n = ctx;
-    replica_receive(n->cluster.replica, peer, kind, payload, len);
+    if (kind == PEER_ECHO || kind == PEER_ECHOED)
+        round_trips_hear(n, peer, kind, payload, len);
+    else
+        replica_receive(n->cluster.replica, peer, kind, payload, len);
 }
 
 static void on_bytes(void *ctx, uint64_t peer, uint8_t kind)

@@ -43,6 +43,7 @@ struct node_member {
     bool is_there;            /* This node has dialled it at peer_address, and is linked. */
     uint64_t match_index;     /* leader only, else 0 */
     uint64_t last_heard_ms;   /* since anything came from it; UINT64_MAX never; self: 0 */
+    uint64_t round_trip_us;   /* 0: not known */
     char trouble[192];        /* Why we cannot send to it; "": we can, or have yet to try. */
 };
 
@@ -69,6 +70,7 @@ struct node_stream {
 struct node_status {
     uint64_t id, start, term, leader; /* leader 0: none known, */
     uint64_t leaderless_ms;           /* for so long; else 0 */
+    uint64_t leader_changes;          /* seen since the start */
     const char *role;                 /* "leader", "follower", "candidate" */
     bool ready;                       /* leader: has committed and applied an entry of its own term */
     uint64_t commit_index, applied_index, last_index, first_index, durable_index;

@@ -5,9 +5,11 @@
 #include "node/member/diskwatch.h"
 #include "node/member/facade.h"
 #include "node/member/join.h"
+#include "node/member/leaders.h"
 #include "node/member/node.h"
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
+#include "node/member/round_trips.h"
 #include "node/member/scrubber.h"
 #include "raft/link/link.h"
 #include <stdatomic.h>
@@ -40,6 +42,8 @@ struct node {
     struct facade_watch watch;
     bool serves;       /* It has begun to, */
     uint64_t began_ms; /* then. */
+    struct leaders leaders;
+    struct round_trips round_trips;
     bool closing, links_closed;
 
     struct diskwatch *diskwatch; /* NULL: none was asked for. */

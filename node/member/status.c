@@ -58,6 +58,7 @@ static void member_status(const struct node *n, const struct replica_status *s, 
     ret->is_there = links_finds(n->links, id, s->members[i].member.address);
     ret->match_index = s->members[i].match;
     ret->last_heard_ms = self ? 0 : heard == 0 ? UINT64_MAX : uv_now(n->loop) - heard;
+    ret->round_trip_us = ret->linked ? round_trips_us(n, id) : 0;
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", s->members[i].member.address);
     snprintf(ret->client_address, sizeof ret->client_address, "%s",
              self ? n->config.advertise : links_peer_client_address(n->links, id));
@@ -164,6 +165,7 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->split = compare_is_split(&n->cluster.compare);
     ret->damaged = n->cluster.damaged;
     ret->damage = n->damage;
+    ret->leader_changes = n->leaders.changes;
     ret->leaderless_ms = s.leader == 0 ? uv_now(n->loop) - n->watch.lost_ms : 0;
     fill_from_store(n, ret);
     fill_from_requests(&n->cluster.requests, ret);

@@ -226,6 +226,7 @@ static void answer_received(struct link_conn *c, const struct frame_greeting *g)
     p->more_addresses = false;
     p->said[0] = '\0';
     c->start = g->start;
+    c->version = g->version_max;
     peer_heard(p, g);
     bool lost = p->accepted != NULL && p->accepted->start != g->start;
     if (lost)

@@ -350,6 +350,11 @@ void links_close(struct links *l, void (*on_closed)(void *ctx), void *ctx)
 
 /* ---- Looking ---- */
 
+unsigned links_version(const struct links *l, uint64_t peer)
+{
+    return links_linked(l, peer) ? link_peer_find(l, peer)->dialled->version : 0;
+}
+
 bool links_linked(const struct links *l, uint64_t peer)
 {
     const struct link_peer *p = link_peer_find(l, peer);

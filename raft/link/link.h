@@ -81,6 +81,8 @@ void links_send(struct links *l, uint64_t peer, uint8_t kind, const void *head, 
 /* Bytes waiting to leave; SIZE_MAX when the link to the peer is down. */
 size_t links_backlog(const struct links *l, uint64_t peer);
 
+/* The wire version that both speak; 0: they are not linked. */
+unsigned links_version(const struct links *l, uint64_t peer);
 /* Are both directions up? */
 bool links_linked(const struct links *l, uint64_t peer);
 /* Why the link on which we send to the peer is down, as logged last; "" when it is up or was not tried yet. Borrowed
