@@ -176,6 +176,7 @@ void server_count_error(struct server *s, const char *reply, size_t len)
     s->stats.errors++;
     while (n + 1 < len && n < sizeof s->words[0].word - 1 && reply[n + 1] > ' ')
         n++;
+    s->stats.errors_by_code[error_code_of(bytes_at(reply + 1, n))]++;
     for (size_t i = 0; i < s->n_words; i++) {
         if (strlen(s->words[i].word) == n && memcmp(s->words[i].word, reply + 1, n) == 0) {
             s->words[i].n++;

@@ -1,6 +1,7 @@
 /* server.h - the client side of the daemon: the listening socket, the connections there are, what is counted.
  * Loop thread. */
 #pragma once
+#include "node/dispatch/error_codes.h"
 #include "node/resp/resp.h"
 #include "node/settings/config.h"
 #include <uv.h>
@@ -20,6 +21,7 @@ struct server_stats {
     uint64_t output_cut_off;      /* Connections closed at max_output_bytes. */
     uint64_t ops_per_second;      /* Of the last whole second. */
     size_t max_input, max_output; /* Largest buffers of any connection yet. */
+    uint64_t errors_by_code[ERROR_CODES_N];
 };
 
 /* Error replies by their first word, for INFO errorstats. */

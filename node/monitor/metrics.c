@@ -6,12 +6,14 @@
 #include "node/dispatch/table.h"
 #include "node/member/saver.h"
 #include "node/monitor/info.h"
+#include <dirent.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 #define POWER_FIRST 4         /* 16 us */
 #define POWER_LAST 24         /* 16.8 s */
@@ -122,6 +124,14 @@ static void put_slow(struct resp_buf *text, const struct slow *s)
         say(text, "holdfast_slow_requests_total{phase=\"%s\"} %" PRIu64 "\n", phase_name((enum phase)i), s->total[i]);
 }
 
+/* Those that are 0 too: of a series that begins with its first error, a scraper misses that one. */
+static void put_errors(struct resp_buf *text, const struct server_stats *s)
+{
+    head(text, "holdfast_errors_total", "counter", "Error replies, by their first word.");
+    for (unsigned i = 0; i < ERROR_CODES_N; i++)
+        say(text, "holdfast_errors_total{code=\"%s\"} %" PRIu64 "\n", error_code_name(i), s->errors_by_code[i]);
+}
+
 /* ---- Numbers ---- */
 
 #define STATUS(field) offsetof(struct node_status, field)
@@ -134,6 +144,8 @@ struct number {
 static const struct number of_node[] = {
     {"holdfast_term", "gauge", "Term of the log.", STATUS(term)},
     {"holdfast_leader_id", "gauge", "The node that leads, 0 when none is known.", STATUS(leader)},
+    {"holdfast_leader_changes_total", "counter", "Times this node saw another leader take over.",
+     STATUS(leader_changes)},
     {"holdfast_commit_index", "gauge", "Last log index known to be committed.", STATUS(commit_index)},
     {"holdfast_applied_index", "gauge", "Last log index applied to the state.", STATUS(applied_index)},
     {"holdfast_durable_index", "gauge", "Last log index on this node's disk.", STATUS(durable_index)},
@@ -195,7 +207,43 @@ static void put_members(struct resp_buf *text, const struct node_status *s)
                 s->members[i].id, s->members[i].last_heard_ms / 1000, s->members[i].last_heard_ms % 1000);
 }
 
-static void put_process(struct resp_buf *text)
+static void put_round_trips(struct resp_buf *text, const struct node_status *s)
+{
+    head(text, "holdfast_member_round_trip_seconds", "gauge", "The last frame to the member and back.");
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i].round_trip_us != 0)
+            say(text, "holdfast_member_round_trip_seconds{member=\"%" PRIu64 "\"} %" PRIu64 ".%06" PRIu64 "\n",
+                s->members[i].id, s->members[i].round_trip_us / 1000000, s->members[i].round_trip_us % 1000000);
+}
+
+/* Since Linux 6.2 the folder's size is their number, which spares listing one for each client. 0: not known. */
+static uint64_t open_files(void)
+{
+    struct stat st;
+    uint64_t n = 0;
+    if (stat("/proc/self/fd", &st) == 0 && st.st_size > 0)
+        return (uint64_t)st.st_size;
+    DIR *dir = opendir("/proc/self/fd");
+    if (dir == NULL)
+        return 0;
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+        n += e->d_name[0] != '.';
+    closedir(dir);
+    return n > 0 ? n - 1 : 0; /* Without the folder's own. */
+}
+
+static void put_limits(struct resp_buf *text, struct server *s)
+{
+    struct rlimit limit;
+    uint64_t n_open = open_files();
+    sample(text, "holdfast_max_clients", "gauge", "Clients past so many are refused.", server_config(s)->max_clients);
+    if (n_open > 0)
+        sample(text, "process_open_fds", "gauge", "Open file descriptors.", n_open);
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
+        sample(text, "process_max_fds", "gauge", "File descriptors that may be open.", limit.rlim_cur);
+}
+
+static void put_process(struct resp_buf *text, const struct server *s)
 {
     struct rusage u;
     getrusage(RUSAGE_SELF, &u);
@@ -204,6 +252,8 @@ static void put_process(struct resp_buf *text)
     head(text, "process_cpu_seconds_total", "counter", "User and system time.");
     say(text, "process_cpu_seconds_total %" PRIu64 ".%06" PRIu64 "\n", us / 1000000, us % 1000000);
     sample(text, "process_resident_memory_bytes", "gauge", "Resident memory.", info_resident_bytes());
+    sample(text, "process_start_time_seconds", "gauge", "Unix time at which this node began to serve.",
+           (uint64_t)server_started_wall_s(s));
 }
 
 void metrics_write(struct server *s, struct resp_buf *text)
@@ -233,10 +283,13 @@ void metrics_write(struct server *s, struct resp_buf *text)
     put_numbers(text, of_node, sizeof of_node / sizeof *of_node, &status);
     put_numbers(text, of_server, sizeof of_server / sizeof *of_server, server_stats(s));
     put_members(text, &status);
+    put_round_trips(text, &status);
     put_requests(text);
     put_times(text, server_node(s));
     put_slow(text, server_slow(s));
-    put_process(text);
+    put_errors(text, server_stats(s));
+    put_limits(text, s);
+    put_process(text, s);
 }
 
 /* ---- Ready? ---- */

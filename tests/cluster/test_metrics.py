@@ -3,6 +3,7 @@ import http.client
 import re
 import signal
 import socket
+import time
 
 from cluster import PATIENCE, Cluster, expect, free_ports, wait_for
 
@@ -74,6 +75,36 @@ def test_numbers_of_all_nodes():
             expect(heard[node.id - 1] == 0 and max(heard) < 60 * PATIENCE, "n%d has heard: %s", node.id, heard)
             expect(m["holdfast_keys"] == int(info["keys"]), "n%d and INFO differ on the keys", node.id)
             expect(int(info["commit_us_p99"]) >= int(info["commit_us_p50"]) > 0, "INFO has no times of commits")
+
+
+def test_errors_by_code_and_limits():
+    """Words that scripts make up are neither told, nor do they crowd out ours."""
+    began = int(time.time())
+    with Scraped(1, max_clients=77) as c, c.nodes[0].wire() as w:
+        w.call("CONFIG", "RESETSTAT")
+        w.pipeline([("EVAL", "return redis.error_reply('SECRET%d x')" % i, 0) for i in range(40)])
+        w.pipeline([("SET", "k", "v"), ("LPOP", "k"), ("LPOP", "k"), ("INCR", "k")])
+        m = samples(c.nodes[0].http)
+        errors = {key.split('"')[1]: n for key, n in m.items() if key.startswith("holdfast_errors_total")}
+        expect({code: n for code, n in errors.items() if n} == dict(other=40, WRONGTYPE=2, ERR=1), "errors: %s", errors)
+        expect(errors["CLUSTERDOWN"] == 0 and m["holdfast_error_replies_total"] == 43, "they do not add up")
+        expect(m["holdfast_max_clients"] == 77 and 5 < m["process_open_fds"] < m["process_max_fds"], "its limits")
+        expect(began <= m["process_start_time_seconds"] <= time.time(), "its start")
+
+
+def test_round_trips_and_changes_of_leader():
+    def trips(node):
+        return {int(key.split('"')[1]) for key in samples(node.http) if key.startswith("holdfast_member_round_trip")}
+
+    with Scraped() as c:
+        for node in c.nodes:
+            wait_for(lambda: trips(node) == {1, 2, 3} - {node.id}, 15, "%s to time the others" % node)
+        before = {node: samples(node.http)["holdfast_leader_changes_total"] for node in c.nodes}
+        leader = c.wait_leader()
+        leader.kill()
+        for node in c.up():
+            wait_for(lambda: samples(node.http)["holdfast_leader_changes_total"] > before[node], 15, "a change to count")
+            wait_for(lambda: leader.id not in trips(node), 15, "no round trip to the dead")
 
 
 def test_ready_tells_why_not():
