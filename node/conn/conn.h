@@ -75,6 +75,14 @@ size_t conn_multi_bytes(const struct conn *c);
  * may be unanswered. may_be_stale: READONLY may answer it from this node's own state. Errors: enum requests_err. */
 int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale);
 
+/* Its requests that the cluster has yet to answer. */
+struct conn_pending {
+    size_t n;
+    bool writes;       /* In that queue; else in that of reads. */
+    uint64_t since_us; /* When the oldest was read, by requests_now_us(). */
+};
+struct conn_pending conn_pending(const struct conn *c);
+
 struct subscriptions *conn_subscriptions(struct conn *c);
 /* Is it a RESP2 connection with a subscription, which may do little else? */
 bool conn_only_listens(const struct conn *c);

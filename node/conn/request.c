@@ -87,6 +87,11 @@ static const struct command_row *count_answer(struct conn *c)
     return timed.row;
 }
 
+struct conn_pending conn_pending(const struct conn *c)
+{
+    return (struct conn_pending){c->unanswered, c->queue == QUEUE_WRITES, c->timing.runs[c->timing.first].begun_us};
+}
+
 bool conn_waits(struct conn *c)
 {
     return c->life == CONN_OPEN && !c->at_eof;

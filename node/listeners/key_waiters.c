@@ -200,6 +200,11 @@ void key_waiters_expire(struct key_waiters *k, uint64_t now_ms)
     k->next_deadline_ms = next_ms;
 }
 
+bool key_waiters_has(const struct key_waiters *k, const struct conn *conn)
+{
+    return find_conn(k, conn) != NULL;
+}
+
 void key_waiters_gone(struct key_waiters *k, struct conn *conn)
 {
     struct key_waiter *x = find_conn(k, conn);

@@ -28,6 +28,7 @@ void key_waiters_recheck(struct key_waiters *k);
 void key_waiters_expire(struct key_waiters *k, uint64_t now_ms);
 /* When the next of them is over; UINT64_MAX: none is. */
 uint64_t key_waiters_next_ms(const struct key_waiters *k);
+bool key_waiters_has(const struct key_waiters *k, const struct conn *conn);
 void key_waiters_gone(struct key_waiters *k, struct conn *conn);
 /* As lock_waiters_unblock(). */
 bool key_waiters_unblock(struct key_waiters *k, struct conn *conn, bool with_error);

@@ -54,6 +54,14 @@ static struct waiting *find_conn(const struct lock_waiters *w, const struct conn
     return hashtable_entry(x, struct waiting, by_conn);
 }
 
+bool lock_waiters_has(const struct lock_waiters *w, const struct conn *conn, bool *ret_for_list)
+{
+    const struct waiting *x = find_conn(w, conn);
+    if (x != NULL)
+        *ret_for_list = waits_for_list(x->name_len);
+    return x != NULL;
+}
+
 static void unlink_waiting(struct lock_waiters *w, struct waiting *x)
 {
     hashtable_remove(&w->by_token, &x->by_token);

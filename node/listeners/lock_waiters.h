@@ -42,6 +42,8 @@ void lock_waiters_changed(struct lock_waiters *w, const struct store_event *even
 /* The state has jumped ahead, and events were missed. */
 void lock_waiters_recheck(struct lock_waiters *w);
 void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms);
+/* Does it wait here, and for a list rather than a lock? */
+bool lock_waiters_has(const struct lock_waiters *w, const struct conn *conn, bool *ret_for_list);
 /* The connection is closed. */
 void lock_waiters_gone(struct lock_waiters *w, struct conn *conn);
 /* Answer its wait now, as if its time were over or with a failure. False when it does not wait. */

@@ -14,6 +14,7 @@
 #include "store/bytes/little.h"
 #include "store/language/glob.h"
 #include "store/language/number.h"
+#include "store/ops/lock_view.h"
 #include "store/ops/ops.h"
 #include "store/ops/session.h"
 #include <assert.h>
@@ -511,6 +512,24 @@ enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t 
         return i < l.n_holders ? LOCK_HELD : LOCK_WAITING;
     }
     return LOCK_GONE;
+}
+
+static void view_parties(const struct row *row, uint32_t first, uint32_t n, struct lock_party *ret)
+{
+    struct record r;
+    for (uint32_t i = 0; i < n && i < LOCK_VIEW_PARTIES; i++) {
+        record_read(row->value + HEAD_BYTES + ((size_t)first + i) * RECORD_BYTES, &r);
+        ret[i] = (struct lock_party){r.session, r.token, r.since_ms, (r.flags & RECORD_SHARED) != 0};
+    }
+}
+
+void lock_view(const struct row *row, struct lock_view *ret)
+{
+    struct lock l = {0};
+    head_read(row, &l);
+    *ret = (struct lock_view){bytes_at(row->key, row->key_len), l.n_holders, l.n_waiters, l.permits};
+    view_parties(row, 0, l.n_holders, ret->holders);
+    view_parties(row, l.n_holders, l.n_waiters, ret->waiters);
 }
 
 static void put_text(struct outcome_buf *out, const char *name, const char *value)

@@ -25,7 +25,7 @@ node/settings  |                               |
 node/resp      |                               | store/bytes
 node/listeners |                               | store store/bytes store/language raft/io
 node/cluster   | OpenSSL                       | store store/bytes store/language store/ops raft raft/io node/listeners node/logging
-node/member    | libuv OpenSSL sockets         | store/bytes store/files store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings
+node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings
 node/dispatch  |                               | store/bytes store/language raft/io node/cluster node/resp node/settings
 node/conn      | libuv sockets                 | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings
 node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings

@@ -1,0 +1,40 @@
+/* onlooker.c - damage that an onlooker comes upon is dealt with as if a client's read had. */
+#include "node/member/onlooker.h"
+#include "node/member/node_internal.h"
+
+const struct leaders *node_leaders(const struct node *n)
+{
+    return &n->leaders;
+}
+
+static bool has_state(const struct node *n)
+{
+    return !n->cluster.damaged && !replica_awaits_state(n->cluster.replica);
+}
+
+static bool went_well(struct node *n, int rc)
+{
+    if (rc != 0)
+        n->cluster.requests.store_failed(n->cluster.requests.ctx, rc);
+    return rc == 0;
+}
+
+bool node_locks_step(struct node *n, struct store_locks_walk *walk, size_t n_locks)
+{
+    return has_state(n) && went_well(n, store_locks_step(n->cluster.store, walk, n_locks));
+}
+
+struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE_SESSION_NAME_MAX])
+{
+    size_t len = 0;
+    bool known = has_state(n) && went_well(n, store_session_name(n->cluster.store, session, room, &len));
+    return bytes_at(room, known ? len : 0);
+}
+
+enum node_wait node_wait_of(const struct node *n, const struct conn *c)
+{
+    bool for_list;
+    if (lock_waiters_has(&n->cluster.requests.lock_waiters, c, &for_list))
+        return for_list ? NODE_WAIT_LIST : NODE_WAIT_LOCK;
+    return key_waiters_has(&n->cluster.listeners.key_waiters, c) ? NODE_WAIT_KEY : NODE_WAIT_NONE;
+}

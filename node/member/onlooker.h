@@ -1,0 +1,15 @@
+/* onlooker.h - what may be seen of a node beyond its status, without a leader: perhaps stale. Loop thread. */
+#pragma once
+#include "node/member/leaders.h"
+#include "node/member/node.h"
+#include "store/store_locks.h"
+
+const struct leaders *node_leaders(const struct node *n);
+/* As store_locks_step(). False: the node has no state to believe. */
+bool node_locks_step(struct node *n, struct store_locks_walk *walk, size_t n_locks);
+/* In room; empty when it is not known. */
+struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE_SESSION_NAME_MAX]);
+
+enum node_wait { NODE_WAIT_NONE, NODE_WAIT_LOCK, NODE_WAIT_LIST, NODE_WAIT_KEY };
+/* What a connection waits for whose request is done but for its answer. */
+enum node_wait node_wait_of(const struct node *n, const struct conn *c);

@@ -1,0 +1,21 @@
+/* lock_view.h - a lock as onlookers are shown it: of a fixed size, however many hold it or wait. */
+#pragma once
+#include "store/bytes/bytes.h"
+
+#define LOCK_VIEW_PARTIES 4
+
+struct row;
+
+struct lock_party {
+    uint64_t session, token;
+    uint64_t since_ms; /* Replicated clock. */
+    bool shared;
+};
+
+struct lock_view {
+    struct bytes name; /* The row's. */
+    uint32_t n_holders, n_waiters, permits;
+    struct lock_party holders[LOCK_VIEW_PARTIES], waiters[LOCK_VIEW_PARTIES]; /* The first of each. */
+};
+
+void lock_view(const struct row *row, struct lock_view *ret);
