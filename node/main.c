@@ -14,6 +14,7 @@
 #include "node/logging/log.h"
 #include "node/member/node.h"
 #include "node/monitor/http.h"
+#include "node/page/page.h"
 #include "node/settings/config.h"
 #include "node/whereabouts.h"
 #include <errno.h>
@@ -34,6 +35,7 @@ struct daemon {
     struct node *node;
     struct server *server;
     struct http *http;      /* NULL: not asked for. */
+    struct page *page;      /* Likewise. */
     uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP */
     bool draining;
     bool heals; /* It ends only to start again, without the state that was damaged. */
@@ -79,6 +81,7 @@ static void on_drained(void *ctx)
     struct daemon *d = ctx;
     log_info("everything in flight is finished");
     http_close(d->http);
+    page_stop(d->page);
     server_close(d->server, on_server_closed, d);
 }
 
@@ -178,7 +181,8 @@ static int serve(struct daemon *d)
         node_close(d->node);
         return status;
     }
-    http_serve(d->http, &d->loop, d->node, d->server);
+    d->page = d->http != NULL ? page_open(d->server) : NULL;
+    http_serve(d->http, &d->loop, d->node, d->server, page_site(d->page));
     server_on_shutdown(d->server, on_shutdown, d);
     node_on_damaged(d->node, on_damaged, d);
     watch_signals(d);
@@ -186,6 +190,7 @@ static int serve(struct daemon *d)
              (unsigned long long)d->config.node_id, d->config.cluster_name, d->config.listen);
     uv_run(&d->loop, UV_RUN_DEFAULT);
     node_close(d->node);
+    page_close(d->page);
     log_info(d->heals ? "starting again, to get another state" : "ended");
     return NODE_EXIT_DRAINED;
 }

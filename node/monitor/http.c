@@ -1,8 +1,8 @@
 /* http.c - libmicrohttpd, driven by our loop: its epoll descriptor is one of ours, its next timeout one of our timers.
  *
  * Not in a thread of its own: every answer is made from the loop's state, which then would need locks or copies, and
- * takes well under a millisecond. But a start may take long, or wait for others: so long there is no such state, and a
- * thread says that the process lives. The library's sockets do not block, so a scraper that reads slowly keeps its
+ * takes a few milliseconds at most. But a start may take long, or wait for others: so long there is no such state, and
+ * a thread says that the process lives. The library's sockets do not block, so a scraper that reads slowly keeps its
  * answer in memory and nobody waiting. What strangers can take is bounded: connections, memory for a request's head,
  * and the time for which one may be silent; a body is not read. */
 #include "node/monitor/http.h"
@@ -32,6 +32,7 @@
 struct http {
     struct node *node;
     struct server *server; /* NULL: not there yet. */
+    struct http_site site;
     struct MHD_Daemon *daemon;
     struct thread thread; /* Until http_serve(). */
     uv_poll_t poll;
@@ -83,6 +84,41 @@ static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
     return answer_line(c, ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, why);
 }
 
+/* A browser would keep six connections, and a few browsers all that scrapers and probes need: so it is hung up on. */
+static enum MHD_Result answer_file(struct MHD_Connection *c, const struct http_file *f)
+{
+    struct MHD_Response *r =
+        MHD_create_response_from_buffer(f->len, (void *)(uintptr_t)f->bytes, MHD_RESPMEM_MUST_COPY);
+    if (r == NULL)
+        return MHD_NO;
+    MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE, f->type);
+    MHD_add_response_header(r, MHD_HTTP_HEADER_CONNECTION, "close");
+    MHD_add_response_header(r, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
+    MHD_add_response_header(r, "Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'none'");
+    MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
+    enum MHD_Result rc = MHD_queue_response(c, MHD_HTTP_OK, r);
+    MHD_destroy_response(r);
+    return rc;
+}
+
+static bool wants_html(struct MHD_Connection *c)
+{
+    const char *types = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_ACCEPT);
+    return types != NULL && strstr(types, "text/html") != NULL;
+}
+
+static enum MHD_Result answer_site(struct http *h, struct MHD_Connection *c, const char *path)
+{
+    struct http_file file = {0};
+    if (h->server == NULL && wants_html(c))
+        return answer_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "starting");
+    if (h->site.get != NULL && (strcmp(path, "/") != 0 || wants_html(c)))
+        file = h->site.get(h->site.ctx, path);
+    if (file.type == NULL)
+        return answer_line(c, MHD_HTTP_NOT_FOUND, "there are /metrics, /livez and /readyz");
+    return file.bytes != NULL ? answer_file(c, &file) : MHD_NO;
+}
+
 static bool has_body(struct MHD_Connection *c)
 {
     const char *len = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH);
@@ -108,7 +144,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
         return answer_ready(h, c);
     if (strcmp(url, "/livez") == 0)
         return answer_line(c, MHD_HTTP_OK, "alive"); /* The loop turns, or nobody would say so. */
-    return answer_line(c, MHD_HTTP_NOT_FOUND, "there are /metrics, /livez and /readyz");
+    return answer_site(h, c, url);
 }
 
 /* ---- In the loop ---- */
@@ -218,13 +254,14 @@ int http_open(const char *address, char error[256], struct http **ret)
     return 0;
 }
 
-void http_serve(struct http *h, uv_loop_t *loop, struct node *node, struct server *server)
+void http_serve(struct http *h, uv_loop_t *loop, struct node *node, struct server *server, struct http_site site)
 {
     if (h == NULL)
         return;
     thread_stop(&h->thread);
     h->node = node;
     h->server = server;
+    h->site = site;
     join_loop(h, loop);
     turn(h);
 }

@@ -27,6 +27,7 @@ struct config {
     char advertise[256];      /* advertise: what peers and clients are told; default: listen */
     char metrics_listen[256]; /* metrics_listen: HTTP for /metrics, /livez, /readyz; default: none */
     bool metrics_listens;     /* No setting: this process does so already. */
+    bool page_lock_names;     /* page_lock_names: the page shows them; default: no */
     char peer_listen[256];    /* peer_listen = 127.0.0.1:7501; default: own entry of members */
     struct config_member members[CONFIG_MEMBERS_MAX]; /* members = 1=127.0.0.1:7501,2=...: the first, fixed set */
     size_t n_members;

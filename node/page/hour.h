@@ -1,0 +1,39 @@
+/* hour.h - the last hour of this node, in a ring: how much was asked, and how long each phase took. Loop thread. */
+#pragma once
+#include "raft/io/histogram.h"
+#include <jansson.h>
+#include <stdbool.h>
+
+#define HOUR_STEP_MS 5000
+#define HOUR_SAMPLES 720
+#define HOUR_PHASES 6
+
+struct server;
+
+enum hour_count { HOUR_CHANGES, HOUR_WRITES, HOUR_READS, HOUR_UNSERVED, HOUR_COUNTS };
+
+/* What has been counted since the start. */
+struct hour_totals {
+    uint64_t at_ms, counts[HOUR_COUNTS], snapshots;
+    bool caught_up;
+    struct histogram times[HOUR_PHASES];
+};
+
+/* And between two looks at that. -1: not known, or there was nothing to time. */
+struct hour_sample {
+    int64_t at_ms, span_ms, counts[HOUR_COUNTS], p50_us[HOUR_PHASES], p99_us[HOUR_PHASES];
+};
+
+struct hour {
+    struct hour_totals before;
+    struct hour_sample ring[HOUR_SAMPLES];
+    uint64_t n; /* Ever noted. */
+};
+
+void hour_init(struct hour *h, struct server *s);
+/* Every HOUR_STEP_MS. */
+void hour_note(struct hour *h, struct server *s);
+/* The last n <= HOUR_SAMPLES: {columns, rows, first: the number of the first row}. NULL: no memory. */
+json_t *hour_json(const struct hour *h, size_t n);
+/* As hour_note(), of totals that are at hand. */
+void hour_add(struct hour *h, const struct hour_totals *now);

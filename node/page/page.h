@@ -1,0 +1,15 @@
+/* page.h - the page for browsers: its files (site/), and what they ask for, as JSON. Nothing here needs a leader.
+ * No key, value or argument of a request may get into it. Loop thread. */
+#pragma once
+#include "node/monitor/http.h"
+
+struct page;
+
+/* Begins to note the last hour. NULL: no memory. */
+struct page *page_open(struct server *server);
+/* For http_serve(); of NULL one that has nothing. */
+struct http_site page_site(struct page *p);
+/* After http_close() and before the server closes: leave the loop. NULL is fine. */
+void page_stop(struct page *p);
+/* When the loop has ended; may wait for a member that is being asked. NULL is fine. */
+void page_close(struct page *p);

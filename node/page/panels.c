@@ -1,0 +1,121 @@
+/* panels.c - this node, the members, and who led. Points in time are on the loop's clock; the browser is told where
+ * that stands. */
+#include "node/page/panels.h"
+#include "node/client/fields.h"
+#include "node/conn/server.h"
+#include "node/member/onlooker.h"
+#include "node/member/round_trips.h"
+#include "node/monitor/metrics.h"
+#include <stdio.h>
+
+#define MEMBER_SILENCE_MS 3000
+
+static json_t *spell(struct bytes text, size_t len, bool ascii)
+{
+    char out[4 * PANEL_TEXT_MAX + sizeof "..."];
+    size_t at = 0;
+    for (size_t i = 0; i < len; i++) {
+        uint8_t byte = text.base[i];
+        if (byte < ' ' || (ascii && byte > '~'))
+            at += (size_t)snprintf(out + at, sizeof out - at, "\\x%02x", byte);
+        else
+            out[at++] = (char)byte;
+    }
+    snprintf(out + at, sizeof out - at, "%s", len < text.len ? "..." : "");
+    return json_string(out);
+}
+
+json_t *panel_text(struct bytes text)
+{
+    size_t len = text.len < PANEL_TEXT_MAX ? text.len : PANEL_TEXT_MAX;
+    while (len < text.len && len > PANEL_TEXT_MAX - 3 && (text.base[len] & 0xc0) == 0x80)
+        len--; /* Not within a character. */
+    json_t *json = spell(text, len, false);
+    return json != NULL ? json : spell(text, len, true);
+}
+
+json_int_t panel_age(uint64_t since, uint64_t now)
+{
+    return now > since ? (json_int_t)(now - since) : 0;
+}
+
+static json_t *words(const char *text)
+{
+    return panel_text(bytes_of_text(text));
+}
+
+static json_t *number_unless(uint64_t n, uint64_t unknown)
+{
+    return n == unknown ? json_null() : json_integer((json_int_t)n);
+}
+
+json_t *panel_node(struct server *s, const struct node_status *status)
+{
+    return json_pack("{sI so sI sI sI sI sI sI sI sb}", "id", (json_int_t)status->id, "cluster",
+                     words(server_config(s)->cluster_name), "now_ms", (json_int_t)uv_now(server_loop(s)), "started_ms",
+                     (json_int_t)server_started_ms(s), "leader", (json_int_t)status->leader, "term",
+                     (json_int_t)status->term, "keys", (json_int_t)status->keys, "sessions",
+                     (json_int_t)status->sessions, "slow_us", (json_int_t)server_config(s)->slowlog_log_slower_than,
+                     "split", status->split);
+}
+
+/* ---- Members ---- */
+
+static json_t *own_account(struct server *s, const struct node_status *status)
+{
+    char why[METRICS_WHY_MAX];
+    metrics_ready(status, status->draining, why);
+    size_t n_blocked = server_n_blocked(s) + requests_n_waiting(node_requests(server_node(s)));
+    return json_pack("{ss so sI so sI sI}", "holdfast_version", HOLDFAST_VERSION, "readyz", words(why), "behind",
+                     (json_int_t)status->behind, "disk_free_bytes", number_unless(status->disk_free_bytes, UINT64_MAX),
+                     "connected_clients", (json_int_t)server_n_clients(s), "blocked_clients", (json_int_t)n_blocked);
+}
+
+/* The same of another, as far as its version tells. */
+static json_t *told_account(const char *info)
+{
+    static const char *const texts[] = {"holdfast_version", "readyz", NULL};
+    static const char *const numbers[] = {"behind", "disk_free_bytes", "connected_clients", "blocked_clients", NULL};
+    char text[METRICS_WHY_MAX];
+    int64_t n;
+    if (info == NULL)
+        return json_null();
+    json_t *account = json_object();
+    for (size_t i = 0; texts[i] != NULL; i++)
+        if (fields_copy(info, texts[i], text, sizeof text))
+            json_object_set_new(account, texts[i], words(text));
+    for (size_t i = 0; numbers[i] != NULL; i++)
+        if (fields_number(info, numbers[i], &n))
+            json_object_set_new(account, numbers[i], json_integer(n));
+    return account;
+}
+
+static json_t *member_json(const struct node_member *m, bool silent, json_t *account)
+{
+    return json_pack("{sI so sb sb sb so so so so}", "id", (json_int_t)m->id, "address", words(m->client_address),
+                     "voter", m->voter, "linked", m->linked, "silent", silent, "trouble", words(m->trouble), "heard_ms",
+                     number_unless(m->last_heard_ms, UINT64_MAX), "round_trip_us", number_unless(m->round_trip_us, 0),
+                     "says", account);
+}
+
+json_t *panel_members(struct server *s, const struct node_status *status, const struct peers_told *told)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < status->n_members; i++) {
+        const struct node_member *m = &status->members[i];
+        json_t *account = m->id == status->id ? own_account(s, status) : told_account(told->info[i]);
+        bool should_speak = status->leader == status->id || round_trips_reach(server_node(s), m->id);
+        json_array_append_new(list, member_json(m, should_speak && m->last_heard_ms > MEMBER_SILENCE_MS, account));
+    }
+    return list;
+}
+
+json_t *panel_leaders(struct server *s)
+{
+    json_t *list = json_array();
+    const struct leadership *l;
+    for (size_t i = 0; (l = leaders_at(node_leaders(server_node(s)), i)) != NULL; i++)
+        json_array_append_new(list, json_pack("{sI sI sI}", "leader", (json_int_t)l->leader, "term",
+                                              (json_int_t)l->term, "since_ms", (json_int_t)l->since_ms));
+    return list;
+}

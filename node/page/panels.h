@@ -1,0 +1,23 @@
+/* panels.h - the parts of the page that are made from how things stand now, each of a bounded size. The JSON is the
+ * caller's; NULL: no memory. Loop thread. */
+#pragma once
+#include "node/page/peers.h"
+#include <jansson.h>
+
+#define PANEL_TEXT_MAX 200
+
+struct server;
+
+/* panels.c */
+json_t *panel_node(struct server *s, const struct node_status *status);
+json_t *panel_members(struct server *s, const struct node_status *status, const struct peers_told *told);
+json_t *panel_leaders(struct server *s);
+/* Any bytes as a string, cut after PANEL_TEXT_MAX. If they are no UTF-8 text, with \xNN for all but plain ASCII. */
+json_t *panel_text(struct bytes text);
+/* Never negative. */
+json_int_t panel_age(uint64_t since, uint64_t now);
+
+/* panel_clients.c: a few of this node's clients, and the queues in which all of them stand. */
+json_t *panel_clients(struct server *s);
+/* panel_slow.c: the newest of each member. */
+json_t *panel_slow(struct server *s, const struct node_status *status, const struct peers_told *told);

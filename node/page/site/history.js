@@ -1,0 +1,43 @@
+// history.js - the panels that look back: traffic, latency, leaders. Times are the node's, shown by the browser's clock.
+import { chart, linear, logarithmic } from "./chart.js";
+import { PHASE_TONES, about, bar, micros, millis, nodeLabel, nodeTone, show, table, when } from "./draw.js";
+
+const MINUTE_MS = 60000;
+const rate = (column) => (sample) => (sample[column] === null ? null : 1000 * sample[column] / sample.span_ms);
+
+const TRAFFIC = [
+  { label: "changes in the cluster", tone: "blue", filled: true, value: rate("changes"), help: "Through whatever node: the growth of the revision" },
+  { label: "writes here", tone: "violet", value: rate("writes"), help: "Commands of this node's clients that may write" },
+  { label: "reads here", tone: "teal", value: rate("reads"), help: "Commands of this node's clients that only read" },
+  { label: "not served", tone: "bad", value: rate("unserved"), help: "CLUSTERDOWN, TRYAGAIN, OVERLOADED, MISCONF, LOADING or UNKNOWN from this node" },
+];
+
+const PHASES = {
+  commit: "Writes, from leaving this node until their answers",
+  queue: "Requests, until they left this node",
+  sync: "The log to this node's disk",
+  replication: "While this node led: entries, until a majority had them",
+  apply: "Entries to the state",
+  round: "While this node led: reads, until its leadership was confirmed",
+};
+
+function showLeaders(leaders, time) {
+  const stretches = leaders.map((l, i) => ({ ...l, until_ms: leaders[i - 1]?.since_ms ?? time.to }));
+  const share = (ms) => Math.max(0, ms - time.from) / (time.to - time.from);
+  const part = (s) => ({ from: share(s.since_ms), share: share(s.until_ms) - share(s.since_ms), tone: nodeTone(s.leader), title: nodeLabel(s.leader)[1] });
+  const row = (s) => [nodeLabel(s.leader), when(time.wall(s.since_ms)), millis(s.until_ms - s.since_ms), s.leader ? s.term : "–"];
+  const parts = stretches.filter((s) => s.until_ms > time.from).map(part).sort((a, b) => b.share - a.share);
+  show("leaders", bar(parts), table(["leader", "from", "for", "term"], stretches.map(row)));
+}
+
+export function showHistory({ node, leaders }, samples, wallOffsetMs) {
+  const quantile = document.getElementById("quantile").value;
+  const lived = Math.min(60 * MINUTE_MS, Math.max(MINUTE_MS, node.now_ms - node.started_ms));
+  const span = MINUTE_MS * document.getElementById("span").value || lived;
+  const time = { from: node.now_ms - span, to: node.now_ms, wall: (ms) => ms + wallOffsetMs };
+  const shown = samples.filter((sample) => sample.at_ms >= time.from);
+  const phase = ([label, help]) => ({ label, help, tone: PHASE_TONES[label], value: (sample) => sample[`${label}_${quantile}_us`] });
+  chart("traffic", { lines: TRAFFIC, scale: linear, format: about }, shown, time);
+  chart("latency", { lines: Object.entries(PHASES).map(phase), scale: logarithmic, format: micros }, shown, time);
+  showLeaders(leaders, time);
+}

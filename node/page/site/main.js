@@ -1,0 +1,61 @@
+// main.js - asks the node once a second while the page is in sight. The hour is fetched once and continued from the
+// samples that come with each answer; anew after a gap, or when another process answers.
+import { when } from "./draw.js";
+import { showHistory } from "./history.js";
+import { showMembers, showVerdict } from "./members.js";
+import { showTables } from "./tables.js";
+
+const EVERY_MS = 1000, PATIENCE_MS = 5000, HOUR_SAMPLES = 720;
+let now, heardMs, wallOffsetMs = 0, hour = {};
+
+async function get(file) {
+  const reply = await fetch(`page/${file}.json`, { signal: AbortSignal.timeout(PATIENCE_MS) });
+  if (!reply.ok) throw new Error(`${file}: ${reply.status}`);
+  return reply.json();
+}
+
+function extendHour({ columns, rows, first }) {
+  const fresh = rows.slice(hour.next - first).map((row) => Object.fromEntries(columns.map((column, i) => [column, row[i]])));
+  hour.samples = [...hour.samples, ...fresh].slice(-HOUR_SAMPLES);
+  hour.next += fresh.length;
+}
+
+async function ask() {
+  const answer = await get("now"), source = `${answer.node.id} ${answer.node.started_ms}`;
+  heardMs = Date.now();
+  if (hour.source !== source || answer.recent.first > hour.next) {
+    const whole = await get("hour");
+    hour = { source, samples: [], next: whole.first };
+    extendHour(whole);
+  }
+  extendHour(answer.recent);
+  now = answer;
+  // Not with each answer, or the times that are shown would waver.
+  if (Math.abs(heardMs - now.node.now_ms - wallOffsetMs) > EVERY_MS) wallOffsetMs = heardMs - now.node.now_ms;
+}
+
+function redrawHistory() {
+  if (now) showHistory(now, hour.samples, wallOffsetMs);
+}
+
+async function refresh() {
+  const answered = await ask().then(() => true, () => false);
+  document.body.classList.toggle("stale", !answered);
+  if (!answered) return showVerdict("bad", `This node does not answer${heardMs ? `; last at ${when(heardMs)}` : ""}`);
+  showMembers(now);
+  showTables(now);
+  redrawHistory();
+}
+
+async function turn() {
+  try {
+    if (document.hidden) document.title = "Holdfast";
+    else await refresh();
+  } finally {
+    setTimeout(turn, EVERY_MS);
+  }
+}
+
+addEventListener("resize", redrawHistory);
+addEventListener("change", redrawHistory);
+turn();

@@ -1,0 +1,51 @@
+// members.js - the members, and how the cluster is in one sentence.
+import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, several, show } from "./draw.js";
+
+const isAway = (m) => !m.linked || m.silent;
+const complaint = (m) => m.says?.readyz !== "ready" && m.says?.readyz;
+
+function verdict({ node, members }) {
+  const voters = members.filter((m) => m.voter);
+  const there = voters.filter((m) => !isAway(m) && !/healing|damaged/.test(m.says?.readyz)).length;
+  const unwell = members.filter((m) => isAway(m) || complaint(m));
+  if (node.split) return ["bad", "The nodes' states differ, and no majority agrees"];
+  if (!node.leader) return ["bad", `No leader: ${there} of ${voters.length} voters in reach`];
+  if (voters.length > 1 && 2 * (there - 1) <= voters.length) return ["warn", `Node ${node.leader} leads; one more loss stops writes`];
+  if (unwell.length > 0) return ["warn", `Node ${node.leader} leads; look at node ${unwell.map((m) => m.id).join(", ")}`];
+  return ["good", `All is well: node ${node.leader} leads`];
+}
+
+function role(m, node) {
+  if (isAway(m)) return badge("bad", m.linked ? "silent" : "out of reach");
+  return m.id === node.leader ? badge("good", "leader") : badge("grey", m.voter ? "follower" : "learner");
+}
+
+function figures(m) {
+  const all = {
+    "clients": count(m.says?.connected_clients), "blocked": count(m.says?.blocked_clients), "behind": count(m.says?.behind),
+    "disk free": bytes(m.says?.disk_free_bytes), "round trip": micros(m.round_trip_us),
+  };
+  return html("dl", {}, Object.entries(all).map(([what, value]) => html("div", {}, html("dt", {}, what), html("dd", {}, value))));
+}
+
+function card(m, node) {
+  const trouble = (tone, text) => text && html("p", { class: `trouble ${tone}` }, name(text));
+  const heard = m.heard_ms === null ? "Never heard." : `Last heard ${millis(m.heard_ms)} ago.`;
+  return html("article", {},
+    html("div", { class: "head" }, html("h3", {}, nodeLabel(m.id), m.id === node.id && faint(" this one")), role(m, node)),
+    faint(name([m.address, m.says?.holdfast_version].filter(Boolean).join(" · "))),
+    isAway(m) ? trouble("bad", `${heard} ${m.trouble}`) : [figures(m), trouble("warn", complaint(m))]);
+}
+
+export function showVerdict(tone, text) {
+  show("verdict", badge(tone, text));
+  document.title = `${text} · Holdfast`;
+}
+
+export function showMembers(now) {
+  const { node, members } = now;
+  show("where", "cluster ", name(node.cluster), ` · ${several(node.keys, "key")} · ${several(node.sessions, "session")}`,
+    ` · seen from node\u00a0${node.id}, up\u00a0${millis(node.now_ms - node.started_ms)}`);
+  showVerdict(...verdict(now));
+  show("members", members.map((m) => card(m, node)));
+}

@@ -1,0 +1,77 @@
+// tables.js - queues, locks, slow requests and clients.
+import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, note, several, show, table, when } from "./draw.js";
+
+const QUEUES = {
+  writes: "Writes under way", reads: "Reads under way", list: "Blocked on lists", key: "Waiting for keys", lock: "Waiting for locks",
+};
+
+const who = (client) => (client.name ? [name(client.name), " ", faint(client.address)] : name(client.address));
+const command = (text) => text && code(text.replace("|", " ").toUpperCase());
+
+function showQueues({ clients, locks }) {
+  const row = (what, where, n, us) => [[what, " ", faint(where)], count(n), n ? micros(us) : "–"];
+  const here = Object.entries(QUEUES).map(([key, what]) => row(what, "here", clients.queues[key].n, clients.queues[key].oldest_us));
+  show("queues", table(["queue", "length", "oldest"], [...here, row(QUEUES.lock, "all nodes", locks?.n_waiters, 1000 * locks?.oldest_wait_ms)]));
+}
+
+function parties(first, n) {
+  const party = (p) => html("div", { title: `session ${p.session}, token ${p.token}` },
+    name(p.name || `session ${p.session}`), faint(` for ${millis(p.ms)}`, p.shared && ", shared"));
+  return [first.map(party), n > first.length && faint(`and ${count(n - first.length)} more`)];
+}
+
+function lockRow(lock) {
+  const title = lock.name === null ? `token ${lock.holders[0]?.token}` : code(lock.name);
+  return [[title, lock.permits > 0 && faint(` ${several(lock.permits, "permit")}`)],
+    parties(lock.holders, lock.n_holders), parties(lock.waiters, lock.n_waiters)];
+}
+
+function showLocks({ locks }) {
+  if (!locks?.n) return show("locks", note(locks ? "No lock is held." : "Not known yet."));
+  show("locks",
+    note(`${several(locks.n, "lock")} held`, locks.n > locks.top.length && `, ${locks.top.length} shown`, ".",
+      locks.top[0].name === null && [" Their names may be those of keys; ", code("CONFIG SET page_lock_names yes"), " shows them."]),
+    table(["lock", "held by", "waiting"], locks.top.map(lockRow)));
+}
+
+function phases(request) {
+  const all = Object.entries(request.phases), whole = all.reduce((sum, [, us]) => sum + us, 0), parts = [];
+  let from = 0;
+  for (const [phase, us] of all) {
+    parts.push({ from, share: us / whole, tone: PHASE_TONES[phase], title: `${phase} ${micros(us)}` });
+    from += us / whole;
+  }
+  return [bar(parts), parts.sort((a, b) => b.share - a.share)[0]?.title];
+}
+
+// A pipeline is slow as a whole: its requests share a row.
+function folded(requests) {
+  const rows = new Map();
+  for (const r of requests) {
+    const key = [r.node, r.time, r.address, r.command, micros(r.us)].join();
+    rows.set(key, { ...r, n: (rows.get(key)?.n ?? 0) + 1 });
+  }
+  return [...rows.values()].sort((a, b) => b.time - a.time);
+}
+
+function showSlow({ slow, members, node }) {
+  const missing = members.filter((m) => !m.says).map((m) => m.id);
+  const row = (r) => [[command(r.command), r.n > 1 && faint(` ×${r.n}`)], micros(r.us), nodeLabel(r.node), phases(r), when(1000 * r.time), who(r)];
+  show("slow",
+    missing.length > 0 && note(`No answer from node ${missing.join(", ")} so far.`),
+    table(["command", "took", "on", "mostly", "at", "client"], folded(slow).map(row)) ||
+      note(node.slow_us < 0 ? "This node notes none." : `None has taken ${micros(node.slow_us)}.`));
+}
+
+function showClients({ clients }) {
+  const state = (c) => (c.waits ? [badge("warn", `waits for a ${c.waits}`), ` ${millis(c.quiet_ms)}`]
+    : c.quiet_ms < 2000 ? badge("good", "active") : [badge("grey", "idle"), ` ${millis(c.quiet_ms)}`]);
+  const row = (c) => [who(c), state(c), command(c.last), count(c.commands), millis(c.age_ms)];
+  show("clients",
+    note(`${count(clients.n)} of at most ${count(clients.max)}.`, clients.n > clients.top.length && " Shown: the busiest, and who has waited longest."),
+    table(["client", "now", "last", "commands", "connected"], clients.top.map(row)));
+}
+
+export function showTables(now) {
+  for (const panel of [showQueues, showLocks, showSlow, showClients]) panel(now);
+}

@@ -1,0 +1,131 @@
+"""The page at metrics_listen: what it is told, what it must never be told, and what a real browser makes of it."""
+import json
+import os
+import signal
+
+from browser import Browser
+from cluster import Unavailable, expect, wait_for
+from test_metrics import Scraped, get
+
+MARKUP = "<img/src=x/onerror=alert(1)>"
+HOUR_MS = 3600000
+NOTED = dict(slowlog_log_slower_than=0, request_timeout_ms=60000)  # Every request is slow, and none is given up.
+
+
+def now(node):
+    return json.loads(get(node.http, "/page/now.json")[1])
+
+
+def wait_now(node, condition, what):
+    return wait_for(lambda: condition(seen := now(node)) and seen, 30, what)
+
+
+def session(node, name):
+    return node.call("SESSION", "OPEN", "TTL", HOUR_MS, "NAME", name, timeout=90)
+
+
+def waiter(node, name, *words):
+    w = node.wire(90)
+    w.call("CLIENT", "SETNAME", name)
+    w.send(*words)
+    return w
+
+
+def contend(node, lock, holder, other):
+    """The connection of the other, who waits."""
+    node.call("LOCK", "ACQUIRE", lock, session(node, holder), timeout=90)
+    return waiter(node, other, "LOCK", "ACQUIRE", lock, session(node, other), "WAIT", HOUR_MS)
+
+
+def slow_at(seen, command):
+    return {r["node"] for r in seen["slow"] if r["command"] == command}
+
+
+def test_no_key_or_value_is_told():
+    def all_wait(seen):
+        return all(seen["clients"]["queues"][q]["n"] == 1 and seen["clients"]["queues"][q]["oldest_us"] > 0 for q in ("lock", "list", "key"))
+
+    with Scraped(**NOTED) as c:
+        for node in c.nodes:
+            with node.wire(90) as w:
+                w.pipeline([("SET", "canary", "canary"), ("canary",), ("LOCK", "canary"), ("PUBLISH", "canary", "canary"),
+                            ("EVAL", "return redis.error_reply('CANARY canary')", 0), ("LOCK", "INFO", "canary")])
+        with contend(node, "canary", "a", "b"), waiter(node, "c", "BLPOP", "canary-list", 0), \
+                waiter(node, "d", "WAITFOR", "canary-key", "EQ", "canary", "TIMEOUT", HOUR_MS):
+            seen = wait_now(node, lambda s: all_wait(s) and s["locks"]["n_waiters"] == 1 and slow_at(s, "lock|info") == {1, 2, 3}, "all to be seen")
+            for text in [json.dumps(seen)] + [get(node.http, path)[1] for path in ("/page/hour.json", "/metrics")]:
+                expect("canary" not in text.lower(), "it tells: %s", text)
+            node.call("CONFIG", "SET", "page_lock_names", "yes")
+            wait_now(node, lambda s: s["locks"]["top"][0]["name"] == "canary", "the lock's name, now that it is wanted")
+        expect(node.kill(signal.SIGTERM) == 0, "a node that is looked at does not end in order")
+
+
+def test_of_many_locks_and_clients_a_few_are_told():
+    with Scraped(1, page_lock_names="yes", **NOTED) as c, c.nodes[0].wire(90) as w:
+        node = c.nodes[0]
+        for owner in [session(node, "many") for _ in range(3)]:
+            w.pipeline([("LOCK", "ACQUIRE", "%d-%d" % (owner, i), owner) for i in range(400)])
+        wires = [contend(node, lock, "a", "b") for lock in (b"\xff\0\"", "€" * 170)] + [waiter(node, "c", "BLPOP", "l", 0) for _ in range(40)]
+        seen = wait_now(node, lambda s: s["locks"] and s["locks"]["n_waiters"] == 2 and s["clients"]["queues"]["list"]["n"] == 40, "all who wait")
+        expect(seen["locks"]["n"] == 1202 and len(seen["locks"]["top"]) == 20, "locks: %s", seen["locks"])
+        expect({lock["name"] for lock in seen["locks"]["top"][:2]} == {'\\xff\\x00"', "€" * 66 + "..."}, "first: %s", seen["locks"]["top"][:2])
+        expect(seen["clients"]["n"] > len(wires) and len(seen["clients"]["top"]) <= 20 and len(seen["slow"]) <= 20, "too much is told")
+
+
+def test_beside_released_nodes():
+    build = os.environ.get("HOLDFAST_RELEASED")
+    if not build:
+        raise Unavailable("HOLDFAST_RELEASED names no build")
+    c = Scraped(**NOTED)
+    c.nodes[2].prefix = ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(build, "holdfastd")]
+    with c:
+        c.nodes[2].call("SET", "k", "v", timeout=90)
+        seen = wait_now(c.nodes[0], lambda s: slow_at(s, "set") == {3} and s["members"][1]["round_trip_us"], "what both have to say")
+        expect(seen["members"][2]["says"]["holdfast_version"] and seen["members"][2]["round_trip_us"] is None, "%s", seen["members"])
+
+
+def look_at_panels(b):
+    b.wait_text("verdict", "All is well")
+    b.wait_text("members", "node 1 this one", "node 2", "node 3", "leader")
+    b.wait_text("locks", MARKUP * 5, "holder" + MARKUP, "waiter" + MARKUP)
+    b.wait_text("clients", "waiter" + MARKUP, "waits for a lock")
+    b.wait_text("queues", "Waiting for locks all nodes1")
+    b.wait_text("slow", "EXISTS", "node 1", "node 2", "node 3")
+    b.wait("['#traffic .violet', '#latency .blue'].every(c => document.querySelector(c + '.curve').getAttribute('d'))")
+    expect(b.value("document.querySelectorAll('main img').length") == 0, "a name became markup")
+
+
+def look_with_devices(b):
+    for name, width, scheme, ground in [("desktop", 1280, "light", "> 200"), ("phone", 360, "dark", "< 50")]:
+        b.become(width, scheme)
+        b.wait("getComputedStyle(document.body).backgroundColor.match(/\\d+/)[0] " + ground)
+        b.wait("[...document.querySelectorAll('html, section > div')].every(e => e.scrollWidth <= Math.min(%d, e.clientWidth))" % width)
+        b.screenshot(name)
+
+
+def look_at_losses(b, c):
+    c.nodes[2].kill()
+    b.wait_text("verdict", "one more loss stops writes")
+    b.wait_text("slow", "No answer from node 3")
+    c.nodes[1].pause()
+    b.wait_text("verdict", "No leader")
+    b.wait_text("members", "silent", "out of reach")
+    b.wait_text("leaders", "nobody", "node ")
+    b.wait_text("locks", "holder")
+    b.screenshot("no-leader")
+    c.nodes[0].kill()
+    b.wait_text("verdict", "does not answer")
+    c.nodes[0].start()
+    b.wait_text("verdict", "No leader")
+
+
+def test_in_a_browser():
+    with Scraped(page_lock_names="yes", **NOTED) as c, contend(c.nodes[0], MARKUP * 5, "holder" + MARKUP, "waiter" + MARKUP), Browser() as b:
+        url = "http://127.0.0.1:%d/" % c.nodes[0].http
+        b.open(url)
+        look_at_panels(b)
+        look_with_devices(b)
+        look_at_losses(b, c)
+        asked = {e["request"]["url"] for e in b.told("Network.requestWillBeSent")}
+        expect(all(a.startswith(url) for a in asked), "it asked for %s", asked)
+        expect(not b.complaints(), "the browser complains: %s", b.complaints())

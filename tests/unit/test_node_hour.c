@@ -1,0 +1,70 @@
+/* test_node_hour.c - the rings of the page, for longer than real nodes are tested. */
+#include "node/member/leaders.h"
+#include "node/page/hour.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static json_int_t time_of_row(const json_t *hour, size_t row)
+{
+    return json_integer_value(json_array_get(json_array_get(json_object_get(hour, "rows"), row), 0));
+}
+
+static void the_last_hour_is_kept_in_order(void **state)
+{
+    static struct hour h;
+    (void)state;
+    for (uint64_t i = 0; i < HOUR_SAMPLES + 100; i++)
+        hour_add(&h, &(struct hour_totals){.at_ms = i});
+    json_t *all = hour_json(&h, HOUR_SAMPLES);
+    assert_int_equal(json_array_size(json_object_get(all, "rows")), HOUR_SAMPLES);
+    assert_int_equal(json_integer_value(json_object_get(all, "first")), 100);
+    for (size_t i = 0; i < HOUR_SAMPLES; i++)
+        assert_int_equal(time_of_row(all, i), 100 + i);
+    json_decref(all);
+}
+
+static void a_sample_tells_of_its_own_time_only(void **state)
+{
+    static struct hour h;
+    struct hour_totals t = {.counts = {[HOUR_CHANGES] = 1000, [HOUR_WRITES] = 50}, .caught_up = true};
+    (void)state;
+    histogram_record(&t.times[0], 1 << 20);
+    hour_add(&h, &t);
+    assert_true(h.ring[0].counts[HOUR_CHANGES] == -1); /* It was catching up. */
+    t.counts[HOUR_CHANGES] += 7;
+    t.counts[HOUR_WRITES] = 3; /* CONFIG RESETSTAT */
+    histogram_record(&t.times[0], 64);
+    hour_add(&h, &t);
+    assert_int_equal(h.ring[1].counts[HOUR_CHANGES], 7);
+    assert_int_equal(h.ring[1].counts[HOUR_WRITES], 3);
+    assert_int_equal(h.ring[1].p99_us[0], 64);
+    assert_true(h.ring[1].p99_us[1] == -1);
+}
+
+static void only_another_leader_is_a_change(void **state)
+{
+    static const uint64_t seen[] = {1, 1, 0, 1, 0, 2};
+    struct leaders l = {0};
+    (void)state;
+    for (size_t i = 0; i < sizeof seen / sizeof *seen; i++)
+        leaders_note(&l, seen[i], i, i);
+    assert_int_equal(l.changes, 1);
+    assert_null(leaders_at(&l, 5));
+    for (uint64_t i = 0; i < LEADERS_MAX; i++)
+        leaders_note(&l, 3 + i, i, i);
+    assert_int_equal(leaders_at(&l, LEADERS_MAX - 1)->leader, 3);
+    assert_null(leaders_at(&l, LEADERS_MAX));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_last_hour_is_kept_in_order),
+        cmocka_unit_test(a_sample_tells_of_its_own_time_only),
+        cmocka_unit_test(only_another_leader_is_a_change),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
