@@ -1,0 +1,148 @@
+"""deploy/monitoring/ in a real Prometheus: with real nodes, and with made-up series for what takes hours or a bad disk."""
+import contextlib
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import urllib.parse
+
+from cluster import TOP, Unavailable, die_with_parent, expect, free_ports, wait_for
+from test_metrics import Scraped, get, samples
+
+ALERTS = pathlib.Path(TOP, "deploy/monitoring/alerts.yml")
+DASHBOARD = pathlib.Path(TOP, "deploy/monitoring/dashboard.json")
+
+
+def program(name):
+    if shutil.which(name) is None:
+        raise Unavailable("there is no " + name)
+    return name
+
+
+def metrics_in(text):
+    return set(re.findall(r"\b(?:holdfast|process)_\w+", text))
+
+
+def is_ready(port):
+    with contextlib.suppress(OSError):
+        return get(port, "/-/ready")[0] == 200
+
+
+@contextlib.contextmanager
+def prometheus(c):
+    """Its port. The alerts are ours, but fire at once."""
+    port, = free_ports(1)
+    job = dict(job_name="holdfast", static_configs=[dict(targets=["127.0.0.1:%d" % node.http for node in c.nodes])])
+    config = {"global": dict(scrape_interval="1s", evaluation_interval="1s"), "rule_files": ["alerts.yml"], "scrape_configs": [job]}
+    pathlib.Path(c.dir, "alerts.yml").write_text(re.sub(r"(?m)^ +for: .*\n", "", ALERTS.read_text()))
+    pathlib.Path(c.dir, "prometheus.yml").write_text(json.dumps(config))
+    line = [program("prometheus"), "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--log.level=error", "--web.listen-address=127.0.0.1:%d" % port]
+    with subprocess.Popen(line, cwd=c.dir, preexec_fn=die_with_parent) as process:
+        try:
+            wait_for(lambda: is_ready(port), 60, "Prometheus to start")
+            yield port
+        finally:
+            process.kill()
+
+
+def ask(port, what, **params):
+    """Nothing when it is slow to answer."""
+    try:
+        status, text = get(port, "/api/v1/%s?%s" % (what, urllib.parse.urlencode(params)))
+    except TimeoutError:
+        return {}
+    expect(status == 200, "%s: %s", params, text)
+    return json.loads(text)["data"]
+
+
+def wait_series(port, query):
+    wait_for(lambda: ask(port, "query", query=query).get("result"), 30, query)
+
+
+def dashboard_queries():
+    queries = [target["expr"] for panel in json.loads(DASHBOARD.read_text())["panels"] for target in panel["targets"]]
+    return [re.sub(r"\$__\w+", "5m", query).replace("$job", "holdfast") for query in queries]
+
+
+def test_dashboard_and_alerts_with_real_nodes():
+    with Scraped() as c, prometheus(c) as port:
+        with c.nodes[0].wire(90) as w:
+            w.pipeline([("SET", "k", "v"), ("GET", "k"), ("INCR", "k")])
+        for query in dashboard_queries():
+            wait_series(port, query)
+        missing = metrics_in(ALERTS.read_text()) - metrics_in(" ".join(samples(c.nodes[0].http)))
+        expect(not missing, "alerts ask for what no node tells: %s", missing)
+        wait_series(port, 'absent(ALERTS{severity="critical",alertname!~".*Refused"})')
+        for node, alert in zip(c.nodes, ("OneMoreLossStopsWrites", "NoLeader", "AllNodesDown")):
+            wait_for(lambda: {r["health"] for g in ask(port, "rules").get("groups", []) for r in g["rules"]} == {"ok"}, 30, "all rules to be evaluated")
+            node.kill()
+            wait_series(port, 'ALERTS{alertname="Holdfast%s",alertstate="firing"}' % alert)
+
+
+def voters(n, unlinked=(), silent=()):
+    series = {"holdfast_leads": 1}
+    for i in range(1, n + 1):
+        series['holdfast_member_linked{member="%d",voter="1"}' % i] = int(i not in unlinked)
+        series['holdfast_member_last_heard_seconds{member="%d"}' % i] = 60 * (i in silent)
+    return series
+
+
+def disk(free):
+    return dict(holdfast_disk_free_bytes=free, holdfast_disk_reserve_bytes=100, holdfast_state_file_bytes=100, process_start_time_seconds=0)
+
+
+def syncs(quick):
+    return {'holdfast_sync_seconds_bucket{le="%s"}' % le: "0+%d" % n for le, n in [("0.01", quick), ("0.5", 100), ("+Inf", 100)]}
+
+
+def errors(code):
+    return {'holdfast_errors_total{code="%s"}' % code: "0+5", 'holdfast_commands_total{command="set"}': "0+100"}
+
+
+def backups(*hours_ago):
+    return {'holdfast_last_backup_timestamp_seconds{n="%d"}' % i: "%d+60" % (-3600 * h) for i, h in enumerate(hours_ago)}
+
+
+# The one alert that fires after 90 minutes of these series; "a+b" begins at a and grows by b a minute.
+CASES = [
+    ("NoLeader", dict(holdfast_leader_id=0)), (None, {'holdfast_leader_id{n="1"}': 0, 'holdfast_leader_id{n="2"}': 2}),
+    ("NodeDown", {'up{n="1"}': 0, 'up{n="2"}': 1}), ("NodeDown", dict(up=1, holdfast_ready=0)),
+    (None, voters(1)), (None, voters(3)), (None, voters(5, unlinked=[2])),
+    ("OneMoreLossStopsWrites", voters(2)), ("OneMoreLossStopsWrites", voters(5, unlinked=[2], silent=[3])),
+    ("OneMoreLossStopsWrites", {**voters(3), 'holdfast_info{node="2"}': 1, "holdfast_healing": 1}),
+    ("LeaderChangesOften", dict(holdfast_leader_changes_total="0+1")), (None, dict(holdfast_leader_changes_total=50)),
+    ("StatesSplit", dict(holdfast_states_split=1)), ("DiskFull", dict(holdfast_disk_reserve=0)),
+    ("DiskFillsUp", disk(250)), ("DiskFillsUp", disk("20000-100")), (None, disk("20000-1")),
+    ("SyncIsSlow", syncs(90)), (None, syncs(100)),
+    ("NodeLags", dict(holdfast_behind_entries=20000)), (None, dict(holdfast_behind_entries=20)),
+    ("RequestsRefused", errors("OVERLOADED")), (None, errors("WRONGTYPE")),
+    ("ClientsRefused", dict(holdfast_rejected_connections_total="0+1")),
+    ("NearItsLimits", dict(holdfast_clients=95, holdfast_max_clients=100)),
+    ("NearItsLimits", dict(process_open_fds=95, process_max_fds=100, holdfast_max_clients=100)),
+    (None, dict(process_open_fds=95, process_max_fds=100)),
+    ("BackupTooOld", backups(27, 90)), (None, backups(20, 90)),
+]
+
+
+def made_up(job, key, values):
+    name, _, labels = key.rstrip("}").partition("{")
+    return dict(series='%s{job="%s",instance="a",%s}' % (name, job, labels), values=("%d+0x90" if isinstance(values, int) else "%sx90") % values)
+
+
+def promtool_test():
+    """Each case is a cluster, and none may sway another."""
+    jobs = {"holdfast-%d" % i: case for i, case in enumerate(CASES)}
+    given = [made_up(job, *s) for job, (_, series) in jobs.items() for s in series.items()]
+    firing = [dict(labels='{alertname="Holdfast%s",job="%s"}' % (alert, job), value=1) for job, (alert, _) in jobs.items() if alert]
+    check = dict(expr='count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time="90m", exp_samples=firing)
+    return dict(interval="1m", input_series=given, promql_expr_test=[check])
+
+
+def test_alerts_fire_when_they_should_and_only_then():
+    with tempfile.NamedTemporaryFile("w", suffix=".yml") as f:
+        json.dump(dict(rule_files=[str(ALERTS)], evaluation_interval="1m", tests=[promtool_test()]), f)
+        f.flush()
+        done = subprocess.run([program("promtool"), "test", "rules", f.name], capture_output=True, text=True)
+    expect(done.returncode == 0, "%s", done.stdout + done.stderr)
