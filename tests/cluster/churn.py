@@ -12,7 +12,7 @@ import time
 from collections import Counter
 
 import cluster
-from cluster import PATIENCE, Failed, Joiner, expect, free_ports, wait_for
+from cluster import PATIENCE, Joiner, expect, free_ports, wait_for
 from disks import CONTROL
 from members import members, pairs
 

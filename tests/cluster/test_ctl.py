@@ -7,7 +7,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import Fake, fakes

@@ -3,7 +3,7 @@ import os
 import signal
 import subprocess
 
-from cluster import BUILD, HOLDFAST, Cluster, Unavailable, expect, wait_for
+from cluster import BUILD, HOLDFAST, Cluster, expect
 from wire import ReplyError, Wire
 
 

@@ -4,7 +4,7 @@ import threading
 import time
 
 from cluster import PATIENCE, SEED, Cluster, Failed, expect, wait_for
-from wire import Lost, ReplyError, Wire
+from wire import Lost, ReplyError
 from workers import Session, Threads, kill_nodes
 
 WORKERS = 5

@@ -1,7 +1,6 @@
 """Deep pipelines through every node while leaders die and fall silent: in order, once, nothing lost."""
 import random
 import threading
-import time
 
 from cluster import SEED, Cluster, expect, wait_for
 from load import disturb

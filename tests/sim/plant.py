@@ -4,7 +4,6 @@ OUT/planted.h with their names. A text that does not stand in its file exactly o
 plant.py --files PLANTS - the sources it names; plant.py --names PLANTS - the bugs, with what is wrong and with which
 options of sim they are looked for."""
 import os
-import re
 import sys
 
 
