@@ -26,7 +26,11 @@ list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=batch_stamp,--wrap=store_poll
 list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
 add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
 target_link_libraries(sim hf_node ${SIM_WRAP})
-add_test(NAME sim COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/sim/seeds.txt 1 40)
+if(HOLDFAST_SANITIZE) # Four times as slow.
+  add_test(NAME sim COMMAND sim 1 15)
+else()
+  add_test(NAME sim COMMAND sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/sim/seeds.txt 1 40)
+endif()
 add_test(NAME sim_fresh COMMAND sim fresh 10)
 add_test(NAME sim_campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/campaign_test.sh)
 add_test(NAME sim_twice COMMAND sim --twice 1 3)

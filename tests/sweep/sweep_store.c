@@ -242,11 +242,17 @@ static void scenario_install(void)
     assert_recovers(0);
 }
 
+#ifdef __SANITIZE_ADDRESS__
+#define THINNED 3 /* It is as much slower; HOLDFAST_SWEEP=0/1 tries every call. */
+#else
+#define THINNED 1
+#endif
+
 #define TEST(scenario, kind, step)                                                                                     \
     static void scenario##_##kind(void **state)                                                                        \
     {                                                                                                                  \
         (void)state;                                                                                                   \
-        sweep(FAILING_##kind, step, scenario_##scenario);                                                              \
+        sweep(FAILING_##kind, THINNED *(step), scenario_##scenario);                                                   \
     }
 TEST(life, MEMORY, 83)
 TEST(life, FILES, 1)
