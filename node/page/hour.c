@@ -4,6 +4,8 @@
 #include "node/dispatch/table.h"
 #include "node/member/node.h"
 
+#define HOUR_LEAP 500000000 /* Of the revision between two samples: a restore has lifted it. */
+
 static const char *const count_names[HOUR_COUNTS] = {"changes", "writes", "reads", "unserved"};
 static const char *const phase_names[HOUR_PHASES] = {"commit", "queue", "sync", "replication", "apply", "round"};
 
@@ -59,7 +61,7 @@ void hour_add(struct hour *h, const struct hour_totals *now)
     sample->span_ms = (int64_t)(now->at_ms - h->before.at_ms);
     for (unsigned i = 0; i < HOUR_COUNTS; i++)
         sample->counts[i] = (int64_t)growth(h->before.counts[i], now->counts[i]);
-    if (!h->before.caught_up || now->snapshots != h->before.snapshots)
+    if (!h->before.caught_up || now->snapshots != h->before.snapshots || sample->counts[HOUR_CHANGES] >= HOUR_LEAP)
         sample->counts[HOUR_CHANGES] = -1; /* Those were made at another time. */
     for (unsigned i = 0; i < HOUR_PHASES; i++) {
         sample->p50_us[i] = quantile_since(&h->before.times[i], &now->times[i], 0.5);
