@@ -54,7 +54,9 @@ static bool begins(const struct resp_buf *text, const char *with)
 
 static bool read_more(FILE *file, struct resp_buf *text)
 {
-    size_t n = resp_reserve(text, READ_BYTES) ? fread(text->base + text->len, 1, READ_BYTES, file) : 0;
+    if (feof(file) || ferror(file) || !resp_reserve(text, READ_BYTES))
+        return false;
+    size_t n = fread(text->base + text->len, 1, READ_BYTES, file);
     text->len += n;
     return n > 0;
 }
