@@ -67,7 +67,8 @@ static void judge_silent(struct report *r, const struct report_node *node)
                       node->name);
     } else {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r, "start the node at %s, or correct your list of nodes", node->address);
+        report_advise(r, "start the node at %s (with --join, if its directory is empty), or correct your list of nodes",
+                      node->address);
     }
 }
 
@@ -375,7 +376,9 @@ static void judge_pair(struct report *r, const struct report_node *a, const stru
     if (!same_cluster(a, b)) {
         report_find(r, FINDING_WRONG, "%s (%s) and %s (%s) belong to different clusters", a->name, a->address, b->name,
                     b->address);
-        report_advise(r, "stop the node that does not belong here, or take it out of your list of nodes");
+        report_advise(
+            r, "before all else stop the one that does not belong here: %s has %" PRId64 " keys, %s has %" PRId64,
+            a->address, report_number(a, "keys"), b->address, report_number(b, "keys"));
         return;
     }
     judge_two_leaders(r, a, b);

@@ -204,6 +204,17 @@ void node_choose_place(struct node *n)
     n->config.n_members = 0;
 }
 
+bool node_awaits(void *ctx, uint64_t id)
+{
+    const struct node *n = ctx;
+    struct replica_status s;
+    replica_status(n->cluster.replica, &s);
+    for (size_t i = 0; i < s.n_members; i++)
+        if (s.members[i].member.id == id)
+            return !s.members[i].member.voter && !s.members[i].was_met;
+    return false;
+}
+
 /* ---- Where it is ---- */
 
 const char *node_place_by_settings(void *ctx, uint64_t id)

@@ -381,6 +381,10 @@ static unsigned judge(void *ctx, const struct frame_greeting *g, char why[FRAME_
 static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
 {
     struct node *n = ctx;
+    if (g->code == FRAME_REFUSED_AWAITED && !n->joined && replica_last(n->cluster.replica) <= 1)
+        on_die(n, NODE_EXIT_USAGE,
+               "this node was about to found a second, empty cluster, while one of its members has a cluster that "
+               "waits for it: empty the data directory, and start with --join (docs/OPERATING.md)");
     replica_refused(n->cluster.replica, peer, g);
 }
 
@@ -481,6 +485,7 @@ static int open_links(struct node *n, char error[256])
                               .ctx = n,
                               .introduce = introduce,
                               .judge = judge,
+                              .awaits = node_awaits,
                               .elsewhere = node_place_by_settings,
                               .on_refused = on_refused,
                               .on_frame = on_frame,

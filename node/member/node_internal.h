@@ -79,6 +79,8 @@ void node_choose_place(struct node *n);
 const char *node_own_place(const struct node *n);
 /* For a greeting: where this node is. */
 void node_introduce(const struct node *n, struct frame_greeting *g);
+/* Is it a learner that has never come? So are the other members of a cluster that was just recovered. */
+bool node_awaits(void *ctx, uint64_t id);
 /* Does that node answer there? */
 bool node_is_at(void *ctx, uint64_t id, const char *address);
 /* Where the settings say that a node is, for the links; NULL: they do not. */

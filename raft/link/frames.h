@@ -83,6 +83,7 @@ enum frame_refusal {
     FRAME_REFUSED_MEMBER = 5,  /* Not (or no longer) a member. */
     FRAME_REFUSED_LIMIT = 6,   /* Too many peers already. */
     FRAME_REFUSED_LOST = 7,    /* It comes from another data directory, or an older one, than that id had before. */
+    FRAME_REFUSED_AWAITED = 8, /* It is founding another cluster, and was to join this one. */
 };
 
 struct frame_greeting {

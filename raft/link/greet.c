@@ -94,7 +94,8 @@ static int hello_check(struct links *l, const struct frame_greeting *g, char why
     }
     if (memcmp(g->cluster_id, l->o.cluster_id, sizeof g->cluster_id) != 0) {
         snprintf(why, size, "this is node %llu of another cluster", self);
-        return FRAME_REFUSED_CLUSTER;
+        return g->to == self && l->o.awaits != NULL && l->o.awaits(l->o.ctx, g->from) ? FRAME_REFUSED_AWAITED
+                                                                                      : FRAME_REFUSED_CLUSTER;
     }
     if (g->to != self) {
         snprintf(why, size, "this is node %llu, not node %llu", self, (unsigned long long)g->to);

@@ -37,6 +37,8 @@ struct links_options {
     /* May this node send to us? NULL: any of the same cluster. A peer set by links_peer() is asked about like
      * others. */
     bool (*admit)(void *ctx, uint64_t peer);
+    /* Has a node of this id yet to join? NULL: none has. */
+    bool (*awaits)(void *ctx, uint64_t peer);
     /* Both may be NULL. Put what a peer is to know of us beyond the names into a greeting that leaves; and judge one
      * that came, from a member of this cluster, before a frame goes either way: 0, or why not (enum frame_refusal) in
      * words. */

@@ -78,6 +78,20 @@ def test_a_survivor_of_replaced_machines():
         wait_for(lambda: "of another cluster" in old.log_text(), 15, "a refusal")
 
 
+def test_the_others_do_not_found_an_empty_cluster_beside_it():
+    with Cluster(**SMALL) as c:
+        c.nodes[0].call("SET", "k", "v")
+        holdfast(c, "backup", "b.db")
+        kill_all(c)
+        for n in c.nodes:
+            n.dir += ".new"
+        holdfast(c, "recover", "apply", "b.db", "--into", c.nodes[0].dir, "--members", c.members())
+        c.nodes[0].start()
+        c.wait_ready()
+        for n in c.nodes[1:]:
+            expect(n.start().wait_exit() == 1 and "start with --join" in n.log_text(), "%s went on", n)
+
+
 def test_a_rehearsal_beside_production():
     with Cluster(1) as c:
         node = c.nodes[0]
