@@ -50,7 +50,7 @@ static const char *name_of(const struct conn *c)
 
 void audit_request(struct conn *c)
 {
-    char words[AUDIT_WORDS_BYTES] = "";
+    char words[AUDIT_WORDS_BYTES] = "", database[32] = "";
     struct node_status status;
     if (c->audit.awaits_answer)
         return; /* It was held back, and comes again. */
@@ -61,10 +61,12 @@ void audit_request(struct conn *c)
             (size_t)snprintf(words + len, sizeof words - len, " %.*s",
                              (int)(word.len < AUDIT_WORD_BYTES ? word.len : AUDIT_WORD_BYTES), (const char *)word.base);
     }
+    if (c->facts.database != 0)
+        snprintf(database, sizeof database, " in database %u", c->facts.database);
     node_status(c->node, &status);
-    log_write(LOG_AUDIT, "client %s (%s) asks after index %" PRIu64 ":%s", c->facts.address, name_of(c),
-              status.applied_index, words);
-    c->audit = (struct audit){.awaits_answer = true, .in_transaction = c->tx.queueing};
+    log_write(LOG_AUDIT, "client %s (%s) asks after index %" PRIu64 "%s:%s", c->facts.address, name_of(c),
+              status.applied_index, database, words);
+    c->audit = (struct audit){.awaits_answer = !arg_is(&c->parser.args[0], "audit"), .in_transaction = c->tx.queueing};
 }
 
 static bool begins(const char *reply, size_t len, const char *with)

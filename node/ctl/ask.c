@@ -1,5 +1,6 @@
 /* ask.c - a thread and a client of its own for each node: clients block. Who gets no thread is asked in turn. */
 #include "node/ctl/ask.h"
+#include "node/ctl/operator.h"
 #include "node/ctl/patience.h"
 #include <pthread.h>
 #include <stdio.h>
@@ -38,6 +39,8 @@ static void *ask_one(void *arg)
         .nodes = a->ask->address, .user = a->ctl->options->user, .timeout_ms = a->ctl->timeout_ms};
     struct client *client = NULL;
     a->rc = client_open(&o, &client);
+    if (a->rc == 0 && a->ask->is_signed)
+        operator_sign(client);
     a->ask->sent_us = wall_us();
     if (a->rc == 0)
         a->rc = client_call_node(client, 0, a->argc, a->argv, NULL, &a->ask->reply);

@@ -4,6 +4,7 @@
 
 struct ask {
     const char *address;      /* host:port, borrowed */
+    bool is_signed;           /* operator_sign() */
     struct resp_value *reply; /* NULL: there was none, and why: */
     char why[160];
     int64_t sent_us, came_us; /* This machine's wall clock. */

@@ -76,7 +76,7 @@ static void tell_all(const struct ctl *ctl, const struct report *r, const struct
     size_t n = 0;
     for (int i = 0; i < r->n_nodes; i++)
         if (r->nodes[i].up)
-            asks[n++].address = r->nodes[i].address;
+            asks[n++] = (struct ask){.address = r->nodes[i].address, .is_signed = true};
     ask_all(ctl, asks, n, 4, argv);
     ask_release(asks, n);
 }

@@ -11,7 +11,9 @@
 void operator_sign(struct client *client)
 {
     char host[HOST_NAME_MAX + 1] = "", name[HOST_NAME_MAX + 64];
-    const struct passwd *account = getpwuid(getuid());
+    char texts[4096];
+    struct passwd entry, *account = NULL;
+    getpwuid_r(getuid(), &entry, texts, sizeof texts, &account);
     const char *user = getenv("SUDO_USER");
     gethostname(host, sizeof host - 1);
     snprintf(name, sizeof name, "%.60s@%s", user != NULL ? user : account != NULL ? account->pw_name : "?", host);

@@ -23,6 +23,8 @@ def test_requests_and_what_came_of_them():
             replies = w.pipeline([("CLIENT", "SETNAME", "cron"), ("LSET", "none", 0, 0)] + [words.split() for words, _ in told])
             expect(audited(node) == [("cron", *pair) for pair in told if pair[1]], "noted: %s", audited(node))
             w.pipeline([("MEMBER", "JOIN", "hush", "127.0.0.1:1"), ("CONFIG", "SET", "join_token", "hush"), ("AUDIT", "a\nforged")])
+            w.pipeline([("SELECT", 3), ("FLUSHDB",)])
+        expect("in database 3: FLUSHDB" in node.log_text(), "which database")
         for secret in ("hush", replies[4].decode(), "\nforged"):
             expect(secret not in node.log_text(), "the log has %r", secret)
         expect(not any(audited(n) for n in c.nodes if n is not node), "a node that was not asked has noted something")
@@ -38,4 +40,4 @@ def test_the_command_line_says_who_it_is():
         holdfast(c, "lock", "break", "deploy")
         holdfast(c, "session", "close", session)
         noted = audited(node)
-        expect(len(noted) == 4 and all(who.endswith("@" + socket.gethostname()) for who, _, _ in noted), "noted: %s", noted)
+        expect(len(noted) == 3 and "AUDIT session close" in node.log_text() and all(who.endswith("@" + socket.gethostname()) for who, _, _ in noted), "noted: %s", noted)

@@ -145,6 +145,7 @@ def test_a_bad_upgrade():
 
     with OldSite() as c:
         c.follow("An upgrade goes wrong")
+        os.rename(c.dir + "/before-upgrade.db", c.dir + "/backup.db")
         for n in c.nodes:
             expect(n.info()["holdfast_version"] == "0.1.0", "%s did not go back", n)
             n.lose()
