@@ -29,18 +29,20 @@ static void show(struct errand *e, const char *path)
         ctl_print_json(json);
         return;
     }
-    printf("%s is whole: %" PRIu64 " keys in %.1f MiB, index %" PRIu64 " of cluster %s%s%s%s%s\n", path, c->keys,
-           (double)c->state.bytes / (1 << 20), c->state.applied, store_cluster_hex(c->cluster_id, hex),
-           c->made_s != 0 ? ", made " : "", c->made_s != 0 ? show_time(c->made_s, when) : "",
+    printf("%s is whole: %" PRIu64 " keys in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64
+           "%s%s%s%s\n",
+           path, c->keys, (double)c->state.bytes / (1 << 20), c->state.applied, store_cluster_hex(c->cluster_id, hex),
+           c->level, c->made_s != 0 ? ", made " : "", c->made_s != 0 ? show_time(c->made_s, when) : "",
            e->from != NULL ? " by " : "", e->from != NULL ? e->from : "");
 }
 
-/* A cluster that was founded anew with the same settings has the same id, but is not as far. */
+/* A cluster that was founded anew with the same settings has the same id, but is not as far. And a backup of a
+ * lower feature level is the only way back from an upgrade. */
 static bool is_superseded(const char *path, const struct copy_info *by)
 {
     char error[256];
     struct copy_info old;
-    return copy_look(path, false, error, &old) == 0 && old.made_s != 0 &&
+    return copy_look(path, false, error, &old) == 0 && old.made_s != 0 && old.level == by->level &&
            memcmp(old.cluster_id, by->cluster_id, sizeof old.cluster_id) == 0 && old.state.applied <= by->state.applied;
 }
 
@@ -49,7 +51,8 @@ static bool may_write(struct errand *e, const char *path)
     struct stat st;
     return lstat(path, &st) != 0 || (S_ISREG(st.st_mode) && (st.st_size == 0 || is_superseded(path, &e->info))) ||
            job_fail(&e->job, JOB_OUTPUT,
-                    "%s is there, and is not an earlier backup of this cluster: remove it, or choose another name",
+                    "%s is there, and is not an earlier backup of this cluster at this feature level: remove it, or "
+                    "choose another name",
                     path);
 }
 
@@ -143,6 +146,8 @@ enum ctl_exit cmd_backup(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--keep is for a folder of backups, and there is no folder %s", target);
     if (strcmp(target, "-") == 0 || target[0] == '\0')
         return ctl_say(CTL_USAGE, "a backup goes to a file, where it is checked");
+    if (!is_folder && target[strlen(target) - 1] == '/')
+        return ctl_say(CTL_OUTPUT, "there is no folder %s", target);
     for (size_t len = strlen(target); is_folder && len > 1 && target[len - 1] == '/'; len--)
         target[len - 1] = '\0';
     errand_begin(&e, ctl);

@@ -180,3 +180,11 @@ def test_a_restore_is_whole_or_nothing():
         node.call("EVAL", "redis.call('SELECT', 14) redis.call('SET', 'left over', 1)", 0)
         holdfast(c, "restore", path)
         expect(holdings(node) == holdings(old.nodes[0]), "it differs")
+
+
+def test_the_backup_from_before_an_upgrade_stays():
+    with Cluster(1, feature_level_max=1) as c:
+        holdfast(c, "backup", "b.db", says="feature level 1")
+        c.nodes[0].call("CONFIG", "SET", "feature_level_max", 0)
+        c.nodes[0].call("SELECT", 1)
+        holdfast(c, "backup", "b.db", status=7, says="at this feature level")
