@@ -40,11 +40,12 @@ static const char write_script[] =
     "end\n"
     "return written";
 
+/* The keys of the databases that are staged (ARGV[1] is 1), or of the others (0). */
 static const char count_script[] =
     "local n = 0\n"
     "for database = 0, 15 do\n"
     "  redis.call('SELECT', database)\n"
-    "  if redis.call('EXISTS', '" STAGED_KEY "') == 0 then n = n + redis.call('DBSIZE') end\n"
+    "  if redis.call('EXISTS', '" STAGED_KEY "') == 0 + ARGV[1] then n = n + redis.call('DBSIZE') end\n"
     "end\n"
     "return n";
 
@@ -325,13 +326,25 @@ static bool choose_places(struct loader *l)
 
 static bool is_empty(struct loader *l)
 {
-    ADD(l, "EVAL_RO", count_script, "0");
+    ADD(l, "EVAL_RO", count_script, "0", "0");
     return ask(l, false, 0) &&
            (l->reply->n == 0 ||
             job_fail(l->job, JOB_REFUSED,
                      "the cluster has %" PRId64
                      " keys. Say which to add, with --prefix, --match or --database; --prefix '' is all",
                      l->reply->n));
+}
+
+/* Clients may have chosen one of those databases: what they wrote is neither dropped nor moved unasked. */
+static bool has_staged_at_most(struct loader *l, uint64_t n)
+{
+    ADD(l, "EVAL_RO", count_script, "0", "1");
+    return ask(l, false, 0) &&
+           ((uint64_t)l->reply->n <= n ||
+            job_fail(l->job, JOB_BUSY,
+                     "the databases that have the key " STAGED_KEY " hold %" PRIu64
+                     " keys of a restore that was broken off, or of other clients: --replace drops all that is in them",
+                     (uint64_t)l->reply->n - n));
 }
 
 static bool reset(struct loader *l, uint64_t revision)
@@ -379,10 +392,12 @@ bool loader_fill(struct loader *l, uint64_t revision)
 {
     if (!has_databases(l) || !choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
         return false;
+    if (!l->replaces && !has_staged_at_most(l, 0))
+        return false;
     if (l->is_dry)
         return true;
-    bool ok = reset(l, revision) && stage(l) && adopt(l);
-    if (!ok && l->reply != NULL)
+    bool ok = reset(l, revision) && stage(l) && has_staged_at_most(l, l->n_written) && adopt(l);
+    if (!ok && l->job->fault == JOB_REFUSED)
         reset(l, 0);
     l->n_written = ok ? l->n : 0;
     return ok;

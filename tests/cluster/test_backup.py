@@ -173,12 +173,17 @@ def test_a_restore_is_whole_or_nothing():
         expect(process.wait() == 5 and list(holdings(node)) == [(0, b"early")], "beside another writer: %s", process.stdout.read())
         node.call("DEL", "early")
         process = half_restored(c, path)
+        with node.wire() as w:
+            w.pipeline([("SELECT", 14), ("CLIENT", "UNPAUSE"), ("SET", "mine", 1)])
+            expect(process.wait() == 5 and w.call("GET", "mine") == b"1" and w.call("STAGED", "RESET") == 2, "a client's key among its own")
+        process = half_restored(c, path)
         process.kill()
         node.call("CLIENT", "UNPAUSE")
         expect(node.call("DBSIZE") == 0, "a part of it shows")
         node.call("LOCK", "BREAK", "holdfast:loading")
         node.call("EVAL", "redis.call('SELECT', 14) redis.call('SET', 'left over', 1)", 0)
-        holdfast(c, "restore", path)
+        holdfast(c, "restore", path, status=5, says="broken off")
+        holdfast(c, "restore", path, "--replace")
         expect(holdings(node) == holdings(old.nodes[0]), "it differs")
 
 
