@@ -164,6 +164,9 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     bool ok = loader_open(&l, &c.sink) && how(&c, &l);
     loader_close(&l);
     status = end(&c);
+    if (ok && l.n == 0)
+        return ctl_say(CTL_NO, "there are no such keys in what was read%s",
+                       c.sink.database >= 0 ? " (--database says from which, not into which)" : "");
     if (ok)
         return show_loaded(ctl, &l, c.sink.n_skipped);
     if (l.n_written == 0 && status != CTL_UNKNOWN)

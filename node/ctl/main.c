@@ -102,7 +102,7 @@ static const struct command {
      "--prefix,\n"
      "--match or --database it adds those keys, each whole, and keeps what is there unless --replace is given.\n"
      "Keys get the time to live that they had left. Sessions, locks, limits and breakers are not restored.\n"
-     "Exit status 8 when FILE is not whole, 4 when it was broken off: run it again.",
+     "Exit status 1 when there was no such key, 8 when FILE is not whole, 4 when it was broken off: run it again.",
      OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN, 1, 1, BULK_TIMEOUT_MS, true,
      cmd_restore},
     {"export", "[FILE]", "Write the keys of all databases as lines of JSON",
@@ -112,14 +112,14 @@ static const struct command {
      OPTION_SOME_KEYS | OPTION_BACKUP, 0, 1, BULK_TIMEOUT_MS, true, cmd_export},
     {"import", "SOURCE", "Add keys from lines of JSON, from Redis or from etcd",
      "  FILE, -                            lines as export writes them; only key and value are needed\n"
-     "  FILE, -                            what etcdctl get --prefix '' -w json prints; leased keys get --ttl\n"
+     "  FILE, -                            what etcdctl get --prefix '' -w json prints; only leased keys get --ttl\n"
      "  dump.rdb, FILE.aof, appendonlydir  Redis's files; needs redis-server or valkey-server in PATH\n"
      "  redis://HOST[:PORT][/DATABASE]     a Redis that runs; its password in $REDISCLI_AUTH, or USER:PASSWORD@\n"
      "All is read and checked before anything is written. Each key is written whole, into the database that it was "
      "in;\n"
      "keys that are there are kept unless --replace is given. Sets, sorted sets and streams stop it, unless --skip "
      "is.\n"
-     "Exit status 8 when SOURCE cannot be used, 4 when it was broken off: run it again.",
+     "Exit status 1 when it has no such key, 8 when SOURCE cannot be used, 4 when it was broken off: run it again.",
      OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN | OPTION_TTL, 1, 1,
      BULK_TIMEOUT_MS, true, cmd_import},
     {"recover", "VERB COPY...", "Make a new cluster of data directories or backups, offline",

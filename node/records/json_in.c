@@ -170,10 +170,20 @@ static bool read_etcd_pair(struct reading *r, json_t *pair)
 
 /* ---- Documents ---- */
 
+static bool is_all_of_etcd(const struct reading *r, const json_t *json)
+{
+    const json_t *pairs = json_object_get(json, "kvs");
+    bool has_values = json_array_size(pairs) == 0;
+    for (size_t i = 0; i < json_array_size(pairs); i++)
+        has_values |= json_object_get(json_array_get(pairs, i), "value") != NULL;
+    return (has_values && !json_is_true(json_object_get(json, "more"))) ||
+           refuse(r, "etcd has printed no values, or not all keys: ask without --keys-only and --limit");
+}
+
 static bool read_document(struct reading *r, json_t *json)
 {
     const json_t *list = is_etcds(json) ? json_object_get(json, "kvs") : json;
-    bool ok = true;
+    bool ok = !is_etcds(json) || is_all_of_etcd(r, json);
     if (json_is_object(list))
         return read_record(r, json);
     for (size_t i = 0; ok && i < json_array_size(list); i++)

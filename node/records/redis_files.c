@@ -5,6 +5,7 @@
 #include "node/transfer/draft.h"
 #include "store/files/copy.h"
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <ftw.h>
 #include <glob.h>
 #include <poll.h>
@@ -80,6 +81,8 @@ static bool copy_files(struct stand_in *r)
     const char *ending = strrchr(r->source, '.');
     if (stat(r->source, &st) == 0 && S_ISDIR(st.st_mode))
         return copy_folder(r);
+    if (fnmatch("*.[0-9]*.@(incr|base).@(aof|rdb)", basename(r->source), FNM_EXTMATCH) == 0)
+        return job_fail(r->job, JOB_INPUT, "%s is one part of an AOF: name its folder", r->source);
     return ending != NULL && strcmp(ending, MANIFEST) == 0 ? copy_parts(r, r->source)
                                                            : copy_in(r, r->source, ".", r->name);
 }

@@ -60,6 +60,9 @@ def test_from_etcd():
     with Cluster(1) as c:
         path = write(os.path.join(c.dir, "etcd.json"), printed)
         holdfast(c, "import", path, status=8, says="'/l' has a lease")
+        holdfast(c, "import", "-", status=1, says="no such keys")  # etcdctl has failed.
+        for part in (printed.replace(b'"count"', b'"more":true,"count"'), printed.replace(b'"value"', b'"other"')):
+            holdfast(c, "import", write(path + ".part", part), status=8, says="--limit")
         holdfast(c, "import", path, "--ttl", 5000)
         expect(holdings(c.nodes[0]) == {(0, b"/a"): ([b"\0", "raw"], -1), (0, b"/er"): ([b"", "raw"], -1), (0, b"/l"): ([b"xyz", "raw"], 4)}, "it differs")
 
@@ -89,6 +92,8 @@ def test_from_redis():
         holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="NOAUTH")
         holdfast(c, "import", "dump.rdb", status=8, says="'tags' is a set")
         aof = "appendonlydir/appendonly.aof.1.incr.aof"
+        holdfast(c, "import", aof, status=8, says="name its folder")
+        aof = shutil.copy(os.path.join(c.dir, aof), os.path.join(c.dir, "whole.aof"))
         for source in ("redis://:p%%40ss@127.0.0.1:%d" % port, "dump.rdb", "appendonlydir", aof):
             ours.call("FLUSHALL")
             expect(answer(c, "import", source, "--skip")["skipped"] == 1 and holdings(c.nodes[0]) == want, "from %s", source)
