@@ -7,7 +7,6 @@
 #include "node/records/sources.h"
 #include "store/language/number.h"
 #include <inttypes.h>
-#include <signal.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -58,7 +57,6 @@ static bool export_lines(struct carry *c, const char *backup)
     c->sink.ctx = c;
     if (backup != NULL)
         return errand_verify(&c->errand, backup) && source_read_backup(backup, &c->sink);
-    signal(SIGPIPE, SIG_IGN); /* The copy is to be removed behind `| head`, too. */
     bool ok = draft_open_temporary(c->sink.job, &copy) && errand_fetch(&c->errand, &copy) &&
               source_read_backup(copy.path, &c->sink);
     draft_close(&copy);

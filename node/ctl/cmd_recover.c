@@ -199,7 +199,9 @@ static enum ctl_exit apply(struct recovery *v)
     progress_end(&v->progress);
     if (!ok)
         return ctl_say(CTL_OUTPUT, "%s; nothing was made", v->rebuild.error);
-    if (!v->options->json)
+    if (!v->options->json && v->options->until != 0 && v->options->members == NULL)
+        printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n", v->rebuild.into);
+    else if (!v->options->json)
         print_rebuilt(&v->rebuild);
     return CTL_OK;
 }

@@ -94,11 +94,11 @@ static enum ctl_exit delete_some(const struct ctl *ctl, struct doomed *d)
 /* In a script, all keys are likelier to be an empty variable than to be meant. */
 static enum ctl_exit confirm(const struct options *o)
 {
-    bool is_all = o->prefix != NULL ? o->prefix[0] == '\0' : o->match[strspn(o->match, "*")] == '\0';
+    bool is_all = o->prefix != NULL ? o->prefix[0] == '\0' : o->match[strspn(o->match, "*?")] == '\0';
     bool asks = isatty(STDIN_FILENO);
     if ((o->given & OPTION_YES) != 0 || (asks ? operator_agrees("Delete them?") : !is_all))
         return CTL_OK;
-    fprintf(stderr, "holdfast: nothing was deleted%s\n", asks ? "" : ": that is every key, which takes --yes");
+    fprintf(stderr, "holdfast: nothing was deleted%s\n", asks ? "" : ": that may be every key, which takes --yes");
     return asks ? CTL_NO : CTL_USAGE;
 }
 

@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -42,10 +44,31 @@ const char *draft_folder(void)
     return folder != NULL && folder[0] != '\0' ? folder : "/var/tmp";
 }
 
+static char temporary[PATH_MAX]; /* The last one; nobody would use it again. */
+
+static void on_signal(int signum)
+{
+    unlink(temporary);
+    raise(signum);
+}
+
+static void remove_at_signals(const char path[PATH_MAX])
+{
+    static const int signums[] = {SIGHUP, SIGINT, SIGTERM, SIGPIPE, SIGXFSZ};
+    struct sigaction before, then = {.sa_handler = on_signal, .sa_flags = SA_RESETHAND};
+    memcpy(temporary, path, sizeof temporary);
+    for (size_t i = 0; i < sizeof signums / sizeof *signums; i++)
+        if (sigaction(signums[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
+            sigaction(signums[i], &then, NULL);
+}
+
 bool draft_open_temporary(struct job *j, struct draft *d)
 {
     snprintf(d->path, sizeof d->path, "%s/holdfast-XXXXXX", draft_folder());
-    return take(j, d, mkostemp(d->path, O_CLOEXEC));
+    int fd = mkostemp(d->path, O_CLOEXEC);
+    if (fd >= 0)
+        remove_at_signals(d->path);
+    return take(j, d, fd);
 }
 
 bool draft_publish(struct job *j, struct draft *d, const char *path)

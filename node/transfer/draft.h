@@ -12,7 +12,7 @@ struct draft {
 /* `beside` with ".part" behind it, for the owner alone. One that was left over is used again; one that another process
  * is writing is JOB_BUSY. */
 bool draft_open(struct job *j, struct draft *d, const char *beside);
-/* In draft_folder(). */
+/* In draft_folder(); one at a time. A signal that ends the process removes it. */
 bool draft_open_temporary(struct job *j, struct draft *d);
 /* Synced, and renamed over what is there. */
 bool draft_publish(struct job *j, struct draft *d, const char *path);
