@@ -174,7 +174,9 @@ static enum ctl_exit meet(struct ctl *ctl, int node, struct members *ret, const 
     static const char *const argv[] = {"INFO", "holdfast"};
     struct resp_value *reply = NULL;
     int64_t id;
+    client_set_name(ctl->client, ""); /* Else a stranger that hangs up on the name would count as unreachable. */
     int rc = client_call_node(ctl->client, node, 2, argv, NULL, &reply);
+    operator_sign(ctl->client);
     bool known = rc == 0 && reply->type == RESP_BULK && fields_number(reply->bytes, "node_id", &id);
     resp_value_free(reply);
     if (rc == CLIENT_EUNAVAILABLE)
