@@ -376,6 +376,8 @@ def make_wrong(node):
     meta = dict(db.execute("SELECT name, value FROM meta"))
     numbers = [meta[n] & (1 << 64) - 1 for n in META_NUMBERS] + [int(meta["state_hash"], 16)]
     packed = struct.pack("<%dQ" % len(numbers), *numbers)
+    if "feature_level" in meta:
+        packed += meta["databases"] + struct.pack("<Q", meta["feature_level"])
     db.execute("UPDATE meta SET value = ? WHERE name = 'meta_digest'", ("%016x" % digest(packed, len(packed)),))
     db.commit()
     db.close()
