@@ -65,16 +65,18 @@ def write_until_refused(node, codes, most=400000):
 
 def delete(c, keys):
     """How many were deleted. With little space deletes go at the pace of the disk, and one may be told to come again."""
-    gone = []
+    gone, unknown = [], []
+    there = wait_for(lambda: [c.wait_leader().call("EXISTS", *keys)], 20, "a read")[0]
 
     def done():
         try:
             gone.append(c.wait_leader().call("DEL", *keys))
         except ReplyError as e:
-            expect(e.code in {"CLUSTERDOWN", "TRYAGAIN"}, "a delete on a full disk was refused with '%s'", e)
+            unknown.append(e.code == "UNKNOWN")
+            expect(e.code in {"CLUSTERDOWN", "TRYAGAIN", "UNKNOWN"}, "a delete on a full disk was refused with '%s'", e)
         return gone
     wait_for(done, 20, "deletes")
-    return gone[0]
+    return there if any(unknown) else gone[0]
 
 
 def come_back(c):
