@@ -57,6 +57,7 @@ build = {
         "node/resp/digits.c",
         "node/resp/value.c",
         "node/resp/write.c",
+        "node/settings/settings_file.c",
         "store/thread/thread.c",
       },
       defines = { "_GNU_SOURCE", 'HOLDFAST_VERSION="scm"' },

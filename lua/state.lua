@@ -92,7 +92,7 @@ end
 ---@field timeout? number seconds for one call, retries included; 5 by default
 ---@field session_ttl? number seconds without a sign of life after which the cluster ends this client's session; 10 by default
 ---@field user? string default: HOLDFAST_USER
----@field password? string default: HOLDFAST_PASSWORD
+---@field password? string default: HOLDFAST_PASSWORD, or what the file HOLDFAST_PASSWORD_FILE holds
 ---@field database? integer 0 to 15, as Redis's SELECT counts them; default: HOLDFAST_DATABASE, else 0
 
 local CONNECT_OPTIONS = {

@@ -8,6 +8,7 @@
  * Exit statuses are in exit.h. */
 #include "node/commands/commands.h"
 #include "node/commands/scripts.h"
+#include "node/conn/audit_file.h"
 #include "node/conn/conn.h"
 #include "node/conn/server.h"
 #include "node/logging/exit.h"
@@ -16,6 +17,7 @@
 #include "node/monitor/http.h"
 #include "node/page/page.h"
 #include "node/settings/config.h"
+#include "node/settings/secrets.h"
 #include "node/whereabouts.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -137,6 +139,11 @@ static void watch_signals(struct daemon *d)
 static int start_log(const struct config *config)
 {
     enum log_level level = (enum log_level)log_level_from_name(config->log_level);
+    int err = audit_file_check(config);
+    if (err != 0) {
+        fprintf(stderr, "holdfastd: audit_file: cannot open %s: %s\n", config->audit_file, strerror(err));
+        return NODE_EXIT_USAGE;
+    }
     int rc = log_begin(config->log_file, level);
     if (rc == 0)
         return 0;
@@ -236,6 +243,7 @@ int main(int argc, char **argv)
     static struct config config;
     char error[CONFIG_ERROR_MAX];
     enum config_action action;
+    secrets_hide(argc, argv);
     fill_standard_files();
     take_early_signals();
     if (config_load(argc, argv, environ, &config, &action, error) != 0) {

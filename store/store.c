@@ -15,6 +15,7 @@
 #include "store/ops/lock.h"
 #include "store/ops/op_table.h"
 #include "store/ops/session.h"
+#include "store/ops/users.h"
 #include "store/script/script.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -354,7 +355,10 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
             return fail_entry(s, from_command(rc), "a batch changed while it was applied");
         f.grown = 0;
         f.cost = 0;
-        family_run(&f, &s->command);
+        if (h->node == 0 || users_admit(&f, &s->command))
+            family_run(&f, &s->command);
+        if (op_is(s->command.op, TRAIT_USERS))
+            store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
         if (s->ready.len > 0)
             wait_serve(&f);
     }
@@ -431,8 +435,8 @@ int store_configure(struct store *s, uint64_t index, uint64_t term, const uint8_
     return 0;
 }
 
-int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
-               size_t *ret_used)
+static int answer_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, bool is_admitted,
+                       struct outcome_buf *ret, size_t *ret_used)
 {
     size_t used;
     if (s->fatal != 0)
@@ -443,12 +447,41 @@ int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now
     struct family f = family_of(s, ret, now_ms);
     if (op_is_write(s->command.op))
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
-    else
+    else if (is_admitted || users_admit(&f, &s->command))
         family_run(&f, &s->command);
     rc = check_run(s, ret);
     if (rc == 0)
         *ret_used = used;
     return rc;
+}
+
+int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
+               size_t *ret_used)
+{
+    return answer_read(s, command, len, now_ms, false, ret, ret_used);
+}
+
+int store_read_again(struct store *s, const uint8_t *command, size_t len, struct outcome_buf *ret)
+{
+    size_t used;
+    return answer_read(s, command, len, s->clock_ms, true, ret, &used);
+}
+
+bool store_user(struct store *s, struct bytes name, struct user *ret)
+{
+    return s->rows != NULL && users_find(s->rows, name, ret);
+}
+
+void store_each_user(struct store *s, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx)
+{
+    if (s->rows != NULL)
+        users_each(s->rows, each, ctx);
+}
+
+uint64_t store_users_version(struct store *s)
+{
+    struct user u;
+    return store_user(s, bytes_of_text(USER_DEFAULT), &u) ? u.version : 0;
 }
 
 void store_on_event(struct store *s, void (*changed)(void *ctx, const struct store_event *event), void *ctx)

@@ -7,6 +7,7 @@
 #include "store/language/command.h"
 #include "store/language/event.h"
 #include "store/language/outcome.h"
+#include "store/language/user.h"
 #include "store/rows/state_file.h"
 
 struct store;
@@ -106,6 +107,15 @@ const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint6
  * Returns the bytes the command took in ret_used. Errors as store_apply(). */
 int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
                size_t *ret_used);
+/* The same for a question that has waited, and was admitted when it came. */
+int store_read_again(struct store *s, const uint8_t *command, size_t len, struct outcome_buf *ret);
+
+/* Borrowed until the next call of the store. False: there is none of that name. */
+bool store_user(struct store *s, struct bytes name, struct user *ret);
+/* each must not call the store. */
+void store_each_user(struct store *s, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
+/* Grows with each change of any user; 0: there has been none. */
+uint64_t store_users_version(struct store *s);
 
 /* Where the request for a lock with this token stands now. left_ms: what is left of its hold or of its wait on the
  * replicated clock, UINT64_MAX when it is not bounded. Errors as store_apply(). */
@@ -146,3 +156,5 @@ int store_install(struct store *s);
 /* Make it the first state of a new cluster, by entries of the next term that no log has: all sessions and waits end,
  * with their locks, the revision becomes this one, and the members these. Errors as store_apply(). */
 int store_refound(struct store *s, uint64_t revision, const uint8_t *conf, size_t len);
+/* Before that: only the default user is left, who needs no password. */
+void store_forget_users(struct store *s);

@@ -51,3 +51,9 @@ int store_refound(struct store *s, uint64_t revision, const uint8_t *conf, size_
     int rc = end_clients(s);
     return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, conf, len);
 }
+
+void store_forget_users(struct store *s)
+{
+    if (rows_total(s->rows, SPACE_USERS).count > 0)
+        rows_clear_in(s->rows, SPACE_USERS);
+}

@@ -9,6 +9,7 @@
 #include "node/client/client.h"
 #include "node/client/keepalive.h"
 #include "node/client/pulse.h"
+#include "node/settings/settings_file.h"
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
@@ -91,6 +92,21 @@ static int set_database(struct client *c, const char *given)
     return 0;
 }
 
+static int read_password(struct client *c)
+{
+    const char *path = or_environment(NULL, "HOLDFAST_PASSWORD_FILE");
+    char password[1025], why[SETTINGS_WHY_MAX];
+    if (path == NULL || c->leader_conn.password != NULL)
+        return 0;
+    if (!settings_read_secret(path, password, sizeof password, why)) {
+        snprintf(c->message, sizeof c->message, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, why);
+        return CLIENT_EINVAL;
+    }
+    c->leader_conn.password = strdup(password);
+    explicit_bzero(password, sizeof password);
+    return c->leader_conn.password != NULL ? 0 : CLIENT_ENOMEM;
+}
+
 int client_open(const struct client_options *options, struct client **ret)
 {
     struct client *c = calloc(1, sizeof *c);
@@ -109,6 +125,8 @@ int client_open(const struct client_options *options, struct client **ret)
     }
     *ret = c;
     int rc = set_nodes(c, options->nodes);
+    if (rc == 0)
+        rc = read_password(c);
     return rc != 0 ? rc : set_database(c, options->database);
 }
 

@@ -27,7 +27,7 @@ enum client_err {
 struct client_options {
     const char *nodes;           /* "host:port[,host:port...]"; NULL: HOLDFAST_NODES, else 127.0.0.1:7401,:7402,:7403 */
     unsigned timeout_ms;         /* Deadline of one call, connecting and retries included; 0: 5,000 */
-    const char *user, *password; /* NULL: HOLDFAST_USER, HOLDFAST_PASSWORD, else none */
+    const char *user, *password; /* NULL: HOLDFAST_USER, HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE, else none */
     const char *database;        /* 0 to 15; NULL: HOLDFAST_DATABASE, else 0 */
     unsigned session_ttl_ms;     /* 0: no session */
     const char *session_name;    /* Shown to others; NULL: this machine's name and the process id */

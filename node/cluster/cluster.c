@@ -296,6 +296,22 @@ static void raise_level(struct cluster *c)
     command_buf_release(&buf);
 }
 
+/* ---- Users: a node that is new, or was away, is not to let in whom the others keep out ---- */
+
+static void tell_users(struct cluster *c, uint64_t peer)
+{
+    uint8_t head[8];
+    little_put_u64(head, store_users_version(c->store));
+    if (little_u64(head) != 0)
+        replica_send(c->replica, peer, PEER_USERS, head, sizeof head, NULL, 0);
+}
+
+static void hear_users(struct cluster *c, const uint8_t *payload, size_t len)
+{
+    if (len >= 8 && little_u64(payload) > c->users_heard)
+        c->users_heard = little_u64(payload);
+}
+
 /* ---- What the replica asks ---- */
 
 static void on_changed(void *ctx)
@@ -387,6 +403,8 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
         hear_listens(c, from, payload, len);
     else if (kind == PEER_LEVEL)
         levels_hear(&c->levels, from, payload, len, now_ms(c));
+    else if (kind == PEER_USERS)
+        hear_users(c, payload, len);
     else if (kind == PEER_TOKEN)
         tokens_hear(&c->tokens, payload, len, now_ms(c));
     else
@@ -397,8 +415,10 @@ static void on_link(void *ctx, uint64_t peer, bool up)
 {
     struct cluster *c = ctx;
     levels_link(&c->levels, peer, up);
-    if (up)
+    if (up) {
+        tell_users(c, peer);
         tell_tokens(c, peer);
+    }
     if (up && replica_ready(c->replica))
         tell_clock(c, peer);
     if (up)

@@ -54,6 +54,7 @@ struct cluster {
     struct member_changes member_changes;
     struct promotion promotion;
     struct levels levels;
+    uint64_t users_heard; /* The highest PEER_USERS. */
     struct marks marks;
     struct tokens tokens;
     uint64_t id, start;

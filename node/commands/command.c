@@ -1,5 +1,6 @@
 /* command.c - COMMAND: what commands there are, told from their table. */
 #include "node/commands/commands_internal.h"
+#include "node/dispatch/rights.h"
 #include <string.h>
 
 static void put_words(struct call *call, const char *const *words, size_t n)
@@ -33,32 +34,10 @@ static void put_flags(struct call *call, const struct command_row *row)
 
 static size_t categories_of(const struct command_row *row, const char *words[CATEGORIES_MAX])
 {
-    static const struct {
-        uint32_t flag;
-        const char *word;
-    } names[] = {
-        {ROW_KEYSPACE, "@keyspace"},
-        {ROW_READONLY, "@read"},
-        {ROW_WRITE, "@write"},
-        {ROW_LIST, "@list"},
-        {ROW_HASH, "@hash"},
-        {ROW_STRING, "@string"},
-        {ROW_BITMAP, "@bitmap"},
-        {ROW_ADMIN, "@admin"},
-        {ROW_FAST, "@fast"},
-        {ROW_BLOCKING, "@blocking"},
-        {ROW_DANGEROUS, "@dangerous"},
-        {ROW_CONNECTION, "@connection"},
-        {ROW_TRANSACTION, "@transaction"},
-        {ROW_SCRIPTING, "@scripting"},
-    };
     size_t n = 0;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if ((row->flags & names[i].flag) != 0)
-            words[n++] = names[i].word;
-        else if (names[i].flag == ROW_FAST)
-            words[n++] = "@slow";
-    }
+    for (size_t i = 0; category_name(i) != NULL; i++)
+        if (category_has(i, row))
+            words[n++] = category_name(i);
     return n;
 }
 
@@ -261,14 +240,10 @@ static void run_command_docs(struct call *call)
     }
 }
 
-static bool has_category(const struct command_row *row, const struct bytes *category)
+static bool has_category(const struct command_row *row, const struct bytes *name)
 {
-    const char *words[CATEGORIES_MAX];
-    size_t n = categories_of(row, words);
-    for (size_t i = 0; i < n; i++)
-        if (arg_is(category, words[i] + 1))
-            return true;
-    return false;
+    size_t category;
+    return category_find(*name, &category) && category_has(category, row);
 }
 
 static bool is_command_listed(struct call *call, const struct command_row *row)

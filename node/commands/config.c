@@ -1,5 +1,7 @@
 /* config.c - CONFIG: our own settings, and those of Redis that tools ask for. */
 #include "node/commands/commands_internal.h"
+#include "node/conn/login.h"
+#include "node/dispatch/rules.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
 #include "node/member/saver.h"
@@ -53,7 +55,6 @@ static const struct parameter parameters[] = {
     {"proto-max-bulk-len", FROM_SETTING, "max_value_bytes"},
     {"protected-mode", FROM_FIXED, "no"},
     {"replica-read-only", FROM_FIXED, "no"},
-    {"requirepass", FROM_FIXED, ""},
     {"save", FROM_FIXED, ""},
     {"slowlog-log-slower-than", FROM_SETTING, "slowlog_log_slower_than"},
     {"slowlog-max-len", FROM_SETTING, "slowlog_max_len"},
@@ -144,7 +145,8 @@ static void run_config_get(struct call *call)
             continue;
         config_format(server_config(call->server), setting, value, sizeof value);
         resp_text(call->out, config_setting_name(setting));
-        resp_text(call->out, value);
+        bool is_set = setting == setting_named("requirepass") ? !login_is_needless(call->server) : *value != '\0';
+        resp_text(call->out, config_setting_is_secret(setting) && is_set ? "(secret)" : value);
     }
 }
 
@@ -179,6 +181,10 @@ static bool change_setting(struct config *changed, const struct config_setting *
 {
     if (is_value(changed, setting, value))
         return true;
+    if (config_setting_is_secret(setting) && config_setting_is_live(setting)) {
+        snprintf(why, CONFIG_ERROR_MAX, "it is set for the whole cluster: give it alone, outside of a transaction");
+        return false;
+    }
     if (!config_setting_is_live(setting)) {
         snprintf(why, CONFIG_ERROR_MAX, "can't set immutable config");
         return false;
@@ -249,12 +255,39 @@ static bool clients_fit(const struct config *now, const struct config *changed, 
     return most == changed->max_clients;
 }
 
+/* As in Redis it is the default user's password, and so here the whole cluster's. */
+static void set_password(struct call *call, struct bytes password)
+{
+    char rule[USER_HASH_CHARS + 2] = "#";
+    struct encoding e = {.row = call->row, .level = node_level(call->node)};
+    if (password.len == 0 && login_is_needless(call->server)) {
+        resp_ok(call->out);
+    } else if (password.len == 0 && server_config(call->server)->requirepass[0] != '\0') {
+        resp_error(call->out, "ERR this node's settings have a password: take it out there first");
+    } else if (!encoding_has_level(&e, LEVEL_DATABASES)) {
+        call_admit(call->node, PREPARED_REFUSED, &e, 0);
+        resp_error(call->out, e.error);
+    } else {
+        bool is_hashed = password_hash(password, rule + 1);
+        const struct bytes rules[] = {bytes_of_text("resetpass"), bytes_of_text(password.len > 0 ? rule : "nopass")};
+        int err = is_hashed && encode_user(&e, bytes_of_text(USER_DEFAULT), rules, 2) == 0
+                      ? conn_ask(call->conn, &e, false)
+                      : REQUESTS_ENOMEM;
+        if (err != 0)
+            reply_refused(call->out, err);
+    }
+}
+
 /* All or nothing: the settings are changed in a copy, which is taken if it holds together. */
 static void run_config_set(struct call *call)
 {
     char why[CONFIG_ERROR_MAX];
     if (call->n % 2 != 0) {
         resp_error(call->out, REPLY_SYNTAX);
+        return;
+    }
+    if (call->n == 4 && !call->in_exec && arg_is(&call->args[2], "requirepass")) {
+        set_password(call, call->args[3]);
         return;
     }
     struct config *changed = malloc(sizeof *changed);

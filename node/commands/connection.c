@@ -1,6 +1,7 @@
 /* connection.c - commands about the connection itself. All are local: they run when nothing of the connection is
  * unanswered, so a change (of protocol, of name, of mode) takes effect between two requests. */
 #include "node/commands/commands_internal.h"
+#include "node/conn/login.h"
 #include "node/conn/tx.h"
 #include "node/listeners/listeners.h"
 #include "node/logging/log.h"
@@ -59,6 +60,7 @@ static void run_reset(struct call *call)
     facts->reply_mode = CONN_REPLY_ON;
     facts->deadline_ms = 0;
     facts->name[0] = '\0';
+    login_reset(call->conn);
     tx_reset(call->tx);
     pubsub_drop(&node_listeners(call->node)->pubsub, conn_subscriptions(call->conn));
     resp_simple(call->out, "RESET");
@@ -95,19 +97,14 @@ static void run_asking(struct call *call)
 
 /* ---- Who is there ---- */
 
-/* No passwords are configured, so there is one user, "default", who may do anything with any password. */
-static bool is_default_user(const struct bytes *user)
-{
-    return user->len == 7 && memcmp(user->base, "default", 7) == 0;
-}
-
 static void run_auth(struct call *call)
 {
     if (call->n > 3)
         resp_error(call->out, REPLY_SYNTAX);
-    else if (call->n == 2)
+    else if (call->n == 2 && login_is_needless(call->server))
         resp_error(call->out, REPLY_NO_PASSWORD);
-    else if (!is_default_user(&call->args[1]))
+    else if (!login_try(call->conn, call->n == 3 ? call->args[1] : bytes_of_text(USER_DEFAULT),
+                        call->args[call->n - 1]))
         resp_error(call->out, REPLY_WRONGPASS);
     else
         resp_ok(call->out);
@@ -191,8 +188,8 @@ static void run_hello(struct call *call)
     }
     if (!hello_options(call, &hello))
         return;
-    if (hello.user != NULL && !is_default_user(hello.user)) {
-        resp_error(call->out, REPLY_WRONGPASS);
+    if (hello.user != NULL ? !login_try(call->conn, hello.user[0], hello.user[1]) : !login_holds(call->conn)) {
+        resp_error(call->out, hello.user != NULL ? REPLY_WRONGPASS : REPLY_NOAUTH_HELLO);
         return;
     }
     if (hello.name != NULL)
@@ -242,37 +239,12 @@ static void run_client_setinfo(struct call *call)
     resp_ok(call->out);
 }
 
-/* One line of CLIENT LIST, in Redis's fields; those of things there are none of are zero. */
-static int client_line(struct conn *c, char *line, size_t cap)
-{
-    struct server *s = conn_server(c);
-    const struct conn_facts *f = conn_facts(c);
-    uint64_t now = uv_now(server_loop(s));
-    char flags[8];
-    const struct subscriptions *subs = conn_subscriptions(c);
-    snprintf(flags, sizeof flags, "%s%s%s%s", subs->first != NULL ? "P" : "", conn_is_waiting(c) ? "b" : "",
-             f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");
-    size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = conn_input_bytes(c),
-           in_cap = conn_input_cap(c);
-    return snprintf(
-        line, cap,
-        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=0 multi=%ld "
-        "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=0 omem=0 tot-mem=%zu events=r "
-        "cmd=%s user=default redir=-1 resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu",
-        (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
-        (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
-        *flags != '\0' ? flags : "N", f->database, subs->n_channels, subs->n_patterns, conn_multi_commands(c), in,
-        in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
-        f->last_row != NULL ? f->last_row->name : "NULL", f->proto, f->lib_name, f->lib_version,
-        (unsigned long long)f->commands);
-}
-
 #define CLIENT_LINE_MAX 2048
 
 static void run_client_info(struct call *call)
 {
     char line[CLIENT_LINE_MAX];
-    int len = client_line(call->conn, line, sizeof line - 1);
+    int len = conn_describe(call->conn, line, sizeof line - 1);
     len = len < (int)sizeof line - 1 ? len : (int)sizeof line - 2;
     line[len++] = '\n';
     resp_verbatim(call->out, call->proto, line, (size_t)len);
@@ -336,7 +308,7 @@ static void run_client_list(struct call *call)
         char line[CLIENT_LINE_MAX];
         if (!is_listed(call, c))
             continue;
-        int len = client_line(c, line, sizeof line);
+        int len = conn_describe(c, line, sizeof line);
         resp_raw(&lines, line, (size_t)(len < (int)sizeof line ? len : (int)sizeof line - 1));
         resp_raw(&lines, "\n", 1);
     }
@@ -351,7 +323,7 @@ static void run_client_list(struct call *call)
 
 struct kill_filter {
     uint64_t id;
-    const struct bytes *address, *local_address, *type;
+    const struct bytes *address, *local_address, *type, *user;
     bool skip_me;
     int64_t max_age_s;
 };
@@ -367,8 +339,8 @@ static bool kill_matches(struct call *call, const struct kill_filter *f, struct 
     uint64_t age_s = (uv_now(server_loop(call->server)) - facts->created_ms) / 1000;
     return (f->id == 0 || f->id == facts->id) && (f->address == NULL || same_text(f->address, facts->address)) &&
            (f->local_address == NULL || same_text(f->local_address, facts->local_address)) &&
-           (f->type == NULL || has_type(c, f->type)) && !(f->skip_me && c == call->conn) &&
-           (f->max_age_s == 0 || age_s >= (uint64_t)f->max_age_s);
+           (f->user == NULL || same_text(f->user, login_user(c))) && (f->type == NULL || has_type(c, f->type)) &&
+           !(f->skip_me && c == call->conn) && (f->max_age_s == 0 || age_s >= (uint64_t)f->max_age_s);
 }
 
 static int64_t kill_all(struct call *call, const struct kill_filter *f)
@@ -413,7 +385,8 @@ static bool kill_option(struct call *call, const struct bytes *option, struct ki
         }
         f->type = value;
     } else if (arg_is(option, "user")) {
-        if (!is_default_user(value)) {
+        f->user = value;
+        if (!node_user(call->node, *value, &(struct user){0})) {
             resp_errorf(call->out, REPLY_CLIENT_USER, shown, value->base);
             return false;
         }

@@ -129,6 +129,6 @@ static void run_history(struct call *call)
 const struct command_row history_commands[] = {
     {"history", -4, READ | ROW_BLOCKING | ROW_NOSCRIPT, NO_KEYS, LOCAL(run_history), "generic", "7.2.0",
      "O(N) in the changes looked at",
-     "The changes of keys that begin with a prefix, by revision; may wait for the next"},
+     "The changes of keys that begin with a prefix, by revision; may wait for the next", .reach = REACH_PREFIX},
     {NULL},
 };

@@ -3,6 +3,7 @@
 #include "node/commands/commands_internal.h"
 #include "node/cluster/member_changes.h"
 #include "node/cluster/tokens.h"
+#include "node/conn/login.h"
 #include "node/member/join.h"
 #include "node/member/node.h"
 #include <stdio.h>
@@ -212,10 +213,12 @@ static bool token_is_good(const struct call *call, const struct bytes *token)
 static void run_member_join(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_JOIN};
-    if (!token_is_good(call, &call->args[2]))
+    if (!token_is_good(call, &call->args[2])) {
+        login_refuse(call->conn, bytes_of_text(login_user(call->conn)), "MEMBER JOIN");
         resp_error(call->out, REPLY_JOIN_TOKEN);
-    else if (read_address(call, &call->args[3], q.address) && read_options(call, 4, &q))
+    } else if (read_address(call, &call->args[3], q.address) && read_options(call, 4, &q)) {
         ask(call, &q, put_join);
+    }
 }
 
 static void run_member_token(struct call *call)
@@ -326,8 +329,8 @@ const struct command_row member_commands[] = {
     {"member|demote", -3, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_demote), "cluster",
      "7.2.0", "O(1)", "Make a voter a learner"},
     {"member|help", 2, ANYTIME, NO_KEYS, LOCAL(run_member_help), "cluster", "7.2.0", "O(1)", "The subcommands"},
-    {"member|join", -4, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_join), "cluster",
-     "7.2.0", "O(1)", "Be taken in, as a node that starts"},
+    {"member|join", -4, ROW_NO_AUTH | ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_join),
+     "cluster", "7.2.0", "O(1)", "Be taken in, as a node that starts"},
     {"member|list", 2, ANYTIME, NO_KEYS, LOCAL(run_member_list), "cluster", "7.2.0", "O(1)",
      "The members as this node knows them"},
     {"member|promote", -3, ADMIN | ROW_NO_MULTI | ROW_STALE | ROW_AUDITED, NO_KEYS, LOCAL(run_member_promote),

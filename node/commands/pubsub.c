@@ -195,13 +195,13 @@ static int encode_publish(struct encoding *e)
 
 const struct command_row pubsub_commands[] = {
     {"publish", 3, FAST | SUB, NO_KEYS, DATA(encode_publish), "pubsub", "2.0.0", "O(N) in the subscribers",
-     "Send a message to the subscribers of a channel, at all nodes"},
+     "Send a message to the subscribers of a channel, at all nodes", .reach = REACH_CHANNEL},
     {"subscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_subscribe), "pubsub", "2.0.0", "O(N) in the channels",
-     "Hear what is published to channels"},
+     "Hear what is published to channels", .reach = REACH_CHANNELS},
     {"unsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_unsubscribe), "pubsub", "2.0.0", "O(N) in the channels",
      "Hear of channels, or of any, no more"},
     {"psubscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_psubscribe), "pubsub", "2.0.0", "O(N) in the patterns",
-     "Hear what is published to channels that match patterns"},
+     "Hear what is published to channels that match patterns", .reach = REACH_PATTERNS},
     {"punsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_punsubscribe), "pubsub", "2.0.0", "O(N) in the patterns",
      "Hear of patterns, or of any, no more"},
     {"pubsub", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "pubsub", "2.8.0", "depends on the subcommand",

@@ -6,6 +6,7 @@
 #include "node/commands/scripts.h"
 #include "node/commands/commands_internal.h"
 #include "node/commands/commands.h"
+#include "node/dispatch/rights.h"
 #include "node/settings/config.h"
 #include <stdio.h>
 #include <string.h>
@@ -183,6 +184,18 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
     return SCRIPT_REFUSED;
 }
 
+static const char *forbids_script(struct bytes rights, const struct bytes *args, size_t n, unsigned level)
+{
+    static const char *const errors[DENIED_N] = {
+        [DENIED_COMMAND] = REPLY_SCRIPT_MAY_NOT "run this command or subcommand",
+        [DENIED_KEY] = REPLY_SCRIPT_MAY_NOT "access at least one of the keys mentioned in the command arguments",
+        [DENIED_CHANNEL] = REPLY_SCRIPT_MAY_NOT "publish to the channel mentioned in the command",
+    };
+    commands_init();
+    const struct command_row *row = commands_match(args, n);
+    return row == NULL || row->level > level ? NULL : errors[rights_judge(rights, row, args, n).reason];
+}
+
 static void words_for_script(const struct outcome *refusal, char text[SCRIPT_ERROR_MAX])
 {
     struct resp_buf b = {0};
@@ -192,7 +205,8 @@ static void words_for_script(const struct outcome *refusal, char text[SCRIPT_ERR
     resp_buf_release(&b);
 }
 
-const struct script_host scripts_host = {.encode = encode_for_script, .words = words_for_script};
+const struct script_host scripts_host = {
+    .encode = encode_for_script, .forbids = forbids_script, .words = words_for_script};
 
 const struct command_row scripts_commands[] = {
     {"eval", -3, SCRIPT, COUNTED_KEYS(KEYS_RW_ACCESS_UPDATE), DATA(encode_eval), "scripting", "2.6.0",

@@ -1,6 +1,7 @@
 /* audit.c - the request is noted before it runs: it may end the node, or its client may not stay for the answer. Of
  * answers only refusals are quoted, since a token is an answer, too. */
 #include "node/conn/audit.h"
+#include "node/conn/audit_file.h"
 #include "node/conn/conn_internal.h"
 #include "node/dispatch/table.h"
 #include "node/logging/log.h"
@@ -10,20 +11,16 @@
 
 #define AUDIT_WORD_BYTES 200
 #define AUDIT_WORDS_BYTES 1200
-#define FRAME_WORDS 3 /* ONCE session serial, GUARD name token; */
-#define ACK_WORDS 2   /* and ACK n. */
+#define AUDIT_WORDS_MAX 256
+#define AUDIT_DENIALS_A_SECOND 100 /* Those past it are only counted: strangers are not to fill the disk. */
+
+static uint64_t denials_this_second;
 
 /* What stands in its frames, if it has any. NULL: no command. */
 static const struct command_row *innermost(const struct command_row *row, const struct bytes *args, size_t n)
 {
-    size_t at = 0;
-    while (row != NULL && (row->flags & ROW_FRAMED) != 0) {
-        at += FRAME_WORDS;
-        at += at < n && arg_is(&args[at], "ack") ? ACK_WORDS : 0;
-        row = at < n ? commands_find(args[at].base, args[at].len) : NULL;
-    }
-    if (row != NULL && (row->flags & ROW_CONTAINER) != 0 && at + 1 < n)
-        return commands_find_sub(row, args[at + 1].base, args[at + 1].len);
+    for (size_t at = 0; row != NULL && (row->flags & ROW_FRAMED) != 0; row = commands_match(args + at, n - at))
+        at += command_row_frame_words(row, args + at, n - at);
     return row;
 }
 
@@ -43,20 +40,58 @@ static bool precedes_secret(const struct bytes *word)
     return false;
 }
 
+/* A rule that is refused may be a password that lacks its sign. */
+static struct bytes shown_word(const struct conn *c, size_t i, bool is_doubtful)
+{
+    const struct bytes *word = &c->parser.args[i];
+    bool is_rule = c->audit.is_secret && i > 2 && word->len > 0;
+    if ((is_rule && is_doubtful) || (i > 0 && precedes_secret(word - 1)))
+        return bytes_of_text("(secret)");
+    if (is_rule && strchr("><#!", word->base[0]) != NULL)
+        return bytes_of_text(word->base[0] == '>' || word->base[0] == '#' ? ">(secret)" : "<(secret)");
+    return *word;
+}
+
 static const char *name_of(const struct conn *c)
 {
     return c->facts.name[0] != '\0' ? c->facts.name : "no name";
 }
 
-void audit_request(struct conn *c)
+static bool has_file(const struct conn *c)
+{
+    return server_config(c->server)->audit_file[0] != '\0';
+}
+
+static void write_event(struct conn *c, const char *event, struct bytes user, json_t *more)
+{
+    json_t *fields = json_pack("{so ss sI ss}", "user", audit_file_text(user), "client", c->facts.address, "connection",
+                               (json_int_t)c->facts.id, "name", c->facts.name);
+    json_object_update_new(fields, more);
+    audit_file_write(server_config(c->server), event, fields);
+}
+
+static void write_request(struct conn *c, const char *command, uint64_t index, bool is_doubtful)
+{
+    json_t *words = json_array();
+    for (size_t i = 0; i < c->parser.n_args && i < AUDIT_WORDS_MAX; i++)
+        json_array_append_new(words, audit_file_text(shown_word(c, i, is_doubtful)));
+    write_event(c, "request", bytes_of_text(c->login.user),
+                json_pack("{ss so si sI}", "command", command, "words", words, "database", (int)c->facts.database,
+                          "after_index", (json_int_t)index));
+}
+
+void audit_request(struct conn *c, const struct command_row *row, bool is_doubtful)
 {
     char words[AUDIT_WORDS_BYTES] = "", database[32] = "";
     struct node_status status;
     if (c->audit.awaits_answer)
         return; /* It was held back, and comes again. */
+    row = innermost(row, c->parser.args, c->parser.n_args);
+    c->audit = (struct audit){.awaits_answer = strcmp(row->name, "audit") != 0,
+                              .is_secret = (row->flags & ROW_SECRET) != 0,
+                              .in_transaction = c->tx.queueing};
     for (size_t i = 0, len = 0; i < c->parser.n_args && len < sizeof words; i++) {
-        struct bytes word =
-            i > 0 && precedes_secret(&c->parser.args[i - 1]) ? bytes_of_text("(secret)") : c->parser.args[i];
+        struct bytes word = shown_word(c, i, is_doubtful);
         len +=
             (size_t)snprintf(words + len, sizeof words - len, " %.*s",
                              (int)(word.len < AUDIT_WORD_BYTES ? word.len : AUDIT_WORD_BYTES), (const char *)word.base);
@@ -64,26 +99,45 @@ void audit_request(struct conn *c)
     if (c->facts.database != 0)
         snprintf(database, sizeof database, " in database %u", c->facts.database);
     node_status(c->node, &status);
-    log_write(LOG_AUDIT, "client %s (%s) asks after index %" PRIu64 "%s:%s", c->facts.address, name_of(c),
-              status.applied_index, database, words);
-    c->audit = (struct audit){.awaits_answer = !arg_is(&c->parser.args[0], "audit"), .in_transaction = c->tx.queueing};
-}
-
-static bool begins(const char *reply, size_t len, const char *with)
-{
-    return len >= strlen(with) && memcmp(reply, with, strlen(with)) == 0;
+    bool is_named = strcmp(c->login.user, USER_DEFAULT) != 0;
+    log_write(LOG_AUDIT, "client %s (%s) asks%s%s after index %" PRIu64 "%s:%s", c->facts.address, name_of(c),
+              is_named ? " as " : "", is_named ? c->login.user : "", status.applied_index, database, words);
+    if (has_file(c))
+        write_request(c, row->name, status.applied_index, is_doubtful);
 }
 
 void audit_reply(struct conn *c, const char *reply, size_t len)
 {
-    struct bytes words = bytes_of_text("done");
+    struct bytes all = bytes_at(reply, len), words = bytes_of_text("done");
     if (reply[0] == '>')
         return; /* A message for a subscriber. */
-    if (reply[0] == '-' || begins(reply, len, "+QUEUED"))
-        words = bytes_at(reply + 1, len - strlen("-\r\n"));
-    else if (reply[0] == '_' || begins(reply, len, "*-1"))
+    if (reply[0] == '_' || bytes_begin(all, "*-1") || (c->audit.is_secret && bytes_begin(all, "-ERR")))
         words = bytes_of_text("not done");
+    else if (reply[0] == '-' || bytes_begin(all, "+QUEUED"))
+        words = bytes_at(reply + 1, len - strlen("-\r\n"));
     c->audit.awaits_answer = false;
     log_write(LOG_AUDIT, "client %s (%s) is answered: %.*s", c->facts.address, name_of(c), (int)words.len,
               (const char *)words.base);
+    if (has_file(c))
+        write_event(c, "answer", bytes_of_text(c->login.user), json_pack("{so}", "result", audit_file_text(words)));
+}
+
+void audit_login(struct conn *c)
+{
+    if (has_file(c))
+        write_event(c, "login", bytes_of_text(c->login.user), json_object());
+}
+
+void audit_denial(struct conn *c, struct bytes user, const char *reason, struct bytes object)
+{
+    if (has_file(c) && ++denials_this_second <= AUDIT_DENIALS_A_SECOND)
+        write_event(c, "refused", user, json_pack("{ss so}", "reason", reason, "object", audit_file_text(object)));
+}
+
+void audit_cron(struct server *s)
+{
+    if (denials_this_second > AUDIT_DENIALS_A_SECOND)
+        audit_file_write(server_config(s), "more_refused",
+                         json_pack("{sI}", "count", (json_int_t)(denials_this_second - AUDIT_DENIALS_A_SECOND)));
+    denials_this_second = 0;
 }

@@ -106,6 +106,31 @@ size_t conn_multi_bytes(const struct conn *c)
     return c->tx.bytes;
 }
 
+/* In Redis's fields; those of things there are none of are zero. */
+int conn_describe(struct conn *c, char *line, size_t cap)
+{
+    struct server *s = conn_server(c);
+    const struct conn_facts *f = conn_facts(c);
+    uint64_t now = uv_now(server_loop(s));
+    char flags[8];
+    const struct subscriptions *subs = conn_subscriptions(c);
+    snprintf(flags, sizeof flags, "%s%s%s%s", subs->first != NULL ? "P" : "", conn_is_waiting(c) ? "b" : "",
+             f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");
+    size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = conn_input_bytes(c),
+           in_cap = conn_input_cap(c);
+    return snprintf(
+        line, cap,
+        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=0 multi=%ld "
+        "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=0 omem=0 tot-mem=%zu events=r "
+        "cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu",
+        (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
+        (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
+        *flags != '\0' ? flags : "N", f->database, subs->n_channels, subs->n_patterns, conn_multi_commands(c), in,
+        in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
+        f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), f->proto, f->lib_name, f->lib_version,
+        (unsigned long long)f->commands);
+}
+
 /* ---- Its life ---- */
 
 struct conn *conn_ref(struct conn *c)
@@ -227,6 +252,7 @@ static struct conn *conn_make(struct server *s)
     c->facts.created_ms = c->facts.last_ms = conn_now_ms(c);
     resp_parser_init(&c->parser, server_resp_limits(s));
     c->facts.id = server_add_conn(s, c);
+    login_reset(c);
     return c;
 }
 
@@ -325,7 +351,7 @@ bool conn_tick(struct conn *c)
     }
     if (c->life != CONN_CLOSED)
         advance_end(c);
-    if (c->life != CONN_CLOSED)
+    if (c->life != CONN_CLOSED && !conn_is_delayed(c))
         conn_write_out(c);
     if (c->life == CONN_ENDING && c->unanswered == 0 && c->out.len == 0 && !c->is_writing)
         end_quietly(c);
@@ -344,6 +370,10 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     uint64_t closing_ms = c->life == CONN_LINGERING ? CONN_LINGER_MS : CONN_ENDING_MS;
     if (c->life != CONN_OPEN && now_ms - c->closing_since_ms >= closing_ms) {
         conn_close(c);
+        return;
+    }
+    if (c->life == CONN_OPEN && !conn_is_delayed(c) && login_has_lapsed(c)) {
+        conn_cut_off(c, "its user was deleted, or has lost rights while it waited");
         return;
     }
     if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting &&

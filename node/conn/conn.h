@@ -12,6 +12,7 @@
  *     LINGERING  end of input; CONN_LINGER_MS pass                                 CLOSED
  *     any        a read or write fails; max_output_bytes; no memory                CLOSED
  *                client_idle_s; CLIENT KILL; the node stops                        CLOSED
+ *                its login has lapsed (login.h)                                    CLOSED
  *     CLOSED     the handle is closed and the last answer dropped                  freed
  *
  * While OPEN its next request may be held back (enum conn_hold), and is parsed again afterwards:
@@ -62,6 +63,8 @@ int conn_accept(struct server *s, uv_stream_t *listener);
 struct conn_facts *conn_facts(struct conn *c);
 struct server_link *conn_link(struct conn *c);
 struct server *conn_server(const struct conn *c);
+/* Its line of CLIENT LIST, as snprintf() writes. */
+int conn_describe(struct conn *c, char *line, size_t cap);
 int conn_fd(const struct conn *c);
 size_t conn_input_bytes(const struct conn *c);
 size_t conn_input_cap(const struct conn *c);
@@ -71,8 +74,9 @@ bool conn_is_closing(const struct conn *c);
 /* Commands queued since MULTI and the bytes they take; -1 outside of MULTI. */
 long conn_multi_commands(const struct conn *c);
 size_t conn_multi_bytes(const struct conn *c);
-/* For transactions: ask the cluster something whose answer goes to tx_answered(), perhaps before this returns. Nothing
- * may be unanswered. may_be_stale: READONLY may answer it from this node's own state. Errors: enum requests_err. */
+/* For local commands: ask the cluster something, whose answer is the reply or goes to tx_answered(),
+ * perhaps before this returns. Nothing may be unanswered. may_be_stale: READONLY may answer it from this node's own
+ * state. Errors: enum requests_err. */
 int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale);
 
 /* Its requests that the cluster has yet to answer. */

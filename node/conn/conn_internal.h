@@ -4,6 +4,7 @@
 #pragma once
 #include "node/conn/audit.h"
 #include "node/conn/conn.h"
+#include "node/conn/login.h"
 #include "node/conn/slow_args.h"
 #include "node/conn/timing.h"
 #include "node/conn/tx.h"
@@ -45,10 +46,12 @@ struct conn {
     enum conn_hold hold;
     enum conn_queue queue; /* Which one the unanswered requests are in. */
     size_t unanswered;
-    uint64_t answered_ms;    /* When the cluster last answered; 0: never. */
-    uint64_t flood_until_ms; /* Then it is told so; 0: its last write was taken in. */
-    uint64_t level_until_ms; /* 0: it has never waited for a feature level. */
-    bool was_held;           /* Its next request was held back for its share in the queue. */
+    uint64_t answered_ms;      /* When the cluster last answered; 0: never. */
+    uint64_t flood_until_ms;   /* Then it is told so; 0: its last write was taken in. */
+    uint64_t level_until_ms;   /* 0: it has never waited for a feature level. */
+    bool was_held;             /* Its next request was held back for its share in the queue. */
+    uint64_t delayed_until_ms; /* conn_delay() */
+    struct login login;
     struct audit audit;
     struct timing timing;       /* Of the unanswered, */
     struct slow_args slow_args; /* and their arguments. */
@@ -113,5 +116,8 @@ void conn_write_out(struct conn *c);
 void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message);
 
 /* wait.c */
+/* For so long it is neither sent anything nor are its requests run. */
+void conn_delay(struct conn *c, unsigned ms);
+bool conn_is_delayed(struct conn *c);
 /* Whatever it waits for, nobody asks any more. */
 void conn_forget_wait(struct conn *c);

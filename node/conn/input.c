@@ -29,6 +29,8 @@ bool conn_may_run(struct conn *c)
 {
     if (c->life != CONN_OPEN || c->broken != RESP_REQUEST || c->is_waiting || c->is_blocked || c->tx.step != TX_IDLE)
         return false;
+    if (c->login.changes != CHANGES_NOBODY || conn_is_delayed(c))
+        return false;
     if (c->hold == HOLD_ANSWERS && c->unanswered > 0)
         return false;
     if (c->hold == HOLD_PAUSE && server_is_paused(c->server, c->held_is_write))

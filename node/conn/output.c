@@ -1,5 +1,6 @@
 /* output.c - bytes out: replies gather in one buffer while libuv writes another. */
 #include "node/conn/conn_internal.h"
+#include "node/conn/denials.h"
 #include "node/conn/server.h"
 
 #define CONN_OUTPUT_KEEP (64u << 10) /* A larger buffer is given back when it is empty. */
@@ -27,8 +28,10 @@ void conn_seal(struct conn *c, size_t mark)
         return;
     if (c->audit.awaits_answer)
         audit_reply(c, c->out.base + mark, c->out.len - mark);
-    if (c->out.base[mark] == '-')
+    if (c->out.base[mark] == '-') {
         server_count_error(c->server, c->out.base + mark, c->out.len - mark);
+        denials_note_reply(c, bytes_at(c->out.base + mark, c->out.len - mark));
+    }
     if (c->facts.reply_mode != CONN_REPLY_ON) {
         c->out.len = mark;
         if (c->facts.reply_mode == CONN_REPLY_SKIP)
@@ -42,6 +45,10 @@ void conn_message(struct conn *c, const struct bytes *pattern, struct bytes chan
 {
     if (c->life != CONN_OPEN)
         return;
+    if (!login_hears(c, pattern != NULL ? *pattern : channel, pattern != NULL)) {
+        conn_cut_off(c, "its user may no longer hear what it is subscribed to");
+        return;
+    }
     resp_push(&c->out, c->facts.proto, pattern != NULL ? 4 : 3);
     resp_text(&c->out, pattern != NULL ? "pmessage" : "message");
     if (pattern != NULL)

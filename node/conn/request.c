@@ -102,6 +102,8 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
     const struct command_row *row = count_answer(c);
     if (row != NULL && c->life != CONN_CLOSED)
         note_outcome(c, row, outcome, len);
+    if (c->login.changes != CHANGES_NOBODY)
+        login_answered(c, len > 0 && outcome[0] != OUTCOME_REFUSAL);
     c->answered_ms = node_now_ms(c->node);
     guess_reply(c, len);
     if (c->life == CONN_CLOSED)
@@ -120,6 +122,7 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
 void conn_fail(struct conn *c, enum request_failure why)
 {
     count_answer(c);
+    login_answered(c, false);
     if (c->life == CONN_CLOSED)
         return;
     size_t mark = c->out.len;
@@ -172,8 +175,12 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
 {
     struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(c->requests) : requests_read_buf(c->requests);
     long at = encoding_add(e, buf);
-    if (at < 0)
+    if (at < 0 || !login_stamp(c, buf, (size_t)at))
         return REQUESTS_ENOMEM;
+    if (op_is((uint8_t)e->op, TRAIT_USERS)) {
+        login_changes_users(c, e);
+        row = NULL; /* Its words are not for SLOWLOG. */
+    }
     c->queue = queue;
     c->unanswered++; /* Before the call: a local read is answered inside it. */
     if (c->now_us == 0)
@@ -190,6 +197,7 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
         err = requests_read(c->requests, c, at, request_deadline_ms(c));
     if (err != 0) {
         c->unanswered--;
+        c->login.changes = CHANGES_NOBODY;
         timing_undo(&c->timing);
         slow_args_undo(&c->slow_args);
     }
@@ -314,8 +322,6 @@ static enum prepared prepare(struct conn *c, struct encoding *e, const struct co
     const struct config *config = server_config(c->server);
     const struct bytes *args = c->parser.args;
     size_t n = c->parser.n_args;
-    if (conn_only_listens(c) && is_deaf_to(args, n, e->error, ret_row))
-        return PREPARED_REFUSED;
     enum prepared prepared = (c->tx.queueing ? commands_check : commands_prepare)(config, args, n, e, ret_row);
     return call_admit(c->node, prepared, e, c->facts.database);
 }
@@ -326,7 +332,9 @@ static bool waits_for_level(struct conn *c, const struct command_row *row, const
 {
     bool selects = row != NULL && (row->flags & ROW_SELECTS) != 0 && e->level < LEVEL_DATABASES &&
                    c->parser.n_args > 1 && !arg_is(&c->parser.args[1], "0");
-    if ((e->lacks_level == 0 && !selects) || node_level_holder(c->node) != 0)
+    bool locks = e->level < LEVEL_DATABASES && row != NULL && strcmp(row->name, "config|set") == 0 &&
+                 c->parser.n_args > 2 && arg_is(&c->parser.args[2], "requirepass");
+    if ((e->lacks_level == 0 && !selects && !locks) || node_level_holder(c->node) != 0)
         return false;
     if (c->level_until_ms == 0)
         c->level_until_ms = conn_now_ms(c) + patience_ms(c);
@@ -349,6 +357,15 @@ static void refuse(struct conn *c, const char *error)
     reply_error_text(c, aborted);
 }
 
+static bool deny(struct conn *c, const struct command_row *row, const char *error)
+{
+    if (c->unanswered > 0)
+        return hold(c, HOLD_ANSWERS, false);
+    count(c, row, true);
+    refuse(c, error);
+    return true;
+}
+
 /* Run the request that the parser has found. False: it is held back and must be parsed again later. */
 bool conn_run_request(struct conn *c)
 {
@@ -360,16 +377,19 @@ bool conn_run_request(struct conn *c)
     e.level = node_level(c->node);
     e.lacks_level = 0;
     const struct command_row *row = NULL;
-    enum prepared prepared = prepare(c, &e, &row);
+    bool is_deaf = conn_only_listens(c) && is_deaf_to(c->parser.args, c->parser.n_args, e.error, &row);
+    enum prepared prepared = is_deaf ? PREPARED_REFUSED : prepare(c, &e, &row);
+    if (row != NULL && !is_deaf && !login_admits(c, row, c->parser.args, c->parser.n_args, e.error))
+        return deny(c, row, e.error);
     if (waits_for_level(c, row, &e))
         return hold(c, HOLD_LEVEL, false);
     bool is_write = may_write(c, row, prepared, &e);
     if (row != NULL && is_held_by_pause(c, row, is_write))
         return hold(c, HOLD_PAUSE, is_write);
-    if (audit_wants(c, row)) {
+    if (!is_deaf && audit_wants(c, row)) {
         if (c->unanswered > 0)
             return hold(c, HOLD_ANSWERS, is_write);
-        audit_request(c);
+        audit_request(c, row, prepared == PREPARED_REFUSED || c->tx.queueing);
     }
     if (prepared == PREPARED_DATA && !c->tx.queueing) {
         if (!submit(c, &e))

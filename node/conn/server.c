@@ -6,8 +6,12 @@
  * one that closes meanwhile is still there when its turn comes. Closing ends when every handle of the server and of its
  * connections is closed: handles counts them. */
 #include "node/conn/server.h"
+#include "node/conn/audit.h"
 #include "node/conn/conn.h"
+#include "node/conn/denials.h"
+#include "node/conn/login.h"
 #include "node/conn/slow.h"
+#include "node/dispatch/rules.h"
 #include "node/dispatch/table.h"
 #include "node/logging/exit.h"
 #include "node/logging/log.h"
@@ -53,6 +57,9 @@ struct server {
     struct server_error_word words[SERVER_ERROR_WORDS_MAX];
     size_t n_words;
     struct slow slow;
+    struct denials denials;
+    char password_hash[USER_HASH_CHARS + 1];
+    bool is_reachable; /* From other machines. */
     void (*on_closed)(void *ctx);
     void *on_closed_ctx;
     void (*on_shutdown)(void *ctx);
@@ -163,6 +170,24 @@ void server_apply_limits(struct server *s)
         .request_bytes_max = request,
     };
     slow_set(&s->slow, config->slowlog_log_slower_than, config->slowlog_max_len, config->latency_monitor_threshold);
+    s->password_hash[0] = '\0';
+    if (config->requirepass[0] != '\0' && !password_hash(bytes_of_text(config->requirepass), s->password_hash))
+        s->password_hash[0] = '?'; /* Nobody's. */
+}
+
+const char *server_password_hash(const struct server *s)
+{
+    return s->password_hash;
+}
+
+struct denials *server_denials(struct server *s)
+{
+    return &s->denials;
+}
+
+bool server_is_unprotected(struct server *s)
+{
+    return s->is_reachable && login_is_needless(s);
 }
 
 struct slow *server_slow(struct server *s)
@@ -409,6 +434,7 @@ static void on_cron(uv_timer_t *timer)
     struct server *s = timer->data;
     s->stats.ops_per_second = s->stats.commands - s->cron_commands;
     s->cron_commands = s->stats.commands;
+    audit_cron(s);
     for (struct conn *c = s->first, *next; c != NULL; c = next) {
         next = server_next_conn(c);
         conn_cron(c, uv_now(s->loop));
@@ -486,6 +512,13 @@ static unsigned bound_port(uv_tcp_t *tcp)
     return ntohs(port);
 }
 
+static bool is_loopback(const struct sockaddr_storage *sa)
+{
+    if (sa->ss_family == AF_INET)
+        return ntohl(((const struct sockaddr_in *)sa)->sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+    return IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)sa)->sin6_addr);
+}
+
 static int start_listening(struct server *s, char error[256])
 {
     struct sockaddr_storage sa;
@@ -499,6 +532,7 @@ static int start_listening(struct server *s, char error[256])
         return -1;
     }
     s->port = bound_port(&s->listener);
+    s->is_reachable |= !is_loopback(&sa);
     return 0;
 }
 
@@ -564,6 +598,8 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
         server_close(s, nobody_waits, NULL);
         return NODE_EXIT_LISTEN;
     }
+    if (server_is_unprotected(s))
+        log_warning("this node " SERVER_UNPROTECTED "; set requirepass_file");
     *ret = s;
     return 0;
 }

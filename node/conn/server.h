@@ -2,6 +2,7 @@
  * Loop thread. */
 #pragma once
 #include "node/dispatch/error_codes.h"
+#include "node/dispatch/rights.h"
 #include "node/resp/resp.h"
 #include "node/settings/config.h"
 #include <uv.h>
@@ -22,6 +23,7 @@ struct server_stats {
     uint64_t ops_per_second;      /* Of the last whole second. */
     size_t max_input, max_output; /* Largest buffers of any connection yet. */
     uint64_t errors_by_code[ERROR_CODES_N];
+    uint64_t denied[DENIED_N];
 };
 
 /* Error replies by their first word, for INFO errorstats. */
@@ -51,7 +53,10 @@ struct config *server_config(struct server *s);
 struct server_stats *server_stats(struct server *s);
 const struct server_error_word *server_error_words(const struct server *s, size_t *ret_n);
 void server_reset_stats(struct server *s);
-unsigned server_port(const struct server *s);       /* as bound */
+unsigned server_port(const struct server *s); /* as bound */
+/* Can other machines reach it, and are let in without a password? */
+bool server_is_unprotected(struct server *s);
+#define SERVER_UNPROTECTED "listens beyond this machine without a password: whoever reaches it is let in"
 uint64_t server_started_ms(const struct server *s); /* loop clock */
 int64_t server_started_wall_s(const struct server *s);
 size_t server_n_clients(const struct server *s);
@@ -64,7 +69,7 @@ struct conn *server_next_conn(const struct conn *c);
 /* CLIENT PAUSE: until the loop clock shows until_ms, connections hold back their writes, or all commands. */
 void server_pause(struct server *s, uint64_t until_ms, bool writes_only);
 void server_unpause(struct server *s);
-/* A connection is held back until the state file has taken more: try it again soon. */
+/* A connection is held back for a time, or until the state file has taken more: try it again soon. */
 void server_look_for_room(struct server *s);
 /* SHUTDOWN. */
 void server_request_shutdown(struct server *s);
@@ -98,4 +103,7 @@ const struct resp_limits *server_resp_limits(const struct server *s);
 void server_apply_limits(struct server *s);
 struct slow;
 struct slow *server_slow(struct server *s);
+struct denials *server_denials(struct server *s);
+/* Of the setting requirepass; "": there is none. */
+const char *server_password_hash(const struct server *s);
 void server_count_error(struct server *s, const char *reply, size_t len);

@@ -5,6 +5,7 @@
  *
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
 #include "node/conn/tx_run.h"
+#include "node/conn/login.h"
 #include "node/conn/tx.h"
 #include "node/dispatch/reply.h"
 #include "node/member/node.h"
@@ -223,6 +224,19 @@ static void ask_exec(struct call *call, bool writes)
     tx_reset(t);
 }
 
+/* Rights may have been taken away since its commands were queued. Half a transaction is of no use to anybody. */
+static bool is_still_admitted(struct call *call)
+{
+    char error[ENCODING_ERROR_MAX];
+    for (const struct tx_command *c = call->tx->first; c != NULL; c = c->next) {
+        if (!login_admits(call->conn, c->row, c->args, c->n, error)) {
+            resp_errorf(call->out, REPLY_EXECABORT_BY, error);
+            return false;
+        }
+    }
+    return true;
+}
+
 void tx_run_exec(struct call *call)
 {
     struct tx *t = call->tx;
@@ -236,7 +250,9 @@ void tx_run_exec(struct call *call)
         tx_reset(t);
         return;
     }
-    if (!encode_all(call, &writes)) {
+    if (!is_still_admitted(call)) {
+        tx_reset(t);
+    } else if (!encode_all(call, &writes)) {
         resp_error(call->out, REPLY_NO_MEMORY);
         tx_reset(t);
     } else if (t->n_data == 0 && t->n_watches == 0) {

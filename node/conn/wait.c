@@ -37,6 +37,19 @@ void conn_forget_wait(struct conn *c)
     forget_answer(c);
 }
 
+void conn_delay(struct conn *c, unsigned ms)
+{
+    c->delayed_until_ms = conn_now_ms(c) + ms;
+}
+
+bool conn_is_delayed(struct conn *c)
+{
+    if (c->delayed_until_ms == 0 || conn_now_ms(c) >= c->delayed_until_ms)
+        return false;
+    server_look_for_room(c->server);
+    return true;
+}
+
 /* ---- Beginning ---- */
 
 static void end_wait(struct conn *c)

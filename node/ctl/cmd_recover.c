@@ -211,6 +211,7 @@ static enum ctl_exit recover(struct ctl *ctl)
     const struct options *o = ctl->options;
     struct recovery v = {.options = o,
                          .rebuild = {.plan = &v.plan, .into = o->into, .progress = on_progress, .ctx = &v}};
+    v.rebuild.forgets_users = (o->given & OPTION_FORGET_USERS) != 0;
     if (o->members != NULL && read_members(o->members, &v.rebuild.join) != CTL_OK)
         return CTL_USAGE;
     v.all = calloc((size_t)ctl->argc, sizeof *v.all);
@@ -238,7 +239,8 @@ enum ctl_exit cmd_recover(struct ctl *ctl)
 {
     static const struct ctl_verb verbs[] = {
         {"plan", "COPY...", 1, INT_MAX, recover, OPTION_UNTIL},
-        {"apply", "COPY... --into DIR", 1, INT_MAX, recover_apply, OPTION_UNTIL | OPTION_INTO | OPTION_MEMBERS},
+        {"apply", "COPY... --into DIR", 1, INT_MAX, recover_apply,
+         OPTION_UNTIL | OPTION_INTO | OPTION_MEMBERS | OPTION_FORGET_USERS},
     };
     return ctl_run_verb(ctl, "recover", verbs, sizeof verbs / sizeof *verbs);
 }

@@ -62,8 +62,8 @@ static size_t list_sources(struct errand *e, const struct report_node *ret[CLIEN
             ret[n++] = node;
     }
     if (n == 0)
-        job_fail(&e->job, JOB_UNAVAILABLE, "no node can be asked: %s %s", e->report.nodes[0].address,
-                 e->report.nodes[0].why);
+        job_fail(&e->job, e->report.is_denied ? JOB_REFUSED : JOB_UNAVAILABLE, "no node can be asked: %s %s",
+                 e->report.nodes[0].address, e->report.nodes[0].why);
     qsort(ret, n, sizeof *ret, by_rank);
     return e->job.fault == JOB_FINE ? n : 0;
 }

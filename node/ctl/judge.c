@@ -52,16 +52,30 @@ static bool was_removed(const struct report *r, const struct report_node *node)
 
 /* ---- Who does not answer ---- */
 
+static bool denies(const struct report_node *node)
+{
+    return strstr(node->why, "NOAUTH ") != NULL || strstr(node->why, "WRONGPASS ") != NULL ||
+           strstr(node->why, "NOPERM ") != NULL;
+}
+
 static void judge_silent(struct report *r, const struct report_node *node)
 {
     char since[64] = "", words[32];
     if (node->heard_ms >= 0 && r->leader >= 0)
         snprintf(since, sizeof since, ", and %s last heard from it %s ago", r->nodes[r->leader].name,
                  in_words(node->heard_ms, words));
-    if (node->is_stray)
+    if (node->is_stray) {
         report_find(r, FINDING_NOTE, "%s %s, and no member serves there: take it out of your list of nodes",
                     node->address, node->why);
-    else if (node->id != 0) {
+    } else if (denies(node)) {
+        r->is_denied = true;
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        report_advise(
+            r, "log in as a user who may run INFO: HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD");
+    } else if (strstr(node->why, "LOADING ") != NULL) {
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        report_advise(r, "wait until the node at %s has caught up", node->address);
+    } else if (node->id != 0) {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
         report_advise(r, "start %s, or read its log; if it is gone for good: holdfast member replace %s", node->name,
                       node->name);
@@ -145,6 +159,8 @@ static void judge_quorum(struct report *r)
                     "n%" PRId64 ", the leader, cannot be asked from here: which voters it reaches is not known",
                     r->followed_id);
         report_advise(r, "run holdfast status where the leader's client address can be reached");
+    } else if (r->is_denied && !r->serves) {
+        report_find(r, FINDING_WRONG, "whether the cluster serves cannot be told with this login");
     } else if (r->n_up == 0) {
         report_find(r, FINDING_STOPPED, "none of them answers: from here nothing can be read or written");
         report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are gone: holdfast "
@@ -426,6 +442,17 @@ static void judge_level(struct report *r)
                     report_number(leader, "feature_level"), report_number(leader, "feature_level_known"), holder);
 }
 
+static void judge_protection(struct report *r)
+{
+    char names[96] = "";
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up && report_number(&r->nodes[i], "unprotected") == 1)
+            snprintf(names + strlen(names), sizeof names - strlen(names), "%s%.12s", *names != '\0' ? ", " : "",
+                     r->nodes[i].name);
+    if (*names != '\0')
+        report_find(r, FINDING_NOTE, "open to other machines without a password: %s; set requirepass_file", names);
+}
+
 static int by_size(const void *a, const void *b)
 {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
@@ -507,6 +534,7 @@ void report_judge(struct report *r)
     judge_nodes(r);
     judge_versions(r);
     judge_level(r);
+    judge_protection(r);
     judge_clocks(r);
     judge_split(r);
     judge_change(r);

@@ -129,7 +129,8 @@ static const struct command {
      "combined with the log of another where that leads further. DIR becomes the first of --members, and the others\n"
      "join it; without --members it is the node of the first COPY, where that was. The cluster has a new identity,\n"
      "so old members cannot come back into it. Sessions end and locks are free; fencing tokens leap ahead.",
-     OPTION_OUTPUT | OPTION_INTO | OPTION_MEMBERS | OPTION_UNTIL, 1, ARGS_ANY, 0, true, cmd_recover},
+     OPTION_OUTPUT | OPTION_INTO | OPTION_MEMBERS | OPTION_UNTIL | OPTION_FORGET_USERS, 1, ARGS_ANY, 0, true,
+     cmd_recover},
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock; list, show, break locks",
      "  lock NAME -- COMMAND [ARGUMENT...]  wait for the lock and run the command under it\n"
      "  lock list [PATTERN]                 the locks that are held\n"
@@ -441,7 +442,8 @@ static unsigned effective_timeout_ms(const struct options *o, unsigned timeout_m
 /* Nobody is logged in by a name alone. */
 static void check_user(const struct options *o)
 {
-    if ((o->given & OPTION_USER) != 0 && getenv("HOLDFAST_PASSWORD") == NULL)
+    if ((o->given & OPTION_USER) != 0 && getenv("HOLDFAST_PASSWORD") == NULL &&
+        getenv("HOLDFAST_PASSWORD_FILE") == NULL)
         fputs("holdfast: --user is of no use without a password in $HOLDFAST_PASSWORD\n", stderr);
 }
 

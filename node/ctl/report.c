@@ -411,7 +411,7 @@ void report_release(struct report *r)
 enum ctl_exit report_status(const struct report *r)
 {
     if (!r->serves)
-        return CTL_UNAVAILABLE;
+        return r->is_denied ? CTL_REFUSED : CTL_UNAVAILABLE;
     for (int i = 0; i < r->n_findings; i++)
         if (r->findings[i].weight != FINDING_NOTE)
             return CTL_NO;

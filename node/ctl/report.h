@@ -51,6 +51,7 @@ struct report {
     struct report_member members[CLIENT_NODES_MAX];
     int n_members, n_voters, n_reachable; /* Voters the leader, or without one this command, can reach. */
     bool serves;                          /* A ready leader has a majority, or a node follows one we cannot ask. */
+    bool is_denied;                       /* A node runs, and will not tell this user. */
     struct finding findings[REPORT_FINDINGS_MAX];
     int n_findings;
 };

@@ -71,7 +71,14 @@ static const char *plain_words(enum refusal code)
     case REFUSAL_STALE_TOKEN:
     case REFUSAL_LOCK_PERMITS:
     case REFUSAL_SCRIPT:
+    case REFUSAL_USER_RULE:
         return NULL;
+    case REFUSAL_LOGGED_OUT:
+        return REPLY_NOAUTH;
+    case REFUSAL_RIGHTS_CHANGED:
+        return REPLY_RIGHTS_CHANGED;
+    case REFUSAL_FOREIGN_SESSION:
+        return REPLY_FOREIGN_SESSION;
     }
     return NULL; /* A newer node knows it. */
 }
@@ -99,6 +106,9 @@ void reply_refusal(struct resp_buf *b, const struct outcome *o)
         break;
     case REFUSAL_LOCK_PERMITS:
         resp_errorf(b, REPLY_LOCK_PERMITS, number_len, o->bytes);
+        break;
+    case REFUSAL_USER_RULE:
+        resp_errorf(b, REPLY_USER_RULE, (int)o->len, o->bytes);
         break;
     case REFUSAL_SCRIPT:
         resp_errorf(b, "%.*s", (int)o->len, o->bytes);

@@ -207,3 +207,22 @@ void reply_refused(struct resp_buf *b, int err);
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
 /* A HELP array: the usual head and tail around lines, which ends with NULL. */
 void reply_help(struct resp_buf *b, const char *command, const char *const *lines);
+
+/* ---- Users ---- */
+
+#define REPLY_NOAUTH "NOAUTH Authentication required."
+#define REPLY_NOAUTH_HELLO                                                                                             \
+    "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> "       \
+    "option can be used to authenticate the client and select the RESP protocol version at the same time"
+#define REPLY_NOPERM_COMMAND "NOPERM this user has no permissions to run the '%.*s' command"
+#define REPLY_NOPERM_KEY "NOPERM this user has no permissions to access one of the keys used as arguments"
+#define REPLY_NOPERM_CHANNEL "NOPERM this user has no permissions to access one of the channels used as arguments"
+#define REPLY_NOPERM_ALL_KEYS "NOPERM this user has no permissions to access all keys, as this command does"
+#define REPLY_SCRIPT_MAY_NOT "ERR The user executing the script can't "
+#define REPLY_FOREIGN_SESSION "NOPERM another user has opened that session"
+#define REPLY_RIGHTS_CHANGED "TRYAGAIN this user's rights have changed just now; nothing was done"
+#define REPLY_USERS_UNKNOWN "LOADING this node has yet to hear who the cluster's users are; nothing was done"
+#define REPLY_USER_RULE "ERR Error in ACL SETUSER: %.*s"
+#define REPLY_USER_MODIFIER "ERR Error in ACL SETUSER modifier '%.*s': %s"
+#define REPLY_USER_NAME "ERR Usernames can't contain spaces or null characters"
+#define REPLY_USER_NAME_LENGTH "ERR a user's name has from 1 to %d bytes"

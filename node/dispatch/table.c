@@ -126,6 +126,22 @@ static bool has_arity(const struct command_row *row, size_t n)
     return row->arity >= 0 ? n == (size_t)row->arity : n >= (size_t)-row->arity;
 }
 
+const struct command_row *commands_match(const struct bytes *args, size_t n)
+{
+    const struct command_row *row = n > 0 ? commands_find(args[0].base, args[0].len) : NULL;
+    if (row == NULL || command_row_is_sub(row))
+        return NULL;
+    if ((row->flags & ROW_CONTAINER) != 0 && n > 1)
+        row = commands_find_sub(row, args[1].base, args[1].len);
+    return row != NULL && has_arity(row, n) ? row : NULL;
+}
+
+/* ONCE session serial [ACK n], GUARD name token. */
+size_t command_row_frame_words(const struct command_row *row, const struct bytes *args, size_t n)
+{
+    return (row->flags & ROW_IN_SESSION) != 0 && n > 5 && arg_is(&args[3], "ack") ? 5 : 3;
+}
+
 /* Redis shows a container in the upper case of the table, not as the client wrote it. */
 static void put_unknown_subcommand(struct encoding *e, const struct command_row *row, const struct bytes *sub)
 {
@@ -255,6 +271,9 @@ int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enu
     case PREPARED_DATA:
         break;
     }
+    if ((row->flags & ROW_SECRET) != 0)
+        return encode_refuse(e, REPLY_NOT_NESTED, row->name, e->row->name);
+    assert(first == command_row_frame_words(e->row, e->argv, e->argc)); /* Rights are judged by that. */
     buf->len = 0;
     buf->failed = 0;
     *ret_op = nested.op;

@@ -37,6 +37,7 @@ enum command_row_flag {
     ROW_TRANSACTION = 1 << 27, /* ACL category */
     ROW_TX_NOW = 1 << 28,      /* Runs inside MULTI, too, instead of being queued. */
     ROW_NO_MULTI = 1 << 29,    /* Not allowed inside MULTI. */
+    ROW_SECRET = 1 << 30,      /* Its arguments may be passwords. */
 };
 
 /* How a command uses its keys, as the key specifications of COMMAND INFO tell. */
@@ -55,6 +56,18 @@ enum command_key_use {
     KEYS_RW_DELETE,
 };
 
+/* What a user needs a right to, where the keys do not tell it all. A command that writes needs the right to write. */
+enum command_reach {
+    REACH_KEYS,
+    REACH_TARGET, /* Its second key is written, whatever it does with the first. */
+    REACH_ALL_KEYS,
+    REACH_PREFIX,   /* All keys that begin with args[1]. */
+    REACH_LOCK,     /* args[2] names a lock, which counts as a key. */
+    REACH_CHANNEL,  /* args[1] */
+    REACH_CHANNELS, /* All arguments. */
+    REACH_PATTERNS, /* All arguments are patterns of channels. */
+};
+
 struct call; /* node/conn/call.h */
 
 struct command_row {
@@ -69,6 +82,7 @@ struct command_row {
     const char *group, *since, *complexity, *summary;
     int key_count_at; /* Where it says how many keys follow; 0: first_key tells. */
     unsigned level;   /* The feature level that brought it; 0: it always was there. */
+    enum command_reach reach;
 };
 
 /* Per row, in the table's order. */
@@ -89,6 +103,10 @@ const char *commands_family(const struct bytes *name, struct histogram *ret);
 const struct command_row *commands_find(const void *name, size_t len);
 /* The subcommand `sub` of a container. */
 const struct command_row *commands_find_sub(const struct command_row *container, const void *sub, size_t len);
+/* The row that handles a request, a subcommand's if it has one. NULL: there is none, or not for so many arguments. */
+const struct command_row *commands_match(const struct bytes *args, size_t n);
+/* In a request of a row with ROW_FRAMED: where the command begins that it holds; n at most. */
+size_t command_row_frame_words(const struct command_row *row, const struct bytes *args, size_t n);
 bool command_row_is_sub(const struct command_row *row);
 
 /* The position of the last key in a request of argc arguments, 0 without keys. */

@@ -72,10 +72,9 @@ static void answer_nil(struct key_waiters *k, struct key_waiter *x)
 static void look(struct key_waiters *k, struct key_waiter *x)
 {
     struct outcome o;
-    size_t used;
     k->out.len = 0;
     k->out.failed = false;
-    int rc = store_read(k->store, x->question, x->len, store_clock_ms(k->store), &k->out, &used);
+    int rc = store_read_again(k->store, x->question, x->len, &k->out);
     if (rc != 0 || k->out.failed || outcome_next(k->out.base, k->out.len, &o) == 0)
         fail(k, x, REQUEST_UNKNOWN);
     else if (o.tag == OUTCOME_LATER)

@@ -181,6 +181,21 @@ struct log_place node_log_end(const struct node *n)
     return (struct log_place){s.last, s.last_term};
 }
 
+bool node_user(const struct node *n, struct bytes name, struct user *ret)
+{
+    return store_user(n->cluster.store, name, ret);
+}
+
+void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx)
+{
+    store_each_user(n->cluster.store, each, ctx);
+}
+
+bool node_knows_users(const struct node *n)
+{
+    return store_revision(n->cluster.store) >= n->cluster.users_heard;
+}
+
 unsigned node_level(const struct node *n)
 {
     return store_level(n->cluster.store);

@@ -6,6 +6,7 @@
  * answer in memory and nobody waiting. What strangers can take is bounded: connections, memory for a request's head,
  * and the time for which one may be silent; a body is not read. */
 #include "node/monitor/http.h"
+#include "node/conn/server.h"
 #include "node/logging/exit.h"
 #include "node/member/node.h"
 #include "node/monitor/metrics.h"
@@ -75,13 +76,17 @@ static enum MHD_Result answer_metrics(struct http *h, struct MHD_Connection *c)
 
 static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
 {
+    static const char warning[] = "warning: this node " SERVER_UNPROTECTED "\n";
     struct node_status status;
     char why[METRICS_WHY_MAX];
     if (h->server == NULL)
         return answer_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "not ready: starting");
     node_status(h->node, &status);
     bool ready = metrics_ready(&status, node_is_draining(h->node), why);
-    return answer_line(c, ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, why);
+    char text[sizeof why + sizeof warning];
+    int len = snprintf(text, sizeof text, "%s\n%s", why, server_is_unprotected(h->server) ? warning : "");
+    return answer(c, ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain; charset=utf-8", text,
+                  (size_t)len);
 }
 
 /* A browser would keep six connections, and a few browsers all that scrapers and probes need: so it is hung up on. */

@@ -191,6 +191,10 @@ static void put_stats(struct facts *f)
     say(f, "pubsub_patterns:%zu", node_listeners(server_node(f->server))->pubsub.patterns.n);
     say(f, "latest_fork_usec:0");
     say(f, "total_error_replies:%" PRIu64, s->errors);
+    say(f, "acl_access_denied_auth:%" PRIu64, s->denied[DENIED_AUTH]);
+    say(f, "acl_access_denied_cmd:%" PRIu64, s->denied[DENIED_COMMAND]);
+    say(f, "acl_access_denied_key:%" PRIu64, s->denied[DENIED_KEY]);
+    say(f, "acl_access_denied_channel:%" PRIu64, s->denied[DENIED_CHANNEL]);
 }
 
 /* Redis's words for the cluster as one sees it from here. Every node takes writes, so each calls itself a master;
@@ -378,6 +382,7 @@ static void put_holdfast(struct facts *f)
     if (!f->has_server)
         say(f, "holdfast_version:" HOLDFAST_VERSION);
     say(f, "cluster_id:%s", n->cluster_id);
+    say(f, "unprotected:%d", server_is_unprotected(f->server));
     say(f, "feature_level:%u", node_level(server_node(f->server)));
     say(f, "feature_level_known:%d", LEVEL_NEWEST);
     say(f, "feature_level_held_by:%" PRIu64, node_level_holder(server_node(f->server)));

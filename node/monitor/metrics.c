@@ -176,6 +176,7 @@ static const struct number of_node[] = {
 
 static const struct number of_server[] = {
     {"holdfast_connections_total", "counter", "Client connections taken.", STATS(connections)},
+    {"holdfast_wrong_passwords_total", "counter", "Wrong passwords and join tokens.", STATS(denied[DENIED_AUTH])},
     {"holdfast_rejected_connections_total", "counter", "Client connections past max_clients.",
      STATS(rejected_connections)},
     {"holdfast_input_bytes_total", "counter", "Bytes read from clients.", STATS(input_bytes)},

@@ -160,6 +160,8 @@ static bool refound(struct rebuild *b, struct store *s)
     if (member_list_encode(members, b->join.n_members, b->error, &conf) != 0)
         return false;
     b->sessions = store_sessions(s);
+    if (b->forgets_users)
+        store_forget_users(s);
     int rc = store_refound(s, copy_next_revision(store_revision(s), time(NULL)), conf->bytes, conf->len);
     blob_unref(conf);
     return store_ok(b, s, rc == 0 ? store_flush_now(s) : rc);

@@ -2,6 +2,7 @@
  * it the text. What a row accepts, how it is shown and what --help says of it stand in one place.
  * `members` may stand on several lines; a second line adds to the first. */
 #include "node/settings/config.h"
+#include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
 #include "node/settings/spelling.h"
 #include <ctype.h>
@@ -20,6 +21,7 @@
 
 enum setting_type {
     SETTING_TEXT,
+    SETTING_SECRET, /* A text that is not shown. */
     SETTING_PATH,
     SETTING_ADDRESS,
     SETTING_LEVEL,
@@ -74,12 +76,20 @@ static const struct config_setting settings[] = {
      "Default: this node alone."},
     {"join", SETTING_ADDRESSES, false, FIELD(join), 0, 0, "",
      "Client addresses of a running cluster, host:port,...: with an empty data_dir, become a member of it."},
-    {"join_token", SETTING_TEXT, false, FIELD(join_token), 0, 127, "",
+    {"join_token", SETTING_SECRET, false, FIELD(join_token), 0, 127, "",
      "Secret for joining: from 'holdfast member token', or this same setting of the node that is asked."},
+    {"join_token_file", SETTING_PATH, false, FIELD(join_token_file), 0, 4000, "",
+     "File that holds join_token. Default: systemd's credential join_token, if there is one."},
     {"learner", SETTING_SWITCH, false, FIELD(learner), 0, 1, "no",
      "When joining: stay a learner, which follows the log and has no vote."},
     {"replace", SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
      "When joining: take the place of this node, which is removed. 0: of nobody."},
+    {"requirepass", SETTING_SECRET, true, FIELD(requirepass), 0, 1024, "",
+     "Password that clients need at this node, unless ACL SETUSER has given the default user one. Default: none."},
+    {"requirepass_file", SETTING_PATH, false, FIELD(requirepass_file), 0, 4000, "",
+     "File that holds requirepass. Default: systemd's credential requirepass, if there is one."},
+    {"audit_file", SETTING_PATH, false, FIELD(audit_file), 0, 4000, "",
+     "File for logins, refusals and what operators change, as lines of JSON; -: standard error. Default: none."},
     {"feature_level_max", SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",
      "The cluster's feature level does not rise past this, so that an upgrade can be taken back; 0: it rises when all "
      "members can."},
@@ -191,6 +201,11 @@ const char *config_setting_help(const struct config_setting *setting)
 bool config_setting_is_live(const struct config_setting *setting)
 {
     return setting->live;
+}
+
+bool config_setting_is_secret(const struct config_setting *setting)
+{
+    return setting->type == SETTING_SECRET;
 }
 
 /* ---- Numbers with units ---- */
@@ -473,6 +488,7 @@ int config_set(struct config *config, const struct config_setting *setting, cons
     case SETTING_MEMBERS:
         return add_members(config, value, error);
     case SETTING_TEXT:
+    case SETTING_SECRET:
     case SETTING_PATH:
     case SETTING_ADDRESS:
     case SETTING_ADDRESSES:
@@ -513,6 +529,7 @@ int config_format(const struct config *config, const struct config_setting *sett
     case SETTING_MEMBERS:
         return format_members(config, text, cap);
     case SETTING_TEXT:
+    case SETTING_SECRET:
     case SETTING_PATH:
     case SETTING_ADDRESS:
     case SETTING_ADDRESSES:
@@ -755,7 +772,7 @@ int config_load(int argc, char *const *argv, char *const *environment, struct co
         return -1;
     if (walk_flags(argc, argv, ret, &path, &action, error) != 0)
         return -1;
-    return config_cross_check(ret, error);
+    return secrets_load(ret, environment, error) != 0 ? -1 : config_cross_check(ret, error);
 }
 
 /* ---- What must hold between settings ---- */

@@ -67,6 +67,9 @@ struct config {
     size_t slowlog_max_len;             /* 128 */
     unsigned latency_monitor_threshold; /* 100 ms; 0: none */
 
+    char requirepass[1025], requirepass_file[4096], join_token_file[4096];
+    char audit_file[4096]; /* "-": standard error; default: none */
+
     bool cluster_facade;    /* CLUSTER as in Redis Cluster: the leader has all slots */
     char sentinel_name[64]; /* mymaster */
 };
@@ -89,6 +92,7 @@ const char *config_setting_name(const struct config_setting *setting);
 const char *config_setting_help(const struct config_setting *setting);
 /* May CONFIG SET change it while the node runs? */
 bool config_setting_is_live(const struct config_setting *setting);
+bool config_setting_is_secret(const struct config_setting *setting);
 /* Its value as the file would have it. Returns the length snprintf() would. */
 int config_format(const struct config *config, const struct config_setting *setting, char *text, size_t cap);
 /* Set one from text. 0, or -1 with the reason (without the setting's name) in error; then nothing is changed. */

@@ -162,3 +162,21 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
     }
     return false;
 }
+
+bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX])
+{
+    struct settings_file f;
+    if (!settings_open(&f, path)) {
+        snprintf(why, SETTINGS_WHY_MAX, "%s", errno != 0 ? strerror(errno) : "it is not a text");
+        return false;
+    }
+    size_t len = strcspn(f.next, "\r\n");
+    bool ok = len > 0 && len < cap && f.next[len + strspn(f.next + len, "\r\n \t")] == '\0';
+    if (ok)
+        snprintf(ret, cap, "%.*s", (int)len, f.next);
+    else
+        snprintf(why, SETTINGS_WHY_MAX, "it must hold one line of 1 to %zu bytes", cap - 1);
+    explicit_bzero(f.next, len);
+    settings_close(&f);
+    return ok;
+}

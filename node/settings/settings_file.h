@@ -25,3 +25,7 @@ bool settings_open(struct settings_file *f, const char *path);
 /* False at the end, or at a line with something wrong in it. */
 bool settings_next(struct settings_file *f, struct settings_line *ret);
 void settings_close(struct settings_file *f);
+
+/* A file of one line, taken as it is but for the line's end. False: why, which quotes nothing of it. */
+#define SETTINGS_WHY_MAX 80
+bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX]);

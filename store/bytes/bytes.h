@@ -25,3 +25,8 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
 {
     return a.len == b.len && (a.len == 0 || memcmp(a.base, b.base, a.len) == 0);
 }
+
+static inline bool bytes_begin(struct bytes b, const char *with)
+{
+    return b.len >= strlen(with) && memcmp(b.base, with, strlen(with)) == 0;
+}

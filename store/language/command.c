@@ -231,6 +231,21 @@ void command_set_database(uint8_t *at, unsigned database)
     at[1] = (uint8_t)(n_nums_at(at) | database << 4);
 }
 
+bool command_stamp(struct command_buf *b, size_t at, struct bytes stamp)
+{
+    uint8_t *end = command_buf_take(b, 4 + stamp.len);
+    if (end == NULL) {
+        b->len = at;
+        return false;
+    }
+    uint8_t *head = b->base + at;
+    command_put_body(end, NULL, 0, &stamp, 1);
+    little_put_u16(head + 2, little_u16(head + 2) | CMD_STAMPED);
+    little_put_u32(head + 4, little_u32(head + 4) + 1);
+    little_put_u32(head + 8, (uint32_t)(b->len - at - COMMAND_HEAD_BYTES));
+    return true;
+}
+
 void command_cancel(uint8_t *at)
 {
     at[0] = OP_NOP;
@@ -316,7 +331,10 @@ int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *r
     for (uint8_t i = 0; i < ret->n_nums; i++)
         ret->nums[i] = (int64_t)little_u64(body + 8 * (size_t)i);
     rc = command_decode_args(body + 8 * (size_t)ret->n_nums, at + span, ret);
-    if (rc == 0)
-        *ret_used = span;
-    return rc;
+    if (rc != 0)
+        return rc;
+    ret->stamp = (ret->flags & CMD_STAMPED) != 0 && n_args > 0 ? ret->args[--ret->n_args] : bytes_at(NULL, 0);
+    ret->flags &= (uint16_t)~CMD_STAMPED;
+    *ret_used = span;
+    return 0;
 }

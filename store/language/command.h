@@ -84,6 +84,10 @@ enum command_op {
     OP_GUARD = 44,        /* args: nested name; nums: token; the nested command's answer, or a refusal */
     OP_LOCK_DUE = 45, /* args: names; the leader names locks with a deadline that is over; answers how many changed */
 
+    /* Users (user.h). */
+    OP_USER_SET = 25, /* args: name rules; answers OK */
+    OP_USER_DEL = 26, /* args: names; answers how many there were */
+
     /* Messages. */
     OP_PUBLISH = 95, /* args: channel message; answers how many hear it where it is answered */
 
@@ -190,6 +194,7 @@ enum command_flag {
     CMD_LT = 1 << 10,
     CMD_SHARED = 1 << 11,
     CMD_REENTRANT = 1 << 12,
+    CMD_STAMPED = 1 << 13, /* Behind its args stands one more: a stamp (user.h). Decoding takes both away. */
     CMD_BY_SHA = 1 << 15,
 };
 
@@ -249,7 +254,8 @@ struct command {
     uint32_t n_args;
     int64_t nums[COMMAND_NUMS_MAX];
     struct bytes *args;
-    uint32_t args_cap; /* Zero-initialise the struct once; release with command_release(). */
+    struct bytes stamp; /* Empty: none. */
+    uint32_t args_cap;  /* Zero-initialise the struct once; release with command_release(). */
 };
 void command_release(struct command *c);
 
@@ -279,6 +285,8 @@ long command_add(struct command_buf *b, enum command_op op, uint16_t flags, cons
                  const struct bytes *args, uint32_t n_args);
 /* The encoded command at `at` is about the keys of this database; of 0, unless that is said. */
 void command_set_database(uint8_t *at, unsigned database);
+/* Stamp the last command of the buffer, which stands at that offset. False: no memory, and the command is gone. */
+bool command_stamp(struct command_buf *b, size_t at, struct bytes stamp);
 /* Turn the encoded command at `at` into OP_NOP in place, its length unchanged. */
 void command_cancel(uint8_t *at);
 /* Bytes the encoded command at `at` takes, or 0 when it is cut short or malformed. */

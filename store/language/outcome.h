@@ -72,6 +72,10 @@ enum refusal {
     REFUSAL_GROWN_TOO_LARGE,       /* A transaction's copies are too large together: detail is the limit in bytes. */
     REFUSAL_NO_SORT,               /* SORT of a list. */
     REFUSAL_TOO_COSTLY,            /* Those before it in its transaction have taken too long. */
+    REFUSAL_LOGGED_OUT,            /* Its user is gone, off, or has that password no more. */
+    REFUSAL_RIGHTS_CHANGED,        /* Its node had yet to hear that its user has lost a right. */
+    REFUSAL_FOREIGN_SESSION,       /* Another user has opened it. */
+    REFUSAL_USER_RULE,             /* Detail says what is wrong with it. */
     REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 

@@ -23,11 +23,19 @@ enum family_keep {
     KEEP_ELEMENT,
     KEEP_WAITER,
     KEEP_QUEUE_NAME,
+    KEEP_RIGHTS,
     KEEP_N
 };
 struct family_keeps {
     void *base[KEEP_N];
     size_t cap[KEEP_N];
+};
+
+/* Whose command it is. */
+#define CALLER_TAG_MAX 0xffffff
+struct caller {
+    uint32_t tag;        /* Made of the user's name; the default user's is 0. */
+    struct bytes rights; /* Empty: all. */
 };
 
 /* What a command may see and use while it runs. */
@@ -44,6 +52,7 @@ struct family {
     uint64_t *expired_total;
     size_t value_bytes_max;
     struct family_keeps *keeps;
+    struct caller caller;
     uint64_t node, start;               /* Whose batch it is; 0: the leader's own, or a read. */
     uint64_t once_session, once_serial; /* Inside ONCE; 0: not. */
     struct wait_ready *ready;           /* NULL: a read, which changes no list. */

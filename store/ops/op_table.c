@@ -39,7 +39,7 @@ static void script_exists(struct family *f, const struct command *c)
 const struct op_row op_table[UINT8_MAX + 1] = {
     /* Keys and their times. */
     [OP_NOP] = {nop, 0, ARGS_ANY, 0, ANY_KIND,
-                TRAIT_FREES_SPACE | TRAIT_ALONE}, /* A cancelled command keeps its args. */
+                TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER}, /* A cancelled command keeps its args. */
     [OP_DEL] = {keys_del, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_FREES_SPACE},
     [OP_EXPIRE] = {expiry_expire, 1, 1, 2, ANY_KIND, 0},
     [OP_PERSIST] = {expiry_persist, 1, 1, 0, ANY_KIND, 0},
@@ -92,7 +92,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_SESSION_CLOSE] = {session_close, 0, 0, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
     [OP_SESSION_EXPIRED] = {session_expired, 2, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
     [OP_ONCE] = {session_once, 1, 1, 3, ANY_KIND, TRAIT_ALONE | TRAIT_FRAME},
-    [OP_ONCE_LEAVE] = {session_once_leave, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_ONCE_LEAVE] = {session_once_leave, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     [OP_SESSION_INFO] = {session_info, 0, 0, 1, ANY_KIND, TRAIT_READS},
     [OP_SESSION_LIST] = {session_list, 0, 0, 0, ANY_KIND, TRAIT_READS},
 
@@ -100,11 +100,15 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_LOCK_ACQUIRE] = {lock_acquire, 1, 1, 6, ANY_KIND, TRAIT_FREES_SPACE},
     [OP_LOCK_RELEASE] = {lock_release, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},
     [OP_LOCK_BREAK] = {lock_break, 3, 3, 0, ANY_KIND, TRAIT_FREES_SPACE},
-    [OP_LOCK_LEAVE] = {lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    [OP_LOCK_LEAVE] = {lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     [OP_GUARD] = {lock_guard, 2, 2, 1, ANY_KIND, TRAIT_FRAME},
     [OP_LOCK_DUE] = {lock_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
     [OP_LOCK_INFO] = {lock_info, 1, 1, 0, ANY_KIND, TRAIT_READS},
     [OP_LOCK_LIST] = {lock_list, 1, 1, 0, ANY_KIND, TRAIT_READS},
+
+    /* Users. */
+    [OP_USER_SET] = {users_set, 2, 2, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS},
+    [OP_USER_DEL] = {users_delete, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS},
 
     /* Limits and breakers. */
     [OP_LIMIT] = {limit_take, 1, 1, 5, KIND_LIMIT, 0},
@@ -149,8 +153,9 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_BMOVE] = {list_op_bmove, 2, 2, 3, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS,
                   .event_of = notify_name_move},
     [OP_WAIT_TAKE] = {wait_take, 0, 1, 1, ANY_KIND,
-                      TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_ELEMENTS, .event = "lpop"},
-    [OP_WAIT_LEAVE] = {wait_leave, 0, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+                      TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER | TRAIT_ELEMENTS,
+                      .event = "lpop"},
+    [OP_WAIT_LEAVE] = {wait_leave, 0, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     [OP_WAIT_DUE] = {wait_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
 
     /* Hashes. */

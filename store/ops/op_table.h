@@ -17,6 +17,8 @@ enum op_trait {
     TRAIT_FRAME = 1 << 7,       /* args[0] is another command, by which space and effort are judged. */
     TRAIT_PROGRAM = 1 << 8,     /* A write that runs any number of commands. */
     TRAIT_ELEMENTS = 1 << 9,    /* Changes elements: its event is told even when the key goes with the last. */
+    TRAIT_NO_USER = 1 << 10,    /* A node's own sequel to a request that was admitted before. */
+    TRAIT_USERS = 1 << 11,      /* Changes who may do what. */
 };
 
 #define ANY_KIND (-1)

@@ -122,6 +122,10 @@ struct script_ops {
     void (*exists)(struct family *f, const struct command *c);
 };
 
+/* users.c */
+void users_set(struct family *f, const struct command *c);
+void users_delete(struct family *f, const struct command *c);
+
 /* exec.c */
 void exec_run(struct family *f, const struct command *c);
 void exec_versions(struct family *f, const struct command *c);

@@ -3,7 +3,8 @@
  *
  *     u64 acknowledged    serials up to here are forgotten
  *     u64 last serial     the highest one run
- *     u64 opened          on the replicated clock
+ *     u40 opened          on the replicated clock
+ *     u24 owner           the tag of the user who opened it (struct caller)
  *     u32 n answers, u32 n locks, u8 length of the name, the name
  *     locks               u16 length, name: in the order in which they were asked for
  *     answers             u64 serial, u32 length, outcome: in the order in which they were run
@@ -32,6 +33,8 @@ enum {
 };
 #define ANSWER_HEAD_BYTES 12
 #define LOCK_HEAD_BYTES 2
+#define OPENED_BITS 40
+#define OPENED_MASK ((UINT64_C(1) << OPENED_BITS) - 1)
 
 /* A session's id as its row's key. */
 struct session_key {
@@ -47,7 +50,7 @@ static void key_of(uint64_t id, struct session_key *ret)
 
 /* A value taken apart; the parts lie in the row. */
 struct session {
-    uint64_t acknowledged, last_serial, opened_ms;
+    uint64_t acknowledged, last_serial, opened_ms, owner;
     uint32_t n_answers, n_locks;
     struct bytes name, locks, answers;
 };
@@ -63,7 +66,8 @@ static struct session session_parse(const struct row *row)
     assert(row->value_len >= AT_NAME && row->value_len >= (size_t)AT_NAME + v[AT_NAME_LEN]);
     struct session s = {.acknowledged = little_u64(v + AT_ACKNOWLEDGED),
                         .last_serial = little_u64(v + AT_LAST_SERIAL),
-                        .opened_ms = little_u64(v + AT_OPENED),
+                        .opened_ms = little_u64(v + AT_OPENED) & OPENED_MASK,
+                        .owner = little_u64(v + AT_OPENED) >> OPENED_BITS,
                         .n_answers = little_u32(v + AT_N_ANSWERS),
                         .n_locks = little_u32(v + AT_N_LOCKS),
                         .name = {.base = v + AT_NAME, .len = v[AT_NAME_LEN]}};
@@ -102,14 +106,19 @@ static const struct row *session_row(struct family *f, const struct session_key 
     return rows_get_in(f->rows, SPACE_SESSIONS, key->bytes.base, key->bytes.len);
 }
 
-/* The row of a live session, or NULL with the refusal answered. */
+/* The row of a live session, or NULL with the refusal answered. Its id is no secret, but the answers it remembers are,
+ * and so only its own user may use it, or one who may do everything. */
 static const struct row *session_demand(struct family *f, uint64_t id, struct session_key *ret_key)
 {
     key_of(id, ret_key);
     const struct row *row = session_row(f, ret_key);
     if (row == NULL)
         family_refuse(f, REFUSAL_SESSION_EXPIRED);
-    return row;
+    else if (f->caller.rights.len > 0 && f->command->op != OP_SESSION_INFO && session_parse(row).owner != f->caller.tag)
+        family_refuse(f, REFUSAL_FOREIGN_SESSION);
+    else
+        return row;
+    return NULL;
 }
 
 static struct expiry renewed(const struct family *f, int64_t ttl_ms)
@@ -141,7 +150,7 @@ static void build_head(struct builder *b, const struct session *s)
     uint8_t head[AT_NAME];
     little_put_u64(head + AT_ACKNOWLEDGED, s->acknowledged);
     little_put_u64(head + AT_LAST_SERIAL, s->last_serial);
-    little_put_u64(head + AT_OPENED, s->opened_ms);
+    little_put_u64(head + AT_OPENED, (s->opened_ms & OPENED_MASK) | s->owner << OPENED_BITS);
     little_put_u32(head + AT_N_ANSWERS, s->n_answers);
     little_put_u32(head + AT_N_LOCKS, s->n_locks);
     head[AT_NAME_LEN] = (uint8_t)s->name.len;
@@ -176,7 +185,7 @@ void session_open(struct family *f, const struct command *c)
     struct session_key key;
     uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX];
     struct builder b = {.base = value};
-    struct session s = {.opened_ms = f->clock_ms, .name = c->args[0]};
+    struct session s = {.opened_ms = f->clock_ms, .owner = f->caller.tag, .name = c->args[0]};
     uint64_t id = *f->revision + 1; /* The revision that its row gets. */
     if (rows_total(f->rows, SPACE_SESSIONS).count >= SESSIONS_MAX) {
         family_refuse(f, REFUSAL_TOO_MANY_SESSIONS);

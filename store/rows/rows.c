@@ -381,7 +381,7 @@ static void settle(struct rows *r, struct item *it, uint64_t version, int64_t ex
     struct row *row = &it->change.row;
     row->version = version;
     row->expire_ms = expire_ms;
-    row->wall_ms = expire_ms == ROW_NO_EXPIRY ? 0 : wall_ms;
+    row->wall_ms = expire_ms == ROW_NO_EXPIRY && row->space != SPACE_USERS ? 0 : wall_ms;
     it->change.deleted = false;
     item_digest(it);
     mark_dirty(r, it);

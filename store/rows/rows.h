@@ -25,12 +25,13 @@ enum space {
     SPACE_TRASH = 5,     /* Large ones that were deleted, and still have parts. */
     SPACE_WAITS = 6,     /* Who waits for a list. */
     SPACE_MORE_KEYS = 7, /* The first of those that hold the keys of databases beside SPACE_KEYS. */
-    SPACE_N = SPACE_MORE_KEYS + DATABASES - 1
+    SPACE_USERS = SPACE_MORE_KEYS + DATABASES - 1,
+    SPACE_N
 };
 
 static inline bool space_has_keys(enum space space)
 {
-    return space == SPACE_KEYS || space >= SPACE_MORE_KEYS;
+    return space == SPACE_KEYS || (space >= SPACE_MORE_KEYS && space < SPACE_USERS);
 }
 
 /* Which space holds the keys of a database: databases change places (SWAPDB). In four bits for each, the lowest first,

@@ -22,7 +22,7 @@
 
 #define RUN_MAGIC 0x3130306e75724648u           /* "HFrun001" */
 #define RUN_MAGIC_DATABASES 0x3230306e75724648u /* "HFrun002": with several databases */
-#define RUN_MAGIC_LEVEL 0x3330306e75724648u     /* "HFrun003": with them, and a feature level */
+#define RUN_MAGIC_LEVEL 0x3330306e75724648u     /* "HFrun003": with them, a feature level and users */
 #define RUN_HEADER_BYTES 32
 #define RUN_ROW_BYTES 50 /* Of a row's numbers. */
 #define RUN_BUFFER_BYTES ((size_t)256 << 10)
@@ -198,6 +198,7 @@ static void put_rows(struct writer *w, const struct changes *rows, struct run *r
 
 /* The numbers of the index, which run_read() takes in again in the same order. Earlier formats lack the last ones. */
 #define RUN_NUMBERS (12 + 6 * SPACE_N + 2)
+#define RUN_AT_LEVEL (12 + 6 * SPACE_USERS + 1)
 
 /* The oldest format that holds it. */
 static uint64_t magic_of(const struct meta *m)
@@ -210,7 +211,13 @@ static size_t n_numbers(uint64_t magic)
 {
     if (magic == RUN_MAGIC)
         return 12 + 6 * SPACE_MORE_KEYS;
-    return magic == RUN_MAGIC_DATABASES ? RUN_NUMBERS - 1 : magic == RUN_MAGIC_LEVEL ? RUN_NUMBERS : 0;
+    return magic == RUN_MAGIC_DATABASES ? RUN_AT_LEVEL : magic == RUN_MAGIC_LEVEL ? RUN_NUMBERS : 0;
+}
+
+/* Those of the spaces that came with the feature level stand behind it. */
+static size_t place_of_space(size_t space)
+{
+    return 12 + 6 * space + (space >= SPACE_USERS ? 2 : 0);
 }
 
 static void numbers_of(const struct run *r, uint64_t n[RUN_NUMBERS])
@@ -223,10 +230,10 @@ static void numbers_of(const struct run *r, uint64_t n[RUN_NUMBERS])
     for (size_t i = 0; i < SPACE_N; i++) {
         const uint64_t space[6] = {m->totals[i].count, m->totals[i].expiring, m->totals[i].hash,
                                    r->parts[i].at,     r->parts[i].n,         r->parts[i].wipe};
-        memcpy(n + 12 + 6 * i, space, sizeof space);
+        memcpy(n + place_of_space(i), space, sizeof space);
     }
-    n[RUN_NUMBERS - 2] = m->databases;
-    n[RUN_NUMBERS - 1] = m->level;
+    n[RUN_AT_LEVEL - 1] = m->databases;
+    n[RUN_AT_LEVEL] = m->level;
 }
 
 static void put_index(struct writer *w, const struct run *r)
@@ -400,12 +407,12 @@ static void take_numbers(const uint8_t *at, size_t count, struct run *r)
     r->base = (struct run_base){n[0], n[1], n[2], n[3]};
     r->meta = (struct meta){
         .applied = n[4], .applied_term = n[5], .clock_ms = n[6], .revision = n[7], .hash = n[8], .conf_index = n[9]};
-    r->meta.databases = n[RUN_NUMBERS - 2];
-    r->meta.level = n[RUN_NUMBERS - 1];
+    r->meta.databases = n[RUN_AT_LEVEL - 1];
+    r->meta.level = n[RUN_AT_LEVEL];
     r->n_origins = n[10];
     r->rows = n[11];
     for (size_t i = 0; i < SPACE_N; i++) {
-        const uint64_t *space = n + 12 + 6 * i;
+        const uint64_t *space = n + place_of_space(i);
         r->meta.totals[i] = (struct rows_total){space[0], space[1], space[2]};
         r->parts[i] = (struct run_part){space[3], space[4], space[5] != 0};
     }

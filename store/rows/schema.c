@@ -9,7 +9,8 @@
  *     part_rows     the same for what large lists and hashes consist of (parts.c); trash_rows for deleted ones of which
  *     trash_rows    some parts are left, wait_rows for who waits for a list (wait.c)
  *     wait_rows
- *     more_keys     the keys of all databases but one: there, and the file of version 4, once a second one is used
+ *     more_keys     the keys of all databases but one: there, and the file of version 4, once a second one is used;
+ *                   from version 5 on the users, too
  *     origins       what each node's last applied batch was
  *     meta          names and values: how far the log is applied, the replicated clock, the revision, totals;
  *                   meta_digest is over the numbers, for the same reason
@@ -30,7 +31,7 @@
 #define SCHEMA_APPLICATION_ID 0x48466473 /* "HFds" */
 #define SCHEMA_VERSION 3                 /* Of a new file. */
 #define SCHEMA_VERSION_DATABASES 4       /* With several databases. */
-#define SCHEMA_VERSION_LEVEL 5           /* With them, and a feature level. */
+#define SCHEMA_VERSION_LEVEL 5           /* With them, a feature level and users. */
 #define SCHEMA_VERSION_OLDEST 1          /* That can still be read. */
 #define SCHEMA_VERSION_PLAUSIBLE 1000
 #define SCHEMA_PATH_MAX 4096
@@ -104,7 +105,7 @@ static const char schema_more_keys[] = "CREATE TABLE " SCHEMA_MORE_KEYS " ("
 #define SQL_ANSWERS SQL_NUMBER(25)
 #define SQL_LOCKS SQL_NUMBER(29)
 #define SQL_NAME_BYTES SQL_NUMBER(33)
-#define SQL_SESSIONS SQL_DIGITS_OF("session_rows", "(1, 8), (9, 8), (17, 8), (25, 4), (29, 4), (33, 1)")
+#define SQL_SESSIONS SQL_DIGITS_OF("session_rows", "(1, 8), (9, 8), (17, 5), (25, 4), (29, 4), (33, 1)")
 #define SQL_HOLDERS SQL_NUMBER(1)
 #define SQL_WAITERS SQL_NUMBER(5)
 #define SQL_PERMITS SQL_NUMBER(9)
@@ -649,7 +650,7 @@ static uint64_t *meta_number_at(struct meta *m, size_t i)
 /* Over all numbers and the state hash: a damaged `applied` would replay entries or skip them. */
 static uint64_t meta_digest(struct meta *m, size_t n)
 {
-    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 1];
+    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 3];
     for (size_t i = 0; i < n; i++)
         parts[i] = htole64(*meta_number_at(m, i));
     parts[n++] = htole64(m->hash);
@@ -659,6 +660,10 @@ static uint64_t meta_digest(struct meta *m, size_t n)
     }
     if (m->level != 0)
         parts[n++] = htole64(m->level);
+    if (m->totals[SPACE_USERS].count != 0) {
+        parts[n++] = htole64(m->totals[SPACE_USERS].count);
+        parts[n++] = htole64(m->totals[SPACE_USERS].hash);
+    }
     return XXH3_64bits(parts, n * sizeof parts[0]);
 }
 
@@ -697,6 +702,10 @@ static int load_name(sqlite3_stmt *stmt, struct meta *ret, uint64_t *digest, siz
     }
     if (strcmp(name, "feature_level") == 0)
         ret->level = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "users") == 0)
+        ret->totals[SPACE_USERS].count = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "users_hash") == 0)
+        ret->totals[SPACE_USERS].hash = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "state_hash") == 0)
         *found += load_hex(stmt, &ret->hash);
     if (strcmp(name, "meta_digest") == 0)
@@ -789,6 +798,15 @@ static int save_level(struct schema_saver *s, const struct meta *m)
                    : schema_run(sqlite3_db_handle(s->meta), "PRAGMA user_version = " TEXT_OF(SCHEMA_VERSION_LEVEL));
 }
 
+static int save_users(struct schema_saver *s, const struct meta *m)
+{
+    const struct rows_total *users = &m->totals[SPACE_USERS];
+    if (m->level == 0 || (s->known && s->saved.totals[SPACE_USERS].hash == users->hash))
+        return 0;
+    int rc = save_number(s->meta, "users", users->count);
+    return rc != 0 ? rc : save_number(s->meta, "users_hash", users->hash);
+}
+
 static int save_numbers(struct schema_saver *s, struct meta *m)
 {
     int rc = 0;
@@ -810,6 +828,8 @@ int schema_meta_save(struct schema_saver *s, const struct meta *m)
         rc = save_databases(s->meta, m);
     if (rc == 0)
         rc = save_level(s, m);
+    if (rc == 0)
+        rc = save_users(s, m);
     if (rc == 0 && m->conf != NULL)
         rc = save_conf(s->meta, m);
     s->known = rc == 0;

@@ -255,6 +255,25 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
     return NULL;
 }
 
+static const char *forbids(lua_State *L, const struct bytes *args, size_t n)
+{
+    const struct family *f = script_of(L)->f;
+    if (f->caller.rights.len == 0)
+        return NULL;
+    script_charge(L, n * f->caller.rights.len / CALL_BYTES_A_STEP);
+    return f->host->forbids(f->caller.rights, args, n, script_of(L)->level);
+}
+
+static int redis_acl_check_cmd(lua_State *L)
+{
+    int n = script_of(L)->f->caller.rights.len == 0 ? 0 : lua_gettop(L);
+    struct bytes *args = n > 0 ? lua_newuserdatauv(L, (size_t)n * sizeof *args, 0) : NULL;
+    for (int i = 1; i <= n; i++)
+        luaL_argcheck(L, take_arg(L, i, &args[i - 1]), i, "a string or a number is expected");
+    lua_pushboolean(L, n == 0 || forbids(L, args, (size_t)n) == NULL);
+    return 1;
+}
+
 static int call(lua_State *L, bool raise)
 {
     struct script_run *run = script_of(L);
@@ -269,9 +288,11 @@ static int call(lua_State *L, bool raise)
         if (!take_arg(L, i, &args[i - 1]))
             return command_failed(L, raise, "ERR Lua redis lib command arguments must be strings or integers");
     script_charge(L, CALL_COST + args_bytes(args, (size_t)n) / CALL_BYTES_A_STEP);
-    if (run_own(L, args, (size_t)n))
+    const char *why = forbids(L, args, (size_t)n);
+    if (why == NULL && run_own(L, args, (size_t)n))
         return 1;
-    const char *why = prepare(L, run, args, (size_t)n, error);
+    if (why == NULL)
+        why = prepare(L, run, args, (size_t)n, error);
     if (why != NULL)
         return command_failed(L, raise, why);
     run_encoded(L, run);
@@ -387,7 +408,7 @@ void script_call_open(lua_State *L)
                                          {"set_repl", redis_nothing},
                                          {"breakpoint", redis_false},
                                          {"debug", redis_nothing},
-                                         {"acl_check_cmd", redis_true},
+                                         {"acl_check_cmd", redis_acl_check_cmd},
                                          {NULL, NULL}};
     static const struct {
         const char *name;

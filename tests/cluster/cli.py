@@ -8,10 +8,10 @@ from cluster import HOLDFAST, PATIENCE, expect
 WAIT_S = 180
 
 
-def begin(c, *words, **how):
+def begin(c, *words, env=None, **how):
     """A process of `holdfast` that knows the nodes of c."""
     how = dict(dict(stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace"), **how)
-    return subprocess.Popen([HOLDFAST, *map(str, words)], env=dict(os.environ, HOLDFAST_NODES=c.addresses()), cwd=c.dir, **how)
+    return subprocess.Popen([HOLDFAST, *map(str, words)], env=dict(os.environ, HOLDFAST_NODES=c.addresses(), **env or {}), cwd=c.dir, **how)
 
 
 def holdfast(c, *words, status=0, says="", **how):

@@ -178,7 +178,10 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def wire(self, timeout=10.0):
-        return Wire(self.port, timeout * PATIENCE, self.host)
+        w = Wire(self.port, timeout * PATIENCE, self.host)
+        if self.cluster.login:
+            w.call("AUTH", *self.cluster.login)
+        return w
 
     def call(self, *args, timeout=10.0):
         with self.wire(timeout) as w:
@@ -211,6 +214,8 @@ class Joiner(Node):
 
 
 class Cluster:
+    login = ()  # What the connections of wire() say after AUTH.
+
     def __init__(self, n=3, environment=None, **settings):
         self.dir = tempfile.mkdtemp(prefix="holdfast-test-")
         self.settings = {k.replace("_", "-"): v for k, v in dict(PATIENT, **settings).items()}

@@ -25,14 +25,14 @@ node/settings  |                               |
 node/resp      |                               | store/bytes
 node/listeners |                               | store store/bytes store/language raft/io
 node/cluster   | OpenSSL                       | store store/bytes store/language store/ops raft raft/io node/listeners node/logging
-node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings
-node/dispatch  |                               | store/bytes store/language raft/io node/cluster node/resp node/settings
-node/conn      | libuv sockets                 | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings
+node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/language store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings
+node/dispatch  | OpenSSL                       | store/bytes store/language raft/io node/cluster node/resp node/settings
+node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings
 node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings
 node/commands  | jansson                       | store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
 node/page      | jansson                       | store/thread raft/io node/client node/conn node/dispatch node/member node/monitor node/resp
 node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/page node/settings
-node/client    | OpenSSL sockets               | store/thread node/resp
+node/client    | OpenSSL sockets               | store/thread node/resp node/settings
 node/recover   | libuv                         | store store/files raft node/commands node/member
 node/transfer  | sockets                       | store/files node/client
 node/records   | jansson OpenSSL sockets       | store store/files store/language node/client node/commands node/resp node/settings node/transfer

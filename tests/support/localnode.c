@@ -88,6 +88,7 @@ static void apply(struct node *n, uint64_t origin, const uint8_t *commands, size
     struct command_buf batch = {0};
     enum store_applied applied;
     batch_begin(&batch, origin, 1, origin != 0 ? ++n->seq : 0);
+    batch_set_level(batch.base, LEVEL_NEWEST);
     batch.base = realloc(batch.base, batch.len + len);
     assert(batch.base != NULL);
     memcpy(batch.base + batch.len, commands, len);
@@ -441,6 +442,22 @@ struct saver *node_saver(struct node *n)
     static struct saver saver = {.config = &nowhere, .state = SAVER_ASKED, .kind = SAVER_FETCHED, .id = UINT64_MAX};
     (void)n;
     return &saver;
+}
+
+bool node_user(const struct node *n, struct bytes name, struct user *ret)
+{
+    return store_user(n->store, name, ret);
+}
+
+void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx)
+{
+    store_each_user(n->store, each, ctx);
+}
+
+bool node_knows_users(const struct node *n)
+{
+    (void)n;
+    return true;
 }
 
 unsigned node_level(const struct node *n)

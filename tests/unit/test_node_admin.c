@@ -91,7 +91,7 @@ static void settings_are_answered_honestly(void **state)
                                           "notify-keyspace-events Em",
                                           "notify-keyspace-events KEA!",
                                           "cache_bytes 1g",
-                                          "requirepass secret"};
+                                          "requirepass secret timeout 0"};
     char request[128];
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
         snprintf(request, sizeof request, "CONFIG SET %s\r\n", same[i]);

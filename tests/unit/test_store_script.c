@@ -54,7 +54,7 @@ static void host_words(const struct outcome *refusal, char text[SCRIPT_ERROR_MAX
     snprintf(text, SCRIPT_ERROR_MAX, "ERR refused %d", (int)refusal->n);
 }
 
-static const struct script_host host = {host_encode, host_words};
+static const struct script_host host = {.encode = host_encode, .words = host_words};
 
 /* ---- Stores ---- */
 

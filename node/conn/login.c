@@ -1,0 +1,182 @@
+/* login.c - users are looked up in this node's own state, for each request. What goes to the cluster is stamped, and
+ * judged once more there (store/language/user.h). */
+#include "node/conn/login.h"
+#include "node/conn/conn_internal.h"
+#include "node/conn/denials.h"
+#include "node/dispatch/reply.h"
+#include "node/dispatch/rules.h"
+#include "node/member/node.h"
+#include "store/bytes/little.h"
+#include <openssl/crypto.h>
+#include <stdio.h>
+
+#define LOGIN_WRONG_MS 100 /* What a wrong password costs. */
+
+static bool find(struct conn *c, struct user *ret)
+{
+    return node_user(c->node, bytes_of_text(c->login.user), ret);
+}
+
+/* The setting requirepass stands in for a password of the default user while the cluster has none. */
+static bool opens(struct server *s, const struct login *l, const struct user *u)
+{
+    const char *required = server_password_hash(s);
+    if (l->changed_itself || !u->on)
+        return l->changed_itself;
+    if (!u->nopass)
+        return user_has_hash(u, bytes_at(l->hash, USER_HASH_CHARS));
+    return *required == '\0' || strcmp(l->user, USER_DEFAULT) != 0 ||
+           CRYPTO_memcmp(required, l->hash, USER_HASH_CHARS) == 0;
+}
+
+bool login_holds(struct conn *c)
+{
+    struct user u;
+    return find(c, &u) && opens(c->server, &c->login, &u);
+}
+
+bool login_is_needless(struct server *s)
+{
+    static const struct login stranger = {.user = USER_DEFAULT};
+    struct user u;
+    return node_knows_users(server_node(s)) && node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) &&
+           opens(s, &stranger, &u);
+}
+
+const char *login_user(const struct conn *c)
+{
+    return c->login.user;
+}
+
+/* ---- Logging in ---- */
+
+/* Strangers get no memory to speak of. */
+static void limit_requests(struct conn *c, bool is_known)
+{
+    static const struct resp_limits stranger = {.inline_bytes_max = 64 << 10,
+                                                .args_max = 10,
+                                                .bulk_bytes_max = 16 << 10,
+                                                .request_bytes_max = SIZE_MAX,
+                                                .before_auth = true};
+    c->parser.limits = is_known ? server_resp_limits(c->server) : &stranger;
+}
+
+void login_reset(struct conn *c)
+{
+    c->login = (struct login){.user = USER_DEFAULT, .next_try_ms = c->login.next_try_ms};
+    limit_requests(c, login_holds(c));
+}
+
+void login_refuse(struct conn *c, struct bytes user, const char *command)
+{
+    c->login.next_try_ms = conn_now_ms(c) + LOGIN_WRONG_MS;
+    conn_delay(c, LOGIN_WRONG_MS);
+    denials_note(c, user, &(struct denial){DENIED_AUTH, bytes_of_text(command)}, c->tx.queueing ? "multi" : "toplevel");
+}
+
+bool login_try(struct conn *c, struct bytes user, struct bytes password)
+{
+    struct login l = {0};
+    struct user u;
+    bool is_right = conn_now_ms(c) >= c->login.next_try_ms && /* A transaction could hold many tries. */
+                    user.len <= USER_NAME_BYTES_MAX && password_hash(password, l.hash) && node_user(c->node, user, &u);
+    if (is_right)
+        memcpy(l.user, user.base, user.len);
+    if (!is_right || !opens(c->server, &l, &u)) {
+        login_refuse(c, user, "AUTH");
+        return false;
+    }
+    if (denials_suspect(c))
+        conn_delay(c, LOGIN_WRONG_MS); /* Else who guesses need not wait for the answer to know it. */
+    c->login = l;
+    limit_requests(c, true);
+    audit_login(c);
+    return true;
+}
+
+/* ---- Requests ---- */
+
+static bool has_rights(struct conn *c, const struct denial *d, char error[ENCODING_ERROR_MAX])
+{
+    if (d->reason == DENIED_NOTHING)
+        return true;
+    denial_reply(d, error);
+    if (c->unanswered == 0) /* Else it is held back, and comes again. */
+        denials_note(c, bytes_of_text(c->login.user), d, c->tx.queueing ? "multi" : "toplevel");
+    return false;
+}
+
+bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
+                  char error[ENCODING_ERROR_MAX])
+{
+    struct login *l = &c->login;
+    struct user u;
+    if (!node_knows_users(c->node)) {
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_USERS_UNKNOWN);
+        return false;
+    }
+    if ((row->flags & ROW_NO_AUTH) != 0)
+        return true;
+    if (!find(c, &u) || !opens(c->server, l, &u)) {
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_NOAUTH);
+        if (c->unanswered == 0)
+            audit_denial(c, bytes_of_text(l->user), "noauth", bytes_of_text(row->name));
+        return false;
+    }
+    limit_requests(c, true);
+    l->version = u.version;
+    if (user_may_all(&u))
+        return true;
+    const struct denial d = rights_judge(u.rights, row, args, n);
+    return has_rights(c, &d, error);
+}
+
+bool login_stamp(struct conn *c, struct command_buf *buf, size_t at)
+{
+    const struct login *l = &c->login;
+    uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX];
+    if (l->version == 0 && l->hash[0] == '\0' && !l->changed_itself)
+        return true;
+    if (node_level(c->node) < LEVEL_DATABASES)
+        return true;
+    struct bytes name = bytes_of_text(l->user);
+    little_put_u64(stamp, l->version);
+    memcpy(stamp + 8, l->changed_itself ? USER_PROOF_SELF : l->hash, USER_PROOF_CHARS);
+    memcpy(stamp + USER_STAMP_HEAD, name.base, name.len);
+    return command_stamp(buf, at, bytes_at(stamp, USER_STAMP_HEAD + name.len));
+}
+
+void login_changes_users(struct conn *c, const struct encoding *e)
+{
+    bool is_own = e->op == OP_USER_SET && bytes_equal(e->args[0], bytes_of_text(c->login.user));
+    c->login.changes = is_own ? CHANGES_ITSELF : CHANGES_OTHERS;
+}
+
+/* The other nodes hear with the next heartbeat that a change holds: its client may go to any of them then. */
+void login_answered(struct conn *c, bool is_done)
+{
+    c->login.changed_itself |= is_done && c->login.changes == CHANGES_ITSELF;
+    c->login.changes = CHANGES_NOBODY;
+    if (is_done && c->life != CONN_CLOSED)
+        conn_delay(c, 2 * server_config(c->server)->heartbeat_ms);
+}
+
+/* ---- Between requests ---- */
+
+bool login_hears(struct conn *c, struct bytes name, bool is_pattern)
+{
+    struct user u;
+    return find(c, &u) && opens(c->server, &c->login, &u) &&
+           (user_may_all(&u) || rights_allow_channel(u.rights, name, is_pattern));
+}
+
+bool login_has_lapsed(struct conn *c)
+{
+    struct user u;
+    if (!find(c, &u))
+        return true;
+    bool waits = conn_is_waiting(c) && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
+    if (!opens(c->server, &c->login, &u))
+        return waits || c->subscriptions.first != NULL;
+    return waits && c->login.version < u.narrowed;
+}

@@ -1,0 +1,39 @@
+/* login.h - who is at the other end of a connection, and whether they may. A connection keeps a name and the hash of a
+ * password, at first "default" and none; it is logged in while those would log it in. Loop thread. */
+#pragma once
+#include "node/conn/conn.h"
+#include "node/dispatch/rights.h"
+
+struct login {
+    char user[USER_NAME_BYTES_MAX + 1];
+    char hash[USER_HASH_CHARS + 1]; /* "": none was given. */
+    uint64_t version;               /* Of the user, when its last request was admitted. */
+    bool changed_itself;            /* Its own user: it is not logged out by that, and can mend a mistake. */
+    enum { CHANGES_NOBODY, CHANGES_OTHERS, CHANGES_ITSELF } changes; /* Its unanswered request. */
+    uint64_t next_try_ms;
+};
+
+/* As a new connection is. */
+void login_reset(struct conn *c);
+/* AUTH. False: it is who it was, and the answer is late. */
+bool login_try(struct conn *c, struct bytes user, struct bytes password);
+/* It has given a wrong secret with this command. */
+void login_refuse(struct conn *c, struct bytes user, const char *command);
+bool login_holds(struct conn *c);
+const char *login_user(const struct conn *c);
+/* Is whoever connects logged in? */
+bool login_is_needless(struct server *s);
+
+/* Before a request is run or queued, and again at EXEC. False: the error, and it is noted. */
+bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
+                  char error[ENCODING_ERROR_MAX]);
+/* The command that was admitted last, as command_stamp() does. */
+bool login_stamp(struct conn *c, struct command_buf *buf, size_t at);
+/* That command changes users, and is on its way. */
+void login_changes_users(struct conn *c, const struct encoding *e);
+/* It has its answer. */
+void login_answered(struct conn *c, bool is_done);
+/* May it still hear this channel, or pattern? */
+bool login_hears(struct conn *c, struct bytes name, bool is_pattern);
+/* Is its user deleted, or does it wait for what it might not be given any more? */
+bool login_has_lapsed(struct conn *c);

@@ -1,0 +1,222 @@
+/* rights.c - of the words about commands the last that fits decides; of those about keys and channels any. */
+#include "node/dispatch/rights.h"
+#include "node/dispatch/reply.h"
+#include "store/language/glob.h"
+#include <stdio.h>
+
+/* ---- Categories ---- */
+
+/* Redis's, in its order; some have no commands here. */
+static const struct {
+    const char *name;
+    uint32_t flag, unless; /* Without the first: all but those. */
+} categories[] = {
+    {"@keyspace", ROW_KEYSPACE},
+    {"@read", ROW_READONLY, ROW_SCRIPTING},
+    {"@write", ROW_WRITE},
+    {"@set", 0},
+    {"@sortedset", 0},
+    {"@list", ROW_LIST},
+    {"@hash", ROW_HASH},
+    {"@string", ROW_STRING},
+    {"@bitmap", ROW_BITMAP},
+    {"@hyperloglog", 0},
+    {"@geo", 0},
+    {"@stream", 0},
+    {"@pubsub", ROW_PUBSUB},
+    {"@admin", ROW_ADMIN},
+    {"@fast", ROW_FAST},
+    {"@slow", 0, ROW_FAST},
+    {"@blocking", ROW_BLOCKING},
+    {"@dangerous", ROW_DANGEROUS},
+    {"@connection", ROW_CONNECTION},
+    {"@transaction", ROW_TRANSACTION},
+    {"@scripting", ROW_SCRIPTING},
+};
+
+const char *category_name(size_t category)
+{
+    return category < sizeof categories / sizeof *categories ? categories[category].name : NULL;
+}
+
+bool category_find(struct bytes name, size_t *ret)
+{
+    for (*ret = 0; category_name(*ret) != NULL; ++*ret)
+        if (arg_is(&name, category_name(*ret) + 1))
+            return true;
+    return false;
+}
+
+bool category_has(size_t category, const struct command_row *row)
+{
+    uint32_t flag = categories[category].flag, unless = categories[category].unless;
+    return (flag != 0 ? (row->flags & flag) != 0 : unless != 0) && (row->flags & unless) == 0;
+}
+
+/* ---- Denials ---- */
+
+const char *denial_reason_name(enum denial_reason reason)
+{
+    static const char *const names[DENIED_N] = {"", "auth", "command", "key", "channel"};
+    return names[reason];
+}
+
+void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX])
+{
+    if (d->reason == DENIED_COMMAND)
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_NOPERM_COMMAND, (int)d->object.len, (const char *)d->object.base);
+    else if (d->reason == DENIED_CHANNEL)
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_NOPERM_CHANNEL);
+    else
+        snprintf(error, ENCODING_ERROR_MAX, "%s", d->of_all_keys ? REPLY_NOPERM_ALL_KEYS : REPLY_NOPERM_KEY);
+}
+
+/* ---- Commands ---- */
+
+/* Running the cluster is a right of its own, which does not come with +@slow or +@write. */
+static bool names_row(struct bytes word, const struct command_row *row)
+{
+    size_t category, len = word.len - 1;
+    if (word.base[1] != '@')
+        return strncmp(row->name, (const char *)word.base + 1, len) == 0 &&
+               (row->name[len] == '\0' || row->name[len] == '|');
+    struct bytes name = bytes_at(word.base + 2, word.len - 2);
+    if (arg_is(&name, "all"))
+        return true;
+    if (word.base[0] == '+' && (row->flags & ROW_ADMIN) != 0)
+        return arg_is(&name, "admin");
+    return category_find(name, &category) && category_has(category, row);
+}
+
+static bool allows_command(struct bytes rights, const struct command_row *row)
+{
+    bool allowed = false;
+    for (struct bytes word; user_next_word(&rights, &word);)
+        if (word.base[0] == (allowed ? '-' : '+') && names_row(word, row))
+            allowed = !allowed;
+    return allowed || (row->flags & ROW_NO_AUTH) != 0;
+}
+
+/* ---- Keys ---- */
+
+enum { MAY_SEE = 1, MAY_READ = 2, MAY_WRITE = 4, OF_PREFIX = 8 /* For all keys that begin so. */ };
+
+static bool is_open_ended(struct bytes pattern)
+{
+    return pattern.len > 0 && pattern.base[pattern.len - 1] == '*' && memchr(pattern.base, '\\', pattern.len) == NULL &&
+           memchr(pattern.base, '[', pattern.len) == NULL;
+}
+
+static struct denial judge_key(struct bytes rights, struct bytes key, unsigned needs)
+{
+    unsigned has = OF_PREFIX;
+    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
+        size_t head = word.base[0] == '~' ? 1 : 3;
+        struct bytes pattern = bytes_at(word.base + head, word.len - head);
+        bool is_all = pattern.len == 1 && pattern.base[0] == '*';
+        if ((needs & OF_PREFIX) != 0 && !is_open_ended(pattern))
+            continue;
+        if (is_all || glob_match(pattern.base, pattern.len, key.base, key.len))
+            has |= MAY_SEE | (head == 1 ? MAY_READ | MAY_WRITE : word.base[1] == 'R' ? MAY_READ : MAY_WRITE);
+        if ((needs & ~has) == 0)
+            return (struct denial){DENIED_NOTHING};
+    }
+    bool of_all = (needs & OF_PREFIX) != 0 && key.len == 0;
+    return (struct denial){DENIED_KEY, of_all ? bytes_of_text("*") : key, of_all};
+}
+
+static unsigned needs_of(const struct command_row *row, const struct bytes *args, size_t n)
+{
+    switch (row->key_use) {
+    case KEYS_RO:
+        return MAY_SEE;
+    case KEYS_RO_ACCESS:
+        return MAY_READ;
+    case KEYS_RW_ACCESS_UPDATE:
+    case KEYS_RW_ACCESS_DELETE:
+        return MAY_READ | MAY_WRITE;
+    case KEYS_RW_VARIABLE:
+        for (size_t i = 3; i < n; i++)
+            if (arg_is(&args[i], "get") || arg_is(&args[i], "ifeq") || arg_is(&args[i], "ifne"))
+                return MAY_READ | MAY_WRITE;
+        return MAY_WRITE;
+    default:
+        return MAY_WRITE;
+    }
+}
+
+/* A count of keys that is none the encoder refuses. */
+static struct denial judge_keys(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    struct denial d = {DENIED_NOTHING};
+    size_t first = (size_t)row->first_key, last = command_row_last_key(row, n), step = (size_t)row->key_step;
+    unsigned needs = needs_of(row, args, n);
+    int64_t count;
+    if (row->key_count_at > 0 && arg_int(&args[row->key_count_at], &count) && count > 0) {
+        first = (size_t)row->key_count_at + 1;
+        last = first + (size_t)count - 1;
+        step = 1;
+    }
+    for (size_t i = first; i > 0 && i <= last && i < n && d.reason == DENIED_NOTHING; i += step)
+        d = judge_key(rights, args[i], row->reach == REACH_TARGET && i > first ? MAY_WRITE : needs);
+    return d;
+}
+
+/* ---- Channels ---- */
+
+bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
+{
+    for (struct bytes word; user_next_word(&rights, &word);) {
+        struct bytes own = bytes_at(word.base + 1, word.len - 1);
+        if (word.base[0] != '&')
+            continue;
+        if (arg_is(&own, "*") ||
+            (is_pattern ? bytes_equal(own, channel) : glob_match(own.base, own.len, channel.base, channel.len)))
+            return true;
+    }
+    return false;
+}
+
+static struct denial judge_channels(struct bytes rights, const struct bytes *channels, size_t n, bool are_patterns)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!rights_allow_channel(rights, channels[i], are_patterns))
+            return (struct denial){DENIED_CHANNEL, channels[i]};
+    return (struct denial){DENIED_NOTHING};
+}
+
+/* ---- Requests ---- */
+
+static struct denial judge_reach(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    unsigned needs = (row->flags & ROW_WRITE) != 0 ? MAY_WRITE : MAY_READ;
+    switch (row->reach) {
+    case REACH_ALL_KEYS:
+        return judge_key(rights, bytes_of_text(""), needs | OF_PREFIX);
+    case REACH_PREFIX:
+        return judge_key(rights, args[1], needs | OF_PREFIX);
+    case REACH_LOCK:
+        return judge_key(rights, args[2], needs);
+    case REACH_CHANNEL:
+        return judge_channels(rights, args + 1, 1, false);
+    case REACH_CHANNELS:
+    case REACH_PATTERNS:
+        return judge_channels(rights, args + 1, n - 1, row->reach == REACH_PATTERNS);
+    default:
+        return judge_keys(rights, row, args, n);
+    }
+}
+
+struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    for (; row != NULL; row = commands_match(args, n)) {
+        if (!allows_command(rights, row))
+            return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
+        if ((row->flags & ROW_FRAMED) == 0)
+            return judge_reach(rights, row, args, n);
+        size_t words = command_row_frame_words(row, args, n);
+        args += words;
+        n -= words;
+    }
+    return (struct denial){DENIED_NOTHING}; /* A frame around what is no command: its encoder says so. */
+}

@@ -1,0 +1,25 @@
+/* rights.h - what a user's rights (store/language/user.h) allow. Scripts are judged by this inside the state: so the
+ * categories, keys and reach of a command that they can call are for ever, as its encoder is. */
+#pragma once
+#include "node/dispatch/table.h"
+#include "store/language/user.h"
+
+/* The categories of commands, "@read" and so on, by number from 0; NULL past the last. */
+const char *category_name(size_t category);
+/* By its name without the @, in any case. */
+bool category_find(struct bytes name, size_t *ret);
+bool category_has(size_t category, const struct command_row *row);
+
+enum denial_reason { DENIED_NOTHING, DENIED_AUTH, DENIED_COMMAND, DENIED_KEY, DENIED_CHANNEL, DENIED_N };
+struct denial {
+    enum denial_reason reason;
+    struct bytes object; /* The command's name, the key or the channel. */
+    bool of_all_keys;
+};
+const char *denial_reason_name(enum denial_reason reason);
+/* The error that a client gets. */
+void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX]);
+
+/* Of a request that has the arguments its row demands; of what stands in its frames, too. */
+struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);
+bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern);

@@ -1,0 +1,63 @@
+/* secrets.c - a file that is named and holds no secret stops the start: the node would be open otherwise. */
+#include "node/settings/secrets.h"
+#include "node/settings/settings_file.h"
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static bool find_credential(char *const *environment, const char *name, char path[PATH_MAX])
+{
+    static const char prefix[] = "CREDENTIALS_DIRECTORY=";
+    for (; environment != NULL && *environment != NULL; environment++)
+        if (strncmp(*environment, prefix, sizeof prefix - 1) == 0)
+            return snprintf(path, PATH_MAX, "%s/%s", *environment + sizeof prefix - 1, name) < PATH_MAX &&
+                   access(path, F_OK) == 0;
+    return false;
+}
+
+struct secret {
+    const char *name, *file;
+    char *value;
+    size_t cap;
+};
+
+static int load(struct secret s, char *const *environment, char error[CONFIG_ERROR_MAX])
+{
+    char credential[PATH_MAX], why[SETTINGS_WHY_MAX];
+    if (*s.value != '\0' && *s.file != '\0') {
+        snprintf(error, CONFIG_ERROR_MAX, "%s and %s_file are both set: leave out one", s.name, s.name);
+        return -1;
+    }
+    if (*s.value == '\0' && *s.file == '\0' && find_credential(environment, s.name, credential))
+        s.file = credential;
+    if (*s.file == '\0' || settings_read_secret(s.file, s.value, s.cap, why))
+        return 0;
+    snprintf(error, CONFIG_ERROR_MAX, "%s_file: %.300s: %s", s.name, s.file, why);
+    return -1;
+}
+
+int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX])
+{
+    const struct secret password = {"requirepass", config->requirepass_file, config->requirepass,
+                                    sizeof config->requirepass};
+    const struct secret token = {"join_token", config->join_token_file, config->join_token, sizeof config->join_token};
+    return load(password, environment, error) != 0 ? -1 : load(token, environment, error);
+}
+
+void secrets_hide(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        size_t end = strcspn(argv[i], "=");
+        const struct config_setting *s =
+            strncmp(argv[i], "--", 2) == 0 ? config_setting_find(argv[i] + 2, end - 2) : NULL;
+        if (s == NULL || !config_setting_is_secret(s))
+            continue;
+        char *value = argv[i][end] == '=' ? argv[i] + end + 1 : argv[++i];
+        char *copy = value != NULL ? strdup(argv[i]) : NULL;
+        if (copy != NULL) {
+            memset(value, '*', strlen(value));
+            argv[i] = copy;
+        }
+    }
+}

@@ -1,0 +1,8 @@
+/* secrets.h - settings that nobody else is to see. */
+#pragma once
+#include "node/settings/config.h"
+
+/* Fill in those that come from files, or from systemd's credentials. 0, or -1 with a sentence. */
+int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX]);
+/* Wipe those that were given as flags from the list of processes; argv then points to copies. */
+void secrets_hide(int argc, char **argv);

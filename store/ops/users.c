@@ -1,0 +1,133 @@
+/* users.c - a user is one row: its key the name, its value the text, wall_ms when it was narrowed. Every change of any
+ * user writes the default user's row, too: so that is there if any is, and its version is that of them all. */
+#include "store/ops/users.h"
+#include "store/bytes/little.h"
+#include "store/ops/op_table.h"
+#include "store/ops/ops.h"
+#include <xxhash.h>
+
+static bool is_default(struct bytes name)
+{
+    return bytes_equal(name, bytes_of_text(USER_DEFAULT));
+}
+
+static struct user user_of(const struct row *row)
+{
+    struct user u = user_parse(family_value(row));
+    u.version = row->version;
+    u.narrowed = (uint64_t)row->wall_ms;
+    return u;
+}
+
+bool users_find(struct rows *rows, struct bytes name, struct user *ret)
+{
+    if (rows_total(rows, SPACE_USERS).count == 0) {
+        *ret = user_parse(bytes_of_text(USER_TEXT_DEFAULT));
+        return is_default(name);
+    }
+    const struct row *row = rows_get_in(rows, SPACE_USERS, name.base, name.len);
+    if (row != NULL)
+        *ret = user_of(row);
+    return row != NULL;
+}
+
+struct visit {
+    void (*each)(void *ctx, struct bytes name, const struct user *u);
+    void *ctx;
+};
+
+static bool visit_row(void *ctx, const struct row *row)
+{
+    const struct visit *v = ctx;
+    const struct user u = user_of(row);
+    v->each(v->ctx, bytes_at(row->key, row->key_len), &u);
+    return true;
+}
+
+void users_each(struct rows *rows, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx)
+{
+    const struct user first = user_parse(bytes_of_text(USER_TEXT_DEFAULT));
+    if (rows_total(rows, SPACE_USERS).count == 0)
+        each(ctx, bytes_of_text(USER_DEFAULT), &first);
+    else
+        rows_walk_in(rows, SPACE_USERS, 0, visit_row, &(struct visit){each, ctx});
+}
+
+/* ---- Stamps ---- */
+
+static bool is_logged_in(const struct user *u, struct bytes proof)
+{
+    return bytes_equal(proof, bytes_of_text(USER_PROOF_SELF)) || (u->on && (u->nopass || user_has_hash(u, proof)));
+}
+
+bool users_admit(struct family *f, const struct command *c)
+{
+    static const char unstamped[] = "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0" USER_DEFAULT;
+    struct user u;
+    f->caller = (struct caller){0};
+    if (op_is(c->op, TRAIT_NO_USER) || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
+        return true;
+    struct bytes stamp = c->stamp.len >= USER_STAMP_HEAD ? c->stamp : bytes_at(unstamped, sizeof unstamped - 1);
+    struct bytes name = bytes_at(stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD);
+    if (!users_find(f->rows, name, &u) || !is_logged_in(&u, bytes_at(stamp.base + 8, USER_PROOF_CHARS))) {
+        family_refuse(f, REFUSAL_LOGGED_OUT);
+        return false;
+    }
+    if (little_u64(stamp.base) < u.narrowed) {
+        family_refuse(f, REFUSAL_RIGHTS_CHANGED);
+        return false;
+    }
+    f->caller.tag = is_default(name) ? 0 : (uint32_t)(XXH3_64bits(name.base, name.len) % CALLER_TAG_MAX) + 1;
+    if (!user_may_all(&u))
+        f->caller.rights = family_kept_copy(f, KEEP_RIGHTS, u.rights);
+    return true;
+}
+
+/* ---- Changes ---- */
+
+static void put(struct family *f, struct bytes name, struct bytes text, uint64_t narrowed)
+{
+    rows_put_in(f->rows, SPACE_USERS, name.base, name.len, 0, text.base, text.len, ++*f->revision, ROW_NO_EXPIRY,
+                (int64_t)narrowed);
+}
+
+static void note_change(struct family *f)
+{
+    struct user u;
+    if (users_find(f->rows, bytes_of_text(USER_DEFAULT), &u))
+        put(f, bytes_of_text(USER_DEFAULT), u.text, u.narrowed);
+}
+
+void users_set(struct family *f, const struct command *c)
+{
+    struct user old;
+    struct user_draft draft;
+    if (f->level < LEVEL_DATABASES || c->args[0].len > USER_NAME_BYTES_MAX) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
+    bool is_new = !users_find(f->rows, c->args[0], &old);
+    const char *why = user_change(is_new ? bytes_of_text(USER_TEXT_NEW) : old.text, c->args[1], &draft);
+    _Static_assert(USERS_MAX == 10000, "as is said here");
+    if (is_new && rows_total(f->rows, SPACE_USERS).count >= USERS_MAX)
+        why = "there may be 10000 users at most";
+    if (why != NULL) {
+        outcome_refusal(f->out, REFUSAL_USER_RULE, why, strlen(why));
+        return;
+    }
+    note_change(f);
+    put(f, c->args[0], bytes_at(draft.text, draft.len), is_new || draft.narrows ? *f->revision + 1 : old.narrowed);
+    outcome_ok(f->out);
+}
+
+void users_delete(struct family *f, const struct command *c)
+{
+    struct user u;
+    int64_t n = 0;
+    for (uint32_t i = 0; i < c->n_args; i++)
+        if (!is_default(c->args[i]) && users_find(f->rows, c->args[i], &u))
+            n += rows_delete_in(f->rows, SPACE_USERS, c->args[i].base, c->args[i].len);
+    if (n > 0)
+        note_change(f);
+    outcome_int(f->out, n);
+}

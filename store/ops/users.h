@@ -1,0 +1,10 @@
+/* users.h - the users of the state (store/language/user.h), and whether a client's command may still run. */
+#pragma once
+#include "store/language/user.h"
+#include "store/ops/family.h"
+
+/* Borrowed as a row is. False: there is none of that name. */
+bool users_find(struct rows *rows, struct bytes name, struct user *ret);
+void users_each(struct rows *rows, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
+/* Before a command that came from a node's client side: sets f->caller. False: the refusal is answered. */
+bool users_admit(struct family *f, const struct command *c);

@@ -1,0 +1,134 @@
+/* test_store_users.c - what rules make of a user, and which commands of a node that is behind still run. */
+#include "tests/support/store_fixture.h"
+#include "store/bytes/little.h"
+
+#define A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+#define B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+
+static void rules_change_a_user(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *before, *rules, *after; /* NULL: refused. */
+        bool narrows;
+    } cases[] = {
+        {USER_TEXT_NEW, "+get &c ~k #" A " on", "on #" A "\n~k &c -@all +get"},
+        {USER_TEXT_DEFAULT, "#" A " #" B " #" A " !" B, "on #" A "\n" USER_ALL_RIGHTS},
+        {"off #" A "\n%R~a &b -@all +get", "nopass on +@all &* ~*", USER_TEXT_DEFAULT},
+        {USER_TEXT_DEFAULT, "reset on nopass +@all ~* &*", USER_TEXT_DEFAULT},
+        {"on\n-@all +get +@read", "-get", "on\n-@all +@read -get", true},
+        {USER_TEXT_DEFAULT, "resetkeys ~a resetpass", "on\n~a &* +@all", true},
+        {USER_TEXT_DEFAULT, "reset", USER_TEXT_NEW, true},
+        {USER_TEXT_DEFAULT, "~a"},
+        {USER_TEXT_DEFAULT, "&a"},
+        {USER_TEXT_NEW, "!" A},
+        {USER_TEXT_NEW, "#a"},
+        {USER_TEXT_NEW, "+"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct user_draft d = {0};
+        assert_int_equal(user_change(text(cases[i].before), text(cases[i].rules), &d) == NULL, cases[i].after != NULL);
+        d.text[d.len] = '\0';
+        assert_string_equal((char *)d.text, cases[i].after != NULL ? cases[i].after : "");
+        assert_int_equal(d.narrows, cases[i].narrows);
+    }
+}
+
+static void a_user_grows_to_its_limit(void **state)
+{
+    (void)state;
+    struct user_draft d = {.text = USER_TEXT_NEW, .len = sizeof USER_TEXT_NEW - 1};
+    char rule[128];
+    const char *why = NULL;
+    for (int i = 0; why == NULL; i++) {
+        snprintf(rule, sizeof rule, "~%0100d", i);
+        why = user_change(bytes_at(d.text, d.len), text(rule), &d);
+    }
+    assert_string_equal(why, USER_TOO_LONG);
+    assert_in_range(d.len, USER_BYTES_MAX - sizeof rule, USER_BYTES_MAX);
+}
+
+/* Its refusal, or 0. who: proof and name; NULL: no stamp. */
+static int ask(struct store *s, uint64_t version, const char *who, enum command_op op, const char *key,
+               const char *value)
+{
+    struct command_buf b = {0};
+    struct outcome_buf out = {0};
+    struct outcome o;
+    enum store_applied applied;
+    uint8_t stamp[64];
+    size_t used;
+    const struct bytes args[] = {text(key), text(value)};
+    batch_begin(&b, 1, 1, store_applied(s) + 1);
+    batch_set_level(b.base, LEVEL_NEWEST);
+    batch_set_count(b.base, 1);
+    size_t at = (size_t)command_add(&b, op, 0, NULL, 0, args, op == OP_GET ? 1 : 2);
+    little_put_u64(stamp, version);
+    if (who != NULL)
+        assert_true(command_stamp(
+            &b, at, bytes_at(stamp, 8 + (size_t)snprintf((char *)stamp + 8, sizeof stamp - 8, "%s", who))));
+    assert_int_equal(op == OP_GET ? store_read(s, b.base + at, b.len - at, 0, &out, &used)
+                                  : store_apply(s, store_applied(s) + 1, 1, b.base, b.len, &out, &applied),
+                     0);
+    outcome_next(out.base, out.len, &o);
+    command_buf_release(&b);
+    outcome_buf_release(&out);
+    return o.tag == OUTCOME_REFUSAL ? (int)o.n : 0;
+}
+
+static uint64_t change(struct store *s, const char *name, const char *rules)
+{
+    assert_int_equal(ask(s, 0, NULL, OP_USER_SET, name, rules), 0);
+    return store_revision(s);
+}
+
+static int verdict(struct store *s, uint64_t version, const char *who)
+{
+    uint64_t before = store_revision(s);
+    int refusal = ask(s, version, who, OP_SET, "k", "v");
+    assert_int_equal(store_revision(s), before + (refusal == 0));
+    assert_int_equal(ask(s, version, who, OP_GET, "k", ""), refusal);
+    return refusal;
+}
+
+static void a_stamp_holds_until_something_is_taken_away(void **state)
+{
+    (void)state;
+    char dir[FIXTURE_PATH];
+    fixture_dir(dir);
+    const struct store_options o = fixture_options(dir);
+    struct store *s = fixture_open(&o);
+    uint64_t first = change(s, "app", "on #" A " #" B " ~k +@string");
+    change(s, "app", "~more +del !" B);
+    assert_int_equal(verdict(s, first, "aaaaaaaaapp"), 0);
+    assert_int_equal(verdict(s, first, "bbbbbbbbapp"), REFUSAL_LOGGED_OUT);
+    uint64_t second = change(s, "app", "-del");
+    store_close(s);
+    assert_file_whole(dir);
+    s = fixture_open(&o);
+    assert_int_equal(verdict(s, first, "aaaaaaaaapp"), REFUSAL_RIGHTS_CHANGED);
+    assert_int_equal(verdict(s, second, "aaaaaaaaapp"), 0);
+    change(s, "app", "off");
+    assert_int_equal(verdict(s, second, "aaaaaaaaapp"), REFUSAL_LOGGED_OUT);
+    assert_int_equal(verdict(s, second, USER_PROOF_SELF "app"), 0);
+    assert_int_equal(ask(s, 0, NULL, OP_USER_DEL, "app", USER_DEFAULT), 0);
+    assert_int_equal(verdict(s, second, USER_PROOF_SELF "app"), REFUSAL_LOGGED_OUT);
+    change(s, "app", "on #" A);
+    assert_int_equal(verdict(s, second, "aaaaaaaaapp"), REFUSAL_RIGHTS_CHANGED);
+    assert_int_equal(verdict(s, 0, NULL), 0);
+    change(s, USER_DEFAULT, "#" A);
+    assert_int_equal(verdict(s, 0, NULL), REFUSAL_LOGGED_OUT);
+    assert_int_equal(verdict(s, 0, "aaaaaaaa" USER_DEFAULT), 0);
+    store_close(s);
+    fixture_remove_dir(dir);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rules_change_a_user),
+        cmocka_unit_test(a_user_grows_to_its_limit),
+        cmocka_unit_test(a_stamp_holds_until_something_is_taken_away),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
