@@ -96,7 +96,7 @@ room(node/recover hf_node_commands)
 room(node/transfer hf_node_client hf_store)
 room(node/records hf_node_transfer hf_node_commands)
 room(node/ctl hf_node_recover hf_node_records lib_jansson m)
-room(node/page hf_node_monitor hf_node_client lib_jansson)
+room(node/page hf_node_monitor lib_jansson)
 room(node hf_node_commands hf_node_page)
 
 file(GLOB SITE_FILES CONFIGURE_DEPENDS node/page/site/*)

@@ -188,7 +188,7 @@ static int serve(struct daemon *d)
         node_close(d->node);
         return status;
     }
-    d->page = d->http != NULL ? page_open(d->server) : NULL;
+    d->page = page_open(d->server, d->http != NULL);
     http_serve(d->http, &d->loop, d->node, d->server, page_site(d->page));
     server_on_shutdown(d->server, on_shutdown, d);
     node_on_damaged(d->node, on_damaged, d);

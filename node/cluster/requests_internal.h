@@ -33,6 +33,9 @@ enum peer_kind {
     PEER_USERS = 48,    /* u64: the revision at which users changed last, as far as the sender has applied the log */
     PEER_ECHO = 50,     /* u64 start, u64 us: send this back (round_trips.h) */
     PEER_ECHOED = 51,   /* the same, on its way back */
+
+    PEER_ACCOUNT_WANTED = 52, /* empty: how are you? (onlooker.h) */
+    PEER_ACCOUNT = 53,        /* figures and slow requests (node/page/account.h) */
 };
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 

@@ -320,6 +320,8 @@ static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payl
     struct node *n = ctx;
     if (kind == PEER_ECHO || kind == PEER_ECHOED)
         round_trips_hear(n, peer, kind, payload, len);
+    else if (kind == PEER_ACCOUNT_WANTED || kind == PEER_ACCOUNT)
+        node_hear_account(n, peer, kind, bytes_at(payload, len));
     else
         replica_receive(n->cluster.replica, peer, kind, payload, len);
 }

@@ -7,6 +7,7 @@
 #include "node/member/join.h"
 #include "node/member/leaders.h"
 #include "node/member/node.h"
+#include "node/member/onlooker.h"
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
 #include "node/member/round_trips.h"
@@ -44,6 +45,7 @@ struct node {
     uint64_t began_ms; /* then. */
     struct leaders leaders;
     struct round_trips round_trips;
+    struct node_accounts accounts;
     bool closing, links_closed;
 
     struct diskwatch *diskwatch; /* NULL: none was asked for. */
@@ -87,6 +89,8 @@ bool node_is_at(void *ctx, uint64_t id, const char *address);
 const char *node_place_by_settings(void *ctx, uint64_t id);
 /* Once this node knows its cluster: do the others look for it where it is? Now and then. */
 void node_settle_place(struct node *n);
+/* A PEER_ACCOUNT_WANTED or PEER_ACCOUNT. */
+void node_hear_account(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
 /* A file of the data directory. */
 void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BYTES]);
 /* Begin it on a thread; the cluster is told how it ended. -1: one is under way, or no memory. ctx: the node. */

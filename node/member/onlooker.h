@@ -13,3 +13,18 @@ struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE
 enum node_wait { NODE_WAIT_NONE, NODE_WAIT_LOCK, NODE_WAIT_LIST, NODE_WAIT_KEY };
 /* What a connection waits for whose request is done but for its answer. */
 enum node_wait node_wait_of(const struct node *n, const struct conn *c);
+
+/* ---- The members' accounts of themselves, which are only carried here ----
+ * Any frame may be lost. A node without its state sends none: who is heard from counts as up when another is drained. */
+struct node_accounts {
+    void (*asked)(void *ctx, uint64_t peer);
+    void (*told)(void *ctx, uint64_t peer, struct bytes account); /* Borrowed, and not checked. */
+    void *ctx;
+};
+
+/* All zero: nobody listens. */
+void node_on_accounts(struct node *n, struct node_accounts listener);
+/* Is it linked, and of a version that gives none? */
+bool node_peer_is_untelling(const struct node *n, uint64_t peer);
+void node_ask_account(struct node *n, uint64_t peer);
+void node_give_account(struct node *n, uint64_t peer, struct bytes account);

@@ -1,6 +1,6 @@
 /* page.c - what the page costs does not grow with those who look: each answer is made once and given to all for a
  * while. When nobody looks, only the hour is noted: locks and other members are looked at because an answer was made,
- * and what is found goes into a later one. */
+ * and what is found goes into a later one: at once, if it is from a member that was missing. */
 #include "node/page/page.h"
 #include "node/conn/server.h"
 #include "node/page/hour.h"
@@ -37,14 +37,14 @@ static json_t *now_json(struct page *p)
     peers_look(p->peers, &status, &told);
     return json_pack("{so so so so so so so}", "node", panel_node(p->server, &status), "members",
                      panel_members(p->server, &status, &told), "leaders", panel_leaders(p->server), "clients",
-                     panel_clients(p->server), "locks", locks_look(&p->locks), "slow",
-                     panel_slow(p->server, &status, &told), "recent", hour_json(&p->hour, PAGE_RECENT_SAMPLES));
+                     panel_clients(p->server), "locks", locks_look(&p->locks), "slow", panel_slow(&status, &told),
+                     "recent", hour_json(&p->hour, PAGE_RECENT_SAMPLES));
 }
 
 static const char *now_text(struct page *p)
 {
     uint64_t now_ms = uv_now(p->timer.loop);
-    if (p->now_text == NULL || now_ms - p->now_made_ms >= PAGE_FRESH_MS) {
+    if (p->now_text == NULL || now_ms - p->now_made_ms >= PAGE_FRESH_MS || peers_have_news(p->peers)) {
         free(p->now_text);
         p->now_text = text_of(now_json(p));
         p->now_made_ms = now_ms;
@@ -89,10 +89,10 @@ static void on_timer(uv_timer_t *timer)
     p->hour_text = NULL;
 }
 
-struct page *page_open(struct server *server)
+struct page *page_open(struct server *server, bool shown)
 {
     struct page *p = calloc(1, sizeof *p);
-    if (p == NULL || (p->peers = peers_open()) == NULL) {
+    if (p == NULL || (p->peers = peers_open(server)) == NULL) {
         free(p);
         return NULL;
     }
@@ -101,7 +101,8 @@ struct page *page_open(struct server *server)
     locks_init(&p->locks, server);
     uv_timer_init(server_loop(server), &p->timer);
     p->timer.data = p;
-    uv_timer_start(&p->timer, on_timer, HOUR_STEP_MS, HOUR_STEP_MS);
+    if (shown)
+        uv_timer_start(&p->timer, on_timer, HOUR_STEP_MS, HOUR_STEP_MS);
     return p;
 }
 
@@ -111,13 +112,13 @@ void page_stop(struct page *p)
         return;
     uv_close((uv_handle_t *)&p->timer, NULL);
     locks_release(&p->locks);
+    peers_close(p->peers);
 }
 
 void page_close(struct page *p)
 {
     if (p == NULL)
         return;
-    peers_close(p->peers);
     free(p->now_text);
     free(p->hour_text);
     free(p);

@@ -2,14 +2,15 @@
  * No key, value or argument of a request may get into it. Loop thread. */
 #pragma once
 #include "node/monitor/http.h"
+#include <stdbool.h>
 
 struct page;
 
-/* Begins to note the last hour. NULL: no memory. */
-struct page *page_open(struct server *server);
+/* Begins to answer the pages of other members and, if this node's is shown, to note the last hour. NULL: no memory. */
+struct page *page_open(struct server *server, bool shown);
 /* For http_serve(); of NULL one that has nothing. */
 struct http_site page_site(struct page *p);
 /* After http_close() and before the server closes: leave the loop. NULL is fine. */
 void page_stop(struct page *p);
-/* When the loop has ended; may wait for a member that is being asked. NULL is fine. */
+/* When the loop has ended. NULL is fine. */
 void page_close(struct page *p);

@@ -1,11 +1,9 @@
 /* panels.c - this node, the members, and who led. Points in time are on the loop's clock; the browser is told where
  * that stands. */
 #include "node/page/panels.h"
-#include "node/client/fields.h"
 #include "node/conn/server.h"
 #include "node/member/onlooker.h"
 #include "node/member/round_trips.h"
-#include "node/monitor/metrics.h"
 #include <stdio.h>
 
 #define MEMBER_SILENCE_MS 3000
@@ -61,41 +59,22 @@ json_t *panel_node(struct server *s, const struct node_status *status)
 
 /* ---- Members ---- */
 
-static json_t *own_account(struct server *s, const struct node_status *status)
+static json_t *account_json(const struct account *a)
 {
-    char why[METRICS_WHY_MAX];
-    metrics_ready(status, status->draining, why);
-    size_t n_blocked = server_n_blocked(s) + requests_n_waiting(node_requests(server_node(s)));
-    return json_pack("{ss so sI so sI sI}", "holdfast_version", HOLDFAST_VERSION, "readyz", words(why), "behind",
-                     (json_int_t)status->behind, "disk_free_bytes", number_unless(status->disk_free_bytes, UINT64_MAX),
-                     "connected_clients", (json_int_t)server_n_clients(s), "blocked_clients", (json_int_t)n_blocked);
-}
-
-/* The same of another, as far as its version tells. */
-static json_t *told_account(const char *info)
-{
-    static const char *const texts[] = {"holdfast_version", "readyz", NULL};
-    static const char *const numbers[] = {"behind", "disk_free_bytes", "connected_clients", "blocked_clients", NULL};
-    char text[METRICS_WHY_MAX];
-    int64_t n;
-    if (info == NULL)
+    if (a == NULL)
         return json_null();
-    json_t *account = json_object();
-    for (size_t i = 0; texts[i] != NULL; i++)
-        if (fields_copy(info, texts[i], text, sizeof text))
-            json_object_set_new(account, texts[i], words(text));
-    for (size_t i = 0; numbers[i] != NULL; i++)
-        if (fields_number(info, numbers[i], &n))
-            json_object_set_new(account, numbers[i], json_integer(n));
-    return account;
+    return json_pack("{so so sI so sI sI}", "holdfast_version", panel_text(a->version), "readyz", panel_text(a->readyz),
+                     "behind", (json_int_t)a->behind, "disk_free_bytes",
+                     number_unless(a->disk_free_bytes, ACCOUNT_UNKNOWN), "connected_clients", (json_int_t)a->n_clients,
+                     "blocked_clients", (json_int_t)a->n_blocked);
 }
 
-static json_t *member_json(const struct node_member *m, bool silent, json_t *account)
+static json_t *member_json(const struct node_member *m, bool silent, bool untelling, const struct account *account)
 {
-    return json_pack("{sI so sb sb sb so so so so}", "id", (json_int_t)m->id, "address", words(m->client_address),
+    return json_pack("{sI so sb sb sb so so so sb so}", "id", (json_int_t)m->id, "address", words(m->client_address),
                      "voter", m->voter, "linked", m->linked, "silent", silent, "trouble", words(m->trouble), "heard_ms",
                      number_unless(m->last_heard_ms, UINT64_MAX), "round_trip_us", number_unless(m->round_trip_us, 0),
-                     "says", account);
+                     "untelling", untelling, "says", account_json(account));
 }
 
 json_t *panel_members(struct server *s, const struct node_status *status, const struct peers_told *told)
@@ -103,9 +82,10 @@ json_t *panel_members(struct server *s, const struct node_status *status, const 
     json_t *list = json_array();
     for (size_t i = 0; i < status->n_members; i++) {
         const struct node_member *m = &status->members[i];
-        json_t *account = m->id == status->id ? own_account(s, status) : told_account(told->info[i]);
+        bool untelling = node_peer_is_untelling(server_node(s), m->id);
         bool should_speak = status->leader == status->id || round_trips_reach(server_node(s), m->id);
-        json_array_append_new(list, member_json(m, should_speak && m->last_heard_ms > MEMBER_SILENCE_MS, account));
+        bool silent = should_speak && m->last_heard_ms > MEMBER_SILENCE_MS;
+        json_array_append_new(list, member_json(m, silent, untelling, told->accounts[i]));
     }
     return list;
 }

@@ -20,4 +20,4 @@ json_int_t panel_age(uint64_t since, uint64_t now);
 /* panel_clients.c: a few of this node's clients, and the queues in which all of them stand. */
 json_t *panel_clients(struct server *s);
 /* panel_slow.c: the newest of each member. */
-json_t *panel_slow(struct server *s, const struct node_status *status, const struct peers_told *told);
+json_t *panel_slow(const struct node_status *status, const struct peers_told *told);

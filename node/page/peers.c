@@ -1,164 +1,148 @@
-/* peers.c - the loop leaves an order, the thread asks one member after the other and leaves each answer, the loop takes
- * those at its next look. The lock is held only to hand these over. The thread begins with the first order, and hangs
- * up when no more come. An answer counts only if it names the member and its cluster: from here, an address that a node
- * advertises may lead to another. */
+/* peers.c - the last answer of each peer is kept as it came, and read at each look. A lost frame is made up for by the
+ * next look. This node's own account goes through the same bytes, so every page shows a node alike. */
 #include "node/page/peers.h"
-#include "node/client/channel.h"
-#include "node/client/fields.h"
-#include "store/thread/thread.h"
-#include <stdio.h>
+#include "node/conn/server.h"
+#include "node/conn/slow.h"
+#include "node/dispatch/table.h"
+#include "node/member/onlooker.h"
+#include "node/monitor/metrics.h"
 #include <stdlib.h>
 
-#define PEERS_PATIENCE_MS 2000
-#define PEERS_REST_MS 1000
-#define PEERS_KEPT_MS 10000 /* Answers, and connections that are not used. */
+#define PEERS_ASK_REST_MS 400
+#define PEERS_ANSWER_REST_MS 100 /* Questions that have piled up while this node stood still get one answer. */
+#define PEERS_KEPT_MS 10000
 
-struct answer {
-    uint64_t id, at_ms; /* id 0: there is none. */
-    struct resp_value *info, *slow;
+struct peer {
+    uint64_t id, used_ms, next_answer_ms, kept_until_ms;
+    bool missed; /* By the last look. */
+    size_t len;  /* Of its bytes. */
 };
 
 struct peers {
-    struct thread thread;
-    struct answer taken[NODE_MEMBERS_MAX];     /* The loop's. */
-    struct channel channels[NODE_MEMBERS_MAX]; /* The thread's. */
-    /* Under the lock: */
-    bool ordered;
-    struct node_status order;
-    struct answer left[NODE_MEMBERS_MAX];
+    struct server *server;
+    uint64_t next_ask_ms;
+    bool news;
+    struct peer peers[NODE_MEMBERS_MAX];
+    uint8_t bytes[NODE_MEMBERS_MAX][ACCOUNT_BYTES_MAX]; /* In the order of peers. */
+    uint8_t own[ACCOUNT_BYTES_MAX];
+    struct account read[NODE_MEMBERS_MAX]; /* In the order of the last look. */
 };
 
-static void answer_release(struct answer *a)
+static uint64_t now_ms(const struct peers *p)
 {
-    resp_value_free(a->info);
-    resp_value_free(a->slow);
-    *a = (struct answer){0};
+    return uv_now(server_loop(p->server));
 }
 
-static void answer_move(struct answer *to, struct answer *from)
+/* A new one takes the place that was unused for longest. */
+static struct peer *peer_of(struct peers *p, uint64_t id)
 {
-    answer_release(to);
-    *to = *from;
-    *from = (struct answer){0};
+    struct peer *found = &p->peers[0];
+    for (size_t i = 1; i < NODE_MEMBERS_MAX && found->id != id; i++)
+        if (p->peers[i].id == id || p->peers[i].used_ms < found->used_ms)
+            found = &p->peers[i];
+    if (found->id != id)
+        *found = (struct peer){.id = id};
+    found->used_ms = now_ms(p);
+    return found;
 }
 
-/* ---- The thread ---- */
+/* ---- Telling ---- */
 
-static bool reach(struct channel *ch, const char *where, int64_t deadline_ms)
+static struct account_slow slow_of(const struct slow_entry *e)
 {
-    struct address address;
-    if (channel_is_open(ch) && channel_is_quiet(ch))
-        return true;
-    channel_close(ch);
-    return address_parse(where, strlen(where), &address) && channel_connect(ch, &address, deadline_ms) == 0;
+    return (struct account_slow){.wall_s = (uint64_t)e->wall_s,
+                                 .us = e->us,
+                                 .phases = e->phases,
+                                 .command = bytes_of_text(e->row != NULL ? e->row->name : "?"),
+                                 .address = bytes_of_text(e->client),
+                                 .name = bytes_at(e->name_len > 0 ? e->bytes + e->args_len : NULL, e->name_len)};
 }
 
-static bool ask(struct channel *ch, const char *where, struct answer *a)
+static struct bytes own_account(struct peers *p, const struct node_status *status)
 {
-    char words[128];
-    int len = snprintf(words, sizeof words, "INFO holdfast clients\r\nSLOWLOG PHASES %d\r\n", PEERS_SLOW_MAX);
-    int64_t deadline_ms = channel_now_ms() + PEERS_PATIENCE_MS;
-    return reach(ch, where, deadline_ms) && channel_send(ch, words, (size_t)len, deadline_ms) == 0 &&
-           channel_receive(ch, deadline_ms, &a->info) == 0 && channel_receive(ch, deadline_ms, &a->slow) == 0;
+    struct server *s = p->server;
+    char why[METRICS_WHY_MAX];
+    metrics_ready(status, status->draining, why);
+    struct account a = {.behind = status->behind,
+                        .disk_free_bytes = status->disk_free_bytes,
+                        .n_clients = server_n_clients(s),
+                        .n_blocked = server_n_blocked(s) + requests_n_waiting(node_requests(server_node(s))),
+                        .version = bytes_of_text(HOLDFAST_VERSION),
+                        .readyz = bytes_of_text(why)};
+    for (; a.n_slow < ACCOUNT_SLOW_MAX && a.n_slow < server_slow(s)->n; a.n_slow++)
+        a.slow[a.n_slow] = slow_of(slow_at(server_slow(s), a.n_slow));
+    return bytes_at(p->own, account_encode(&a, p->own));
 }
 
-static bool is_sound(const struct answer *a, const char *cluster_id)
-{
-    char cluster[64];
-    int64_t id;
-    return a->info->type == RESP_BULK && a->slow->type == RESP_ARRAY && fields_number(a->info->bytes, "node_id", &id) &&
-           (uint64_t)id == a->id && fields_copy(a->info->bytes, "cluster_id", cluster, sizeof cluster) &&
-           strcmp(cluster, cluster_id) == 0;
-}
-
-static void ask_member(struct peers *p, const struct node_status *order, size_t i)
-{
-    const struct node_member *m = &order->members[i];
-    struct answer a = {.id = m->id};
-    if (m->id == order->id || !m->linked || !ask(&p->channels[i], m->client_address, &a) ||
-        !is_sound(&a, order->cluster_id)) {
-        channel_close(&p->channels[i]);
-        answer_release(&a);
-        return;
-    }
-    a.at_ms = thread_now_ms();
-    thread_lock(&p->thread);
-    answer_move(&p->left[i], &a);
-    thread_unlock(&p->thread);
-}
-
-/* False: none came for a long time, or the thread is to stop. */
-static bool await_order(struct peers *p, struct node_status *ret)
-{
-    uint64_t until_ms = thread_now_ms() + PEERS_KEPT_MS;
-    thread_lock(&p->thread);
-    while (!p->ordered && !p->thread.stopping && thread_wait_until(&p->thread, until_ms))
-        ;
-    bool ordered = p->ordered;
-    *ret = p->order;
-    p->ordered = false;
-    thread_unlock(&p->thread);
-    return ordered;
-}
-
-static void hang_up(struct peers *p)
-{
-    for (size_t i = 0; i < NODE_MEMBERS_MAX; i++)
-        channel_close(&p->channels[i]);
-}
-
-static void *run(void *ctx)
+static void on_asked(void *ctx, uint64_t id)
 {
     struct peers *p = ctx;
-    struct node_status order;
-    do {
-        if (!await_order(p, &order)) {
-            hang_up(p);
-            continue;
-        }
-        for (size_t i = 0; i < order.n_members && thread_sleep_ms(&p->thread, 0); i++)
-            ask_member(p, &order, i);
-    } while (thread_sleep_ms(&p->thread, PEERS_REST_MS));
-    return NULL;
+    struct peer *peer = peer_of(p, id);
+    struct node_status status;
+    if (now_ms(p) < peer->next_answer_ms)
+        return;
+    peer->next_answer_ms = now_ms(p) + PEERS_ANSWER_REST_MS;
+    node_status(server_node(p->server), &status);
+    node_give_account(server_node(p->server), id, own_account(p, &status));
 }
 
-/* ---- The loop ---- */
+/* ---- Asking ---- */
 
-static void hand_over(struct peers *p, const struct node_status *status)
+static void on_told(void *ctx, uint64_t id, struct bytes told)
 {
-    thread_lock(&p->thread);
-    for (size_t i = 0; i < NODE_MEMBERS_MAX; i++)
-        if (p->left[i].id != 0)
-            answer_move(&p->taken[i], &p->left[i]);
-    p->order = *status;
-    p->ordered = true;
-    thread_wake(&p->thread);
-    thread_unlock(&p->thread);
+    struct peers *p = ctx;
+    struct account sound;
+    if (!account_decode(told, &sound))
+        return;
+    struct peer *peer = peer_of(p, id);
+    memcpy(p->bytes[peer - p->peers], told.base, told.len);
+    peer->len = told.len;
+    peer->kept_until_ms = now_ms(p) + PEERS_KEPT_MS;
+    p->news |= peer->missed;
+    peer->missed = false;
+}
+
+static struct bytes kept_account(struct peers *p, const struct node_member *m)
+{
+    if (!m->linked || node_peer_is_untelling(server_node(p->server), m->id))
+        return bytes_of_text("");
+    struct peer *peer = peer_of(p, m->id);
+    peer->missed = now_ms(p) >= peer->kept_until_ms;
+    return bytes_at(p->bytes[peer - p->peers], peer->missed ? 0 : peer->len);
+}
+
+static void ask_all(struct peers *p, const struct node_status *status)
+{
+    p->next_ask_ms = now_ms(p) + PEERS_ASK_REST_MS;
+    for (size_t i = 0; i < status->n_members; i++)
+        if (status->members[i].id != status->id)
+            node_ask_account(server_node(p->server), status->members[i].id);
 }
 
 void peers_look(struct peers *p, const struct node_status *status, struct peers_told *ret)
 {
-    hand_over(p, status);
-    if (!p->thread.running && status->n_members > 1)
-        thread_start(&p->thread, run, p); /* Or at the next look. */
-    *ret = (struct peers_told){0};
+    if (now_ms(p) >= p->next_ask_ms)
+        ask_all(p, status);
+    p->news = false;
     for (size_t i = 0; i < status->n_members; i++) {
-        const struct answer *a = &p->taken[i];
-        if (a->id != status->members[i].id || !status->members[i].linked || thread_now_ms() - a->at_ms > PEERS_KEPT_MS)
-            continue;
-        ret->info[i] = a->info->bytes;
-        ret->slow[i] = a->slow;
+        const struct node_member *m = &status->members[i];
+        struct bytes told = m->id == status->id ? own_account(p, status) : kept_account(p, m);
+        ret->accounts[i] = account_decode(told, &p->read[i]) ? &p->read[i] : NULL;
     }
 }
 
-struct peers *peers_open(void)
+bool peers_have_news(const struct peers *p)
+{
+    return p->news;
+}
+
+struct peers *peers_open(struct server *server)
 {
     struct peers *p = calloc(1, sizeof *p);
     if (p == NULL)
         return NULL;
-    thread_init(&p->thread);
-    for (size_t i = 0; i < NODE_MEMBERS_MAX; i++)
-        channel_init(&p->channels[i]);
+    p->server = server;
+    node_on_accounts(server_node(server), (struct node_accounts){on_asked, on_told, p});
     return p;
 }
 
@@ -166,11 +150,6 @@ void peers_close(struct peers *p)
 {
     if (p == NULL)
         return;
-    thread_release(&p->thread);
-    hang_up(p);
-    for (size_t i = 0; i < NODE_MEMBERS_MAX; i++) {
-        answer_release(&p->taken[i]);
-        answer_release(&p->left[i]);
-    }
+    node_on_accounts(server_node(p->server), (struct node_accounts){0});
     free(p);
 }

@@ -1,21 +1,21 @@
-/* peers.h - what the other members say of themselves, asked at their client addresses in words that every version
- * knows. A thread asks; these calls are the loop's, and only peers_close() waits for it. */
+/* peers.h - the members' accounts of themselves: asked for, and given, over the peer links. Loop thread. */
 #pragma once
 #include "node/member/node.h"
-#include "node/resp/value.h"
-
-#define PEERS_SLOW_MAX 20 /* Slow requests of each node. */
+#include "node/page/account.h"
 
 struct peers;
+struct server;
 
-/* In the order of the status's members. NULL: it has not answered of late, or is this node. */
+/* In the order of the status's members, this node included. NULL: it has not answered of late. */
 struct peers_told {
-    const char *info[NODE_MEMBERS_MAX];              /* INFO holdfast clients */
-    const struct resp_value *slow[NODE_MEMBERS_MAX]; /* SLOWLOG PHASES: an array of anything, arguments included. */
+    const struct account *accounts[NODE_MEMBERS_MAX];
 };
 
-/* NULL: no memory. */
-struct peers *peers_open(void);
+/* From now on this node answers. NULL: no memory. */
+struct peers *peers_open(struct server *server);
+/* Before the server closes. NULL is fine. */
 void peers_close(struct peers *p);
-/* What was told so far, which lives until the next call; and have all asked once more. */
+/* What was told so far, which lives until the loop goes on; and have all asked once more. */
 void peers_look(struct peers *p, const struct node_status *status, struct peers_told *ret);
+/* Has a member answered that the last look had to do without? */
+bool peers_have_news(const struct peers *p);

@@ -72,6 +72,18 @@ def test_of_many_locks_and_clients_a_few_are_told():
         expect(seen["clients"]["n"] > len(wires) and len(seen["clients"]["top"]) <= 20 and len(seen["slow"]) <= 20, "too much is told")
 
 
+def test_others_need_neither_a_page_nor_their_client_port():
+    c = Scraped(2, **NOTED)
+    shown, other = c.nodes
+    del other.arguments  # Scraped's, which add metrics_listen.
+    with c, other.wire(90) as w:
+        w.pipeline([("CLIENT", "SETNAME", "only"), ("SET", "k", "v")])
+        seen = wait_now(shown, lambda s: slow_at(s, "set") == {2} and (s["members"][1]["says"] or {}).get("connected_clients") == 1,
+                        "the other's figures, with no client but this one")
+        expect([r["name"] for r in seen["slow"] if r["command"] == "set"] == ["only"], "slow: %s", seen["slow"])
+        expect(other.kill(signal.SIGTERM) == 0, "a node that is asked does not end in order")
+
+
 def test_beside_released_nodes():
     build = os.environ.get("HOLDFAST_RELEASED")
     if not build:
@@ -79,9 +91,11 @@ def test_beside_released_nodes():
     c = Scraped(**NOTED)
     c.nodes[2].prefix = ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(build, "holdfastd")]
     with c:
-        c.nodes[2].call("SET", "k", "v", timeout=90)
-        seen = wait_now(c.nodes[0], lambda s: slow_at(s, "set") == {3} and s["members"][1]["round_trip_us"], "what both have to say")
-        expect(seen["members"][2]["says"]["holdfast_version"] and seen["members"][2]["round_trip_us"] is None, "%s", seen["members"])
+        for node in c.nodes[1:]:
+            node.call("SET", "k", "v", timeout=90)
+        seen = wait_now(c.nodes[0], lambda s: slow_at(s, "set") == {2} and s["members"][1]["round_trip_us"]
+                        and [m["untelling"] for m in s["members"]] == [False, False, True], "one that tells, and one that does not")
+        expect(seen["members"][2]["says"] is None and seen["members"][2]["round_trip_us"] is None, "%s", seen["members"])
 
 
 def look_at_panels(b):

@@ -2,16 +2,28 @@
 // samples that come with each answer; anew after a gap, or when another process answers.
 import { when } from "./draw.js";
 import { showHistory } from "./history.js";
-import { showMembers, showVerdict } from "./members.js";
+import { isAwaited, showMembers, showVerdict } from "./members.js";
 import { showTables } from "./tables.js";
 
 const EVERY_MS = 1000, PATIENCE_MS = 5000, HOUR_SAMPLES = 720;
+const BLINKS_MS = [20, 40, 80, 160, 320];
 let now, heardMs, wallOffsetMs = 0, hour = {};
 
 async function get(file) {
   const reply = await fetch(`page/${file}.json`, { signal: AbortSignal.timeout(PATIENCE_MS) });
   if (!reply.ok) throw new Error(`${file}: ${reply.status}`);
   return reply.json();
+}
+
+// The node asks the others only because it was asked itself, so its first answer after a pause lacks theirs.
+async function getNow() {
+  let answer = await get("now");
+  for (const ms of now?.members.some(isAwaited) ? [] : BLINKS_MS) {
+    if (!answer.members.some(isAwaited)) break;
+    await new Promise((resolve) => setTimeout(resolve, ms));
+    answer = await get("now");
+  }
+  return answer;
 }
 
 function extendHour({ columns, rows, first }) {
@@ -21,7 +33,7 @@ function extendHour({ columns, rows, first }) {
 }
 
 async function ask() {
-  const answer = await get("now"), source = `${answer.node.id} ${answer.node.started_ms}`;
+  const answer = await getNow(), source = `${answer.node.id} ${answer.node.started_ms}`;
   heardMs = Date.now();
   if (hour.source !== source || answer.recent.first > hour.next) {
     const whole = await get("hour");

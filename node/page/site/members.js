@@ -2,11 +2,14 @@
 import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, several, show } from "./draw.js";
 
 const isAway = (m) => !m.linked || m.silent;
-const complaint = (m) => m.says?.readyz !== "ready" && m.says?.readyz;
+export const isAwaited = (m) => !m.says && !m.untelling && !isAway(m);
+const complaint = (m) => (isAwaited(m) ? "Linked, but no answer." : m.says?.readyz !== "ready" && m.says?.readyz);
 
 function verdict({ node, members }) {
   const voters = members.filter((m) => m.voter);
-  const there = voters.filter((m) => !isAway(m) && !/healing|damaged/.test(m.says?.readyz)).length;
+  // A node that heals neither asks nor answers, and knows no leader.
+  const mayLackState = (m) => /healing|damaged/.test(m.says?.readyz) || (node.leader && isAwaited(m));
+  const there = voters.filter((m) => !isAway(m) && !mayLackState(m)).length;
   const unwell = members.filter((m) => isAway(m) || complaint(m));
   if (node.split) return ["bad", "The nodes' states differ, and no majority agrees"];
   if (!node.leader) return ["bad", `No leader: ${there} of ${voters.length} voters in reach`];
@@ -33,7 +36,7 @@ function card(m, node) {
   const heard = m.heard_ms === null ? "Never heard." : `Last heard ${millis(m.heard_ms)} ago.`;
   return html("article", {},
     html("div", { class: "head" }, html("h3", {}, nodeLabel(m.id), m.id === node.id && faint(" this one")), role(m, node)),
-    faint(name([m.address, m.says?.holdfast_version].filter(Boolean).join(" · "))),
+    faint(name([m.address, m.untelling ? "its version tells no figures" : m.says?.holdfast_version].filter(Boolean).join(" · "))),
     isAway(m) ? trouble("bad", `${heard} ${m.trouble}`) : [figures(m), trouble("warn", complaint(m))]);
 }
 

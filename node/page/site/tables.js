@@ -55,10 +55,12 @@ function folded(requests) {
 }
 
 function showSlow({ slow, members, node }) {
-  const missing = members.filter((m) => !m.says).map((m) => m.id);
+  const missing = members.filter((m) => !m.says && !m.untelling).map((m) => m.id);
+  const untelling = members.filter((m) => m.untelling).map((m) => m.id);
   const row = (r) => [[command(r.command), r.n > 1 && faint(` ×${r.n}`)], micros(r.us), nodeLabel(r.node), phases(r), when(1000 * r.time), who(r)];
   show("slow",
     missing.length > 0 && note(`No answer from node ${missing.join(", ")} so far.`),
+    untelling.length > 0 && note(`The version of node ${untelling.join(", ")} does not tell.`),
     table(["command", "took", "on", "mostly", "at", "client"], folded(slow).map(row)) ||
       note(node.slow_us < 0 ? "This node notes none." : `None has taken ${micros(node.slow_us)}.`));
 }
