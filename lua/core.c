@@ -431,8 +431,8 @@ static const char *text_field(lua_State *L, const char *name)
     return luaL_optstring(L, -1, NULL); /* Stays on the stack for the caller's time. */
 }
 
-/* core.open{nodes=, timeout_ms=, user=, password=, database=, session_ttl_ms=, session_name=} -> client; or false,
- * message, code. Connects to nobody yet. */
+/* core.open{nodes=, timeout_ms=, user=, password=, database=, session_ttl_ms=, session_name=, ca=, cert=, key=}
+ * -> client; or false, message, code. Connects to nobody yet. */
 static int core_open(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
@@ -441,6 +441,9 @@ static int core_open(lua_State *L)
         .user = text_field(L, "user"),
         .password = text_field(L, "password"),
         .database = text_field(L, "database"),
+        .ca = text_field(L, "ca"),
+        .cert = text_field(L, "cert"),
+        .key = text_field(L, "key"),
         .session_name = text_field(L, "session_name"),
     };
     lua_getfield(L, 1, "timeout_ms");

@@ -9,7 +9,7 @@ description = {
   summary = "Keys and values that workers on many machines share: the Lua client of a Holdfast cluster",
   detailed = [[
     require "state" gives values that keep their Lua type, counters, lists, compare-and-swap and time to live,
-    linearizable across machines. Needs libjansson (Debian: libjansson-dev).
+    linearizable across machines. Needs libjansson and OpenSSL 3 (Debian: libjansson-dev, libssl-dev).
   ]],
   license = "MIT",
 }
@@ -18,6 +18,7 @@ dependencies = {
 }
 external_dependencies = {
   JANSSON = { header = "jansson.h", library = "jansson" },
+  OPENSSL = { header = "openssl/ssl.h", library = "ssl" },
 }
 build = {
   type = "builtin",
@@ -48,7 +49,9 @@ build = {
         "lua/table.c",
         "lua/value.c",
         "node/client/address.c",
+        "node/client/certs.c",
         "node/client/channel.c",
+        "node/client/cipher.c",
         "node/client/client.c",
         "node/client/fields.c",
         "node/client/keepalive.c",
@@ -58,12 +61,15 @@ build = {
         "node/resp/value.c",
         "node/resp/write.c",
         "node/settings/settings_file.c",
+        "raft/tls/context.c",
+        "raft/tls/secrets.c",
+        "raft/tls/stream.c",
         "store/thread/thread.c",
       },
       defines = { "_GNU_SOURCE", 'HOLDFAST_VERSION="scm"' },
-      incdirs = { ".", "$(JANSSON_INCDIR)" },
-      libdirs = { "$(JANSSON_LIBDIR)" },
-      libraries = { "jansson", "pthread" },
+      incdirs = { ".", "$(JANSSON_INCDIR)", "$(OPENSSL_INCDIR)" },
+      libdirs = { "$(JANSSON_LIBDIR)", "$(OPENSSL_LIBDIR)" },
+      libraries = { "jansson", "ssl", "crypto", "pthread" },
     },
   },
 }

@@ -93,6 +93,9 @@ end
 ---@field session_ttl? number seconds without a sign of life after which the cluster ends this client's session; 10 by default
 ---@field user? string default: HOLDFAST_USER
 ---@field password? string default: HOLDFAST_PASSWORD, or what the file HOLDFAST_PASSWORD_FILE holds
+---@field ca? string file of the authority that the nodes' certificates are by; asks for TLS; default: HOLDFAST_CA
+---@field cert? string file of this client's certificate, where nodes ask for one; default: HOLDFAST_CERT
+---@field key? string file of its key; default: HOLDFAST_KEY, else the certificate's
 ---@field database? integer 0 to 15, as Redis's SELECT counts them; default: HOLDFAST_DATABASE, else 0
 
 local CONNECT_OPTIONS = {
@@ -103,6 +106,9 @@ local CONNECT_OPTIONS = {
   user = "string",
   password = "string",
   database = "number",
+  ca = "string",
+  cert = "string",
+  key = "string",
 }
 
 local function prefix_of(namespace)
@@ -143,13 +149,14 @@ local function conn_new(options)
       user = options.user,
       password = options.password,
       database = options.database and tointeger(options.database),
+      ca = options.ca,
+      cert = options.cert,
+      key = options.key,
       timeout_ms = timeout_ms,
       session_ttl_ms = floor((options.session_ttl or SESSION_TTL_DEFAULT) * 1000),
     },
     prefix = prefix_of(options.namespace or getenv("HOLDFAST_NAMESPACE")),
     timeout_ms = timeout_ms,
-    -- Credentials must not go over a plain connection where TLS was asked for.
-    refusal = getenv("HOLDFAST_CA") and "HOLDFAST_CA is set, and this version has no TLS" or nil,
   }
 end
 
@@ -190,7 +197,7 @@ function module.connect(options)
   if not handle then
     bad_argument(1, "connect", message)
   end
-  conn.handle = not conn.refusal and handle or nil
+  conn.handle = handle
   return setmetatable(bind({}, conn), client_meta)
 end
 

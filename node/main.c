@@ -18,6 +18,7 @@
 #include "node/page/page.h"
 #include "node/settings/config.h"
 #include "node/settings/secrets.h"
+#include "node/trust/trust.h"
 #include "node/whereabouts.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -115,6 +116,7 @@ static void on_signal(uv_signal_t *handle, int signum)
 {
     struct daemon *d = handle->data;
     if (signum == SIGHUP) {
+        trust_reread();
         log_reopen();
         return;
     }
@@ -163,7 +165,7 @@ static int say_error(const struct config *config, int status, const char *error)
 static int serve(struct daemon *d)
 {
     char error[256] = "";
-    http_open(d->config.metrics_listen, error, &d->http); /* So early it may fail: it is tried again. */
+    http_open(&d->config, error, &d->http); /* So early it may fail: it is tried again. */
     d->config.metrics_listens = d->http != NULL;
     whereabouts_await(&d->config);
     commands_init();
@@ -175,7 +177,7 @@ static int serve(struct daemon *d)
     }
     d->config = *node_config(d->node); /* A node that joined was told its id. */
     if (d->http == NULL)
-        status = http_open(d->config.metrics_listen, error, &d->http);
+        status = http_open(&d->config, error, &d->http);
     if (status != 0) {
         say_error(&d->config, status, error);
         node_close(d->node);
@@ -246,7 +248,8 @@ int main(int argc, char **argv)
     secrets_hide(argc, argv);
     fill_standard_files();
     take_early_signals();
-    if (config_load(argc, argv, environ, &config, &action, error) != 0) {
+    if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
+        ((action == CONFIG_RUN || action == CONFIG_CHECK) && trust_begin(&config, error) != 0)) {
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }

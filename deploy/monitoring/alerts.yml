@@ -115,6 +115,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the clients or open files it may have."
 
+      - alert: HoldfastCertificateEnds
+        expr: (holdfast_tls_expires_timestamp_seconds > 0) - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
+
       # For a backup a day.
       - alert: HoldfastBackupTooOld
         expr: time() - max by (job) (holdfast_last_backup_timestamp_seconds) > 26 * 3600

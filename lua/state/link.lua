@@ -11,8 +11,6 @@ local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses
 local function conn_open(conn)
   if conn.closed then
     raise("the client is closed")
-  elseif conn.refusal then
-    return false, conn.refusal, "unavailable"
   end
   local handle, message = core.open(conn.options)
   if not handle then

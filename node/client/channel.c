@@ -4,6 +4,7 @@
  * Failure: connect closes what it opened; after any other failure the caller closes, since the place in the stream
  * is lost. Name lookup is the one step that may outlast its deadline, as long as the resolver's own. */
 #include "node/client/channel.h"
+#include "node/client/cipher.h"
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -38,6 +39,9 @@ void channel_close(struct channel *ch)
     if (ch->fd >= 0)
         close(ch->fd);
     ch->fd = -1;
+    cipher_close(ch->tls);
+    ch->tls = NULL;
+    ch->has_ended = false;
     resp_buf_release(&ch->in);
     ch->taken = 0;
     ch->scan = (struct resp_scan){0};
@@ -50,7 +54,7 @@ bool channel_is_open(const struct channel *ch)
 
 static int fail(struct channel *ch, int rc, const char *why)
 {
-    snprintf(ch->why, sizeof ch->why, "%s", why);
+    snprintf(ch->why, sizeof ch->why, "%.*s", (int)sizeof ch->why - 1, why);
     return rc;
 }
 
@@ -149,15 +153,6 @@ int channel_connect(struct channel *ch, const struct address *to, int64_t deadli
     return rc;
 }
 
-bool channel_is_quiet(struct channel *ch)
-{
-    char byte;
-    if (ch->in.len > ch->taken)
-        return false;
-    ssize_t n = recv(ch->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
-    return n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR);
-}
-
 /* ---- Bytes ---- */
 
 /* Replies given out make room for those to come. */
@@ -174,13 +169,27 @@ static void in_compact(struct channel *ch)
     ch->taken = 0;
 }
 
+/* The end that counts is the socket's: a node that was told to stop closes it with its process. */
+static int decipher(struct channel *ch, const char *bytes, size_t len)
+{
+    int rc = cipher_read(ch->tls, bytes, len, &ch->in);
+    ch->has_ended |= rc == TLS_EENDED;
+    if (ch->in.failed)
+        return fail(ch, CHANNEL_ENOMEM, "out of memory");
+    return rc == TLS_EFAILED ? fail(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls)) : 0;
+}
+
 /* What has arrived, if anything. */
 static int read_some(struct channel *ch)
 {
+    char wire[READ_BYTES];
     in_compact(ch);
     if (!resp_reserve(&ch->in, READ_BYTES))
         return fail(ch, CHANNEL_ENOMEM, "out of memory");
-    ssize_t n = recv(ch->fd, ch->in.base + ch->in.len, ch->in.cap - ch->in.len, 0);
+    ssize_t n = ch->tls != NULL ? recv(ch->fd, wire, sizeof wire, 0)
+                                : recv(ch->fd, ch->in.base + ch->in.len, ch->in.cap - ch->in.len, 0);
+    if (n > 0 && ch->tls != NULL)
+        return decipher(ch, wire, (size_t)n);
     if (n > 0)
         ch->in.len += (size_t)n;
     if (n == 0)
@@ -206,8 +215,19 @@ static bool has_input(const struct channel *ch)
     return ch->in.len > ch->taken;
 }
 
+bool channel_is_quiet(struct channel *ch)
+{
+    char byte;
+    if (has_input(ch))
+        return false;
+    if (ch->tls != NULL) /* Which may have things of its own to say. */
+        return read_some(ch) == 0 && !has_input(ch) && !ch->has_ended;
+    ssize_t n = recv(ch->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+    return n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR);
+}
+
 /* A node refuses what is too long before it has all of it, and hangs up: that answer is worth more than the rest. */
-int channel_send(struct channel *ch, const void *bytes, size_t len, int64_t deadline_ms)
+static int send_all(struct channel *ch, const void *bytes, size_t len, int64_t deadline_ms)
 {
     size_t sent = 0;
     int rc = write_some(ch, bytes, len, &sent);
@@ -221,6 +241,56 @@ int channel_send(struct channel *ch, const void *bytes, size_t len, int64_t dead
     }
     if (rc == CHANNEL_ECLOSED && (has_input(ch) || (read_some(ch) == 0 && has_input(ch))))
         rc = 0;
+    return rc;
+}
+
+/* As much as there is now: that a later word of TLS cannot be sent must not call a request unsent. */
+static int send_output(struct channel *ch, int64_t deadline_ms)
+{
+    int rc = 0;
+    for (size_t left = tls_stream_backlog(ch->tls), len; rc == 0 && left > 0; left -= len) {
+        const char *bytes = tls_stream_output(ch->tls, &len);
+        len = len < left ? len : left;
+        rc = send_all(ch, bytes, len, deadline_ms);
+        tls_stream_sent(ch->tls, len);
+    }
+    return rc;
+}
+
+int channel_send(struct channel *ch, const void *bytes, size_t len, int64_t deadline_ms)
+{
+    if (ch->tls == NULL)
+        return send_all(ch, bytes, len, deadline_ms);
+    if (cipher_write(ch->tls, bytes, len) != 0)
+        return fail(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls));
+    return send_output(ch, deadline_ms);
+}
+
+/* ---- The handshake ---- */
+
+static int shake_hands(struct channel *ch, int64_t deadline_ms)
+{
+    short ready;
+    int rc = decipher(ch, NULL, 0);
+    while (rc == 0 && (rc = send_output(ch, deadline_ms)) == 0 && !tls_stream_is_up(ch->tls)) {
+        rc = wait_ready(ch, POLLIN, deadline_ms, &ready);
+        if (rc == 0)
+            rc = read_some(ch);
+    }
+    size_t len = strlen(ch->why);
+    if (rc != 0 && tls_stream_why(ch->tls)[0] == '\0')
+        snprintf(ch->why + len, sizeof ch->why - len, " in the TLS handshake: does it speak TLS?");
+    return rc == CHANNEL_ECLOSED ? CHANNEL_ECONNECT : rc;
+}
+
+int channel_secure(struct channel *ch, const struct tls_files *files, const char *host, int64_t deadline_ms)
+{
+    char why[TLS_WHY_MAX];
+    assert(ch->tls == NULL);
+    ch->tls = cipher_open(files, host, why);
+    int rc = ch->tls != NULL ? shake_hands(ch, deadline_ms) : fail(ch, CHANNEL_ECONNECT, why);
+    if (rc != 0)
+        channel_close(ch);
     return rc;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 #include "node/client/address.h"
 #include "node/resp/resp.h"
+#include "raft/tls/stream.h"
 
 enum channel_err {
     CHANNEL_ENOMEM = -1,
@@ -19,8 +20,10 @@ struct channel {
     int fd;             /* -1: closed */
     struct resp_buf in; /* Received; the first `taken` bytes are replies already given out. */
     size_t taken;
-    struct resp_scan scan; /* Of the reply under way. */
-    char why[128];         /* The last failure, for people. */
+    struct resp_scan scan;  /* Of the reply under way. */
+    struct tls_stream *tls; /* NULL: plain. */
+    bool has_ended;         /* By the word of TLS; the socket follows. */
+    char why[200];          /* The last failure, for people. */
 };
 
 /* Never set by anybody, and counts the time that a machine sleeps: leases go on meanwhile. */
@@ -33,6 +36,8 @@ bool channel_is_open(const struct channel *ch);
 
 /* On failure the channel is closed. */
 int channel_connect(struct channel *ch, const struct address *to, int64_t deadline_ms);
+/* Right after that: speak TLS, with one whose certificate is for host. On failure the channel is closed. */
+int channel_secure(struct channel *ch, const struct tls_files *files, const char *host, int64_t deadline_ms);
 /* False when the node hung up, or sent what nobody asked for, since the last reply: close it. */
 bool channel_is_quiet(struct channel *ch);
 /* 0: all of it is in the kernel's hands. Else the node cannot have got all of it. Replies that arrive meanwhile are

@@ -124,6 +124,8 @@ int client_open(const struct client_options *options, struct client **ret)
         return CLIENT_ENOMEM;
     }
     *ret = c;
+    if (!certs_init(&c->leader_conn.certs, options, c->message))
+        return CLIENT_EINVAL;
     int rc = set_nodes(c, options->nodes);
     if (rc == 0)
         rc = read_password(c);

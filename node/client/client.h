@@ -31,6 +31,8 @@ struct client_options {
     const char *database;        /* 0 to 15; NULL: HOLDFAST_DATABASE, else 0 */
     unsigned session_ttl_ms;     /* 0: no session */
     const char *session_name;    /* Shown to others; NULL: this machine's name and the process id */
+    /* Files. With ca all connections are TLS. NULL: HOLDFAST_CA, HOLDFAST_CERT, HOLDFAST_KEY, else none */
+    const char *ca, *cert, *key;
 };
 #define CLIENT_NODES_MAX 16
 #define CLIENT_DATABASES 16

@@ -113,8 +113,11 @@ static int give_name(struct leader_conn *s, int node, struct channel *ch, int64_
 
 int leader_conn_dial(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
 {
+    struct tls_files files = certs_files(&s->certs);
     channel_init(ret);
     int rc = channel_connect(ret, &s->nodes[node], deadline_ms);
+    if (rc == 0 && files.ca != NULL)
+        rc = channel_secure(ret, &files, s->nodes[node].host, deadline_ms);
     rc = rc == 0 ? authenticate(s, node, ret, deadline_ms) : leader_conn_from_channel(s, node, ret, rc);
     if (rc == 0)
         rc = choose_database(s, node, ret, deadline_ms);
@@ -276,6 +279,7 @@ bool leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *li
     *ret = (struct leader_conn){.n_nodes = like->n_nodes, .at = like->at, .database = like->database};
     memcpy(ret->nodes, like->nodes, sizeof ret->nodes);
     memcpy(ret->cluster, like->cluster, sizeof ret->cluster);
+    ret->certs = like->certs;
     ret->cluster_at = like->cluster_at;
     channel_init(&ret->channel);
     ret->user = like->user == NULL ? NULL : strdup(like->user);

@@ -2,6 +2,7 @@
  * and moves to it. Every node serves everything, so another node is slower, never wrong; but a node of another cluster
  * than that of the first is refused. */
 #pragma once
+#include "node/client/certs.h"
 #include "node/client/channel.h"
 
 #define LEADER_CONN_MESSAGE_MAX 512
@@ -14,6 +15,7 @@ struct leader_conn {
     char *user, *password; /* Owned; NULL: none. */
     char name[128];        /* For CLIENT SETNAME; "": none. */
     unsigned database;
+    struct certs certs;
     struct channel channel;                /* To nodes[at], authenticated whenever it is open. */
     int at;                                /* The node we are connected to, or shall try next. */
     int64_t check_ms;                      /* When to ask again who leads. */

@@ -83,7 +83,7 @@ size_t conn_input_cap(const struct conn *c)
 
 size_t conn_output_bytes(const struct conn *c)
 {
-    return c->out.len + c->sending.len;
+    return c->out.len + c->sending.len + (c->tls != NULL ? tls_stream_backlog(c->tls) : 0);
 }
 
 size_t conn_output_cap(const struct conn *c)
@@ -157,6 +157,8 @@ static void on_closed(uv_handle_t *handle)
     resp_buf_release(&c->sending);
     tx_reset(&c->tx);
     slow_args_release(&c->slow_args);
+    tls_stream_close(c->tls);
+    c->tls = NULL;
     free(c->in);
     c->in = NULL;
     server_conn_gone(c->server);
@@ -169,6 +171,7 @@ void conn_close(struct conn *c)
     if (c->life == CONN_CLOSED)
         return;
     c->life = CONN_CLOSED;
+    conn_secure_end(c);
     conn_forget_wait(c);
     if (c->is_blocked)
         requests_gone(c->requests, c);
@@ -201,7 +204,9 @@ void conn_cut_off(struct conn *c, const char *why)
 
 void conn_finish(struct conn *c)
 {
-    if (c->life != CONN_CLOSED && !c->is_writing && c->out.len > 0) {
+    if (c->life != CONN_CLOSED && c->tls != NULL) {
+        conn_write_out(c);
+    } else if (c->life != CONN_CLOSED && !c->is_writing && c->out.len > 0) {
         uv_buf_t buf = uv_buf_init(c->out.base, (unsigned)c->out.len);
         uv_try_write(conn_stream(c), &buf, 1);
     }
@@ -271,7 +276,7 @@ static void refuse_when_full(struct conn *c)
     conn_close_after_output(c);
 }
 
-int conn_accept(struct server *s, uv_stream_t *listener)
+int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only)
 {
     struct conn *c = conn_make(s);
     if (c == NULL)
@@ -286,6 +291,8 @@ int conn_accept(struct server *s, uv_stream_t *listener)
     if (server_config(s)->tcp_keepalive_s > 0)
         uv_tcp_keepalive(&c->tcp, 1, server_config(s)->tcp_keepalive_s);
     refuse_when_full(c);
+    if (c->life == CONN_OPEN)
+        conn_secure_begin(c, tls_only);
     conn_update_reading(c);
     return 0;
 }
@@ -327,6 +334,7 @@ static void end_quietly(struct conn *c)
     c->life = CONN_LINGERING;
     c->closing_since_ms = conn_now_ms(c);
     c->in_len = 0;
+    conn_secure_end(c);
     int fd = conn_fd(c);
     if (fd >= 0)
         shutdown(fd, SHUT_WR);
@@ -382,6 +390,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
         conn_close(c);
         return;
     }
+    conn_secure_cron(c, now_ms);
     if (idle_ms < CONN_IDLE_SHRINK_MS)
         return;
     if (c->in_len == 0)

@@ -59,7 +59,7 @@ struct conn_facts {
 extern const struct conn_calls conn_calls;
 
 /* Take the next connection off the listener. UV_ENOMEM: it is still there. */
-int conn_accept(struct server *s, uv_stream_t *listener);
+int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only);
 struct conn_facts *conn_facts(struct conn *c);
 struct server_link *conn_link(struct conn *c);
 struct server *conn_server(const struct conn *c);

@@ -9,6 +9,7 @@
 #include "node/conn/timing.h"
 #include "node/conn/tx.h"
 #include "node/listeners/pubsub.h"
+#include "raft/tls/stream.h"
 #include <stddef.h>
 
 #define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
@@ -29,6 +30,8 @@ enum conn_hold {
     HOLD_LEVEL,   /* Until the feature level has risen or is known to stay, or level_until_ms. */
 };
 
+enum conn_wire { WIRE_PLAIN, WIRE_EITHER, WIRE_HANDSHAKE, WIRE_TLS }; /* secure.c has the table. */
+
 enum conn_queue { QUEUE_READS, QUEUE_WRITES };
 
 struct conn {
@@ -41,6 +44,9 @@ struct conn {
     struct conn_facts facts;
     unsigned refs; /* One for the open handle, one for each request under way, one while dirty. */
     enum conn_life life;
+    enum conn_wire wire;
+    struct tls_stream *tls; /* From the first byte of a handshake on. */
+    uint64_t handshake_until_ms;
     bool is_reading, is_writing, at_eof, is_waiting, stalled, held_is_write, lingers;
     bool is_blocked; /* The last of the unanswered requests may take its time; no other is run before its answer. */
     enum conn_hold hold;
@@ -97,6 +103,22 @@ void conn_run_own_input(struct conn *c);
 void conn_release_input(struct conn *c);
 /* Read on, or pause, as things stand now. */
 void conn_update_reading(struct conn *c);
+/* Run or keep bytes that came. */
+void conn_take_input(struct conn *c, const char *bytes, size_t len);
+/* No more will, for this reason of libuv's. */
+void conn_input_ended(struct conn *c, ssize_t status);
+
+/* secure.c; all but the last two may close it. */
+void conn_secure_begin(struct conn *c, bool tls_only);
+void conn_secure_cron(struct conn *c, uint64_t now_ms);
+/* Bytes from the socket, unless it is WIRE_PLAIN. */
+void conn_secure_received(struct conn *c, const char *bytes, size_t len);
+/* Send all of `out`, and what TLS has to say. */
+void conn_secure_write(struct conn *c);
+/* False: not in this turn of the loop. */
+bool conn_secure_may_read(struct conn *c);
+/* Nothing more will be sent: say so, if that goes at once. */
+void conn_secure_end(struct conn *c);
 
 /* request.c */
 /* Run the request that the parser has found. False: it is held back and must be parsed again later. */

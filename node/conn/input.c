@@ -158,7 +158,11 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     (void)suggested;
     struct conn *c = container_of(handle, struct conn, tcp);
     size_t cap = 0;
-    if (c->in_len == 0 || c->life == CONN_LINGERING) {
+    if (c->wire != WIRE_PLAIN && !conn_secure_may_read(c)) {
+        *buf = uv_buf_init(NULL, 0);
+        return;
+    }
+    if (c->in_len == 0 || c->life == CONN_LINGERING || c->wire != WIRE_PLAIN) {
         char *space = server_read_space(c->server, &cap);
         *buf = uv_buf_init(space, (unsigned)cap);
         return;
@@ -167,14 +171,16 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     *buf = ok ? uv_buf_init(c->in + c->in_len, (unsigned)(c->in_cap - c->in_len)) : uv_buf_init(NULL, 0);
 }
 
-static void on_read_failed(struct conn *c, ssize_t nread)
+void conn_input_ended(struct conn *c, ssize_t status)
 {
-    if (nread == UV_ENOBUFS) {
+    if (status == UV_ENOBUFS && c->wire != WIRE_PLAIN)
+        return; /* Put off by on_alloc(). */
+    if (status == UV_ENOBUFS) {
         conn_cut_off(c, "no memory for its requests");
         return;
     }
     /* Nothing to be read any more; who waits is not there to be answered. */
-    if (nread != UV_EOF || c->is_waiting || c->is_blocked || c->life == CONN_LINGERING) {
+    if (status != UV_EOF || c->is_waiting || c->is_blocked || c->life == CONN_LINGERING) {
         conn_close(c);
         return;
     }
@@ -183,22 +189,32 @@ static void on_read_failed(struct conn *c, ssize_t nread)
     server_mark_dirty(c->server, c);
 }
 
+void conn_take_input(struct conn *c, const char *bytes, size_t len)
+{
+    bool is_behind = c->in_len > 0;
+    note_input(c, len);
+    size_t used = is_behind ? 0 : run_requests(c, bytes, len);
+    if (c->life != CONN_CLOSED)
+        keep_input(c, bytes + used, len - used);
+    if (c->life != CONN_CLOSED && is_behind)
+        conn_run_own_input(c);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
 {
     struct conn *c = container_of(stream, struct conn, tcp);
     if (nread < 0)
-        on_read_failed(c, nread);
+        conn_input_ended(c, nread);
     if (nread <= 0 || c->life == CONN_LINGERING)
         return;
-    if (c->in_len > 0) {
+    if (c->wire != WIRE_PLAIN) {
+        conn_secure_received(c, buf->base, (size_t)nread);
+    } else if (c->in_len > 0) {
         c->in_len += (size_t)nread;
         note_input(c, (size_t)nread);
         conn_run_own_input(c);
     } else {
-        note_input(c, (size_t)nread);
-        size_t used = run_requests(c, buf->base, (size_t)nread);
-        if (c->life != CONN_CLOSED)
-            keep_input(c, buf->base + used, (size_t)nread - used);
+        conn_take_input(c, buf->base, (size_t)nread);
     }
     if (c->life == CONN_CLOSED)
         return;

@@ -88,10 +88,16 @@ static void write_rest(struct conn *c, size_t sent)
 void conn_write_out(struct conn *c)
 {
     struct server_stats *stats = server_stats(c->server);
-    if (c->out.len == 0 || c->is_writing)
+    if ((c->out.len == 0 && c->tls == NULL) || c->is_writing)
         return;
     if (c->out.len > stats->max_output)
         stats->max_output = c->out.len;
+    if (c->tls != NULL) {
+        stats->output_bytes += c->out.len;
+        conn_secure_write(c);
+        trim_output(&c->out);
+        return;
+    }
     uv_buf_t buf = uv_buf_init(c->out.base, (unsigned)c->out.len);
     int sent = uv_try_write(conn_stream(c), &buf, 1);
     if (sent == UV_EAGAIN)

@@ -1,4 +1,4 @@
-/* server.c - one listening socket and the connections it brought.
+/* server.c - the listening sockets and the connections they brought.
  * All output of a loop iteration is written at its end, in the prepare phase: what was answered by timers, by reads and
  * by the cluster side leaves together, with one system call a connection. Whoever marks a connection dirty after that
  * phase keeps the loop from sleeping (an idle handle makes its poll return at once). Invariants: a connection is in
@@ -16,6 +16,7 @@
 #include "node/logging/exit.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
+#include "node/trust/trust.h"
 #include <assert.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -31,12 +32,15 @@
 #define RESP_BULK_FLOOR (64u << 10)
 #define FILES_BESIDE_CLIENTS 256 /* The log's and the state's, peers, scrapers, clients on their way out. */
 
+enum { LISTENER_MAIN, LISTENER_TLS, LISTENERS_N };
+
 struct server {
     uv_loop_t *loop;
     struct node *node;
     struct config config;
     struct resp_limits limits;
-    uv_tcp_t listener;
+    uv_tcp_t listeners[LISTENERS_N];
+    struct server_handshakes handshakes;
     uv_prepare_t prepare;
     uv_idle_t spin; /* Active while there is something to do in the next iteration. */
     uv_timer_t cron;
@@ -51,7 +55,7 @@ struct server {
     uint64_t room_look_ms;   /* When those who wait for the state file are tried again; 0: nobody does. */
     uint64_t pause_until_ms; /* 0: not paused */
     bool pause_writes_only, stopped, closing;
-    bool is_turning, turn_again; /* turned is open; somebody else waits for it. */
+    bool is_turning, turn_again[LISTENERS_N]; /* turned is open; somebody else waits for it. */
     uint64_t cron_commands, accept_warned_ms;
     struct server_stats stats;
     struct server_error_word words[SERVER_ERROR_WORDS_MAX];
@@ -145,6 +149,11 @@ struct conn *server_first_conn(const struct server *s)
 struct conn *server_next_conn(const struct conn *c)
 {
     return conn_link((struct conn *)c)->next;
+}
+
+struct server_handshakes *server_handshakes(struct server *s)
+{
+    return &s->handshakes;
 }
 
 char *server_read_space(struct server *s, size_t *ret_cap)
@@ -411,6 +420,7 @@ static void on_prepare(uv_prepare_t *handle)
         check_room(s);
         renew_wakeup(s);
     }
+    s->handshakes.reads = 0;
     bool ran = false;
     struct conn *c = s->dirty;
     s->dirty = NULL;
@@ -435,6 +445,7 @@ static void on_cron(uv_timer_t *timer)
     s->stats.ops_per_second = s->stats.commands - s->cron_commands;
     s->cron_commands = s->stats.commands;
     audit_cron(s);
+    trust_tick();
     for (struct conn *c = s->first, *next; c != NULL; c = next) {
         next = server_next_conn(c);
         conn_cron(c, uv_now(s->loop));
@@ -444,37 +455,41 @@ static void on_cron(uv_timer_t *timer)
 static void on_turned_away(uv_handle_t *handle)
 {
     struct server *s = handle->data;
-    bool again = s->turn_again && !s->stopped;
-    s->is_turning = s->turn_again = false;
-    if (again)
-        on_connection((uv_stream_t *)&s->listener, 0);
+    s->is_turning = false;
+    for (size_t i = 0; i < LISTENERS_N; i++) {
+        bool again = s->turn_again[i] && !s->stopped;
+        s->turn_again[i] = false;
+        if (again)
+            on_connection((uv_stream_t *)&s->listeners[i], 0);
+    }
     handle_gone(s);
 }
 
 /* libuv listens no more before what it brought has been accepted, so a client whom we cannot keep is accepted, too, and
  * hung up on. */
-static void turn_away(struct server *s)
+static void turn_away(struct server *s, size_t which)
 {
-    s->turn_again = s->is_turning;
+    s->turn_again[which] = s->is_turning;
     if (s->is_turning)
         return;
     uv_tcp_init(s->loop, &s->turned);
     s->turned.data = s;
     s->is_turning = true;
     s->handles++;
-    uv_accept((uv_stream_t *)&s->listener, (uv_stream_t *)&s->turned);
+    uv_accept((uv_stream_t *)&s->listeners[which], (uv_stream_t *)&s->turned);
     uv_close((uv_handle_t *)&s->turned, on_turned_away);
 }
 
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct server *s = listener->data;
+    size_t which = (size_t)((uv_tcp_t *)listener - s->listeners);
     if (status == 0)
-        status = conn_accept(s, listener);
+        status = conn_accept(s, listener, which == LISTENER_TLS || s->config.tls_only);
     if (status == 0)
         return;
     if (status == UV_ENOMEM)
-        turn_away(s);
+        turn_away(s, which);
     uint64_t now = uv_now(s->loop);
     if (now - s->accept_warned_ms < SERVER_WARN_MS)
         return; /* Out of memory or file descriptors, each attempt would be a line. */
@@ -519,32 +534,43 @@ static bool is_loopback(const struct sockaddr_storage *sa)
     return IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)sa)->sin6_addr);
 }
 
-static int start_listening(struct server *s, char error[256])
+static int listen_at(struct server *s, uv_tcp_t *listener, const char *address, char error[256])
 {
     struct sockaddr_storage sa;
-    if (resolve(s->config.listen, &sa, error) != 0)
+    if (resolve(address, &sa, error) != 0)
         return -1;
-    int rc = uv_tcp_bind(&s->listener, (struct sockaddr *)&sa, 0);
+    int rc = uv_tcp_bind(listener, (struct sockaddr *)&sa, 0);
     if (rc == 0)
-        rc = uv_listen((uv_stream_t *)&s->listener, (int)s->config.tcp_backlog, on_connection);
+        rc = uv_listen((uv_stream_t *)listener, (int)s->config.tcp_backlog, on_connection);
     if (rc != 0) {
-        snprintf(error, 256, "cannot listen for clients on %.100s: %s", s->config.listen, uv_strerror(rc));
+        snprintf(error, 256, "cannot listen for clients on %.100s: %s", address, uv_strerror(rc));
         return -1;
     }
-    s->port = bound_port(&s->listener);
-    s->is_reachable |= !is_loopback(&sa);
+    bool needs_certificate = s->config.tls_client_certs && (s->config.tls_only || listener != &s->listeners[0]);
+    s->is_reachable |= !is_loopback(&sa) && !needs_certificate;
     return 0;
+}
+
+static int start_listening(struct server *s, char error[256])
+{
+    if (listen_at(s, &s->listeners[LISTENER_MAIN], s->config.listen, error) != 0)
+        return -1;
+    s->port = bound_port(&s->listeners[LISTENER_MAIN]);
+    return s->config.tls_listen[0] != '\0' ? listen_at(s, &s->listeners[LISTENER_TLS], s->config.tls_listen, error) : 0;
 }
 
 static void init_handles(struct server *s)
 {
-    uv_tcp_init(s->loop, &s->listener);
+    for (size_t i = 0; i < LISTENERS_N; i++) {
+        uv_tcp_init(s->loop, &s->listeners[i]);
+        s->listeners[i].data = s;
+    }
     uv_prepare_init(s->loop, &s->prepare);
     uv_idle_init(s->loop, &s->spin);
     uv_timer_init(s->loop, &s->cron);
     uv_timer_init(s->loop, &s->wakeup);
-    s->listener.data = s->prepare.data = s->spin.data = s->cron.data = s->wakeup.data = s;
-    s->handles = 5;
+    s->prepare.data = s->spin.data = s->cron.data = s->wakeup.data = s;
+    s->handles = LISTENERS_N + 4;
     uv_prepare_start(&s->prepare, on_prepare);
     uv_timer_start(&s->cron, on_cron, SERVER_CRON_MS, SERVER_CRON_MS);
 }
@@ -626,7 +652,8 @@ void server_stop_listening(struct server *s)
     if (s->stopped)
         return;
     s->stopped = true;
-    uv_close((uv_handle_t *)&s->listener, on_handle_closed);
+    for (size_t i = 0; i < LISTENERS_N; i++)
+        uv_close((uv_handle_t *)&s->listeners[i], on_handle_closed);
 }
 
 static void drop_dirty(struct server *s)

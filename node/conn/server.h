@@ -20,6 +20,7 @@ struct server_stats {
     uint64_t hits, misses;        /* Of keys that were looked for. */
     uint64_t expired_before;      /* Keys that had expired when these were reset last. */
     uint64_t output_cut_off;      /* Connections closed at max_output_bytes. */
+    uint64_t tls_failures;        /* Connections closed because TLS failed, or was not spoken. */
     uint64_t ops_per_second;      /* Of the last whole second. */
     size_t max_input, max_output; /* Largest buffers of any connection yet. */
     uint64_t errors_by_code[ERROR_CODES_N];
@@ -83,6 +84,13 @@ struct server_link {
     struct conn *blocked_next, *blocked_prev; /* Those in a WAIT. */
     bool is_dirty, is_blocked;
 };
+
+struct server_handshakes {
+    unsigned n;     /* Under way. */
+    unsigned reads; /* For them, in this turn of the loop. */
+    uint64_t warned_ms;
+};
+struct server_handshakes *server_handshakes(struct server *s);
 
 /* Attach and detach; the id is fresh. After server_remove_conn() the connection's handle still has to close, and then
  * server_conn_gone() is the connection's last call of the server. */

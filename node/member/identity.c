@@ -2,6 +2,7 @@
  * the settings or, with join, from the cluster, and keeps it. */
 #include "node/member/node_internal.h"
 #include "node/logging/log.h"
+#include "node/trust/trust.h"
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,9 +64,22 @@ static bool holds_founder(const struct node *n)
     return access(path, F_OK) == 0;
 }
 
+int node_check_certificate(const struct node *n, char error[256])
+{
+    if (trust_node() == 0 || trust_node() == n->config.node_id)
+        return 0;
+    snprintf(error, 256, "%.150s is node %llu's, and this is node %llu", n->config.tls_cert_file,
+             (unsigned long long)trust_node(), (unsigned long long)n->config.node_id);
+    return NODE_EXIT_USAGE;
+}
+
 /* Once it is taken in it is a member, whether it can start or not: so what is wrong here is found before. */
 static int become_member(struct node *n, char error[256])
 {
+    if (n->config.node_id == 0)
+        n->config.node_id = trust_node(); /* Under the next free id nobody would believe it. */
+    if (node_check_certificate(n, error) != 0)
+        return NODE_EXIT_USAGE;
     if (join_try_listening(&n->config, error) != 0)
         return NODE_EXIT_LISTEN;
     log_info("asking %s to be taken in as a member", n->config.join);

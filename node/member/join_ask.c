@@ -1,10 +1,12 @@
 /* join_ask.c - a few blocking requests, before the node's own life begins. Every address of the list is tried in turn
  * until one takes us in. A node that refuses may not be the last word (it may have heard of a token too late), but when
  * all that answered have refused, it is. A signal ends the process meanwhile: there is nothing yet to be finished. */
+#include "node/client/channel.h"
 #include "node/logging/log.h"
 #include "node/member/join.h"
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
+#include "node/trust/trust.h"
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -12,8 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/time.h>
-#include <time.h>
 #include <unistd.h>
 
 #define JOIN_REPLY_MS 6000 /* More than MEMBER's own deadline. */
@@ -21,40 +21,6 @@
 #define JOIN_SAY_MS 30000 /* The same is not logged more often. */
 
 enum asking { ASK_TAKEN, ASK_REFUSED, ASK_NOBODY };
-
-static int64_t clock_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
-static int dial(const char *address, char why[256])
-{
-    char host[256], port[16];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-    struct timeval patience = {.tv_sec = JOIN_REPLY_MS / 1000};
-    if (!config_split_address(address, host, sizeof host, port, sizeof port))
-        return -1;
-    int rc = getaddrinfo(host, port, &hints, &list), fd = -1;
-    if (rc != 0)
-        snprintf(why, 256, "%.100s: %s", address, gai_strerror(rc));
-    for (struct addrinfo *a = list; a != NULL && fd < 0; a = a->ai_next) {
-        fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (fd < 0)
-            continue;
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience); /* Of connecting, too. */
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-        if (connect(fd, a->ai_addr, a->ai_addrlen) == 0)
-            break;
-        snprintf(why, 256, "%.100s: %s", address, strerror(errno));
-        close(fd);
-        fd = -1;
-    }
-    if (list != NULL)
-        freeaddrinfo(list);
-    return fd;
-}
 
 /* ---- Before anybody is asked ---- */
 
@@ -73,7 +39,7 @@ static bool can_bind(const struct addrinfo *where)
 
 int join_try_listening(const struct config *config, char error[256])
 {
-    const char *const addresses[] = {config->listen, config->peer_listen,
+    const char *const addresses[] = {config->listen, config->peer_listen, config->tls_listen,
                                      config->metrics_listens ? "" : config->metrics_listen};
     const struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM};
     char host[256], port[16];
@@ -117,37 +83,18 @@ static void put_request(struct resp_buf *out, const struct config *c)
     }
 }
 
-static bool send_all(int fd, const struct resp_buf *b)
+static bool dial(struct channel *ch, const char *address, char why[256])
 {
-    for (size_t at = 0; at < b->len;) {
-        ssize_t n = send(fd, b->base + at, b->len - at, MSG_NOSIGNAL);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        at += (size_t)n;
-    }
-    return true;
-}
-
-/* NULL: it hung up, took too long, or what came is no reply. */
-static struct resp_value *receive(int fd)
-{
-    static char buf[JOIN_TEXT_MAX + 64];
-    struct resp_value *value = NULL;
-    size_t len = 0, used;
-    while (len < sizeof buf) {
-        ssize_t n = recv(fd, buf + len, sizeof buf - len, 0);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return NULL;
-        len += (size_t)n;
-        enum resp_value_status status = resp_value_parse(buf, len, &used, &value);
-        if (status != RESP_VALUE_MORE)
-            return status == RESP_VALUE_DONE ? value : NULL;
-    }
-    return NULL;
+    struct address to;
+    struct tls_files files = trust_as_client();
+    int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
+    channel_init(ch);
+    bool is_address = address_parse(address, strlen(address), &to);
+    if (is_address && channel_connect(ch, &to, deadline_ms) == 0 &&
+        (files.ca == NULL || channel_secure(ch, &files, to.host, deadline_ms) == 0))
+        return true;
+    snprintf(why, 256, "%.80s: %.170s", address, is_address ? ch->why : "not host:port");
+    return false;
 }
 
 static enum asking judge(const struct resp_value *v, const char *address, struct join *ret, char why[256])
@@ -172,15 +119,20 @@ static enum asking judge(const struct resp_value *v, const char *address, struct
 static enum asking ask_one(const struct config *c, const char *address, struct join *ret, char why[256])
 {
     struct resp_buf out = {0};
-    int fd = dial(address, why);
-    if (fd < 0)
+    struct resp_value *v = NULL;
+    struct channel ch;
+    if (!dial(&ch, address, why))
         return ASK_NOBODY;
     put_request(&out, c);
-    struct resp_value *v = !out.failed && send_all(fd, &out) ? receive(fd) : NULL;
+    int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
+    if (!out.failed && channel_send(&ch, out.base, out.len, deadline_ms) == 0)
+        channel_receive(&ch, deadline_ms, &v);
     enum asking asking = judge(v, address, ret, why);
+    if (v == NULL && ch.tls != NULL) /* That our certificate is refused comes in place of the answer. */
+        snprintf(why, 256, "%.80s: %.170s", address, ch.why);
     resp_value_free(v);
     resp_buf_release(&out);
-    close(fd);
+    channel_close(&ch);
     return asking;
 }
 
@@ -208,7 +160,7 @@ static enum asking ask_all(const struct config *c, struct join *ret, char why[25
 /* What it waits for, when that is new, and now and then. */
 static void say_waiting(const char *why, char said[256], int64_t *said_ms)
 {
-    int64_t now_ms = clock_ms();
+    int64_t now_ms = channel_now_ms();
     if (strcmp(why, said) == 0 && now_ms < *said_ms + JOIN_SAY_MS)
         return;
     log_warning("not taken in yet: %s; asking again until a member takes it in or refuses", why);

@@ -6,6 +6,7 @@
 #include "node/member/node_internal.h"
 #include "node/listeners/history_file.h"
 #include "node/logging/log.h"
+#include "node/trust/trust.h"
 #include "raft/io_uv.h"
 #include "raft/link/link.h"
 #include <assert.h>
@@ -477,6 +478,16 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     return rc;
 }
 
+static void choose_proofs(struct links_options *o)
+{
+    enum config_step tls = trust_peer_tls(), secret = trust_peer_secret();
+    o->proofs = trust_for_peers() != NULL ? trust_for_peers : NULL;
+    o->dials_with = tls >= STEP_SEND      ? LINK_PROOF_CERTIFICATE
+                    : secret >= STEP_SEND ? LINK_PROOF_SECRET
+                                          : LINK_PROOF_NONE;
+    o->requires_proof = tls == STEP_REQUIRE || secret == STEP_REQUIRE;
+}
+
 static int open_links(struct node *n, char error[256])
 {
     struct links_options o = {.loop = n->loop,
@@ -496,6 +507,7 @@ static int open_links(struct node *n, char error[256])
                               .on_down = on_down,
                               .on_lost = on_lost,
                               .on_log = on_link_log};
+    choose_proofs(&o);
     memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);
     return links_open(&o, error, &n->links) == 0 ? 0 : NODE_EXIT_LISTEN;
 }
@@ -536,6 +548,8 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
     int rc = open_io(n, error); /* First: no cluster takes in a node that has nowhere to be. */
     if (rc == 0)
         rc = node_find_identity(n, error);
+    if (rc == 0)
+        rc = node_check_certificate(n, error);
     if (rc == 0)
         rc = open_cluster(n, clients, error);
     if (rc == 0)

@@ -72,6 +72,8 @@ struct node {
 
 /* Whose directory is this, and of which cluster? Fills in the config's node_id. */
 int node_find_identity(struct node *n, char error[256]);
+/* Is it the node that its peers will take it for? */
+int node_check_certificate(const struct node *n, char error[256]);
 /* After cluster_open(): do the settings name nodes that were never taken in? These would begin a cluster of their
  * own. */
 int node_check_members(const struct node *n, char error[256]);

@@ -9,6 +9,7 @@
 #include "node/conn/server.h"
 #include "node/logging/exit.h"
 #include "node/member/node.h"
+#include "node/monitor/https.h"
 #include "node/monitor/metrics.h"
 #include "node/settings/config.h"
 #include "store/thread/thread.h"
@@ -212,12 +213,14 @@ static int open_socket(const char *address, char error[256])
     return -1;
 }
 
-static struct MHD_Daemon *start_daemon(struct http *h, int fd)
+static struct MHD_Daemon *start_daemon(struct http *h, int fd, bool tls)
 {
-    return MHD_start_daemon(MHD_USE_EPOLL, 0, NULL, NULL, on_request, h, MHD_OPTION_LISTEN_SOCKET, fd,
-                            MHD_OPTION_CONNECTION_LIMIT, HTTP_CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
-                            HTTP_PER_HOST_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT, HTTP_REQUEST_BYTES,
-                            MHD_OPTION_CONNECTION_TIMEOUT, HTTP_SILENT_S, MHD_OPTION_END);
+    static const struct MHD_OptionItem none[] = {{MHD_OPTION_END, 0, NULL}};
+    return MHD_start_daemon(MHD_USE_EPOLL | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL, on_request, h,
+                            MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, HTTP_CONNECTIONS_MAX,
+                            MHD_OPTION_PER_IP_CONNECTION_LIMIT, HTTP_PER_HOST_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+                            HTTP_REQUEST_BYTES, MHD_OPTION_CONNECTION_TIMEOUT, HTTP_SILENT_S, MHD_OPTION_ARRAY,
+                            tls ? https_options : none, MHD_OPTION_END);
 }
 
 static void *answer_meanwhile(void *ctx)
@@ -237,16 +240,16 @@ static void join_loop(struct http *h, uv_loop_t *loop)
     uv_poll_start(&h->poll, UV_READABLE, on_poll);
 }
 
-int http_open(const char *address, char error[256], struct http **ret)
+int http_open(const struct config *config, char error[256], struct http **ret)
 {
-    if (*address == '\0')
+    if (config->metrics_listen[0] == '\0')
         return 0;
-    int fd = open_socket(address, error);
+    int fd = open_socket(config->metrics_listen, error);
     if (fd < 0)
         return NODE_EXIT_LISTEN;
     struct http *h = calloc(1, sizeof *h);
     if (h != NULL)
-        h->daemon = start_daemon(h, fd);
+        h->daemon = start_daemon(h, fd, config->metrics_tls);
     if (h == NULL || h->daemon == NULL) {
         snprintf(error, 256, "metrics_listen: the HTTP server does not start");
         close(fd);

@@ -3,6 +3,7 @@
 #pragma once
 #include <uv.h>
 
+struct config;
 struct http;
 struct node;
 struct server;
@@ -19,9 +20,9 @@ struct http_site {
     void *ctx;
 };
 
-/* Listen on address; an empty one: nothing is opened and *ret is NULL. Until http_serve() /readyz says no.
+/* Listen on metrics_listen; if empty: nothing is opened and *ret is NULL. Until http_serve() /readyz says no.
  * Failure: an error sentence, and an enum node_exit. */
-int http_open(const char *address, char error[256], struct http **ret);
+int http_open(const struct config *config, char error[256], struct http **ret);
 /* From now on the loop answers, which is to turn soon; the client side is there. All must outlive http_close(). */
 void http_serve(struct http *h, uv_loop_t *loop, struct node *node, struct server *server, struct http_site site);
 /* Ends connections at once; freed by the loop. NULL is fine. */

@@ -10,6 +10,7 @@
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
 #include "node/monitor/metrics.h"
+#include "node/trust/trust.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -388,6 +389,9 @@ static void put_holdfast(struct facts *f)
     say(f, "feature_level_held_by:%" PRIu64, node_level_holder(server_node(f->server)));
     say(f, "node_id:%" PRIu64, n->id);
     say(f, "peer_address:%s", n->peer_address);
+    say(f, "peer_auth:%s", trust_peer_auth());
+    say(f, "tls_expires:%" PRId64, trust_expires_s());
+    say(f, "tls_failures:%" PRIu64, server_stats(f->server)->tls_failures);
     say(f, "start:%" PRIu64, n->start);
     say(f, "node_role:%s", n->role);
     if (!f->has_replication)

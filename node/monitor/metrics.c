@@ -6,6 +6,7 @@
 #include "node/dispatch/table.h"
 #include "node/member/saver.h"
 #include "node/monitor/info.h"
+#include "node/trust/trust.h"
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -275,6 +276,10 @@ void metrics_write(struct server *s, struct resp_buf *text)
     sample(text, "holdfast_feature_level", "gauge", "Of the cluster, as applied here.", node_level(server_node(s)));
     sample(text, "holdfast_last_backup_timestamp_seconds", "gauge",
            "Of the last backup that this node knows of; 0: none.", (uint64_t)saver_last_s(node_saver(server_node(s))));
+    sample(text, "holdfast_tls_expires_timestamp_seconds", "gauge",
+           "The end of this node's certificate; 0: it has none.", (uint64_t)trust_expires_s());
+    sample(text, "holdfast_tls_failures_total", "counter", "Clients closed because TLS failed or was not spoken.",
+           server_stats(s)->tls_failures);
     sample(text, "holdfast_healing", "gauge", "1: without a state, or about to be.",
            status.awaits_state || status.damaged);
     sample(text, "holdfast_states_split", "gauge", "1: nodes have different states, and no majority agrees.",

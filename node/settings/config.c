@@ -93,6 +93,26 @@ static const struct config_setting settings[] = {
     {"feature_level_max", SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",
      "The cluster's feature level does not rise past this, so that an upgrade can be taken back; 0: it rises when all "
      "members can."},
+    {"tls_cert_file", SETTING_PATH, false, FIELD(tls_cert_file), 0, 1023, "",
+     "This node's certificate, in PEM. With it, listen takes TLS beside plain connections. Read again when it "
+     "changes."},
+    {"tls_key_file", SETTING_PATH, false, FIELD(tls_key_file), 0, 1023, "", "Its key. Default: in tls_cert_file."},
+    {"tls_ca_file", SETTING_PATH, false, FIELD(tls_ca_file), 0, 1023, "",
+     "The authorities whose certificates are believed. With it, join asks by TLS."},
+    {"tls_listen", SETTING_ADDRESS, false, FIELD(tls_listen), 0, 0, "",
+     "A second address for clients, which takes TLS only. Default: none."},
+    {"tls_only", SETTING_SWITCH, false, FIELD(tls_only), 0, 1, "no", "listen takes no plain connections."},
+    {"tls_client_certs", SETTING_SWITCH, false, FIELD(tls_client_certs), 0, 1, "no",
+     "Clients that speak TLS must show a certificate by tls_ca_file."},
+    {"metrics_tls", SETTING_SWITCH, false, FIELD(metrics_tls), 0, 1, "no",
+     "metrics_listen speaks HTTPS instead of HTTP."},
+    {"peer_tls", SETTING_TEXT, false, FIELD(peer_tls), 0, 15, "no",
+     "Certificates between nodes: no, accept, send or require. A running cluster takes these steps one by one."},
+    {"peer_secret_file", SETTING_PATH, false, FIELD(peer_secret_file), 0, 1023, "",
+     "A secret by which nodes without certificates know each other. Default: the systemd credential peer_secret, if "
+     "any."},
+    {"peer_secret_use", SETTING_TEXT, false, FIELD(peer_secret_use), 0, 15, "",
+     "The steps of peer_tls, for that secret. Default: require, if there is one."},
     {"election_timeout_ms", SETTING_MS, false, FIELD(election_timeout_ms), 50, 60000, "600",
      "A leader unheard of for so long is replaced."},
     {"heartbeat_ms", SETTING_MS, false, FIELD(heartbeat_ms), 5, 10000, "60",
@@ -836,9 +856,47 @@ static int check_members(struct config *config, char error[CONFIG_ERROR_MAX])
     return 0;
 }
 
+enum config_step config_step_named(const char *name)
+{
+    static const char *const names[] = {"no", "accept", "send", "require"};
+    for (enum config_step step = STEP_NO; step <= STEP_REQUIRE; step++)
+        if (strcasecmp(name, names[step]) == 0)
+            return step;
+    return STEP_UNKNOWN;
+}
+
+static int check_tls(const struct config *c, char error[CONFIG_ERROR_MAX])
+{
+    enum config_step peers = config_step_named(c->peer_tls);
+    const struct {
+        const char *name;
+        bool is_set, needs_ca;
+    } uses[] = {
+        {"peer_tls", peers != STEP_NO, true},
+        {"tls_client_certs", c->tls_client_certs, true},
+        {"tls_key_file", c->tls_key_file[0] != '\0', false},
+        {"tls_listen", c->tls_listen[0] != '\0', false},
+        {"tls_only", c->tls_only, false},
+        {"metrics_tls", c->metrics_tls, false},
+    };
+    if (peers == STEP_UNKNOWN)
+        return fail(error, "peer_tls: '%s' is not no, accept, send or require", c->peer_tls);
+    if (c->peer_secret_use[0] != '\0' && config_step_named(c->peer_secret_use) == STEP_UNKNOWN)
+        return fail(error, "peer_secret_use: '%s' is not no, accept, send or require", c->peer_secret_use);
+    for (size_t i = 0; i < sizeof uses / sizeof *uses; i++) {
+        if (uses[i].is_set && c->tls_cert_file[0] == '\0')
+            return fail(error, "%s needs tls_cert_file", uses[i].name);
+        if (uses[i].is_set && uses[i].needs_ca && c->tls_ca_file[0] == '\0')
+            return fail(error, "%s needs tls_ca_file", uses[i].name);
+    }
+    if (c->tls_client_certs && !c->tls_only && c->tls_listen[0] == '\0')
+        return fail(error, "tls_client_certs needs tls_only or tls_listen: a plain connection shows no certificate");
+    return 0;
+}
+
 int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
 {
-    if (check_members(config, error) != 0)
+    if (check_members(config, error) != 0 || check_tls(config, error) != 0)
         return -1;
     if (config->listen[0] == '\0')
         return fail(error, "listen must not be empty");

@@ -15,6 +15,10 @@ struct config_member {
 
 #define CONFIG_WHICH_MEMBER "node_id is missing: members names %zu nodes, and nothing says which of them this is"
 
+/* The steps by which a running cluster takes up a proof between its nodes. */
+enum config_step { STEP_UNKNOWN = -1, STEP_NO, STEP_ACCEPT, STEP_SEND, STEP_REQUIRE };
+enum config_step config_step_named(const char *name);
+
 struct config {
     char file[4096];          /* What it was read from; "": no file. */
     uint64_t node_id;         /* node_id = 1; 0: to be given by the cluster that is joined */
@@ -61,6 +65,12 @@ struct config {
     unsigned tcp_backlog;          /* 511 */
     unsigned tcp_keepalive_s;      /* 300; 0: none */
     unsigned client_idle_s;        /* 0: idle clients are not closed */
+
+    /* TLS, and what peers prove: */
+    char tls_cert_file[1024], tls_key_file[1024], tls_ca_file[1024], peer_secret_file[1024];
+    char tls_listen[256];
+    bool tls_only, tls_client_certs, metrics_tls;
+    char peer_tls[16], peer_secret_use[16]; /* config_step_named(); the second may be "": by whether there is one */
 
     /* What is slow: */
     int64_t slowlog_log_slower_than;    /* 10000 us; -1: no slow log */

@@ -25,6 +25,7 @@ void link_conn_drop(struct link_conn *c)
     struct links *l = c->l;
     outbox_release(&c->outbox);
     inbox_release(&c->inbox);
+    tls_stream_close(c->tls);
     free(c);
     links_drop(l);
 }
@@ -188,6 +189,10 @@ void link_conn_flush(struct link_conn *c)
 {
     if (c->state != LINK_UP || c->writing || outbox_filling(&c->outbox) == 0)
         return;
+    if (c->tls != NULL) {
+        link_secure_flush(c);
+        return;
+    }
     uv_buf_t *bufs;
     long n = outbox_take(&c->outbox, &bufs);
     if (n < 0) {
@@ -265,7 +270,10 @@ static void read_ended(struct link_conn *c, int status)
     bool gone = status == UV_EOF || status == UV_ECONNRESET || status == UV_EPIPE;
     bool lost = gone && !c->dialled && c->state == LINK_UP;
     uint64_t id = c->id;
-    if (c->dialled)
+    if (c->dialled && gone && c->tls != NULL && !tls_stream_is_up(c->tls))
+        link_conn_close(c, "it hung up on the handshake: does it accept %s?",
+                        l->o.dials_with == LINK_PROOF_SECRET ? "a peer secret" : "peer_tls");
+    else if (c->dialled)
         link_conn_close(c, "%s", status == UV_EOF ? "closed by the peer" : uv_strerror(status));
     else if (c->state == LINK_GREETING && !gone)
         link_conn_cut(c, uv_strerror(status));
@@ -279,22 +287,14 @@ static void read_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     (void)suggested;
     struct link_conn *c = container_of(handle, struct link_conn, tcp);
-    size_t len;
-    ret->base = (char *)inbox_room(&c->inbox, &len);
-    ret->len = len;
+    size_t len = LINK_WIRE_BYTES;
+    ret->base = c->tls != NULL ? c->l->wire : (char *)inbox_room(&c->inbox, &len);
+    ret->len = c->is_unheard && len > LINK_WIRE_BYTES ? LINK_WIRE_BYTES : len;
 }
 
-static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+void link_conn_received(struct link_conn *c, size_t len)
 {
-    (void)buf;
-    struct link_conn *c = container_of(stream, struct link_conn, tcp);
-    if (c->state == LINK_CLOSING || n == 0)
-        return;
-    if (n < 0) {
-        read_ended(c, (int)n);
-        return;
-    }
-    inbox_received(&c->inbox, (size_t)n);
+    inbox_received(&c->inbox, len);
     if (c->state == LINK_GREETING)
         link_greet_received(c);
     if (c->state != LINK_UP)
@@ -307,6 +307,23 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         link_conn_close(c, "the peer sent something where nothing is expected");
 }
 
+static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+    struct link_conn *c = container_of(stream, struct link_conn, tcp);
+    if (c->state == LINK_CLOSING || n == 0)
+        return;
+    bool is_first = c->is_unheard;
+    c->is_unheard = false;
+    if (n < 0)
+        read_ended(c, (int)n);
+    else if (is_first)
+        link_secure_accept(c, buf->base, (size_t)n);
+    else if (c->tls != NULL)
+        link_secure_received(c, (size_t)n);
+    else
+        link_conn_received(c, (size_t)n);
+}
+
 void link_conn_start(struct link_conn *c)
 {
     int rc = uv_read_start((uv_stream_t *)&c->tcp, read_room, read_done);
@@ -315,6 +332,7 @@ void link_conn_start(struct link_conn *c)
         return;
     }
     conn_tune(c);
+    c->is_unheard = !c->dialled;
     c->state = LINK_GREETING;
     link_conn_deadline(c, c->l->o.handshake_timeout_ms);
 }

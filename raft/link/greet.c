@@ -24,6 +24,10 @@ static void conn_greet(struct link_conn *c, struct frame_greeting *g)
     if (c->l->o.introduce != NULL)
         c->l->o.introduce(c->l->o.ctx, g);
     size_t len = frame_greeting_encode(g, c->greeting);
+    if (c->tls != NULL) {
+        link_secure_greet(c, len);
+        return;
+    }
     uv_buf_t buf = {.base = (char *)c->greeting, .len = len};
     int rc = uv_write(&c->greet, (uv_stream_t *)&c->tcp, &buf, 1, greeting_written);
     if (rc != 0)
@@ -162,6 +166,10 @@ static void hello_received(struct link_conn *c, const struct frame_greeting *g)
     char why[FRAME_GREETING_TEXT_MAX];
     if (g->kind != FRAME_HELLO || g->from == 0 || g->version_min > g->version_max) {
         link_conn_cut(c, "its greeting makes no sense");
+        return;
+    }
+    if (c->tls != NULL && !tls_stream_is_node(c->tls, g->from)) {
+        link_conn_cut(c, tls_stream_why(c->tls));
         return;
     }
     int code = hello_check(l, g, why);

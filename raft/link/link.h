@@ -8,6 +8,7 @@
 #pragma once
 #include "raft/io/io.h"
 #include "raft/link/frames.h"
+#include "raft/tls/context.h"
 #include <uv.h>
 
 struct links;
@@ -17,6 +18,8 @@ enum link_level { LINK_ERROR = 0, LINK_WARNING = 1, LINK_INFO = 2 }; /* As the l
 #define LINKS_PEERS_MAX 64     /* Peers known at once, told or admitted. */
 #define LINKS_STRANGERS_MAX 64 /* Accepted connections that have not yet said who they are. */
 #define LINKS_ADDRESS_MAX 256
+
+enum link_proof { LINK_PROOF_NONE, LINK_PROOF_SECRET, LINK_PROOF_CERTIFICATE };
 
 struct links_options {
     uv_loop_t *loop;
@@ -32,6 +35,11 @@ struct links_options {
     unsigned handshake_timeout_ms; /* [2000] */
     unsigned user_timeout_ms;      /* [5000] unacknowledged bytes or keepalives that long: the link is dead */
     unsigned lives_ms; /* [6500] a peer that acknowledged something so long ago is there: longer than keepalives */
+
+    /* The certificate and secrets of the moment (TLS_PEER), by any of which a peer may prove itself. NULL: none. */
+    struct tls_context *(*proofs)(void);
+    enum link_proof dials_with; /* Who is dialled with a proof must give one. */
+    bool requires_proof;        /* Of those who dial us. */
 
     void *ctx;
     /* May this node send to us? NULL: any of the same cluster. A peer set by links_peer() is asked about like

@@ -17,9 +17,11 @@
 #include "raft/link/inbox.h"
 #include "raft/link/link.h"
 #include "raft/link/outbox.h"
+#include "raft/tls/stream.h"
 
 #define LINK_WHY_MAX 192
 #define LINK_NAME_MAX 64
+#define LINK_WIRE_BYTES (64u << 10)
 
 #define container_of(ptr, type, member) ((type *)((char *)(ptr) - offsetof(type, member)))
 
@@ -47,7 +49,9 @@ struct link_conn {
     uv_write_t write;
     struct outbox outbox; /* Dialled. */
     struct inbox inbox;
-    uint8_t odd_kinds[32]; /* A bit for each unknown kind already spoken of. */
+    struct tls_stream *tls; /* NULL: plain. */
+    bool is_unheard;        /* Accepted, and its first byte has yet to say which. */
+    uint8_t odd_kinds[32];  /* A bit for each unknown kind already spoken of. */
     char why[LINK_WHY_MAX];
 };
 
@@ -91,6 +95,7 @@ struct links {
     unsigned noise_held;
     void (*on_closed)(void *ctx);
     void *closed_ctx;
+    char wire[LINK_WIRE_BYTES]; /* One read of a connection with TLS. */
 };
 
 /* link.c */
@@ -126,6 +131,16 @@ void link_conn_deadline(struct link_conn *c, unsigned ms);
 /* Write as much as goes without waiting; libuv waits for the rest. */
 void link_conn_flush(struct link_conn *c);
 size_t link_conn_backlog(const struct link_conn *c);
+/* So many bytes were put into the inbox's room. */
+void link_conn_received(struct link_conn *c, size_t len);
+
+/* secure.c */
+void link_secure_dial(struct link_conn *c); /* In place of link_greet_hello(), which follows the handshake. */
+/* The first bytes of an accepted connection, in the inbox's room; at most LINK_WIRE_BYTES. */
+void link_secure_accept(struct link_conn *c, const char *first, size_t len);
+void link_secure_received(struct link_conn *c, size_t len); /* In l->wire. */
+void link_secure_greet(struct link_conn *c, size_t len);    /* Send c->greeting. */
+void link_secure_flush(struct link_conn *c);
 
 /* greet.c */
 void link_greet_hello(struct link_conn *c);    /* Dialled: say who we are. */

@@ -123,7 +123,9 @@ static void connected(uv_connect_t *connect, int status)
         link_conn_close(c, "%s", uv_strerror(status));
     else
         link_conn_start(c);
-    if (c->state == LINK_GREETING)
+    if (c->state == LINK_GREETING && c->l->o.dials_with != LINK_PROOF_NONE)
+        link_secure_dial(c);
+    else if (c->state == LINK_GREETING)
         link_greet_hello(c);
 }
 

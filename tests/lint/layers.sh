@@ -18,25 +18,27 @@ store/script   | Lua OpenSSL                   | store/language store/rows store
 store          |                               | store/bytes store/language store/rows store/files store/ops store/script
 raft/io        |                               |
 raft/log       |                               | raft/io
-raft/link      | libraft libuv OpenSSL sockets | raft/io raft/log
+raft/tls       | OpenSSL                       |
+raft/link      | libraft libuv OpenSSL sockets | raft/io raft/log raft/tls
 raft           | libraft libuv                 | raft/io raft/log raft/link
 node/logging   |                               |
 node/settings  |                               |
 node/resp      |                               | store/bytes
+node/trust     |                               | raft/tls node/logging node/settings
 node/listeners |                               | store store/bytes store/language raft/io
 node/cluster   | OpenSSL                       | store store/bytes store/language store/ops raft raft/io node/listeners node/logging
-node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/language store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings
+node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/language store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings node/client node/trust
 node/dispatch  | OpenSSL                       | store/bytes store/language raft/io node/cluster node/resp node/settings
-node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings
-node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings
+node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings raft/tls node/trust
+node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings node/trust
 node/commands  | jansson                       | store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
 node/page      | jansson                       | store/bytes raft/io node/cluster node/conn node/dispatch node/member node/monitor
-node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/page node/settings
-node/client    | OpenSSL sockets               | store/thread node/resp node/settings
+node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/page node/settings node/trust
+node/client    | OpenSSL sockets               | store/thread node/resp node/settings raft/tls
 node/recover   | libuv                         | store store/files raft node/commands node/member
 node/transfer  | sockets                       | store/files node/client
 node/records   | jansson OpenSSL sockets       | store store/files store/language node/client node/commands node/resp node/settings node/transfer
-node/ctl       | jansson sockets               | store/files store/language store/thread node/client node/records node/recover node/resp node/transfer
+node/ctl       | jansson OpenSSL sockets       | store/files store/language store/thread node/client node/records node/recover node/resp node/transfer raft/tls
 lua            | Lua jansson                   | node/client node/resp
 '
 
@@ -79,7 +81,7 @@ check_includes() {
             if (h ~ /^openssl\//) return "OpenSSL"
             if (h ~ /^jansson/) return "jansson"
             if (h in socket) return "sockets"
-            if (h ~ /^(microhttpd|llhttp|http_parser)/) return "HTTP"
+            if (h ~ /^(microhttpd|gnutls\/|llhttp|http_parser)/) return "HTTP"
             return ""
         }
         function breach(text) { printf "%s:%d: %s\n", FILENAME, FNR, text; bad = 1 }

@@ -169,14 +169,6 @@ add("the environment names a namespace, options come first", function()
   check.equal(wire.calls, { "r VGET env:k", "r VGET own:k", "r VGET k", "r VGET env:k" })
 end)
 
-add("where TLS is asked for, nothing goes out without it", function()
-  local state, wire = fake.new({ HOLDFAST_CA = "/ca.pem" })
-  local refusal = { nil, "HOLDFAST_CA is set, and this version has no TLS", "unavailable", n = 3 }
-  check.returns(refusal, state.get("k"))
-  check.returns(refusal, state.connect({ nodes = "n1:1" }).get("k"))
-  check.equal(wire.calls, {})
-end)
-
 add("all calls of a client work after globals are gone", function()
   local state, wire = fake.new() -- Its environment raises on any global it reads or sets.
   local saved = { tostring, pairs }

@@ -1,0 +1,94 @@
+/* secrets.c - key and name are two HMACs under the secret, so neither tells of the other. */
+#include "raft/tls/tls_internal.h"
+#include <ctype.h>
+#include <errno.h>
+#include <openssl/hmac.h>
+#include <stdio.h>
+#include <string.h>
+
+#define FILE_BYTES_MAX 4096
+
+static bool derive(const char *text, size_t len, const char *purpose, uint8_t ret[32])
+{
+    return HMAC(EVP_sha256(), text, (int)len, (const uint8_t *)purpose, strlen(purpose), ret, NULL) != NULL;
+}
+
+static int add_line(struct tls_secrets *all, const char *line, const char *path, char why[TLS_WHY_MAX])
+{
+    uint8_t name[32];
+    line += strspn(line, " \t");
+    size_t len = strlen(line);
+    while (len > 0 && isspace((unsigned char)line[len - 1]))
+        len--;
+    if (len == 0 || line[0] == '#')
+        return 0;
+    if (all->n == TLS_SECRETS_MAX)
+        return tls_fail(why, "%.150s has more than %d secrets", path, TLS_SECRETS_MAX);
+    if (len < TLS_SECRET_BYTES_MIN || len > TLS_SECRET_BYTES_MAX)
+        return tls_fail(why, "%.150s: a secret has %d to %d bytes, not %zu", path, TLS_SECRET_BYTES_MIN,
+                        TLS_SECRET_BYTES_MAX, len);
+    struct tls_secret *s = &all->list[all->n++];
+    if (!derive(line, len, "holdfast peer key", s->key) || !derive(line, len, "holdfast peer name", name))
+        return tls_fail(why, "%.150s: %s", path, tls_reason());
+    for (size_t i = 0; i < sizeof s->name / 2; i++)
+        snprintf(s->name + 2 * i, 3, "%02x", name[i]);
+    return 0;
+}
+
+static int read_text(const char *path, char text[FILE_BYTES_MAX + 1], char why[TLS_WHY_MAX])
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return tls_fail(why, "%.150s: %s", path, strerror(errno));
+    size_t len = fread(text, 1, FILE_BYTES_MAX, file);
+    int error = ferror(file) ? errno : 0;
+    fclose(file);
+    text[len] = '\0';
+    if (error != 0)
+        return tls_fail(why, "%.150s: %s", path, strerror(error));
+    if (len == FILE_BYTES_MAX || strlen(text) != len)
+        return tls_fail(why, "%.150s is not a text of less than %d bytes", path, FILE_BYTES_MAX);
+    return 0;
+}
+
+int tls_secrets_load(const char *path, char why[TLS_WHY_MAX], struct tls_secrets *ret)
+{
+    char text[FILE_BYTES_MAX + 1], *rest = text;
+    int rc = read_text(path, text, why);
+    ret->n = 0;
+    while (rc == 0 && rest != NULL)
+        rc = add_line(ret, strsep(&rest, "\n"), path, why);
+    explicit_bzero(text, sizeof text);
+    return rc == 0 && ret->n == 0 ? tls_fail(why, "%.150s has no secret", path) : rc;
+}
+
+static const struct tls_secrets *secrets_of(const SSL *ssl)
+{
+    const struct tls_context *x = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+    return &x->secrets;
+}
+
+static unsigned give_key(const struct tls_secret *s, uint8_t *key, unsigned key_cap)
+{
+    if (key_cap < sizeof s->key)
+        return 0;
+    memcpy(key, s->key, sizeof s->key);
+    return sizeof s->key;
+}
+
+unsigned tls_secret_offer(SSL *ssl, const char *hint, char *name, unsigned name_cap, uint8_t *key, unsigned key_cap)
+{
+    (void)hint;
+    const struct tls_secret *first = &secrets_of(ssl)->list[0];
+    snprintf(name, name_cap, "%s", first->name);
+    return give_key(first, key, key_cap);
+}
+
+unsigned tls_secret_find(SSL *ssl, const char *name, uint8_t *key, unsigned key_cap)
+{
+    const struct tls_secrets *all = secrets_of(ssl);
+    for (size_t i = 0; i < all->n; i++)
+        if (strcmp(all->list[i].name, name) == 0)
+            return give_key(&all->list[i], key, key_cap);
+    return 0;
+}
