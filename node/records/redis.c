@@ -10,6 +10,7 @@
 #define PAGE 200
 #define CURSOR_BYTES 32
 #define SCHEME "redis://"
+#define SCHEME_TLS "rediss://"
 #define PORT_DEFAULT "6379"
 
 static struct bytes bytes_of(const struct resp_value *v)
@@ -151,6 +152,7 @@ struct url {
     char text[1024];
     const char *user, *password; /* NULL: none. */
     struct address address;
+    bool is_tls;
 };
 
 static const char *unescape(char *text)
@@ -176,8 +178,10 @@ static void parse_login(char *login, struct url *u)
 static bool parse_url(const char *name, struct url *u, int *ret_database)
 {
     char place[sizeof u->text + sizeof PORT_DEFAULT + 1];
-    if (strncmp(name, SCHEME, strlen(SCHEME)) != 0 ||
-        snprintf(u->text, sizeof u->text, "%s", name + strlen(SCHEME)) >= (int)sizeof u->text)
+    u->is_tls = strncmp(name, SCHEME_TLS, strlen(SCHEME_TLS)) == 0;
+    const char *scheme = u->is_tls ? SCHEME_TLS : SCHEME;
+    if (strncmp(name, scheme, strlen(scheme)) != 0 ||
+        snprintf(u->text, sizeof u->text, "%s", name + strlen(scheme)) >= (int)sizeof u->text)
         return false;
     char *at = strrchr(u->text, '@'), *rest = at != NULL ? at + 1 : u->text;
     if (at != NULL) {
@@ -193,6 +197,15 @@ static bool parse_url(const char *name, struct url *u, int *ret_database)
     return address_parse(place, strlen(place), &u->address);
 }
 
+/* The cluster's own files are not for a stranger. */
+static bool dial(struct dialog *d, const struct url *u)
+{
+    const struct tls_files files = {.ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY")};
+    int64_t deadline_ms = channel_now_ms() + d->timeout_ms;
+    return channel_connect(&d->channel, &u->address, deadline_ms) == 0 &&
+           (!u->is_tls || channel_secure(&d->channel, &files, u->address.host, deadline_ms) == 0);
+}
+
 bool source_read_redis(const struct source *source, struct sink *s)
 {
     struct url u = {.password = getenv("REDISCLI_AUTH")};
@@ -200,10 +213,9 @@ bool source_read_redis(const struct source *source, struct sink *s)
     if (!parse_url(source->name, &u, &s->database))
         return job_fail(s->job, JOB_INPUT,
                         "a URL must be " SCHEME
-                        "[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]; with TLS, fetch a file by 'redis-cli --rdb'");
+                        "[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or the same with " SCHEME_TLS);
     channel_init(&d.channel);
-    bool ok = channel_connect(&d.channel, &u.address, channel_now_ms() + d.timeout_ms) == 0 ||
-              job_fail(s->job, JOB_INPUT, "%s: %s", d.name, d.channel.why);
+    bool ok = dial(&d, &u) || job_fail(s->job, JOB_INPUT, "%s: %s", d.name, d.channel.why);
     if (ok && u.password != NULL)
         ok = dialog_ask(&d, RESP_SIMPLE, bytes_of_text(u.password), "AUTH %.200s%s?", u.user != NULL ? u.user : "",
                         u.user != NULL ? " " : "");
