@@ -74,6 +74,7 @@ enum ctl_exit cmd_restore(struct ctl *ctl);
 enum ctl_exit cmd_export(struct ctl *ctl);
 enum ctl_exit cmd_import(struct ctl *ctl);
 enum ctl_exit cmd_recover(struct ctl *ctl);
+enum ctl_exit cmd_cert(struct ctl *ctl);
 enum ctl_exit cmd_lock(struct ctl *ctl);
 /* Is the last of these words, from the name of the command on, the first of one that is to run under a lock? */
 bool cmd_lock_has_begun(int argc, char **argv);

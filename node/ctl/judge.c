@@ -1,6 +1,7 @@
 /* judge.c - what is wrong, from what the nodes say, in words an operator can act on. Each function looks for one kind
  * of trouble; the order of the calls is that of the findings. */
 #include "node/client/fields.h"
+#include "node/ctl/expiry.h"
 #include "node/ctl/moves.h"
 #include "node/ctl/report.h"
 #include <inttypes.h>
@@ -536,6 +537,7 @@ void report_judge(struct report *r)
     judge_level(r);
     judge_protection(r);
     judge_clocks(r);
+    expiry_judge(r);
     judge_split(r);
     judge_change(r);
 }

@@ -115,6 +115,7 @@ static const struct command {
      "  FILE, -                            what etcdctl get --prefix '' -w json prints; only leased keys get --ttl\n"
      "  dump.rdb, FILE.aof, appendonlydir  Redis's files; needs redis-server or valkey-server in PATH\n"
      "  redis://HOST[:PORT][/DATABASE]     a Redis that runs; its password in $REDISCLI_AUTH, or USER:PASSWORD@\n"
+     "  rediss://HOST[:PORT][/DATABASE]    by TLS; files in $REDIS_CA (else the system's), $REDIS_CERT, $REDIS_KEY\n"
      "All is read and checked before anything is written. Each key is written whole, into the database that it was "
      "in;\n"
      "keys that are there are kept unless --replace is given. Sets, sorted sets and streams stop it, unless --skip "
@@ -131,6 +132,13 @@ static const struct command {
      "so old members cannot come back into it. Sessions end and locks are free; fencing tokens leap ahead.",
      OPTION_OUTPUT | OPTION_INTO | OPTION_MEMBERS | OPTION_UNTIL | OPTION_FORGET_USERS, 1, ARGS_ANY, 0, true,
      cmd_recover},
+    {"cert", "VERB DIR...", "Make an authority, and certificates for nodes and users",
+     "  cert authority DIR         ca.crt, which everybody gets, and ca.key, which nobody does\n"
+     "  cert node DIR ID HOST...   node-ID.crt and .key; HOST: each name and address that clients use for it\n"
+     "  cert user DIR NAME         user-NAME.crt and .key, for nodes with tls_client_certs\n"
+     "All files are in DIR. Making a node's or a user's again renews it; an authority is never written over.\n"
+     "Every command speaks TLS when $HOLDFAST_CA names ca.crt, and shows $HOLDFAST_CERT with $HOLDFAST_KEY.",
+     OPTION_DAYS, 1, ARGS_ANY, 0, true, cmd_cert},
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock; list, show, break locks",
      "  lock NAME -- COMMAND [ARGUMENT...]  wait for the lock and run the command under it\n"
      "  lock list [PATTERN]                 the locks that are held\n"
@@ -257,6 +265,7 @@ static const struct {
     {"leader", "transfer"},
     {"backup", "verify"},
     {"recover", "plan apply"},
+    {"cert", "authority node user"},
     {"lock", "list info break"},
     {"session", "list info close"},
     {"completion", "bash zsh"},

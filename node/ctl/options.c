@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define DAYS_MAX 36500
 #define WATCH_MS_DEFAULT 2000
 #define DURATION_MS_MAX (100.0 * 365 * 24 * 3600 * 1000)
 
@@ -54,6 +55,7 @@ static const struct option_row {
     {OPTION_FORGET_USERS, "forget-users", 0, NULL, "leave out users and passwords, for when nobody can log in"},
     {OPTION_SKIP, "skip", 0, NULL, "leave out keys that the cluster cannot hold, and count them"},
     {OPTION_BACKUP, "backup", 0, "FILE", "from this backup instead of the cluster"},
+    {OPTION_DAYS, "days", 0, "N", "for how long it is valid (an authority 3650, others 730)"},
     {OPTION_HELP, "help", 'h', NULL, "this help"},
     {OPTION_VERSION, "version", 'V', NULL, "the version"},
 };
@@ -164,6 +166,9 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         o->wait_ms = 0;
         return strcmp(value, "0") == 0 || options_duration(value, &o->wait_ms) ||
                bad_value(row, value, "a time like 0, 30 or 500ms is needed");
+    case OPTION_DAYS:
+        return (revision_read(value, &o->days) && o->days <= DAYS_MAX) ||
+               bad_value(row, value, "a number from 1 to 36500 is needed");
     case OPTION_PERMITS:
         return permits_read(value, o) || bad_value(row, value, "a share like 1/4 is needed");
     case OPTION_RATE:

@@ -41,7 +41,8 @@ enum option_bit {
     OPTION_REPLACE = 1ull << 31,
     OPTION_SKIP = 1ull << 32,
     OPTION_BACKUP = 1ull << 33,
-    OPTION_FORGET_USERS = 1ull << 48,
+    OPTION_DAYS = 1ull << 34,
+    OPTION_FORGET_USERS = 1ull << 35,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 
@@ -50,7 +51,7 @@ struct options {
     const char *nodes, *user, *database;
     const char *reason, *type, *prefix, *match, *into, *members, *backup;
     int64_t timeout_ms, ttl_ms, wait_ms;
-    int64_t per_ms, from, watch_ms, until, keep;
+    int64_t per_ms, from, watch_ms, until, keep, days;
     unsigned permits, permits_of, rate;
     bool json;
     int argc;     /* What is no option: the command's name and its arguments. */

@@ -1,0 +1,22 @@
+/* certificate.h - a certificate with its key: made, read and written as STEM.crt and STEM.key. */
+#pragma once
+#include <openssl/x509.h>
+#include <stdbool.h>
+
+struct certificate {
+    X509 *x509;
+    EVP_PKEY *key;
+};
+
+/* purposes and other_names as openssl's configuration has them (x509v3_config); NULL: none. */
+struct certificate_wish {
+    const char *name, *purposes, *other_names;
+    int days;
+};
+
+/* All return false when they have told why on stderr; c is to be released either way. by NULL: it is an authority. */
+bool certificate_make(struct certificate *c, const struct certificate_wish *wish, const struct certificate *by);
+bool certificate_load_authority(struct certificate *c, const char *stem);
+/* Each file gets its name when both are whole. Only its owner may read the key. */
+bool certificate_store(const struct certificate *c, const char *stem);
+void certificate_release(struct certificate *c);
