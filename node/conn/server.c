@@ -546,7 +546,8 @@ static int listen_at(struct server *s, uv_tcp_t *listener, const char *address, 
         snprintf(error, 256, "cannot listen for clients on %.100s: %s", address, uv_strerror(rc));
         return -1;
     }
-    bool needs_certificate = s->config.tls_client_certs && (s->config.tls_only || listener != &s->listeners[0]);
+    bool needs_certificate =
+        s->config.tls_client_certs && (s->config.tls_only || listener != &s->listeners[LISTENER_MAIN]);
     s->is_reachable |= !is_loopback(&sa) && !needs_certificate;
     return 0;
 }

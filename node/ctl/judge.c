@@ -71,8 +71,11 @@ static void judge_silent(struct report *r, const struct report_node *node)
     } else if (denies(node)) {
         r->is_denied = true;
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(
-            r, "log in as a user who may run INFO: HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD");
+        if (strstr(node->why, "TLS only") != NULL)
+            report_advise(r, "name the file of the cluster's authority in HOLDFAST_CA");
+        else
+            report_advise(
+                r, "log in as a user who may run INFO: HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD");
     } else if (strstr(node->why, "LOADING ") != NULL) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         report_advise(r, "wait until the node at %s has caught up", node->address);

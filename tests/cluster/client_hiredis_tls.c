@@ -13,6 +13,7 @@ int main(int argc, char **argv)
     redisContext *c = redisConnect("127.0.0.1", atoi(argv[1]));
     if (tls == NULL || c == NULL || redisInitiateSSLWithContext(c, tls) != REDIS_OK)
         return 1;
+    freeReplyObject(redisCommand(c, "AUTH app hush"));
     const redisReply *reply = redisCommand(c, "ECHO %s", "by hiredis");
     puts(reply != NULL ? reply->str : c->errstr);
     return reply == NULL;

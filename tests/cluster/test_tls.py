@@ -25,11 +25,22 @@ def is_served(port, context):
         return w.call("PING") == "PONG"
 
 
+@contextlib.contextmanager
+def with_a_user():
+    """A node that wants a certificate, and the user app with the password hush."""
+    with TlsCluster(1, **LOCKED) as c, c.nodes[0].wire() as w:
+        w.call("ACL", "SETUSER", "app", "on", ">hush", "~?", "+@all", "-@dangerous", "+info")
+        w.call("ACL", "SETUSER", "default", "off")
+        yield c
+
+
 def test_redis_cli_and_redis_py():
-    with TlsCluster(1, **LOCKED) as c:
+    with with_a_user() as c:
         port, cert, key = c.nodes[0].port, c.user + ".crt", c.user + ".key"
-        run("redis-cli", "-p", port, "--tls", "--cacert", c.authority.ca, "--cert", cert, "--key", key, "SET", "k", "v", says="OK")
-        with redis.Redis("127.0.0.1", port, ssl=True, ssl_ca_certs=c.authority.ca, ssl_certfile=cert, ssl_keyfile=key, ssl_check_hostname=True) as r:
+        run("redis-cli", "-p", port, "--tls", "--cacert", c.authority.ca, "--cert", cert, "--key", key, "--user", "app", "-3", "SET", "k", "v",
+            says="OK", REDISCLI_AUTH="hush")
+        with redis.Redis("127.0.0.1", port, ssl=True, ssl_ca_certs=c.authority.ca, ssl_certfile=cert, ssl_keyfile=key, ssl_check_hostname=True,
+                         username="app", password="hush") as r:
             expect(r.pipeline().get("k").incr("n").execute() == [b"v", 1], "redis-py")
 
 
@@ -37,7 +48,7 @@ def with_node_js(library):
     modules = os.environ.get("HOLDFAST_NODE_MODULES", "/usr/share/nodejs")
     if not os.path.isdir(os.path.join(modules, library)):
         raise Unavailable("%s is not in %s (HOLDFAST_NODE_MODULES)" % (library, modules))
-    with TlsCluster(1, **LOCKED) as c:
+    with with_a_user() as c:
         run("node", HERE + "/client_tls.js", library, c.nodes[0].port, c.authority.ca, c.user, says="by " + library, NODE_PATH=modules)
 
 
@@ -52,7 +63,7 @@ def test_ioredis():
 def test_hiredis():
     if run("cc", "-fsyntax-only", "-include", "hiredis/hiredis.h", "-include", "hiredis/hiredis_ssl.h", "-xc", "-", status=None):
         raise Unavailable("this hiredis has no TLS")
-    with TlsCluster(1, **LOCKED) as c:
+    with with_a_user() as c:
         run("cc", "-o", c.dir + "/client", HERE + "/client_hiredis_tls.c", "-lhiredis_ssl", "-lhiredis", "-lssl", "-lcrypto")
         run(c.dir + "/client", c.nodes[0].port, c.authority.ca, c.user + ".crt", c.user + ".key", says="by hiredis")
 
