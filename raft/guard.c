@@ -204,3 +204,12 @@ void guard_commit(const struct raft *r, struct raft_append_entries *a)
     if (a->prev_log_index + a->n_entries < commit && a->leader_commit > commit)
         a->leader_commit = commit;
 }
+
+void guard_stale_answer(const struct raft_event *event, struct raft_message *m)
+{
+    if (event->type != RAFT_RECEIVE || m->type != RAFT_APPEND_ENTRIES_RESULT)
+        return;
+    const struct raft_message *asked = event->receive.message;
+    if (asked->type == RAFT_APPEND_ENTRIES && asked->append_entries.term < m->append_entries_result.term)
+        m->append_entries_result.last_log_index = 0;
+}

@@ -68,3 +68,7 @@ size_t guard_behind_snapshot(const struct raft *r, struct raft_append_entries *a
  * even when that lies behind what it has committed already: it would go back. Makes the message say no more than
  * that. */
 void guard_commit(const struct raft *r, struct raft_append_entries *a);
+
+/* G13. The answer to entries of an earlier term has the new term, and as its last index whatever lay on the stack. Their
+ * sender may lead that term by then, and believe it. Makes an outgoing answer to this event claim nothing. */
+void guard_stale_answer(const struct raft_event *event, struct raft_message *m);

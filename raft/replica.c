@@ -309,6 +309,8 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
         replica_fail(r, "libraft failed on an event of type %d: %s", event->type, raft_strerror(rv));
         return rv;
     }
+    for (unsigned i = 0; (u.flags & (RAFT_UPDATE_MESSAGES)) && i < u.messages.n; i++)
+        guard_stale_answer(event, &u.messages.batch[i]);
     carry_out(r, &u, given);
     bool leads = raft_state(&r->raft) == RAFT_LEADER, has_entries = (u.flags & (RAFT_UPDATE_ENTRIES)) != 0;
     bool snapshot = (u.flags & (RAFT_UPDATE_SNAPSHOT)) != 0;

@@ -1346,6 +1346,27 @@ static void g12_lets_it_grow(void **state)
     assert_int_equal(m.append_entries.leader_commit, 7);
 }
 
+/* ---- G13 ---- */
+
+/* What the bare core answers hangs on its stack: so only the guard is tried, on the worst. */
+static void g13_with_a_stale_leader_is_told_no_index(void **state)
+{
+    (void)state;
+    boot(three_voters, 3);
+    elect(1);
+    forget_messages();
+    struct raft_message m = from_node(3, RAFT_APPEND_ENTRIES), *answer = &core(2)->out[0];
+    const struct raft_event event = {.type = RAFT_RECEIVE, .receive.message = &m};
+    m.append_entries.term = 1;
+    assert_int_equal(feed(core(2), &m), 0);
+    assert_int_equal(answer->append_entries_result.rejected, 0);
+    for (m.append_entries.term = 1; m.append_entries.term <= 2; m.append_entries.term++) {
+        answer->append_entries_result.last_log_index = 7;
+        guard_stale_answer(&event, answer);
+        assert_int_equal(answer->append_entries_result.last_log_index, m.append_entries.term == 1 ? 0 : 7);
+    }
+}
+
 /* ---- The own-term rule (replica.c: begin_to_lead) ---- */
 
 /* Two changes of membership, each by a leader that has not committed anything of its own term. True when both
@@ -1504,6 +1525,7 @@ int main(void)
         GUARD_TEST(g12_without_the_commit_index_goes_back),
         GUARD_TEST(g12_with_it_stays),
         GUARD_TEST(g12_lets_it_grow),
+        GUARD_TEST(g13_with_a_stale_leader_is_told_no_index),
         GUARD_TEST(own_term_without_two_leaders_commit),
         GUARD_TEST(own_term_with_only_one_does),
         GUARD_TEST(short_log_without_the_core_forgets_what_is_committed),
