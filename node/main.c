@@ -146,6 +146,7 @@ static int start_log(const struct config *config)
         fprintf(stderr, "holdfastd: audit_file: cannot open %s: %s\n", config->audit_file, strerror(err));
         return NODE_EXIT_USAGE;
     }
+    log_set_json(config->log_json);
     int rc = log_begin(config->log_file, level);
     if (rc == 0)
         return 0;

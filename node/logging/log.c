@@ -2,20 +2,26 @@
  * of several threads, or of several daemons with one file, never mix. A line that cannot be written is lost:
  * there is nobody else to tell. */
 #include "node/logging/log.h"
+#include "node/logging/quote.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#define LOG_LINE_MAX 2048
+#define LOG_MESSAGE_MAX 2048
+#define LOG_FRAME_MAX 128 /* All that stands around a message. */
+#define LOG_TIME_BYTES 48
 
 static struct {
     int fd;
     enum log_level level;
+    bool is_json, has_journal;
     char path[4096];
 } out = {.fd = STDERR_FILENO, .level = LOG_INFO};
 
@@ -41,8 +47,26 @@ static int open_path(const char *path)
     return fd >= 0 ? fd : -errno;
 }
 
+/* The variable is inherited by processes whose output goes elsewhere: it names the stream that it means. */
+static bool stderr_is_journal(void)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat st;
+    char own[48];
+    if (stream == NULL || fstat(STDERR_FILENO, &st) != 0)
+        return false;
+    snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+    return strcmp(stream, own) == 0;
+}
+
+void log_set_json(bool is_json)
+{
+    out.is_json = is_json;
+}
+
 int log_begin(const char *path, enum log_level level)
 {
+    out.has_journal = stderr_is_journal();
     out.level = level;
     if (*path == '\0')
         return 0;
@@ -89,14 +113,39 @@ void log_end(void)
     out.path[0] = '\0';
 }
 
-static size_t put_head(char *line, size_t cap, enum log_level level)
+static void put_time(char text[LOG_TIME_BYTES])
 {
     struct timespec now;
     struct tm utc;
     clock_gettime(CLOCK_REALTIME, &now);
     gmtime_r(&now.tv_sec, &utc);
-    size_t n = strftime(line, cap, "%Y-%m-%dT%H:%M:%S", &utc);
-    return n + (size_t)snprintf(line + n, cap - n, ".%03ldZ %-7s ", now.tv_nsec / 1000000, log_level_name(level));
+    size_t n = strftime(text, LOG_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &utc);
+    snprintf(text + n, LOG_TIME_BYTES - n, ".%03ldZ", now.tv_nsec / 1000000);
+}
+
+/* As syslog counts. */
+static const char *priority(enum log_level level)
+{
+    static const char *const marks[] = {
+        [LOG_ERROR] = "<3>", [LOG_WARNING] = "<4>", [LOG_INFO] = "<6>", [LOG_DEBUG] = "<7>"};
+    return level == LOG_AUDIT ? "<5>" : marks[level];
+}
+
+static size_t put_line(char *line, size_t cap, enum log_level level, const char *message)
+{
+    char when[LOG_TIME_BYTES];
+    const char *name = log_level_name(level);
+    bool to_journal = out.has_journal && out.fd == STDERR_FILENO;
+    put_time(when);
+    if (out.is_json) {
+        size_t len = (size_t)snprintf(line, cap, "%s{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"",
+                                      to_journal ? priority(level) : "", when, name);
+        len += quote_json(message, line + len);
+        return len + (size_t)snprintf(line + len, cap - len, "\"}\n");
+    }
+    if (to_journal)
+        return (size_t)snprintf(line, cap, "%s%-7s %s\n", priority(level), name, message);
+    return (size_t)snprintf(line, cap, "%s %-7s %s\n", when, name, message);
 }
 
 /* Text from outside (names, error words of peers) must not forge a line of its own. */
@@ -111,15 +160,12 @@ void log_write(enum log_level level, const char *format, ...)
 {
     if (level > out.level)
         return;
-    char line[LOG_LINE_MAX];
-    size_t n = put_head(line, sizeof line, level);
+    char message[LOG_MESSAGE_MAX], line[2 * LOG_MESSAGE_MAX + LOG_FRAME_MAX];
     va_list args;
     va_start(args, format);
-    vsnprintf(line + n, sizeof line - n - 1, format, args);
+    vsnprintf(message, sizeof message, format, args);
     va_end(args);
-    blank_controls(line + n);
-    n += strlen(line + n);
-    line[n++] = '\n';
-    ssize_t written = write(out.fd, line, n);
+    blank_controls(message);
+    ssize_t written = write(out.fd, line, put_line(line, sizeof line, level, message));
     (void)written;
 }

@@ -2,6 +2,7 @@
  *
  *     2026-01-31T12:00:00.123Z info   listening for clients on 127.0.0.1:7401
  *
+ * systemd's journal gets the priority in place of the time.
  * (raft/log/log.h, the replicated log, has log_open() and log_close(): hence begin and end here.)
  * Process-wide, since there is one operator. Loop thread; log_write() may be called on any thread. */
 #pragma once
@@ -16,6 +17,8 @@ const char *log_level_name(enum log_level level);
 
 /* path "" is standard error; a file is appended to. 0, or -errno (then the log stays where it was). */
 int log_begin(const char *path, enum log_level level);
+/* Lines are objects of time, level and message. Before there are threads. */
+void log_set_json(bool is_json);
 void log_set_level(enum log_level level);
 enum log_level log_get_level(void);
 /* Open the same path anew, for a log rotator that has moved the file (SIGHUP). */

@@ -156,6 +156,7 @@ static const struct config_setting settings[] = {
      "How often all of the state file is looked at, and once after each start; 0: only when asked (SCRUB START)."},
     {"log_level", SETTING_LEVEL, true, FIELD(log_level), 0, 0, "info", "error, warning, info or debug."},
     {"log_file", SETTING_PATH, false, FIELD(log_file), 0, 4000, "", "File to log to. Default: standard error."},
+    {"log_json", SETTING_SWITCH, false, FIELD(log_json), 0, 1, "no", "Log lines of JSON: time, level, message."},
     {"tcp_backlog", SETTING_COUNT, false, FIELD(tcp_backlog), 1, 65535, "511", "Clients that may wait to be accepted."},
     {"tcp_keepalive_s", SETTING_SECONDS, true, FIELD(tcp_keepalive_s), 0, 86400, "300",
      "Silent client connections are probed after so long; 0: never."},

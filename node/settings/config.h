@@ -62,6 +62,7 @@ struct config {
     unsigned scrub_interval_s;     /* 86400: how often all of the state file is looked at; 0: only when asked */
     char log_level[16];            /* error warning info debug */
     char log_file[4096];           /* default: standard error */
+    bool log_json;                 /* default: text */
     unsigned tcp_backlog;          /* 511 */
     unsigned tcp_keepalive_s;      /* 300; 0: none */
     unsigned client_idle_s;        /* 0: idle clients are not closed */
