@@ -4,8 +4,8 @@
  *     end:   SIGTERM, SIGINT or SHUTDOWN -> stop listening -> node_drain -> server_close -> node_close
  *            a damaged state -> the same -> the program anew, which gets its state from another node
  *
- * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew.
- * Exit statuses are in exit.h. */
+ * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew,
+ * and reads the settings again. Exit statuses are in exit.h. */
 #include "node/commands/commands.h"
 #include "node/commands/scripts.h"
 #include "node/conn/audit_file.h"
@@ -16,6 +16,7 @@
 #include "node/member/node.h"
 #include "node/monitor/http.h"
 #include "node/page/page.h"
+#include "node/reload.h"
 #include "node/settings/config.h"
 #include "node/settings/secrets.h"
 #include "node/trust/trust.h"
@@ -40,6 +41,7 @@ struct daemon {
     struct http *http;      /* NULL: not asked for. */
     struct page *page;      /* Likewise. */
     uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP */
+    struct reload reload;
     bool draining;
     bool heals; /* It ends only to start again, without the state that was damaged. */
 };
@@ -112,12 +114,19 @@ static void on_damaged(void *ctx)
     drain(d, "the state is damaged");
 }
 
+static void reread(struct daemon *d)
+{
+    log_reopen();
+    trust_reread();
+    if (!d->draining)
+        reload_settings(&d->reload, d->server);
+}
+
 static void on_signal(uv_signal_t *handle, int signum)
 {
     struct daemon *d = handle->data;
     if (signum == SIGHUP) {
-        trust_reread();
-        log_reopen();
+        reread(d);
         return;
     }
     d->heals = false;
@@ -135,7 +144,7 @@ static void watch_signals(struct daemon *d)
     }
     signal(SIGPIPE, SIG_IGN);
     if (hung_up)
-        log_reopen();
+        reread(d);
 }
 
 static int start_log(const struct config *config)
@@ -222,6 +231,7 @@ static int run(const struct config *config, char **argv)
         return NODE_EXIT_INTERNAL;
     }
     d->config = *config;
+    reload_init(&d->reload, argv, config);
     int status = serve(d);
     bool heals = status == NODE_EXIT_DRAINED && d->heals;
     uv_run(&d->loop, UV_RUN_NOWAIT); /* Close callbacks that are still due. */

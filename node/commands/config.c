@@ -1,4 +1,5 @@
 /* config.c - CONFIG: our own settings, and those of Redis that tools ask for. */
+#include "node/commands/commands.h"
 #include "node/commands/commands_internal.h"
 #include "node/conn/login.h"
 #include "node/dispatch/rules.h"
@@ -278,6 +279,17 @@ static void set_password(struct call *call, struct bytes password)
     }
 }
 
+bool commands_take_settings(struct server *s, struct config *changed, char why[CONFIG_ERROR_MAX])
+{
+    if (config_cross_check(changed, why) != 0 || !clients_fit(server_config(s), changed, why))
+        return false;
+    *server_config(s) = *changed;
+    server_apply_limits(s);
+    node_limit_level(server_node(s), changed->feature_level_max);
+    log_set_level((enum log_level)log_level_from_name(changed->log_level));
+    return true;
+}
+
 /* All or nothing: the settings are changed in a copy, which is taken if it holds together. */
 static void run_config_set(struct call *call)
 {
@@ -299,17 +311,12 @@ static void run_config_set(struct call *call)
     bool ok = true;
     for (size_t i = 2; i < call->n && ok; i += 2)
         ok = change_one(call, changed, &call->args[i]);
-    if (ok && (config_cross_check(changed, why) != 0 || !clients_fit(server_config(call->server), changed, why))) {
+    if (ok && !commands_take_settings(call->server, changed, why)) {
         resp_errorf(call->out, REPLY_CONFIG_SET, (int)call->args[2].len, call->args[2].base, why);
         ok = false;
     }
-    if (ok) {
-        *server_config(call->server) = *changed;
-        server_apply_limits(call->server);
-        node_limit_level(call->node, changed->feature_level_max);
-        log_set_level((enum log_level)log_level_from_name(changed->log_level));
+    if (ok)
         resp_ok(call->out);
-    }
     free(changed);
 }
 

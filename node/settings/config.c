@@ -568,6 +568,28 @@ int config_format(const struct config *config, const struct config_setting *sett
     }
 }
 
+static bool same_members(const struct config *a, const struct config *b)
+{
+    bool same = a->n_members == b->n_members;
+    for (size_t i = 0; same && i < a->n_members; i++)
+        same = a->members[i].id == b->members[i].id && strcmp(a->members[i].address, b->members[i].address) == 0;
+    return same;
+}
+
+bool config_same(const struct config *a, const struct config *b, const struct config_setting *setting)
+{
+    const char *x = (const char *)a + setting->offset, *y = (const char *)b + setting->offset;
+    if (setting->type == SETTING_MEMBERS)
+        return same_members(a, b);
+    bool is_text = setting->size > sizeof(uint64_t);
+    return is_text ? strcmp(x, y) == 0 : memcmp(x, y, setting->size) == 0;
+}
+
+void config_copy(struct config *to, const struct config *from, const struct config_setting *setting)
+{
+    memcpy(field(to, setting), (const char *)from + setting->offset, setting->size);
+}
+
 /* ---- The sources ---- */
 
 static int set_from(struct config *config, const struct config_setting *setting, const char *value, const char *where,

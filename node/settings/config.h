@@ -109,6 +109,10 @@ int config_format(const struct config *config, const struct config_setting *sett
 /* Set one from text. 0, or -1 with the reason (without the setting's name) in error; then nothing is changed. */
 int config_set(struct config *config, const struct config_setting *setting, const char *value,
                char error[CONFIG_ERROR_MAX]);
+/* Has it one value in both? */
+bool config_same(const struct config *a, const struct config *b, const struct config_setting *setting);
+/* Of a live setting. */
+void config_copy(struct config *to, const struct config *from, const struct config_setting *setting);
 /* What must hold between settings: 0, or -1 with a sentence. Fills in defaults that depend on others. */
 int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX]);
 

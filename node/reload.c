@@ -1,0 +1,88 @@
+/* reload.c - everything is changed in copies, which are taken if they hold together. Only names are logged: a value may
+ * be a secret. */
+#include "node/reload.h"
+#include "node/commands/commands.h"
+#include "node/conn/server.h"
+#include "node/logging/log.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NAMES_BYTES 1536
+
+struct draft {
+    struct config read, said, running;
+    char taken[NAMES_BYTES], left[NAMES_BYTES];
+};
+
+void reload_init(struct reload *r, char *const *argv, const struct config *config)
+{
+    struct stat file;
+    r->argv = argv;
+    r->has_file = stat(config->file, &file) == 0 && S_ISREG(file.st_mode);
+    r->said = *config;
+}
+
+static void add_name(char names[NAMES_BYTES], const struct config_setting *setting)
+{
+    size_t len = strlen(names);
+    snprintf(names + len, NAMES_BYTES - len, "%s%s", len > 0 ? ", " : "", config_setting_name(setting));
+}
+
+static void sort_edits(struct draft *d)
+{
+    const struct config_setting *setting;
+    for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++) {
+        if (config_same(&d->read, &d->said, setting))
+            continue;
+        if (!config_setting_is_live(setting)) {
+            add_name(d->left, setting);
+            continue;
+        }
+        add_name(d->taken, setting);
+        config_copy(&d->said, &d->read, setting);
+        config_copy(&d->running, &d->read, setting);
+    }
+}
+
+static bool take(struct reload *r, struct server *server, struct draft *d, char why[CONFIG_ERROR_MAX])
+{
+    enum config_action action;
+    int argc = 0;
+    while (r->argv[argc] != NULL)
+        argc++;
+    if (config_load(argc, r->argv, environ, &d->read, &action, why) != 0)
+        return false;
+    d->said = r->said;
+    d->running = *server_config(server);
+    sort_edits(d);
+    if (d->taken[0] != '\0' && !commands_take_settings(server, &d->running, why))
+        return false;
+    r->said = d->said;
+    return true;
+}
+
+static void report(const struct draft *d)
+{
+    if (d->left[0] != '\0')
+        log_warning("reload: only a restart changes %s", d->left);
+    if (d->taken[0] != '\0')
+        log_write(LOG_AUDIT, "reload: changed %s", d->taken);
+    else
+        log_info("reload: no setting has changed");
+}
+
+void reload_settings(struct reload *r, struct server *server)
+{
+    char why[CONFIG_ERROR_MAX] = "out of memory";
+    if (!r->has_file)
+        return;
+    struct draft *d = calloc(1, sizeof *d);
+    if (d != NULL && take(r, server, d, why))
+        report(d);
+    else
+        log_error("reload: %s; all settings stay as they were", why);
+    free(d);
+}
