@@ -19,6 +19,7 @@
 #include "node/reload.h"
 #include "node/settings/config.h"
 #include "node/settings/secrets.h"
+#include "node/supervisor.h"
 #include "node/trust/trust.h"
 #include "node/whereabouts.h"
 #include <errno.h>
@@ -42,6 +43,7 @@ struct daemon {
     struct page *page;      /* Likewise. */
     uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP */
     struct reload reload;
+    struct supervisor supervisor;
     bool draining;
     bool heals; /* It ends only to start again, without the state that was damaged. */
 };
@@ -78,6 +80,7 @@ static void on_server_closed(void *ctx)
     struct daemon *d = ctx;
     d->server = NULL;
     close_signals(d);
+    supervisor_close(&d->supervisor);
     uv_stop(&d->loop); /* The cluster side's handles are still open; node_close() ends them. */
 }
 
@@ -92,6 +95,8 @@ static void on_drained(void *ctx)
 
 static void drain(struct daemon *d, const char *why)
 {
+    if (!d->heals)
+        supervisor_stopping(&d->supervisor);
     if (d->draining)
         return;
     d->draining = true;
@@ -204,6 +209,7 @@ static int serve(struct daemon *d)
     http_serve(d->http, &d->loop, d->node, d->server, page_site(d->page));
     server_on_shutdown(d->server, on_shutdown, d);
     node_on_damaged(d->node, on_damaged, d);
+    supervisor_open(&d->supervisor, d->node);
     watch_signals(d);
     log_info("holdfastd " HOLDFAST_VERSION ", node %llu of cluster '%s', serves clients on %s",
              (unsigned long long)d->config.node_id, d->config.cluster_name, d->config.listen);
