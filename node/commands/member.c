@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define MEMBER_DEADLINE_MS 4000            /* Longer than an election, shorter than the command line waits. */
+#define MEMBER_SILENT_MS 5000              /* A machine that vanishes leaves its links standing. */
 #define MEMBER_TOKEN_TTL_S 3600            /* Of a token, when none is asked for. */
 #define MEMBER_TOKEN_TTL_MAX_S (7 * 86400) /* A join that takes longer than to prepare a machine is no join. */
 
@@ -210,13 +211,43 @@ static bool token_is_good(const struct call *call, const struct bytes *token)
            tokens_accept(node_tokens(call->node), (const char *)token->base, token->len, node_now_ms(call->node));
 }
 
+static const struct node_member *member_at(const struct node_status *s, const char *address)
+{
+    for (size_t i = 0; i < s->n_members; i++)
+        if (strcmp(s->members[i].peer_address, address) == 0)
+            return &s->members[i];
+    return NULL;
+}
+
+/* It knows its address and that its directory is empty. A voter there that nobody has met is a founder yet to come,
+ * which needs no leader; any other member there is its past. */
+static void join_by_address(struct call *call, struct change_request *q)
+{
+    struct node_status s;
+    node_status(call->node, &s);
+    const struct node_member *m = member_at(&s, q->address);
+    q->other = m != NULL ? m->id : 0;
+    if (s.n_members == 0)
+        resp_error(call->out, REPLY_NO_LEADER);
+    else if (m != NULL && m->voter && !m->was_met)
+        resp_int(call->out, (int64_t)m->id);
+    else if (m != NULL && m->linked && m->last_heard_ms < MEMBER_SILENT_MS)
+        resp_errorf(call->out, REPLY_JOIN_ALIVE, (unsigned long long)m->id);
+    else
+        ask(call, q, put_join);
+}
+
 static void run_member_join(struct call *call)
 {
     struct change_request q = {.kind = REQUEST_JOIN};
     if (!token_is_good(call, &call->args[2])) {
         login_refuse(call->conn, bytes_of_text(login_user(call->conn)), "MEMBER JOIN");
         resp_error(call->out, REPLY_JOIN_TOKEN);
-    } else if (read_address(call, &call->args[3], q.address) && read_options(call, 4, &q)) {
+    } else if (!read_address(call, &call->args[3], q.address)) {
+        return;
+    } else if (call->n == 5 && arg_is(&call->args[4], "auto")) {
+        join_by_address(call, &q);
+    } else if (read_options(call, 4, &q)) {
         ask(call, &q, put_join);
     }
 }
@@ -298,7 +329,7 @@ static void run_member_help(struct call *call)
         "    Take a node in as a learner; host:port is its peer address.",
         "DEMOTE <id> [FORCE] [DRYRUN]",
         "    Make a voter a learner.",
-        "JOIN <token> <host:port> [ID <id>] [REPLACES <id>]",
+        "JOIN <token> <host:port> [AUTO | [ID <id>] [REPLACES <id>]]",
         "    What a node sends that starts with --join.",
         "LIST",
         "    The members, as this node knows them.",

@@ -179,6 +179,7 @@
 #define REPLY_REASON "ERR a reason has at most %d bytes"
 #define REPLY_FORCED "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 #define REPLY_CHANGE_BUSY "INPROGRESS %s"
+#define REPLY_JOIN_ALIVE "INPROGRESS node %llu still answers at that address"
 #define REPLY_CHANGE_REFUSED "REFUSED %s"
 #define REPLY_CHANGE_UNKNOWN "UNKNOWN %s"
 #define REPLY_MEMBER_ID "ERR a node's id is an integer from 1 to 4294967295"

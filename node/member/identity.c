@@ -83,7 +83,12 @@ static int become_member(struct node *n, char error[256])
     if (join_try_listening(&n->config, error) != 0)
         return NODE_EXIT_LISTEN;
     log_info("asking %s to be taken in as a member", n->config.join);
-    if (join_ask(&n->config, &n->join, error) != 0)
+    int rc = join_ask(&n->config, &n->join, error);
+    if (rc == JOIN_FOUNDS) {
+        log_info("the cluster is new: this is node %llu of its first members", (unsigned long long)n->config.node_id);
+        return 0;
+    }
+    if (rc != 0)
         return NODE_EXIT_USAGE;
     if (join_store(n->config.data_dir, &n->join, error) != 0)
         return NODE_EXIT_DATA_DIR;

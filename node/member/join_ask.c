@@ -4,6 +4,7 @@
 #include "node/client/channel.h"
 #include "node/logging/log.h"
 #include "node/member/join.h"
+#include "node/member/roll_call.h"
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
 #include "node/trust/trust.h"
@@ -20,7 +21,7 @@
 #define JOIN_PAUSE_MS 500
 #define JOIN_SAY_MS 30000 /* The same is not logged more often. */
 
-enum asking { ASK_TAKEN, ASK_REFUSED, ASK_NOBODY };
+enum asking { ASK_TAKEN, ASK_REFUSED, ASK_NOBODY, ASK_LATER, ASK_FOUNDS };
 
 /* ---- Before anybody is asked ---- */
 
@@ -68,12 +69,14 @@ static void put_request(struct resp_buf *out, const struct config *c)
     size_t n = 4 + (c->node_id != 0 ? 2u : 0u) + (c->replace != 0 ? 2u : 0u);
     snprintf(id, sizeof id, "%llu", (unsigned long long)c->node_id);
     snprintf(other, sizeof other, "%llu", (unsigned long long)c->replace);
-    resp_array(out, n);
+    resp_array(out, c->auto_join ? 5 : n);
     resp_text(out, "MEMBER");
     resp_text(out, "JOIN");
     resp_text(out, c->join_token);
     resp_text(out, c->peer_listen);
-    if (c->node_id != 0) {
+    if (c->auto_join) {
+        resp_text(out, "AUTO");
+    } else if (c->node_id != 0) {
         resp_text(out, "ID");
         resp_text(out, id);
     }
@@ -107,13 +110,22 @@ static enum asking judge(const struct resp_value *v, const char *address, struct
         snprintf(why, 256, "%.60s: %.180s", address, v->bytes);
         bool later = strncmp(v->bytes, "CLUSTERDOWN", 11) == 0 || strncmp(v->bytes, "INPROGRESS", 10) == 0 ||
                      strncmp(v->bytes, "UNKNOWN", 7) == 0;
-        return later ? ASK_NOBODY : ASK_REFUSED;
+        return later ? ASK_LATER : ASK_REFUSED;
     }
     bool is_text = v->type == RESP_BULK || v->type == RESP_VERBATIM;
     if (is_text && join_parse(v->bytes, v->len, ret))
         return ASK_TAKEN;
     snprintf(why, 256, "%.100s is not a holdfast node that can take others in", address);
     return ASK_REFUSED;
+}
+
+/* The cluster has yet to meet the voter `id` at this node's address. */
+static enum asking judge_awaited(const struct config *c, int64_t id, const char *address, char why[256])
+{
+    if (id > 0 && (uint64_t)id == c->node_id)
+        return ASK_FOUNDS;
+    snprintf(why, 256, "%.100s awaits node %lld at this address, and members does not say so", address, (long long)id);
+    return ASK_LATER;
 }
 
 static enum asking ask_one(const struct config *c, const char *address, struct join *ret, char why[256])
@@ -127,7 +139,8 @@ static enum asking ask_one(const struct config *c, const char *address, struct j
     int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
     if (!out.failed && channel_send(&ch, out.base, out.len, deadline_ms) == 0)
         channel_receive(&ch, deadline_ms, &v);
-    enum asking asking = judge(v, address, ret, why);
+    bool is_awaited = c->auto_join && v != NULL && v->type == RESP_INT;
+    enum asking asking = is_awaited ? judge_awaited(c, v->n, address, why) : judge(v, address, ret, why);
     if (v == NULL && ch.tls != NULL) /* That our certificate is refused comes in place of the answer. */
         snprintf(why, 256, "%.80s: %.170s", address, ch.why);
     resp_value_free(v);
@@ -145,14 +158,14 @@ static enum asking ask_all(const struct config *c, struct join *ret, char why[25
     snprintf(list, sizeof list, "%s", c->join);
     for (char *address; (address = strsep(&rest, ",")) != NULL;) {
         enum asking asking = ask_one(c, address, ret, why);
-        if (asking == ASK_TAKEN)
-            return ASK_TAKEN;
-        if (asking == ASK_REFUSED) {
-            worst = ASK_REFUSED;
+        if (asking == ASK_TAKEN || asking == ASK_FOUNDS)
+            return asking;
+        if (asking == ASK_REFUSED || (asking == ASK_LATER && worst == ASK_NOBODY)) {
+            worst = asking;
             snprintf(refusal, sizeof refusal, "%s", why);
         }
     }
-    if (worst == ASK_REFUSED)
+    if (worst != ASK_NOBODY)
         memcpy(why, refusal, sizeof refusal);
     return worst;
 }
@@ -173,10 +186,19 @@ int join_ask(const struct config *config, struct join *ret, char error[256])
     char why[256] = "no address", said[256] = "";
     int64_t said_ms = 0;
     enum asking asking;
-    while ((asking = ask_all(config, ret, why)) == ASK_NOBODY) {
+    struct roll_call roll;
+    roll_call_open(&roll, config);
+    while ((asking = ask_all(config, ret, why)) == ASK_NOBODY || asking == ASK_LATER) {
+        if (asking == ASK_NOBODY && roll_call_all_empty(&roll, why)) {
+            asking = ASK_FOUNDS;
+            break;
+        }
         say_waiting(why, said, &said_ms);
         poll(NULL, 0, JOIN_PAUSE_MS);
     }
+    roll_call_close(&roll);
+    if (asking == ASK_FOUNDS)
+        return JOIN_FOUNDS;
     if (asking == ASK_TAKEN) {
         ret->wants_vote = !config->learner;
         ret->replaces = config->replace;

@@ -17,6 +17,7 @@
 
 #define SLIP_MAX 2      /* Letters a misspelt variable is away from a setting, at most. */
 #define SLIP_NAME_MIN 5 /* In shorter names as many slips make any word of any other. */
+#define AUTO_JOIN_MEMBERS_MIN 3
 #define HEARTBEATS_PER_ELECTION 5
 
 enum setting_type {
@@ -80,6 +81,9 @@ static const struct config_setting settings[] = {
      "Secret for joining: from 'holdfast member token', or this same setting of the node that is asked."},
     {"join_token_file", SETTING_PATH, false, FIELD(join_token_file), 0, 4000, "",
      "File that holds join_token. Default: systemd's credential join_token, if there is one."},
+    {"auto_join", SETTING_SWITCH, false, FIELD(auto_join), 0, 1, "no",
+     "For containers: with an empty data_dir, join, in the place of whoever had this peer_listen; found the cluster "
+     "only if all of members are empty."},
     {"learner", SETTING_SWITCH, false, FIELD(learner), 0, 1, "no",
      "When joining: stay a learner, which follows the log and has no vote."},
     {"replace", SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
@@ -856,8 +860,26 @@ static void guess_node_id(struct config *config)
         }
 }
 
+/* Its name says which founder it is, if any. */
+static int check_auto_join(struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    if (config->join[0] == '\0' || config->join_token[0] == '\0')
+        return fail(error, "auto_join needs join and join_token, the same on all nodes");
+    if (config->n_members < AUTO_JOIN_MEMBERS_MIN)
+        return fail(error, "auto_join needs at least %d members: fewer cannot replace a lost one",
+                    AUTO_JOIN_MEMBERS_MIN);
+    if (config->replace != 0)
+        return fail(error, "auto_join finds out which node to replace: leave replace out");
+    for (size_t i = 0; i < config->n_members && config->node_id == 0; i++)
+        if (strcmp(config->members[i].address, config->peer_listen) == 0)
+            config->node_id = config->members[i].id;
+    return check_join(config, error);
+}
+
 static int check_members(struct config *config, char error[CONFIG_ERROR_MAX])
 {
+    if (config->auto_join)
+        return check_auto_join(config, error);
     if (config->join[0] != '\0')
         return check_join(config, error);
     if (config->node_id == 0)
