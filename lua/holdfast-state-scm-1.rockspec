@@ -1,4 +1,5 @@
 -- luarocks --lua-version 5.4 make lua/holdfast-state-scm-1.rockspec, at the root of the tree.
+-- deploy/rockspec makes that of a release of it, with a source and a tag, for luarocks install.
 rockspec_format = "3.0"
 package = "holdfast-state"
 version = "scm-1"
@@ -40,6 +41,7 @@ build = {
     ["state.transaction"] = "lua/state/transaction.lua",
     ["state.ttl"] = "lua/state/ttl.lua",
     ["state.values"] = "lua/state/values.lua",
+    ["state.version"] = "lua/state/version.lua",
     ["state.waiting"] = "lua/state/waiting.lua",
     ["state.watching"] = "lua/state/watching.lua",
     ["state.core"] = {
@@ -66,7 +68,7 @@ build = {
         "raft/tls/stream.c",
         "store/thread/thread.c",
       },
-      defines = { "_GNU_SOURCE", 'HOLDFAST_VERSION="scm"' },
+      defines = { "_GNU_SOURCE" },
       incdirs = { ".", "$(JANSSON_INCDIR)", "$(OPENSSL_INCDIR)" },
       libdirs = { "$(JANSSON_LIBDIR)", "$(OPENSSL_LIBDIR)" },
       libraries = { "jansson", "ssl", "crypto", "pthread" },

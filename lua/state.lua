@@ -174,6 +174,9 @@ module_conn.reopens = true
 ---@class holdfast.State
 local module = bind({}, module_conn)
 
+---@type string
+module._VERSION = require "state.version"
+
 --- A client of its own, with the same calls (`local s = state.connect{...}; s.get("k")`). Connects at its first call.
 ---@param options? holdfast.Options
 ---@return holdfast.State client
