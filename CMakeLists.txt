@@ -1,6 +1,8 @@
 # Holdfast. Release by default; -DHOLDFAST_SANITIZE=ON for ASan and UBSan.
 cmake_minimum_required(VERSION 3.25)
-project(holdfast VERSION 0.2.0 LANGUAGES C)
+file(STRINGS lua/state/version.lua version REGEX "^return")
+string(REGEX MATCH "[0-9.]+" version "${version}")
+project(holdfast VERSION ${version} LANGUAGES C)
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -124,6 +126,8 @@ file(GLOB LUA_PAGES CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} lua/state.lua
 foreach(page ${LUA_PAGES})
   configure_file(${page} ${CMAKE_BINARY_DIR}/${page} COPYONLY)
 endforeach()
+
+add_subdirectory(deploy)
 
 if(HOLDFAST_TESTS)
   enable_testing()

@@ -1,0 +1,48 @@
+# What `cmake --install` puts where. The two components are the two Debian packages.
+include(GNUInstallDirs)
+set(HOLDFAST_UNIT_DIR lib/systemd/system CACHE STRING "Where systemd's units go")
+set(SETTINGS_DIR ${CMAKE_INSTALL_FULL_SYSCONFDIR}/holdfast)
+set(made ${CMAKE_CURRENT_BINARY_DIR})
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME holdfast)
+
+install(TARGETS holdfastd holdfast)
+
+# unit(NAME SOURCE NODE INSTANCE): NODE names the settings and the data directory.
+function(unit name source NODE INSTANCE)
+  configure_file(${source} ${name} @ONLY)
+  install(FILES ${made}/${name} DESTINATION ${HOLDFAST_UNIT_DIR})
+endfunction()
+unit(holdfast.service holdfast.service.in holdfast "")
+unit(holdfast@.service holdfast.service.in holdfast-%i " %i")
+unit(holdfast-backup.service backup/holdfast-backup.service.in "" "")
+unit(holdfast-backup-failed.service backup/holdfast-backup-failed.service.in "" "")
+install(FILES backup/holdfast-backup.timer DESTINATION ${HOLDFAST_UNIT_DIR})
+install(FILES holdfast.sysusers DESTINATION lib/sysusers.d RENAME holdfast.conf)
+
+# Settings that are there are the operator's.
+install(CODE "if(NOT EXISTS \"\$ENV{DESTDIR}${SETTINGS_DIR}/holdfast.conf\")
+  file(INSTALL \"${CMAKE_CURRENT_SOURCE_DIR}/holdfast.conf\" DESTINATION \"${SETTINGS_DIR}\")
+endif()")
+
+add_custom_command(OUTPUT holdfast.1 holdfastd.8 holdfast.bash _holdfast DEPENDS holdfast holdfastd manuals VERBATIM
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/manuals $<TARGET_FILE_DIR:holdfast> ${SETTINGS_DIR} ${CMAKE_INSTALL_FULL_DOCDIR})
+add_custom_target(man_pages ALL DEPENDS holdfast.1)
+install(FILES ${made}/holdfast.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+install(FILES ${made}/holdfastd.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
+install(FILES ${made}/holdfast.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME holdfast)
+if(CMAKE_INSTALL_PREFIX STREQUAL /usr)
+  install(FILES ${made}/_holdfast DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
+else()
+  install(FILES ${made}/_holdfast DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
+endif()
+
+install(DIRECTORY monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast)
+install(PROGRAMS rolling-restart DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast)
+install(DIRECTORY ../docs/ TYPE DOC)
+
+# The annotations stand in the Lua files themselves.
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME lua-holdfast)
+install(TARGETS state_core DESTINATION ${CMAKE_INSTALL_LIBDIR}/lua/5.4/state)
+install(FILES ../lua/state.lua DESTINATION ${CMAKE_INSTALL_DATADIR}/lua/5.4)
+install(DIRECTORY ../lua/state DESTINATION ${CMAKE_INSTALL_DATADIR}/lua/5.4)
+install(DIRECTORY ../lua/examples DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/lua-holdfast)
