@@ -1,5 +1,6 @@
 """The commands of docs/OPERATING.md, as they stand there, after the mishap that each heading is about. A machine is a
-folder and two ports; of systemd there is what the page uses: the unit's command, with its file of variables."""
+folder and two ports; of systemd there is what the page uses: the unit's command, with its file of variables. A package
+is its daemon."""
 import os
 import re
 import shutil
@@ -48,7 +49,7 @@ class Site(Cluster):
         ports = free_ports(4 * n)
         names = ["%s%d:%d" % (host, i + 1, port) for host in "nm" for port in (7401, 7501) for i in range(n)]
         self.words = {name: "127.0.0.1:%d" % port for name, port in zip(names, ports)}
-        self.words.update({"/srv/new/holdfastd": HOLDFASTD, "/srv/old/holdfastd": self.program, "/srv": self.dir})
+        self.words.update({"/srv/new/holdfast.deb": HOLDFASTD, "/srv/old/holdfast.deb": self.program, "/srv": self.dir})
         return [Machine(self, i + 1, ports[i], ports[n + i]) for i in range(n)]
 
     def start(self):
@@ -59,9 +60,10 @@ class Site(Cluster):
         return self
 
     def type(self, node, line):
-        if re.fullmatch(r"systemctl (start|stop|restart) holdfast", line):
+        if re.fullmatch(r"systemctl (start|stop|restart)( --no-block)? holdfast", line):
             return node.systemctl(line.split()[1])
-        words = {"/var/lib/holdfast": node.dir, "/etc/holdfast/holdfast": node.dir, "/usr/local/bin/holdfastd": node.dir + ".program",
+        line = re.sub(r"^dpkg -i (.*)", r"install \1 %s.program" % node.dir, line)
+        words = {"/var/lib/holdfast": node.dir, "/etc/holdfast/holdfast": node.dir,
                  "journalctl -u holdfast": "cat " + node.log, **self.words}
         line = re.sub("|".join(map(re.escape, words)), lambda found: words[found[0]], line)
         patient = 'holdfast() { "%s/holdfast" --timeout 30 "$@"; }; ' % BUILD
