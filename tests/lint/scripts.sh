@@ -3,4 +3,4 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 /usr/bin/python3 -m flake8 --select=F,E9 tests
-grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --severity=warning
+grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning

@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# install.sh MIRROR - in a clean tree: the packages bring all that they need, and no compiler. Those of /old are left installed.
+. /src/tests/package/checks.sh
+get() { apt-get install -y --no-install-recommends "$@"; }
+
+apt-get update
+if grep -q bookworm /etc/os-release; then
+    says 'libraft0 \(>= 0.22.1\)' get /new/*.deb
+    echo "deb $1 bookworm-backports main" >/etc/apt/sources.list.d/backports.list
+    apt-get update
+    get libraft0/bookworm-backports
+fi
+get /new/*.deb lua5.4
+version=$(dpkg-query -W -f '${source:Upstream-Version}' holdfast)
+[ "$(holdfastd --version), $(holdfast --version)" = "holdfastd $version, holdfast $version" ]
+[ "$(lua5.4 -e 'print(require("state")._VERSION)')" = "$version" ]
+fails command -v cc
+dpkg --purge holdfast lua-holdfast
+get /old/*.deb iproute2 libnss-systemd

@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# In a tree with a network of its own, and the packages of /old installed.
+. /src/tests/package/checks.sh
+ip link set lo up
+pids=()
+
+start() {
+    setpriv --reuid holdfast --regid holdfast --clear-groups holdfastd --config "/tmp/$1.conf" --data-dir "/var/lib/holdfast-$1" &
+    pids[$1]=$!
+}
+stop() { kill "${pids[$1]}" && wait "${pids[$1]}"; }
+count() { lua5.4 -e 'print(require("state").connect{timeout = 120}.increment("n"))'; }
+
+for n in 1 2 3; do
+    settings $n >/tmp/$n.conf
+    install -d -o holdfast /var/lib/holdfast-$n
+    start $n
+done
+[ "$(count)" = 1 ]
+
+echo 'max_clients = 77' >>/etc/holdfast/holdfast.conf
+dpkg --force-confold -i /new/*.deb
+grep 'max_clients = 77' /etc/holdfast/holdfast.conf
+for n in 1 2 3; do
+    stop $n
+    start $n
+    [ "$(ask --nodes 127.0.0.1:740$n get n)" = $n ]
+    [ "$(count)" = $((n + 1)) ]
+done
+eventually says "ok +versions +$(holdfast --version | cut -d ' ' -f 2)$" holdfast check
+eventually holdfast check
+for n in 1 2 3; do stop $n; done
+
+dpkg --remove holdfast lua-holdfast
+[ ! -e /usr/bin/holdfastd ]
+[ -e /etc/holdfast/holdfast.conf ]
+dpkg --purge holdfast lua-holdfast
+fails says . find /etc /usr -name '*holdfast*' -o -path '*/lua/5.4/state*'
+[ -s /var/lib/holdfast-1/state.db ]

@@ -1,0 +1,80 @@
+#!/usr/bin/env bash
+# run.sh DEBIAN [PART...] - try what deploy/package has made for Debian 12 or 13, in clean trees of it. Needs root. The parts:
+#
+#   life      the version before is installed, upgraded under a cluster of three, removed and purged
+#   systemd   the tree boots in an emulated amd64 machine without a network, and runs the units
+#   image     the Dockerfile's commands (Debian 13)
+#
+# RELEASED is the commit of the version before.
+set -euo pipefail
+umask 022
+# shellcheck source=deploy/debian/trees.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../deploy/debian/trees.sh"
+debian=$1
+builder=$work/builder-$debian
+tree=$work/trial-$debian
+BOOTED_S=1800
+
+# It had no packages: its programs get today's wrapping.
+package_released() {
+    [ ! -d "$builder/released/out" ] || return 0
+    mkdir -p "$builder/released/source"
+    git -C "$top" archive "$RELEASED" | tar -x -C "$builder/released/source"
+    in_tree "$builder" /src/tests/package/released.sh
+}
+
+fresh_tree() {
+    package_released
+    copy_clean_tree "$debian" "$tree"
+    cp -r "$builder/released/out" "$tree/old"
+    cp -r "$work/debian$debian" "$tree/new"
+    cp "$builder/released/source/deploy/holdfast.service" "$tree/old/"
+    in_tree "$tree" /src/tests/package/install.sh "$mirror"
+}
+
+life() {
+    fresh_tree
+    in_tree "$tree" unshare --net /src/tests/package/life.sh
+}
+
+# The kernel for clouds needs no modules to find its root on NVMe.
+fetch_kernel() {
+    [ ! -d "$builder/kernel/boot" ] || return 0
+    in_tree "$builder" sh -ec 'mkdir -p /kernel; cd /kernel; apt-get update
+        apt-get download $(apt-cache depends linux-image-cloud-amd64 | sed -n "s/.*Depends: //p")
+        for deb in *.deb; do dpkg-deb -x "$deb" .; done'
+}
+
+systemd() {
+    fetch_kernel
+    fresh_tree
+    in_tree "$tree" sh -ec 'dpkg --purge holdfast; userdel holdfast; apt-get clean; rm -r /var/lib/apt/lists'
+    cp "$top"/tests/package/{booted,checks}.sh "$tree/"
+    cp "$top/docs/INSTALLING.md" "$tree/"
+    cp "$top/tests/package/trial.service" "$tree/etc/systemd/system/"
+    mke2fs -qF -t ext4 -d "$tree" "$tree.disk" 6G
+    timeout $BOOTED_S qemu-system-x86_64 -nodefaults -nic none -display none -no-reboot -m 2G -serial "file:$tree.console" \
+        -drive "file=$tree.disk,format=raw,if=none,id=root,cache=unsafe" -device nvme,drive=root,serial=root -kernel "$builder"/kernel/boot/vmlinuz-* \
+        -append 'root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet panic=-1 no_timer_check mitigations=off init=/lib/systemd/systemd systemd.unit=trial.service' || true
+    rm "$tree.disk"
+    cat "$tree.console"
+    grep -q '^all is well' "$tree.console"
+}
+
+instruction() { sed -z 's/\\\n//g' "$top/deploy/containers/Dockerfile" | sed -n "s/^$1 //p"; }
+
+image() {
+    [ "$debian" = 13 ] || return 0
+    copy_clean_tree "$debian" "$tree"
+    cp "$work/debian$debian"/holdfast_*.deb "$tree/tmp/"
+    in_tree "$tree" sh -c "$(instruction RUN)"
+    in_tree "$tree" sh -ec 'apt-get update; apt-get install -y --no-install-recommends iproute2'
+    in_tree "$tree" unshare --net sh -exc "ip link set lo up; export $(instruction ENV)
+        unshare --pid --fork chroot --userspec $(instruction USER) / $(instruction ENTRYPOINT | tr -d '[],') &
+        holdfast --timeout 1m set k v; pkill -TERM -P \$!; wait \$!"
+}
+
+shift
+[ $# -gt 0 ] || set -- life systemd image
+for part in "$@"; do "$part"; done
+rm -rf --one-file-system "$tree"
