@@ -31,13 +31,19 @@ static void add_name(char names[NAMES_BYTES], const struct config_setting *setti
     snprintf(names + len, NAMES_BYTES - len, "%s%s", len > 0 ? ", " : "", config_setting_name(setting));
 }
 
+/* A file that is half written, or a credential that is out of reach, must not open the node to everybody. */
+static bool drops_password(const struct draft *d, const struct config_setting *setting)
+{
+    return strcmp(config_setting_name(setting), "requirepass") == 0 && d->read.requirepass[0] == '\0';
+}
+
 static void sort_edits(struct draft *d)
 {
     const struct config_setting *setting;
     for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++) {
         if (config_same(&d->read, &d->said, setting))
             continue;
-        if (!config_setting_is_live(setting)) {
+        if (!config_setting_is_live(setting) || drops_password(d, setting)) {
             add_name(d->left, setting);
             continue;
         }

@@ -7,6 +7,7 @@ import subprocess
 
 from cluster import HOLDFASTD, Cluster, Node, expect, wait_for
 from stock import write
+from test_upgrade import refusal
 
 
 class Unstarted(Cluster):
@@ -62,6 +63,9 @@ def test_a_reload_takes_edits_whole_or_not_at_all() -> None:
         expect(values() == b"200 256m 7 8000" and "sesame" not in node.log_text(), "it runs with %s", values())
         reload(node, "log_level = error\n", "audit   reload: changed max_args, log_level")
         expect(values() == b"65536 256m 7 8000", "a line that was removed: %s", values())
+        reload(node, "requirepass = sesame\n", "changed requirepass")
+        reload(node, "", "only a restart changes requirepass")
+        expect("NOAUTH" in refusal(node, "GET", "k") and node.call("AUTH", "sesame") == "OK", "the password")
 
 
 def test_the_log_suits_who_reads_it() -> None:

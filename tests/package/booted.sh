@@ -33,11 +33,13 @@ fails says . systemd-analyze verify --man=no holdfast.service holdfast@1.service
 systemctl stop holdfast
 is holdfast Result success
 
-echo '--- Three nodes: ready when they serve'
+echo '--- Three nodes with credentials: ready when they serve'
 for n in 1 2 3; do settings $n >/etc/holdfast/holdfast-$n.conf; done
 printf '%s\n' 'log_json = yes' 'log_file = /var/log/holdfast-2/log' 'metrics_listen = localhost:7602' >>/etc/holdfast/holdfast-2.conf
-mkdir /etc/systemd/system/holdfast@1.service.d
-printf '%s\n' '[Service]' SetCredential=join_token:sesame 'ExecReload=-/bin/cat %d/join_token' >/etc/systemd/system/holdfast@1.service.d/secret.conf
+export HOLDFAST_PASSWORD=sesame
+echo HOLDFAST_PASSWORD=sesame >/etc/holdfast/backup.env
+mkdir /etc/systemd/system/holdfast@.service.d
+printf '%s\n' '[Service]' SetCredential={requirepass:sesame,"peer_secret:$(systemd-id128 new)$(systemd-id128 new)"} >/etc/systemd/system/holdfast@.service.d/secrets.conf
 systemctl daemon-reload
 systemctl start --no-block holdfast@1
 eventually says 'no leader' systemctl show -p StatusText holdfast@1
@@ -54,8 +56,7 @@ printf '%s\n' 'max_clients = 77' 'cache_bytes = 8m' >>/etc/holdfast/holdfast-1.c
 systemctl reload holdfast@1
 eventually says ' audit .*changed max_clients' journalctl -u holdfast@1 -p notice..notice
 says 'only a restart changes cache_bytes' journalctl -u holdfast@1 -p warning..warning
-journalctl -u holdfast@1 -n 9 #PROBE
-grep sesame "/proc/$(systemctl show --value -p MainPID holdfast@1)/root/run/credentials/holdfast@1.service/join_token"
+says 'NOAUTH|password' env -u HOLDFAST_PASSWORD holdfast --timeout 2m --nodes 127.0.0.1:7401 get k
 echo nonsense >>/etc/holdfast/holdfast-1.conf
 fails systemctl reload holdfast@1
 is holdfast@1 ActiveState active
@@ -73,7 +74,7 @@ eventually ask check
 systemctl stop holdfast@3
 LC_ALL=C sed -i s/as-written/as-damaged/g /var/lib/holdfast-3/state.db
 systemctl start holdfast@3
-ask check || true
+ask check || true # Finds it.
 eventually says 'starting again' journalctl -u holdfast@3
 eventually ask check
 is holdfast@3 NRestarts 0
