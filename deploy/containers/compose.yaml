@@ -3,6 +3,8 @@
 #   printf 'HOLDFAST_%s\n' PASSWORD=$(openssl rand -hex 16) JOIN_TOKEN=$(openssl rand -hex 16) >.env
 #   docker compose up --wait && docker compose exec holdfast-0 holdfast status
 #
+# Peers prove nothing to each other here: where strangers share this network, add a peer_secret_file (docs/TLS.md).
+#
 # Not run by a container engine yet. `docker compose config` accepts it, and tests/cluster/test_containers.py runs its
 # commands and variables in network namespaces.
 name: holdfast
@@ -21,7 +23,6 @@ x-node: &node
     HOLDFAST_JOIN: holdfast-0:7401,holdfast-1:7401,holdfast-2:7401
     HOLDFAST_JOIN_TOKEN: ${HOLDFAST_JOIN_TOKEN:?}
     HOLDFAST_REQUIREPASS: ${HOLDFAST_PASSWORD:?}
-    HOLDFAST_USER: default
     HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:?}
   healthcheck:
     test: [CMD, holdfast, lock, list, healthcheck] # A read: it needs a leader.

@@ -1,6 +1,7 @@
 # Three nodes or more, in any namespace; clients use holdfast:7401. Push the image that Dockerfile makes, name it below, and:
 #
-#   kubectl create secret generic holdfast --from-literal=password=$(openssl rand -hex 16) --from-literal=join-token=$(openssl rand -hex 16)
+#   kubectl create secret generic holdfast --from-literal=password=$(openssl rand -hex 16) \
+#       --from-literal=join-token=$(openssl rand -hex 16) --from-literal=peer-secret=$(openssl rand -hex 32)
 #   kubectl apply -f kubernetes.yaml
 #
 # Not run by a kubelet yet. An API server accepts it, and tests/cluster/test_containers.py runs its arguments, variables,
@@ -89,13 +90,13 @@ spec:
             - --members=1=holdfast-0.holdfast-nodes:7501,2=holdfast-1.holdfast-nodes:7501,3=holdfast-2.holdfast-nodes:7501
             - --join=holdfast-nodes:7401,holdfast-0.holdfast-nodes:7401,holdfast-1.holdfast-nodes:7401,holdfast-2.holdfast-nodes:7401
             - --metrics-listen=0.0.0.0:7601
+            - --peer-secret-file=/run/holdfast/peer-secret
             - --log-json
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: HOLDFAST_JOIN_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: join-token}}}
             - {name: HOLDFAST_REQUIREPASS, valueFrom: {secretKeyRef: {name: holdfast, key: password}}}
-            - {name: HOLDFAST_USER, value: default}
             - {name: HOLDFAST_PASSWORD, valueFrom: {secretKeyRef: {name: holdfast, key: password}}}
           ports:
             - {name: client, containerPort: 7401}
@@ -121,6 +122,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/holdfast}
+            - {name: secrets, mountPath: /run/holdfast, readOnly: true}
+      volumes:
+        - {name: secrets, secret: {secretName: holdfast, defaultMode: 0440}}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -868,6 +868,8 @@ static int check_auto_join(struct config *config, char error[CONFIG_ERROR_MAX])
     if (config->n_members < AUTO_JOIN_MEMBERS_MIN)
         return fail(error, "auto_join needs at least %d members: fewer cannot replace a lost one",
                     AUTO_JOIN_MEMBERS_MIN);
+    if (config_step_named(config->peer_tls) != STEP_NO)
+        return fail(error, "auto_join takes new ids, which no certificate names: use peer_secret_file, not peer_tls");
     if (config->replace != 0)
         return fail(error, "auto_join finds out which node to replace: leave replace out");
     for (size_t i = 0; i < config->n_members && config->node_id == 0; i++)

@@ -19,6 +19,7 @@ IMAGE = dict(word.split("=") for word in re.search(r"^ENV (.*)", read(HERE + "/D
 SERVICES = yaml.safe_load(read(HERE + "/compose.yaml"))["services"]
 SET = next(part["spec"] for part in yaml.safe_load_all(read(HERE + "/kubernetes.yaml")) if part["kind"] == "StatefulSet")
 POD = SET["template"]["spec"]["containers"][0]
+SECRETS = next(mount["mountPath"] for mount in POD["volumeMounts"] if mount["name"] == "secrets")
 RETRY_S = 0.3  # Each try is half a dozen processes.
 OWN_NAMES = 'mount --bind "$0/hosts" /etc/hosts; mount --bind "$0/nsswitch.conf" /etc/nsswitch.conf; exec "$@"'
 
@@ -69,10 +70,10 @@ class Pod(Container):
         def value_from(source: dict[str, dict[str, str]]) -> str:
             return fields[source["fieldRef"]["fieldPath"]] if "fieldRef" in source else "the-secret-" + source["secretKeyRef"]["key"]
 
-        return {v["name"]: v.get("value") or value_from(v["valueFrom"]) for v in POD["env"]}
+        return {v["name"]: value_from(v["valueFrom"]) for v in POD["env"]}
 
     def words(self) -> list[str]:
-        return [re.sub(r"\$\((\w+)\)", lambda found: self.variables()[found[1]], word) for word in POD["args"]]
+        return [re.sub(r"\$\((\w+)\)", lambda found: self.variables()[found[1]], word.replace(SECRETS, self.cluster.dir)) for word in POD["args"]]
 
     def names(self) -> str:
         return "{0}.{1} {0}.{1}.shop.svc {1}".format(self.name, SET["serviceName"])
@@ -96,6 +97,7 @@ class Engine(SplitCluster):
 
     def start(self) -> "Engine":
         write(self.dir + "/nsswitch.conf", b"hosts: files\n")
+        write(self.dir + "/peer-secret", os.urandom(32).hex().encode())
         self.publish([])
         return self
 
@@ -150,6 +152,7 @@ def test_two_empty_services_found_nothing_while_the_third_is_away() -> None:
 def test_auto_join_names_what_it_lacks() -> None:
     joins = ["--join=a:1", "--join-token=t"]
     three = [*joins, "--members=1=a:2,2=b:2,3=c:2"]
-    for words, says in (([], "join and join_token"), (joins, "at least 3 members"), (three, "peer_listen"), ([*three, "--replace=1"], "replace out")):
+    for words, says in (([], "join and join_token"), (joins, "at least 3 members"), (three, "peer_listen"),
+                        ([*three, "--peer-tls=require", "--tls-cert-file=c", "--tls-ca-file=c"], "not peer_tls"), ([*three, "--replace=1"], "replace out")):
         done = subprocess.run([HOLDFASTD, "--check", "--auto-join", *words], capture_output=True, text=True)
         expect(done.returncode == 1 and says in done.stderr, "%s: %s", words, done.stderr)
