@@ -305,6 +305,7 @@ static void on_housekeeping(uv_timer_t *h)
     cluster_housekeep(&n->cluster);
     scrub_when_due(n);
     note_healing(n);
+    node_keep_users_mark(n);
     note_catching_up(n);
     round_trips_ask(n);
     if (n->cluster.promotion.done)
@@ -465,6 +466,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     };
     memcpy(o.replica.cluster_id, n->cluster_id, sizeof o.replica.cluster_id);
     memcpy(o.replica.cluster_name, n->cluster_name, sizeof o.replica.cluster_name);
+    node_read_users_mark(n);
     damage_load(n->config.data_dir, &n->damage);
     if (n->damage.condemned_at != 0)
         quarantine(n); /* This node died before it could. */

@@ -118,7 +118,7 @@ void node_limit_level(struct node *n, unsigned most);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
-/* False while it lacks changes of them that a peer had when their link came up. */
+/* False while it has lost them, or lacks changes that a peer had when their link came up. */
 bool node_knows_users(const struct node *n);
 /* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the
  * disk. */

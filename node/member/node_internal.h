@@ -60,6 +60,7 @@ struct node {
     struct scrubber scrubber;
     struct saver saver;
     struct damage damage;
+    bool has_users_mark, awaits_users;
     bool caught_up;
     void (*on_damaged)(void *ctx);
     void *damaged_ctx;
@@ -101,3 +102,7 @@ int node_make_snapshot(void *ctx);
 int node_check_snapshot(void *ctx);
 /* Now and then. */
 void node_tick_saver(struct node *n);
+
+/* users_mark.c */
+void node_read_users_mark(struct node *n);
+void node_keep_users_mark(struct node *n);

@@ -192,11 +192,6 @@ void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes n
     store_each_user(n->cluster.store, each, ctx);
 }
 
-bool node_knows_users(const struct node *n)
-{
-    return store_revision(n->cluster.store) >= n->cluster.users_heard;
-}
-
 unsigned node_level(const struct node *n)
 {
     return store_level(n->cluster.store);

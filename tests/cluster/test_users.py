@@ -1,4 +1,5 @@
 """Users have the same rights at every node, and no way around them."""
+import glob
 import json
 import os
 import shutil
@@ -133,6 +134,22 @@ def test_a_node_that_was_away_lets_nobody_in():
         gone[0].start()
         c.wait_ready()
         says(stranger(away), "PING", "NOAUTH")
+
+
+def test_a_node_without_its_state_lets_nobody_in():
+    with Cluster() as c:
+        node, c.login = c.nodes[0], ("default", PASSWORD)
+        set_user(c, "default", ">" + PASSWORD)
+        wait_for(lambda: os.path.exists(node.dir + "/has-users"), 10, "the mark")
+        for n in c.nodes:
+            n.kill()
+        for path in glob.glob(node.dir + "/state.db*") + glob.glob(node.dir + "/run-*"):
+            os.remove(path)
+        node.start()
+        says(wait_for(lambda: stranger(node), 10, "its port"), "MEMBER TOKEN", "LOADING")
+        c.nodes[1].start()
+        c.nodes[2].start()
+        c.wait_ready()
 
 
 def test_the_audit_file():
