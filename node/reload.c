@@ -2,8 +2,10 @@
  * be a secret. */
 #include "node/reload.h"
 #include "node/commands/commands.h"
+#include "node/conn/audit_file.h"
 #include "node/conn/server.h"
 #include "node/logging/log.h"
+#include "node/member/node.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -70,8 +72,15 @@ static bool take(struct reload *r, struct server *server, struct draft *d, char 
     return true;
 }
 
-static void report(const struct draft *d)
+static void report(const struct draft *d, struct server *server)
 {
+    struct user u;
+    if (strstr(d->taken, "requirepass") != NULL && node_user(server_node(server), bytes_of_text(USER_DEFAULT), &u) &&
+        !u.nopass)
+        log_warning("reload: requirepass has no effect, as the cluster has a password of its own: change that by "
+                    "CONFIG SET requirepass");
+    if (d->taken[0] != '\0' && d->running.audit_file[0] != '\0')
+        audit_file_write(&d->running, "reload", json_pack("{ss}", "settings", d->taken));
     if (d->left[0] != '\0')
         log_warning("reload: only a restart changes %s", d->left);
     if (d->taken[0] != '\0')
@@ -87,7 +96,7 @@ void reload_settings(struct reload *r, struct server *server)
         return;
     struct draft *d = calloc(1, sizeof *d);
     if (d != NULL && take(r, server, d, why))
-        report(d);
+        report(d, server);
     else
         log_error("reload: %s; all settings stay as they were", why);
     free(d);

@@ -40,12 +40,20 @@ static bool precedes_secret(const struct bytes *word)
     return false;
 }
 
+/* The value of a misspelt requirepass is a password, too. */
+static bool is_unknown_setting(const struct bytes *name)
+{
+    int64_t number;
+    return config_setting_find((const char *)name->base, name->len) == NULL && !arg_int(name + 1, &number);
+}
+
 /* A rule that is refused may be a password that lacks its sign. */
 static struct bytes shown_word(const struct conn *c, size_t i, bool is_doubtful)
 {
     const struct bytes *word = &c->parser.args[i];
-    bool is_rule = c->audit.is_secret && i > 2 && word->len > 0;
-    if ((is_rule && is_doubtful) || (i > 0 && precedes_secret(word - 1)))
+    bool is_rule = c->audit.is_secret && word->len > 0 && (i > 2 || word->base[0] == '>');
+    bool is_value = i > 2 && i % 2 == 1 && arg_is(c->parser.args, "config");
+    if ((is_rule && is_doubtful) || (is_value && is_unknown_setting(word - 1)) || (i > 0 && precedes_secret(word - 1)))
         return bytes_of_text("(secret)");
     if (is_rule && strchr("><#!", word->base[0]) != NULL)
         return bytes_of_text(word->base[0] == '>' || word->base[0] == '#' ? ">(secret)" : "<(secret)");

@@ -83,7 +83,8 @@ bool login_try(struct conn *c, struct bytes user, struct bytes password)
     if (is_right)
         memcpy(l.user, user.base, user.len);
     if (!is_right || !opens(c->server, &l, &u)) {
-        login_refuse(c, user, "AUTH");
+        /* A name that is nobody's may be the password. */
+        login_refuse(c, node_user(c->node, user, &u) ? user : bytes_of_text("(unknown)"), "AUTH");
         return false;
     }
     if (denials_suspect(c))

@@ -142,6 +142,8 @@ int encode_user(struct encoding *e, struct bytes name, const struct bytes *rules
         return encode_refuse(e, REPLY_USER_NAME);
     if (name.len == 0 || name.len > USER_NAME_BYTES_MAX)
         return encode_refuse(e, REPLY_USER_NAME_LENGTH, USER_NAME_BYTES_MAX);
+    if (name.base[0] == '>')
+        return encode_refuse(e, "ERR the user's name is missing before the password");
     words.len = 0;
     for (size_t i = 0; i < n; i++) {
         const char *why = rules[i].len > 0 ? put_rule(&words, rules[i]) : NULL;

@@ -646,7 +646,8 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
     if (setting == NULL && line->value == NULL)
         return fail(r->error, "%s: not a line of the form name = value", where);
     if (setting == NULL)
-        return fail(r->error, "%s: unknown setting '%.100s'", where, line->name);
+        return fail(r->error, "%s: unknown setting '%.*s'%s", where, (int)strcspn(line->name, " \t"), line->name,
+                    strpbrk(line->name, " \t") != NULL ? " and more before the =" : "");
     unsigned *set_in = &r->set_in[setting - settings];
     if (*set_in != 0 && setting->type != SETTING_MEMBERS)
         return fail(r->error, "%s: %s stands in line %u already", where, setting->name, *set_in);
@@ -779,7 +780,7 @@ static int walk_flags(int argc, char *const *argv, struct config *config, const 
             continue;
         const struct config_setting *setting = config_setting_find(flag.name, strlen(flag.name));
         if (setting == NULL && strcmp(flag.name, "config") != 0)
-            return fail(error, "unknown flag %.100s; try --help", argv[i]);
+            return fail(error, "unknown flag %.*s; try --help", (int)strcspn(argv[i], "="), argv[i]);
         const char *shown = argv[i];
         bool is_switch = setting != NULL && setting->type == SETTING_SWITCH;
         if (flag.value == NULL && is_switch && (i + 1 == argc || strncmp(argv[i + 1], "--", 2) == 0))

@@ -73,6 +73,7 @@ def test_secrets_are_shown_nowhere():
         with new_user(c, node, "ops", "~* &* +@all") as w:
             w.pipeline([words.split() for words in (
                 "ACL SETUSER a hush", "ACL SETUSER a <hush", "ACL SETUSER a #hush", "GUARD l 1 ACL SETUSER a >hush", "AUTH ops hush",
+                "CONFIG SET requirepas hush", "AUTH hush ops", "ACL SETUSER >hush on",
                 "MULTI", "ACL SETUSER a >hush", "EXEC", "CONFIG SET requirepass hush-2", "SET k v")])
             shown = w.pipeline([("SLOWLOG", "GET", 128), ("CONFIG", "GET", "*"), ("INFO", "everything"), ("ACL", "LIST"), ("ACL", "LOG")])
         expect("SET" in str(shown[0]), "the slow log is empty")

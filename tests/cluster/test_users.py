@@ -162,6 +162,6 @@ def test_the_audit_file():
             os.rename(path, path + ".1")
             w.pipeline([("AUTH", b"\xff\n", "x"), ("AUTH", "ops", "hush-ops"), ("GET", "k"), ("FLUSHALL",), ("ACL", "SETUSER", "a", ">x")])
         seen = [(e["event"], e["user"], e.get("object") or e.get("words") or e.get("result")) for e in map(json.loads, read(path).splitlines())]
-        expect(seen == [("refused", "\\xff\\x0a", "AUTH"), ("login", "ops", None), ("refused", "ops", "get"),
+        expect(seen == [("refused", "(unknown)", "AUTH"), ("login", "ops", None), ("refused", "ops", "get"),
                         ("request", "ops", ["FLUSHALL"]), ("answer", "ops", "done"),
                         ("request", "ops", ["ACL", "SETUSER", "a", ">(secret)"]), ("answer", "ops", "done")], "%s", seen)
