@@ -18,18 +18,18 @@ local read, write, read_version = link.read, link.write, link.read_version
 local KEYS_MAX = 1000 -- In one transaction, read or written.
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two runs.
 
--- KEYS: what was read, then what is written. ARGV: how many were read; their versions; then for each write the number
--- of its words after the key, "VSET" or "DEL", and those words.
+-- KEYS: what is written. ARGV: how many were read; each of those and its version; then for each write the number of
+-- its words after the key, "VSET" or "DEL", and those words.
 local SCRIPT = [[
 local n = tonumber(ARGV[1])
 for i = 1, n do
-  local row = redis.call('VGET', KEYS[i])
-  if tostring(row and row[3] or 0) ~= ARGV[i + 1] then
+  local row = redis.call('VGET', ARGV[2 * i])
+  if tostring(row and row[3] or 0) ~= ARGV[2 * i + 1] then
     return 0
   end
 end
-local at = n + 2
-for i = n + 1, #KEYS do
+local at = 2 * n + 2
+for i = 1, #KEYS do
   local words = tonumber(ARGV[at])
   redis.call(ARGV[at + 1], KEYS[i], unpack(ARGV, at + 2, at + 1 + words))
   at = at + 2 + words
@@ -177,10 +177,10 @@ end
 local function commit_words(t)
   local keys, args, writes = {}, {}, {}
   for full, seen in next, t.seen do
-    keys[#keys + 1] = full
+    args[#args + 1] = full -- Not among KEYS, which a user must be allowed to write.
     args[#args + 1] = format("%d", seen.version)
   end
-  insert(args, 1, format("%d", #keys))
+  insert(args, 1, format("%d", #args // 2))
   for _, queued in next, t.queued do
     writes[#writes + 1] = queued
   end

@@ -142,6 +142,11 @@ const char *client_message(const struct client *c)
     return c->message;
 }
 
+bool client_is_denial(const char *text)
+{
+    return strstr(text, "NOAUTH ") != NULL || strstr(text, "WRONGPASS ") != NULL || strstr(text, "NOPERM ") != NULL;
+}
+
 const char *client_node(const struct client *c)
 {
     return c->node;

@@ -92,3 +92,6 @@ const char *client_node_name(const struct client *c, int node);
 int client_add_node(struct client *c, const char *address);
 /* A fork()ed child must not share its parent's sockets: every call checks whether the process changed since
  * client_open(), and if so lets go of the inherited connection and session, saying nothing on it, and makes its own. */
+
+/* Is this error of a node, or a sentence that quotes one, about a password or a right? */
+bool client_is_denial(const char *text);

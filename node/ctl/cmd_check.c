@@ -188,15 +188,17 @@ static int check_files(const struct ctl *ctl, struct check *c)
 {
     int64_t rows = 0, took_ms = 0;
     int n_sound = 0, n_asked = 0;
+    bool is_denied = false;
     int rc = scrub_files(ctl, &c->report, c->scrubs);
     for (int i = 0; rc == 0 && i < c->report.n_nodes; i++) {
         const struct scrub *s = &c->scrubs[i];
-        n_asked += s->state != SCRUB_NOT_ASKED;
+        n_asked += s->state != SCRUB_NOT_ASKED && !scrub_is_denied(s);
+        is_denied |= scrub_is_denied(s);
         n_sound += s->state == SCRUB_SOUND;
         rows += s->rows;
         took_ms = s->took_ms > took_ms ? s->took_ms : took_ms;
     }
-    if (rc == 0)
+    if (rc == 0 && !is_denied)
         item(c, "files", n_sound == n_asked, "%d of %d state files are whole: %" PRId64 " rows looked at in %.1f s",
              n_sound, n_asked, rows, (double)took_ms / 1000);
     return rc;

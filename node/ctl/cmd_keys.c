@@ -222,7 +222,7 @@ static double now_ms(void)
 static enum ctl_exit print_ping(const struct ctl *ctl, const char *name, const char *says, double took_ms)
 {
     bool answered = says != NULL && strcmp(says, "PONG") == 0;
-    enum ctl_exit status = answered ? CTL_OK : CTL_UNAVAILABLE;
+    enum ctl_exit status = answered ? CTL_OK : says != NULL && client_is_denial(says) ? CTL_REFUSED : CTL_UNAVAILABLE;
     if (ctl->options->json) {
         json_t *json = json_pack("{s:s, s:b, s:f}", "node", name, "answers", (int)answered, "milliseconds", took_ms);
         return ctl_print_json(json) == CTL_OK ? status : CTL_OUTPUT;
@@ -244,7 +244,7 @@ static enum ctl_exit ping_node(const struct ctl *ctl, int node)
     double start_ms = now_ms();
     if (ctl_call_node(ctl, node, 1, argv, &reply) != 0) {
         fprintf(stderr, "holdfast: %s\n", client_message(ctl->client));
-        return print_ping(ctl, name, NULL, now_ms() - start_ms);
+        return print_ping(ctl, name, strstr(client_message(ctl->client), "WRONGPASS "), now_ms() - start_ms);
     }
     enum ctl_exit status = print_ping(ctl, name, reply->bytes != NULL ? reply->bytes : "nonsense", now_ms() - start_ms);
     resp_value_free(reply);

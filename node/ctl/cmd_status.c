@@ -60,7 +60,10 @@ static void fill_row(struct table_row *row, const struct report *r, const struct
     const size_t size = sizeof row->cells[0];
     bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
     snprintf(row->cells[NODE], size, "%s", node->id != 0 ? node->name : "-");
-    snprintf(row->cells[ROLE], size, "%s", node->up ? node->role : node->is_stray ? "-" : "down");
+    snprintf(row->cells[ROLE], size, "%s",
+             node->up                                        ? node->role
+             : node->is_stray || client_is_denial(node->why) ? "-"
+                                                             : "down");
     snprintf(row->cells[ADDRESS], size, "%.79s", node->address);
     row->color = node->is_stray ? SCREEN_FAINT : !node->up ? SCREEN_BAD : leads ? SCREEN_GOOD : SCREEN_PLAIN;
     for (int c = TERM; c < N_COLUMNS; c++)

@@ -68,10 +68,10 @@ static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from)
     return fflush(stdout) == 0 ? status : CTL_OUTPUT;
 }
 
-/* Any linearizable read: it is answered only while a majority is there. */
+/* Any linearizable read that its user may do: it is answered only while a majority is there. */
 static enum ctl_exit look(const struct ctl *ctl)
 {
-    const char *const argv[] = {"EXISTS", "watch"};
+    const char *const argv[] = {"EXISTS", ctl->argc > 0 ? ctl->argv[0] : ""};
     struct resp_value *reply;
     enum ctl_exit status = ctl_ask(ctl, false, 2, argv, NULL, &reply);
     if (status == CTL_OK)

@@ -53,12 +53,6 @@ static bool was_removed(const struct report *r, const struct report_node *node)
 
 /* ---- Who does not answer ---- */
 
-static bool denies(const struct report_node *node)
-{
-    return strstr(node->why, "NOAUTH ") != NULL || strstr(node->why, "WRONGPASS ") != NULL ||
-           strstr(node->why, "NOPERM ") != NULL;
-}
-
 static void judge_silent(struct report *r, const struct report_node *node)
 {
     char since[64] = "", words[32];
@@ -68,7 +62,7 @@ static void judge_silent(struct report *r, const struct report_node *node)
     if (node->is_stray) {
         report_find(r, FINDING_NOTE, "%s %s, and no member serves there: take it out of your list of nodes",
                     node->address, node->why);
-    } else if (denies(node)) {
+    } else if (client_is_denial(node->why)) {
         r->is_denied = true;
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         if (strstr(node->why, "TLS only") != NULL)

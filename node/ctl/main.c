@@ -101,7 +101,7 @@ static const struct command {
      "Alone it fills a cluster that has no keys, at one instant or not at all; fencing tokens leap ahead. With "
      "--prefix,\n"
      "--match or --database it adds those keys, each whole, and keeps what is there unless --replace is given.\n"
-     "Keys get the time to live that they had left. Sessions, locks, limits and breakers are not restored.\n"
+     "Keys get the time to live that they had left. Users, sessions, locks, limits and breakers are not restored.\n"
      "Exit status 1 when there was no such key, 8 when FILE is not whole, 4 when it was broken off: run it again.",
      OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN, 1, 1, BULK_TIMEOUT_MS, true,
      cmd_restore},

@@ -160,7 +160,8 @@ static void read_reply(struct report *r, struct report_node *node, struct ask *a
 {
     const struct resp_value *reply = ask->reply;
     if (reply == NULL) {
-        snprintf(node->why, sizeof node->why, "does not answer: %s", ask->why);
+        snprintf(node->why, sizeof node->why, "%s: %s", client_is_denial(ask->why) ? "answers" : "does not answer",
+                 ask->why);
         return;
     }
     if (reply->type != RESP_BULK && reply->type != RESP_VERBATIM) {

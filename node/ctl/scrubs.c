@@ -17,6 +17,11 @@ const char *scrub_word(enum scrub_state state)
     return words[state];
 }
 
+bool scrub_is_denied(const struct scrub *s)
+{
+    return s->state == SCRUB_UNABLE && client_is_denial(s->error);
+}
+
 /* ---- What a node answers ---- */
 
 static int64_t number(const struct resp_value *map, const char *name)
@@ -108,6 +113,11 @@ static void tell_progress(struct progress *p, const struct report *r, const stru
 
 static void judge(struct report *r, const struct report_node *node, const struct scrub *s)
 {
+    if (scrub_is_denied(s)) {
+        report_find(r, FINDING_WRONG, "this user may not have the state file of %s looked at", node->name);
+        report_advise(r, "log in as a user with +scrub, or give --quick");
+        return;
+    }
     if (s->state == SCRUB_DAMAGED)
         report_find(r, FINDING_WRONG, "%s: %s", node->name, s->error);
     else if (s->state == SCRUB_FAILED)

@@ -21,3 +21,4 @@ struct scrub {
 /* ret[i] is that of r->nodes[i]. Waits as long as it takes. What is wrong becomes findings. 0, or CLIENT_ENOMEM. */
 int scrub_files(const struct ctl *ctl, struct report *r, struct scrub ret[CLIENT_NODES_MAX]);
 const char *scrub_word(enum scrub_state state);
+bool scrub_is_denied(const struct scrub *s);

@@ -1,5 +1,6 @@
 /* dialog.c - requests wait until a reply is wanted, so that many go as one pipeline. */
 #include "node/transfer/dialog.h"
+#include "node/client/client.h"
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -33,8 +34,9 @@ bool dialog_next(struct dialog *d)
 
 bool dialog_is(struct dialog *d, enum resp_type type)
 {
+    bool is_denied = d->fault == JOB_UNAVAILABLE && d->reply->type == RESP_ERROR && client_is_denial(d->reply->bytes);
     return d->reply->type == type ||
-           job_fail(d->job, d->fault, "%s: %s", d->name,
+           job_fail(d->job, is_denied ? JOB_REFUSED : d->fault, "%s: %s", d->name,
                     d->reply->type == RESP_ERROR ? d->reply->bytes : "an answer of another kind");
 }
 

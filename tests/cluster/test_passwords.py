@@ -93,7 +93,7 @@ def test_passwords_from_files():
             node.start(requirepass=None, requirepass_file=named)
             c.wait_ready()
             holdfast(c, "set", "k", "v", env={"HOLDFAST_PASSWORD_FILE": path})
-        for command in (["get", "k"], ["status"], ["member", "list"], ["backup", "b.db"]):
+        for command in (["get", "k"], ["status"], ["ping"], ["slow"], ["member", "list"], ["backup", "b.db"]):
             holdfast(c, *command, status=DENIED, says="NOAUTH")
             holdfast(c, *command, status=DENIED, says="WRONGPASS", env={"HOLDFAST_PASSWORD": "guess"})
         for content in (b"", b"\n", b"one\ntwo\n", b"x" * 1025):

@@ -2,12 +2,13 @@
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
 
-from cli import holdfast
-from cluster import Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
+from cli import begin, holdfast
+from cluster import BUILD, TOP, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
 from logins import PASSWORD, LockedCluster, new_user, says, set_user, stranger
 from stock import read
 from wire import Wire
@@ -16,6 +17,9 @@ CALL = "return redis.call(unpack(ARGV))"
 # Refused here alone (False): they reach all keys, or have other categories. Allowed here alone: who the members are.
 OTHER_THAN_REDIS = {("flushall", False), ("flushdb", False), ("swapdb", False), ("function|flush", False), ("wait", False),
                     ("cluster|replicas", True), ("cluster|slaves", True)}
+LUA = {"worker": """assert(s.lock("jobs:l", 10) and s.transaction(function(tx) tx.set("jobs:k", tx.get("flags:f", 1)) end))
+                    assert(#s.keys() == 1 and select(3, s.set("flags:f", 1)) == "denied")""",
+       "viewer": "assert(select(2, s.transaction(function(tx) return tx.get('jobs:k') end)) == 1)"}
 RULES = ("", "~* &* +@all", "~a* +@read", "%R~a* %W~b* &news.* +@all -@dangerous", "%W~* +@write -@list +lpush",
          "~a? ~b +@string +@hash -@fast +@pubsub &a", "~* +@keyspace +config|get +client -client|kill +@scripting +@transaction",
          "%R~* +@all -@admin -@blocking -get")
@@ -92,6 +96,23 @@ def test_rights_taken_away_in_the_middle():
         node.call("PUBLISH", "news", "hush")
         expect(listener.at_eof(20) and popper.at_eof(20), "who waits for what is no longer his stays")
         expect(c.wait_leader().call("ACL", "DELUSER", "app", "nobody") == 1 and tx.at_eof(20), "a deleted user stays")
+
+
+def test_the_users_of_the_manual_can_work():
+    with Cluster(1) as c, c.nodes[0].wire() as w:
+        for line in re.findall(r"(?m)^    (ACL SETUSER .*)", read(TOP + "/docs/SECURITY.md").decode()):
+            w.call(*line.split())
+        for user, program in LUA.items():
+            env = dict(HOLDFAST_USER=user, HOLDFAST_PASSWORD="PASSWORD")
+            subprocess.run(["lua5.4", "-e", "s = require 'state'.connect { timeout = 60 } " + program], check=True, env=dict(
+                os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=BUILD + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so", **env))
+            for command in ("slow", "backup b.db", "export", "set x 1", "member token"):
+                holdfast(c, *command.split(), env=env, status=5, says="NOPERM")
+            expect("test its disk" not in holdfast(c, "check", env=env, status=1, says="+scrub"), "a missing right is no damage")
+            with begin(c, "watch", "jobs:", "--from", 1, env=env) as watch:
+                line = watch.stdout.readline()
+                watch.kill()
+            expect("jobs:k" in line, "watch: %s", line)
 
 
 def test_users_outlive_restarts_and_recovery():

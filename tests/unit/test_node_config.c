@@ -212,7 +212,7 @@ static void bad_flags_and_variables_are_told(void **state)
     load(&l, NULL, NULL, FLAGS("--node-id"));
     assert_string_equal(l.error, "--node-id needs a value");
     load(&l, NULL, NULL, FLAGS("--foo=1"));
-    assert_string_equal(l.error, "unknown flag --foo=1; try --help");
+    assert_string_equal(l.error, "unknown flag --foo; try --help");
     load(&l, NULL, NULL, FLAGS("foo"));
     assert_string_equal(l.error, "'foo' is not a flag; try --help");
     load(&l, NULL, NULL, FLAGS("--config", "/nonexistent"));
