@@ -16,9 +16,11 @@ static char *read_all(const char *path, size_t *ret_len)
 {
     FILE *file = fopen(path, "re");
     char *bytes = file != NULL ? malloc(FILE_BYTES_MAX + 2) : NULL;
+    if (file == NULL)
+        return NULL;
     if (bytes == NULL) {
-        if (file != NULL)
-            fclose(file);
+        fclose(file);
+        errno = ENOMEM;
         return NULL;
     }
     *ret_len = fread(bytes, 1, FILE_BYTES_MAX, file);
