@@ -1,0 +1,132 @@
+#!/usr/bin/python3
+"""compare.py - Holdfast beside one Redis with appendfsync always, three Valkey with WAITAOF 1 1 behind each write, and three etcd.
+Installs and builds what it needs, runs each kind of work on each side in turn, and prints medians, the targets and a chart.
+HOLDFAST_BUILD names another build, TMPDIR the disk. The machine should do nothing else."""
+import argparse
+import collections
+import contextlib
+import os
+import re
+import statistics
+import sys
+import time
+from collections.abc import Collection
+from typing import NamedTuple
+
+import chart
+import sides
+
+KEYS = 100000
+OURS, LEASE, REDIS, VALKEY, ETCD = "Holdfast", "Holdfast, read_lease", "Redis", "Valkey", "etcd"
+STARTS = {OURS: sides.holdfast, LEASE: lambda: sides.holdfast(read_lease="yes"), REDIS: sides.redis, VALKEY: sides.valkey, ETCD: sides.etcd}
+QUIET_S = 0.8
+QUIET_BYTES = 1 << 20
+QUIET_CPU_US = 120000
+Table = dict[str, dict[str, sides.Figures]]
+
+
+class Work(NamedTuple):
+    kind: str
+    others: tuple[str, ...]
+    clients: int = 64
+    pipeline: int = 1
+    keys: int = KEYS
+    at: slice = slice(1)
+
+
+SET = "SET, 64 clients"
+WORKS = {
+    "SET, 1 client": Work("set", (REDIS, VALKEY, ETCD), 1),
+    SET: Work("set", (REDIS, VALKEY, ETCD)),
+    "SET through a follower": Work("set", (), at=slice(1, 2)),
+    "SET spread over all nodes": Work("set", (), at=slice(3)),
+    "SET with a TTL": Work("ttl", (REDIS,)),
+    "SET, 1024 clients": Work("set", (REDIS, VALKEY, ETCD), 1024),
+    "SET, pipelines of 16": Work("set", (REDIS, VALKEY), pipeline=16),
+    "INCR of one key": Work("incr", (REDIS, ETCD), keys=1),
+    "INCR of many": Work("incr", (REDIS,)),
+    "lock and unlock": Work("lock", (REDIS, ETCD)),
+    "GET, 1 client": Work("get", (LEASE, REDIS, ETCD), 1),
+    "GET, 64 clients": Work("get", (LEASE, REDIS, ETCD)),
+}
+# Work, figure, what ours is divided by (a side, our own other work, or nothing), bound: the least of a rate, else the most.
+TARGETS = [("SET, 1 client", "rate", REDIS, 0.7), (SET, "rate", REDIS, 1), (SET, "rate", VALKEY, 3), (SET, "p99", VALKEY, 1),
+           (SET, "cpu", None, 20), (SET, "disk", None, 1000), ("SET through a follower", "rate", SET, 0.9),
+           ("SET spread over all nodes", "rate", SET, 0.9), ("SET with a TTL", "rate", SET, 1), ("SET, 1024 clients", "rate", REDIS, 1),
+           ("SET, pipelines of 16", "rate", REDIS, 0.8), ("INCR of one key", "rate", REDIS, 1), ("INCR of many", "rate", REDIS, 1),
+           ("lock and unlock", "rate", REDIS, 1), ("GET, 1 client", "rate", REDIS, 0.8), ("GET, 64 clients", "rate", REDIS, 1)]
+
+
+def wait_for_quiet(started: Collection[sides.Side]) -> None:
+    """What one side does when its load ends is not to slow the next."""
+    for _ in range(40):
+        disk, cpu = sides.disk_bytes(), sum(side.cpu_us() for side in started)
+        time.sleep(QUIET_S)
+        if not sides.disk_bytes() - disk > QUIET_BYTES and sum(side.cpu_us() for side in started) - cpu < QUIET_CPU_US:
+            return
+
+
+def measure(works: dict[str, Work], given: argparse.Namespace) -> Table:
+    runs = collections.defaultdict(lambda: collections.defaultdict(list))
+    with contextlib.ExitStack() as stack:
+        started = {name: stack.enter_context(start()) for name, start in STARTS.items() if re.search(given.sides, name)}
+        for side in started.values():
+            side.fill(KEYS)
+        for title, w in list(works.items()) * given.rounds:
+            for name in filter(started.get, (OURS, *w.others)):
+                wait_for_quiet(started.values())
+                found = started[name].measure(started[name].load(w.kind, w.clients, w.pipeline, w.keys, given.seconds, w.at))
+                runs[title][name].append(found)
+                print("%s, %s: %.0f/s" % (title, name, found["rate"]), file=sys.stderr)
+    return {title: {name: medians(all_of) for name, all_of in row.items()} for title, row in runs.items()}
+
+
+def medians(runs: list[sides.Figures]) -> sides.Figures:
+    rates = [run["rate"] for run in runs]
+    return dict({figure: statistics.median(run[figure] for run in runs) for figure in runs[0]},
+                least=min(rates), most=max(rates), refused=sum(run["refused"] for run in runs))
+
+
+def print_figures(table: Table) -> None:
+    print("| work | side | a second | least to most | p50 ms | p99 ms | CPU us | disk bytes | MiB | refused |\n" + "| --- " * 10 + "|")
+    for title, row in table.items():
+        for i, (name, f) in enumerate(row.items()):
+            print("| {} | {} | {rate:,.0f} | {least:,.0f} to {most:,.0f} | {p50:.2f} | {p99:.2f} | {cpu:,.0f} | {disk:,.0f} | {mib:,.0f} | {refused} |"
+                  .format("" if i else title, name, **f))
+
+
+def print_targets(table: Table) -> None:
+    print("\n| work | figure | is | target | met |\n" + "| --- " * 5 + "|")
+    for title, figure, against, bound in TARGETS:
+        row = table.get(title, {})
+        other = row.get(against) or table.get(against, {}).get(OURS) if against else {figure: 1}
+        for name in filter(row.get, (OURS, LEASE) if other else ()):
+            value, is_least = row[name][figure] / other[figure], figure == "rate"
+            print("| %s | %s | %.*f | %s %g | %s |" % (
+                title + name.removeprefix(OURS), figure + (" against " + against if against else ""), 2 if against else 0, value,
+                "at least" if is_least else "at most", bound, "yes" if (value >= bound if is_least else value <= bound) else "no"))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=3, help="of one measurement")
+    parser.add_argument("--work", default="", help="only what this regular expression finds")
+    parser.add_argument("--sides", default="", help="likewise")
+    parser.add_argument("--chart", default=os.path.join(sides.BUILD, "compare.svg"))
+    given = parser.parse_args()
+    works = {title: w for title, w in WORKS.items() if re.search(given.work, title)}
+    if not works or not any(re.search(given.sides, name) for name in STARTS):
+        parser.error("work is: %s. Sides are: %s" % ("; ".join(WORKS), "; ".join(STARTS)))
+    sides.prepare()
+    table = measure(works, given)
+    print_figures(table)
+    print_targets(table)
+    with open(given.chart, "w") as f:
+        f.write(chart.bars("Operations a second; each group has a scale of its own", OURS,
+                           {title: {name: f["rate"] for name, f in row.items()} for title, row in table.items() if len(row) > 1}))
+    print("\nThe chart is " + given.chart)
+
+
+if __name__ == "__main__":
+    main()

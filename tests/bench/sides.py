@@ -1,0 +1,125 @@
+"""sides.py - the servers that are compared, each on loopback and on the disk of TMPDIR, and one measurement of one of them."""
+import contextlib
+import dataclasses
+import glob
+import http.client
+import json
+import os
+import resource
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+from cluster import BUILD, IMPATIENT, TOP, Cluster, die_with_parent, free_ports, wait_for  # noqa: E402
+from wire import Wire  # noqa: E402
+
+DRIVER = os.path.join(BUILD, "bench_driver")
+Figures = dict[str, float]
+
+
+def prepare() -> None:
+    """Packages, the driver, and holdfastd unless HOLDFAST_BUILD names one."""
+    steps = [[TOP + "/deploy/install", "build", "bench"]]
+    if "HOLDFAST_BUILD" not in os.environ:
+        steps += [["cmake", "-S", TOP, "-B", BUILD], ["cmake", "--build", BUILD, "-j", str(os.cpu_count()), "-t", "holdfastd"]]
+    steps += [["cc", "-O2", "-Wall", "-D_GNU_SOURCE", "-I", TOP, "-o", DRIVER, *glob.glob(HERE + "/driver*.c"), "-lnghttp2"]]
+    for step in steps:
+        subprocess.run(step, check=True, stdout=sys.stderr)
+    if subprocess.check_output(["stat", "-f", "-c", "%T", tempfile.gettempdir()], text=True).strip() in ("tmpfs", "ramfs"):
+        tempfile.tempdir = BUILD  # A sync must reach a disk.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def words_of(path: str) -> list[str]:
+    with open(path) as f:
+        return f.read().split()
+
+
+def disk_bytes() -> float:
+    """Written to the device, by anybody: a file system's journal counts, too."""
+    device = os.stat(tempfile.gettempdir()).st_dev
+    path = "/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device))
+    return 512 * int(words_of(path)[6]) if os.path.exists(path) else float("nan")
+
+
+@dataclasses.dataclass
+class Side:
+    dialect: str
+    pids: Callable[[], list[int]]
+    ports: Callable[[], list[int]]  # The leader's first.
+    cluster: Cluster | None = None
+
+    def cpu_us(self) -> float:
+        return sum(int(n) for pid in self.pids() for n in words_of("/proc/%d/stat" % pid)[13:17]) * 1e6 / os.sysconf("SC_CLK_TCK")
+
+    def load(self, work: str, clients: int, pipeline: int, keys: int, seconds: float, at: slice = slice(1)) -> list[str]:
+        return [DRIVER, self.dialect, work, *map(str, (clients, pipeline, keys, seconds, *self.ports()[at]))]
+
+    def measure(self, line: list[str]) -> Figures:
+        cpu, disk = self.cpu_us(), disk_bytes()
+        found = json.loads(subprocess.check_output(line))
+        done, pages = max(found["done"], 1), sum(int(words_of("/proc/%d/statm" % pid)[1]) for pid in self.pids())
+        return dict(found, cpu=(self.cpu_us() - cpu) / done, disk=(disk_bytes() - disk) / done, mib=pages * resource.getpagesize() / (1 << 20))
+
+    def fill(self, keys: int) -> Figures:
+        return self.measure(self.load("fill", *((256, 1) if self.dialect == "etcd" else (8, 128)), keys, 86400))
+
+
+@contextlib.contextmanager
+def running(lines: list[str]) -> Iterator[Callable[[], list[int]]]:
+    with contextlib.ExitStack() as stack:
+        pids = []
+        for line in lines:
+            folder = stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
+            pids.append(stack.enter_context(subprocess.Popen(
+                ["sh", "-c", "exec " + line], cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                preexec_fn=die_with_parent, process_group=0)).pid)
+            stack.callback(os.killpg, pids[-1], signal.SIGKILL)
+        yield lambda: pids
+
+
+@contextlib.contextmanager
+def holdfast(**settings: str) -> Iterator[Side]:
+    with Cluster(**dict(IMPATIENT, tcp_backlog=2048, **settings)) as c:
+        wait_for(lambda: len(glob.glob(c.dir + "/*/spare-0*")) >= 6, 60, "the files that new nodes prepare for their logs")
+        yield Side("resp", lambda: [n.process.pid for n in c.up()], lambda: [n.port for n in [c.wait_leader()] + c.followers()], c)
+
+
+DURABLE = " --bind 127.0.0.1 --port %d --save '' --appendonly yes --appendfsync always --tcp-backlog 2048 --repl-diskless-sync-delay 0"
+
+
+@contextlib.contextmanager
+def redis() -> Iterator[Side]:
+    port, = free_ports(1)
+    with running(["redis-server" + DURABLE % port]) as pids:
+        wait_for(lambda: Wire(port).call("PING"), 20, "Redis")
+        yield Side("resp", pids, lambda: [port])
+
+
+@contextlib.contextmanager
+def valkey() -> Iterator[Side]:
+    ports = free_ports(3)
+    with running(["valkey-server" + DURABLE % p + (p != ports[0]) * (" --replicaof 127.0.0.1 %d" % ports[0]) for p in ports]) as pids:
+        wait_for(lambda: Wire(ports[0]).pipeline([("SET", "k", 1), ("WAITAOF", 1, 2, 2000)])[1] == [1, 2], 20, "Valkey's replicas")
+        yield Side("waitaof", pids, lambda: ports)
+
+
+def etcd_leads(port: int) -> bool:
+    with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as web:
+        web.request("GET", "/metrics")
+        return b"\netcd_server_is_leader 1" in web.getresponse().read()
+    return False
+
+
+@contextlib.contextmanager
+def etcd() -> Iterator[Side]:
+    ports = free_ports(6)
+    urls = ["http://127.0.0.1:%d" % port for port in ports]
+    line = ("etcd --name n{0} --listen-client-urls {1} --advertise-client-urls {1} --listen-peer-urls {2} --initial-advertise-peer-urls {2}"
+            " --initial-cluster n0=%s,n1=%s,n2=%s" % tuple(urls[3:]))
+    with running([line.format(i, urls[i], urls[3 + i]) for i in range(3)]) as pids:
+        yield Side("etcd", pids, lambda: wait_for(lambda: [p for p in ports[:3] if etcd_leads(p)], 20, "etcd's leader"))
