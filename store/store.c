@@ -24,6 +24,7 @@
 #include <string.h>
 
 #define STORE_ORIGINS_FIRST 8
+#define STORE_PREFETCH_KEY_BYTES 128
 #define STORE_ROW_PAGES_BYTES (2u * 4096) /* The one with the row, and those above it that others share. */
 
 int store_fail(struct store *s, int rc, const char *what)
@@ -331,6 +332,21 @@ static int check_run(struct store *s, const struct outcome_buf *out)
                                              : "the state file cannot be read");
 }
 
+/* A guess is enough: that the first argument is a key, and of the same database as the command before. */
+void store_prefetch(struct store *s, const uint8_t *commands, size_t len)
+{
+    struct bytes keys[STORE_PREFETCH];
+    size_t n = 0, span;
+    for (size_t i = 0; i < STORE_PREFETCH && (span = command_span(commands, len)) > 0; i++) {
+        keys[n].base = command_first_arg(commands, span, &keys[n].len);
+        n += keys[n].base != NULL && keys[n].len <= STORE_PREFETCH_KEY_BYTES;
+        commands += span;
+        len -= span;
+    }
+    if (n > 1 && s->fatal == 0)
+        rows_prefetch(s->rows, space_of_database(s->databases, s->command.database), keys, n);
+}
+
 /* restarted: it is the first batch of a new start of its node. */
 static int run_commands(struct store *s, const uint8_t *batch, size_t len, const struct batch_header *h, bool restarted,
                         struct outcome_buf *out)
@@ -350,6 +366,8 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
     }
     size_t at = BATCH_HEADER_BYTES, used;
     for (uint32_t i = 0; i < h->n; i++, at += used) {
+        if (i % STORE_PREFETCH == 0)
+            store_prefetch(s, batch + at, len - at);
         int rc = command_decode(batch + at, len - at, &s->command, &used);
         if (rc != 0)
             return fail_entry(s, from_command(rc), "a batch changed while it was applied");

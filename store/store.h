@@ -107,7 +107,10 @@ const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint6
  * Returns the bytes the command took in ret_used. Errors as store_apply(). */
 int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
                size_t *ret_used);
-/* The same for a question that has waited, and was admitted when it came. */
+/* Makes the next so many of these commands faster, and changes nothing. */
+#define STORE_PREFETCH 16
+void store_prefetch(struct store *s, const uint8_t *commands, size_t len);
+/* As store_read(), for a question that has waited, and was admitted when it came. */
 int store_read_again(struct store *s, const uint8_t *command, size_t len, struct outcome_buf *ret);
 
 /* Borrowed until the next call of the store. False: there is none of that name. */

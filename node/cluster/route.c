@@ -271,6 +271,8 @@ static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t le
         size_t used = 0;
         if (done > 0 && done % REQUESTS_READ_LOOKS == 0 && q->now_us(q->ctx) >= q->read_until_us)
             break;
+        if (done % STORE_PREFETCH == 0)
+            store_prefetch(q->store, commands, len);
         int rc = store_read(q->store, commands, len, q->clock_ms(q->ctx), &q->outcomes, &used);
         if (rc != 0) {
             q->store_failed(q->ctx, rc);

@@ -356,6 +356,23 @@ const struct row *rows_get_in(struct rows *r, enum space space, const void *key,
     return it == NULL || it->change.deleted ? NULL : &it->change.row;
 }
 
+void rows_prefetch(const struct rows *r, enum space space, const struct bytes *keys, size_t n)
+{
+    uint64_t hashes[ROWS_PREFETCH_MAX];
+    const struct item *items[ROWS_PREFETCH_MAX];
+    assert(n <= ROWS_PREFETCH_MAX);
+    for (size_t i = 0; i < n; i++) {
+        hashes[i] = rows_hash_in(space, keys[i].base, keys[i].len);
+        __builtin_prefetch(bucket_of(&r->areas[space], hashes[i]));
+    }
+    for (size_t i = 0; i < n; i++)
+        if ((items[i] = *bucket_of(&r->areas[space], hashes[i])) != NULL)
+            change_prefetch(&items[i]->change);
+    for (size_t i = 0; i < n; i++)
+        if (items[i] != NULL && items[i]->change.row.key_hash != hashes[i] && items[i]->next != NULL)
+            change_prefetch(&items[i]->next->change);
+}
+
 /* An item in the table, ready to be changed, with a copy of the value. NULL: out of memory, nothing has changed. */
 static struct item *item_to_write(struct rows *r, struct item *old, const struct place *at, const void *value,
                                   size_t value_len)

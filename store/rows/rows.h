@@ -65,6 +65,9 @@ uint64_t rows_hash_in(enum space space, const void *key, size_t len);
 /* The row, whatever its expiry (the caller compares expire_ms with the clock), or NULL when there is none. On a failed
  * read of SQLite NULL too, and rows_error() is set: check it once per batch, before answers leave. */
 const struct row *rows_get_in(struct rows *r, enum space space, const void *key, size_t len);
+/* These keys are about to be looked up: have the processor fetch their rows side by side, not one after another. */
+#define ROWS_PREFETCH_MAX 16
+void rows_prefetch(const struct rows *r, enum space space, const struct bytes *keys, size_t n);
 /* Insert or replace. The bytes are copied; value may point into a borrowed row. Sets rows_error() when out of
  * memory. */
 void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, uint8_t type, const void *value,

@@ -13,6 +13,14 @@ struct change {
     bool deleted; /* The row is to be removed; only its key and hash mean anything. */
 };
 
+/* With what follows it in memory: its key, and its value if that is short. */
+static inline void change_prefetch(const struct change *c)
+{
+    enum { LINE_BYTES = 64, LINES = 5 };
+    for (size_t i = 0; i < LINES; i++)
+        __builtin_prefetch((const char *)c + i * LINE_BYTES);
+}
+
 /* What changed in one space between two freezes. */
 struct changes {
     struct change *first; /* In no order. */

@@ -26,6 +26,8 @@
 #define RUN_HEADER_BYTES 32
 #define RUN_ROW_BYTES 50 /* Of a row's numbers. */
 #define RUN_BUFFER_BYTES ((size_t)256 << 10)
+#define RUN_HASH_BITS 63
+#define RUN_PREFETCH 6 /* Rows ahead of the one that is written. */
 #define RUN_NAME_PREFIX "run-"
 
 struct run_base run_base_of(const struct meta *m)
@@ -160,17 +162,34 @@ static int place_order(const void *a, const void *b)
     return row_order(&left->change->row, &right->change->row);
 }
 
+/* Hashes are spread evenly: dealt out by their first bits, a few are left to be sorted in each heap. */
+static void deal_out(const struct place *from, size_t n, struct place *to, size_t *ends, unsigned bits)
+{
+    for (size_t i = 0; i < n; i++)
+        ends[(from[i].hash >> (RUN_HASH_BITS - bits)) + 1]++;
+    for (size_t heap = 1; heap >> bits == 0; heap++)
+        ends[heap] += ends[heap - 1];
+    for (size_t i = 0; i < n; i++)
+        to[ends[from[i].hash >> (RUN_HASH_BITS - bits)]++] = from[i];
+    for (size_t heap = 0, at = 0; heap >> bits == 0; at = ends[heap++])
+        if (ends[heap] - at > 1)
+            qsort(to + at, ends[heap] - at, sizeof *to, place_order);
+}
+
 /* The changes in the order of the table, so that each page is met once. NULL: out of memory. */
 static struct place *in_order(const struct changes *rows)
 {
-    struct place *places = malloc((rows->n + 1) * sizeof *places);
+    unsigned bits = 0;
+    while (rows->n >> bits > 1)
+        bits++;
+    struct place *places = calloc(1, 2 * rows->n * sizeof *places + (rows->n + 2) * sizeof(size_t));
     if (places == NULL)
         return NULL;
     size_t n = 0;
     for (const struct change *c = rows->first; c != NULL; c = c->next)
-        places[n++] = (struct place){.hash = c->row.key_hash, .change = c};
+        places[rows->n + n++] = (struct place){.hash = c->row.key_hash, .change = c};
     assert(n == rows->n);
-    qsort(places, n, sizeof places[0], place_order);
+    deal_out(places + n, n, places, (size_t *)(places + 2 * n), bits);
     return places;
 }
 
@@ -189,6 +208,8 @@ static void put_rows(struct writer *w, const struct changes *rows, struct run *r
     if (rows->n > 0 && places == NULL)
         w->rc = STORE_ENOMEM;
     for (size_t i = 0; w->rc == 0 && i < rows->n; i++) {
+        if (i + RUN_PREFETCH < rows->n)
+            change_prefetch(places[i + RUN_PREFETCH].change);
         put_row(w, places[i].change);
         note_due(r, places[i].change);
     }
