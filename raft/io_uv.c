@@ -371,8 +371,8 @@ static void lane_submit(struct io *io, enum io_lane which, struct io_job *job)
     pthread_mutex_lock(&u->mutex);
     assert(!u->stopping);
     queue_push(&lane->queue, job);
-    pthread_cond_signal(&lane->wake);
     pthread_mutex_unlock(&u->mutex);
+    pthread_cond_signal(&lane->wake); /* Not before: it would wake up only to wait for the mutex. */
 }
 
 /* Call done() of what is finished now; what they submit comes another time. */

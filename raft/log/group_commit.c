@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define PAGE_BYTES 4096
+
 void group_commit_add(struct group_commit *g, const struct log_entry *e)
 {
     assert(g->n < GROUP_ENTRIES_MAX);
@@ -92,9 +94,16 @@ static void encode_one(struct group_commit *g, size_t i, size_t pad, uint64_t sy
     g->iov[2 * i + 1] = (struct iovec){(void *)payload, e->len};
 }
 
+/* A page that is begun is written whole: for a part of it the kernel would first read it from the disk. */
+static size_t rest_of_page(const struct group_commit *g, uint64_t start)
+{
+    uint64_t end = (g->offset + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
+    return end - start >= PAGE_BYTES && end <= g->allocate_bytes ? (size_t)(end - g->offset) : 0;
+}
+
 static int write_records(struct group_commit *g)
 {
-    static uint8_t zeros[RECORD_ALIGN];
+    static uint8_t zeros[RECORD_ALIGN + PAGE_BYTES];
     uint64_t start = g->offset;
     uint32_t chain = g->chain;
     size_t pad = 0;
@@ -104,7 +113,7 @@ static int write_records(struct group_commit *g)
         pad = (size_t)(bytes - RECORD_HEADER_BYTES - g->entries[i].len);
         g->offset += bytes;
     }
-    g->iov[2 * g->n] = (struct iovec){zeros, pad};
+    g->iov[2 * g->n] = (struct iovec){zeros, pad + rest_of_page(g, start)};
     int rc = g->io->ops->pwritev(g->file, g->iov, (int)(2 * g->n + 1), start);
     uint64_t before_us = g->io->ops->now_us(g->io);
     if (rc == 0)

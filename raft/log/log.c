@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define ROOMY_BYTES (UINT64_C(8) << 30)
 #define FULL_AGAIN_MS 100 /* Before what did not fit on the disk is written again. */
 
 #define log_of_group_job(j) ((struct log *)((char *)(j) - offsetof(struct log, group.job)))
@@ -543,6 +544,9 @@ bool log_has_reserve(struct log *l)
     bool low = space_is_low(&l->space);
     /* One that was given up is not made of what it was given up for. */
     l->spares.held_back = low || (l->spares.held_back && !space_has_beyond(&l->space, 2 * l->options.segment_bytes));
+    l->spares.is_roomy = log_free_bytes(l) != UINT64_MAX && space_has_beyond(&l->space, ROOMY_BYTES);
+    if (!l->spares.is_roomy && l->spares.n_ready > l->spares.keep)
+        log_make_room(l);
     if (!l->failed)
         spares_pump(&l->spares);
     return !low && !l->spares.failed;

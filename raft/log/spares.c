@@ -110,27 +110,19 @@ bool spares_give_to_start(struct io *io, uint64_t least_bytes)
 
 /* ---- On the worker ---- */
 
+/* In small writes: the kernel caches a file in pieces of their size, and looks at a whole piece for each record. */
 static int fill(struct spares *s, struct io_file *f)
 {
-    struct iovec iov[ZEROS_PER_SYNC];
-    uint64_t at = 0;
-    while (at < s->segment_bytes) {
-        if (atomic_load(&s->closing))
-            return IO_EIO;
-        uint64_t piece = at;
-        int n = 0;
-        for (; n < ZEROS_PER_SYNC && at < s->segment_bytes; n++) {
-            uint64_t left = s->segment_bytes - at;
-            iov[n] = (struct iovec){zeros, left < ZEROS_BYTES ? (size_t)left : ZEROS_BYTES};
-            at += iov[n].iov_len;
-        }
-        int rc = s->io->ops->pwritev(f, iov, n, piece);
-        if (rc == 0)
+    int rc = 0;
+    for (uint64_t at = 0; rc == 0 && at < s->segment_bytes;) {
+        uint64_t left = s->segment_bytes - at;
+        const struct iovec iov = {zeros, left < ZEROS_BYTES ? (size_t)left : ZEROS_BYTES};
+        rc = atomic_load(&s->closing) ? IO_EIO : s->io->ops->pwritev(f, &iov, 1, at);
+        at += iov.iov_len;
+        if (rc == 0 && (at == s->segment_bytes || at / ZEROS_BYTES % ZEROS_PER_SYNC == 0))
             rc = s->io->ops->sync(f);
-        if (rc != 0)
-            return rc;
     }
-    return 0;
+    return rc;
 }
 
 static int make(struct spares *s)
@@ -229,7 +221,8 @@ void spares_pump(struct spares *s)
     s->state = s->n_removals > 0 ? SPARES_REMOVING : SPARES_MAKING;
     if (s->state == SPARES_REMOVING)
         s->removal = s->removals[0];
-    s->recycle = s->state == SPARES_REMOVING && missing && s->removal.recyclable;
+    s->recycle =
+        s->state == SPARES_REMOVING && s->removal.recyclable && (missing || (s->is_roomy && s->n_ready < SPARES_MAX));
     s->number = s->next_number++;
     s->rc = IO_EIO; /* Until the worker says otherwise. */
     s->job = (struct io_job){.run = work, .done = worked};

@@ -26,6 +26,9 @@ struct spares {
     unsigned keep;                     /* How many to have ready. */
     void (*changed)(struct spares *s); /* After each job, on the loop thread. */
 
+    /* With much space on the disk, files past `keep` are recycled, too. The log is cut by several at a time, and each
+     * that is not kept has to be filled with zeros anew. */
+    bool is_roomy;
     uint64_t ready[SPARES_MAX];
     unsigned n_ready;
     uint64_t next_number;

@@ -243,6 +243,43 @@ static void files_are_recycled(void **state)
     assert_true(log_disk_bytes(m->l) < 8 * SEGMENT);
 }
 
+static uint64_t free_gib;
+
+static int tell_free_gib(struct io *io, uint64_t *ret)
+{
+    (void)io;
+    *ret = free_gib << 30;
+    return 0;
+}
+
+static void more_are_recycled_while_there_is_room(void **state)
+{
+    struct logmodel *m = *state;
+    static struct io_ops ops;
+    ops = *fakedisk_io(m->d)->ops;
+    ops.space = tell_free_gib;
+    fakedisk_io(m->d)->ops = &ops;
+    free_gib = 100;
+    assert_int_equal(logmodel_open(m), 0);
+    while (count_names(m->d, "log-") < 12) {
+        logmodel_append(m, 5);
+        fakedisk_run_all(m->d);
+        assert_true(log_has_reserve(m->l));
+    }
+    logmodel_apply(m, log_last(m->l));
+    logmodel_cut(m, log_last(m->l));
+    fakedisk_run_all(m->d);
+    assert_int_equal(count_names(m->d, "spare-"), 8);
+    free_gib = 1;
+    for (int i = 0; i < 10; i++) {
+        fakedisk_advance(m->d, 100);
+        assert_true(log_has_reserve(m->l));
+        fakedisk_run_all(m->d);
+    }
+    assert_int_equal(count_names(m->d, "spare-"), 2);
+    logmodel_check(m);
+}
+
 struct taking {
     struct fakedisk *d;
     char names[8][64];
@@ -468,6 +505,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(cut_while_resetting, setup, teardown),
         cmocka_unit_test_setup_teardown(memory_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(files_are_recycled, setup, teardown),
+        cmocka_unit_test_setup_teardown(more_are_recycled_while_there_is_room, setup, teardown),
         cmocka_unit_test_setup_teardown(spares_taken_away, setup, teardown),
         cmocka_unit_test_setup_teardown(full_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(makes_room, setup, teardown),
