@@ -45,6 +45,8 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_COMMAND_BYTES_MAX (LOG_ENTRY_BYTES_MAX - REQUESTS_BATCH_BYTES)
 #define REQUESTS_BATCH_REBUILDS 16 /* Commands that copy a value; an entry with many would hold up every node's loop. */
 #define REQUESTS_BATCH_US 10000    /* Nor may applying one take longer than about this. */
+#define REQUESTS_GATHER_BYTES (32u << 10)
+#define REQUESTS_GATHER_US 2000
 #define REQUESTS_WRITES_IN_FLIGHT 4
 /* More than those may be in flight while they are small, for the log syncs many at once. */
 #define REQUESTS_WRITES_IN_FLIGHT_MAX 32

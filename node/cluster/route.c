@@ -150,13 +150,26 @@ static bool must_go_slowly(const struct requests *q)
     return !replica_has_reserve(q->replica) && store_dirty_bytes(q->store) > REQUESTS_LOW_SPACE_DIRTY;
 }
 
+/* An entry costs as much as dozens of commands, and would wait for the sync of the one before it anyway. So commands
+ * gather until that one is answered, unless they are many, or it takes long, as over a distance. */
+static bool has_gathered(const struct requests *q)
+{
+    const struct batch *last = q->flying_writes.first;
+    while (last != NULL && last->next != NULL)
+        last = last->next;
+    if (last == NULL || q->gather_writes == NULL)
+        return true;
+    return q->gather_writes->commands.len >= REQUESTS_GATHER_BYTES ||
+           q->now_us(q->ctx) >= last->sent_us + REQUESTS_GATHER_US;
+}
+
 /* May another batch leave? One that is full need not wait for the others: the disk syncs many at once. */
 static bool has_room(const struct requests *q)
 {
     size_t bytes = 0;
     double us = 0;
     if (q->flying_writes.n < REQUESTS_WRITES_IN_FLIGHT)
-        return true;
+        return q->unsent_writes.first != NULL || has_gathered(q);
     if (q->unsent_writes.first == NULL || q->flying_writes.n >= REQUESTS_WRITES_IN_FLIGHT_MAX)
         return false;
     for (const struct batch *b = q->flying_writes.first; b != NULL; b = b->next) {

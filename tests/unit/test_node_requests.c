@@ -396,6 +396,9 @@ static void a_refusal_waits_for_its_turn(void **state)
     route_flush(q);
     ask(&a, OP_SET);
     route_flush(q);
+    assert_int_equal(q->flying_writes.n, 1); /* The second gathers for a while. */
+    now_ms += REQUESTS_GATHER_US / 1000;
+    route_flush(q);
     refuse(q, 2);
     assert_string_equal(told, "");
     again(q);
