@@ -1,7 +1,7 @@
 /* read_index.c - linearizable reads without log writes (Raft thesis 6.4).
  *
  * A read that arrives while round R is under way waits for round R + 1; otherwise it starts a round at once. A round is
- * one PROBE{term, round} to every voter, answered at once by any that is still in that term. A majority of answers, our
+ * one PROBE{term, round} to the voters, answered at once by any that is still in that term. A majority of answers, our
  * own included, proves that no later leader had committed anything before the round began, for a node's term never goes
  * back once a message of that term has left it. Reads are answered when what was committed as the round began has been
  * applied, too. One round serves every read that waits: a busy leader asks once, not once a read. */
@@ -11,15 +11,26 @@
 /* Probes may be lost; a round that takes longer is asked again under the same number. */
 #define READ_INDEX_RESEND_MS 50
 
-static void probe(struct replica *r)
+static bool has_acked(const struct read_index *q, uint64_t id)
 {
-    struct frame_probe p = {.term = raft_current_term(&r->raft), .round = r->read_index.round};
+    for (size_t k = 0; k < q->n_acked; k++)
+        if (q->acked[k] == id)
+            return true;
+    return false;
+}
+
+/* Ask all voters, or those that made the last round's majority: the same thrift as pace.h has for entries. */
+static void probe(struct replica *r, bool all)
+{
+    struct read_index *q = &r->read_index;
+    struct frame_probe p = {.term = raft_current_term(&r->raft), .round = q->round};
     uint8_t buf[FRAME_PROBE_BYTES];
     size_t len = frame_probe_encode(&p, buf);
-    r->read_index.sent_ms = replica_now(r);
+    q->again_ms = replica_now(r) + (all ? READ_INDEX_RESEND_MS : PACE_HOLD_MS);
+    q->all_ms = all ? replica_now(r) : q->all_ms;
     const struct raft_configuration *c = &r->raft.configuration;
     for (unsigned i = 0; i < c->n; i++)
-        if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id)
+        if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id && (all || has_acked(q, c->servers[i].id)))
             r->io->ops->send(r->io, c->servers[i].id, FRAME_PROBE, buf, len, NULL, 0);
 }
 
@@ -33,10 +44,7 @@ static bool has_majority(const struct replica *r)
         if (c->servers[i].role != RAFT_VOTER)
             continue;
         voters++;
-        bool acked = c->servers[i].id == r->id;
-        for (size_t k = 0; k < r->read_index.n_acked; k++)
-            acked = acked || r->read_index.acked[k] == c->servers[i].id;
-        yes += acked;
+        yes += c->servers[i].id == r->id || has_acked(&r->read_index, c->servers[i].id);
     }
     return yes > voters / 2;
 }
@@ -49,6 +57,7 @@ static void check_round(struct replica *r)
     q->running = false;
     q->confirmed = q->round;
     r->read_rounds++;
+    lease_renew(r, q->began_us);
     r->owner.read_ready(r->owner.ctx, q->confirmed, true);
     if (!q->running && q->wanted > q->round && replica_ready(r))
         start_round(r);
@@ -58,11 +67,18 @@ static void start_round(struct replica *r)
 {
     struct read_index *q = &r->read_index;
     q->round++;
+    q->began_us = r->io->ops->now_us(r->io);
+    if (lease_holds(r, q->began_us)) {
+        q->confirmed = q->round;
+        r->owner.read_ready(r->owner.ctx, q->confirmed, true);
+        return;
+    }
     q->term = raft_current_term(&r->raft);
     q->index = raft_commit_index(&r->raft);
+    probe(r, !has_majority(r) || replica_now(r) >= q->all_ms + PACE_RACE_MS);
     q->n_acked = 0;
     q->running = true;
-    probe(r);
+    replica_arm(r);
     check_round(r); /* A lone voter is its own majority. */
 }
 
@@ -126,10 +142,7 @@ void read_index_ack(struct replica *r, uint64_t from, const struct frame_probe *
     struct read_index *q = &r->read_index;
     if (!q->running || p->round != q->round || p->term != q->term || p->term != raft_current_term(&r->raft))
         return;
-    for (size_t k = 0; k < q->n_acked; k++)
-        if (q->acked[k] == from)
-            return;
-    if (!replica_is_voter(r, from) || q->n_acked == REPLICA_MEMBERS_MAX)
+    if (has_acked(q, from) || !replica_is_voter(r, from) || q->n_acked == REPLICA_MEMBERS_MAX)
         return;
     q->acked[q->n_acked++] = from;
     check_round(r);
@@ -139,7 +152,7 @@ uint64_t read_index_timer(struct replica *r)
 {
     if (!r->read_index.running)
         return UINT64_MAX;
-    if (replica_now(r) >= r->read_index.sent_ms + READ_INDEX_RESEND_MS)
-        probe(r);
-    return r->read_index.sent_ms + READ_INDEX_RESEND_MS;
+    if (replica_now(r) >= r->read_index.again_ms)
+        probe(r, true);
+    return r->read_index.again_ms;
 }

@@ -186,6 +186,11 @@ void replica_arm(struct replica *r)
     uint64_t reads_at = read_index_timer(r);
     uint64_t snapshot_at = snapshot_send_timer(r);
     uint64_t send_at = send_timer(r);
+    uint64_t pace_at = pace_timer(r);
+    if (r->lease.wait_ms != 0 && r->lease.wait_ms < at)
+        at = r->lease.wait_ms;
+    if (pace_at < at)
+        at = pace_at;
     if (reads_at < at)
         at = reads_at;
     if (send_at < at)
@@ -226,6 +231,7 @@ static void meet(struct replica *r)
 static void begin_to_lead(struct replica *r, bool has_barrier)
 {
     r->elections++;
+    lease_elected(r);
     meet(r);
     r->handing_over = false;
     r->own_index = raft_last_index(&r->raft);
@@ -255,6 +261,7 @@ void replica_tell_owner(struct replica *r)
         return;
     enum replica_role role = role_now(r);
     bool ready = role == REPLICA_LEADER && r->applied >= r->own_index && !r->handing_over;
+    ready = lease_is_waited_out(r) && ready;
     uint64_t term = raft_current_term(&r->raft), leader = leader_now(r);
     if (role == r->role && ready == r->ready && term == r->term && leader == r->leader)
         return;
@@ -324,6 +331,7 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
         replica_tell_owner(r); /* Before it applies what its successor has said. */
     if (snapshot)
         snapshot_receive_update(r, &metadata);
+    pace_committed(r);
     if (commit)
         apply_committed(r);
     if (r->failed)
@@ -483,6 +491,7 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
     r->snapshot_bytes_per_s = o->snapshot_bytes_per_s;
     r->election_timeout_ms = o->election_timeout_ms;
     r->heartbeat_ms = o->heartbeat_ms;
+    r->lease.ms = o->lease_ms;
     r->applied = o->applied;
     r->apply_us = r->apply_left_us = o->apply_us > 0 ? o->apply_us : 1;
     int rc = own_address(r, o, error);
@@ -577,9 +586,12 @@ void replica_timer(struct replica *r)
         election_tick(r);
     if (r->failed)
         return;
+    if (r->lease.wait_ms != 0)
+        replica_tell_owner(r);
     election_give_way(r);
     if (r->handing_over)
         transfer_continue(r);
+    pace_tick(r);
     send_commits(r);
     snapshot_send_check(r);
     snapshot_receive_tick(r);

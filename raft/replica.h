@@ -77,6 +77,7 @@ struct replica_options {
     const char *address; /* With `joins`: where others reach it, until the list that names it is here; NULL: unknown. */
     uint64_t joined_at;  /* Index of the list that first had id in it; 0: not known. */
     unsigned election_timeout_ms, heartbeat_ms;
+    unsigned lease_ms; /* The same at all members. */
     unsigned apply_us; /* So long entries are applied in one turn of the loop; 0: one a turn. See replica_apply(). */
     uint64_t segment_bytes;
     size_t log_memory_bytes;
@@ -131,12 +132,16 @@ void replica_refused(struct replica *r, uint64_t by, const struct frame_greeting
 /* Append a batch to the log; only while replica_ready(). The blob is stamped, then shared: its bytes must not change
  * any more. Referenced on success. Errors: REPLICA_ENOTLEADER, REPLICA_ENOMEM; nothing was appended. */
 int replica_propose(struct replica *r, struct blob *batch);
+/* Somebody at a follower waits for what is in the log by now: nothing is to be held back (pace.h). */
+void replica_hurry(struct replica *r);
 /* Leads, has applied an entry of its own term, and is not handing over. */
 bool replica_ready(const struct replica *r);
 /* Entries proposed and not yet committed. */
 uint64_t replica_uncommitted(const struct replica *r);
 /* Ask for a read round: read_ready() will be called with *ret_ticket or a later one. REPLICA_ENOTLEADER. */
 int replica_read(struct replica *r, uint64_t *ret_ticket);
+/* May it save rounds by a lease (lease.h)? Only when all who could lead wait for its end. */
+void replica_use_lease(struct replica *r, bool use);
 /* Apply what is committed and had no time when it was. Once each turn of the loop, when what has come is read. */
 void replica_apply(struct replica *r);
 /* Start the round that reads registered since the last call wait for, if none is under way. Once each turn of the

@@ -1,7 +1,9 @@
 /* replica_internal.h - struct replica, for the files of this folder, which together drive the core; replica.c has the
  * step loop. Nobody else includes it. */
 #pragma once
+#include "raft/lease.h"
 #include "raft/link/frames.h"
+#include "raft/pace.h"
 #include "raft/peer_dirs.h"
 #include "raft/replica.h"
 #include "raft/snapshot_receive.h"
@@ -22,7 +24,9 @@ struct read_index {
     uint64_t wanted;    /* Highest round somebody waits for. */
     uint64_t term;      /* In which `round` was started, */
     uint64_t index;     /* and what was committed then: it answers when that is applied. */
-    uint64_t sent_ms;   /* When its probes were sent last. */
+    uint64_t began_us;
+    uint64_t again_ms; /* When it is to be asked again, of all. */
+    uint64_t all_ms;   /* When all were asked last. */
     bool running;
     bool due; /* A round is to be started by replica_reads_flush(). */
     uint64_t acked[REPLICA_MEMBERS_MAX];
@@ -81,6 +85,8 @@ struct replica {
 
     uint64_t snapshot_given; /* Index of the last RAFT_SNAPSHOT, or of the one it started from. */
     struct read_index read_index;
+    struct lease lease;
+    struct pace pace;
     struct snapshot_receive receiving;
     struct snapshot_send sending;
     struct state_fetch fetch;
@@ -188,6 +194,8 @@ int start_core(struct replica *r, const struct replica_options *o, char error[25
 
 /* send.c */
 void send_message(struct replica *r, const struct raft_message *m);
+/* To a peer that is linked. */
+void send_append(struct replica *r, uint64_t to, const struct raft_append_entries *m);
 /* A peer lacks entries: whatever has left for it is sent again. */
 void send_again(struct replica *r, uint64_t peer);
 /* Tell of a commit that nothing else has carried to the followers; */

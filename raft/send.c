@@ -111,14 +111,11 @@ void send_again(struct replica *r, uint64_t peer)
         r->sent[k] = (struct sent){0};
 }
 
-static void send_append(struct replica *r, const struct raft_message *m)
+void send_append(struct replica *r, uint64_t to, const struct raft_append_entries *m)
 {
-    struct append a = {.m = &m->append_entries,
-                       .to = m->server_id,
-                       .prev_index = m->append_entries.prev_log_index,
-                       .prev_term = m->append_entries.prev_log_term};
+    struct append a = {.m = m, .to = to, .prev_index = m->prev_log_index, .prev_term = m->prev_log_term};
     struct sent *s = &r->sent[replica_place(r, a.to)]; /* It is linked, hence there. */
-    uint64_t first = a.prev_index + 1, end = first + m->append_entries.n_entries, index, bytes = 0;
+    uint64_t first = a.prev_index + 1, end = first + m->n_entries, index, bytes = 0;
     int rc = 0;
     if (first < end && is_on_its_way(r, a.to, s, first)) {
         first = s->next < end ? s->next : end;
@@ -141,9 +138,9 @@ static void send_append(struct replica *r, const struct raft_message *m)
         note_sent(r, a.to, s, first, index, bytes);
 }
 
-static bool lacks_commit(const struct replica *r, size_t k, uint64_t commit)
+static bool lacks_commit(struct replica *r, size_t k, uint64_t commit)
 {
-    return r->up[k] && r->told[k] < least(commit, replica_match(r, r->peers[k]));
+    return r->up[k] && r->told[k] < least(commit, replica_match(r, r->peers[k])) && !pace_holds(r, r->peers[k]);
 }
 
 uint64_t send_timer(struct replica *r)
@@ -183,7 +180,8 @@ void send_message(struct replica *r, const struct raft_message *m)
     if (!replica_link_up(r, m->server_id))
         return; /* Lost, as on any network; the core sends again. */
     if (m->type == RAFT_APPEND_ENTRIES) {
-        send_append(r, m);
+        if (!pace_takes(r, m->server_id, &m->append_entries))
+            send_append(r, m->server_id, &m->append_entries);
         return;
     }
     if (m->type == RAFT_INSTALL_SNAPSHOT) {

@@ -33,6 +33,7 @@ int replica_transfer(struct replica *r, uint64_t to)
         !replica_link_up(r, r->transfer_to))
         return REPLICA_EINVAL;
     r->handing_over = true;
+    replica_hurry(r);
     r->transfer_began_ms = replica_now(r);
     r->transfer_asked_ms = 0;
     r->ready = false;

@@ -546,6 +546,7 @@ void cluster_flush(struct cluster *c)
     raise_level(c);
     member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, send_listens_to_all, c);
+    replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
     route_flush(&c->requests);
     replica_reads_flush(c->replica);
 }
@@ -780,6 +781,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     open_compare(c);
     c->levels.replica = c->replica;
     levels_limit(&c->levels, o->level_max);
+    c->reads_by_lease = o->reads_by_lease;
     store_on_event(c->store, on_event, c);
     clock_set(c);
     return 0;

@@ -39,7 +39,8 @@ struct cluster_options {
     uint64_t replaces;              /* and for this one to go (0: nobody). */
     size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
     size_t history_bytes; /* listeners_keep() */
-    unsigned level_max;   /* levels_limit() */
+    bool reads_by_lease;
+    unsigned level_max; /* levels_limit() */
     const struct conn_calls *conns;
     struct cluster_owner owner;
 };
@@ -54,6 +55,7 @@ struct cluster {
     struct member_changes member_changes;
     struct promotion promotion;
     struct levels levels;
+    bool reads_by_lease;
     uint64_t users_heard; /* The highest PEER_USERS. */
     struct marks marks;
     struct tokens tokens;

@@ -547,6 +547,7 @@ void route_events(struct requests *q, const uint8_t *events, size_t len)
     struct blob *blob = blob_copy(events, len);
     if (blob == NULL)
         return;
+    replica_hurry(q->replica);
     replica_status(q->replica, &s);
     for (size_t i = 0; i < s.n_members; i++) {
         uint64_t to = s.members[i].member.id;
@@ -609,6 +610,8 @@ void route_answer(struct requests *q, const struct batch_header *h, uint64_t ind
     struct blob *blob = blob_copy(outcomes->base, outcomes->len);
     if (blob == NULL)
         return; /* The origin computes the same answers itself. */
+    if (any_waits(outcomes->base, outcomes->len))
+        replica_hurry(q->replica);
     trace_tell_writes(q, h, index, now_us);
     struct io_slice slice = {blob, 0, blob->len};
     replica_send(q->replica, h->node, PEER_ANSWER, head, sizeof head, &slice, 1);

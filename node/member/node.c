@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #define NODE_TICK_MS 10 /* While requests wait: deadlines and retries. */
+#define NODE_LEASE_MS 5 /* Every change of leader takes twice as long more. Nodes of other versions rely on it. */
 #define NODE_HOUSEKEEPING_MS 100
 #define NODE_BUSY_MS 50     /* A turn of the loop that takes longer is told to the replica. */
 #define NODE_APPLY_US 10000 /* In one turn, twice that at most: what has come is heard in between. */
@@ -448,6 +449,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
                     .joined_at = n->joined ? n->join.since : 0,
                     .election_timeout_ms = n->config.election_timeout_ms,
                     .heartbeat_ms = n->config.heartbeat_ms,
+                    .lease_ms = NODE_LEASE_MS,
                     .apply_us = NODE_APPLY_US,
                     .segment_bytes = n->config.segment_bytes,
                     .log_memory_bytes = n->config.log_memory_bytes,
@@ -459,6 +461,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .replaces = n->joined ? n->join.replaces : 0,
         .value_bytes_max = n->config.max_value_bytes,
         .queue_bytes_max = n->config.max_queue_bytes,
+        .reads_by_lease = n->config.read_lease,
         .level_max = n->config.feature_level_max,
         .history_bytes = n->config.history_bytes,
         .dirty_bytes_max = NODE_DIRTY_CACHES * n->config.cache_bytes,

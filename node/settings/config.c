@@ -121,6 +121,9 @@ static const struct config_setting settings[] = {
      "A leader unheard of for so long is replaced."},
     {"heartbeat_ms", SETTING_MS, false, FIELD(heartbeat_ms), 5, 10000, "60",
      "How often a leader speaks; at most a fifth of election_timeout_ms."},
+    {"read_lease", SETTING_SWITCH, false, FIELD(read_lease), 0, 1, "no",
+     "A leader answers reads for 5 ms without asking a majority. They stay linearizable unless its clock runs less "
+     "than half as fast as another node's, or stops, as when a machine is suspended or migrated."},
     {"request_timeout_ms", SETTING_MS, true, FIELD(request_timeout_ms), 10, 600000, "1500",
      "After so long a command is answered with what is known of it. Keep it below the clients' own timeout."},
     {"max_key_bytes", SETTING_BYTES, true, FIELD(max_key_bytes), 1, 1 * MIB, "64k", "Longest key."},

@@ -41,6 +41,7 @@ struct config {
     bool auto_join;             /* on an empty directory: found, join or replace, as the others say */
     bool learner;               /* joining: stay without a vote */
     uint64_t replace;           /* joining: the node whose place it takes; 0: nobody's */
+    bool read_lease;            /* raft/lease.h; default: no */
     unsigned feature_level_max; /* 0: none */
     unsigned election_timeout_ms, heartbeat_ms; /* 600, 60 */
     unsigned request_timeout_ms;                /* 1500: a request's deadline */

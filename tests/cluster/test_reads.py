@@ -2,7 +2,7 @@
 import random
 import time
 
-from cluster import SEED, Cluster, expect
+from cluster import SEED, Cluster, expect, wait_for
 from load import Load
 
 ROUNDS = 4
@@ -52,3 +52,20 @@ def test_read_your_own_and_others_writes():
                 expect(w.call("GET", "k") == b"%d" % i, "a read through another node missed write %d", i)
         for w in wires:
             w.close()
+
+
+def test_a_lease_saves_rounds_and_ends_with_its_leader():
+    with Cluster(read_lease="yes") as c:
+        wait_for(lambda: c.wait_leader().info()["feature_level"] == "2", 20, "the feature level")
+        old = c.wait_leader()
+        with old.wire(30) as w:
+            def saves_rounds():
+                before = int(old.info()["read_rounds"])
+                return len([w.call("GET", "k") for _ in range(100)]) > 2 * (int(old.info()["read_rounds"]) - before)
+            wait_for(saves_rounds, 20, "reads without rounds")
+            w.call("GET", "k")
+            old.pause()
+            c.wait_leader().call("SET", "k", "new")
+            w.send("GET", "k")
+            old.resume()
+            expect(w.reply() == b"new", "a leader that was stopped has answered from its own state")

@@ -73,6 +73,11 @@ bool replica_link_up(const struct replica *r, uint64_t peer)
     return r->link;
 }
 
+void replica_hurry(struct replica *r)
+{
+    (void)r;
+}
+
 int replica_propose(struct replica *r, struct blob *batch)
 {
     struct batch_header h;

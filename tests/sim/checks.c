@@ -262,9 +262,20 @@ static void compare(uint64_t *seen, uint64_t digest, int i, const char *what, ui
     *seen = digest;
 }
 
+/* Whether anybody reads there just now or not. */
+static void check_leases(uint64_t applied, uint64_t term)
+{
+    for (int i = 0; i < n_nodes && profile.lease_ms > 0; i++)
+        if (node_counts(&nodes[i]) && peek_applied(replica_at(i)) < applied &&
+            peek_has_lease(replica_at(i), term, node_now_us(&nodes[i])))
+            fail("n%d may read by its lease, and lacks entry %llu, which is applied", i + 1,
+                 (unsigned long long)applied);
+}
+
 int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                        struct outcome_buf *ret_outcomes, enum store_applied *ret)
 {
+    check_leases(index, term);
     int i = node_of(s), rc = __real_store_apply(s, index, term, batch, len, ret_outcomes, ret);
     const struct listeners *l = &nodes[i].cluster.listeners;
     if (rc != 0 || index >= CHECKS_INDEX_MAX || nodes[i].may_heal)

@@ -398,6 +398,8 @@ static void happen_to(const struct fault *f, struct sim_node *n)
         flap(f, n->index);
         break;
     case FAULT_PAUSE:
+        if (profile.lease_ms > 0)
+            node_slow_clock(n->index, f->for_us);
         if (profile.turns_last && percent(CHANCE_TURNS, 50))
             stall(f, n->index);
         else

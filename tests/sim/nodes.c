@@ -425,6 +425,7 @@ static int open_cluster(struct sim_node *n, char error[256])
                     .joined_at = n->join != NULL ? n->join->since : 0,
                     .election_timeout_ms = 300,
                     .heartbeat_ms = 30,
+                    .lease_ms = profile.lease_ms,
                     .apply_us = profile.applies_singly ? 0 : UINT_MAX,
                     .segment_bytes = profile.segment_bytes,
                     .log_memory_bytes = profile.log_memory_bytes,
@@ -436,6 +437,7 @@ static int open_cluster(struct sim_node *n, char error[256])
         .queue_bytes_max = 1 << 20,
         .dirty_bytes_max = 1 << 24,
         .history_bytes = workload_runs(&work_watch) || workload_runs(&work_any) ? HISTORY_BYTES : 0,
+        .reads_by_lease = profile.lease_ms > 0,
         .level_max = n->level_max,
         .conns = &clients_conns,
         .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check},
@@ -646,7 +648,7 @@ void node_slow_clock(int i, uint64_t us)
     if (n->clock_rate < profile.clock_slowest)
         return; /* It is slow already. */
     world_in(us, i, clock_recovers)->a = n->clock_rate;
-    set_rate(n, SLOW_CLOCK_RATE);
+    set_rate(n, profile.lease_ms > 0 ? profile.clock_fastest / 2 : SLOW_CLOCK_RATE);
 }
 
 /* ---- Around each event ---- */

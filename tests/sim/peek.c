@@ -92,3 +92,10 @@ bool peek_hears(const struct replica *r, uint64_t id)
 {
     return replica_hears(r, id);
 }
+
+bool peek_has_lease(const struct replica *r, uint64_t term, uint64_t now_us)
+{
+    if (r->lease.term < term && now_us < r->lease.until_us)
+        return true;
+    return replica_ready(r) && lease_holds(r, now_us);
+}

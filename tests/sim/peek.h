@@ -36,3 +36,5 @@ void peek_decode(const struct log_entry *e, uint64_t index, struct peek_list *re
 bool peek_met(const struct replica *r, uint64_t id, uint64_t *ret_start);
 bool peek_candidate(const struct replica *r);
 bool peek_hears(const struct replica *r, uint64_t id);
+/* Against entries of a later term its time alone must do. */
+bool peek_has_lease(const struct replica *r, uint64_t term, uint64_t now_us);

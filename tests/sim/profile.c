@@ -29,6 +29,14 @@ static void draw_clocks(void)
     profile.clock_fastest = kind == 1 ? 1100 : 1000;
 }
 
+/* Some outlast an election, so that they matter. No clock is then less than half as fast as another. */
+static void draw_lease(void)
+{
+    profile.lease_ms = (unsigned)ONE_OF(0, 0, 0, 5, 50, 450);
+    if (profile.lease_ms > 0 && profile.clock_slowest <= profile.clock_fastest / 2)
+        profile.clock_slowest = profile.clock_fastest / 2 + 1;
+}
+
 /* From a stream of their own: a run without them is the same as it was before there were any. */
 static void draw_operators(bool always)
 {
@@ -72,5 +80,6 @@ void profile_begin(bool operators)
                         : 0,
     };
     draw_clocks();
+    draw_lease();
     draw_operators(operators);
 }

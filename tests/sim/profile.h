@@ -21,6 +21,7 @@ struct profile {
     uint64_t think_us;                     /* Longest pause of a client between requests. */
     size_t value_bytes;                    /* Values are padded to at most so many. */
     uint64_t clock_slowest, clock_fastest; /* Rates of the nodes' clocks, in thousandths. */
+    unsigned lease_ms;                     /* Of reads; 0: none. */
     bool minority_stays_down;              /* Through healing and calm: a majority alone must get on. */
     bool applies_singly;                   /* One entry in a turn of the loop: the others are committed, and wait. */
     bool turns_last;                       /* Pauses may be in the middle of one: nodes.h. */

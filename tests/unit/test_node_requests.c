@@ -93,6 +93,11 @@ bool replica_link_up(const struct replica *r, uint64_t peer)
     return peer == LEADER;
 }
 
+void replica_hurry(struct replica *r)
+{
+    (void)r;
+}
+
 int replica_propose(struct replica *r, struct blob *batch)
 {
     (void)r;

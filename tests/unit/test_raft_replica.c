@@ -2,6 +2,7 @@
  * What must never happen is watched by the fake cluster all the time; a test says what must happen, and by when.
  * HOLDFAST_SEED=n runs those that try many seeds with n alone; HOLDFAST_VERBOSE=1 tells all. */
 #include "tests/support/raft_fixture.h"
+#include "raft/pace.h"
 
 #define ELECTED_MS 3000    /* The first leader is there. */
 #define KICKED_MS 200      /* The next one, when the last one's process died. */
@@ -793,6 +794,34 @@ static void two_of_five_need_one(void **state)
 
 /* ---- Reads ---- */
 
+/* One entry and one read a millisecond; how many of either wait at the end. */
+static uint64_t keep_busy(uint64_t leader, int ms)
+{
+    for (int i = 0; i < ms; i++) {
+        fakecluster_propose(c, leader, ENTRY_BYTES);
+        fakecluster_read(c, leader);
+        fakecluster_run(c, 1);
+    }
+    uint64_t writes = counts()->proposed - counts()->acked, reads = counts()->reads - counts()->reads_answered;
+    return writes > reads ? writes : reads;
+}
+
+static void the_slower_follower_syncs_less_until_it_is_needed(void **state)
+{
+    (void)state;
+    uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
+    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 50, .disk_us = 100};
+    fakecluster_slow(c, slow, 300);
+    assert_in_range(keep_busy(leader, 400), 0, 1);
+    assert_true(status(slow).syncs * 2 < status(quick).syncs);
+    fakecluster_isolate(c, quick, true);
+    for (int i = 0; i < PACE_RACE_MS; i++)
+        assert_in_range(keep_busy(leader, 1), 0, PACE_HOLD_MS + 1);
+    keep_busy(leader, PACE_HOLD_MS);
+    for (int i = 0; i < PACE_RACE_MS; i++)
+        assert_in_range(keep_busy(leader, 1), 0, 1);
+}
+
 static void reads_share_rounds(void **state)
 {
     (void)state;
@@ -1210,6 +1239,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(crash_in_the_middle_of_a_snapshot),
         REPLICA_TEST(two_of_five_need_one),
         REPLICA_TEST(reads_share_rounds),
+        REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
         REPLICA_TEST(reads_wait_for_no_other_event),
         REPLICA_TEST(reads_survive_lost_probes),
         REPLICA_TEST(minority_confirms_no_read),

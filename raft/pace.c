@@ -1,0 +1,88 @@
+/* pace.c - what is held is a range of the log, read when it leaves: so only by who still leads in that term. */
+#include "raft/replica_internal.h"
+
+static struct pace_peer *find(struct replica *r, uint64_t id)
+{
+    for (size_t i = 0; i < r->pace.n_spare; i++)
+        if (r->pace.spare[i].id == id)
+            return &r->pace.spare[i];
+    return NULL;
+}
+
+static void release(struct replica *r, struct pace_peer *p)
+{
+    struct raft_append_entries m = p->held;
+    if (m.n_entries == 0)
+        return;
+    p->held.n_entries = 0;
+    p->sent_ms = replica_now(r);
+    m.leader_commit = raft_commit_index(&r->raft);
+    bool leads = raft_state(&r->raft) == RAFT_LEADER && raft_current_term(&r->raft) == m.term;
+    if (leads && !r->failed && m.prev_log_index + 1 >= log_first(r->log) && replica_link_up(r, p->id))
+        send_append(r, p->id, &m);
+}
+
+void replica_hurry(struct replica *r)
+{
+    for (size_t i = 0; i < r->pace.n_spare; i++)
+        release(r, &r->pace.spare[i]);
+    r->pace.n_spare = 0;
+}
+
+bool pace_takes(struct replica *r, uint64_t to, const struct raft_append_entries *m)
+{
+    uint64_t now = replica_now(r);
+    if (m->n_entries > 0 && now >= r->pace.race_ms + PACE_RACE_MS) {
+        replica_hurry(r);
+        r->pace.race_index = log_last(r->log);
+        r->pace.race_ms = now;
+    }
+    struct pace_peer *p = find(r, to);
+    if (p == NULL)
+        return false;
+    bool is_new = m->n_entries == 1 && m->prev_log_index + 1 == log_last(r->log);
+    if (!is_new || m->term != p->held.term || m->prev_log_index != p->held.prev_log_index + p->held.n_entries)
+        release(r, p);
+    if (!is_new)
+        return false;
+    if (p->held.n_entries++ == 0)
+        p->held = *m;
+    if (now >= p->sent_ms + PACE_HOLD_MS)
+        release(r, p);
+    return true;
+}
+
+bool pace_holds(struct replica *r, uint64_t to)
+{
+    const struct pace_peer *p = find(r, to);
+    return p != NULL && p->held.n_entries > 0;
+}
+
+void pace_committed(struct replica *r)
+{
+    struct pace *pace = &r->pace;
+    if (pace->race_index == 0 || raft_commit_index(&r->raft) < pace->race_index)
+        return;
+    for (size_t k = 0; k < r->n_peers && pace->n_spare < REPLICA_MEMBERS_MAX && replica_ready(r); k++)
+        if (replica_match(r, r->peers[k]) < pace->race_index)
+            pace->spare[pace->n_spare++] = (struct pace_peer){.id = r->peers[k], .sent_ms = pace->race_ms};
+    pace->race_index = 0;
+    if (pace->n_spare == 0)
+        pace->race_ms = 0; /* Our own disk came last, perhaps only this time. */
+}
+
+void pace_tick(struct replica *r)
+{
+    for (size_t i = 0; i < r->pace.n_spare; i++)
+        if (replica_now(r) >= r->pace.spare[i].sent_ms + PACE_HOLD_MS)
+            release(r, &r->pace.spare[i]);
+}
+
+uint64_t pace_timer(const struct replica *r)
+{
+    uint64_t at = UINT64_MAX;
+    for (const struct pace_peer *p = r->pace.spare; p < r->pace.spare + r->pace.n_spare; p++)
+        if (p->held.n_entries > 0 && p->sent_ms + PACE_HOLD_MS < at)
+            at = p->sent_ms + PACE_HOLD_MS;
+    return at;
+}
