@@ -41,7 +41,7 @@ add("a transaction reads each key once and writes all in one", function()
   end))
   check.equal(words(wire), { "r VGET", "w EVAL" })
   local _, tail = wire.calls[2]:match("^(w EVAL .*return 1) (.*)$")
-  check.equal(tail, "3 a b c 1 0 5 VSET yy TYPE str PX 1500 0 DEL")
+  check.equal(tail, "2 b c 1 a 0 5 VSET yy TYPE str PX 1500 0 DEL")
 end)
 
 add("a transaction that only reads writes nothing, one that does nothing asks nobody", function()
