@@ -1,7 +1,7 @@
 """A node that was away comes back and is made whole, from the log or by a snapshot, while the others go on."""
 import time
 
-from cluster import Cluster, expect
+from cluster import Cluster, expect, wait_for
 from load import GOING_ON_WITHIN_S, Load
 
 SMALL = dict(segment_bytes="64k", log_keep_entries=50, log_keep_bytes="64k", checkpoint_bytes="1m", flush_interval_ms=20)
@@ -14,6 +14,12 @@ def write_keys(node, first, n, size=100):
             commands = [("SET", "key:%d" % i, "%d:" % i + "x" * size) for i in range(start, min(start + BATCH, first + n))]
             for reply in w.pipeline(commands):
                 expect(reply == "OK", "SET answered %r", reply)
+
+
+def cut_log(leader):
+    """Whoever lacks any of what was written so far needs a snapshot afterwards."""
+    written = int(leader.info()["applied_index"])
+    wait_for(lambda: write_keys(leader, 0, 50) or int(leader.info()["first_index"]) > written, 20, "the log to be cut")
 
 
 def test_catches_up_from_log():
@@ -36,6 +42,7 @@ def test_catches_up_by_snapshot():
         away.kill()
         leader = c.wait_leader()
         write_keys(leader, 0, 20000)
+        cut_log(leader)
         leader.call("DEL", *["key:%d" % i for i in range(100)])
         with Load(others, per_node=1) as load:
             load.wait_done(20)

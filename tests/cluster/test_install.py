@@ -7,7 +7,7 @@ import subprocess
 from cluster import Cluster, Unavailable, expect, wait_for
 from members import members
 from switch import SwitchedCluster
-from test_catchup import write_keys
+from test_catchup import cut_log, write_keys
 
 EXIT_DISK = 4
 # The log is cut soon, so that who was away needs a snapshot.
@@ -24,12 +24,7 @@ def leave_one_behind(c):
     away.kill()
     leader = c.wait_leader()
     write_keys(leader, 0, KEYS, VALUE_BYTES)
-    written = int(leader.info()["applied_index"])
-
-    def cut():
-        write_keys(leader, 0, 50)
-        return int(leader.info()["first_index"]) > written
-    wait_for(cut, 20, "the log to be cut behind the node that is away")
+    cut_log(leader)
     return leader, away
 
 
@@ -121,7 +116,7 @@ def test_two_at_once():
     """Two nodes join, and both need a snapshot."""
     with Cluster(**SETTINGS) as c:
         write_keys(c.wait_leader(), 0, KEYS, VALUE_BYTES)
-        write_keys(c.wait_leader(), 0, KEYS)
+        cut_log(c.wait_leader())
         new = [c.newcomer(4), c.newcomer(5)]
         for node in new:
             node.join(c.wait_leader(), learner="yes")
