@@ -12,6 +12,8 @@
 
 #define STORE_CHECKPOINT_MS 10000 /* What is merged becomes durable at the latest after so long. */
 #define STORE_QUIET_MS 500
+#define STORE_INDEX_ROW_BYTES 64 /* Its entry, and pages of the table that pass between two visits. */
+#define STORE_INDEX_CACHE_PART 8
 #define STORE_GIVE_BACK_MS 1000 /* Writes may be waiting for the space, and nothing else make a flush. */
 
 /* Copies for the flusher, which reads them while entries go on being applied. */
@@ -121,6 +123,15 @@ static int take_flush(struct store *s, bool wait)
 
 /* ---- merges ---- */
 
+/* Rows are merged in the order of the table, so at random for the index by expiry: where that does not stay in
+ * memory, each row reads and writes two of its pages. */
+static size_t index_bytes(const struct store *s)
+{
+    uint64_t wanted = rows_all_expiring(s->rows) * STORE_INDEX_ROW_BYTES;
+    size_t most = s->cache_bytes / STORE_INDEX_CACHE_PART;
+    return wanted < most ? (size_t)wanted : most;
+}
+
 static void start_merge(struct store *s, bool checkpoint, uint64_t spread_ms)
 {
     assert(!s->merging);
@@ -128,6 +139,7 @@ static void start_merge(struct store *s, bool checkpoint, uint64_t spread_ms)
                               .n_runs = s->n_runs,
                               .applied = s->n_runs == 0 ? s->merged : s->runs[s->n_runs - 1].meta.applied,
                               .spread_ms = spread_ms,
+                              .index_bytes = index_bytes(s),
                               .checkpoint = checkpoint};
     rows_merge(s->rows);
     s->merging = true;

@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MERGE_CACHE_KIB "8192" /* SQLite pages the writing connection keeps. */
+#define MERGE_CACHE_KIB 8192 /* SQLite pages the writing connection keeps, beside index_bytes. */
 #define MERGE_WAL_FRAME_BYTES (4096 + 24)
 #define MERGE_WAL_OVERGROWN 4             /* Times checkpoint_bytes at which readers are waited for. */
 #define MERGE_SYNC_BYTES ((off_t)1 << 20) /* Of a file, handed to the disk at a time. */
@@ -221,9 +221,18 @@ static int explain_runs(struct merger *f, int rc)
     return rc == STORE_EMISSING ? STORE_EIO : rc;
 }
 
+static int size_cache(struct merger *f, const struct merge *m)
+{
+    char pragma[64];
+    snprintf(pragma, sizeof pragma, "PRAGMA cache_size = -%zu", MERGE_CACHE_KIB + m->index_bytes / 1024);
+    return schema_run(f->db, pragma);
+}
+
 static int transact(struct merger *f, const struct merge *m)
 {
-    int rc = schema_run_prepared(f->begin);
+    int rc = size_cache(f, m);
+    if (rc == 0)
+        rc = schema_run_prepared(f->begin);
     if (rc == 0)
         rc = write_all(f, m);
     if (rc == 0)
@@ -472,9 +481,7 @@ static int set_up(struct merger *f, char error[SCHEMA_ERROR_BYTES])
         return schema_explain(NULL, STORE_EIO, "opening the state file to sync it", error);
     sqlite3_wal_hook(f->db, wal_grew, f);
     f->wal_frames = bytes_of(f->wal_path) / MERGE_WAL_FRAME_BYTES;
-    rc = schema_run(f->db, "PRAGMA cache_size = -" MERGE_CACHE_KIB);
-    if (rc == 0)
-        rc = prepare(f);
+    rc = prepare(f);
     return rc == 0 ? 0 : schema_explain(f->db, rc, "preparing to write the state file", error);
 }
 

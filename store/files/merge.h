@@ -12,6 +12,7 @@ struct merge {
     size_t n_runs;          /* At most MERGE_RUNS_MAX. 0: only what follows. */
     uint64_t applied;       /* Where the state file stands afterwards. */
     uint64_t spread_ms;     /* Take about so long, with rests, unless somebody waits; 0: as fast as it goes. */
+    size_t index_bytes;     /* Memory for pages of the indexes by expiry. */
     bool checkpoint;        /* Checkpoint afterwards even if SQLite's WAL is short. */
 
     /* The result. */
