@@ -82,10 +82,19 @@ def running(lines: list[str]) -> Iterator[Callable[[], list[int]]]:
         yield lambda: pids
 
 
+def wait_for_spares(c: Cluster) -> None:
+    wait_for(lambda: len(glob.glob(c.dir + "/*/spare-0*")) >= 6, 60, "the files that new nodes prepare for their logs")
+
+
+def wear_in(side: Side, keys: int) -> None:
+    """Until a log is cut for the first time, it has no old files to use again, and writes zeros into new ones."""
+    wait_for(lambda: side.fill(keys) and all(int(n.info()["first_index"]) > 1 for n in side.cluster.up()), 600, "the logs to be cut")
+
+
 @contextlib.contextmanager
 def holdfast(**settings: str) -> Iterator[Side]:
     with Cluster(**dict(IMPATIENT, tcp_backlog=2048, **settings)) as c:
-        wait_for(lambda: len(glob.glob(c.dir + "/*/spare-0*")) >= 6, 60, "the files that new nodes prepare for their logs")
+        wait_for_spares(c)
         yield Side("resp", lambda: [n.process.pid for n in c.up()], lambda: [n.port for n in [c.wait_leader()] + c.followers()], c)
 
 
