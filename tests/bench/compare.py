@@ -72,6 +72,8 @@ def measure(works: dict[str, Work], given: argparse.Namespace) -> Table:
         started = {name: stack.enter_context(start()) for name, start in STARTS.items() if re.search(given.sides, name)}
         for side in started.values():
             side.fill(KEYS)
+        if OURS in started and not given.young:
+            sides.wear_in(started[OURS], KEYS)
         for title, w in list(works.items()) * given.rounds:
             for name in filter(started.get, (OURS, *w.others)):
                 wait_for_quiet(started.values())
@@ -113,6 +115,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=3, help="of one measurement")
     parser.add_argument("--work", default="", help="only what this regular expression finds")
     parser.add_argument("--sides", default="", help="likewise")
+    parser.add_argument("--young", action="store_true", help="measure Holdfast before its log has been cut for the first time")
     parser.add_argument("--chart", default=os.path.join(sides.BUILD, "compare.svg"))
     given = parser.parse_args()
     works = {title: w for title, w in WORKS.items() if re.search(given.work, title)}

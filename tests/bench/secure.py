@@ -6,16 +6,14 @@ import argparse
 import collections
 import contextlib
 import csv
-import os
 import statistics
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from certs import Authority, run  # noqa: E402
-from cluster import Cluster, die_with_parent, free_ports, wait_for  # noqa: E402
+import sides
+from certs import Authority, run
+from cluster import Cluster, die_with_parent, free_ports, wait_for
 
 PASSWORD = "only-for-this-benchmark"
 WARM_REQUESTS = 3000
@@ -38,6 +36,7 @@ def holdfast(authority: Authority | None) -> Iterator[list[str]]:
             n.start(**(authority.settings(authority.node(n.id)) if authority else {}))
         ways = [way_to(n.port, authority) for n in c.nodes]
         wait_for(lambda: all(says(way, "SET k v", "OK") for way in ways), 10, "three nodes")
+        sides.wait_for_spares(c)
         yield wait_for(lambda: next((way for way in ways if says(way, "INFO holdfast", "role:leader")), None), 10, "a leader")
 
 
