@@ -318,7 +318,7 @@ def test_who_is_told_to_end_leaves_the_queue():
 
 def lose_all(c, stop, undo):
     """Nobody renews the session any more: the deaf command is dead before the nodes are back and give the lock away."""
-    held = Held(c, "job", "--ttl", "1500ms", deaf=True)
+    held = Held(c, "job", "--ttl", "3s", deaf=True)
     for node in c.nodes:
         stop(node)
     expect(held.end() == LOST, "no node answers, but the command was not ended as lost")

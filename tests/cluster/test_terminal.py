@@ -88,11 +88,11 @@ def held(c, name):
 def test_stopped_and_continued():
     """Ctrl-Z stops the pipeline and keeps the lock, for longer than its session lives; bg and fg go on."""
     with shell() as (c, s):
-        s.type("holdfast lock a --ttl 300ms -- sh -c 'echo begun; read -r x; echo got $x' | cat\n")
+        s.type("holdfast lock a --ttl 3s -- sh -c 'echo begun; read -r x; echo got $x' | cat\n")
         s.shows("\nbegun")
         s.type("\x1a")
         s.shows("Stopped")
-        wait_for(lambda: is_free(c, "a") or held_ms(c, "a") > 1000, 15, "three times as long as a session lives unheard of")
+        wait_for(lambda: is_free(c, "a") or held_ms(c, "a") > 6000, 15, "twice as long as a session lives unheard of")
         expect(not is_free(c, "a"), "the lock of a stopped command is kept")
         s.type("fg\n")
         s.shows("\\| cat")

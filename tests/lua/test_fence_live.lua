@@ -96,7 +96,7 @@ return {
     local a <close> = connect()
     local pid = fork.fork()
     if pid == 0 then
-      local mine = connect({ session_ttl = 0.5 })
+      local mine = connect({ session_ttl = 2 })
       local lock = mine.hold("deploy")
       mine.set("holder", "first", { lock = lock })
       mine.wait("go", true, 60)

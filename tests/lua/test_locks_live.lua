@@ -145,7 +145,7 @@ return {
   end },
   { "a semaphore's new number of permits waits until the old one is out of use", function()
     local a <close> = connect()
-    local b <close> = connect({ session_ttl = 0.5 })
+    local b <close> = connect({ session_ttl = 2 })
     check.truthy(b.semaphore("grown", 2).acquire(5))
     local grown = a.semaphore("grown", 3)
     local _, message, code = grown.acquire(0.1)

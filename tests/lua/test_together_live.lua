@@ -174,7 +174,7 @@ local tests = {
   end },
   { "a lock whose lease was over by this machine's clock does not stay behind", function()
     local a <close> = connect()
-    local _, lock = a.lock("leased", { ttl = 0.2 })
+    local _, lock = a.lock("leased", { ttl = 1 })
     until_true(function()
       return not lock.alive()
     end, "the lease ends")
@@ -353,7 +353,7 @@ forked("the place of a worker that was killed is free when its session is over",
   local a <close> = connect()
   local pid = fork.fork()
   if pid == 0 then
-    local mine = connect({ session_ttl = 0.3 })
+    local mine = connect({ session_ttl = 2 })
     mine.lock("orphan")
     mine.barrier("orphans", 2).await(60)
     fork.leave(1)
