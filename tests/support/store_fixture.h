@@ -51,7 +51,8 @@ static inline uint64_t fixture_seed(void)
 
 static inline void fixture_dir(char path[FIXTURE_PATH])
 {
-    snprintf(path, FIXTURE_PATH, "/tmp/holdfast_store_XXXXXX");
+    const char *in = getenv("TMPDIR");
+    snprintf(path, FIXTURE_PATH, "%s/holdfast_store_XXXXXX", in != NULL ? in : "/tmp");
     assert_non_null(mkdtemp(path));
 }
 

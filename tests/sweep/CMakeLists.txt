@@ -8,7 +8,7 @@ function(sweep name)
   add_executable(sweep_${name} sweep_${name}.c ${CMAKE_SOURCE_DIR}/tests/support/failing.c ${arg_SUPPORT})
   target_link_libraries(sweep_${name} ${arg_LINK} lib_sqlite lib_cmocka ${SWEEP_WRAP})
   add_test(NAME sweep_${name} COMMAND sweep_${name})
-  set_tests_properties(sweep_${name} PROPERTIES TIMEOUT 1800)
+  set_tests_properties(sweep_${name} PROPERTIES TIMEOUT 1800 COST 1000) # First, so that none is left to run alone.
 endfunction()
 sweep(store LINK hf_store)
 # What stands in for the world, compiled so that it does not fail.
