@@ -14,14 +14,17 @@ echo "| bug | what is wrong | found by seed | what was seen |"
 echo "| --- | --- | --- | --- |"
 while IFS=$'\t' read -r name what options; do
     [ "$wanted" = "  " ] || [[ $wanted == *" $name "* ]] || continue
-    if out=$(timeout 600 "$sim" --plant "$name" $options 1 "$seeds" 2>&1); then
+    if out=$("$sim" --plant "$name" $options 1 "$seeds" 2>&1); then
         echo "| \`$name\` | $what | not in $seeds | |"
         failed=1
+    elif ! grep -q FAILED <<<"$out"; then
+        echo "planted.sh: the search for $name ended without a verdict: $(tail -n 1 <<<"$out")" >&2
+        exit 2
     else
         seed=$(grep -o 'seed [0-9]*' <<<"$out" | tail -1 | cut -d' ' -f2)
         seen=$(grep -h -o -E 'FAILED.*|.*Assertion.*' <<<"$out" | head -1 | sed -E 's/^FAILED[^:]*: //; s/.*Assertion/Assertion/; s/[|]/\\|/g' |
             cut -c1-110)
-        echo "| \`$name\` | $what | ${seed:-?} | ${seen:-a crash} |"
+        echo "| \`$name\` | $what | $seed | $seen |"
     fi
 done < <("$here/plant.py" --names "$here/plants.txt")
 exit $failed
