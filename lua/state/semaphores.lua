@@ -41,7 +41,8 @@ local function bind_semaphores(state, conn)
     -- While it is in use with another number of permits there is no queue for ours, so that is asked for again.
     local function take(wait_ms, n)
       local words = { "PERMITS", format("%d", n), "OF", format("%d", permits) }
-      local deadline, ok, lock, code = core.now_ms() + wait_ms, nil, nil, nil
+      local deadline = core.now_ms() + wait_ms
+      local ok, lock, code
       repeat
         local left = deadline - core.now_ms()
         ok, lock, code = acquire(conn, full, { wait_ms = left > 0 and left or 0, words = words })

@@ -22,7 +22,8 @@ local WATCH_OPTIONS = { from = true, timeout = true }
 
 -- The third argument of watch -> the version to go on after, milliseconds; each nil when not given. Or nil, nil, reason
 local function watch_options(options)
-  local from, ms, why = options.from, nil, nil
+  local from = options.from
+  local ms, why
   if from ~= nil and (math_type(from) ~= "integer" or from < 0) then
     return nil, nil, "from: a version (integer) expected"
   end

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
-# scripts.sh - mistakes in Python and shell; their style is not judged.
+# scripts.sh - mistakes in Python, shell and Lua; their style is not judged.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 /usr/bin/python3 -m flake8 --select=F,E9 tests
 grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning
+luacheck=(luacheck --quiet --no-color --std lua54 --no-max-line-length)
+"${luacheck[@]}" lua tests deploy --exclude-files 'lua/examples/*'
+# The examples are tasks as a workflow has them, with the globals of prelude.lua.
+"${luacheck[@]}" lua/examples --allow-defined-top --ignore 611 '211/.*_task'

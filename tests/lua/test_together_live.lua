@@ -1,7 +1,6 @@
 --- test_together_live.lua - transactions, elections, latches, barriers, limits and shared results, against a cluster.
 local context = ...
 local check = context.check
-local state = require "state"
 
 local run = string.format("together%d-%p", os.time(), {})
 local connect = context.connect_in(run)
@@ -122,7 +121,7 @@ local tests = {
       tx.increment("large")
     end)
     check.returns({ false, "the increment would overflow", "refused" }, ok, message, code)
-    ok, message, code = a.transaction(function(tx)
+    ok = a.transaction(function(tx)
       tx.set("given-up", 1)
       tx.set("huge", ("x"):rep(9 * 1024 * 1024))
     end)
@@ -236,7 +235,7 @@ local tests = {
     check.raises("bad argument #3 to 'cached'", a.cached, "k", 1)
     check.raises("bad argument #2 to 'once'", a.once, "k")
 
-    local busy <close> = a.hold("slow") -- Somebody who computes.
+    local _ <close> = a.hold("slow") -- Somebody who computes.
     local _, _, code = b.cached("slow", 60, work, { timeout = 0.05 })
     check.equal(code, "timeout")
     _, _, code = b.once("slow", work, nil, { timeout = 0 })
