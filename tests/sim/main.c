@@ -47,8 +47,10 @@ static volatile uint64_t running;
 static void crashed(int sig)
 {
     static char text[REPLAY_BYTES + 200];
+    /* NOLINTBEGIN(bugprone-signal-handler): these are its last words. */
     int n = snprintf(text, sizeof text, "FAILED, seed %" PRIu64 ": signal %d (%s)\nreplay: sim %" PRIu64 " 1 -v%s\n",
                      running, sig, sig == SIGALRM ? "it does not end" : strsignal(sig), running, replay);
+    /* NOLINTEND(bugprone-signal-handler) */
     if (write(STDOUT_FILENO, text, (size_t)n) != n)
         _exit(1);
     signal(sig, SIG_DFL);

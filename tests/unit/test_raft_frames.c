@@ -321,7 +321,7 @@ static void every_cut_is_refused(void **state)
 {
     (void)state;
     struct sample s;
-    for (uint8_t kind = FRAME_APPEND; kind <= FRAME_SNAPSHOT_ACK; kind++) {
+    for (uint8_t kind = FRAME_APPEND; kind <= (uint8_t)FRAME_SNAPSHOT_ACK; kind++) {
         sample_of(kind, &s);
         assert_int_equal(decode(kind, s.bytes, s.len), 0);
         for (size_t len = 0; len < s.len; len++)

@@ -536,7 +536,7 @@ static int meet_second_leader(enum raft_message_type type)
     struct raft_message m = second_leader(type);
     unsigned char before[sizeof c->raft.leader_state];
     memcpy(before, &c->raft.leader_state, sizeof before);
-    if (feed(c, &m) != 0 || memcmp(before, &c->raft.leader_state, sizeof before) != 0)
+    if (feed(c, &m) != 0 || memcmp(before, (const unsigned char *)&c->raft.leader_state, sizeof before) != 0)
         return 1;
     heartbeats(1, 20);
     return raft_state(&c->raft) == RAFT_LEADER && command(1) == 0 ? 0 : 2;

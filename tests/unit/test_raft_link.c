@@ -1169,7 +1169,7 @@ static void chaos_ends_well(void **state)
         WAIT(links_linked(nodes[i].links, (i + 1) % 3 + 1));
     }
     print_message("%llu frames, %u links made\n",
-                  (unsigned long long)(nodes[1].frames + nodes[2].frames + nodes[3].frames),
+                  (unsigned long long)nodes[1].frames + nodes[2].frames + nodes[3].frames,
                   nodes[1].ups + nodes[2].ups + nodes[3].ups);
 }
 
