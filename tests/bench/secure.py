@@ -1,19 +1,19 @@
 #!/usr/bin/python3
 """secure.py - what TLS and a password cost: SET and GET by redis-benchmark, at the leader of three nodes (with TLS between
 them, too) and at one Redis with appendfsync always. The four take turns, so that a change of the machine's mood hits all.
-HOLDFAST_BUILD names the build, TMPDIR the disk."""
+HOLDFAST_BUILD names another build, TMPDIR the disk."""
 import argparse
 import collections
 import contextlib
 import csv
+import shlex
 import statistics
-import subprocess
 import tempfile
 from collections.abc import Iterator
 
 import sides
 from certs import Authority, run
-from cluster import Cluster, die_with_parent, free_ports, wait_for
+from cluster import Cluster, free_ports, wait_for
 
 PASSWORD = "only-for-this-benchmark"
 WARM_REQUESTS = 3000
@@ -43,17 +43,13 @@ def holdfast(authority: Authority | None) -> Iterator[list[str]]:
 @contextlib.contextmanager
 def redis(authority: Authority | None) -> Iterator[list[str]]:
     port, = free_ports(1)
-    line = ["redis-server", "--bind", "127.0.0.1", "--save", "", "--appendonly", "yes", "--appendfsync", "always", "--port", "0" if authority else str(port)]
+    line = "redis-server" + sides.DURABLE % (0 if authority else port)
     if authority:
-        stem = authority.node(1)
-        line += ["--tls-port", str(port), "--tls-cert-file", stem + ".crt", "--tls-key-file", stem + ".key", "--tls-auth-clients", "no",
-                 "--requirepass", PASSWORD]
-    with tempfile.TemporaryDirectory() as folder, subprocess.Popen(line, cwd=folder, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent) as server:
-        try:
-            wait_for(lambda: says(way_to(port, authority), "SET k v", "OK"), 10, "Redis")
-            yield way_to(port, authority)
-        finally:
-            server.kill()
+        line += " --tls-port {0} --tls-cert-file {1}.crt --tls-key-file {1}.key --tls-auth-clients no --requirepass {2}".format(
+            port, shlex.quote(authority.node(1)), PASSWORD)
+    with sides.running([line]):
+        wait_for(lambda: says(way_to(port, authority), "SET k v", "OK"), 10, "Redis")
+        yield way_to(port, authority)
 
 
 def per_second(way: list[str], command: str, n: int, args: argparse.Namespace) -> float:
@@ -79,6 +75,7 @@ def main() -> None:
     parser.add_argument("--clients", type=int, default=50)
     parser.add_argument("--pipeline", type=int, default=1)
     args = parser.parse_args()
+    sides.prepare()
     with tempfile.TemporaryDirectory() as folder:
         rates = measure(Authority(folder), args)
     print("Requests a second, median (least to most) of %d; %d clients, pipelines of %d, 100 bytes.\n" % (args.rounds, args.clients, args.pipeline))
