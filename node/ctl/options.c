@@ -223,7 +223,7 @@ static const struct option_row *row_from_getopt(int c)
         if (rows[i].letter == c)
             return &rows[i];
     }
-    return NULL; /* Unknown, or its value is missing: getopt has said so. */
+    return NULL; /* Unknown, or its value is missing. */
 }
 
 static int has_argument(const struct option_row *row)
@@ -236,6 +236,7 @@ static int has_argument(const struct option_row *row)
 static void getopt_tables(struct option longs[N_ROWS + 1], char *letters)
 {
     *letters++ = '+'; /* Stop at each argument: options_parse() goes on behind it. */
+    *letters++ = ':'; /* Say nothing: refuse() does. */
     for (size_t i = 0; i < N_ROWS; i++) {
         longs[i] = (struct option){rows[i].name, has_argument(&rows[i]), NULL, LONG_ONLY + (int)i};
         if (rows[i].letter == 0)
@@ -253,10 +254,23 @@ static bool is_negative_number(const char *arg)
     return arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9';
 }
 
+/* What getopt_long() has answered with c. The value is not repeated: it may be a password. */
+static bool refuse(int c, const char *arg)
+{
+    const struct option_row *row = optopt != 0 ? row_from_getopt(optopt) : NULL;
+    if (row != NULL)
+        ctl_say(CTL_USAGE, "--%s %s value", row->name, c == ':' ? "needs a" : "takes no");
+    else if (optopt != 0)
+        ctl_say(CTL_USAGE, "unknown option -%c; try --help", optopt);
+    else
+        ctl_say(CTL_USAGE, "unknown or ambiguous option %.*s; try --help", (int)strcspn(arg, "="), arg);
+    return false;
+}
+
 bool options_parse(int argc, char **argv, struct options *ret)
 {
     struct option longs[N_ROWS + 1];
-    char letters[2 * N_ROWS + 2];
+    char letters[2 * N_ROWS + 3];
     getopt_tables(longs, letters);
     *ret = (struct options){.argv = argv + 1, .n_before = -1};
     bool only_args = false; /* "--" was seen. */
@@ -265,7 +279,9 @@ bool options_parse(int argc, char **argv, struct options *ret)
         int c = only_args || is_negative_number(argv[start]) ? -1 : getopt_long(argc, argv, letters, longs, NULL);
         if (c != -1) {
             const struct option_row *row = row_from_getopt(c);
-            if (row == NULL || !option_take(ret, row, optarg))
+            if (row == NULL)
+                return refuse(c, argv[start]);
+            if (!option_take(ret, row, optarg))
                 return false;
         } else if (optind > start) {
             only_args = true;

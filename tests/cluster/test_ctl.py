@@ -79,6 +79,10 @@ def test_bad_arguments_are_usage():
                      ["lock", "list", "--ttl", "5s"], ["lock", "info", "a", "--shared"], ["member", "token", "--dry-run"], ["member", "list", "--force"]):
             gives(c, USAGE, *args)
         expect("lock NAME [OPTION...] -- COMMAND" in tool(c, "lock", "n", "true")[2], "a forgotten -- is not named")
+        for arg, words in (("--password=secret", "option --password;"), ("-asecret", "option -a;"), ("--t=secret", "ambiguous option --t;"),
+                           ("--nx=secret", "--nx takes no value"), ("--ttl", "--ttl needs a value"), ("-d", "--database needs a value")):
+            code, _, said = tool(c, "set", "k", "v", arg)
+            expect(code == USAGE and words in said and "secret" not in said, "%s: %s", arg, said)
 
 
 def test_what_is_no_node_is_said_so():
