@@ -102,7 +102,9 @@ static void forget_leader(struct replica *r)
 
 void election_heard(struct replica *r)
 {
-    uint64_t now = replica_now(r), gap = r->leader_heard_ms != 0 ? now - r->leader_heard_ms : 0;
+    uint64_t now = replica_now(r), term = raft_current_term(&r->raft);
+    uint64_t gap = r->leader_heard_ms != 0 && r->leader_heard_term == term ? now - r->leader_heard_ms : 0;
+    r->leader_heard_term = term;
     r->leader_heard_ms = has_leader(r) ? now : 0;
     if (gap < r->gap_ms && now < r->gap_noted_ms + ELECTION_GAP_MS)
         return;

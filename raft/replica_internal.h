@@ -56,8 +56,9 @@ struct replica {
     uint64_t id, keep_entries, keep_bytes, reserve_bytes, snapshot_bytes_per_s;
     char address[REPLICA_ADDRESS_MAX];
     unsigned election_timeout_ms, heartbeat_ms;
-    bool listens;                /* A time is over, and the loop reads once more before that counts. */
-    uint64_t leader_heard_ms;    /* Its last word; 0: we have none. */
+    bool listens;             /* A time is over, and the loop reads once more before that counts. */
+    uint64_t leader_heard_ms; /* Its last word; 0: we have none. */
+    uint64_t leader_heard_term;
     uint64_t gap_ms;             /* The longest time between two of them lately, */
     uint64_t gap_noted_ms;       /* and when that was. */
     uint64_t silent_leader;      /* The last one that was given up. */

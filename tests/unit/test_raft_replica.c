@@ -283,6 +283,21 @@ static void leadership_is_handed_over(uint64_t with_seed)
     check(replica_transfer(fakecluster_replica(c, leader), 0) == REPLICA_ENOTLEADER);
 }
 
+/* The time in which a node led is no gap in the words of a leader. */
+static void former_leader_is_no_more_patient(void **state)
+{
+    (void)state;
+    uint64_t first = begin_three(1), second = other_than(first, 0), timeout_ms = fakecluster_election_timeout_ms();
+    propose(3, ENTRY_BYTES);
+    check(replica_transfer(fakecluster_replica(c, first), second) == 0);
+    fakecluster_run(c, 3 * timeout_ms);
+    check(replica_transfer(fakecluster_replica(c, second), first) == 0);
+    fakecluster_run(c, timeout_ms);
+    check(status(second).leader == first);
+    fakecluster_isolate(c, first, true);
+    check(fakecluster_until(c, another_leads, &first, 2 * timeout_ms));
+}
+
 static void leadership_is_transferred(void **state)
 {
     (void)state;
@@ -1214,6 +1229,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(killed_leader_is_replaced_at_once),
         REPLICA_TEST(silent_leader_is_replaced_soon),
         REPLICA_TEST(busy_followers_keep_their_leader),
+        REPLICA_TEST(former_leader_is_no_more_patient),
         REPLICA_TEST(candidate_is_no_leader),
         REPLICA_TEST(slow_leader_is_given_time),
         REPLICA_TEST(proposals_wait_for_the_own_term),
