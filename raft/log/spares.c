@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define ZEROS_BYTES (64u << 10)
-#define ZEROS_PER_SYNC 16 /* Syncing small pieces keeps the log's own syncs short meanwhile. */
+#define ZEROS_PER_SYNC 4 /* Syncing small pieces keeps the log's own syncs short meanwhile. */
 
 #define spares_of_job(j) ((struct spares *)((char *)(j) - offsetof(struct spares, job)))
 
