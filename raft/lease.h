@@ -11,6 +11,7 @@ struct lease {
     unsigned ms;
     bool is_used;
     uint64_t term, until_us;
+    uint64_t rounds_saved;
     uint64_t wait_ms; /* A new leader waits until then; 0: no longer. */
 };
 

@@ -69,6 +69,7 @@ static void start_round(struct replica *r)
     q->round++;
     q->began_us = r->io->ops->now_us(r->io);
     if (lease_holds(r, q->began_us)) {
+        r->lease.rounds_saved++;
         q->confirmed = q->round;
         r->owner.read_ready(r->owner.ctx, q->confirmed, true);
         return;

@@ -817,6 +817,7 @@ void replica_status(const struct replica *r, struct replica_status *ret)
                                    .sync_us_median = log_sync_us_median(r->log),
                                    .elections = r->elections,
                                    .read_rounds = r->read_rounds,
+                                   .read_rounds_saved = r->lease.rounds_saved,
                                    .snapshots_sent = r->snapshots_sent,
                                    .snapshots_installed = r->snapshots_installed,
                                    .guarded = r->guarded,

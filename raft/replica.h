@@ -236,6 +236,7 @@ struct replica_status {
     uint64_t commit, applied, last, last_term, first, durable;
     uint64_t behind; /* Entries that are committed, as far as this node has heard, and not applied here. */
     uint64_t log_bytes, syncs, sync_us_median;
+    uint64_t read_rounds_saved; /* By the lease. */
     uint64_t elections, read_rounds, snapshots_sent, snapshots_installed, states_fetched,
         guarded; /* states_fetched: states that were missing and came; guarded: messages that guards dropped */
     const char *awaits_words; /* Awaiting a state: what stands in the way, or "". */

@@ -114,6 +114,7 @@ static void fill_from_replica(const struct replica_status *s, struct node_status
     ret->syncs = s->syncs;
     ret->sync_us_median = s->sync_us_median;
     ret->reads_rounds = s->read_rounds;
+    ret->read_rounds_saved = s->read_rounds_saved;
     ret->snapshots_sent = s->snapshots_sent;
     ret->sending = (struct node_stream){s->sending.peer, s->sending.bytes, s->sending.total};
     ret->receiving = (struct node_stream){s->receiving.peer, s->receiving.bytes, s->receiving.total};

@@ -441,6 +441,7 @@ static void put_holdfast(struct facts *f)
     say(f, "batches_resent:%" PRIu64, n->batches_resent);
     say(f, "batches_duplicate:%" PRIu64, n->batches_duplicate);
     say(f, "read_rounds:%" PRIu64, n->reads_rounds);
+    say(f, "read_rounds_saved:%" PRIu64, n->read_rounds_saved);
     say(f, "snapshots_sent:%" PRIu64, n->snapshots_sent);
     say(f, "snapshots_installed:%" PRIu64, n->snapshots_installed);
     put_stream(f, "snapshot_sending", &n->sending);

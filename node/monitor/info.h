@@ -23,6 +23,7 @@
  *   disk_reserve_bytes disk_free_bytes (no such line: not known)
  *   state_file_lost      1: state.db was deleted or moved while the node runs
  *   syncs sync_us_median batches_proposed batches_forwarded batches_resent batches_duplicate read_rounds
+ *   read_rounds_saved
  *   snapshots_sent snapshots_installed elections writes_waiting reads_waiting
  *   snapshot_sending snapshot_receiving   node=,bytes=,total= while one is on its way (total 0: it is being made)
  *   members              how many; then for each, in the order of ids:

@@ -170,6 +170,7 @@ static const struct number of_node[] = {
     {"holdfast_batches_forwarded_total", "counter", "Batches sent to a leader.", STATUS(batches_forwarded)},
     {"holdfast_batches_resent_total", "counter", "Batches sent again.", STATUS(batches_resent)},
     {"holdfast_read_rounds_total", "counter", "Rounds by which leadership was confirmed.", STATUS(reads_rounds)},
+    {"holdfast_read_rounds_saved_total", "counter", "Rounds that read_lease made needless.", STATUS(read_rounds_saved)},
     {"holdfast_snapshots_sent_total", "counter", "Snapshots sent.", STATUS(snapshots_sent)},
     {"holdfast_snapshots_installed_total", "counter", "Snapshots installed.", STATUS(snapshots_installed)},
     {"holdfast_elections_total", "counter", "Elections this node has begun.", STATUS(elections)},

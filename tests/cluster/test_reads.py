@@ -63,6 +63,7 @@ def test_a_lease_saves_rounds_and_ends_with_its_leader():
                 before = int(old.info()["read_rounds"])
                 return len([w.call("GET", "k") for _ in range(100)]) > 2 * (int(old.info()["read_rounds"]) - before)
             wait_for(saves_rounds, 20, "reads without rounds")
+            expect(int(old.info()["read_rounds_saved"]) >= 50, "INFO does not tell of them")
             w.call("GET", "k")
             old.pause()
             c.wait_leader().call("SET", "k", "new")
