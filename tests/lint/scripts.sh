@@ -8,3 +8,4 @@ luacheck=(luacheck --quiet --no-color --std lua54 --no-max-line-length)
 "${luacheck[@]}" lua tests deploy --exclude-files 'lua/examples/*'
 # The examples are tasks as a workflow has them, with the globals of prelude.lua.
 "${luacheck[@]}" lua/examples --allow-defined-top --ignore 611 '211/.*_task'
+find .ci deploy tests -name corpus -prune -o -type f ! -perm -u+x -exec awk '/^#!/ { print FILENAME " is not executable"; bad = 1 } { nextfile } END { exit bad }' {} +
