@@ -109,12 +109,19 @@ def print_targets(table: Table) -> None:
                 "at least" if is_least else "at most", bound, "yes" if (value >= bound if is_least else value <= bound) else "no"))
 
 
+def pattern(text: str) -> re.Pattern[str]:
+    try:
+        return re.compile(text, re.IGNORECASE)
+    except re.error as e:
+        raise argparse.ArgumentTypeError("'%s' is no regular expression: %s" % (text, e)) from e
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=sides.count, default=3)
     parser.add_argument("--seconds", type=float, default=3, help="of one measurement")
-    parser.add_argument("--work", default="", help="only what this regular expression finds")
-    parser.add_argument("--sides", default="", help="likewise")
+    parser.add_argument("--work", type=pattern, default="", help="only what this regular expression finds")
+    parser.add_argument("--sides", type=pattern, default="", help="likewise")
     parser.add_argument("--young", action="store_true", help="measure Holdfast before its log has been cut for the first time")
     parser.add_argument("--chart", default=os.path.join(sides.BUILD, "compare.svg"))
     given = parser.parse_args()

@@ -70,10 +70,10 @@ def measure(authority: Authority, args: argparse.Namespace) -> dict[tuple[str, s
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=sides.count, default=3)
     parser.add_argument("--seconds", type=float, default=2, help="of one plain measurement, about")
-    parser.add_argument("--clients", type=int, default=50)
-    parser.add_argument("--pipeline", type=int, default=1)
+    parser.add_argument("--clients", type=sides.count, default=50)
+    parser.add_argument("--pipeline", type=sides.count, default=1)
     args = parser.parse_args()
     sides.prepare()
     with tempfile.TemporaryDirectory() as folder:

@@ -1,4 +1,5 @@
 """sides.py - the servers that are compared, each on loopback and on the disk of TMPDIR, and one measurement of one of them."""
+import argparse
 import contextlib
 import dataclasses
 import glob
@@ -32,6 +33,13 @@ def prepare() -> None:
     if subprocess.check_output(["stat", "-f", "-c", "%T", tempfile.gettempdir()], text=True).strip() in ("tmpfs", "ramfs"):
         tempfile.tempdir = BUILD  # A sync must reach a disk.
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def count(text: str) -> int:
+    """An argument."""
+    if not text.isdigit() or int(text) < 1:
+        raise argparse.ArgumentTypeError("'%s' is no whole number of 1 or more" % text)
+    return int(text)
 
 
 def words_of(path: str) -> list[str]:

@@ -70,12 +70,14 @@ def measure(name: str, given: argparse.Namespace) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", default=list(CASES), help="%s, or numbers of keys" % ", ".join(CASES))
-    parser.add_argument("--seconds", type=int, default=180, help="of writes; the state file is written after 150 at the latest")
-    parser.add_argument("--kills", type=int, default=3)
+    parser.add_argument("--seconds", type=sides.count, default=180, help="of writes; a merge begins after half of flush_interval_ms at the latest")
+    parser.add_argument("--kills", type=sides.count, default=3)
     parser.add_argument("--settings", default="", help="of the nodes: name=value,...")
     given = parser.parse_args()
     if not all(name in CASES or name.isdigit() for name in given.cases):
         parser.error("a case is %s or a number" % ", ".join(CASES))
+    if not all("=" in s for s in given.settings.split(",") if s):
+        parser.error("a setting is name=value")
     sides.prepare()
     print("| keys | SET/s | p99 ms | p99 merging | CPU us | disk bytes | refused | GET/s | MiB a node | start s |\n" + "| --- " * 10 + "|")
     for name in given.cases:

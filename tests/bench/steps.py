@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """steps.py - where the time of a write and of a read goes, by the leader's own histograms, beside the floor: what a sync takes
 while one, two or three write to this disk, and a PING. Means, as those add up. HOLDFAST_BUILD names another build, TMPDIR the disk."""
+import argparse
 import contextlib
 import multiprocessing
 import os
@@ -48,6 +49,7 @@ def print_steps(side: sides.Side, metrics_port: int, work: str, clients: int) ->
 
 
 def main() -> None:
+    argparse.ArgumentParser(description=__doc__).parse_args()
     sides.prepare()
     with contextlib.closing(Cluster(**IMPATIENT)) as c:
         metrics = dict(zip(c.nodes, free_ports(3)))
