@@ -64,6 +64,7 @@ add_executable(sim_planted EXCLUDE_FROM_ALL ${SIM_SOURCES} support/fakedisk.c ${
 target_compile_definitions(sim_planted PRIVATE HOLDFAST_PLANT)
 target_include_directories(sim_planted PRIVATE ${PLANTED_DIR})
 target_link_libraries(sim_planted hf_node ${SIM_WRAP})
+set_target_properties(sim_planted PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # Linters would miss planted.h until it is built.
 
 # These stand in for the cluster side (node.c, requests.c) with a store alone: what is linked first wins.
 set(NODE_SUPPORT ${CMAKE_CURRENT_SOURCE_DIR}/support/localnode.c ${CMAKE_CURRENT_SOURCE_DIR}/support/nodeharness.c)
