@@ -8,6 +8,7 @@
  * as good, and grows for a while. Failure: the transaction is rolled back and the merge says why; nothing is tried
  * again, but a full disk is waited for. */
 #include "store/files/merge.h"
+#include "store/files/trickle.h"
 #include "store/files/worker.h"
 #include "store/rows/streams.h"
 #include "store/rows/writeout.h"
@@ -204,12 +205,20 @@ static int add_databases(struct merger *f, const struct merge *m)
 
 static int write_all(struct merger *f, const struct merge *m)
 {
+    struct trickle trickle;
+    int wal = open(f->wal_path, O_RDONLY | O_CLOEXEC);
+    trickle_begin(&trickle, f->db, SQLITE_FCNTL_JOURNAL_POINTER, wal);
     int rc = add_databases(f, m);
     if (rc == 0)
         rc = write_rows(f, m);
     if (rc == 0)
         rc = write_meta(f, m);
-    return rc == 0 ? schema_run_prepared(f->commit) : rc;
+    if (rc == 0)
+        rc = schema_run_prepared(f->commit);
+    trickle_end(&trickle);
+    if (wal != -1)
+        close(wal);
+    return rc;
 }
 
 /* It was not SQLite that failed. The next start replays the log instead. */
@@ -304,7 +313,10 @@ static int copy_wal(struct merger *f, bool *ret_all)
     int frames = 0, copied = 0, rc = schema_run(f->db, "PRAGMA synchronous = OFF");
     if (rc != 0)
         return explain(f, rc, MERGE_SYNCING);
+    struct trickle trickle;
+    trickle_begin(&trickle, f->db, SQLITE_FCNTL_FILE_POINTER, f->file);
     int copy = sqlite3_wal_checkpoint_v2(f->db, "main", SQLITE_CHECKPOINT_PASSIVE, &frames, &copied);
+    trickle_end(&trickle);
     *ret_all = copy == SQLITE_OK && frames == copied && frames >= 0;
     if (copy != SQLITE_OK && copy != SQLITE_BUSY)
         rc = explain(f, schema_err(copy), MERGE_SYNCING);
