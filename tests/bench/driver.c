@@ -138,8 +138,8 @@ int main(int argc, char **argv)
         dial(&clients[i], poll, atoi(argv[7 + i % (argc - 7)]));
     }
     double seconds = run(*d, clients, n, poll, atof(argv[6])), done = (double)turns * pipeline - (double)refused;
-    printf("{\"done\": %.0f, \"refused\": %.0f, \"rate\": %.1f, \"p50\": %.3f, \"p99\": %.3f}\n", done, (double)refused,
-           done / seconds, quantile_ms(0.5), quantile_ms(0.99));
+    printf("{\"done\": %.0f, \"refused\": %.0f, \"rate\": %.1f, \"p50\": %.3f, \"p99\": %.3f, \"slowest\": %.3f}\n",
+           done, (double)refused, done / seconds, quantile_ms(0.5), quantile_ms(0.99), quantile_ms(1));
     free(clients);
     return 0;
 }

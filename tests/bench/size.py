@@ -62,9 +62,9 @@ def measure(name: str, given: argparse.Namespace) -> None:
         starts = [start_s(side, work, keys) for _ in range(given.kills)]
     p99 = [[s["p99"] for s in slices if s["merging"] == merging] for merging in (False, True)]
     each = [sum(s[figure] * s["done"] for s in slices) / sum(s["done"] for s in slices) for figure in ("cpu", "disk")]
-    print("| {} | {:,.0f} | {} | {} | {:.0f} | {:,.0f} | {} | {:,.0f} | {:,.0f} | {:.1f} |".format(
-        name, statistics.mean(s["rate"] for s in slices), *("%.1f" % statistics.median(p) if p else "-" for p in p99), *each,
-        sum(s["refused"] for s in slices), gets["rate"], slices[-1]["mib"] / 3, statistics.median(starts)), flush=True)
+    print("| {} | {:,.0f} | {} | {} | {:,.0f} | {:.0f} | {:,.0f} | {} | {:,.0f} | {:,.0f} | {:.1f} |".format(
+        name, statistics.mean(s["rate"] for s in slices), *("%.1f" % statistics.median(p) if p else "-" for p in p99),
+        max(s["slowest"] for s in slices), *each, sum(s["refused"] for s in slices), gets["rate"], slices[-1]["mib"] / 3, statistics.median(starts)), flush=True)
 
 
 def main() -> None:
@@ -79,7 +79,7 @@ def main() -> None:
     if not all("=" in s for s in given.settings.split(",") if s):
         parser.error("a setting is name=value")
     sides.prepare()
-    print("| keys | SET/s | p99 ms | p99 merging | CPU us | disk bytes | refused | GET/s | MiB a node | start s |\n" + "| --- " * 10 + "|")
+    print("| keys | SET/s | p99 ms | p99 merging | slowest | CPU us | disk bytes | refused | GET/s | MiB a node | start s |\n" + "| --- " * 11 + "|")
     for name in given.cases:
         measure(name, given)
 
