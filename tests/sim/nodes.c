@@ -23,6 +23,7 @@
 #define HISTORY_BYTES (1 << 15) /* Two chunks. */
 #define NODE_RETRY_US 500000    /* Between starts, while the disk does not let it start. */
 #define EXPELLED_STARTS_PERCENT 30
+#define TURN_GATHER_US 2000
 #define APPLY_SLOW_PERCENT 5
 #define APPLY_SLOW_US 30000
 #define AWAKE_US 1000000 /* After a pause. */
@@ -77,7 +78,7 @@ void node_wants_turn(int i)
     if (nodes[i].turn_due || !nodes[i].up)
         return;
     nodes[i].turn_due = true;
-    world_in(0, i, turn);
+    world_in(profile.turns_gather ? below(CHANCE_GATHER, TURN_GATHER_US) : 0, i, turn);
 }
 
 /* ---- struct io: the disk's, with time, chance and links put in ---- */

@@ -7,6 +7,7 @@
 #define READS_AHEAD_PERCENT 40
 #define APPLIES_SINGLY_PERCENT 30
 #define TURNS_LAST_PERCENT 20
+#define TURNS_GATHER_PERCENT 20
 
 struct profile profile;
 
@@ -73,6 +74,7 @@ void profile_begin(bool operators)
         .upgrades = percent(CHANCE_FILES, UPGRADES_PERCENT),
         .applies_singly = percent(CHANCE_APPLY, APPLIES_SINGLY_PERCENT),
         .turns_last = percent(CHANCE_TURNS, TURNS_LAST_PERCENT),
+        .turns_gather = percent(CHANCE_GATHER, TURNS_GATHER_PERCENT),
         .reads_ahead = percent(CHANCE_AHEAD, READS_AHEAD_PERCENT),
         .flushes_last = percent(CHANCE_FLUSHES, FLUSHES_LAST_PERCENT),
         .database = percent(CHANCE_DATABASES, OTHER_DATABASE_PERCENT)

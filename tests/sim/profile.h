@@ -25,6 +25,7 @@ struct profile {
     bool minority_stays_down;              /* Through healing and calm: a majority alone must get on. */
     bool applies_singly;                   /* One entry in a turn of the loop: the others are committed, and wait. */
     bool turns_last;                       /* Pauses may be in the middle of one: nodes.h. */
+    bool turns_gather;                     /* One takes in several frames and requests, as on a busy machine. */
     bool reads_ahead;                      /* Rows come into memory before anybody asks for them. */
     bool flushes_last;                     /* Entries are applied while rows are flushed. */
     unsigned database;                     /* That the clients' keys are in. */

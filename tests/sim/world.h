@@ -24,6 +24,7 @@ enum stream {
     CHANCE_DATABASES,
     CHANCE_HANGUPS,
     CHANCE_AHEAD,
+    CHANCE_GATHER,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);
