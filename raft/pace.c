@@ -40,13 +40,16 @@ bool pace_takes(struct replica *r, uint64_t to, const struct raft_append_entries
     struct pace_peer *p = find(r, to);
     if (p == NULL)
         return false;
-    bool is_new = m->n_entries == 1 && m->prev_log_index + 1 == log_last(r->log);
+    bool is_new = m->n_entries > 0 && m->n_entries <= REPLICA_PROPOSALS_MAX &&
+                  m->prev_log_index + m->n_entries == log_last(r->log);
     if (!is_new || m->term != p->held.term || m->prev_log_index != p->held.prev_log_index + p->held.n_entries)
         release(r, p);
     if (!is_new)
         return false;
-    if (p->held.n_entries++ == 0)
+    if (p->held.n_entries == 0)
         p->held = *m;
+    else
+        p->held.n_entries += m->n_entries;
     if (now >= p->sent_ms + PACE_HOLD_MS)
         release(r, p);
     return true;

@@ -612,17 +612,23 @@ uint64_t replica_uncommitted(const struct replica *r)
     return raft_last_index((struct raft *)&r->raft) - raft_commit_index(&r->raft);
 }
 
-int replica_propose(struct replica *r, struct blob *batch)
+int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
 {
+    struct raft_entry entries[REPLICA_PROPOSALS_MAX];
+    struct log_entry in_log[REPLICA_PROPOSALS_MAX];
+    assert(n > 0 && n <= REPLICA_PROPOSALS_MAX);
     if (!replica_ready(r))
         return REPLICA_ENOTLEADER;
-    r->owner.stamp(r->owner.ctx, batch->bytes, batch->len);
-    struct raft_entry entry = {raft_current_term(&r->raft), RAFT_COMMAND, {batch->bytes, batch->len}, batch->bytes};
-    struct log_entry in_log = {entry.term, LOG_COMMAND, batch, 0, batch->len};
-    struct batch given = {&entry, &in_log, 1, false};
+    for (size_t i = 0; i < n; i++) {
+        struct blob *b = batches[i];
+        r->owner.stamp(r->owner.ctx, b->bytes, b->len);
+        entries[i] = (struct raft_entry){raft_current_term(&r->raft), RAFT_COMMAND, {b->bytes, b->len}, b->bytes};
+        in_log[i] = (struct log_entry){entries[i].term, LOG_COMMAND, b, 0, b->len};
+    }
+    struct batch given = {entries, in_log, n, false};
     struct raft_event event = {.type = RAFT_SUBMIT};
-    event.submit.entries = &entry;
-    event.submit.n = 1;
+    event.submit.entries = entries;
+    event.submit.n = (unsigned)n;
     int rv = replica_step(r, &event, &given);
     return rv == 0 ? 0 : rv == RAFT_NOMEM ? REPLICA_ENOMEM : REPLICA_ENOTLEADER;
 }

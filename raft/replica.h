@@ -129,9 +129,11 @@ void replica_introduce(const struct replica *r, struct frame_greeting *g);
 unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *why);
 void replica_refused(struct replica *r, uint64_t by, const struct frame_greeting *g);
 
-/* Append a batch to the log; only while replica_ready(). The blob is stamped, then shared: its bytes must not change
- * any more. Referenced on success. Errors: REPLICA_ENOTLEADER, REPLICA_ENOMEM; nothing was appended. */
-int replica_propose(struct replica *r, struct blob *batch);
+/* Append 1 to REPLICA_PROPOSALS_MAX batches to the log, an entry each; only while replica_ready(). They share a frame
+ * and a sync. The blobs are stamped, then shared: their bytes must not change any more. Referenced on success.
+ * Errors: REPLICA_ENOTLEADER, REPLICA_ENOMEM; nothing was appended. */
+#define REPLICA_PROPOSALS_MAX 8
+int replica_propose(struct replica *r, struct blob *const *batches, size_t n);
 /* Somebody at a follower waits for what is in the log by now: nothing is to be held back (pace.h). */
 void replica_hurry(struct replica *r);
 /* Leads, has applied an entry of its own term, and is not handing over. */

@@ -239,7 +239,7 @@ static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
         return; /* Tried again at the next turn. */
     *buf = (struct command_buf){0};
     struct replica_status status;
-    if (replica_propose(c->replica, blob) == 0) {
+    if (replica_propose(c->replica, &blob, 1) == 0) {
         replica_status(c->replica, &status);
         c->own_index = status.last;
     }

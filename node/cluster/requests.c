@@ -642,6 +642,8 @@ void requests_release(struct requests *q)
         free(left[i]->waiters);
         free(left[i]);
     }
+    while (q->n_proposals > 0)
+        blob_unref(q->proposals[--q->n_proposals]);
     for (struct foreign_reads *f = q->foreign, *next; f != NULL; f = next) {
         next = f->next;
         free(f);

@@ -158,6 +158,8 @@ struct requests {
     uint64_t answered_ms; /* When a batch last was. */
     bool stuck;           /* That was long before a write was given up. */
     uint64_t next_seq;
+    struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded in this turn. */
+    size_t n_proposals;
     /* Reads likewise; those that wait for a round here, or for an answer from the leader. */
     struct batch_list unsent_reads, round_reads, remote_reads;
     struct batch *gather_reads;

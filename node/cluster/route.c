@@ -97,6 +97,38 @@ static void break_silence(struct requests *q)
         begin_epoch(q);
 }
 
+/* ---- Into the log ---- */
+
+static void refuse(struct requests *q, const struct batch_header *h, enum peer_refusal why)
+{
+    uint8_t head[24];
+    little_put_u64(head, h->start);
+    little_put_u64(head + 8, h->seq);
+    little_put_u64(head + 16, why);
+    replica_send(q->replica, h->node, PEER_REFUSED, head, sizeof head, NULL, 0);
+}
+
+/* What was forwarded in this turn, and behind it `own`, if there is one. Proposed one by one, the first would start a
+ * sync on every node, and the others wait for its end. */
+static bool propose(struct requests *q, struct blob *own)
+{
+    size_t others = q->n_proposals, n = others + (own != NULL);
+    struct batch_header h;
+    assert(n <= REPLICA_PROPOSALS_MAX);
+    if (own != NULL)
+        q->proposals[others] = own;
+    bool done = n > 0 && replica_propose(q->replica, q->proposals, n) == 0;
+    if (done)
+        trace_proposed(q, n);
+    for (size_t i = 0; i < others; i++) {
+        if (!done && batch_header_decode(q->proposals[i]->bytes, q->proposals[i]->len, &h) == 0)
+            refuse(q, &h, PEER_NOT_LEADER);
+        blob_unref(q->proposals[i]);
+    }
+    q->n_proposals = 0;
+    return done;
+}
+
 /* ---- Writes out ---- */
 
 /* Bytes that may be stamped and sent: a copy when a log may hold the old ones, and without the commands whose clients
@@ -129,7 +161,7 @@ static bool send_write(struct requests *q, struct batch *b)
     if (refresh(q, b) != 0)
         return false;
     if (q->route == ROUTE_SELF) {
-        if (replica_propose(q->replica, b->blob) != 0)
+        if (!propose(q, b->blob))
             return false;
         q->proposed++;
     } else {
@@ -255,11 +287,8 @@ static void flush_reads(struct requests *q)
     }
 }
 
-void route_flush(struct requests *q)
+static void flush_own(struct requests *q)
 {
-    answer_reads(q);
-    route_changed(q);
-    break_silence(q);
     if (q->retry_ms != 0 && q->now_ms(q->ctx) < q->retry_ms)
         return;
     q->retry_ms = 0;
@@ -268,6 +297,15 @@ void route_flush(struct requests *q)
     flush_writes(q);
     if (q->retry_ms == 0)
         flush_reads(q);
+}
+
+void route_flush(struct requests *q)
+{
+    answer_reads(q);
+    route_changed(q);
+    break_silence(q);
+    flush_own(q);
+    propose(q, NULL);
 }
 
 /* ---- Answers to reads ---- */
@@ -408,15 +446,6 @@ void route_read_ready(struct requests *q, uint64_t ticket, bool ok)
 
 /* ---- Frames from peers ---- */
 
-static void refuse(struct requests *q, uint64_t to, const struct batch_header *h, enum peer_refusal why)
-{
-    uint8_t head[24];
-    little_put_u64(head, h->start);
-    little_put_u64(head + 8, h->seq);
-    little_put_u64(head + 16, why);
-    replica_send(q->replica, to, PEER_REFUSED, head, sizeof head, NULL, 0);
-}
-
 /* Every command whole, none left over; and whether all of them go when the disk is full. */
 static bool batch_sound(const uint8_t *batch, size_t len, uint32_t n, bool *ret_frees)
 {
@@ -443,19 +472,17 @@ static void forwarded(struct requests *q, uint64_t from, const uint8_t *payload,
     }
     bool ready = replica_ready(q->replica);
     if (ready && !frees && !replica_has_reserve(q->replica)) {
-        refuse(q, from, &h, PEER_NO_SPACE);
+        refuse(q, &h, PEER_NO_SPACE);
         return;
     }
-    if (!ready || must_go_slowly(q)) {
-        refuse(q, from, &h, PEER_NOT_LEADER);
+    struct blob *blob = ready && !must_go_slowly(q) ? blob_copy(payload, len) : NULL;
+    if (blob == NULL) {
+        refuse(q, &h, PEER_NOT_LEADER);
         return;
     }
-    struct blob *blob = blob_copy(payload, len);
-    if (blob == NULL || replica_propose(q->replica, blob) != 0)
-        refuse(q, from, &h, PEER_NOT_LEADER);
-    else
-        trace_proposed(q, q->now_us(q->ctx));
-    blob_unref(blob);
+    q->proposals[q->n_proposals++] = blob;
+    if (q->n_proposals == REPLICA_PROPOSALS_MAX || len >= REQUESTS_GATHER_BYTES)
+        propose(q, NULL); /* A large one counts against the free space before the next is judged. */
 }
 
 /* Refused by a leader with a full disk: what needs space is blanked out of the batch, which goes again with the rest;

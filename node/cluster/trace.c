@@ -69,9 +69,11 @@ void trace_gathers(struct requests *q, struct batch *b)
     b->away_us = away_us(q, b->gathered_us);
 }
 
-void trace_proposed(struct requests *q, uint64_t now_us)
+void trace_proposed(struct requests *q, size_t n)
 {
-    trace_note(&q->trace, replica_last(q->replica), now_us, q->apply_times.sum_us);
+    uint64_t now_us = q->now_us(q->ctx);
+    for (size_t i = 0; i < n; i++)
+        trace_note(&q->trace, replica_last(q->replica) - i, now_us, q->apply_times.sum_us);
 }
 
 void trace_sent(struct requests *q, struct batch *b)
@@ -79,11 +81,7 @@ void trace_sent(struct requests *q, struct batch *b)
     uint64_t now_us = q->now_us(q->ctx);
     b->routed_us = now_us;
     b->ready_us = 0;
-    b->index = 0;
-    if (q->route == ROUTE_SELF && b->blob != NULL) {
-        b->index = replica_last(q->replica);
-        trace_proposed(q, now_us);
-    }
+    b->index = q->route == ROUTE_SELF && b->blob != NULL ? replica_last(q->replica) : 0;
     if (b->sent_us != 0)
         return;
     b->sent_us = now_us;

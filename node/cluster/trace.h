@@ -34,8 +34,8 @@ void trace_route(struct requests *q, enum route before);
 /* The first command is about to be put into a batch; the batch was sent just now. */
 void trace_gathers(struct requests *q, struct batch *b);
 void trace_sent(struct requests *q, struct batch *b);
-/* Leader: a batch was proposed just now as the last entry of the log. */
-void trace_proposed(struct requests *q, uint64_t now_us);
+/* Leader: the last n entries of the log were proposed just now. */
+void trace_proposed(struct requests *q, size_t n);
 /* Leader: it is about to be applied. */
 void trace_committed(struct requests *q, uint64_t index, uint64_t now_us);
 /* Leader: tell the origin what took long, before its answer. */

@@ -279,7 +279,7 @@ static void receive_raw(struct run *r, struct fuzz_input *in)
 static void propose(struct run *r)
 {
     struct blob *blob = blob_copy("command", 7);
-    replica_propose(r->replica, blob);
+    replica_propose(r->replica, &blob, 1);
     blob_unref(blob);
 }
 

@@ -78,7 +78,7 @@ void replica_hurry(struct replica *r)
     (void)r;
 }
 
-int replica_propose(struct replica *r, struct blob *batch)
+static void check_proposed(const struct blob *batch)
 {
     struct batch_header h;
     fuzz_must(batch_header_decode(batch->bytes, batch->len, &h) == 0, "what is proposed is a batch");
@@ -87,7 +87,14 @@ int replica_propose(struct replica *r, struct blob *batch)
         fuzz_must(span > 0, "of whole commands");
         at += span;
     }
-    r->last += r->ready;
+}
+
+int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
+{
+    fuzz_must(n > 0 && n <= REPLICA_PROPOSALS_MAX, "no more are proposed at once than may be");
+    for (size_t i = 0; i < n; i++)
+        check_proposed(batches[i]);
+    r->last += r->ready ? n : 0;
     return r->ready ? 0 : REPLICA_ENOTLEADER;
 }
 

@@ -1038,31 +1038,44 @@ uint64_t fakecluster_leader(struct fakecluster *c)
     return best;
 }
 
-int fakecluster_propose(struct fakecluster *c, uint64_t id, size_t len)
+static struct blob *new_proposal(struct fakecluster *c, uint64_t id, size_t len)
 {
-    struct node *n = node_at(c, id);
-    if (n->replica == NULL || !replica_ready(n->replica))
-        return REPLICA_ENOTLEADER;
     uint64_t number = c->counts.proposed++;
     if (number == c->cap_proposals) {
         c->cap_proposals *= 2;
         c->proposals = must(realloc(c->proposals, c->cap_proposals * sizeof *c->proposals));
     }
-    c->proposals[number] = (struct proposal){.by = id, .life = n->life};
+    c->proposals[number] = (struct proposal){.by = id, .life = node_at(c, id)->life};
     uint8_t *payload = must(malloc(len));
     assert(len >= PAYLOAD_MIN);
     for (size_t k = 0; k < len; k++)
         payload[k] = (uint8_t)(number * 31 + k);
     memcpy(payload + 8, &number, sizeof number);
     struct blob *blob = blob_own(payload, len);
-    if (blob == NULL) {
+    if (blob == NULL)
         free(payload);
-        return REPLICA_ENOMEM;
-    }
-    int rc = replica_propose(n->replica, blob);
-    blob_unref(blob);
+    return blob;
+}
+
+int fakecluster_propose_together(struct fakecluster *c, uint64_t id, size_t len, size_t entries)
+{
+    struct node *n = node_at(c, id);
+    struct blob *blobs[REPLICA_PROPOSALS_MAX];
+    size_t made = 0;
+    if (n->replica == NULL || !replica_ready(n->replica))
+        return REPLICA_ENOTLEADER;
+    while (made < entries && (blobs[made] = new_proposal(c, id, len)) != NULL)
+        made++;
+    int rc = made == entries ? replica_propose(n->replica, blobs, made) : REPLICA_ENOMEM;
+    while (made > 0)
+        blob_unref(blobs[--made]);
     look_after(n);
     return rc;
+}
+
+int fakecluster_propose(struct fakecluster *c, uint64_t id, size_t len)
+{
+    return fakecluster_propose_together(c, id, len, 1);
 }
 
 int fakecluster_read(struct fakecluster *c, uint64_t id)

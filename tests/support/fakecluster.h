@@ -85,6 +85,7 @@ uint64_t fakecluster_leader(struct fakecluster *c); /* Ready, and of the highest
 /* One entry of len bytes (at least 16) to that node; replica_propose()'s code. It counts as acknowledged when that
  * node, not restarted since, has applied it. */
 int fakecluster_propose(struct fakecluster *c, uint64_t id, size_t len);
+int fakecluster_propose_together(struct fakecluster *c, uint64_t id, size_t len, size_t entries);
 /* A read at that node: must see all that any node had applied when it began. */
 int fakecluster_read(struct fakecluster *c, uint64_t id);
 /* Write the machine's file and tell the replica. */

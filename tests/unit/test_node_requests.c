@@ -25,6 +25,7 @@ struct conn {
 struct replica {
     struct blob *sent;        /* The last batch that was forwarded. */
     unsigned n_sent, n_asked; /* Batches of writes and of reads, each time. */
+    unsigned n_refused;       /* Batches of the other node. */
     bool leads;               /* This node does. */
     uint64_t ticket;
     uint64_t answered; /* Reads of the other node, in its last answer. */
@@ -98,11 +99,15 @@ void replica_hurry(struct replica *r)
     (void)r;
 }
 
-int replica_propose(struct replica *r, struct blob *batch)
+int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
 {
-    (void)r;
-    (void)batch;
-    return REPLICA_ENOTLEADER;
+    struct batch_header h;
+    for (size_t i = 0; r->leads && i < n; i++) {
+        size_t len = strlen(told);
+        assert_int_equal(batch_header_decode(batches[i]->bytes, batches[i]->len, &h), 0);
+        snprintf(told + len, sizeof told - len, "%d.%d%s ", (int)h.node, (int)h.seq, i + 1 == n ? ";" : "");
+    }
+    return r->leads ? 0 : REPLICA_ENOTLEADER;
 }
 
 int replica_read(struct replica *r, uint64_t *ret_ticket)
@@ -122,7 +127,8 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
         r->answered = little_u64((const uint8_t *)head + 8);
         return;
     }
-    if (kind == PEER_TIMES)
+    r->n_refused += kind == PEER_REFUSED;
+    if (kind == PEER_TIMES || kind == PEER_REFUSED)
         return;
     assert_int_equal(n, 1);
     if (kind == PEER_READS) {
@@ -691,6 +697,57 @@ static void only_its_own_proposals_are_known(void **state)
     assert_null(trace_of(&p, 4));
 }
 
+static void forward(struct requests *q, uint64_t seq, size_t value_len)
+{
+    static const uint8_t value[REQUESTS_GATHER_BYTES];
+    const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {value, value_len}};
+    struct command_buf buf = {0};
+    batch_begin(&buf, LEADER, START, seq);
+    assert_true(command_add(&buf, OP_SET, 0, NULL, 0, args, 2) >= 0);
+    batch_set_count(buf.base, 1);
+    route_message(q, LEADER, PEER_FORWARD, buf.base, buf.len);
+    command_buf_release(&buf);
+}
+
+static void batches_of_one_turn_are_proposed_together(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    replica.leads = true;
+    forward(q, 1, 1);
+    forward(q, 2, 1);
+    ask(&a, OP_SET);
+    route_flush(q);
+    forward(q, 3, 1);
+    route_flush(q);
+    assert_string_equal(told, "2.1 2.2 1.1; 2.3; ");
+}
+
+static void large_and_many_batches_do_not_wait_for_the_end_of_the_turn(void **state)
+{
+    struct requests *q = *state;
+    replica.leads = true;
+    forward(q, 1, 1);
+    forward(q, 2, REQUESTS_GATHER_BYTES);
+    for (uint64_t i = 0; i <= REPLICA_PROPOSALS_MAX; i++)
+        forward(q, 3 + i, 1);
+    assert_string_equal(told, "2.1 2.2; 2.3 2.4 2.5 2.6 2.7 2.8 2.9 2.10; ");
+}
+
+static void who_loses_the_lead_within_a_turn_refuses_what_it_took(void **state)
+{
+    struct requests *q = *state;
+    replica.leads = true;
+    forward(q, 1, 1);
+    forward(q, 2, 1);
+    replica.leads = false;
+    route_flush(q);
+    assert_int_equal(replica.n_refused, 2);
+    replica.leads = true;
+    route_flush(q);
+    assert_string_equal(told, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -712,6 +769,9 @@ int main(void)
         TEST(many_reads_are_answered_in_turns),
         TEST(who_would_come_too_late_is_refused),
         TEST(foreign_reads_are_answered_in_part),
+        TEST(batches_of_one_turn_are_proposed_together),
+        TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn),
+        TEST(who_loses_the_lead_within_a_turn_refuses_what_it_took),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

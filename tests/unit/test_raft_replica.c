@@ -251,7 +251,7 @@ static void proposals_wait_for_the_own_term(void **state)
     assert_int_equal(status(unready).role, REPLICA_LEADER);
     assert_int_equal(fakecluster_propose(c, unready, ENTRY_BYTES), REPLICA_ENOTLEADER);
     struct blob *blob = blob_copy("0123456789abcdef", 16);
-    assert_int_equal(replica_propose(fakecluster_replica(c, unready), blob), REPLICA_ENOTLEADER);
+    assert_int_equal(replica_propose(fakecluster_replica(c, unready), &blob, 1), REPLICA_ENOTLEADER);
     blob_unref(blob);
     assert_int_equal(replica_read(fakecluster_replica(c, unready), &ticket), REPLICA_ENOTLEADER);
     assert_int_equal(ticket, 77);
@@ -837,6 +837,25 @@ static void the_slower_follower_syncs_less_until_it_is_needed(void **state)
         assert_in_range(keep_busy(leader, 1), 0, 1);
 }
 
+static void entries_proposed_together_share_a_sync(void **state)
+{
+    (void)state;
+    uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
+    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 50, .disk_us = 100};
+    fakecluster_slow(c, slow, 300);
+    agree(AGREED_MS);
+    uint64_t by_leader = status(leader).syncs, by_quick = status(quick).syncs, by_slow = status(slow).syncs;
+    for (int i = 0; i < 100; i++) {
+        assert_int_equal(fakecluster_propose_together(c, leader, ENTRY_BYTES, 3), 0);
+        fakecluster_run(c, 1);
+    }
+    agree(AGREED_MS);
+    assert_int_equal(counts()->acked, 300);
+    assert_in_range(status(leader).syncs - by_leader, 50, 110);
+    assert_in_range(status(quick).syncs - by_quick, 50, 110);
+    assert_in_range(status(slow).syncs - by_slow, 1, 50);
+}
+
 static void reads_share_rounds(void **state)
 {
     (void)state;
@@ -1254,6 +1273,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(crash_between_install_and_new_log),
         REPLICA_TEST(crash_in_the_middle_of_a_snapshot),
         REPLICA_TEST(two_of_five_need_one),
+        REPLICA_TEST(entries_proposed_together_share_a_sync),
         REPLICA_TEST(reads_share_rounds),
         REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
         REPLICA_TEST(reads_wait_for_no_other_event),
