@@ -2,6 +2,7 @@
  * who leads then is asked of the others. */
 #include "node/client/channel.h"
 #include "node/client/fields.h"
+#include "node/ctl/ask.h"
 #include "node/ctl/members.h"
 #include "node/ctl/operator.h"
 #include <inttypes.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #define SILENCE_MS 3000 /* Of a node that the leader talks to many times a second. */
+#define ASK_MS 1000
 
 /* A process that hangs keeps its links. Who is heard from is known by whoever leads, and everybody answers it. Who
  * takes in a snapshot can acknowledge nothing before it has it. */
@@ -151,6 +153,31 @@ static enum ctl_exit only_say(struct ctl *ctl, int node, bool leads)
     return CTL_OK;
 }
 
+/* A node that waits for a state keeps its links and speaks, and only itself knows that it takes no part. Of one that
+ * cannot be asked from here the leader's word stands. */
+static void doubt_who_heals(const struct ctl *ctl, struct members *list)
+{
+    static const char *const argv[] = {"INFO", "holdfast"};
+    struct ask asks[MEMBERS_MAX];
+    struct member *asked[MEMBERS_MAX];
+    struct ctl briefly = *ctl;
+    size_t n = 0;
+    briefly.timeout_ms = ctl->timeout_ms < ASK_MS ? ctl->timeout_ms : ASK_MS;
+    for (struct member *m = list->all; m < list->all + list->n; m++)
+        if (is_up(m) && m->client_address[0] != '\0') {
+            asks[n] = (struct ask){.address = m->client_address};
+            asked[n++] = m;
+        }
+    ask_all(&briefly, asks, n, 2, argv);
+    for (size_t i = 0; i < n; i++) {
+        const struct resp_value *info = asks[i].reply;
+        int64_t healing = 0;
+        if (info != NULL && info->type == RESP_BULK && fields_number(info->bytes, "healing", &healing) && healing != 0)
+            asked[i]->linked = 0;
+    }
+    ask_release(asks, n);
+}
+
 /* As the leader tells it, if it can be asked; place: of who is asked first (-1: any). */
 static enum ctl_exit get_members(struct ctl *ctl, int place, struct members *ret)
 {
@@ -164,6 +191,8 @@ static enum ctl_exit get_members(struct ctl *ctl, int place, struct members *ret
             *ret = led;
         break;
     }
+    if (status == CTL_OK)
+        doubt_who_heals(ctl, ret);
     return status;
 }
 

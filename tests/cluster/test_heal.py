@@ -312,11 +312,16 @@ def test_killed_before_the_state_was_quarantined():
         expect(node.info()["healings"] == "1" and not os.path.exists(state_of(node) + ".damaged-7-2"), "quarantined twice")
 
 
+def expect_no_drain(c, node):
+    said = subprocess.run([HOLDFAST, "--nodes", c.addresses(), "drain", "n%d" % node.id], capture_output=True, text=True, timeout=60)
+    expect(said.returncode == 5 and "stand still" in said.stderr, "drain ended with %d: %s", said.returncode, said.stderr)
+
+
 def test_a_disk_that_spoils_one_state_after_another():
     """After some healings in a row the others are left in peace for a while, unless an operator says otherwise."""
     with Cluster(**SETTINGS) as c:
         fill(c)
-        node = c.followers()[0]
+        leader, (node, other) = c.wait_leader(), c.followers()
         stop(node)
         note = os.path.join(node.dir, "damage")
         with open(note, "w", encoding="ascii") as f:
@@ -324,6 +329,8 @@ def test_a_disk_that_spoils_one_state_after_another():
         os.remove(state_of(node))
         node.start()
         wait_for(lambda: "so the next is asked for in" in node.info()["healing_waits_for"], 15, "it to say that it rests")
+        wait_for(lambda: leader.peers_linked() == 2, 15, "its links")
+        expect_no_drain(c, other)
         expect(node.info()["healing"] == "1", "it did not rest")
         stop(node)
         os.remove(note)
@@ -342,8 +349,7 @@ def test_nobody_is_drained_while_another_heals():
         os.remove(state_of(node))
         node.start()
         wait_for(lambda: "without its state: making a snapshot" in leader.log_text(), 20, "a copy for it")
-        said = subprocess.run([HOLDFAST, "--nodes", c.addresses(), "drain", "n%d" % other.id], capture_output=True, text=True, timeout=60)
-        expect(said.returncode == 5 and "stand still" in said.stderr, "drain ended with %d: %s", said.returncode, said.stderr)
+        expect_no_drain(c, other)
 
 
 def test_end_while_a_snapshot_is_made():
