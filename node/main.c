@@ -266,6 +266,7 @@ int main(int argc, char **argv)
     fill_standard_files();
     take_early_signals();
     if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
+        (action == CONFIG_RUN && secrets_within_reach(error) != 0) ||
         ((action == CONFIG_RUN || action == CONFIG_CHECK) && trust_begin(&config, error) != 0)) {
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;

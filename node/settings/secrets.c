@@ -1,8 +1,10 @@
 /* secrets.c - a file that is named and holds no secret stops the start: the node would be open otherwise. */
 #include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -43,6 +45,19 @@ int secrets_load(struct config *config, char *const *environment, char error[CON
                                     sizeof config->requirepass};
     const struct secret token = {"join_token", config->join_token_file, config->join_token, sizeof config->join_token};
     return load(password, environment, error) != 0 ? -1 : load(token, environment, error);
+}
+
+int secrets_within_reach(char error[CONFIG_ERROR_MAX])
+{
+    const char *folder = getenv("CREDENTIALS_DIRECTORY");
+    char path[PATH_MAX];
+    if (folder == NULL || *folder == '\0')
+        return 0;
+    snprintf(path, sizeof path, "%s/.", folder);
+    if (access(path, F_OK) == 0 || errno == ENOENT) /* There may be no folder where there are none. */
+        return 0;
+    snprintf(error, CONFIG_ERROR_MAX, "cannot look at systemd's credentials in %.300s: %s", folder, strerror(errno));
+    return -1;
 }
 
 void secrets_hide(int argc, char **argv)

@@ -4,5 +4,8 @@
 
 /* Fill in those that come from files, or from systemd's credentials. 0, or -1 with a sentence. */
 int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX]);
+/* Credentials that cannot be looked at would count as none, and the node be open. For a start only: systemd may keep
+ * them from the check behind a reload. 0, or -1 with a sentence. */
+int secrets_within_reach(char error[CONFIG_ERROR_MAX]);
 /* Wipe those that were given as flags from the list of processes; argv then points to copies. */
 void secrets_hide(int argc, char **argv);
