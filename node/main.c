@@ -1,7 +1,7 @@
 /* main.c - holdfastd: settings, log, loop; the cluster side, then the client side; and an orderly end.
  *
  *     start: config_load -> log_begin -> http_open -> whereabouts_await -> node_open -> server_open -> loop
- *     end:   SIGTERM, SIGINT or SHUTDOWN -> stop listening -> node_drain -> server_close -> node_close
+ *     end:   SIGTERM, SIGINT or SHUTDOWN -> stop listening -> node_drain -> newcomers -> server_close -> node_close
  *            a damaged state -> the same -> the program anew, which gets its state from another node
  *
  * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew,
@@ -32,6 +32,8 @@
 #include <unistd.h>
 #include <uv.h>
 
+#define NEWCOMERS_LOOK_MS 5
+
 extern char **environ;
 
 struct daemon {
@@ -42,6 +44,7 @@ struct daemon {
     struct http *http;      /* NULL: not asked for. */
     struct page *page;      /* Likewise. */
     uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP */
+    uv_timer_t newcomers;
     struct reload reload;
     struct supervisor supervisor;
     bool draining;
@@ -84,13 +87,25 @@ static void on_server_closed(void *ctx)
     uv_stop(&d->loop); /* The cluster side's handles are still open; node_close() ends them. */
 }
 
+/* Refused, a request can go to another node; cut off, nobody knows what became of it. */
+static void close_behind_newcomers(uv_timer_t *timer)
+{
+    struct daemon *d = timer->data;
+    if (server_has_newcomer(d->server))
+        return;
+    uv_close((uv_handle_t *)timer, NULL);
+    http_close(d->http);
+    page_stop(d->page);
+    server_close(d->server, on_server_closed, d);
+}
+
 static void on_drained(void *ctx)
 {
     struct daemon *d = ctx;
     log_info("everything in flight is finished");
-    http_close(d->http);
-    page_stop(d->page);
-    server_close(d->server, on_server_closed, d);
+    uv_timer_init(&d->loop, &d->newcomers);
+    d->newcomers.data = d;
+    uv_timer_start(&d->newcomers, close_behind_newcomers, 0, NEWCOMERS_LOOK_MS);
 }
 
 static void drain(struct daemon *d, const char *why)

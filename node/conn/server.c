@@ -28,6 +28,7 @@
 #define SERVER_READ_SPACE (64u << 10)
 #define SERVER_CRON_MS 1000
 #define SERVER_ROOM_MS 20
+#define SERVER_NEWCOMER_MS 250
 #define SERVER_WARN_MS 10000
 #define RESP_BULK_FLOOR (64u << 10)
 #define FILES_BESIDE_CLIENTS 256 /* The log's and the state's, peers, scrapers, clients on their way out. */
@@ -655,6 +656,11 @@ void server_stop_listening(struct server *s)
     s->stopped = true;
     for (size_t i = 0; i < LISTENERS_N; i++)
         uv_close((uv_handle_t *)&s->listeners[i], on_handle_closed);
+}
+
+bool server_has_newcomer(const struct server *s)
+{
+    return s->last != NULL && uv_now(s->loop) < conn_facts(s->last)->created_ms + SERVER_NEWCOMER_MS;
 }
 
 static void drop_dirty(struct server *s)

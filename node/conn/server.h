@@ -44,6 +44,8 @@ unsigned server_fit_clients(unsigned wanted);
 void server_on_shutdown(struct server *s, void (*on_shutdown)(void *ctx), void *ctx);
 /* Take no new connections; those there are live on. */
 void server_stop_listening(struct server *s);
+/* Has somebody connected a moment ago? Its first request may be on its way still, behind a handshake and a login. */
+bool server_has_newcomer(const struct server *s);
 /* Give every connection what is still in its output buffer, close all, then call on_closed and free. */
 void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx);
 

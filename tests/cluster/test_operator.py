@@ -120,6 +120,28 @@ def test_drain():
         c.wait_ready()
 
 
+def test_who_has_just_connected_is_answered_by_a_node_that_ends():
+    """The moment is short, so on a busy machine a try may miss it."""
+    def is_refused():
+        with node.wire() as w:
+            w.call("PING")
+            before = node.log_text().count("in flight is finished")
+            node.process.terminate()
+            wait_for(lambda: node.log_text().count("in flight is finished") > before, 10, "the drain")
+            try:
+                said = w.call("SET", "k", "v")
+            except (Lost, ReplyError) as e:
+                said = e
+        expect(node.wait_exit() == 0, "its exit status")
+        node.start()
+        c.wait_ready()
+        return "nothing was done" in str(said)
+
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        expect(any(is_refused() for _ in range(20)), "its connection was closed instead")
+
+
 def test_a_drained_node_can_be_started_at_once():
     """It has ended when the tool says so, though it has much to bring to its disk."""
     with Cluster(flush_interval_ms=60000) as c:
