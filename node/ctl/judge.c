@@ -53,6 +53,20 @@ static bool was_removed(const struct report *r, const struct report_node *node)
 
 /* ---- Who does not answer ---- */
 
+/* Something listens there. Silence in a handshake is a node that hangs, if others have shaken hands. */
+static bool differs_on_tls(const struct report *r, const struct report_node *node)
+{
+    return strstr(node->why, "TLS: ") != NULL || (r->n_up == 0 && strstr(node->why, "TLS handshake") != NULL);
+}
+
+static bool any_differs_on_tls(const struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++)
+        if (differs_on_tls(r, &r->nodes[i]))
+            return true;
+    return false;
+}
+
 static void judge_silent(struct report *r, const struct report_node *node)
 {
     char since[64] = "", words[32];
@@ -70,6 +84,11 @@ static void judge_silent(struct report *r, const struct report_node *node)
         else
             report_advise(
                 r, "log in as a user who may run INFO: HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD");
+    } else if (differs_on_tls(r, node)) {
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        report_advise(r,
+                      "check the certificates, and HOLDFAST_CA: it names the cluster's authority, and is not set for "
+                      "nodes without TLS");
     } else if (strstr(node->why, "LOADING ") != NULL) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         report_advise(r, "wait until the node at %s has caught up", node->address);
@@ -161,8 +180,9 @@ static void judge_quorum(struct report *r)
         report_find(r, FINDING_WRONG, "whether the cluster serves cannot be told with this login");
     } else if (r->n_up == 0) {
         report_find(r, FINDING_STOPPED, "none of them answers: from here nothing can be read or written");
-        report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are gone: holdfast "
-                         "recover plan BACKUP");
+        if (!any_differs_on_tls(r))
+            report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are gone: holdfast "
+                             "recover plan BACKUP");
     } else if (spare < 0) {
         report_find(r, FINDING_STOPPED,
                     "only %d of %d voters can be reached: no majority, nothing can be read or written", r->n_reachable,

@@ -12,7 +12,7 @@ import urllib.request
 import redis
 
 from certs import WAIT_S, Authority, TlsCluster, TlsWire, run
-from cluster import BUILD, HOLDFAST, TOP, Unavailable, die_with_parent, expect, free_ports, wait_for
+from cluster import BUILD, HOLDFAST, TOP, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
 from wire import Lost, Wire, encode
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -98,6 +98,14 @@ def test_a_client_refuses_nodes():
                     s.sendall(b"+PONG\r\n")
                 said = client.communicate()[0]
             expect(client.returncode == 3 and says in said, "%s: %s", stem, said)
+
+
+def test_status_takes_no_mistake_about_tls_for_a_lost_cluster():
+    with TlsCluster(1) as secure, Cluster(1) as plain:
+        foreign = dict(os.environ, HOLDFAST_CA=Authority(secure.dir + "/foreign").ca)
+        for c in secure, plain:
+            done = subprocess.run([HOLDFAST, "-t", "5", "-n", c.addresses(), "status"], env=foreign, capture_output=True, text=True)
+            expect(done.returncode == 3 and "HOLDFAST_CA" in done.stdout and "recover" not in done.stdout, "%s", done.stdout)
 
 
 def test_long_pipelines_and_slow_readers():
