@@ -272,6 +272,12 @@ static void fill_standard_files(void)
     close(fd);
 }
 
+/* 0: the data directory will tell. */
+static uint64_t certain_id(const struct config *config)
+{
+    return config->node_id_is_guessed || config->auto_join ? 0 : config->node_id;
+}
+
 int main(int argc, char **argv)
 {
     static struct config config;
@@ -282,7 +288,8 @@ int main(int argc, char **argv)
     take_early_signals();
     if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
         (action == CONFIG_RUN && secrets_within_reach(error) != 0) ||
-        ((action == CONFIG_RUN || action == CONFIG_CHECK) && trust_begin(&config, error) != 0)) {
+        ((action == CONFIG_RUN || action == CONFIG_CHECK) && trust_begin(&config, error) != 0) ||
+        (action == CONFIG_CHECK && trust_check_node(certain_id(&config), error) != 0)) {
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }

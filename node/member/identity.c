@@ -66,11 +66,7 @@ static bool holds_founder(const struct node *n)
 
 int node_check_certificate(const struct node *n, char error[256])
 {
-    if (trust_node() == 0 || trust_node() == n->config.node_id)
-        return 0;
-    snprintf(error, 256, "%.150s is node %llu's, and this is node %llu", n->config.tls_cert_file,
-             (unsigned long long)trust_node(), (unsigned long long)n->config.node_id);
-    return NODE_EXIT_USAGE;
+    return trust_check_node(n->config.node_id, error) == 0 ? 0 : NODE_EXIT_USAGE;
 }
 
 /* Once it is taken in it is a member, whether it can start or not: so what is wrong here is found before. */

@@ -56,6 +56,15 @@ static bool note_changes(void)
     return changed;
 }
 
+static int check_node(uint64_t named, uint64_t id, char why[TLS_WHY_MAX])
+{
+    if (named == 0 || id == 0 || named == id)
+        return 0;
+    snprintf(why, TLS_WHY_MAX, "%.150s is node %llu's, and this is node %llu", trust.paths[FILE_CERT],
+             (unsigned long long)named, (unsigned long long)id);
+    return -1;
+}
+
 static int open_for_peers(char why[TLS_WHY_MAX], struct tls_context **ret)
 {
     struct tls_files files = trust.peer_tls != STEP_NO ? own_files(path_of(FILE_CA)) : (struct tls_files){0};
@@ -64,11 +73,7 @@ static int open_for_peers(char why[TLS_WHY_MAX], struct tls_context **ret)
     if (rc == 0)
         rc = tls_context_open(TLS_PEER, &files, &secrets, why, ret);
     explicit_bzero(&secrets, sizeof secrets);
-    if (rc != 0 || trust_node() == 0 || tls_context_node(*ret) == trust_node())
-        return rc;
-    snprintf(why, TLS_WHY_MAX, "%.150s is node %llu's, and this is node %llu", trust.paths[FILE_CERT],
-             (unsigned long long)tls_context_node(*ret), (unsigned long long)trust_node());
-    return -1;
+    return rc == 0 ? check_node(tls_context_node(*ret), trust_node(), why) : rc;
 }
 
 static int read_all(char why[TLS_WHY_MAX])
@@ -96,6 +101,11 @@ static void find_secret(const struct config *config)
         return;
     if (snprintf(path, PATH_MAX, "%s/peer_secret", folder) >= PATH_MAX || access(path, F_OK) != 0)
         path[0] = '\0';
+}
+
+int trust_check_node(uint64_t id, char why[TLS_WHY_MAX])
+{
+    return check_node(trust_node(), id, why);
 }
 
 int trust_begin(const struct config *config, char why[TLS_WHY_MAX])

@@ -74,7 +74,9 @@ static int load_own(struct tls_context *x, const struct tls_files *files, char w
     if (SSL_CTX_use_certificate_chain_file(x->ssl, files->cert) != 1)
         return tls_fail(why, "%.150s is no certificate in PEM: %s", files->cert, tls_reason());
     if (SSL_CTX_use_PrivateKey_file(x->ssl, key, SSL_FILETYPE_PEM) != 1 || SSL_CTX_check_private_key(x->ssl) != 1)
-        return tls_fail(why, "%.130s is not the certificate's key, in PEM without a passphrase: %s", key, tls_reason());
+        return tls_fail(why, "%.130s %s, in PEM without a passphrase: %s", key,
+                        files->key != NULL ? "is not the certificate's key" : "lacks its key, and no key file is named",
+                        tls_reason());
     const X509 *cert = SSL_CTX_get0_certificate(x->ssl);
     if (X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0)
         return tls_fail(why, "%.150s: the certificate has expired", files->cert);

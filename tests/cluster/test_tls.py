@@ -180,6 +180,9 @@ def test_mistakes_are_named():
                                "needs tls_only": dict(tls_client_certs="yes"), "needs peer_secret_file": dict(peer_secret_use="require"),
                                "is node 2's": dict(c.authority.settings(c.authority.node(2)), peer_tls="require")}.items():
             run(*node.arguments(**settings), status=1, says=says)
+            run(*node.arguments(**settings), "--check", status=1, says=says)
+        run(*node.arguments(tls_key_file=None), status=1, says="no key file is named")
+        run(*node.arguments(**c.authority.settings(folder + "/node-2"), peer_tls="require", node_id=None, members=None), "--check")
 
 
 LUA = """
