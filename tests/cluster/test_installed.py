@@ -60,9 +60,13 @@ def test_luarocks() -> None:
         for folder in ("lua", "node", "raft", "store"):
             shutil.copytree(os.path.join(TOP, folder), os.path.join(source, folder))
         tag = "v" + run(c, HOLDFAST, "--version").split()[1]
-        run(c, "sh", "-ec", "git init; git add .; git -c user.name=a -c user.email=a@example.org commit -m all; git tag " + tag, cwd=source)
-        spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).strip()
+        os.mkdir(source + "/deploy")
+        rockspec = shutil.copy(TOP + "/deploy/rockspec", source + "/deploy")
         luarocks = ["luarocks", "--lua-version", "5.4", "--tree"]
+        run(c, "sh", "-ec", "git init; git add .; git -c user.name=a -c user.email=a@example.org commit -m all", cwd=source)
+        run(c, *luarocks, c.dir + "/untagged", "unpack", run(c, rockspec).split()[-1])
+        run(c, "git", "tag", tag, cwd=source)
+        spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).strip()
         run(c, *luarocks, c.dir + "/installed", "install", spec, "CFLAGS=-fPIC")
         run(c, *luarocks, c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CFLAGS=-fPIC", cwd=source)
         shutil.rmtree(source)
