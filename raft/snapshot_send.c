@@ -70,11 +70,14 @@ static void leave(struct replica *r, bool keep)
         submit(r, remove_file, file_removed);
 }
 
-/* Not again at once, and ever more seldom: a copy of the state is much work to do in vain. */
+/* Not again at once, and ever more seldom: a copy of the state is much work to do in vain. What fails during a
+ * rest does not lengthen it: two full disks refuse by turns, many times a second. */
 static void rest(struct replica *r)
 {
     struct snapshot_send *out = &r->sending;
     uint64_t ms = (uint64_t)SEND_REST_MS << out->failures;
+    if (replica_now(r) < out->rest_ms)
+        return;
     out->rest_ms = replica_now(r) + (ms < SEND_REST_MAX_MS ? ms : SEND_REST_MAX_MS);
     if (ms < SEND_REST_MAX_MS)
         out->failures++;

@@ -791,9 +791,8 @@ static void crash_in_the_middle_of_a_snapshot(void **state)
     for_seeds(6, crashes_while_receiving);
 }
 
-static void two_of_five_need_one(void **state)
+static void leave_two_of_five_behind(void)
 {
-    (void)state;
     begin((struct fakecluster_options){
         .n = 5, .seed = 1, .state_bytes = (CHUNKS - 1) * CHUNK_BYTES + 1000, .checkpoint_ms = 50, .keep_entries = 10});
     check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
@@ -803,8 +802,52 @@ static void two_of_five_need_one(void **state)
     propose(300, 1000);
     fakecluster_run(c, 300);
     fakecluster_start_all(c);
+}
+
+static void two_of_five_need_one(void **state)
+{
+    (void)state;
+    leave_two_of_five_behind();
     agree(INSTALLED_MS);
     assert_int_equal(counts()->snapshots_installed, 2);
+}
+
+struct offer {
+    uint64_t to, index; /* to 0: none. */
+};
+
+static bool take_offers(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+{
+    struct frame_install head;
+    (void)from;
+    if (kind == FRAME_INSTALL && frame_install_decode(bytes, len, &head) == 0)
+        *(struct offer *)ctx = (struct offer){to, head.last_index};
+    return kind != FRAME_INSTALL;
+}
+
+/* They refuse by turns, many times a second. Then the copy is of no use, and another is needed. */
+static void disks_that_were_full_for_a_moment_wait_for_a_moment(void **state)
+{
+    (void)state;
+    struct offer offer = {0};
+    uint8_t refusal[FRAME_CHUNK_ACK_BYTES];
+    leave_two_of_five_behind();
+    fakecluster_set_tap(c, take_offers, &offer);
+    for (int refusals = 0, ms = 0; refusals < 8; ms++) {
+        assert_true(ms < INSTALLED_MS);
+        fakecluster_run(c, 1);
+        if (offer.to == 0)
+            continue;
+        struct frame_chunk_ack no = {.snapshot_index = offer.index, .offset = FRAME_SNAPSHOT_REFUSED};
+        replica_receive(fakecluster_replica(c, fakecluster_leader(c)), offer.to, FRAME_SNAPSHOT_ACK, refusal,
+                        frame_chunk_ack_encode(&no, refusal));
+        fakecluster_damage(c, offer.to, 1);
+        offer.to = 0;
+        refusals++;
+    }
+    fakecluster_set_tap(c, NULL, NULL);
+    agree(INSTALLED_MS);
+    assert_true(counts()->snapshots_made > 1);
 }
 
 /* ---- Reads ---- */
@@ -1273,6 +1316,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(crash_between_install_and_new_log),
         REPLICA_TEST(crash_in_the_middle_of_a_snapshot),
         REPLICA_TEST(two_of_five_need_one),
+        REPLICA_TEST(disks_that_were_full_for_a_moment_wait_for_a_moment),
         REPLICA_TEST(entries_proposed_together_share_a_sync),
         REPLICA_TEST(reads_share_rounds),
         REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
