@@ -22,6 +22,8 @@ while IFS=$'\t' read -r name what options; do
         exit 2
     else
         seed=$(grep -o 'seed [0-9]*' <<<"$out" | tail -1 | cut -d' ' -f2)
+        "$sim" $options "$seed" 1 >/dev/null 2>&1 ||
+            { echo "planted.sh: this fails without $name, too: $sim $options $seed 1" >&2 && exit 2; }
         seen=$(grep -h -o -E 'FAILED.*|.*Assertion.*' <<<"$out" | head -1 | sed -E 's/^FAILED[^:]*: //; s/.*Assertion/Assertion/; s/[|]/\\|/g' |
             cut -c1-110)
         echo "| \`$name\` | $what | $seed | $seen |"
