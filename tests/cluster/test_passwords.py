@@ -79,6 +79,7 @@ def test_secrets_are_shown_nowhere():
         expect("SET" in str(shown[0]), "the slow log is empty")
         for text in shown + [node.log_text(), read("/proc/%d/cmdline" % node.process.pid)]:
             expect("hush" not in str(text), "a secret in %s", text)
+        node.kill()  # Else files come and go under grep.
         expect(subprocess.run(["grep", "-r", "hush", node.dir]).returncode == 1, "a secret on the disk")
 
 
