@@ -214,12 +214,26 @@ static int ask_leader(struct leader_conn *s, int64_t deadline_ms, int *ret_node)
     return rc;
 }
 
+/* A connection may stand in the kernel alone, and is reset when the node stops listening: under a write, that would
+ * leave its outcome unknown. */
+static int dial_until_answered(struct leader_conn *s, int node, int64_t deadline_ms, struct channel *ret)
+{
+    struct resp_value *reply = NULL;
+    int rc = leader_conn_dial(s, node, deadline_ms, ret);
+    if (rc == 0)
+        rc = ask_info(s, node, ret, deadline_ms, &reply);
+    resp_value_free(reply);
+    if (rc != 0)
+        channel_close(ret);
+    return rc;
+}
+
 static void move_to(struct leader_conn *s, int node, int64_t deadline_ms)
 {
     struct channel there;
     if (channel_now_ms() < s->shun_ms[node])
         return;
-    if (leader_conn_dial(s, node, deadline_ms, &there) != 0) {
+    if (dial_until_answered(s, node, deadline_ms, &there) != 0) {
         s->shun_ms[node] = channel_now_ms() + SHUN_MS;
         return;
     }

@@ -407,6 +407,17 @@ static void unreachable_leader_is_no_matter(void **state)
     assert_string_equal(client_node(f->client), f->a.name);
 }
 
+static void leader_that_hangs_up_at_once_gets_no_write(void **state)
+{
+    struct fixture *f = *state;
+    fake_follows(&f->a, f->b.name);
+    strcpy(f->b.info, CUT);
+    fake_says(&f->b, CUT);
+    open_client(f, PATIENT_MS, f->a.name, f->b.name);
+    expect_text(f, true, "OK");
+    assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
+}
+
 static void strange_leader_is_not_followed(void **state)
 {
     struct fixture *f = *state;
@@ -1036,6 +1047,7 @@ int main(void)
         T(connection_is_kept),
         T(leader_is_followed),
         T(unreachable_leader_is_no_matter),
+        T(leader_that_hangs_up_at_once_gets_no_write),
         T(strange_leader_is_not_followed),
         T(new_leader_is_followed_when_the_old_one_goes),
         T(refusing_node_is_passed_over),
