@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#define SIGNAL_LOOK_MS 1000
 #define READ_BYTES 16384
 #define IN_BYTES_KEPT (256 << 10) /* A larger buffer is given back once it is empty. */
 
@@ -74,17 +75,17 @@ void channel_on_signal(bool (*ends)(void))
 static int wait_ready(struct channel *ch, short events, int64_t deadline_ms, short *ret_events)
 {
     for (;;) {
-        int64_t left = deadline_ms - channel_now_ms();
+        if (signal_ends != NULL && signal_ends()) /* One that comes between two polls interrupts neither. */
+            return fail(ch, CHANNEL_EDEADLINE, "interrupted");
+        int64_t left = deadline_ms - channel_now_ms(), most = signal_ends != NULL ? SIGNAL_LOOK_MS : INT_MAX;
         struct pollfd poll_fd = {.fd = ch->fd, .events = events};
-        int n = poll(&poll_fd, 1, left < 0 ? 0 : left > INT_MAX ? INT_MAX : (int)left);
+        int n = poll(&poll_fd, 1, (int)(left < 0 ? 0 : left > most ? most : left));
         if (n > 0) {
             *ret_events = poll_fd.revents;
             return 0;
         }
         if (n < 0 && errno != EINTR)
             return fail_errno(ch, CHANNEL_ECLOSED, errno);
-        if (n < 0 && signal_ends != NULL && signal_ends())
-            return fail(ch, CHANNEL_EDEADLINE, "interrupted");
         if (n == 0 && left <= 0)
             return fail(ch, CHANNEL_EDEADLINE, "timed out");
     }

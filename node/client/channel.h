@@ -13,7 +13,7 @@ enum channel_err {
     CHANNEL_EPROTOCOL = -5, /* What came is not RESP. */
 };
 
-/* When a signal has come while this thread waits on a channel: true ends the wait. NULL: it goes on. */
+/* Asked while this thread waits on a channel, after a signal and every second: true ends the wait. NULL: it goes on. */
 void channel_on_signal(bool (*ends)(void));
 
 struct channel {

@@ -1,5 +1,6 @@
 /* test_client_client.c - the client against nodes that do what a script says: a thread each, on ports of their own. */
 #include "node/client/client.h"
+#include "node/client/channel.h"
 #include "node/client/fields.h"
 #include "node/resp/resp.h"
 #include <arpa/inet.h>
@@ -416,6 +417,24 @@ static void leader_that_hangs_up_at_once_gets_no_write(void **state)
     open_client(f, PATIENT_MS, f->a.name, f->b.name);
     expect_text(f, true, "OK");
     assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
+}
+
+static struct fake *awaited;
+
+static bool has_signal_come(void)
+{
+    return fake_count(awaited, &awaited->n_seen) > 0;
+}
+
+static void signal_that_interrupted_no_poll_ends_a_wait(void **state)
+{
+    struct fixture *f = *state;
+    awaited = &f->a;
+    fake_says(&f->a, SILENT);
+    open_client(f, PATIENT_MS, f->a.name, f->b.name);
+    channel_on_signal(has_signal_come);
+    expect_failure(f, true, CLIENT_EUNKNOWN, "interrupted");
+    channel_on_signal(NULL);
 }
 
 static void strange_leader_is_not_followed(void **state)
@@ -1048,6 +1067,7 @@ int main(void)
         T(leader_is_followed),
         T(unreachable_leader_is_no_matter),
         T(leader_that_hangs_up_at_once_gets_no_write),
+        T(signal_that_interrupted_no_poll_ends_a_wait),
         T(strange_leader_is_not_followed),
         T(new_leader_is_followed_when_the_old_one_goes),
         T(refusing_node_is_passed_over),
