@@ -1,6 +1,7 @@
 /* store_open.c - from files to a store and back. A snapshot that was accepted has a name of its own until it stands in
  * the place of the state file: a crash at any point leaves either state, whole. */
 #include "store/store_internal.h"
+#include "store/files/wal_index.h"
 #include "store/rows/recall.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -51,6 +52,7 @@ static int remove_beside(const struct store *s, const char *suffix, char error[S
 static int install_accepted(struct store *s, const char *accepted, char error[SCHEMA_ERROR_BYTES])
 {
     run_remove_before(s->dir, UINT64_MAX);
+    wal_index_remove(s->dir);
     int rc = remove_beside(s, "-wal", error);
     if (rc == 0)
         rc = remove_beside(s, "-shm", error);
@@ -229,7 +231,9 @@ static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
     if (access(s->path, F_OK) == -1 && errno == ENOENT)
         run_remove_before(s->dir, UINT64_MAX); /* Somebody took the file away, and what goes on from it with it. */
+    sqlite3 *loan = wal_index_lend(s->dir);
     int rc = schema_open(s->path, SCHEMA_CREATE, s->cluster_id, error, &s->db);
+    wal_index_end_loan(loan);
     if (rc == 0)
         rc = sync_dir(s, error);
     bool threaded = s->flush_interval_ms > 0;

@@ -5,10 +5,12 @@
  * the WAL has grown enough, or when told, a checkpoint follows, which syncs the WAL, copies its pages into the file and
  * syncs that. The syncs are ours, not SQLite's: they go piece by piece, as the log waits for the same disk. A reader
  * with an old view (a snapshot being made) can keep a checkpoint from finishing; then the WAL alone is synced, which is
- * as good, and grows for a while. Failure: the transaction is rolled back and the merge says why; nothing is tried
+ * as good, and grows for a while. A start has to read neither a transaction under way (veil.h) nor a long WAL that is
+ * synced (wal_index.h). Failure: the transaction is rolled back and the merge says why; nothing is tried
  * again, but a full disk is waited for. */
 #include "store/files/merge.h"
 #include "store/files/trickle.h"
+#include "store/files/wal_index.h"
 #include "store/files/worker.h"
 #include "store/rows/streams.h"
 #include "store/rows/writeout.h"
@@ -22,8 +24,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MERGE_CACHE_KIB 8192 /* SQLite pages the writing connection keeps, beside index_bytes. */
-#define MERGE_WAL_FRAME_BYTES (4096 + 24)
+#define MERGE_CACHE_KIB 8192              /* SQLite pages the writing connection keeps, beside index_bytes. */
 #define MERGE_WAL_OVERGROWN 4             /* Times checkpoint_bytes at which readers are waited for. */
 #define MERGE_SYNC_BYTES ((off_t)1 << 20) /* Of a file, handed to the disk at a time. */
 #define MERGE_WAL_KEPT_BYTES ((uint64_t)16 << 20)
@@ -206,8 +207,10 @@ static int add_databases(struct merger *f, const struct merge *m)
 static int write_all(struct merger *f, const struct merge *m)
 {
     struct trickle trickle;
+    struct veil veil = {0};
     int wal = open(f->wal_path, O_RDONLY | O_CLOEXEC);
     trickle_begin(&trickle, f->db, SQLITE_FCNTL_JOURNAL_POINTER, wal);
+    trickle.veil = &veil;
     int rc = add_databases(f, m);
     if (rc == 0)
         rc = write_rows(f, m);
@@ -215,6 +218,7 @@ static int write_all(struct merger *f, const struct merge *m)
         rc = write_meta(f, m);
     if (rc == 0)
         rc = schema_run_prepared(f->commit);
+    assert(rc != 0 || veil.state != VEIL_DRAWN);
     trickle_end(&trickle);
     if (wal != -1)
         close(wal);
@@ -269,7 +273,7 @@ static int wal_grew(void *ctx, sqlite3 *db, const char *name, int frames)
 
 static size_t wal_bytes(const struct merger *f)
 {
-    return f->wal_frames * MERGE_WAL_FRAME_BYTES;
+    return f->wal_frames * WAL_FRAME_BYTES;
 }
 
 static uint64_t bytes_of(const char *path)
@@ -304,6 +308,8 @@ static bool empty_wal(struct merger *f)
     sqlite3_busy_timeout(f->db, MERGE_WAIT_READERS_MS);
     int rc = sqlite3_wal_checkpoint_v2(f->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
     sqlite3_busy_timeout(f->db, MERGE_BUSY_MS);
+    if (rc == SQLITE_OK)
+        wal_index_remove(f->dir);
     return rc == SQLITE_OK;
 }
 
@@ -333,6 +339,12 @@ static int copy_whole_wal(struct merger *f, bool *ret_all)
     return rc;
 }
 
+/* Would a start take long to read so much of it? */
+static bool is_long(const struct merger *f, uint64_t bytes)
+{
+    return bytes > MERGE_WAL_KEPT_BYTES || bytes >= f->checkpoint_bytes;
+}
+
 /* The WAL is synced before a page of it takes the place of an older one, and the file before the next transaction may
  * begin the WAL anew: nobody else writes. A long one is cut off then: the next start would read it all. On a disk that
  * is too full for the copy it stays until there is space: the runs that are in it can go, and leave some. */
@@ -342,6 +354,8 @@ static int checkpoint(struct merger *f)
     int rc = wal_sync(f);
     if (rc != 0)
         return rc;
+    if (is_long(f, wal_bytes(f)))
+        wal_index_save(f->dir, f->db);
     rc = copy_whole_wal(f, &all);
     f->waits_for_space = rc != 0 && f->is_full;
     if (f->waits_for_space)
@@ -391,6 +405,21 @@ static void set_pace(struct merger *f, const struct merge *m)
         f->pace.rows += m->runs[i].rows;
 }
 
+static void make_durable(struct merger *f, struct merge *m)
+{
+    m->rc = checkpoint(f);
+    m->synced = m->rc == 0;
+    if (m->synced)
+        run_remove_before(f->dir, m->applied);
+    if (m->rc != 0 && f->is_full) { /* Only the log stays longer. */
+        m->rc = 0;
+        f->waits_for_space = true;
+    }
+    worker_note_space(f->worker, f->waits_for_space);
+    if (m->rc != 0)
+        memcpy(m->error, f->error, sizeof m->error);
+}
+
 /* The rows are SQLite's once the transaction is in: what fails after it is told, but does not undo it. A full disk is
  * waited for, with everything kept in memory: writes are refused long before, so that it can be told apart from a
  * broken one. */
@@ -411,21 +440,9 @@ static void run(void *ctx, void *job)
         return;
     }
     worker_note_space(f->worker, false);
-    m->space_left = !give_back(f);
-    if (m->checkpoint || f->waits_for_space || wal_bytes(f) >= f->checkpoint_bytes) {
-        m->rc = checkpoint(f);
-        m->synced = m->rc == 0;
-        if (m->synced)
-            run_remove_before(f->dir, m->applied);
-        if (m->rc != 0 && f->is_full) { /* Only the log stays longer. */
-            m->rc = 0;
-            f->waits_for_space = true;
-        }
-        worker_note_space(f->worker, f->waits_for_space);
-        m->space_left |= f->waits_for_space;
-        if (m->rc != 0)
-            memcpy(m->error, f->error, sizeof m->error);
-    }
+    if (m->checkpoint || f->waits_for_space || wal_bytes(f) >= f->checkpoint_bytes)
+        make_durable(f, m);
+    m->space_left = m->rc == 0 && (!give_back(f) || f->waits_for_space);
     m->file_bytes = bytes_of(f->path) + bytes_of(f->wal_path);
 }
 
@@ -466,6 +483,7 @@ int merger_settle(struct merger *f, char error[SCHEMA_ERROR_BYTES])
         return rc == SQLITE_OK ? STORE_EIO : schema_err(rc);
     }
     f->wal_frames = 0;
+    wal_index_remove(f->dir);
     return 0;
 }
 
@@ -492,7 +510,7 @@ static int set_up(struct merger *f, char error[SCHEMA_ERROR_BYTES])
     if (f->file == -1)
         return schema_explain(NULL, STORE_EIO, "opening the state file to sync it", error);
     sqlite3_wal_hook(f->db, wal_grew, f);
-    f->wal_frames = bytes_of(f->wal_path) / MERGE_WAL_FRAME_BYTES;
+    f->wal_frames = bytes_of(f->wal_path) / WAL_FRAME_BYTES;
     rc = prepare(f);
     return rc == 0 ? 0 : schema_explain(f->db, rc, "preparing to write the state file", error);
 }

@@ -9,7 +9,7 @@
 static int write_piece(sqlite3_file *file, const void *base, int len, sqlite3_int64 at)
 {
     struct trickle *t = (struct trickle *)file->pMethods;
-    int rc = t->own->xWrite(file, base, len, at);
+    int rc = t->veil != NULL ? veil_write(t->veil, t->own, file, base, len, at) : t->own->xWrite(file, base, len, at);
     t->bytes += at == t->end || len > TRICKLE_PAGE_BYTES ? len : TRICKLE_PAGE_BYTES;
     t->end = at + len;
     if (rc != SQLITE_OK || t->bytes < TRICKLE_BYTES)

@@ -4,7 +4,7 @@
  * It makes nothing durable. A piece that fails, fails SQLite's write; no later sync will tell of it (writeout.h), so
  * whoever trickles must not ignore that error. */
 #pragma once
-#include <sqlite3.h>
+#include "store/files/veil.h"
 
 #define TRICKLE_BYTES (512 << 10)
 
@@ -12,6 +12,7 @@ struct trickle {
     sqlite3_io_methods methods; /* First: the file points here. */
     const sqlite3_io_methods *own;
     sqlite3_file *file;
+    struct veil *veil; /* Borrowed; the caller may set it for a WAL. */
     sqlite3_int64 end; /* Of the last write. */
     int fd, bytes;
 };

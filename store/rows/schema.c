@@ -404,7 +404,7 @@ static int open_flags(enum schema_open how)
     int flags = SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI;
     if (how == SCHEMA_CREATE)
         return flags | SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
-    return flags | (how == SCHEMA_WRITE ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY);
+    return flags | (how == SCHEMA_WRITE || how == SCHEMA_UNREAD ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY);
 }
 
 /* A path as SQLite's URI: only these characters mean themselves in any path. */
@@ -468,7 +468,7 @@ int schema_open(const char *path, enum schema_open how, const uint8_t *cluster_i
         sqlite3_busy_timeout(db, SCHEMA_BUSY_MS);
         /* Closing must not checkpoint by itself: when to, and what a crash leaves, is decided by the flusher. */
         sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-        rc = check_and_set_up(db, how, cluster_id, error);
+        rc = how == SCHEMA_UNREAD ? 0 : check_and_set_up(db, how, cluster_id, error);
     }
     if (rc != 0) {
         sqlite3_close(db);

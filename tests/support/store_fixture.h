@@ -114,6 +114,25 @@ static inline void content_write(const char *path, const void *base, size_t len)
     assert_int_equal(fclose(f), 0);
 }
 
+/* `to` becomes what the end of the process would leave of `from`. This drops the process's locks there. */
+static inline void fixture_copy_dir(const char *from, const char *to)
+{
+    char path[FIXTURE_PATH];
+    DIR *d = opendir(from);
+    assert_non_null(d);
+    fixture_empty_dir(to);
+    for (struct dirent *e; (e = readdir(d)) != NULL;) {
+        if (e->d_name[0] == '.')
+            continue;
+        fixture_path(path, from, e->d_name);
+        struct content c = content_read(path);
+        fixture_path(path, to, e->d_name);
+        content_write(path, c.base, c.len);
+        free(c.base);
+    }
+    closedir(d);
+}
+
 /* ---- stores and entries ---- */
 
 static inline struct store_options fixture_options(const char *dir)
