@@ -1,20 +1,23 @@
 #!/usr/bin/python3
 """size.py - three nodes as data grows. For each number of keys the cluster is filled; then 64 clients write and read random ones
-at the leader, and a follower is killed under writes and started again. "Merging" is while a node has the state file written.
+at the leader, and a follower is killed under writes and started again, at each stage of a merge. "Merging" is while a node has the state file written.
 A key takes about 300 bytes of the cache, and 2 KiB of the disk for all nodes. HOLDFAST_BUILD names another build, TMPDIR the disk."""
 import argparse
 import glob
 import os
 import statistics
 import subprocess
+import sys
 import time
+from collections.abc import Callable
 
 import sides
-from cluster import Cluster, wait_for
+from cluster import Cluster, Node, wait_for
 
 LONG_S = 3600
 SLICE_S = 2
 CLIENTS = 64
+STAGE_S = 240  # Waited for a stage of a merge; a small state file may never be seen in one.
 # Work, keys, cache_bytes. The TTLs are spread over an hour.
 CASES = {"1m": ("set", 1000000, "512m"), "10m": ("set", 10000000, "4g"), "4x-cache": ("set", 1000000, "72m"), "ttl": ("ttl", 1000000, "1g")}
 
@@ -36,11 +39,34 @@ def writes(side: sides.Side, work: str, keys: int, seconds: int) -> list[sides.F
     return slices
 
 
-def start_s(side: sides.Side, work: str, keys: int) -> float:
+def bytes_of(node: Node, name: str) -> int:
+    try:
+        return os.path.getsize(os.path.join(node.dir, name))
+    except FileNotFoundError:
+        return 0
+
+
+def between_merges(node: Node) -> bool:
+    return bytes_of(node, "state.db-wal") < bytes_of(node, "state.db") / 8
+
+
+def before_the_commit(node: Node) -> bool:
+    return bytes_of(node, "state.db-wal") > bytes_of(node, "state.db") / 2 and not behind_the_commit(node)
+
+
+def behind_the_commit(node: Node) -> bool:
+    return bytes_of(node, "state.db-index") > 0
+
+
+def start_s(side: sides.Side, work: str, keys: int, stage: Callable[[Node], bool]) -> float:
     """From the start of a follower that was killed under writes until it answers."""
     node = side.cluster.followers()[0]
     with subprocess.Popen(side.load(work, CLIENTS, 1, keys, LONG_S), stdout=subprocess.DEVNULL) as load:
         time.sleep(SLICE_S)
+        until = time.monotonic() + STAGE_S
+        wait_for(lambda: stage(node) or time.monotonic() > until, LONG_S, stage.__name__)
+        if not stage(node):
+            print("not killed", stage.__name__.replace("_", " "), file=sys.stderr)
         node.kill()
         load.kill()
     began = time.monotonic()
@@ -59,19 +85,20 @@ def measure(name: str, given: argparse.Namespace) -> None:
         while work == "ttl" and side.cluster.wait_leader().call("DBSIZE") < 1.8 * keys:
             side.measure(side.load(work, 8, 128, keys, SLICE_S))
         slices = writes(side, work, keys, given.seconds)
-        starts = [start_s(side, work, keys) for _ in range(given.kills)]
+        starts = [start_s(side, work, keys, stage) for stage in (between_merges, before_the_commit, behind_the_commit) * given.kills]
     p99 = [[s["p99"] for s in slices if s["merging"] == merging] for merging in (False, True)]
     each = [sum(s[figure] * s["done"] for s in slices) / sum(s["done"] for s in slices) for figure in ("cpu", "disk")]
-    print("| {} | {:,.0f} | {} | {} | {:,.0f} | {:.0f} | {:,.0f} | {} | {:,.0f} | {:,.0f} | {:.1f} |".format(
+    print("| {} | {:,.0f} | {} | {} | {:,.0f} | {:.0f} | {:,.0f} | {} | {:,.0f} | {:,.0f} | {:.2f} | {:.2f} |".format(
         name, statistics.mean(s["rate"] for s in slices), *("%.1f" % statistics.median(p) if p else "-" for p in p99),
-        max(s["slowest"] for s in slices), *each, sum(s["refused"] for s in slices), gets["rate"], slices[-1]["mib"] / 3, statistics.median(starts)), flush=True)
+        max(s["slowest"] for s in slices), *each, sum(s["refused"] for s in slices), gets["rate"], slices[-1]["mib"] / 3,
+        statistics.median(starts), max(starts)), flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", default=list(CASES), help="%s, or numbers of keys" % ", ".join(CASES))
     parser.add_argument("--seconds", type=sides.count, default=180, help="of writes; a merge begins after half of flush_interval_ms at the latest")
-    parser.add_argument("--kills", type=sides.count, default=3)
+    parser.add_argument("--kills", type=sides.count, default=1, help="at each stage")
     parser.add_argument("--settings", default="", help="of the nodes: name=value,...")
     given = parser.parse_args()
     if not all(name in CASES or name.isdigit() for name in given.cases):
@@ -79,7 +106,7 @@ def main() -> None:
     if not all("=" in s for s in given.settings.split(",") if s):
         parser.error("a setting is name=value")
     sides.prepare()
-    print("| keys | SET/s | p99 ms | p99 merging | slowest | CPU us | disk bytes | refused | GET/s | MiB a node | start s |\n" + "| --- " * 11 + "|")
+    print("| keys | SET/s | p99 ms | p99 merging | slowest | CPU us | disk bytes | refused | GET/s | MiB a node | start s | slowest start |\n" + "| --- " * 12 + "|")
     for name in given.cases:
         measure(name, given)
 
