@@ -1,0 +1,37 @@
+/* merge_internal.h - struct merger as its two parts see it: merge.c brings runs into SQLite's WAL, merge_checkpoint.c
+ * that into the file. */
+#pragma once
+#include "store/files/merge.h"
+#include "store/files/worker.h"
+
+/* Of the merge under way. */
+struct pace {
+    uint64_t began_ms, spread_ms, rows, done;
+};
+
+struct merger {
+    sqlite3 *db;
+    sqlite3_stmt *change[SPACE_N], *insert[SPACE_N], *remove[SPACE_N];
+    sqlite3_stmt *begin, *commit, *count_unused;
+    struct schema_saver saver;
+    char *dir, *path, *wal_path;
+    int file; /* The state file, to sync it. Open as long as db is: closing it drops SQLite's locks. */
+    size_t checkpoint_bytes;
+    size_t wal_frames; /* As of the last commit. */
+    struct pace pace;
+    struct worker *worker;
+    bool waits_for_space; /* The WAL is synced, and the file has yet to take it. */
+    bool is_full;         /* What failed last did so for want of space; */
+    char error[SCHEMA_ERROR_BYTES];
+};
+
+/* Set is_full and error, right behind the call that failed: the next one on this connection would make it "not an
+ * error". Returns rc. */
+int merger_explain(struct merger *f, int rc, const char *what);
+
+/* Keep wal_frames from now on. */
+void merger_watch_wal(struct merger *f);
+/* Checkpoint, and give the WAL's space back; false when a reader with an old view does not let it. */
+bool merger_empty_wal(struct merger *f);
+/* Behind the transaction, if there was one: a checkpoint when it is time, and the results of m. */
+void merger_finish(struct merger *f, struct merge *m);
