@@ -58,8 +58,16 @@ def behind_the_commit(node: Node) -> bool:
     return bytes_of(node, "state.db-index") > 0
 
 
-def start_s(side: sides.Side, work: str, keys: int, stage: Callable[[Node], bool]) -> float:
-    """From the start of a follower that was killed under writes until it answers."""
+def evict(node: Node) -> None:
+    """Its files from the system's memory."""
+    for path in glob.glob(node.dir + "/*"):
+        with open(path, "rb") as f:
+            os.fsync(f.fileno())
+            os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def start_s(side: sides.Side, work: str, keys: int, stage: Callable[[Node], bool], cold: bool = False) -> float:
+    """From the start of a follower that was killed under writes until it answers. Cold: as after a reboot."""
     node = side.cluster.followers()[0]
     with subprocess.Popen(side.load(work, CLIENTS, 1, keys, LONG_S), stdout=subprocess.DEVNULL) as load:
         time.sleep(SLICE_S)
@@ -69,6 +77,8 @@ def start_s(side: sides.Side, work: str, keys: int, stage: Callable[[Node], bool
             print("not killed", stage.__name__.replace("_", " "), file=sys.stderr)
         node.kill()
         load.kill()
+    if cold:
+        evict(node)
     began = time.monotonic()
     node.start()
     wait_for(lambda: node.call("DBSIZE"), LONG_S, "the follower to answer")
@@ -86,12 +96,13 @@ def measure(name: str, given: argparse.Namespace) -> None:
             side.measure(side.load(work, 8, 128, keys, SLICE_S))
         slices = writes(side, work, keys, given.seconds)
         starts = [start_s(side, work, keys, stage) for stage in (between_merges, before_the_commit, behind_the_commit) * given.kills]
+        cold = start_s(side, work, keys, behind_the_commit, cold=True)
     p99 = [[s["p99"] for s in slices if s["merging"] == merging] for merging in (False, True)]
     each = [sum(s[figure] * s["done"] for s in slices) / sum(s["done"] for s in slices) for figure in ("cpu", "disk")]
-    print("| {} | {:,.0f} | {} | {} | {:,.0f} | {:.0f} | {:,.0f} | {} | {:,.0f} | {:,.0f} | {:.2f} | {:.2f} |".format(
+    print("| {} | {:,.0f} | {} | {} | {:,.0f} | {:.0f} | {:,.0f} | {} | {:,.0f} | {:,.0f} | {:.2f} | {:.2f} | {:.2f} |".format(
         name, statistics.mean(s["rate"] for s in slices), *("%.1f" % statistics.median(p) if p else "-" for p in p99),
         max(s["slowest"] for s in slices), *each, sum(s["refused"] for s in slices), gets["rate"], slices[-1]["mib"] / 3,
-        statistics.median(starts), max(starts)), flush=True)
+        statistics.median(starts), max(starts), cold), flush=True)
 
 
 def main() -> None:
@@ -106,7 +117,7 @@ def main() -> None:
     if not all("=" in s for s in given.settings.split(",") if s):
         parser.error("a setting is name=value")
     sides.prepare()
-    print("| keys | SET/s | p99 ms | p99 merging | slowest | CPU us | disk bytes | refused | GET/s | MiB a node | start s | slowest start |\n" + "| --- " * 12 + "|")
+    print("| keys | SET/s | p99 ms | p99 merging | slowest | CPU us | disk bytes | refused | GET/s | MiB a node | start s | slowest | cold |\n" + "| --- " * 13 + "|")
     for name in given.cases:
         measure(name, given)
 
