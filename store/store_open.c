@@ -227,18 +227,18 @@ static int load_due(struct store *s, char error[SCHEMA_ERROR_BYTES])
 
 /* Open the file and all that stands on it. What an earlier process left in SQLite's WAL becomes durable, so that the
  * log may be cut up to it: later, by a merge, where there is a thread for it, as it takes long. */
-static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
+static int attach(struct store *s, uint32_t unread_frames, char error[SCHEMA_ERROR_BYTES])
 {
     if (access(s->path, F_OK) == -1 && errno == ENOENT)
         run_remove_before(s->dir, UINT64_MAX); /* Somebody took the file away, and what goes on from it with it. */
-    sqlite3 *loan = wal_index_lend(s->dir);
     int rc = schema_open(s->path, SCHEMA_CREATE, s->cluster_id, error, &s->db);
-    wal_index_end_loan(loan);
     if (rc == 0)
         rc = sync_dir(s, error);
     bool threaded = s->flush_interval_ms > 0;
     if (rc == 0)
         rc = merger_open(s->dir, s->checkpoint_bytes, threaded, s->notify, s->notify_ctx, error, &s->merger);
+    if (rc == 0)
+        merger_doubt_wal(s->merger, unread_frames);
     if (rc == 0 && !threaded)
         rc = merger_settle(s->merger, error);
     if (rc == 0)
@@ -275,6 +275,19 @@ static void detach(struct store *s)
     s->ahead_ms = 0;
 }
 
+/* With the WAL unread, if that can be. A damaged frame may be why it fails: SQLite would have stopped before it. */
+static int attach_quickly(struct store *s, char error[SCHEMA_ERROR_BYTES])
+{
+    struct wal_loan loan = wal_index_lend(s->dir);
+    int rc = attach(s, loan.frames, error);
+    wal_index_end_loan(&loan);
+    if (rc == 0 || loan.frames == 0)
+        return rc;
+    detach(s);
+    s->fatal = 0;
+    return attach(s, 0, error);
+}
+
 static int take_options(struct store *s, const struct store_options *o)
 {
     memcpy(s->cluster_id, o->cluster_id, sizeof s->cluster_id);
@@ -301,7 +314,7 @@ int store_open(const struct store_options *options, char error[256], struct stor
     if (rc == 0)
         rc = finish_install(s, error);
     if (rc == 0)
-        rc = attach(s, error);
+        rc = attach_quickly(s, error);
     if (rc != 0) {
         store_abandon(s);
         return rc;
@@ -353,7 +366,7 @@ int store_install(struct store *s)
         rc = install_accepted(s, accepted, s->error);
     }
     if (rc == 0)
-        rc = attach(s, s->error);
+        rc = attach(s, 0, s->error);
     free(incoming);
     free(accepted);
     s->fatal = rc;

@@ -218,21 +218,30 @@ static void set_pace(struct merger *f, const struct merge *m)
         f->pace.rows += m->runs[i].rows;
 }
 
-/* The rows are SQLite's once the transaction is in: what fails after it is told, but does not undo it. A full disk is
- * waited for, with everything kept in memory: writes are refused long before, so that it can be told apart from a
- * broken one. */
+/* A full disk is waited for, with everything kept in memory: writes are refused long before, so that it can be told
+ * apart from a broken one. */
+static int transact_when_there_is_space(struct merger *f, const struct merge *m)
+{
+    int rc;
+    while ((rc = transact(f, m)) != 0 && f->is_full) {
+        worker_note_space(f->worker, true);
+        merger_empty_wal(f); /* The journal takes the most, and most of it stands in the file already. */
+        if (!worker_rest(f->worker, MERGE_FULL_WAIT_MS))
+            break;
+    }
+    return rc;
+}
+
+/* The rows are SQLite's once the transaction is in: what fails after it is told, but does not undo it. */
 static void run(void *ctx, void *job)
 {
     struct merger *f = ctx;
     struct merge *m = job;
     set_pace(f, m);
     worker_note_space(f->worker, false);
-    while (m->n_runs > 0 && (m->rc = transact(f, m)) != 0 && f->is_full) {
-        worker_note_space(f->worker, true);
-        merger_empty_wal(f); /* The journal takes the most, and most of it stands in the file already. */
-        if (!worker_rest(f->worker, MERGE_FULL_WAIT_MS))
-            break;
-    }
+    m->rc = merger_check_wal(f);
+    if (m->rc == 0 && m->n_runs > 0)
+        m->rc = transact_when_there_is_space(f, m);
     if (m->rc != 0) {
         memcpy(m->error, f->error, sizeof m->error);
         return;

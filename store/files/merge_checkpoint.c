@@ -63,6 +63,29 @@ void merger_watch_wal(struct merger *f)
     f->wal_frames = bytes_of(f->wal_path) / WAL_FRAME_BYTES;
 }
 
+void merger_doubt_wal(struct merger *f, uint32_t frames)
+{
+    f->unread_frames = frames;
+}
+
+int merger_check_wal(struct merger *f)
+{
+    if (f->unread_frames == 0)
+        return 0;
+    int fd = open(f->wal_path, O_RDONLY | O_CLOEXEC);
+    int rc = fd == -1 ? STORE_EIO : wal_check(fd, f->unread_frames);
+    if (rc != 0)
+        snprintf(f->error, SCHEMA_ERROR_BYTES, "reading the state file's journal: %s",
+                 rc == STORE_ECORRUPT ? "a frame of it is damaged" : strerror(errno));
+    if (fd != -1)
+        close(fd);
+    if (rc != 0)
+        return rc;
+    f->unread_frames = 0;
+    wal_index_save(f->dir, f->db);
+    return 0;
+}
+
 static int sync_in_pieces(struct merger *f, int fd, const char *path)
 {
     off_t bytes = (off_t)bytes_of(path);
@@ -212,9 +235,13 @@ bool merger_is_settled(const struct merger *f)
 /* A reader that does not go away (a snapshot being made) leaves a WAL behind, synced. */
 int merger_settle(struct merger *f, char error[SCHEMA_ERROR_BYTES])
 {
-    int frames = 0;
+    int frames = 0, rc = merger_check_wal(f);
+    if (rc != 0) {
+        memcpy(error, f->error, SCHEMA_ERROR_BYTES);
+        return rc;
+    }
     sqlite3_busy_timeout(f->db, MERGE_WAIT_READERS_MS);
-    int rc = sqlite3_wal_checkpoint_v2(f->db, "main", SQLITE_CHECKPOINT_TRUNCATE, &frames, NULL);
+    rc = sqlite3_wal_checkpoint_v2(f->db, "main", SQLITE_CHECKPOINT_TRUNCATE, &frames, NULL);
     sqlite3_busy_timeout(f->db, MERGE_BUSY_MS);
     if (rc != SQLITE_OK || frames < 0) /* Below 0: the file is not in WAL mode. */
         merger_explain(f, schema_err(rc), MERGE_SYNCING);

@@ -17,7 +17,8 @@ struct merger {
     char *dir, *path, *wal_path;
     int file; /* The state file, to sync it. Open as long as db is: closing it drops SQLite's locks. */
     size_t checkpoint_bytes;
-    size_t wal_frames; /* As of the last commit. */
+    size_t wal_frames;      /* As of the last commit. */
+    uint32_t unread_frames; /* See merger_doubt_wal(). */
     struct pace pace;
     struct worker *worker;
     bool waits_for_space; /* The WAL is synced, and the file has yet to take it. */
@@ -31,6 +32,8 @@ int merger_explain(struct merger *f, int rc, const char *what);
 
 /* Keep wal_frames from now on. */
 void merger_watch_wal(struct merger *f);
+/* Read the unread frames, if there are any. */
+int merger_check_wal(struct merger *f);
 /* Checkpoint, and give the WAL's space back; false when a reader with an old view does not let it. */
 bool merger_empty_wal(struct merger *f);
 /* Behind the transaction, if there was one: a checkpoint when it is time, and the results of m. */

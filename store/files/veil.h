@@ -5,11 +5,11 @@
 #include "store/files/wal.h"
 #include <sqlite3.h>
 
-/* For one transaction; zeroed before it. */
+/* For one transaction; zeroed before it. It must not be left drawn by a commit, which a start would not find then. */
 struct veil {
-    enum { VEIL_UNUSED, VEIL_DRAWN, VEIL_LIFTED } state; /* Still drawn behind a commit: a start would not find that. */
-    sqlite3_int64 at;                                    /* Of the first frame, */
-    uint8_t head[WAL_HEAD_BYTES];                        /* and its head as SQLite meant it. */
+    enum { VEIL_UNUSED, VEIL_DRAWN, VEIL_LIFTED } state;
+    sqlite3_int64 at;             /* Of the first frame, */
+    uint8_t head[WAL_HEAD_BYTES]; /* and its head as SQLite meant it. */
 };
 
 /* In the place of own->xWrite() for the WAL. */

@@ -1,9 +1,8 @@
 /* wal_index.c - the file is a label, then the regions of SQLite's shared memory, in the byte order of the machine.
  *
- * The copy holds if the WAL has the same header and the same last frame, and no frame with its salts behind that. The
- * frames in between are the same then: they were synced before the copy was made, and before SQLite writes over one it
- * syncs a header with other salts. A transaction that was under way behind them has no such frame at its beginning
- * (veil.h). The frames' checksums go unread, as they do in a process that goes on.
+ * The copy holds if the WAL has the same header and the same last frame, and none that follows it. The frames in between
+ * are the same then, unless they were damaged: they were synced before the copy was made, and before SQLite writes over
+ * one it syncs a header with other salts. A transaction that was under way does not seem to follow them (veil.h).
  *
  * Source: https://www.sqlite.org/walformat.html, section 2. */
 #include "store/files/wal_index.h"
@@ -102,7 +101,7 @@ static union region *map_region(sqlite3_file *file, size_t i, bool makes)
 /* False unless the WAL ends with a commit in that frame. */
 static bool read_ends(const char *dir, uint32_t frames, struct ends *ret)
 {
-    uint8_t next[WAL_HEAD_BYTES];
+    uint8_t next[WAL_FRAME_BYTES];
     off_t end = WAL_HEADER_BYTES + (off_t)frames * WAL_FRAME_BYTES;
     int fd = open_in(dir, STORE_FILE "-wal", O_RDONLY);
     if (fd == -1)
@@ -110,9 +109,9 @@ static bool read_ends(const char *dir, uint32_t frames, struct ends *ret)
     bool whole = pread(fd, ret->header, WAL_HEADER_BYTES, 0) == WAL_HEADER_BYTES &&
                  pread(fd, ret->last, WAL_HEAD_BYTES, end - WAL_FRAME_BYTES) == WAL_HEAD_BYTES &&
                  pread(fd, next, 1, end - 1) == 1 && wal_head_commits(ret->last);
-    ssize_t behind = whole ? pread(fd, next, WAL_HEAD_BYTES, end) : -1;
+    ssize_t behind = whole ? pread(fd, next, WAL_FRAME_BYTES, end) : -1;
     close(fd);
-    return behind != -1 && (behind < WAL_HEAD_BYTES || !wal_heads_share_salts(next, ret->last));
+    return behind != -1 && (behind < WAL_FRAME_BYTES || !wal_frame_follows(ret->header, ret->last, next));
 }
 
 /* ---- saving ---- */
@@ -151,7 +150,7 @@ void wal_index_save(const char *dir, sqlite3 *db)
         return;
     const struct index_header header = first->top.header;
     size_t n = regions_for(header.frames);
-    if (header.version != INDEX_VERSION || header.frames == 0 || n > REGIONS_MAX)
+    if (header.version != INDEX_VERSION || header.page_bytes != WAL_PAGE_BYTES || header.frames == 0 || n > REGIONS_MAX)
         return;
     struct saved *s = malloc(saved_bytes(n));
     if (s != NULL && copy_regions(file, n, s) && read_ends(dir, header.frames, &s->ends))
@@ -244,27 +243,28 @@ static bool fill(const char *dir, sqlite3_file *file, const struct saved *s)
     return filled;
 }
 
-sqlite3 *wal_index_lend(const char *dir)
+struct wal_loan wal_index_lend(const char *dir)
 {
     char path[PATH_MAX], error[SCHEMA_ERROR_BYTES];
-    sqlite3 *loan = NULL;
+    struct wal_loan loan = {0};
     struct saved *s = read_saved(dir);
-    bool lent = s != NULL && path_of(dir, STORE_FILE, path) &&
-                schema_open(path, SCHEMA_UNREAD, NULL, error, &loan) == 0 && fill(dir, file_of(loan), s);
+    wal_index_remove(dir);
+    if (s != NULL && path_of(dir, STORE_FILE, path) && schema_open(path, SCHEMA_UNREAD, NULL, error, &loan.db) == 0 &&
+        fill(dir, file_of(loan.db), s))
+        loan.frames = s->regions[0].top.header.frames;
+    else
+        wal_index_end_loan(&loan);
     free(s);
-    if (lent)
-        return loan;
-    wal_index_end_loan(loan);
-    wal_index_remove(dir); /* Should SQLite find a damaged frame, it writes on from there, between the same ends. */
-    return NULL;
+    return loan;
 }
 
-void wal_index_end_loan(sqlite3 *loan)
+void wal_index_end_loan(struct wal_loan *loan)
 {
-    if (loan == NULL)
+    if (loan->db == NULL)
         return;
-    sqlite3_file *file = file_of(loan);
+    sqlite3_file *file = file_of(loan->db);
     file->pMethods->xShmUnmap(file, 0);
     file->pMethods->xUnlock(file, SQLITE_LOCK_NONE);
-    sqlite3_close(loan);
+    sqlite3_close(loan->db);
+    loan->db = NULL;
 }

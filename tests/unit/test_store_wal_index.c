@@ -8,6 +8,7 @@
 #define VALUE_BYTES 3000     /* A page each. */
 #define LONG_ENTRIES 3       /* More than checkpoint_bytes. */
 #define VERY_LONG_ENTRIES 85 /* More than two regions of the index. */
+#define FIRST_RUN "run-0000000000000000"
 #define WRITES_BETWEEN_STARTS 97
 
 static char dir[FIXTURE_PATH], copy[FIXTURE_PATH];
@@ -22,7 +23,7 @@ static ssize_t seen_pwrite(int fd, const void *base, size_t len, off_t at)
     return n;
 }
 
-/* Only to build the index does SQLite read a head and its page at once. */
+/* Only to build the index does SQLite read a head and its page at once. Our own reads do not come by here. */
 static ssize_t seen_pread(int fd, void *to, size_t len, off_t at)
 {
     frames_read += len == WAL_FRAME_BYTES;
@@ -193,6 +194,23 @@ static void so_it_is_whenever_the_process_ends(void **state)
     assert_in_range(slow_starts, 0, 2); /* Between a commit and its index. */
 }
 
+/* The second transaction is killed, and the third is shorter: a frame with the WAL's salts stands behind it. */
+static void also_before_what_is_left_of_a_longer_transaction(void **state)
+{
+    (void)state;
+    struct store *s = start(dir);
+    sqlite3 *reader = hold_view(dir);
+    merge_entries(s, LONG_ENTRIES);
+    sqlite3 *writer = open_state(dir, SCHEMA_WRITE);
+    assert_int_equal(
+        schema_run(writer, "PRAGMA cache_size = 10; BEGIN; INSERT INTO meta VALUES ('', zeroblob(9000000))"), 0);
+    sqlite3_close(writer);
+    merge_entries(s, 1);
+    sqlite3_close(reader);
+    store_abandon(s);
+    assert_starts_at(dir, LONG_ENTRIES + 1, false);
+}
+
 /* ---- it is not ---- */
 
 /* The process ends with one more entry merged, and the index as it is now. */
@@ -286,17 +304,106 @@ static void not_when_a_reader_came_first(void **state)
     store_close(s);
 }
 
+static void not_of_pages_of_another_size(void **state)
+{
+    (void)state;
+    store_close(start(dir));
+    sqlite3 *db = open_state(dir, SCHEMA_WRITE);
+    assert_int_equal(schema_run(db, "PRAGMA journal_mode = DELETE; PRAGMA page_size = 8192; VACUUM"), 0);
+    sqlite3_close(db);
+    leave_long_wal(3 * LONG_ENTRIES);
+    assert_false(has_index(dir));
+}
+
+/* ---- a frame is damaged ---- */
+
+static struct content kept_run;
+
+static void keep_run(void)
+{
+    kept_run = read_named(dir, FIRST_RUN);
+    if (kept_run.base != NULL)
+        after_write = NULL;
+}
+
+static void assert_has_all(const char *folder)
+{
+    struct store *s = start(folder);
+    assert_int_equal(store_applied(s), LONG_ENTRIES);
+    store_close(s);
+    assert_int_equal(assert_file_whole(folder), LONG_ENTRIES);
+}
+
+/* As when the process is killed before the WAL's first page is in the file: the runs are still there. */
+static struct content leave_wal_and_runs(void)
+{
+    store_close(start(dir));
+    struct store *s = start(dir);
+    sqlite3 *reader = hold_view(dir);
+    after_write = keep_run;
+    merge_entries(s, LONG_ENTRIES);
+    sqlite3_close(reader);
+    store_abandon(s);
+    write_named(dir, FIRST_RUN, kept_run);
+    free(kept_run.base);
+    assert_true(has_index(dir));
+    return read_named(dir, STORE_FILE "-wal");
+}
+
+static void copy_with_flipped_bit(struct content wal, size_t at)
+{
+    fixture_copy_dir(dir, copy);
+    wal.base[at] ^= 1;
+    write_named(copy, STORE_FILE "-wal", wal);
+    wal.base[at] ^= 1;
+}
+
+/* With a thread it is found by the first merge, unless the start needs that page. */
+static void a_damaged_frame_costs_one_more_start_at_most(void **state)
+{
+    (void)state;
+    struct content wal = leave_wal_and_runs();
+    struct store_options threaded = fixture_options(copy);
+    threaded.flush_interval_ms = 60000;
+    const size_t frames = wal.len / WAL_FRAME_BYTES, last = wal.len - WAL_FRAME_BYTES;
+    const size_t first_page = WAL_HEADER_BYTES + WAL_HEAD_BYTES;
+    const size_t places[] = {WAL_HEADER_BYTES + 3,
+                             WAL_HEADER_BYTES + WAL_HEAD_SALTS_AT,
+                             first_page,
+                             first_page + 60,
+                             first_page + frames / 2 * WAL_FRAME_BYTES + 2000,
+                             last - 1,
+                             wal.len - 1};
+    unsigned stopped = 0;
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        copy_with_flipped_bit(wal, places[i]);
+        struct store *s = fixture_open(&threaded);
+        int rc = store_flush_now(s);
+        assert_true(rc == 0 || store_is_damaged(s));
+        stopped += rc != 0;
+        store_close(s);
+        assert_has_all(copy);
+        copy_with_flipped_bit(wal, places[i]);
+        assert_has_all(copy);
+    }
+    assert_in_range(stopped, 1, sizeof places / sizeof places[0] - 1);
+    free(wal.base);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_start_reads_no_frame_and_goes_on, set_up, tear_down),
         cmocka_unit_test_setup_teardown(so_it_is_whenever_the_process_ends, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(also_before_what_is_left_of_a_longer_transaction, set_up, tear_down),
         cmocka_unit_test_setup_teardown(not_when_the_wal_has_grown, set_up, tear_down),
         cmocka_unit_test_setup_teardown(not_when_the_wal_has_begun_anew, set_up, tear_down),
         cmocka_unit_test_setup_teardown(not_when_the_wal_is_cut_short, set_up, tear_down),
         cmocka_unit_test_setup_teardown(not_when_it_is_damaged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(not_when_the_state_file_is_empty_or_gone, set_up, tear_down),
         cmocka_unit_test_setup_teardown(not_when_a_reader_came_first, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(not_of_pages_of_another_size, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_damaged_frame_costs_one_more_start_at_most, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
