@@ -514,7 +514,7 @@ static int on_snapshot_install(void *ctx)
         requests_skipped(&c->requests, seq);
     lock_waiters_recheck(&c->requests.lock_waiters);
     listeners_recheck(&c->listeners);
-    c->checkpointed = 0;
+    c->checkpointed = c->synced_before = 0;
     marks_forget(&c->marks);
     compare_forget(&c->compare);
     compare_applied(&c->compare, store_applied(c->store), store_fingerprint(c->store));
@@ -735,6 +735,13 @@ static int refuse_alone(const struct cluster *c, char error[256])
     return STORE_ECORRUPT;
 }
 
+static uint64_t synced_before(const struct cluster *c)
+{
+    struct replica_status s;
+    replica_status(c->replica, &s);
+    return replica_awaits_state(c->replica) ? 0 : s.first - 1;
+}
+
 int cluster_open(struct cluster *c, const struct cluster_options *o, char error[256])
 {
     memset(c, 0, sizeof *c);
@@ -775,6 +782,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
         rc = drop_older_state(c, o, error);
     if (rc != 0)
         return exit_from_store(rc);
+    c->synced_before = synced_before(c);
     c->start = replica_start(c->replica);
     open_requests(c, o);
     open_member_changes(c, o);

@@ -70,6 +70,7 @@ struct cluster {
     bool was_ready;
     uint64_t own_index;      /* The last entry of the leader's own: the next waits until it is applied. */
     uint64_t checkpointed;   /* Last durable index told to the replica. */
+    uint64_t synced_before;  /* The state, by an earlier process: as far as it cut the log, at least. */
     uint64_t snapshot_least; /* One is made as soon as the state file has reached this index; 0: none is wanted. */
     struct outcome_buf outcomes;
     uint8_t *events; /* Of the entry being applied, as PEER_EVENTS has them. */

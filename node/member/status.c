@@ -82,7 +82,8 @@ static void fill_from_store(const struct node *n, struct node_status *ret)
     ret->cache_bytes = store_cache_bytes(store);
     ret->dirty_bytes = store_unsaved_bytes(store);
     ret->file_bytes = store_file_bytes(store);
-    ret->checkpoint_index = store_durable(store);
+    uint64_t durable = store_durable(store); /* After a crash 0, until the first checkpoint. */
+    ret->checkpoint_index = durable > n->cluster.synced_before ? durable : n->cluster.synced_before;
 }
 
 static void fill_from_requests(const struct requests *q, struct node_status *ret)

@@ -7,6 +7,7 @@ import subprocess
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import MIB, fakes
 from load import Load
+from test_catchup import SMALL, cut_log
 
 WELL, WRONG, STOPPED = 0, 1, 3
 
@@ -61,6 +62,18 @@ def test_under_load_and_with_a_damaged_file():
         expect(code == WRONG and "2 of 3 state files are whole" in text and "! n%d" % sick.id in text, "a flipped bit: %s", text)
         # It gets another state by itself; for a day that is told.
         is_well(c.addresses(), "3 of 3 state files are whole", "- n%d got another state" % sick.id)
+
+
+def test_no_gap_in_the_log_of_a_node_that_was_killed():
+    """Before it has synced its state file for the first time."""
+    with Cluster(**SMALL) as c:
+        node = c.followers()[0]
+        wait_for(lambda: cut_log(c.wait_leader()) or int(node.info()["first_index"]) > 1, 20, "its log to be cut")
+        node.kill()
+        node.start(log_keep_entries=None, log_keep_bytes=None, checkpoint_bytes=None, flush_interval_ms=None)
+        c.wait_ready()
+        text = check(c.addresses(), "--quick")[1]
+        expect("ok    logs" in text, "%s", text)
 
 
 def test_what_nodes_say_is_judged():
