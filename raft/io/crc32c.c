@@ -1,4 +1,4 @@
-/* crc32c.c - by instruction (8 bytes at a time), else by eight tables (slicing by 8).
+/* crc32c.c - by instruction (8 bytes at a time, in three lanes), else by eight tables (slicing by 8).
  * Which one is decided once, before main; after that nothing here changes, so any thread may call. */
 #include "raft/io/crc32c.h"
 #include <string.h>
@@ -14,6 +14,7 @@
 #endif
 
 #define CRC32C_POLYNOMIAL 0x82F63B78u /* Reflected. */
+#define CRC32C_LANE_BYTES 512
 
 typedef uint32_t crc32c_fn(uint32_t crc, const void *bytes, size_t len);
 static uint32_t tables[8][256]; /* tables[k][b]: byte b followed by k zero bytes. */
@@ -70,15 +71,53 @@ CRC32C_TARGET static inline uint32_t native_one(uint32_t crc, uint8_t byte)
 #endif
 }
 
+static uint32_t lane_tables[4][256]; /* [k][b]: what a lane of zeros makes of a crc that has only b in its byte k. */
+
+/* A crc is linear: that of several bits is the sum of theirs. */
+static void lane_tables_fill(void)
+{
+    static const uint8_t zeros[CRC32C_LANE_BYTES];
+    for (int k = 0; k < 4; k++)
+        for (uint32_t bit = 1; bit < 256; bit <<= 1) {
+            uint32_t crc = ~crc32c_table(~(bit << 8 * k), zeros, sizeof zeros);
+            for (uint32_t b = 0; b < bit; b++)
+                lane_tables[k][bit | b] = crc ^ lane_tables[k][b];
+        }
+}
+
+static uint32_t past_a_lane(uint32_t crc)
+{
+    return lane_tables[0][crc & 0xff] ^ lane_tables[1][crc >> 8 & 0xff] ^ lane_tables[2][crc >> 16 & 0xff] ^
+           lane_tables[3][crc >> 24];
+}
+
+static uint64_t word_at(const uint8_t *p)
+{
+    uint64_t word;
+    memcpy(&word, p, sizeof word);
+    return word;
+}
+
+/* The instruction takes three cycles, but one can begin in each. */
+CRC32C_TARGET static uint32_t native_lanes(uint32_t first, const uint8_t *p)
+{
+    uint32_t second = 0, third = 0;
+    for (const uint8_t *end = p + CRC32C_LANE_BYTES; p < end; p += 8) {
+        first = native_eight(first, word_at(p));
+        second = native_eight(second, word_at(p + CRC32C_LANE_BYTES));
+        third = native_eight(third, word_at(p + 2 * CRC32C_LANE_BYTES));
+    }
+    return past_a_lane(past_a_lane(first) ^ second) ^ third;
+}
+
 CRC32C_TARGET static uint32_t crc32c_native(uint32_t crc, const void *bytes, size_t len)
 {
     const uint8_t *p = bytes;
     crc = ~crc;
-    for (; len >= 8; p += 8, len -= 8) {
-        uint64_t word;
-        memcpy(&word, p, 8);
-        crc = native_eight(crc, word);
-    }
+    for (; len >= 3 * CRC32C_LANE_BYTES; p += 3 * CRC32C_LANE_BYTES, len -= 3 * CRC32C_LANE_BYTES)
+        crc = native_lanes(crc, p);
+    for (; len >= 8; p += 8, len -= 8)
+        crc = native_eight(crc, word_at(p));
     for (; len > 0; p++, len--)
         crc = native_one(crc, *p);
     return ~crc;
@@ -102,6 +141,7 @@ __attribute__((constructor)) static void choose(void)
     chosen_name = "table";
 #ifdef CRC32C_NATIVE
     if (native_supported()) {
+        lane_tables_fill();
         chosen = crc32c_native;
         chosen_name = CRC32C_NATIVE;
     }

@@ -38,9 +38,9 @@ static void known_vectors(void **state)
 static void ways_agree(void **state)
 {
     (void)state;
-    uint8_t bytes[300];
+    uint8_t bytes[3300]; /* Twice three lanes, and a rest. */
     for (size_t i = 0; i < sizeof bytes; i++)
-        bytes[i] = (uint8_t)(i * 167 + (i >> 3));
+        bytes[i] = (uint8_t)(i * 167 + (i >> 3) + (i >> 9));
     for (size_t from = 0; from < 9; from++)
         for (size_t len = 0; from + len <= sizeof bytes; len++) {
             uint32_t whole = crc32c(7, bytes + from, len);
