@@ -184,6 +184,10 @@ static int check_record(struct recovery *v, const struct record *r)
 
 static int keep_in_memory(struct recovery *v, const struct record *r, const uint8_t *payload)
 {
+    if (v->passing) {
+        cache_reset(v->cache, r->index + 1);
+        return 0;
+    }
     struct blob *blob = blob_copy(payload, r->len);
     if (blob == NULL || cache_reserve(v->cache, 1) != 0) {
         blob_unref(blob);
@@ -317,6 +321,12 @@ static int check_tail(struct recovery *v)
     return tail.damaged_until > 0 ? refuse_damage(v, tail.damaged_until) : 0;
 }
 
+/* Are so many files likely to? The last one may be empty. */
+static bool fill_memory(const struct recovery *v, size_t files)
+{
+    return files > 1 && (files - 1) * v->options->segment_bytes > v->options->memory_bytes;
+}
+
 int recovery_run(struct recovery *v, const struct recovery_names *names, uint64_t floor, uint64_t synced)
 {
     assert(names->n_logs > 0);
@@ -325,6 +335,7 @@ int recovery_run(struct recovery *v, const struct recovery_names *names, uint64_
         rc = check_numbers(v, names, floor);
     for (size_t i = v->first; rc == 0 && i < names->n_logs; i++) {
         reader_close(&v->reader);
+        v->passing = fill_memory(v, names->n_logs - 1 - i);
         rc = read_file(v, names->logs[i]);
     }
     if (rc == 0 && v->header.number == floor && v->end < synced)

@@ -24,6 +24,7 @@ struct recovery {
 
     struct segment_reader reader;
     struct segment_header header; /* Of the file being read. */
+    bool passing;                 /* Those behind it will fill the cache: its entries are not copied there. */
     size_t first;                 /* names.logs[first] is the first file that counts: those before are obsolete. */
     uint64_t end;                 /* Of the records of the last file read so far, */
     uint32_t seed, chain;         /* its header's crc and its last record's crc. */
