@@ -141,7 +141,10 @@ def test_a_copy_of_a_running_node_is_refused():
         port, peer_port = free_ports(2)
         copy = Node(c, node.id, port, node.peer_port, name="copy")
         copy.peer_listen = "127.0.0.1:%d" % peer_port
+        node.pause()  # Its runs come and go.
+        os.waitpid(node.process.pid, os.WUNTRACED)
         shutil.copytree(node.dir, copy.dir, ignore=shutil.ignore_patterns("spare*", "lock"))
+        node.resume()
         c.nodes.append(copy)
         copy.start()
         wait_for(lambda: "is here already, from 127.0.0.1" in copy.log_text(), 10, "the copy to be told")
