@@ -12,7 +12,7 @@ store/bytes    |                               |
 store/thread   |                               |
 store/language |                               | store/bytes
 store/rows     | SQLite xxHash                 | store/bytes store/language
-store/files    | SQLite                        | store/rows store/thread
+store/files    | SQLite xxHash                 | store/rows store/thread
 store/ops      | xxHash                        | store/bytes store/language store/rows
 store/script   | Lua OpenSSL                   | store/language store/rows store/ops
 store          |                               | store/bytes store/language store/rows store/files store/ops store/script
