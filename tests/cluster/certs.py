@@ -1,9 +1,11 @@
 """certs.py - authorities made by `holdfast cert`, and clusters that have their certificates."""
+import glob
 import os
 import ssl
 import subprocess
 from typing import Any
 
+from clocks import LIBRARIES
 from cluster import HOLDFAST, PATIENCE, Cluster, Joiner, Node, expect, free_ports
 from wire import Lost, Wire
 
@@ -36,8 +38,9 @@ class Authority:
     def expired(self, stem: str) -> str:
         """The same, but for its time."""
         run("openssl", "x509", "-x509toreq", "-in", stem + ".crt", "-key", stem + ".key", "-copy_extensions", "copy", "-out", stem + ".csr")
-        run("faketime", "-f", "-2d", "openssl", "x509", "-req", "-in", stem + ".csr", "-copy_extensions", "copy", "-CA", self.ca,
-            "-CAkey", self.dir + "/ca.key", "-days", 1, "-out", stem + "-old.crt")
+        run("openssl", "x509", "-req", "-in", stem + ".csr", "-copy_extensions", "copy", "-CA", self.ca,
+            "-CAkey", self.dir + "/ca.key", "-days", 1, "-out", stem + "-old.crt",
+            LD_PRELOAD=glob.glob(LIBRARIES)[0], FAKETIME="-2d")
         os.link(stem + ".key", stem + "-old.key")
         return stem + "-old"
 
