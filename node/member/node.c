@@ -364,7 +364,8 @@ static void introduce(void *ctx, struct frame_greeting *g)
 /* It would stop at the first entry that it cannot read: this tells it, and `holdfast status`, why. */
 static bool is_too_old(const struct node *n, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
 {
-    if (node_level(n) == LEVEL_FIRST || g->version_max >= FRAME_VERSION_LEVELS)
+    unsigned needed = node_level(n) >= LEVEL_THIRD ? FRAME_VERSION_LEVEL_THIRD : FRAME_VERSION_LEVELS;
+    if (node_level(n) == LEVEL_FIRST || g->version_max >= needed)
         return false;
     snprintf(why, FRAME_GREETING_TEXT_MAX,
              "the cluster is at feature level %u, and node %llu runs a version from before that: upgrade it",

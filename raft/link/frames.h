@@ -65,8 +65,9 @@ bool frame_kind_known(uint8_t kind);
 
 /* ---- The greeting: one each way before any frame; its layout is the same in every version ---- */
 #define FRAME_VERSION_MIN 1
-#define FRAME_VERSION_MAX 3
-#define FRAME_VERSION_LEVELS 3 /* From this one on a peer knows of feature levels. */
+#define FRAME_VERSION_MAX 4
+#define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
+#define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */
 #define FRAME_GREETING_HEAD_BYTES 88
 #define FRAME_GREETING_TEXT_MAX 255
 #define FRAME_GREETING_BYTES_MAX (FRAME_GREETING_HEAD_BYTES + 512)

@@ -32,6 +32,7 @@
 #define SCHEMA_VERSION 3                 /* Of a new file. */
 #define SCHEMA_VERSION_DATABASES 4       /* With several databases. */
 #define SCHEMA_VERSION_LEVEL 5           /* With them, a feature level and users. */
+#define SCHEMA_VERSION_NEWEST 6          /* At feature level 3. */
 #define SCHEMA_VERSION_OLDEST 1          /* That can still be read. */
 #define SCHEMA_VERSION_PLAUSIBLE 1000
 #define SCHEMA_PATH_MAX 4096
@@ -299,13 +300,13 @@ static int judge(sqlite3 *db, char error[SCHEMA_ERROR_BYTES], enum file_kind *re
                  version);
         return STORE_ECORRUPT;
     }
-    if (version < SCHEMA_VERSION_OLDEST || version > SCHEMA_VERSION_LEVEL) {
+    if (version < SCHEMA_VERSION_OLDEST || version > SCHEMA_VERSION_NEWEST) {
         snprintf(
             error, SCHEMA_ERROR_BYTES,
             "the state file has format version %" PRId64
             ", this program reads versions %d to %d. If no newer one ran here, the file is damaged: move it away, and "
             "the node gets its state from the others",
-            version, SCHEMA_VERSION_OLDEST, SCHEMA_VERSION_LEVEL);
+            version, SCHEMA_VERSION_OLDEST, SCHEMA_VERSION_NEWEST);
         return STORE_EVERSION;
     }
     *ret = version >= SCHEMA_VERSION ? FILE_OURS : FILE_EARLIER;
@@ -613,8 +614,8 @@ static const struct meta_number {
     {"waits_hash", offsetof(struct meta, totals[SPACE_WAITS].hash)},
 };
 #define META_NUMBERS (sizeof meta_numbers / sizeof meta_numbers[0])
-static const size_t meta_numbers_by_version[SCHEMA_VERSION_LEVEL + 1] = {0,           7, 15, META_NUMBERS, META_NUMBERS,
-                                                                         META_NUMBERS};
+static const size_t meta_numbers_by_version[SCHEMA_VERSION_NEWEST + 1] = {
+    0, 7, 15, META_NUMBERS, META_NUMBERS, META_NUMBERS, META_NUMBERS};
 
 /* With several databases: where they are, and of each space of them its total. In the file it is one value. */
 #define META_DATABASES (1 + 3 * (DATABASES - 1))
@@ -736,7 +737,7 @@ int schema_meta_load(sqlite3 *db, struct meta *ret)
         rc = schema_err(step);
     sqlite3_finalize(stmt);
     bool databases = version >= SCHEMA_VERSION_DATABASES;
-    n = meta_numbers_by_version[version >= 0 && version <= SCHEMA_VERSION_LEVEL ? version : 0];
+    n = meta_numbers_by_version[version >= 0 && version <= SCHEMA_VERSION_NEWEST ? version : 0];
     if (rc == 0 &&
         (n == 0 || found != n + 2 + databases || databases != (m.databases != 0) || digest != meta_digest(&m, n)))
         rc = STORE_ECORRUPT;
@@ -790,12 +791,13 @@ static int save_databases(sqlite3_stmt *stmt, const struct meta *m)
 /* An older program is to refuse the file from then on. */
 static int save_level(struct schema_saver *s, const struct meta *m)
 {
-    _Static_assert(LEVEL_NEWEST == LEVEL_DATABASES, "each level gets a format version of its own");
+    _Static_assert(LEVEL_NEWEST == LEVEL_THIRD, "each level gets a format version of its own");
     if (m->level == 0 || (s->known && s->saved.level == m->level))
         return 0;
+    const char *set_version = m->level >= LEVEL_THIRD ? "PRAGMA user_version = " TEXT_OF(SCHEMA_VERSION_NEWEST)
+                                                      : "PRAGMA user_version = " TEXT_OF(SCHEMA_VERSION_LEVEL);
     int rc = save_number(s->meta, "feature_level", m->level);
-    return rc != 0 ? rc
-                   : schema_run(sqlite3_db_handle(s->meta), "PRAGMA user_version = " TEXT_OF(SCHEMA_VERSION_LEVEL));
+    return rc != 0 ? rc : schema_run(sqlite3_db_handle(s->meta), set_version);
 }
 
 static int save_users(struct schema_saver *s, const struct meta *m)

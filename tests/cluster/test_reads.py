@@ -56,7 +56,7 @@ def test_read_your_own_and_others_writes():
 
 def test_a_lease_saves_rounds_and_ends_with_its_leader():
     with Cluster(read_lease="yes") as c:
-        wait_for(lambda: c.wait_leader().info()["feature_level"] == "2", 20, "the feature level")
+        wait_for(lambda: c.wait_leader().info()["feature_level"] == "3", 20, "the feature level")
         old = c.wait_leader()
         with old.wire(30) as w:
             def saves_rounds():

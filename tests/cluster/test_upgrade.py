@@ -78,7 +78,7 @@ def upgrade(leader_first):
                 expect(c.nodes[0].info().get("feature_level", "1") == "1", "it has risen beside an old node")
                 lead(c, node if leader_first else c.nodes[-1])
                 swap(c, load, node, [])
-            wait_level(c, 2)
+            wait_level(c, 3)
         c.wait_same_state()
         check_rows(c.nodes[0])
         expect(c.nodes[1].call("MOVE", "text", 1) == 1, "what is new works")
@@ -134,13 +134,13 @@ def test_a_member_that_is_down_holds_the_level():
             n.call("CONFIG", "SET", "feature_level_max", 0)
         wait_held(c.wait_ready(), [away])
         away.start(feature_level_max=None)
-        wait_level(c, 2)
+        wait_level(c, 3)
         c.nodes[0].call("SET", "k", "a")
         expect(c.nodes[1].call("EVAL", "return redis.call('GETBIT', 'k', 1)", 0) == 1, "a new command in a script")
         for n in c.nodes:
             n.kill()
         c.start()  # Held back again, too late.
-        wait_level(c, 2)
+        wait_level(c, 3)
 
 
 def test_the_first_client_of_a_new_cluster_gets_its_database():
@@ -162,14 +162,14 @@ def contents(node):
 def test_no_way_back_once_it_has_risen():
     prefix = released()
     with Cluster(segment_bytes="1m") as c:
-        wait_level(c, 2)
+        wait_level(c, 3)
         node = c.nodes[0]
         node.kill(signal.SIGTERM)
         with closing(sqlite3.connect(os.path.join(node.dir, "state.db"))) as db:
-            expect(db.execute("PRAGMA user_version").fetchone() == (5,), "the format's number")
+            expect(db.execute("PRAGMA user_version").fetchone() == (6,), "the format's number")
         before = contents(node)
         node.prefix = prefix
-        expect(node.start().wait_exit() == EXIT_DATA_DIR and "format version 5" in node.log_text(), "the old program started")
+        expect(node.start().wait_exit() == EXIT_DATA_DIR and "format version 6" in node.log_text(), "the old program started")
         expect(contents(node) == before, "it has changed files")
         node.prefix = []
         node.start()
