@@ -1,25 +1,16 @@
-/* cluster.c - down: batches are proposed to the replica. Up: each committed entry is applied to the store, and what it
- * came to goes to the connections that asked (requests.c) or, when another node gathered the batch, to that node.
- *
- * The replicated clock: clock.h. A leader goes on with the count it had when it became ready, stamps entries with it,
- * and tells the others of it.
+/* cluster.c - opens the replica and the store, connects them, and routes the replica's callbacks to the other files
+ * of this directory.
  *
  * Failure: an entry that cannot be applied, or a disk that fails, ends the node at once. The log has everything that
  * was acknowledged; going on could only tell two stories. A state that is damaged ends it, too, but in order: it hands
  * over what it leads, and starts again without that state, which it gets from another node (raft/state_fetch.c). */
-#include "node/cluster/cluster.h"
+#include "node/cluster/cluster_internal.h"
 #include "store/bytes/little.h"
-#include <assert.h>
-#include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define EVENT_BYTES 16
-#define CLUSTER_CLOCK_MS 1000          /* The others are told so often what the leader's clock shows. */
-#define CLUSTER_TICK_MS 1000           /* Without traffic the clock still moves, so that far expiries come into view. */
 #define CLUSTER_DIRTY_LEAST (1u << 20) /* Less is not worth hurrying for. */
-#define CLUSTER_DUE_BATCH 1000         /* Rows named by one expiry entry: more would hold up the commands behind it. */
 
 /* All that there is of it is kept where it is, for there is no other one to be had. */
 static void condemn_the_only_one(struct cluster *c, const char *why)
@@ -50,7 +41,7 @@ void cluster_condemn(struct cluster *c, const char *why)
 }
 
 /* A state that is damaged is replaced; of anything else the node dies. */
-static void store_failed(struct cluster *c, int rc)
+void cluster_store_failed(struct cluster *c, int rc)
 {
     const char *words = store_error(c->store);
     if (store_is_damaged(c->store))
@@ -63,237 +54,16 @@ static void store_failed(struct cluster *c, int rc)
                      words != NULL && *words != '\0' ? words : "the state cannot be changed any more");
 }
 
-/* ---- Clock ---- */
-
-static uint64_t now_ms(const struct cluster *c)
+uint64_t cluster_now_ms(const struct cluster *c)
 {
     return c->owner.now_ms(c->owner.ctx);
 }
 
 /* For measuring only: nothing is decided by it. */
-static uint64_t now_us(void *ctx)
+uint64_t cluster_now_us(void *ctx)
 {
     struct cluster *c = ctx;
     return c->io->ops->now_us(c->io);
-}
-
-/* Not the loop's time: that is when its turn began, and a turn may last. A stamp that is taken in at its end is
- * younger, and the time between would count twice. */
-static uint64_t clock_now_ms(const struct cluster *c)
-{
-    return c->io->ops->now_ms(c->io);
-}
-
-uint64_t cluster_clock_ms(const struct cluster *c)
-{
-    return clock_now(&c->clock, clock_now_ms(c));
-}
-
-/* Count on from the stamp that the state stands at. */
-static void clock_set(struct cluster *c)
-{
-    clock_stamped(&c->clock, store_clock_ms(c->store), store_applied_term(c->store), clock_now_ms(c));
-}
-
-static void tell_clock(struct cluster *c, uint64_t peer)
-{
-    uint8_t head[16];
-    little_put_u64(head, replica_term(c->replica));
-    little_put_u64(head + 8, cluster_clock_ms(c));
-    replica_send(c->replica, peer, PEER_CLOCK, head, sizeof head, NULL, 0);
-}
-
-static void tell_clocks(struct cluster *c)
-{
-    struct replica_status s;
-    if (!replica_ready(c->replica) || clock_now_ms(c) < c->clock_told_ms + CLUSTER_CLOCK_MS)
-        return;
-    c->clock_told_ms = clock_now_ms(c);
-    replica_status(c->replica, &s);
-    for (size_t i = 0; i < s.n_members; i++)
-        if (s.members[i].member.id != c->id && s.members[i].link_up)
-            tell_clock(c, s.members[i].member.id);
-}
-
-/* Only who leads in a term says this of it; a node that was just started may not know yet that it does. */
-static void hear_clock(struct cluster *c, const uint8_t *payload, size_t len)
-{
-    if (len == 16 && little_u64(payload) >= replica_term(c->replica))
-        clock_told(&c->clock, little_u64(payload + 8), little_u64(payload), clock_now_ms(c));
-}
-
-static void on_stamp(void *ctx, uint8_t *payload, size_t len)
-{
-    struct cluster *c = ctx;
-    assert(len >= BATCH_HEADER_BYTES);
-    batch_stamp(payload, cluster_clock_ms(c));
-}
-
-/* ---- Events: those who wait here are told at once, and those who wait elsewhere by a frame ---- */
-
-/* Without memory the others find out with their next entry. */
-static void note_event(struct cluster *c, const struct store_event *e)
-{
-    if (replica_leader(c->replica) != c->id)
-        return;
-    if (c->events_cap - c->events_len < EVENT_BYTES) {
-        size_t cap = c->events_cap == 0 ? 16 * EVENT_BYTES : 2 * c->events_cap;
-        uint8_t *grown = realloc(c->events, cap);
-        if (grown == NULL)
-            return;
-        c->events = grown;
-        c->events_cap = cap;
-    }
-    uint64_t event[2] = {htole64((uint64_t)e->kind), htole64(e->token)};
-    memcpy(c->events + c->events_len, event, sizeof event);
-    c->events_len += sizeof event;
-}
-
-static void on_event(void *ctx, const struct store_event *e)
-{
-    struct cluster *c = ctx;
-    char text[512];
-    if (e->kind != STORE_LOCK_BROKEN) {
-        lock_waiters_changed(&c->requests.lock_waiters, e);
-        if (e->kind != STORE_ASKED_AGAIN)
-            note_event(c, e);
-        return;
-    }
-    snprintf(text, sizeof text, "lock %.*s was broken by %.*s%s%.*s", (int)(e->name.len < 128 ? e->name.len : 128),
-             (const char *)e->name.base, (int)(e->who.len < 128 ? e->who.len : 128), (const char *)e->who.base,
-             e->reason.len > 0 ? ": " : "", (int)(e->reason.len < 200 ? e->reason.len : 200),
-             (const char *)e->reason.base);
-    c->owner.log(c->owner.ctx, 1, text);
-}
-
-/* ---- Applying ---- */
-
-static void log_level_risen(struct cluster *c)
-{
-    char text[100];
-    snprintf(text, sizeof text, "the feature level is %u: older versions cannot take part any more",
-             store_level(c->store));
-    c->owner.log(c->owner.ctx, 2, text);
-}
-
-static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const uint8_t *payload, size_t len)
-{
-    struct batch_header h;
-    enum store_applied became = STORE_APPLIED;
-    c->outcomes.len = 0;
-    c->outcomes.failed = false;
-    c->events_len = 0;
-    if (batch_header_decode(payload, len, &h) != 0) {
-        c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, "a committed entry is not a batch that this version can read");
-        return;
-    }
-    listeners_begin(&c->listeners);
-    uint64_t begun_us = now_us(c);
-    trace_committed(&c->requests, index, begun_us);
-    int rc = store_apply(c->store, index, term, payload, len, &c->outcomes, &became);
-    uint64_t done_us = now_us(c);
-    histogram_record(&c->requests.apply_times, done_us - begun_us);
-    if (rc != 0 || c->outcomes.failed) {
-        store_failed(c, rc != 0 ? rc : STORE_ENOMEM);
-        return;
-    }
-    if (h.level != 0)
-        log_level_risen(c);
-    bool ours = h.node == c->id && h.start == c->start;
-    if (ours && became == STORE_APPLIED)
-        requests_applied(&c->requests, h.seq, c->outcomes.base, c->outcomes.len, begun_us, done_us);
-    else if (ours && became == STORE_OUT_OF_ORDER)
-        route_gap(&c->requests);
-    else if (h.node != 0 && became == STORE_APPLIED && replica_leader(c->replica) == c->id)
-        route_answer(&c->requests, &h, index, done_us, &c->outcomes);
-    if (c->events_len > 0)
-        route_events(&c->requests, c->events, c->events_len);
-    listeners_end(&c->listeners);
-    c->requests.duplicates += became == STORE_DUPLICATE;
-}
-
-static void on_apply(void *ctx, uint64_t index, uint64_t term, enum log_type type, const uint8_t *payload, size_t len)
-{
-    struct cluster *c = ctx;
-    if (type == LOG_COMMAND)
-        apply_batch(c, index, term, payload, len);
-    else if (type == LOG_BARRIER)
-        store_skip(c->store, index, term);
-    else if (store_configure(c->store, index, term, payload, len) != 0)
-        store_failed(c, STORE_ENOMEM);
-    if (c->damaged)
-        return;
-    compare_applied(&c->compare, index, store_fingerprint(c->store));
-    marks_note(&c->marks, index, store_hash(c->store));
-    if (type == LOG_COMMAND && !c->was_ready)
-        clock_set(c);
-}
-
-/* ---- Deadlines: the leader names what is due; the state decides ---- */
-
-static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
-{
-    batch_set_count(buf->base, n);
-    struct blob *blob = blob_own(buf->base, buf->len);
-    if (blob == NULL)
-        return; /* Tried again at the next turn. */
-    *buf = (struct command_buf){0};
-    struct replica_status status;
-    if (replica_propose(c->replica, &blob, 1) == 0) {
-        replica_status(c->replica, &status);
-        c->own_index = status.last;
-    }
-    blob_unref(blob);
-}
-
-static bool may_propose_own(const struct cluster *c)
-{
-    return replica_ready(c->replica) && store_applied(c->store) >= c->own_index;
-}
-
-void cluster_expire(struct cluster *c)
-{
-    uint64_t clock = cluster_clock_ms(c);
-    if (!may_propose_own(c))
-        return;
-    bool due = store_next_due_ms(c->store) <= clock;
-    if (!due && (!store_has_deadlines(c->store) || clock < store_clock_ms(c->store) + CLUSTER_TICK_MS))
-        return;
-    struct command_buf buf = {0};
-    batch_begin(&buf, 0, 0, 0);
-    uint32_t n = due ? store_due(c->store, clock, CLUSTER_DUE_BATCH, &buf) : 1;
-    if (!due)
-        command_add(&buf, OP_TICK, 0, NULL, 0, NULL, 0);
-    if (n > 0 && !buf.failed)
-        propose_own(c, &buf, n); /* Otherwise the state has only moved its view of the future; ask again. */
-    command_buf_release(&buf);
-}
-
-uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
-{
-    if (!may_propose_own(c))
-        return UINT64_MAX;
-    uint64_t at = store_next_due_ms(c->store), clock = cluster_clock_ms(c);
-    return at == UINT64_MAX ? UINT64_MAX : at > clock ? at - clock : 0;
-}
-
-/* ---- The feature level ---- */
-
-static void raise_level(struct cluster *c)
-{
-    uint64_t holder;
-    if (store_level(c->store) >= c->levels.own || !may_propose_own(c))
-        return;
-    unsigned level = levels_agreed(&c->levels, now_ms(c), &holder);
-    if (level <= store_level(c->store))
-        return;
-    struct command_buf buf = {0};
-    batch_begin(&buf, 0, 0, 0);
-    if (!buf.failed) {
-        batch_set_level(buf.base, level);
-        propose_own(c, &buf, 0);
-    }
-    command_buf_release(&buf);
 }
 
 /* ---- Users: a node that is new, or was away, is not to let in whom the others keep out ---- */
@@ -323,7 +93,7 @@ static void on_changed(void *ctx)
     char text[160], leader[40] = "no leader";
     if (ready && !c->was_ready) {
         c->own_index = 0;
-        clock_lead(&c->clock, replica_term(c->replica), clock_now_ms(c));
+        clock_lead(&c->clock, replica_term(c->replica), timekeeping_now_ms(c));
     }
     c->was_ready = ready;
     replica_status(c->replica, &s);
@@ -341,7 +111,7 @@ static void tell_tokens(struct cluster *c, uint64_t peer)
 {
     uint8_t frame[TOKEN_FRAME_BYTES];
     for (size_t i = 0; i < TOKENS_MAX; i++)
-        if (tokens_tell(&c->tokens, i, now_ms(c), frame))
+        if (tokens_tell(&c->tokens, i, cluster_now_ms(c), frame))
             replica_send(c->replica, peer, PEER_TOKEN, frame, sizeof frame, NULL, 0);
 }
 
@@ -398,15 +168,15 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
     else if (kind == PEER_COMPARE || kind == PEER_COMPARED || kind == PEER_VERDICT)
         compare_message(&c->compare, from, kind, payload, len);
     else if (kind == PEER_CLOCK)
-        hear_clock(c, payload, len);
+        timekeeping_receive(c, payload, len);
     else if (kind == PEER_LISTENS)
         hear_listens(c, from, payload, len);
     else if (kind == PEER_LEVEL)
-        levels_hear(&c->levels, from, payload, len, now_ms(c));
+        levels_hear(&c->levels, from, payload, len, cluster_now_ms(c));
     else if (kind == PEER_USERS)
         hear_users(c, payload, len);
     else if (kind == PEER_TOKEN)
-        tokens_hear(&c->tokens, payload, len, now_ms(c));
+        tokens_hear(&c->tokens, payload, len, cluster_now_ms(c));
     else
         route_message(&c->requests, from, kind, payload, len);
 }
@@ -420,7 +190,7 @@ static void on_link(void *ctx, uint64_t peer, bool up)
         tell_tokens(c, peer);
     }
     if (up && replica_ready(c->replica))
-        tell_clock(c, peer);
+        timekeeping_send(c, peer);
     if (up)
         introduce_listeners(c, peer, true);
     else
@@ -518,7 +288,7 @@ static int on_snapshot_install(void *ctx)
     marks_forget(&c->marks);
     compare_forget(&c->compare);
     compare_applied(&c->compare, store_applied(c->store), store_fingerprint(c->store));
-    clock_set(c);
+    timekeeping_follow_state(c);
     return 0;
 }
 
@@ -543,7 +313,7 @@ void cluster_apply(struct cluster *c)
 void cluster_flush(struct cluster *c)
 {
     replica_set_claim(c->replica, store_space_wanted(c->store));
-    raise_level(c);
+    proposals_raise_level(c);
     member_changes_flush(&c->member_changes);
     audience_tell(&c->listeners.audience, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
@@ -555,9 +325,9 @@ void cluster_poll_store(struct cluster *c)
 {
     if (c->damaged)
         return;
-    int rc = store_poll(c->store, now_ms(c));
+    int rc = store_poll(c->store, cluster_now_ms(c));
     if (rc != 0) {
-        store_failed(c, rc);
+        cluster_store_failed(c, rc);
         return;
     }
     make_snapshot_when_flushed(c);
@@ -593,21 +363,21 @@ void cluster_housekeep(struct cluster *c)
     else if (replica_wants_checkpoint(c->replica))
         store_checkpoint_calmly(c->store);
     cluster_expire(c);
-    tell_clocks(c);
+    timekeeping_tick(c);
     if (store_level(c->store) < LEVEL_NEWEST)
-        levels_tick(&c->levels, now_ms(c));
+        levels_tick(&c->levels, cluster_now_ms(c));
     promotion_tick(&c->promotion, &c->member_changes);
     compare_tick(&c->compare);
     give_way(c);
-    lock_waiters_expire(&c->requests.lock_waiters, now_ms(c));
-    key_waiters_expire(&c->listeners.key_waiters, now_ms(c));
+    lock_waiters_expire(&c->requests.lock_waiters, cluster_now_ms(c));
+    key_waiters_expire(&c->listeners.key_waiters, cluster_now_ms(c));
 }
 
 /* ---- Life ---- */
 
 static uint64_t requests_now(void *ctx)
 {
-    return now_ms(ctx);
+    return cluster_now_ms(ctx);
 }
 
 static uint64_t requests_clock(void *ctx)
@@ -617,7 +387,7 @@ static uint64_t requests_clock(void *ctx)
 
 static void on_store_failed(void *ctx, int rc)
 {
-    store_failed(ctx, rc);
+    cluster_store_failed(ctx, rc);
 }
 
 static void open_requests(struct cluster *c, const struct cluster_options *o)
@@ -627,7 +397,7 @@ static void open_requests(struct cluster *c, const struct cluster_options *o)
     q->bytes_max = o->queue_bytes_max;
     q->dirty_bytes_max = o->dirty_bytes_max;
     q->now_ms = requests_now;
-    q->now_us = now_us;
+    q->now_us = cluster_now_us;
     q->clock_ms = requests_clock;
     q->log = on_log;
     q->store_failed = on_store_failed;
@@ -762,8 +532,8 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     store_origin(c->store, c->id, &r.past_start, &seq);
     r.past_id = store_origin_highest(c->store);
     r.owner = (struct replica_owner){c,
-                                     on_stamp,
-                                     on_apply,
+                                     timekeeping_stamp,
+                                     apply_committed_entry,
                                      on_changed,
                                      on_message,
                                      on_link,
@@ -790,8 +560,8 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     c->levels.replica = c->replica;
     levels_limit(&c->levels, o->level_max);
     c->reads_by_lease = o->reads_by_lease;
-    store_on_event(c->store, on_event, c);
-    clock_set(c);
+    store_on_event(c->store, apply_event, c);
+    timekeeping_follow_state(c);
     return 0;
 }
 
