@@ -1,0 +1,39 @@
+/* config_internal.h - what the table of settings (config.c) shares with the value parsers (values.c), the sources
+ * (sources.c) and the cross-checks (cross_check.c). */
+#pragma once
+#include "node/settings/config.h"
+
+#define CONFIG_SETTINGS_MAX 128
+
+enum setting_type {
+    SETTING_TEXT,
+    SETTING_SECRET, /* A text that is not shown. */
+    SETTING_PATH,
+    SETTING_ADDRESS,
+    SETTING_LEVEL,
+    SETTING_MEMBERS,
+    SETTING_ID,        /* uint64_t */
+    SETTING_COUNT,     /* unsigned */
+    SETTING_SIZE,      /* size_t, a plain count */
+    SETTING_BYTES,     /* size_t, with k, m, g */
+    SETTING_COUNT64,   /* uint64_t, a plain count */
+    SETTING_BYTES64,   /* uint64_t, with k, m, g */
+    SETTING_MS,        /* unsigned milliseconds, with ms or s */
+    SETTING_SWITCH,    /* bool: yes or no; alone as a flag: yes */
+    SETTING_ADDRESSES, /* host:port,... */
+    SETTING_SECONDS,   /* unsigned seconds, with s */
+    SETTING_US,        /* int64_t microseconds, or -1 */
+};
+
+struct config_setting {
+    const char *name;
+    enum setting_type type;
+    bool live;
+    size_t offset, size;
+    uint64_t min, max;
+    const char *fallback; /* The default, as text. */
+    const char *help;
+};
+
+/* Write the message into error, and return -1. */
+int config_fail(char error[CONFIG_ERROR_MAX], const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -1,0 +1,153 @@
+/* cross_check.c - checks the rules that involve several settings, and fills in defaults that depend on others. */
+#include "node/settings/config_internal.h"
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#define AUTO_JOIN_MEMBERS_MIN 3
+#define HEARTBEATS_PER_ELECTION 5
+
+static const struct config_member *own_member(const struct config *config)
+{
+    for (size_t i = 0; i < config->n_members; i++)
+        if (config->members[i].id == config->node_id)
+            return &config->members[i];
+    return NULL;
+}
+
+/* The cluster will say who the members are; it must know where this node can be dialled. */
+static int check_join(struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    char host[256], port[16];
+    const struct config_member *self = config->node_id != 0 ? own_member(config) : NULL;
+    if (config->peer_listen[0] == '\0' && self != NULL)
+        strcpy(config->peer_listen, self->address);
+    if (config->peer_listen[0] == '\0')
+        return config_fail(error, "join needs peer_listen: the address at which the other nodes find this one");
+    config_split_address(config->peer_listen, host, sizeof host, port, sizeof port);
+    if (host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
+        return config_fail(error, "peer_listen must be an address that the other nodes can dial, not %.100s",
+                           config->peer_listen);
+    return 0;
+}
+
+/* Whose peer_listen is an entry of members is that member; so is who is the only one. */
+static void guess_node_id(struct config *config)
+{
+    config->node_id = config->n_members == 1 ? config->members[0].id : 1;
+    config->node_id_is_guessed = true;
+    for (size_t i = 0; i < config->n_members; i++)
+        if (strcmp(config->members[i].address, config->peer_listen) == 0) {
+            config->node_id = config->members[i].id;
+            config->node_id_is_guessed = false;
+        }
+}
+
+/* Its name says which founder it is, if any. */
+static int check_auto_join(struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    if (config->join[0] == '\0' || config->join_token[0] == '\0')
+        return config_fail(error, "auto_join needs join and join_token, the same on all nodes");
+    if (config->n_members < AUTO_JOIN_MEMBERS_MIN)
+        return config_fail(error, "auto_join needs at least %d members: fewer cannot replace a lost one",
+                           AUTO_JOIN_MEMBERS_MIN);
+    if (config_step_named(config->peer_tls) != STEP_NO)
+        return config_fail(error,
+                           "auto_join takes new ids, which no certificate names: use peer_secret_file, not peer_tls");
+    if (config->replace != 0)
+        return config_fail(error, "auto_join finds out which node to replace: leave replace out");
+    for (size_t i = 0; i < config->n_members && config->node_id == 0; i++)
+        if (strcmp(config->members[i].address, config->peer_listen) == 0)
+            config->node_id = config->members[i].id;
+    return check_join(config, error);
+}
+
+static int check_members(struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    if (config->auto_join)
+        return check_auto_join(config, error);
+    if (config->join[0] != '\0')
+        return check_join(config, error);
+    if (config->node_id == 0)
+        guess_node_id(config);
+    if (config->n_members == 0) {
+        struct config_member *self = &config->members[config->n_members++];
+        self->id = config->node_id;
+        strcpy(self->address, config->peer_listen[0] != '\0' ? config->peer_listen : "127.0.0.1:7501");
+        config->listens_by_default = config->peer_listen[0] == '\0';
+    }
+    const struct config_member *self = own_member(config);
+    if (self == NULL && config->node_id_is_guessed)
+        return config_fail(error, CONFIG_WHICH_MEMBER, config->n_members);
+    if (self == NULL)
+        return config_fail(error, "members does not contain this node, node_id %" PRIu64, config->node_id);
+    config->listens_by_members = config->peer_listen[0] == '\0' && !config->listens_by_default;
+    if (config->peer_listen[0] == '\0')
+        strcpy(config->peer_listen, self->address);
+    return 0;
+}
+
+enum config_step config_step_named(const char *name)
+{
+    static const char *const names[] = {"no", "accept", "send", "require"};
+    for (enum config_step step = STEP_NO; step <= STEP_REQUIRE; step++)
+        if (strcasecmp(name, names[step]) == 0)
+            return step;
+    return STEP_UNKNOWN;
+}
+
+static int check_tls(const struct config *c, char error[CONFIG_ERROR_MAX])
+{
+    enum config_step peers = config_step_named(c->peer_tls);
+    const struct {
+        const char *name;
+        bool is_set, needs_ca;
+    } uses[] = {
+        {"peer_tls", peers != STEP_NO, true},
+        {"tls_client_certs", c->tls_client_certs, true},
+        {"tls_key_file", c->tls_key_file[0] != '\0', false},
+        {"tls_listen", c->tls_listen[0] != '\0', false},
+        {"tls_only", c->tls_only, false},
+        {"metrics_tls", c->metrics_tls, false},
+    };
+    if (peers == STEP_UNKNOWN)
+        return config_fail(error, "peer_tls: '%s' is not no, accept, send or require", c->peer_tls);
+    if (c->peer_secret_use[0] != '\0' && config_step_named(c->peer_secret_use) == STEP_UNKNOWN)
+        return config_fail(error, "peer_secret_use: '%s' is not no, accept, send or require", c->peer_secret_use);
+    for (size_t i = 0; i < sizeof uses / sizeof *uses; i++) {
+        if (uses[i].is_set && c->tls_cert_file[0] == '\0')
+            return config_fail(error, "%s needs tls_cert_file", uses[i].name);
+        if (uses[i].is_set && uses[i].needs_ca && c->tls_ca_file[0] == '\0')
+            return config_fail(error, "%s needs tls_ca_file", uses[i].name);
+    }
+    if (c->tls_client_certs && !c->tls_only && c->tls_listen[0] == '\0')
+        return config_fail(error,
+                           "tls_client_certs needs tls_only or tls_listen: a plain connection shows no certificate");
+    return 0;
+}
+
+int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    if (check_members(config, error) != 0 || check_tls(config, error) != 0)
+        return -1;
+    if (config->listen[0] == '\0')
+        return config_fail(error, "listen must not be empty");
+    if (config->advertise[0] == '\0')
+        strcpy(config->advertise, config->listen);
+    if (strcmp(config->listen, config->peer_listen) == 0)
+        return config_fail(error, "listen and peer_listen are the same address, %.200s", config->listen);
+    if ((uint64_t)config->heartbeat_ms * HEARTBEATS_PER_ELECTION > config->election_timeout_ms)
+        return config_fail(error,
+                           "heartbeat_ms (%u) must be at most a fifth of election_timeout_ms (%u), or one late message "
+                           "deposes a leader",
+                           config->heartbeat_ms, config->election_timeout_ms);
+    if (config->max_request_bytes < config->max_value_bytes ||
+        config->max_request_bytes - config->max_value_bytes < config->max_key_bytes)
+        return config_fail(error, "max_request_bytes (%zu) must have room for the longest value and key (%zu + %zu)",
+                           config->max_request_bytes, config->max_value_bytes, config->max_key_bytes);
+    if (config->max_queue_bytes < config->max_request_bytes)
+        return config_fail(error,
+                           "max_queue_bytes (%zu) must have room for the largest request (max_request_bytes, %zu)",
+                           config->max_queue_bytes, config->max_request_bytes);
+    return 0;
+}

@@ -1,0 +1,371 @@
+/* values.c - parses, formats and compares the value of one setting. */
+#include "node/settings/config_internal.h"
+#include <ctype.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+/* ---- Numbers with units ---- */
+
+static bool digits(const char *text, const char **ret_end, uint64_t *ret)
+{
+    uint64_t n = 0;
+    if (!isdigit((unsigned char)*text))
+        return false;
+    for (; isdigit((unsigned char)*text); text++)
+        if (__builtin_mul_overflow(n, 10u, &n) || __builtin_add_overflow(n, (uint64_t)(*text - '0'), &n))
+            return false;
+    *ret_end = text;
+    *ret = n;
+    return true;
+}
+
+bool config_bytes_from_text(const char *text, uint64_t *ret)
+{
+    const char *unit;
+    uint64_t n;
+    if (!digits(text, &unit, &n))
+        return false;
+    char first = (char)tolower((unsigned char)*unit);
+    unsigned shift = first == 'k' ? 10 : first == 'm' ? 20 : first == 'g' ? 30 : 0;
+    unit += shift > 0;
+    if (tolower((unsigned char)*unit) == 'b')
+        unit++;
+    if (*unit != '\0' || n > (UINT64_MAX >> shift))
+        return false;
+    *ret = n << shift;
+    return true;
+}
+
+static bool ms_from_text(const char *text, uint64_t *ret)
+{
+    const char *unit;
+    uint64_t n;
+    if (!digits(text, &unit, &n))
+        return false;
+    if (strcasecmp(unit, "s") == 0)
+        return !__builtin_mul_overflow(n, 1000u, ret);
+    *ret = n;
+    return *unit == '\0' || strcasecmp(unit, "ms") == 0;
+}
+
+static bool seconds_from_text(const char *text, uint64_t *ret)
+{
+    const char *unit;
+    return digits(text, &unit, ret) && (*unit == '\0' || strcasecmp(unit, "s") == 0);
+}
+
+static bool us_from_text(const char *text, uint64_t *ret)
+{
+    const char *unit;
+    if (strcmp(text, "-1") == 0) {
+        *ret = UINT64_MAX;
+        return true;
+    }
+    return digits(text, &unit, ret) && *unit == '\0';
+}
+
+static bool count_from_text(const char *text, uint64_t *ret)
+{
+    const char *unit;
+    return digits(text, &unit, ret) && *unit == '\0';
+}
+
+/* ---- One value ---- */
+
+/* Others would fall apart in a list of addresses or members. International names are written in ASCII (RFC 5890). */
+static bool is_host(const char *from, const char *to)
+{
+    while (from < to && isgraph((unsigned char)*from) && strchr(",=[]", *from) == NULL)
+        from++;
+    return from == to;
+}
+
+bool config_split_address(const char *address, char *host, size_t host_cap, char *port, size_t port_cap)
+{
+    const char *colon = strrchr(address, ':');
+    if (colon == NULL)
+        return false;
+    const char *from = address, *to = colon;
+    if (*from == '[') {
+        if (to == from || to[-1] != ']')
+            return false;
+        from++;
+        to--;
+    } else if (memchr(from, ':', (size_t)(to - from)) != NULL) {
+        return false; /* IPv6 without brackets: which colon is the port's? */
+    }
+    uint64_t n;
+    if (!count_from_text(colon + 1, &n) || n > 65535)
+        return false;
+    if (!is_host(from, to) || (size_t)(to - from) >= host_cap || strlen(colon + 1) >= port_cap)
+        return false;
+    memcpy(host, from, (size_t)(to - from));
+    host[to - from] = '\0';
+    strcpy(port, colon + 1);
+    return true;
+}
+
+static bool is_address(const char *text)
+{
+    char host[256], port[16];
+    return config_split_address(text, host, sizeof host, port, sizeof port);
+}
+
+static bool are_addresses(const char *text)
+{
+    char list[1024], *rest = list;
+    if (strlen(text) >= sizeof list)
+        return false;
+    strcpy(list, text);
+    for (char *address; (address = strsep(&rest, ",")) != NULL;)
+        if (!is_address(address))
+            return false;
+    return true;
+}
+
+/* As it is spelt here; NULL: there is none. */
+static const char *level_named(const char *text)
+{
+    static const char *const levels[] = {"error", "warning", "info", "debug"};
+    for (size_t i = 0; i < sizeof levels / sizeof *levels; i++)
+        if (strcasecmp(text, levels[i]) == 0)
+            return levels[i];
+    return NULL;
+}
+
+/* One "id=host:port" into the list. */
+static int add_member(struct config *config, char *entry, char error[CONFIG_ERROR_MAX])
+{
+    while (isspace((unsigned char)*entry))
+        entry++;
+    size_t len = strlen(entry);
+    while (len > 0 && isspace((unsigned char)entry[len - 1]))
+        entry[--len] = '\0';
+    if (len == 0)
+        return 0; /* "1=a:1," with its comma at the end of a line. */
+    const char *rest;
+    uint64_t id;
+    if (!digits(entry, &rest, &id) || id < 1 || id > UINT32_MAX || *rest != '=' || !is_address(rest + 1))
+        return config_fail(error, "'%.100s' is not id=host:port", entry);
+    if (strlen(rest + 1) >= sizeof config->members[0].address)
+        return config_fail(error, "the address of %" PRIu64 " is too long", id);
+    for (size_t i = 0; i < config->n_members; i++) {
+        if (config->members[i].id == id)
+            return config_fail(error, "node %" PRIu64 " stands there twice", id);
+        if (strcmp(config->members[i].address, rest + 1) == 0)
+            return config_fail(error, "address %.100s stands there twice", rest + 1);
+    }
+    if (config->n_members == CONFIG_MEMBERS_MAX)
+        return config_fail(error, "more than %d members", CONFIG_MEMBERS_MAX);
+    struct config_member *m = &config->members[config->n_members++];
+    m->id = id;
+    strcpy(m->address, rest + 1);
+    return 0;
+}
+
+static int add_members(struct config *config, const char *value, char error[CONFIG_ERROR_MAX])
+{
+    char *list = strdup(value);
+    if (list == NULL)
+        return config_fail(error, "out of memory");
+    size_t before = config->n_members;
+    int rc = 0;
+    for (char *entry = list, *comma; entry != NULL && rc == 0; entry = comma) {
+        comma = strchr(entry, ',');
+        if (comma != NULL)
+            *comma++ = '\0';
+        rc = add_member(config, entry, error);
+    }
+    free(list);
+    if (rc != 0)
+        config->n_members = before;
+    return rc;
+}
+
+static void *field(struct config *config, const struct config_setting *setting)
+{
+    return (char *)config + setting->offset;
+}
+
+static void store_number(struct config *config, const struct config_setting *setting, uint64_t n)
+{
+    void *to = field(config, setting);
+    if (setting->size == sizeof(unsigned))
+        *(unsigned *)to = (unsigned)n;
+    else
+        *(uint64_t *)to = n;
+}
+
+static uint64_t load_number(const struct config *config, const struct config_setting *setting)
+{
+    const void *from = (const char *)config + setting->offset;
+    return setting->size == sizeof(unsigned) ? *(const unsigned *)from : *(const uint64_t *)from;
+}
+
+/* "~/data" from a file, where no shell has seen it. False: there is no home, or it is somebody else's. */
+static bool in_home(const char *value, char path[PATH_MAX], const char **ret)
+{
+    const char *home = getenv("HOME");
+    *ret = value;
+    if (value[0] != '~')
+        return true;
+    *ret = path;
+    return home != NULL && (value[1] == '/' || value[1] == '\0') &&
+           snprintf(path, PATH_MAX, "%s%s", home, value + 1) < PATH_MAX;
+}
+
+static int set_text(struct config *config, const struct config_setting *setting, const char *value,
+                    char error[CONFIG_ERROR_MAX])
+{
+    char path[PATH_MAX];
+    const char *given = value;
+    if (setting->type == SETTING_PATH && !in_home(value, path, &value))
+        return config_fail(error, "'%.100s': only a shell knows what ~ is here; give the whole path", given);
+    if (setting->type == SETTING_LEVEL && (value = level_named(value)) == NULL)
+        return config_fail(error, "'%.100s' is not error, warning, info or debug", given);
+    size_t len = strlen(value);
+    if (setting->type == SETTING_ADDRESS && len > 0 && !is_address(value))
+        return config_fail(error, "'%.100s' is not host:port", value);
+    if (setting->type == SETTING_ADDRESSES && len > 0 && !are_addresses(value))
+        return config_fail(error, "'%.100s' is not host:port,host:port,...", value);
+    if ((setting->type == SETTING_TEXT || setting->type == SETTING_PATH) && len < setting->min)
+        return config_fail(error, "must not be empty");
+    if (len >= setting->size)
+        return config_fail(error, "longer than %zu bytes", setting->size - 1);
+    memcpy(field(config, setting), value, len + 1);
+    return 0;
+}
+
+static int set_switch(struct config *config, const struct config_setting *setting, const char *value,
+                      char error[CONFIG_ERROR_MAX])
+{
+    static const char *const words[] = {"no", "yes", "off", "on", "false", "true", "0", "1"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strcasecmp(value, words[i]) == 0) {
+            *(bool *)field(config, setting) = i % 2 != 0;
+            return 0;
+        }
+    return config_fail(error, "'%.100s' is not yes or no", value);
+}
+
+static int set_number(struct config *config, const struct config_setting *setting, const char *value,
+                      char error[CONFIG_ERROR_MAX])
+{
+    uint64_t n;
+    bool ok, bytes = setting->type == SETTING_BYTES || setting->type == SETTING_BYTES64;
+    if (bytes)
+        ok = config_bytes_from_text(value, &n);
+    else if (setting->type == SETTING_MS)
+        ok = ms_from_text(value, &n);
+    else if (setting->type == SETTING_SECONDS)
+        ok = seconds_from_text(value, &n);
+    else if (setting->type == SETTING_US)
+        ok = us_from_text(value, &n);
+    else
+        ok = count_from_text(value, &n);
+    if (!ok)
+        return config_fail(error, "'%.100s' is not %s", value,
+                           bytes                              ? "a size (such as 64k, 8m, 1g)"
+                           : setting->type == SETTING_MS      ? "a duration (such as 500ms or 2s)"
+                           : setting->type == SETTING_SECONDS ? "a duration in seconds (such as 300s)"
+                           : setting->type == SETTING_US      ? "a number of microseconds, or -1"
+                                                              : "a number");
+    bool none = setting->type == SETTING_US && n == UINT64_MAX; /* Stored, it is -1. */
+    if (!none && (n < setting->min || n > setting->max))
+        return config_fail(error, "%s is out of range: from %" PRIu64 " to %" PRIu64, value, setting->min,
+                           setting->max);
+    store_number(config, setting, n);
+    return 0;
+}
+
+int config_set(struct config *config, const struct config_setting *setting, const char *value,
+               char error[CONFIG_ERROR_MAX])
+{
+    switch (setting->type) {
+    case SETTING_MEMBERS:
+        return add_members(config, value, error);
+    case SETTING_TEXT:
+    case SETTING_SECRET:
+    case SETTING_PATH:
+    case SETTING_ADDRESS:
+    case SETTING_ADDRESSES:
+    case SETTING_LEVEL:
+        return set_text(config, setting, value, error);
+    case SETTING_SWITCH:
+        return set_switch(config, setting, value, error);
+    default:
+        return set_number(config, setting, value, error);
+    }
+}
+
+static int format_members(const struct config *config, char *text, size_t cap)
+{
+    int n = 0;
+    for (size_t i = 0; i < config->n_members; i++) {
+        size_t at = (size_t)n < cap ? (size_t)n : cap;
+        n += snprintf(text + at, cap - at, "%s%" PRIu64 "=%s", i > 0 ? "," : "", config->members[i].id,
+                      config->members[i].address);
+    }
+    return n;
+}
+
+static int format_bytes(uint64_t n, char *text, size_t cap)
+{
+    static const char *const units[] = {"", "k", "m", "g"};
+    int unit = 0;
+    for (; n != 0 && n % 1024 == 0 && unit < 3; unit++)
+        n /= 1024;
+    return snprintf(text, cap, "%" PRIu64 "%s", n, units[unit]);
+}
+
+int config_format(const struct config *config, const struct config_setting *setting, char *text, size_t cap)
+{
+    if (cap > 0)
+        *text = '\0';
+    switch (setting->type) {
+    case SETTING_MEMBERS:
+        return format_members(config, text, cap);
+    case SETTING_TEXT:
+    case SETTING_SECRET:
+    case SETTING_PATH:
+    case SETTING_ADDRESS:
+    case SETTING_ADDRESSES:
+    case SETTING_LEVEL:
+        return snprintf(text, cap, "%s", (const char *)config + setting->offset);
+    case SETTING_SWITCH:
+        return snprintf(text, cap, "%s", *(const bool *)((const char *)config + setting->offset) ? "yes" : "no");
+    case SETTING_US:
+        return snprintf(text, cap, "%" PRId64, (int64_t)load_number(config, setting));
+    case SETTING_BYTES:
+    case SETTING_BYTES64:
+        return format_bytes(load_number(config, setting), text, cap);
+    default:
+        return snprintf(text, cap, "%" PRIu64, load_number(config, setting));
+    }
+}
+
+static bool same_members(const struct config *a, const struct config *b)
+{
+    bool same = a->n_members == b->n_members;
+    for (size_t i = 0; same && i < a->n_members; i++)
+        same = a->members[i].id == b->members[i].id && strcmp(a->members[i].address, b->members[i].address) == 0;
+    return same;
+}
+
+bool config_same(const struct config *a, const struct config *b, const struct config_setting *setting)
+{
+    const char *x = (const char *)a + setting->offset, *y = (const char *)b + setting->offset;
+    if (setting->type == SETTING_MEMBERS)
+        return same_members(a, b);
+    bool is_text = setting->size > sizeof(uint64_t);
+    return is_text ? strcmp(x, y) == 0 : memcmp(x, y, setting->size) == 0;
+}
+
+void config_copy(struct config *to, const struct config *from, const struct config_setting *setting)
+{
+    memcpy(field(to, setting), (const char *)from + setting->offset, setting->size);
+}
