@@ -32,6 +32,7 @@
 #define SERVER_WARN_MS 10000
 #define RESP_BULK_FLOOR (64u << 10)
 #define FILES_BESIDE_CLIENTS 256 /* The log's and the state's, peers, scrapers, clients on their way out. */
+#define FILES_SPARE 256          /* Requested in addition, for more HTTP connections. The node works without them. */
 
 enum { LISTENER_MAIN, LISTENER_TLS, LISTENERS_N };
 
@@ -586,14 +587,24 @@ unsigned server_fit_clients(unsigned wanted)
 {
     struct rlimit limit;
     rlim_t want = (rlim_t)wanted + FILES_BESIDE_CLIENTS;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= want)
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= want + FILES_SPARE)
         return wanted;
-    limit.rlim_cur = limit.rlim_max < want ? limit.rlim_max : want; /* RLIM_INFINITY is the largest. */
+    /* RLIM_INFINITY is the largest. */
+    limit.rlim_cur = limit.rlim_max < want + FILES_SPARE ? limit.rlim_max : want + FILES_SPARE;
     setrlimit(RLIMIT_NOFILE, &limit);
     getrlimit(RLIMIT_NOFILE, &limit);
     if (limit.rlim_cur >= want)
         return wanted;
     return limit.rlim_cur > FILES_BESIDE_CLIENTS ? (unsigned)(limit.rlim_cur - FILES_BESIDE_CLIENTS) : 1;
+}
+
+unsigned server_spare_descriptors(unsigned max_clients)
+{
+    struct rlimit limit;
+    rlim_t needed = (rlim_t)max_clients + FILES_BESIDE_CLIENTS;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur <= needed)
+        return 0;
+    return limit.rlim_cur - needed < FILES_SPARE ? (unsigned)(limit.rlim_cur - needed) : FILES_SPARE;
 }
 
 static void limit_clients(struct server *s)

@@ -40,6 +40,8 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
 /* So many of the wanted clients have file descriptors, beside what the node needs for its own files. Without one of
  * those it could not go on. Raises the limit of this process. */
 unsigned server_fit_clients(unsigned wanted);
+/* The file descriptors that neither the node nor max_clients clients need. */
+unsigned server_spare_descriptors(unsigned max_clients);
 /* Called once when a client asks for the end with SHUTDOWN. */
 void server_on_shutdown(struct server *s, void (*on_shutdown)(void *ctx), void *ctx);
 /* Take no new connections; those there are live on. */

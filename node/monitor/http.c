@@ -1,4 +1,4 @@
-/* http.c - libmicrohttpd, driven by our loop: its epoll descriptor is one of ours, its next timeout one of our timers.
+/* http.c - the replies of the HTTP server. Our loop polls the descriptor of http_port.c and runs its timeouts.
  *
  * Not in a thread of its own: every answer is made from the loop's state, which then would need locks or copies, and
  * takes a few milliseconds at most. But a start may take long, or wait for others: so long there is no such state, and
@@ -9,13 +9,14 @@
 #include "node/conn/server.h"
 #include "node/logging/exit.h"
 #include "node/member/node.h"
-#include "node/monitor/https.h"
+#include "node/monitor/http_port.h"
 #include "node/monitor/metrics.h"
 #include "node/settings/config.h"
 #include "store/thread/thread.h"
 #include <errno.h>
 #include <microhttpd.h>
 #include <netdb.h>
+#include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,20 +24,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define HTTP_CONNECTIONS_MAX 32u
-#define HTTP_PER_HOST_MAX 16u
-#define HTTP_REQUEST_BYTES ((size_t)16 << 10)
-#define HTTP_SILENT_S 10u
-#define HTTP_KEPT_S 65u /* Between two requests of one connection: longer than most scrape. */
-#define HTTP_BACKLOG 32
-#define HTTP_LOOK_MS 50 /* How often the thread looks whether it is to end. */
+#define HTTP_BACKLOG 4096 /* The kernel drops connections beyond this, and a probe would retry only after a second. */
+#define HTTP_LOOK_MS 50   /* How often the thread looks whether it is to end. */
 
 struct http {
     struct node *node;
     struct server *server; /* NULL: not there yet. */
     struct http_site site;
-    struct MHD_Daemon *daemon;
-    struct thread thread; /* Until http_serve(). */
+    struct http_port *port;
+    unsigned max_clients;    /* As configured; the server has the current value. */
+    struct resp_buf metrics; /* Rendered at most once per loop iteration, however many ask. */
+    struct thread thread;    /* Until http_serve(). */
     uv_poll_t poll;
     uv_timer_t timer;
     unsigned open_handles;
@@ -66,13 +64,12 @@ static enum MHD_Result answer_line(struct MHD_Connection *c, unsigned status, co
 
 static enum MHD_Result answer_metrics(struct http *h, struct MHD_Connection *c)
 {
-    struct resp_buf text = {0};
+    struct resp_buf *text = &h->metrics;
     if (h->server == NULL)
         return answer_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "starting");
-    metrics_write(h->server, &text);
-    enum MHD_Result rc = text.failed ? MHD_NO : answer(c, MHD_HTTP_OK, METRICS_TYPE, text.base, text.len);
-    resp_buf_release(&text);
-    return rc;
+    if (text->len == 0)
+        metrics_write(h->server, text);
+    return text->failed ? MHD_NO : answer(c, MHD_HTTP_OK, METRICS_TYPE, text->base, text->len);
 }
 
 static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
@@ -143,7 +140,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
         *request = h;
         return MHD_YES;
     }
-    MHD_set_connection_option(c, MHD_CONNECTION_OPTION_TIMEOUT, HTTP_KEPT_S);
+    http_port_keep(h->port, c);
     if (strcmp(url, "/metrics") == 0)
         return answer_metrics(h, c);
     if (strcmp(url, "/readyz") == 0)
@@ -168,12 +165,20 @@ static void on_poll(uv_poll_t *poll, int status, int events)
     turn(poll->data);
 }
 
+static int run_port(struct http *h)
+{
+    unsigned max_clients = h->server != NULL ? server_config(h->server)->max_clients : h->max_clients;
+    unsigned limit = HTTP_CONNECTIONS_MIN + server_spare_descriptors(max_clients);
+    int wait_ms = http_port_run(h->port, limit < HTTP_CONNECTIONS_MAX ? limit : HTTP_CONNECTIONS_MAX);
+    resp_buf_release(&h->metrics);
+    return wait_ms;
+}
+
 static void turn(struct http *h)
 {
-    MHD_UNSIGNED_LONG_LONG wait_ms;
-    MHD_run(h->daemon);
-    if (MHD_get_timeout(h->daemon, &wait_ms) == MHD_YES)
-        uv_timer_start(&h->timer, on_timer, wait_ms, 0);
+    int wait_ms = run_port(h);
+    if (wait_ms >= 0)
+        uv_timer_start(&h->timer, on_timer, (uint64_t)wait_ms, 0);
     else
         uv_timer_stop(&h->timer);
 }
@@ -213,27 +218,20 @@ static int open_socket(const char *address, char error[256])
     return -1;
 }
 
-static struct MHD_Daemon *start_daemon(struct http *h, int fd, bool tls)
-{
-    static const struct MHD_OptionItem none[] = {{MHD_OPTION_END, 0, NULL}};
-    return MHD_start_daemon(MHD_USE_EPOLL | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL, on_request, h,
-                            MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, HTTP_CONNECTIONS_MAX,
-                            MHD_OPTION_PER_IP_CONNECTION_LIMIT, HTTP_PER_HOST_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-                            HTTP_REQUEST_BYTES, MHD_OPTION_CONNECTION_TIMEOUT, HTTP_SILENT_S, MHD_OPTION_ARRAY,
-                            tls ? https_options : none, MHD_OPTION_END);
-}
-
 static void *answer_meanwhile(void *ctx)
 {
     struct http *h = ctx;
-    while (thread_sleep_ms(&h->thread, 0))
-        MHD_run_wait(h->daemon, HTTP_LOOK_MS);
+    struct pollfd port = {.fd = http_port_fd(h->port), .events = POLLIN};
+    while (thread_sleep_ms(&h->thread, 0)) {
+        int wait_ms = run_port(h);
+        poll(&port, 1, wait_ms >= 0 && wait_ms < HTTP_LOOK_MS ? wait_ms : HTTP_LOOK_MS);
+    }
     return NULL;
 }
 
 static void join_loop(struct http *h, uv_loop_t *loop)
 {
-    uv_poll_init(loop, &h->poll, MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
+    uv_poll_init(loop, &h->poll, http_port_fd(h->port));
     uv_timer_init(loop, &h->timer);
     h->poll.data = h->timer.data = h;
     h->open_handles = 2;
@@ -249,13 +247,15 @@ int http_open(const struct config *config, char error[256], struct http **ret)
         return NODE_EXIT_LISTEN;
     struct http *h = calloc(1, sizeof *h);
     if (h != NULL)
-        h->daemon = start_daemon(h, fd, config->metrics_tls);
-    if (h == NULL || h->daemon == NULL) {
-        snprintf(error, 256, "metrics_listen: the HTTP server does not start");
+        h->port = http_port_open(fd, config->metrics_tls, on_request, h);
+    else
         close(fd);
+    if (h == NULL || h->port == NULL) {
+        snprintf(error, 256, "metrics_listen: the HTTP server does not start");
         free(h);
         return NODE_EXIT_INTERNAL;
     }
+    h->max_clients = server_fit_clients(config->max_clients);
     thread_init(&h->thread);
     thread_start(&h->thread, answer_meanwhile, h); /* Without one nobody answers until the loop does. */
     *ret = h;
@@ -287,12 +287,12 @@ void http_close(struct http *h)
         return;
     thread_release(&h->thread);
     if (h->open_handles == 0) { /* It never served. */
-        MHD_stop_daemon(h->daemon);
+        http_port_close(h->port);
         free(h);
         return;
     }
     uv_poll_stop(&h->poll); /* Before the descriptor goes. */
-    MHD_stop_daemon(h->daemon);
+    http_port_close(h->port);
     uv_close((uv_handle_t *)&h->poll, on_closed);
     uv_close((uv_handle_t *)&h->timer, on_closed);
 }

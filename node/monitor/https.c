@@ -3,14 +3,25 @@
 #include "node/monitor/https.h"
 #include "node/trust/trust.h"
 #include <gnutls/abstract.h>
+#include <uv.h>
 
 #define CHAIN_MAX 16
+#define RUN_NS_MAX 200000000u /* Well below the election timeout. A handshake takes up to a few milliseconds. */
+
+static uint64_t run_began_ns;
+
+void https_begin_run(void)
+{
+    run_began_ns = uv_hrtime();
+}
 
 static int give_certificate(gnutls_session_t session, const struct gnutls_cert_retr_st *wishes,
                             gnutls_pcert_st **ret_chain, unsigned *ret_n, gnutls_ocsp_data_st **ret_ocsp,
                             unsigned *ret_n_ocsp, gnutls_privkey_t *ret_key, unsigned *ret_flags)
 {
     (void)session, (void)wishes;
+    if (uv_hrtime() - run_began_ns > RUN_NS_MAX)
+        return -1;
     size_t len = 0;
     const char *text = tls_context_pem(trust_for_clients(), &len);
     const gnutls_datum_t pem = {.data = (uint8_t *)(uintptr_t)text, .size = (unsigned)len};

@@ -4,3 +4,5 @@
 
 /* For MHD_OPTION_ARRAY, beside the flag MHD_USE_TLS. */
 extern const struct MHD_OptionItem https_options[];
+/* Call before each MHD_run(). Once a run has taken 200 ms, its other handshakes fail rather than stall the loop. */
+void https_begin_run(void);

@@ -1,0 +1,23 @@
+/* http_port.h - the listening socket and the connections of the HTTP server. libmicrohttpd speaks the protocol.
+ * The port always accepts: when it is full, a new connection replaces an old one, so idle or slow clients cannot lock
+ * out a probe. Use it from one thread at a time. */
+#pragma once
+#include <microhttpd.h>
+#include <stdbool.h>
+
+#define HTTP_CONNECTIONS_MIN 32u  /* File descriptors for this many are always reserved. */
+#define HTTP_CONNECTIONS_MAX 256u /* The limit when the process has file descriptors to spare. */
+
+struct http_port;
+
+/* Takes over listen_fd, a non-blocking listening socket, even on failure. NULL: out of memory or file descriptors. */
+struct http_port *http_port_open(int listen_fd, bool tls, MHD_AccessHandlerCallback on_request, void *ctx);
+/* Closes all connections. Accepts NULL. */
+void http_port_close(struct http_port *p);
+/* A descriptor that is readable while http_port_run() has work. */
+int http_port_fd(const struct http_port *p);
+/* Accepts and serves without blocking, and keeps at most `limit` connections (HTTP_CONNECTIONS_MIN to _MAX).
+ * Returns the milliseconds until it must be called again, or -1 for no deadline. */
+int http_port_run(struct http_port *p, unsigned limit);
+/* For on_request: a complete request has arrived, so this connection is now the last to be replaced. */
+void http_port_keep(struct http_port *p, struct MHD_Connection *c);
