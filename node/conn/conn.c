@@ -30,6 +30,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #define CONN_REPLY_GUESS (128u << 10) /* How long a reply may be before any has been seen. */
@@ -94,6 +95,17 @@ size_t conn_output_cap(const struct conn *c)
 bool conn_is_closing(const struct conn *c)
 {
     return c->life != CONN_OPEN;
+}
+
+bool conn_is_authenticated(struct conn *c)
+{
+    return c->wire != WIRE_HANDSHAKE && login_holds(c);
+}
+
+bool conn_has_unread_input(const struct conn *c)
+{
+    int n = 0;
+    return c->is_reading && ioctl(conn_fd(c), FIONREAD, &n) == 0 && n > 0;
 }
 
 long conn_multi_commands(const struct conn *c)
@@ -261,12 +273,27 @@ static struct conn *conn_make(struct server *s)
     return c;
 }
 
+/* Closes the oldest unauthenticated connection, so that such connections cannot lock out clients that know the
+ * password. One with unread input is waiting for the node and stays. False: no connection was closed. */
+static bool make_place_for(struct conn *c)
+{
+    struct conn *oldest = server_oldest_unauthenticated(c->server);
+    if (oldest == NULL || oldest == c || conn_has_unread_input(oldest))
+        return false;
+    if (oldest->wire != WIRE_HANDSHAKE)
+        resp_error(&oldest->out, REPLY_MAXCLIENTS);
+    conn_finish(oldest);
+    return true;
+}
+
 static void refuse_when_full(struct conn *c)
 {
     struct server *s = c->server;
     if (server_n_clients(s) <= server_config(s)->max_clients)
         return;
     server_stats(s)->rejected_connections++;
+    if (make_place_for(c))
+        return;
     if (server_n_clients(s) > server_config(s)->max_clients + CONN_REFUSED_MAX) {
         conn_close(c);
         return;

@@ -13,6 +13,7 @@
  *     any        a read or write fails; max_output_bytes; no memory                CLOSED
  *                client_idle_s; CLIENT KILL; the node stops                        CLOSED
  *                its login has lapsed (login.h)                                    CLOSED
+ *                it has not authenticated, and a new client needs its place        CLOSED
  *     CLOSED     the handle is closed and the last answer dropped                  freed
  *
  * While OPEN its next request may be held back (enum conn_hold), and is parsed again afterwards:
@@ -119,6 +120,8 @@ bool conn_unblock(struct conn *c, bool with_error);
 
 struct conn *conn_ref(struct conn *c);
 void conn_unref(struct conn *c);
+/* True when it is not in a TLS handshake, and has logged in or needs no password. */
+bool conn_is_authenticated(struct conn *c);
 /* End of a loop iteration: take up held-back requests, write what there is. True when it took up requests. */
 bool conn_tick(struct conn *c);
 void conn_check_blocked(struct conn *c, uint64_t now_ms);

@@ -47,6 +47,7 @@ struct conn {
     enum conn_wire wire;
     struct tls_stream *tls; /* From the first byte of a handshake on. */
     uint64_t handshake_until_ms;
+    struct conn *handshake_prev, *handshake_next; /* In struct server_handshakes. */
     bool is_reading, is_writing, at_eof, is_waiting, stalled, held_is_write, lingers;
     bool is_blocked; /* The last of the unanswered requests may take its time; no other is run before its answer. */
     enum conn_hold hold;
@@ -92,6 +93,8 @@ static inline uint64_t conn_now_ms(const struct conn *c)
 /* conn.c */
 /* Close it for something it has done, and say so in the log. */
 void conn_cut_off(struct conn *c, const char *why);
+/* True when the socket holds bytes that the node has not read yet. */
+bool conn_has_unread_input(const struct conn *c);
 /* No more requests: it closes when all is answered and sent. */
 void conn_begin_ending(struct conn *c);
 

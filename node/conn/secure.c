@@ -5,7 +5,7 @@
  *                it does not                                        PLAIN
  *     HANDSHAKE  (at once where only TLS is taken) it succeeds      TLS
  *                the first byte begins none                         PLAIN, to be told so and closed
- *                it fails; HANDSHAKE_MS pass; HANDSHAKES_MAX        closed
+ *                it fails; HANDSHAKE_MS pass; it is evicted         closed
  *
  * A handshake takes the loop milliseconds, and a thousand at once would cost a leader its term: so a turn reads
  * from a few, and the others stay readable. */
@@ -19,11 +19,29 @@
 #define WARN_MS 1000
 #define REPLY_TLS_ONLY "NOAUTH this port takes TLS only"
 
+static void handshakes_remove(struct server_handshakes *all, struct conn *c)
+{
+    *(c->handshake_prev != NULL ? &c->handshake_prev->handshake_next : &all->first) = c->handshake_next;
+    *(c->handshake_next != NULL ? &c->handshake_next->handshake_prev : &all->last) = c->handshake_prev;
+    all->n--;
+}
+
+static void handshakes_append(struct server_handshakes *all, struct conn *c)
+{
+    c->handshake_prev = all->last;
+    c->handshake_next = NULL;
+    *(all->last != NULL ? &all->last->handshake_next : &all->first) = c;
+    all->last = c;
+    all->n++;
+}
+
+/* Setting WIRE_HANDSHAKE again moves the connection to the end of the list. */
 static void set_wire(struct conn *c, enum conn_wire wire)
 {
-    struct server_handshakes *all = server_handshakes(c->server);
-    all->n -= c->wire == WIRE_HANDSHAKE;
-    all->n += wire == WIRE_HANDSHAKE;
+    if (c->wire == WIRE_HANDSHAKE)
+        handshakes_remove(server_handshakes(c->server), c);
+    if (wire == WIRE_HANDSHAKE)
+        handshakes_append(server_handshakes(c->server), c);
     c->wire = wire;
 }
 
@@ -99,12 +117,16 @@ void conn_secure_end(struct conn *c)
 
 /* ---- The handshake ---- */
 
+/* At the limit, the handshake that has been silent for longest is evicted, so idle connections cannot lock out clients.
+ * If that one has unread input, the node is the bottleneck. Then the new connection is closed instead: evicting
+ * handshakes that progress would let none finish. */
 static void await_handshake(struct conn *c)
 {
+    struct server_handshakes *all = server_handshakes(c->server);
     set_wire(c, WIRE_HANDSHAKE);
     c->handshake_until_ms = conn_now_ms(c) + HANDSHAKE_MS;
-    if (server_handshakes(c->server)->n > HANDSHAKES_MAX)
-        give_up(c, "1024 TLS handshakes are under way already");
+    if (all->n > HANDSHAKES_MAX)
+        give_up(conn_has_unread_input(all->first) ? c : all->first, "1024 TLS handshakes are under way already");
 }
 
 void conn_secure_begin(struct conn *c, bool tls_only)
@@ -162,8 +184,8 @@ static void decipher(struct conn *c, const char *bytes, size_t len)
     tls_stream_feed(c->tls, NULL, 0);
     if (c->life == CONN_CLOSED)
         return;
-    if (c->wire == WIRE_HANDSHAKE && tls_stream_is_up(c->tls))
-        set_wire(c, WIRE_TLS);
+    if (c->wire == WIRE_HANDSHAKE)
+        set_wire(c, tls_stream_is_up(c->tls) ? WIRE_TLS : WIRE_HANDSHAKE);
     if (n == TLS_EFAILED)
         give_up(c, tls_stream_why(c->tls));
     else if (n == TLS_EENDED)

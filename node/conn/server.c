@@ -51,6 +51,7 @@ struct server {
     unsigned handles;  /* Open ones: the server's and its connections'. */
     unsigned port;
     struct conn *first, *last, *dirty, *blocked;
+    struct conn *unchecked; /* All connections before this one have authenticated or are closing. */
     size_t n_conns, n_blocked;
     uint64_t next_id, started_ms, wakeup_ms;
     int64_t started_wall_s;
@@ -238,6 +239,8 @@ uint64_t server_add_conn(struct server *s, struct conn *c)
     else
         s->first = c;
     s->last = c;
+    if (s->unchecked == NULL)
+        s->unchecked = c;
     s->n_conns++;
     s->handles++;
     return s->next_id++;
@@ -247,6 +250,8 @@ void server_remove_conn(struct server *s, struct conn *c)
 {
     struct server_link *link = conn_link(c);
     server_remove_blocked(s, c);
+    if (s->unchecked == c)
+        s->unchecked = link->next;
     if (link->prev != NULL)
         conn_link(link->prev)->next = link->next;
     else
@@ -257,6 +262,13 @@ void server_remove_conn(struct server *s, struct conn *c)
         s->last = link->prev;
     /* link->next stays: whoever walks the list while closing its members goes on from here. */
     s->n_conns--;
+}
+
+struct conn *server_oldest_unauthenticated(struct server *s)
+{
+    while (s->unchecked != NULL && (conn_is_closing(s->unchecked) || conn_is_authenticated(s->unchecked)))
+        s->unchecked = server_next_conn(s->unchecked);
+    return s->unchecked;
 }
 
 static void handle_gone(struct server *s)

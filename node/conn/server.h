@@ -90,8 +90,9 @@ struct server_link {
 };
 
 struct server_handshakes {
-    unsigned n;     /* Under way. */
-    unsigned reads; /* For them, in this turn of the loop. */
+    struct conn *first, *last; /* Those under way, the one that has been silent for longest first. */
+    unsigned n;                /* Under way. */
+    unsigned reads;            /* For them, in this turn of the loop. */
     uint64_t warned_ms;
 };
 struct server_handshakes *server_handshakes(struct server *s);
@@ -101,6 +102,8 @@ struct server_handshakes *server_handshakes(struct server *s);
 uint64_t server_add_conn(struct server *s, struct conn *c);
 void server_remove_conn(struct server *s, struct conn *c);
 void server_conn_gone(struct server *s);
+/* The oldest open connection that has yet to finish its TLS handshake or to log in; NULL when there is none. */
+struct conn *server_oldest_unauthenticated(struct server *s);
 /* Visit the connection by conn_tick() at the end of this loop iteration. */
 void server_mark_dirty(struct server *s, struct conn *c);
 /* Visit it in every iteration by conn_check_blocked(), and at the latest at deadline_ms (UINT64_MAX: no deadline). */
