@@ -59,14 +59,21 @@ static bool set_times(X509 *x, const X509 *issuer, int days)
             X509_set1_notAfter(x, X509_get0_notAfter(issuer)) == 1);
 }
 
+/* An existing CA may have an EdDSA key, which takes no separate digest. */
+static const EVP_MD *digest_for(const EVP_PKEY *key)
+{
+    return EVP_PKEY_is_a(key, "ED25519") || EVP_PKEY_is_a(key, "ED448") ? NULL : EVP_sha256();
+}
+
 bool certificate_make(struct certificate *c, const struct certificate_wish *wish, const struct certificate *by)
 {
     X509 *x = c->x509 = X509_new();
     c->key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+    c->intermediate = by != NULL && X509_self_signed(by->x509, 0) != 1 ? by->x509 : NULL;
     by = by != NULL ? by : c;
     if (x != NULL && c->key != NULL && X509_set_version(x, X509_VERSION_3) == 1 && X509_set_pubkey(x, c->key) == 1 &&
         set_names(x, by->x509, wish->name) && set_times(x, by->x509, wish->days) && set_uses(x, by->x509, wish) &&
-        X509_sign(x, by->key, EVP_sha256()) > 0)
+        X509_sign(x, by->key, digest_for(by->key)) > 0)
         return true;
     const char *why = ERR_reason_error_string(ERR_peek_error());
     ctl_say(CTL_INPUT, "the certificate cannot be made: %s", why != NULL ? why : "out of memory");
@@ -111,6 +118,12 @@ bool certificate_load_authority(struct certificate *c, const char *stem)
     return false;
 }
 
+static bool write_chain(BIO *file, const struct certificate *c)
+{
+    return PEM_write_bio_X509(file, c->x509) == 1 &&
+           (c->intermediate == NULL || PEM_write_bio_X509(file, c->intermediate) == 1);
+}
+
 static bool write_draft(const struct certificate *c, bool is_key, char *draft)
 {
     int fd = mkstemp(draft);
@@ -118,7 +131,7 @@ static bool write_draft(const struct certificate *c, bool is_key, char *draft)
         return false;
     BIO *file = BIO_new_fd(fd, BIO_NOCLOSE);
     bool ok = file != NULL && (is_key ? PEM_write_bio_PrivateKey(file, c->key, NULL, NULL, 0, NULL, NULL) == 1
-                                      : PEM_write_bio_X509(file, c->x509) == 1 && fchmod(fd, 0644) == 0);
+                                      : write_chain(file, c) && fchmod(fd, 0644) == 0);
     ok = ok && fsync(fd) == 0;
     BIO_free(file);
     close(fd);

@@ -6,6 +6,7 @@
 struct certificate {
     X509 *x509;
     EVP_PKEY *key;
+    const X509 *intermediate; /* The issuer, unless it is a root; borrowed. Stored after the certificate. */
 };
 
 /* purposes and other_names as openssl's configuration has them (x509v3_config); NULL: none. */

@@ -118,6 +118,10 @@ static int load(struct tls_context *x, enum tls_role role, const struct tls_file
 {
     if (files->ca != NULL && SSL_CTX_load_verify_file(x->ssl, files->ca) != 1)
         return tls_fail(why, "%.150s is no authority's certificate in PEM: %s", files->ca, tls_reason());
+    /* Every certificate in the CA file is a trust anchor. Without the flag, a chain must end in a self-signed root,
+     * and trusting the root admits certificates from all of its other intermediate CAs. */
+    if (files->ca != NULL)
+        X509_STORE_set_flags(SSL_CTX_get_cert_store(x->ssl), X509_V_FLAG_PARTIAL_CHAIN);
     if (files->ca == NULL && role == TLS_CLIENT)
         SSL_CTX_set_default_verify_paths(x->ssl);
     if (files->ca != NULL || role != TLS_SERVER)
