@@ -105,6 +105,6 @@ void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_ty
         return;
     compare_applied(&c->compare, index, store_fingerprint(c->store));
     marks_note(&c->marks, index, store_hash(c->store));
-    if (type == LOG_COMMAND && !c->was_ready)
-        timekeeping_follow_state(c);
+    if (type == LOG_COMMAND)
+        clock_applied(&c->clock, store_clock_ms(c->store), term, timekeeping_now_ms(c));
 }

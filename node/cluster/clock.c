@@ -14,6 +14,13 @@ void clock_stamped(struct clock *c, uint64_t stamp_ms, uint64_t term, uint64_t n
     c->base_ms = stamp_ms;
     c->since_ms = now_ms;
     c->term = term;
+    c->led_term = 0;
+}
+
+void clock_applied(struct clock *c, uint64_t stamp_ms, uint64_t term, uint64_t now_ms)
+{
+    if (term != c->led_term)
+        clock_stamped(c, stamp_ms, term, now_ms);
 }
 
 void clock_told(struct clock *c, uint64_t leader_ms, uint64_t term, uint64_t now_ms)
@@ -25,6 +32,9 @@ void clock_told(struct clock *c, uint64_t leader_ms, uint64_t term, uint64_t now
 
 void clock_lead(struct clock *c, uint64_t term, uint64_t now_ms)
 {
+    if (term == c->led_term)
+        return;
     clock_stamped(c, clock_now(c, now_ms), term, now_ms);
+    c->led_term = term;
     c->told_term = 0;
 }

@@ -53,6 +53,20 @@ static void a_later_leaders_stamp_outweighs_the_word_of_an_earlier_one(void **st
     assert_int_equal(clock_now(&c, 1200), 151600);
 }
 
+static void a_leader_ignores_its_own_late_stamps(void **state)
+{
+    (void)state;
+    struct clock c = {0};
+    clock_applied(&c, 100000, 3, 0);
+    clock_lead(&c, 4, 0);
+    clock_applied(&c, 100100, 4, 900);
+    assert_int_equal(clock_now(&c, 900), 100900);
+    clock_lead(&c, 4, 1000); /* Ready again after an abandoned transfer. */
+    assert_int_equal(clock_now(&c, 1000), 101000);
+    clock_applied(&c, 100500, 5, 2000); /* The next leader's clock lags. */
+    assert_int_equal(clock_now(&c, 2000), 100500);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -60,6 +74,7 @@ int main(void)
         cmocka_unit_test(the_leaders_word_makes_up_for_a_start),
         cmocka_unit_test(a_later_stamp_outweighs_the_word),
         cmocka_unit_test(a_later_leaders_stamp_outweighs_the_word_of_an_earlier_one),
+        cmocka_unit_test(a_leader_ignores_its_own_late_stamps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
