@@ -5,6 +5,7 @@
  *   - commit and applied only grow in one life, and applied stays behind commit;
  *   - at one applied index all states have the same hash, clock and revision, reached by an entry of the same term;
  *   - between two stamps the replicated clock goes no further than time does;
+ *   - a leader's clock never goes back within its term;
  *   - an entry is answered in the same way on every node, and again when a node starts from an older state. */
 #include "tests/sim/checks.h"
 #include "tests/sim/members.h"
@@ -45,8 +46,9 @@ static struct {
     uint64_t commit, applied, last, last_term;
     bool led;
     uint64_t led_term;
-    uint64_t term, vote; /* The newest, of all lives. */
-    uint64_t *verified;  /* The term with which each index was compared; CHECKS_INDEX_MAX. */
+    uint64_t ready_term, clock_ms; /* The last term in which it was ready to lead, and its clock in that term. */
+    uint64_t term, vote;           /* The newest, of all lives. */
+    uint64_t *verified;            /* The term with which each index was compared; CHECKS_INDEX_MAX. */
     uint64_t verified_to;
 } each[NODES_MAX];
 
@@ -137,6 +139,21 @@ static void check_leader(int i)
              (unsigned long long)term, (unsigned long long)all.commit);
 }
 
+/* A deposed leader may adopt its successor's clock before it steps down: none of its new entries can commit. */
+static void check_leader_clock(int i)
+{
+    const struct replica *r = replica_at(i);
+    bool was_ready = each[i].ready_term == peek_term(r), deposed = nodes[i].cluster.clock.told_term > peek_term(r);
+    if (!peek_leads(r) || deposed || (!was_ready && !replica_ready(r)))
+        return;
+    uint64_t clock_ms = cluster_clock_ms(&nodes[i].cluster);
+    if (was_ready && clock_ms < each[i].clock_ms)
+        fail("the clock of the leader n%d goes back by %llu ms", i + 1,
+             (unsigned long long)(each[i].clock_ms - clock_ms));
+    each[i].ready_term = peek_term(r);
+    each[i].clock_ms = clock_ms;
+}
+
 /* What it has been seen with, others may have been told: so it is on its disk. */
 static void check_vote(int i)
 {
@@ -210,6 +227,7 @@ static void forget(int i)
     each[i].life = nodes[i].life;
     each[i].commit = each[i].applied = each[i].last = each[i].last_term = each[i].led_term = each[i].verified_to = 0;
     each[i].led = false;
+    each[i].ready_term = 0;
 }
 
 void checks_node(int i)
@@ -221,6 +239,7 @@ void checks_node(int i)
     check_log(i);
     check_vote(i);
     check_leader(i);
+    check_leader_clock(i);
     check_commit(i);
     if (!nodes[i].cluster.damaged) /* Else an entry may be applied by halves, and nothing is made of it. */
         check_state(i);

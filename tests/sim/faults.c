@@ -8,6 +8,7 @@
 #include "tests/sim/peek.h"
 #include "tests/sim/operators.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/transfers.h"
 #include "tests/sim/world.h"
 #include <stdio.h>
 #include <string.h>
@@ -51,6 +52,7 @@ enum fault_kind {
     FAULT_OLD_DISK,
     FAULT_LOSE_PAGE,
     FAULT_AT_CHANGES, /* Who changes the members loses power, or is cut off, in the middle of it. */
+    FAULT_ABANDONED_TRANSFERS,
     FAULT_KINDS
 };
 
@@ -61,7 +63,8 @@ enum fault_kind {
 /* Others of this run's kinds would spoil what these lead to. They take the nodes for those that the run began with. */
 #define CONTRIVED_PERCENT 15
 #define CONTRIVED_KINDS (1ull << FAULT_REBORN | 1ull << FAULT_LATE_VOTES | 1ull << FAULT_REGENT)
-#define STALLS_SHORTER 20 /* Than pauses: a turn of the loop that takes seconds is another fault. */
+#define TRANSFERS_PERCENT 20 /* Of the other runs: those that have abandoned transfers as well. */
+#define STALLS_SHORTER 20    /* Than pauses: a turn of the loop that takes seconds is another fault. */
 
 struct fault {
     uint64_t at_us, for_us;
@@ -114,6 +117,7 @@ static const struct {
     [FAULT_OLD_DISK] = {"disk as it was", 0, 2000},
     [FAULT_LOSE_PAGE] = {"lost page of the state", 0, 0},
     [FAULT_AT_CHANGES] = {"trouble at changes of members", 0, 3000},
+    [FAULT_ABANDONED_TRANSFERS] = {"slow commits and abandoned transfers", 0, 3000},
 };
 
 /* ---- What each does ---- */
@@ -122,7 +126,7 @@ static int whom(const struct fault *f)
 {
     int leader = nodes_leader();
     bool ousted = f->kind >= FAULT_STALE_LEADER && f->kind <= FAULT_REGENT;
-    bool rather = f->whom % 100 < 45 || ousted;
+    bool rather = f->whom % 100 < 45 || ousted || f->kind == FAULT_ABANDONED_TRANSFERS;
     int node = (int)(f->whom / 100 % (uint64_t)n_nodes);
     for (int k = 0; k < n_nodes && nodes[node].gone; k++)
         node = (node + 1) % n_nodes;
@@ -430,6 +434,9 @@ static void happen_to(const struct fault *f, struct sim_node *n)
         trouble_until_us = world.now_us + f->for_us;
         trouble = f;
         break;
+    case FAULT_ABANDONED_TRANSFERS:
+        transfers_disturb(n->index, f->for_us);
+        break;
     default:
         break;
     }
@@ -563,6 +570,15 @@ static void draw_up_lost_pages(const struct fault_options *o)
     }
 }
 
+static void draw_up_transfers(const struct fault_options *o)
+{
+    for (uint64_t at = 800000; n_faults < FAULTS_MAX && at < o->until_us; n_faults++) {
+        schedule[n_faults] = (struct fault){
+            .at_us = at, .kind = FAULT_ABANDONED_TRANSFERS, .for_us = kinds[FAULT_ABANDONED_TRANSFERS].for_ms * 1000};
+        at += between(CHANCE_TRANSFERS, 500000, 2000000);
+    }
+}
+
 void faults_begin(const struct fault_options *o)
 {
     uint64_t some = draw_kinds();
@@ -578,6 +594,8 @@ void faults_begin(const struct fault_options *o)
         draw_up_operators(o);
     if (profile.pages_lost)
         draw_up_lost_pages(o);
+    if (some != OUSTED_KINDS && some != CONTRIVED_KINDS && percent(CHANCE_TRANSFERS, TRANSFERS_PERCENT))
+        draw_up_transfers(o);
     for (size_t i = 0; i < n_faults; i++)
         if (o->skip == NULL || !o->skip[i])
             world_in(schedule[i].at_us, -1, happen)->a = i;
@@ -608,6 +626,7 @@ void faults_cease(void)
 {
     ceased = true;
     operators_cease();
+    transfers_cease();
     profile.late_percent = profile.disk_slow_percent = 0; /* So that nobody loses his office without a cause. */
     net_heal();
     for (int i = 0; i < n_nodes; i++) {

@@ -25,6 +25,7 @@ enum stream {
     CHANCE_HANGUPS,
     CHANCE_AHEAD,
     CHANCE_GATHER,
+    CHANCE_TRANSFERS,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);
