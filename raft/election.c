@@ -25,6 +25,7 @@
  *
  * All of it decides only how soon there is a leader, never who may be one. */
 #include "raft/replica_internal.h"
+#include "raft/core_writes.h"
 #include "raft/guard.h"
 #include <assert.h>
 
@@ -86,14 +87,13 @@ static void stand_in(struct replica *r, uint64_t delay_ms)
     uint64_t at = replica_now(r) + delay_ms, patience = patience_ms(r);
     if (at < patience || at >= due_ms(r))
         return; /* The former by a clock that has only begun. */
-    r->raft.election_timer_start = at - patience;
+    core_set_election_timer(&r->raft, at - patience);
     replica_arm(r);
 }
 
 static void forget_leader(struct replica *r)
 {
-    r->silent_leader = r->raft.follower_state.current_leader.id;
-    r->raft.follower_state.current_leader.id = 0;
+    r->silent_leader = core_forget_leader(&r->raft);
     r->leader_heard_ms = 0;
     replica_tell_owner(r);
 }
@@ -116,7 +116,7 @@ void replica_was_busy(struct replica *r, uint64_t ms)
 {
     uint64_t now = replica_now(r), since = r->raft.election_timer_start + ms;
     if (!r->failed && has_leader(r))
-        r->raft.election_timer_start = since < now ? since : now;
+        core_set_election_timer(&r->raft, since < now ? since : now);
 }
 
 /* ---- The timer ---- */
@@ -131,26 +131,13 @@ static bool is_only_voter(const struct replica *r)
     return replica_is_voter(r, r->id);
 }
 
-/* The core lets the only voter lead without an election, in the term that it has; somebody else may have led in that,
- * elected by those who do not have this list yet. */
-static void enter_next_term(struct replica *r)
-{
-    r->raft.current_term++;
-    r->raft.voted_for = r->id;
-    replica_store_vote(r);
-}
-
 static void stand(struct replica *r)
 {
     struct raft_event event = {.type = RAFT_TIMEOUT};
-    if (raft_state(&r->raft) == RAFT_FOLLOWER) {
-        r->raft.follower_state.randomized_election_timeout = 0; /* The core is to agree that it is time. */
-        if (is_only_voter(r) && !r->raft.snapshot.installing)
-            enter_next_term(r);
-    } else {
-        r->raft.candidate_state.randomized_election_timeout = 0;
-        r->raft.candidate_state.in_pre_vote = true;
-        r->raft.candidate_state.disrupt_leader = false;
+    core_expire_election_timer(&r->raft);
+    if (raft_state(&r->raft) == RAFT_FOLLOWER && is_only_voter(r) && !r->raft.snapshot.installing) {
+        core_enter_next_term(&r->raft);
+        replica_store_vote(r);
     }
     r->refusals = 0;
     if (!r->failed)
@@ -300,6 +287,6 @@ void replica_hears_bytes(struct replica *r, uint64_t peer, uint8_t kind)
         return;
     if (kind != FRAME_APPEND && kind != FRAME_INSTALL)
         return;
-    r->raft.election_timer_start = replica_now(r);
+    core_set_election_timer(&r->raft, replica_now(r));
     election_heard(r);
 }

@@ -1,7 +1,6 @@
 /* guard.c - see guard.h. Each function is tested beside a run of the bare core that shows the fault. */
 #include "raft/guard.h"
-#include <assert.h>
-#include <string.h>
+#include "raft/core_writes.h"
 
 #if RAFT_VERSION_NUMBER != 2201
 #error "Holdfast drives libraft 0.22.1; the rules for who owns an entry's memory differ in other versions"
@@ -58,7 +57,7 @@ int guard_library(void)
     struct raft r;
     if (raft_init(&r, NULL, NULL, 1, "1") != 0)
         return -1;
-    r.tracer = NULL;
+    core_disable_tracer(&r);
     int rv = library_keeps_entries(&r);
     raft_close(&r, NULL);
     return rv;
@@ -112,65 +111,6 @@ bool guard_stranger(const struct raft *r, const struct raft_message *m)
             return false;
     bool from_leader = m->type == RAFT_APPEND_ENTRIES || m->type == RAFT_INSTALL_SNAPSHOT;
     return !(r->configuration.n == 0 && from_leader);
-}
-
-/* A core that has yet to learn any list knows nothing that a vote could rest on. */
-static void join_list(struct raft *r, struct guard_voter *v)
-{
-    struct raft_configuration *c = &r->configuration;
-    if (c->n == 0 || c->n >= GUARD_SERVERS_MAX)
-        return;
-    memcpy(v->with_us, c->servers, c->n * sizeof c->servers[0]);
-    v->with_us[c->n] = (struct raft_server){.id = r->id, .address = r->address, .role = RAFT_VOTER};
-    v->list = c->servers;
-    c->servers = v->with_us;
-    c->n++;
-}
-
-void guard_voter_begin(struct raft *r, bool asked, struct guard_voter *ret)
-{
-    unsigned i = 0;
-    ret->self = ret->list = NULL;
-    while (i < r->configuration.n && r->configuration.servers[i].id != r->id)
-        i++;
-    if (i == r->configuration.n) {
-        if (asked)
-            join_list(r, ret);
-        return;
-    }
-    struct raft_server *s = &r->configuration.servers[i];
-    if (s->role == RAFT_VOTER)
-        return;
-    ret->self = s;
-    ret->role = s->role;
-    s->role = RAFT_VOTER;
-}
-
-/* The core counts the votes of the real voters and ours, and wants a majority of them all. When the others are odd in
- * number that comes to a majority of them if ours is a yes, else if it is a no. */
-static void discount_own_vote(struct raft *r, const struct raft_server *self)
-{
-    unsigned others = 0, place = 0;
-    for (unsigned i = 0; i < r->configuration.n; i++) {
-        const struct raft_server *s = &r->configuration.servers[i];
-        others += s->role == RAFT_VOTER && s != self;
-        place += s->role == RAFT_VOTER && s < self;
-    }
-    r->candidate_state.votes[place].grant = others % 2 == 1;
-}
-
-void guard_voter_end(struct raft *r, struct guard_voter *v)
-{
-    if (v->list != NULL) {
-        assert(r->configuration.servers == v->with_us);
-        r->configuration.servers = v->list;
-        r->configuration.n--;
-    }
-    if (v->self == NULL)
-        return;
-    if (raft_state(r) == RAFT_CANDIDATE)
-        discount_own_vote(r, v->self);
-    v->self->role = v->role;
 }
 
 bool guard_stale_persist(const struct raft *r, uint64_t index)

@@ -36,19 +36,7 @@ bool guard_lost_log(const struct raft *r, const struct raft_message *m);
  * are joining, and have yet to learn who leads). */
 bool guard_stranger(const struct raft *r, const struct raft_message *m);
 
-/* G8. Any server may vote and stand for election, says Raft; the core refuses unless it believes itself a voter, which
- * can block every election while a promotion or a demotion is on its way. Makes us a voter for one step; if it is only
- * to vote (`asked`), then even if its list does not have us, as that of a snapshot from before we joined. Undo with
- * guard_voter_end(), which also sees to it that the vote a candidate gives itself does not count. */
-#define GUARD_SERVERS_MAX 17
-struct guard_voter {
-    struct raft_server *self; /* NULL: we are a voter, or are not in the list. */
-    int role;                 /* It had. */
-    struct raft_server *list; /* The core's own, while it has this one; NULL: it was not changed. */
-    struct raft_server with_us[GUARD_SERVERS_MAX];
-};
-void guard_voter_begin(struct raft *r, bool asked, struct guard_voter *ret);
-void guard_voter_end(struct raft *r, struct guard_voter *v);
+/* G8, which lets any server vote, changes the core and is therefore in core_writes.h. */
 
 /* G9. PERSISTED_ENTRIES that would move last_stored back, name an entry that is not there, or arrive while a snapshot
  * is being installed. True: drop it. */

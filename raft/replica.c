@@ -10,6 +10,7 @@
  * Failure: a step that fails half-way leaves the core undefined, and a log that failed to write must not be written
  * again. Both end in replica_fail(): from then on nothing is stepped, sent or applied, and the owner exits. */
 #include "raft/replica_internal.h"
+#include "raft/core_writes.h"
 #include "raft/guard.h"
 #include "raft/heap.h"
 #include "raft/log/spares.h"
@@ -19,7 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-_Static_assert(GUARD_SERVERS_MAX > REPLICA_MEMBERS_MAX, "guard_voter_begin() has no room for a list and us");
+_Static_assert(CORE_SERVERS_MAX > REPLICA_MEMBERS_MAX, "core_voter_begin() has no room for a list and us");
 
 #define REPLICA_SEGMENT_SPARES 2
 #define START_ROOM_BYTES (4u << 20)
@@ -301,14 +302,14 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
     bool led = raft_state(&r->raft) == RAFT_LEADER;
     event->time = replica_now(r);
     event->capacity = 0;
-    struct guard_voter voter;
+    struct core_voter voter;
     bool asked = event->type == RAFT_RECEIVE && event->receive.message->type == RAFT_REQUEST_VOTE;
     bool votes = election_needs_vote(r, event);
     if (votes)
-        guard_voter_begin(&r->raft, asked, &voter);
+        core_voter_begin(&r->raft, asked, &voter);
     int rv = raft_step(&r->raft, event, &u);
     if (votes)
-        guard_voter_end(&r->raft, &voter);
+        core_voter_end(&r->raft, &voter);
     if (rv != 0) {
         if (event->type == RAFT_SUBMIT || event->type == RAFT_TRANSFER)
             return rv;
@@ -427,7 +428,7 @@ static int replica_from_peer_dirs(int rc)
 
 static void configure_core(struct replica *r, const struct replica_options *o)
 {
-    r->raft.tracer = NULL; /* The default one formats a string for every message. */
+    core_disable_tracer(&r->raft);
     raft_seed(&r->raft, (unsigned)o->io->ops->random(o->io));
     raft_set_election_timeout(&r->raft, o->election_timeout_ms);
     raft_set_heartbeat_timeout(&r->raft, o->heartbeat_ms);

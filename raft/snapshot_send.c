@@ -6,6 +6,7 @@
  * copy of the state. The log is held at the file's index meanwhile, and then until the follower has caught up - unless
  * the disk runs out of space, for then the others come first. */
 #include "raft/replica_internal.h"
+#include "raft/core_writes.h"
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -271,7 +272,7 @@ static void learn_committed(struct replica *r, const struct frame_wanted *w)
     if (w->term == 0 || leads || r->raft.snapshot.installing || w->least <= raft_commit_index(&r->raft) ||
         w->least > log_durable(r->log) || log_term_at(r->log, w->least) != w->term)
         return;
-    r->raft.commit_index = w->least;
+    core_raise_commit_index(&r->raft, w->least);
     replica_apply(r);
 }
 

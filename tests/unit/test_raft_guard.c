@@ -3,6 +3,7 @@
  * its test fails and the guard can be looked at again.
  * The core is driven through its public header; disks and links are arrays. */
 #include "raft/guard.h"
+#include "raft/core_writes.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -149,13 +150,13 @@ static bool guarded(const struct core *to, const struct raft_message *m)
 
 static int step_as_voter(struct core *c, struct raft_event *e)
 {
-    struct guard_voter voter;
+    struct core_voter voter;
     if (!b.voter)
         return core_step(c, e);
     bool asked = e->type == RAFT_RECEIVE && e->receive.message->type == RAFT_REQUEST_VOTE;
-    guard_voter_begin(&c->raft, asked, &voter);
+    core_voter_begin(&c->raft, asked, &voter);
     int rv = core_step(c, e);
-    guard_voter_end(&c->raft, &voter);
+    core_voter_end(&c->raft, &voter);
     return rv;
 }
 
@@ -1051,15 +1052,15 @@ static void g8_puts_the_role_back(void **state)
 {
     (void)state;
     static const int roles[] = {RAFT_VOTER, RAFT_VOTER, RAFT_SPARE};
-    struct guard_voter voter;
+    struct core_voter voter;
     boot(roles, 3);
-    guard_voter_begin(&core(3)->raft, false, &voter);
+    core_voter_begin(&core(3)->raft, false, &voter);
     assert_int_equal(raft_role(&core(3)->raft), RAFT_VOTER);
-    guard_voter_end(&core(3)->raft, &voter);
+    core_voter_end(&core(3)->raft, &voter);
     assert_int_equal(raft_role(&core(3)->raft), RAFT_SPARE);
-    guard_voter_begin(&core(2)->raft, true, &voter);
+    core_voter_begin(&core(2)->raft, true, &voter);
     assert_null(voter.self);
-    guard_voter_end(&core(2)->raft, &voter);
+    core_voter_end(&core(2)->raft, &voter);
     assert_int_equal(raft_role(&core(2)->raft), RAFT_VOTER);
 }
 
