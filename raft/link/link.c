@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #define LISTEN_BACKLOG 128
 #define FLUSH_BYTES (256u << 10)     /* Gathered this much: let it leave before the round of the loop ends. */
@@ -213,6 +214,24 @@ static void turn_away(struct links *l)
     uv_close((uv_handle_t *)&l->turned, turned_closed);
 }
 
+/* Closes the oldest connection that stalls in its handshake, so that idle connections cannot lock out a peer. A
+ * connection with unread input is waiting for this node. If all are, the newest is closed. */
+static void evict_stranger(struct links *l, struct link_conn *newest)
+{
+    struct link_conn *strangers[LINKS_STRANGERS_MAX + 1], *victim = newest;
+    size_t n = 0;
+    for (struct link_conn *c = l->conns; c != NULL && n <= LINKS_STRANGERS_MAX; c = c->next) /* The newest first. */
+        if (!c->dialled && (c->state == LINK_GREETING || c->state == LINK_REFUSING))
+            strangers[n++] = c;
+    while (n-- > 0 && victim == newest) {
+        uv_os_fd_t fd;
+        int unread = 0;
+        if (uv_fileno((uv_handle_t *)&strangers[n]->tcp, &fd) != 0 || ioctl(fd, FIONREAD, &unread) != 0 || unread == 0)
+            victim = strangers[n];
+    }
+    link_conn_cut(victim, "too many connections have not yet said who they are");
+}
+
 static void accept_one(uv_stream_t *listener, int status)
 {
     struct links *l = listener->data;
@@ -228,12 +247,12 @@ static void accept_one(uv_stream_t *listener, int status)
     c->state = LINK_GREETING;
     l->strangers++;
     int rc = uv_accept(listener, (uv_stream_t *)&c->tcp);
-    if (rc == 0 && l->strangers > LINKS_STRANGERS_MAX)
-        link_conn_cut(c, "too many connections have not yet said who they are");
-    else if (rc == 0)
+    if (rc == 0)
         link_conn_start(c);
     else
         link_conn_close(c, "%s", uv_strerror(rc));
+    if (l->strangers > LINKS_STRANGERS_MAX)
+        evict_stranger(l, c);
 }
 
 static int listen_start(struct links *l)

@@ -980,17 +980,14 @@ static void strangers_are_limited(void **state)
     node_open(a);
     for (int i = 0; i <= LINKS_STRANGERS_MAX; i++)
         fds[i] = raw_connect(a);
-    WAIT(raw_ended(fds[LINKS_STRANGERS_MAX]));
-    assert_false(raw_ended(fds[0]));
-    close(fds[0]);
-    close(fds[LINKS_STRANGERS_MAX]);
+    WAIT(raw_ended(fds[0]));
+    assert_false(raw_ended(fds[LINKS_STRANGERS_MAX]));
     WAIT(strstr(a->text, "too many connections") != NULL);
-    uv_run(loop, UV_RUN_ONCE);
-    int fd = raw_link(a, 2, 1); /* There is room again. */
+    int fd = raw_link(a, 2, 1); /* A peer gets through while the idle connections are open. */
     raw_frame(fd, FRAME_OWNER, "x");
     WAIT(a->frames == 1);
     close(fd);
-    for (int i = 1; i < LINKS_STRANGERS_MAX; i++)
+    for (int i = 0; i <= LINKS_STRANGERS_MAX; i++)
         close(fds[i]);
 }
 
