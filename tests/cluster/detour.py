@@ -15,7 +15,7 @@ import sys
 import time
 
 from cluster import SEED, Unavailable, die_with_parent
-from network import run
+from network import need_nftables, run
 
 DEVICE, OWN_ADDRESS, FAR_ADDRESS = "detour", "10.79.0.1/24", "10.79.0.2"
 # Well above the time between two packets of one connection, well below an election.
@@ -45,6 +45,7 @@ class Detour:
         self.table = TABLE % "\n    ".join(rule % packets for packets in which)
 
     def __enter__(self):
+        need_nftables(self.prefix)
         self.process = subprocess.Popen([*self.prefix, sys.executable, os.path.abspath(__file__)], stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent)
         try:

@@ -7,7 +7,7 @@ import ctypes
 import os
 import subprocess
 
-from cluster import Cluster, Node, Unavailable, die_with_parent, expect
+from cluster import Cluster, Failed, Node, Unavailable, die_with_parent, expect
 
 CLONE_NEWNET = 0x40000000
 CLIENT_NET, PEER_NET = "10.77.0.%d", "10.78.0.%d"
@@ -15,13 +15,14 @@ PORT, PEER_PORT = 7401, 7501
 libc = ctypes.CDLL(None, use_errno=True)
 
 
-def run(*line, text=None):
+def run(*line, text=None, on_error=Failed):
+    """A command that fails is a failure of the test. Only a probe of the machine's abilities passes on_error=Unavailable."""
     try:
         done = subprocess.run(line, input=text, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-    except OSError as e:
-        raise Unavailable("%s: %s" % (line[0], e)) from e
+    except FileNotFoundError as e:
+        raise Unavailable("%s is not installed" % line[0]) from e
     if done.returncode != 0:
-        raise Unavailable("%s: %s" % (" ".join(line), done.stdout.strip()))
+        raise on_error("%s: %s" % (" ".join(line), done.stdout.strip()))
 
 
 def leave_network():
@@ -70,9 +71,16 @@ table ip twice {
 """
 
 
+def need_nftables(prefix=()) -> None:
+    """Raises Unavailable if nft, or a kernel module that the rules need, is missing."""
+    probe = CHANCE_TABLES % ("numgen random mod 1000 < 1 drop", 'dup to 127.0.0.1 device "lo"')
+    run(*prefix, "nft", "--check", "-f", "-", text=probe, on_error=Unavailable)
+
+
 def play_with_packets(lost=(), twice=(), prefix=()):
     """In a namespace: lost has pairs of what packets, in nftables' words, and how many of a thousand are dropped as they
     come in; twice has (what packets, how many, to which address, by which device) are sent twice."""
+    need_nftables(prefix)
     drops = ["%s numgen random mod 1000 < %d drop" % rule for rule in lost]
     copies = ['%s numgen random mod 1000 < %d dup to %s device "%s"' % rule for rule in twice]
     run(*prefix, "nft", "-f", "-", text=CHANCE_TABLES % ("\n    ".join(drops), "\n    ".join(copies)))
@@ -103,7 +111,7 @@ class SplitCluster(Cluster):
     def build_network(self):
         run("ip", "link", "set", "lo", "up")
         for bridge in ("clients", "peers"):
-            run("ip", "link", "add", bridge, "type", "bridge")
+            run("ip", "link", "add", bridge, "type", "bridge", on_error=Unavailable)
             run("ip", "link", "set", bridge, "up")
         run("ip", "addr", "add", CLIENT_NET % 254 + "/24", "dev", "clients")
         for node in self.nodes:

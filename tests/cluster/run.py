@@ -3,10 +3,13 @@
 
 NAME is a part of file.function; without any all are run. -l lists them. Most of their time they wait, so N may be what the
 machine has of processors. The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
-slow machines, HOLDFAST_KEEP keeps a failed test's files. The last line is the summary: N passed, N failed."""
+slow machines, HOLDFAST_KEEP keeps a failed test's files. The last line is the summary: N passed, N failed, N skipped.
+If CI is set, a skipped test fails unless expected_skips.txt lists it."""
 import argparse
+import collections
 import concurrent.futures
 import contextlib
+import fnmatch
 import glob
 import importlib
 import io
@@ -16,6 +19,8 @@ import time
 import traceback
 
 import cluster
+
+EXPECTED_SKIPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "expected_skips.txt")
 
 
 def collect(names):
@@ -31,11 +36,19 @@ def collect(names):
     return tests
 
 
+def may_skip(name: str, reason: str) -> bool:
+    if "CI" not in os.environ:
+        return True
+    with open(EXPECTED_SKIPS, encoding="utf-8") as f:
+        rules = [line.strip().split(None, 1) for line in f if line.strip() and not line.startswith("#")]
+    return any(fnmatch.fnmatchcase(name, pattern) and part in reason for pattern, part in rules)
+
+
 def run(name, function):
-    """True when it passed, and what there is to say. A test may return a line worth telling."""
+    """Returns "passed", "failed" or "skipped", and the output. A test may return a line to print with its result."""
     with contextlib.redirect_stdout(io.StringIO()) as said:
-        passed = judge(name, function)
-    return passed, said.getvalue()
+        result = judge(name, function)
+    return result, said.getvalue()
 
 
 def judge(name, function):
@@ -43,17 +56,21 @@ def judge(name, function):
     try:
         note = function()
     except cluster.Unavailable as e:
-        note = "skipped: %s" % e
+        if may_skip(name, str(e)):
+            print("skip %-44s %6.1f s  %s" % (name, time.monotonic() - began, e))
+            return "skipped"
+        print("FAIL %-44s %6.1f s  skipped, and expected_skips.txt does not list it: %s" % (name, time.monotonic() - began, e))
+        return "failed"
     except cluster.Failed as e:
         last = [f for f in traceback.extract_tb(e.__traceback__) if os.path.basename(f.filename).startswith("test_")][-1:]
         where = "%s:%d: " % (os.path.basename(last[0].filename), last[0].lineno) if last else ""
         print("FAIL %-44s %6.1f s  %s%s" % (name, time.monotonic() - began, where, e))
-        return False
+        return "failed"
     except Exception:
         print("FAIL %-44s %6.1f s\n%s" % (name, time.monotonic() - began, traceback.format_exc()))
-        return False
+        return "failed"
     print("ok   %-44s %6.1f s  %s" % (name, time.monotonic() - began, note or ""))
-    return True
+    return "passed"
 
 
 def main():
@@ -69,14 +86,14 @@ def main():
     if not os.access(cluster.HOLDFASTD, os.X_OK):
         sys.exit("run.py: %s is not there: build it, or say where with HOLDFAST_BUILD" % cluster.HOLDFASTD)
     print("seed %d (HOLDFAST_SEED)" % cluster.SEED, flush=True)
-    results = []
+    results = collections.Counter()
     with concurrent.futures.ProcessPoolExecutor(given.jobs, initializer=cluster.die_with_parent) as pool:
         for done in concurrent.futures.as_completed([pool.submit(run, *test) for test in tests]):
-            passed, said = done.result()
-            results.append(passed)
+            result, said = done.result()
+            results[result] += 1
             print(said, end="", flush=True)
-    print("%d passed, %d failed" % (results.count(True), results.count(False)))
-    return 0 if results and all(results) else 1
+    print("%d passed, %d failed, %d skipped" % (results["passed"], results["failed"], results["skipped"]))
+    return 0 if results and not results["failed"] else 1
 
 
 if __name__ == "__main__":

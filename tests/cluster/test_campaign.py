@@ -1,7 +1,10 @@
 """A short campaign of faults that chance picks (campaign.py), and its checks, which must find breaches that are planted."""
-from campaign import FAULTS, Table, run
+from campaign import FAULTS, Table, run, try_detour
+from clocks import library
 from cluster import SEED, Failed, expect
+from disks import need_fuse
 from history import NEVER, Seen, check_adds, check_counter, check_register
+from network import own_network, play_with_packets
 
 CLUSTERS = [(3, 4), (5, 2)]
 # What members are combined with, when there is little time.
@@ -21,6 +24,15 @@ def campaign(clusters, faults):
 
 def test_short_campaign():
     return campaign(CLUSTERS, [f for f in FAULTS if not f.name.startswith("member")])
+
+
+def test_every_kind_of_fault_is_available():
+    """A campaign leaves out the faults that this machine cannot inject. This test reports that as a skip."""
+    need_fuse()
+    library()
+    with own_network():
+        play_with_packets()
+        try_detour()
 
 
 def test_members_come_and_go():

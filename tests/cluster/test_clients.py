@@ -6,7 +6,7 @@ import tempfile
 import threading
 import time
 
-from cluster import PATIENCE, TOP, Cluster, expect
+from cluster import PATIENCE, TOP, Cluster, Unavailable, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 DEBIAN_NODE_MODULES = "/usr/share/nodejs"
@@ -171,7 +171,7 @@ def test_hiredis():
 
 def test_node_redis():
     if shutil.which("node") is None or not os.path.isdir(os.path.join(DEBIAN_NODE_MODULES, "redis")):
-        return "skipped: Debian's node-redis is not here"
+        raise Unavailable("Debian's node-redis is not installed")
     with Cluster() as c:
         for n in c.nodes:
             run(["node", os.path.join(HERE, "client_node.js"), str(n.port)], env=dict(os.environ, NODE_PATH=DEBIAN_NODE_MODULES))

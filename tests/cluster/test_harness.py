@@ -1,5 +1,10 @@
-"""The checks of load.py catch what they are for: planted breaches in made-up histories."""
-from cluster import Failed, expect
+"""The checks of load.py catch what they are for: planted breaches in made-up histories. And the runner counts skips."""
+import os
+from unittest import mock
+
+import network
+import run
+from cluster import Failed, Unavailable, expect
 from load import Op, check_linearizable
 
 
@@ -24,3 +29,21 @@ def test_checker_catches_planted_breaches():
     expect(refused(good + [op("read", 7, 8, 3)]), "a value from nowhere was not caught")
     expect(refused(good + [op("incr", 7, 8, 2)]), "a number given twice was not caught")
     expect(refused([op("incr", 1, 2, 2)]), "an increment applied twice was not caught")
+
+
+def unavailable():
+    raise Unavailable("this hiredis has no TLS")
+
+
+def test_a_skip_is_counted_and_fails_ci_unless_expected():
+    with mock.patch.dict(os.environ, CI="true"):
+        expect(run.run("tls.hiredis", unavailable)[0] == "skipped", "an expected skip")
+        expect(run.run("upgrade.anything", unavailable)[0] == "failed", "an unexpected skip in CI")
+        del os.environ["CI"]
+        result, output = run.run("upgrade.anything", unavailable)
+        expect(result == "skipped" and "has no TLS" in output, "a skip outside CI: %s", output)
+
+
+def test_a_failing_network_command_is_a_failure():
+    result, output = run.run("any", lambda: network.run("false"))
+    expect(result == "failed" and "skipped" not in output, "%s", output)

@@ -8,7 +8,7 @@ import socket
 import subprocess
 import time
 
-from cluster import PATIENCE, SEED, Cluster, expect, wait_for
+from cluster import PATIENCE, SEED, Cluster, Unavailable, expect, wait_for
 from wire import Lost, ReplyError, Wire
 
 EXIT_USAGE, EXIT_DATA_DIR, EXIT_LISTEN = 1, 2, 3
@@ -293,7 +293,7 @@ def test_an_address_that_comes_later():
         wait_for(lambda: "nobody knows that name yet" in node.log_text(), 20, "it to say which name")
         expect(node.kill(signal.SIGTERM) == 0, "it did not end at once")
         if subprocess.call(["ip", "address", "add", "198.51.100.7/32", "dev", "lo"], stderr=subprocess.DEVNULL) != 0:
-            return "skipped: this user may not give the machine an address"
+            raise Unavailable("this user may not give the machine an address")
         subprocess.call(["ip", "address", "del", "198.51.100.7/32", "dev", "lo"])
         node.start(listen="198.51.100.7:%d" % node.port)
         wait_for(lambda: node.log_text().count("does not have that address yet") == 2, 10, "it to wait again")
