@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""released.py make - keep what a released version knows and stores, for test_released.py: HOLDFAST_BUILD is a build of it.
+"""released.py make VERSION - keep what a released version knows and stores, for test_released.py: HOLDFAST_BUILD is a build of it.
 
-released/words.txt has a line for every command, option, setting, field, metric and Lua function; later versions know them
+released/VERSION/words.txt has a line for every command, option, setting, field, metric and Lua function; later versions know them
 all. The archives are data directories of one node: stopped in order, killed under load, and a copy of its state file."""
 import json
 import os
@@ -22,7 +22,6 @@ from cluster import Cluster, Node, expect, free_ports, wait_for
 from wire import Lost, ReplyError
 
 HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
-WORDS = os.path.join(HERE, "words.txt")
 DAY_MS = 24 * 3600 * 1000
 YEAR_MS = 365 * DAY_MS
 MEMBERS = "1=127.0.0.1:7501"  # A cluster is known by these; where its node listens is another matter.
@@ -157,8 +156,8 @@ def alone(**settings: typing.Any) -> Cluster:
     return Cluster(1, members=MEMBERS, slowlog_log_slower_than=0, **settings)
 
 
-def pack(name: str, directory: str) -> None:
-    with tarfile.open(os.path.join(HERE, name + ".tar.xz"), "w:xz", preset=9) as archive:
+def pack(version: str, name: str, directory: str) -> None:
+    with tarfile.open(os.path.join(HERE, version, name + ".tar.xz"), "w:xz", preset=9) as archive:
         for file in sorted(os.listdir(directory)):
             archive.add(os.path.join(directory, file), file)
 
@@ -173,24 +172,24 @@ def load(node: Node, acknowledged: typing.List[int]) -> None:
         return
 
 
-def make() -> None:
-    os.makedirs(HERE, exist_ok=True)
+def make(version: str) -> None:
+    os.makedirs(os.path.join(HERE, version), exist_ok=True)
     port, = free_ports(1)
     with alone(metrics_listen="127.0.0.1:%d" % port) as c:
         write_rows(c.nodes[0])
-        with open(WORDS, "w", encoding="utf-8") as f:
+        with open(os.path.join(HERE, version, "words.txt"), "w", encoding="utf-8") as f:
             f.write("\n".join(sorted(words_of(c.nodes[0], port))) + "\n")
     with alone() as c:
         node = c.nodes[0]
         write_rows(node)
         node.kill(signal.SIGTERM)
-        pack("stopped", node.dir)
+        pack(version, "stopped", node.dir)
         copy = os.path.join(c.dir, "copy")
         os.mkdir(copy)
         db = sqlite3.connect(os.path.join(node.dir, "state.db"))
         db.execute("VACUUM INTO ?", (os.path.join(copy, "state.db"),))
         db.close()
-        pack("copy", copy)
+        pack(version, "copy", copy)
         shutil.rmtree(node.dir)
         node.start()
         c.wait_ready()
@@ -203,12 +202,12 @@ def make() -> None:
         thread.join()
         with open(os.path.join(node.dir, "acknowledged"), "w", encoding="ascii") as f:
             f.write("%d\n" % acknowledged[0])
-        pack("killed", node.dir)
+        pack(version, "killed", node.dir)
 
 
 if __name__ == "__main__":
-    if sys.argv[1:] != ["make"]:
+    if len(sys.argv) != 3 or sys.argv[1] != "make":
         sys.exit(__doc__)
     began = time.monotonic()
-    make()
+    make(sys.argv[2])
     print("made in %.1f s" % (time.monotonic() - began))

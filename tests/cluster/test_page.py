@@ -1,10 +1,10 @@
 """The page at metrics_listen: what it is told, what it must never be told, and what a real browser makes of it."""
 import json
-import os
 import signal
 
 from browser import Browser
-from cluster import Unavailable, expect, wait_for
+from cluster import expect, wait_for
+from releases import release_prefix
 from test_metrics import Scraped, get
 
 MARKUP = "<img/src=x/onerror=alert(1)>"
@@ -85,11 +85,9 @@ def test_others_need_neither_a_page_nor_their_client_port():
 
 
 def test_beside_released_nodes():
-    build = os.environ.get("HOLDFAST_RELEASED")
-    if not build:
-        raise Unavailable("HOLDFAST_RELEASED names no build")
+    prefix = release_prefix("0.1")
     c = Scraped(**NOTED)
-    c.nodes[2].prefix = ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(build, "holdfastd")]
+    c.nodes[2].prefix = prefix
     with c:
         for node in c.nodes[1:]:
             node.call("SET", "k", "v", timeout=90)

@@ -154,7 +154,7 @@ def test_a_damaged_log_as_far_as_it_is_whole():
 
 
 def test_a_directory_of_the_released_version():
-    with Cluster(1) as c, tarfile.open(os.path.join(HERE, "killed.tar.xz")) as archive:
+    with Cluster(1) as c, tarfile.open(os.path.join(HERE, "0.1", "killed.tar.xz")) as archive:
         archive.extractall(c.dir + "/old")
         (first,), _ = recovered(c, "old")
         expect(int(first.call("GET", "load")) >= int(read(c.dir + "/old/acknowledged")), "writes are lost")

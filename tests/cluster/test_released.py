@@ -4,46 +4,52 @@ import signal
 import tarfile
 
 from cluster import expect, free_ports
-from released import HERE, WORDS, alone, check_rows, words_of, write_rows
+from released import HERE, alone, check_rows, words_of, write_rows
+from releases import LEVELS
 
 
-def opened(name):
+def opened(version, name):
     """A cluster of one node that goes on from an archive."""
     c = alone()
     node = c.nodes[0]
     os.mkdir(node.dir)
-    with tarfile.open(os.path.join(HERE, name + ".tar.xz")) as archive:
+    with tarfile.open(os.path.join(HERE, version, name + ".tar.xz")) as archive:
         archive.extractall(node.dir)
     return c
 
 
 def test_data_after_a_stop():
-    with opened("stopped") as c:
-        check_rows(c.nodes[0])
-        expect(c.nodes[0].kill(signal.SIGTERM) == 0, "its end")
-        c.nodes[0].start()
-        c.wait_ready()
-        expect(c.nodes[0].call("GET", "guarded") == b"1", "what was written since")
+    for version in LEVELS:
+        with opened(version, "stopped") as c:
+            check_rows(c.nodes[0])
+            expect(c.nodes[0].kill(signal.SIGTERM) == 0, "its end")
+            c.nodes[0].start()
+            c.wait_ready()
+            expect(c.nodes[0].call("GET", "guarded") == b"1", "what was written since")
 
 
 def test_data_after_a_kill():
-    with opened("killed") as c:
-        node = c.nodes[0]
-        with open(os.path.join(node.dir, "acknowledged"), encoding="ascii") as f:
-            acknowledged = int(f.read())
-        expect(0 <= int(node.call("GET", "load")) - acknowledged <= 1, "%s of %d that were counted", node.call("GET", "load"), acknowledged)
-        check_rows(node)
+    for version in LEVELS:
+        with opened(version, "killed") as c:
+            node = c.nodes[0]
+            with open(os.path.join(node.dir, "acknowledged"), encoding="ascii") as f:
+                acknowledged = int(f.read())
+            expect(0 <= int(node.call("GET", "load")) - acknowledged <= 1, "%s of %d that were counted", node.call("GET", "load"), acknowledged)
+            check_rows(node)
 
 
 def test_a_copy_of_the_state():
-    with opened("copy") as c:
-        check_rows(c.nodes[0])
+    for version in LEVELS:
+        with opened(version, "copy") as c:
+            check_rows(c.nodes[0])
 
 
 def test_words():
     port, = free_ports(1)
-    with open(WORDS, encoding="utf-8") as f:
-        then = set(f.read().splitlines())
+    then = set()
+    for version in LEVELS:
+        with open(os.path.join(HERE, version, "words.txt"), encoding="utf-8") as f:
+            then |= set(f.read().splitlines())
     with alone(metrics_listen="127.0.0.1:%d" % port) as c:
         write_rows(c.nodes[0])
         gone = sorted(then - words_of(c.nodes[0], port))

@@ -11,8 +11,9 @@ from cli import answer, holdfast
 from cluster import BUILD, HOLDFASTD, TOP, Cluster, Node, expect, free_ports, wait_for
 from members import members, voters
 from stock import read, write
+from releases import release_prefix
 from test_disk import SmallDisks, fill
-from test_upgrade import refusal, released
+from test_upgrade import refusal
 
 PAGE = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", read(os.path.join(TOP, "docs", "OPERATING.md")).decode(), re.MULTILINE))
 COMMAND = re.compile(r"^    ([\w,]+)# (.*)", re.MULTILINE)
@@ -143,7 +144,7 @@ def test_a_wrong_delete():
 
 def test_a_bad_upgrade():
     class OldSite(Site):
-        program = released()[-1]
+        program = release_prefix("0.1")[-1]
 
     with OldSite() as c:
         c.follow("An upgrade goes wrong")

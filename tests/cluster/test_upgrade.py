@@ -1,13 +1,14 @@
-"""Nodes of the released version beside today's, under load, and the feature level. HOLDFAST_RELEASED is a build of it."""
+"""Nodes of the released versions beside today's, under load, and the feature level."""
 import os
 import signal
 import sqlite3
 import time
 from contextlib import closing
 
-from cluster import Cluster, Unavailable, expect, wait_for
+from cluster import Cluster, expect, wait_for
 from load import Load, counter
 from released import check_rows, write_rows
+from releases import LEVELS, release_prefix
 from wire import ReplyError
 
 EXIT_DATA_DIR = 2
@@ -16,16 +17,8 @@ NEW = [("SELECT", 1), ("MOVE", "k", 1), ("SWAPDB", 0, 1), ("COPY", "k", "l", "DB
 NOTED = "return redis.call('RPUSH', 'answers', cjson.encode(redis.pcall(unpack(ARGV))))"
 
 
-def released():
-    """The prefix of a node that runs it."""
-    build = os.environ.get("HOLDFAST_RELEASED", "")
-    if not build or not os.path.exists(os.path.join(build, "holdfastd")):
-        raise Unavailable("HOLDFAST_RELEASED names no build")
-    return ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(build, "holdfastd")]
-
-
-def old_cluster():
-    prefix = released()
+def old_cluster(version):
+    prefix = release_prefix(version)
     c = Cluster()
     for node in c.nodes:
         node.prefix = prefix
@@ -65,17 +58,24 @@ def wait_level(c, level):
     wait_for(lambda: all(n.info()["feature_level"] == str(level) for n in c.up()), 15, "feature level %d" % level)
 
 
-def wait_held(node, by):
+def wait_held(node, by, level=1):
     wait_for(lambda: node.info()["feature_level_held_by"] in [str(n.id) for n in by], 15, "%s to know who holds the level" % node)
-    expect(node.info()["feature_level"] == "1", "it has risen")
+    expect(node.info()["feature_level"] == str(level), "it has risen")
 
 
-def upgrade(leader_first):
-    with old_cluster() as c:
+def wait_level_of(c, version):
+    """Until a cluster of that release has reached its own feature level. Version 0.1 does not report one."""
+    if LEVELS[version] > 1:
+        wait_level(c, LEVELS[version])
+
+
+def upgrade(version, leader_first):
+    with old_cluster(version) as c:
+        wait_level_of(c, version)
         write_rows(c.nodes[0])
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
-                expect(c.nodes[0].info().get("feature_level", "1") == "1", "it has risen beside an old node")
+                expect(c.nodes[0].info().get("feature_level", "1") == str(LEVELS[version]), "it has risen beside an old node")
                 lead(c, node if leader_first else c.nodes[-1])
                 swap(c, load, node, [])
             wait_level(c, 3)
@@ -86,31 +86,49 @@ def upgrade(leader_first):
         return "%d acknowledged, %d unknown" % load.check(counter(c))
 
 
-def test_followers_first():
-    return upgrade(False)
+def test_followers_first_from_0_1():
+    return upgrade("0.1", False)
 
 
-def test_leader_first():
-    return upgrade(True)
+def test_leader_first_from_0_1():
+    return upgrade("0.1", True)
 
 
-def test_and_back_while_the_level_is_held():
-    with old_cluster() as c:
+def test_followers_first_from_0_2():
+    return upgrade("0.2", False)
+
+
+def test_leader_first_from_0_2():
+    return upgrade("0.2", True)
+
+
+def upgrade_and_roll_back(version):
+    """Any node can go back while the level is held."""
+    with old_cluster(version) as c:
+        wait_level_of(c, version)
         write_rows(c.nodes[0])
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
-                swap(c, load, node, [], feature_level_max=1 if node.id == 1 else None)
-            wait_held(c.nodes[2], c.nodes[:1])
+                swap(c, load, node, [], feature_level_max=LEVELS[version] if node.id == 1 else None)
+            wait_held(c.nodes[2], c.nodes[:1], LEVELS[version])
             for node, how in zip(c.nodes, (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM)):
-                swap(c, load, node, released(), how)
+                swap(c, load, node, release_prefix(version), how)
         c.wait_same_state()
         check_rows(c.nodes[0])
         return "%d acknowledged, %d unknown" % load.check(counter(c))
 
 
+def test_and_back_to_0_1():
+    return upgrade_and_roll_back("0.1")
+
+
+def test_and_back_to_0_2():
+    return upgrade_and_roll_back("0.2")
+
+
 def test_nothing_new_beside_an_old_node():
     """Clients are told why; scripts and sums come to the same on both versions."""
-    with old_cluster() as c:
+    with old_cluster("0.1") as c:
         new = c.nodes[0]
         new.kill(signal.SIGTERM)
         new.prefix = []
@@ -159,8 +177,9 @@ def contents(node):
     return {name: open(os.path.join(node.dir, name), "rb").read() for name in names}
 
 
-def test_no_way_back_once_it_has_risen():
-    prefix = released()
+def refuse_to_roll_back(version):
+    """Once the level has risen, the old program leaves the files alone and cannot join."""
+    prefix = release_prefix(version)
     with Cluster(segment_bytes="1m") as c:
         wait_level(c, 3)
         node = c.nodes[0]
@@ -177,3 +196,11 @@ def test_no_way_back_once_it_has_risen():
         late.prefix = prefix
         late.join(c.wait_ready())
         wait_for(lambda: "runs a version from before that: upgrade it" in late.log_text(), 15, "an old node to be told")
+
+
+def test_no_way_back_to_0_1():
+    refuse_to_roll_back("0.1")
+
+
+def test_no_way_back_to_0_2():
+    refuse_to_roll_back("0.2")
