@@ -17,16 +17,19 @@ from test_upgrade import refusal
 
 PAGE = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", read(os.path.join(TOP, "docs", "OPERATING.md")).decode(), re.MULTILINE))
 COMMAND = re.compile(r"^    ([\w,]+)# (.*)", re.MULTILINE)
+OWN_VARIABLE = b"HOLDFAST_MAX_ARGS=5000"  # The operator's own line in holdfast.env, without a line end.
 
 
 class Machine(Node):
     def set_up(self, program):
         settings = dict(self.cluster.settings, node_id=self.id, listen=self.address(), members=self.cluster.members())
         write(self.dir + ".conf", "".join("%s = %s\n" % (name.replace("-", "_"), value) for name, value in settings.items()).encode())
+        write(self.dir + ".env", OWN_VARIABLE)
+        os.chmod(self.dir + ".env", 0o644)
         os.symlink(program, self.dir + ".program")
 
     def arguments(self):
-        variables = read(self.dir + ".env").decode().split() if os.path.exists(self.dir + ".env") else []
+        variables = read(self.dir + ".env").decode().split()
         return ["env", *variables, self.dir + ".program", "--config", self.dir + ".conf", "--data-dir", self.dir]
 
     def systemctl(self, verb):
@@ -36,6 +39,11 @@ class Machine(Node):
             self.port = int(re.search(rb"^listen = .*:(\d+)", read(self.dir + ".conf"), re.MULTILINE)[1])
             self.start()
             self.id = int(wait_for(self.info, 20, "%s to answer" % self.name)["node_id"])
+
+    def check_variables(self):
+        text, mode = read(self.dir + ".env"), os.stat(self.dir + ".env").st_mode
+        expect(OWN_VARIABLE in text.splitlines(), "the operator's variable is gone: %s", text)
+        expect(b"TOKEN" not in text or mode & 0o077 == 0, "a token in a file with mode %o", mode)
 
     def lose(self):
         self.kill()
@@ -75,7 +83,10 @@ class Site(Cluster):
     def follow(self, heading):
         for hosts, line in COMMAND.findall(PAGE[heading]):
             for host in hosts.split(","):
-                self.type(self.nodes[0 if host == "ops" else int(host[1]) - 1], line)
+                node = self.nodes[0 if host == "ops" else int(host[1]) - 1]
+                self.type(node, line)
+                node.check_variables()
+        expect(not any(b"JOIN" in read(n.dir + ".env") for n in self.nodes), "settings for joining are left")
         wait_for(lambda: len(voters(self.wait_ready())) == 3 and answer(self, "status", status=None)["well"], 20, "all to be well")
         expect(all(n.call("GET", "jobs:1") == b"a" and n.call("INCR", "after") for n in self.nodes), "the data")
 
