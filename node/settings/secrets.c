@@ -6,15 +6,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+bool secrets_must_have_value(const struct config_setting *setting)
+{
+    static const char *const files[] = {"requirepass_file", "join_token_file", "peer_secret_file"};
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+        if (strcmp(config_setting_name(setting), files[i]) == 0)
+            return true;
+    return config_setting_is_secret(setting);
+}
+
+/* A dangling symbolic link counts as a credential, so that reading it fails. */
 static bool find_credential(char *const *environment, const char *name, char path[PATH_MAX])
 {
     static const char prefix[] = "CREDENTIALS_DIRECTORY=";
     for (; environment != NULL && *environment != NULL; environment++)
         if (strncmp(*environment, prefix, sizeof prefix - 1) == 0)
             return snprintf(path, PATH_MAX, "%s/%s", *environment + sizeof prefix - 1, name) < PATH_MAX &&
-                   access(path, F_OK) == 0;
+                   lstat(path, &(struct stat){0}) == 0;
     return false;
 }
 

@@ -2,6 +2,8 @@
 #pragma once
 #include "node/settings/config.h"
 
+/* True for a secret and for the file that holds one. Leaving such a setting empty is an error. */
+bool secrets_must_have_value(const struct config_setting *setting);
 /* Fill in those that come from files, or from systemd's credentials. 0, or -1 with a sentence. */
 int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX]);
 /* Credentials that cannot be looked at would count as none, and the node be open. For a start only: systemd may keep

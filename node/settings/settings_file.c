@@ -116,14 +116,16 @@ static char *closing_quote(char *value)
     return value[0] == '"' || value[0] == '\'' ? strchr(value + 1, value[0]) : NULL;
 }
 
-static void cut_comment(char *text)
+/* Returns true if the comment could be part of an unquoted value: no blank follows its # or ;. */
+static bool cut_comment(char *text)
 {
     char *quoted = closing_quote(text);
     for (char *c = quoted != NULL ? quoted : text; *c != '\0'; c++)
         if ((*c == '#' || *c == ';') && (c == text || strchr(BLANKS, c[-1]) != NULL)) {
             *c = '\0';
-            return;
+            return quoted == NULL && c[1] != '\0' && strchr(BLANKS, c[1]) == NULL;
         }
+    return false;
 }
 
 static bool unquote(struct settings_file *f, char **value)
@@ -148,7 +150,7 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
         *ret = (struct settings_line){.number = f->line, .is_indented = text != line, .all = text};
         if (has_sign) {
             ret->value = trim(sign + 1);
-            cut_comment(ret->value);
+            ret->may_be_cut = cut_comment(ret->value);
             ret->value = trim(ret->value);
         } else {
             cut_comment(text);
@@ -173,7 +175,7 @@ bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETT
         return false;
     }
     size_t len = strcspn(f.next, "\r\n");
-    bool ok = len > 0 && len < cap && f.next[len + strspn(f.next + len, "\r\n \t")] == '\0';
+    bool ok = strspn(f.next, BLANKS) < len && len < cap && f.next[len + strspn(f.next + len, "\r\n \t")] == '\0';
     if (ok)
         snprintf(ret, cap, "%.*s", (int)len, f.next);
     else

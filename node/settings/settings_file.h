@@ -18,6 +18,7 @@ struct settings_line {
     char *all;      /* Without blanks around it, nor a comment. */
     char name[128]; /* "" and value NULL: it is not of that form. */
     char *value;
+    bool may_be_cut; /* An unquoted value ended at a comment that could be part of it, as in "abc #def". */
 };
 
 /* False: it cannot be read; errno says why, or 0 when it is no text. */

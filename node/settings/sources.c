@@ -18,6 +18,8 @@ static int set_from(struct config *config, const struct config_setting *setting,
                     char error[CONFIG_ERROR_MAX])
 {
     char why[CONFIG_ERROR_MAX];
+    if (secrets_must_have_value(setting) && value[strspn(value, " \t\r\n")] == '\0')
+        return config_fail(error, "%s: %s is empty: give it a value, or remove the setting", where, setting->name);
     if (config_set(config, setting, value, why) == 0)
         return 0;
     return config_fail(error, "%s: %s: %.380s", where, setting->name, why);
@@ -70,6 +72,9 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
     unsigned *set_in = &r->set_in[setting - config_setting_at(0)];
     if (*set_in != 0 && setting->type != SETTING_MEMBERS)
         return config_fail(r->error, "%s: %s stands in line %u already", where, setting->name, *set_in);
+    if (line->may_be_cut && config_setting_is_secret(setting))
+        return config_fail(r->error, "%s: %s would end at a # or ; that starts a comment: put the value in quotes",
+                           where, setting->name);
     *set_in = line->number;
     r->last = setting;
     return set_from(r->config, setting, value, where, r->error);
@@ -189,6 +194,15 @@ static bool is_action(const char *name, enum config_action *ret)
     return true;
 }
 
+/* `--requirepass $UNSET --tls-only` must not take the next flag as the password. */
+static bool is_known_flag(const char *arg)
+{
+    struct flag flag;
+    enum config_action action;
+    return parse_flag(arg, &flag) && (is_action(flag.name, &action) || strcmp(flag.name, "config") == 0 ||
+                                      config_setting_find(flag.name, strlen(flag.name)) != NULL);
+}
+
 /* Walk the flags: actions and --config are noted; settings are set when `config` is given. */
 static int walk_flags(int argc, char *const *argv, struct config *config, const char **ret_path,
                       enum config_action *ret_action, char error[CONFIG_ERROR_MAX])
@@ -204,9 +218,10 @@ static int walk_flags(int argc, char *const *argv, struct config *config, const 
             return config_fail(error, "unknown flag %.*s; try --help", (int)strcspn(argv[i], "="), argv[i]);
         const char *shown = argv[i];
         bool is_switch = setting != NULL && setting->type == SETTING_SWITCH;
+        bool is_secret = setting != NULL && secrets_must_have_value(setting);
         if (flag.value == NULL && is_switch && (i + 1 == argc || strncmp(argv[i + 1], "--", 2) == 0))
             flag.value = "yes";
-        else if (flag.value == NULL && ++i < argc)
+        else if (flag.value == NULL && ++i < argc && !(is_secret && is_known_flag(argv[i])))
             flag.value = argv[i];
         if (flag.value == NULL)
             return config_fail(error, "%.100s needs a value", shown);

@@ -99,7 +99,7 @@ static void find_secret(const struct config *config)
     snprintf(path, PATH_MAX, "%s", config->peer_secret_file);
     if (path[0] != '\0' || folder == NULL)
         return;
-    if (snprintf(path, PATH_MAX, "%s/peer_secret", folder) >= PATH_MAX || access(path, F_OK) != 0)
+    if (snprintf(path, PATH_MAX, "%s/peer_secret", folder) >= PATH_MAX || lstat(path, &(struct stat){0}) != 0)
         path[0] = '\0';
 }
 

@@ -97,7 +97,7 @@ def test_passwords_from_files():
         for command in (["get", "k"], ["status"], ["ping"], ["slow"], ["member", "list"], ["backup", "b.db"]):
             holdfast(c, *command, status=DENIED, says="NOAUTH")
             holdfast(c, *command, status=DENIED, says="WRONGPASS", env={"HOLDFAST_PASSWORD": "guess"})
-        for content in (b"", b"\n", b"one\ntwo\n", b"x" * 1025):
+        for content in (b"", b"\n", b" \n", b"one\ntwo\n", b"x" * 1025):
             done = subprocess.run([HOLDFASTD, "--check", "--requirepass-file", write(path, content)], capture_output=True, text=True)
             expect(done.returncode == 1 and "one line of 1 to 1024 bytes" in done.stderr, "%r: %s", content, done.stderr)
         node.kill()

@@ -200,6 +200,69 @@ static void files_are_read_as_people_write_them(void **state)
     assert_string_equal(l.config.data_dir, "/home/me/x");
 }
 
+static void an_empty_secret_is_refused_from_every_source(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"requirepass", "join_token", "requirepass_file", "join_token_file",
+                                        "peer_secret_file"};
+    static const char *const lines[] = {" =\n", " = \"\"\n", " = ' '\n", " = # later\n"};
+    struct load l;
+    char text[80];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        for (size_t k = 0; k < sizeof lines / sizeof *lines; k++) {
+            snprintf(text, sizeof text, "%s%s", names[i], lines[k]);
+            load(&l, text, NULL, NULL);
+            assert_non_null(strstr(l.error, "is empty"));
+        }
+        snprintf(text, sizeof text, "HOLDFAST_%s=", names[i]);
+        load(&l, NULL, (char *const[]){text, NULL}, FLAGS("--check"));
+        assert_non_null(strstr(l.error, "is empty"));
+        snprintf(text, sizeof text, "--%s", names[i]);
+        load(&l, NULL, NULL, FLAGS(text, ""));
+        assert_non_null(strstr(l.error, "is empty"));
+        load(&l, NULL, NULL, FLAGS(text, "--log-json"));
+        assert_non_null(strstr(l.error, "needs a value"));
+    }
+}
+
+static void a_secret_is_not_cut_at_a_comment_sign(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *line, *password; /* NULL: refused. */
+    } rows[] = {
+        {"requirepass = #k3y9\n"},
+        {"requirepass = ;k3y9\n"},
+        {"requirepass = abc #k3y9\n"},
+        {"requirepass = abc#k3y9\n", "abc#k3y9"},
+        {"requirepass = \"#k3y9 ;x\" #comment\n", "#k3y9 ;x"},
+        {"requirepass = k3y9 # a comment\n", "k3y9"},
+    };
+    struct load l;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        load(&l, rows[i].line, NULL, NULL);
+        assert_int_equal(l.rc, rows[i].password != NULL ? 0 : -1);
+        assert_null(strstr(l.error, "k3y9"));
+        if (l.rc == 0)
+            assert_string_equal(l.config.requirepass, rows[i].password);
+    }
+}
+
+static void a_credential_that_leads_nowhere_is_refused(void **state)
+{
+    (void)state;
+    char dir[] = "/tmp/holdfast_credentials_XXXXXX", path[80], variable[80];
+    struct load l;
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof path, "%s/requirepass", dir);
+    snprintf(variable, sizeof variable, "CREDENTIALS_DIRECTORY=%s", dir);
+    assert_int_equal(symlink("missing", path), 0);
+    load(&l, NULL, (char *const[]){variable, NULL}, NULL);
+    unlink(path);
+    rmdir(dir);
+    assert_non_null(strstr(l.error, "No such file"));
+}
+
 static void bad_flags_and_variables_are_told(void **state)
 {
     struct load l;
@@ -331,6 +394,9 @@ int main(void)
         cmocka_unit_test(members_come_from_several_lines),
         cmocka_unit_test(a_node_finds_itself_among_the_members),
         cmocka_unit_test(mistakes_are_told_with_their_place),
+        cmocka_unit_test(an_empty_secret_is_refused_from_every_source),
+        cmocka_unit_test(a_secret_is_not_cut_at_a_comment_sign),
+        cmocka_unit_test(a_credential_that_leads_nowhere_is_refused),
         cmocka_unit_test(bad_flags_and_variables_are_told),
         cmocka_unit_test(a_repeated_line_is_refused),
         cmocka_unit_test(a_misspelt_variable_is_refused),
