@@ -1,7 +1,7 @@
 /* cmd_lock.c - a command run under a lock, and the locks shown and broken.
  * The lock belongs to a session that the client keeps alive from a thread. Nobody else can hold the lock before the
  * session's time since its last renewal is over, so a command that is dead by then, by our own clock, never worked
- * beside another holder: it is told to end a grace before, and killed at that moment, with all it has started. The same
+ * beside another holder: it gets SIGTERM a grace period before, and SIGKILL just before, with all it has started. The same
  * befalls what is left when it was told to end, or was killed. Who is told to end while it waits leaves the queue. */
 #include "node/client/channel.h"
 #include "node/ctl/child.h"
@@ -28,14 +28,17 @@
 #define GRACE_MS_MAX 2000
 #define ASK_TIMEOUT_MS 1000 /* Whether the lock was broken: the end of a command waits for it. */
 #define LOOK_MS_MAX 50      /* Between two looks at what is left. */
+#define LATE_MS 50          /* A grant whose reply took longer is confirmed before the command starts. */
+#define ROUNDS_MAX 6        /* Requests for one lock. */
 
 struct hold {
     struct client *client;
     const char *name;
     uint64_t session;
     int64_t token, grace_ms;
+    int depth; /* How often the hold was entered. */
     struct holdwatch *watch;
-    bool lost, interrupted;
+    bool lost, broken, interrupted;
     int64_t kill_at_ms; /* Once it is lost. */
 };
 
@@ -74,11 +77,11 @@ static void end_by_signal(void)
 
 /* ---- Got and given back ---- */
 
-static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t wait_ms, struct resp_value **ret)
+static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t wait_ms, bool again, struct resp_value **ret)
 {
     const struct options *o = ctl->options;
     char wait[24], permits[16], of[16];
-    const char *argv[11] = {"LOCK", "ACQUIRE", ctl->argv[0], "-"};
+    const char *argv[12] = {"LOCK", "ACQUIRE", ctl->argv[0], "-"};
     int argc = 4;
     snprintf(wait, sizeof wait, "%" PRId64, wait_ms);
     snprintf(permits, sizeof permits, "%u", o->permits);
@@ -89,6 +92,8 @@ static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t wait_ms, struct
             argv[argc++] = words[i];
     if ((o->given & OPTION_SHARED) != 0)
         argv[argc++] = "SHARED";
+    if (again)
+        argv[argc++] = "REENTRANT";
     struct patience patience;
     patience_begin(&patience, ctl, ctl->timeout_ms + (unsigned)wait_ms);
     int rc = client_call_wait(ctl->client, true, (unsigned)wait_ms, argc, argv, NULL, ret);
@@ -112,32 +117,48 @@ static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value
         ctl_surprised();
         return CTL_LOCK_FAILED;
     }
+    h->depth = reply->n == h->token ? h->depth + 1 : 1;
     h->token = reply->n;
     h->session = client_session(ctl->client);
     return CTL_OK;
 }
 
-static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h)
+/* After a wait, a failover or a pause, the grant may be gone or the session close to its deadline. Repeating the
+ * request with REENTRANT confirms the grant and renews the session. If the grant is gone, that request joins the queue
+ * again for the rest of the wait. */
+static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h, unsigned ttl_ms)
 {
     const struct options *o = ctl->options;
-    struct resp_value *reply;
     int64_t wait_ms = (o->given & OPTION_WAIT) != 0 ? o->wait_ms : LOCK_WAIT_MS_DEFAULT;
-    if (ask_for_lock(ctl, wait_ms, &reply) != CTL_OK)
-        return CTL_LOCK_FAILED;
-    enum ctl_exit status = judge_answer(ctl, reply, h);
-    resp_value_free(reply);
-    return status;
+    int64_t sent_ms = channel_now_ms(), deadline_ms = sent_ms + wait_ms;
+    for (int round = 0; round < ROUNDS_MAX && ended_by == 0; round++) {
+        struct resp_value *reply;
+        if (ask_for_lock(ctl, deadline_ms > sent_ms ? deadline_ms - sent_ms : 0, round > 0, &reply) != CTL_OK)
+            return CTL_LOCK_FAILED;
+        enum ctl_exit status = judge_answer(ctl, reply, h);
+        resp_value_free(reply);
+        if (status != CTL_OK)
+            return status;
+        bool is_fresh = h->depth > 1 || channel_now_ms() - sent_ms <= LATE_MS;
+        if (is_fresh && client_session_left_ms(h->client, h->session) > ttl_ms / 2)
+            break;
+        sent_ms = channel_now_ms();
+    }
+    return CTL_OK;
 }
 
+/* If the cluster cannot be reached, the end of the session releases the lock. */
 static void release(const struct hold *h)
 {
     char token[24];
     const char *const argv[] = {"LOCK", "RELEASE", h->name, "-", "TOKEN", token};
-    struct resp_value *reply = NULL;
+    int rc = 0;
     snprintf(token, sizeof token, "%" PRId64, h->token);
-    /* When the cluster cannot be told, the session's end does it. */
-    client_call(h->client, true, 6, argv, NULL, &reply);
-    resp_value_free(reply);
+    for (int i = 0; rc == 0 && i < h->depth; i++) {
+        struct resp_value *reply = NULL;
+        rc = client_call(h->client, true, 6, argv, NULL, &reply);
+        resp_value_free(reply);
+    }
 }
 
 /* ---- The command under it ---- */
@@ -149,15 +170,21 @@ static void tell_all_to_end(void)
     offspring_signal(SIGCONT);
 }
 
+static int look_interval_ms(const struct hold *h)
+{
+    return h->grace_ms / 4 < LOOK_MS_MAX ? (int)(h->grace_ms / 4) : LOOK_MS_MAX;
+}
+
+/* The kill is scheduled two intervals before the session's deadline: one until the next check, and one for the kill.
+ * Nothing is printed here, because a write to stderr may block. */
 static void look(struct hold *h, const struct child *child)
 {
-    int64_t left_ms = client_session_left_ms(h->client, h->session);
+    int64_t now_ms = channel_now_ms(), left_ms = client_session_left_ms(h->client, h->session);
     bool broken = holdwatch_gone(h->watch);
     if (!h->lost && (broken || left_ms <= h->grace_ms)) {
-        fprintf(stderr, "holdfast: lock '%s' is lost: %s\n", h->name,
-                broken ? "it was broken" : "the session could not be renewed");
         h->lost = true;
-        h->kill_at_ms = channel_now_ms() + (broken ? h->grace_ms : left_ms);
+        h->broken = broken;
+        h->kill_at_ms = now_ms + (broken ? h->grace_ms : left_ms - 2 * (int64_t)look_interval_ms(h));
         tell_all_to_end();
     }
     if ((h->lost && channel_now_ms() >= h->kill_at_ms) || child->unguarded)
@@ -167,7 +194,7 @@ static void look(struct hold *h, const struct child *child)
 /* The lock is still ours while what the command has left ends. */
 static void end_rest(struct hold *h, struct child *child)
 {
-    const struct timespec pause = {.tv_nsec = LOOK_MS_MAX * 1000000L};
+    const struct timespec pause = {.tv_nsec = look_interval_ms(h) * 1000000L};
     int64_t until_ms = channel_now_ms() + h->grace_ms;
     if (!h->lost && offspring_signal(0) > 0)
         tell_all_to_end();
@@ -189,8 +216,7 @@ static int supervise(struct hold *h, char **argv)
         fprintf(stderr, "holdfast: %s: %s\n", argv[0], strerror(errno));
         return CTL_NOT_RUN;
     }
-    int wait_ms = h->grace_ms / 4 < LOOK_MS_MAX ? (int)(h->grace_ms / 4) : LOOK_MS_MAX;
-    while (!child_wait(&child, wait_ms)) {
+    while (!child_wait(&child, look_interval_ms(h))) {
         look(h, &child);
         offspring_reap(child.pid);
     }
@@ -214,6 +240,9 @@ static int run_held(struct hold *h, struct client *asker, unsigned ttl_ms, char 
         return CTL_LOCK_FAILED;
     }
     int status = supervise(h, argv);
+    if (h->lost)
+        fprintf(stderr, "holdfast: lock '%s' is lost: %s\n", h->name,
+                h->broken ? "it was broken" : "the session could not be renewed");
     holdwatch_stop(h->watch);
     return status;
 }
@@ -250,7 +279,7 @@ static int run_under_lock(struct ctl *ctl)
     h.client = ctl->client = ctl_open(ctl, ttl_ms, 0, &ignored);
     watch_for_end(h.client);
     if (asker != NULL && h.client != NULL && ended_by == 0)
-        status = acquire(ctl, &h);
+        status = acquire(ctl, &h, ttl_ms);
     child_block_signals();
     if (status == CTL_OK && ended_by == 0) {
         status = run_held(&h, asker, ttl_ms, ctl->argv + 1);

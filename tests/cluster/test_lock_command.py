@@ -1,0 +1,105 @@
+"""`holdfast lock`: grants that are learned late, and how soon the command is killed when the lock is lost."""
+import contextlib
+import os
+import signal
+import subprocess
+
+import cli
+from cluster import PATIENCE, Cluster, expect, wait_for
+from logins import LockedCluster, set_user
+
+LOST = 122
+
+
+def holders_and_waiters(node):
+    info = node.call("LOCK", "INFO", "l")
+    return (len(info[-3]), len(info[-1])) if info else (0, 0)
+
+
+@contextlib.contextmanager
+def granted_while_paused(c, ttl):
+    """Yields a `holdfast lock` that was granted the lock while it was stopped, and resumes it afterwards."""
+    node = c.nodes[0]
+    session = node.call("SESSION", "OPEN", "TTL", 600000)
+    node.call("LOCK", "ACQUIRE", "l", session)
+    waiter = cli.begin(c, "--timeout", 60, "lock", "l", "--ttl", ttl, "--wait", "120s", "--", "echo", "ran", start_new_session=True)
+
+    def has_waited():
+        waiters = node.call("LOCK", "INFO", "l")[-1]
+        return waiters and waiters[0][waiters[0].index(b"waiting") + 1] > 100
+
+    wait_for(has_waited, 20, "the command to wait")
+    os.killpg(waiter.pid, signal.SIGSTOP)
+    try:
+        node.call("SESSION", "CLOSE", session)
+        yield waiter
+    finally:
+        os.killpg(waiter.pid, signal.SIGCONT)
+
+
+def expect_success(waiter):
+    output = waiter.communicate(timeout=60 * PATIENCE)[0]
+    expect((waiter.returncode, output) == (0, "ran\n"), "it exited with %d: %s", waiter.returncode, output)
+
+
+def test_a_grant_that_was_taken_away_is_waited_for_again():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        other = node.call("SESSION", "OPEN", "TTL", 600000)
+        with granted_while_paused(c, "60s") as waiter:
+            node.call("LOCK", "BREAK", "l")
+            expect(node.call("LOCK", "ACQUIRE", "l", other), "the lock is not free")
+        wait_for(lambda: waiter.poll() is not None or holders_and_waiters(node) == (1, 1), 20, "the command to wait again")
+        expect(waiter.poll() is None, "the command ran while another session held the lock")
+        node.call("SESSION", "CLOSE", other)
+        expect_success(waiter)
+
+
+def test_a_grant_whose_session_has_expired_is_requested_again():
+    with Cluster(1) as c:
+        with granted_while_paused(c, "2s") as waiter:
+            wait_for(lambda: holders_and_waiters(c.nodes[0]) == (0, 0), 20, "the session to expire")
+        expect_success(waiter)
+
+
+def test_a_blocked_stderr_does_not_keep_the_command_alive():
+    with Cluster(1) as c:
+        reader, writer = os.pipe()
+        os.set_blocking(writer, False)
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                os.write(writer, b"x" * 4096)
+        os.set_blocking(writer, True)
+        held = cli.begin(c, "lock", "l", "--ttl", "2s", "--", "sh", "-c", "trap '' TERM; echo $$; exec sleep 600", stderr=writer)
+        with contextlib.ExitStack() as cleanup, open(reader, "rb") as pipe:
+            cleanup.callback(held.kill)
+            os.close(writer)
+            pid = int(held.stdout.readline())
+            c.nodes[0].pause()
+            wait_for(lambda: not os.path.exists("/proc/%d" % pid), 5, "the command to be killed")
+            expect(b"is lost" in pipe.read() and held.wait(60 * PATIENCE) == LOST, "the loss was not reported")
+
+
+def is_dead_before_the_next_grant(c, ttl_ms):
+    """The holder loses the permission to renew its session, so its deadline and the server's are as close as they can be."""
+    node = c.nodes[0]
+    set_user(c, "worker", "reset on >secret ~* +@all")
+    session = node.call("SESSION", "OPEN", "TTL", 600000)
+    held = cli.begin(c, "lock", "l", "--ttl", "%dms" % ttl_ms, "--", "sh", "-c", "trap '' TERM; echo $$; exec sleep 600",
+                     env=dict(HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret"), stderr=subprocess.DEVNULL)
+    pid = held.stdout.readline().strip()
+    node.call("ACL", "SETUSER", "worker", "-session")
+    node.call("LOCK", "ACQUIRE", "l", session, "WAIT", 60000, timeout=60)
+    is_dead = pid != "" and not os.path.exists("/proc/%s/fd/1" % pid)
+    node.call("SESSION", "CLOSE", session)
+    held.communicate(timeout=60 * PATIENCE)
+    return is_dead
+
+
+def test_a_command_is_killed_before_its_session_expires():
+    """A busy machine may delay any single kill, so three successes in a row are enough."""
+    with LockedCluster(1) as c:
+        results = []
+        while results[-3:] != [True] * 3:
+            expect(len(results) < 12, "the command was dead when the next session got the lock: %s", results)
+            results.append(is_dead_before_the_next_grant(c, 800 + 17 * len(results)))
