@@ -6,6 +6,7 @@
  * nothing. */
 #include "lua/table.h"
 #include "lua/value.h"
+#include "node/client/at_exit.h"
 #include "node/client/channel.h"
 #include "node/client/client.h"
 #include <lauxlib.h>
@@ -24,6 +25,7 @@
 
 struct lclient {
     struct client *client;    /* NULL once closed. */
+    struct at_exit *at_exit;  /* os.exit() runs no finalizers unless it is asked to close the state. */
     struct resp_value *reply; /* The last one, until the next call. */
     char *undo[UNDO_WORDS];   /* What the next wait is given up with; NULL: nothing. */
     size_t undo_lens[UNDO_WORDS];
@@ -174,6 +176,7 @@ static struct lclient *lclient_check(lua_State *L)
     struct lclient *lc = luaL_checkudata(L, 1, CLIENT_METATABLE);
     if (lc->client == NULL)
         luaL_error(L, "the client is closed");
+    at_exit_claim(lc->at_exit);
     return lc;
 }
 
@@ -197,6 +200,8 @@ static int lclient_close(lua_State *L)
     struct lclient *lc = luaL_checkudata(L, 1, CLIENT_METATABLE);
     lclient_drop_reply(lc);
     undo_free(lc);
+    at_exit_remove(lc->at_exit);
+    lc->at_exit = NULL;
     client_close(lc->client);
     lc->client = NULL;
     return 0;
@@ -340,12 +345,15 @@ static int lclient_session(lua_State *L)
     return 1;
 }
 
-/* client:alive(session) -> is that session this client's, and alive for sure? A closed client has none. */
+/* client:alive(session[, ms]) -> is that session this client's, and certain to live for more than ms (default: 0)?
+ * A closed client has no session. */
 static int lclient_alive(lua_State *L)
 {
     struct lclient *lc = luaL_checkudata(L, 1, CLIENT_METATABLE);
     uint64_t session = (uint64_t)luaL_checkinteger(L, 2);
-    lua_pushboolean(L, lc->client != NULL && client_session_alive(lc->client, session));
+    lua_Integer ms = luaL_optinteger(L, 3, 0);
+    bool alive = lc->client != NULL && client_session_alive(lc->client, session);
+    lua_pushboolean(L, alive && (ms == 0 || client_session_left_ms(lc->client, session) > ms));
     return 1;
 }
 
@@ -454,9 +462,9 @@ static int core_open(lua_State *L)
     *lc = (struct lclient){0}; /* Closed, yet already under __gc: whatever fails next cannot leak. */
     luaL_setmetatable(L, CLIENT_METATABLE);
     int rc = client_open(&options, &lc->client);
-    if (rc == 0)
+    if (rc == 0 && (lc->at_exit = at_exit_add(lc->client)) != NULL)
         return 1;
-    if (rc == CLIENT_ENOMEM)
+    if (rc == 0 || rc == CLIENT_ENOMEM)
         return luaL_error(L, "not enough memory");
     push_failure(L, client_message(lc->client), "refused"); /* Opened far enough to say why. */
     client_close(lc->client);

@@ -51,6 +51,7 @@ build = {
         "lua/table.c",
         "lua/value.c",
         "node/client/address.c",
+        "node/client/at_exit.c",
         "node/client/certs.c",
         "node/client/channel.c",
         "node/client/cipher.c",

@@ -25,8 +25,8 @@
 #define PAUSE_MS_MIN 10
 #define PAUSE_MS_MAX 100
 #define OUT_BYTES_KEPT (256 << 10)
-#define CLOSE_MS_MAX 500 /* For telling that the session ends. */
-#define ONCE_ARGS 5      /* ONCE session serial ACK n */
+#define CLOSE_MS_MAX 1000 /* For closing the session. */
+#define ONCE_ARGS 5       /* ONCE session serial ACK n */
 
 struct client {
     struct leader_conn leader_conn;
@@ -565,30 +565,34 @@ static int call_once(struct client *c, struct call *call, const struct client_re
     }
 }
 
-/* Nobody waits long for it: an unanswered session ends by itself. */
-static void close_session(struct client *c)
+/* Closing twice is harmless, so each node is tried once. The deadline is short, because a session that is not closed
+ * expires anyway. */
+void client_end_session(struct client *c)
 {
     char session[24];
     const char *const argv[] = {"SESSION", "CLOSE", session};
+    const struct client_request request = {3, argv, NULL};
     struct resp_value *reply = NULL;
-    int64_t deadline_ms = channel_now_ms() + (c->timeout_ms < CLOSE_MS_MAX ? c->timeout_ms : CLOSE_MS_MAX);
+    struct call call = {.n = 1, .replies = &reply};
+    check_process(c);
+    if (c->session == 0)
+        return;
     snprintf(session, sizeof session, "%llu", (unsigned long long)c->session);
     drop_session(c);
-    c->out.len = 0;
-    leader_conn_encode(&c->out, 3, argv, NULL);
-    if (!c->out.failed && leader_conn_open(&c->leader_conn, deadline_ms) == 0 &&
-        channel_send(&c->leader_conn.channel, c->out.base, c->out.len, deadline_ms) == 0)
-        channel_receive(&c->leader_conn.channel, deadline_ms, &reply);
-    resp_value_free(reply);
+    call.deadline_ms = channel_now_ms() + (c->timeout_ms < CLOSE_MS_MAX ? c->timeout_ms : CLOSE_MS_MAX);
+    bool again = begin(c, 1, &request) == 0;
+    for (int i = 0; again && i < c->leader_conn.n_nodes; i++) {
+        enum attempt outcome = attempt(c, &call);
+        drop_replies(&call);
+        again = (outcome == ATTEMPT_NEXT || outcome == ATTEMPT_LATER) && channel_now_ms() < call.deadline_ms;
+    }
 }
 
 void client_close(struct client *c)
 {
     if (c == NULL)
         return;
-    check_process(c);
-    if (c->session != 0)
-        close_session(c);
+    client_end_session(c);
     leader_conn_release(&c->leader_conn);
     resp_buf_release(&c->out);
     free(c->session_name);

@@ -66,6 +66,8 @@ uint64_t client_session(const struct client *c);
 bool client_session_alive(struct client *c, uint64_t session);
 /* For how long it is that, if nothing renews it; 0 when client_session_alive() would say no. */
 int64_t client_session_left_ms(struct client *c, uint64_t session);
+/* Closes the session, if there is one, and so frees its locks. The next write opens a new session. */
+void client_end_session(struct client *c);
 /* From a signal handler or another thread: the call under way, and all that follow, end soon, as if their time were
  * over. */
 void client_interrupt(struct client *c);

@@ -1,0 +1,91 @@
+/* at_exit.c - a list of clients and an atexit() handler.
+ * When this code is in a shared library, the C library runs and removes the handler at dlclose(), and removes the fork
+ * handlers too. Invariant: the list is accessed only under the mutex, which fork() waits for. */
+#include "node/client/at_exit.h"
+#include <openssl/crypto.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct at_exit {
+    struct at_exit *next, **link; /* `link` is the pointer that points to this entry. */
+    struct client *client;
+    _Atomic pthread_t thread; /* The last thread that used the client. */
+};
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct at_exit *entries;
+
+static void lock(void)
+{
+    pthread_mutex_lock(&mutex);
+}
+
+static void unlock(void)
+{
+    pthread_mutex_unlock(&mutex);
+}
+
+/* Returns a client of this thread that has a session, or NULL. */
+static struct client *next_client(void)
+{
+    lock();
+    struct at_exit *entry = entries;
+    while (entry != NULL && (!pthread_equal(entry->thread, pthread_self()) || client_session(entry->client) == 0))
+        entry = entry->next;
+    struct client *client = entry != NULL ? entry->client : NULL;
+    unlock();
+    return client;
+}
+
+static void close_sessions(void)
+{
+    for (struct client *client = next_client(); client != NULL; client = next_client()) {
+        fflush(NULL); /* exit() flushes only after this handler, and the next holder must see what was written. */
+        client_end_session(client);
+    }
+}
+
+/* Exit handlers run in reverse order. OpenSSL is initialized first, so that it is still usable in our handler. */
+static void install(void)
+{
+    OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CRYPTO_STRINGS, NULL);
+    pthread_atfork(lock, unlock, unlock);
+    atexit(close_sessions); /* If this fails, sessions end by their TTL. */
+}
+
+struct at_exit *at_exit_add(struct client *client)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    struct at_exit *entry = calloc(1, sizeof *entry);
+    if (entry == NULL)
+        return NULL;
+    pthread_once(&once, install);
+    entry->client = client;
+    at_exit_claim(entry);
+    lock();
+    entry->next = entries;
+    entry->link = &entries;
+    if (entries != NULL)
+        entries->link = &entry->next;
+    entries = entry;
+    unlock();
+    return entry;
+}
+
+void at_exit_claim(struct at_exit *entry)
+{
+    entry->thread = pthread_self();
+}
+
+void at_exit_remove(struct at_exit *entry)
+{
+    if (entry == NULL)
+        return;
+    lock();
+    *entry->link = entry->next;
+    if (entry->next != NULL)
+        entry->next->link = entry->link;
+    unlock();
+    free(entry);
+}
