@@ -3,6 +3,7 @@
 -- writes its id beside the name, guarded by the token, so that an id is never that of an older leader.
 local core = require "state.core"
 local check = require "state.check"
+local errors = require "state.errors"
 local link = require "state.link"
 local locks = require "state.locks"
 
@@ -58,9 +59,13 @@ local function bind_elections(state, conn)
       if not ok then
         return false, lock, code
       end
+      local _ <close> = errors.on_error(lock.release)
       local message
       if id then
         ok, message, code = write_id(conn, full, lock, id)
+      end
+      if ok and not lock.alive() then
+        ok, message, code = false, locks.EXPIRED .. lock.name, "lost"
       end
       if not ok then
         lock.release()

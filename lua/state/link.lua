@@ -3,7 +3,6 @@ local core = require "state.core"
 local raise = require("state.check").raise
 
 local format, sub = string.format, string.sub
-local unpack = table.unpack
 
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two tries.
 
@@ -33,8 +32,7 @@ local function ready(conn)
   return true
 end
 
--- What an answer shows: the cluster can be told now what it could not be before (locks.lua). Not behind a wait, which
--- may have been for a lock that nobody has noted yet.
+-- What an answer shows: the cluster can be told now what it could not be before (locks.lua).
 local function answered(conn, ok, ...)
   if ok then
     conn.settle_doubts()
@@ -72,16 +70,11 @@ local function write(conn, ...)
   return answered(conn, conn.handle:write(...))
 end
 
--- As write, for what the cluster may answer only after `ms` milliseconds. conn.undo: four words that give up what is
--- waited for, sent when Ctrl-C ends the wait.
+-- As write, for what the cluster may answer only after `ms` milliseconds.
 local function wait(conn, ms, ...)
-  local undo = conn.undo
-  conn.undo = nil -- Of this wait alone, whatever comes of it.
   local ok, message, code = ready(conn)
   if not ok then
     return false, message, code
-  elseif undo then
-    conn.handle:on_interrupt(unpack(undo))
   end
   return conn.handle:wait(ms, ...)
 end
@@ -178,6 +171,7 @@ local function change(conn, key, step)
 end
 
 return {
+  ready = ready,
   read = read,
   write = write,
   wait = wait,

@@ -1,21 +1,25 @@
 --- state/locks.lua - locks: taken, held, lost and released.
 local core = require "state.core"
 local check = require "state.check"
+local errors = require "state.errors"
+local grants = require "state.grants"
 local link = require "state.link"
 
-local error, ipairs, next, pcall, setmetatable, tonumber, tostring, type =
-  error, ipairs, next, pcall, setmetatable, tonumber, tostring, type
-local insert, pack, remove, unpack = table.insert, table.pack, table.remove, table.unpack
+local ipairs, next, setmetatable, tonumber, tostring, type = ipairs, next, setmetatable, tonumber, tostring, type
+local insert, remove, unpack = table.insert, table.remove, table.unpack
+local huge, min = math.huge, math.min
 local format, sub = string.format, string.sub
 local bad_argument, expected, milliseconds = check.bad_argument, check.expected, check.milliseconds
 local check_ttl, check_fields = check.ttl, check.fields
 local check_lock_name, wait_milliseconds = check.lock_name, check.wait_milliseconds
 local fenced = check.fenced
-local read, read_version, write, wait = link.read, link.read_version, link.write, link.wait
+local on_error = errors.on_error
+local read, read_version, write = link.read, link.read_version, link.write
 
 local LOCK_TIMEOUT_DEFAULT = 30 -- Seconds.
 local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true }
 local NOT_HELD = "lock not held by this session"
+local EXPIRED = "the lease or the session expired before the lock could be used: "
 
 -- The second argument of lock and try_lock -> what to ask for: { wait_ms =, ttl_ms =, words = }. A number alone means
 -- the field `alone`. `wait` and `timeout` are one.
@@ -28,7 +32,7 @@ local function check_lock_options(name, options, n, alone, wait_default)
     bad_argument(n, name, expected(alone .. " (number) or options (table)", options))
   end
   check_fields(name, options, n, LOCK_OPTIONS)
-  local ask = { words = {} }
+  local ask = { words = {}, reentrant = options.reentrant }
   local why
   ask.wait_ms, why = wait_milliseconds(options.wait or options.timeout or wait_default)
   if ask.wait_ms and options.ttl ~= nil then
@@ -45,19 +49,26 @@ local function check_lock_options(name, options, n, alone, wait_default)
   return ask
 end
 
--- The cluster may hold more for us under the names in conn.doubts than there are locks here: nobody knows what became
--- of a request, a release did not get through, a lease ended by our clock first. It is given back when no lock here has
--- the name, for only then it cannot be taken from one.
+-- conn.doubts lists the names under which the session may hold more than conn.held shows: a request has an unknown
+-- outcome, a release failed, or a lock expired by our clock first. The value is the shortest lease of those holds.
+local function add_doubt(conn, full, lease_ms)
+  conn.doubts[full] = min(conn.doubts[full] or huge, lease_ms or huge)
+end
+
+-- Releases the holds in doubt, but only while conn.held has no lock of this name: the release names no token. For the
+-- same reason it bypasses link.lua, where an on_lost callback could take the lock just before the request is sent.
 -- -> true when there was something; or false, message, code
 local function give_back(conn, full)
   local given = false
-  while conn.doubts[full] and not conn.held[full] do
-    local ok, released, code = write(conn, "LOCK", "RELEASE", full, "-")
+  while conn.handle and conn.doubts[full] and not conn.held[full] do
+    local ok, released, code = conn.handle:write("LOCK", "RELEASE", full, "-")
     if not ok then
       return false, released, code
+    elseif released > 0 then
+      given = true
+    else
+      conn.doubts[full] = nil
     end
-    given = given or released > 0
-    conn.doubts[full] = released > 0 or nil
   end
   if not given then
     return false, NOT_HELD, "lost"
@@ -68,11 +79,7 @@ end
 -- Before each lock that is taken, and after each request that the cluster has answered. What one name cannot be rid of,
 -- the others need not try.
 local function settle_doubts(conn)
-  local names = {}
   for full in next, conn.doubts do
-    insert(names, full)
-  end
-  for _, full in ipairs(names) do
     local _, _, code = give_back(conn, full)
     if code and code ~= "lost" then
       return
@@ -82,6 +89,7 @@ end
 
 -- Forget a lock of this client.
 local function drop_lock(conn, lock, entry)
+  entry.over, entry.dropped = true, true
   local held = conn.held[entry.full]
   for i = #(held or {}), 1, -1 do
     if held[i] == lock then
@@ -93,45 +101,60 @@ local function drop_lock(conn, lock, entry)
   end
 end
 
--- The holder will not get it back: tell whoever wanted to know, once.
-local function lose_lock(conn, lock, entry)
-  if entry.over then
-    return
+-- A session that could not be renewed in time may still exist: the cluster's clock stops during an outage.
+local function session_may_exist(conn, entry)
+  return conn.handle ~= nil and conn.handle:session() == entry.session
+end
+
+-- Forgets a lock that the cluster may still hold for us. It is given back later.
+local function abandon_lock(conn, lock, entry)
+  if session_may_exist(conn, entry) then
+    add_doubt(conn, entry.full, entry.lease_ms)
   end
-  entry.over = true
   drop_lock(conn, lock, entry)
+end
+
+local function call_on_lost(lock, entry)
   for _, fn in ipairs(entry.on_lost) do
     fn(lock)
   end
 end
 
-local function lock_is_alive(conn, entry)
-  local now = core.now_ms()
-  return not entry.over
-    and conn.handle ~= nil
-    and (not entry.until_ms or now < entry.until_ms)
-    and conn.handle:alive(entry.session)
-end
-
--- A lock that is over for us, while its session is still ours: the cluster may take it for held. Given back later.
-local function note_stale(conn, entry)
-  if conn.handle and conn.handle:alive(entry.session) then
-    conn.doubts[entry.full] = true
+-- From here on the lock is not alive. A pinned lock stays in conn.held until it is released, because its function is
+-- still running: giving it back would let in another worker that the cluster might have kept out.
+local function lose_lock(conn, lock, entry)
+  if entry.over then
+    return
   end
+  entry.over = true
+  if not entry.pinned then
+    abandon_lock(conn, lock, entry)
+  end
+  call_on_lost(lock, entry)
 end
 
--- The thread that keeps the session knows first that it is lost, and cannot run Lua: so each request looks.
+local function lease_has_expired(entry)
+  return entry.until_ms ~= nil and core.now_ms() >= entry.until_ms
+end
+
+local function lock_is_alive(conn, entry)
+  return not entry.over and conn.handle ~= nil and conn.handle:alive(entry.session) and not lease_has_expired(entry)
+end
+
+-- The keepalive thread cannot run Lua, so each request checks for lost locks. A lock whose session may still exist is
+-- given up only if the program learns of it through on_lost. Otherwise the program would carry on without the lock.
 local function notice_losses(conn)
   local lost = {}
   for _, held in next, conn.held do
     for _, lock in ipairs(held) do
-      if not lock_is_alive(conn, conn.entries[lock]) then
+      local entry = conn.entries[lock]
+      if not lock_is_alive(conn, entry)
+        and (entry.on_lost[1] or lease_has_expired(entry) or not session_may_exist(conn, entry)) then
         insert(lost, lock)
       end
     end
   end
   for _, lock in ipairs(lost) do
-    note_stale(conn, conn.entries[lock])
     lose_lock(conn, lock, conn.entries[lock])
   end
 end
@@ -149,35 +172,59 @@ end
 
 -- Whatever comes of it, the lock is not alive any more. -> true; or false, message, code
 local function release_lock(conn, lock, entry)
-  if entry.over then
+  if not conn.handle then -- The client was closed, and its session with it.
+    lose_lock(conn, lock, entry)
+    drop_lock(conn, lock, entry)
+  end
+  if entry.dropped or entry.releasing then
     return give_back(conn, entry.full)
-  elseif entry.holder then
+  end
+  local _ <close> = on_error(function()
+    abandon_lock(conn, lock, entry)
+  end)
+  entry.releasing, entry.pinned = true, true
+  if entry.holder then
     write(fenced(conn, "unlock", lock), "DEL", holder_key(entry.full))
   end
   local ok, released, code = write(conn, "LOCK", "RELEASE", entry.full, "-", "TOKEN", format("%d", lock.token))
-  if ok and released == 0 then
-    lose_lock(conn, lock, entry)
-    return false, NOT_HELD, "lost"
-  end
-  entry.over = true
-  drop_lock(conn, lock, entry)
   if not ok then
-    conn.doubts[entry.full] = true
+    abandon_lock(conn, lock, entry)
     return false, released, code
   end
+  local was_over = entry.over
+  drop_lock(conn, lock, entry)
   give_back(conn, entry.full)
-  return true
+  if released > 0 then
+    return true
+  elseif not was_over then
+    call_on_lost(lock, entry)
+  end
+  return false, NOT_HELD, "lost"
 end
 
--- Who enters a lock again is in it for the lease of the first time, which begins anew. -> ms, nil without an end
-local function lease_of(conn, full, token, ttl_ms)
+-- The lease of the hold that has this token. A re-entered hold keeps the lease of its first entry, and that entry may be
+-- one in doubt. -> ms; nil without a lease
+local function lease_of(conn, full, token, ask)
+  local ms, is_known = tonumber(ask.ttl_ms) or huge, false
   for _, lock in ipairs(conn.held[full] or {}) do
-    local first_ms = lock.token == token and conn.entries[lock].lease_ms
-    if first_ms and (not ttl_ms or first_ms < ttl_ms) then
-      ttl_ms = first_ms
+    if lock.token == token then
+      ms, is_known = min(ms, conn.entries[lock].lease_ms or huge), true
     end
   end
-  return ttl_ms
+  if ask.reentrant and not is_known then
+    ms = min(ms, conn.doubts[full] or huge)
+  end
+  return ms ~= huge and ms or nil
+end
+
+-- Re-entering a hold restarts its lease, for the earlier entries too.
+local function restart_leases(conn, full, grant)
+  for _, lock in ipairs(conn.held[full]) do
+    local entry = conn.entries[lock]
+    if lock.token == grant.token and entry.lease_ms then
+      entry.until_ms = grant.sent_ms + entry.lease_ms
+    end
+  end
 end
 
 -- `local lock <close> = state.hold(...)`: it ends with its block, whatever ends that.
@@ -194,15 +241,12 @@ local lock_meta = {
 ---@field alive fun(): boolean is it still held, for sure? Asks nobody, and never says yes too late
 ---@field release fun(): boolean, string?, holdfast.Code?
 ---@field on_lost fun(fn: fun(lock: holdfast.Lock)) fn is called once, in the first call of this client after the loss
-local function lock_new(conn, full, token, ask, sent_ms)
-  local entry = { full = full, session = conn.handle:session(), on_lost = {}, holder = ask.holder }
-  entry.lease_ms = lease_of(conn, full, token, tonumber(ask.ttl_ms))
-  entry.until_ms = entry.lease_ms and sent_ms + entry.lease_ms
-  local lock = setmetatable({ name = sub(full, #conn.prefix + 1), token = token }, lock_meta)
+local function lock_new(conn, full, grant, ask)
+  local entry = { full = full, session = grant.session, lease_ms = grant.lease_ms, on_lost = {}, holder = ask.holder }
+  local lock = setmetatable({ name = sub(full, #conn.prefix + 1), token = grant.token }, lock_meta)
   function lock.alive()
     local alive = lock_is_alive(conn, entry)
-    if not alive and not entry.over then
-      note_stale(conn, entry)
+    if not alive then
       lose_lock(conn, lock, entry)
     end
     return alive
@@ -216,59 +260,84 @@ local function lock_new(conn, full, token, ask, sent_ms)
     end
     entry.on_lost[#entry.on_lost + 1] = fn
   end
+  conn.entries[lock] = entry
   conn.held[full] = conn.held[full] or {}
   insert(conn.held[full], lock)
-  conn.entries[lock] = entry
+  restart_leases(conn, full, grant)
   return lock
 end
 
--- -> true, lock; or false, message, code
+-- -> false, message, code
+local function not_granted(conn, full, ask, outcome)
+  local ours = conn.held[full] and ask.words[1] ~= "PERMITS" and " (this client holds it itself)" or ""
+  if outcome.code then
+    return false, outcome.message, outcome.code
+  elseif ask.wait_ms > 0 then
+    return false, "timeout" .. ours, "timeout"
+  end
+  return false, "lock is not free: " .. sub(full, #conn.prefix + 1) .. ours, "refused"
+end
+
+-- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
 local function acquire(conn, full, ask)
-  conn.notice_losses()
-  conn.settle_doubts()
-  local words = { unpack(ask.words) }
-  if ask.ttl_ms then
-    words[#words + 1] = "TTL"
-    words[#words + 1] = ask.ttl_ms
-  end
-  if ask.wait_ms > 0 then
-    words[#words + 1] = "WAIT"
-    words[#words + 1] = format("%d", ask.wait_ms)
-  end
-  local sent_ms, doubted = core.now_ms(), conn.doubts[full]
-  conn.doubts[full] = true -- Ctrl-C may raise an error as soon as the lock is there, before anybody has noted it.
-  if ask.wait_ms > 0 and not conn.held[full] then
-    conn.undo = { "LOCK", "RELEASE", full, "-" }
-  end
-  local ok, token, code = wait(conn, ask.wait_ms, "LOCK", "ACQUIRE", full, "-", unpack(words))
+  local ok, message, code = link.ready(conn)
   if not ok then
-    conn.doubts[full] = doubted or code == "unknown" or nil
-    return false, token, code
-  elseif not token then
-    conn.doubts[full] = doubted
-    local ours = conn.held[full] and ask.words[1] ~= "PERMITS" and " (this client holds it itself)" or ""
-    if ask.wait_ms > 0 then
-      return false, "timeout" .. ours, "timeout"
-    end
-    return false, "lock is not free: " .. sub(full, #conn.prefix + 1) .. ours, "refused"
+    return false, message, code
   end
-  -- A lease that was waited for begins when it is granted, which is not before the request was sent.
-  local lock = lock_new(conn, full, token, ask, sent_ms)
-  conn.doubts[full] = doubted
-  if ask.holder then
+  settle_doubts(conn)
+  local lock
+  local _ <close> = on_error(function()
+    add_doubt(conn, full, tonumber(ask.ttl_ms))
+    if lock then
+      lock.release()
+    end
+  end)
+  local outcome = grants.obtain(conn, full, ask, function(token)
+    return lease_of(conn, full, token, ask)
+  end)
+  lock = outcome.grant and lock_new(conn, full, outcome.grant, ask)
+  if outcome.in_doubt then
+    add_doubt(conn, full, tonumber(ask.ttl_ms))
+  end
+  if not lock then
+    return not_granted(conn, full, ask, outcome)
+  elseif ask.holder then
     write_holder(conn, full, lock, ask)
+  end
+  if not lock.alive() then
+    lock.release()
+    return false, EXPIRED .. lock.name, "lost"
   end
   return true, lock
 end
 
+-- Acquires a lock and calls body(lock), which must release it before it returns. If body raises an error, the lock is
+-- released and the error goes on. -> what body returns; or nil, message, code
+local function while_held(conn, full, ask, body)
+  local ok, lock, code
+  local _ <close> = on_error(function()
+    if ok then
+      lock.release()
+    end
+  end)
+  ok, lock, code = acquire(conn, full, ask)
+  if not ok then
+    return nil, lock, code
+  end
+  conn.entries[lock].pinned = true
+  return body(lock)
+end
+
 -- What `fn` returns when called with a lock that is released afterwards; or nil, message, code.
-local function run_locked(lock, fn)
-  local results = pack(pcall(fn, lock))
-  local _, _, code = lock.release()
+local function run_locked(conn, lock, fn)
+  local results = errors.try(fn, lock)
+  local entry = conn.entries[lock]
+  local may_be_lost = not entry.dropped and not lock_is_alive(conn, entry)
+  local released, _, code = lock.release()
   if not results[1] then
     return nil, "Function execution failed: " .. tostring(results[2])
-  elseif code == "lost" then
-    return nil, "the lock was lost before the function had ended: " .. lock.name, code
+  elseif code == "lost" or may_be_lost and not released then
+    return nil, "the lock was lost before the function had ended: " .. lock.name, "lost"
   end
   return unpack(results, 2, results.n)
 end
@@ -333,17 +402,8 @@ local function bind_locks(state, conn)
       notice_losses(conn)
     end
   end
-  local settling = false -- It makes requests itself.
   conn.settle_doubts = function()
-    if settling or not next(conn.doubts) then
-      return
-    end
-    settling = true
-    local ok, message = pcall(settle_doubts, conn) -- A program's on_lost may raise.
-    settling = false
-    if not ok then
-      error(message, 0)
-    end
+    settle_doubts(conn)
   end
 
   --- Take a lock if it is free. It lives as long as this client's session, or for `ttl` seconds.
@@ -416,15 +476,14 @@ local function bind_locks(state, conn)
   end
 
   --- Run `fn` with the lock held: with_lock(name, fn[, timeout or options]), or with_lock(name, holder, secs, fn).
+  --- Ctrl-C during fn releases the lock and raises the interrupt again.
   ---@return any ... what fn returns; nil, message, code when it was not run, or lost the lock meanwhile; nil, message when it raised
   function s.with_lock(name, second, third, fourth)
     local full = check_lock_name(conn, "with_lock", name)
     local fn, ask = check_with_lock(second, third, fourth)
-    local ok, lock, code = acquire(conn, full, ask)
-    if not ok then
-      return nil, lock, code
-    end
-    return run_locked(lock, fn)
+    return while_held(conn, full, ask, function(lock)
+      return run_locked(conn, lock, fn)
+    end)
   end
 
   --- Does anybody hold the lock?
@@ -471,7 +530,9 @@ end
 return {
   LOCK_TIMEOUT_DEFAULT = LOCK_TIMEOUT_DEFAULT,
   NOT_HELD = NOT_HELD,
+  EXPIRED = EXPIRED,
   acquire = acquire,
+  while_held = while_held,
   lock_state = lock_state,
   holder_name = holder_name,
   bind = bind_locks,

@@ -82,7 +82,9 @@ local function handle_new(wire)
       return call(false, handle, ...)
     end,
     session = function() return wire.session end,
-    alive = function(_, session) return session == wire.session end,
+    alive = function(_, session, ms)
+      return session == wire.session and (wire.session_until_ms or math.huge) - wire.now_ms > (ms or 0)
+    end,
     lengths = function(_, ...)
       local lengths = {}
       for i, key in ipairs({ ... }) do

@@ -1,0 +1,111 @@
+--- state/grants.lua - requests a lock, and renews a grant whose reply came late.
+--
+-- The server counts a lease from the grant. The client only knows that the grant came after its request was sent, so it
+-- counts from the request: its deadline is never later than the server's. After a wait, a failover or a pause, that
+-- deadline may be far too early, or the grant may really have expired. The client then repeats the request with
+-- REENTRANT, which restarts the lease and renews the session, and releases the extra entry. If the grant has expired,
+-- the same request joins the queue again for the rest of the wait.
+--
+-- Requests go straight to the handle. Through link.lua they could run on_lost callbacks, or give back the very grant
+-- that is being renewed, because it is not in conn.held yet.
+local core = require "state.core"
+
+local format = string.format
+local insert, unpack = table.insert, table.unpack
+local max, min = math.max, math.min
+
+local ROUNDS_MAX = 6 -- Requests for one lock. Only a lease shorter than a few commits needs them all.
+local LATE_MS = 50 -- A grant is renewed when this much of its lease, or a tenth, may have passed.
+
+-- -> true, token or nil; or false, message, code
+local function request(conn, full, ask, wait_ms, is_renewal)
+  local words = { unpack(ask.words) }
+  if is_renewal and not ask.reentrant then
+    insert(words, "REENTRANT")
+  end
+  if ask.ttl_ms then
+    insert(words, "TTL")
+    insert(words, ask.ttl_ms)
+  end
+  if wait_ms > 0 then
+    insert(words, "WAIT")
+    insert(words, format("%d", wait_ms))
+    if not conn.held[full] then
+      conn.handle:on_interrupt("LOCK", "RELEASE", full, "-")
+    end
+  end
+  return conn.handle:wait(wait_ms, "LOCK", "ACQUIRE", full, "-", unpack(words))
+end
+
+-- Releases one entry of a hold. -> false if the cluster reports that the hold is gone
+local function leave(conn, full, token, outcome)
+  local ok, released = conn.handle:write("LOCK", "RELEASE", full, "-", "TOKEN", format("%d", token))
+  outcome.in_doubt = outcome.in_doubt or not ok
+  return not ok or released > 0
+end
+
+-- A renewal takes two commits itself, so it may use more of the lease than a first grant.
+local function is_late(conn, grant)
+  if not conn.handle:alive(grant.session, conn.options.session_ttl_ms // 2) then
+    return true
+  elseif not grant.lease_ms then
+    return false
+  end
+  local allowed_ms = grant.is_renewed and grant.lease_ms // 4 or min(grant.lease_ms // 10, LATE_MS)
+  return core.now_ms() - grant.sent_ms > allowed_ms
+end
+
+-- `new` is the reply to the renewal of `old`. -> the grant that the session now has, or nil
+local function after_renewal(conn, full, old, new, outcome)
+  if new.session ~= old.session or new.token > old.token then
+    return new -- The old grant had expired.
+  end
+  local is_held = leave(conn, full, new.token, outcome)
+  if new.token == old.token then
+    new.is_renewed = true
+    return is_held and new or nil
+  elseif not old.lease_ms then
+    return old -- The request entered an older shared hold or permit, but it renewed the session all the same.
+  end
+  leave(conn, full, old.token, outcome) -- REENTRANT cannot reach a second shared hold, so request a new one.
+  return nil
+end
+
+---@class holdfast.Grant
+---@field token integer
+---@field session integer
+---@field sent_ms integer the server's lease began no earlier than this
+---@field lease_ms integer? nil: no lease
+
+-- `lease_of(token)` returns the lease of a hold in milliseconds, or nil. The outcome has
+--   grant          the holdfast.Grant; it may have expired already if the lease is very short
+--   message, code  instead of a grant if a request failed; neither if the lock was not free in time
+--   in_doubt       true if the session may have a hold or a place in the queue besides the grant
+local function obtain(conn, full, ask, lease_of)
+  local deadline, wait_ms = core.now_ms() + ask.wait_ms, ask.wait_ms
+  local outcome, grant = {}, nil
+  for _ = 1, ROUNDS_MAX do
+    local sent_ms = core.now_ms()
+    local ok, token, code = request(conn, full, ask, wait_ms, grant ~= nil)
+    if not ok then
+      outcome.message, outcome.code = token, code
+      outcome.in_doubt = outcome.in_doubt or grant ~= nil or code == "unknown"
+      return outcome
+    elseif not token then
+      return outcome
+    end
+    local new = { token = token, session = conn.handle:session(), sent_ms = sent_ms, lease_ms = lease_of(token) }
+    if grant then
+      new = after_renewal(conn, full, grant, new, outcome)
+    end
+    grant = new
+    if grant and not is_late(conn, grant) then
+      break
+    end
+    wait_ms = max(deadline - core.now_ms(), 0)
+  end
+  outcome.grant = grant
+  return outcome
+end
+
+return { obtain = obtain }
