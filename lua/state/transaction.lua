@@ -3,12 +3,16 @@
 -- and writes; when one has changed, everything runs again. The script is sent as a write with a serial number, so a
 -- transaction that is sent again after a lost connection is done once. It holds one write a key and only such as cannot
 -- fail, but for a value past the size that the nodes take: the largest comes first, so that nothing was done before.
+--
+-- The reads of one run happen at different times, so together they may show a state that never existed. No outcome of a
+-- run reaches the caller before its reads are validated: not a result, not an abort and not an error.
 local core = require "state.core"
 local check = require "state.check"
+local errors = require "state.errors"
 local link = require "state.link"
 
-local error, ipairs, next, pcall, tonumber, tostring, type = error, ipairs, next, pcall, tonumber, tostring, type
-local insert, move, pack, sort, unpack = table.insert, table.move, table.pack, table.sort, table.unpack
+local error, ipairs, next, tonumber, tostring, type = error, ipairs, next, tonumber, tostring, type
+local insert, move, sort, unpack = table.insert, table.move, table.sort, table.unpack
 local find, format = string.find, string.format
 local math_type = math.type
 local bad_argument, expected, check_key, check_value = check.bad_argument, check.expected, check.key, check.value
@@ -23,8 +27,8 @@ local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses
 local SCRIPT = [[
 local n = tonumber(ARGV[1])
 for i = 1, n do
-  local row = redis.call('VGET', ARGV[2 * i])
-  if tostring(row and row[3] or 0) ~= ARGV[2 * i + 1] then
+  local row = redis.pcall('VGET', ARGV[2 * i])
+  if row and row.err or tostring(row and row[3] or 0) ~= ARGV[2 * i + 1] then
     return 0
   end
 end
@@ -72,6 +76,7 @@ local function tx_new(conn)
       count(full)
       local ok, value, version = read_version(conn, full)
       if not ok then
+        t.unreachable = t.unreachable or version == "unavailable" and { value, version }
         give_up(value, version)
       end
       t.seen[full] = { value = value, version = version }
@@ -196,7 +201,7 @@ end
 
 -- -> true, and whether it was done; or false, message, code
 local function commit(conn, t)
-  if t.n == 0 then
+  if not next(t.seen) and not next(t.queued) then
     return true, true
   end
   local ok, done, code
@@ -211,15 +216,27 @@ local function commit(conn, t)
   return true, done == 1
 end
 
--- One run of fn -> true, its results; or false, message, code. What fn itself raises goes on.
-local function run(t, fn)
-  local results = pack(pcall(fn, t.tx))
-  if t.failure then
-    return false, t.failure[1], t.failure[2]
+-- Runs fn once, then commits its writes. If fn failed, only its reads are validated, and an error that it raised goes on.
+-- -> the packed return values of transaction; nil if a read has changed
+local function run(conn, through, fn)
+  local t = tx_new(conn)
+  local results = errors.try(fn, t.tx)
+  if t.unreachable then
+    return { false, t.unreachable[1], t.unreachable[2], n = 3 }
+  elseif t.failure or not results[1] then
+    t.queued = {}
+  end
+  local ok, valid, code = commit(through, t)
+  if not ok then
+    return { false, valid, code, n = 3 }
+  elseif not valid then
+    return nil
+  elseif t.failure then
+    return { false, t.failure[1], t.failure[2], n = 3 }
   elseif not results[1] then
     error(results[2], 0)
   end
-  return true, results
+  return results
 end
 
 local function bind_transaction(state, conn)
@@ -229,7 +246,7 @@ local function bind_transaction(state, conn)
   --- Read and write several keys at one instant. fn gets a tx: its reads are the cluster's values, its writes are done
   --- when fn returns, all or none. When somebody else has changed what it read, fn runs again, until the deadline; so
   --- it must do nothing else. An error that fn raises ends the transaction with nothing done, and goes on to the
-  --- caller.
+  --- caller. An error or an abort counts only if the reads are still valid; otherwise fn runs again.
   ---@param fn fun(tx: holdfast.Transaction): ...
   ---@param fence? holdfast.Fence
   ---@return boolean ok
@@ -241,17 +258,9 @@ local function bind_transaction(state, conn)
     local through = check.fence(conn, "transaction", fence, 2)
     local deadline, pause = core.now_ms() + conn.timeout_ms, PAUSE_FIRST_MS
     repeat
-      local t = tx_new(conn)
-      local ok, results, code = run(t, fn)
-      if not ok then
-        return false, results, code
-      end
-      local done
-      ok, done, code = commit(through, t)
-      if not ok then
-        return false, done, code
-      elseif done then
-        return true, unpack(results, 2, results.n)
+      local results = run(conn, through, fn)
+      if results then
+        return unpack(results, 1, results.n)
       end
       core.pause(pause)
       pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
