@@ -22,7 +22,8 @@
 --      protocol     a node answered what this client does not understand
 --    An error in your own function: where the function says what is to be written (transaction, atomic_update) nothing
 --    is, and the error goes on to you; where it does the work (with_lock, cached, once) the call answers nil and
---    "Function execution failed: ..." without a code.
+--    "Function execution failed: ..." without a code. Ctrl-C is never returned: the lock is released, and the
+--    interrupt is raised again.
 --    A missing key is no failure: get, get_with_version and set_ttl answer it with a message and no code.
 --  * Durations are seconds, fractions allowed, kept as milliseconds.
 --  * Keys are non-empty strings of up to 64 KiB; a number is turned into a string as Lua's `..` does.
@@ -37,6 +38,7 @@
 --    when it has gone to somebody else, however long this worker was away. `state.transaction(fn, { lock = lock })`.
 --  * Writes go through a session under serial numbers, so one that is sent again after a lost connection is still done
 --    once and answers its first answer. The session opens at the first write and is kept alive by a thread of the C core.
+--    It is closed, and its locks are freed, when the program ends or calls os.exit().
 
 local core = require "state.core"
 local check = require "state.check"

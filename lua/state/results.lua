@@ -1,147 +1,234 @@
---- state/results.lua - work that is done by one for all: computed once, while the others wait for what comes of it.
--- Who wants a result that is not there takes the key's lock: the first computes, the others wait in the lock's queue
--- and find the result when it is their turn. When the worker that computes dies, its session ends and the next one
--- computes. The result is stored under the lock's token, so that one who was thought dead cannot store his late.
+--- state/results.lua - `once` and `cached`: one worker computes a result, and the others wait for it.
+--
+-- A caller that finds no record takes the lock of the key's name. The first holder runs the function, and later holders
+-- find its record. If the first holder dies, its session expires and the next holder runs the function. The record is
+-- written under the lock's fencing token, so a worker that lost the lock cannot overwrite a newer record.
 local core = require "state.core"
 local check = require "state.check"
+local errors = require "state.errors"
 local link = require "state.link"
 local locks = require "state.locks"
+local records = require "state.records"
 
-local pcall, tostring, type = pcall, tostring, type
+local tonumber, tostring, type = tonumber, tostring, type
 local pack, unpack = table.pack, table.unpack
+local format = string.format
+local max = math.max
 local bad_argument, expected, check_key, check_ttl = check.bad_argument, check.expected, check.key, check.ttl
 local check_lock_name = check.lock_name
 local fenced = check.fenced
 local check_fields, wait_milliseconds = check.fields, check.wait_milliseconds
-local read_version, write = link.read_version, link.write
 
-local RESULT_OPTIONS = { timeout = true }
+local RESULT_OPTIONS = { timeout = true, record_timeout = true }
+local RECORD_TIMEOUT_DEFAULT = { once = 300, cached = 30 } -- Seconds.
+local RETRY_PAUSE_MS = 200 -- Upper bound of the random pause between two attempts to write a record.
+local DONE = records.encode(pack(true))
 
--- The last argument of cached and once -> how long to wait for somebody else's result, in milliseconds.
-local function check_patience(name, options, n)
-  if options == nil then
-    return locks.LOCK_TIMEOUT_DEFAULT * 1000
-  elseif type(options) ~= "table" then
-    bad_argument(n, name, expected("options (table)", options))
-  end
-  check_fields(name, options, n, RESULT_OPTIONS)
-  local ms, why = wait_milliseconds(options.timeout or locks.LOCK_TIMEOUT_DEFAULT)
+local function check_seconds(name, seconds, n)
+  local ms, why = wait_milliseconds(seconds)
   if not ms then
     bad_argument(n, name, why)
   end
   return ms
 end
 
--- What fn returns first, `nothing` when it returns nothing at all. An error, nil or false is a failure, whose reason
--- comes second. -> true, value; or false, reason, code
-local function run(fn, lock, nothing)
-  local got = pack(pcall(fn, lock))
+-- Checks the arguments that once and cached share, and describes the call. fn is argument number `fn_n`.
+local function job_new(conn, name, key, fn, fn_n, options)
+  local full = check_key(conn, name, key)
+  check_lock_name(conn, name, key)
+  if type(fn) ~= "function" then
+    bad_argument(fn_n, name, expected("function", fn))
+  elseif options ~= nil and type(options) ~= "table" then
+    bad_argument(4, name, expected("options (table)", options))
+  end
+  options = options or {}
+  check_fields(name, options, 4, RESULT_OPTIONS)
+  return {
+    full = full,
+    fn = fn,
+    is_once = name == "once",
+    wait_ms = check_seconds(name, options.timeout or locks.LOCK_TIMEOUT_DEFAULT, 4),
+    record_ms = check_seconds(name, options.record_timeout or RECORD_TIMEOUT_DEFAULT[name], 4),
+  }
+end
+
+-- Calls the function. An error, or a first result of nil or false, is a failure.
+-- -> packed results; or nil, reason, code
+local function run(job, lock)
+  local got = errors.try(job.fn, lock)
   if not got[1] then
-    return false, "Function execution failed: " .. tostring(got[2])
-  elseif got.n == 1 and nothing ~= nil then
-    return true, nothing
+    return nil, "Function execution failed: " .. tostring(got[2])
+  elseif got.n == 1 and job.is_once then
+    return pack(true)
   elseif got[2] then
-    return true, got[2]
+    return pack(unpack(got, 2, got.n))
   end
   local what = got.n == 1 and "nothing" or tostring(got[2])
-  return false, got[3] == nil and "the function returned " .. what or got[3], "refused"
+  return nil, got[3] == nil and "the function returned " .. what or got[3], "refused"
 end
 
--- Compute and store, with the lock held. -> true, value; or false, message, code
-local function compute(conn, lock, full, words, fn, nothing)
-  local ok, value, why = run(fn, lock, nothing)
-  if not ok then
-    return false, value, why
+-- Is there another way to write the record after this refusal? Changes `how` if so. A step of `once` is recorded even
+-- without the lock, without its further results, or without any result. Further results need permission to run scripts.
+local function fall_back(job, how, code)
+  local record = how.record
+  if code == "lost" and job.is_once and not how.if_absent then
+    how.if_absent = true
+  elseif (record.rest or how.replaces_rest) and (job.is_once or code == "denied") then
+    how.record, how.replaces_rest = { bytes = record.bytes, kind = record.kind }, false
+  elseif code == "too_large" and job.is_once and record ~= DONE then
+    how.record = DONE
+  else
+    return false
   end
-  local bytes, kind = core.encode(value)
-  if not bytes then
-    return false, "the function returned " .. kind, "refused"
-  end
-  local sent, message, code = write(fenced(conn, "cached", lock), "VSET", full, bytes, "TYPE", kind, unpack(words))
-  if not sent then
-    return false, message, code
-  end
-  return true, value
+  return true
 end
 
--- -> true, value, whether it was computed here; or false, message, code
-local function result_of(conn, full, words, wait_ms, fn, nothing)
-  local ok, value, version = read_version(conn, full)
+-- Writes the record, and retries through an outage. -> true; or false, message, code
+local function store(conn, job, lock, how)
+  local deadline, maybe_written = core.now_ms() + job.record_ms, false
+  while true do
+    local through = how.if_absent and conn or fenced(conn, "once", lock)
+    local ok, written, code = records.store(through, job.full, how.record, job.ttl_ms, how)
+    if ok and (written or maybe_written) then
+      return true
+    elseif ok then
+      return false, "the lock was lost, and another worker has recorded its result: " .. lock.name, "lost"
+    elseif code == "unavailable" or code == "unknown" then
+      maybe_written = maybe_written or code == "unknown"
+      if core.now_ms() >= deadline then
+        local message = format("the function has run, but its result was not recorded within %d ms (record_timeout): %s",
+          job.record_ms, written)
+        return false, message, maybe_written and "unknown" or code
+      end
+      core.pause(RETRY_PAUSE_MS)
+    elseif not fall_back(job, how, code) then
+      return false, written, code
+    end
+  end
+end
+
+-- The results of a step that this client has run but could not record, unless their TTL is over.
+local function unrecorded_results(conn, job)
+  local step = job.is_once and conn.unrecorded[job.full]
+  return step and (not job.ttl_ms or core.now_ms() - step.ended_ms < tonumber(job.ttl_ms)) and step.results or nil
+end
+
+-- Runs the function and records its results. -> packed results; or nil, message, code
+local function compute(conn, job, lock, replaces_rest)
+  local results = unrecorded_results(conn, job)
+  local ok, message, code
+  if not results then
+    results, message, code = run(job, lock)
+    if not results then
+      return nil, message, code
+    elseif job.is_once then
+      conn.unrecorded[job.full] = { results = results, ended_ms = core.now_ms() }
+    end
+  end
+  local record = records.encode(results)
+  if record.left_out and not job.is_once then
+    return nil, format("the function returned %s, which cannot be stored", record.left_out), "refused"
+  end
+  ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest })
+  if ok or code == "lost" then
+    conn.unrecorded[job.full] = nil
+  end
+  return ok and results or nil, message, code
+end
+
+-- -> packed results, whether the function ran; or nil, message, code; nothing if the lock was lost before the function
+-- could start
+local function load_or_compute(conn, job, lock)
+  local ok, results, detail = records.load(conn, job.full)
   if not ok then
-    return false, value, version
-  elseif value ~= nil then
-    return true, value, false
+    return nil, results, detail
+  elseif results then
+    return results, false
   end
-  local taken, lock, code = locks.acquire(conn, full, { wait_ms = wait_ms, words = {} })
-  if not taken then
-    return false, lock, code
-  end
-  ok, value, version = read_version(conn, full) -- Of who held the lock before.
-  local mine = ok and value == nil
-  if mine then
-    ok, value, version = compute(conn, lock, full, words, fn, nothing)
-  end
-  lock.release()
+  local message, code
+  ok, message, code = link.read_version(conn, job.full) -- Reports a list or a hash, which must not be overwritten.
   if not ok then
-    return false, value, version
+    return nil, message, code
+  elseif not lock.alive() then
+    return
   end
-  return true, value, mine
+  results, message, code = compute(conn, job, lock, detail)
+  return results, results and true or message, code
+end
+
+-- -> packed results, whether the function ran; or nil, message, code
+local function results_of(conn, job)
+  local ok, results, code = records.load(conn, job.full)
+  if not ok then
+    return nil, results, code
+  end
+  local deadline, wait_ms, ran = core.now_ms() + job.wait_ms, job.wait_ms, false
+  while not results do
+    results, ran, code = locks.while_held(conn, job.full, { wait_ms = wait_ms, words = {} }, function(lock)
+      local got = pack(load_or_compute(conn, job, lock))
+      lock.release()
+      return unpack(got, 1, 3)
+    end)
+    wait_ms = max(deadline - core.now_ms(), 0)
+    if not results and ran ~= nil then
+      return nil, ran, code
+    elseif not results and wait_ms == 0 then
+      return nil, locks.EXPIRED .. job.full:sub(#conn.prefix + 1), "lost"
+    end
+  end
+  conn.unrecorded[job.full] = nil
+  return results, ran
 end
 
 ---@class holdfast.ResultOptions
----@field timeout? number seconds to wait for the one who computes; 30 when left out
+---@field timeout? number seconds to wait for the worker that runs the function (default: 30)
+---@field record_timeout? number seconds to retry writing the result during an outage (default: once 300, cached 30)
 
 local function bind_results(state, conn)
   ---@class holdfast.State
   local s = state
+  conn.unrecorded = {}
 
-  --- The value of a key; when there is none, what fn returns, stored for `ttl` seconds. A fn that returns nil or false
-  --- and a reason has failed: that is handed back, nothing is stored, and the next caller tries again. One worker
-  --- computes it, the others wait for its value, 30 seconds unless options say otherwise. It does so under the lock of
-  --- the key's name, which fn gets for what it writes (`{ lock = lock }`); who holds that already waits in vain.
+  --- Returns the value of a key. If the key is missing, calls fn, stores its results for `ttl` seconds and returns them.
+  --- One worker calls fn while the others wait. fn runs under the lock of the key's name, and receives that lock for
+  --- fenced writes (`{ lock = lock }`). If fn returns nil or false and a reason, nothing is stored and the reason is
+  --- returned. Results that contain a function, a thread or a userdata are refused. Ctrl-C is raised again.
   ---@param key holdfast.Key up to 512 bytes with the namespace
   ---@param ttl number seconds
-  ---@param fn fun(lock: holdfast.Lock): holdfast.Value
+  ---@param fn fun(lock: holdfast.Lock): ...
   ---@param options? holdfast.ResultOptions
-  ---@return any value nil, message when fn raised; nil, message, code on failure
-  ---@return string? message
-  ---@return holdfast.Code? code
+  ---@return any ... the results of fn; nil, message when fn raised; nil, message, code on failure
   function s.cached(key, ttl, fn, options)
-    local full = check_key(conn, "cached", key)
-    check_lock_name(conn, "cached", key)
-    local ms = check_ttl("cached", ttl, 2)
-    if type(fn) ~= "function" then
-      bad_argument(3, "cached", expected("function", fn))
+    check_key(conn, "cached", key)
+    local ttl_ms = check_ttl("cached", ttl, 2)
+    local job = job_new(conn, "cached", key, fn, 3, options)
+    job.ttl_ms = ttl_ms
+    local results, message, code = results_of(conn, job)
+    if not results then
+      return nil, message, code
     end
-    local ok, value, code = result_of(conn, full, { "PX", ms }, check_patience("cached", options, 4), fn)
-    if not ok then
-      return nil, value, code
-    end
-    return value
+    return unpack(results, 1, results.n)
   end
 
-  --- Run fn if nobody has run it for this key, and remember what it returned, for ever or for `ttl` seconds. What
-  --- returns nothing is remembered as true; nil or false, and a reason, is a failure, as in cached. Who dies between
-  --- fn's end and the storing leaves it undone: the next one runs it. Under the lock of the key's name, as cached.
+  --- Calls fn unless it has succeeded for this key before, and records its results, forever or for `ttl` seconds.
+  --- Locking and failures are as in cached. A finished step is always recorded: functions, threads and userdata in its
+  --- results are recorded as nil, and a first result that is missing, unstorable or too large is recorded as true.
+  --- If the worker dies before the record is written, the next caller runs fn again.
   ---@param key holdfast.Key up to 512 bytes with the namespace
-  ---@param fn fun(lock: holdfast.Lock): holdfast.Value?
+  ---@param fn fun(lock: holdfast.Lock): ...
   ---@param ttl? number seconds
   ---@param options? holdfast.ResultOptions
-  ---@return any value of the one run; nil, message when fn raised; nil, message, code on failure
-  ---@return boolean|string|nil ran by this call? or message
-  ---@return holdfast.Code? code
+  ---@return any value the first result of fn; nil, message when fn raised; nil, message, code on failure
+  ---@return boolean|string|nil ran true if this client ran fn and this call recorded it; or message
+  ---@return any ... the further results of fn; or code
   function s.once(key, fn, ttl, options)
-    local full = check_key(conn, "once", key)
-    check_lock_name(conn, "once", key)
-    if type(fn) ~= "function" then
-      bad_argument(2, "once", expected("function", fn))
+    local job = job_new(conn, "once", key, fn, 2, options)
+    job.ttl_ms = ttl ~= nil and check_ttl("once", ttl, 3) or nil
+    local results, ran, code = results_of(conn, job)
+    if not results then
+      return nil, ran, code
     end
-    local words = ttl ~= nil and { "PX", check_ttl("once", ttl, 3) } or {}
-    local ok, value, ran = result_of(conn, full, words, check_patience("once", options, 4), fn, true)
-    if not ok then
-      return nil, value, ran
-    end
-    return value, ran
+    return results[1], ran, unpack(results, 2, results.n)
   end
 end
 

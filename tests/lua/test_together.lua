@@ -121,7 +121,7 @@ add("a result that is there is one read", function()
   check.returns({ 5 }, state.cached("k", 60, error))
   check.returns({ 5, false }, state.once("k", error))
   check.returns({ 5 }, state.flag("k", 6))
-  check.equal(words(wire), { "w VSET", "r VGET", "r VGET", "r VGET" })
+  check.equal(words(wire), { "w VSET", "r VMGET", "r VMGET", "r VGET" })
 end)
 
 add("a result that is not there is computed under a lock", function()
@@ -130,8 +130,9 @@ add("a result that is not there is computed under a lock", function()
     return { 1 }
   end, 2))
   check.equal(wire.calls, {
-    "r VGET k",
+    "r VMGET k k:holdfast.results",
     "w LOCK ACQUIRE k - WAIT 30000",
+    "r VMGET k k:holdfast.results",
     "r VGET k",
     "w GUARD k 9 VSET k [1] TYPE json PX 2000",
     "w LOCK RELEASE k - TOKEN 9",
