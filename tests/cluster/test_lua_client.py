@@ -1,0 +1,183 @@
+"""The Lua client as a process: leases that were waited for, outages, Ctrl-C, os.exit(), and records shared with released clients."""
+import signal
+import subprocess
+
+import lua_programs as lua
+from certs import TlsCluster
+from cluster import IMPATIENT, TOP, Cluster, expect, wait_for
+from logins import LockedCluster, set_user
+from releases import release_build, release_prefix
+
+TAKES_A_TURN = """
+print(state.with_lock("d", function(lock)
+  local others = state.increment("inside") - 1
+  state.get("v")
+  local alive = lock.alive()
+  state.decrement("inside")
+  return others, alive
+end, { ttl = 2.5, wait = 60 }))
+"""
+
+
+def test_a_lease_that_was_waited_for_excludes():
+    """Six workers wait for longer than their leases last, on today's server and on 0.2."""
+    for prefix in ([], release_prefix("0.2")):
+        c = Cluster(1)
+        c.nodes[0].prefix = prefix
+        with c:
+            node = c.nodes[0]
+            session = node.call("SESSION", "OPEN", "TTL", 600000)
+            node.call("LOCK", "ACQUIRE", "d", session)
+            workers = [lua.start(c, TAKES_A_TURN) for _ in range(6)]
+
+            def have_waited():
+                waiters = node.call("LOCK", "INFO", "d")[-1]
+                return len(waiters) == 6 and waiters[0][waiters[0].index(b"waiting") + 1] > 2500
+
+            wait_for(have_waited, 20, "six workers in the queue, the first for a whole lease")
+            node.call("SESSION", "CLOSE", session)
+            outputs = [lua.finish(w) for w in workers]
+            expect(outputs == ["0\ttrue\n"] * 6, "other workers inside, and alive(): %s", outputs)
+
+
+ENDS_IN_AN_OUTAGE = """
+local client = state.connect({ timeout = 0.5, session_ttl = 3 })
+local ran, results
+local function step(lock)
+  ran = true
+  print("running")
+  io.read()
+  while lock.alive() do require("state.core").pause(20) end
+  print("ending")
+  return "built", 2
+end
+repeat results = { CALL } until ran -- On a busy machine the short timeout may end a call early.
+print(table.unpack(results))
+"""
+
+
+def test_a_step_that_ends_in_an_outage_is_recorded():
+    """The outage outlasts the timeout of a request and the TTL of the session."""
+    with Cluster(**IMPATIENT) as c:
+        calls = {"client.once('o', step)": "built\ttrue\t2\n", "client.cached('c', 600, step)": "built\t2\n"}
+        workers = [lua.start(c, ENDS_IN_AN_OUTAGE.replace("CALL", call)) for call in calls]
+        for w in workers:
+            lua.expect_line(w, "running")
+        for node in c.nodes:
+            node.kill()
+        for w in workers:
+            print(file=w.stdin, flush=True)
+        for w in workers:
+            lua.expect_line(w, "ending")
+        failed = lua.run(c, "print(select(3, state.connect({ timeout = 1 }).get('o')))")
+        expect(failed == "unavailable\n", "a request during the outage: %s", failed)
+        c.start()
+        outputs = [lua.finish(w) for w in workers]
+        expect(outputs == list(calls.values()), "the workers printed %s", outputs)
+        expect(lua.run(c, "print(state.once('o', error))") == "built\tfalse\t2\n", "the step ran again")
+
+
+CALLS_WITH_CALLBACKS = [
+    "state.with_lock('l', step)",
+    "state.with_lock('l', 'me', 60, step)",
+    "state.once('l', step)",
+    "state.cached('l', 60, step)",
+    "state.with_lock('outer', function() return state.once('l', step) end)",
+    "state.transaction(function(tx) tx.get('k') state.increment('k') step() end)",
+    "state.transaction(function(tx) pcall(tx.abort) step() end)",
+    "state.atomic_update('k', step)",
+]
+STEPS = ["while true do end", "state.wait('never', 1, 600)", "assert(pcall(function() while true do end end))"]
+
+
+def test_ctrl_c_releases_the_lock_and_is_raised_again():
+    with Cluster(1) as c:
+        for call in CALLS_WITH_CALLBACKS:
+            for step in STEPS:
+                worker = lua.start(c, "function step() print('running') %s end print(pcall(function() %s end)) io.read()" % (step, call))
+                lua.expect_line(worker, "running")
+                worker.send_signal(signal.SIGINT)
+                line = worker.stdout.readline()
+                expect(line.startswith("false") and line.endswith("interrupted!\n"), "%s with %s printed %r", call, step, line)
+                expect(c.nodes[0].call("LOCK", "LIST") == [], "%s kept its lock", call)
+                lua.finish(worker)
+        output = lua.run(c, "print(pcall(state.once, 'l', function() return os.execute('kill -INT $$') end))")
+        expect(output == "false\tinterrupted!\n", "a command that was interrupted: %s", output)
+        expect(c.nodes[0].call("EXISTS", "l") == 0, "an interrupted step was recorded")
+        output = lua.run(c, "print(state.with_lock('l', function() error('download interrupted!', 0) end))")
+        expect(output == "nil\tFunction execution failed: download interrupted!\n", "an ordinary error: %s", output)
+
+
+HOLDS_LOCKS = "local a, b = state.connect({ session_ttl = 600 }), state.connect({ session_ttl = 600 }) assert(a.lock('a')) "
+EXITS = {
+    "b.lock('b') os.exit(3)": 3,
+    "b.lock('b') os.exit(3, true)": 3,
+    "b.with_lock('b', function() os.exit(3) end)": 3,
+    "b.once('b', function() os.exit(3, true) end)": 3,
+    "coroutine.wrap(function() b.lock('b') os.exit(3) end)()": 3,
+    "b.close() b = nil collectgarbage() os.exit(3)": 3,
+    "b.lock('b') error('failed')": 1,
+    "b.lock('b')": 0,  # Closing the state unloads the C module before the exit handlers run.
+}
+
+
+def test_exit_frees_locks_at_once():
+    with Cluster(1) as plain, TlsCluster(1, tls_only="yes", tls_client_certs="yes") as tls:
+        for c, variables in ((plain, {}), (tls, tls.client_environment())):
+            for ending, status in EXITS.items():
+                lua.finish(lua.start(c, HOLDS_LOCKS + ending, **variables), status)
+                wait_for(lambda: c.nodes[0].call("SESSION", "LIST") == [], 5, "the sessions to end after: " + ending)
+
+
+FORKS = HOLDS_LOCKS + """
+local fork = require "fork"
+for _, close in ipairs({ false, true }) do
+  for _, takes_a_lock in ipairs({ false, true }) do
+    local pid = fork.fork()
+    if pid == 0 then
+      os.exit(not takes_a_lock or a.try_lock("child") and b.try_lock("other"), close)
+    end
+    print(fork.wait(pid), (b.is_locked("a")), (b.is_locked("child")), (b.is_locked("other")))
+  end
+end
+"""
+
+
+def test_a_forked_child_that_exits_frees_only_its_own_locks():
+    with Cluster(1) as c:
+        subprocess.run(["cc", "-shared", "-fPIC", "-I/usr/include/lua5.4", "-o", c.dir + "/fork.so", TOP + "/tests/lua/fork.c"], check=True)
+        output = lua.run(c, FORKS)
+        expect(output == "0\ttrue\tfalse\tfalse\n" * 4, "exit status, parent's lock, child's locks:\n%s", output)
+
+
+def test_exit_frees_locks_after_the_connected_node_has_died():
+    with Cluster() as c:
+        worker = lua.start(c, HOLDS_LOCKS + "print('held') io.read() os.exit(0)")
+        lua.expect_line(worker, "held")
+        leader = c.wait_leader()
+        leader.kill()
+        c.wait_ready()
+        lua.finish(worker)
+        wait_for(lambda: c.wait_leader().call("LOCK", "LIST") == [], 10, "the lock to be free")
+
+
+def test_records_are_shared_with_released_clients():
+    with Cluster(1) as c:
+        lua.run(c, r"state.once('several', function() return 'a', 'b' end) state.once('binary', function() return { out = '\xe9' } end)")
+        for version in ("0.1", "0.2"):
+            old = release_build(version)
+            output = lua.run(c, "print(state.once('several', error)) local t, ran = state.once('binary', error) print(type(t), ran)", build=old)
+            expect(output == "a\tfalse\ntable\tfalse\n", "%s read new records as %r", version, output)
+            lua.run(c, "state.once('%s', function() return { n = 1 }, 2 end)" % version, build=old)
+            output = lua.run(c, "local t, ran, more = state.once('%s', error) print(t.n, ran, more)" % version)
+            expect(output == "1\tfalse\tnil\n", "a record of %s was read as %r", version, output)
+
+
+def test_once_needs_no_new_permissions():
+    """A user without scripts, or with only the key itself, gets the first result recorded."""
+    with LockedCluster(1) as c:
+        for key, rules in (("a", "~* +@all -@scripting"), ("b", "~b +@all")):
+            set_user(c, "worker", "reset on >secret " + rules)
+            output = lua.run(c, "for _ = 1, 2 do print(state.once('%s', function() return 1, 2 end)) end" % key,
+                             HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
+            expect(output == "1\ttrue\t2\n1\tfalse\n", "with %s: %r", rules, output)

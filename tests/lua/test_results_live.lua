@@ -1,0 +1,124 @@
+--- test_results_live.lua - once and cached record any result; against a cluster.
+local context = ...
+local check = context.check
+local pack, unpack = table.pack, table.unpack
+
+local run = string.format("results%d-%p", os.time(), {})
+local connect = context.connect_in(run)
+
+local function returning(...)
+  local results = pack(...)
+  return function()
+    return unpack(results, 1, results.n)
+  end
+end
+
+local function all_bytes()
+  local bytes = {}
+  for i = 0, 255 do
+    bytes[#bytes + 1] = string.char(i)
+  end
+  return table.concat(bytes)
+end
+
+local function nested(depth)
+  return depth == 0 and "bottom" or { nested(depth - 1) }
+end
+
+local RESULTS = {
+  pack({ out = "caf\xe9" }),
+  pack(all_bytes()),
+  pack({ [all_bytes()] = all_bytes() }),
+  pack({ 1, 2, nil, 4, name = "mixed", [0] = 0, [1.5] = true, [false] = false }),
+  pack({ math.huge, -math.huge, 0 / 0, -0.0, 0.1, math.mininteger, require("state").null }),
+  pack(nested(150)),
+  pack({ ["holdfast.result"] = "i1;" }),
+  pack(1, 2, 3),
+  pack(true, nil, false, "caf\xe9", nil),
+  pack({ "\xff" }, { "\xfe" }),
+}
+
+return {
+  { "once and cached return the same results to every caller", function()
+    local a <close> = connect()
+    local b <close> = connect()
+    for i, results in ipairs(RESULTS) do
+      local fn = returning(unpack(results, 1, results.n))
+      check.returns(pack(results[1], true, unpack(results, 2, results.n)), a.once("once" .. i, fn))
+      check.returns(pack(results[1], false, unpack(results, 2, results.n)), b.once("once" .. i, error))
+      check.returns(results, a.cached("cached" .. i, 600, fn))
+      check.returns(results, b.cached("cached" .. i, 600, error))
+    end
+    check.truthy(a.list(), "every key is readable")
+  end },
+  { "cycles and shared tables are recorded", function()
+    local a <close> = connect()
+    local node = { name = "n" }
+    node.self, node.list = node, { node, node }
+    a.once("cycle", returning(node))
+    local got = a.once("cycle", error)
+    check.truthy(got.name == "n" and got.self == got and got.list[2] == got, "the same shape")
+  end },
+  { "a step whose result cannot be stored still runs only once", function()
+    local a <close> = connect()
+    local large = ("x"):rep(9 * 1024 * 1024)
+    local cases = { -- What the step returns, and what later callers get.
+      { pack(print), pack(true, false) },
+      { pack({ file = io.stdout, [print] = 1, n = 1 }), pack({ n = 1 }, false) },
+      { pack(1, coroutine.create(print), 3), pack(1, false, nil, 3) },
+      { pack(large), pack(true, false) },
+      { pack(1, large), pack(1, false) },
+    }
+    for i, case in ipairs(cases) do
+      local first, ran = a.once("lossy" .. i, returning(unpack(case[1], 1, case[1].n)))
+      check.truthy(first == case[1][1] and ran == true, "the first caller's result")
+      check.returns(case[2], a.once("lossy" .. i, error))
+    end
+    a.once("deep", returning(nested(5000)))
+    check.equal(select(2, a.once("deep", error)), false)
+    check.returns({ nil, "the function returned a function, which cannot be stored", "refused", n = 3 },
+      a.cached("no-cache", 60, returning({ print })))
+    check.equal(a.exists("no-cache"), false)
+  end },
+  { "the key holds the first result, and further results never outlive it", function()
+    local a <close> = connect()
+    a.once("k", returning("first", "second"), 600)
+    check.returns({ "first" }, a.get("k"))
+    check.truthy(a.get_ttl("k") > 0 and a.get_ttl("k:holdfast.results") > 0, "both TTLs")
+    a.set("k", "other")
+    check.returns({ "other", false }, a.once("k", error))
+    a.delete("k")
+    a.once("k", returning("first"))
+    check.returns({ "first", false }, a.once("k", error))
+    check.equal(a.keys("k*"), { "k" })
+  end },
+  { "malformed records are plain values, and a list is not overwritten", function()
+    local a <close> = connect()
+    for _, text in ipairs({ "", "{", "s9;x", "s-3;", "r1;", "i99999999999999999999;", "?", ("{"):rep(5000) }) do
+      a.set("odd", { ["holdfast.result"] = text })
+      a.set("odd:holdfast.results", text)
+      check.returns({ { ["holdfast.result"] = text }, false }, a.once("odd", error))
+    end
+    context.call("RPUSH", run .. ":list", "x")
+    check.equal(select(3, a.once("list", error)), "wrong_type")
+  end },
+  { "a step that lost its lock is recorded, unless another worker's is", function()
+    local a <close> = connect()
+    local b <close> = connect()
+    for i, results in ipairs({ pack("mine"), pack("mine", 2) }) do
+      local function losing(key, meanwhile)
+        return function()
+          context.call("LOCK", "BREAK", run .. ":" .. key)
+          meanwhile(key, returning("theirs"))
+          return unpack(results)
+        end
+      end
+      check.equal(a.once("alone" .. i, losing("alone" .. i, type)), "mine")
+      check.returns(pack("mine", false, unpack(results, 2)), b.once("alone" .. i, error))
+      check.equal(select(3, a.once("raced" .. i, losing("raced" .. i, b.once))), "lost")
+      check.returns({ "theirs", false }, a.once("raced" .. i, error))
+      check.equal(select(3, a.cached("stale" .. i, 60, losing("stale" .. i, type))), "lost")
+      check.equal(a.exists("stale" .. i), false)
+    end
+  end },
+}
