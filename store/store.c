@@ -94,7 +94,7 @@ uint64_t store_hash(const struct store *s)
 uint64_t store_fingerprint(const struct store *s)
 {
     uint64_t sum = store_hash(s) + s->revision * FINGERPRINT_REVISION + s->clock_ms * FINGERPRINT_CLOCK +
-                   (s->databases + s->level) * FINGERPRINT_DATABASES;
+                   (s->databases + s->level + s->identity.value) * FINGERPRINT_DATABASES;
     for (size_t i = 0; i < s->n_origins; i++)
         sum += (s->origins[i].node ^ s->origins[i].start * FINGERPRINT_START) * FINGERPRINT_REVISION +
                s->origins[i].seq * FINGERPRINT_SEQ;
@@ -126,6 +126,11 @@ void store_database(const struct store *s, unsigned database, uint64_t *ret_keys
         total = rows_total(s->rows, space_of_database(s->databases, database));
     *ret_keys = total.count;
     *ret_with_ttl = total.expiring;
+}
+
+uint64_t store_identity(const struct store *s)
+{
+    return s->identity.value;
 }
 
 unsigned store_level(const struct store *s)
@@ -305,6 +310,7 @@ static struct family family_of(struct store *s, struct outcome_buf *out, uint64_
     return (struct family){.rows = s->rows,
                            .databases = &s->databases,
                            .level = store_level(s),
+                           .identity = s->identity.value,
                            .keys = space_of_database(s->databases, 0),
                            .due = s->due,
                            .revision = &s->revision,
@@ -413,6 +419,8 @@ int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *b
         s->clock_ms = h.clock_ms;
     if (h.level > store_level(s))
         raise_level(s, h.level);
+    if (h.identity != 0 && s->identity.value == 0) /* Two leaders may each have offered one. The first counts. */
+        s->identity = (struct cluster_identity){h.identity, index};
     enum store_applied judged = judge(s, &h);
     if (judged == STORE_APPLIED) {
         uint64_t start, seq;

@@ -52,7 +52,8 @@ uint64_t store_keys(const struct store *s);          /* Of all databases, those 
 uint64_t store_expired_total(const struct store *s); /* Keys removed by expiry since start. */
 uint64_t store_keys_with_ttl(const struct store *s);
 void store_database(const struct store *s, unsigned database, uint64_t *ret_keys, uint64_t *ret_with_ttl);
-unsigned store_level(const struct store *s); /* enum feature_level */
+unsigned store_level(const struct store *s);    /* enum feature_level */
+uint64_t store_identity(const struct store *s); /* The cluster identity; 0 below feature level 3. */
 uint64_t store_sessions(const struct store *s);
 uint64_t store_locks(const struct store *s);     /* Held or waited for. */
 bool store_has_deadlines(const struct store *s); /* Is there anything, of any kind, that will be due? */
@@ -157,7 +158,8 @@ int store_flush_now(struct store *s);
 int store_install(struct store *s);
 
 /* Make it the first state of a new cluster, by entries of the next term that no log has: all sessions and waits end,
- * with their locks, the revision becomes this one, and the members these. Errors as store_apply(). */
-int store_refound(struct store *s, uint64_t revision, const uint8_t *conf, size_t len);
+ * with their locks, the revision becomes this one, and the members these. From feature level 3 on, `identity` (not 0)
+ * replaces the cluster identity. Errors as store_apply(). */
+int store_refound(struct store *s, uint64_t revision, uint64_t identity, const uint8_t *conf, size_t len);
 /* Before that: only the default user is left, who needs no password. */
 void store_forget_users(struct store *s);

@@ -48,6 +48,7 @@ static void copy_meta(const struct store *s, struct meta *m)
     m->revision = s->revision;
     m->databases = s->databases;
     m->level = s->level;
+    m->identity = s->identity;
     for (size_t i = 0; i < SPACE_N; i++)
         m->totals[i] = rows_total(s->rows, (enum space)i);
     m->hash = rows_state_hash(s->rows);

@@ -55,6 +55,7 @@ struct store {
     uint64_t applied, applied_term, clock_ms, revision;
     uint64_t databases; /* space_of_database() */
     uint64_t level;     /* As in struct meta. */
+    struct cluster_identity identity;
     uint64_t durable, durable_term;
     uint64_t expired_total;
     struct origin *origins;

@@ -82,6 +82,7 @@ static void take_meta(struct store *s, struct meta *m)
     s->revision = m->revision;
     s->databases = m->databases;
     s->level = m->level;
+    s->identity = m->identity;
     s->run_base = run_base_of(m);
     s->conf_index = m->conf_index;
     if (m->conf == NULL)

@@ -45,8 +45,10 @@ static int end_clients(struct store *s)
     return rc;
 }
 
-int store_refound(struct store *s, uint64_t revision, const uint8_t *conf, size_t len)
+int store_refound(struct store *s, uint64_t revision, uint64_t identity, const uint8_t *conf, size_t len)
 {
+    if (store_level(s) >= LEVEL_THIRD)
+        s->identity = (struct cluster_identity){identity, s->applied + 1};
     s->revision = revision;
     int rc = end_clients(s);
     return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, conf, len);

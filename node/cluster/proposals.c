@@ -66,6 +66,8 @@ void proposals_raise_level(struct cluster *c)
     batch_begin(&buf, 0, 0, 0);
     if (!buf.failed) {
         batch_set_level(buf.base, level);
+        if (level >= LEVEL_THIRD)
+            batch_set_identity(buf.base, c->io->ops->random(c->io) | 1);
         propose_own(c, &buf, 0);
     }
     command_buf_release(&buf);

@@ -152,6 +152,9 @@ static bool refound(struct rebuild *b, struct store *s)
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
     struct blob *conf;
+    uint64_t identity;
+    if (getrandom(&identity, sizeof identity, 0) != sizeof identity)
+        return failed(b, "cannot draw", "an identity");
     for (size_t i = 0; i < b->join.n_members; i++) {
         members[i].id = b->join.members[i].id;
         members[i].voter = members[i].id == b->join.node_id;
@@ -162,7 +165,7 @@ static bool refound(struct rebuild *b, struct store *s)
     b->sessions = store_sessions(s);
     if (b->forgets_users)
         store_forget_users(s);
-    int rc = store_refound(s, copy_next_revision(store_revision(s), time(NULL)), conf->bytes, conf->len);
+    int rc = store_refound(s, copy_next_revision(store_revision(s), time(NULL)), identity | 1, conf->bytes, conf->len);
     blob_unref(conf);
     return store_ok(b, s, rc == 0 ? store_flush_now(s) : rc);
 }

@@ -82,6 +82,10 @@ static int read_info(sqlite3 *db, struct copy_info *ret)
         return rc;
     free(m.conf);
     ret->state.applied = m.applied;
+    ret->state.applied_term = m.applied_term;
+    ret->state.revision = m.revision;
+    ret->clock_ms = m.clock_ms;
+    ret->identity = m.identity;
     ret->level = m.level != 0 ? m.level : LEVEL_FIRST;
     for (size_t i = 0; i < SPACE_N; i++)
         ret->keys += space_has_keys((enum space)i) ? m.totals[i].count : 0;
@@ -103,6 +107,31 @@ int copy_look(const char *path, bool verifies, char error[256], struct copy_info
         rc = snapshot_check_open(db, has_journal(path), error, &ret->state);
     sqlite3_close(db);
     return rc;
+}
+
+bool copy_may_precede(const struct copy_info *earlier, const struct copy_info *later)
+{
+    const struct snapshot_info *a = &earlier->state, *b = &later->state;
+    if (memcmp(earlier->cluster_id, later->cluster_id, sizeof later->cluster_id) != 0 || a->applied > b->applied)
+        return false;
+    if (earlier->identity.value != 0)
+        return earlier->identity.value == later->identity.value;
+    if (later->identity.value != 0 && a->applied >= later->identity.index)
+        return false;
+    if (a->applied == b->applied)
+        return a->applied_term == b->applied_term && a->revision == b->revision && earlier->clock_ms == later->clock_ms;
+    return a->applied_term <= b->applied_term && a->revision <= b->revision && earlier->clock_ms <= later->clock_ms &&
+           earlier->level <= later->level;
+}
+
+bool copy_is_superseded(const char *path, const struct copy_info *by)
+{
+    char error[256];
+    struct copy_info old;
+    if (copy_look(path, false, error, &old) != 0 || old.made_s == 0 || old.level != by->level)
+        return false;
+    bool may_be_replacement = by->identity.value == 0 && by->keys == 0 && old.keys > 0; /* Of a lost cluster. */
+    return !may_be_replacement && copy_may_precede(&old, by);
 }
 
 void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term)

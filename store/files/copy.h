@@ -7,7 +7,8 @@
 struct copy_info {
     struct snapshot_info state;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
-    uint64_t keys, level;
+    struct cluster_identity identity;
+    uint64_t keys, level, clock_ms;
     int64_t made_s; /* Unix time of a backup; 0: it is none. */
 };
 
@@ -17,8 +18,15 @@ int copy_bytes(const char *source, const char *target, char error[256]);
 /* Read only; with its journal, if it has one. */
 struct sqlite3;
 int copy_open(const char *path, char error[256], struct sqlite3 **ret);
-/* What it says of itself. verifies: every page and row is checked; else `state` has only `applied`. */
+/* What it says of itself. verifies: every page and row is checked; else `state` has only its
+ * index, term and revision. */
 int copy_look(const char *path, bool verifies, char error[256], struct copy_info *ret);
+/* Could `later` have developed from `earlier`, in one cluster? Without a cluster identity in both, true only means that
+ * nothing speaks against it. */
+bool copy_may_precede(const struct copy_info *earlier, const struct copy_info *later);
+/* May the backup `by` replace the file at path? Only if that is an earlier backup of the same cluster and feature
+ * level: a backup of a lower level is the only way back from an upgrade. */
+bool copy_is_superseded(const char *path, const struct copy_info *by);
 /* Where the runs of that directory lead from it. */
 void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term);
 

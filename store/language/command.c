@@ -140,6 +140,11 @@ void batch_set_level(uint8_t *batch, unsigned level)
     batch[1] = (uint8_t)level;
 }
 
+void batch_set_identity(uint8_t *batch, uint64_t identity)
+{
+    little_put_u64(batch + BATCH_AT_VALUE_MAX, identity);
+}
+
 void batch_set_seq(uint8_t *batch, uint64_t seq)
 {
     little_put_u64(batch + BATCH_AT_SEQ, seq);
@@ -165,11 +170,14 @@ int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *r
     /* Kept zero by version 1: anything else is damage, since a newer format has a newer version. */
     if ((batch[1] != 0 && !raises) || batch[2] != 0 || batch[3] != 0)
         return COMMAND_EMALFORMED;
+    uint64_t last_field = little_u64(batch + BATCH_AT_VALUE_MAX);
+    bool has_identity = batch[1] >= LEVEL_THIRD && little_u32(batch + BATCH_AT_N) == 0;
     *ret = (struct batch_header){.node = little_u64(batch + BATCH_AT_NODE),
                                  .start = little_u64(batch + BATCH_AT_START),
                                  .seq = little_u64(batch + BATCH_AT_SEQ),
                                  .clock_ms = little_u64(batch + BATCH_AT_CLOCK),
-                                 .value_bytes_max = little_u64(batch + BATCH_AT_VALUE_MAX),
+                                 .value_bytes_max = has_identity ? 0 : last_field,
+                                 .identity = has_identity ? last_field : 0,
                                  .n = little_u32(batch + BATCH_AT_N),
                                  .level = batch[1]};
     return 0;

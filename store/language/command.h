@@ -10,7 +10,8 @@
  *       u64 seq           1 for the origin's first batch, then one more for each
  *       u64 clock_ms      replicated clock, stamped by the leader
  *       u64 value max     bytes past which a command of this batch may not grow a value; 0: the default. The origin's
- *                         setting travels with the batch, so that every node applies it alike
+ *                         setting travels with the batch, so that every node applies it alike. A batch without
+ *                         commands that raises the level to 3 or higher holds a random cluster identity here instead
  *     then n commands:
  *       u8 op   u8 n_nums, and in its upper half the database   u16 flags   u32 n_args   u32 body bytes
  *       n_nums x i64, then n_args x (u32 length, bytes)
@@ -241,6 +242,7 @@ int value_type_from_name(const void *name, size_t len);
 
 struct batch_header {
     uint64_t node, start, seq, clock_ms, value_bytes_max;
+    uint64_t identity; /* Becomes the cluster identity if the cluster has none yet. 0: none is offered. */
     uint32_t n;
     uint8_t level; /* 0: it stays. */
 };
@@ -272,6 +274,8 @@ void command_buf_release(struct command_buf *b);
 void batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq);
 void batch_set_count(uint8_t *batch, uint32_t n);
 void batch_set_level(uint8_t *batch, unsigned level);
+/* Only for a batch without commands that raises the level to LEVEL_THIRD or higher. */
+void batch_set_identity(uint8_t *batch, uint64_t identity);
 void batch_set_seq(uint8_t *batch, uint64_t seq);
 void batch_set_value_max(uint8_t *batch, uint64_t bytes);
 #define BATCH_VALUE_BYTES_MAX (8u << 20) /* The default. */

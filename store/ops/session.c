@@ -31,6 +31,7 @@ enum {
     AT_NAME_LEN = 32,
     AT_NAME = 33,
 };
+#define SESSION_ID_OFFSETS UINT64_C(1000000000000) /* Keeps ids within the 14 digits that scripts print exactly. */
 #define ANSWER_HEAD_BYTES 12
 #define LOCK_HEAD_BYTES 2
 #define OPENED_BITS 40
@@ -180,13 +181,20 @@ static int64_t clamp_ttl(int64_t ms)
     return ms < SESSION_TTL_MS_MIN ? SESSION_TTL_MS_MIN : ms > SESSION_TTL_MS_MAX ? SESSION_TTL_MS_MAX : ms;
 }
 
+/* The revision that the session's row gets, plus an offset that differs from cluster to cluster. Without the offset, a
+ * client of a lost cluster could renew or close another client's session in the cluster that replaced it. */
+static uint64_t next_session_id(const struct family *f)
+{
+    return *f->revision + 1 + f->identity % SESSION_ID_OFFSETS;
+}
+
 void session_open(struct family *f, const struct command *c)
 {
     struct session_key key;
     uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX];
     struct builder b = {.base = value};
     struct session s = {.opened_ms = f->clock_ms, .owner = f->caller.tag, .name = c->args[0]};
-    uint64_t id = *f->revision + 1; /* The revision that its row gets. */
+    uint64_t id = next_session_id(f);
     if (rows_total(f->rows, SPACE_SESSIONS).count >= SESSIONS_MAX) {
         family_refuse(f, REFUSAL_TOO_MANY_SESSIONS);
         return;

@@ -23,6 +23,7 @@
 #define RUN_MAGIC 0x3130306e75724648u           /* "HFrun001" */
 #define RUN_MAGIC_DATABASES 0x3230306e75724648u /* "HFrun002": with several databases */
 #define RUN_MAGIC_LEVEL 0x3330306e75724648u     /* "HFrun003": with them, a feature level and users */
+#define RUN_MAGIC_IDENTITY 0x3430306e75724648u  /* "HFrun004": with all that, and the cluster identity */
 #define RUN_HEADER_BYTES 32
 #define RUN_ROW_BYTES 50 /* Of a row's numbers. */
 #define RUN_BUFFER_BYTES ((size_t)256 << 10)
@@ -218,12 +219,15 @@ static void put_rows(struct writer *w, const struct changes *rows, struct run *r
 }
 
 /* The numbers of the index, which run_read() takes in again in the same order. Earlier formats lack the last ones. */
-#define RUN_NUMBERS (12 + 6 * SPACE_N + 2)
+#define RUN_AT_IDENTITY (12 + 6 * SPACE_N + 2)
+#define RUN_NUMBERS (RUN_AT_IDENTITY + 2)
 #define RUN_AT_LEVEL (12 + 6 * SPACE_USERS + 1)
 
 /* The oldest format that holds it. */
 static uint64_t magic_of(const struct meta *m)
 {
+    if (m->identity.value != 0)
+        return RUN_MAGIC_IDENTITY;
     return m->level != 0 ? RUN_MAGIC_LEVEL : m->databases != 0 ? RUN_MAGIC_DATABASES : RUN_MAGIC;
 }
 
@@ -232,7 +236,9 @@ static size_t n_numbers(uint64_t magic)
 {
     if (magic == RUN_MAGIC)
         return 12 + 6 * SPACE_MORE_KEYS;
-    return magic == RUN_MAGIC_DATABASES ? RUN_AT_LEVEL : magic == RUN_MAGIC_LEVEL ? RUN_NUMBERS : 0;
+    if (magic == RUN_MAGIC_IDENTITY)
+        return RUN_NUMBERS;
+    return magic == RUN_MAGIC_DATABASES ? RUN_AT_LEVEL : magic == RUN_MAGIC_LEVEL ? RUN_AT_IDENTITY : 0;
 }
 
 /* Those of the spaces that came with the feature level stand behind it. */
@@ -255,6 +261,8 @@ static void numbers_of(const struct run *r, uint64_t n[RUN_NUMBERS])
     }
     n[RUN_AT_LEVEL - 1] = m->databases;
     n[RUN_AT_LEVEL] = m->level;
+    n[RUN_AT_IDENTITY] = m->identity.value;
+    n[RUN_AT_IDENTITY + 1] = m->identity.index;
 }
 
 static void put_index(struct writer *w, const struct run *r)
@@ -430,6 +438,7 @@ static void take_numbers(const uint8_t *at, size_t count, struct run *r)
         .applied = n[4], .applied_term = n[5], .clock_ms = n[6], .revision = n[7], .hash = n[8], .conf_index = n[9]};
     r->meta.databases = n[RUN_AT_LEVEL - 1];
     r->meta.level = n[RUN_AT_LEVEL];
+    r->meta.identity = (struct cluster_identity){n[RUN_AT_IDENTITY], n[RUN_AT_IDENTITY + 1]};
     r->n_origins = n[10];
     r->rows = n[11];
     for (size_t i = 0; i < SPACE_N; i++) {

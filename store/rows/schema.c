@@ -232,6 +232,14 @@ int schema_number(sqlite3 *db, const char *sql, int64_t *ret)
     return rc == SQLITE_ROW || rc == SQLITE_DONE ? 0 : schema_err(rc);
 }
 
+const char *store_identity_hex(uint64_t identity, char hex[STORE_IDENTITY_HEX_BYTES])
+{
+    hex[0] = '\0';
+    if (identity != 0)
+        snprintf(hex, STORE_IDENTITY_HEX_BYTES, "%016" PRIx64, identity);
+    return hex;
+}
+
 const char *store_cluster_hex(const uint8_t *cluster_id, char hex[STORE_CLUSTER_HEX_BYTES])
 {
     for (size_t i = 0; i < STORE_CLUSTER_ID_BYTES; i++)
@@ -651,7 +659,7 @@ static uint64_t *meta_number_at(struct meta *m, size_t i)
 /* Over all numbers and the state hash: a damaged `applied` would replay entries or skip them. */
 static uint64_t meta_digest(struct meta *m, size_t n)
 {
-    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 3];
+    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 5];
     for (size_t i = 0; i < n; i++)
         parts[i] = htole64(*meta_number_at(m, i));
     parts[n++] = htole64(m->hash);
@@ -664,6 +672,10 @@ static uint64_t meta_digest(struct meta *m, size_t n)
     if (m->totals[SPACE_USERS].count != 0) {
         parts[n++] = htole64(m->totals[SPACE_USERS].count);
         parts[n++] = htole64(m->totals[SPACE_USERS].hash);
+    }
+    if (m->identity.value != 0) {
+        parts[n++] = htole64(m->identity.value);
+        parts[n++] = htole64(m->identity.index);
     }
     return XXH3_64bits(parts, n * sizeof parts[0]);
 }
@@ -703,6 +715,10 @@ static int load_name(sqlite3_stmt *stmt, struct meta *ret, uint64_t *digest, siz
     }
     if (strcmp(name, "feature_level") == 0)
         ret->level = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "cluster_identity") == 0)
+        load_hex(stmt, &ret->identity.value); /* The digest exposes a value that cannot be parsed. */
+    if (strcmp(name, "cluster_identity_index") == 0)
+        ret->identity.index = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "users") == 0)
         ret->totals[SPACE_USERS].count = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "users_hash") == 0)
@@ -800,6 +816,14 @@ static int save_level(struct schema_saver *s, const struct meta *m)
     return rc != 0 ? rc : schema_run(sqlite3_db_handle(s->meta), set_version);
 }
 
+static int save_identity(struct schema_saver *s, const struct meta *m)
+{
+    if (m->identity.value == 0 || (s->known && s->saved.identity.value == m->identity.value))
+        return 0;
+    int rc = save_hex(s->meta, "cluster_identity", m->identity.value);
+    return rc != 0 ? rc : save_number(s->meta, "cluster_identity_index", m->identity.index);
+}
+
 static int save_users(struct schema_saver *s, const struct meta *m)
 {
     const struct rows_total *users = &m->totals[SPACE_USERS];
@@ -830,6 +854,8 @@ int schema_meta_save(struct schema_saver *s, const struct meta *m)
         rc = save_databases(s->meta, m);
     if (rc == 0)
         rc = save_level(s, m);
+    if (rc == 0)
+        rc = save_identity(s, m);
     if (rc == 0)
         rc = save_users(s, m);
     if (rc == 0 && m->conf != NULL)

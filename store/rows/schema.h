@@ -15,6 +15,7 @@ struct meta {
     uint64_t clock_ms, revision;
     uint64_t databases; /* space_of_database() */
     uint64_t level;     /* The feature level; 0: it has never risen. Once it has, databases is not 0. */
+    struct cluster_identity identity;
     struct rows_total totals[SPACE_N];
     uint64_t hash; /* The sum of theirs. */
     uint64_t conf_index;

@@ -20,5 +20,15 @@ enum store_err {
 /* A whole snapshot that is to become the state; finished on open after a crash. */
 #define STORE_ACCEPTED "install.db"
 
+/* The cluster identity: a random number that tells apart two clusters with the same cluster id. The cluster id is a
+ * digest of the settings, so clusters that were bootstrapped with the same settings share it. */
+struct cluster_identity {
+    uint64_t value; /* 0 below feature level 3. */
+    uint64_t index; /* Of the log entry that assigned it. */
+};
+
+#define STORE_IDENTITY_HEX_BYTES 17
+/* Returns hex, which is "" for the identity 0. */
+const char *store_identity_hex(uint64_t identity, char hex[STORE_IDENTITY_HEX_BYTES]);
 /* Returns hex. */
 const char *store_cluster_hex(const uint8_t *cluster_id, char hex[STORE_CLUSTER_HEX_BYTES]);
