@@ -1,11 +1,11 @@
-/* identity.c - who is at the other end of a link: is it the member it says it is, with the disk it always had? And what
- * the others think of us: a node that its cluster has removed, or whose disk is not the one they know, ends.
+/* identity.c - checks the node at the other end of a link: is it of this cluster, is it a member, and does it have the
+ * data directory that it always had? rejections.c handles the opposite case, in which a peer rejects this node.
  *
- * A refusal is believed only with its evidence. "Not a member" comes with the index of the list of members that the
- * other one has committed: one that is newer than ours and does not name us is final, one that is older only lags. Who
- * has no list yet that names it knows where in the log the one is that took it in. */
+ * Only a committed cluster identity is ever stored or sent. A node that has none yet takes the identity of the first
+ * peer that accepts it, in memory only, so that it never replicates from two clusters. */
 #include "raft/replica_internal.h"
 #include "raft/log/meta.h"
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,8 +23,49 @@ bool replica_whose(struct io *io, struct replica_whose *ret)
     return true;
 }
 
+/* ---- The cluster identity ---- */
+
+static int keep_identity(struct replica *r, uint64_t identity, char error[256])
+{
+    uint64_t stored = log_identity(r->log);
+    if (frame_identities_differ(identity, stored)) {
+        snprintf(error, 256,
+                 "the state file belongs to another cluster: its identity is %016" PRIx64
+                 ", and the identity of this data directory is %016" PRIx64
+                 ". Put the right state file back, or remove this one",
+                 identity, stored);
+        return REPLICA_EFOREIGN;
+    }
+    if (identity != 0 && stored == 0 && log_set_identity(r->log, identity) != 0) {
+        snprintf(error, 256, "cannot store the cluster identity: %.200s", r->io->error);
+        return REPLICA_EIO;
+    }
+    r->identity = log_identity(r->log);
+    return 0;
+}
+
+int identity_open(struct replica *r, uint64_t state_identity, char error[256])
+{
+    return keep_identity(r, state_identity, error);
+}
+
+void replica_set_identity(struct replica *r, uint64_t identity)
+{
+    char error[256];
+    if (identity != 0 && !r->failed && keep_identity(r, identity, error) != 0)
+        replica_fail(r, "%s", error);
+}
+
+uint64_t replica_identity(const struct replica *r)
+{
+    return r->identity;
+}
+
+/* ---- The handshake ---- */
+
 void replica_introduce(const struct replica *r, struct frame_greeting *g)
 {
+    g->identity = r->identity;
     g->incarnation = log_incarnation(r->log);
     g->lot = log_lot(r->log);
     g->last = log_last(r->log);
@@ -34,19 +75,38 @@ void replica_introduce(const struct replica *r, struct frame_greeting *g)
         memcpy(g->peer, r->address, sizeof g->peer);
 }
 
+/* Versions up to 0.2 stop for good at the first FRAME_REFUSED_LOST. One whose log has entries of its own may be a
+ * healthy node of another cluster, so it gets a code that does not stop it. */
+static unsigned other_directory_code(const struct frame_greeting *g)
+{
+    if (g->version_max >= FRAME_VERSION_LEVEL_THIRD)
+        return FRAME_REFUSED_DIRECTORY;
+    return g->last > 1 ? FRAME_REFUSED_CLUSTER : FRAME_REFUSED_LOST;
+}
+
 unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *why)
 {
     unsigned long long id = g->from;
+    if (frame_identities_differ(g->identity, r->identity)) {
+        snprintf(why, FRAME_GREETING_TEXT_MAX,
+                 "node %llu (identity %016" PRIx64 ") and node %llu (identity %016" PRIx64
+                 ") belong to different clusters",
+                 id, g->identity, (unsigned long long)r->id, r->identity);
+        return FRAME_REFUSED_CLUSTER;
+    }
     if (!membership_admits(r, g)) {
         snprintf(why, FRAME_GREETING_TEXT_MAX, "node %llu is not a member of this cluster", id);
         return FRAME_REFUSED_MEMBER;
     }
     switch (peer_dirs_meet(&r->peer_dirs, g->from, g->incarnation, g->start, g->lot, g->last)) {
     case 0:
+        if (g->kind == FRAME_WELCOME && r->identity == 0)
+            r->identity = g->identity;
         return 0;
     case PEER_DIRS_EOTHER:
-        snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is not the one that node %llu had", id);
-        return FRAME_REFUSED_LOST;
+        snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is not the one that node %llu had%s", id,
+                 g->last > 1 ? "; the two nodes may belong to different clusters with the same members" : "");
+        return other_directory_code(g);
     case PEER_DIRS_EOLDER:
         snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is an older copy of the one that node %llu had", id);
         return FRAME_REFUSED_LOST;
@@ -68,69 +128,6 @@ void replica_expel(struct replica *r, const char *format, ...)
     va_end(args);
     r->failed = true; /* Not a vote, not an acknowledgement from now on. */
     r->owner.expelled(r->owner.ctx, why);
-}
-
-/* Has the list with this index been made after one that named us? */
-static bool is_after_ours(const struct replica *r, uint64_t configuration)
-{
-    bool named = r->is_member || !r->joins || (r->joined_at != 0 && configuration >= r->joined_at);
-    return named && configuration > r->raft.configuration_committed_index;
-}
-
-/* ---- A directory that was turned away ----
- * An old copy of one is found out by its first start: that has a number which was counted before. Were it started once
- * more it would count on like any other, so it is marked itself. Without room for the mark this start ends, and the
- * next may be believed. */
-#define TURNED_AWAY_FILE "turned-away"
-
-int identity_check(struct io *io, char error[256])
-{
-    char why[128] = "";
-    struct io_file *file;
-    int rc = io->ops->open(io, TURNED_AWAY_FILE, IO_READ, &file);
-    if (rc == IO_ENOENT)
-        return 0;
-    if (rc != 0) {
-        snprintf(error, 256, "the file " TURNED_AWAY_FILE " cannot be read: %.180s", io->error);
-        return REPLICA_EIO;
-    }
-    io->ops->pread(file, (uint8_t *)why, sizeof why - 1, 0);
-    io->ops->close(file);
-    snprintf(error, 256,
-             "the other nodes have turned this data directory away, as the file " TURNED_AWAY_FILE
-             " says: %.110s. Bring the right one back, or start a new node with --join",
-             why);
-    return REPLICA_EEXPELLED;
-}
-
-static void mark_directory(struct replica *r, const char *why)
-{
-    const struct io_ops *ops = r->io->ops;
-    struct iovec iov = {(void *)(uintptr_t)why, strlen(why)};
-    struct io_file *file;
-    if (ops->open(r->io, TURNED_AWAY_FILE, IO_READ | IO_WRITE | IO_CREATE, &file) != 0)
-        return;
-    if (ops->pwritev(file, &iov, 1, 0) == 0)
-        ops->sync(file);
-    ops->close(file);
-    ops->sync_dir(r->io);
-}
-
-void replica_refused(struct replica *r, uint64_t by, const struct frame_greeting *g)
-{
-    unsigned long long self = r->id, other = by;
-    if (g->code == FRAME_REFUSED_LOST && !r->failed)
-        mark_directory(r, g->text);
-    if (g->code == FRAME_REFUSED_LOST)
-        replica_expel(
-            r,
-            "node %llu refuses this node %llu: %s. A node whose disk was lost may not take part under its old id: "
-            "bring "
-            "the right data directory back, or start a new node in its place, with an empty directory and --join "
-            "ADDRESS --replace %llu",
-            other, self, g->text, self);
-    else if (g->code == FRAME_REFUSED_MEMBER && is_after_ours(r, g->configuration))
-        replica_expel(r, "node %llu was removed from its cluster, says node %llu", self, other);
 }
 
 /* ---- What one node knows all are to know ---- */
@@ -172,6 +169,7 @@ void identity_note(struct replica *r)
     uint64_t commit = raft_commit_index(&r->raft);
     peer_dirs_save(&r->peer_dirs);
     spread_news(r);
+    rejections_review(r);
     if (raft_state(&r->raft) != RAFT_LEADER)
         return;
     for (unsigned i = 0; i < c->n; i++) {

@@ -151,12 +151,19 @@ static bool takes_no_part(uint8_t kind)
     return kind == FRAME_STATE_WANTED || kind == FRAME_STATE_ANSWER || kind == FRAME_SNAPSHOT_ACK;
 }
 
+/* Frames that would make this node count in a majority: in an election, a commit or a read. */
+static bool counts_us(uint8_t kind)
+{
+    return kind == FRAME_VOTE || kind == FRAME_VOTE_RESULT || kind == FRAME_APPEND_RESULT || kind == FRAME_PROBE ||
+           kind == FRAME_PROBE_ACK || kind == FRAME_TIMEOUT_NOW;
+}
+
 void replica_receive(struct replica *r, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct frame_probe probe;
     struct frame_chunk_ack ack;
     struct frame_wanted wanted;
-    if (r->failed || !r->opened)
+    if (r->failed || !r->opened || (r->rejections.disputed_by != 0 && counts_us(kind)))
         return;
     if (!takes_no_part(kind))
         replica_heard(r, from);

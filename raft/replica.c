@@ -497,11 +497,13 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
     r->apply_us = r->apply_left_us = o->apply_us > 0 ? o->apply_us : 1;
     int rc = own_address(r, o, error);
     if (rc == 0)
-        rc = identity_check(o->io, error);
-    if (rc == 0)
         rc = take_scratch(r);
     if (rc == 0)
         rc = open_log(r, o, error);
+    if (rc == 0)
+        rc = identity_open(r, o->identity, error);
+    if (rc == 0)
+        rc = rejections_open(r, error);
     if (rc == 0)
         rc = replica_from_peer_dirs(peer_dirs_open(&r->peer_dirs, o->io, error));
     if (rc == 0 && raft_init(&r->raft, NULL, NULL, o->id, r->address[0] != '\0' ? r->address : "joining") != 0)
@@ -604,7 +606,7 @@ void replica_timer(struct replica *r)
 
 bool replica_ready(const struct replica *r)
 {
-    return r->ready && !r->failed && !r->distrusted && !r->handing_over &&
+    return r->ready && !r->failed && !r->distrusted && !r->handing_over && r->rejections.disputed_by == 0 &&
            raft_state((struct raft *)&r->raft) == RAFT_LEADER;
 }
 
@@ -660,6 +662,7 @@ void replica_link(struct replica *r, uint64_t peer, bool up)
         snapshot_send_stop(r, peer);
     } else {
         snapshot_receive_peer_up(r, peer);
+        rejections_accepted(r, peer);
         identity_tell(r, peer);
     }
     if (r->opened)

@@ -88,6 +88,7 @@ struct replica_options {
     uint64_t applied, applied_term, conf_index;
     const uint8_t *conf;
     size_t conf_len;
+    uint64_t identity;   /* The cluster identity in the state; 0: none. */
     uint64_t past_start; /* The last start of this node that the state has heard of. */
     uint64_t past_id;    /* The highest id of a node that the state has heard of: it is not given again. */
     struct replica_owner owner;
@@ -128,6 +129,13 @@ struct frame_greeting;
 void replica_introduce(const struct replica *r, struct frame_greeting *g);
 unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *why);
 void replica_refused(struct replica *r, uint64_t by, const struct frame_greeting *g);
+
+/* The cluster identity; 0 while this node knows none. It is known even while the state is missing. */
+uint64_t replica_identity(const struct replica *r);
+/* The owner's state holds this committed identity (0: none). Stores it in the directory, or fails the replica. */
+void replica_set_identity(struct replica *r, uint64_t identity);
+/* The peer whose rejection keeps this node from voting and acknowledging (rejections.h); 0: none does. */
+uint64_t replica_disputed_by(const struct replica *r);
 
 /* Append 1 to REPLICA_PROPOSALS_MAX batches to the log, an entry each; only while replica_ready(). They share a frame
  * and a sync. The blobs are stamped, then shared: their bytes must not change any more. Referenced on success.

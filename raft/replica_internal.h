@@ -5,6 +5,7 @@
 #include "raft/link/frames.h"
 #include "raft/pace.h"
 #include "raft/peer_dirs.h"
+#include "raft/rejections.h"
 #include "raft/replica.h"
 #include "raft/snapshot_receive.h"
 #include "raft/snapshot_send.h"
@@ -93,6 +94,8 @@ struct replica {
     struct state_fetch fetch;
     bool distrusted; /* The owner's state is wrong: nothing is made of it any more. */
     struct peer_dirs peer_dirs;
+    struct rejections rejections;
+    uint64_t identity; /* Of the cluster: the stored one or, until there is one, that of a peer that accepted us. */
 
     bool up[REPLICA_PEERS_MAX]; /* By place in `peers`. */
     uint64_t heard_ms[REPLICA_PEERS_MAX];
@@ -180,8 +183,9 @@ void membership_know(struct replica *r, uint64_t highest);
 uint64_t membership_highest_gone(const struct replica *r);
 
 /* identity.c */
-/* Was this directory turned away before? 0; REPLICA_EEXPELLED, REPLICA_EIO with a sentence. */
-int identity_check(struct io *io, char error[256]);
+/* After the log is open: checks that the state and the log are of one cluster. REPLICA_EFOREIGN, REPLICA_EIO with a
+ * message. */
+int identity_open(struct replica *r, uint64_t state_identity, char error[256]);
 /* Remember what is to be remembered of the others; now and then. */
 void identity_note(struct replica *r);
 /* Tell a peer whom we have met, and take in whom it has. */

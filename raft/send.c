@@ -177,7 +177,7 @@ void send_commits(struct replica *r)
 void send_message(struct replica *r, const struct raft_message *m)
 {
     uint8_t kind, buf[FRAME_SMALL_BYTES_MAX];
-    if (!replica_link_up(r, m->server_id))
+    if (!replica_link_up(r, m->server_id) || r->rejections.disputed_by != 0)
         return; /* Lost, as on any network; the core sends again. */
     if (m->type == RAFT_APPEND_ENTRIES) {
         if (!pace_takes(r, m->server_id, &m->append_entries))

@@ -284,6 +284,7 @@ static int on_snapshot_install(void *ctx)
         requests_skipped(&c->requests, seq);
     lock_waiters_recheck(&c->requests.lock_waiters);
     listeners_recheck(&c->listeners);
+    replica_set_identity(c->replica, store_identity(c->store));
     c->checkpointed = c->synced_before = 0;
     marks_forget(&c->marks);
     compare_forget(&c->compare);
@@ -530,6 +531,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     r.applied_term = store_applied_term(c->store);
     r.conf = store_configuration(c->store, &r.conf_len, &r.conf_index);
     store_origin(c->store, c->id, &r.past_start, &seq);
+    r.identity = store_identity(c->store);
     r.past_id = store_origin_highest(c->store);
     r.owner = (struct replica_owner){c,
                                      timekeeping_stamp,

@@ -373,11 +373,18 @@ static bool is_too_old(const struct node *n, const struct frame_greeting *g, cha
     return true;
 }
 
+static bool is_foreign(const struct node *n, const struct frame_greeting *g)
+{
+    return frame_identities_differ(g->identity, replica_identity(n->cluster.replica));
+}
+
 static unsigned judge(void *ctx, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
 {
     struct node *n = ctx;
     unsigned code = is_too_old(n, g, why) ? FRAME_REFUSED_VERSION : replica_judge(n->cluster.replica, g, why);
-    if (code != 0)
+    if (is_foreign(n, g))
+        refused_peers_note_foreign(&n->refused_peers, g->from, why, uv_now(n->loop));
+    else if (code != 0)
         refused_peers_note(&n->refused_peers, g->from, why, uv_now(n->loop));
     else
         refused_peers_forget(&n->refused_peers, g->from);
@@ -391,6 +398,8 @@ static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
         on_die(n, NODE_EXIT_USAGE,
                "this node was about to found a second, empty cluster, while one of its members has a cluster that "
                "waits for it: empty the data directory, and start with --join (docs/OPERATING.md)");
+    if (is_foreign(n, g))
+        refused_peers_note_foreign(&n->refused_peers, peer, g->text, uv_now(n->loop));
     replica_refused(n->cluster.replica, peer, g);
 }
 

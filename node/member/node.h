@@ -89,6 +89,8 @@ struct node_status {
         snapshots_installed, elections;
     uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */
     char cluster_id[33];                    /* hex */
+    char cluster_identity[17];              /* hex; "": none yet */
+    uint64_t disputed_by;                   /* replica_disputed_by() */
     char peer_address[256];                 /* Where it is by its settings. */
     bool has_disk_reserve;
     uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */

@@ -28,7 +28,14 @@ void refused_peers_note(struct refused_peers *r, uint64_t id, const char *why, u
         place = oldest(r);
     place->id = id;
     place->at_ms = now_ms;
+    place->is_foreign = false;
     snprintf(place->why, sizeof place->why, "%s", why);
+}
+
+void refused_peers_note_foreign(struct refused_peers *r, uint64_t id, const char *why, uint64_t now_ms)
+{
+    refused_peers_note(r, id, why, now_ms);
+    place_of(r, id)->is_foreign = true;
 }
 
 void refused_peers_forget(struct refused_peers *r, uint64_t id)

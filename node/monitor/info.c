@@ -322,8 +322,8 @@ static void put_troubles(struct facts *f)
             say(f, "unlinked_%" PRIu64 ":%s", f->node.members[i].id, f->node.members[i].trouble);
     for (size_t i = 0; i < REFUSED_PEERS_MAX; i++)
         if (refused_peers->list[i].id != 0)
-            say(f, "turned_away_%" PRIu64 ":%" PRIu64 ",%s", refused_peers->list[i].id,
-                now_ms - refused_peers->list[i].at_ms, refused_peers->list[i].why);
+            say(f, "%s_%" PRIu64 ":%" PRIu64 ",%s", refused_peers->list[i].is_foreign ? "other_cluster" : "turned_away",
+                refused_peers->list[i].id, now_ms - refused_peers->list[i].at_ms, refused_peers->list[i].why);
 }
 
 static void put_slow(struct facts *f)
@@ -383,6 +383,8 @@ static void put_holdfast(struct facts *f)
     if (!f->has_server)
         say(f, "holdfast_version:" HOLDFAST_VERSION);
     say(f, "cluster_id:%s", n->cluster_id);
+    say(f, "cluster_identity:%s", n->cluster_identity);
+    say(f, "disputed_by:%" PRIu64, n->disputed_by);
     say(f, "unprotected:%d", server_is_unprotected(f->server));
     say(f, "feature_level:%u", node_level(server_node(f->server)));
     say(f, "feature_level_known:%d", LEVEL_NEWEST);

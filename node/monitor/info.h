@@ -7,6 +7,9 @@
  * The section "# Holdfast" is read by the command line and by client libraries; its names are stable:
  *
  *   holdfast_version     cluster_id (hex)   node_id   start (this start's number)
+ *   cluster_identity     random, 16 hex digits; empty below feature level 3. Two clusters may share a cluster_id
+ *   disputed_by          a peer that reports this data directory as lost or rolled back, so the node does not vote; 0: none
+ *   other_cluster_ID     ms since a node of another cluster last used this member's id or address, and the message
  *   role                 leader, follower or candidate      leader_id (0: none known)
  *   leader_client_address   host:port of the leader for clients, "" when not known
  *   ready                1: this leader has applied an entry of its own term (followers: 0)

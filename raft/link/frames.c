@@ -65,7 +65,8 @@ bool frame_kind_known(uint8_t kind)
 /* ---- Greeting ----
  * 0 magic, 8 kind, 10 version_min, 12 version_max, 14 code or lot, 16 cluster id, 32 from, 40 to, 48 start, 56 length
  * of text, 58 length of peer, 60 crc32c of 0..59 and of 64 to the end of peer, 64 incarnation, 72 last, 80
- * configuration, 88 text, peer right behind it, zeros up to a multiple of 8. */
+ * configuration, 88 text, peer right behind it, zeros up to a multiple of 8.
+ * The tail, from version_min 4 on: 0 cluster identity, 8 zero, 12 crc32c of the 12 bytes before. */
 
 static const uint8_t greeting_magic[8] = {'H', 'F', 'P', 'E', 'E', 'R', '\r', '\n'};
 
@@ -96,7 +97,13 @@ size_t frame_greeting_encode(const struct frame_greeting *g, uint8_t buf[FRAME_G
     memcpy(buf + FRAME_GREETING_HEAD_BYTES, g->text, text_len);
     memcpy(buf + FRAME_GREETING_HEAD_BYTES + text_len, g->peer, peer_len);
     le32_put(buf + 60, greeting_crc(buf, text_len + peer_len));
-    return len;
+    if (g->version_min < FRAME_VERSION_LEVEL_THIRD)
+        return len;
+    uint8_t *tail = buf + len;
+    le64_put(tail, g->identity);
+    le32_put(tail + 8, 0);
+    le32_put(tail + 12, crc32c(0, tail, 12));
+    return len + FRAME_GREETING_TAIL_BYTES;
 }
 
 static void greeting_text(char *to, const uint8_t *from, size_t len)
@@ -121,6 +128,13 @@ long frame_greeting_decode(const uint8_t *buf, size_t len, struct frame_greeting
         return 0;
     if (le32_get(buf + 60) != greeting_crc(buf, text_len + peer_len))
         return FRAME_EMALFORMED;
+    const uint8_t *tail = get16(buf + 10) >= FRAME_VERSION_LEVEL_THIRD ? buf + whole : NULL;
+    whole += tail != NULL ? FRAME_GREETING_TAIL_BYTES : 0;
+    if (len < whole)
+        return 0;
+    if (tail != NULL && le32_get(tail + 12) != crc32c(0, tail, 12))
+        return FRAME_EMALFORMED;
+    ret->identity = tail != NULL ? le64_get(tail) : 0;
     ret->kind = get16(buf + 8);
     ret->version_min = get16(buf + 10);
     ret->version_max = get16(buf + 12);

@@ -63,14 +63,17 @@ int frame_header_decode(const uint8_t buf[FRAME_HEADER_BYTES], struct frame_head
 /* Is this a kind that this version knows, or one of the owner's? Others are skipped (a newer peer sent them). */
 bool frame_kind_known(uint8_t kind);
 
-/* ---- The greeting: one each way before any frame; its layout is the same in every version ---- */
+/* ---- The greeting: one each way before any frame ----
+ * Its layout is the same in every version. If version_min is FRAME_VERSION_LEVEL_THIRD or higher, the cluster identity
+ * follows it. An older peer rejects such a version before it reads further. */
 #define FRAME_VERSION_MIN 1
 #define FRAME_VERSION_MAX 4
 #define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
 #define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */
 #define FRAME_GREETING_HEAD_BYTES 88
 #define FRAME_GREETING_TEXT_MAX 255
-#define FRAME_GREETING_BYTES_MAX (FRAME_GREETING_HEAD_BYTES + 512)
+#define FRAME_GREETING_TAIL_BYTES 16
+#define FRAME_GREETING_BYTES_MAX (FRAME_GREETING_HEAD_BYTES + 512 + FRAME_GREETING_TAIL_BYTES)
 #define FRAME_CLUSTER_ID_BYTES 16
 
 enum frame_greeting_kind { FRAME_HELLO = 1, FRAME_WELCOME = 2, FRAME_REFUSED = 3 };
@@ -85,6 +88,8 @@ enum frame_refusal {
     FRAME_REFUSED_LIMIT = 6,   /* Too many peers already. */
     FRAME_REFUSED_LOST = 7,    /* It comes from another data directory, or an older one, than that id had before. */
     FRAME_REFUSED_AWAITED = 8, /* It is founding another cluster, and was to join this one. */
+    /* From wire version 4 on: it comes from another data directory. FRAME_REFUSED_LOST then means an older copy. */
+    FRAME_REFUSED_DIRECTORY = 9,
 };
 
 struct frame_greeting {
@@ -98,9 +103,16 @@ struct frame_greeting {
     uint64_t incarnation;                   /* Of the sender's data directory. */
     uint64_t last;                          /* Index of the last entry in the sender's log. */
     uint64_t configuration;                 /* Index of the last committed list of members that the sender has. */
+    uint64_t identity;                      /* The sender's cluster identity; 0: it knows none. */
     char text[FRAME_GREETING_TEXT_MAX + 1]; /* Client address of the sender; in REFUSED the reason in words. */
     char peer[FRAME_GREETING_TEXT_MAX + 1]; /* Peer address of the sender, for one who has yet to learn it; or "". */
 };
+
+/* Two nodes are of different clusters if each knows a cluster identity and the two differ. */
+static inline bool frame_identities_differ(uint64_t a, uint64_t b)
+{
+    return a != 0 && b != 0 && a != b;
+}
 
 /* Returns the bytes written, a multiple of 8. */
 size_t frame_greeting_encode(const struct frame_greeting *g, uint8_t buf[FRAME_GREETING_BYTES_MAX]);

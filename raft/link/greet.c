@@ -16,6 +16,21 @@ static void greeting_written(uv_write_t *write, int status)
         link_conn_close(c, "refused");
 }
 
+static uint64_t own_identity(const struct links *l)
+{
+    struct frame_greeting own = {0};
+    if (l->o.introduce != NULL)
+        l->o.introduce(l->o.ctx, &own);
+    return own.identity;
+}
+
+/* The oldest version whose greeting can hold what this node has to send. A cluster with an identity is at a feature
+ * level that older peers cannot follow anyway. */
+static uint16_t own_version_min(const struct links *l)
+{
+    return own_identity(l) != 0 ? FRAME_VERSION_LEVEL_THIRD : FRAME_VERSION_MIN;
+}
+
 static void conn_greet(struct link_conn *c, struct frame_greeting *g)
 {
     memcpy(g->cluster_id, c->l->o.cluster_id, sizeof g->cluster_id);
@@ -37,7 +52,7 @@ static void conn_greet(struct link_conn *c, struct frame_greeting *g)
 void link_greet_hello(struct link_conn *c)
 {
     struct frame_greeting g = {
-        .kind = FRAME_HELLO, .version_min = FRAME_VERSION_MIN, .version_max = FRAME_VERSION_MAX, .to = c->id};
+        .kind = FRAME_HELLO, .version_min = own_version_min(c->l), .version_max = FRAME_VERSION_MAX, .to = c->id};
     memcpy(g.text, c->l->client_address, sizeof g.text);
     conn_greet(c, &g);
 }
@@ -53,8 +68,9 @@ static void conn_welcome(struct link_conn *c, uint16_t version)
 static void conn_refuse(struct link_conn *c, const struct frame_greeting *hello, enum frame_refusal code,
                         const char *why)
 {
+    bool reads_identity = hello->version_max >= FRAME_VERSION_LEVEL_THIRD;
     struct frame_greeting g = {.kind = FRAME_REFUSED,
-                               .version_min = FRAME_VERSION_MIN,
+                               .version_min = reads_identity ? own_version_min(c->l) : FRAME_VERSION_MIN,
                                .version_max = FRAME_VERSION_MAX,
                                .code = (uint16_t)code,
                                .to = hello->from};
@@ -113,7 +129,7 @@ static int hello_check(struct links *l, const struct frame_greeting *g, char why
         snprintf(why, size, "node %llu is not a member of this cluster", from);
         return FRAME_REFUSED_MEMBER;
     }
-    if (is_here_already(l, g, why))
+    if (!frame_identities_differ(g->identity, own_identity(l)) && is_here_already(l, g, why))
         return FRAME_REFUSED_LIMIT;
     return l->o.judge != NULL ? (int)l->o.judge(l->o.ctx, g, why) : 0;
 }

@@ -368,6 +368,18 @@ int log_met(struct log *l)
     return store_meta(l, &state);
 }
 
+uint64_t log_identity(const struct log *l)
+{
+    return l->meta.state.identity;
+}
+
+int log_set_identity(struct log *l, uint64_t identity)
+{
+    struct meta_state state = l->meta.state;
+    state.identity = identity;
+    return store_meta(l, &state);
+}
+
 /* ---- Changing ---- */
 
 /* What a group under way writes from index on is no longer wanted. */

@@ -74,6 +74,10 @@ uint16_t log_lot(const struct log *l);
 int log_met(struct log *l);
 /* Which directory this is: drawn by chance when it was made, never 0. */
 uint64_t log_incarnation(const struct log *l);
+/* The cluster identity that this directory belongs to; 0: none is stored. Setting it is durable on return, and on error
+ * the node must stop. */
+uint64_t log_identity(const struct log *l);
+int log_set_identity(struct log *l, uint64_t identity);
 uint64_t log_term(const struct log *l);
 uint64_t log_vote(const struct log *l);
 /* Make term and vote durable before returning (two slots, CRC, fdatasync; blocking, loop thread). On error the node

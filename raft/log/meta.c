@@ -28,6 +28,7 @@ static void slot_encode(uint8_t slot[META_SLOT_BYTES], uint64_t sequence, const 
     le64_put(slot + 88, s->synced);
     le64_put(slot + 96, s->alone);
     memcpy(slot + 104, s->cluster_name, sizeof s->cluster_name);
+    le64_put(slot + 168, s->identity);
     le32_put(slot, crc32c(0, slot + 4, META_SLOT_BYTES - 4));
 }
 
@@ -49,6 +50,7 @@ static void slot_decode(const uint8_t slot[META_SLOT_BYTES], struct meta_state *
     ret->synced = le64_get(slot + 88);
     ret->alone = le64_get(slot + 96);
     memcpy(ret->cluster_name, slot + 104, sizeof ret->cluster_name - 1);
+    ret->identity = le64_get(slot + 168);
 }
 
 int meta_store(struct meta *m, const struct meta_state *state)

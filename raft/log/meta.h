@@ -15,7 +15,8 @@
  *   88 synced u64       the entries in that file reach at least to this offset
  *   96 alone u64        the lot of the last start while that has met no other node, else 0
  *  104 cluster name     64 bytes, with zeros behind it; all zeros: not known
- *  168 zeros
+ *  168 identity u64     the cluster identity, once it is committed; else 0
+ *  176 zeros
  * Each store writes the first slot, syncs, writes the second, syncs. So once a store has returned, either slot
  * alone tells it, and one damaged slot loses nothing; a crash in between leaves at least one slot whole,
  * with the state before or after. The file is created as "meta.new" and renamed when it is whole. */
@@ -35,6 +36,7 @@ struct meta_state {
     uint64_t alone;       /* Drawn by the last start, and kept while that has met nobody; else 0. */
     uint64_t incarnation; /* 0: made before there were any; the next start draws one. */
     char cluster_name[LOG_CLUSTER_NAME_BYTES];
+    uint64_t identity;
 };
 
 struct meta {

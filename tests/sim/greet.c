@@ -124,6 +124,7 @@ static void introduce(int i, struct frame_greeting *g)
     struct replica *r = nodes[i].cluster.replica;
     g->from = (uint64_t)i + 1;
     g->start = replica_start(r);
+    g->version_max = FRAME_VERSION_MAX;
     replica_introduce(r, g);
 }
 

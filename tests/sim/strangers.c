@@ -4,6 +4,7 @@
 #include "tests/sim/strangers.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
+#include "tests/sim/twins.h"
 #include "tests/sim/world.h"
 #include "raft/link/frames.h"
 #include <string.h>
@@ -68,4 +69,5 @@ static void come(struct event *e)
 void strangers_begin(void)
 {
     world_in(STRANGERS_US, -1, come);
+    twins_begin();
 }

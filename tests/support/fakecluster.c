@@ -263,6 +263,7 @@ static bool link_greets(struct fakecluster *c, uint64_t from, uint64_t to)
     struct replica *caller = c->nodes[from].replica, *answerer = c->nodes[to].replica;
     struct frame_greeting hello = {.kind = FRAME_HELLO, .from = from, .to = to, .start = replica_start(caller)};
     struct frame_greeting refused = {.kind = FRAME_REFUSED, .from = to, .to = from};
+    hello.version_max = FRAME_VERSION_MAX;
     replica_introduce(caller, &hello);
     refused.code = (uint16_t)replica_judge(answerer, &hello, refused.text);
     if (refused.code == 0)

@@ -511,6 +511,26 @@ static struct frame_greeting greeting_sample(void)
     return g;
 }
 
+static void greeting_carries_the_identity_from_version_4_on(void **state)
+{
+    (void)state;
+    struct frame_greeting in = greeting_sample(), out;
+    uint8_t buf[FRAME_GREETING_BYTES_MAX];
+    in.identity = 0x1122334455667788;
+    size_t old_len = frame_greeting_encode(&in, buf);
+    assert_int_equal(frame_greeting_decode(buf, old_len, &out), old_len);
+    assert_int_equal(out.identity, 0);
+    in.version_min = in.version_max = FRAME_VERSION_LEVEL_THIRD;
+    size_t len = frame_greeting_encode(&in, buf);
+    assert_int_equal(len, old_len + FRAME_GREETING_TAIL_BYTES);
+    for (size_t cut = 0; cut < len; cut++)
+        assert_int_equal(frame_greeting_decode(buf, cut, &out), 0);
+    assert_int_equal(frame_greeting_decode(buf, len, &out), len);
+    assert_int_equal(out.identity, in.identity);
+    buf[old_len] ^= 1;
+    assert_int_equal(frame_greeting_decode(buf, len, &out), FRAME_EMALFORMED);
+}
+
 static void greeting_comes_back_at_every_cut(void **state)
 {
     (void)state;
@@ -725,6 +745,7 @@ int main(void)
         cmocka_unit_test(doubled_members_are_refused),
         cmocka_unit_test(header_notices_any_flip),
         cmocka_unit_test(greeting_comes_back_at_every_cut),
+        cmocka_unit_test(greeting_carries_the_identity_from_version_4_on),
         cmocka_unit_test(greeting_of_any_text_length),
         cmocka_unit_test(greeting_text_is_made_printable),
         cmocka_unit_test(garbage_is_no_greeting),

@@ -396,21 +396,6 @@ static void who_lags_follows_a_leader_it_never_heard_of(void **state)
     for_seeds(6, behind_a_stranger);
 }
 
-/* An old copy of a directory is found out by its first start. The next would count on from there. */
-static void who_was_turned_away_does_not_start_again(void **state)
-{
-    (void)state;
-    char error[256] = "";
-    struct frame_greeting g = {.code = FRAME_REFUSED_LOST};
-    begin((struct fakecluster_options){.n = 3, .founders = 3, .seed = 13});
-    snprintf(g.text, sizeof g.text, "an older copy");
-    replica_refused(fakecluster_replica(c, 2), 1, &g);
-    fakecluster_run(c, 1000);
-    check(fakecluster_expelled(c, 2));
-    assert_int_equal(fakecluster_start(c, 2, error), REPLICA_EEXPELLED);
-    assert_non_null(strstr(error, "an older copy"));
-}
-
 static char dialled[REPLICA_ADDRESS_MAX]; /* Where node 3 was last. */
 static unsigned dials;
 
@@ -576,7 +561,6 @@ int main(void)
         TEST(a_node_joins_by_a_snapshot),
         TEST(a_node_that_joined_starts_again_from_its_log),
         TEST(who_lags_follows_a_leader_it_never_heard_of),
-        TEST(who_was_turned_away_does_not_start_again),
         TEST(who_greets_knows_where_he_is),
         TEST(an_address_changes),
         TEST(nobody_moves_whom_the_quorum_needs),
