@@ -20,7 +20,7 @@
 static void show(struct errand *e, const char *path)
 {
     const struct copy_info *c = &e->info;
-    char when[SHOW_TIME_BYTES], hex[STORE_CLUSTER_HEX_BYTES];
+    char when[SHOW_TIME_BYTES], cluster[SHOW_CLUSTER_BYTES];
     progress_end(&e->progress);
     if (e->ctl.options->json) {
         json_t *json = ctl_json_copy(c);
@@ -31,25 +31,16 @@ static void show(struct errand *e, const char *path)
     }
     printf("%s is whole: %" PRIu64 " keys in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64
            "%s%s%s%s\n",
-           path, c->keys, (double)c->state.bytes / (1 << 20), c->state.applied, store_cluster_hex(c->cluster_id, hex),
-           c->level, c->made_s != 0 ? ", made " : "", c->made_s != 0 ? show_time(c->made_s, when) : "",
-           e->from != NULL ? " by " : "", e->from != NULL ? e->from : "");
-}
-
-/* A cluster that was founded anew with the same settings has the same id, but is not as far. And a backup of a
- * lower feature level is the only way back from an upgrade. */
-static bool is_superseded(const char *path, const struct copy_info *by)
-{
-    char error[256];
-    struct copy_info old;
-    return copy_look(path, false, error, &old) == 0 && old.made_s != 0 && old.level == by->level &&
-           memcmp(old.cluster_id, by->cluster_id, sizeof old.cluster_id) == 0 && old.state.applied <= by->state.applied;
+           path, c->keys, (double)c->state.bytes / (1 << 20), c->state.applied,
+           show_cluster(c->cluster_id, c->identity.value, cluster), c->level, c->made_s != 0 ? ", made " : "",
+           c->made_s != 0 ? show_time(c->made_s, when) : "", e->from != NULL ? " by " : "",
+           e->from != NULL ? e->from : "");
 }
 
 static bool may_write(struct errand *e, const char *path)
 {
     struct stat st;
-    return lstat(path, &st) != 0 || (S_ISREG(st.st_mode) && (st.st_size == 0 || is_superseded(path, &e->info))) ||
+    return lstat(path, &st) != 0 || (S_ISREG(st.st_mode) && (st.st_size == 0 || copy_is_superseded(path, &e->info))) ||
            job_fail(&e->job, JOB_OUTPUT,
                     "%s is there, and is not an earlier backup of this cluster at this feature level: remove it, or "
                     "choose another name",
@@ -71,7 +62,7 @@ static bool prune(struct errand *e, const char *folder, const char *newest)
         return job_fail_errno(&e->job, JOB_OUTPUT, folder);
     while (n-- > 0) {
         snprintf(path, sizeof path, "%s/%s", folder, entries[n]->d_name);
-        if (strcmp(path, newest) != 0 && is_superseded(path, &e->info) && ++kept > e->ctl.options->keep &&
+        if (strcmp(path, newest) != 0 && copy_is_superseded(path, &e->info) && ++kept > e->ctl.options->keep &&
             unlink(path) != 0)
             job_fail_errno(&e->job, JOB_OUTPUT, path);
         free(entries[n]);

@@ -39,12 +39,12 @@ static void print_state(const struct remains *r)
 
 static void print_remains(const struct remains *r)
 {
-    char hex[STORE_CLUSTER_HEX_BYTES], who[32] = "a copy";
+    char cluster[SHOW_CLUSTER_BYTES], who[32] = "a copy";
     if (r->node_id != 0)
         snprintf(who, sizeof who, "n%" PRIu64, r->node_id);
     printf("%s\n", r->path);
     if (remains_hold_anything(r))
-        printf("  is       %s of cluster %s\n", who, store_cluster_hex(r->cluster_id, hex));
+        printf("  is       %s of cluster %s\n", who, show_cluster(r->cluster_id, r->identity.value, cluster));
     print_state(r);
     if (r->log != NULL)
         printf("  log      index %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "%s%s\n", log_first(r->log),
@@ -97,7 +97,7 @@ static void print_rebuilt(const struct rebuild *b)
 
 static json_t *json_remains(const struct remains *r)
 {
-    char hex[STORE_CLUSTER_HEX_BYTES];
+    char hex[STORE_CLUSTER_HEX_BYTES], identity[STORE_IDENTITY_HEX_BYTES];
     json_t *members = json_array(), *log = json_null();
     for (size_t i = 0; i < r->n_members; i++)
         json_array_append_new(members,
@@ -106,9 +106,10 @@ static json_t *json_remains(const struct remains *r)
     if (r->log != NULL)
         log = json_pack("{s:I, s:I, s:I}", "first_index", (json_int_t)log_first(r->log), "last_index",
                         (json_int_t)log_last(r->log), "term", (json_int_t)log_term_at(r->log, log_last(r->log)));
-    return json_pack("{s:o, s:s, s:I, s:o, s:o, s:o, s:o, s:o}", "path", report_json_text(r->path), "cluster_id",
-                     store_cluster_hex(r->cluster_id, hex), "id", (json_int_t)r->node_id, "state",
-                     r->has_state ? ctl_json_copy(&r->copy) : json_null(), "state_trouble",
+    return json_pack("{s:o, s:s, s:o, s:I, s:o, s:o, s:o, s:o, s:o}", "path", report_json_text(r->path), "cluster_id",
+                     store_cluster_hex(r->cluster_id, hex), "cluster_identity",
+                     ctl_json_identity(store_identity_hex(r->identity.value, identity)), "id", (json_int_t)r->node_id,
+                     "state", r->has_state ? ctl_json_copy(&r->copy) : json_null(), "state_trouble",
                      report_json_text(r->state_trouble), "log", log, "log_trouble", report_json_text(r->log_trouble),
                      "members", members);
 }

@@ -1,5 +1,6 @@
 /* cmd_status.c - the report for people, as a table, and for programs, as JSON whose names stay. */
 #include "node/ctl/ctl.h"
+#include "node/ctl/json.h"
 #include "node/ctl/report.h"
 #include "node/ctl/screen.h"
 #include <inttypes.h>
@@ -166,6 +167,8 @@ static json_t *json_node(const struct report_node *n)
                          : json_pack("{s:o}", "why", report_json_text(n->why));
     json_object_update_missing(json, more);
     json_decref(more);
+    if (n->up)
+        json_object_set_new(json, "cluster_identity", ctl_json_identity(n->cluster_identity));
     more = n->up ? json_pack("{s:o, s:I, s:b, s:b, s:I, s:I, s:b}", "disk_free_bytes", json_known(n->disk_free),
                              "disk_reserve_bytes", (json_int_t)n->disk_reserve, "draining", (int)n->draining,
                              "installing", (int)n->installing, "leaderless_ms", (json_int_t)n->leaderless_ms,

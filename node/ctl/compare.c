@@ -215,7 +215,7 @@ static void begin(struct report *r, struct telling *all)
     for (int i = 0; i < r->n_nodes; i++) {
         const struct report_node *node = &r->nodes[i];
         first = first == NULL && node->up ? node : first;
-        if (!node->up || strcmp(node->cluster_id, first->cluster_id) != 0)
+        if (!node->up || !report_same_cluster(node, first))
             continue;
         all->nodes[all->n++].node = node;
         all->target = node->commit_index > all->target ? node->commit_index : all->target;

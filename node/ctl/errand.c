@@ -56,8 +56,10 @@ static size_t list_sources(struct errand *e, const struct report_node *ret[CLIEN
     if (report_gather(&quick, &e->report) != 0)
         job_fail(&e->job, JOB_OUTPUT, "out of memory");
     for (const struct report_node *node = e->report.nodes; node < e->report.nodes + e->report.n_nodes; node++) {
-        if (node->up && n > 0 && strcmp(node->cluster_id, ret[0]->cluster_id) != 0)
-            job_fail(&e->job, JOB_REFUSED, "%s and %s belong to different clusters", ret[0]->address, node->address);
+        for (size_t i = 0; node->up && i < n && e->job.fault == JOB_FINE; i++)
+            if (!report_same_cluster(node, ret[i]))
+                job_fail(&e->job, JOB_REFUSED, "%s and %s belong to different clusters", ret[i]->address,
+                         node->address);
         if (node->up)
             ret[n++] = node;
     }

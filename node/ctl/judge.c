@@ -38,17 +38,12 @@ static const char *titled(const struct report *r, const struct report_node *node
     return ret;
 }
 
-static bool same_cluster(const struct report_node *a, const struct report_node *b)
-{
-    return strcmp(a->cluster_id, b->cluster_id) == 0;
-}
-
 /* It goes on until it hears of that. */
 static bool was_removed(const struct report *r, const struct report_node *node)
 {
     const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
     struct report_member seen;
-    return leader != NULL && same_cluster(leader, node) && !report_seen(leader, node->id, &seen);
+    return leader != NULL && report_same_cluster(leader, node) && !report_seen(leader, node->id, &seen);
 }
 
 /* ---- Who does not answer ---- */
@@ -218,7 +213,7 @@ static void judge_link(struct report *r, const struct report_node *a, const stru
     struct report_member seen;
     char why[200], title[48];
     bool cut = (report_seen(a, b->id, &seen) && !seen.linked) || (report_seen(b, a->id, &seen) && !seen.linked);
-    if (!cut)
+    if (!cut || !report_same_cluster(a, b))
         return;
     if (a->uptime_s < YOUNG_S || b->uptime_s < YOUNG_S) {
         report_find(r, FINDING_NOTE, "%s and %s are not linked yet: %s was started a moment ago", a->name, b->name,
@@ -259,10 +254,11 @@ static void judge_links(struct report *r)
 }
 
 /* Of all who turned it away, one is enough. */
-static bool was_turned_away(const struct report_node *by, int64_t id, int64_t *ret_ms, char *why, size_t size)
+static bool was_rejected(const struct report_node *by, const char *field, int64_t id, int64_t *ret_ms, char *why,
+                         size_t size)
 {
-    char key[40], text[320], *end;
-    snprintf(key, sizeof key, "turned_away_%" PRId64, id);
+    char key[48], text[320], *end;
+    snprintf(key, sizeof key, "%s_%" PRId64, field, id);
     if (!by->up || !fields_copy(by->info->bytes, key, text, sizeof text))
         return false;
     *ret_ms = strtoll(text, &end, 10);
@@ -276,7 +272,7 @@ static void judge_turned_away(struct report *r)
         char why[220], words[32];
         int64_t ms;
         for (int i = 0; i < r->n_nodes; i++) {
-            if (!was_turned_away(&r->nodes[i], r->members[m].id, &ms, why, sizeof why))
+            if (!was_rejected(&r->nodes[i], "turned_away", r->members[m].id, &ms, why, sizeof why))
                 continue;
             report_find(r, FINDING_WRONG, "n%" PRId64 " was turned away by %s %s ago: %s", r->members[m].id,
                         r->nodes[i].name, in_words(ms, words), why);
@@ -287,6 +283,39 @@ static void judge_turned_away(struct report *r)
             break;
         }
     }
+}
+
+/* The handshake is tried every second, so an older report is about a node that has gone. */
+static void judge_other_clusters(struct report *r)
+{
+    for (const struct report_member *m = r->members; m < r->members + r->n_members; m++) {
+        char why[220];
+        int64_t ms;
+        for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
+            if ((r->leader >= 0 && !report_same_cluster(node, &r->nodes[r->leader])) ||
+                !was_rejected(node, "other_cluster", m->id, &ms, why, sizeof why) || ms >= SILENCE_MS)
+                continue;
+            report_find(r, FINDING_WRONG,
+                        "a node of another cluster uses the id or the address of n%" PRId64 " (%s): %s", m->id,
+                        m->peer_address, why);
+            report_advise(r,
+                          "stop the node of the other cluster, or give that cluster addresses of its own; the log of "
+                          "%s shows where the node is",
+                          node->name);
+            break;
+        }
+    }
+}
+
+static void judge_dispute(struct report *r, const struct report_node *node)
+{
+    int64_t by = report_number(node, "disputed_by");
+    if (by == 0)
+        return;
+    report_find(r, FINDING_WRONG,
+                "%s does not vote: n%" PRId64 " reports that its data directory was lost or rolled back", node->name,
+                by);
+    report_advise(r, "holdfast member replace %s; if its data directory is intact, see docs/MEMBERS.md", node->name);
 }
 
 /* ---- Addresses ---- */
@@ -386,6 +415,7 @@ static void judge_node(struct report *r, const struct report_node *node)
         report_find(r, FINDING_NOTE, "%s is not a member any more, and ends when it hears of that", node->name);
         return;
     }
+    judge_dispute(r, node);
     judge_healing(r, node);
     judge_healed(r, node);
     judge_lost_file(r, node);
@@ -407,7 +437,7 @@ static void judge_two_leaders(struct report *r, const struct report_node *a, con
 
 static void judge_pair(struct report *r, const struct report_node *a, const struct report_node *b)
 {
-    if (!same_cluster(a, b)) {
+    if (!report_same_cluster(a, b)) {
         report_find(r, FINDING_WRONG, "%s (%s) and %s (%s) belong to different clusters", a->name, a->address, b->name,
                     b->address);
         report_advise(
@@ -546,6 +576,7 @@ void report_judge(struct report *r)
     count_voters(r);
     judge_quorum(r);
     moves_judge(r);
+    judge_other_clusters(r);
     judge_turned_away(r);
     judge_links(r);
     judge_addresses(r);

@@ -27,8 +27,7 @@ static bool is_missed(const struct report *r, const struct report_node *node)
         struct report_member seen;
         if (r->nodes[i].id == node->id || !report_seen(&r->nodes[i], node->id, &seen))
             continue;
-        if (strcmp(r->nodes[i].cluster_id, node->cluster_id) != 0 ||
-            (seen.linked && report_number(&r->nodes[i], key) == 0))
+        if (!report_same_cluster(&r->nodes[i], node) || (seen.linked && report_number(&r->nodes[i], key) == 0))
             return false;
         missed = true;
     }

@@ -85,6 +85,7 @@ static void read_node(struct report_node *node, struct ask *ask)
         return;
     }
     fields_copy(info, "cluster_id", node->cluster_id, sizeof node->cluster_id);
+    fields_copy(info, "cluster_identity", node->cluster_identity, sizeof node->cluster_identity);
     fields_copy(info, "state_hash", node->state_hash, sizeof node->state_hash);
     fields_copy(info, "holdfast_version", node->version, sizeof node->version);
     read_numbers(node);
@@ -263,6 +264,12 @@ static int ask_again(const struct ctl *ctl, struct report *r)
 
 /* ---- Who is who ---- */
 
+bool report_same_cluster(const struct report_node *a, const struct report_node *b)
+{
+    const char *x = a->cluster_identity, *y = b->cluster_identity;
+    return strcmp(a->cluster_id, b->cluster_id) == 0 && (x[0] == '\0' || y[0] == '\0' || strcmp(x, y) == 0);
+}
+
 const struct report_node *report_node_by_id(const struct report *r, int64_t id)
 {
     for (int i = 0; i < r->n_nodes; i++)
@@ -370,12 +377,13 @@ static void place_in_list(const struct report *r, struct report_node *node)
 
 static void measure_lag(struct report *r)
 {
-    int64_t newest = 0;
-    for (int i = 0; i < r->n_nodes; i++)
-        if (r->nodes[i].up && r->nodes[i].commit_index > newest)
-            newest = r->nodes[i].commit_index;
-    for (int i = 0; i < r->n_nodes; i++)
-        r->nodes[i].lag = newest > r->nodes[i].applied_index ? newest - r->nodes[i].applied_index : 0;
+    for (struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
+        int64_t newest = node->applied_index;
+        for (const struct report_node *other = r->nodes; other < r->nodes + r->n_nodes; other++)
+            if (other->up && other->commit_index > newest && (!node->up || report_same_cluster(node, other)))
+                newest = other->commit_index;
+        node->lag = newest - node->applied_index;
+    }
 }
 
 int report_gather(const struct ctl *ctl, struct report *ret)

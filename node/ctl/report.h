@@ -9,7 +9,7 @@ struct report_node {
     bool is_stray;       /* No member serves there, as far as one can tell. */
     bool up;             /* It answered as a Holdfast node. */
     char why[200];       /* Otherwise what it does instead: "does not answer: ...". */
-    char role[16], cluster_id[40], state_hash[20], version[24];
+    char role[16], cluster_id[40], cluster_identity[20], state_hash[20], version[24];
     int64_t id, term, leader_id, commit_index, applied_index, last_index, lag, uptime_s;
     int64_t process_id;    /* Tells two processes that claim one id from one that is listed under two names. */
     int64_t leaderless_ms; /* It has known no leader for so long; 0: it knows one. */
@@ -70,6 +70,8 @@ void report_advise(struct report *r, const char *format, ...) __attribute__((for
 /* The exit status it comes to: all well, something wrong, nothing served. */
 enum ctl_exit report_status(const struct report *r);
 
+/* A node that reports no cluster identity yet is compared by its cluster id alone. */
+bool report_same_cluster(const struct report_node *a, const struct report_node *b);
 const struct report_node *report_node_by_id(const struct report *r, int64_t id);
 /* How node `by` sees member `id`. False: not at all. */
 bool report_seen(const struct report_node *by, int64_t id, struct report_member *ret);

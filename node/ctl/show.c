@@ -1,5 +1,6 @@
 /* show.c - the cluster's own field names are the columns, so what a newer node tells besides is shown, too. */
 #include "node/ctl/show.h"
+#include "store/files/copy.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -189,4 +190,14 @@ enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, co
         print_row(maps, row, widths);
     free(widths);
     return CTL_OK;
+}
+
+const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[SHOW_CLUSTER_BYTES])
+{
+    char id[STORE_CLUSTER_HEX_BYTES], hex[STORE_IDENTITY_HEX_BYTES];
+    if (identity == 0)
+        return store_cluster_hex(cluster_id, ret);
+    snprintf(ret, SHOW_CLUSTER_BYTES, "%s (identity %s)", store_cluster_hex(cluster_id, id),
+             store_identity_hex(identity, hex));
+    return ret;
 }

@@ -15,3 +15,6 @@ enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, co
 int64_t show_pairs(const struct resp_value *v);
 /* The value of a map's field, NULL when there is none. */
 const struct resp_value *show_field(const struct resp_value *map, const char *name);
+/* "CLUSTER-ID (identity IDENTITY)", or the cluster id alone for the identity 0. Returns ret. */
+#define SHOW_CLUSTER_BYTES 64
+const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[SHOW_CLUSTER_BYTES]);

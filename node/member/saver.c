@@ -62,13 +62,35 @@ bool saver_begin(struct saver *s, enum saver_kind kind, uint64_t now_ms)
 
 /* ---- On the thread ---- */
 
+/* A dump that the new one does not supersede may be the only backup of a lost cluster, so it gets another name. */
+static bool set_aside_foreign_dump(const struct saver *s, const char *work)
+{
+    char path[PATH_BYTES], name[64], aside[PATH_BYTES], error[256];
+    struct copy_info made;
+    if (access(path_of(s, SAVER_FILE, path), F_OK) != 0)
+        return errno == ENOENT;
+    if (copy_look(work, false, error, &made) == 0 && copy_is_superseded(path, &made))
+        return true;
+    unsigned n = 0;
+    do
+        snprintf(name, sizeof name, SAVER_FILE ".kept-%u", ++n);
+    while (access(path_of(s, name, aside), F_OK) == 0);
+    if (rename(path, aside) != 0)
+        return false;
+    log_warning("the file " SAVER_FILE
+                " is not an earlier backup of this cluster at this feature level: it is kept as %s",
+                name);
+    return true;
+}
+
 static bool keep(const struct saver *s, const char *work)
 {
     char path[PATH_BYTES];
     int dir = open(s->config->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         return false;
-    bool kept = chmod(work, 0600) == 0 && rename(work, path_of(s, SAVER_FILE, path)) == 0 && fsync(dir) == 0;
+    bool kept = chmod(work, 0600) == 0 && set_aside_foreign_dump(s, work) &&
+                rename(work, path_of(s, SAVER_FILE, path)) == 0 && fsync(dir) == 0;
     close(dir);
     return kept;
 }

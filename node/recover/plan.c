@@ -2,6 +2,7 @@
  * majority, the furthest has all that was committed. Its last entries may not have been: those are writes whose clients
  * got no answer, or UNKNOWN, and they are done now. */
 #include "node/recover/plan.h"
+#include "node/recover/lineage.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -48,16 +49,14 @@ static void consider_from(struct plan p, const struct remains *all, size_t n, ui
 
 static bool are_of_one_cluster(const struct remains *all, size_t n, char words[PLAN_WORDS_BYTES])
 {
-    const struct remains *first = NULL;
     for (const struct remains *r = all; r < all + n; r++) {
-        if (!remains_hold_anything(r))
-            continue;
-        first = first != NULL ? first : r;
-        if (memcmp(first->cluster_id, r->cluster_id, sizeof r->cluster_id) == 0)
-            continue;
-        snprintf(words, PLAN_WORDS_BYTES, "%.250s and %.250s are of different clusters: name those of one", first->path,
-                 r->path);
-        return false;
+        for (const struct remains *earlier = all; earlier < r; earlier++) {
+            if (!remains_hold_anything(earlier) || !remains_hold_anything(r) || lineage_is_shared(earlier, r))
+                continue;
+            snprintf(words, PLAN_WORDS_BYTES, "%.250s and %.250s are of different clusters: name those of one",
+                     earlier->path, r->path);
+            return false;
+        }
     }
     return true;
 }

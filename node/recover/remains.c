@@ -2,6 +2,7 @@
 #include "node/recover/remains.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
+#include "store/store.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +17,7 @@ static bool look_at_state(struct remains *r, char error[256])
         return rc != STORE_EVERSION && rc != STORE_ENOMEM;
     r->has_state = true;
     memcpy(r->cluster_id, r->copy.cluster_id, sizeof r->cluster_id);
+    r->identity = r->copy.identity;
     r->n_members = member_list_decode(r->copy.state.conf, r->copy.state.conf_len, r->members);
     if (r->is_directory)
         copy_follow_runs(r->path, &r->copy, &r->runs_index, &r->runs_term);
@@ -34,6 +36,36 @@ static void find_members(struct remains *r)
     }
 }
 
+static bool assigns_identity(struct log *log, uint64_t index, uint64_t identity)
+{
+    struct log_entry e;
+    struct batch_header h;
+    if (log_read(log, index, &e) != 0)
+        return false;
+    bool assigns = e.type == LOG_COMMAND && batch_header_decode(e.blob->bytes + e.offset, e.len, &h) == 0 &&
+                   h.identity == identity;
+    blob_unref(e.blob);
+    return assigns;
+}
+
+/* The state file may lag or be missing. The log's meta file has the identity as soon as it is committed. */
+static void find_identity(struct remains *r)
+{
+    uint64_t identity = log_identity(r->log), index = log_first(r->log);
+    if (r->identity.value != 0 || identity == 0)
+        return;
+    while (index <= log_last(r->log) && !assigns_identity(r->log, index, identity))
+        index++;
+    r->identity = (struct cluster_identity){identity, index};
+}
+
+static bool state_matches_log(const struct remains *r, const struct log_options *whose)
+{
+    uint64_t in_state = r->identity.value, in_log = log_identity(r->log);
+    return memcmp(r->cluster_id, whose->cluster_id, sizeof r->cluster_id) == 0 &&
+           (in_state == 0 || in_log == 0 || in_state == in_log);
+}
+
 static bool look_at_log(struct remains *r, char error[256])
 {
     struct log_options whose;
@@ -43,13 +75,14 @@ static bool look_at_log(struct remains *r, char error[256])
     memcpy(error, r->log_trouble, 256);
     if (rc != 0)
         return rc != LOG_EVERSION && rc != LOG_ENOMEM;
-    if (r->has_state && memcmp(r->cluster_id, whose.cluster_id, sizeof r->cluster_id) != 0) {
+    if (r->has_state && !state_matches_log(r, &whose)) {
         snprintf(error, 256, "its state file is of another cluster than its log: move that out, and name one of them");
         return false;
     }
     memcpy(r->cluster_id, whose.cluster_id, sizeof r->cluster_id);
     r->node_id = whose.node_id;
     find_members(r);
+    find_identity(r);
     return true;
 }
 

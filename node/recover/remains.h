@@ -10,6 +10,7 @@ struct remains {
     const char *path; /* Borrowed. */
     bool is_directory;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
+    struct cluster_identity identity;                   /* If the state lacks it, `index` may be only an upper bound. */
     uint64_t node_id;                                   /* 0: not known. */
     struct replica_member members[REPLICA_MEMBERS_MAX]; /* The last list in it. */
     size_t n_members;
