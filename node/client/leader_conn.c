@@ -162,19 +162,36 @@ static int ask_info(struct leader_conn *s, int node, struct channel *ch, int64_t
 static void cluster_from_info(const struct resp_value *reply, char ret[LEADER_CONN_CLUSTER_MAX])
 {
     bool is_text = reply->type == RESP_BULK || reply->type == RESP_VERBATIM;
-    if (!is_text || !fields_copy(reply->bytes, "cluster_id", ret, LEADER_CONN_CLUSTER_MAX))
+    if (!is_text || !fields_copy(reply->bytes, "cluster_id", ret, LEADER_CONN_CLUSTER_MAX)) {
         ret[0] = '\0';
+        return;
+    }
+    size_t len = strlen(ret);
+    if (!fields_copy(reply->bytes, "cluster_identity", ret + len, LEADER_CONN_CLUSTER_MAX - len))
+        ret[len] = '\0';
 }
 
-/* Has the node that told us of our cluster got this one since? It may have been founded anew. */
-static bool has_moved_to(struct leader_conn *s, const char *cluster, int64_t deadline_ms)
+static bool begins_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static bool may_be_of_our_cluster(const struct leader_conn *s, const struct resp_value *reply)
+{
+    char cluster[LEADER_CONN_CLUSTER_MAX];
+    cluster_from_info(reply, cluster);
+    return begins_with(s->cluster, cluster) || begins_with(cluster, s->cluster);
+}
+
+/* Does that node report this cluster now? False if it cannot be asked. */
+static bool reports_cluster(struct leader_conn *s, int node, const char *cluster, int64_t deadline_ms)
 {
     struct channel there;
     struct resp_value *reply;
     char now[LEADER_CONN_CLUSTER_MAX] = "";
-    if (leader_conn_dial(s, s->cluster_at, deadline_ms, &there) != 0)
+    if (leader_conn_dial(s, node, deadline_ms, &there) != 0)
         return false;
-    if (ask_info(s, s->cluster_at, &there, deadline_ms, &reply) == 0) {
+    if (ask_info(s, node, &there, deadline_ms, &reply) == 0) {
         cluster_from_info(reply, now);
         resp_value_free(reply);
     }
@@ -182,16 +199,32 @@ static bool has_moved_to(struct leader_conn *s, const char *cluster, int64_t dea
     return strcmp(now, cluster) == 0;
 }
 
+/* The current node reports another cluster than the one used so far. Returns a node that shows that the former cluster
+ * may still exist, or -1 if it has been replaced. */
+static int find_former_cluster(struct leader_conn *s, const char *cluster, int64_t deadline_ms)
+{
+    if (s->cluster_at != s->at && !reports_cluster(s, s->cluster_at, cluster, deadline_ms))
+        return s->cluster_at;
+    for (int node = 0; node < s->n_nodes; node++) {
+        int64_t now_ms = channel_now_ms(), until_ms = now_ms + (deadline_ms - now_ms) / (s->n_nodes - node);
+        if (node != s->at && node != s->cluster_at && reports_cluster(s, node, s->cluster, until_ms))
+            return node;
+    }
+    return -1;
+}
+
 /* Lists of nodes are written by people: what is asked of two clusters in turn would be true in neither. */
 static int check_cluster(struct leader_conn *s, const struct resp_value *reply, int64_t deadline_ms)
 {
     char cluster[LEADER_CONN_CLUSTER_MAX];
     cluster_from_info(reply, cluster);
-    if (cluster[0] == '\0' || strcmp(cluster, s->cluster) == 0)
+    if (begins_with(s->cluster, cluster)) /* The same, or a node that does not know the identity yet. */
         return 0;
-    if (s->cluster[0] != '\0' && s->cluster_at != s->at && !has_moved_to(s, cluster, deadline_ms)) {
+    int former = begins_with(cluster, s->cluster) ? -1 : find_former_cluster(s, cluster, deadline_ms);
+    if (former >= 0) {
         snprintf(s->message, sizeof s->message, "%s is a node of another cluster than %s", s->nodes[s->at].name,
-                 s->nodes[s->cluster_at].name);
+                 s->nodes[former].name);
+        s->cluster_at = former;
         return CLIENT_EUNAVAILABLE;
     }
     memcpy(s->cluster, cluster, sizeof s->cluster);
@@ -222,6 +255,8 @@ static int dial_until_answered(struct leader_conn *s, int node, int64_t deadline
     int rc = leader_conn_dial(s, node, deadline_ms, ret);
     if (rc == 0)
         rc = ask_info(s, node, ret, deadline_ms, &reply);
+    if (rc == 0 && !may_be_of_our_cluster(s, reply))
+        rc = CLIENT_EUNAVAILABLE;
     resp_value_free(reply);
     if (rc != 0)
         channel_close(ret);

@@ -7,7 +7,7 @@
 
 #define LEADER_CONN_MESSAGE_MAX 512
 
-#define LEADER_CONN_CLUSTER_MAX 40
+#define LEADER_CONN_CLUSTER_MAX 56 /* The cluster id, followed by the cluster identity if there is one. */
 
 struct leader_conn {
     struct address nodes[CLIENT_NODES_MAX];

@@ -1,0 +1,250 @@
+"""Twin clusters: two clusters that were bootstrapped with the same settings, and so have the same cluster id."""
+import os
+import shutil
+import signal
+import subprocess
+
+from cli import answer, begin, holdfast
+from cluster import Cluster, expect, wait_for
+from releases import release_prefix
+from wire import ReplyError
+
+EXIT_DATA_DIR = 2
+CLI_NO = 1
+
+
+def identity_of(c):
+    """The cluster identity, once all running nodes have it."""
+    def agreed():
+        seen = {(i["cluster_identity"], i["feature_level"]) for i in (n.info() for n in c.up())}
+        return len(seen) == 1 and all(level == "3" for _, level in seen) and seen.pop()[0]
+    return wait_for(agreed, 10, "one cluster identity on all nodes")
+
+
+def stop(c):
+    for n in c.up():
+        n.kill(signal.SIGTERM)
+
+
+def bootstrap_twin(c):
+    """Stops the cluster, keeps its directories as NAME.first, and bootstraps another one with the same settings."""
+    stop(c)
+    for n in c.nodes:
+        os.rename(n.dir, n.dir + ".first")
+    c.start()
+
+
+def make_twins(c):
+    """The key `owner` is "first" in the stopped cluster and "second" in the running one."""
+    c.nodes[0].call("SET", "owner", "first")
+    c.wait_same_state()
+    bootstrap_twin(c)
+    c.nodes[0].call("SET", "owner", "second")
+    c.wait_same_state()
+
+
+def intrude(c, node):
+    """The first cluster's node takes the place of the second cluster's. Returns when each side has rejected the other."""
+    node.kill()
+    node.start(data_dir=node.dir + ".first")
+
+    def has_met_twin(n, other):
+        return not n.alive() or "refused: " in n.info().get("unlinked_%d" % other.id, "")
+    for n in c.nodes:
+        if n is not node:
+            wait_for(lambda: has_met_twin(n, node) and has_met_twin(node, n), 10, "rejections between %s and the twin" % n)
+
+
+def expect_both_clusters_intact(c):
+    expect(len(c.up()) == len(c.nodes), "only %s still run", c.up())
+    for suffix, owner in (("", b"second"), (".first", b"first")):
+        stop(c)
+        for n in c.nodes:
+            n.start(data_dir=n.dir + suffix)
+        c.wait_ready()
+        for n in c.nodes:
+            expect(n.call("GET", "owner") == owner and n.info()["disputed_by"] == "0", "%s of the cluster %s", n, owner)
+
+
+def error_of(node, *args):
+    try:
+        return "no error, but %r" % (node.call(*args),)
+    except ReplyError as e:
+        return str(e)
+
+
+def test_a_twin_at_a_members_address_harms_neither_cluster():
+    with Cluster() as c:
+        first = identity_of(c)
+        make_twins(c)
+        second = identity_of(c)
+        expect(first != second, "both clusters have the identity %s", first)
+        member, twin = c.nodes[0], c.nodes[2]
+        intrude(c, twin)
+        wait_for(lambda: member.call("SET", "owner", "second") == "OK", 10, "a write")
+        for n in c.nodes:
+            expect("belong to different clusters" in n.log_text(), "the log of %s does not report the twin", n)
+        said = holdfast(c, "--nodes", member.address(), "status", status=CLI_NO)
+        expect("a node of another cluster uses the id or the address of n3" in said, "status: %s", said)
+        holdfast(c, "check", status=CLI_NO, says="belong to different clusters")
+        holdfast(c, "backup", "mixed.db", status=5, says="belong to different clusters")
+        identities = [n["cluster_identity"] for n in answer(c, "status", status=CLI_NO)["nodes"]]
+        expect(identities == [second, second, first], "the identities in JSON: %s", identities)
+        expect_both_clusters_intact(c)
+
+
+def test_twins_without_an_identity_do_not_evict_each_other():
+    with Cluster(feature_level_max=2) as c:
+        make_twins(c)
+        expect(c.nodes[0].info()["cluster_identity"] == "", "an identity at level 2")
+        intrude(c, c.nodes[2])
+        wait_for(lambda: c.nodes[0].call("SET", "owner", "second") == "OK", 10, "a write")
+        expect("may belong to different clusters" in c.nodes[0].log_text(), "the log does not suggest a twin")
+        expect_both_clusters_intact(c)
+
+
+def test_nodes_that_0_2_turned_away_start_again():
+    c = Cluster()
+    for n in c.nodes:
+        n.prefix = release_prefix("0.2")
+    with c:
+        make_twins(c)
+        twin = c.nodes[2]
+        twin.kill()
+        twin.start(data_dir=twin.dir + ".first")
+        wait_for(lambda: not all(n.alive() for n in c.nodes), 10, "a node of 0.2 to exit")
+        for n in c.nodes:
+            n.kill(signal.SIGTERM)
+            n.prefix = []
+        marks = [n.dir + suffix + "/turned-away" for n in c.nodes for suffix in ("", ".first")]
+        expect(any(map(os.path.exists, marks)), "0.2 has marked no directory")
+        c.start()
+        expect_both_clusters_intact(c)
+        identity_of(c)
+
+
+def test_one_peer_with_wrong_records_evicts_nobody():
+    """It has the twin's file `known`, so it rejects both other nodes for their directories."""
+    with Cluster() as c:
+        make_twins(c)
+        stop(c)
+        confused = c.nodes[2]
+        shutil.copy(confused.dir + ".first/known", confused.dir)
+        for n in c.nodes:
+            n.start()
+        for n in c.nodes[:2]:
+            wait_for(lambda: "refused: " in n.info().get("unlinked_3", ""), 10, "the rejection of %s" % n)
+            wait_for(lambda: n.call("SET", "k", "v") == "OK", 10, "a write at %s" % n)
+
+
+def test_the_state_file_of_a_twin_is_rejected():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        identity_of(c)
+        node.call("SAVE")
+        bootstrap_twin(c)
+        identity_of(c)
+        stop(c)
+        for name in os.listdir(node.dir):
+            if name.startswith(("state.db", "run-")):
+                os.remove(os.path.join(node.dir, name))
+        shutil.copy(node.dir + ".first/dump.db", node.dir + "/state.db")
+        node.start()
+        expect(node.wait_exit() == EXIT_DATA_DIR and "belongs to another cluster" in node.log_text(), "%s", node.log_text()[-300:])
+
+
+def check_backups_survive(c):
+    """The cluster that replaces the lost one has more log entries, a later term and a higher revision, but no keys."""
+    node = c.nodes[0]
+    folder = os.path.join(c.dir, "backups")
+    os.mkdir(folder)
+    node.call("SET", "precious", "v")
+    holdfast(c, "backup", "only.db")
+    shutil.copy(os.path.join(c.dir, "only.db"), folder + "/holdfast-20260101-000000.db")
+    node.call("SAVE")
+    clock_ms = int(node.info()["clock_ms"])
+    node.prefix = []
+    bootstrap_twin(c)
+    shutil.copy(node.dir + ".first/dump.db", node.dir)
+    wait_for(lambda: node.call("SET", "k", "v") and node.call("DEL", "k") and int(node.info()["applied_index"]) > 20
+             and int(node.info()["clock_ms"]) > clock_ms, 10, "the new cluster to overtake the old one")
+
+    holdfast(c, "backup", "only.db", status=None, says="is not an earlier backup of this cluster")
+    holdfast(c, "backup", folder, "--keep", 1)
+    node.call("SAVE")
+    node.call("SAVE")
+    expect(not os.path.exists(node.dir + "/dump.db.kept-2"), "SAVE keeps this cluster's own dump")
+    for path in ("only.db", folder + "/holdfast-20260101-000000.db", node.dir + "/dump.db.kept-1"):
+        expect(answer(c, "backup", "verify", path)["keys"] == 1, "%s was overwritten", path)
+    stop(c)
+
+
+def expect_plan_refused(c, *sources):
+    said = holdfast(c, "recover", "plan", *sources, status=None, says="are of different clusters")
+    expect("Best:" not in said, "it has chosen one: %s", said)
+
+
+def test_a_replacement_keeps_the_lost_clusters_backups():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        lost = identity_of(c)
+        check_backups_survive(c)
+        expect_plan_refused(c, "only.db", node.dir)
+        os.remove(node.dir + "/state.db")
+        expect_plan_refused(c, node.dir, "only.db")
+        holdfast(c, "recover", "apply", "only.db", node.dir + ".first", "--into", node.dir + ".recovered", "--members", c.members())
+        node.start(data_dir=node.dir + ".recovered")
+        c.wait_ready()
+        expect(identity_of(c) != lost and node.call("GET", "precious") == b"v", "a recovered cluster is a new one")
+
+
+def test_a_replacement_keeps_backups_made_by_0_2():
+    c = Cluster(1)
+    c.nodes[0].prefix = release_prefix("0.2")
+    with c:
+        node = c.nodes[0]
+        check_backups_survive(c)
+        expect_plan_refused(c, "only.db", node.dir)
+        node.start(data_dir=node.dir + ".first")  # After its upgrade, the first cluster still owns that backup.
+        identity_of(c)
+        stop(c)
+        holdfast(c, "recover", "plan", "only.db", node.dir + ".first", says="Best:")
+
+
+def test_a_replacement_without_an_identity_keeps_the_backups():
+    with Cluster(1, feature_level_max=2) as c:
+        check_backups_survive(c)
+        expect_plan_refused(c, c.nodes[0].dir + ".first", c.nodes[0].dir)
+
+
+def test_a_session_of_the_lost_cluster_is_unknown_to_its_replacement():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        identity_of(c)
+        old = node.call("SESSION", "OPEN", "TTL", 60000)
+        bootstrap_twin(c)
+        identity_of(c)
+        node.call("SESSION", "OPEN", "TTL", 60000)
+        for verb in ("KEEPALIVE", "CLOSE"):
+            said = error_of(node, "SESSION", verb, old)
+            expect(said.startswith("SESSIONEXPIRED"), "%s: %s", verb, said)
+
+
+def test_a_client_does_not_move_to_a_twin():
+    """Its node is replaced by a twin at the same address, while the rest of its cluster runs."""
+    with Cluster() as c:
+        make_twins(c)
+        watch = begin(c, "watch", "", "--from", 1)
+        try:
+            expect("owner" in watch.stdout.readline(), "the first change")
+            leader = c.wait_leader()
+            watch.send_signal(signal.SIGSTOP)
+            intrude(c, leader)
+            watch.send_signal(signal.SIGCONT)
+            member = next(n for n in c.nodes if n is not leader)
+            wait_for(lambda: member.call("SET", "later", "v") == "OK", 10, "a write")
+            said = subprocess.run(["timeout", "8", "head", "-n1"], stdin=watch.stdout, capture_output=True, text=True).stdout
+            expect("set later" in said, "the watcher says %r", said)
+        finally:
+            watch.kill()
+            watch.wait()
