@@ -147,6 +147,15 @@ bool login_stamp(struct conn *c, struct command_buf *buf, size_t at)
     return command_stamp(buf, at, bytes_at(stamp, USER_STAMP_HEAD + name.len));
 }
 
+void login_describe_password(struct conn *c, struct encoding *e)
+{
+    struct user u;
+    const char *hash = server_password_hash(c->server);
+    bool is_needed = arg_is(&c->parser.args[0], "acl") && strlen(hash) == USER_HASH_CHARS;
+    e->node_password = is_needed ? hash : NULL;
+    e->uses_node_password = is_needed && node_user(c->node, bytes_of_text(USER_DEFAULT), &u) && u.nopass;
+}
+
 void login_changes_users(struct conn *c, const struct encoding *e)
 {
     bool is_own = e->op == OP_USER_SET && bytes_equal(e->args[0], bytes_of_text(c->login.user));

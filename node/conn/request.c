@@ -376,6 +376,7 @@ bool conn_run_request(struct conn *c)
     e.database = c->facts.database;
     e.level = node_level(c->node);
     e.lacks_level = 0;
+    login_describe_password(c, &e);
     const struct command_row *row = NULL;
     bool is_deaf = conn_only_listens(c) && is_deaf_to(c->parser.args, c->parser.n_args, e.error, &row);
     enum prepared prepared = is_deaf ? PREPARED_REFUSED : prepare(c, &e, &row);

@@ -24,6 +24,10 @@ struct encoding {
     bool blocks;          /* The answer may be OUTCOME_LATER. */
     int64_t wall_ms;      /* 0: ask the clock. In a script it is the script's, and so is chance. */
     uint64_t chance;
+    /* For ACL SETUSER, set by the caller: the hash of the node's requirepass, or NULL; and whether that password is in
+     * use because the default user has none in the state. */
+    const char *node_password;
+    bool uses_node_password;
 
     enum command_op op;
     uint16_t flags;

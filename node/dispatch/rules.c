@@ -135,6 +135,40 @@ static const char *put_rule(struct user_draft *d, struct bytes rule)
     }
 }
 
+/* ---- The default user at a node with requirepass ---- */
+
+static bool edits_passwords(const struct bytes *rules, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (rules[i].len > 0 && memchr("><#!", rules[i].base[0], 4) != NULL)
+            return true;
+    return false;
+}
+
+/* Returns true if the rules end with nopass and do not switch the user off. */
+static bool asks_for_open_login(const struct bytes *rules, size_t n)
+{
+    bool nopass = false, off = false;
+    for (size_t i = 0; i < n; i++) {
+        bool resets = arg_is(&rules[i], "reset");
+        if (resets || arg_is(&rules[i], "resetpass") || edits_passwords(&rules[i], 1))
+            nopass = false;
+        nopass |= arg_is(&rules[i], "nopass");
+        off = (off || resets || arg_is(&rules[i], "off")) && !arg_is(&rules[i], "on");
+    }
+    return nopass && !off;
+}
+
+/* ACL LIST shows requirepass as a password of the default user, so the first edit of its passwords starts from that
+ * one. From level 3 the state decides whether the edit is the first, because this node may lag behind. */
+static void put_node_password(struct user_draft *d, const struct encoding *e)
+{
+    if (e->level >= LEVEL_THIRD)
+        put(d, (const char[]){USER_RULE_IF_NOPASS, '#', '\0'}, bytes_of_text(e->node_password));
+    else if (e->uses_node_password)
+        put(d, "#", bytes_of_text(e->node_password));
+}
+
 int encode_user(struct encoding *e, struct bytes name, const struct bytes *rules, size_t n)
 {
     static struct user_draft words;
@@ -145,6 +179,12 @@ int encode_user(struct encoding *e, struct bytes name, const struct bytes *rules
     if (name.base[0] == '>')
         return encode_refuse(e, "ERR the user's name is missing before the password");
     words.len = 0;
+    bool has_node_password = bytes_equal(name, bytes_of_text(USER_DEFAULT)) && e->node_password != NULL;
+    if (has_node_password && asks_for_open_login(rules, n))
+        return encode_refuse(e, "ERR nopass would have no effect while the settings have requirepass: remove that "
+                                "setting from all nodes first");
+    if (has_node_password && edits_passwords(rules, n))
+        put_node_password(&words, e);
     for (size_t i = 0; i < n; i++) {
         const char *why = rules[i].len > 0 ? put_rule(&words, rules[i]) : NULL;
         int shown = (int)(rules[i].len < RULE_SHOWN_MAX ? rules[i].len : RULE_SHOWN_MAX);

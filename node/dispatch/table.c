@@ -258,6 +258,7 @@ int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enu
     nested.proto = e->proto;
     nested.database = e->database;
     nested.level = e->level;
+    nested.node_password = NULL;
     nested.session = (e->row->flags & ROW_IN_SESSION) != 0 ? e->nums[0] : e->session;
     const struct command_row *row = commands_find(e->argv[first].base, e->argv[first].len);
     if (row != NULL && (row->flags & ROW_FRAMED) != 0 && (row == e->row || (e->row->flags & ROW_IN_SESSION) == 0))

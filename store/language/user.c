@@ -125,6 +125,11 @@ static bool has_word(const struct user_draft *d, const char *wanted)
 
 static const char *apply(struct user_draft *d, struct bytes rule)
 {
+    if (rule.base[0] == USER_RULE_IF_NOPASS && rule.len == 2 + USER_HASH_CHARS) {
+        if (!has_word(d, "nopass"))
+            return NULL;
+        rule = rest_of(rule, 1);
+    }
     enum user_word kind = user_word_kind(rule);
     if (kind == WORD_OTHER)
         return take_away(d, rule);

@@ -41,6 +41,9 @@ struct user_draft {
     uint8_t text[USER_BYTES_MAX];
 };
 
+/* From feature level 3, the rule "?#hash" adds the hash only to a user that has nopass. */
+#define USER_RULE_IF_NOPASS '?'
+
 /* Apply rules: the words that a user consists of, and !hash, resetpass, resetkeys, resetchannels, reset. NULL, or why
  * not. */
 const char *user_change(struct bytes text, struct bytes rules, struct user_draft *ret);
