@@ -2,6 +2,7 @@
  * unanswered, so a change (of protocol, of name, of mode) takes effect between two requests. */
 #include "node/commands/commands_internal.h"
 #include "node/conn/login.h"
+#include "node/conn/refused_state.h"
 #include "node/conn/tx.h"
 #include "node/listeners/listeners.h"
 #include "node/logging/log.h"
@@ -69,10 +70,14 @@ static void run_reset(struct call *call)
 static void run_select(struct call *call)
 {
     char error[ENCODING_ERROR_MAX];
-    if (select_target(call, &call->args[1], &call->facts->database, error))
+    if (select_target(call, &call->args[1], &call->facts->database, error)) {
+        refused_state_selected(call->conn);
         resp_ok(call->out);
-    else
-        resp_error(call->out, error);
+        return;
+    }
+    if (reply_is_loading(error))
+        refused_state_note(call->conn, call->row, call->args, call->n);
+    resp_error(call->out, error);
 }
 
 static void run_readonly(struct call *call)

@@ -5,6 +5,7 @@
 #include "node/conn/audit.h"
 #include "node/conn/conn.h"
 #include "node/conn/login.h"
+#include "node/conn/refused_state.h"
 #include "node/conn/slow_args.h"
 #include "node/conn/timing.h"
 #include "node/conn/tx.h"
@@ -59,6 +60,7 @@ struct conn {
     bool was_held;             /* Its next request was held back for its share in the queue. */
     uint64_t delayed_until_ms; /* conn_delay() */
     struct login login;
+    struct refused_state refused;
     struct audit audit;
     struct timing timing;       /* Of the unanswered, */
     struct slow_args slow_args; /* and their arguments. */

@@ -112,7 +112,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
 {
     struct login *l = &c->login;
     struct user u;
-    if (!node_knows_users(c->node)) {
+    if (!node_knows_users(c->node) && strcmp(row->name, "reset") != 0 && strcmp(row->name, "quit") != 0) {
         snprintf(error, ENCODING_ERROR_MAX, REPLY_USERS_UNKNOWN);
         return false;
     }

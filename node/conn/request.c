@@ -357,13 +357,30 @@ static void refuse(struct conn *c, const char *error)
     reply_error_text(c, aborted);
 }
 
-static bool deny(struct conn *c, const struct command_row *row, const char *error)
+static bool deny(struct conn *c, const struct command_row *row, const char *error, bool is_temporary)
 {
     if (c->unanswered > 0)
         return hold(c, HOLD_ANSWERS, false);
+    if (is_temporary)
+        refused_state_note(c, row, c->parser.args, c->parser.n_args);
     count(c, row, true);
     refuse(c, error);
     return true;
+}
+
+/* Returns true if the request may run. Otherwise *ret_is_done is false if it is held back rather than refused. */
+static bool admit(struct conn *c, const struct command_row *row, char error[ENCODING_ERROR_MAX], bool *ret_is_done)
+{
+    if (!login_admits(c, row, c->parser.args, c->parser.n_args, error)) {
+        *ret_is_done = deny(c, row, error, c->refused.login || !node_knows_users(c->node));
+        return false;
+    }
+    if (refused_state_admits(c, row, c->parser.args, c->parser.n_args, error))
+        return true;
+    *ret_is_done = deny(c, row, error, true);
+    if (*ret_is_done)
+        refused_state_enforce(c);
+    return false;
 }
 
 /* Run the request that the parser has found. False: it is held back and must be parsed again later. */
@@ -380,8 +397,9 @@ bool conn_run_request(struct conn *c)
     const struct command_row *row = NULL;
     bool is_deaf = conn_only_listens(c) && is_deaf_to(c->parser.args, c->parser.n_args, e.error, &row);
     enum prepared prepared = is_deaf ? PREPARED_REFUSED : prepare(c, &e, &row);
-    if (row != NULL && !is_deaf && !login_admits(c, row, c->parser.args, c->parser.n_args, e.error))
-        return deny(c, row, e.error);
+    bool is_done;
+    if (row != NULL && !is_deaf && !admit(c, row, e.error, &is_done))
+        return is_done;
     if (waits_for_level(c, row, &e))
         return hold(c, HOLD_LEVEL, false);
     bool is_write = may_write(c, row, prepared, &e);

@@ -6,6 +6,7 @@
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
 #include "node/conn/tx_run.h"
 #include "node/conn/login.h"
+#include "node/conn/refused_state.h"
 #include "node/conn/tx.h"
 #include "node/dispatch/reply.h"
 #include "node/member/node.h"
@@ -195,6 +196,8 @@ static void exec_answered(struct call *call, const uint8_t *outcome, size_t len)
 {
     struct outcome o;
     size_t head = outcome_next(outcome, len, &o);
+    if (head > 0 && o.tag == OUTCOME_REFUSAL)
+        refused_state_note_transaction(call->conn);
     if (head > 0 && o.tag == OUTCOME_ARRAY && (size_t)o.n == call->tx->n_data)
         reply_parts(call, outcome + head, len - head);
     else if (head > 0 && o.tag == OUTCOME_ARRAY)
@@ -220,6 +223,7 @@ static void ask_exec(struct call *call, bool writes)
     free(args);
     if (err == 0)
         return; /* The transaction may be answered, and so empty, by now. */
+    refused_state_note_transaction(call->conn);
     reply_refused(call->out, err);
     tx_reset(t);
 }
@@ -230,6 +234,22 @@ static bool is_still_admitted(struct call *call)
     char error[ENCODING_ERROR_MAX];
     for (const struct tx_command *c = call->tx->first; c != NULL; c = c->next) {
         if (!login_admits(call->conn, c->row, c->args, c->n, error)) {
+            resp_errorf(call->out, REPLY_EXECABORT_BY, error);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The commands after a SELECT that cannot be judged yet must not run in the connection's present database. */
+static bool can_select(struct call *call)
+{
+    char error[ENCODING_ERROR_MAX];
+    unsigned database;
+    for (const struct tx_command *c = call->tx->first; c != NULL; c = c->next) {
+        bool fails = (c->row->flags & ROW_SELECTS) != 0 && !select_target(call, &c->args[1], &database, error);
+        if (fails && reply_is_loading(error)) {
+            refused_state_note_transaction(call->conn);
             resp_errorf(call->out, REPLY_EXECABORT_BY, error);
             return false;
         }
@@ -250,7 +270,7 @@ void tx_run_exec(struct call *call)
         tx_reset(t);
         return;
     }
-    if (!is_still_admitted(call)) {
+    if (!is_still_admitted(call) || !can_select(call)) {
         tx_reset(t);
     } else if (!encode_all(call, &writes)) {
         resp_error(call->out, REPLY_NO_MEMORY);
@@ -288,6 +308,8 @@ void tx_failed(struct call *call, enum request_failure why)
     assert(call->tx->step != TX_IDLE);
     if (call->tx->step == TX_WATCHING)
         watch_failed(call->tx);
+    else
+        refused_state_note_transaction(call->conn);
     reply_failure(call->out, why);
     end_step(call->tx);
 }

@@ -227,3 +227,8 @@ void reply_help(struct resp_buf *b, const char *command, const char *const *line
 #define REPLY_USER_MODIFIER "ERR Error in ACL SETUSER modifier '%.*s': %s"
 #define REPLY_USER_NAME "ERR Usernames can't contain spaces or null characters"
 #define REPLY_USER_NAME_LENGTH "ERR a user's name has from 1 to %d bytes"
+
+static inline bool reply_is_loading(const char *error)
+{
+    return strncmp(error, "LOADING ", 8) == 0;
+}

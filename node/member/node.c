@@ -139,6 +139,7 @@ static void note_catching_up(struct node *n)
         return;
     replica_status(n->cluster.replica, &s);
     n->caught_up = !s.awaits_state && s.leader != 0 && s.applied > 0 && s.behind <= REPLICA_CAUGHT_UP_ENTRIES;
+    n->caught_up_index = s.applied + s.behind;
 }
 
 static void on_log(void *ctx, int level, const char *text)

@@ -62,6 +62,7 @@ struct node {
     struct damage damage;
     bool has_users_mark, awaits_users;
     bool caught_up;
+    uint64_t caught_up_index; /* The cluster's commit index at that moment. */
     void (*on_damaged)(void *ctx);
     void *damaged_ctx;
 

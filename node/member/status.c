@@ -204,7 +204,8 @@ unsigned node_level(const struct node *n)
 uint64_t node_level_holder(const struct node *n)
 {
     uint64_t holder = 0;
-    if (n->caught_up && node_level(n) < LEVEL_NEWEST)
+    /* The entry that raised the level may be among the last few that a node lacks when it counts as caught up. */
+    if (n->caught_up && store_applied(n->cluster.store) >= n->caught_up_index && node_level(n) < LEVEL_NEWEST)
         levels_agreed(&n->cluster.levels, node_now_ms(n), &holder);
     return holder == n->config.node_id || node_now_ms(n) >= n->began_ms + NODE_YOUNG_MS ? holder : 0;
 }
