@@ -66,6 +66,7 @@ uint64_t replica_identity(const struct replica *r)
 void replica_introduce(const struct replica *r, struct frame_greeting *g)
 {
     g->identity = r->identity;
+    g->expected = peer_dirs_incarnation(&r->peer_dirs, g->to);
     g->incarnation = log_incarnation(r->log);
     g->lot = log_lot(r->log);
     g->last = log_last(r->log);
@@ -92,6 +93,14 @@ unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *
                  "node %llu (identity %016" PRIx64 ") and node %llu (identity %016" PRIx64
                  ") belong to different clusters",
                  id, g->identity, (unsigned long long)r->id, r->identity);
+        return FRAME_REFUSED_CLUSTER;
+    }
+    /* A new node must not record a twin's directory for that id: it would then reject its own cluster's node. */
+    if (r->identity == 0 && g->identity != 0 && g->expected != 0 && g->expected != log_incarnation(r->log)) {
+        snprintf(why, FRAME_GREETING_TEXT_MAX,
+                 "node %llu has another data directory than node %llu knows for it: it has lost its disk, or the two "
+                 "belong to different clusters",
+                 (unsigned long long)r->id, id);
         return FRAME_REFUSED_CLUSTER;
     }
     if (!membership_admits(r, g)) {

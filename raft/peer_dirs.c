@@ -232,10 +232,10 @@ bool peer_dirs_has_met(const struct peer_dirs *k, uint64_t id)
     return node != NULL && node->incarnation != 0;
 }
 
-bool peer_dirs_knows_another(const struct peer_dirs *k, uint64_t id, uint64_t incarnation)
+uint64_t peer_dirs_incarnation(const struct peer_dirs *k, uint64_t id)
 {
     const struct peer_dir *node = find((struct peer_dirs *)k, id);
-    return node != NULL && node->incarnation != 0 && node->incarnation != incarnation;
+    return node != NULL ? node->incarnation : 0;
 }
 
 void peer_dirs_holds(struct peer_dirs *k, uint64_t id, uint64_t index)

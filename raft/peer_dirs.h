@@ -61,8 +61,8 @@ int peer_dirs_hear(struct peer_dirs *k, const uint8_t *bytes, size_t len); /* PE
 void peer_dirs_save(struct peer_dirs *k);
 /* Has a directory of node `id` been met? */
 bool peer_dirs_has_met(const struct peer_dirs *k, uint64_t id);
-/* Was node `id` met with a directory other than this one? */
-bool peer_dirs_knows_another(const struct peer_dirs *k, uint64_t id, uint64_t incarnation);
+/* Returns the incarnation of the directory that node `id` was met with; 0: none. */
+uint64_t peer_dirs_incarnation(const struct peer_dirs *k, uint64_t id);
 /* It has acknowledged committed entries up to index. */
 void peer_dirs_holds(struct peer_dirs *k, uint64_t id, uint64_t index);
 /* These are, or were, members, met or not: remembered if that can be done. */

@@ -82,8 +82,8 @@ static struct peer_answer *answer_of(struct replica *r, uint64_t id)
 /* A peer that lacks our identity is of another cluster, or lags too far to know better than the other peers. */
 static bool is_trusted(const struct replica *r, const struct peer_answer *a)
 {
-    return (r->identity == 0 || a->identity == r->identity) &&
-           !peer_dirs_knows_another(&r->peer_dirs, a->id, a->incarnation);
+    uint64_t known = peer_dirs_incarnation(&r->peer_dirs, a->id);
+    return (r->identity == 0 || a->identity == r->identity) && (known == 0 || known == a->incarnation);
 }
 
 static bool is_about_directory(unsigned code)

@@ -66,7 +66,7 @@ bool frame_kind_known(uint8_t kind)
  * 0 magic, 8 kind, 10 version_min, 12 version_max, 14 code or lot, 16 cluster id, 32 from, 40 to, 48 start, 56 length
  * of text, 58 length of peer, 60 crc32c of 0..59 and of 64 to the end of peer, 64 incarnation, 72 last, 80
  * configuration, 88 text, peer right behind it, zeros up to a multiple of 8.
- * The tail, from version_min 4 on: 0 cluster identity, 8 zero, 12 crc32c of the 12 bytes before. */
+ * The tail, from version_min 4 on: 0 cluster identity, 8 expected incarnation, 16 zero, 20 crc32c of 0..19. */
 
 static const uint8_t greeting_magic[8] = {'H', 'F', 'P', 'E', 'E', 'R', '\r', '\n'};
 
@@ -101,8 +101,9 @@ size_t frame_greeting_encode(const struct frame_greeting *g, uint8_t buf[FRAME_G
         return len;
     uint8_t *tail = buf + len;
     le64_put(tail, g->identity);
-    le32_put(tail + 8, 0);
-    le32_put(tail + 12, crc32c(0, tail, 12));
+    le64_put(tail + 8, g->expected);
+    le32_put(tail + 16, 0);
+    le32_put(tail + 20, crc32c(0, tail, 20));
     return len + FRAME_GREETING_TAIL_BYTES;
 }
 
@@ -132,9 +133,10 @@ long frame_greeting_decode(const uint8_t *buf, size_t len, struct frame_greeting
     whole += tail != NULL ? FRAME_GREETING_TAIL_BYTES : 0;
     if (len < whole)
         return 0;
-    if (tail != NULL && le32_get(tail + 12) != crc32c(0, tail, 12))
+    if (tail != NULL && le32_get(tail + 20) != crc32c(0, tail, 20))
         return FRAME_EMALFORMED;
     ret->identity = tail != NULL ? le64_get(tail) : 0;
+    ret->expected = tail != NULL ? le64_get(tail + 8) : 0;
     ret->kind = get16(buf + 8);
     ret->version_min = get16(buf + 10);
     ret->version_max = get16(buf + 12);

@@ -64,15 +64,15 @@ int frame_header_decode(const uint8_t buf[FRAME_HEADER_BYTES], struct frame_head
 bool frame_kind_known(uint8_t kind);
 
 /* ---- The greeting: one each way before any frame ----
- * Its layout is the same in every version. If version_min is FRAME_VERSION_LEVEL_THIRD or higher, the cluster identity
- * follows it. An older peer rejects such a version before it reads further. */
+ * Its layout is the same in every version. If version_min is FRAME_VERSION_LEVEL_THIRD or higher, a tail with
+ * `identity` and `expected` follows it. An older peer rejects such a version before it reads further. */
 #define FRAME_VERSION_MIN 1
 #define FRAME_VERSION_MAX 4
 #define FRAME_VERSION_LEVELS 3      /* From this one on a peer knows of feature levels. */
 #define FRAME_VERSION_LEVEL_THIRD 4 /* From this version on a peer knows feature level 3. */
 #define FRAME_GREETING_HEAD_BYTES 88
 #define FRAME_GREETING_TEXT_MAX 255
-#define FRAME_GREETING_TAIL_BYTES 16
+#define FRAME_GREETING_TAIL_BYTES 24
 #define FRAME_GREETING_BYTES_MAX (FRAME_GREETING_HEAD_BYTES + 512 + FRAME_GREETING_TAIL_BYTES)
 #define FRAME_CLUSTER_ID_BYTES 16
 
@@ -104,6 +104,7 @@ struct frame_greeting {
     uint64_t last;                          /* Index of the last entry in the sender's log. */
     uint64_t configuration;                 /* Index of the last committed list of members that the sender has. */
     uint64_t identity;                      /* The sender's cluster identity; 0: it knows none. */
+    uint64_t expected;                      /* The incarnation that the sender knows for node `to`; 0: none. */
     char text[FRAME_GREETING_TEXT_MAX + 1]; /* Client address of the sender; in REFUSED the reason in words. */
     char peer[FRAME_GREETING_TEXT_MAX + 1]; /* Peer address of the sender, for one who has yet to learn it; or "". */
 };

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from cli import answer, begin, holdfast
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, Node, expect, free_ports, wait_for
 from releases import release_prefix
 from wire import ReplyError
 
@@ -91,6 +91,26 @@ def test_a_twin_at_a_members_address_harms_neither_cluster():
         identities = [n["cluster_identity"] for n in answer(c, "status", status=CLI_NO)["nodes"]]
         expect(identities == [second, second, first], "the identities in JSON: %s", identities)
         expect_both_clusters_intact(c)
+
+
+def test_a_twin_that_dials_a_new_node_does_not_disturb_its_bootstrap():
+    """The twin runs elsewhere and still dials the old addresses, as with a cached DNS entry."""
+    with Cluster() as c:
+        identity_of(c)
+        stop(c)
+        for n in c.nodes:
+            os.rename(n.dir, n.dir + ".first")
+        twin = Node(c, 1, *free_ports(2), name="twin")
+        early = c.nodes[2].start()
+        try:
+            twin.start(data_dir=c.nodes[0].dir + ".first")
+            wait_for(lambda: "another data directory" in twin.info().get("unlinked_3", ""), 10, "the twin to reach the new node")
+            for n in c.nodes[:2]:
+                n.start()
+            c.wait_ready()
+            expect(identity_of(c) != twin.info()["cluster_identity"] and early.call("SET", "k", "v") == "OK", "the new cluster")
+        finally:
+            twin.kill()
 
 
 def test_twins_without_an_identity_do_not_evict_each_other():

@@ -517,6 +517,7 @@ static void greeting_carries_the_identity_from_version_4_on(void **state)
     struct frame_greeting in = greeting_sample(), out;
     uint8_t buf[FRAME_GREETING_BYTES_MAX];
     in.identity = 0x1122334455667788;
+    in.expected = 99;
     size_t old_len = frame_greeting_encode(&in, buf);
     assert_int_equal(frame_greeting_decode(buf, old_len, &out), old_len);
     assert_int_equal(out.identity, 0);
@@ -527,6 +528,7 @@ static void greeting_carries_the_identity_from_version_4_on(void **state)
         assert_int_equal(frame_greeting_decode(buf, cut, &out), 0);
     assert_int_equal(frame_greeting_decode(buf, len, &out), len);
     assert_int_equal(out.identity, in.identity);
+    assert_int_equal(out.expected, in.expected);
     buf[old_len] ^= 1;
     assert_int_equal(frame_greeting_decode(buf, len, &out), FRAME_EMALFORMED);
 }
