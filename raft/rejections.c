@@ -130,7 +130,7 @@ static void report_dispute(struct replica *r)
 {
     replica_say(r, 0,
                 "node %" PRIu64 " reports that this data directory was lost or rolled back: this node does not vote "
-                "or acknowledge writes. Replace this node (holdfast member replace %" PRIu64
+                "or acknowledge writes. Stop and replace this node (holdfast member replace %" PRIu64
                 "), or, if the directory is intact, remove the file " DISPUTED_FILE " from it and restart the node",
                 r->rejections.disputed_by, r->id);
 }

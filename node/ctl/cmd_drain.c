@@ -171,8 +171,12 @@ static void doubt_who_heals(const struct ctl *ctl, struct members *list)
     ask_all(&briefly, asks, n, 2, argv);
     for (size_t i = 0; i < n; i++) {
         const struct resp_value *info = asks[i].reply;
-        int64_t healing = 0;
-        if (info != NULL && info->type == RESP_BULK && fields_number(info->bytes, "healing", &healing) && healing != 0)
+        int64_t healing = 0, disputed_by = 0;
+        if (info == NULL || info->type != RESP_BULK)
+            continue;
+        fields_number(info->bytes, "healing", &healing);
+        fields_number(info->bytes, "disputed_by", &disputed_by);
+        if (healing != 0 || disputed_by != 0)
             asked[i]->linked = 0;
     }
     ask_release(asks, n);

@@ -124,7 +124,8 @@ static bool is_heard(const struct report *r, const struct report_member *m)
 {
     const struct report_node *node = report_node_by_id(r, m->id);
     int64_t silence_ms = node != NULL && !node->up ? SILENCE_MS / 3 : SILENCE_MS;
-    return m->linked && m->heard_ms >= 0 && m->heard_ms < silence_ms;
+    bool votes = node == NULL || !node->up || report_number(node, "disputed_by") == 0;
+    return votes && m->linked && m->heard_ms >= 0 && m->heard_ms < silence_ms;
 }
 
 static void count_voters(struct report *r)
@@ -315,7 +316,8 @@ static void judge_dispute(struct report *r, const struct report_node *node)
     report_find(r, FINDING_WRONG,
                 "%s does not vote: n%" PRId64 " reports that its data directory was lost or rolled back", node->name,
                 by);
-    report_advise(r, "holdfast member replace %s; if its data directory is intact, see docs/MEMBERS.md", node->name);
+    report_advise(r, "stop %s, then: holdfast member replace %s; if its data directory is intact, see docs/MEMBERS.md",
+                  node->name, node->name);
 }
 
 /* ---- Addresses ---- */

@@ -332,6 +332,9 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
     else if (s->awaits_state)
         snprintf(why, METRICS_WHY_MAX, "not ready: healing, waiting for another node's state: %s",
                  s->awaits_words[0] != '\0' ? s->awaits_words : "nobody has answered yet");
+    else if (s->disputed_by != 0)
+        snprintf(why, METRICS_WHY_MAX, "not ready: node %" PRIu64 " reports this data directory as lost or rolled back",
+                 s->disputed_by);
     else if (draining)
         snprintf(why, METRICS_WHY_MAX, "not ready: draining, it is about to end");
     else if (s->leader == 0)

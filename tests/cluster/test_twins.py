@@ -157,6 +157,28 @@ def test_one_peer_with_wrong_records_evicts_nobody():
             wait_for(lambda: n.call("SET", "k", "v") == "OK", 10, "a write at %s" % n)
 
 
+def test_a_rollback_that_only_the_leader_sees_keeps_the_node_from_voting():
+    """The copy was made after the node's last start, so only the leader knows that it lacks acknowledged entries."""
+    with Cluster() as c:
+        leader = c.wait_leader()
+        node, other = c.followers()
+        identity_of(c)
+        node.pause()
+        os.waitpid(node.process.pid, os.WUNTRACED)
+        shutil.copytree(node.dir, node.dir + ".old", ignore=shutil.ignore_patterns("spare*", "lock"))
+        node.resume()
+        leader.call("SET", "k", "v")
+        c.wait_same_state()
+        until_ms = int(leader.info()["clock_ms"]) + 500  # The leader notes what its followers hold at each heartbeat.
+        wait_for(lambda: leader.call("INCR", "n") and int(leader.info()["clock_ms"]) > until_ms, 15, "some heartbeats")
+        node.kill()
+        node.start(data_dir=node.dir + ".old")
+        wait_for(lambda: node.info()["disputed_by"] == str(leader.id), 10, "the dispute")
+        expect("lost or rolled back" in node.info()["readyz"], "readyz: %s", node.info()["readyz"])
+        holdfast(c, "status", status=CLI_NO, says="n%d does not vote" % node.id)
+        holdfast(c, "drain", other.id, status=5)
+
+
 def test_the_state_file_of_a_twin_is_rejected():
     with Cluster(1) as c:
         node = c.nodes[0]
