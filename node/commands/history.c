@@ -13,17 +13,15 @@
 
 /* What is asked; kept while it waits. */
 struct history_query {
-    uint64_t from;
+    struct history_watcher watcher;
     size_t count;
     int64_t block_ms; /* -1: not at all; 0: for ever */
-    unsigned database;
-    size_t prefix_len;
     uint8_t prefix[];
 };
 
 static struct history_wish wish_of(const struct history_query *w)
 {
-    return (struct history_wish){.database = w->database, .prefix = {.base = w->prefix, .len = w->prefix_len}};
+    return (struct history_wish){.database = w->watcher.database, .prefix = w->watcher.prefix};
 }
 
 static void put_change(struct resp_buf *out, const struct feed_item *item)
@@ -46,21 +44,41 @@ static void put_page(struct resp_buf *out, const struct history_query *w, const 
     resp_int(out, (int64_t)page->next);
 }
 
-bool history_query_answer(struct history_query *w, const struct history *h, struct resp_buf *out, bool now)
+static bool answer_or_advance(struct history_query *w, const struct history *h, struct resp_buf *out, bool now)
 {
     struct history_page page;
     const struct history_wish wish = wish_of(w);
-    if (!now && w->from > h->revision && w->from > h->floor)
+    if (!now && w->watcher.from > h->revision && w->watcher.from > h->floor)
         return false;
-    if (history_read(h, &wish, w->from, w->count, &page) != 0) {
+    if (history_read(h, &wish, w->watcher.from, w->count, &page) != 0) {
         resp_errorf(out, REPLY_COMPACTED, (unsigned long long)h->floor + 1);
         return true;
     }
-    w->from = page.next;
+    w->watcher.from = page.next;
     if (page.n == 0 && !now && page.next > h->revision)
         return false;
     put_page(out, w, &page);
     return true;
+}
+
+bool history_query_answer(struct history_query *w, struct history *h, struct resp_buf *out, bool now)
+{
+    if (w->watcher.set != NULL && !now)
+        return false;
+    history_watcher_remove(&w->watcher, h->revision + 1);
+    if (answer_or_advance(w, h, out, now))
+        return true;
+    if (history_watchers_add(&h->watchers, &w->watcher))
+        return false;
+    resp_error(out, REPLY_NO_MEMORY);
+    return true;
+}
+
+void history_query_free(struct history_query *w)
+{
+    if (w != NULL)
+        history_watcher_remove(&w->watcher, 0);
+    free(w);
 }
 
 static const char *take_options(const struct call *call, struct history_query *w)
@@ -89,16 +107,16 @@ static const char *take_question(const struct call *call, const struct history *
         return REPLY_SYNTAX;
     if (!arg_int(&call->args[3], &from) || from < 0)
         return REPLY_HISTORY_FROM;
-    *w = (struct history_query){.from = from > 0 ? (uint64_t)from : h->revision + 1,
+    *w = (struct history_query){.watcher = {.database = call->facts->database,
+                                            .prefix = bytes_at(w->prefix, call->args[1].len),
+                                            .from = from > 0 ? (uint64_t)from : h->revision + 1},
                                 .count = COUNT_DEFAULT,
-                                .block_ms = -1,
-                                .database = call->facts->database,
-                                .prefix_len = call->args[1].len};
-    memcpy(w->prefix, call->args[1].base, w->prefix_len);
+                                .block_ms = -1};
+    memcpy(w->prefix, call->args[1].base, call->args[1].len);
     return take_options(call, w);
 }
 
-struct history_query *history_query_begin(const struct call *call, const struct history *h, uint64_t *ret_block_ms)
+struct history_query *history_query_begin(const struct call *call, struct history *h, uint64_t *ret_block_ms)
 {
     struct history_query *w = malloc(sizeof *w + call->args[1].len);
     const char *wrong = w == NULL ? REPLY_NO_MEMORY : take_question(call, h, w);
@@ -118,12 +136,25 @@ static bool answer(void *ctx, struct resp_buf *out, int proto, struct node *node
     return history_query_answer(ctx, &node_listeners(node)->history, out, now);
 }
 
+static void release(void *ctx)
+{
+    history_query_free(ctx);
+}
+
+static void wake(void *conn)
+{
+    conn_wake(conn);
+}
+
 static void run_history(struct call *call)
 {
     uint64_t block_ms = 0;
     struct history_query *w = history_query_begin(call, &node_listeners(call->node)->history, &block_ms);
-    if (w != NULL)
-        conn_wait_for(call->conn, block_ms, answer, w);
+    if (w == NULL)
+        return;
+    w->watcher.wake = wake;
+    w->watcher.ctx = call->conn;
+    conn_sleep_for(call->conn, block_ms, answer, release, w);
 }
 
 const struct command_row history_commands[] = {

@@ -6,7 +6,9 @@
 struct call;
 struct history_query;
 
-/* Answer the call, and NULL; or what it waits for, from malloc(), and for how long (0: for ever). */
-struct history_query *history_query_begin(const struct call *call, const struct history *h, uint64_t *ret_block_ms);
+/* Replies and returns NULL, or returns a query that waits for *ret_block_ms (0: forever). */
+struct history_query *history_query_begin(const struct call *call, struct history *h, uint64_t *ret_block_ms);
 /* Answer if there is something to say, or it has to be said now. False: it goes on waiting. */
-bool history_query_answer(struct history_query *w, const struct history *h, struct resp_buf *out, bool now);
+bool history_query_answer(struct history_query *w, struct history *h, struct resp_buf *out, bool now);
+/* Accepts NULL. */
+void history_query_free(struct history_query *w);

@@ -110,6 +110,11 @@ void conn_wait_change(struct conn *c, uint64_t ticket, uint64_t deadline_ms, con
  * connection's. */
 typedef bool (*conn_wait_answer)(void *ctx, struct resp_buf *out, int proto, struct node *node, bool now);
 void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void *ctx);
+/* Like conn_wait_for(), but answer() is called only after conn_wake() and at the timeout, so waiting costs no CPU.
+ * release() frees ctx. */
+void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx),
+                    void *ctx);
+void conn_wake(struct conn *c);
 bool conn_is_waiting(const struct conn *c);        /* Or for a lock. */
 uint64_t conn_wait_until_ms(const struct conn *c); /* UINT64_MAX: for ever */
 /* CLIENT UNBLOCK: answer a WAIT, or a wait for a lock, now, with an error or as if it timed out. False when it was not

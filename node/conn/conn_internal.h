@@ -75,11 +75,12 @@ struct conn {
     struct tx tx;
     struct subscriptions subscriptions;
     unsigned wait_replicas;
-    uint64_t wait_index, wait_until_ms, closing_since_ms;
+    uint64_t wait_index, wait_since_ms, wait_until_ms, closing_since_ms;
     uint64_t change; /* Waited for rather than replicas: its ticket, or 0. */
     conn_change_reply change_reply;
     conn_wait_answer wait_answer; /* Or this; NULL: no. */
     void *wait_ctx;
+    void (*wait_release)(void *ctx); /* Set by conn_sleep_for(); otherwise NULL. */
 };
 
 static inline uv_stream_t *conn_stream(struct conn *c)

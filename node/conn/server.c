@@ -51,7 +51,8 @@ struct server {
     unsigned handles;  /* Open ones: the server's and its connections'. */
     unsigned port;
     struct conn *first, *last, *dirty, *blocked;
-    struct conn *unchecked; /* All connections before this one have authenticated or are closing. */
+    struct conn *unchecked;   /* All connections before this one have authenticated or are closing. */
+    struct min_heap sleepers; /* Blocked connections that are not in `blocked`, by the time to wake them. */
     size_t n_conns, n_blocked;
     uint64_t next_id, started_ms, wakeup_ms;
     int64_t started_wall_s;
@@ -233,6 +234,7 @@ void server_count_error(struct server *s, const char *reply, size_t len)
 uint64_t server_add_conn(struct server *s, struct conn *c)
 {
     struct server_link *link = conn_link(c);
+    link->conn = c;
     link->prev = s->last;
     if (s->last != NULL)
         conn_link(s->last)->next = c;
@@ -314,16 +316,38 @@ static void set_wakeup(struct server *s, uint64_t at_ms)
     uv_timer_start(&s->wakeup, on_wakeup, at_ms > now ? at_ms - now : 0, 0);
 }
 
-void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms)
+static void link_blocked(struct server *s, struct conn *c)
 {
     struct server_link *link = conn_link(c);
-    assert(!link->is_blocked);
-    link->is_blocked = true;
     link->blocked_prev = NULL;
     link->blocked_next = s->blocked;
     if (s->blocked != NULL)
         conn_link(s->blocked)->blocked_prev = c;
     s->blocked = c;
+}
+
+/* Takes it out of the list or out of the heap. */
+static void unlink_blocked(struct server *s, struct server_link *link)
+{
+    if (link->is_asleep) {
+        min_heap_remove(&s->sleepers, &link->sleep);
+        link->is_asleep = false;
+        return;
+    }
+    if (link->blocked_prev != NULL)
+        conn_link(link->blocked_prev)->blocked_next = link->blocked_next;
+    else
+        s->blocked = link->blocked_next;
+    if (link->blocked_next != NULL)
+        conn_link(link->blocked_next)->blocked_prev = link->blocked_prev;
+}
+
+void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms)
+{
+    struct server_link *link = conn_link(c);
+    assert(!link->is_blocked);
+    link->is_blocked = true;
+    link_blocked(s, c);
     s->n_blocked++;
     set_wakeup(s, deadline_ms);
 }
@@ -334,13 +358,27 @@ void server_remove_blocked(struct server *s, struct conn *c)
     if (!link->is_blocked)
         return;
     link->is_blocked = false;
-    if (link->blocked_prev != NULL)
-        conn_link(link->blocked_prev)->blocked_next = link->blocked_next;
-    else
-        s->blocked = link->blocked_next;
-    if (link->blocked_next != NULL)
-        conn_link(link->blocked_next)->blocked_prev = link->blocked_prev;
+    unlink_blocked(s, link);
     s->n_blocked--;
+}
+
+void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms)
+{
+    struct server_link *link = conn_link(c);
+    assert(link->is_blocked);
+    unlink_blocked(s, link);
+    link->is_asleep = true;
+    min_heap_add(&s->sleepers, &link->sleep, until_ms);
+    set_wakeup(s, until_ms);
+}
+
+void server_wake_blocked(struct server *s, struct conn *c)
+{
+    if (!conn_link(c)->is_asleep)
+        return;
+    unlink_blocked(s, conn_link(c));
+    link_blocked(s, c);
+    keep_awake(s);
 }
 
 /* ---- CLIENT PAUSE ---- */
@@ -406,6 +444,8 @@ static void on_wakeup(uv_timer_t *timer)
 static void check_blocked(struct server *s)
 {
     uint64_t now = uv_now(s->loop);
+    for (struct min_heap_link *x; (x = min_heap_up_to(&s->sleepers, now)) != NULL;)
+        server_wake_blocked(s, min_heap_entry(x, struct server_link, sleep)->conn);
     for (struct conn *c = s->blocked, *next; c != NULL; c = next) {
         next = conn_link(c)->blocked_next;
         conn_check_blocked(c, now);
@@ -420,6 +460,7 @@ static void renew_wakeup(struct server *s)
         return;
     for (struct conn *c = s->blocked; c != NULL; c = conn_link(c)->blocked_next)
         set_wakeup(s, conn_wait_until_ms(c));
+    set_wakeup(s, min_heap_key(&s->sleepers));
     if (s->pause_until_ms != 0)
         set_wakeup(s, s->pause_until_ms);
     if (s->room_look_ms != 0)
@@ -429,7 +470,7 @@ static void renew_wakeup(struct server *s)
 static void on_prepare(uv_prepare_t *handle)
 {
     struct server *s = handle->data;
-    if (s->blocked != NULL || s->pause_until_ms != 0 || s->room_look_ms != 0) {
+    if (s->n_blocked > 0 || s->pause_until_ms != 0 || s->room_look_ms != 0) {
         check_blocked(s);
         check_room(s);
         renew_wakeup(s);

@@ -3,6 +3,7 @@
 #pragma once
 #include "node/dispatch/error_codes.h"
 #include "node/dispatch/rights.h"
+#include "node/listeners/min_heap.h"
 #include "node/resp/resp.h"
 #include "node/settings/config.h"
 #include <uv.h>
@@ -83,10 +84,12 @@ void server_request_shutdown(struct server *s);
 
 /* The links by which the server holds a connection. */
 struct server_link {
+    struct conn *conn;        /* The owner of this link. */
     struct conn *next, *prev; /* All connections. */
     struct conn *dirty_next;  /* Those with output or held-back requests, until the end of this iteration. */
     struct conn *blocked_next, *blocked_prev; /* Those in a WAIT. */
-    bool is_dirty, is_blocked;
+    struct min_heap_link sleep;               /* Instead, while it sleeps. */
+    bool is_dirty, is_blocked, is_asleep;
 };
 
 struct server_handshakes {
@@ -109,6 +112,9 @@ void server_mark_dirty(struct server *s, struct conn *c);
 /* Visit it in every iteration by conn_check_blocked(), and at the latest at deadline_ms (UINT64_MAX: no deadline). */
 void server_add_blocked(struct server *s, struct conn *c, uint64_t deadline_ms);
 void server_remove_blocked(struct server *s, struct conn *c);
+/* Do not visit this blocked connection until until_ms, or until server_wake_blocked(). */
+void server_sleep_blocked(struct server *s, struct conn *c, uint64_t until_ms);
+void server_wake_blocked(struct server *s, struct conn *c);
 /* Is a command of this kind held back by CLIENT PAUSE? */
 bool server_is_paused(struct server *s, bool is_write);
 /* Space for one read, shared by all connections: it must be consumed before the read callback returns. */

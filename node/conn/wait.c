@@ -1,10 +1,14 @@
 /* wait.c - a connection that takes no requests until an answer is there that neither batch nor waiters bring: of
- * WAIT, of a change of membership, of anything else. server.c asks each turn of the loop. */
+ * WAIT, of a change of membership, of anything else. server.c checks it in each loop iteration, unless it sleeps. */
 #include "node/conn/conn_internal.h"
 #include "node/cluster/member_changes.h"
 #include "node/dispatch/reply.h"
 #include "node/member/node.h"
 #include <stdlib.h>
+
+/* A WAIT that is not satisfied soon may never be. From then on it is checked at intervals that grow with its age. */
+#define WAIT_EAGER_MS 100
+#define WAIT_INTERVAL_MS_MAX 250
 
 bool conn_is_waiting(const struct conn *c)
 {
@@ -25,7 +29,11 @@ static void forget_change(struct conn *c)
 
 static void forget_answer(struct conn *c)
 {
-    free(c->wait_ctx);
+    if (c->wait_release != NULL)
+        c->wait_release(c->wait_ctx);
+    else
+        free(c->wait_ctx);
+    c->wait_release = NULL;
     c->wait_ctx = NULL;
     c->wait_answer = NULL;
 }
@@ -71,6 +79,7 @@ void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms)
         return;
     }
     c->wait_replicas = n;
+    c->wait_since_ms = conn_now_ms(c);
     c->wait_until_ms = timeout_ms == 0 ? UINT64_MAX : conn_now_ms(c) + timeout_ms;
     c->is_waiting = true;
     server_add_blocked(c->server, c, c->wait_until_ms);
@@ -94,13 +103,28 @@ void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer,
     server_add_blocked(c->server, c, c->wait_until_ms);
 }
 
+void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx), void *ctx)
+{
+    conn_wait_for(c, timeout_ms, answer, ctx);
+    c->wait_release = release;
+    server_sleep_blocked(c->server, c, c->wait_until_ms);
+}
+
+void conn_wake(struct conn *c)
+{
+    server_wake_blocked(c->server, c);
+}
+
 /* ---- Ending ---- */
 
 static void check_wait(struct conn *c, bool now)
 {
     size_t mark = c->out.len;
-    if (!c->wait_answer(c->wait_ctx, &c->out, c->facts.proto, c->node, now))
+    if (!c->wait_answer(c->wait_ctx, &c->out, c->facts.proto, c->node, now)) {
+        if (c->wait_release != NULL)
+            server_sleep_blocked(c->server, c, c->wait_until_ms);
         return;
+    }
     end_wait(c);
     forget_answer(c);
     conn_seal(c, mark);
@@ -118,6 +142,14 @@ static void check_change(struct conn *c)
     conn_seal(c, mark);
 }
 
+static void back_off(struct conn *c, uint64_t now_ms)
+{
+    uint64_t age_ms = now_ms - c->wait_since_ms;
+    uint64_t next_ms = now_ms + (age_ms / 8 < WAIT_INTERVAL_MS_MAX ? age_ms / 8 : WAIT_INTERVAL_MS_MAX);
+    if (age_ms >= WAIT_EAGER_MS)
+        server_sleep_blocked(c->server, c, next_ms < c->wait_until_ms ? next_ms : c->wait_until_ms);
+}
+
 void conn_check_blocked(struct conn *c, uint64_t now_ms)
 {
     if (c->change != 0) {
@@ -129,8 +161,10 @@ void conn_check_blocked(struct conn *c, uint64_t now_ms)
         return;
     }
     unsigned have = node_replicas_at(c->node, c->wait_index);
-    if (have < c->wait_replicas && now_ms < c->wait_until_ms)
+    if (have < c->wait_replicas && now_ms < c->wait_until_ms) {
+        back_off(c, now_ms);
         return;
+    }
     end_wait(c);
     size_t mark = c->out.len;
     resp_int(&c->out, have);

@@ -3,7 +3,6 @@
 #include "node/listeners/audience.h"
 #include "node/listeners/hashtable.h"
 #include "store/bytes/little.h"
-#include "store/language/glob.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +12,7 @@
 #define PATTERN_BIT 0x80000000u
 
 struct topic {
+    struct pattern_link indexed; /* Of a pattern. The first member, so that it converts to its topic. */
     struct hashtable_link by_name;
     bool pattern;
     uint32_t n;
@@ -41,21 +41,22 @@ static struct topic *find(const struct hashtable *topics, bool pattern, struct b
     return topic_of(x);
 }
 
-static void clear(struct hashtable *topics)
+static void clear(struct audience_node *node)
 {
+    struct hashtable *topics = &node->topics;
     for (size_t i = 0; i < topics->cap; i++)
         for (struct hashtable_link *x = topics->list[i], *next; x != NULL; x = next) {
             next = x->next;
             free(topic_of(x));
         }
     hashtable_release(topics);
-    *topics = (struct hashtable){0};
+    pattern_index_release(&node->patterns);
 }
 
 void audience_release(struct audience *a)
 {
     for (size_t i = 0; i < a->n; i++)
-        clear(&a->nodes[i].topics);
+        clear(&a->nodes[i]);
     free(a->news);
     *a = (struct audience){0};
 }
@@ -143,26 +144,41 @@ void audience_forget(struct audience *a, uint64_t node)
     for (size_t i = 0; i < a->n; i++) {
         if (a->nodes[i].id != node)
             continue;
-        clear(&a->nodes[i].topics);
+        clear(&a->nodes[i]);
         a->nodes[i] = a->nodes[--a->n];
         return;
     }
 }
 
-static void take_topic(struct hashtable *topics, bool pattern, struct bytes name, uint32_t n)
+/* NULL: out of memory. */
+static struct topic *add_topic(struct audience_node *node, bool pattern, struct bytes name)
 {
-    struct topic *t = find(topics, pattern, name);
+    struct topic *t = hashtable_reserve(&node->topics) ? malloc(sizeof *t + name.len) : NULL;
+    if (t == NULL)
+        return NULL;
+    *t = (struct topic){.pattern = pattern, .len = name.len};
+    if (name.len > 0)
+        memcpy(t->name, name.base, name.len);
+    if (pattern && !pattern_index_add(&node->patterns, &t->indexed, name_of(t))) {
+        free(t);
+        return NULL;
+    }
+    hashtable_add(&node->topics, &t->by_name, hash_of(name));
+    return t;
+}
+
+static void take_topic(struct audience_node *node, bool pattern, struct bytes name, uint32_t n)
+{
+    struct topic *t = find(&node->topics, pattern, name);
     if (t != NULL && n == 0) {
-        hashtable_remove(topics, &t->by_name);
+        if (pattern)
+            pattern_index_remove(&node->patterns, &t->indexed);
+        hashtable_remove(&node->topics, &t->by_name);
         free(t);
         return;
     }
-    if (t == NULL && n > 0 && hashtable_reserve(topics) && (t = malloc(sizeof *t + name.len)) != NULL) {
-        *t = (struct topic){.pattern = pattern, .len = name.len};
-        if (name.len > 0)
-            memcpy(t->name, name.base, name.len);
-        hashtable_add(topics, &t->by_name, hash_of(name));
-    }
+    if (t == NULL && n > 0)
+        t = add_topic(node, pattern, name);
     if (t != NULL)
         t->n = n;
 }
@@ -174,13 +190,13 @@ bool audience_hear(struct audience *a, uint64_t from, const uint8_t *payload, si
         return false;
     uint32_t flags = little_u32(payload);
     if ((flags & AUDIENCE_ANEW) != 0)
-        clear(&node->topics);
+        clear(node);
     for (size_t at = HEAD_BYTES; len - at >= TOPIC_BYTES;) {
         uint32_t n = little_u32(payload + at), name_len = little_u32(payload + at + 4);
         at += TOPIC_BYTES;
         if (name_len > len - at)
             break;
-        take_topic(&node->topics, (n & PATTERN_BIT) != 0, (struct bytes){payload + at, name_len}, n & ~PATTERN_BIT);
+        take_topic(node, (n & PATTERN_BIT) != 0, (struct bytes){payload + at, name_len}, n & ~PATTERN_BIT);
         at += name_len;
     }
     return (flags & AUDIENCE_ASKS) != 0;
@@ -215,24 +231,17 @@ static void each_topic(const struct audience *a, void (*visit)(void *ctx, size_t
                 visit(ctx, i, topic_of(x));
 }
 
-struct count {
-    struct bytes channel;
-    uint32_t n;
-};
-
-static void count_pattern(void *ctx, size_t node, const struct topic *t)
+static void count_listeners(void *ctx, const struct pattern_link *pattern)
 {
-    struct count *c = ctx;
-    (void)node;
-    if (t->pattern && glob_match(t->name, t->len, c->channel.base, c->channel.len))
-        c->n += t->n;
+    *(uint32_t *)ctx += ((const struct topic *)pattern)->n;
 }
 
 uint32_t audience_receivers(const struct audience *a, struct bytes channel)
 {
-    struct count c = {.channel = channel};
-    each_topic(a, count_pattern, &c);
-    return c.n + audience_listeners(a, channel);
+    uint32_t n = audience_listeners(a, channel);
+    for (size_t i = 0; i < a->n; i++)
+        pattern_index_match(&a->nodes[i].patterns, channel, count_listeners, &n);
+    return n;
 }
 
 struct once {

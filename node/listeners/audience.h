@@ -17,6 +17,7 @@ struct audience {
     struct audience_node {
         uint64_t id;
         struct hashtable topics;
+        struct pattern_index patterns;
     } nodes[AUDIENCE_NODES_MAX];
     size_t n;
     uint8_t *news; /* What has changed here, as a frame has it. */

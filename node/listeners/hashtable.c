@@ -13,6 +13,9 @@ static void push(struct hashtable *t, struct hashtable_link *x)
 {
     struct hashtable_link **chain = chain_of(t, x->hash);
     x->next = *chain;
+    x->at = chain;
+    if (x->next != NULL)
+        x->next->at = &x->next;
     *chain = x;
 }
 
@@ -45,10 +48,9 @@ void hashtable_add(struct hashtable *t, struct hashtable_link *x, uint64_t hash)
 
 void hashtable_remove(struct hashtable *t, struct hashtable_link *x)
 {
-    struct hashtable_link **at = chain_of(t, x->hash);
-    while (*at != x)
-        at = &(*at)->next;
-    *at = x->next;
+    *x->at = x->next;
+    if (x->next != NULL)
+        x->next->at = x->at;
     t->n--;
 }
 

@@ -8,6 +8,7 @@
 
 struct hashtable_link {
     struct hashtable_link *next;
+    struct hashtable_link **at; /* The pointer to this link, so that removal does not walk the chain. */
     uint64_t hash;
 };
 
@@ -33,12 +34,24 @@ void hashtable_release(struct hashtable *t);
 
 /* Hashes for the tables of this node only. FNV-1a, folded so that the low bits can be used.
  * Source: https://datatracker.ietf.org/doc/html/draft-eastlake-fnv */
+#define HASH_START 0xcbf29ce484222325u
+
+static inline uint64_t hash_step(uint64_t h, uint8_t byte)
+{
+    return (h ^ byte) * 0x100000001b3u;
+}
+
+static inline uint64_t hash_finish(uint64_t h)
+{
+    return h ^ h >> 32;
+}
+
 static inline uint64_t hash_of(struct bytes name)
 {
-    uint64_t h = 0xcbf29ce484222325u;
+    uint64_t h = HASH_START;
     for (size_t i = 0; i < name.len; i++)
-        h = (h ^ name.base[i]) * 0x100000001b3u;
-    return h ^ h >> 32;
+        h = hash_step(h, name.base[i]);
+    return hash_finish(h);
 }
 
 static inline uint64_t hash_of_number(uint64_t n)

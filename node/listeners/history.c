@@ -30,6 +30,7 @@ void history_init(struct history *h, size_t bytes_max, uint64_t revision)
 
 void history_release(struct history *h)
 {
+    history_watchers_wake_all(&h->watchers, h->revision + 1);
     for (struct history_chunk *c = h->first, *next; c != NULL; c = next) {
         next = c->next;
         free(c);
@@ -88,6 +89,7 @@ void history_add(struct history *h, const struct feed_item *item)
                        .key_len = (uint32_t)item->key.len,
                        .database = item->database};
     size_t need = sizeof r + r.key_len;
+    history_watchers_changed(&h->watchers, item);
     if ((h->last == NULL || h->last->cap - h->last->len < need) && !grow(h, need)) {
         history_reset(h, item->revision);
         return;

@@ -4,6 +4,7 @@
  * node started, which is where the log's replay begins, too. In the state itself each write would cost a second row,
  * and its flush. Loop thread. */
 #pragma once
+#include "node/listeners/history_watchers.h"
 #include "store/language/feed.h"
 
 #define HISTORY_COUNT_MAX 10000       /* Changes of one answer, */
@@ -18,6 +19,7 @@ struct history {
     size_t bytes, bytes_max;
     uint64_t floor;    /* Changes up to this revision are not here, or not all of them. */
     uint64_t revision; /* Up to this one all that happened is told. */
+    struct history_watchers watchers;
 };
 
 /* Where a reader is; good until the next change of the history. */

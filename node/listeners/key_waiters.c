@@ -1,5 +1,7 @@
-/* key_waiters.c - a hash table by key, for changes, and one by connection, for those that hang up. The question is kept
- * as the encoded read it came as.
+/* key_waiters.c - a change of a key costs one read of the key, plus one for each waiter whose condition it meets.
+ * Waiters for a value or for the key's absence are found by a hash of the key and the condition. Waiters for a version
+ * or for the key's existence (a version above 0) are in the key's heap, by the version that must be exceeded. The
+ * question is kept as the encoded read it came as.
  * Right because: the leader's look was linearizable and told its revision. Only a state after that one is asked again,
  * so no answer is older than the question. */
 #include "node/listeners/key_waiters.h"
@@ -8,13 +10,23 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct awaited_key {
+    struct hashtable_link link;
+    struct min_heap by_version;
+    size_t refs; /* One for each waiter, and one while a change is handled. */
+    unsigned database;
+    size_t len;
+    uint8_t name[];
+};
+
 struct key_waiter {
     struct hashtable_link by_key, by_conn;
+    struct min_heap_link by_deadline, by_version;
+    bool awaits_version;
+    struct key_waiter *next_met; /* While a change is handled. */
+    struct awaited_key *key;
     struct conn *conn;
     uint64_t since; /* The revision of the last look. */
-    uint64_t deadline_ms;
-    unsigned database;
-    struct bytes key; /* Inside `question`. */
     size_t len;
     uint8_t question[];
 };
@@ -26,10 +38,54 @@ static struct key_waiter *of_key(struct hashtable_link *link)
     return hashtable_entry(link, struct key_waiter, by_key);
 }
 
+static struct awaited_key *find_key(const struct key_waiters *k, unsigned database, struct bytes name)
+{
+    for (struct hashtable_link *x = hashtable_first(&k->keys, hash_of(name)); x != NULL; x = hashtable_next(x)) {
+        struct awaited_key *key = hashtable_entry(x, struct awaited_key, link);
+        if (key->database == database && bytes_equal(bytes_at(key->name, key->len), name))
+            return key;
+    }
+    return NULL;
+}
+
+/* NULL: out of memory. */
+static struct awaited_key *ref_key(struct key_waiters *k, unsigned database, struct bytes name)
+{
+    struct awaited_key *key = find_key(k, database, name);
+    if (key == NULL) {
+        if (!hashtable_reserve(&k->keys) || (key = malloc(sizeof *key + name.len)) == NULL)
+            return NULL;
+        *key = (struct awaited_key){.database = database, .len = name.len};
+        if (name.len > 0)
+            memcpy(key->name, name.base, name.len);
+        hashtable_add(&k->keys, &key->link, hash_of(name));
+    }
+    key->refs++;
+    return key;
+}
+
+static void unref_key(struct key_waiters *k, struct awaited_key *key)
+{
+    if (--key->refs > 0)
+        return;
+    hashtable_remove(&k->keys, &key->link);
+    free(key);
+}
+
+/* value: empty unless the mode is AWAIT_EQ. */
+static uint64_t hash_of_condition(const struct awaited_key *key, int64_t mode, struct bytes value)
+{
+    return key->link.hash + hash_of_number(hash_of(value) + (uint64_t)mode);
+}
+
 static void unlink_wait(struct key_waiters *k, struct key_waiter *x)
 {
     hashtable_remove(&k->by_key, &x->by_key);
     hashtable_remove(&k->by_conn, &x->by_conn);
+    min_heap_remove(&k->by_deadline, &x->by_deadline);
+    if (x->awaits_version)
+        min_heap_remove(&x->key->by_version, &x->by_version);
+    unref_key(k, x->key);
 }
 
 static struct key_waiter *find_conn(const struct key_waiters *k, const struct conn *conn)
@@ -83,10 +139,75 @@ static void look(struct key_waiters *k, struct key_waiter *x)
         answer(k, x);
 }
 
-static bool concerns(const struct key_waiter *x, const struct feed_item *item)
+/* ---- Changes ---- */
+
+/* A key as the state has it now. */
+struct key_state {
+    uint64_t version; /* 0: the key is absent. */
+    bool is_string;
+    struct bytes value; /* Valid until the next read. */
+};
+
+/* False: the state cannot be read. */
+static bool read_key(struct key_waiters *k, const struct awaited_key *key, struct key_state *ret)
 {
-    return x->since < item->revision && x->database == item->database && x->key.len == item->key.len &&
-           (item->key.len == 0 || memcmp(x->key.base, item->key.base, item->key.len) == 0);
+    const int64_t nums[] = {AWAIT_EXISTS, 0, 0};
+    const struct bytes name = bytes_at(key->name, key->len);
+    struct outcome reply, value, version;
+    k->probe.len = k->out.len = 0;
+    k->probe.failed = k->out.failed = false;
+    if (command_add(&k->probe, OP_AWAIT, 0, nums, 3, &name, 1) < 0)
+        return false;
+    command_set_database(k->probe.base, key->database);
+    if (store_read_again(k->store, k->probe.base, k->probe.len, &k->out) != 0 || k->out.failed)
+        return false;
+    size_t at = outcome_next(k->out.base, k->out.len, &reply);
+    *ret = (struct key_state){0};
+    if (reply.tag != OUTCOME_ARRAY)
+        return reply.tag == OUTCOME_NIL;
+    at += outcome_next(k->out.base + at, k->out.len - at, &value);
+    outcome_next(k->out.base + at, k->out.len - at, &version);
+    *ret = (struct key_state){(uint64_t)version.n, value.tag == OUTCOME_BULK, bytes_at(value.bytes, value.len)};
+    return true;
+}
+
+static void wake_by_condition(struct key_waiters *k, const struct awaited_key *key, uint64_t hash, uint64_t revision)
+{
+    for (struct hashtable_link *x = hashtable_first(&k->by_key, hash), *next; x != NULL; x = next) {
+        next = hashtable_next(x);
+        if (of_key(x)->key == key && of_key(x)->since < revision)
+            look(k, of_key(x));
+    }
+}
+
+/* A waiter whose last look is newer than this change must stay, so each one returns to the heap first. */
+static void wake_by_version(struct key_waiters *k, struct awaited_key *key, uint64_t version, uint64_t revision)
+{
+    struct key_waiter *met = NULL;
+    for (struct min_heap_link *link; (link = min_heap_up_to(&key->by_version, version - 1)) != NULL;) {
+        struct key_waiter *x = min_heap_entry(link, struct key_waiter, by_version);
+        min_heap_remove(&key->by_version, link);
+        x->next_met = met;
+        met = x;
+    }
+    for (struct key_waiter *x = met, *next; x != NULL; x = next) {
+        next = x->next_met;
+        min_heap_add(&key->by_version, &x->by_version, x->by_version.key);
+        if (x->since < revision)
+            look(k, x);
+    }
+}
+
+static void wake_met(struct key_waiters *k, struct awaited_key *key, const struct key_state *now, uint64_t revision)
+{
+    key->refs++;
+    if (now->version == 0)
+        wake_by_condition(k, key, hash_of_condition(key, AWAIT_ABSENT, (struct bytes){0}), revision);
+    if (now->is_string)
+        wake_by_condition(k, key, hash_of_condition(key, AWAIT_EQ, now->value), revision);
+    if (now->version > 0)
+        wake_by_version(k, key, now->version, revision);
+    unref_key(k, key);
 }
 
 void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
@@ -97,11 +218,14 @@ void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
         key_waiters_recheck(k);
         return;
     }
-    for (struct hashtable_link *x = hashtable_first(&k->by_key, hash_of(item->key)), *next; x != NULL; x = next) {
-        next = hashtable_next(x);
-        if (concerns(of_key(x), item))
-            look(k, of_key(x));
-    }
+    struct key_state now;
+    struct awaited_key *key = find_key(k, item->database, item->key);
+    if (key == NULL)
+        return;
+    if (read_key(k, key, &now))
+        wake_met(k, key, &now, item->revision);
+    else
+        key_waiters_recheck(k);
 }
 
 static void each(struct key_waiters *k, void (*visit)(struct key_waiters *k, struct key_waiter *x))
@@ -126,35 +250,35 @@ void key_waiters_recheck(struct key_waiters *k)
 
 /* ---- Beginning ---- */
 
-/* The key stands first among the arguments of the encoded question. */
-static bool find_key(struct key_waiter *x)
+/* Files a waiter under the key and the condition of its question. False: out of memory, or not an OP_AWAIT. */
+static bool file_by_condition(struct key_waiters *k, struct key_waiter *x)
 {
     struct command c = {0};
     size_t used;
-    bool found = command_decode(x->question, x->len, &c, &used) == 0 && c.op == OP_AWAIT && c.n_args > 0;
-    if (found) {
-        x->key = c.args[0];
-        x->database = c.database;
+    if (command_decode(x->question, x->len, &c, &used) == 0 && c.op == OP_AWAIT && c.n_args > 0 && c.n_nums > 1)
+        x->key = ref_key(k, c.database, c.args[0]);
+    if (x->key != NULL) {
+        int64_t mode = c.nums[0];
+        struct bytes value = mode == AWAIT_EQ && c.n_args > 1 ? c.args[1] : (struct bytes){0};
+        hashtable_add(&k->by_key, &x->by_key, hash_of_condition(x->key, mode, value));
+        x->awaits_version = mode == AWAIT_VERSION || mode == AWAIT_EXISTS;
+        if (x->awaits_version)
+            min_heap_add(&x->key->by_version, &x->by_version, mode == AWAIT_VERSION ? (uint64_t)c.nums[1] : 0);
     }
     command_release(&c);
-    return found;
+    return x->key != NULL;
 }
 
-static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, const struct outcome *later,
-                                   uint64_t now_ms)
+static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, const struct outcome *later)
 {
     if (!hashtable_reserve(&k->by_key) || !hashtable_reserve(&k->by_conn))
         return NULL;
     struct key_waiter *x = malloc(sizeof *x + later->len);
     if (x == NULL)
         return NULL;
-    uint64_t left_ms = later->session;
-    *x = (struct key_waiter){.conn = conn,
-                             .since = (uint64_t)later->n,
-                             .deadline_ms = left_ms > UINT64_MAX - now_ms ? UINT64_MAX : now_ms + left_ms,
-                             .len = later->len};
+    *x = (struct key_waiter){.conn = conn, .since = (uint64_t)later->n, .len = later->len};
     memcpy(x->question, later->bytes, later->len);
-    if (find_key(x))
+    if (file_by_condition(k, x))
         return x;
     free(x);
     return NULL;
@@ -162,16 +286,15 @@ static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, con
 
 void key_waiters_add(struct key_waiters *k, struct conn *conn, const struct outcome *later, uint64_t now_ms)
 {
-    struct key_waiter *x = k->ended || !k->conns->waits(conn) ? NULL : wait_new(k, conn, later, now_ms);
+    uint64_t left_ms = later->session;
+    struct key_waiter *x = k->ended || !k->conns->waits(conn) ? NULL : wait_new(k, conn, later);
     if (x == NULL) {
         k->conns->fail(conn, k->ended ? REQUEST_UNBLOCKED : REQUEST_UNKNOWN);
         k->conns->unref(conn);
         return;
     }
-    hashtable_add(&k->by_key, &x->by_key, hash_of(x->key));
     hashtable_add(&k->by_conn, &x->by_conn, hash_of_pointer(conn));
-    if (x->deadline_ms < k->next_deadline_ms)
-        k->next_deadline_ms = x->deadline_ms;
+    min_heap_add(&k->by_deadline, &x->by_deadline, left_ms > UINT64_MAX - now_ms ? UINT64_MAX : now_ms + left_ms);
     look_if_newer(k, x); /* The key may have changed here between the leader's look and now. */
 }
 
@@ -179,24 +302,13 @@ void key_waiters_add(struct key_waiters *k, struct conn *conn, const struct outc
 
 uint64_t key_waiters_next_ms(const struct key_waiters *k)
 {
-    return k->by_key.n == 0 ? UINT64_MAX : k->next_deadline_ms;
+    return min_heap_key(&k->by_deadline);
 }
 
 void key_waiters_expire(struct key_waiters *k, uint64_t now_ms)
 {
-    uint64_t next_ms = UINT64_MAX;
-    if (now_ms < k->next_deadline_ms)
-        return;
-    for (size_t i = 0; i < k->by_key.cap; i++)
-        for (struct hashtable_link *link = k->by_key.list[i], *next; link != NULL; link = next) {
-            struct key_waiter *x = of_key(link);
-            next = link->next;
-            if (x->deadline_ms <= now_ms)
-                answer_nil(k, x);
-            else if (x->deadline_ms < next_ms)
-                next_ms = x->deadline_ms;
-        }
-    k->next_deadline_ms = next_ms;
+    for (struct min_heap_link *link; (link = min_heap_up_to(&k->by_deadline, now_ms)) != NULL;)
+        answer_nil(k, min_heap_entry(link, struct key_waiter, by_deadline));
 }
 
 bool key_waiters_has(const struct key_waiters *k, const struct conn *conn)
@@ -234,7 +346,7 @@ void key_waiters_end(struct key_waiters *k)
 
 void key_waiters_init(struct key_waiters *k, struct store *store, const struct conn_calls *conns)
 {
-    *k = (struct key_waiters){.store = store, .conns = conns, .next_deadline_ms = UINT64_MAX};
+    *k = (struct key_waiters){.store = store, .conns = conns};
 }
 
 void key_waiters_release(struct key_waiters *k)
@@ -242,6 +354,8 @@ void key_waiters_release(struct key_waiters *k)
     key_waiters_end(k);
     hashtable_release(&k->by_key);
     hashtable_release(&k->by_conn);
+    hashtable_release(&k->keys);
     outcome_buf_release(&k->out);
+    command_buf_release(&k->probe);
     *k = (struct key_waiters){0};
 }

@@ -4,16 +4,19 @@
 #pragma once
 #include "node/listeners/conn_calls.h"
 #include "node/listeners/hashtable.h"
+#include "node/listeners/min_heap.h"
 #include "store/language/feed.h"
 #include "store/store.h"
 
 struct key_waiters {
     struct store *store;
     const struct conn_calls *conns;
-    struct hashtable by_key, by_conn; /* As many in each. */
-    uint64_t next_deadline_ms;        /* None of them ends before. */
+    struct hashtable by_key, by_conn; /* Every waiter is in both. by_key hashes its key and its condition. */
+    struct hashtable keys;            /* The keys that have waiters. */
+    struct min_heap by_deadline;
     bool ended;
-    struct outcome_buf out; /* Scratch. */
+    struct outcome_buf out;   /* Scratch. */
+    struct command_buf probe; /* Scratch. */
 };
 
 void key_waiters_init(struct key_waiters *k, struct store *store, const struct conn_calls *conns);

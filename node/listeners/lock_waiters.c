@@ -12,8 +12,9 @@
 
 struct waiting {
     struct hashtable_link by_token, by_conn;
+    struct min_heap_link by_deadline;
     struct conn *conn;
-    uint64_t token, session, deadline_ms;
+    uint64_t token, session;
     bool kept;
     bool again; /* It has been asked for more than once. */
     size_t name_len;
@@ -66,6 +67,7 @@ static void unlink_waiting(struct lock_waiters *w, struct waiting *x)
 {
     hashtable_remove(&w->by_token, &x->by_token);
     hashtable_remove(&w->by_conn, &x->by_conn);
+    min_heap_remove(&w->by_deadline, &x->by_deadline);
 }
 
 /* ---- How a wait ends ---- */
@@ -212,7 +214,6 @@ static bool wait_on(struct lock_waiters *w, struct conn *conn, const struct outc
     *x = (struct waiting){.conn = conn,
                           .token = (uint64_t)later->n,
                           .session = later->session,
-                          .deadline_ms = deadline_ms,
                           .kept = later->kept,
                           .again = later->again,
                           .name_len = later->len};
@@ -220,8 +221,7 @@ static bool wait_on(struct lock_waiters *w, struct conn *conn, const struct outc
         memcpy(x->name, later->bytes, later->len);
     hashtable_add(&w->by_token, &x->by_token, hash_of_number(x->token));
     hashtable_add(&w->by_conn, &x->by_conn, hash_of_pointer(conn));
-    if (deadline_ms < w->next_deadline_ms)
-        w->next_deadline_ms = deadline_ms;
+    min_heap_add(&w->by_deadline, &x->by_deadline, deadline_ms);
     return true;
 }
 
@@ -285,32 +285,15 @@ void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct ou
 
 /* ---- All of them ---- */
 
-/* Take out the first waiting that `is_over` says; NULL when there is none any more. `chain` remembers where it was. */
-static struct waiting *
-take_first(struct lock_waiters *w, size_t *chain,
-           bool (*is_over)(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms), uint64_t now_ms)
+/* Takes out a waiter whose deadline is at most limit_ms; NULL when there is none. */
+static struct waiting *take_up_to(struct lock_waiters *w, uint64_t limit_ms)
 {
-    for (; *chain < w->by_token.cap; ++*chain)
-        for (struct hashtable_link *x = w->by_token.list[*chain]; x != NULL; x = x->next)
-            if (is_over(w, of_token(x), now_ms)) {
-                unlink_waiting(w, of_token(x));
-                return of_token(x);
-            }
-    return NULL;
-}
-
-static bool is_late(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms)
-{
-    (void)w;
-    return x->deadline_ms <= now_ms;
-}
-
-static bool is_any(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms)
-{
-    (void)w;
-    (void)x;
-    (void)now_ms;
-    return true;
+    struct min_heap_link *link = min_heap_up_to(&w->by_deadline, limit_ms);
+    if (link == NULL)
+        return NULL;
+    struct waiting *x = min_heap_entry(link, struct waiting, by_deadline);
+    unlink_waiting(w, x);
+    return x;
 }
 
 static enum store_standing standing_of(const struct lock_waiters *w, const struct waiting *x)
@@ -321,16 +304,22 @@ static enum store_standing standing_of(const struct lock_waiters *w, const struc
     return standing;
 }
 
-static bool is_decided(const struct lock_waiters *w, const struct waiting *x, uint64_t now_ms)
+/* Takes out a waiter that the state has decided; NULL when there is none. *chain is where the search continues. */
+static struct waiting *take_decided(struct lock_waiters *w, size_t *chain)
 {
-    (void)now_ms;
-    return standing_of(w, x) != STORE_WAITING;
+    for (; *chain < w->by_token.cap; ++*chain)
+        for (struct hashtable_link *x = w->by_token.list[*chain]; x != NULL; x = x->next)
+            if (standing_of(w, of_token(x)) != STORE_WAITING) {
+                unlink_waiting(w, of_token(x));
+                return of_token(x);
+            }
+    return NULL;
 }
 
 void lock_waiters_recheck(struct lock_waiters *w)
 {
     size_t chain = 0;
-    for (struct waiting *x; (x = take_first(w, &chain, is_decided, 0)) != NULL; free(x))
+    for (struct waiting *x; (x = take_decided(w, &chain)) != NULL; free(x))
         end_decided(w, x->conn, x->name_len, x->token, standing_of(w, x));
     for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
         for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
@@ -339,26 +328,17 @@ void lock_waiters_recheck(struct lock_waiters *w)
 
 void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms)
 {
-    size_t chain = 0;
     strays_expire(&w->strays, now_ms, w->stray, w->ctx);
-    if (now_ms < w->next_deadline_ms)
-        return;
-    for (struct waiting *x; (x = take_first(w, &chain, is_late, now_ms)) != NULL; free(x)) {
+    for (struct waiting *x; (x = take_up_to(w, now_ms)) != NULL; free(x)) {
         leave(w, x);
         fail(w, x->conn, REQUEST_UNKNOWN);
     }
-    w->next_deadline_ms = UINT64_MAX;
-    for (size_t i = 0; i < w->by_token.cap; i++)
-        for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
-            if (of_token(x)->deadline_ms < w->next_deadline_ms)
-                w->next_deadline_ms = of_token(x)->deadline_ms;
 }
 
 void lock_waiters_end(struct lock_waiters *w)
 {
-    size_t chain = 0;
     w->ended = true;
-    for (struct waiting *x; (x = take_first(w, &chain, is_any, 0)) != NULL; free(x)) {
+    for (struct waiting *x; (x = take_up_to(w, UINT64_MAX)) != NULL; free(x)) {
         leave(w, x);
         fail(w, x->conn, REQUEST_UNBLOCKED);
     }
@@ -372,8 +352,7 @@ void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct
                                .take = with->take,
                                .stray = with->stray,
                                .ctx = with->ctx,
-                               .strays = {.store = store},
-                               .next_deadline_ms = UINT64_MAX};
+                               .strays = {.store = store}};
 }
 
 void lock_waiters_release(struct lock_waiters *w)

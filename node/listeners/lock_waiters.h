@@ -5,6 +5,7 @@
 #pragma once
 #include "node/listeners/conn_calls.h"
 #include "node/listeners/hashtable.h"
+#include "node/listeners/min_heap.h"
 #include "node/listeners/strays.h"
 #include "store/store.h"
 
@@ -24,8 +25,8 @@ struct lock_waiters {
     void *ctx;
     struct strays strays;
     struct hashtable by_token, by_conn; /* As many in each. */
-    uint64_t next_deadline_ms;          /* None of them ends before. */
-    bool ended;                         /* Nobody waits any more. */
+    struct min_heap by_deadline;
+    bool ended; /* Nobody waits any more. */
 };
 
 /* `with`: whom it answers and what it proposes; the rest is filled in. */

@@ -4,7 +4,6 @@
  * subscriptions with it. */
 #include "node/listeners/pubsub.h"
 #include "node/listeners/hashtable.h"
-#include "store/language/glob.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 #define KEYEVENT "__keyevent@"
 
 struct topic {
+    struct pattern_link indexed; /* Of a pattern. The first member, so that it converts to its topic. */
     struct hashtable_link by_name;
     struct subscription *first;
     uint32_t n;
@@ -54,9 +54,14 @@ static struct topic *find(const struct hashtable *t, struct bytes name)
     return topic_of(x);
 }
 
-static struct topic *topic_new(struct hashtable *t, bool pattern, struct bytes name)
+static struct hashtable *table_of(struct pubsub *p, bool pattern)
 {
-    if (!hashtable_reserve(t))
+    return pattern ? &p->patterns : &p->channels;
+}
+
+static struct topic *topic_new(struct pubsub *p, bool pattern, struct bytes name)
+{
+    if (!hashtable_reserve(table_of(p, pattern)))
         return NULL;
     struct topic *x = malloc(sizeof *x + name.len);
     if (x == NULL)
@@ -64,28 +69,29 @@ static struct topic *topic_new(struct hashtable *t, bool pattern, struct bytes n
     *x = (struct topic){.pattern = pattern, .len = name.len};
     if (name.len > 0)
         memcpy(x->name, name.base, name.len);
-    hashtable_add(t, &x->by_name, hash_of(name));
+    if (pattern && !pattern_index_add(&p->pattern_index, &x->indexed, name_of(x))) {
+        free(x);
+        return NULL;
+    }
+    hashtable_add(table_of(p, pattern), &x->by_name, hash_of(name));
     return x;
 }
 
-static void topic_free(struct hashtable *t, struct topic *x)
+static void topic_free(struct pubsub *p, struct topic *x)
 {
-    hashtable_remove(t, &x->by_name);
+    if (x->pattern)
+        pattern_index_remove(&p->pattern_index, &x->indexed);
+    hashtable_remove(table_of(p, x->pattern), &x->by_name);
     free(x);
 }
 
-static struct hashtable *table_of(struct pubsub *p, bool pattern)
-{
-    return pattern ? &p->patterns : &p->channels;
-}
-
-static void sweep(struct hashtable *t)
+static void sweep(struct pubsub *p, const struct hashtable *t)
 {
     for (size_t i = 0; i < t->cap; i++)
         for (struct hashtable_link *x = t->list[i], *next; x != NULL; x = next) {
             next = x->next;
             if (topic_of(x)->first == NULL)
-                topic_free(t, topic_of(x));
+                topic_free(p, topic_of(x));
         }
 }
 
@@ -102,12 +108,17 @@ static bool is_key_channel(const struct topic *x)
     return !x->pattern && (begins_with(name_of(x), KEYSPACE) || begins_with(name_of(x), KEYEVENT));
 }
 
+/* The subscription is in both lists, so the end of the shorter one ends the search. */
 static struct subscription *find_own(const struct subscriptions *of, const struct topic *topic)
 {
-    struct subscription *s = of->first;
-    while (s != NULL && s->topic != topic)
-        s = s->next_of_conn;
-    return s;
+    struct subscription *own = of->first, *other = topic->first;
+    for (; own != NULL && other != NULL; own = own->next_of_conn, other = other->next_of_topic) {
+        if (own->topic == topic)
+            return own;
+        if (other->conn == own->conn)
+            return other;
+    }
+    return NULL;
 }
 
 static void link_subscription(struct subscriptions *of, struct topic *topic, struct subscription *s)
@@ -152,19 +163,18 @@ static void end_subscription(struct pubsub *p, struct subscriptions *of, struct 
     if (p->is_telling)
         p->has_empty = true;
     else
-        topic_free(table_of(p, topic->pattern), topic);
+        topic_free(p, topic);
 }
 
 int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, bool pattern, struct bytes name,
                      struct log_place since)
 {
-    struct hashtable *t = table_of(p, pattern);
-    struct topic *topic = find(t, name);
+    struct topic *topic = find(table_of(p, pattern), name);
     if (topic != NULL && find_own(of, topic) != NULL)
         return 0;
     struct subscription *s = calloc(1, sizeof *s);
     if (topic == NULL && s != NULL)
-        topic = topic_new(t, pattern, name);
+        topic = topic_new(p, pattern, name);
     if (topic == NULL || s == NULL) {
         free(s);
         return -1;
@@ -206,11 +216,12 @@ void pubsub_drop(struct pubsub *p, struct subscriptions *of)
 
 void pubsub_release(struct pubsub *p)
 {
-    sweep(&p->channels);
-    sweep(&p->patterns);
+    sweep(p, &p->channels);
+    sweep(p, &p->patterns);
     assert(p->channels.n == 0 && p->patterns.n == 0);
     hashtable_release(&p->channels);
     hashtable_release(&p->patterns);
+    pattern_index_release(&p->pattern_index);
     *p = (struct pubsub){0};
 }
 
@@ -231,17 +242,15 @@ uint32_t pubsub_n_listeners(const struct pubsub *p, bool pattern, struct bytes n
     return listeners_of(find(pattern ? &p->patterns : &p->channels, name));
 }
 
-static bool matches(const struct topic *pattern, struct bytes channel)
+static void count_listeners(void *ctx, const struct pattern_link *pattern)
 {
-    return glob_match(pattern->name, pattern->len, channel.base, channel.len);
+    *(uint32_t *)ctx += ((const struct topic *)pattern)->n;
 }
 
 uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel)
 {
     uint32_t n = pubsub_n_listeners(p, false, channel);
-    for (size_t i = 0; i < p->patterns.cap; i++)
-        for (struct hashtable_link *x = p->patterns.list[i]; x != NULL; x = x->next)
-            n += matches(topic_of(x), channel) ? listeners_of(topic_of(x)) : 0;
+    pattern_index_match(&p->pattern_index, channel, count_listeners, &n);
     return n;
 }
 
@@ -275,20 +284,28 @@ static void tell(const struct pubsub *p, const struct topic *x, struct bytes cha
     }
 }
 
+struct delivery {
+    const struct pubsub *p;
+    struct bytes channel, message;
+};
+
+static void deliver_by_pattern(void *ctx, const struct pattern_link *pattern)
+{
+    const struct delivery *d = ctx;
+    tell(d->p, (const struct topic *)pattern, d->channel, d->message);
+}
+
 void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message)
 {
     const struct topic *topic = find(&p->channels, channel);
     p->is_telling = true;
     if (topic != NULL)
         tell(p, topic, channel, message);
-    for (size_t i = 0; i < p->patterns.cap; i++)
-        for (struct hashtable_link *x = p->patterns.list[i]; x != NULL; x = x->next)
-            if (matches(topic_of(x), channel))
-                tell(p, topic_of(x), channel, message);
+    pattern_index_match(&p->pattern_index, channel, deliver_by_pattern, &(struct delivery){p, channel, message});
     p->is_telling = false;
     if (p->has_empty) {
-        sweep(&p->channels);
-        sweep(&p->patterns);
+        sweep(p, &p->channels);
+        sweep(p, &p->patterns);
         p->has_empty = false;
     }
 }

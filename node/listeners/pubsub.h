@@ -3,6 +3,7 @@
 #pragma once
 #include "node/listeners/conn_calls.h"
 #include "node/listeners/hashtable.h"
+#include "node/listeners/pattern_index.h"
 #include "store/language/feed.h"
 #include <stddef.h>
 
@@ -16,7 +17,8 @@ struct log_place {
 struct pubsub {
     const struct conn_calls *conns;
     struct hashtable channels, patterns; /* By name. */
-    struct log_place at;                 /* Of the entry whose messages are told; 0: they are of the node itself. */
+    struct pattern_index pattern_index;
+    struct log_place at; /* Of the entry whose messages are told; 0: they are of the node itself. */
     /* So many listen to this name now; NULL: nobody wants to know. */
     void (*changed)(void *ctx, bool pattern, struct bytes name, uint32_t n);
     void *ctx;

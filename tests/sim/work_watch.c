@@ -197,7 +197,7 @@ static uint64_t take_answer(const struct resp_buf *out, uint64_t from, int node,
 
 /* ---- Readers ---- */
 
-static const struct history *history_at(int node)
+static struct history *history_at(int node)
 {
     return &nodes[node].cluster.listeners.history;
 }
@@ -238,7 +238,7 @@ static void ask(struct reader *r, const char *who)
 
 static void stop_waiting(struct reader *r)
 {
-    free(r->query);
+    history_query_free(r->query);
     r->query = NULL;
 }
 
