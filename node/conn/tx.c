@@ -3,6 +3,7 @@
  * The bytes of all copies together are bounded by what one request may have, for that is what EXEC sends on. */
 #include "node/conn/tx.h"
 #include "node/dispatch/table.h"
+#include "node/listeners/hashtable.h"
 #include "store/bytes/little.h"
 #include "store/language/outcome.h"
 #include <assert.h>
@@ -18,7 +19,9 @@ void tx_unwatch(struct tx *t)
         free(t->watches[i].key);
     }
     free(t->watches);
+    free(t->chains);
     t->watches = NULL;
+    t->chains = NULL;
     t->n_watches = t->n_seen = t->watches_cap = 0;
     t->watch_failed = false;
 }
@@ -80,10 +83,22 @@ int tx_queue(struct tx *t, const struct command_row *row, const struct bytes *ar
     return 0;
 }
 
+static uint32_t *chain_of(const struct tx *t, const uint8_t *key, size_t len)
+{
+    return &t->chains[hash_of(bytes_at(key, len)) % t->watches_cap];
+}
+
+static void chain_watch(struct tx *t, size_t i)
+{
+    uint32_t *chain = chain_of(t, t->watches[i].key, t->watches[i].len);
+    t->watches[i].next = *chain;
+    *chain = (uint32_t)i + 1;
+}
+
 static bool is_watched(const struct tx *t, unsigned database, const struct bytes *key)
 {
-    for (size_t i = 0; i < t->n_watches; i++) {
-        const struct tx_watch *w = &t->watches[i];
+    for (uint32_t i = t->n_watches == 0 ? 0 : *chain_of(t, key->base, key->len); i != 0; i = t->watches[i - 1].next) {
+        const struct tx_watch *w = &t->watches[i - 1];
         if (w->version[EXEC_VERSION_BYTES] == database && w->len == key->len &&
             memcmp(w->key, key->base, key->len) == 0)
             return true;
@@ -96,11 +111,18 @@ static bool reserve_watch(struct tx *t)
     if (t->n_watches < t->watches_cap)
         return true;
     size_t cap = t->watches_cap == 0 ? TX_WATCHES_FIRST : 2 * t->watches_cap;
-    struct tx_watch *grown = realloc(t->watches, cap * sizeof *grown);
-    if (grown == NULL)
+    uint32_t *chains = calloc(cap, sizeof *chains);
+    struct tx_watch *grown = chains == NULL ? NULL : realloc(t->watches, cap * sizeof *grown);
+    if (grown == NULL) {
+        free(chains);
         return false;
+    }
+    free(t->chains);
+    t->chains = chains;
     t->watches = grown;
     t->watches_cap = cap;
+    for (size_t i = 0; i < t->n_watches; i++)
+        chain_watch(t, i);
     return true;
 }
 
@@ -121,6 +143,7 @@ int tx_watch(struct tx *t, unsigned database, const struct bytes *key, size_t by
     memcpy(copy, key->base, key->len);
     t->watches[t->n_watches++] =
         (struct tx_watch){.key = copy, .len = key->len, .version = {[EXEC_VERSION_BYTES] = (uint8_t)database}};
+    chain_watch(t, t->n_watches - 1);
     t->bytes += bytes;
     return 0;
 }
@@ -129,6 +152,7 @@ void tx_drop_unseen(struct tx *t)
 {
     while (t->n_watches > t->n_seen) {
         struct tx_watch *w = &t->watches[--t->n_watches];
+        *chain_of(t, w->key, w->len) = w->next;
         t->bytes -= sizeof *w + w->len;
         free(w->key);
     }

@@ -38,6 +38,7 @@ struct tx_command {
 struct tx_watch {
     uint8_t *key; /* malloc'ed. */
     size_t len;
+    uint32_t next;                           /* In its hash chain: 1 + the index of an earlier watch, or 0. */
     uint8_t version[EXEC_VERSION_BYTES + 1]; /* As the log has it: little-endian, then the database. */
 };
 
@@ -51,6 +52,7 @@ struct tx {
     struct tx_command *first, *last;
     size_t n_commands, n_data;
     struct tx_watch *watches;
+    uint32_t *chains; /* watches_cap of them, by the key's hash: 1 + the index of the latest watch, or 0. */
     size_t n_watches, n_seen, watches_cap; /* Those behind n_seen wait for their versions. */
     size_t bytes;
     struct command_buf encoded;
