@@ -139,7 +139,7 @@ if(HOLDFAST_TESTS)
   need(lib_cmocka cmocka.h cmocka libcmocka-dev)
   # tests/unit/test_ROOM_X.c is one cmocka program, linked with its room (store, raft, resp, client, node).
   file(GLOB UNIT_TESTS CONFIGURE_DEPENDS tests/unit/test_*.c)
-  add_custom_target(threaded_tests) # The tests of the store and the log, which deploy/test runs with ThreadSanitizer.
+  add_custom_target(threaded_tests) # The tests of code with threads: deploy/test runs them with ThreadSanitizer.
   foreach(source ${UNIT_TESTS})
     get_filename_component(name ${source} NAME_WE)
     string(REGEX REPLACE "^test_([a-z]+)_.*" "\\1" room_name ${name})
@@ -150,7 +150,7 @@ if(HOLDFAST_TESTS)
     target_link_libraries(${name} hf_${room_name} lib_cmocka)
     add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
-    if(name MATCHES "^test_(store_|raft_log|raft_io_uv)")
+    if(name MATCHES "^test_(store_(due|merge|recall|recovery|rows|scrub|snapshot|store|thread)|raft_log|raft_io_uv)$")
       add_dependencies(threaded_tests ${name})
       set_tests_properties(${name} PROPERTIES LABELS threaded)
     endif()
