@@ -86,16 +86,13 @@ function context.until_true(condition, what)
   end
 end
 
--- The module of fork.c, compiled for this run; nil without a compiler, which is said: the test is left out then.
+-- The module of fork.c, compiled for this run.
 function context.fork_module()
   local path = os.tmpname()
   local command = "cc -shared -fPIC -I/usr/include/lua5.4 -I/usr/local/include -o %s %sfork.c"
   local loaded = os.execute(string.format(command, path, here)) and package.loadlib(path, "luaopen_fork")
   os.remove(path)
-  if not loaded then
-    print("     no compiler: left out")
-  end
-  return loaded and loaded()
+  return assert(loaded, "tests/lua/fork.c could not be compiled")()
 end
 
 -- A command past the client's calls. -> the reply

@@ -90,9 +90,6 @@ return {
   end },
   { "a worker that was paused does not overwrite what the next holder wrote", function()
     local fork = context.fork_module()
-    if not fork then
-      return
-    end
     local a <close> = connect()
     local pid = fork.fork()
     if pid == 0 then

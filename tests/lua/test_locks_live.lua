@@ -156,9 +156,6 @@ return {
   end },
   { "a fork()ed child has not its parent's locks", function()
     local fork = context.fork_module()
-    if not fork then
-      return
-    end
     local a <close> = connect()
     local _, lock = a.lock("forked")
     local pid = fork.fork()
@@ -172,9 +169,6 @@ return {
   end },
   { "workers take turns", function()
     local fork = context.fork_module()
-    if not fork then
-      return
-    end
     local a <close> = connect()
     a.set("turns", 0)
     local children = {}

@@ -82,9 +82,6 @@ return {
   end },
   { "a fork()ed child opens its own connection", function()
     local fork = context.fork_module()
-    if not fork then
-      return
-    end
     local client <close> = connect("fork")
     check.returns({ true, false }, client.delete("n"))
     local children = {}
@@ -105,9 +102,6 @@ return {
   end },
   { "a child that closes the client leaves its parent's alone", function()
     local fork = context.fork_module()
-    if not fork then
-      return
-    end
     local client <close> = connect("child")
     client.set("k", 1)
     local pid = fork.fork()

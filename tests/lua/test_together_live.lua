@@ -294,11 +294,7 @@ local tests = {
 }
 
 local function forked(name, fn)
-  tests[#tests + 1] = { name, function()
-    if fork then
-      fn()
-    end
-  end }
+  tests[#tests + 1] = { name, fn }
 end
 
 forked("workers move money, and none is lost or made", function()

@@ -43,31 +43,29 @@ local tests = {
 }
 
 -- Two that answer each other: waits that nothing wakes take longer than all may.
-if fork then
-  tests[#tests + 1] = { "a wait is woken by the change", function()
-    local rounds = 20
-    local pid = fork.fork()
-    if pid == 0 then
-      local ok, good = pcall(function()
-        local b <close> = connect()
-        for i = 1, rounds do
-          if b.wait("ping", function(value) return value >= i end, 600) ~= i or not b.set("pong", i) then
-            return false
-          end
+tests[#tests + 1] = { "a wait is woken by the change", function()
+  local rounds = 20
+  local pid = fork.fork()
+  if pid == 0 then
+    local ok, good = pcall(function()
+      local b <close> = connect()
+      for i = 1, rounds do
+        if b.wait("ping", function(value) return value >= i end, 600) ~= i or not b.set("pong", i) then
+          return false
         end
-        return true
-      end)
-      fork.leave(ok and good and 0 or 1)
-    end
-    local a <close> = connect()
-    local started = os.time()
-    for i = 1, rounds do
-      check.returns({ true }, a.set("ping", i))
-      check.returns({ i }, a.wait("pong", i, 600))
-    end
-    check.equal(fork.wait(pid), 0, "the other one")
-    check.truthy(os.time() - started < rounds * 5, "all were woken in time")
-  end }
-end
+      end
+      return true
+    end)
+    fork.leave(ok and good and 0 or 1)
+  end
+  local a <close> = connect()
+  local started = os.time()
+  for i = 1, rounds do
+    check.returns({ true }, a.set("ping", i))
+    check.returns({ i }, a.wait("pong", i, 600))
+  end
+  check.equal(fork.wait(pid), 0, "the other one")
+  check.truthy(os.time() - started < rounds * 5, "all were woken in time")
+end }
 
 return tests
