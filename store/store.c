@@ -397,12 +397,17 @@ static void advance(struct store *s, uint64_t index, uint64_t term)
 }
 
 /* The state file is to say so soon: then an older program does not even start on it. */
-static void raise_level(struct store *s, unsigned level)
+static int raise_level(struct store *s, unsigned level, struct outcome_buf *out)
 {
+    bool reaches_third = store_level(s) < LEVEL_THIRD && level >= LEVEL_THIRD;
     s->level = level;
     if (s->databases == 0)
         s->databases = DATABASES_IN_ORDER;
+    struct family f = family_of(s, out, s->clock_ms);
+    if (reaches_third)
+        wait_index_sessions(&f);
     store_checkpoint_calmly(s);
+    return check_run(s, out);
 }
 
 int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
@@ -417,8 +422,8 @@ int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *b
         return rc;
     if (h.clock_ms > s->clock_ms)
         s->clock_ms = h.clock_ms;
-    if (h.level > store_level(s))
-        raise_level(s, h.level);
+    if (h.level > store_level(s) && (rc = raise_level(s, h.level, ret_outcomes)) != 0)
+        return rc;
     if (h.identity != 0 && s->identity.value == 0) /* Two leaders may each have offered one. The first counts. */
         s->identity = (struct cluster_identity){h.identity, index};
     enum store_applied judged = judge(s, &h);

@@ -9,6 +9,7 @@ struct step {
     struct store_locks_walk *walk;
     size_t left;
     uint64_t last_hash;
+    struct outcome_buf names; /* Of the locks found, as bulk strings. */
 };
 
 static int check_rows(struct store *s)
@@ -17,19 +18,31 @@ static int check_rows(struct store *s)
     return rc == 0 ? 0 : store_fail(s, rc, "the rows of locks and sessions cannot be read");
 }
 
-static bool show(void *ctx, const struct row *row)
+static bool collect(void *ctx, const struct row *row)
 {
     struct step *step = ctx;
-    struct lock_view view;
     if (step->left == 0 && row->key_hash != step->last_hash) {
         step->walk->cursor = row->key_hash;
         return false;
     }
     step->left -= step->left > 0;
     step->last_hash = row->key_hash;
-    lock_view(row, &view);
-    step->walk->each(step->walk->ctx, &view);
-    return true;
+    outcome_bulk(&step->names, row->key, row->key_len);
+    return !step->names.failed;
+}
+
+/* Without memory, some locks are left out. */
+static void show(struct store *s, const struct step *step)
+{
+    struct outcome_buf none = {0};
+    struct family f = {.rows = s->rows, .keeps = &s->keeps, .out = &none};
+    struct outcome name;
+    struct lock_view view;
+    for (size_t at = 0; !step->names.failed && at < step->names.len;) {
+        at += outcome_next(step->names.base + at, step->names.len - at, &name);
+        if (lock_view(&f, bytes_at(name.bytes, name.len), &view))
+            step->walk->each(step->walk->ctx, &view);
+    }
 }
 
 int store_locks_step(struct store *s, struct store_locks_walk *walk, size_t n)
@@ -39,7 +52,9 @@ int store_locks_step(struct store *s, struct store_locks_walk *walk, size_t n)
     walk->cursor = STORE_LOCKS_END;
     if (s->fatal != 0 || store_locks(s) == 0)
         return s->fatal;
-    rows_walk_in(s->rows, SPACE_LOCKS, from, show, &step);
+    rows_walk_in(s->rows, SPACE_LOCKS, from, collect, &step);
+    show(s, &step);
+    outcome_buf_release(&step.names);
     return check_rows(s);
 }
 

@@ -23,6 +23,7 @@ enum family_keep {
     KEEP_ELEMENT,
     KEEP_WAITER,
     KEEP_QUEUE_NAME,
+    KEEP_QUEUE_ROW,
     KEEP_RIGHTS,
     KEEP_N
 };

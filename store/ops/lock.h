@@ -25,3 +25,5 @@ enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t 
 
 /* A session has ended: free what it holds of this lock, and let its requests leave the queue. */
 void lock_drop_session(struct family *f, struct bytes name, uint64_t session);
+/* The row of a record of a spread lock has expired: removes that holder or waiter. */
+void lock_expire_record(struct family *f, struct bytes name, uint64_t token);

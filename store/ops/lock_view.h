@@ -4,7 +4,7 @@
 
 #define LOCK_VIEW_PARTIES 4
 
-struct row;
+struct family;
 
 struct lock_party {
     uint64_t session, token;
@@ -13,9 +13,10 @@ struct lock_party {
 };
 
 struct lock_view {
-    struct bytes name; /* The row's. */
+    struct bytes name; /* Borrowed. */
     uint32_t n_holders, n_waiters, permits;
     struct lock_party holders[LOCK_VIEW_PARTIES], waiters[LOCK_VIEW_PARTIES]; /* The first of each. */
 };
 
-void lock_view(const struct row *row, struct lock_view *ret);
+/* Looks up rows, so it must not be called during a walk. False: out of memory. */
+bool lock_view(struct family *f, struct bytes name, struct lock_view *ret);

@@ -8,11 +8,18 @@
  *         then each key it waits for, and the one it moves to: u32 length and bytes;
  *         and when it was offered something: u32 place of the key, u32 elements, the elements as outcomes
  *
+ * From feature level 3 on, a key's queue row takes at most QUEUE_ROW_TOKENS tokens. Later ones wait in an overflow queue
+ * (row_queue.h), from which the row is refilled when it runs empty. Each session also has a queue of its own waiters.
+ *
  * Invariants: a token stands in the queue of each of its keys while it is not offered anything, and in none afterwards;
  * after each command a list is empty or has no queue. Failure: memory that runs out stops the store (out->failed). */
 #include "store/ops/wait.h"
 #include "store/bytes/little.h"
+#include "store/language/level.h"
+#include "store/ops/lock.h"
+#include "store/ops/lock_rows.h"
 #include "store/ops/ops.h"
+#include "store/ops/row_queue.h"
 #include "store/ops/session.h"
 #include <stdlib.h>
 
@@ -21,6 +28,7 @@
 #define LENGTH_BYTES 4
 #define TOKEN_BYTES 8
 #define QUEUE_MARK 128
+#define QUEUE_ROW_TOKENS 2
 
 enum {
     AT_MOVES = 0,
@@ -125,12 +133,21 @@ static void waiter_put(struct family *f, uint64_t token, struct bytes value, int
     family_put_in(f, SPACE_WAITS, waiter_key(token, key), old, VALUE_RAW, value, (struct expiry){.ms = until_ms});
 }
 
+static struct row_queue queue_of_session(uint64_t session)
+{
+    return (struct row_queue){.kind = QUEUE_SESSION_WAITS, .owner = session};
+}
+
 static void waiter_delete(struct family *f, uint64_t token)
 {
     uint8_t key[WAITER_KEY_BYTES];
     const struct row *old = waiter_row(f->rows, token);
-    if (old != NULL)
-        family_delete_in(f, SPACE_WAITS, waiter_key(token, key), old);
+    if (old == NULL)
+        return;
+    uint64_t session = little_u64(old->value + AT_SESSION);
+    family_delete_in(f, SPACE_WAITS, waiter_key(token, key), old);
+    if (session != 0 && f->level >= LEVEL_THIRD)
+        row_queue_remove(f, queue_of_session(session), token);
 }
 
 static void tell(struct family *f, enum store_event_kind kind, uint64_t token)
@@ -164,8 +181,27 @@ static const struct row *queue_row(struct family *f, struct bytes key)
     return name.len == 0 ? NULL : rows_get_in(f->rows, SPACE_WAITS, name.base, name.len);
 }
 
+static struct row_queue overflow_of(const struct family *f, struct bytes key)
+{
+    return (struct row_queue){.kind = QUEUE_LIST_WAITERS, .owner = f->database, .name = key};
+}
+
+/* Moves the first tokens of the overflow queue to `to`. */
+static struct bytes take_overflow(struct family *f, struct bytes key, uint8_t to[QUEUE_ROW_TOKENS * TOKEN_BYTES])
+{
+    size_t n = 0;
+    for (uint64_t token; n < QUEUE_ROW_TOKENS && (token = row_queue_first(f, overflow_of(f, key))) != 0; n++) {
+        row_queue_remove(f, overflow_of(f, key), token);
+        little_put_u64(to + n * TOKEN_BYTES, token);
+    }
+    return bytes_at(to, n * TOKEN_BYTES);
+}
+
 static void queue_put(struct family *f, struct bytes key, struct bytes tokens)
 {
+    uint8_t refill[QUEUE_ROW_TOKENS * TOKEN_BYTES];
+    if (tokens.len == 0)
+        tokens = take_overflow(f, key, refill);
     struct bytes name = queue_name(f, key);
     const struct row *old = name.len == 0 ? NULL : rows_get_in(f->rows, SPACE_WAITS, name.base, name.len);
     if (f->out->failed)
@@ -178,17 +214,23 @@ static void queue_put(struct family *f, struct bytes key, struct bytes tokens)
 
 static bool queue_full(struct family *f, struct bytes key)
 {
+    uint32_t n_overflow = row_queue_length(f, overflow_of(f, key));
     const struct row *row = queue_row(f, key);
-    return row != NULL && row->value_len / TOKEN_BYTES >= WAIT_QUEUE_MAX;
+    return row != NULL && row->value_len / TOKEN_BYTES + n_overflow >= WAIT_QUEUE_MAX;
 }
 
 /* At the end, once. */
 static void queue_join(struct family *f, struct bytes key, uint64_t token)
 {
+    uint64_t last_overflow = row_queue_last(f, overflow_of(f, key));
     const struct row *row = queue_row(f, key);
     size_t len = row == NULL ? 0 : row->value_len;
-    if (len > 0 && little_u64(row->value + len - TOKEN_BYTES) == token)
+    if (last_overflow == token || (len > 0 && little_u64(row->value + len - TOKEN_BYTES) == token))
         return; /* The key was named twice. */
+    if (f->level >= LEVEL_THIRD && (last_overflow != 0 || len >= QUEUE_ROW_TOKENS * TOKEN_BYTES)) {
+        row_queue_push(f, overflow_of(f, key), token);
+        return;
+    }
     uint8_t *tokens = family_kept(f, KEEP_VALUE, len + TOKEN_BYTES);
     if (tokens == NULL)
         return;
@@ -204,8 +246,10 @@ static void queue_leave(struct family *f, struct bytes key, uint64_t token)
     size_t at = 0, len = row == NULL ? 0 : row->value_len;
     while (at < len && little_u64(row->value + at) != token)
         at += TOKEN_BYTES;
-    if (at >= len)
+    if (at >= len) {
+        row_queue_remove(f, overflow_of(f, key), token);
         return;
+    }
     struct bytes tokens = family_kept_copy(f, KEEP_VALUE, family_value(row));
     if (f->out->failed)
         return;
@@ -273,6 +317,8 @@ void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms)
     waiter_put(f, token, value, after_ms(f, timeout_ms));
     for (uint32_t i = 0; i < want->n_keys; i++)
         queue_join(f, want->keys[i], token);
+    if (f->once_session != 0 && f->level >= LEVEL_THIRD)
+        row_queue_push(f, queue_of_session(f->once_session), token);
     outcome_later(f->out, token, f->once_session, "", 0);
 }
 
@@ -398,13 +444,13 @@ static const struct row *list_row(struct family *f, struct bytes key)
     return row == NULL || row->type != VALUE_LIST ? NULL : row;
 }
 
-/* The queue is taken in once, however many of it are served. */
-static void serve_key(struct family *f, struct bytes key)
+/* Serves the waiters in the key's queue row. True when all were served, so that the row may have been refilled. */
+static bool serve_row(struct family *f, struct bytes key)
 {
     struct waiter w;
     const struct row *row = queue_row(f, key);
     if (row == NULL)
-        return;
+        return false;
     struct bytes queue = family_kept_copy(f, KEEP_RECORDS, family_value(row));
     size_t at = 0;
     while (!f->out->failed && at < queue.len && list_row(f, key) != NULL) {
@@ -415,6 +461,13 @@ static void serve_key(struct family *f, struct bytes key)
     }
     if (at > 0 && !f->out->failed)
         queue_put(f, key, (struct bytes){.base = queue.base + at, .len = queue.len - at});
+    return at == queue.len && !f->out->failed && !rows_failed(f->rows);
+}
+
+static void serve_key(struct family *f, struct bytes key)
+{
+    while (serve_row(f, key))
+        continue;
 }
 
 void wait_serve(struct family *f)
@@ -546,6 +599,7 @@ void wait_leave(struct family *f, const struct command *c)
 /* Whom to drop. */
 struct dropping {
     uint64_t node, start, session; /* Earlier starts of a node, or all of a session. */
+    bool all_sessions;
     uint64_t *tokens;
     size_t n, cap;
     bool failed;
@@ -559,7 +613,7 @@ static bool drop_look(void *ctx, const struct row *row)
         return true;
     waiter_parse(family_value(row), little_u64(row->key + 1), &w);
     bool gone = d->session != 0 ? w.session == d->session : w.session == 0 && w.node == d->node && w.start < d->start;
-    if (!gone)
+    if (d->all_sessions ? w.session == 0 : !gone)
         return true;
     if (d->n == d->cap) {
         size_t cap = d->cap == 0 ? 64 : 2 * d->cap;
@@ -582,22 +636,33 @@ static int latest_first(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-/* The latest first, so that what goes back lies in its old order. */
-static void drop(struct family *f, struct dropping *d)
+/* Fills in the tokens, the latest first. */
+static void find_tokens(struct family *f, struct dropping *d)
 {
-    struct waiter w;
-    if (rows_total(f->rows, SPACE_WAITS).count == 0)
-        return;
-    rows_walk_in(f->rows, SPACE_WAITS, 0, drop_look, d);
+    if (rows_total(f->rows, SPACE_WAITS).count > 0)
+        rows_walk_in(f->rows, SPACE_WAITS, 0, drop_look, d);
     f->out->failed = f->out->failed || d->failed;
     if (d->n > 0)
         qsort(d->tokens, d->n, sizeof *d->tokens, latest_first);
-    for (size_t i = 0; i < d->n && !f->out->failed; i++) {
-        if (!waiter_load(f, d->tokens[i], &w))
-            continue;
-        leave(f, &w);
-        tell(f, STORE_WAIT_ENDED, w.token);
-    }
+}
+
+/* False: there is no such waiter. */
+static bool drop_one(struct family *f, uint64_t token)
+{
+    struct waiter w;
+    if (!waiter_load(f, token, &w))
+        return false;
+    leave(f, &w);
+    tell(f, STORE_WAIT_ENDED, token);
+    return true;
+}
+
+/* The latest first, so that what goes back lies in its old order. */
+static void drop(struct family *f, struct dropping *d)
+{
+    find_tokens(f, d);
+    for (size_t i = 0; i < d->n && !f->out->failed; i++)
+        drop_one(f, d->tokens[i]);
     free(d->tokens);
 }
 
@@ -608,7 +673,23 @@ void wait_drop_node(struct family *f, uint64_t node, uint64_t start)
 
 void wait_drop_session(struct family *f, uint64_t session)
 {
-    drop(f, &(struct dropping){.session = session});
+    if (f->level < LEVEL_THIRD) {
+        drop(f, &(struct dropping){.session = session});
+        return;
+    }
+    while (drop_one(f, row_queue_last(f, queue_of_session(session))))
+        continue;
+}
+
+void wait_index_sessions(struct family *f)
+{
+    struct waiter w;
+    struct dropping found = {.all_sessions = true};
+    find_tokens(f, &found);
+    for (size_t i = found.n; i-- > 0;)
+        if (waiter_load(f, found.tokens[i], &w))
+            row_queue_push(f, queue_of_session(w.session), w.token);
+    free(found.tokens);
 }
 
 /* An offer that nobody took: the node is gone, or so slow that its clients must ask again. */
@@ -622,13 +703,19 @@ static bool due_one(struct family *f, struct bytes key)
 {
     struct waiter w;
     const struct row *row = rows_get_in(f->rows, SPACE_WAITS, key.base, key.len);
-    if (row == NULL || key.len != WAITER_KEY_BYTES)
+    struct bytes lock;
+    uint64_t token;
+    if (row == NULL)
         return false;
     if (!family_row_due(f, row)) {
         family_note_in(f, SPACE_WAITS, key, row->expire_ms);
         return false;
     }
-    if (!waiter_load(f, little_u64(key.base + 1), &w))
+    if (lock_record_key_parse(key, &lock, &token)) {
+        lock_expire_record(f, lock, token);
+        return true;
+    }
+    if (key.len != WAITER_KEY_BYTES || !waiter_load(f, little_u64(key.base + 1), &w))
         return false;
     if (w.offered) {
         void_offer(f, &w);

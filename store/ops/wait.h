@@ -44,6 +44,8 @@ void wait_serve(struct family *f);
 void wait_drop_node(struct family *f, uint64_t node, uint64_t start);
 /* The session has ended. */
 void wait_drop_session(struct family *f, uint64_t session);
+/* Call once, when the feature level reaches 3: puts the existing waiters into the queues of their sessions. */
+void wait_index_sessions(struct family *f);
 
 enum wait_standing { WAIT_GONE, WAIT_QUEUED, WAIT_OFFERED };
 /* ret_until_ms: until when on the replicated clock, ROW_NO_EXPIRY for ever; untouched when it is gone. */

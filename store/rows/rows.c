@@ -511,6 +511,11 @@ void rows_walk_in(struct rows *r, enum space space, uint64_t from, bool (*each)(
         fail(r, rc);
 }
 
+bool rows_failed(const struct rows *r)
+{
+    return r->error != 0;
+}
+
 int rows_error(struct rows *r)
 {
     int error = r->error;

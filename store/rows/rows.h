@@ -23,7 +23,7 @@ enum space {
     SPACE_SCRIPTS = 3,
     SPACE_PARTS = 4,     /* What large lists and hashes consist of. */
     SPACE_TRASH = 5,     /* Large ones that were deleted, and still have parts. */
-    SPACE_WAITS = 6,     /* Who waits for a list. */
+    SPACE_WAITS = 6,     /* Waiters for lists, and the records of large locks. */
     SPACE_MORE_KEYS = 7, /* The first of those that hold the keys of databases beside SPACE_KEYS. */
     SPACE_USERS = SPACE_MORE_KEYS + DATABASES - 1,
     SPACE_N
@@ -84,6 +84,8 @@ struct undo;
 void rows_set_undo(struct rows *r, struct undo *u);
 /* 0 or a store_err since the last call of this function. */
 int rows_error(struct rows *r);
+/* True when rows_error() has an error to return. Changes are dropped until then. */
+bool rows_failed(const struct rows *r);
 
 /* Walk a space in key_hash order from the first row with key_hash >= from: calls each until it returns false or the
  * end. Merges memory and SQLite. each must neither change rows nor look any up. Rows of one key_hash come together. */
