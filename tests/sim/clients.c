@@ -419,6 +419,10 @@ static void draw_workloads(void)
         n = percent(CHANCE_WORKLOADS, 50) ? 0 : n;
         n = draw_some(list, n, WORKLOADS_FIRST, n_all, CHANCE_WORKLOADS, 30);
     }
+    if (profile.crowd) { /* Only then do queues grow long enough to take more than one row. */
+        list[0] = world.seed % 2 == 0 ? &work_lock : &work_list;
+        n = 1;
+    }
     if (percent(CHANCE_ANY, ANY_PERCENT) || profile.anything) { /* It leaves nothing alone that others count on. */
         list[0] = &work_any;
         n = 1;

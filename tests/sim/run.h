@@ -8,6 +8,7 @@ struct run_options {
     bool lose_pages;   /* Of the nodes' state files, which then heal. */
     bool strangers;    /* Speak to the nodes. */
     bool anything;     /* In every run. */
+    bool crowd;        /* In every run. */
     const bool *skip;  /* Faults to leave out; NULL: none. */
 };
 #define RUN_FAULT_MS 15000

@@ -155,8 +155,9 @@ static void session_ended(struct worker *w, bool closed)
 
 static void choose_acquire(struct op *op, struct worker *w)
 {
+    unsigned favourite = profile.crowd ? (unsigned)(world.seed / 2 % LOCKS) : 0;
     do
-        w->lock = percent(CHANCE_CLIENTS, 40) ? 0 : (unsigned)below(CHANCE_CLIENTS, LOCKS);
+        w->lock = percent(CHANCE_CLIENTS, profile.crowd ? 90 : 40) ? favourite : (unsigned)below(CHANCE_CLIENTS, LOCKS);
     while ((w->shunned >> w->lock & 1) != 0);
     w->pending = percent(CHANCE_CLIENTS, 50);
     w->serial += w->pending;
