@@ -36,6 +36,8 @@ enum peer_kind {
 
     PEER_ACCOUNT_WANTED = 52, /* empty: how are you? (onlooker.h) */
     PEER_ACCOUNT = 53,        /* figures and slow requests (node/page/account.h) */
+
+    PEER_PROTECTION = 60, /* u32 own, u32 required, u64 as in PEER_USERS, the password's hash (protection.h) */
 };
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 

@@ -263,8 +263,8 @@ static void set_password(struct call *call, struct bytes password)
     struct encoding e = {.row = call->row, .level = node_level(call->node)};
     if (password.len == 0 && login_is_needless(call->server)) {
         resp_ok(call->out);
-    } else if (password.len == 0 && server_config(call->server)->requirepass[0] != '\0') {
-        resp_error(call->out, "ERR this node's settings have a password: take it out there first");
+    } else if (password.len == 0 && *server_password_hash(call->server) != '\0') {
+        resp_error(call->out, "ERR the settings have a password: remove requirepass from all nodes first");
     } else if (!encoding_has_level(&e, LEVEL_DATABASES)) {
         call_admit(call->node, PREPARED_REFUSED, &e, 0);
         resp_error(call->out, e.error);

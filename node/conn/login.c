@@ -107,11 +107,31 @@ static bool has_rights(struct conn *c, const struct denial *d, char error[ENCODI
     return false;
 }
 
+/* The listener enforces the node's own TLS settings. Inherited ones can begin at any time, so they are checked here. */
+static bool has_required_tls(struct conn *c, char error[ENCODING_ERROR_MAX])
+{
+    unsigned inherited = node_inherited(c->node);
+    if (c->tls == NULL && (inherited & PROTECT_TLS_ONLY) != 0)
+        snprintf(
+            error, ENCODING_ERROR_MAX,
+            "NOAUTH this cluster takes TLS only; this node needs tls_cert_file for that, and should have tls_only");
+    else if (c->tls != NULL && (inherited & PROTECT_CLIENT_CERTS) != 0 &&
+             c->facts.created_ms <= node_asks_certificates_since_ms(c->node))
+        snprintf(error, ENCODING_ERROR_MAX,
+                 "NOAUTH this cluster requires client certificates: reconnect, or set tls_ca_file and tls_client_certs "
+                 "on this node");
+    else
+        return true;
+    return false;
+}
+
 bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
                   char error[ENCODING_ERROR_MAX])
 {
     struct login *l = &c->login;
     struct user u;
+    if (!has_required_tls(c, error))
+        return false;
     if (!node_knows_users(c->node) && strcmp(row->name, "reset") != 0 && strcmp(row->name, "quit") != 0) {
         snprintf(error, ENCODING_ERROR_MAX, REPLY_USERS_UNKNOWN);
         return false;

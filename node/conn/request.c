@@ -12,7 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CONN_HELD_PART 5 /* Of its time is left to a request that was held back while the cluster stood still. */
+#define CONN_HELD_PART 5    /* Of its time is left to a request that was held back while the cluster stood still. */
+#define CONN_STARTUP_MS 500 /* For so long after startup, a request waits rather than gets LOADING. */
 #define CONN_REPLIES_MAX (1u << 20) /* With replies of so many bytes to be expected, none is added to them. */
 
 /* ---- Answers ---- */
@@ -368,9 +369,22 @@ static bool deny(struct conn *c, const struct command_row *row, const char *erro
     return true;
 }
 
+/* A node that has just joined learns the cluster's users and password within milliseconds. */
+static bool waits_for_users(struct conn *c)
+{
+    if (conn_now_ms(c) >= server_started_ms(c->server) + CONN_STARTUP_MS || node_knows_users(c->node))
+        return false;
+    conn_delay(c, 1);
+    server_mark_dirty(c->server, c);
+    return true;
+}
+
 /* Returns true if the request may run. Otherwise *ret_is_done is false if it is held back rather than refused. */
 static bool admit(struct conn *c, const struct command_row *row, char error[ENCODING_ERROR_MAX], bool *ret_is_done)
 {
+    *ret_is_done = false;
+    if (waits_for_users(c))
+        return false;
     if (!login_admits(c, row, c->parser.args, c->parser.n_args, error)) {
         *ret_is_done = deny(c, row, error, c->refused.login || !node_knows_users(c->node));
         return false;

@@ -186,11 +186,13 @@ void server_apply_limits(struct server *s)
     s->password_hash[0] = '\0';
     if (config->requirepass[0] != '\0' && !password_hash(bytes_of_text(config->requirepass), s->password_hash))
         s->password_hash[0] = '?'; /* Nobody's. */
+    node_set_password(s->node, s->password_hash);
 }
 
 const char *server_password_hash(const struct server *s)
 {
-    return s->password_hash;
+    const char *inherited = node_inherited_password(s->node);
+    return inherited == NULL ? s->password_hash : *inherited != '\0' ? inherited : "?";
 }
 
 struct denials *server_denials(struct server *s)

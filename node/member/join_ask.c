@@ -4,6 +4,7 @@
 #include "node/client/channel.h"
 #include "node/logging/log.h"
 #include "node/member/join.h"
+#include "node/member/protection.h"
 #include "node/member/roll_call.h"
 #include "node/resp/resp.h"
 #include "node/resp/value.h"
@@ -128,6 +129,23 @@ static enum asking judge_awaited(const struct config *c, int64_t id, const char 
     return ASK_LATER;
 }
 
+/* A cluster of version 0.2 does not report its protection, so the node checks whether clients need a password. The
+ * result is stored before the node counts as joined. Reports from later versions correct it. */
+static enum asking note_password(const struct config *c, struct channel *ch, char why[256])
+{
+    static const char hello[] = "*1\r\n$5\r\nHELLO\r\n";
+    struct resp_value *v = NULL;
+    int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
+    if (channel_send(ch, hello, sizeof hello - 1, deadline_ms) == 0)
+        channel_receive(ch, deadline_ms, &v);
+    bool is_open = v != NULL && v->type != RESP_ERROR;
+    resp_value_free(v);
+    if (is_open || protection_store(c->data_dir, &(struct protection_level){.required = PROTECT_PASSWORD}) == 0)
+        return ASK_TAKEN;
+    snprintf(why, 256, "cannot write the file " PROTECTION_FILE " in %.150s: %s", c->data_dir, strerror(errno));
+    return ASK_REFUSED;
+}
+
 static enum asking ask_one(const struct config *c, const char *address, struct join *ret, char why[256])
 {
     struct resp_buf out = {0};
@@ -143,6 +161,8 @@ static enum asking ask_one(const struct config *c, const char *address, struct j
     enum asking asking = is_awaited ? judge_awaited(c, v->n, address, why) : judge(v, address, ret, why);
     if (v == NULL && ch.tls != NULL) /* That our certificate is refused comes in place of the answer. */
         snprintf(why, 256, "%.80s: %.170s", address, ch.why);
+    if (asking == ASK_TAKEN)
+        asking = note_password(c, &ch, why);
     resp_value_free(v);
     resp_buf_release(&out);
     channel_close(&ch);

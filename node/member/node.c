@@ -308,6 +308,7 @@ static void on_housekeeping(uv_timer_t *h)
     scrub_when_due(n);
     note_healing(n);
     node_keep_users_mark(n);
+    node_keep_protection(n);
     note_catching_up(n);
     round_trips_ask(n);
     if (n->cluster.promotion.done)
@@ -326,6 +327,8 @@ static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payl
         round_trips_hear(n, peer, kind, payload, len);
     else if (kind == PEER_ACCOUNT_WANTED || kind == PEER_ACCOUNT)
         node_hear_account(n, peer, kind, bytes_at(payload, len));
+    else if (kind == PEER_PROTECTION)
+        node_hear_protection(n, peer, bytes_at(payload, len));
     else
         replica_receive(n->cluster.replica, peer, kind, payload, len);
 }
@@ -339,6 +342,7 @@ static void on_bytes(void *ctx, uint64_t peer, uint8_t kind)
 static void on_up(void *ctx, uint64_t peer)
 {
     struct node *n = ctx;
+    node_report_protection(n, peer);
     replica_link(n->cluster.replica, peer, true);
 }
 
@@ -346,6 +350,7 @@ static void on_down(void *ctx, uint64_t peer, const char *why)
 {
     struct node *n = ctx;
     (void)why; /* The links have logged it, with the peer's address. */
+    protection_forget(&n->access.protection, peer);
     replica_link(n->cluster.replica, peer, false);
 }
 
@@ -570,6 +575,8 @@ int node_open(uv_loop_t *loop, const struct config *config, const struct node_cl
         rc = open_cluster(n, clients, error);
     if (rc == 0)
         rc = node_check_members(n, error);
+    if (rc == 0)
+        rc = node_load_protection(n, error);
     if (rc == 0) {
         node_choose_place(n);
         n->cluster.member_changes.is_at = node_is_at;

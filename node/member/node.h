@@ -1,5 +1,6 @@
 /* node.h - the daemon: where raft meets store, and what the rest of node/ may ask about both. Loop thread. */
 #pragma once
+#include "node/member/protection.h"
 #include "node/cluster/requests.h"
 #include "node/member/damage.h"
 #include "node/settings/config.h"
@@ -104,6 +105,7 @@ struct node_status {
     char awaits_words[128];
     uint64_t compares, compared_index; /* Leader: how often states of nodes were compared, where all agreed last, */
     size_t compared_nodes;             /* and how many. */
+    const char *missing_setting;       /* The node serves no client until it has this setting; or NULL. */
     bool split;                        /* They differ, and no majority is right. */
     bool damaged;                      /* Its state is not to be trusted: it is about to start again without. */
     struct damage damage;              /* The last time. */
@@ -121,8 +123,17 @@ void node_limit_level(struct node *n, unsigned most);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
-/* False while it has lost them, or lacks changes that a peer had when their link came up. */
+/* False while it has lost them, lacks changes that a peer had when their link came up, or has yet to learn the
+ * cluster's password. */
 bool node_knows_users(const struct node *n);
+/* The hash of this node's requirepass, or "". Call before the loop runs, and after each change. */
+void node_set_password(struct node *n, const char *hash);
+/* The requirements (enum protection_flag) that this node enforces although its settings lack them. */
+unsigned node_inherited(const struct node *n);
+/* The hash of an inherited password; "" while it is not known; NULL if none is inherited. */
+const char *node_inherited_password(const struct node *n);
+/* With PROTECT_CLIENT_CERTS inherited: TLS clients that connected later showed a certificate. UINT64_MAX: none did. */
+uint64_t node_asks_certificates_since_ms(const struct node *n);
 /* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the
  * disk. */
 bool node_lost_state_file(const struct node *n);

@@ -19,6 +19,17 @@
 
 enum node_work { WORK_NONE, WORK_MAKING, WORK_CHECKING };
 
+/* node_protection.c */
+struct node_access {
+    struct protection protection;
+    struct protection_level stored, applied; /* What the file holds; what is enforced and reported. */
+    uint64_t asks_certificates_since_ms;
+    bool is_first_startup; /* The directory was empty. */
+    bool awaits_cluster;   /* The node has joined, and has not had contact with a peer yet. */
+    bool store_failed;
+    const char *logged_missing; /* The last result of node_missing_setting(). */
+};
+
 struct node {
     uv_loop_t *loop;
     uint64_t woke_ms; /* When the loop last had something to read. */
@@ -60,6 +71,7 @@ struct node {
     struct scrubber scrubber;
     struct saver saver;
     struct damage damage;
+    struct node_access access;
     bool has_users_mark, awaits_users;
     bool caught_up;
     uint64_t caught_up_index; /* The cluster's commit index at that moment. */
@@ -103,6 +115,16 @@ int node_make_snapshot(void *ctx);
 int node_check_snapshot(void *ctx);
 /* Now and then. */
 void node_tick_saver(struct node *n);
+
+/* node_protection.c. Load after cluster_open(); keep periodically. */
+int node_load_protection(struct node *n, char error[256]);
+void node_keep_protection(struct node *n);
+void node_report_protection(struct node *n, uint64_t peer);
+void node_hear_protection(struct node *n, uint64_t peer, struct bytes report);
+/* False while the node cannot tell which password to require. */
+bool node_knows_protection(const struct node *n);
+/* The setting without which this node cannot meet its cluster's requirements, and serves no client; or NULL. */
+const char *node_missing_setting(const struct node *n);
 
 /* users_mark.c */
 void node_read_users_mark(struct node *n);

@@ -159,6 +159,7 @@ void node_status(const struct node *n, struct node_status *ret)
     fill_from_replica(&s, ret);
     snprintf(ret->peer_address, sizeof ret->peer_address, "%s", node_own_place(n));
     ret->caught_up = n->caught_up;
+    ret->missing_setting = node_missing_setting(n);
     ret->draining = n->draining;
     ret->wants_vote = n->cluster.promotion.wanted && n->cluster.promotion.votes;
     ret->disk_reserve_bytes = n->config.disk_reserve_bytes;

@@ -27,6 +27,6 @@ void node_keep_users_mark(struct node *n)
 
 bool node_knows_users(const struct node *n)
 {
-    return store_revision(n->cluster.store) >= n->cluster.users_heard &&
+    return node_knows_protection(n) && store_revision(n->cluster.store) >= n->cluster.users_heard &&
            (!n->awaits_users || store_users_version(n->cluster.store) != 0);
 }

@@ -141,13 +141,13 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
         return MHD_YES;
     }
     http_port_keep(h->port, c);
-    if (strcmp(url, "/metrics") == 0)
-        return answer_metrics(h, c);
     if (strcmp(url, "/readyz") == 0)
         return answer_ready(h, c);
     if (strcmp(url, "/livez") == 0)
         return answer_line(c, MHD_HTTP_OK, "alive"); /* The loop turns, or nobody would say so. */
-    return answer_site(h, c, url);
+    if (h->server != NULL && (node_inherited(h->node) & PROTECT_METRICS_TLS) != 0)
+        return answer_line(c, MHD_HTTP_FORBIDDEN, "this cluster requires HTTPS: set metrics_tls on this node");
+    return strcmp(url, "/metrics") == 0 ? answer_metrics(h, c) : answer_site(h, c, url);
 }
 
 /* ---- In the loop ---- */

@@ -335,6 +335,9 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
     else if (s->disputed_by != 0)
         snprintf(why, METRICS_WHY_MAX, "not ready: node %" PRIu64 " reports this data directory as lost or rolled back",
                  s->disputed_by);
+    else if (s->missing_setting != NULL)
+        snprintf(why, METRICS_WHY_MAX, "not ready: it needs the setting %s to protect clients as its cluster does",
+                 s->missing_setting);
     else if (draining)
         snprintf(why, METRICS_WHY_MAX, "not ready: draining, it is about to end");
     else if (s->leader == 0)

@@ -46,6 +46,8 @@ static const struct config_setting settings[] = {
      "Password that clients need at this node, unless ACL SETUSER has given the default user one. Default: none."},
     {"requirepass_file", SETTING_PATH, false, FIELD(requirepass_file), 0, 4000, "",
      "File that holds requirepass. Default: systemd's credential requirepass, if there is one."},
+    {"inherit_protection", SETTING_SWITCH, false, FIELD(inherit_protection), 0, 1, "yes",
+     "Enforce the cluster's password and TLS requirements even if this node's settings lack them."},
     {"audit_file", SETTING_PATH, false, FIELD(audit_file), 0, 4000, "",
      "File for logins, refusals and what operators change, as lines of JSON; -: standard error. Default: none."},
     {"feature_level_max", SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",

@@ -138,6 +138,15 @@ void trust_reread(void)
         log_warning("certificates and secrets stay as they were: %s", why);
 }
 
+bool trust_ask_clients(bool asks)
+{
+    if (path_of(FILE_CA) == NULL || path_of(FILE_CERT) == NULL)
+        return false;
+    trust.asks_clients = asks;
+    trust_reread();
+    return asks && trust.retry_ticks == 0;
+}
+
 void trust_tick(void)
 {
     if (note_changes() || (trust.retry_ticks > 0 && --trust.retry_ticks == 0))

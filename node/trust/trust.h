@@ -28,3 +28,5 @@ const char *trust_peer_auth(void);
 uint64_t trust_node(void);
 /* Unix time at which the certificate is of no more use; 0: there is none. */
 int64_t trust_expires_s(void);
+/* Override tls_client_certs for new connections. Returns true if they must now show a certificate. */
+bool trust_ask_clients(bool asks);

@@ -154,6 +154,11 @@ bool links_seek(struct links *l, uint64_t peer, const char *address)
     return p != NULL;
 }
 
+void links_require_proof(struct links *l, bool requires_proof)
+{
+    l->o.requires_proof = requires_proof;
+}
+
 void links_peer(struct links *l, uint64_t peer, const char *address)
 {
     if (peer == 0 || peer == l->o.node_id || l->closing)

@@ -82,6 +82,8 @@ int links_port(const struct links *l);
 /* Keep a link to this peer, at this address from now on. NULL: cut both directions and do not dial any more; the peer
  * may come back only if admit() lets it. More than LINKS_PEERS_MAX: logged and ignored. */
 void links_peer(struct links *l, uint64_t peer, const char *address);
+/* Change the option requires_proof for connections that are accepted from now on. */
+void links_require_proof(struct links *l, bool requires_proof);
 /* Do we have a link to this peer at this very address? */
 bool links_finds(const struct links *l, uint64_t peer, const char *address);
 /* Queue one frame: head is copied, blobs are referenced until written. Leaves with all others of this round of the loop

@@ -460,6 +460,30 @@ bool node_knows_users(const struct node *n)
     return true;
 }
 
+void node_set_password(struct node *n, const char *hash)
+{
+    (void)n;
+    (void)hash;
+}
+
+unsigned node_inherited(const struct node *n)
+{
+    (void)n;
+    return 0;
+}
+
+const char *node_inherited_password(const struct node *n)
+{
+    (void)n;
+    return NULL;
+}
+
+uint64_t node_asks_certificates_since_ms(const struct node *n)
+{
+    (void)n;
+    return UINT64_MAX;
+}
+
 unsigned node_level(const struct node *n)
 {
     (void)n;
