@@ -144,7 +144,8 @@ const char *client_message(const struct client *c)
 
 bool client_is_denial(const char *text)
 {
-    return strstr(text, "NOAUTH ") != NULL || strstr(text, "WRONGPASS ") != NULL || strstr(text, "NOPERM ") != NULL;
+    return strstr(text, "NOAUTH ") != NULL || strstr(text, "WRONGPASS ") != NULL || strstr(text, "NOPERM ") != NULL ||
+           strstr(text, "ERR AUTH ") != NULL; /* A password was sent to a node that has none. */
 }
 
 const char *client_node(const struct client *c)

@@ -76,6 +76,9 @@ static void judge_silent(struct report *r, const struct report_node *node)
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         if (strstr(node->why, "TLS only") != NULL)
             report_advise(r, "name the file of the cluster's authority in HOLDFAST_CA");
+        else if (strstr(node->why, "ERR AUTH ") != NULL)
+            report_advise(r, "the node at %s has no password: set requirepass there, or unset HOLDFAST_PASSWORD",
+                          node->address);
         else
             report_advise(
                 r, "log in as a user who may run INFO: HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD");

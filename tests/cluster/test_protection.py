@@ -55,6 +55,8 @@ def test_a_password_ends_when_the_last_node_drops_it():
         expect(not any(map(is_open, c.nodes)), "a node is open while one has the password")
         restart(c.nodes[0], requirepass=None, inherit_protection="no")
         expect(is_open(c.nodes[0]), "inherit_protection = no")
+        said = holdfast(c, "status", status=None, says="has no password", env={"HOLDFAST_PASSWORD": PASSWORD})
+        expect("down" not in said and "does not answer" not in said, "status calls an open node down: %s", said)
         restart(c.nodes[2], requirepass=None)
         wait_for(lambda: all(map(is_open, c.nodes)), 20, "all nodes to be open")
 
