@@ -1,6 +1,7 @@
 /* user.c - a rule drops the words that it makes pointless, and is appended. Logs are replayed: what a rule does is for
  * ever. */
 #include "store/language/user.h"
+#include "store/language/glob.h"
 
 static bool is(struct bytes word, const char *text)
 {
@@ -69,6 +70,29 @@ bool user_has_hash(const struct user *u, struct bytes hex)
 bool user_may_all(const struct user *u)
 {
     return is(u->rights, USER_ALL_RIGHTS);
+}
+
+/* name NULL: every name. */
+static bool may_read(struct bytes rights, const struct bytes *name)
+{
+    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
+        struct bytes pattern = rest_of(word, word.base[0] == '~' ? 1 : 3);
+        if (word.base[0] == '%' && word.base[1] != 'R')
+            continue;
+        if (is(pattern, "*") || (name != NULL && glob_match(pattern.base, pattern.len, name->base, name->len)))
+            return true;
+    }
+    return false;
+}
+
+bool user_may_read(struct bytes rights, struct bytes name)
+{
+    return may_read(rights, &name);
+}
+
+bool user_may_read_all(struct bytes rights)
+{
+    return may_read(rights, NULL);
 }
 
 /* ---- Changing: in a draft a blank follows each word ---- */

@@ -34,6 +34,9 @@ enum user_word user_word_kind(struct bytes word);
 /* Has it a password whose hash begins so? The time this takes does not tell how much of it was right. */
 bool user_has_hash(const struct user *u, struct bytes hex);
 bool user_may_all(const struct user *u);
+/* Do these rights allow reading the key or lock of this name? Reading all keys? */
+bool user_may_read(struct bytes rights, struct bytes name);
+bool user_may_read_all(struct bytes rights);
 
 struct user_draft {
     size_t len;

@@ -37,6 +37,8 @@ struct family_keeps {
 struct caller {
     uint32_t tag;        /* Made of the user's name; the default user's is 0. */
     struct bytes rights; /* Empty: all. */
+    struct bytes name;   /* Empty: the default user. */
+    struct bytes stamp;  /* The command's stamp (user.h), or empty. */
 };
 
 /* What a command may see and use while it runs. */

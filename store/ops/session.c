@@ -7,6 +7,8 @@
  *     u24 owner           the tag of the user who opened it (struct caller)
  *     u32 n answers, u32 n locks, u8 length of the name, the name
  *     locks               u16 length, name: in the order in which they were asked for
+ *     owner's name        from level 3, unless it is the default user: like an answer with serial 0, which no request
+ *                         has, but not counted as one. Without it, the tag alone identifies the owner
  *     answers             u64 serial, u32 length, outcome: in the order in which they were run
  *
  * so a command done once costs one change of one row beside its own. Rows are ours: their digest has been checked, and
@@ -17,6 +19,7 @@
 #include "store/language/number.h"
 #include "store/ops/lock.h"
 #include "store/ops/ops.h"
+#include "store/ops/users.h"
 #include "store/ops/wait.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -53,7 +56,7 @@ static void key_of(uint64_t id, struct session_key *ret)
 struct session {
     uint64_t acknowledged, last_serial, opened_ms, owner;
     uint32_t n_answers, n_locks;
-    struct bytes name, locks, answers;
+    struct bytes name, locks, owner_name, answers;
 };
 
 static struct bytes lock_at(const uint8_t *at)
@@ -79,6 +82,11 @@ static struct session session_parse(const struct row *row)
         at += LOCK_HEAD_BYTES + lock_at(at).len;
     }
     s.locks.len = (size_t)(at - s.locks.base);
+    if (end - at >= ANSWER_HEAD_BYTES && little_u64(at) == 0) {
+        s.owner_name = bytes_at(at + ANSWER_HEAD_BYTES, little_u32(at + 8));
+        assert(s.owner_name.len <= (size_t)(end - s.owner_name.base));
+        at = s.owner_name.base + s.owner_name.len;
+    }
     s.answers = (struct bytes){.base = at, .len = (size_t)(end - at)};
     return s;
 }
@@ -107,6 +115,18 @@ static const struct row *session_row(struct family *f, const struct session_key 
     return rows_get_in(f->rows, SPACE_SESSIONS, key->bytes.base, key->bytes.len);
 }
 
+static bool is_callers(const struct family *f, const struct row *row)
+{
+    struct session s = session_parse(row);
+    return s.owner == f->caller.tag && (s.owner_name.len == 0 || bytes_equal(s.owner_name, f->caller.name));
+}
+
+/* A session names locks, so the sessions of other users are shown only to a user who may read all keys. */
+static bool is_visible(const struct family *f, const struct row *row)
+{
+    return users_caller_sees_all(f) || is_callers(f, row);
+}
+
 /* The row of a live session, or NULL with the refusal answered. Its id is no secret, but the answers it remembers are,
  * and so only its own user may use it, or one who may do everything. */
 static const struct row *session_demand(struct family *f, uint64_t id, struct session_key *ret_key)
@@ -115,7 +135,7 @@ static const struct row *session_demand(struct family *f, uint64_t id, struct se
     const struct row *row = session_row(f, ret_key);
     if (row == NULL)
         family_refuse(f, REFUSAL_SESSION_EXPIRED);
-    else if (f->caller.rights.len > 0 && f->command->op != OP_SESSION_INFO && session_parse(row).owner != f->caller.tag)
+    else if (f->command->op == OP_SESSION_INFO ? !is_visible(f, row) : f->caller.rights.len > 0 && !is_callers(f, row))
         family_refuse(f, REFUSAL_FOREIGN_SESSION);
     else
         return row;
@@ -146,6 +166,15 @@ static void build(struct builder *b, const void *bytes, size_t len)
     b->len += len;
 }
 
+static void build_answer(struct builder *b, const struct answer *a)
+{
+    uint8_t head[ANSWER_HEAD_BYTES];
+    little_put_u64(head, a->serial);
+    little_put_u32(head + 8, (uint32_t)a->outcome.len);
+    build(b, head, sizeof head);
+    build(b, a->outcome.base, a->outcome.len);
+}
+
 static void build_head(struct builder *b, const struct session *s)
 {
     uint8_t head[AT_NAME];
@@ -158,20 +187,14 @@ static void build_head(struct builder *b, const struct session *s)
     build(b, head, sizeof head);
     build(b, s->name.base, s->name.len);
     build(b, s->locks.base, s->locks.len);
-}
-
-static void build_answer(struct builder *b, const struct answer *a)
-{
-    uint8_t head[ANSWER_HEAD_BYTES];
-    little_put_u64(head, a->serial);
-    little_put_u32(head + 8, (uint32_t)a->outcome.len);
-    build(b, head, sizeof head);
-    build(b, a->outcome.base, a->outcome.len);
+    if (s->owner_name.len > 0)
+        build_answer(b, &(struct answer){.serial = 0, .outcome = s->owner_name});
 }
 
 static size_t session_bytes(const struct session *s)
 {
-    return AT_NAME + s->name.len + s->locks.len + s->answers.len;
+    size_t owner_bytes = s->owner_name.len > 0 ? ANSWER_HEAD_BYTES + s->owner_name.len : 0;
+    return AT_NAME + s->name.len + s->locks.len + owner_bytes + s->answers.len;
 }
 
 /* ---- Opening and ending ---- */
@@ -191,7 +214,7 @@ static uint64_t next_session_id(const struct family *f)
 void session_open(struct family *f, const struct command *c)
 {
     struct session_key key;
-    uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX];
+    uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX + ANSWER_HEAD_BYTES + USER_NAME_BYTES_MAX];
     struct builder b = {.base = value};
     struct session s = {.opened_ms = f->clock_ms, .owner = f->caller.tag, .name = c->args[0]};
     uint64_t id = next_session_id(f);
@@ -201,6 +224,9 @@ void session_open(struct family *f, const struct command *c)
     }
     if (s.name.len > SESSION_NAME_BYTES_MAX)
         s.name.len = SESSION_NAME_BYTES_MAX;
+    if (f->level >= LEVEL_THIRD)
+        s.owner_name = f->caller.name;
+    assert(s.owner_name.len <= USER_NAME_BYTES_MAX); /* The user exists. */
     key_of(id, &key);
     build_head(&b, &s);
     family_put_in(f, SPACE_SESSIONS, key.bytes, NULL, VALUE_RAW, (struct bytes){.base = value, .len = b.len},
@@ -627,6 +653,8 @@ struct listing {
 static bool list_one(void *ctx, const struct row *row)
 {
     struct listing *l = ctx;
+    if (!is_visible(l->f, row))
+        return true;
     struct session s = session_parse(row);
     outcome_map(l->f->out, 6);
     put_summary(l->f, row, &s);

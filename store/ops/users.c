@@ -60,27 +60,69 @@ static bool is_logged_in(const struct user *u, struct bytes proof)
     return bytes_equal(proof, bytes_of_text(USER_PROOF_SELF)) || (u->on && (u->nopass || user_has_hash(u, proof)));
 }
 
-bool users_admit(struct family *f, const struct command *c)
+static struct bytes stamp_or_default(struct bytes stamp)
 {
     static const char unstamped[] = "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0" USER_DEFAULT;
+    return stamp.len >= USER_STAMP_HEAD ? stamp : bytes_at(unstamped, sizeof unstamped - 1);
+}
+
+static struct bytes name_in(struct bytes stamp)
+{
+    return bytes_at(stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD);
+}
+
+static bool stamp_holds(struct rows *rows, struct bytes stamp, struct user *ret, enum refusal *ret_why)
+{
+    *ret_why = REFUSAL_LOGGED_OUT;
+    if (!users_find(rows, name_in(stamp), ret) || !is_logged_in(ret, bytes_at(stamp.base + 8, USER_PROOF_CHARS)))
+        return false;
+    *ret_why = REFUSAL_RIGHTS_CHANGED;
+    return little_u64(stamp.base) >= ret->narrowed;
+}
+
+bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_why)
+{
     struct user u;
+    return stamp_holds(rows, stamp_or_default(stamp), &u, ret_why);
+}
+
+bool users_admit(struct family *f, const struct command *c)
+{
+    struct user u;
+    enum refusal why;
     f->caller = (struct caller){0};
     if (op_is(c->op, TRAIT_NO_USER) || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
         return true;
-    struct bytes stamp = c->stamp.len >= USER_STAMP_HEAD ? c->stamp : bytes_at(unstamped, sizeof unstamped - 1);
-    struct bytes name = bytes_at(stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD);
-    if (!users_find(f->rows, name, &u) || !is_logged_in(&u, bytes_at(stamp.base + 8, USER_PROOF_CHARS))) {
-        family_refuse(f, REFUSAL_LOGGED_OUT);
+    struct bytes stamp = stamp_or_default(c->stamp), name = name_in(stamp);
+    if (!stamp_holds(f->rows, stamp, &u, &why)) {
+        family_refuse(f, why);
         return false;
     }
-    if (little_u64(stamp.base) < u.narrowed) {
-        family_refuse(f, REFUSAL_RIGHTS_CHANGED);
-        return false;
+    f->caller.stamp = c->stamp;
+    if (!is_default(name)) {
+        f->caller.name = name;
+        f->caller.tag = (uint32_t)(XXH3_64bits(name.base, name.len) % CALLER_TAG_MAX) + 1;
     }
-    f->caller.tag = is_default(name) ? 0 : (uint32_t)(XXH3_64bits(name.base, name.len) % CALLER_TAG_MAX) + 1;
     if (!user_may_all(&u))
         f->caller.rights = family_kept_copy(f, KEEP_RIGHTS, u.rights);
     return true;
+}
+
+/* ---- What the caller may see ---- */
+
+static bool sees_everything(const struct family *f)
+{
+    return f->level < LEVEL_THIRD || f->caller.rights.len == 0;
+}
+
+bool users_caller_sees(const struct family *f, struct bytes name)
+{
+    return sees_everything(f) || user_may_read(f->caller.rights, name);
+}
+
+bool users_caller_sees_all(const struct family *f)
+{
+    return sees_everything(f) || user_may_read_all(f->caller.rights);
 }
 
 /* ---- Changes ---- */
