@@ -193,7 +193,7 @@ static const char *forbids_script(struct bytes rights, const struct bytes *args,
     };
     commands_init();
     const struct command_row *row = commands_match(args, n);
-    return row == NULL || row->level > level ? NULL : errors[rights_judge(rights, row, args, n).reason];
+    return row == NULL || row->level > level ? NULL : errors[rights_judge_script(rights, row, args, n, level).reason];
 }
 
 static void words_for_script(const struct outcome *refusal, char text[SCRIPT_ERROR_MAX])

@@ -4,6 +4,7 @@
  * entry, and newer Redises have a meaning of their own for it. The phases are told by SLOWLOG PHASES, which only those
  * ask who know it. */
 #include "node/commands/commands_internal.h"
+#include "node/conn/login.h"
 #include "node/conn/slow.h"
 #include "node/member/node.h"
 #include <inttypes.h>
@@ -32,10 +33,12 @@ static bool wanted_entries(struct call *call, size_t *ret)
     return true;
 }
 
-static void put_words(struct resp_buf *out, const struct slow_entry *e)
+/* The arguments are keys and values of any user. */
+static void put_words(struct call *call, const struct slow_entry *e)
 {
+    struct resp_buf *out = call->out;
     struct bytes words = slow_entry_args(e);
-    if (words.base != NULL) {
+    if (words.base != NULL && login_reads_all_keys(call->conn)) {
         slow_args_write(out, words);
         return;
     }
@@ -55,7 +58,7 @@ static void run_slowlog_get(struct call *call)
         resp_int(call->out, (int64_t)e->id);
         resp_int(call->out, e->wall_s);
         resp_int(call->out, (int64_t)e->us);
-        put_words(call->out, e);
+        put_words(call, e);
         resp_text(call->out, e->client);
         resp_bulk(call->out, e->bytes + e->args_len, e->name_len);
     }
@@ -78,7 +81,7 @@ static void put_entry(struct call *call, const struct slow_entry *e)
     for (unsigned i = 0; i < PHASES_N; i++)
         put_number(call->out, phase_name((enum phase)i), e->phases.us[i]);
     resp_text(call->out, "command");
-    put_words(call->out, e);
+    put_words(call, e);
     resp_text(call->out, "client");
     resp_text(call->out, e->client);
     resp_text(call->out, "name");

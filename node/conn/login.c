@@ -200,6 +200,29 @@ bool login_hears(struct conn *c, struct bytes name, bool is_pattern)
            (user_may_all(&u) || rights_allow_channel(u.rights, name, is_pattern));
 }
 
+static bool begins_with(struct bytes text, const char *prefix)
+{
+    return text.len >= strlen(prefix) && memcmp(text.base, prefix, strlen(prefix)) == 0;
+}
+
+bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message)
+{
+    struct user u;
+    struct bytes key = message;
+    const uint8_t *colon = begins_with(channel, "__keyspace@") ? memchr(channel.base, ':', channel.len) : NULL;
+    if (colon != NULL)
+        key = bytes_at(colon + 1, (size_t)(channel.base + channel.len - colon - 1));
+    else if (!begins_with(channel, "__keyevent@"))
+        return true;
+    return find(c, &u) && user_may_read(u.rights, key);
+}
+
+bool login_reads_all_keys(struct conn *c)
+{
+    struct user u;
+    return find(c, &u) && user_may_read_all(u.rights);
+}
+
 bool login_has_lapsed(struct conn *c)
 {
     struct user u;

@@ -37,5 +37,8 @@ void login_changes_users(struct conn *c, const struct encoding *e);
 void login_answered(struct conn *c, bool is_done);
 /* May it still hear this channel, or pattern? */
 bool login_hears(struct conn *c, struct bytes name, bool is_pattern);
+/* False for a keyspace notification about a key that the user may not read. */
+bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
+bool login_reads_all_keys(struct conn *c);
 /* Is its user deleted, or does it wait for what it might not be given any more? */
 bool login_has_lapsed(struct conn *c);

@@ -49,6 +49,8 @@ void conn_message(struct conn *c, const struct bytes *pattern, struct bytes chan
         conn_cut_off(c, "its user may no longer hear what it is subscribed to");
         return;
     }
+    if (!login_sees_message(c, channel, message))
+        return;
     resp_push(&c->out, c->facts.proto, pattern != NULL ? 4 : 3);
     resp_text(&c->out, pattern != NULL ? "pmessage" : "message");
     if (pattern != NULL)

@@ -207,16 +207,37 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
     }
 }
 
-struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+/* The result of GUARD reveals whether a token is current, so it needs some permission on its lock. */
+static struct denial judge_guard(struct bytes rights, const struct command_row *row, const struct bytes *args)
+{
+    return strcmp(row->name, "guard") == 0 ? judge_key(rights, args[1], MAY_SEE) : (struct denial){DENIED_NOTHING};
+}
+
+static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
+                           bool checks_guard)
 {
     for (; row != NULL; row = commands_match(args, n)) {
         if (!allows_command(rights, row))
             return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
         if ((row->flags & ROW_FRAMED) == 0)
             return judge_reach(rights, row, args, n);
+        struct denial d = judge_guard(rights, row, args);
+        if (checks_guard && d.reason != DENIED_NOTHING)
+            return d;
         size_t words = command_row_frame_words(row, args, n);
         args += words;
         n -= words;
     }
     return (struct denial){DENIED_NOTHING}; /* A frame around what is no command: its encoder says so. */
+}
+
+struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    return judge(rights, row, args, n, true);
+}
+
+struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                  size_t n, unsigned level)
+{
+    return judge(rights, row, args, n, level >= LEVEL_THIRD);
 }

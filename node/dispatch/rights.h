@@ -22,4 +22,7 @@ void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX]);
 
 /* Of a request that has the arguments its row demands; of what stands in its frames, too. */
 struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);
+/* The same inside a script, where the result must be that of the versions at this feature level. */
+struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                  size_t n, unsigned level);
 bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern);

@@ -2,6 +2,7 @@
  * Names are left out unless page_lock_names is set: a lock is often named after the key that it guards, and those of
  * the Lua client's cached() and once() always are. */
 #include "node/page/locks.h"
+#include "node/conn/login.h"
 #include "node/conn/server.h"
 
 #define LOCKS_STEP 500
@@ -38,36 +39,43 @@ static void on_lock(void *ctx, const struct lock_view *lock)
     rank(f, lock);
 }
 
-static json_t *parties_json(struct node *node, const struct lock_party *parties, size_t n)
+static json_t *parties_json(struct node *node, const struct lock_party *parties, size_t n, bool shows_tokens)
 {
     char room[STORE_SESSION_NAME_MAX];
     json_t *list = json_array();
     for (size_t i = 0; i < n && i < LOCK_VIEW_PARTIES; i++) {
         const struct lock_party *p = &parties[i];
-        json_array_append_new(list, json_pack("{sI so sI sI sb}", "session", (json_int_t)p->session, "name",
+        json_array_append_new(list, json_pack("{sI so so sI sb}", "session", (json_int_t)p->session, "name",
                                               panel_text(node_session_name(node, p->session, room)), "token",
-                                              (json_int_t)p->token, "ms", panel_age(p->since_ms, node_clock_ms(node)),
-                                              "shared", p->shared));
+                                              shows_tokens ? json_integer((json_int_t)p->token) : json_null(), "ms",
+                                              panel_age(p->since_ms, node_clock_ms(node)), "shared", p->shared));
     }
     return list;
 }
 
-static json_t *entry_json(struct node *node, const struct locks_entry *e, bool named)
+static json_t *entry_json(struct node *node, const struct locks_entry *e, bool named, bool shows_tokens)
 {
     const struct lock_view *v = &e->view;
     return json_pack("{so si si si so so}", "name", named ? panel_text(bytes_at(e->name, v->name.len)) : json_null(),
                      "permits", (int)v->permits, "n_holders", (int)v->n_holders, "n_waiters", (int)v->n_waiters,
-                     "holders", parties_json(node, v->holders, v->n_holders), "waiters",
-                     parties_json(node, v->waiters, v->n_waiters));
+                     "holders", parties_json(node, v->holders, v->n_holders, shows_tokens), "waiters",
+                     parties_json(node, v->waiters, v->n_waiters, shows_tokens));
 }
 
-static json_t *found_json(struct node *node, const struct locks_found *f, bool named)
+static json_t *found_json(struct node *node, const struct locks_found *f, bool named, bool shows_tokens)
 {
     json_t *top = json_array();
     for (size_t i = 0; i < f->n_top; i++)
-        json_array_append_new(top, entry_json(node, &f->top[i], named));
+        json_array_append_new(top, entry_json(node, &f->top[i], named, shows_tokens));
     return json_pack("{sI sI sI so}", "n", (json_int_t)f->n, "n_waiters", (json_int_t)f->n_waiters, "oldest_wait_ms",
                      panel_age(f->oldest_wait_ms, node_clock_ms(node)), "top", top);
+}
+
+/* The web UI has no login, so it shows fencing tokens only where a client without a login may read them too. */
+static bool is_public(struct server *s)
+{
+    struct user u;
+    return login_is_needless(s) && node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) && user_may_all(&u);
 }
 
 static void forget(struct locks *l)
@@ -89,7 +97,7 @@ static void on_step(uv_timer_t *timer)
     l->found_ms = uv_now(timer->loop);
     l->found_names = server_config(l->server)->page_lock_names;
     if (has_state)
-        l->found = found_json(node, &l->finding, l->found_names);
+        l->found = found_json(node, &l->finding, l->found_names, l->found_names || is_public(l->server));
 }
 
 static void begin_walk(struct locks *l)

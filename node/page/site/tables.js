@@ -15,13 +15,14 @@ function showQueues({ clients, locks }) {
 }
 
 function parties(first, n) {
-  const party = (p) => html("div", { title: `session ${p.session}, token ${p.token}` },
+  const party = (p) => html("div", { title: `session ${p.session}${p.token === null ? "" : `, token ${p.token}`}` },
     name(p.name || `session ${p.session}`), faint(` for ${millis(p.ms)}`, p.shared && ", shared"));
   return [first.map(party), n > first.length && faint(`and ${count(n - first.length)} more`)];
 }
 
 function lockRow(lock) {
-  const title = lock.name === null ? `token ${lock.holders[0]?.token}` : code(lock.name);
+  const token = lock.holders[0]?.token;
+  const title = lock.name !== null ? code(lock.name) : token ? `token ${token}` : "a lock";
   return [[title, lock.permits > 0 && faint(` ${several(lock.permits, "permit")}`)],
     parties(lock.holders, lock.n_holders), parties(lock.waiters, lock.n_waiters)];
 }
