@@ -407,10 +407,9 @@ void conn_cron(struct conn *c, uint64_t now_ms)
         conn_close(c);
         return;
     }
-    if (c->life == CONN_OPEN && !conn_is_delayed(c) && login_has_lapsed(c)) {
-        conn_cut_off(c, "its user was deleted, or has lost rights while it waited");
+    login_enforce(c); /* login_watch() skips a connection that is delayed. */
+    if (c->life == CONN_CLOSED)
         return;
-    }
     if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting &&
         c->subscriptions.first == NULL) {
         log_info("client %s is closed: idle for more than %u s", c->facts.address, limit_s);

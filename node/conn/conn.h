@@ -5,6 +5,7 @@
  *     state      event                                                             then
  *     OPEN       QUIT; CLIENT KILL of itself; it is past max_clients               ENDING
  *                end of input, or broken protocol, and all before is answered      ENDING
+ *                its login has lapsed (login.h)                                    ENDING
  *                end of input while it waits; HTTP; far past max_clients           CLOSED
  *     ENDING     all is answered and sent                                          CLOSED
  *                the same, but it was told of an error and may still be sending    LINGERING
@@ -12,7 +13,6 @@
  *     LINGERING  end of input; CONN_LINGER_MS pass                                 CLOSED
  *     any        a read or write fails; max_output_bytes; no memory                CLOSED
  *                client_idle_s; CLIENT KILL; the node stops                        CLOSED
- *                its login has lapsed (login.h)                                    CLOSED
  *                it has not authenticated, and a new client needs its place        CLOSED
  *     CLOSED     the handle is closed and the last answer dropped                  freed
  *

@@ -5,6 +5,7 @@
 #include "node/conn/denials.h"
 #include "node/dispatch/reply.h"
 #include "node/dispatch/rules.h"
+#include "node/logging/log.h"
 #include "node/member/node.h"
 #include "store/bytes/little.h"
 #include <openssl/crypto.h>
@@ -223,7 +224,7 @@ bool login_reads_all_keys(struct conn *c)
     return find(c, &u) && user_may_read_all(u.rights);
 }
 
-bool login_has_lapsed(struct conn *c)
+static bool has_lapsed(struct conn *c)
 {
     struct user u;
     if (!find(c, &u))
@@ -232,4 +233,38 @@ bool login_has_lapsed(struct conn *c)
     if (!opens(c->server, &c->login, &u))
         return waits || c->subscriptions.first != NULL;
     return waits && c->login.version < u.narrowed;
+}
+
+void login_enforce(struct conn *c)
+{
+    if (c->life != CONN_OPEN || conn_is_delayed(c) || !has_lapsed(c))
+        return;
+    log_warning("client %s (id %llu) is closed: its user was deleted, or lost permissions while it waited",
+                c->facts.address, (unsigned long long)c->facts.id);
+    size_t mark = c->out.len;
+    if (c->is_blocked)
+        requests_gone(c->requests, c);
+    else
+        conn_unblock(c, true);
+    c->out.len = mark; /* The wait ends without a reply. */
+    conn_close_after_output(c);
+}
+
+bool login_withholds_reply(struct conn *c)
+{
+    return c->is_blocked && c->unanswered == 1 && c->queue == QUEUE_READS && c->life != CONN_CLOSED && has_lapsed(c);
+}
+
+void login_watch(struct server *s, struct login_watch *w)
+{
+    struct user u; /* Every change of any user raises the version of the default user. */
+    if (!node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) ||
+        (u.version == w->users_version && strcmp(server_password_hash(s), w->password_hash) == 0))
+        return;
+    w->users_version = u.version;
+    snprintf(w->password_hash, sizeof w->password_hash, "%s", server_password_hash(s));
+    for (struct conn *c = server_first_conn(s), *next; c != NULL; c = next) {
+        next = server_next_conn(c);
+        login_enforce(c);
+    }
 }

@@ -40,5 +40,15 @@ bool login_hears(struct conn *c, struct bytes name, bool is_pattern);
 /* False for a keyspace notification about a key that the user may not read. */
 bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
 bool login_reads_all_keys(struct conn *c);
-/* Is its user deleted, or does it wait for what it might not be given any more? */
-bool login_has_lapsed(struct conn *c);
+/* Close the connection if its user is deleted, or if it waits and its user has lost a permission or its login. Replies
+ * that are under way are still sent, so a popped list element is not lost. */
+void login_enforce(struct conn *c);
+/* Call before a reply is written. True: it ends a blocking read that the user may no longer make. */
+bool login_withholds_reply(struct conn *c);
+
+/* Call in each loop iteration, before waiters are served: login_enforce() for all, if a user or password changed. */
+struct login_watch {
+    uint64_t users_version;
+    char password_hash[USER_HASH_CHARS + 1];
+};
+void login_watch(struct server *s, struct login_watch *w);

@@ -100,7 +100,13 @@ bool conn_waits(struct conn *c)
 
 void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
 {
+    bool is_withheld = login_withholds_reply(c);
     const struct command_row *row = count_answer(c);
+    if (is_withheld) {
+        conn_close_after_output(c);
+        server_mark_dirty(c->server, c);
+        return;
+    }
     if (row != NULL && c->life != CONN_CLOSED)
         note_outcome(c, row, outcome, len);
     if (c->login.changes != CHANGES_NOBODY)

@@ -66,6 +66,7 @@ struct server {
     size_t n_words;
     struct slow slow;
     struct denials denials;
+    struct login_watch logins;
     char password_hash[USER_HASH_CHARS + 1];
     bool is_reachable; /* From other machines. */
     void (*on_closed)(void *ctx);
@@ -472,6 +473,7 @@ static void renew_wakeup(struct server *s)
 static void on_prepare(uv_prepare_t *handle)
 {
     struct server *s = handle->data;
+    login_watch(s, &s->logins);
     if (s->n_blocked > 0 || s->pause_until_ms != 0 || s->room_look_ms != 0) {
         check_blocked(s);
         check_room(s);
