@@ -1,10 +1,9 @@
 /* store_open.c - from files to a store and back. A snapshot that was accepted has a name of its own until it stands in
  * the place of the state file: a crash at any point leaves either state, whole. */
 #include "store/store_internal.h"
-#include "store/files/wal_index.h"
+#include "store/rows/disk.h"
 #include "store/rows/recall.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,26 +20,21 @@ static int explain_errno(const char *what, const char *path, char error[SCHEMA_E
     return STORE_EIO;
 }
 
-static int sync_path(const char *path, int flags, char error[SCHEMA_ERROR_BYTES])
+static int sync_path(const char *path, char error[SCHEMA_ERROR_BYTES])
 {
-    int fd = open(path, flags | O_CLOEXEC);
-    if (fd == -1)
-        return explain_errno("opening", path, error);
-    int rc = fsync(fd) == 0 ? 0 : explain_errno("syncing", path, error);
-    close(fd);
-    return rc;
+    return disk_sync_path(path) ? 0 : explain_errno("syncing", path, error);
 }
 
 static int sync_dir(const struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
-    return sync_path(s->dir, O_RDONLY | O_DIRECTORY, error);
+    return sync_path(s->dir, error);
 }
 
 static int remove_beside(const struct store *s, const char *suffix, char error[SCHEMA_ERROR_BYTES])
 {
     char *path;
     if (asprintf(&path, "%s%s", s->path, suffix) == -1)
-        return schema_explain(NULL, STORE_ENOMEM, "installing a snapshot", error);
+        return schema_explain(NULL, STORE_ENOMEM, "removing a file", error);
     int rc = unlink(path) == 0 || errno == ENOENT ? 0 : explain_errno("removing", path, error);
     free(path);
     return rc;
@@ -52,7 +46,6 @@ static int remove_beside(const struct store *s, const char *suffix, char error[S
 static int install_accepted(struct store *s, const char *accepted, char error[SCHEMA_ERROR_BYTES])
 {
     run_remove_before(s->dir, UINT64_MAX);
-    wal_index_remove(s->dir);
     int rc = remove_beside(s, "-wal", error);
     if (rc == 0)
         rc = remove_beside(s, "-shm", error);
@@ -68,8 +61,29 @@ static int finish_install(struct store *s, char error[SCHEMA_ERROR_BYTES])
     char *accepted;
     if (join_path(s->dir, STORE_ACCEPTED, &accepted) != 0)
         return schema_explain(NULL, STORE_ENOMEM, "opening the state", error);
-    int rc = access(accepted, F_OK) == 0 ? install_accepted(s, accepted, error) : 0;
+    int rc = 0;
+    if (access(accepted, F_OK) == 0)
+        rc = install_accepted(s, accepted, error);
+    else if (errno != ENOENT)
+        rc = explain_errno("looking for", accepted, error);
     free(accepted);
+    return rc;
+}
+
+/* The previous process may have exited because a sync of the WAL failed. The page cache then holds commits that the disk
+ * lacks and that no later sync would write, so the WAL is written again before SQLite opens it. The state file needs no
+ * such step: the WAL is kept until a checkpoint has succeeded, and the next checkpoint copies all of it again. */
+static int rewrite_wal(const struct store *s, char error[SCHEMA_ERROR_BYTES])
+{
+    char *wal;
+    if (asprintf(&wal, "%s-wal", s->path) == -1)
+        return schema_explain(NULL, STORE_ENOMEM, "opening the state", error);
+    int rc = 0;
+    if (!disk_rewrite(wal) && errno != ENOENT) {
+        rc = errno == EACCES || errno == EPERM || errno == EROFS ? STORE_EDENIED : STORE_EIO;
+        explain_errno("rewriting", wal, error);
+    }
+    free(wal);
     return rc;
 }
 
@@ -126,28 +140,38 @@ static int restore_rows(struct store *s)
     return rc == 0 ? rows_recall(s->rows, recall, s->runs[s->n_runs - 1].meta.totals) : rc;
 }
 
+/* Takes the run that begins at this index if it continues the state, and removes it otherwise. A run that cannot be
+ * read is an error and stays: the log may begin after it. */
+static int restore_run(struct store *s, uint64_t index)
+{
+    struct run r = {0};
+    int rc = s->n_runs < MERGE_RUNS_MAX ? run_read(s->dir, index, &r) : STORE_ECORRUPT;
+    if (rc == STORE_EIO || rc == STORE_ENOMEM)
+        return rc;
+    if (rc == 0 && goes_on(s, &r)) {
+        s->runs[s->n_runs++] = r;
+        return restore_meta(s, &r);
+    }
+    r.base.applied = index;
+    run_remove(s->dir, &r);
+    run_release(&r);
+    return 0;
+}
+
 /* Those that go on from the state file, one from the other. Any other is of no use: the log has what was in it. */
 static int restore_runs(struct store *s)
 {
     uint64_t *list = NULL;
     size_t n = 0;
     int rc = run_list(s->dir, &list, &n);
-    for (size_t i = 0; rc == 0 && i < n; i++) {
-        struct run r = {.base = {.applied = list[i]}};
-        if (list[i] < s->run_base.applied)
-            continue; /* The file has it, but perhaps not synced. */
-        if (s->n_runs < MERGE_RUNS_MAX && run_read(s->dir, list[i], &r) == 0 && goes_on(s, &r) &&
-            run_sync(s->dir, &r) == 0) {
-            s->runs[s->n_runs++] = r;
-            rc = restore_meta(s, &r);
-        } else {
-            r.base.applied = list[i];
-            run_remove(s->dir, &r);
-            run_release(&r);
-        }
-    }
+    for (size_t i = 0; rc == 0 && i < n; i++)
+        if (list[i] >= s->run_base.applied) /* The state file has the earlier ones. */
+            rc = restore_run(s, list[i]);
     free(list);
-    return rc == 0 && s->n_runs > 0 ? restore_rows(s) : rc;
+    if (rc != 0 || s->n_runs == 0)
+        return rc;
+    rc = run_sync(s->dir, &s->runs[s->n_runs - 1]); /* Each earlier run was synced before the next was written. */
+    return rc == 0 ? restore_rows(s) : rc;
 }
 
 static void forget_runs(struct store *s)
@@ -193,7 +217,6 @@ static void unload(struct store *s)
     s->conf_changed = false;
 }
 
-/* A disk that cannot read a run to its end costs the runs, not the state. */
 static int load(struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
     int rc = load_file(s, error);
@@ -202,9 +225,7 @@ static int load(struct store *s, char error[SCHEMA_ERROR_BYTES])
     rc = restore_runs(s);
     if (rc == 0 || rc == STORE_ENOMEM)
         return rc == 0 ? 0 : schema_explain(NULL, rc, "reading runs", error);
-    run_remove_before(s->dir, UINT64_MAX);
-    unload(s);
-    return load_file(s, error);
+    return explain_errno("reading the files run-* in", s->dir, error);
 }
 
 /* Everything due up to the first horizon. */
@@ -228,7 +249,7 @@ static int load_due(struct store *s, char error[SCHEMA_ERROR_BYTES])
 
 /* Open the file and all that stands on it. What an earlier process left in SQLite's WAL becomes durable, so that the
  * log may be cut up to it: later, by a merge, where there is a thread for it, as it takes long. */
-static int attach(struct store *s, uint32_t unread_frames, char error[SCHEMA_ERROR_BYTES])
+static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
     if (access(s->path, F_OK) == -1 && errno == ENOENT)
         run_remove_before(s->dir, UINT64_MAX); /* Somebody took the file away, and what goes on from it with it. */
@@ -238,8 +259,6 @@ static int attach(struct store *s, uint32_t unread_frames, char error[SCHEMA_ERR
     bool threaded = s->flush_interval_ms > 0;
     if (rc == 0)
         rc = merger_open(s->dir, s->checkpoint_bytes, threaded, s->notify, s->notify_ctx, error, &s->merger);
-    if (rc == 0)
-        merger_doubt_wal(s->merger, unread_frames);
     if (rc == 0 && !threaded)
         rc = merger_settle(s->merger, error);
     if (rc == 0)
@@ -276,19 +295,6 @@ static void detach(struct store *s)
     s->ahead_ms = 0;
 }
 
-/* With the WAL unread, if that can be. A damaged frame may be why it fails: SQLite would have stopped before it. */
-static int attach_quickly(struct store *s, char error[SCHEMA_ERROR_BYTES])
-{
-    struct wal_loan loan = wal_index_lend(s->dir);
-    int rc = attach(s, loan.frames, error);
-    wal_index_end_loan(&loan);
-    if (rc == 0 || loan.frames == 0)
-        return rc;
-    detach(s);
-    s->fatal = 0;
-    return attach(s, 0, error);
-}
-
 static int take_options(struct store *s, const struct store_options *o)
 {
     memcpy(s->cluster_id, o->cluster_id, sizeof s->cluster_id);
@@ -315,7 +321,11 @@ int store_open(const struct store_options *options, char error[256], struct stor
     if (rc == 0)
         rc = finish_install(s, error);
     if (rc == 0)
-        rc = attach_quickly(s, error);
+        rc = remove_beside(s, "-index", error); /* Version 0.2 wrote it, and would read it again after a rollback. */
+    if (rc == 0)
+        rc = rewrite_wal(s, error);
+    if (rc == 0)
+        rc = attach(s, error);
     if (rc != 0) {
         store_abandon(s);
         return rc;
@@ -355,7 +365,7 @@ int store_install(struct store *s)
     if (rc != 0)
         schema_explain(NULL, rc, "installing a snapshot", s->error);
     if (rc == 0)
-        rc = sync_path(incoming, O_RDONLY, s->error);
+        rc = sync_path(incoming, s->error);
     if (rc == 0 && rename(incoming, accepted) == -1)
         rc = explain_errno("renaming", incoming, s->error);
     if (rc == 0)
@@ -367,7 +377,7 @@ int store_install(struct store *s)
         rc = install_accepted(s, accepted, s->error);
     }
     if (rc == 0)
-        rc = attach(s, 0, s->error);
+        rc = attach(s, s->error);
     free(incoming);
     free(accepted);
     s->fatal = rc;

@@ -1,6 +1,7 @@
 /* check.c - see check.h. A damaged row is found by whoever reads it, but a row that an index has lost only looks
  * missing, and what nobody reads is damaged unseen: so both ways are gone, the pages and the rows. */
 #include "store/files/check.h"
+#include "store/rows/vfs.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,13 +11,6 @@ static void say_found(const char *subject, const char *what, const char *found, 
 {
     snprintf(error, SCHEMA_ERROR_BYTES, "%s %s: %s", subject, what, found == NULL ? "out of memory" : found);
     schema_flatten(error);
-}
-
-/* The check goes on past a page that cannot be read, and tells of it as of a damaged one: "... error code=266". */
-static bool is_unreadable(const char *found)
-{
-    const char *code = found != NULL ? strstr(found, "error code=") : NULL;
-    return code != NULL && (strtol(code + strlen("error code="), NULL, 10) & 0xff) == SQLITE_IOERR;
 }
 
 /* A quick check would not ask whether each index leads to each row, and a key missing in an index reads as nil. */
@@ -30,14 +24,16 @@ int check_pages(sqlite3 *db, const char *subject, char error[SCHEMA_ERROR_BYTES]
     if (rc == SQLITE_ROW) {
         const char *found = (const char *)sqlite3_column_text(stmt, 0);
         whole = found != NULL && strcmp(found, "ok") == 0;
-        unreadable = is_unreadable(found);
-        if (!whole)
-            say_found(subject, unreadable ? "cannot be read" : "is damaged", found, error);
+        unreadable = vfs_has_failed(db); /* The check reports an unreadable page like a corrupt one. */
+        if (unreadable)
+            say_found(subject, "cannot be read", "disk I/O error", error);
+        else if (!whole)
+            say_found(subject, "is damaged", found, error);
     }
     sqlite3_finalize(stmt);
     if (rc != SQLITE_ROW)
         return schema_explain(db, schema_err(rc), "checking the pages", error);
-    return whole ? 0 : unreadable ? STORE_EIO : STORE_ECORRUPT;
+    return unreadable ? STORE_EIO : whole ? 0 : STORE_ECORRUPT;
 }
 
 static int sum_rows(sqlite3 *db, enum space space, atomic_uint_least64_t *seen, struct rows_total *ret)

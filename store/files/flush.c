@@ -6,7 +6,7 @@
  * again. */
 #include "store/files/flush.h"
 #include "store/files/worker.h"
-#include "store/rows/writeout.h"
+#include "store/rows/disk.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,19 +1,17 @@
 /* merge.c - how runs get into the state file.
  *
  * One transaction: the rows of all runs in the order of the table, of each key what the newest run says; meta, origins.
- * A start does not read what it has written until it commits (veil.h); merge_checkpoint.c makes it durable.
+ * The commit syncs the WAL; merge_checkpoint.c moves the pages into the file.
  * Failure: the transaction is rolled back and the merge says why; nothing is tried again, but a full disk is waited for. */
 #include "store/files/merge_internal.h"
-#include "store/files/trickle.h"
+#include "store/rows/disk.h"
 #include "store/rows/streams.h"
-#include "store/rows/writeout.h"
+#include "store/rows/vfs.h"
 #include "store/thread/thread.h"
 #include <assert.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define MERGE_CACHE_KIB 8192 /* SQLite pages the writing connection keeps, beside index_bytes. */
 #define MERGE_FULL_WAIT_MS 200
@@ -22,8 +20,10 @@
 int merger_explain(struct merger *f, int rc, const char *what)
 {
     int code = sqlite3_errcode(f->db) & 0xff;
-    f->is_full = code == SQLITE_FULL || (code == SQLITE_IOERR && is_no_space(sqlite3_system_errno(f->db)));
-    return schema_explain(f->db, rc, what, f->error);
+    bool no_space = code == SQLITE_FULL || (code == SQLITE_IOERR && is_no_space(sqlite3_system_errno(f->db)));
+    schema_explain(f->db, rc, what, f->error);
+    f->is_full = no_space && !vfs_has_failed(f->db);
+    return rc;
 }
 
 /* ---- one row ---- */
@@ -155,23 +155,12 @@ static int add_databases(struct merger *f, const struct merge *m)
 
 static int write_all(struct merger *f, const struct merge *m)
 {
-    struct trickle trickle;
-    struct veil veil = {0};
-    int wal = open(f->wal_path, O_RDONLY | O_CLOEXEC);
-    trickle_begin(&trickle, f->db, SQLITE_FCNTL_JOURNAL_POINTER, wal);
-    trickle.veil = &veil;
     int rc = add_databases(f, m);
     if (rc == 0)
         rc = write_rows(f, m);
     if (rc == 0)
         rc = write_meta(f, m);
-    if (rc == 0)
-        rc = schema_run_prepared(f->commit);
-    assert(rc != 0 || veil.state != VEIL_DRAWN);
-    trickle_end(&trickle);
-    if (wal != -1)
-        close(wal);
-    return rc;
+    return rc == 0 ? schema_run_prepared(f->commit) : rc;
 }
 
 /* It was not SQLite that failed. The next start replays the log instead. */
@@ -204,8 +193,8 @@ static int transact(struct merger *f, const struct merge *m)
     else
         rc = merger_explain(f, rc, "writing the state file");
     schema_saver_forget(&f->saver);
-    if (sqlite3_get_autocommit(f->db) == 0)
-        schema_run(f->db, "ROLLBACK");
+    if (sqlite3_get_autocommit(f->db) == 0 && schema_run(f->db, "ROLLBACK") != 0)
+        f->is_full = false; /* The transaction cannot be retried. */
     return rc;
 }
 
@@ -225,7 +214,9 @@ static int transact_when_there_is_space(struct merger *f, const struct merge *m)
     int rc;
     while ((rc = transact(f, m)) != 0 && f->is_full) {
         worker_note_space(f->worker, true);
-        merger_empty_wal(f); /* The journal takes the most, and most of it stands in the file already. */
+        int emptied = merger_empty_wal(f); /* The WAL takes the most space, and the file has most of it already. */
+        if (emptied != 0)
+            return emptied;
         if (!worker_rest(f->worker, MERGE_FULL_WAIT_MS))
             break;
     }
@@ -239,15 +230,13 @@ static void run(void *ctx, void *job)
     struct merge *m = job;
     set_pace(f, m);
     worker_note_space(f->worker, false);
-    m->rc = merger_check_wal(f);
-    if (m->rc == 0 && m->n_runs > 0)
-        m->rc = transact_when_there_is_space(f, m);
-    if (m->rc != 0) {
-        memcpy(m->error, f->error, sizeof m->error);
-        return;
+    m->rc = m->n_runs > 0 ? transact_when_there_is_space(f, m) : 0;
+    if (m->rc == 0) {
+        worker_note_space(f->worker, false);
+        merger_finish(f, m);
     }
-    worker_note_space(f->worker, false);
-    merger_finish(f, m);
+    if (m->rc != 0)
+        memcpy(m->error, f->error, sizeof m->error);
 }
 
 void merger_start(struct merger *f, struct merge *merge)
@@ -269,11 +258,11 @@ bool merger_lacks_space(struct merger *f)
 
 static int prepare(struct merger *f)
 {
-    int rc = schema_prepare(f->db, "BEGIN IMMEDIATE", &f->begin);
+    int rc = schema_run(f->db, "PRAGMA synchronous = FULL");
+    if (rc == 0)
+        rc = schema_prepare(f->db, "BEGIN IMMEDIATE", &f->begin);
     if (rc == 0)
         rc = schema_prepare(f->db, "COMMIT", &f->commit);
-    if (rc == 0)
-        rc = schema_prepare(f->db, "PRAGMA freelist_count", &f->count_unused);
     if (rc == 0)
         rc = schema_saver_init(&f->saver, f->db);
     return rc;
@@ -284,9 +273,10 @@ static int set_up(struct merger *f, char error[SCHEMA_ERROR_BYTES])
     int rc = schema_open(f->path, SCHEMA_WRITE, NULL, error, &f->db);
     if (rc != 0)
         return rc;
-    f->file = open(f->path, O_RDONLY | O_CLOEXEC);
-    if (f->file == -1)
-        return schema_explain(NULL, STORE_EIO, "opening the state file to sync it", error);
+    if (!trickle_open(&f->trickle, f->db, f->path, f->wal_path)) {
+        snprintf(error, SCHEMA_ERROR_BYTES, "opening the state file and its WAL: %s", strerror(errno));
+        return STORE_EIO;
+    }
     merger_watch_wal(f);
     rc = prepare(f);
     return rc == 0 ? 0 : schema_explain(f->db, rc, "preparing to write the state file", error);
@@ -309,7 +299,6 @@ int merger_open(const char *dir, size_t checkpoint_bytes, bool threaded, void (*
     if (f == NULL)
         return schema_explain(NULL, STORE_ENOMEM, "preparing to write the state file", error);
     const struct worker_options o = {.threaded = threaded, .run = run, .ctx = f, .notify = notify, .notify_ctx = ctx};
-    f->file = -1;
     f->checkpoint_bytes = checkpoint_bytes;
     int rc = set_paths(f, dir) ? set_up(f, error)
                                : schema_explain(NULL, STORE_ENOMEM, "preparing to write the state file", error);
@@ -335,11 +324,9 @@ void merger_close(struct merger *f)
     }
     sqlite3_finalize(f->begin);
     sqlite3_finalize(f->commit);
-    sqlite3_finalize(f->count_unused);
     schema_saver_release(&f->saver);
     sqlite3_close(f->db);
-    if (f->file != -1)
-        close(f->file);
+    trickle_close(&f->trickle);
     free(f->dir);
     free(f->path);
     free(f->wal_path);

@@ -35,9 +35,6 @@ void merger_start(struct merger *f, struct merge *merge);
 struct merge *merger_take(struct merger *f, bool wait);
 /* Is the disk too full for the merge under way, or for the sync behind the last one? */
 bool merger_lacks_space(struct merger *f);
-/* Before the first merge: SQLite has taken so many frames of its WAL unread. They are checked before anything is built
- * on them; a damaged one is STORE_ECORRUPT. */
-void merger_doubt_wal(struct merger *f, uint32_t frames);
 /* Before the first merge: is all that the file has synced? */
 bool merger_is_settled(const struct merger *f);
 /* Empty SQLite's WAL into the file and sync it, on the calling thread. No merge may be under way.

@@ -2,6 +2,7 @@
  * that into the file. */
 #pragma once
 #include "store/files/merge.h"
+#include "store/files/trickle.h"
 #include "store/files/worker.h"
 
 /* Of the merge under way. */
@@ -12,13 +13,12 @@ struct pace {
 struct merger {
     sqlite3 *db;
     sqlite3_stmt *change[SPACE_N], *insert[SPACE_N], *remove[SPACE_N];
-    sqlite3_stmt *begin, *commit, *count_unused;
+    sqlite3_stmt *begin, *commit;
     struct schema_saver saver;
     char *dir, *path, *wal_path;
-    int file; /* The state file, to sync it. Open as long as db is: closing it drops SQLite's locks. */
+    struct trickle trickle;
     size_t checkpoint_bytes;
-    size_t wal_frames;      /* As of the last commit. */
-    uint32_t unread_frames; /* See merger_doubt_wal(). */
+    uint64_t wal_bytes; /* In the WAL and not yet checkpointed, as of the last commit. */
     struct pace pace;
     struct worker *worker;
     bool waits_for_space; /* The WAL is synced, and the file has yet to take it. */
@@ -30,11 +30,9 @@ struct merger {
  * error". Returns rc. */
 int merger_explain(struct merger *f, int rc, const char *what);
 
-/* Keep wal_frames from now on. */
+/* Keep wal_bytes from now on. */
 void merger_watch_wal(struct merger *f);
-/* Read the unread frames, if there are any. */
-int merger_check_wal(struct merger *f);
-/* Checkpoint, and give the WAL's space back; false when a reader with an old view does not let it. */
-bool merger_empty_wal(struct merger *f);
+/* Checkpoints and truncates the WAL. If a reader or a full disk prevents that, the result is 0 and the WAL stays. */
+int merger_empty_wal(struct merger *f);
 /* Behind the transaction, if there was one: a checkpoint when it is time, and the results of m. */
 void merger_finish(struct merger *f, struct merge *m);

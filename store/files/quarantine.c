@@ -4,7 +4,6 @@
  * nothing, so that a crash in between leaves nothing that could be taken for what it is not. So many are kept under a
  * name of their own; after those, the newest takes the place of the newest. */
 #include "store/files/quarantine.h"
-#include "store/files/wal_index.h"
 #include "store/rows/run.h"
 #include "store/rows/schema.h"
 #include <dirent.h>
@@ -82,7 +81,6 @@ int store_quarantine(const char *dir, uint64_t index, char error[256], char ret_
 {
     char name[STORE_QUARANTINE_NAME_MAX], path[QUARANTINE_PATH_MAX];
     run_remove_before(dir, UINT64_MAX); /* They go on from it, and may be as wrong. */
-    wal_index_remove(dir);
     choose_name(dir, index, name);
     int rc = move(dir, "-wal", name, error);
     if (rc == 0)

@@ -3,6 +3,7 @@
  * The thread has everything between start and end but what is under the lock. */
 #include "store/files/scrub.h"
 #include "store/files/check.h"
+#include "store/rows/vfs.h"
 #include "store/thread/thread.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,6 +28,7 @@ struct scrub {
     char *path, *wal_path;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
     uint64_t began_ms, slice_ms; /* slice: when the one at work began. */
+    unsigned reads;
     atomic_uint_least64_t rows;
 
     struct thread thread;
@@ -65,39 +67,11 @@ static int step_on(void *ctx)
     return stopping;
 }
 
-/* ---- Reading ----
- * Before 3.41 SQLite does not call back while it walks the pages, which is most of the work: there the reads of the
- * file do. An open file is that connection's own, and so is its table of methods. */
-
-static _Thread_local struct paced {
-    struct scrub *scrub;
-    sqlite3_file *file;
-    const sqlite3_io_methods *below;
-    sqlite3_io_methods methods;
-    unsigned reads;
-} paced;
-
-static int read_paced(sqlite3_file *file, void *buf, int len, sqlite3_int64 at)
+/* Before 3.41, SQLite does not call the progress handler while it walks the pages, which is most of the work. */
+static bool before_read(void *ctx)
 {
-    bool ends = ++paced.reads % SCRUB_READS == 0 && step_on(paced.scrub);
-    return ends ? SQLITE_IOERR_READ : paced.below->xRead(file, buf, len, at);
-}
-
-static void pace_reads(struct scrub *s, sqlite3 *db)
-{
-    paced = (struct paced){.scrub = s};
-    if (sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &paced.file) != SQLITE_OK || paced.file == NULL)
-        return;
-    paced.below = paced.file->pMethods;
-    paced.methods = *paced.below;
-    paced.methods.xRead = read_paced;
-    paced.file->pMethods = &paced.methods;
-}
-
-static void unpace_reads(void)
-{
-    if (paced.below != NULL)
-        paced.file->pMethods = paced.below;
+    struct scrub *s = ctx;
+    return ++s->reads % SCRUB_READS != 0 || !step_on(s);
 }
 
 /* ---- Looking ---- */
@@ -150,9 +124,8 @@ static void *scrub_main(void *arg)
     int rc = schema_open(s->path, SCHEMA_READ, s->cluster_id, error, &db);
     if (rc == 0) {
         sqlite3_progress_handler(db, SCRUB_STEPS, step_on, s);
-        pace_reads(s, db);
+        vfs_set_hooks(db, (struct vfs_hooks){.before_read = before_read, .ctx = s});
         rc = check_view(s, db, error);
-        unpace_reads();
         sqlite3_close(db);
     }
     finish(s, rc, error);

@@ -5,8 +5,9 @@
  * write with it. Judging is check.c's. */
 #include "store/files/snapshot.h"
 #include "store/files/check.h"
+#include "store/rows/disk.h"
 #include "store/rows/schema.h"
-#include "store/rows/writeout.h"
+#include "store/rows/vfs.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -32,12 +33,7 @@ static int explain_errno(const char *what, const char *path, char error[SCHEMA_E
 
 static int sync_path(const char *path, char error[SCHEMA_ERROR_BYTES])
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd == -1)
-        return explain_errno("opening", path, error);
-    int rc = fsync(fd) == 0 ? 0 : explain_errno("syncing", path, error);
-    close(fd);
-    return rc;
+    return disk_sync_path(path) ? 0 : explain_errno("syncing", path, error);
 }
 
 static int sync_parent(const char *path, char error[SCHEMA_ERROR_BYTES])
@@ -182,7 +178,7 @@ static void keep_pace(const struct snapshot_pace *pace, uint64_t bytes, const st
 static bool write_out_copied(int fd, uint64_t at)
 {
     uint64_t from = at < COPY_BYTES ? 0 : at - COPY_BYTES;
-    return write_out(fd, (off_t)from, 2 * COPY_BYTES);
+    return disk_write_out(fd, (off_t)from, 2 * COPY_BYTES, "a copy of the state file");
 }
 
 /* fd: of the copy, for which the system need not hold more back than the last piece. */
@@ -217,7 +213,7 @@ static int copy_all(sqlite3 *from, sqlite3 *to, int fd, const struct snapshot_pa
 static int open_copy(const char *dest, char error[SCHEMA_ERROR_BYTES], sqlite3 **ret)
 {
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
-    int rc = schema_err(sqlite3_open_v2(dest, ret, flags, NULL));
+    int rc = schema_err(sqlite3_open_v2(dest, ret, flags, vfs_name()));
     if (rc == 0)
         rc = schema_run(*ret, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = 64;");
     return rc == 0 ? 0 : schema_explain(*ret, rc, "making a snapshot", error);

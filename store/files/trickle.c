@@ -1,38 +1,45 @@
-/* trickle.c - a commit and a checkpoint are one call each, so this stands in front of the open file's own write. */
+/* trickle.c - a commit and a checkpoint are one call each, so the writes are counted in a hook of the VFS. */
 #include "store/files/trickle.h"
-#include "store/rows/writeout.h"
-#include <assert.h>
-#include <stddef.h>
+#include "store/rows/disk.h"
+#include "store/rows/vfs.h"
+#include <fcntl.h>
+#include <unistd.h>
 
-#define TRICKLE_PAGE_BYTES 4096 /* What a few bytes cost by themselves, as the checksums that a commit mends. */
+#define TRICKLE_PAGE_BYTES 4096 /* The least that a write costs unless it continues the previous one. */
 
-static int write_piece(sqlite3_file *file, const void *base, int len, sqlite3_int64 at)
+static bool after_write(void *ctx, bool is_wal, int len, sqlite3_int64 at)
 {
-    struct trickle *t = (struct trickle *)file->pMethods;
-    int rc = t->veil != NULL ? veil_write(t->veil, t->own, file, base, len, at) : t->own->xWrite(file, base, len, at);
-    t->bytes += at == t->end || len > TRICKLE_PAGE_BYTES ? len : TRICKLE_PAGE_BYTES;
-    t->end = at + len;
-    if (rc != SQLITE_OK || t->bytes < TRICKLE_BYTES)
-        return rc;
-    t->bytes = 0;
-    if (t->fd == -1 || write_out(t->fd, 0, 0))
-        return SQLITE_OK;
-    errno = EIO; /* No full disk to wait for: pages of earlier transactions may be what was lost. */
-    return SQLITE_IOERR_FSYNC;
+    struct trickle *t = ctx;
+    struct trickle_file *f = is_wal ? &t->wal : &t->database;
+    f->bytes += at == f->end || len > TRICKLE_PAGE_BYTES ? len : TRICKLE_PAGE_BYTES;
+    f->end = at + len;
+    if (f->bytes < TRICKLE_BYTES)
+        return true;
+    f->bytes = 0;
+    return disk_write_out(f->fd, 0, 0, f->path);
 }
 
-void trickle_begin(struct trickle *t, sqlite3 *db, int which, int fd)
+static bool open_file(struct trickle_file *f, const char *path)
 {
-    sqlite3_file *file = NULL;
-    sqlite3_file_control(db, "main", which, &file);
-    assert(file != NULL && file->pMethods != NULL);
-    *t = (struct trickle){.methods = *file->pMethods, .own = file->pMethods, .file = file, .fd = fd};
-    t->methods.xWrite = write_piece;
-    file->pMethods = &t->methods;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd != -1)
+        *f = (struct trickle_file){.path = path, .fd = fd};
+    return fd != -1;
 }
 
-void trickle_end(struct trickle *t)
+bool trickle_open(struct trickle *t, sqlite3 *db, const char *path, const char *wal_path)
 {
-    assert(t->file->pMethods == &t->methods);
-    t->file->pMethods = t->own;
+    if (!open_file(&t->database, path) || !open_file(&t->wal, wal_path))
+        return false;
+    vfs_set_hooks(db, (struct vfs_hooks){.after_write = after_write, .ctx = t});
+    return true;
+}
+
+void trickle_close(struct trickle *t)
+{
+    if (t->database.path != NULL)
+        close(t->database.fd);
+    if (t->wal.path != NULL)
+        close(t->wal.fd);
+    *t = (struct trickle){0};
 }

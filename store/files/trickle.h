@@ -1,23 +1,23 @@
-/* trickle.h - what SQLite writes to one of its files goes to the disk as it comes. Left to the kernel, hundreds of MiB
- * would go at once, and a sync of the log would wait behind them for a second.
+/* trickle.h - sends what SQLite writes to the disk in small pieces. Left to the kernel, hundreds of MiB would be written
+ * at once, and a sync of the log would wait behind them for a second.
  *
- * It makes nothing durable. A piece that fails, fails SQLite's write; no later sync will tell of it (writeout.h), so
- * whoever trickles must not ignore that error. */
+ * This makes nothing durable: SQLite still does its own syncs. A piece that fails counts as a failed sync (disk.h). */
 #pragma once
-#include "store/files/veil.h"
+#include <sqlite3.h>
+#include <stdbool.h>
 
 #define TRICKLE_BYTES (512 << 10)
 
 struct trickle {
-    sqlite3_io_methods methods; /* First: the file points here. */
-    const sqlite3_io_methods *own;
-    sqlite3_file *file;
-    struct veil *veil; /* Borrowed; the caller may set it for a WAL. */
-    sqlite3_int64 end; /* Of the last write. */
-    int fd, bytes;
+    struct trickle_file {
+        const char *path;
+        int fd;
+        int bytes;         /* Written since the last piece. */
+        sqlite3_int64 end; /* Of the last write. */
+    } database, wal;
 };
 
-/* which: SQLITE_FCNTL_FILE_POINTER, or SQLITE_FCNTL_JOURNAL_POINTER in a transaction. fd: of the same file, borrowed;
- * with -1 nothing trickles. */
-void trickle_begin(struct trickle *t, sqlite3 *db, int which, int fd);
-void trickle_end(struct trickle *t);
+/* Paces all later writes of db, which has its WAL open. The paths are borrowed. False: errno says why. */
+bool trickle_open(struct trickle *t, sqlite3 *db, const char *path, const char *wal_path);
+/* Call it after db is closed: closing a descriptor of the database drops SQLite's locks. A zeroed struct is fine. */
+void trickle_close(struct trickle *t);

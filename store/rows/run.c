@@ -7,7 +7,7 @@
  * The header is written last: a file that a crash cut short does not have its digest. */
 #include "store/rows/run.h"
 #include "store/bytes/little.h"
-#include "store/rows/writeout.h"
+#include "store/rows/disk.h"
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
@@ -30,6 +30,7 @@
 #define RUN_HASH_BITS 63
 #define RUN_PREFETCH 6 /* Rows ahead of the one that is written. */
 #define RUN_NAME_PREFIX "run-"
+#define RUN_SUBJECT "a file " RUN_NAME_PREFIX "* of the data directory"
 
 struct run_base run_base_of(const struct meta *m)
 {
@@ -83,25 +84,11 @@ struct writer {
     uint8_t buffer[]; /* RUN_BUFFER_BYTES */
 };
 
-static bool write_all(int fd, const uint8_t *from, size_t len, uint64_t at)
-{
-    while (len > 0) {
-        ssize_t n = pwrite(fd, from, len, (off_t)at);
-        if (n == -1 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        from += n;
-        len -= (size_t)n;
-        at += (uint64_t)n;
-    }
-    return true;
-}
-
 static void send(struct writer *w, const uint8_t *from, size_t len, uint64_t at)
 {
     XXH3_64bits_update(w->digest, from, len);
-    if (w->rc == 0 && !(write_all(w->fd, from, len, at) && write_out(w->fd, (off_t)at, (off_t)len)))
+    if (w->rc == 0 &&
+        !(disk_write(w->fd, from, len, (off_t)at) && disk_write_out(w->fd, (off_t)at, (off_t)len, RUN_SUBJECT)))
         w->rc = STORE_EIO;
 }
 
@@ -292,7 +279,7 @@ static void finish(struct writer *w, uint64_t magic, uint64_t index_at)
     little_put_u64(header + 8, XXH3_64bits_digest(w->digest));
     little_put_u64(header + 16, w->at - RUN_HEADER_BYTES);
     little_put_u64(header + 24, w->at - index_at);
-    if (w->rc == 0 && !(write_all(w->fd, header, sizeof header, 0) && fdatasync(w->fd) == 0))
+    if (w->rc == 0 && !(disk_write(w->fd, header, sizeof header, 0) && disk_sync_data(w->fd, RUN_SUBJECT)))
         w->rc = STORE_EIO;
 }
 
@@ -377,12 +364,12 @@ int run_write(const char *dir, const struct run_base *base, const struct generat
 
 int run_sync(const char *dir, const struct run *r)
 {
-    int fd = -1, rc = run_open(dir, r->base.applied, O_RDONLY, &fd);
-    if (rc == 0 && fdatasync(fd) != 0)
-        rc = STORE_EIO;
-    if (fd != -1)
-        close(fd);
-    return rc == 0 ? 0 : STORE_EIO;
+    char *path;
+    if (run_path(dir, r->base.applied, &path) != 0)
+        return STORE_ENOMEM;
+    int rc = disk_rewrite(path) ? 0 : STORE_EIO;
+    free(path);
+    return rc;
 }
 
 /* ---- reading ---- */
@@ -390,18 +377,10 @@ int run_sync(const char *dir, const struct run *r)
 /* Up to len bytes; fewer only at the end of the file. */
 static int read_all(int fd, uint8_t *to, size_t len, uint64_t at, size_t *ret_len)
 {
-    size_t have = 0;
-    while (have < len) {
-        ssize_t n = pread(fd, to + have, len - have, (off_t)(at + have));
-        if (n == -1 && errno == EINTR)
-            continue;
-        if (n == -1)
-            return STORE_EIO;
-        if (n == 0)
-            break;
-        have += (size_t)n;
-    }
-    *ret_len = have;
+    ssize_t n = disk_read(fd, to, len, (off_t)at, RUN_SUBJECT);
+    if (n == -1)
+        return STORE_EIO;
+    *ret_len = (size_t)n;
     return 0;
 }
 
@@ -648,6 +627,14 @@ static int index_order(const void *a, const void *b)
     return *left < *right ? -1 : *left > *right;
 }
 
+/* *ret is NULL at the end of the directory. */
+static int next_entry(DIR *d, const char *dir, const struct dirent **ret)
+{
+    errno = 0;
+    *ret = readdir(d);
+    return *ret != NULL || errno == 0 || disk_report_failure("list", dir) ? 0 : STORE_EIO;
+}
+
 int run_list(const char *dir, uint64_t **ret, size_t *ret_n)
 {
     size_t n = 0, cap = 0;
@@ -656,7 +643,7 @@ int run_list(const char *dir, uint64_t **ret, size_t *ret_n)
     DIR *d = opendir(dir);
     if (d == NULL)
         return STORE_EIO;
-    for (struct dirent *e; rc == 0 && (e = readdir(d)) != NULL;) {
+    for (const struct dirent *e; rc == 0 && (rc = next_entry(d, dir, &e)) == 0 && e != NULL;) {
         if (sscanf(e->d_name, RUN_NAME_PREFIX "%16" SCNx64 "%n", &index, &end) != 1 || e->d_name[end] != '\0')
             continue;
         if (n == cap) {

@@ -34,10 +34,12 @@ struct run {
  * is no such file then. */
 int run_write(const char *dir, const struct run_base *base, const struct generation *rows, const struct meta *meta,
               const struct origin *origins, size_t n_origins, struct run *ret);
-/* Read what a file that is whole says of itself. Errors: STORE_ENOMEM, STORE_EIO, STORE_ECORRUPT. */
+/* Read what a file that is whole says of itself. Errors: STORE_ENOMEM, STORE_EIO, STORE_ECORRUPT,
+ * STORE_EMISSING. */
 int run_read(const char *dir, uint64_t index, struct run *ret);
 void run_release(struct run *r);
-/* Make its file durable. Errors: STORE_EIO. */
+/* Makes a run durable that an earlier process wrote, even if that process failed to sync it. Errors: STORE_EIO,
+ * STORE_ENOMEM. */
 int run_sync(const char *dir, const struct run *r);
 void run_remove(const char *dir, const struct run *r);
 /* The indexes that runs in this directory begin at, ascending. *ret is malloc'ed. */

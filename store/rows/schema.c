@@ -19,6 +19,7 @@
  * version is brought to this one in one transaction. */
 #include "store/rows/schema.h"
 #include "store/rows/rows_internal.h"
+#include "store/rows/vfs.h"
 #include <endian.h>
 #include <inttypes.h>
 #include <assert.h>
@@ -397,7 +398,7 @@ static int make_ours(sqlite3 *db, enum file_kind kind, const uint8_t *cluster_id
     return rc;
 }
 
-/* A power loss may cost the last transactions, never the file: so NORMAL, with checkpoints of our own, which sync.
+/* A power loss may cost the last transactions, never the file: so NORMAL. Merges raise it to FULL (merge.c).
  * Overwriting what is deleted, as some builds of SQLite do, would write pages that hold nothing. */
 static int set_up_writing(sqlite3 *db)
 {
@@ -413,7 +414,7 @@ static int open_flags(enum schema_open how)
     int flags = SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI;
     if (how == SCHEMA_CREATE)
         return flags | SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
-    return flags | (how == SCHEMA_WRITE || how == SCHEMA_UNREAD ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY);
+    return flags | (how == SCHEMA_WRITE ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY);
 }
 
 /* A path as SQLite's URI: only these characters mean themselves in any path. */
@@ -470,14 +471,14 @@ int schema_open(const char *path, enum schema_open how, const uint8_t *cluster_i
         snprintf(error, SCHEMA_ERROR_BYTES, "the path of the state file is too long");
         return STORE_EIO;
     }
-    int rc = schema_err(sqlite3_open_v2(uri, &db, open_flags(how), NULL));
+    int rc = schema_err(sqlite3_open_v2(uri, &db, open_flags(how), vfs_name()));
     if (rc != 0) {
         schema_explain(db, rc, "opening the state file", error);
     } else {
         sqlite3_busy_timeout(db, SCHEMA_BUSY_MS);
         /* Closing must not checkpoint by itself: when to, and what a crash leaves, is decided by the flusher. */
         sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-        rc = how == SCHEMA_UNREAD ? 0 : check_and_set_up(db, how, cluster_id, error);
+        rc = check_and_set_up(db, how, cluster_id, error);
     }
     if (rc != 0) {
         sqlite3_close(db);

@@ -43,7 +43,6 @@ enum schema_open {
     SCHEMA_READ,     /* Read only, beside others that write. */
     SCHEMA_SNAPSHOT, /* Read only a file that nobody writes; no file is created beside it. It may be of an earlier
                         version. */
-    SCHEMA_UNREAD,   /* Read and write, but nothing is read yet, so nothing is checked. */
 };
 
 /* Open a connection and check that the file is ours: application id, version, cluster. cluster_id NULL: of any cluster.

@@ -13,7 +13,6 @@ enum store_err {
 };
 
 #define STORE_FILE "state.db"
-#define STORE_WAL_INDEX "state.db-index" /* See wal_index.h. */
 #define STORE_INCOMING "incoming.db"     /* A snapshot being received; see store_install(). */
 #define STORE_CLUSTER_ID_BYTES 16
 #define STORE_CLUSTER_HEX_BYTES (2 * STORE_CLUSTER_ID_BYTES + 1)

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """size.py - three nodes as data grows. For each number of keys the cluster is filled; then 64 clients write and read random ones
-at the leader, and a follower is killed under writes and started again, at each stage of a merge. "Merging" is while a node has the state file written.
+at the leader, and a follower is killed under writes and started again, between merges and during one. "Merging" is while a node has the state file written.
 A key takes about 300 bytes of the cache, and 2 KiB of the disk for all nodes. HOLDFAST_BUILD names another build, TMPDIR the disk."""
 import argparse
 import glob
@@ -50,12 +50,8 @@ def between_merges(node: Node) -> bool:
     return bytes_of(node, "state.db-wal") < bytes_of(node, "state.db") / 8
 
 
-def before_the_commit(node: Node) -> bool:
-    return bytes_of(node, "state.db-wal") > bytes_of(node, "state.db") / 2 and not behind_the_commit(node)
-
-
-def behind_the_commit(node: Node) -> bool:
-    return bytes_of(node, "state.db-index") > 0
+def during_a_merge(node: Node) -> bool:
+    return bytes_of(node, "state.db-wal") > bytes_of(node, "state.db") / 2
 
 
 def evict(node: Node) -> None:
@@ -95,8 +91,8 @@ def measure(name: str, given: argparse.Namespace) -> None:
         while work == "ttl" and side.cluster.wait_leader().call("DBSIZE") < 1.8 * keys:
             side.measure(side.load(work, 8, 128, keys, SLICE_S))
         slices = writes(side, work, keys, given.seconds)
-        starts = [start_s(side, work, keys, stage) for stage in (between_merges, before_the_commit, behind_the_commit) * given.kills]
-        cold = start_s(side, work, keys, behind_the_commit, cold=True)
+        starts = [start_s(side, work, keys, stage) for stage in (between_merges, during_a_merge) * given.kills]
+        cold = start_s(side, work, keys, during_a_merge, cold=True)
     p99 = [[s["p99"] for s in slices if s["merging"] == merging] for merging in (False, True)]
     each = [sum(s[figure] * s["done"] for s in slices) / sum(s["done"] for s in slices) for figure in ("cpu", "disk")]
     print("| {} | {:,.0f} | {} | {} | {:,.0f} | {:.0f} | {:,.0f} | {} | {:,.0f} | {:,.0f} | {:.2f} | {:.2f} | {:.2f} |".format(

@@ -22,13 +22,13 @@ static struct store_options options(void)
     return o;
 }
 
-/* Memory and disks may fail; that is no reason to call the data damaged or foreign. (When SQLite, looking at every
- * page, finds one that cannot be read, it counts that as found, and says so.) words: NULL when there need not be
- * any. */
+/* Memory and disks may fail; that is no reason to call the data damaged or foreign. words: NULL when there need
+ * not be any. */
 static void assert_honest(int rc, const char *words)
 {
-    if (rc == STORE_ECORRUPT && words != NULL && strstr(words, "in database main") != NULL)
-        return;
+    if (sweep_plan.kind == FAILING_MEMORY && rc == STORE_ECORRUPT && words != NULL &&
+        strstr(words, "in database main") != NULL)
+        return; /* SQLite's integrity check reports a page that it had no memory for as corrupt. */
     if (sweep_plan.kind == FAILING_SHORT_READ)
         return; /* A file that ends too early is damaged. */
     if (rc != 0 && rc != STORE_ENOMEM && rc != STORE_EIO && rc != STORE_EDENIED)

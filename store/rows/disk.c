@@ -1,0 +1,119 @@
+/* disk.c - see disk.h. One handler serves the whole process, so that a failure on a background thread (a scrub, a
+ * backup, the warmer) stops the node before any result of that thread is used. */
+#include "store/rows/disk.h"
+#include <fcntl.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define REWRITE_BYTES ((size_t)1 << 20)
+#define MESSAGE_BYTES 512
+
+static void (*failure_handler)(void *ctx, const char *why);
+static void *failure_ctx;
+
+void disk_on_failure(void (*handler)(void *ctx, const char *why), void *ctx)
+{
+    failure_handler = handler;
+    failure_ctx = ctx;
+}
+
+bool disk_report_failure(const char *action, const char *name)
+{
+    char why[MESSAGE_BYTES], text[80];
+    snprintf(why, sizeof why, "cannot %s %.380s: %s", action, name, strerror_r(errno, text, sizeof text));
+    if (failure_handler != NULL)
+        failure_handler(failure_ctx, why);
+    errno = EIO;
+    return false;
+}
+
+static void close_keeping_errno(int fd)
+{
+    int error = errno;
+    close(fd);
+    errno = error;
+}
+
+bool disk_sync(int fd, const char *name)
+{
+    return fsync(fd) == 0 || disk_report_failure("sync", name);
+}
+
+bool disk_sync_data(int fd, const char *name)
+{
+    return fdatasync(fd) == 0 || disk_report_failure("sync", name);
+}
+
+bool disk_sync_path(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd == -1)
+        return false;
+    bool synced = disk_sync(fd, path);
+    close_keeping_errno(fd);
+    return synced;
+}
+
+bool disk_write_out(int fd, off_t at, off_t len, const char *name)
+{
+    if (sync_file_range(fd, at, len, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) == 0)
+        return true;
+    bool unsupported = errno == EINVAL || errno == ESPIPE || errno == ENOSYS || errno == EOPNOTSUPP;
+    return unsupported || disk_report_failure("sync", name);
+}
+
+ssize_t disk_read(int fd, void *to, size_t len, off_t at, const char *name)
+{
+    size_t done = 0;
+    while (done < len) {
+        ssize_t n = pread(fd, (uint8_t *)to + done, len - done, at + (off_t)done);
+        if (n == 0)
+            break;
+        if (n == -1 && errno != EINTR) {
+            disk_report_failure("read", name);
+            return -1;
+        }
+        done += n > 0 ? (size_t)n : 0;
+    }
+    return (ssize_t)done;
+}
+
+bool disk_write(int fd, const void *from, size_t len, off_t at)
+{
+    for (size_t done = 0; done < len;) {
+        ssize_t n = pwrite(fd, (const uint8_t *)from + done, len - done, at + (off_t)done);
+        if (n == -1 && errno == EINTR)
+            continue;
+        if (n == 0)
+            errno = EIO;
+        if (n <= 0)
+            return false;
+        done += (size_t)n;
+    }
+    return true;
+}
+
+static bool rewrite(int fd, uint8_t *buffer, const char *name)
+{
+    ssize_t n;
+    off_t at = 0;
+    for (; (n = disk_read(fd, buffer, REWRITE_BYTES, at, name)) > 0; at += n)
+        if (!disk_write(fd, buffer, (size_t)n, at))
+            return false;
+    return n == 0 && (at == 0 || disk_sync_data(fd, name));
+}
+
+bool disk_rewrite(const char *path)
+{
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    if (fd == -1)
+        return false;
+    uint8_t *buffer = malloc(REWRITE_BYTES);
+    bool durable = buffer != NULL && rewrite(fd, buffer, path);
+    free(buffer);
+    close_keeping_errno(fd);
+    return durable;
+}

@@ -1,0 +1,39 @@
+/* disk.h - the system calls whose failure means that the disk cannot be trusted: syncs and reads. Any thread.
+ *
+ * After a failed sync, Linux marks the unwritten pages clean: reads still return them, and the next sync succeeds
+ * without writing them. So a failed sync is fatal whatever errno says, ENOSPC included. A failed read says nothing
+ * about the contents of the file, so it must never count as corruption.
+ *
+ * The daemon installs a handler that exits. Without a handler the functions return, with errno set to EIO so that no
+ * caller waits for free space. `name` identifies the file in the message. */
+#pragma once
+#include <errno.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* Sets the handler of this process. Call it before any thread starts. The handler runs on the thread that failed. */
+void disk_on_failure(void (*handler)(void *ctx, const char *why), void *ctx);
+/* Passes "cannot ACTION NAME: errno's text" to the handler. Returns false. */
+bool disk_report_failure(const char *action, const char *name);
+
+bool disk_sync(int fd, const char *name);      /* fsync */
+bool disk_sync_data(int fd, const char *name); /* fdatasync */
+/* Syncs a file or a directory. If the path cannot be opened, errno says why and the handler is not called. */
+bool disk_sync_path(const char *path);
+/* Waits until this range is written (len 0: to the end of the file), so that the sync that must still follow is short.
+ * One sync of thousands of pages would delay the syncs of the log by 100 ms. */
+bool disk_write_out(int fd, off_t at, off_t len, const char *name);
+
+/* Reads len bytes, or fewer at the end of the file. Returns the count, or -1. */
+ssize_t disk_read(int fd, void *to, size_t len, off_t at, const char *name);
+/* A failed write is not a disk failure by itself: errno says why. */
+bool disk_write(int fd, const void *from, size_t len, off_t at);
+/* Writes every byte of a file again, in place, and syncs the file. This makes the file durable even if the previous
+ * process exited because a sync of it failed. Nobody else may write to the file meanwhile. */
+bool disk_rewrite(const char *path);
+
+/* An exhausted quota counts as a full disk. */
+static inline bool is_no_space(int error)
+{
+    return error == ENOSPC || error == EDQUOT;
+}
