@@ -3,7 +3,7 @@
  *     rows that changed --flush--> a run --merge, with many others--> the state file --> the log may be cut
  *
  * A flush is quick, and comes as often as a start needs it not to replay for long (lag.h). A merge writes a page for
- * nearly every row when there are few, so it waits until there are many, nothing else happens, or somebody asks. The
+ * nearly every row when there are few, so it waits until there are many, the load is light, or somebody asks. The
  * flusher reads frozen rows and copies of all else while entries go on being applied; a merge reads runs only. */
 #include "store/store_internal.h"
 #include <assert.h>
@@ -12,7 +12,10 @@
 
 #define STORE_CHECKPOINT_MS 10000 /* What is merged becomes durable at the latest after so long. */
 #define STORE_QUIET_MS 500
-#define STORE_INDEX_ROW_BYTES 64 /* Its entry, and pages of the table that pass between two visits. */
+#define STORE_LOAD_WINDOW_MS 1000
+#define STORE_LIGHT_CHANGES_PER_S 2000 /* Up to this rate, a page for each changed row is affordable. */
+#define STORE_LIGHT_MERGE_MS 2000      /* Between two merges under light load. */
+#define STORE_INDEX_ROW_BYTES 64       /* Its entry, and pages of the table that pass between two visits. */
 #define STORE_INDEX_CACHE_PART 8
 #define STORE_GIVE_BACK_MS 1000 /* Writes may be waiting for the space, and nothing else make a flush. */
 
@@ -225,6 +228,22 @@ static void look_for_quiet(struct store *s, uint64_t now_ms)
     s->seen = s->applied;
 }
 
+static void measure_load(struct store *s, uint64_t now_ms)
+{
+    uint64_t passed_ms = now_ms - s->load_ms;
+    if (passed_ms < STORE_LOAD_WINDOW_MS)
+        return;
+    s->load_is_light = s->revision - s->load_revision <= STORE_LIGHT_CHANGES_PER_S * passed_ms / 1000;
+    s->load_ms = now_ms;
+    s->load_revision = s->revision;
+}
+
+/* Under light load the state file stays current, for operators who read or copy it with SQLite. */
+static bool is_light_merge_due(const struct store *s, uint64_t now_ms)
+{
+    return s->flush_interval_ms > 0 && s->load_is_light && now_ms - s->merge_began_ms >= STORE_LIGHT_MERGE_MS;
+}
+
 static struct backlog backlog_of(const struct store *s)
 {
     struct backlog b = {.runs = s->n_runs, .held_bytes = rows_dirty_bytes(s->rows), .cache_bytes = s->cache_bytes};
@@ -245,7 +264,7 @@ static bool is_to_be_merged(const struct store *s, uint64_t now_ms)
     const struct backlog b = backlog_of(s);
     /* Half of it, as the merge may take half of what it has waited for. */
     return now_ms - s->merge_began_ms >= s->flush_interval_ms / 2 || backlog_is_large(&b) ||
-           (is_quiet(s, now_ms) && store_unsaved_bytes(s) > 0);
+           ((is_quiet(s, now_ms) || is_light_merge_due(s, now_ms)) && store_unsaved_bytes(s) > 0);
 }
 
 static bool is_to_be_flushed(const struct store *s)
@@ -262,19 +281,24 @@ static bool needs_care(const struct store *s, uint64_t now_ms)
                                         (s->space_left && now_ms - s->merge_began_ms >= STORE_GIVE_BACK_MS));
 }
 
+static bool is_urgent(const struct store *s, uint64_t now_ms)
+{
+    return s->checkpoint_wanted || s->load_is_light || is_quiet(s, now_ms);
+}
+
 /* A merge that nobody waits for takes half the time that its changes took to come: in one go it would have a core for
  * itself, and the disk. */
 static uint64_t spread_ms(const struct store *s, uint64_t now_ms)
 {
     uint64_t since_ms = now_ms - s->merge_began_ms;
-    if (s->checkpoint_wanted || is_quiet(s, now_ms))
+    if (is_urgent(s, now_ms))
         return 0;
     return (since_ms < s->flush_interval_ms ? since_ms : s->flush_interval_ms) / 2;
 }
 
 static void merge_now(struct store *s, uint64_t now_ms)
 {
-    bool checkpoint = s->checkpoint_wanted || s->calm_checkpoint_wanted ||
+    bool checkpoint = s->checkpoint_wanted || s->calm_checkpoint_wanted || is_light_merge_due(s, now_ms) ||
                       (s->flush_interval_ms > 0 && now_ms - s->synced_ms >= STORE_CHECKPOINT_MS);
     uint64_t over_ms = spread_ms(s, now_ms);
     s->checkpoint_wanted = s->calm_checkpoint_wanted = false;
@@ -289,6 +313,8 @@ static int write_if_time(struct store *s, uint64_t now_ms)
 {
     if (s->durable == s->applied)
         s->checkpoint_wanted = s->calm_checkpoint_wanted = false;
+    if (s->merging && is_urgent(s, now_ms))
+        merger_hurry(s->merger);
     if (s->merge_to == 0 && !s->merging && is_to_be_merged(s, now_ms))
         s->merge_to = s->applied;
     if (!s->flushing && s->n_runs < MERGE_RUNS_MAX && is_to_be_flushed(s)) {
@@ -308,9 +334,11 @@ int store_poll(struct store *s, uint64_t now_ms)
 {
     if (!s->polled) {
         s->polled = true;
-        s->synced_ms = s->moved_ms = s->merge_began_ms = now_ms;
+        s->synced_ms = s->moved_ms = s->merge_began_ms = s->load_ms = now_ms;
+        s->load_revision = s->revision;
     }
     look_for_quiet(s, now_ms);
+    measure_load(s, now_ms);
     int rc = s->fatal != 0 ? s->fatal : take_flush(s, false);
     if (rc == 0)
         rc = take_merge(s, false);

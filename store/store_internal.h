@@ -79,6 +79,8 @@ struct store {
     uint64_t merge_began_ms, synced_ms; /* By the caller's clock. */
     struct lag lag;                     /* Since the last flush began. */
     uint64_t seen, moved_ms;            /* Applied at the last poll, and when it last was another. */
+    uint64_t load_ms, load_revision;    /* When the current measurement of the load began. */
+    bool load_is_light;                 /* By the last measurement. */
     bool polled;
     uint64_t file_bytes;
 

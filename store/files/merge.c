@@ -15,7 +15,8 @@
 
 #define MERGE_CACHE_KIB 8192 /* SQLite pages the writing connection keeps, beside index_bytes. */
 #define MERGE_FULL_WAIT_MS 200
-#define MERGE_PACE_ROWS 128 /* Written between two looks at the clock. */
+#define MERGE_REST_MS_MAX 500 /* So that merger_hurry() takes effect soon. */
+#define MERGE_PACE_ROWS 128   /* Written between two looks at the clock. */
 
 int merger_explain(struct merger *f, int rc, const char *what)
 {
@@ -93,10 +94,10 @@ static void keep_pace(struct merger *f, uint64_t rows)
     struct pace *p = &f->pace;
     uint64_t before = p->done / MERGE_PACE_ROWS;
     p->done += rows;
-    if (p->spread_ms == 0 || p->done / MERGE_PACE_ROWS == before)
+    if (p->spread_ms == 0 || atomic_load(&f->hurried) || p->done / MERGE_PACE_ROWS == before)
         return;
     uint64_t due_ms = p->began_ms + p->spread_ms * p->done / p->rows, now = thread_now_ms();
-    if (due_ms > now && !worker_rest(f->worker, due_ms - now))
+    if (due_ms > now && !worker_rest(f->worker, due_ms - now < MERGE_REST_MS_MAX ? due_ms - now : MERGE_REST_MS_MAX))
         p->spread_ms = 0;
 }
 
@@ -241,7 +242,13 @@ static void run(void *ctx, void *job)
 
 void merger_start(struct merger *f, struct merge *merge)
 {
+    atomic_store(&f->hurried, false);
     worker_start(f->worker, merge);
+}
+
+void merger_hurry(struct merger *f)
+{
+    atomic_store(&f->hurried, true);
 }
 
 struct merge *merger_take(struct merger *f, bool wait)

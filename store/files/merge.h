@@ -31,6 +31,8 @@ int merger_open(const char *dir, size_t checkpoint_bytes, bool threaded, void (*
 void merger_close(struct merger *f);
 /* None may be under way or waiting to be taken. */
 void merger_start(struct merger *f, struct merge *merge);
+/* Ends the rests of the merge under way. */
+void merger_hurry(struct merger *f);
 /* The finished merge, once; NULL when there is none. wait: sleep until the one under way has finished. */
 struct merge *merger_take(struct merger *f, bool wait);
 /* Is the disk too full for the merge under way, or for the sync behind the last one? */

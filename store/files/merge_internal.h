@@ -4,6 +4,7 @@
 #include "store/files/merge.h"
 #include "store/files/trickle.h"
 #include "store/files/worker.h"
+#include <stdatomic.h>
 
 /* Of the merge under way. */
 struct pace {
@@ -20,6 +21,7 @@ struct merger {
     size_t checkpoint_bytes;
     uint64_t wal_bytes; /* In the WAL and not yet checkpointed, as of the last commit. */
     struct pace pace;
+    atomic_bool hurried; /* Set by the loop thread. */
     struct worker *worker;
     bool waits_for_space; /* The WAL is synced, and the file has yet to take it. */
     bool is_full;         /* What failed last did so for want of space; */

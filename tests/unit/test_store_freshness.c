@@ -1,0 +1,113 @@
+/* test_store_freshness.c - how old the state file gets under a steady load, on a simulated clock. */
+#include "tests/support/store_fixture.h"
+#include "store/store_internal.h"
+#include <sched.h>
+
+#define STEP_MS 100
+#define FRESH_MS 3500
+#define LIGHT 1 /* Keys in each step. */
+#define HEAVY 500
+
+struct fixture {
+    char dir[FIXTURE_PATH];
+    struct store *store;
+    uint64_t now_ms;
+};
+
+static void write_keys(struct store *s, uint32_t n)
+{
+    struct command_buf b = {0};
+    struct outcome_buf out = {0};
+    enum store_applied applied;
+    uint64_t index = store_applied(s) + 1;
+    batch_begin(&b, 1, 1, index);
+    for (uint32_t i = 0; i < n; i++) {
+        char key[48];
+        snprintf(key, sizeof key, "%" PRIu64 ":%u", index, i);
+        const struct bytes args[2] = {text(key), text("v")};
+        command_add(&b, OP_SET, 0, NULL, 0, args, 2);
+    }
+    batch_set_count(b.base, n);
+    assert_int_equal(store_apply(s, index, 1, b.base, b.len, &out, &applied), 0);
+    command_buf_release(&b);
+    outcome_buf_release(&out);
+}
+
+/* One entry in each step. Returns the age of the state file afterwards. */
+static uint64_t step(struct fixture *f, uint32_t keys)
+{
+    struct store *s = f->store;
+    write_keys(s, keys);
+    f->now_ms += STEP_MS;
+    do {
+        assert_int_equal(store_poll(s, f->now_ms), 0);
+        sched_yield();
+    } while (s->flushing || (s->merging && (s->merge.spread_ms == 0 || s->load_is_light)));
+    return (s->applied - s->merged) * STEP_MS;
+}
+
+static uint64_t run(struct fixture *f, uint32_t keys, uint64_t ms)
+{
+    uint64_t age_ms = 0;
+    for (uint64_t i = 0; i < ms / STEP_MS; i++)
+        age_ms = step(f, keys);
+    return age_ms;
+}
+
+static void light_load_keeps_the_file_fresh(void **state)
+{
+    for (int i = 0; i < 100; i++)
+        assert_true(step(*state, LIGHT) <= FRESH_MS);
+}
+
+static void heavy_load_is_merged_in_bulk_until_it_ends(void **state)
+{
+    assert_int_equal(run(*state, HEAVY, 6000), 6000);
+    assert_true(run(*state, LIGHT, FRESH_MS) <= FRESH_MS);
+}
+
+/* The merge is spread over 75 s of real time. */
+static void a_slow_merge_hurries_when_the_load_drops(void **state)
+{
+    struct fixture *f = *state;
+    run(f, HEAVY, 2000);
+    f->store->merge_began_ms = f->now_ms - 150000; /* Half of the flush interval has passed. */
+    step(f, HEAVY);
+    assert_true(f->store->merging && f->store->merge.spread_ms > 60000);
+    alarm(50);
+    assert_true(run(f, LIGHT, FRESH_MS) <= FRESH_MS);
+    alarm(0);
+}
+
+static int set_up(void **state)
+{
+    static struct fixture f;
+    f = (struct fixture){.now_ms = 1000000};
+    fixture_dir(f.dir);
+    struct store_options o = fixture_options(f.dir);
+    o.flush_interval_ms = 300000;
+    o.cache_bytes = 1 << 30;
+    f.store = fixture_open(&o);
+    *state = &f;
+    return store_poll(f.store, f.now_ms);
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *f = *state;
+    store_abandon(f->store);
+    fixture_remove_dir(f->dir);
+    return 0;
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(light_load_keeps_the_file_fresh),
+        TEST(heavy_load_is_merged_in_bulk_until_it_ends),
+        TEST(a_slow_merge_hurries_when_the_load_drops),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
