@@ -44,6 +44,8 @@ struct io_uv {
     uv_loop_t *loop;
     struct links *links;
     void (*on_timer)(struct replica *replica);
+    void (*on_disk_failure)(void *ctx, const char *why);
+    void *ctx;
     int directory, lock;                            /* File descriptors, or -1. */
     atomic_uint_least64_t calls_begun, calls_ended; /* Those that a disk may hang in. */
 
@@ -84,11 +86,25 @@ static int io_from_errno(int e)
     }
 }
 
+/* For errors after which the disk cannot be trusted, whatever errno says. */
+static int disk_failed(struct io *io, const char *what, const char *name)
+{
+    const struct io_uv *u = io_uv_of(io);
+    char words[80], why[IO_ERROR_MAX];
+    snprintf(why, sizeof why, "%s %.60s: %s", what, name, strerror_r(errno, words, sizeof words));
+    if (u->on_disk_failure != NULL)
+        u->on_disk_failure(u->ctx, why);
+    memcpy(io->error, why, sizeof why);
+    return IO_EIO;
+}
+
 /* Note errno's words about a name, and translate it. */
 static int failed(struct io *io, const char *what, const char *name)
 {
     int e = errno;
     char words[80];
+    if (e == EIO)
+        return disk_failed(io, what, name);
     snprintf(io->error, sizeof io->error, "%s %.60s: %s", what, name, strerror_r(e, words, sizeof words));
     return io_from_errno(e);
 }
@@ -131,7 +147,7 @@ static long file_pread(struct io_file *f, void *buf, size_t len, uint64_t offset
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
-            return failed(&f->io->io, "read", f->name);
+            return disk_failed(&f->io->io, "read", f->name);
         if (n == 0)
             break;
         done += (size_t)n;
@@ -212,7 +228,7 @@ static int file_sync(struct io_file *f)
     call_begins(f->io);
     int rc = fdatasync(f->fd);
     call_ends(f->io);
-    return rc == 0 ? 0 : failed(&f->io->io, "sync", f->name);
+    return rc == 0 ? 0 : disk_failed(&f->io->io, "sync", f->name);
 }
 
 /* A file system that cannot do it does it later. */
@@ -222,7 +238,7 @@ static int file_write_out(struct io_file *f, uint64_t offset, uint64_t len)
     int rc = sync_file_range(f->fd, (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
     call_ends(f->io);
     bool knows_no_ranges = rc != 0 && (errno == EINVAL || errno == ESPIPE || errno == ENOSYS || errno == EOPNOTSUPP);
-    return rc == 0 || knows_no_ranges ? 0 : failed(&f->io->io, "write", f->name);
+    return rc == 0 || knows_no_ranges ? 0 : disk_failed(&f->io->io, "sync", f->name);
 }
 
 /* Gigabytes at once hold up the file system's journal and the disk, and with them the log's syncs, for a quarter of a
@@ -231,7 +247,7 @@ static void file_give_back(struct io_file *f)
 {
     struct stat st;
     off_t left = fstat(f->fd, &st) == 0 ? st.st_size : 0;
-    while (left > GIVE_BACK_BYTES && ftruncate(f->fd, left - GIVE_BACK_BYTES) == 0 && fdatasync(f->fd) == 0)
+    while (left > GIVE_BACK_BYTES && ftruncate(f->fd, left - GIVE_BACK_BYTES) == 0 && file_sync(f) == 0)
         left -= GIVE_BACK_BYTES;
 }
 
@@ -301,7 +317,7 @@ static int dir_sync(struct io *io)
     call_begins(u);
     int rc = fsync(u->directory);
     call_ends(u);
-    return rc == 0 ? 0 : failed(io, "sync", "the directory");
+    return rc == 0 ? 0 : disk_failed(io, "sync", "the directory");
 }
 
 static int dir_space(struct io *io, uint64_t *ret_free)
@@ -485,12 +501,14 @@ static int refuse(int rc, char error[256], const char *what, const char *directo
 }
 
 /* Or a power failure may take a new directory away with all that was synced in it. */
-static bool sync_parent(const char *directory)
+static bool sync_parent(struct io_uv *u, const char *directory)
 {
     char path[PATH_MAX + 4];
     snprintf(path, sizeof path, "%s/..", directory);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool failed = fd >= 0 && fsync(fd) != 0 && errno == EIO;
+    bool failed = fd >= 0 && fsync(fd) != 0 && errno != EINVAL && errno != EOPNOTSUPP && errno != EROFS;
+    if (failed)
+        disk_failed(&u->io, "sync the parent of", directory);
     if (fd >= 0)
         close(fd);
     return !failed; /* One that may not be read, or knows no syncs, is left to its file system. */
@@ -522,7 +540,7 @@ static int open_directory(struct io_uv *u, const char *directory, char error[256
     bool is_new = mkdir(directory, 0700) == 0;
     if (!is_new && errno != EEXIST)
         return refuse(IO_UV_EIO, error, "cannot make the directory", directory);
-    if (is_new && !sync_parent(directory))
+    if (is_new && !sync_parent(u, directory))
         return refuse(IO_UV_EIO, error, "cannot sync the directory above", directory);
     u->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (u->directory < 0)
@@ -595,6 +613,8 @@ static struct io_uv *new_io_uv(const struct io_uv_options *options)
     u->only_reads = options->only_reads;
     u->links = options->links;
     u->on_timer = options->on_timer;
+    u->on_disk_failure = options->on_disk_failure;
+    u->ctx = options->ctx;
     u->directory = u->lock = -1;
     pthread_mutex_init(&u->mutex, NULL);
     queue_init(&u->finished);

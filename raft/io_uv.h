@@ -13,6 +13,10 @@ struct io_uv_options {
     uv_loop_t *loop;
     struct links *links;                       /* NULL: no peers, sends are dropped. Must outlive the io. */
     void (*on_timer)(struct replica *replica); /* Called with io->replica. */
+    /* Called on the thread whose sync or read has failed, or whose call got EIO. A node must exit there: after a failed
+     * sync the page cache no longer shows what the disk has. If it returns or is NULL, the call returns IO_EIO. */
+    void (*on_disk_failure)(void *ctx, const char *why);
+    void *ctx;
 };
 
 enum io_uv_err { IO_UV_ENOMEM = -1, IO_UV_EBUSY = -2 /* another process has the directory */, IO_UV_EIO = -3 };

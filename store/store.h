@@ -8,6 +8,7 @@
 #include "store/language/event.h"
 #include "store/language/outcome.h"
 #include "store/language/user.h"
+#include "store/rows/disk.h"
 #include "store/rows/state_file.h"
 
 struct store;
@@ -18,7 +19,7 @@ struct store_options {
     const uint8_t *cluster_id;  /* STORE_CLUSTER_ID_BYTES; written into a new file, compared in an old one. */
     size_t cache_bytes;         /* Row cache bound; dirty rows may exceed it for a while. */
     unsigned flush_interval_ms; /* How long changes may stay out of SQLite at most: less when a start would take long to
-                                   replay them, and when nothing else happens. 0: only when told, without a thread. */
+                                   replay them, and under light load. 0: only when told, without a thread. */
     bool reads_ahead;           /* After a start, rows come into memory before anybody asks for them. */
     size_t checkpoint_bytes;    /* Checkpoint when SQLite's WAL has grown so far. */
     void (*notify)(void *ctx);  /* Called on the flusher thread when store_poll() has something to do. */

@@ -2,6 +2,7 @@
 #include "node/listeners/history_file.h"
 #include "raft/io/crc32c.h"
 #include "store/bytes/little.h"
+#include "store/store.h"
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -62,7 +63,7 @@ void history_save(const struct history *h, const char *data_dir, uint64_t hash)
     put_changes(&o, h);
     little_put_u32(crc, o.crc);
     fwrite(crc, 1, sizeof crc, o.file);
-    bool written = fflush(o.file) == 0 && !ferror(o.file) && fsync(fd) == 0;
+    bool written = fflush(o.file) == 0 && !ferror(o.file) && disk_sync(fd, fresh);
     if (fclose(o.file) != 0 || !written || rename(fresh, path) != 0)
         unlink(fresh);
 }
@@ -126,6 +127,8 @@ void history_load(struct history *h, const char *data_dir, uint64_t hash)
     uint8_t *bytes = len > 0 && history_on(h) ? malloc((size_t)len) : NULL;
     if (bytes != NULL && fseek(file, 0, SEEK_SET) == 0 && fread(bytes, 1, (size_t)len, file) == (size_t)len)
         take(h, bytes, (size_t)len, hash);
+    if (ferror(file))
+        disk_report_failure("read", path);
     fclose(file);
     free(bytes);
     unlink(path); /* Of a later start it would not be true. */

@@ -1,6 +1,7 @@
 /* join.c - the file is written anew and renamed: a crash leaves all of it or nothing, and then the cluster is asked
  * once more; it knows the address again, and gives the learner that never came another id. */
 #include "node/member/join.h"
+#include "store/store.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -86,6 +87,8 @@ int join_load(const char *data_dir, struct join *ret, char error[256])
     if (fd < 0)
         return errno == ENOENT ? 0 : say(error, "cannot read", path);
     ssize_t n = read(fd, text, sizeof text);
+    if (n < 0)
+        disk_report_failure("read", path);
     close(fd);
     if (n < 0)
         return say(error, "cannot read", path);
@@ -104,16 +107,7 @@ static int write_all(int fd, const char *text, size_t len)
         text += n > 0 ? n : 0;
         len -= n > 0 ? (size_t)n : 0;
     }
-    return fsync(fd);
-}
-
-static int sync_directory(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rc = fd < 0 ? -1 : fsync(fd);
-    if (fd >= 0)
-        close(fd);
-    return rc;
+    return disk_sync(fd, "the file " JOIN_FILE ".new") ? 0 : -1;
 }
 
 int join_store(const char *data_dir, const struct join *join, char error[256])
@@ -128,14 +122,14 @@ int join_store(const char *data_dir, const struct join *join, char error[256])
     if (is_new) {
         char above[4200];
         snprintf(above, sizeof above, "%s/..", data_dir);
-        sync_directory(above); /* One that may not be read cannot be synced. */
+        disk_sync_path(above); /* One that may not be read cannot be synced. */
     }
     int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return say(error, "cannot write", fresh);
     int rc = write_all(fd, text, len);
     close(fd);
-    if (rc != 0 || rename(fresh, path) != 0 || sync_directory(data_dir) != 0)
+    if (rc != 0 || rename(fresh, path) != 0 || !disk_sync_path(data_dir))
         return say(error, "cannot write", path);
     return 0;
 }

@@ -51,16 +51,19 @@ static void hang_up(void)
 
 static void on_die(void *ctx, enum node_exit status, const char *why)
 {
+    static atomic_flag dying = ATOMIC_FLAG_INIT;
     (void)ctx;
+    while (atomic_flag_test_and_set(&dying))
+        pause();              /* A failing disk fails several threads at once. The first one ends the process. */
+    log_set_level(LOG_ERROR); /* The loop thread may still run, and would log the lost connections after the cause. */
     log_error("stopping at once: %s", why);
     log_end();
     hang_up();
     _exit((int)status);
 }
 
-/* What it would cost to wait: memory for everything the others go on committing, and clients who take this node for a
- * live one. On the watch's thread. */
-static void on_silent_disk(void *ctx, const char *why)
+/* A sync or a read has failed, or the disk no longer responds. On any thread. */
+static void on_disk_failure(void *ctx, const char *why)
 {
     on_die(ctx, NODE_EXIT_DISK, why);
 }
@@ -418,11 +421,15 @@ static void on_link_log(void *ctx, enum link_level level, const char *text)
 
 static int open_io(struct node *n, char error[256])
 {
-    struct io_uv_options o = {.directory = n->config.data_dir, .loop = n->loop, .on_timer = replica_timer};
+    struct io_uv_options o = {.directory = n->config.data_dir,
+                              .loop = n->loop,
+                              .on_timer = replica_timer,
+                              .on_disk_failure = on_disk_failure};
+    disk_on_failure(on_disk_failure, NULL);
     if (io_uv_open(&o, error, &n->io) != 0)
         return NODE_EXIT_DATA_DIR;
     unsigned ms = n->config.disk_timeout_ms;
-    if (ms != 0 && diskwatch_start(n->io, ms, on_silent_disk, n, &n->diskwatch) != 0)
+    if (ms != 0 && diskwatch_start(n->io, ms, on_disk_failure, n, &n->diskwatch) != 0)
         return NODE_EXIT_INTERNAL;
     return 0;
 }

@@ -3,6 +3,7 @@
 #include "node/member/saver.h"
 #include "node/logging/log.h"
 #include "store/files/copy.h"
+#include "store/store.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -86,13 +87,8 @@ static bool set_aside_foreign_dump(const struct saver *s, const char *work)
 static bool keep(const struct saver *s, const char *work)
 {
     char path[PATH_BYTES];
-    int dir = open(s->config->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir < 0)
-        return false;
-    bool kept = chmod(work, 0600) == 0 && set_aside_foreign_dump(s, work) &&
-                rename(work, path_of(s, SAVER_FILE, path)) == 0 && fsync(dir) == 0;
-    close(dir);
-    return kept;
+    return chmod(work, 0600) == 0 && set_aside_foreign_dump(s, work) &&
+           rename(work, path_of(s, SAVER_FILE, path)) == 0 && disk_sync_path(s->config->data_dir);
 }
 
 static bool offer(struct saver *s, const char *work)

@@ -78,7 +78,8 @@ bool draft_publish(struct job *j, struct draft *d, const char *path)
     fclose(d->file);
     d->file = NULL;
     int folder = open(dirname(d->path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = folder < 0 || fsync(folder) == 0 || errno != EIO || job_fail_errno(j, JOB_OUTPUT, path);
+    bool ok = folder < 0 || fsync(folder) == 0 || errno == EINVAL || errno == EOPNOTSUPP ||
+              job_fail_errno(j, JOB_OUTPUT, path);
     if (folder >= 0)
         close(folder);
     return ok;

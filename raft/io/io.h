@@ -40,7 +40,8 @@ struct io_ops {
     void (*close)(struct io_file *f);
     long (*pread)(struct io_file *f, void *buf, size_t len, uint64_t offset);
     int (*pwritev)(struct io_file *f, const struct iovec *iov, int n, uint64_t offset); /* all or an error */
-    int (*sync)(struct io_file *f);                                                     /* fdatasync */
+    /* fdatasync. A failure of this call, of write_out or of sync_dir is IO_EIO whatever errno says. */
+    int (*sync)(struct io_file *f);
     /* What was written there goes to the disk now, not all at once with the next sync, which is needed still, but does
      * not tell again of a failure told here. NULL: there is nothing to be gained. */
     int (*write_out)(struct io_file *f, uint64_t offset, uint64_t len);

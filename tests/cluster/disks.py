@@ -53,6 +53,10 @@ class Disk:
     def fail(self, error="EIO", what="sync", prefix=""):
         self.tell("fail", what, error, prefix)
 
+    def fail_one_sync(self, error="ENOSPC", prefix=""):
+        """The next sync fails and drops its pages, as on NFS or a thin volume. A retry succeeds without saving them."""
+        self.tell("once", "sync", error, prefix)
+
     def lie(self):
         """Syncs say that they saved what they did not."""
         self.tell("lie", "sync", "yes")

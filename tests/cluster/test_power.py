@@ -1,5 +1,6 @@
 """Disks that lose what was not synced, fail, and are slow: what was acknowledged is there afterwards, a node whose disk has
 failed says so and stops, and the others go on."""
+import contextlib
 import os
 import random
 import tempfile
@@ -11,7 +12,7 @@ from load import GOING_ON_WITHIN_S, Load, counter
 from test_heal import scrubbed
 from wire import Lost, ReplyError
 
-EXIT_DATA_DIR, EXIT_DISK = 2, 4
+EXIT_DISK = 4
 ROUNDS = 5
 SLOW_MS = 300
 HUNG_MS = 3600 * 1000
@@ -233,13 +234,13 @@ def test_failing_reads():
         c.wait_same_state()
         sick = c.followers()[0]
         told = []
-        for name, status in (("log-", EXIT_DATA_DIR), ("meta", EXIT_DATA_DIR), ("state.db", EXIT_DISK)):
+        for name in ("log-", "meta", "known", "state.db$"):
             sick.kill()
             c.disk(sick).fail("EIO", "read", name)
             sick.start()
             code = sick.wait_exit()
             told.append(sick.log_text().splitlines()[-1].rsplit("%s: " % sick.dir, 1)[-1])
-            expect(code == status and ("nput/output error" in told[-1] or "I/O error" in told[-1]), "%s: %s, %s", name, code, told[-1])
+            expect(code == EXIT_DISK and ("nput/output error" in told[-1] or "I/O error" in told[-1]), "%s: %s, %s", name, code, told[-1])
             c.disk(sick).heal()
             sick.start()
             c.wait_ready()
@@ -254,8 +255,7 @@ def test_failing_reads():
                 pass
         wait_for(lambda: not sick.alive() or write_some(c), 20, "%s to meet its disk" % sick)
         code = sick.wait_exit()
-        # SQLite calls a file that cannot be read malformed.
-        expect(code in (EXIT_DATA_DIR, EXIT_DISK), "%s ended with %s", sick, code)
+        expect(code == EXIT_DISK, "%s ended with %s", sick, code)
         c.disk(sick).heal()
         sick.start()
         c.wait_ready()
@@ -264,7 +264,7 @@ def test_failing_reads():
 
 
 def test_a_disk_that_cannot_be_read_is_no_damage():
-    """A look at the state file says which it is, and the state is not quarantined for it."""
+    """A scrub that cannot read the state file stops the node, and the file is not quarantined."""
     with DiskCluster(scrub_interval_s=0) as c:
         with c.nodes[0].wire() as w:
             w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(2000)])
@@ -272,9 +272,11 @@ def test_a_disk_that_cannot_be_read_is_no_damage():
         sick = c.followers()[0]
         wait_for(lambda: int(sick.info()["dirty_bytes"]) == 0, 20, "all rows in the state file")
         c.disk(sick).fail("EIO", "read", "state.db")
-        report = scrubbed(sick)
-        expect(report["state"] == b"failed", "a look at a disk that cannot be read says %s", report)
+        with contextlib.suppress(Lost):
+            sick.call("SCRUB", "START")
+        expect(sick.wait_exit() == EXIT_DISK, "the exit status after a scrub that could not read")
         c.disk(sick).heal()
+        sick.start()
         wait_for(lambda: scrubbed(sick)["state"] == b"sound", 10, "a sound state")
         expect(sick.info()["healings"] == "0", "it was quarantined")
 

@@ -119,10 +119,12 @@ int __wrap_close(int fd)
     return 0;
 }
 
+/* A failed sync reports a full disk, the errno that most invites a retry. */
 static int sync_file(struct open_file *f)
 {
     struct io *io = fakedisk_io(f->disk);
-    return answer(f->file != NULL ? io->ops->sync(f->file) : io->ops->sync_dir(io));
+    int rc = f->file != NULL ? io->ops->sync(f->file) : io->ops->sync_dir(io);
+    return answer(rc == 0 ? 0 : IO_ENOSPC);
 }
 
 int __wrap_fsync(int fd)

@@ -320,7 +320,7 @@ static void fill_disk(const struct fault *f, struct sim_node *n)
 
 static void break_disk(const struct fault *f, struct sim_node *n, enum fakedisk_fault how)
 {
-    n->failing = how == FAKEDISK_ERROR;
+    n->failing = how != FAKEDISK_POWER;
     n->wounded = n->wounded || n->failing;
     fakedisk_fail_at(n->disk, fakedisk_calls(n->disk) + f->what % 30, how);
 }
@@ -419,7 +419,7 @@ static void happen_to(const struct fault *f, struct sim_node *n)
         fill_disk(f, n);
         break;
     case FAULT_DISK_ERROR:
-        break_disk(f, n, FAKEDISK_ERROR);
+        break_disk(f, n, f->what / 30 % 2 == 0 ? FAKEDISK_ERROR : FAKEDISK_SYNC);
         break;
     case FAULT_LOSE_DISK:
         operators_lose_disk(n->index, f->for_us);

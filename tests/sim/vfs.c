@@ -206,7 +206,7 @@ static int vfs_sync(sqlite3_file *base, int flags)
 {
     struct file *f = (struct file *)base;
     (void)flags;
-    return f->file != NULL ? from_io(ops_of(f)->sync(f->file), SQLITE_IOERR_FSYNC) : SQLITE_OK;
+    return f->file == NULL || ops_of(f)->sync(f->file) == 0 ? SQLITE_OK : SQLITE_FULL; /* As in disks.c. */
 }
 
 static int vfs_size(sqlite3_file *base, sqlite3_int64 *ret)

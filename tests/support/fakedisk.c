@@ -294,7 +294,7 @@ static enum gate gate(struct fakedisk *d, bool needs_space, const char *what, in
         *ret = failed(d, IO_EIO, what);
         return GATE_FAILED;
     }
-    if (d->calls++ != d->fail_at || d->fault == FAKEDISK_READ)
+    if (d->calls++ != d->fail_at || d->fault == FAKEDISK_READ || d->fault == FAKEDISK_SYNC)
         return GATE_OPEN;
     if (d->fault == FAKEDISK_FULL && !needs_space)
         return GATE_OPEN;
@@ -422,6 +422,8 @@ static int disk_pwritev(struct io_file *f, const struct iovec *iov, int n, uint6
 static int disk_sync(struct io_file *f)
 {
     int rc;
+    if (f->d->fault == FAKEDISK_SYNC && f->d->calls >= f->d->fail_at)
+        fakedisk_fail_at(f->d, f->d->calls, FAKEDISK_ERROR);
     enum gate g = gate(f->d, false, "sync", &rc);
     if (g == GATE_OPEN)
         inode_settle(f->d, f->inode, SETTLE_KEEP);

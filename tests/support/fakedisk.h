@@ -14,6 +14,7 @@ enum fakedisk_fault {
     FAKEDISK_POWER, /* The call may be carried out or not, in part or not; it and all after it fail until the crash. */
     FAKEDISK_ERROR, /* The call fails with IO_EIO; a failed sync loses what it should have synced. */
     FAKEDISK_FULL,  /* The call fails with IO_ENOSPC (those that need space). */
+    FAKEDISK_SYNC,  /* The first sync of a file from that call on fails and loses its pages. A retry succeeds. */
     FAKEDISK_READ,  /* It is a read, of those counted by fakedisk_reads(), and fails with IO_EIO. */
 };
 

@@ -3,9 +3,11 @@
  *
  * MOUNTPOINT/.faultdisk takes commands, one a write, and reads as counters:
  *   cut SEED                  the power goes: what is not synced is lost, whole or in part, as SEED has it
- *   delay CALL MS [P]         calls (sync, write or read) take so long; P: only on files whose name begins with P
+ *   delay CALL MS [P]         calls (sync, write or read) take so long; P: only on files whose name begins with P,
+ *                             or, if P ends with $, is P
  *   fail CALL ERROR [P]       calls fail with EIO or ENOSPC. A failed sync loses what it was to save, unless that is
  *                             written again; with ENOSPC only what takes space fails
+ *   once sync ERROR [P]       only the next sync fails, and loses its pages: a retry succeeds without saving them
  *   lie sync yes [P]          syncs succeed and save nothing
  *   heal                      no more of these; who waits goes on
  * Pages go through the kernel's cache, so shared maps work. Syncs cost nothing: the power is ours. */
@@ -34,7 +36,7 @@ static const char *const call_names[] = {"sync", "write", "read"};
 struct fault {
     unsigned delay_ms;
     int error;
-    bool lies;
+    bool lies, once;
     char delay_prefix[PREFIX_BYTES], error_prefix[PREFIX_BYTES]; /* The latter of lies, too. */
 };
 
@@ -83,7 +85,10 @@ static struct handle *handle_of(const struct fuse_file_info *fi)
 
 static bool begins(const char *name, const char *prefix)
 {
-    return strncmp(name, prefix, strlen(prefix)) == 0;
+    size_t len = strlen(prefix);
+    if (len > 0 && prefix[len - 1] == '$')
+        return strlen(name) == len - 1 && strncmp(name, prefix, len - 1) == 0;
+    return strncmp(name, prefix, len) == 0;
 }
 
 static bool waits(const struct fault *f, const char *name, const struct timespec *end)
@@ -98,7 +103,7 @@ static int call_begin(enum call call, const char *name)
     struct timespec end;
     pthread_mutex_lock(&disk.lock);
     disk.n_calls[call]++;
-    const struct fault *f = &disk.faults[call];
+    struct fault *f = &disk.faults[call];
     clock_gettime(CLOCK_REALTIME, &end);
     end.tv_sec += f->delay_ms / 1000;
     end.tv_nsec += (long)(f->delay_ms % 1000) * 1000000;
@@ -106,7 +111,10 @@ static int call_begin(enum call call, const char *name)
     end.tv_nsec %= 1000000000;
     while (waits(f, name, &end))
         ;
-    return f->error != 0 && begins(name, f->error_prefix) ? f->error : 0;
+    int error = begins(name, f->error_prefix) ? f->error : 0;
+    if (error != 0 && f->once)
+        f->error = 0;
+    return error;
 }
 
 /* Under the lock. */
@@ -155,9 +163,10 @@ static int command_fault(const char *verb, const char *call, const char *how, co
         snprintf(f->delay_prefix, sizeof f->delay_prefix, "%s", prefix);
         return 0;
     }
+    f->once = strcmp(verb, "once") == 0;
     if (strcmp(verb, "lie") == 0)
         f->lies = true;
-    else if (strcmp(verb, "fail") == 0)
+    else if (strcmp(verb, "fail") == 0 || f->once)
         f->error = strcmp(how, "ENOSPC") == 0 ? ENOSPC : EIO;
     else
         return -EINVAL;
