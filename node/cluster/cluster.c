@@ -5,6 +5,7 @@
  * was acknowledged; going on could only tell two stories. A state that is damaged ends it, too, but in order: it hands
  * over what it leads, and starts again without that state, which it gets from another node (raft/state_fetch.c). */
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/reuse_state.h"
 #include "store/bytes/little.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -424,7 +425,9 @@ static void open_member_changes(struct cluster *c, const struct cluster_options 
 
 static void on_odd(void *ctx, const char *why)
 {
-    cluster_condemn(ctx, why);
+    struct cluster *c = ctx;
+    c->diverged = true;
+    cluster_condemn(c, why);
 }
 
 static void open_compare(struct cluster *c)
@@ -521,6 +524,8 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     if (replica_make_room_to_start(o->io))
         on_log(c, 1, "the disk is full: a spare log file makes room to start");
     int rc = open_store(c, o, error);
+    if (rc == 0)
+        rc = cluster_reuse_state(c, o, error);
     if (rc != 0)
         return exit_from_store(rc);
     c->io = o->io;

@@ -40,7 +40,9 @@ struct cluster_options {
     size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
     size_t history_bytes; /* listeners_keep() */
     bool reads_by_lease;
-    unsigned level_max; /* levels_limit() */
+    unsigned level_max;       /* levels_limit() */
+    bool reuses_state;        /* An intact quarantined file may become the state again (reuse_state.h), */
+    const char *never_reused; /* except the one of this name. */
     const struct conn_calls *conns;
     struct cluster_owner owner;
 };
@@ -62,8 +64,10 @@ struct cluster {
     uint64_t id, start;
     struct compare compare;
     bool damaged;
+    bool diverged; /* Damaged because the state differs from the majority's. */
     /* The last state that opening has quarantined: as what, and why. "": none. */
     char quarantine_name[STORE_QUARANTINE_NAME_MAX], quarantine_why[256];
+    char reused_name[STORE_QUARANTINE_NAME_MAX]; /* The quarantined file that opening took back, or "". */
 
     struct clock clock;
     uint64_t clock_told_ms; /* When this node, leading, last told the others. */

@@ -31,6 +31,8 @@ static void print_state(const struct remains *r)
     printf("  state    whole: index %" PRIu64 ", term %" PRIu64 ", %" PRIu64 " keys, hash %016" PRIx64
            ", feature level %" PRIu64 "\n",
            c->state.applied, c->state.applied_term, c->keys, c->state.hash, c->level);
+    if (r->is_directory && strcmp(basename(r->state_path), STORE_FILE) != 0)
+        printf("  file     %s\n", basename(r->state_path));
     if (c->made_s != 0 && r->log == NULL)
         printf("  made     %s\n", show_time(c->made_s, when));
     if (r->runs_index > c->state.applied)

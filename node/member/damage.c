@@ -1,5 +1,6 @@
 /* damage.c - see damage.h. Written beside and renamed, so that it is never half a file. */
 #include "node/member/damage.h"
+#include "store/store.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +12,8 @@
 #define DAMAGE_RELAPSES_FREE 3        /* Healed at once; an operator may be trying things out. */
 #define DAMAGE_REST_MS (60u * 1000)   /* Before the next, twice that before the one after it, and so on, */
 #define DAMAGE_REST_DOUBLINGS 8       /* up to 4 hours. */
+#define DAMAGE_REUSES_MAX 3
+#define DAMAGE_DIVERGED_IN_0_2 "most nodes had another state" /* Version 0.2 recorded only this text. */
 
 static void take_text(const char *line, const char *name, char *ret, size_t cap)
 {
@@ -27,8 +30,20 @@ static void take_line(const char *line, struct damage *d)
     sscanf(line, "healings %" SCNu64, &d->healings);
     sscanf(line, "relapses %" SCNu64, &d->relapses);
     sscanf(line, "condemned_at %" SCNu64, &d->condemned_at);
+    sscanf(line, "reuses %" SCNu64, &d->reuses);
+    d->diverged = d->diverged || strcmp(line, "diverged 1\n") == 0;
+    take_text(line, "never_reused", d->never_reused, sizeof d->never_reused);
     take_text(line, "kept", d->kept, sizeof d->kept);
     take_text(line, "why", d->why, sizeof d->why);
+}
+
+static void upgrade_from_0_2(struct damage *d)
+{
+    if (d->diverged || strstr(d->why, DAMAGE_DIVERGED_IN_0_2) == NULL)
+        return;
+    d->diverged = true;
+    if (d->kept[0] != '\0')
+        memcpy(d->never_reused, d->kept, sizeof d->never_reused);
 }
 
 void damage_load(const char *data_dir, struct damage *ret)
@@ -37,11 +52,16 @@ void damage_load(const char *data_dir, struct damage *ret)
     *ret = (struct damage){0};
     snprintf(path, sizeof path, "%s/" DAMAGE_FILE, data_dir);
     FILE *f = fopen(path, "re");
+    if (f == NULL && errno == EIO)
+        disk_report_failure("open", path);
     if (f == NULL)
         return;
     while (fgets(line, sizeof line, f) != NULL)
         take_line(line, ret);
+    if (ferror(f))
+        disk_report_failure("read", path);
     fclose(f);
+    upgrade_from_0_2(ret);
 }
 
 bool damage_store(const char *data_dir, const struct damage *d)
@@ -56,13 +76,26 @@ bool damage_store(const char *data_dir, const struct damage *d)
             "found_ms %" PRIu64 "\nhealed_ms %" PRIu64 "\nhealings %" PRIu64 "\nrelapses %" PRIu64
             "\ncondemned_at %" PRIu64 "\nkept %s\nwhy %s\n",
             d->found_ms, d->healed_ms, d->healings, d->relapses, d->condemned_at, d->kept, d->why);
-    bool ok = fflush(f) == 0 && fsync(fileno(f)) == 0;
+    fprintf(f, "diverged %d\nreuses %" PRIu64 "\nnever_reused %s\n", d->diverged, d->reuses, d->never_reused);
+    bool ok = fflush(f) == 0 && disk_sync(fileno(f), fresh);
     ok = fclose(f) == 0 && ok;
-    return ok && rename(fresh, path) == 0;
+    return ok && rename(fresh, path) == 0 && disk_sync_path(data_dir);
+}
+
+static bool was_healed_long_ago(const struct damage *d, uint64_t now_ms)
+{
+    return d->healed_ms != 0 && now_ms - d->healed_ms >= DAMAGE_SOON_MS;
+}
+
+bool damage_allows_reuse(const struct damage *d, uint64_t now_ms)
+{
+    return d->condemned_at == 0 && (d->reuses < DAMAGE_REUSES_MAX || was_healed_long_ago(d, now_ms));
 }
 
 void damage_found(struct damage *d, uint64_t now_ms, const char *why, const char *kept)
 {
+    if (was_healed_long_ago(d, now_ms))
+        d->reuses = 0;
     if (d->healed_ms != 0) /* Else it is the same case still. */
         d->relapses = now_ms - d->healed_ms < DAMAGE_SOON_MS ? d->relapses + 1 : 0;
     d->found_ms = now_ms;

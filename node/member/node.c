@@ -92,6 +92,7 @@ static void on_damaged(void *ctx, const char *why)
 {
     struct node *n = ctx;
     n->damage.condemned_at = store_applied(n->cluster.store);
+    n->damage.diverged = n->cluster.diverged;
     note_damage(n, why, "");
     if (n->on_damaged == NULL)
         on_die(n, NODE_EXIT_DATA_DIR, why);
@@ -108,12 +109,23 @@ void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx)
 static void quarantine(struct node *n)
 {
     char error[256];
-    if (store_quarantine(n->config.data_dir, n->damage.condemned_at, error, n->damage.kept) != 0) {
+    struct damage *d = &n->damage;
+    int rc = d->diverged ? store_quarantine_diverged(n->config.data_dir, d->condemned_at, error, d->kept)
+                         : store_quarantine(n->config.data_dir, d->condemned_at, error, d->kept);
+    if (rc != 0) {
         log_error("the damaged state: %s", error);
         return;
     }
     n->damage.condemned_at = 0;
     log_info("the damaged state file is kept as %s", n->damage.kept);
+    keep_note(n);
+}
+
+static void note_reuse(struct node *n)
+{
+    n->damage.reuses++;
+    if (strcmp(n->damage.kept, n->cluster.reused_name) == 0)
+        n->damage.kept[0] = '\0';
     keep_note(n);
 }
 
@@ -494,6 +506,8 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     memcpy(o.replica.cluster_name, n->cluster_name, sizeof o.replica.cluster_name);
     node_read_users_mark(n);
     damage_load(n->config.data_dir, &n->damage);
+    o.reuses_state = damage_allows_reuse(&n->damage, unix_ms());
+    o.never_reused = n->damage.never_reused;
     if (n->damage.condemned_at != 0)
         quarantine(n); /* This node died before it could. */
     int rc = cluster_open(&n->cluster, &o, error);
@@ -501,6 +515,8 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         note_damage(n, n->cluster.quarantine_why, n->cluster.quarantine_name);
     else if (rc == 0 && replica_awaits_state(n->cluster.replica) && !damage_is_open(&n->damage))
         note_damage(n, "the state file was missing", "");
+    if (n->cluster.reused_name[0] != '\0')
+        note_reuse(n);
     if (rc == 0 && replica_awaits_state(n->cluster.replica))
         replica_rest(n->cluster.replica, damage_rest_ms(&n->damage, unix_ms()));
     return rc;

@@ -1,10 +1,12 @@
 /* remains.c - state and log are judged apart: either may be of use without the other. */
 #include "node/recover/remains.h"
+#include "node/member/damage.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
 #include "store/store.h"
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -86,29 +88,59 @@ static bool look_at_log(struct remains *r, char error[256])
     return true;
 }
 
+static void on_read_failure(void *ctx, const char *why)
+{
+    struct remains *r = ctx;
+    size_t len = strlen(why), cut = len < sizeof r->read_failure ? 0 : len - sizeof r->read_failure + 1;
+    if (r->read_failure[0] == '\0')
+        snprintf(r->read_failure, sizeof r->read_failure, "%s", why + cut); /* The end has the file and the error. */
+}
+
+/* Switches to a quarantined state file that is intact and further than the one in use. */
+static bool look_at_quarantined(struct remains *r, char error[256])
+{
+    char name[STORE_QUARANTINE_NAME_MAX];
+    struct damage damage;
+    damage_load(r->path, &damage);
+    const struct quarantine_search search = {.dir = r->path,
+                                             .cluster_id = r->has_state ? r->cluster_id : NULL,
+                                             .min_applied = r->runs_index + 1,
+                                             .excluded = damage.never_reused};
+    int rc = store_find_quarantined(&search, error, name);
+    if (rc != 0)
+        return rc == STORE_EMISSING;
+    snprintf(r->state_path, sizeof r->state_path, "%s/%s", r->path, name);
+    r->has_state = false;
+    r->state_trouble[0] = '\0';
+    return look_at_state(r, error);
+}
+
 static bool open_directory(struct remains *r, char error[256])
 {
     snprintf(error, 256, "out of memory or files");
     r->is_directory = uv_loop_init(&r->loop) == 0;
-    const struct io_uv_options o = {.directory = r->path, .only_reads = true, .loop = &r->loop};
+    const struct io_uv_options o = {
+        .directory = r->path, .only_reads = true, .loop = &r->loop, .on_disk_failure = on_read_failure, .ctx = r};
     int rc = r->is_directory ? io_uv_open(&o, error, &r->io) : IO_UV_ENOMEM;
     if (rc == IO_UV_EBUSY)
         snprintf(error, 256, "it is in use: stop its node first");
     snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_ACCEPTED, r->path);
     if (access(r->state_path, F_OK) != 0)
         snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_FILE, r->path);
-    return rc == 0 && look_at_state(r, error) && look_at_log(r, error);
+    return rc == 0 && look_at_state(r, error) && look_at_quarantined(r, error) && look_at_log(r, error);
 }
 
 static bool is_beside_its_log(const char *path)
 {
-    char meta[PATH_MAX];
+    char meta[PATH_MAX], real[PATH_MAX];
+    if (realpath(path, real) != NULL)
+        path = real;
     const char *name = basename(path);
     snprintf(meta, sizeof meta, "%.*smeta", (int)(name - path), path);
     return strcmp(name, STORE_FILE) == 0 && access(meta, F_OK) == 0;
 }
 
-bool remains_open(struct remains *r, const char *path, char error[256])
+static bool open_path(struct remains *r, const char *path, char error[256])
 {
     struct stat st;
     *r = (struct remains){.path = path};
@@ -121,6 +153,18 @@ bool remains_open(struct remains *r, const char *path, char error[256])
     snprintf(error, 256, "name its directory instead: the log there has later writes");
     snprintf(r->state_path, sizeof r->state_path, "%s", path);
     return !is_beside_its_log(path) && look_at_state(r, error);
+}
+
+/* An unreadable file may hold the latest writes. A plan that silently left it out would lose them. */
+bool remains_open(struct remains *r, const char *path, char error[256])
+{
+    disk_on_failure(on_read_failure, r);
+    bool opened = open_path(r, path, error);
+    disk_on_failure(NULL, NULL);
+    if (r->read_failure[0] == '\0')
+        return opened;
+    snprintf(error, 256, "%s. Retry, or copy the readable files to another disk and name the copy", r->read_failure);
+    return false;
 }
 
 void remains_close(struct remains *r)

@@ -20,14 +20,15 @@ struct remains {
     struct copy_info copy;
     uint64_t runs_index, runs_term; /* Where its runs lead from there. */
 
-    struct log *log;       /* NULL: it has none that can be read. */
-    char log_trouble[256]; /* Why; or what ends it early; or "". */
+    struct log *log;        /* NULL: it has none that can be read. */
+    char log_trouble[256];  /* Why; or what ends it early; or "". */
+    char read_failure[160]; /* The first read that failed, or "". */
     struct io *io;
     uv_loop_t loop;
 };
 
-/* Reads and checks all of it; damage is noted, and no failure. False, with a sentence: it is not there, is in use, or
- * was written by a newer program. Close it either way. */
+/* Reads and checks all of it; damage is noted, and no failure. False, with a sentence: it is not there, is in use, a
+ * read failed, or it was written by a newer program. Close it either way. */
 bool remains_open(struct remains *r, const char *path, char error[256]);
 void remains_close(struct remains *r);
 bool remains_hold_anything(const struct remains *r);

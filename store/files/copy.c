@@ -1,5 +1,6 @@
 /* copy.c - the time of a backup is one more name in the table meta, which nodes pass over. */
 #include "store/files/copy.h"
+#include "store/rows/disk.h"
 #include "store/rows/run.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -23,7 +24,7 @@ int copy_bytes(const char *source, const char *target, char error[256])
     ssize_t n = to < 0 ? -1 : 1;
     while (n > 0)
         n = sendfile(to, from, NULL, COPY_STEP_BYTES);
-    int rc = n == 0 && fsync(to) == 0 ? 0 : STORE_EIO;
+    int rc = n == 0 && disk_sync(to, target) ? 0 : STORE_EIO;
     if (rc != 0)
         snprintf(error, 256, "copying %.90s to %.90s: %s", source, target, strerror(errno));
     if (to >= 0)
@@ -38,7 +39,7 @@ static bool has_journal(const char *path)
     char wal[PATH_MAX + 8];
     struct stat st;
     snprintf(wal, sizeof wal, "%s-wal", path);
-    return stat(wal, &st) == 0 && st.st_size > 0;
+    return stat(wal, &st) == 0 ? st.st_size > 0 : errno != ENOENT && errno != ENAMETOOLONG;
 }
 
 int copy_open(const char *path, char error[256], sqlite3 **ret)
@@ -65,7 +66,10 @@ static int read_cluster_id(sqlite3 *db, uint8_t ret[STORE_CLUSTER_ID_BYTES])
 {
     sqlite3_stmt *stmt = NULL;
     int rc = schema_prepare(db, "SELECT value FROM meta WHERE name = 'cluster_id'", &stmt);
-    const char *hex = rc == 0 && sqlite3_step(stmt) == SQLITE_ROW ? (const char *)sqlite3_column_text(stmt, 0) : NULL;
+    int step = rc == 0 ? sqlite3_step(stmt) : SQLITE_DONE;
+    const char *hex = step == SQLITE_ROW ? (const char *)sqlite3_column_text(stmt, 0) : NULL;
+    if (step != SQLITE_ROW && step != SQLITE_DONE)
+        rc = schema_err(step);
     if (rc == 0 && (hex == NULL || strspn(hex, "0123456789abcdef") != 2 * STORE_CLUSTER_ID_BYTES))
         rc = STORE_ECORRUPT;
     for (size_t i = 0; rc == 0 && i < STORE_CLUSTER_ID_BYTES; i++)
@@ -101,8 +105,10 @@ int copy_look(const char *path, bool verifies, char error[256], struct copy_info
     if (rc != 0)
         return rc;
     rc = read_info(db, ret);
-    if (rc != 0)
+    if (rc == STORE_ECORRUPT)
         snprintf(error, 256, "it is damaged: its table meta cannot be read");
+    else if (rc != 0)
+        snprintf(error, 256, "reading its table meta: %s", rc == STORE_ENOMEM ? "out of memory" : "disk I/O error");
     else if (verifies)
         rc = snapshot_check_open(db, has_journal(path), error, &ret->state);
     sqlite3_close(db);
@@ -157,9 +163,20 @@ static int change(const char *path, const char *sql, char error[256])
     if (rc == 0)
         rc = schema_run(db, sql);
     if (rc != 0)
-        schema_explain(db, rc, "marking the copy", error);
+        schema_explain(db, rc, "writing to the copy", error);
     sqlite3_close(db);
     return rc;
+}
+
+int copy_checkpoint(const char *path, char error[256])
+{
+    char wal[PATH_MAX + 8];
+    snprintf(wal, sizeof wal, "%s-wal", path);
+    bool journal = has_journal(path);
+    if (journal ? disk_rewrite(wal) : disk_sync_path(path))
+        return journal ? change(path, "", error) : 0;
+    snprintf(error, 256, "syncing %.150s: %s", path, strerror(errno));
+    return STORE_EIO;
 }
 
 int copy_stamp(const char *path, int64_t made_s, char error[256])

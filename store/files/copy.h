@@ -30,6 +30,9 @@ bool copy_is_superseded(const char *path, const struct copy_info *by);
 /* Where the runs of that directory lead from it. */
 void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term);
 
+/* Moves its WAL, if it has one, into the file, and syncs the file. */
+int copy_checkpoint(const char *path, char error[256]);
+
 /* Both leave one synced file, without a journal. It is a backup made at that time; */
 int copy_stamp(const char *path, int64_t made_s, char error[256]);
 /* or the state of another cluster, none of whose nodes has written yet. */

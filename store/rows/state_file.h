@@ -13,7 +13,7 @@ enum store_err {
 };
 
 #define STORE_FILE "state.db"
-#define STORE_INCOMING "incoming.db"     /* A snapshot being received; see store_install(). */
+#define STORE_INCOMING "incoming.db" /* A snapshot being received; see store_install(). */
 #define STORE_CLUSTER_ID_BYTES 16
 #define STORE_CLUSTER_HEX_BYTES (2 * STORE_CLUSTER_ID_BYTES + 1)
 /* A whole snapshot that is to become the state; finished on open after a crash. */
