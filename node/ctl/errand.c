@@ -1,6 +1,7 @@
 /* errand.c - a node that fails, or dies half-way, costs only time: the next one is asked. */
 #include "node/ctl/errand.h"
 #include "node/ctl/operator.h"
+#include "node/recover/bare_state.h"
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -111,7 +112,8 @@ bool errand_fetch(struct errand *e, struct draft *into)
 bool errand_verify(struct errand *e, const char *path)
 {
     char error[256];
-    return copy_look(path, true, error, &e->info) == 0 || job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
+    return (bare_state_is_current(path, error) && copy_look(path, true, error, &e->info) == 0) ||
+           job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
 }
 
 enum ctl_exit errand_end(struct errand *e)
