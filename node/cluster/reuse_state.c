@@ -6,27 +6,26 @@
 
 #define LEVEL_WARNING 1
 
-/* The index of the last entry that the log has dropped; 0: none, or the log cannot be opened. */
-static uint64_t log_base(struct io *io)
+/* Narrows the search to files that the log continues. False: the log begins at index 1, or cannot be opened. */
+static bool match_log(struct io *io, struct quarantine_search *search)
 {
     char error[256];
     struct log_options whose;
     struct log *log;
     if (log_look(io, error, &whose, &log) != 0)
-        return 0;
-    uint64_t base = log_first(log) - 1;
+        return false;
+    search->min_applied = log_first(log) - 1;
+    search->identity = log_identity(log);
     log_close(log);
-    return base;
+    return search->min_applied > 0;
 }
 
 static int take_back(struct cluster *c, const struct cluster_options *o, char error[256],
                      char ret_name[STORE_QUARANTINE_NAME_MAX])
 {
-    const struct quarantine_search search = {.dir = o->store.dir,
-                                             .cluster_id = o->store.cluster_id,
-                                             .min_applied = log_base(o->io),
-                                             .excluded = o->never_reused};
-    int rc = search.min_applied == 0 ? STORE_EMISSING : store_find_quarantined(&search, error, ret_name);
+    struct quarantine_search search = {
+        .dir = o->store.dir, .cluster_id = o->store.cluster_id, .excluded = o->never_reused};
+    int rc = match_log(o->io, &search) ? store_find_quarantined(&search, error, ret_name) : STORE_EMISSING;
     if (rc != 0)
         return rc;
     store_abandon(c->store);

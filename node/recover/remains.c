@@ -105,7 +105,8 @@ static bool look_at_quarantined(struct remains *r, char error[256])
     const struct quarantine_search search = {.dir = r->path,
                                              .cluster_id = r->has_state ? r->cluster_id : NULL,
                                              .min_applied = r->runs_index + 1,
-                                             .excluded = damage.never_reused};
+                                             .excluded = damage.never_reused,
+                                             .identity = r->identity.value};
     int rc = store_find_quarantined(&search, error, name);
     if (rc != 0)
         return rc == STORE_EMISSING;

@@ -192,6 +192,13 @@ int store_quarantine_diverged(const char *dir, uint64_t index, char error[256],
 
 /* ---- Out of quarantine ---- */
 
+static bool is_wanted(const struct quarantine_search *search, const struct copy_info *info)
+{
+    return info->state.applied >= search->min_applied &&
+           (search->cluster_id == NULL || memcmp(search->cluster_id, info->cluster_id, sizeof info->cluster_id) == 0) &&
+           (search->identity == 0 || info->identity.value == 0 || search->identity == info->identity.value);
+}
+
 /* Sets *ret_applied if the file is wanted and intact. Only a wanted file gets the full check, which takes long. */
 static int examine(const struct quarantine_search *search, const char *name, char error[256], uint64_t *ret_applied)
 {
@@ -200,8 +207,7 @@ static int examine(const struct quarantine_search *search, const char *name, cha
     if (strstr(name, QUARANTINE_DIVERGED) != NULL || strcmp(name, search->excluded) == 0)
         return 0;
     int rc = copy_look(path_of(search->dir, name, "", path), false, error, &info);
-    if (rc == 0 && info.state.applied >= search->min_applied &&
-        (search->cluster_id == NULL || memcmp(search->cluster_id, info.cluster_id, sizeof info.cluster_id) == 0)) {
+    if (rc == 0 && is_wanted(search, &info)) {
         rc = copy_look(path, true, error, &info);
         if (rc == 0)
             *ret_applied = info.state.applied;

@@ -19,6 +19,7 @@ struct quarantine_search {
     const uint8_t *cluster_id; /* NULL: any cluster. */
     uint64_t min_applied;      /* At least 1. */
     const char *excluded;      /* The name of a diverged file that lacks the suffix, or "". */
+    uint64_t identity;         /* The cluster's random identity; 0: not known. */
 };
 /* Finds the quarantined file with the highest applied index that passes a check of every page and row. Errors:
  * STORE_EMISSING (there is none), STORE_EIO, STORE_ENOMEM. */

@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import shutil
 
 from cluster import Cluster, expect, wait_for
 from disks import DiskCluster
@@ -9,7 +10,7 @@ from releases import release_prefix
 from test_ctl import tool
 from test_heal import ROWS, SETTINGS, expect_all, fill, healed, state_of, stop
 
-EXIT_INPUT = 8
+EXIT_DATA_DIR, EXIT_INPUT = 2, 8
 
 
 def flip_first_byte(path):
@@ -64,6 +65,25 @@ def test_diverged_file_of_0_2_is_not_used():
         node.start()
         healed(node)
         expect(os.path.exists(kept), "the diverged state was used again")
+
+
+def test_file_of_an_earlier_cluster_is_not_used():
+    """The same settings give the same cluster id, but not the same identity."""
+    with Cluster(1, **SETTINGS) as c:
+        node, kept = c.nodes[0], os.path.join(c.dir, "kept")
+        fill(c)
+        fill(c)
+        stop(node)
+        os.rename(state_of(node), kept)
+        shutil.rmtree(node.dir)
+        node.start()
+        c.wait_ready()
+        fill(c)
+        stop(node)
+        os.rename(kept, state_of(node) + ".damaged-0")
+        expect(tool(c, "recover", "plan", node.dir)[0] == 0, "the file gets in the way of recover")
+        os.remove(state_of(node))
+        expect(node.start().wait_exit() == EXIT_DATA_DIR and len(quarantined(node)) == 1, "the file was taken back")
 
 
 def test_recover_and_verify_report_a_failed_read():

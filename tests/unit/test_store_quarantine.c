@@ -31,7 +31,7 @@ static void quarantine_garbage(const char *dir)
 
 static int find(const char *dir, uint64_t min_applied, const char *excluded)
 {
-    return store_find_quarantined(&(struct quarantine_search){dir, fixture_cluster, min_applied, excluded}, error,
+    return store_find_quarantined(&(struct quarantine_search){dir, fixture_cluster, min_applied, excluded, 0}, error,
                                   name);
 }
 
@@ -80,7 +80,7 @@ static void diverged_and_foreign_files_are_not_found(void **state)
     assert_int_equal(find(*state, 1, ""), STORE_EMISSING);
     quarantine_state(*state, 10);
     assert_int_equal(find(*state, 1, STORE_FILE ".damaged-0"), STORE_EMISSING);
-    assert_int_equal(store_find_quarantined(&(struct quarantine_search){*state, other, 1, ""}, error, name),
+    assert_int_equal(store_find_quarantined(&(struct quarantine_search){*state, other, 1, "", 0}, error, name),
                      STORE_EMISSING);
     assert_comes_back(*state, 10);
 }
