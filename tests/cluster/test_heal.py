@@ -384,6 +384,8 @@ def make_wrong(node):
     packed = struct.pack("<%dQ" % len(numbers), *numbers)
     if "feature_level" in meta:
         packed += meta["databases"] + struct.pack("<Q", meta["feature_level"])
+    if "cluster_identity" in meta:
+        packed += struct.pack("<QQ", int(meta["cluster_identity"], 16), meta["cluster_identity_index"])
     db.execute("UPDATE meta SET value = ? WHERE name = 'meta_digest'", ("%016x" % digest(packed, len(packed)),))
     db.commit()
     db.close()
@@ -406,5 +408,6 @@ def test_other_state_than_most():
         third.start()
         info = healed(node)
         expect("most nodes" in info["damage_why"], "it healed for another reason: %s", info["damage_why"])
+        expect(info["damage_kept"].endswith("-diverged") and info["healings"] == "1", "the wrong state was used again: %s", info)
         c.wait_ready()
         expect_all(c, node)
