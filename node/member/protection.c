@@ -1,5 +1,6 @@
 /* protection.c - see protection.h. The file is one line: the flags in decimal, then the hash if there is one. */
 #include "node/member/protection.h"
+#include "store/store.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -97,7 +98,7 @@ int protection_load(const char *data_dir, struct protection_level *ret)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return errno == ENOENT ? 0 : -1;
-    int error = read(fd, text, sizeof text - 1) < 0 ? errno : parse(text, ret) ? 0 : EINVAL;
+    int error = disk_read(fd, text, sizeof text - 1, 0, path) < 0 ? errno : parse(text, ret) ? 0 : EINVAL;
     close(fd);
     errno = error;
     return error == 0 ? 0 : -1;
@@ -105,7 +106,7 @@ int protection_load(const char *data_dir, struct protection_level *ret)
 
 static int sync_and_close(int fd, bool is_written)
 {
-    int error = is_written && fsync(fd) == 0 ? 0 : errno;
+    int error = is_written && disk_sync(fd, "the file " PROTECTION_FILE) ? 0 : errno;
     close(fd);
     errno = error;
     return error == 0 ? 0 : -1;
