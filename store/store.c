@@ -24,6 +24,9 @@
 #include <string.h>
 
 #define STORE_ORIGINS_FIRST 8
+#define STORE_PAUSE_BUDGETS 3      /* An entry that took so many times its work budget is followed by a pause, */
+#define STORE_PAUSE_MS_A_BUDGET 20 /* which lasts about as long as the entry did. */
+#define STORE_PAUSE_MS_MAX 500
 #define STORE_PREFETCH_KEY_BYTES 128
 #define STORE_ROW_PAGES_BYTES (2u * 4096) /* The one with the row, and those above it that others share. */
 
@@ -305,7 +308,7 @@ static int check_batch(struct store *s, uint64_t index, const uint8_t *batch, si
     return fail_entry(s, rc, what);
 }
 
-static struct family family_of(struct store *s, struct outcome_buf *out, uint64_t now_ms)
+struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms)
 {
     return (struct family){.rows = s->rows,
                            .databases = &s->databases,
@@ -318,6 +321,7 @@ static struct family family_of(struct store *s, struct outcome_buf *out, uint64_
                            .now_ms = now_ms,
                            .expired_total = &s->expired_total,
                            .value_bytes_max = BATCH_VALUE_BYTES_MAX,
+                           .work = {.observer = s->work_observer},
                            .keeps = &s->keeps,
                            .scripts = &script_ops,
                            .host = s->script_host,
@@ -325,7 +329,7 @@ static struct family family_of(struct store *s, struct outcome_buf *out, uint64_
 }
 
 /* What went wrong while commands ran, if anything did. */
-static int check_run(struct store *s, const struct outcome_buf *out)
+int store_check_run(struct store *s, const struct outcome_buf *out)
 {
     int rc = rows_error(s->rows);
     if (rc == 0 && out->failed)
@@ -353,11 +357,62 @@ void store_prefetch(struct store *s, const uint8_t *commands, size_t len)
         rows_prefetch(s->rows, space_of_database(s->databases, s->command.database), keys, n);
 }
 
+/* The rest of the batch is not run. Neither are the origin's batches that are already in flight, which would overtake
+ * that rest: their sequence numbers now count as used. */
+static void cut_batch(struct store *s, const struct batch_header *h, uint64_t last_work, struct outcome_buf *out)
+{
+    uint8_t detail[8];
+    little_put_u64(detail, last_work);
+    outcome_refusal(out, REFUSAL_BATCH_CUT, detail, sizeof detail);
+    origin_find(s, h->node)->seq += BATCH_CUT_SKIP;
+}
+
+/* The leader's own batches have no sequence numbers. So the record of origin 0 is free to hold the end of the pause
+ * after a heavy entry, which is thereby flushed, sent in snapshots and compared like the rest of the state. */
+static uint64_t heavy_pause_end_ms(const struct store *s)
+{
+    const struct origin *o = origin_find(s, 0);
+    return o == NULL ? 0 : o->seq;
+}
+
+static int begin_heavy_pause(struct store *s, uint64_t budgets_used)
+{
+    uint64_t ms = budgets_used * STORE_PAUSE_MS_A_BUDGET;
+    const struct origin o = {.seq = s->clock_ms + (ms < STORE_PAUSE_MS_MAX ? ms : STORE_PAUSE_MS_MAX), .changed = true};
+    return budgets_used < STORE_PAUSE_BUDGETS ? 0 : store_set_origin(s, &o);
+}
+
+/* The replay estimate assumes a microsecond for each command. Work beyond that counts as further commands. */
+static void note_replay_work(struct store *s, const struct batch_header *h, uint64_t work)
+{
+    uint64_t us = work / WORK_A_US;
+    if (us > h->n)
+        lag_add(&s->lag, us - h->n < UINT32_MAX ? (uint32_t)(us - h->n) : UINT32_MAX, 0);
+}
+
+/* Returns the work that it took. */
+static uint64_t run_command(struct store *s, struct family *f)
+{
+    uint64_t before = f->work.done;
+    size_t at = f->out->len;
+    f->grown = 0;
+    f->cost = 0;
+    f->work.limit = f->level >= LEVEL_THIRD ? before + WORK_COMMAND_MAX : 0;
+    if (f->node == 0 || users_admit(f, &s->command))
+        family_run(f, &s->command);
+    if (op_is(s->command.op, TRAIT_USERS))
+        store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
+    if (s->ready.len > 0)
+        wait_serve(f);
+    work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
+    return f->work.done - before;
+}
+
 /* restarted: it is the first batch of a new start of its node. */
 static int run_commands(struct store *s, const uint8_t *batch, size_t len, const struct batch_header *h, bool restarted,
                         struct outcome_buf *out)
 {
-    struct family f = family_of(s, out, s->clock_ms);
+    struct family f = store_family(s, out, s->clock_ms);
     f.changed = s->changed;
     f.changed_ctx = s->changed_ctx;
     f.feed = s->feed;
@@ -370,6 +425,8 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
         wait_drop_node(&f, h->node, h->start);
         wait_serve(&f);
     }
+    bool has_budget = h->work_budget != 0 && h->node != 0 && f.level >= LEVEL_THIRD;
+    bool is_paused = has_budget && s->clock_ms < heavy_pause_end_ms(s);
     size_t at = BATCH_HEADER_BYTES, used;
     for (uint32_t i = 0; i < h->n; i++, at += used) {
         if (i % STORE_PREFETCH == 0)
@@ -377,16 +434,20 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
         int rc = command_decode(batch + at, len - at, &s->command, &used);
         if (rc != 0)
             return fail_entry(s, from_command(rc), "a batch changed while it was applied");
-        f.grown = 0;
-        f.cost = 0;
-        if (h->node == 0 || users_admit(&f, &s->command))
-            family_run(&f, &s->command);
-        if (op_is(s->command.op, TRAIT_USERS))
-            store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
-        if (s->ready.len > 0)
-            wait_serve(&f);
+        if (is_paused && op_may_be_heavy(op_inside(batch + at, used))) {
+            cut_batch(s, h, 0, out);
+            break;
+        }
+        uint64_t work = run_command(s, &f);
+        if (has_budget && f.work.done > h->work_budget) {
+            cut_batch(s, h, work, out);
+            break;
+        }
     }
-    return check_run(s, out);
+    if (has_budget && begin_heavy_pause(s, f.work.done / h->work_budget) != 0)
+        out->failed = true;
+    note_replay_work(s, h, f.work.done);
+    return store_check_run(s, out);
 }
 
 static void advance(struct store *s, uint64_t index, uint64_t term)
@@ -403,11 +464,11 @@ static int raise_level(struct store *s, unsigned level, struct outcome_buf *out)
     s->level = level;
     if (s->databases == 0)
         s->databases = DATABASES_IN_ORDER;
-    struct family f = family_of(s, out, s->clock_ms);
+    struct family f = store_family(s, out, s->clock_ms);
     if (reaches_third)
         wait_index_sessions(&f);
     store_checkpoint_calmly(s);
-    return check_run(s, out);
+    return store_check_run(s, out);
 }
 
 int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
@@ -467,7 +528,7 @@ int store_configure(struct store *s, uint64_t index, uint64_t term, const uint8_
 }
 
 static int answer_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, bool is_admitted,
-                       struct outcome_buf *ret, size_t *ret_used)
+                       uint64_t work_limit, struct outcome_buf *ret, struct store_read_result *ret_result)
 {
     size_t used;
     if (s->fatal != 0)
@@ -475,27 +536,38 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
     int rc = command_decode(command, len, &s->command, &used);
     if (rc != 0)
         return from_command(rc); /* One bad request, not a damaged store. */
-    struct family f = family_of(s, ret, now_ms);
+    struct family f = store_family(s, ret, now_ms);
+    f.work.limit = work_limit;
     if (op_is_write(s->command.op))
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
     else if (is_admitted || users_admit(&f, &s->command))
         family_run(&f, &s->command);
-    rc = check_run(s, ret);
+    rc = store_check_run(s, ret);
     if (rc == 0)
-        *ret_used = used;
+        *ret_result = (struct store_read_result){.used = used, .work = f.work.done};
     return rc;
 }
 
 int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
                size_t *ret_used)
 {
-    return answer_read(s, command, len, now_ms, false, ret, ret_used);
+    struct store_read_result result;
+    int rc = store_read_within(s, command, len, now_ms, WORK_COMMAND_MAX, ret, &result);
+    if (rc == 0)
+        *ret_used = result.used;
+    return rc;
+}
+
+int store_read_within(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, uint64_t work_limit,
+                      struct outcome_buf *ret, struct store_read_result *ret_result)
+{
+    return answer_read(s, command, len, now_ms, false, work_limit, ret, ret_result);
 }
 
 int store_read_again(struct store *s, const uint8_t *command, size_t len, struct outcome_buf *ret)
 {
-    size_t used;
-    return answer_read(s, command, len, s->clock_ms, true, ret, &used);
+    struct store_read_result result;
+    return answer_read(s, command, len, s->clock_ms, true, WORK_COMMAND_MAX, ret, &result);
 }
 
 bool store_user(struct store *s, struct bytes name, struct user *ret)
@@ -521,6 +593,11 @@ void store_on_event(struct store *s, void (*changed)(void *ctx, const struct sto
     s->changed_ctx = ctx;
 }
 
+void store_on_progress(struct store *s, void (*progress)(void *ctx), void *ctx)
+{
+    s->work_observer = (struct work_observer){progress, ctx};
+}
+
 void store_feed(struct store *s, struct feed *feed)
 {
     s->feed = feed;
@@ -538,7 +615,7 @@ int store_lock_standing(struct store *s, const void *name, size_t len, uint64_t 
     *ret = standings[lock_standing(s->rows, (struct bytes){.base = name, .len = len}, token, &until_ms)];
     bool over = until_ms < 0 || (uint64_t)until_ms <= s->clock_ms;
     *ret_left_ms = until_ms == ROW_NO_EXPIRY ? UINT64_MAX : over ? 0 : (uint64_t)until_ms - s->clock_ms;
-    return check_run(s, &none);
+    return store_check_run(s, &none);
 }
 
 int store_wait_standing(struct store *s, uint64_t token, uint64_t session, enum store_standing *ret,
@@ -555,7 +632,7 @@ int store_wait_standing(struct store *s, uint64_t token, uint64_t session, enum 
         *ret = STORE_ANSWERED;
     bool over = until_ms < 0 || (uint64_t)until_ms <= s->clock_ms;
     *ret_left_ms = until_ms == ROW_NO_EXPIRY ? UINT64_MAX : over ? 0 : (uint64_t)until_ms - s->clock_ms;
-    return check_run(s, &none);
+    return store_check_run(s, &none);
 }
 
 int store_session_version(struct store *s, uint64_t session, uint64_t *ret_version, uint64_t *ret_ttl_ms)
@@ -566,5 +643,5 @@ int store_session_version(struct store *s, uint64_t session, uint64_t *ret_versi
         return s->fatal;
     *ret_version = session_version(s->rows, session, &ttl_ms);
     *ret_ttl_ms = (uint64_t)ttl_ms;
-    return check_run(s, &none);
+    return store_check_run(s, &none);
 }

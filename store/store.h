@@ -87,12 +87,18 @@ enum store_applied {
  * The clock becomes max(clock, the batch's stamp) first, also for duplicates. A key whose expiry time is
  * <= the clock counts as absent, and is removed (with its own revision) by the write that touches it.
  * Outcomes are appended to ret_outcomes, one value a command.
+ * From feature level 3 on, a batch with a work budget is cut short after the command that exceeds the budget, even if
+ * that is its last. REFUSAL_BATCH_CUT then follows that command's outcome, and the origin's next BATCH_CUT_SKIP
+ * sequence numbers count as duplicates. The origin sends the commands that were not run again, in new batches.
+ * For a while after an entry far beyond its budget, batches are also cut before any command that may be heavy.
  * Errors: STORE_ENOMEM, STORE_EIO, STORE_ECORRUPT, STORE_EVERSION: this node must stop. */
 int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                 struct outcome_buf *ret_outcomes, enum store_applied *ret);
 /* Whom to tell, while an entry is applied, what happened in it that others may wait for. The event is borrowed for the
  * call, which must not call back into the store. */
 void store_on_event(struct store *s, void (*changed)(void *ctx, const struct store_event *event), void *ctx);
+/* progress is called every so often while a command runs for long. It must not call the store. */
+void store_on_progress(struct store *s, void (*progress)(void *ctx), void *ctx);
 /* What applied entries change and say is put into feed from now on, behind what is in it; NULL: nobody listens. */
 struct feed;
 void store_feed(struct store *s, struct feed *feed);
@@ -109,6 +115,14 @@ const uint8_t *store_configuration(const struct store *s, size_t *ret_len, uint6
  * Returns the bytes the command took in ret_used. Errors as store_apply(). */
 int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
                size_t *ret_used);
+struct store_read_result {
+    size_t used;   /* Bytes of the encoded command. */
+    uint64_t work; /* store/ops/work.h */
+};
+/* As store_read(), with a lower work limit. If the result's work exceeds the limit, the read may have been stopped:
+ * discard its outcome. */
+int store_read_within(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, uint64_t work_limit,
+                      struct outcome_buf *ret, struct store_read_result *ret_result);
 /* Makes the next so many of these commands faster, and changes nothing. */
 #define STORE_PREFETCH 16
 void store_prefetch(struct store *s, const uint8_t *commands, size_t len);

@@ -35,6 +35,7 @@ struct store {
     void *notify_ctx;
     void (*changed)(void *ctx, const struct store_event *event);
     void *changed_ctx;
+    struct work_observer work_observer;
     struct feed *feed;
     const struct script_host *script_host;
 
@@ -98,6 +99,11 @@ struct store {
 /* Take in what was read ahead, and read on. */
 void store_read_ahead(struct store *s, uint64_t now_ms);
 void store_stop_reading_ahead(struct store *s);
+
+/* The context in which a command runs against the current state. */
+struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms);
+/* Returns 0, or the error that occurred while commands ran. An error is fatal for the store. */
+int store_check_run(struct store *s, const struct outcome_buf *out);
 
 /* Note the last batch of an origin. Errors: STORE_ENOMEM. */
 int store_set_origin(struct store *s, const struct origin *o);

@@ -57,6 +57,10 @@ static const char *plain_words(enum refusal code)
         return REPLY_VALUE_NAN_OR_INFINITY;
     case REFUSAL_TOO_COSTLY:
         return REPLY_TOO_COSTLY;
+    case REFUSAL_WORK_LIMIT:
+    case REFUSAL_BATCH_CUT: /* These two are handled before a reply is written. */
+    case REFUSAL_LONG_READ:
+        return REPLY_WORK_LIMIT;
     case REFUSAL_NOT_STRINGS:
         return REPLY_NOT_STRINGS;
     case REFUSAL_LIMIT_ALGO:

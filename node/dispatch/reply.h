@@ -128,6 +128,9 @@
     "TOOLARGE COPY and SETRANGE have made more than %.*s bytes in this transaction already; this was not done"
 #define REPLY_TOO_COSTLY                                                                                               \
     "TOOLARGE the commands before it in this transaction have taken too long together; this was not done"
+#define REPLY_WORK_LIMIT                                                                                               \
+    "TOOLARGE the command exceeds the work limit of about half a second; use SCAN, a smaller range or a simpler "      \
+    "pattern"
 #define REPLY_BATCH_TOO_LARGE                                                                                          \
     "OVERLOADED the replies to the commands before it are too large; nothing was done, try again later"
 #define REPLY_OVERLOADED "OVERLOADED this node's queue of waiting requests is full; nothing was done, try again later"

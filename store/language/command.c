@@ -117,6 +117,15 @@ static uint8_t *command_buf_take(struct command_buf *b, size_t more)
     return at;
 }
 
+long command_append(struct command_buf *b, struct bytes encoded)
+{
+    uint8_t *at = command_buf_take(b, encoded.len);
+    if (at == NULL)
+        return -1;
+    memcpy(at, encoded.base, encoded.len);
+    return at - b->base;
+}
+
 void batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq)
 {
     uint8_t *at = command_buf_take(b, BATCH_HEADER_BYTES);
@@ -132,6 +141,14 @@ void batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t 
 void batch_set_count(uint8_t *batch, uint32_t n)
 {
     little_put_u32(batch + BATCH_AT_N, n);
+}
+
+void batch_set_work_budget(uint8_t *batch, uint32_t work)
+{
+    uint32_t units = work / BATCH_BUDGET_UNIT;
+    assert(units <= UINT16_MAX);
+    batch[2] = (uint8_t)units;
+    batch[3] = (uint8_t)(units >> 8);
 }
 
 void batch_set_level(uint8_t *batch, unsigned level)
@@ -168,7 +185,7 @@ int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *r
     if (batch[0] != BATCH_VERSION && !raises)
         return COMMAND_EVERSION;
     /* Kept zero by version 1: anything else is damage, since a newer format has a newer version. */
-    if ((batch[1] != 0 && !raises) || batch[2] != 0 || batch[3] != 0)
+    if (batch[1] != 0 && !raises)
         return COMMAND_EMALFORMED;
     uint64_t last_field = little_u64(batch + BATCH_AT_VALUE_MAX);
     bool has_identity = batch[1] >= LEVEL_THIRD && little_u32(batch + BATCH_AT_N) == 0;
@@ -179,6 +196,7 @@ int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *r
                                  .value_bytes_max = has_identity ? 0 : last_field,
                                  .identity = has_identity ? last_field : 0,
                                  .n = little_u32(batch + BATCH_AT_N),
+                                 .work_budget = (uint32_t)(batch[2] | batch[3] << 8) * BATCH_BUDGET_UNIT,
                                  .level = batch[1]};
     return 0;
 }

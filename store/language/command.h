@@ -4,7 +4,8 @@
  *     batch header, 48 bytes:
  *       u8  version       1; 2 in a batch that raises the feature level, so that older programs stop at it
  *       u8  level         version 2: the feature level from this batch on; else 0
- *       u8[2] zero        u32 n commands
+ *       u16 work budget   in units of BATCH_BUDGET_UNIT; 0: none. From feature level 3 on: see store_apply()
+ *       u32 n commands
  *       u64 node          the origin: id of the node that gathered the batch
  *       u64 start         the origin's start number, which grows with each start of that node
  *       u64 seq           1 for the origin's first batch, then one more for each
@@ -244,7 +245,8 @@ struct batch_header {
     uint64_t node, start, seq, clock_ms, value_bytes_max;
     uint64_t identity; /* Becomes the cluster identity if the cluster has none yet. 0: none is offered. */
     uint32_t n;
-    uint8_t level; /* 0: it stays. */
+    uint32_t work_budget; /* 0: none. */
+    uint8_t level;        /* 0: it stays. */
 };
 
 /* A command as read back. `args` is the decoder's scratch array, valid until the next decode. */
@@ -279,6 +281,12 @@ void batch_set_identity(uint8_t *batch, uint64_t identity);
 void batch_set_seq(uint8_t *batch, uint64_t seq);
 void batch_set_value_max(uint8_t *batch, uint64_t bytes);
 #define BATCH_VALUE_BYTES_MAX (8u << 20) /* The default. */
+#define BATCH_BUDGET_UNIT 128
+/* work: a multiple of BATCH_BUDGET_UNIT, at most 65535 times that. */
+void batch_set_work_budget(uint8_t *batch, uint32_t work);
+/* After a batch was cut short, its origin's sequence numbers continue this much higher. An origin must have fewer
+ * batches in flight. */
+#define BATCH_CUT_SKIP 64
 /* The leader's stamp, put into an encoded batch just before it is appended to the log. */
 void batch_stamp(uint8_t *batch, uint64_t clock_ms);
 /* Errors: COMMAND_EMALFORMED (shorter than a header), COMMAND_EVERSION. */
@@ -287,6 +295,8 @@ int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *r
 /* Append one command. args are copied. Returns the offset of the command in the buffer, or -1. */
 long command_add(struct command_buf *b, enum command_op op, uint16_t flags, const int64_t *nums, uint8_t n_nums,
                  const struct bytes *args, uint32_t n_args);
+/* Append a command that is already encoded. Returns its offset in the buffer, or -1. */
+long command_append(struct command_buf *b, struct bytes encoded);
 /* The encoded command at `at` is about the keys of this database; of 0, unless that is said. */
 void command_set_database(uint8_t *at, unsigned database);
 /* Stamp the last command of the buffer, which stands at that offset. False: no memory, and the command is gone. */

@@ -5,6 +5,8 @@
  * anything, a backslash at the very end is itself, a range may be the wrong way round. */
 #include "store/language/glob.h"
 
+#define GLOB_CHARGE_STEPS 4096 /* The meter is charged after this many. */
+
 /* Does c fit the class whose text begins at *at, behind the bracket? Moves *at behind the class. */
 static bool glob_class(const uint8_t **at, const uint8_t *end, uint8_t c)
 {
@@ -46,26 +48,44 @@ static bool glob_one(const uint8_t **at, const uint8_t *end, uint8_t c)
     }
 }
 
-bool glob_match(const uint8_t *pattern, size_t pattern_len, const uint8_t *text, size_t text_len)
+static bool charge(const struct glob_meter *meter, uint64_t *steps)
 {
-    const uint8_t *p = pattern, *p_end = pattern + pattern_len;
-    const uint8_t *t = text, *t_end = text + text_len;
+    bool may_continue = meter == NULL || meter->charge(meter->ctx, *steps);
+    *steps = 0;
+    return may_continue;
+}
+
+bool glob_match_metered(struct bytes pattern, struct bytes text, const struct glob_meter *meter)
+{
+    const uint8_t *p = pattern.base, *p_end = pattern.base + pattern.len;
+    const uint8_t *t = text.base, *t_end = text.base + text.len;
     const uint8_t *after_star = NULL; /* Where to go on in the pattern ... */
     const uint8_t *star_text = NULL;  /* ... once the last star has swallowed up to here. */
+    uint64_t steps = 0;
     while (t < t_end) {
-        if (p < p_end && *p == '*') {
+        const uint8_t *element = p;
+        bool is_star = p < p_end && *p == '*', fits = !is_star && p < p_end && glob_one(&p, p_end, *t);
+        steps += p > element ? (uint64_t)(p - element) : 1; /* A class takes as long as its text is. */
+        if (is_star) {
             after_star = ++p;
             star_text = t;
-        } else if (p < p_end && glob_one(&p, p_end, *t)) {
+        } else if (fits) {
             t++;
         } else if (after_star != NULL) {
             p = after_star;
             t = ++star_text;
         } else {
-            return false;
+            break;
         }
+        if (steps >= GLOB_CHARGE_STEPS && !charge(meter, &steps))
+            return false;
     }
-    while (p < p_end && *p == '*')
-        p++;
-    return p == p_end;
+    for (; t == t_end && p < p_end && *p == '*'; p++)
+        steps++;
+    return charge(meter, &steps) && t == t_end && p == p_end;
+}
+
+bool glob_match(const uint8_t *pattern, size_t pattern_len, const uint8_t *text, size_t text_len)
+{
+    return glob_match_metered(bytes_at(pattern, pattern_len), bytes_at(text, text_len), NULL);
 }

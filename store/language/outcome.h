@@ -76,6 +76,10 @@ enum refusal {
     REFUSAL_RIGHTS_CHANGED,        /* Its node had yet to hear that its user has lost a right. */
     REFUSAL_FOREIGN_SESSION,       /* Another user has opened it. */
     REFUSAL_USER_RULE,             /* Detail says what is wrong with it. */
+    REFUSAL_WORK_LIMIT = 120,      /* A read was stopped at WORK_COMMAND_MAX. */
+    /* The next two are for the node that sent the batch, never for a client. Feature level 3. */
+    REFUSAL_BATCH_CUT, /* Follows the outcome of the last command that was run. Detail: u64, its work or 0. */
+    REFUSAL_LONG_READ, /* The leader leaves this read to the sender. Detail: u64, the index to apply first. */
     REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 

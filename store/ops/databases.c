@@ -24,6 +24,7 @@ static void clear_all(struct family *f)
 
 /* Large values of the one database. */
 struct large {
+    struct work *work;
     struct parts *list;
     size_t n, cap;
     bool failed;
@@ -33,6 +34,8 @@ static bool keep_large(void *ctx, const struct row *row)
 {
     struct large *l = ctx;
     struct parts parts = parts_of(row);
+    work_add(l->work, WORK_ROW_WALKED);
+    work_note_row(l->work, row->value_len);
     if (parts.id == 0)
         return true;
     if (l->n == l->cap) {
@@ -51,7 +54,7 @@ static bool keep_large(void *ctx, const struct row *row)
 /* What the values of other databases consist of stays. */
 static void clear_one(struct family *f)
 {
-    struct large l = {0};
+    struct large l = {.work = &f->work};
     if (rows_total(f->rows, SPACE_PARTS).count > 0)
         rows_walk_in(f->rows, f->keys, 0, keep_large, &l);
     f->out->failed = f->out->failed || l.failed;

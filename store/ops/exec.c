@@ -69,6 +69,7 @@ static bool exec_watches_hold(struct family *f, const struct command *c, uint32_
 static void exec_bound(struct family *f, size_t start, size_t at)
 {
     char detail[NUMBER_INT_BYTES_MAX];
+    work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
     if (f->out->failed || f->out->len - start <= EXEC_OUTCOME_BYTES_MAX)
         return;
     f->out->len = at;
@@ -85,7 +86,7 @@ static void exec_commands(struct family *f, const struct command *c, uint32_t n,
         size_t at = f->out->len;
         if (!exec_decode(f, c->args[i], nested))
             break; /* Out of memory: it was sound a moment ago. */
-        if (f->cost > COST_MAX) {
+        if (f->cost > COST_MAX || work_is_over_limit(&f->work)) {
             family_refuse(f, REFUSAL_TOO_COSTLY);
             continue;
         }

@@ -2,6 +2,7 @@
  * The rules that hold for every command live here: a due row is no row; each change of a row takes the next revision; a
  * change of expiry is told to `due`. When memory runs out in the middle of a command, out->failed is set, and the store
  * stops the node before anything of it is answered. */
+#include "store/language/glob.h"
 #include "store/language/number.h"
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
@@ -27,18 +28,36 @@ static void family_refuse_past(struct family *f, enum refusal code, size_t limit
     outcome_refusal(f->out, code, detail, number_write_int(detail, (int64_t)limit));
 }
 
+static bool charge_glob(void *ctx, uint64_t steps)
+{
+    return work_step(ctx, steps / 2);
+}
+
+bool family_matches(struct family *f, struct bytes glob, struct bytes text)
+{
+    return glob_match_metered(glob, text, &(struct glob_meter){charge_glob, &f->work});
+}
+
+void family_reject_incomplete(struct family *f, size_t at)
+{
+    bool too_large = f->out->full, too_costly = f->work.stopped;
+    f->out->bound = 0;
+    f->out->full = f->work.stopped = false;
+    if (too_large || too_costly)
+        f->out->len = at;
+    if (too_large)
+        family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, FAMILY_REPLY_BYTES_MAX);
+    else if (too_costly)
+        family_refuse(f, REFUSAL_WORK_LIMIT);
+}
+
 static void family_run_bounded(struct family *f, const struct command *c,
                                void (*run)(struct family *f, const struct command *c))
 {
     size_t at = f->out->len;
     f->out->bound = at + FAMILY_REPLY_BYTES_MAX;
     run(f, c);
-    f->out->bound = 0;
-    if (!f->out->full)
-        return;
-    f->out->full = false;
-    f->out->len = at;
-    family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, FAMILY_REPLY_BYTES_MAX);
+    family_reject_incomplete(f, at);
 }
 
 static bool family_kind_fits(struct family *f, const struct op_row *op, const struct command *c)
@@ -85,6 +104,7 @@ void family_run(struct family *f, const struct command *c)
     if (c->database != 0 && f->ready != NULL)
         family_use_databases(f);
     f->command = c;
+    work_add(&f->work, (uint64_t)c->n_args * WORK_ARGUMENT);
     family_run_checked(f, c);
     f->command = outer;
     family_enter(f, database);
@@ -110,12 +130,19 @@ bool family_run_nested(struct family *f, struct bytes nested)
 
 bool family_row_due(const struct family *f, const struct row *row)
 {
-    return row->expire_ms != ROW_NO_EXPIRY && (row->expire_ms < 0 || (uint64_t)row->expire_ms <= f->clock_ms);
+    return row_is_due(row, f->clock_ms);
+}
+
+static const struct row *look_up(struct family *f, struct bytes key)
+{
+    const struct row *row = rows_get_in(f->rows, f->keys, key.base, key.len);
+    work_note_row(&f->work, row == NULL ? 0 : row->value_len);
+    return row;
 }
 
 const struct row *family_live(struct family *f, struct bytes key)
 {
-    const struct row *row = rows_get_in(f->rows, f->keys, key.base, key.len);
+    const struct row *row = look_up(f, key);
     return row == NULL || family_row_due(f, row) ? NULL : row;
 }
 
@@ -138,6 +165,7 @@ static void family_forget(struct family *f, enum space space, struct bytes key, 
 static void family_take_row(struct family *f, enum space space, struct bytes key, const struct row *old)
 {
     family_forget(f, space, key, old);
+    work_add(&f->work, WORK_ROW_CHANGED);
     ++*f->revision;
     rows_delete_in(f->rows, space, key.base, key.len);
 }
@@ -153,7 +181,7 @@ static void family_remove_due(struct family *f, struct bytes key, const struct r
 
 const struct row *family_live_for_write(struct family *f, struct bytes key)
 {
-    const struct row *row = rows_get_in(f->rows, f->keys, key.base, key.len);
+    const struct row *row = look_up(f, key);
     if (row == NULL || !family_row_due(f, row))
         return row;
     family_remove_due(f, key, row);
@@ -168,7 +196,7 @@ void family_note_in(struct family *f, enum space space, struct bytes key, int64_
 
 bool family_drop_due(struct family *f, struct bytes key)
 {
-    const struct row *row = rows_get_in(f->rows, f->keys, key.base, key.len);
+    const struct row *row = look_up(f, key);
     if (row == NULL)
         return false;
     if (family_row_due(f, row)) {
@@ -216,6 +244,7 @@ void family_put_in(struct family *f, enum space space, struct bytes key, const s
 {
     assert(expiry.ms != ROW_NO_EXPIRY || expiry.wall_ms == 0);
     family_change_due(f, space, key, old, expiry.ms);
+    work_add(&f->work, WORK_ROW_CHANGED + (key.len + value.len) / WORK_BYTES_A_UNIT);
     ++*f->revision;
     rows_put_in(f->rows, space, key.base, key.len, (uint8_t)type, value.base, value.len, *f->revision, expiry.ms,
                 expiry.wall_ms);
@@ -228,6 +257,7 @@ void family_set_expiry_in(struct family *f, enum space space, struct bytes key, 
 {
     assert(expiry.ms != ROW_NO_EXPIRY || expiry.wall_ms == 0);
     family_change_due(f, space, key, old, expiry.ms);
+    work_add(&f->work, WORK_ROW_CHANGED + (old == NULL ? 0 : old->value_len) / WORK_BYTES_A_UNIT);
     ++*f->revision;
     rows_set_expiry_in(f->rows, space, key.base, key.len, *f->revision, expiry.ms, expiry.wall_ms);
     if (space_has_keys(space))

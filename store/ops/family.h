@@ -5,6 +5,7 @@
 #pragma once
 #include "store/language/event.h"
 #include "store/language/outcome.h"
+#include "store/ops/work.h"
 #include "store/rows/rows.h"
 
 struct due; /* due.h: what is due when */
@@ -63,6 +64,7 @@ struct family {
     unsigned depth;                     /* How many commands this one is nested in. */
     size_t grown;                       /* Bytes that the commands of this one made of few: see family_may_grow(). */
     uint64_t cost;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
+    struct work work;                   /* What the command has actually done so far. */
     bool at_once; /* Inside a transaction or a script nothing waits: what would is answered as if its time were over. */
     void (*changed)(void *ctx, const struct store_event *event); /* NULL: nobody listens */
     void *changed_ctx;
@@ -82,6 +84,28 @@ struct family {
 /* Run one decoded command. Unknown opcodes answer REFUSAL_UNKNOWN_COMMAND; wrong numbers of args or nums (only a broken
  * encoder makes them) answer it too, and change nothing. */
 void family_run(struct family *f, const struct command *c);
+
+/* For loops that only read: charges one step (work.h). False: end the loop, because the reply is too large or the work
+ * limit is reached. family_run() then rejects the command. */
+static inline bool family_step(struct family *f, uint64_t units)
+{
+    return work_step(&f->work, units) && !f->out->full && !f->out->failed;
+}
+/* family_step() for one row of a walk. */
+static inline bool family_step_row(struct family *f, const struct row *row)
+{
+    work_note_row(&f->work, row->value_len);
+    return family_step(f, WORK_ROW_WALKED);
+}
+/* glob_match() for such loops. It returns false when the work limit is reached. */
+bool family_matches(struct family *f, struct bytes glob, struct bytes text);
+/* For commands with a cursor: return what has been found so far, well before the work limit would reject it. */
+static inline bool family_page_is_full(const struct family *f)
+{
+    return f->work.limit != 0 && f->work.done > WORK_COMMAND_MAX / 2;
+}
+/* If a read has ended early, replaces its outcome, which begins at offset `at`, by the reason. */
+void family_reject_incomplete(struct family *f, size_t at);
 
 /* Be about the keys of this database from now on. Returns which it was before. A command enters its own before it runs,
  * and leaves it after. */

@@ -1,14 +1,16 @@
 /* hash_ops.c - commands about hashes. A key whose hash has no field left is gone. */
-#include "store/language/glob.h"
 #include "store/language/number.h"
 #include "store/ops/hash.h"
 #include "store/ops/ops.h"
 #include <math.h>
+#include <stdlib.h>
 #include <xxhash.h>
 
 #define HASH_OP_SLOTS 64          /* Of a part, for drawing lots; longer ones are drawn from whole. */
 #define HASH_OP_LOTS_MAX 1000     /* Drawn for one field at most, before all are walked over. */
 #define HASH_OP_RANDOM_MAX 262144 /* Fields of one HRANDFIELD that may come again. */
+#define HASH_OP_MANY_DRAWS 1024   /* So many are drawn in one walk over the hash, */
+#define HASH_OP_FIELDS_A_DRAW 64  /* unless it has more than so many fields for each. */
 
 /* ---- Writing ---- */
 
@@ -112,7 +114,7 @@ void hash_op_get(struct family *f, const struct command *c)
 void hash_op_mget(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args - 1);
-    for (uint32_t i = 1; i < c->n_args; i++)
+    for (uint32_t i = 1; i < c->n_args && family_step(f, 0); i++)
         answer_field(f, family_live(f, c->args[0]), c->args[i]);
 }
 
@@ -162,24 +164,19 @@ void hash_op_getall(struct family *f, const struct command *c)
     if (row == NULL)
         return;
     hash_walk_begin(f, c->args[0], row, 0, &w);
-    while (!f->out->full && !f->out->failed && hash_walk_next(&w, &records))
-        for (size_t at = 0; hash_next(records, &at, &r);)
+    while (family_step(f, 0) && hash_walk_next(&w, &records))
+        for (size_t at = 0; hash_next(records, &at, &r) && family_step(f, 2 * WORK_ELEMENT);)
             answer_record(f->out, &r, c->nums[0]);
 }
 
 /* ---- HSCAN ---- */
 
-static bool matches(struct bytes glob, struct bytes field)
-{
-    return glob.len == 0 || glob_match(glob.base, glob.len, field.base, field.len);
-}
-
 static uint32_t scan_records(struct family *f, struct bytes records, struct bytes glob, struct outcome_buf *out)
 {
     struct hash_record r;
     uint32_t n = 0;
-    for (size_t at = 0; hash_next(records, &at, &r) && !f->out->failed;) {
-        if (!matches(glob, r.field))
+    for (size_t at = 0; hash_next(records, &at, &r) && family_step(f, 2 * WORK_ELEMENT);) {
+        if (glob.len > 0 && !family_matches(f, glob, r.field))
             continue;
         answer_record(out, &r, BOTH);
         n += 2;
@@ -200,11 +197,13 @@ static uint64_t scan(struct family *f, const struct command *c, struct outcome_b
         return 0;
     hash_walk_begin(f, c->args[0], row, place, &w);
     bool more = true;
-    while (seen < count && !out->full && (more = hash_walk_next(&w, &records))) {
+    while (seen < count && !out->full && family_step(f, 0) && (more = hash_walk_next(&w, &records))) {
         *ret_n += scan_records(f, records, c->args[1], out);
         seen += records.len == 0; /* Empty stretches count too, so that a call has an end. */
         for (size_t at = 0; hash_next(records, &at, &r);)
             seen++;
+        if (family_page_is_full(f))
+            break;
     }
     return more && w.place >> 63 == 0 ? w.place >> family_cursor_shift(f) : 0; /* A stretch begins at a round place. */
 }
@@ -268,6 +267,7 @@ static struct hash_record pick(struct family *f, struct bytes key, bool packed, 
     for (int lots = 0; lots < HASH_OP_LOTS_MAX; lots++) {
         records = hash_stretch(f, key, draw(c));
         uint64_t n = count_records(records);
+        work_add(&f->work, n * WORK_ELEMENT / 2);
         if (packed && n == 0)
             return r; /* It could not be read, which the store looks at. */
         uint64_t slot = draw(c) % (packed || n > HASH_OP_SLOTS ? n : HASH_OP_SLOTS);
@@ -293,10 +293,72 @@ static void answer_random(struct family *f, const struct hash_record *r, int64_t
 static void random_any(struct family *f, const struct command *c, bool packed, uint64_t count, struct chance *chance)
 {
     outcome_array(f->out, (uint32_t)(c->nums[0] == WITH_VALUES ? 2 * count : count));
-    for (uint64_t i = 0; i < count && !f->out->full && !f->out->failed; i++) {
+    for (uint64_t i = 0; i < count && family_step(f, WORK_ELEMENT); i++) {
         struct hash_record r = pick(f, c->args[0], packed, chance);
         answer_random(f, &r, c->nums[0]);
     }
+}
+
+struct drawn {
+    uint64_t rank;  /* Of the field, in the order of a walk. */
+    uint64_t order; /* Of the draw. */
+    size_t at, len; /* Of the field's part of the reply. */
+};
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct drawn *left = a, *right = b;
+    return left->rank < right->rank ? -1 : left->rank > right->rank;
+}
+
+static int by_order(const void *a, const void *b)
+{
+    const struct drawn *left = a, *right = b;
+    return left->order < right->order ? -1 : left->order > right->order;
+}
+
+/* Encodes each drawn field once, into f->out. draws is sorted by rank. */
+static void encode_drawn(struct family *f, const struct command *c, struct drawn *draws, uint64_t count)
+{
+    struct hash_walk w;
+    struct hash_record r;
+    struct bytes records;
+    uint64_t rank = 0, i = 0;
+    hash_walk_begin(f, c->args[0], family_live(f, c->args[0]), 0, &w);
+    while (i < count && family_step(f, 0) && hash_walk_next(&w, &records)) {
+        for (size_t at = 0; i < count && hash_next(records, &at, &r) && family_step(f, WORK_ELEMENT); rank++) {
+            size_t begin = f->out->len;
+            if (draws[i].rank == rank)
+                answer_random(f, &r, c->nums[0]);
+            for (; i < count && draws[i].rank == rank; i++) {
+                draws[i].at = begin;
+                draws[i].len = f->out->len - begin;
+            }
+        }
+    }
+}
+
+/* As random_any(), but in one walk: drawing each of many fields separately takes ten times as long. */
+static void random_many(struct family *f, const struct command *c, uint64_t n, uint64_t count, struct chance *chance)
+{
+    struct outcome_buf *out = f->out, fields = {.bound = FAMILY_REPLY_BYTES_MAX};
+    struct drawn *draws = family_step(f, count * WORK_ROW_WALKED) ? family_scratch(f, count * sizeof *draws) : NULL;
+    if (draws == NULL)
+        return;
+    for (uint64_t i = 0; i < count; i++)
+        draws[i] = (struct drawn){.rank = draw(chance) % n, .order = i};
+    qsort(draws, count, sizeof *draws, by_rank);
+    f->out = &fields;
+    encode_drawn(f, c, draws, count);
+    f->out = out;
+    out->failed = out->failed || fields.failed;
+    out->full = out->full || fields.full;
+    qsort(draws, count, sizeof *draws, by_order);
+    outcome_array(out, (uint32_t)(c->nums[0] == WITH_VALUES ? 2 * count : count));
+    for (uint64_t i = 0; i < count && draws[i].len > 0 && family_step(f, 0); i++)
+        outcome_append(out, fields.base + draws[i].at, draws[i].len);
+    outcome_buf_release(&fields);
+    free(draws);
 }
 
 /* No field twice: each is taken with the chance that those still wanted have among those still to come. */
@@ -309,8 +371,8 @@ static void random_distinct(struct family *f, const struct command *c, const str
     uint64_t left = parts_head_read(row->value).n, wanted = count < left ? count : left;
     outcome_array(f->out, (uint32_t)(c->nums[0] == WITH_VALUES ? 2 * wanted : wanted));
     hash_walk_begin(f, c->args[0], row, 0, &w);
-    while (wanted > 0 && !f->out->full && !f->out->failed && hash_walk_next(&w, &records))
-        for (size_t at = 0; wanted > 0 && hash_next(records, &at, &r); left--)
+    while (wanted > 0 && family_step(f, 0) && hash_walk_next(&w, &records))
+        for (size_t at = 0; wanted > 0 && hash_next(records, &at, &r) && family_step(f, WORK_ELEMENT); left--)
             if (draw(chance) % left < wanted) {
                 answer_random(f, &r, c->nums[0]);
                 wanted--;
@@ -336,6 +398,7 @@ void hash_op_randfield(struct family *f, const struct command *c)
         return;
     }
     bool packed = parts_head_read(row->value).id == 0;
+    uint64_t n = parts_head_read(row->value).n;
     if (c->nums[0] == ONE) {
         struct hash_record r = pick(f, c->args[0], packed, &chance);
         answer_random(f, &r, WITHOUT_VALUES);
@@ -343,6 +406,8 @@ void hash_op_randfield(struct family *f, const struct command *c)
         random_distinct(f, c, row, count, &chance);
     } else if (count > HASH_OP_RANDOM_MAX) {
         refuse_so_many(f);
+    } else if (f->work.limit != 0 && count >= HASH_OP_MANY_DRAWS && n / HASH_OP_FIELDS_A_DRAW < count) {
+        random_many(f, c, n, count, &chance); /* Other draws, so not in entries from before the work limit. */
     } else {
         random_any(f, c, packed, count, &chance);
     }

@@ -1,7 +1,6 @@
 /* keys.c - commands about keys, whatever their values.
  * Walks see rows in the order of their keys' hashes, which is the same on all nodes and does not change when rows come
  * and go: so a SCAN cursor is a hash, good on any node, and what was there throughout is met. */
-#include "store/language/glob.h"
 #include "store/language/number.h"
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
@@ -171,11 +170,11 @@ void keys_ttl(struct family *f, const struct command *c)
 }
 
 /* An empty pattern and a lone star match all, without looking. */
-static bool keys_match(struct bytes glob, const struct row *row)
+static bool keys_match(struct family *f, struct bytes glob, const struct row *row)
 {
     if (glob.len == 0 || (glob.len == 1 && glob.base[0] == '*'))
         return true;
-    return glob_match(glob.base, glob.len, row->key, row->key_len);
+    return family_matches(f, glob, bytes_at(row->key, row->key_len));
 }
 
 struct keys_walk {
@@ -187,17 +186,22 @@ struct keys_walk {
 static bool keys_keys_each(void *ctx, const struct row *row)
 {
     struct keys_walk *w = ctx;
-    if (family_row_due(w->f, row) || !glob_match(w->glob.base, w->glob.len, row->key, row->key_len))
-        return true;
-    outcome_bulk(w->f->out, row->key, row->key_len);
-    w->n++;
-    return !w->f->out->failed && !w->f->out->full;
+    if (!family_row_due(w->f, row) && family_matches(w->f, w->glob, bytes_at(row->key, row->key_len))) {
+        outcome_bulk(w->f->out, row->key, row->key_len);
+        w->n++;
+    }
+    return family_step_row(w->f, row);
 }
 
 void keys_keys(struct family *f, const struct command *c)
 {
     struct keys_walk w = {.f = f, .glob = c->args[0]};
     size_t at = f->out->len;
+    uint64_t least_work = rows_total(f->rows, f->keys).count * WORK_ROW_WALKED;
+    if (f->work.limit != 0 && f->work.done + least_work > f->work.limit) {
+        family_step(f, least_work); /* Rejected without a walk that could not finish. */
+        return;
+    }
     outcome_array(f->out, 0);
     rows_walk_in(f->rows, f->keys, 0, keys_keys_each, &w);
     outcome_array_recount(f->out, at, w.n);
@@ -210,6 +214,7 @@ struct keys_scan {
     uint64_t live_left, rows_left;
     uint64_t last_hash; /* Of the last row seen: rows of one cursor stay together. */
     uint64_t next;      /* The cursor; 0 until a row is left for the next call. */
+    bool has_rows;      /* The walk has passed a row. */
     struct outcome_buf keys;
     uint32_t n;
 };
@@ -218,16 +223,20 @@ static bool keys_scan_each(void *ctx, const struct row *row)
 {
     struct keys_scan *s = ctx;
     unsigned shift = family_cursor_shift(s->f);
-    if ((s->live_left == 0 || s->rows_left == 0) && row->key_hash >> shift != s->last_hash >> shift) {
+    bool is_full = s->live_left == 0 || s->rows_left == 0 || (s->has_rows && family_page_is_full(s->f));
+    if (is_full && row->key_hash >> shift != s->last_hash >> shift) {
         s->next = row->key_hash >> shift;
         return false;
     }
+    if (!family_step_row(s->f, row))
+        return false;
+    s->has_rows = true;
     s->last_hash = row->key_hash;
     s->rows_left -= s->rows_left > 0;
     if (family_row_due(s->f, row))
         return true;
     s->live_left -= s->live_left > 0;
-    if ((s->kind >= 0 && s->kind != (int64_t)value_kind(row->type)) || !keys_match(s->glob, row))
+    if ((s->kind >= 0 && s->kind != (int64_t)value_kind(row->type)) || !keys_match(s->f, s->glob, row))
         return true;
     outcome_bulk(&s->keys, row->key, row->key_len);
     s->n++;
@@ -268,6 +277,7 @@ struct keys_random {
 static bool keys_random_each(void *ctx, const struct row *row)
 {
     struct keys_random *r = ctx;
+    work_add(&r->f->work, WORK_ROW_WALKED);
     if (family_row_due(r->f, row))
         return true;
     r->any_live = true;

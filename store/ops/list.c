@@ -505,6 +505,7 @@ uint64_t list_remove(struct list *l, enum list_where from, uint64_t max, struct 
         uint64_t following = from == LIST_HEAD ? l->part.next : l->part.previous;
         uint32_t equal = count_equal(&l->part, element);
         uint32_t take = equal < max - removed ? equal : (uint32_t)(max - removed);
+        work_add(&l->f->work, (uint64_t)l->part.n * WORK_ELEMENT / 2);
         n -= l->part.n;
         if (take > 0)
             part_sift(l, element, from == LIST_HEAD ? 0 : equal - take, take);

@@ -47,6 +47,7 @@ void list_op_insert(struct family *f, const struct command *c)
     list_open(f, c->args[0], row, &l);
     uint64_t at = find(&l, c->args[1]);
     bool found = at < list_n(&l);
+    work_add(&f->work, at * WORK_ELEMENT / 2);
     if (found)
         list_insert(&l, c->nums[0] == 0 ? at : at + 1, c->args[2]);
     outcome_int(f->out, found ? (int64_t)list_n(&l) : -1);
@@ -277,7 +278,7 @@ void list_op_range(struct family *f, const struct command *c)
     list_open(f, c->args[0], row, &l);
     n = clamp(list_n(&l), c->nums[0], c->nums[1], &first);
     outcome_array(f->out, (uint32_t)n);
-    for (uint64_t i = first; i < first + n && !f->out->full && !f->out->failed; i++) {
+    for (uint64_t i = first; i < first + n && family_step(f, WORK_ELEMENT); i++) {
         struct bytes e = list_at(&l, i);
         outcome_bulk(f->out, e.base, e.len);
     }
@@ -320,7 +321,7 @@ static struct search search_of(const struct command *c, uint64_t n)
 static uint32_t search(struct family *f, struct list *l, struct search s)
 {
     uint32_t n = 0;
-    for (uint64_t i = 0; i < s.look && n < s.max && !f->out->full && !f->out->failed; i++) {
+    for (uint64_t i = 0; i < s.look && n < s.max && family_step(f, WORK_ELEMENT); i++) {
         uint64_t index = s.from_tail ? list_n(l) - 1 - i : i;
         if (!bytes_equal(list_at(l, index), s.element))
             continue;

@@ -5,7 +5,6 @@
  * leader proposes the removal of the others when their rows expire.
  * Invariant: a session is listed with exactly the locks in which it has a record (session_own, session_disown). */
 #include "store/ops/lock.h"
-#include "store/language/glob.h"
 #include "store/language/number.h"
 #include "store/ops/lock_rows.h"
 #include "store/ops/lock_view.h"
@@ -480,7 +479,9 @@ static bool list_one(void *ctx, const struct row *row)
     struct outcome_buf *out = list->f->out;
     struct lock l = {0};
     struct lock_record first = {0};
-    if (!glob_match(list->glob.base, list->glob.len, row->key, row->key_len))
+    if (!family_step(list->f, WORK_ROW_WALKED))
+        return false;
+    if (!family_matches(list->f, list->glob, bytes_at(row->key, row->key_len)))
         return true;
     lock_summary(row, &l, &first);
     outcome_map(out, 5);

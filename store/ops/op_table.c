@@ -172,3 +172,18 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_HSCAN] = {hash_op_scan, 2, 2, 2, KIND_HASH, TRAIT_READS},
     [OP_HRANDFIELD] = {hash_op_randfield, 1, 1, 3, KIND_HASH, TRAIT_READS, .cost = cost_elements},
 };
+
+uint8_t op_inside(const uint8_t *command, size_t len)
+{
+    for (int depth = 0; depth < 2 && len > 0 && op_is(command[0], TRAIT_FRAME); depth++)
+        if ((command = command_first_arg(command, len, &len)) == NULL)
+            return OP_NOP;
+    return len > 0 ? command[0] : OP_NOP;
+}
+
+bool op_may_be_heavy(uint8_t op)
+{
+    if (op_table[op].cost != NULL || op_is(op, TRAIT_PROGRAM | TRAIT_REBUILDS | TRAIT_NO_SCRIPT))
+        return true;
+    return op_is(op, TRAIT_READS) && op_table[op].kind != KIND_STRING;
+}

@@ -54,3 +54,8 @@ static inline bool op_answers_values(uint8_t op, uint16_t flags)
 {
     return op_is(op, TRAIT_READS | TRAIT_ANSWERS_VALUES) || (flags & CMD_GET) != 0;
 }
+
+/* The op that an encoded command runs, looking inside ONCE and GUARD. */
+uint8_t op_inside(const uint8_t *command, size_t len);
+/* May a short command with this op take long? Replicated behavior from feature level 3 on: see store_apply(). */
+bool op_may_be_heavy(uint8_t op);

@@ -660,7 +660,7 @@ static bool list_one(void *ctx, const struct row *row)
     put_summary(l->f, row, &s);
     put_number(l->f->out, "locks", s.n_locks);
     l->n++;
-    return !l->f->out->failed;
+    return family_step(l->f, WORK_ROW_WALKED);
 }
 
 void session_list(struct family *f, const struct command *c)

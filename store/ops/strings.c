@@ -280,6 +280,8 @@ static void strings_lcs_answer(struct family *f, struct bytes a, struct bytes b,
         return;
     }
     size_t n_cells = (a.len + 1) * (b.len + 1);
+    if (!family_step(f, n_cells / 2))
+        return;
     uint32_t *cells = family_scratch(f, n_cells * sizeof *cells + a.len);
     if (cells == NULL)
         return;
@@ -307,6 +309,7 @@ void strings_lcs(struct family *f, const struct command *c)
     }
     row = family_live(f, c->args[0]);
     struct bytes a = row == NULL ? (struct bytes){0} : family_value(row);
+    work_add(&f->work, a.len / WORK_BYTES_A_UNIT);
     uint8_t *copy = family_scratch(f, a.len); /* The second look-up ends the first row's loan. */
     if (copy == NULL)
         return;

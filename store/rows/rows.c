@@ -43,6 +43,7 @@ struct rows {
     struct trash trash;
     struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
     uint64_t view;     /* Of SQLite: how often it has changed. */
+    struct rows_observer *observers;
     int error;
 };
 
@@ -410,11 +411,33 @@ void rows_set_undo(struct rows *r, struct undo *u)
     r->undo = u;
 }
 
+void rows_observe(struct rows *r, struct rows_observer *o)
+{
+    assert(o->rows == NULL);
+    o->rows = r;
+    o->next = r->observers;
+    r->observers = o;
+}
+
+void rows_unobserve(struct rows_observer *o)
+{
+    if (o->rows == NULL)
+        return;
+    struct rows_observer **at = &o->rows->observers;
+    while (*at != o)
+        at = &(*at)->next;
+    *at = o->next;
+    o->rows = NULL;
+}
+
 static void note_change(struct rows *r, const struct place *at, const struct item *old)
 {
     bool lives = old != NULL && !old->change.deleted;
     if (r->undo != NULL)
         undo_note(r->undo, at->space, at->key, at->len, lives ? &old->change.row : NULL);
+    for (const struct rows_observer *o = r->observers; lives && o != NULL; o = o->next)
+        if (o->space == at->space)
+            o->changing(o->ctx, &old->change.row);
 }
 
 void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, uint8_t type, const void *value,
@@ -496,6 +519,9 @@ void rows_clear_in(struct rows *r, enum space space)
     }
     if (r->recall != NULL)
         recall_forget(r->recall, space);
+    for (struct rows_observer *o = r->observers; o != NULL; o = o->next)
+        if (o->space == space)
+            rows_unobserve(o);
     r->view++;
     r->bytes -= bytes;
     for (size_t i = 0; i < HELD_N; i++)
@@ -578,6 +604,8 @@ void rows_close(struct rows *r)
 {
     if (r == NULL)
         return;
+    while (r->observers != NULL)
+        rows_unobserve(r->observers);
     rows_end_reads(r);
     sqlite3_finalize(r->begin);
     sqlite3_finalize(r->end);

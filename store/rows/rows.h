@@ -59,6 +59,11 @@ struct row {
     int64_t wall_ms;   /* Keys: the unix time asked for, told back by EXPIRETIME; meaningless without expiry. */
 };
 
+static inline bool row_is_due(const struct row *row, uint64_t clock_ms)
+{
+    return row->expire_ms != ROW_NO_EXPIRY && (row->expire_ms < 0 || (uint64_t)row->expire_ms <= clock_ms);
+}
+
 /* 63-bit xxh3 of a key, seeded with its space: stable across versions and machines. */
 uint64_t rows_hash_in(enum space space, const void *key, size_t len);
 
@@ -82,6 +87,19 @@ void rows_clear_in(struct rows *r, enum space space);
 /* Note rows in the undo log before they change, until it is set to NULL. Clearing a space is not noted. */
 struct undo;
 void rows_set_undo(struct rows *r, struct undo *u);
+
+/* Is called with each existing row of a space before that row is changed or deleted. It must not use the rows. */
+struct rows_observer {
+    enum space space;
+    void (*changing)(void *ctx, const struct row *old);
+    void *ctx;
+    struct rows *rows; /* NULL: not registered. Clearing the space or closing the rows unregisters the observer. */
+    struct rows_observer *next;
+};
+void rows_observe(struct rows *r, struct rows_observer *o);
+/* Does nothing if the observer is not registered. */
+void rows_unobserve(struct rows_observer *o);
+
 /* 0 or a store_err since the last call of this function. */
 int rows_error(struct rows *r);
 /* True when rows_error() has an error to return. Changes are dropped until then. */

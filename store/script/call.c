@@ -223,7 +223,8 @@ static void run_encoded(lua_State *L, struct script_run *run)
         script_stop(L, SCRIPT_STOP_SYSTEM);
     if (run->undo.len > SCRIPT_UNDO_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_UNDO);
-    script_charge(L, cost + (run->out.len + run->undo.written - written) / CALL_BYTES_A_STEP);
+    run->cost += cost; /* An estimate. The command has charged the work meter itself. */
+    script_charge(L, (run->out.len + run->undo.written - written) / CALL_BYTES_A_STEP);
 }
 
 /* Encode and decode; NULL, or the words why not. */

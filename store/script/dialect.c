@@ -9,6 +9,10 @@
  *     "\q"          "q"            unknown escapes stand for themselves, those that 5.4 added among them
  *     goto          goto_          is a name
  *     // & | ~ << >> ::            are not there: an error in the compiler's words
+ * With charges_strings, X also sees one operand of each comparison, and each index. It returns them unchanged:
+ *     a == b        a ==X| b       and likewise ~=
+ *     a < b         a <X~ b        and likewise <=, > and >=
+ *     t[k]          t[X|(k)]
  * Comments, strings and white space go through as they are. */
 #include "store/script/dialect.h"
 #include <ctype.h>
@@ -155,12 +159,22 @@ static void copy_number(struct walk *w)
         put_text(w, ".0");
 }
 
+static bool is_jump(const char *name, size_t len)
+{
+    static const char *const words[] = {"and", "or", "elseif", "break"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strlen(words[i]) == len && memcmp(words[i], name, len) == 0)
+            return true;
+    return false;
+}
+
 static void copy_name(struct walk *w)
 {
     size_t n = 0;
     while (isalnum((unsigned char)peek(w, n)) || peek(w, n) == '_')
         n++;
     bool is_goto = n == 4 && memcmp(w->at, "goto", 4) == 0;
+    w->out->jumps += is_jump(w->at, n);
     copy(w, n);
     if (is_goto)
         put_text(w, "_");
@@ -193,6 +207,20 @@ static bool check_operator(struct walk *w)
     return true;
 }
 
+static void copy_operator(struct walk *w)
+{
+    char c = *w->at;
+    bool charges = w->out->charges_strings, has_equals = peek(w, 1) == '=';
+    bool orders = c == '<' || c == '>', equates = (c == '=' || c == '~') && has_equals;
+    if (charges && c == ']')
+        put_text(w, ")");
+    copy(w, charges && (orders || equates) && has_equals ? 2 : 1);
+    if (charges && (orders || equates))
+        put_text(w, orders ? DIALECT_OPERATORS "~ " : DIALECT_OPERATORS "| ");
+    if (charges && c == '[')
+        put_text(w, DIALECT_OPERATORS "|(");
+}
+
 static bool step(struct walk *w)
 {
     unsigned char c = (unsigned char)*w->at;
@@ -219,7 +247,7 @@ static bool step(struct walk *w)
     } else {
         if (!check_operator(w))
             return false;
-        copy(w, 1);
+        copy_operator(w);
     }
     return true;
 }

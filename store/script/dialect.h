@@ -3,6 +3,7 @@
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /* What a script's `..` becomes: "a <<DIALECT_OPERATORS<< b"; and `^`: "a ^DIALECT_OPERATORS^ b". The environment has a
  * value of that name which knows how 5.1 writes numbers, and powers that are the same on every processor. */
@@ -17,6 +18,9 @@ struct dialect_text {
     char *base;
     size_t len, cap;
     bool failed; /* Out of memory. */
+    bool
+        charges_strings; /* Set by the caller: comparisons and indexes go through DIALECT_OPERATORS (long_strings.h). */
+    uint64_t jumps;      /* Words such as "or" and "break", for which the compiler keeps lists. */
 };
 void dialect_text_release(struct dialect_text *t);
 

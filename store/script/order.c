@@ -1,6 +1,7 @@
 /* order.c - walking and sorting tables in an order that is the same on every node: numbers, strings, booleans;
  * and where they end. The sort is a merge sort: it is stable, and needs no pivot. */
 #include "store/script/lib.h"
+#include "store/script/long_strings.h"
 #include <string.h>
 
 #define SHORT_TABLE 8
@@ -60,6 +61,8 @@ static void check_key(lua_State *L, int at)
 /* Does what stands at the two top places belong the other way round? Called with the values of a merge. */
 static bool sort_before(lua_State *L, int a, int b, int compare)
 {
+    if (compare <= 0)
+        long_strings_charge_order(L, b);
     if (compare == 0)
         return lua_compare(L, a, b, LUA_OPLT) != 0;
     if (compare < 0)
@@ -126,8 +129,8 @@ int lib_sort(lua_State *L)
 
 void script_push_keys(lua_State *L, int at)
 {
-    lua_Integer n = 0;
-    bool in_order = true;
+    lua_Integer n = 0, highest = 0;
+    bool in_order = true, all_positive_integers = true;
     at = lua_absindex(L, at);
     luaL_checkstack(L, 8, "too many nested tables");
     lua_createtable(L, (int)lua_rawlen(L, at), 0);
@@ -138,10 +141,16 @@ void script_push_keys(lua_State *L, int at)
         lua_pushvalue(L, -1);
         lua_rawseti(L, keys, ++n);
         in_order = in_order && lua_isinteger(L, -1) && lua_tointeger(L, -1) == n;
+        lua_Integer key = lua_isinteger(L, -1) ? lua_tointeger(L, -1) : 0;
+        all_positive_integers = all_positive_integers && key > 0;
+        highest = key > highest ? key : highest;
     }
     script_charge(L, (uint64_t)n);
+    struct work *work = &script_of(L)->f->work, before = *work;
     if (!in_order)
         sort(L, keys, n, -1);
+    if (all_positive_integers && highest == n) /* Another node's table may have had these in order. */
+        *work = before;
 }
 
 /* The next key with a value; upvalues: the keys, how far they are used. */

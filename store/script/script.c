@@ -16,6 +16,7 @@
 #include "store/ops/cost.h"
 #include "store/ops/ops.h"
 #include "store/script/dialect.h"
+#include "store/script/long_strings.h"
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,8 +24,9 @@
 #include <string.h>
 #include <strings.h>
 
-#define HOOK_INSTRUCTIONS 1000
 #define BYTES_AN_INSTRUCTION 32 /* Memory asked for that counts as one. */
+#define COMPILE_PIECE_BYTES 4096
+#define JUMP_PAIRS_A_UNIT 8
 #define SHA_LEN 40
 #define CHUNK_NAME "@user_script"
 #define HELPERS DIALECT_OPERATORS "," DIALECT_LENGTH
@@ -44,8 +46,11 @@ void script_charge(lua_State *L, uint64_t cost)
 {
     struct script_run *run = script_of(L);
     run->cost += cost;
+    work_add(&run->f->work, cost);
     if (run->cost > COST_MAX)
         script_stop(L, SCRIPT_STOP_COST);
+    if (work_is_over_limit(&run->f->work))
+        script_stop(L, SCRIPT_STOP_WORK);
     if (run->stop != SCRIPT_RUNS)
         script_stop(L, run->stop);
 }
@@ -53,7 +58,12 @@ void script_charge(lua_State *L, uint64_t cost)
 static void on_instructions(lua_State *L, lua_Debug *ar)
 {
     (void)ar;
-    script_charge(L, HOOK_INSTRUCTIONS);
+    struct script_run *run = script_of(L);
+    run->instructions += SCRIPT_HOOK_INSTRUCTIONS;
+    work_report(&run->f->work); /* Some instructions are much slower than what they are charged. */
+    if (long_strings_need_charging(run))
+        script_stop(L, SCRIPT_STOP_RERUN);
+    script_charge(L, SCRIPT_HOOK_INSTRUCTIONS);
 }
 
 uint64_t script_chance(struct script_run *run)
@@ -90,6 +100,8 @@ static void *allocate(void *ctx, void *ptr, size_t old_size, size_t size)
         run->bytes -= old;
         return NULL;
     }
+    if (ptr == NULL && old_size == LUA_TSTRING && run->stop == SCRIPT_RUNS)
+        long_strings_note(run, size);
     if (size > old && !may_grow(run, size, size - old))
         return NULL;
     void *grown = realloc(ptr, size);
@@ -106,6 +118,8 @@ static const char *stop_words(enum script_stop why)
     switch (why) {
     case SCRIPT_STOP_COST:
         return "it ran for more than 50000000 instructions";
+    case SCRIPT_STOP_WORK:
+        return "it exceeded the work limit of about half a second";
     case SCRIPT_STOP_MEMORY:
         return "it took more than 64 MiB of memory";
     case SCRIPT_STOP_UNDO:
@@ -196,9 +210,40 @@ static void reword(lua_State *L)
     lua_pop(L, 2);
 }
 
+struct chunk_reader {
+    struct bytes rest;
+    struct work *work;
+};
+
+/* Hands the compiler a piece at a time, so that progress is reported while it compiles. */
+static const char *read_chunk(lua_State *L, void *ctx, size_t *ret_len)
+{
+    (void)L;
+    struct chunk_reader *reader = ctx;
+    const uint8_t *piece = reader->rest.base;
+    *ret_len = reader->rest.len < COMPILE_PIECE_BYTES ? reader->rest.len : COMPILE_PIECE_BYTES;
+    reader->rest = bytes_at(piece + *ret_len, reader->rest.len - *ret_len);
+    work_report(reader->work);
+    return (const char *)piece;
+}
+
+/* Raises nothing. Lua's compiler takes quadratic time for a long chain of jumps. */
+static int compile(lua_State *L, const struct dialect_text *text, const char *name)
+{
+    struct script_run *run = script_of(L);
+    struct chunk_reader reader = {bytes_at(text->base, text->len), &run->f->work};
+    work_add(reader.work, text->len * WORK_SOURCE_BYTE + text->jumps * text->jumps / JUMP_PAIRS_A_UNIT);
+    if (!work_is_over_limit(reader.work))
+        return lua_load(L, read_chunk, &reader, name, "t");
+    if (run->stop == SCRIPT_RUNS)
+        run->stop = SCRIPT_STOP_WORK;
+    lua_pushnil(L);
+    return LUA_ERRRUN;
+}
+
 int script_load(lua_State *L, const char *source, size_t len, const char *name)
 {
-    struct dialect_text text = {0};
+    struct dialect_text text = {.charges_strings = script_of(L)->strings == STRINGS_CHARGED};
     char error[DIALECT_ERROR_MAX] = "";
     int rc = LUA_ERRSYNTAX;
     if (len > 0 && *source == LUA_SIGNATURE[0]) {
@@ -210,7 +255,7 @@ int script_load(lua_State *L, const char *source, size_t len, const char *name)
     if (text.failed)
         script_of(L)->stop = SCRIPT_STOP_SYSTEM;
     if (ok)
-        rc = luaL_loadbufferx(L, text.base, text.len, name, "t"); /* Raises nothing, so the text is freed. */
+        rc = compile(L, &text, name); /* Raises nothing, so the text is freed. */
     dialect_text_release(&text);
     if (!ok)
         lua_pushfstring(L, "%s:%s", *name == '@' ? name + 1 : name, error);
@@ -255,6 +300,8 @@ static void push_environment(lua_State *L, const struct command *c, uint32_t n_k
 {
     lua_createtable(L, 0, 48);
     script_lib_open(L);
+    if (script_of(L)->strings == STRINGS_CHARGED)
+        long_strings_open(L);
     script_call_open(L);
     lua_pushvalue(L, -1);
     lua_setfield(L, -3, "redis");
@@ -346,11 +393,13 @@ static bool run_open(struct script_run *run, struct family *f, const struct comm
     run->collects = (c->flags & CMD_NX) != 0;
     /* Logs from before there were levels tell by that flag alone. */
     run->level = run->collects && f->level < LEVEL_DATABASES ? LEVEL_DATABASES : f->level;
+    run->work_before = f->work.done;
+    work_add(&f->work, WORK_SCRIPT);
     run->L = lua_newstate(allocate, run);
     if (run->L == NULL)
         return false;
     *(struct script_run **)lua_getextraspace(run->L) = run;
-    lua_sethook(run->L, on_instructions, LUA_MASKCOUNT, HOOK_INSTRUCTIONS);
+    lua_sethook(run->L, on_instructions, LUA_MASKCOUNT, SCRIPT_HOOK_INSTRUCTIONS);
     return true;
 }
 
@@ -358,6 +407,10 @@ static void run_close(struct script_run *run)
 {
     if (run->L != NULL) {
         run->f->cost += run->cost;
+        /* What Lua allocates depends on the seeds of its hashes, so the exact point of these stops differs from node to
+         * node. The work meter must not. */
+        if (run->stop == SCRIPT_STOP_COST || run->stop == SCRIPT_STOP_MEMORY || run->stop == SCRIPT_STOP_WORK)
+            run->f->work.reported = run->f->work.done = run->work_before + COST_MAX;
         lua_close(run->L);
     }
     undo_release(&run->undo);
@@ -422,6 +475,8 @@ static void undo(struct script_run *run, uint64_t expired_total, size_t told)
 static void refuse_stopped(struct script_run *run)
 {
     char words[SCRIPT_ERROR_MAX];
+    if (run->stop == SCRIPT_STOP_RERUN)
+        return; /* The second run replies. */
     snprintf(words, sizeof words, "ERR script stopped: %s; nothing was changed. script: %s, on " CHUNK_NAME ".",
              stop_words(run->stop), run->sha);
     refuse(run->f, words);
@@ -542,9 +597,25 @@ static void eval_source(struct script_run *run, const struct command *c, struct 
     run_compiled(run, &e);
 }
 
+/* Returns whether the script has been rolled back, and is to be run again with STRINGS_CHARGED. */
+static bool eval_once(struct family *f, const struct command *c, const char sha[SHA_LEN + 1], struct bytes source,
+                      uint32_t n_keys, enum script_strings strings)
+{
+    struct script_run run;
+    if (run_open(&run, f, c)) {
+        memcpy(run.sha, sha, sizeof run.sha);
+        run.strings = strings;
+        eval_source(&run, c, source, n_keys);
+    } else {
+        f->out->failed = true;
+    }
+    bool reruns = run.stop == SCRIPT_STOP_RERUN && !f->out->failed;
+    run_close(&run);
+    return reruns;
+}
+
 static void script_eval(struct family *f, const struct command *c)
 {
-    struct script_run run = {0};
     char sha[SHA_LEN + 1];
     struct bytes source;
     uint8_t *copy = NULL;
@@ -554,15 +625,9 @@ static void script_eval(struct family *f, const struct command *c)
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (find_source(f, c, sha, &copy, &source)) {
-        if (run_open(&run, f, c)) {
-            memcpy(run.sha, sha, sizeof run.sha);
-            eval_source(&run, c, source, (uint32_t)n_keys);
-        } else {
-            f->out->failed = true;
-        }
-    }
-    run_close(&run);
+    enum script_strings strings = f->work.limit != 0 ? STRINGS_WATCHED : STRINGS_FREE;
+    if (find_source(f, c, sha, &copy, &source) && eval_once(f, c, sha, source, (uint32_t)n_keys, strings))
+        eval_once(f, c, sha, source, (uint32_t)n_keys, STRINGS_CHARGED);
     free(copy);
 }
 

@@ -10,11 +10,18 @@
 enum script_stop {
     SCRIPT_RUNS = 0,
     SCRIPT_STOP_COST,   /* COST_MAX */
+    SCRIPT_STOP_WORK,   /* The limit of the work meter. */
+    SCRIPT_STOP_RERUN,  /* It is to be run again with STRINGS_CHARGED. */
     SCRIPT_STOP_MEMORY, /* SCRIPT_MEMORY_BYTES_MAX */
     SCRIPT_STOP_UNDO,   /* SCRIPT_UNDO_BYTES_MAX */
     SCRIPT_STOP_REPLY,  /* SCRIPT_REPLY_BYTES_MAX or SCRIPT_NESTING_MAX */
     SCRIPT_STOP_SYSTEM, /* This node has no memory: it must stop. */
 };
+
+#define SCRIPT_HOOK_INSTRUCTIONS 1000 /* Instructions are counted in steps of so many. */
+
+/* See long_strings.h. */
+enum script_strings { STRINGS_FREE, STRINGS_WATCHED, STRINGS_CHARGED };
 
 struct script_run {
     struct family *f;
@@ -25,6 +32,10 @@ struct script_run {
     int64_t wall_ms;
     uint64_t chance;
     uint64_t cost;
+    uint64_t work_before; /* The work meter when the script began. */
+    uint64_t instructions;
+    enum script_strings strings;
+    size_t longest_string;
     lua_Integer concats; /* Left sides of ".." that wait for their right ones. */
     double exponent;     /* Of the "^" whose base comes next. */
     size_t bytes;

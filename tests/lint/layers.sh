@@ -58,7 +58,7 @@ check_includes() {
         BEGIN {
             split("assert ctype errno fcntl float fnmatch ftw iconv inttypes limits locale math pthread sched setjmp signal spawn " \
                   "stdalign stdarg stdatomic stdbool stddef stdint stdio stdlib stdnoreturn string strings sys/file sys/ioctl " \
-                  "sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
+                  "search sys/queue sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
                   "sys/wait sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \
                   "nmmintrin x86intrin arm_acle cpuid sys/auxv sys/statfs sys/sysinfo sys/syscall pwd grp syslog " \
                   "termios linux/fs linux/falloc sanitizer/lsan_interface", c)

@@ -81,7 +81,10 @@ static void batch_headers_read_back(void **state)
     b.base[0] = BATCH_VERSION + 1;
     assert_int_equal(batch_header_decode(b.base, b.len, &h), COMMAND_EVERSION);
     b.base[0] = BATCH_VERSION;
-    b.base[3] = 1;
+    batch_set_work_budget(b.base, 300 * BATCH_BUDGET_UNIT);
+    assert_int_equal(batch_header_decode(b.base, b.len, &h), 0);
+    assert_int_equal(h.work_budget, 300 * BATCH_BUDGET_UNIT);
+    b.base[1] = 1;
     assert_int_equal(batch_header_decode(b.base, b.len, &h), COMMAND_EMALFORMED);
     command_buf_release(&b);
 }

@@ -1,0 +1,75 @@
+/* work.h - a meter for the work that a command has actually done, in units of about 5 ns.
+ *
+ * The meter counts rows, bytes and steps, never time, so it reads the same on every node. From feature level 3 on, it
+ * decides where a log entry is cut short and when a command is stopped. The rates below, and the places that charge
+ * them, are therefore replicated behavior: a change needs a new feature level. Never charge for something that depends
+ * on the cache or on this node's listeners. */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define WORK_COMMAND_MAX 100000000u /* The limit for one command, script or transaction. */
+
+#define WORK_A_US 200
+#define WORK_ARGUMENT 40    /* Most arguments are looked up. */
+#define WORK_ROW_WALKED 60  /* By KEYS, SCAN and other walks. */
+#define WORK_ROW_CHANGED 60 /* Beside its bytes. */
+#define WORK_PART_READ 60   /* Beside its bytes. */
+#define WORK_ELEMENT 6      /* Of a list or hash, compared or returned. */
+#define WORK_SCRIPT 10000   /* To set up a Lua state. */
+#define WORK_SOURCE_BYTE 8  /* To compile a script. */
+#define WORK_BYTES_A_UNIT 16
+
+/* Called every so often during a long command. It must not call the store. */
+struct work_observer {
+    void (*progress)(void *ctx); /* May be NULL. */
+    void *ctx;
+};
+
+struct work {
+    uint64_t done;
+    uint64_t limit;    /* The command stops when `done` exceeds this. 0: no limit. */
+    uint64_t reported; /* `done` at the last call of the observer. */
+    unsigned rows_read;
+    bool stopped; /* A loop ended early because of the limit, so its result is incomplete. */
+    struct work_observer observer;
+};
+
+#define WORK_REPORT_EVERY 20000
+#define WORK_REPORT_ROWS 64
+#define WORK_REPORT_ROW_BYTES (64u << 10)
+
+static inline void work_report(struct work *w)
+{
+    w->reported = w->done;
+    if (w->observer.progress != NULL)
+        w->observer.progress(w->observer.ctx);
+}
+
+static inline void work_add(struct work *w, uint64_t units)
+{
+    w->done += units;
+    if (w->done - w->reported >= WORK_REPORT_EVERY)
+        work_report(w);
+}
+
+/* A row may have come from the disk, which takes far longer than what is charged. Only the observer is affected. */
+static inline void work_note_row(struct work *w, size_t value_len)
+{
+    if (++w->rows_read % WORK_REPORT_ROWS == 0 || value_len >= WORK_REPORT_ROW_BYTES)
+        work_report(w);
+}
+
+static inline bool work_is_over_limit(const struct work *w)
+{
+    return w->limit != 0 && w->done > w->limit;
+}
+
+/* For loops that only read: charges one step. False: the loop must end, and the command is rejected. */
+static inline bool work_step(struct work *w, uint64_t units)
+{
+    work_add(w, units);
+    w->stopped = w->stopped || work_is_over_limit(w);
+    return !w->stopped;
+}
