@@ -1,0 +1,14 @@
+/* key_scan.h - KEYS in slices. Log entries may be applied between two slices; the result is still the set of keys at
+ * one applied index, which is not older than the call of key_scan_open(). Loop thread. */
+#pragma once
+#include "store/store.h"
+
+struct key_scan;
+
+/* command: one encoded OP_KEYS, which every key_scan_step() reads. Close every scan before its store.
+ * Errors: STORE_ENOMEM, STORE_ECORRUPT (the command is malformed). */
+int key_scan_open(struct store *s, const uint8_t *command, size_t len, struct key_scan **ret);
+/* Does about `work` units (work.h). *ret is NULL while there is more to do. After the last slice it is the command's
+ * outcome, valid until key_scan_close(); its `failed` means that memory ran out. Errors: as store_read(). */
+int key_scan_step(struct key_scan *scan, uint64_t work, const struct outcome_buf **ret);
+void key_scan_close(struct key_scan *scan);
