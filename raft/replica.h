@@ -154,6 +154,9 @@ int replica_read(struct replica *r, uint64_t *ret_ticket);
 void replica_use_lease(struct replica *r, bool use);
 /* Apply what is committed and had no time when it was. Once each turn of the loop, when what has come is read. */
 void replica_apply(struct replica *r);
+/* Call this often during long work on the loop thread, even from inside the owner's apply(). At most once per heartbeat
+ * interval it sends what prevents an election. True: it has, and the links are to be flushed. */
+bool replica_keep_alive(struct replica *r);
 /* Start the round that reads registered since the last call wait for, if none is under way. Once each turn of the
  * loop. */
 void replica_reads_flush(struct replica *r);

@@ -67,7 +67,9 @@ struct replica {
     uint64_t may_stand_until_ms; /* Though we are no voter by our own list: ours is the newest log. */
 
     uint64_t applied;
-    uint64_t apply_us, apply_left_us; /* A turn of the loop may take for it; of this one. */
+    uint64_t kept_alive_ms;                        /* When replica_keep_alive() last sent something. */
+    struct raft_append_entries_result last_result; /* The last one sent to a leader. */
+    uint64_t apply_us, apply_left_us;              /* A turn of the loop may take for it; of this one. */
     uint64_t heard_commit; /* The highest commit index that a leader has told of: our log may not reach so far. */
     bool opened;           /* The first timer ran: callbacks are allowed. */
     bool failed;
@@ -204,6 +206,7 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
 /* A peer lacks entries: whatever has left for it is sent again. */
 void send_again(struct replica *r, uint64_t peer);
 /* Tell of a commit that nothing else has carried to the followers; */
+void send_heartbeats(struct replica *r); /* Leader: to every linked peer, without the core. */
 void send_commits(struct replica *r);
 uint64_t send_timer(struct replica *r); /* at this time. UINT64_MAX: need not. */
 

@@ -158,20 +158,31 @@ uint64_t send_timer(struct replica *r)
     return r->tell_ms != 0 ? r->tell_ms : UINT64_MAX;
 }
 
+/* An empty AppendEntries after the last entry that the peer is known to have. */
+static void send_empty(struct replica *r, uint64_t peer)
+{
+    struct raft_append_entries m = {.term = raft_current_term(&r->raft), .leader_commit = raft_commit_index(&r->raft)};
+    struct append a = {.m = &m, .to = peer, .prev_index = replica_match(r, peer)};
+    a.prev_term = log_term_at(r->log, a.prev_index);
+    if (a.prev_term != 0)
+        append_flush(r, &a);
+}
+
+void send_heartbeats(struct replica *r)
+{
+    for (size_t k = 0; k < r->n_peers; k++)
+        if (r->up[k])
+            send_empty(r, r->peers[k]);
+}
+
 void send_commits(struct replica *r)
 {
     if (r->tell_ms == 0 || replica_now(r) < r->tell_ms)
         return;
     r->tell_ms = 0;
-    struct raft_append_entries m = {.term = raft_current_term(&r->raft), .leader_commit = raft_commit_index(&r->raft)};
-    for (size_t k = 0; k < r->n_peers; k++) {
-        if (!lacks_commit(r, k, r->tell_index)) /* Who leads no more has matches of 0. */
-            continue;
-        struct append a = {.m = &m, .to = r->peers[k], .prev_index = replica_match(r, r->peers[k])};
-        a.prev_term = log_term_at(r->log, a.prev_index);
-        if (a.prev_term != 0)
-            append_flush(r, &a);
-    }
+    for (size_t k = 0; k < r->n_peers; k++)
+        if (lacks_commit(r, k, r->tell_index)) /* Who leads no more has matches of 0. */
+            send_empty(r, r->peers[k]);
 }
 
 void send_message(struct replica *r, const struct raft_message *m)
@@ -188,6 +199,8 @@ void send_message(struct replica *r, const struct raft_message *m)
         snapshot_send_wanted(r, m->server_id);
         return;
     }
+    if (m->type == RAFT_APPEND_ENTRIES_RESULT)
+        r->last_result = m->append_entries_result;
     size_t len = frame_small_encode(m, 0, &kind, buf);
     r->io->ops->send(r->io, m->server_id, kind, buf, len, NULL, 0);
 }

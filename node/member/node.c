@@ -201,6 +201,18 @@ static void store_notify(void *ctx) /* On the flusher's thread. */
 
 /* ---- Turns of the loop ---- */
 
+void node_keep_alive(struct node *n)
+{
+    bool is_busy = uv_hrtime() / 1000000 >= uv_now(n->loop) + NODE_BUSY_MS;
+    if (is_busy && n->links != NULL && !n->closing && replica_keep_alive(n->cluster.replica))
+        links_flush(n->links);
+}
+
+static void on_store_progress(void *ctx)
+{
+    node_keep_alive(ctx);
+}
+
 static void on_due(uv_timer_t *h)
 {
     struct node *n = h->data;
@@ -511,6 +523,8 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     if (n->damage.condemned_at != 0)
         quarantine(n); /* This node died before it could. */
     int rc = cluster_open(&n->cluster, &o, error);
+    if (rc == 0)
+        store_on_progress(n->cluster.store, on_store_progress, n);
     if (n->cluster.quarantine_name[0] != '\0')
         note_damage(n, n->cluster.quarantine_why, n->cluster.quarantine_name);
     else if (rc == 0 && replica_awaits_state(n->cluster.replica) && !damage_is_open(&n->damage))

@@ -35,6 +35,8 @@ uv_loop_t *node_loop(const struct node *n);
 const struct config *node_config(const struct node *n);
 /* The loop's monotonic clock, as of this iteration. */
 uint64_t node_now_ms(const struct node *n);
+/* Call this between pieces of work that may add up to a long iteration. It sends heartbeats if they are overdue. */
+void node_keep_alive(struct node *n);
 
 #define NODE_MEMBERS_MAX 16
 struct node_member {

@@ -75,7 +75,7 @@ uint64_t links_random(struct links *l)
 
 /* ---- Sending ---- */
 
-static void links_flush(struct links *l)
+void links_flush(struct links *l)
 {
     if (!l->dirty)
         return;

@@ -90,6 +90,8 @@ bool links_finds(const struct links *l, uint64_t peer, const char *address);
  * (before it waits for events again). Dropped without a word when the link is down, as io.h says. */
 void links_send(struct links *l, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
                 const struct io_slice *slices, size_t n);
+/* Write the queued frames now, as far as the sockets take them. */
+void links_flush(struct links *l);
 /* Bytes waiting to leave; SIZE_MAX when the link to the peer is down. */
 size_t links_backlog(const struct links *l, uint64_t peer);
 

@@ -512,6 +512,11 @@ uint64_t node_now_ms(const struct node *n)
     return uv_now(n->loop);
 }
 
+void node_keep_alive(struct node *n)
+{
+    (void)n; /* It has no peers. */
+}
+
 static void put_member(struct node_status *s, uint64_t id, uint64_t match)
 {
     struct node_member *m = &s->members[s->n_members++];
