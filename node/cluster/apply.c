@@ -80,6 +80,7 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
         log_level_risen(c);
     if (h.identity != 0)
         replica_set_identity(c->replica, store_identity(c->store));
+    backlog_entry_applied(&c->requests, h.node, begun_us, done_us);
     bool ours = h.node == c->id && h.start == c->start;
     if (ours && became == STORE_APPLIED)
         requests_applied(&c->requests, h.seq, c->outcomes.base, c->outcomes.len, begun_us, done_us);

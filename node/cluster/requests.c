@@ -6,12 +6,18 @@
  * A write batch gets its number when it is first sent and keeps it until it is known to be applied: it is sent again,
  * in order, whenever the road to the leader changes, and the state applies each number once. A request whose deadline
  * passed while its batch was in flight is told UNKNOWN, and is blanked out of the batch before that is sent again, so
- * that it is not executed long after its client gave up. Reads have no effect, so they are simply asked again. */
+ * that it is not executed long after its client gave up. Reads have no effect, so they are simply asked again.
+ *
+ * Heavy work leaves this path: writes for backlog.c, reads for long_reads.c. */
 #include "node/cluster/requests_internal.h"
+#include "store/bytes/little.h"
 #include "store/ops/op_table.h"
+#include "store/ops/work.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define CUT_BYTES 15 /* Of an encoded REFUSAL_BATCH_CUT. */
 
 /* ---- Lists ---- */
 
@@ -71,9 +77,16 @@ static struct batch *batch_new(struct requests *q)
     return b;
 }
 
-static size_t batch_bytes(const struct batch *b)
+size_t batch_bytes(const struct batch *b)
 {
     return b->blob != NULL ? b->blob->len : b->commands.len;
+}
+
+struct bytes batch_command(const struct batch *b, uint32_t i)
+{
+    const uint8_t *base = b->blob != NULL ? b->blob->bytes : b->commands.base;
+    size_t at = b->waiters[i].at, end = i + 1 < b->n ? b->waiters[i + 1].at : batch_bytes(b);
+    return bytes_at(base + at, end - at);
 }
 
 void batch_free(struct requests *q, struct batch *b)
@@ -96,7 +109,7 @@ static uint64_t *waiting(struct requests *q, bool writes)
     return writes ? &q->waiting_writes : &q->waiting_reads;
 }
 
-static void waiter_fail(struct requests *q, struct batch *b, struct waiter *w, bool writes, enum request_failure why)
+void batch_fail_one(struct requests *q, struct batch *b, struct waiter *w, bool writes, enum request_failure why)
 {
     struct conn *conn = w->conn;
     if (conn == NULL)
@@ -114,7 +127,7 @@ static void waiter_fail(struct requests *q, struct batch *b, struct waiter *w, b
 void batch_fail(struct requests *q, struct batch *b, bool writes, enum request_failure why)
 {
     for (uint32_t i = 0; i < b->n; i++)
-        waiter_fail(q, b, &b->waiters[i], writes, why);
+        batch_fail_one(q, b, &b->waiters[i], writes, why);
 }
 
 /* Told at once, it would overtake the answers to what its connection has asked before. */
@@ -122,8 +135,8 @@ void batch_refuse(struct batch *b, enum request_failure why)
 {
     for (uint32_t i = 0; i < b->n; i++) {
         struct waiter *w = &b->waiters[i];
-        size_t end = i + 1 < b->n ? b->waiters[i + 1].at : b->blob->len;
-        if (w->own || w->refused || request_frees_space(b->blob->bytes + w->at, end - w->at))
+        struct bytes command = batch_command(b, i);
+        if (w->own || w->refused || request_frees_space(command.base, command.len))
             continue;
         w->refused = true;
         w->refusal = why;
@@ -143,13 +156,41 @@ static bool outcomes_fit(uint32_t n, const uint8_t *outcomes, size_t len)
     return at == len;
 }
 
+/* Is the outcome this refusal, with a u64 as its detail? */
+static bool is_notice(const uint8_t *outcome, size_t len, enum refusal code, uint64_t *ret)
+{
+    struct outcome o;
+    if (outcome[0] != OUTCOME_REFUSAL || outcome_next(outcome, len, &o) == 0 || o.n != code || o.len != 8)
+        return false;
+    *ret = little_u64((const uint8_t *)o.bytes);
+    return true;
+}
+
+void requests_answer_read(struct requests *q, struct conn *conn, const uint8_t *outcome, size_t len)
+{
+    struct outcome o;
+    if (outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
+        key_waiters_add(&q->listeners->key_waiters, conn, &o, q->now_ms(q->ctx));
+        return;
+    }
+    q->conns->answer(conn, outcome, len);
+    q->conns->unref(conn);
+}
+
 static void waiter_answer(struct requests *q, struct batch *b, struct waiter *w, bool writes, const uint8_t *outcome,
                           size_t len)
 {
     struct conn *conn = w->conn;
     struct outcome o;
+    uint64_t index;
+    if (!writes && is_notice(outcome, len, REFUSAL_LONG_READ, &index)) {
+        struct held *h = held_take(q, b, (uint32_t)(w - b->waiters), false);
+        if (h != NULL)
+            long_reads_add(q, h, index);
+        return;
+    }
     if (w->refused) {
-        waiter_fail(q, b, w, writes, w->refusal);
+        batch_fail_one(q, b, w, writes, w->refusal);
         return;
     }
     w->conn = NULL;
@@ -159,11 +200,8 @@ static void waiter_answer(struct requests *q, struct batch *b, struct waiter *w,
     }
     if (writes && outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
         lock_waiters_add(&q->lock_waiters, conn, &o, w->deadline_ms);
-    } else if (conn != NULL && outcome[0] == OUTCOME_LATER && outcome_next(outcome, len, &o) > 0) {
-        key_waiters_add(&q->listeners->key_waiters, conn, &o, q->now_ms(q->ctx));
     } else if (conn != NULL) {
-        q->conns->answer(conn, outcome, len);
-        q->conns->unref(conn);
+        requests_answer_read(q, conn, outcome, len);
     }
 }
 
@@ -203,6 +241,16 @@ static struct command_buf *gather_buf(struct requests *q, struct batch **gather,
     return buf;
 }
 
+struct batch *batch_open(struct requests *q, bool writes)
+{
+    struct batch *b = NULL;
+    if (!gather_buf(q, &b, writes)->failed)
+        return b;
+    if (b != NULL)
+        batch_free(q, b);
+    return NULL;
+}
+
 struct command_buf *requests_write_buf(struct requests *q)
 {
     return gather_buf(q, &q->gather_writes, true);
@@ -213,8 +261,7 @@ struct command_buf *requests_read_buf(struct requests *q)
     return gather_buf(q, &q->gather_reads, false);
 }
 
-/* c NULL: a command of the node's own. */
-static int add_waiter(const struct requests *q, struct batch *b, struct conn *c, long at, uint64_t deadline_ms)
+static int push_waiter(struct batch *b, const struct waiter *w, long at)
 {
     if (b->n == b->cap) {
         uint32_t cap = b->cap == 0 ? 64 : b->cap * 2;
@@ -224,12 +271,21 @@ static int add_waiter(const struct requests *q, struct batch *b, struct conn *c,
         b->waiters = grown;
         b->cap = cap;
     }
-    b->waiters[b->n] = (struct waiter){
-        .conn = c == NULL ? NULL : q->conns->ref(c), .own = c == NULL, .deadline_ms = deadline_ms, .at = (uint32_t)at};
-    if (b->n == 0 || deadline_ms < b->deadline_ms)
-        b->deadline_ms = deadline_ms;
+    b->waiters[b->n] = *w;
+    b->waiters[b->n].at = (uint32_t)at;
+    if (b->n == 0 || w->deadline_ms < b->deadline_ms)
+        b->deadline_ms = w->deadline_ms;
     b->n++;
     return 0;
+}
+
+/* c NULL: a command of the node's own. */
+static int add_waiter(const struct requests *q, struct batch *b, struct conn *c, long at, uint64_t deadline_ms)
+{
+    int rc = push_waiter(b, &(struct waiter){.conn = c, .own = c == NULL, .deadline_ms = deadline_ms}, at);
+    if (rc == 0 && c != NULL)
+        q->conns->ref(c);
+    return rc;
 }
 
 static void close_gather(struct requests *q, struct batch **gather, struct batch_list *unsent)
@@ -241,42 +297,44 @@ static void close_gather(struct requests *q, struct batch **gather, struct batch
     *gather = NULL;
 }
 
-/* Scripts and transactions, whatever frames they stand in. */
-static enum effort_kind effort_kind_of(const uint8_t *command, size_t len)
-{
-    for (int depth = 0; depth < 2 && len > 0 && op_is(command[0], TRAIT_FRAME); depth++)
-        if ((command = command_first_arg(command, len, &len)) == NULL)
-            return EFFORT_COMMAND;
-    bool program = len > 0 && op_is(command[0], TRAIT_PROGRAM);
-    return program ? EFFORT_PROGRAM : EFFORT_COMMAND;
-}
-
 /* The last of its commands begins there. */
 static void weigh(const struct requests *q, struct batch *b, size_t at)
 {
     const uint8_t *command = b->commands.base + at;
-    enum effort_kind kind = effort_kind_of(command, b->commands.len - at);
+    enum effort_kind kind =
+        op_is(op_inside(command, b->commands.len - at), TRAIT_PROGRAM) ? EFFORT_PROGRAM : EFFORT_COMMAND;
     b->n_of[kind]++;
     b->effort_us += effort_us(&q->effort, kind);
     b->n_rebuilds += op_is(command[0], TRAIT_REBUILDS) ? 1 : 0;
 }
 
-static bool is_full(const struct batch *b)
+bool batch_is_full(const struct batch *b)
 {
     return b->commands.len >= REQUESTS_BATCH_BYTES || b->n >= REQUESTS_BATCH_COMMANDS ||
            b->n_rebuilds >= REQUESTS_BATCH_REBUILDS || b->effort_us >= REQUESTS_BATCH_US;
+}
+
+int batch_append(struct requests *q, struct batch *b, bool writes, const struct waiter *w, struct bytes command)
+{
+    long at = command_append(&b->commands, command);
+    if (at < 0)
+        return REQUESTS_ENOMEM;
+    if (push_waiter(b, w, at) != 0) {
+        b->commands.len = (size_t)at;
+        return REQUESTS_ENOMEM;
+    }
+    q->bytes += command.len;
+    b->n_own += w->own;
+    b->n_refused += w->refused;
+    if (writes)
+        weigh(q, b, (size_t)at);
+    return 0;
 }
 
 /* Is there a leader that does what it is sent? */
 static bool moves(const struct requests *q)
 {
     return q->route != ROUTE_NONE && !q->stuck;
-}
-
-static bool is_late(const struct requests *q)
-{
-    const struct batch *b = q->unsent_writes.first;
-    return q->unsent_writes.n >= REQUESTS_LATE && moves(q) && q->now_us(q->ctx) >= b->gathered_us + REQUESTS_LATE_US;
 }
 
 static bool is_flooded(const struct requests *q)
@@ -297,7 +355,7 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
         rc = REQUESTS_ETOOLARGE;
     else if (replica_awaits_state(q->replica))
         rc = REQUESTS_EHEALING;
-    else if (q->bytes + added > q->bytes_max || (writes && is_late(q)))
+    else if (q->bytes + added > q->bytes_max)
         rc = REQUESTS_EOVERLOADED;
     else if (writes && is_flooded(q))
         rc = REQUESTS_EFLOODED;
@@ -311,7 +369,7 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
     ++*waiting(q, writes);
     if (writes)
         weigh(q, b, (size_t)at);
-    if (is_full(b))
+    if (batch_is_full(b))
         close_gather(q, gather, writes ? &q->unsent_writes : &q->unsent_reads);
     return 0;
 }
@@ -355,14 +413,52 @@ void requests_post(struct requests *q, enum command_op op, const int64_t *nums, 
     q->waiting_own++;
 }
 
+/* Takes the read at `at` out of the gathering batch. NULL: there is no room for it. */
+static struct held *hold_read(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
+{
+    struct command_buf *buf = &q->gather_reads->commands;
+    struct bytes command = bytes_at(buf->base + at, buf->len - (size_t)at);
+    const struct waiter w = {.conn = c, .deadline_ms = deadline_ms};
+    struct held *h = q->bytes + command.len > q->bytes_max ? NULL : held_new(q, &w, command);
+    buf->len = (size_t)at;
+    if (h == NULL)
+        return NULL;
+    q->conns->ref(c);
+    q->waiting_reads++;
+    return h;
+}
+
 int requests_read(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
-    return take_in(q, &q->gather_reads, false, c, at, deadline_ms);
+    struct held_queue *later = q->long_reads.by_conn.n > 0 ? long_reads_queue_of(q, c) : NULL;
+    if (later == NULL)
+        return take_in(q, &q->gather_reads, false, c, at, deadline_ms);
+    struct held *h = hold_read(q, c, at, deadline_ms);
+    if (h == NULL)
+        return REQUESTS_EOVERLOADED;
+    STAILQ_INSERT_TAIL(later, h, link);
+    return 0;
+}
+
+void requests_read_again(struct requests *q, struct held *h)
+{
+    gather_buf(q, &q->gather_reads, false);
+    held_put_back(q, h, q->gather_reads, false);
+    if (q->gather_reads != NULL && batch_is_full(q->gather_reads))
+        close_gather(q, &q->gather_reads, &q->unsent_reads);
+}
+
+uint64_t requests_read_limit(const struct requests *q, uint64_t work)
+{
+    const struct requests_budgets *b = &q->budgets;
+    return work + b->free_read < b->reads ? b->reads - work : b->free_read;
 }
 
 size_t requests_share(const struct requests *q)
 {
     const struct batch *next = q->unsent_writes.first;
+    if (q->backlog.active && !q->stuck)
+        return BACKLOG_SHARE;
     if (q->unsent_writes.n < REQUESTS_CROWDED || q->stuck)
         return SIZE_MAX;
     double each_us = next->effort_us / next->n;
@@ -380,18 +476,36 @@ bool requests_stuck(const struct requests *q)
     return q->stuck;
 }
 
+static int read_local_later(struct requests *q, struct conn *c, long at)
+{
+    if (q->stopping) {
+        q->gather_reads->commands.len = (size_t)at;
+        return REQUESTS_ESTOPPING;
+    }
+    struct held *h = hold_read(q, c, at, q->now_ms(q->ctx) + REQUESTS_STUCK_MS);
+    if (h == NULL)
+        return REQUESTS_EOVERLOADED;
+    long_reads_add(q, h, 0);
+    return 0;
+}
+
 int requests_read_local(struct requests *q, struct conn *c, long at)
 {
     struct command_buf *buf = &q->gather_reads->commands;
     struct outcome_buf *out = &q->local_outcomes;
-    size_t used = 0, len = buf->len - (size_t)at;
+    struct store_read_result result = {0};
+    uint64_t limit = requests_read_limit(q, q->local_read_work);
     if (replica_awaits_state(q->replica)) {
         buf->len = (size_t)at;
         return REQUESTS_EHEALING;
     }
     out->len = 0;
     out->failed = false;
-    int rc = store_read(q->store, buf->base + at, len, q->clock_ms(q->ctx), out, &used);
+    int rc =
+        store_read_within(q->store, buf->base + at, buf->len - (size_t)at, q->clock_ms(q->ctx), limit, out, &result);
+    q->local_read_work += result.work + out->len / WORK_BYTES_A_UNIT;
+    if (result.work > limit)
+        return read_local_later(q, c, at);
     buf->len = (size_t)at;
     if (rc != 0)
         q->store_failed(q->ctx, rc);
@@ -399,31 +513,73 @@ int requests_read_local(struct requests *q, struct conn *c, long at)
         return REQUESTS_EHEALING; /* Of anything but damage it would have died. */
     if (out->failed)
         return REQUESTS_ENOMEM;
-    struct outcome o;
-    if (outcome_next(out->base, out->len, &o) > 0 && o.tag == OUTCOME_LATER)
-        key_waiters_add(&q->listeners->key_waiters, q->conns->ref(c), &o, q->now_ms(q->ctx));
-    else
-        q->conns->answer(c, out->base, out->len);
+    requests_answer_read(q, q->conns->ref(c), out->base, out->len);
     return 0;
 }
 
 /* ---- Answers and deadlines ---- */
+
+struct cut {
+    uint32_t n_run;
+    uint64_t last_work;
+};
+
+/* Do the outcomes end with REFUSAL_BATCH_CUT? */
+static bool find_cut(const uint8_t *outcomes, size_t len, struct cut *ret)
+{
+    size_t at = 0, span;
+    if (len < CUT_BYTES || !is_notice(outcomes + len - CUT_BYTES, CUT_BYTES, REFUSAL_BATCH_CUT, &ret->last_work))
+        return false;
+    /* The last bytes of a stored value may look the same. */
+    for (ret->n_run = 0; at < len - CUT_BYTES && (span = outcome_span(outcomes + at, len - at)) > 0; ret->n_run++)
+        at += span;
+    return at == len - CUT_BYTES;
+}
+
+static bool answer_cut(struct requests *q, struct batch *b, const struct cut *cut, const uint8_t *outcomes, size_t len,
+                       uint64_t now_us)
+{
+    if (cut->n_run > b->n)
+        return false;
+    struct conn *culprit = cut->n_run > 0 ? b->waiters[cut->n_run - 1].conn : NULL;
+    if (culprit != NULL)
+        q->conns->ref(culprit);
+    bool fits = batch_answer(q, b, true, cut->n_run, outcomes, len - CUT_BYTES, now_us);
+    assert(fits);
+    q->next_seq = b->seq + BATCH_CUT_SKIP + 1;
+    backlog_cut(q, culprit, cut->last_work);
+    if (culprit != NULL)
+        q->conns->unref(culprit);
+    return true;
+}
+
+/* Answers the first batch in flight, and frees it. False: the outcomes do not fit it. */
+static bool answer_first(struct requests *q, const uint8_t *outcomes, size_t len, uint64_t now_us)
+{
+    struct batch *b = q->flying_writes.first;
+    struct cut cut;
+    if (find_cut(outcomes, len, &cut))
+        return answer_cut(q, b, &cut, outcomes, len, now_us);
+    if (!batch_answer(q, b, true, b->n, outcomes, len, now_us))
+        return false;
+    batch_free(q, batch_list_pop(&q->flying_writes));
+    return true;
+}
 
 void requests_answered(struct requests *q, uint64_t seq, const uint8_t *outcomes, size_t len, uint64_t now_us)
 {
     struct batch *b = q->flying_writes.first;
     if (b == NULL || b->seq != seq)
         return; /* Answered before, or out of turn: our own application of the entry answers it in turn. */
-    if (!batch_answer(q, b, true, b->n, outcomes, len, now_us)) {
+    uint64_t sent_us = b->sent_us;
+    route_answered(q, b, true, now_us);
+    if (!answer_first(q, outcomes, len, now_us)) {
         q->log(q->ctx, 0, "answers from the leader do not fit the batch they are for; waiting for our own");
         return;
     }
-    histogram_record(&q->commit_times, now_us - b->sent_us);
+    histogram_record(&q->commit_times, now_us - sent_us);
     q->answered_ms = q->now_ms(q->ctx);
     q->stuck = false;
-    route_answered(q, b, true, now_us);
-    batch_list_pop(&q->flying_writes);
-    batch_free(q, b);
 }
 
 void requests_applied(struct requests *q, uint64_t seq, const uint8_t *outcomes, size_t len, uint64_t begun_us,
@@ -435,6 +591,8 @@ void requests_applied(struct requests *q, uint64_t seq, const uint8_t *outcomes,
 
 void requests_skipped(struct requests *q, uint64_t seq)
 {
+    if (q->next_seq <= seq) /* One of the batches was cut short. */
+        q->next_seq = seq + 1;
     while (q->flying_writes.first != NULL && q->flying_writes.first->seq <= seq) {
         struct batch *b = batch_list_pop(&q->flying_writes);
         batch_fail(q, b, true, REQUEST_UNKNOWN);
@@ -442,10 +600,15 @@ void requests_skipped(struct requests *q, uint64_t seq)
     }
 }
 
-static uint64_t waiter_deadline_ms(const struct requests *q, const struct waiter *w)
+bool waiter_has_expired(struct requests *q, struct waiter *w, bool writes, uint64_t now_ms)
 {
-    uint64_t turn_ends_ms = q->conns->turn_ends_ms(w->conn);
-    return turn_ends_ms > w->deadline_ms ? turn_ends_ms : w->deadline_ms;
+    uint64_t turn_ends_ms = w->deadline_ms <= now_ms ? q->conns->turn_ends_ms(w->conn) : 0;
+    if (turn_ends_ms > w->deadline_ms)
+        w->deadline_ms = turn_ends_ms;
+    if (w->deadline_ms > now_ms)
+        return false;
+    q->stuck |= writes && now_ms >= q->answered_ms + REQUESTS_STUCK_MS;
+    return true;
 }
 
 static void expire_batch(struct requests *q, struct batch *b, bool writes, enum request_failure why, uint64_t now_ms)
@@ -457,16 +620,13 @@ static void expire_batch(struct requests *q, struct batch *b, bool writes, enum 
         struct waiter *w = &b->waiters[i];
         if (w->conn == NULL)
             continue;
-        if (w->deadline_ms <= now_ms)
-            w->deadline_ms = waiter_deadline_ms(q, w);
-        if (w->deadline_ms > now_ms) {
+        if (!waiter_has_expired(q, w, writes, now_ms)) {
             next = w->deadline_ms < next ? w->deadline_ms : next;
             continue;
         }
-        q->stuck |= writes && now_ms >= q->answered_ms + REQUESTS_STUCK_MS;
         if (b->blob == NULL)
             command_cancel(b->commands.base + w->at);
-        waiter_fail(q, b, w, writes, why);
+        batch_fail_one(q, b, w, writes, why);
     }
     b->deadline_ms = next;
 }
@@ -512,11 +672,13 @@ void requests_expire(struct requests *q, uint64_t now_ms)
 {
     for (struct batch *b = q->flying_writes.first; b != NULL; b = b->next)
         expire_batch(q, b, true, b->maybe ? REQUEST_UNKNOWN : unsent_failure(q, true), now_ms);
+    backlog_expire(q, now_ms, unsent_failure(q, true));
     for (struct batch *b = q->unsent_writes.first; b != NULL; b = b->next)
         expire_batch(q, b, true, unsent_failure(q, true), now_ms);
     expire_gather(q, &q->gather_writes, true, now_ms);
     drop_dead(q, &q->unsent_writes);
 
+    long_reads_expire(q, now_ms);
     struct batch_list *reads[] = {&q->round_reads, &q->remote_reads, &q->unsent_reads};
     for (size_t i = 0; i < 3; i++)
         for (struct batch *b = reads[i]->first; b != NULL; b = b->next)
@@ -530,6 +692,8 @@ void requests_expire(struct requests *q, uint64_t now_ms)
 void requests_stop(struct requests *q)
 {
     q->stopping = true;
+    backlog_stop(q);
+    long_reads_stop(q);
     close_gather(q, &q->gather_writes, &q->unsent_writes);
     close_gather(q, &q->gather_reads, &q->unsent_reads);
     for (struct batch *b = q->unsent_writes.first; b != NULL; b = b->next)
@@ -604,7 +768,10 @@ void requests_init(struct requests *q, struct replica *replica, struct store *st
     q->next_seq = 1;
     q->next_read_id = (start << 32) + 1; /* A leader may answer what an earlier start of this node asked. */
     q->foreign_last = &q->foreign;
+    q->budgets = REQUESTS_BUDGETS;
     effort_init(&q->effort);
+    backlog_init(&q->backlog);
+    long_reads_init(&q->long_reads);
     lock_waiters_init(
         &q->lock_waiters, store,
         &(struct lock_waiters){
@@ -630,7 +797,9 @@ void requests_release(struct requests *q)
     close_gather(q, &q->gather_writes, &q->unsent_writes);
     close_gather(q, &q->gather_reads, &q->unsent_reads);
     release_list(q, &q->flying_writes, true);
+    backlog_release(q);
     release_list(q, &q->unsent_writes, true);
+    long_reads_stop(q);
     release_list(q, &q->round_reads, false);
     release_list(q, &q->remote_reads, false);
     release_list(q, &q->unsent_reads, false);

@@ -44,7 +44,7 @@ bool requests_have_room(const struct requests *q);
  * as long once more to be told the same. */
 bool requests_stuck(const struct requests *q);
 /* A read from this node's own, possibly stale state (READONLY), answered before it returns, unless it
- * waits for a key. */
+ * waits for a key or is a long read (long_reads.h). */
 int requests_read_local(struct requests *q, struct conn *c, long at);
 
 /* A request that waits (lock_waiters.h) for a connection that has closed; for CLIENT UNBLOCK; how many do. */

@@ -2,7 +2,9 @@
  * route.c (who leads, and getting batches there) and cluster.c (which joins them to raft and store). Free of libuv, so
  * that a simulated node runs the same code. */
 #pragma once
+#include "node/cluster/backlog.h"
 #include "node/cluster/effort.h"
+#include "node/cluster/long_reads.h"
 #include "node/cluster/requests.h"
 #include "node/cluster/trace.h"
 #include "node/listeners/listeners.h"
@@ -57,9 +59,7 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_CROWDED 2           /* With so many full batches waiting to leave, a connection's share is limited: */
 #define REQUESTS_SHARE_US 100000     /* to what takes so long to apply, */
 #define REQUESTS_SHARE_MIN 16        /* and to as many requests at least. */
-#define REQUESTS_LATE 100       /* With so many, and the first waiting to leave for so long, who comes now would come */
-#define REQUESTS_LATE_US 500000 /* too late. */
-#define REQUESTS_STUCK_MS 1000  /* Without an answer to any write. */
+#define REQUESTS_STUCK_MS 1000       /* Without an answer to any write. */
 #define REQUESTS_READS_IN_FLIGHT 4
 /* With little space on the disk, changes that SQLite has not taken yet are kept few: its journal holds each once
  * more. */
@@ -74,14 +74,13 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_READ_US 10000 /* So long a turn of the loop; the rest in the next. */
 #define REQUESTS_READ_LOOKS 16 /* The clock is looked at after so many. */
 
-struct waiter {
-    struct conn *conn; /* NULL: it has had its answer (the deadline passed), or the command is the node's own. */
-    bool own;          /* The node's own: nobody is answered. */
-    bool refused;      /* Never to be done: blanked out, and failed for `refusal` in its turn. */
-    enum request_failure refusal;
-    uint64_t deadline_ms;
-    uint32_t at; /* Offset of its command in the batch. */
+/* In units of store/ops/work.h. The simulator sets smaller ones. */
+struct requests_budgets {
+    uint32_t entry;     /* A batch of writes is cut short beyond this. */
+    uint32_t reads;     /* For the reads that are run in one go. */
+    uint32_t free_read; /* A read within this is run even when that budget is used up. */
 };
+#define REQUESTS_BUDGETS ((struct requests_budgets){.entry = 4000000, .reads = 1000000, .free_read = 2000})
 
 /* A batch of writes or of reads, from gathering to its last answer. */
 struct batch {
@@ -102,6 +101,7 @@ struct batch {
     uint64_t routed_us;   /* And last. */
     uint64_t ready_us;    /* Reads: when the round had confirmed them. */
     uint64_t index;       /* Writes last sent by proposing them: where in the log; else 0. */
+    bool may_be_heavy;    /* Writes: the backlog built it from commands that are not known to be cheap. */
     bool maybe;           /* It may stand in a log somewhere. */
     bool again;           /* It was sent more than once: a refusal is about one of those times only. */
 };
@@ -156,6 +156,8 @@ struct requests {
     /* Writes: closed and gathering batches that were never sent, then those in flight, oldest first. */
     struct batch_list unsent_writes, flying_writes;
     struct batch *gather_writes;
+    struct backlog_queue backlog; /* Newer than what is in flight, older than what is unsent. */
+    struct requests_budgets budgets;
     struct effort effort;
     uint64_t answered_ms; /* When a batch last was. */
     bool stuck;           /* That was long before a write was given up. */
@@ -166,10 +168,12 @@ struct requests {
     struct batch_list unsent_reads, round_reads, remote_reads;
     struct batch *gather_reads;
     uint64_t next_read_id;
-    bool large_answers; /* The leader's last one was: one batch at a time is asked. */
+    bool large_answers; /* The leader's last one was large or partial: one batch at a time is asked. */
     struct foreign_reads *foreign, **foreign_last;
     size_t n_foreign;
-    uint64_t read_until_us; /* Of this turn. */
+    uint64_t read_until_us;   /* Of this turn. */
+    uint64_t local_read_work; /* Of the READONLY reads since the last route_flush(). */
+    struct long_reads long_reads;
 
     uint64_t epoch; /* Grows whenever what was sent may have been lost. */
     enum route route;
@@ -213,6 +217,22 @@ void requests_stop(struct requests *q);
 bool requests_idle(const struct requests *q);
 /* May this command go when the disk is full? */
 bool request_frees_space(const uint8_t *command, size_t len);
+/* The work limit for the next read, after reads that have done `work`. */
+uint64_t requests_read_limit(const struct requests *q, uint64_t work);
+/* Replies to a read, or makes it wait for its key. Consumes a reference to conn. */
+void requests_answer_read(struct requests *q, struct conn *conn, const uint8_t *outcome, size_t len);
+/* Puts a held read back into the gathering batch. */
+void requests_read_again(struct requests *q, struct held *h);
+/* Has the deadline of a waiter with a connection passed? It is extended first if the connection has had a reply. */
+bool waiter_has_expired(struct requests *q, struct waiter *w, bool writes, uint64_t now_ms);
+/* An empty batch; NULL: out of memory. */
+struct batch *batch_open(struct requests *q, bool writes);
+/* Appends a request that was admitted before. The waiter is copied, with its reference. Errors: REQUESTS_ENOMEM. */
+int batch_append(struct requests *q, struct batch *b, bool writes, const struct waiter *w, struct bytes command);
+bool batch_is_full(const struct batch *b);
+size_t batch_bytes(const struct batch *b);
+struct bytes batch_command(const struct batch *b, uint32_t i);
+void batch_fail_one(struct requests *q, struct batch *b, struct waiter *w, bool writes, enum request_failure why);
 struct batch *batch_list_pop(struct batch_list *l);
 void batch_list_push(struct batch_list *l, struct batch *b);
 void batch_list_prepend(struct batch_list *l, struct batch_list *front);

@@ -9,6 +9,7 @@
  * So what it says nothing about is sent again after a while. */
 #include "node/cluster/requests_internal.h"
 #include "store/bytes/little.h"
+#include "store/ops/work.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -153,6 +154,7 @@ static int refresh(const struct requests *q, struct batch *b)
     batch_set_seq(b->blob->bytes, b->seq);
     batch_set_count(b->blob->bytes, b->n);
     batch_set_value_max(b->blob->bytes, q->value_bytes_max);
+    batch_set_work_budget(b->blob->bytes, store_level(q->store) >= LEVEL_THIRD ? q->budgets.entry : 0);
     return 0;
 }
 
@@ -211,6 +213,19 @@ static bool has_room(const struct requests *q)
     return bytes < REQUESTS_BYTES_IN_FLIGHT && us < REQUESTS_US_IN_FLIGHT;
 }
 
+/* In the order of arrival. NULL: none for now. */
+static struct batch *next_batch(struct requests *q)
+{
+    if (!has_room(q))
+        return NULL;
+    struct batch *b = batch_list_pop(&q->unsent_writes);
+    if (b == NULL && q->gather_writes != NULL && q->gather_writes->n > 0) {
+        b = q->gather_writes;
+        q->gather_writes = NULL;
+    }
+    return b;
+}
+
 static void flush_writes(struct requests *q)
 {
     if (q->route == ROUTE_SELF && must_go_slowly(q))
@@ -218,14 +233,7 @@ static void flush_writes(struct requests *q)
     for (struct batch *b = q->flying_writes.first; b != NULL; b = b->next)
         if (b->epoch != q->epoch && !send_write(q, b))
             goto retry;
-    while (has_room(q)) {
-        struct batch *b = batch_list_pop(&q->unsent_writes);
-        if (b == NULL && q->gather_writes != NULL && q->gather_writes->n > 0) {
-            b = q->gather_writes;
-            q->gather_writes = NULL;
-        }
-        if (b == NULL)
-            return;
+    for (struct batch *b; (b = backlog_update(q) ? backlog_next_batch(q) : next_batch(q)) != NULL;) {
         b->seq = q->next_seq++;
         effort_begin(&q->effort, b->seq, b->n_of);
         batch_list_push(&q->flying_writes, b);
@@ -301,7 +309,9 @@ static void flush_own(struct requests *q)
 
 void route_flush(struct requests *q)
 {
+    q->local_read_work = 0;
     answer_reads(q);
+    long_reads_run(q);
     route_changed(q);
     break_silence(q);
     flush_own(q);
@@ -310,28 +320,43 @@ void route_flush(struct requests *q)
 
 /* ---- Answers to reads ---- */
 
-/* Run as many of n reads (n > 0) as answer REQUESTS_ANSWER_BYTES or as this turn has time for, one at least. Returns
- * how many; 0: they cannot be run. A few bytes can ask for a large value many times over, and rows that are not in
- * memory take a disk's time: hence never all at once. */
-static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n)
+/* Replaces the outcome at offset `at`: the sender is to run that read itself (long_reads.h). */
+static void leave_to_sender(struct requests *q, size_t at)
+{
+    uint8_t index[8];
+    little_put_u64(index, store_applied(q->store));
+    q->outcomes.len = at;
+    outcome_refusal(&q->outcomes, REFUSAL_LONG_READ, index, sizeof index);
+}
+
+/* Runs the first of n reads (n > 0), and more until the reply, the work or the time of this turn reaches its limit.
+ * Returns how many; 0: they cannot be run. The read that exceeds the budget is left to its sender, if the sender can
+ * run long reads. That moves all reads of a greedy connection behind those of the others. */
+static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n, bool may_leave)
 {
     uint32_t done = 0;
+    uint64_t work = 0;
+    struct store_read_result result = {0};
     q->outcomes.len = 0;
     q->outcomes.failed = false;
-    while (done < n && q->outcomes.len < REQUESTS_ANSWER_BYTES) {
-        size_t used = 0;
-        if (done > 0 && done % REQUESTS_READ_LOOKS == 0 && q->now_us(q->ctx) >= q->read_until_us)
-            break;
+    for (bool is_last = false; !is_last && done < n && q->outcomes.len < REQUESTS_ANSWER_BYTES; done++) {
+        bool checks_time = (done + 1) % REQUESTS_READ_LOOKS == 0 || result.work > q->budgets.free_read;
+        is_last = checks_time && q->now_us(q->ctx) >= q->read_until_us;
+        uint64_t limit = !may_leave ? WORK_COMMAND_MAX : is_last ? q->budgets.free_read : requests_read_limit(q, work);
+        size_t at = q->outcomes.len;
         if (done % STORE_PREFETCH == 0)
             store_prefetch(q->store, commands, len);
-        int rc = store_read(q->store, commands, len, q->clock_ms(q->ctx), &q->outcomes, &used);
+        int rc = store_read_within(q->store, commands, len, q->clock_ms(q->ctx), limit, &q->outcomes, &result);
         if (rc != 0) {
             q->store_failed(q->ctx, rc);
             return 0;
         }
-        commands += used;
-        len -= used;
-        done++;
+        if (may_leave && result.work > limit)
+            leave_to_sender(q, at);
+        is_last = is_last || result.work > (may_leave ? limit : q->budgets.reads);
+        work += result.work;
+        commands += result.used;
+        len -= result.used;
     }
     return q->outcomes.failed ? 0 : done;
 }
@@ -347,7 +372,7 @@ static void trim_outcomes(struct requests *q)
 static void answer_foreign(struct requests *q, const struct foreign_reads *f, bool ok)
 {
     uint8_t head[16];
-    uint32_t done = ok ? run_reads(q, f->commands, f->len, f->n) : 0;
+    uint32_t done = ok ? run_reads(q, f->commands, f->len, f->n, store_level(q->store) >= LEVEL_THIRD) : 0;
     little_put_u64(head, f->id);
     little_put_u64(head + 8, done);
     if (done == 0) {
@@ -380,7 +405,7 @@ static void answer_own(struct requests *q)
 {
     struct batch *b = q->round_reads.first;
     size_t at = b->waiters[b->n_answered].at;
-    uint32_t done = run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered);
+    uint32_t done = run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered, true);
     bool ok = done > 0 && batch_answer(q, b, false, done, q->outcomes.base, q->outcomes.len, q->now_us(q->ctx));
     trim_outcomes(q);
     if (ok && b->n_answered < b->n)
@@ -401,15 +426,20 @@ static bool has_own(const struct requests *q)
     return q->round_reads.first != NULL && q->round_reads.first->ready_us != 0;
 }
 
-bool route_has_reads(const struct requests *q)
+static bool has_confirmed(const struct requests *q)
 {
     return has_foreign(q) || has_own(q);
+}
+
+bool route_has_reads(const struct requests *q)
+{
+    return has_confirmed(q) || long_reads_are_ready(q);
 }
 
 /* Nobody's reads wait for all of another's. */
 static void answer_reads(struct requests *q)
 {
-    if (!route_has_reads(q))
+    if (!has_confirmed(q))
         return;
     q->read_until_us = q->now_us(q->ctx) + REQUESTS_READ_US;
     do {
@@ -417,7 +447,7 @@ static void answer_reads(struct requests *q)
             end_foreign(q, true);
         if (has_own(q))
             answer_own(q);
-    } while (route_has_reads(q) && q->now_us(q->ctx) < q->read_until_us);
+    } while (has_confirmed(q) && q->now_us(q->ctx) < q->read_until_us);
 }
 
 static void confirm(struct requests *q, uint64_t asked_us, uint64_t now_us, uint64_t *ready_us)
@@ -548,7 +578,8 @@ static void reads_answered(struct requests *q, uint64_t from, const uint8_t *pay
         retry_later(q);
         return;
     }
-    q->large_answers = len >= REQUESTS_ANSWER_BYTES / REQUESTS_READS_IN_FLIGHT;
+    /* After a partial answer the leader runs the other batches in flight in vain, so only one is sent at a time. */
+    q->large_answers = len >= REQUESTS_ANSWER_BYTES / REQUESTS_READS_IN_FLIGHT || b->n_answered < b->n;
     if (b->n_answered < b->n) { /* The rest is asked next, before what was asked after it. */
         batch_list_prepend(&q->unsent_reads, &q->remote_reads);
         return;

@@ -14,9 +14,10 @@
 #define DEADLINE_SLACK_MS 150
 #define EASY_THINK_US 200000
 #define CALM_WRITES_MIN 8 /* So many asked of a node, and none done: it is stuck. */
-#define WORKLOADS_MAX 16
+#define WORKLOADS_MAX 20
 #define WORKLOADS_FIRST 9 /* So many of them are drawn with everything else. */
 #define LATER_PERCENT 40
+#define MOVE_PERCENT 60
 #define ANY_PERCENT 4 /* They take three times as long as others. */
 
 enum queue { QUEUE_WRITES, QUEUE_READS };
@@ -47,8 +48,9 @@ static struct {
 static struct outcome_buf state_out;
 
 const struct workload *const workloads[] = {
-    &work_counter, &work_register, &work_set,   &work_pair,    &work_ttl,   &work_pipeline, &work_once, &work_lock,
-    &work_bank,    &work_list,     &work_limit, &work_breaker, &work_watch, &work_await,    &work_any,  NULL};
+    &work_counter, &work_register, &work_set,  &work_pair, &work_ttl,   &work_pipeline,
+    &work_once,    &work_lock,     &work_bank, &work_list, &work_limit, &work_breaker,
+    &work_watch,   &work_await,    &work_any,  &work_move, NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -423,6 +425,8 @@ static void draw_workloads(void)
         list[0] = world.seed % 2 == 0 ? &work_lock : &work_list;
         n = 1;
     }
+    if (nodes_have_small_budgets() && percent(CHANCE_BUDGETS, MOVE_PERCENT))
+        list[n++] = &work_move;
     if (percent(CHANCE_ANY, ANY_PERCENT) || profile.anything) { /* It leaves nothing alone that others count on. */
         list[0] = &work_any;
         n = 1;

@@ -23,6 +23,7 @@
 #define HISTORY_BYTES (1 << 15) /* Two chunks. */
 #define NODE_RETRY_US 500000    /* Between starts, while the disk does not let it start. */
 #define EXPELLED_STARTS_PERCENT 30
+#define SLICE_GAP_US 500
 #define TURN_GATHER_US 2000
 #define APPLY_SLOW_PERCENT 5
 #define APPLY_SLOW_US 30000
@@ -65,12 +66,19 @@ static void apply(struct sim_node *n)
     cluster_apply(&n->cluster);
 }
 
+static void continue_reads(struct event *e)
+{
+    node_wants_turn(e->node);
+}
+
 static void turn(struct event *e)
 {
     struct sim_node *n = &nodes[e->node];
     n->turn_due = false;
     apply(n);
     cluster_flush(&n->cluster);
+    if (route_has_reads(&n->cluster.requests)) /* Entries are applied between two slices of a long read. */
+        world_in(below(CHANCE_BUDGETS, SLICE_GAP_US), e->node, continue_reads);
 }
 
 void node_wants_turn(int i)
@@ -405,6 +413,19 @@ static unsigned level_max_of(const struct sim_node *n)
     return is_old ? LEVEL_FIRST : LEVEL_NEWEST;
 }
 
+bool nodes_have_small_budgets(void)
+{
+    return world.seed % 4 == 0;
+}
+
+/* So that ordinary commands have batches cut short, and ordinary reads count as long. */
+static struct requests_budgets draw_small_budgets(void)
+{
+    return (struct requests_budgets){.entry = (uint32_t)between(CHANCE_BUDGETS, 2, 16) * BATCH_BUDGET_UNIT,
+                                     .reads = (uint32_t)between(CHANCE_BUDGETS, 100, 800),
+                                     .free_read = (uint32_t)between(CHANCE_BUDGETS, 1, 90)};
+}
+
 static int open_cluster(struct sim_node *n, char error[256])
 {
     static struct replica_member members[NODES_MAX];
@@ -444,7 +465,10 @@ static int open_cluster(struct sim_node *n, char error[256])
         .owner = {n, owner_now, owner_log, owner_die, owner_damaged, owner_make, owner_check},
     };
     memcpy(o.replica.cluster_id, cluster_id, sizeof cluster_id);
-    return cluster_open(&n->cluster, &o, error);
+    int rc = cluster_open(&n->cluster, &o, error);
+    if (rc == 0 && nodes_have_small_budgets())
+        n->cluster.requests.budgets = draw_small_budgets();
+    return rc;
 }
 
 static void new_clock(struct sim_node *n)

@@ -87,6 +87,8 @@ void node_lose_page(int i, uint64_t which);
 void node_look_at_state(int i);
 uint64_t node_now_us(const struct sim_node *n);
 /* Let what has gathered leave at the end of this moment. */
+/* In this run, do the nodes have work budgets so small that all requests count as heavy? */
+bool nodes_have_small_budgets(void);
 void node_wants_turn(int i);
 /* Who leads, as the newest leader sees it; -1: nobody. */
 int nodes_leader(void);

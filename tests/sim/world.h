@@ -26,6 +26,7 @@ enum stream {
     CHANCE_AHEAD,
     CHANCE_GATHER,
     CHANCE_TRANSFERS,
+    CHANCE_BUDGETS,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);

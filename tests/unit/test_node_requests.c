@@ -662,24 +662,148 @@ static void foreign_reads_are_answered_in_part(void **state)
 
 /* ---- More than can be done ---- */
 
-/* What would not leave in time is refused at once; what waits in vain is told that it was the load. */
-static void who_would_come_too_late_is_refused(void **state)
+/* A newcomer is not sent behind everything that another connection has queued. */
+static void a_long_queue_is_served_round_robin(void **state)
 {
     struct requests *q = *state;
     static struct conn a = {.name = 'a'}, b = {.name = 'b'};
     const unsigned in_flight = REQUESTS_US_IN_FLIGHT / REQUESTS_BATCH_US;
     be_slow(q);
-    ask_many(q, &a, (in_flight + REQUESTS_LATE) * SLOW_FULL);
-    now_ms += REQUESTS_LATE_US / 1000;
-    long at = command_add(requests_write_buf(&requests), OP_TICK, 0, NULL, 0, NULL, 0);
-    assert_int_equal(requests_write(&requests, &b, at, now_ms + DEADLINE_MS), REQUESTS_EOVERLOADED);
-    assert_int_equal(b.refs, 0);
-    for (uint64_t seq = 1; seq <= in_flight; seq++)
+    ask_many(q, &a, (in_flight + 100) * SLOW_FULL);
+    now_ms += DEADLINE_MS / 2;
+    ask(&b, OP_SET);
+    for (uint64_t seq = 1; seq <= in_flight + 1; seq++) {
+        route_flush(q);
         answer(q, seq, SLOW_FULL);
+    }
+    assert_int_equal(b.answers, 1);
+    now_ms += DEADLINE_MS / 2;
+    while (q->flying_writes.n > 0)
+        answer(q, q->flying_writes.first->seq, SLOW_FULL);
     told[0] = '\0';
-    now_ms += DEADLINE_MS - REQUESTS_LATE_US / 1000;
     requests_expire(q, now_ms);
     assert_memory_equal(told, "a overloaded; ", 14);
+    assert_int_equal(a.refs, 0);
+    assert_true(requests_idle(q));
+}
+
+/* ---- Batches that are cut short ---- */
+
+static void add_notice(struct outcome_buf *out, enum refusal code, uint64_t detail)
+{
+    uint8_t bytes[8];
+    little_put_u64(bytes, detail);
+    outcome_refusal(out, code, bytes, sizeof bytes);
+}
+
+/* As answer(), but only the first n commands were run, and the last of them was heavy. */
+static void answer_cut(struct requests *q, uint64_t seq, unsigned n)
+{
+    uint8_t frame[1024];
+    struct outcome_buf out = {.base = frame + 16, .cap = sizeof frame - 16};
+    little_put_u64(frame, START);
+    little_put_u64(frame + 8, seq);
+    for (unsigned i = 0; i < n; i++)
+        outcome_int(&out, (int64_t)seq);
+    add_notice(&out, REFUSAL_BATCH_CUT, q->budgets.entry);
+    route_message(q, LEADER, PEER_ANSWER, frame, 16 + out.len);
+}
+
+static void after_a_cut_cheap_commands_go_first_and_the_culprit_last(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'}, b = {.name = 'b'}, c = {.name = 'c'};
+    const uint64_t next = 1 + BATCH_CUT_SKIP + 1;
+    ask(&a, OP_EVAL);
+    ask(&a, OP_SET);
+    ask(&b, OP_EVAL);
+    route_flush(q);
+    now_ms += REQUESTS_GATHER_US / 1000;
+    ask(&c, OP_SET);
+    route_flush(q);
+    assert_int_equal(replica.n_sent, 2);
+    answer_cut(q, 1, 1);
+    route_flush(q);
+    assert_int_equal(replica.n_sent, 4);
+    answer(q, next, 1);
+    answer(q, next + 1, 2);
+    assert_string_equal(told, "a 1; c 66; b 67; a 67; ");
+    assert_true(requests_idle(q));
+}
+
+static void a_value_that_looks_like_a_cut_is_none(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    struct outcome_buf notice = {0}, out = {0};
+    ask(&a, OP_GETDEL);
+    route_flush(q);
+    add_notice(&notice, REFUSAL_BATCH_CUT, 1);
+    outcome_bulk(&out, notice.base, notice.len);
+    requests_answered(q, 1, out.base, out.len, get_now_us(NULL));
+    assert_int_equal(a.answers, 1);
+    assert_int_equal(q->next_seq, 2);
+    outcome_buf_release(&notice);
+    outcome_buf_release(&out);
+}
+
+static void a_snapshot_may_contain_a_cut(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    ask(&a, OP_EVAL);
+    route_flush(q);
+    requests_skipped(q, 1 + BATCH_CUT_SKIP);
+    ask(&a, OP_SET);
+    route_flush(q);
+    answer(q, 2 + BATCH_CUT_SKIP, 1);
+    assert_string_equal(told, "a unknown; a 66; ");
+}
+
+/* ---- Long reads ---- */
+
+/* The leader leaves the first read of the oldest batch to this node. */
+static void leave_read(struct requests *q, uint64_t index)
+{
+    uint8_t frame[64];
+    struct outcome_buf out = {.base = frame + 16, .cap = sizeof frame - 16};
+    little_put_u64(frame, q->remote_reads.first->seq);
+    little_put_u64(frame + 8, 1);
+    add_notice(&out, REFUSAL_LONG_READ, index);
+    route_message(q, LEADER, PEER_READ_ANSWERS, frame, 16 + out.len);
+}
+
+/* Neither silence nor a new leader makes this node forward it again. */
+static void a_long_read_runs_here_once_the_index_is_applied(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    ask_read(&a);
+    route_flush(q);
+    leave_read(q, 1);
+    ask_read(&a);
+    now_ms += 10 * DEADLINE_MS;
+    route_flush(q);
+    assert_int_equal(replica.n_asked, 1);
+    assert_int_equal(a.answers, 0);
+    store_skip(q->store, 1, 1);
+    assert_true(route_has_reads(q));
+    route_flush(q);
+    assert_int_equal(a.answers, 1);
+    assert_int_equal(replica.n_asked, 2); /* The later read. */
+}
+
+static void a_long_read_fails_in_time_on_a_node_that_lags(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    ask_read(&a);
+    route_flush(q);
+    leave_read(q, 1);
+    requests_expire(q, now_ms + 100 * DEADLINE_MS);
+    assert_string_equal(told, "a failed; ");
+    assert_int_equal(a.refs, 0);
+    assert_true(requests_idle(q));
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
@@ -767,7 +891,12 @@ int main(void)
         TEST(who_is_answered_has_more_time),
         TEST(a_connection_has_its_share),
         TEST(many_reads_are_answered_in_turns),
-        TEST(who_would_come_too_late_is_refused),
+        TEST(a_long_queue_is_served_round_robin),
+        TEST(after_a_cut_cheap_commands_go_first_and_the_culprit_last),
+        TEST(a_value_that_looks_like_a_cut_is_none),
+        TEST(a_snapshot_may_contain_a_cut),
+        TEST(a_long_read_runs_here_once_the_index_is_applied),
+        TEST(a_long_read_fails_in_time_on_a_node_that_lags),
         TEST(foreign_reads_are_answered_in_part),
         TEST(batches_of_one_turn_are_proposed_together),
         TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn),
