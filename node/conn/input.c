@@ -11,6 +11,7 @@
 #define CONN_INPUT_STALLED_MAX (64u << 10) /* With so much waiting, reading pauses. */
 #define CONN_OUTPUT_PAUSE (256u << 10)     /* With so much unsent, no new requests are run. */
 #define CONN_CLOCK_BYTES 2048              /* After so many bytes of requests the clock is read again. */
+#define CONN_RUN_US 2000                   /* A pipeline runs for so long, and then other connections get a turn. */
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf);
 static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf);
@@ -46,13 +47,28 @@ bool conn_may_run(struct conn *c)
     return c->unanswered < server_config(c->server)->max_pipeline && conn_output_bytes(c) < CONN_OUTPUT_PAUSE;
 }
 
+/* Reads the clock if the last request has not. *until_us is 0 at the start of a run. */
+static bool has_run_long(struct conn *c, uint64_t *until_us)
+{
+    if (c->now_us == 0)
+        c->now_us = requests_now_us(c->requests);
+    if (*until_us == 0)
+        *until_us = c->now_us + CONN_RUN_US;
+    return c->now_us > *until_us;
+}
+
 /* Run what stands in [base, base+len). Returns how much of it is done with. */
 static size_t run_requests(struct conn *c, const char *base, size_t len)
 {
     size_t used = 0, clock_at = 0;
+    uint64_t until_us = 0;
     c->stalled = false;
     while (used < len) {
-        if (!conn_may_run(c)) {
+        if (used >= clock_at) {
+            c->now_us = 0;
+            clock_at = used + CONN_CLOCK_BYTES;
+        }
+        if (!conn_may_run(c) || has_run_long(c, &until_us)) {
             c->stalled = true;
             break;
         }
@@ -65,10 +81,6 @@ static size_t run_requests(struct conn *c, const char *base, size_t len)
             return len;
         }
         c->hold = HOLD_NONE;
-        if (used >= clock_at) {
-            c->now_us = 0;
-            clock_at = used + CONN_CLOCK_BYTES;
-        }
         if (c->parser.n_args > 0 && !conn_run_request(c)) {
             c->stalled = true;
             break;
@@ -76,6 +88,7 @@ static size_t run_requests(struct conn *c, const char *base, size_t len)
         used += took;
     }
     c->was_held &= c->stalled;
+    node_keep_alive(c->node);
     return used;
 }
 

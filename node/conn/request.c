@@ -113,6 +113,8 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
         login_answered(c, len > 0 && outcome[0] != OUTCOME_REFUSAL);
     c->answered_ms = node_now_ms(c->node);
     guess_reply(c, len);
+    if (len >= CONN_REPLIES_MAX)
+        node_keep_alive(c->node);
     if (c->life == CONN_CLOSED)
         return;
     size_t mark = c->out.len;
@@ -218,6 +220,8 @@ static bool must_wait(const struct conn *c, const struct encoding *e, bool is_wr
     if (c->unanswered == 0)
         return false;
     if (local || (is_write && c->queue == QUEUE_READS) || (e->blocks && !is_write))
+        return true;
+    if (e->op == OP_KEYS && c->queue == QUEUE_WRITES) /* In the log it could not run in slices. */
         return true;
     return op_answers_values((uint8_t)e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
 }
