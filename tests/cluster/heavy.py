@@ -1,0 +1,314 @@
+#!/usr/bin/python3
+"""heavy.py [COMMAND...] - run every command at its limits on three nodes with a million keys and default timeouts.
+
+Each command is pipelined from several connections at every node while bystanders write and read at every node. The term
+must not change, and every bystander request must succeed within its deadline. With arguments, only the cases of those
+commands run. The run takes minutes and about 6 GiB of memory; test_heavy.py runs the same cases at a small size."""
+import collections
+import hashlib
+import re
+import selectors
+import socket
+import sys
+import threading
+import time
+
+from cluster import IMPATIENT, Cluster, Failed, expect
+from wire import Lost, ReplyError, encode
+
+# n: keys, and elements of the list and of the hash. value, key: bytes. args: of one command. loop: in scripts.
+# connections: to each node. depth: how often each connection sends the case.
+Size = collections.namedtuple("Size", "n value key args loop connections depth")
+FULL = Size(n=1000000, value=8 << 20, key=64 << 10, args=65000, loop="while true do", connections=2, depth=2)
+SMALL = Size(n=20000, value=64 << 10, key=1 << 10, args=200, loop="for i = 1, 3 do", connections=1, depth=1)
+
+END = b"end of the pipeline"
+# Errors that say that a request was too heavy. Any other error means that a case does not test what it is meant to.
+LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|"
+                          rb"ERR (script stopped|the command was done|string exceeds|Background save already))")
+
+# Commands without a case, and why.
+EXEMPT = {
+    "shutdown": "ends the node",
+    "member": "its expensive forms change the members or the leader on purpose",
+    "quit": "closes the connection", "auth": "fails without users; failed logins are delayed",
+    "debug": "always an error", "function": "stores nothing", "module": "stores nothing", "asking": "does nothing",
+}
+
+
+class Flood:
+    """Sends a pipeline on each of many connections at once, and reads the replies without parsing them."""
+
+    def __init__(self, nodes, commands):
+        self.selector = selectors.DefaultSelector()
+        self.errors = collections.Counter()  # First lines of replies that are errors.
+        self.finished = 0
+        request = memoryview(b"".join(encode(c) for c in commands) + encode(("ECHO", END)))
+        for node in nodes:
+            sock = socket.create_connection((node.host, node.port))
+            sock.setblocking(False)
+            self.selector.register(sock, selectors.EVENT_READ | selectors.EVENT_WRITE, {"unsent": request, "tail": b"\r\n"})
+
+    def send(self, sock, state):
+        state["unsent"] = state["unsent"][sock.send(state["unsent"]):]
+        if not state["unsent"]:
+            self.selector.modify(sock, selectors.EVENT_READ, state)
+
+    def receive(self, sock, state):
+        received = sock.recv(1 << 20)
+        expect(received, "a node closed a connection of the flood")
+        text = state["tail"][-2:] + received
+        if b"\r\n-" in text:
+            self.errors.update(line[:100] for line in re.findall(rb"\r\n(-[A-Z]+ [^\r]*)", text))
+        state["tail"] = (state["tail"] + received[-64:])[-64:]
+        if state["tail"].endswith(END + b"\r\n"):
+            self.selector.unregister(sock)
+            sock.close()
+            self.finished += 1
+
+    def step(self, timeout=120):
+        """False when all connections have had their replies."""
+        events = self.selector.select(timeout)
+        expect(events or timeout == 0, "the flood has had no reply for %d s", timeout)
+        for key, mask in events:
+            if mask & selectors.EVENT_WRITE:
+                self.send(key.fileobj, key.data)
+            if mask & selectors.EVENT_READ:
+                self.receive(key.fileobj, key.data)
+        return bool(self.selector.get_map())
+
+    def run(self):
+        while self.step():
+            pass
+        self.selector.close()
+        return self.errors
+
+
+class Bystanders:
+    """One client at each node that keeps writing and reading a small key."""
+
+    def __init__(self, nodes):
+        self.failures, self.slowest, self.rounds, self.ending = [], 0.0, 0, threading.Event()
+        self.threads = [threading.Thread(target=self.work, args=(node.wire(60), "bystander%d" % node.id)) for node in nodes]
+
+    def work(self, wire, key):
+        with wire:
+            while True:
+                for command in (("SET", key, 1), ("GET", key)):
+                    began = time.monotonic()
+                    try:
+                        wire.call(*command)
+                    except (Lost, ReplyError) as e:
+                        self.failures.append("%s %s: %s" % (command[0], key, e))
+                    self.slowest = max(self.slowest, time.monotonic() - began)
+                self.rounds += 1
+                if self.ending.wait(0.01):
+                    return
+
+    def __enter__(self):
+        for t in self.threads:
+            t.start()
+        return self
+
+    def __exit__(self, *unused):
+        self.ending.set()
+        for t in self.threads:
+            t.join()
+
+
+def terms(c):
+    return [n.call("INFO", "holdfast", timeout=60).split(b"\r\nterm:")[1].split()[0] for n in c.nodes]
+
+
+def undisturbed(c, nodes, commands):
+    """Runs a flood beside bystanders. Returns the flood's errors and the slowest bystander request in seconds."""
+    before = terms(c)
+    deadline_s = (c.settings["request-timeout-ms"] or 1500) / 1000
+    flood = Flood(nodes, commands)
+    with Bystanders(c.nodes) as bystanders:
+        errors = flood.run()
+    expect(terms(c) == before, "there was an election: terms %s became %s", before, terms(c))
+    expect(not bystanders.failures, "bystanders got errors: %s", bystanders.failures[:3])
+    expect(bystanders.slowest < deadline_s, "a bystander waited %.2f s", bystanders.slowest)
+    return errors, bystanders.slowest
+
+
+def load(node, commands):
+    errors = Flood([node], commands).run()
+    expect(not errors, "loading data failed: %s", errors)
+
+
+def chunks(n):
+    return (range(at, min(n, at + 1000)) for at in range(0, n, 1000))
+
+
+def keys(n):
+    return [["MSET"] + [word for i in chunk for word in ("key:%d" % i, i)] for chunk in chunks(n)]
+
+
+def elements(name, n):
+    return [["RPUSH", name] + list(chunk) for chunk in chunks(n)]
+
+
+def fields(name, n):
+    return [["HSET", name] + [word for i in chunk for word in (i, i)] for chunk in chunks(n)]
+
+
+def cases(size, session, token):
+    """(command, pipeline) pairs, in the order in which they run. Destructive cases come after the others of their data."""
+    big, n = "v" * size.value, size.n
+    many = ["key:%d" % i for i in range(size.args)]
+    pairs = [word for key in many[:size.args // 2] for word in (key, 1)]
+    long_key, slow_glob = "a" * size.key, "*" + "a" * (size.key // 2) + "b"
+    transaction = 10000 if size is FULL else 5
+    endless = size.loop + " end"
+    sha = hashlib.sha1(endless.encode()).hexdigest()
+    copy = ("COPY", "list", "copy", "REPLACE")
+    reset = ("SET", "big", big[:-1000])
+
+    def one(*words):
+        return words[0].lower(), [words]
+
+    def multi(*commands):
+        return "exec", [("MULTI",), *commands, ("EXEC",)]
+
+    def script(source, *arguments):
+        return one("EVAL", source, 0, *arguments)
+
+    yield from (one(name, "big") for name in "GET VGET STRLEN TYPE TTL PTTL EXPIRETIME PEXPIRETIME PERSIST".split())
+    yield from (one(name, "big", 0, -1) for name in ("GETRANGE", "SUBSTR"))
+    yield from (one(name, "big", 10 ** 9) for name in ("EXPIRE", "PEXPIRE"))
+    yield from (one("EXPIREAT", "big", 2 ** 33), one("PEXPIREAT", "big", 2 ** 43), one("GETEX", "big", "PERSIST"))
+    yield from (one("GETBIT", "big", size.value), one("OBJECT", "ENCODING", "hash"), one("MEMORY", "USAGE", "hash"))
+    yield from (one(name, *many) for name in "MGET VMGET EXISTS TOUCH".split())
+    yield one("MGET", *["big"] * size.args)
+    yield from (one(name, *pairs) for name in ("MSET", "MSETNX"))
+    yield from (one(name, "new", big) for name in "SET SETNX GETSET VSET".split())
+    yield from (one(name, "new", 10 ** 9, big) for name in ("SETEX", "PSETEX"))
+    yield from (one("CAS", "new", big[:-100], big[:-100]), one("DELIFEQ", "big", big), one("DELEX", "big", "IFEQ", big))
+    yield "getdel", [("COPY", "big", "new"), ("GETDEL", "new")]
+    yield from ((name.lower(), [reset] + [(name, "big", "x")] * 40) for name in ("APPEND", "VAPPEND"))
+    yield "setrange", [("SETRANGE", "big", size.value - 1, "x")] * 40
+    yield "expire", [("EXPIRE", "big", 10 ** 6)] * 200
+    yield "lcs", [("MSET", "a", "a" * min(4000, size.key), "b", "ab" * min(2000, size.key)), ("LCS", "a", "b")]
+    yield from ((name.lower(), [(name, "count")] * size.args) for name in ("INCR", "DECR"))
+    yield from ((name.lower(), [(name, "count", 1)] * size.args) for name in ("INCRBY", "DECRBY", "VINCR"))
+    yield "incrbyfloat", [("INCRBYFLOAT", "float", 0.1)] * size.args
+    yield from ((name.lower(), [("MULTI",), ("COPY", "big", "new"), (name, "new", "renamed"), ("EXEC",)]) for name in ("RENAME", "RENAMENX"))
+    yield "move", [("COPY", "big", "new"), ("MOVE", "new", 1)]
+
+    yield from (one("KEYS", "*"), one("KEYS", "key:1*"), one("SCAN", 0, "COUNT", 10 * n), one("RANDOMKEY"), one("DBSIZE"))
+    yield "keys", [("KEYS", "nothing*")] * 5
+    yield "keys", [("SET", "new", 1), ("KEYS", "nothing*")]
+    yield "readonly", [("READONLY",), ("KEYS", "nothing*"), ("HGETALL", "hash"), ("READWRITE",)]
+    yield "readwrite", [("READONLY",)] + [("LPOS", "list", "none")] * 20 + [("READWRITE",)]
+    yield "keys", [("SET", long_key, 1), ("KEYS", slow_glob)]
+    yield "scan", [("SCAN", 0, "MATCH", slow_glob, "COUNT", 10 * n), ("DEL", long_key)]
+
+    yield from (one("LRANGE", "list", 0, -1), one("LLEN", "list"), one("LPOS", "list", "none"), one("SORT", "none"), one("SORT_RO", "none"))
+    yield "lindex", [("LINDEX", "list", n // 2)] * 500
+    yield "lset", [("LSET", "list", n // 2, "x")] * 500
+    yield "lrem", [("LREM", "list", 0, "none")] * 20
+    yield "linsert", [("LINSERT", "list", "BEFORE", n - 1, "x")] * 20
+    yield "lrange", [("SET", "new", 1), ("LRANGE", "list", 0, -1)]
+    yield "copy", [copy, ("COPY", "hash", "copy2", "REPLACE")]
+    yield "ltrim", [copy, ("LTRIM", "copy", n // 2, n // 2)]
+    yield from ((name.lower(), [copy, (name, "copy", n)]) for name in ("LPOP", "RPOP"))
+    yield "lmpop", [copy, ("LMPOP", 1, "copy", "LEFT", "COUNT", n)]
+    yield "blmpop", [copy, ("BLMPOP", 0.01, 1, "copy", "LEFT", "COUNT", n)]
+    yield from (one(name, "pushed", *many) for name in "LPUSH RPUSH LPUSHX RPUSHX".split())
+    yield from ((name.lower(), [("RPUSH", "large", big), (name, "large", 0.01)]) for name in ("BLPOP", "BRPOP"))
+    yield "rpoplpush", [("RPUSH", "large", big), ("RPOPLPUSH", "large", "large")]
+    yield from (one("LMOVE", "large", "large", "LEFT", "RIGHT"), one("BRPOPLPUSH", "large", "large", 0.01))
+    yield one("BLMOVE", "large", "large", "LEFT", "RIGHT", 0.01)
+
+    yield from (one(name, "hash") for name in "HGETALL HKEYS HVALS HLEN".split())
+    yield from (one("HSCAN", "hash", 0, "COUNT", n), one("HRANDFIELD", "hash", n), one("HRANDFIELD", "hash", -min(n, 262144)))
+    yield from (one("HMGET", "hash", *range(size.args)), one("HSET", "hash", *pairs), one("HMSET", "hash", *pairs), one("HDEL", "hash", *many))
+    yield one("HSETNX", "hash", "big", big)
+    yield from (one(name, "hash", "big") for name in "HGET HSTRLEN HEXISTS".split())
+    yield from ((name.lower(), [(name, "hash", "count", 1)] * 1000) for name in ("HINCRBY", "HINCRBYFLOAT"))
+    yield "hscan", [("HSET", "odd", long_key, 1), ("HSCAN", "odd", 0, "MATCH", slow_glob)]
+
+    yield from (script(endless), one("EVAL_RO", endless, 0), one("EVALSHA", sha, 0), one("EVALSHA_RO", sha, 0))
+    yield one("SCRIPT", "LOAD", "local x " + "x=1 " * min(size.value // 5, 250000))
+    yield script("local x " + "x=1 " * (size.value // 5))
+    yield from (script(size.loop + " redis.call(unpack(ARGV)) end", *words) for words in (
+        ("KEYS", "nothing*"), ("HGETALL", "hash"), ("LPOS", "list", "none"), ("APPEND", "big", ""), ("EXPIRE", "big", 10 ** 6)))
+    strings = "local a = string.rep('1', %d) local b = a:sub(2) .. '1' local t = {[a] = 1}" % size.value
+    yield from (script("%s %s %s end" % (strings, size.loop, step)) for step in (
+        "local x = a < b", "local x = a == b", "local x = t[b]", "rawequal(a, b)", "table.sort({a, b, a})", "tonumber(a)", "math.abs(a)"))
+    yield script("local a = 1 return " + "a or " * (size.value // 64) + "a")
+    yield multi(*[("KEYS", "nothing*")] * transaction)
+    yield multi(("SET", "new", 1), *[("HGETALL", "hash")] * (transaction - 1))
+    yield multi(*[("EXPIRE", "big", 10 ** 6)] * transaction)
+    yield multi(*[("EVAL", endless, 0)] * transaction)
+    yield "multi", [("MULTI",)] + [("SET", "new", 1)] * transaction + [("EXEC",)]
+    yield "discard", [("MULTI",)] + [("SET", "new", 1)] * transaction + [("DISCARD",)]
+    yield from ((name, [("WATCH", *many[:transaction]), ("UNWATCH",)]) for name in ("watch", "unwatch"))
+
+    yield from (one("ONCE", session, 1, "EVAL", endless, 0), one("GUARD", "a" * 512, token, "LREM", "list", 0, "none"))
+    yield from (one("LOCK", "LIST", "MATCH", slow_glob), one("SESSION", "LIST"))
+    yield "limit", [("LIMIT", "limit", "ALGO", "window", "RATE", 1000000, "PER", 1000)] * size.args
+    yield "breaker", [("BREAKER", "breaker", "FAILURE", "FAILURES", 1000)] * 2000
+    yield from (one("PUBLISH", long_key, big), one("PUBSUB", "NUMSUB", *many), one("WAITFOR", "big", "EQ", big, "TIMEOUT", 1))
+    yield from ((name, [("SUBSCRIBE", *many[:1000]), ("UNSUBSCRIBE",)]) for name in ("subscribe", "unsubscribe"))
+    yield from ((name, [("PSUBSCRIBE", *many[:1000]), ("PUNSUBSCRIBE",)]) for name in ("psubscribe", "punsubscribe"))
+    yield "history", [("HISTORY", "nothing", "FROM", 0)] * 1000
+
+    yield from (one("ECHO", big), one("PING", big), one("SCRUB", "START"), one("BACKUP", "START"), one("BGSAVE"), one("SAVE"))
+    yield one("AUDIT", *many[:100])
+    local = ("ACL LIST", "CLIENT LIST", "CLUSTER KEYSLOT x", "COMMAND DOCS", "CONFIG GET *", "HELLO", "INFO everything", "LASTSAVE", "LOLWUT",
+             "LATENCY HISTOGRAM", "RESET", "ROLE", "SELECT 0", "SENTINEL MASTERS", "SLOWLOG GET 128", "TIME", "WAIT 1 1", "STAGED RESET", "SWAPDB 2 3")
+    yield from ((words.split()[0].lower(), [words.split()] * (size.args // 100)) for words in local)
+
+    yield from (one(name, "copy", "copy2", "pushed", *many) for name in ("DEL", "UNLINK"))
+    yield "flushdb", [("COPY", "list", "list", "DB", 1), ("FLUSHDB",)]
+    yield one("FLUSHALL")
+
+
+def check_all_commands_have_a_case(node, covered):
+    names = {name.decode().split("|")[0] for name in node.call("COMMAND", "LIST")}
+    expect(not names - covered - set(EXEMPT), "commands without a case in heavy.py: %s", sorted(names - covered - set(EXEMPT)))
+    expect(not (covered | set(EXEMPT)) - names, "heavy.py names unknown commands: %s", sorted((covered | set(EXEMPT)) - names))
+
+
+def run_cases(c, size, wanted, report):
+    """Calls report(text, failure) after each case that is wanted(command, pipeline); failure is None if it passed."""
+    leader = c.wait_leader()
+    load(leader, keys(size.n) + elements("list", size.n) + fields("hash", size.n) + [("SET", "big", "v" * (size.value - 1000))])
+    leader.call("SCRIPT", "LOAD", size.loop + " end")
+    session = leader.call("SESSION", "OPEN", "TTL", 3600000)
+    token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)
+    all_cases = list(cases(size, session, token))
+    check_all_commands_have_a_case(leader, {name for name, _ in all_cases})
+    for name, pipeline in all_cases:
+        if not wanted(name, pipeline):
+            continue
+        shown = pipeline[-2] if pipeline[-1] == ("EXEC",) else pipeline[-1]
+        text, began = "%-12s %-40s" % (name, " ".join(str(word)[-28:] for word in shown[:5])[:40]), time.monotonic()
+        try:
+            errors, slowest = undisturbed(c, c.nodes * size.connections, pipeline * size.depth)
+            odd = [e for e in errors if not LIMIT_ERRORS.match(e)]
+            expect(not odd, "unexpected replies: %s", odd)
+            codes = " ".join(sorted({e.split()[0].decode() for e in errors}))
+            report("%s %5.1f s, slowest bystander %4d ms %s" % (text, time.monotonic() - began, 1000 * slowest, codes), None)
+        except Failed as e:
+            report(text, e)
+
+
+def main():
+    failures = []
+
+    def report(text, failure):
+        print("ok  " if failure is None else "FAIL", text, failure or "", flush=True)
+        failures.append(failure is not None)
+
+    with Cluster(**IMPATIENT) as c:
+        run_cases(c, FULL, lambda name, _: len(sys.argv) == 1 or name in sys.argv[1:], report)
+    print("%d passed, %d failed" % (failures.count(False), failures.count(True)))
+    return 0 if failures and not any(failures) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,57 @@
+"""Heavy commands are slow for their sender, and cause no election. heavy.py has the test at full size."""
+import heavy
+from cluster import Cluster, expect, wait_for
+
+
+def test_every_command_has_a_case_that_disturbs_nobody():
+    failures = []
+    with Cluster() as c:
+        heavy.run_cases(c, heavy.SMALL, lambda *_: True, lambda text, failure: failure and failures.append("%s: %s" % (text, failure)))
+        expect(not failures, "%s", "\n".join(failures))
+        c.wait_same_state()
+
+
+def test_an_entry_that_outlasts_the_election_timeout():
+    """Before feature level 3 no entry is cut short, so only heartbeats from inside the entry keep the leader."""
+    with Cluster(feature_level_max=2, request_timeout_ms=60000) as c:
+        before = heavy.terms(c)
+        with c.wait_leader().wire(60) as w:
+            replies = w.pipeline([("EVAL", "while true do end", 0)] * 5)
+        expect(all("script stopped" in str(r) for r in replies), "replies: %s", replies)
+        c.wait_same_state()
+        expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
+
+
+def test_a_cheap_write_overtakes_slow_scripts():
+    script = "for i = 1, 5e6 do end return redis.call('INCR', 'scripts')"
+    with Cluster(request_timeout_ms=60000) as c:
+        wait_for(lambda: all(n.info()["feature_level"] == "3" for n in c.nodes), 10, "feature level 3")
+        node = c.followers()[0]
+        *senders, bystander = [node.wire(60) for _ in range(21)]
+        node.pause()  # So that all requests arrive together.
+        for w in senders:
+            w.send("EVAL", script, 0)
+        bystander.send("INCRBY", "scripts", 0)
+        node.resume()
+        ahead = bystander.reply()
+        expect(ahead <= 2, "%d of 20 scripts ran before the bystander's write", ahead)
+        expect(sorted(w.reply() for w in senders) == list(range(1, 21)), "not every script ran exactly once")
+        for w in senders + [bystander]:
+            w.close()
+        c.wait_same_state()
+
+
+def test_long_reads_keep_the_order_of_their_connection_and_let_others_pass():
+    n = 50000
+    with Cluster(request_timeout_ms=60000) as c:
+        heavy.load(c.wait_leader(), heavy.keys(n))
+        for node in c.wait_leader(), c.followers()[0]:
+            with node.wire(60) as w, node.wire(60) as bystander:
+                replies = w.pipeline([("KEYS", "key:*"), ("GET", "key:1"), ("KEYS", "new"), ("SET", "new", 1), ("KEYS", "new"), ("DEL", "new")])
+                expect(len(set(replies[0])) == len(replies[0]) == n, "KEYS returned %d of %d keys", len(replies[0]), n)
+                expect(replies[1:] == [b"1", [], "OK", [b"new"], 1], "replies: %s", replies[1:])
+                w.send_raw(b"KEYS new\r\n" * 60)
+                bystander.call("GET", "key:1")
+                bystander.call("SET", "new", 1)
+                expect([w.reply() for _ in range(60)][-1] == [b"new"], "the bystander had to wait for the whole pipeline")
+                bystander.call("DEL", "new")
