@@ -70,11 +70,11 @@ static void heavy_load_is_merged_in_bulk_until_it_ends(void **state)
 static void a_slow_merge_hurries_when_the_load_drops(void **state)
 {
     struct fixture *f = *state;
-    run(f, HEAVY, 2000);
+    run(f, HEAVY, 5000);
     f->store->merge_began_ms = f->now_ms - 150000; /* Half of the flush interval has passed. */
     step(f, HEAVY);
     assert_true(f->store->merging && f->store->merge.spread_ms > 60000);
-    alarm(50);
+    alarm(30);
     assert_true(run(f, LIGHT, FRESH_MS) <= FRESH_MS);
     alarm(0);
 }
