@@ -15,8 +15,7 @@
 
 #define MERGE_CACHE_KIB 8192 /* SQLite pages the writing connection keeps, beside index_bytes. */
 #define MERGE_FULL_WAIT_MS 200
-#define MERGE_REST_MS_MAX 500 /* So that merger_hurry() takes effect soon. */
-#define MERGE_PACE_ROWS 128   /* Written between two looks at the clock. */
+#define MERGE_PACE_ROWS 128 /* Written between two looks at the clock. */
 
 int merger_explain(struct merger *f, int rc, const char *what)
 {
@@ -97,7 +96,7 @@ static void keep_pace(struct merger *f, uint64_t rows)
     if (p->spread_ms == 0 || atomic_load(&f->hurried) || p->done / MERGE_PACE_ROWS == before)
         return;
     uint64_t due_ms = p->began_ms + p->spread_ms * p->done / p->rows, now = thread_now_ms();
-    if (due_ms > now && !worker_rest(f->worker, due_ms - now < MERGE_REST_MS_MAX ? due_ms - now : MERGE_REST_MS_MAX))
+    if (due_ms > now && !worker_rest(f->worker, due_ms - now))
         p->spread_ms = 0;
 }
 

@@ -1,7 +1,7 @@
 /* test_store_freshness.c - how old the state file gets under a steady load, on a simulated clock. */
 #include "tests/support/store_fixture.h"
 #include "store/store_internal.h"
-#include <sched.h>
+#include <semaphore.h>
 
 #define STEP_MS 100
 #define FRESH_MS 3500
@@ -12,7 +12,13 @@ struct fixture {
     char dir[FIXTURE_PATH];
     struct store *store;
     uint64_t now_ms;
+    sem_t notified;
 };
+
+static void notify(void *ctx)
+{
+    sem_post(ctx);
+}
 
 static void write_keys(struct store *s, uint32_t n)
 {
@@ -39,10 +45,11 @@ static uint64_t step(struct fixture *f, uint32_t keys)
     struct store *s = f->store;
     write_keys(s, keys);
     f->now_ms += STEP_MS;
-    do {
+    assert_int_equal(store_poll(s, f->now_ms), 0);
+    while (s->flushing || (s->merging && (s->merge.spread_ms == 0 || s->load_is_light))) {
+        sem_wait(&f->notified); /* Polling in a loop would cut the rests of a merge short. */
         assert_int_equal(store_poll(s, f->now_ms), 0);
-        sched_yield();
-    } while (s->flushing || (s->merging && (s->merge.spread_ms == 0 || s->load_is_light)));
+    }
     return (s->applied - s->merged) * STEP_MS;
 }
 
@@ -87,6 +94,9 @@ static int set_up(void **state)
     struct store_options o = fixture_options(f.dir);
     o.flush_interval_ms = 300000;
     o.cache_bytes = 1 << 30;
+    o.notify = notify;
+    o.notify_ctx = &f.notified;
+    sem_init(&f.notified, 0, 0);
     f.store = fixture_open(&o);
     *state = &f;
     return store_poll(f.store, f.now_ms);
@@ -96,6 +106,7 @@ static int tear_down(void **state)
 {
     struct fixture *f = *state;
     store_abandon(f->store);
+    sem_destroy(&f->notified);
     fixture_remove_dir(f->dir);
     return 0;
 }
