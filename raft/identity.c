@@ -37,7 +37,7 @@ static int keep_identity(struct replica *r, uint64_t identity, char error[256])
         return REPLICA_EFOREIGN;
     }
     if (identity != 0 && stored == 0 && log_set_identity(r->log, identity) != 0) {
-        snprintf(error, 256, "cannot store the cluster identity: %.200s", r->io->error);
+        snprintf(error, 256, "cannot store the cluster identity: %.200s", io_error());
         return REPLICA_EIO;
     }
     r->identity = log_identity(r->log);
@@ -121,7 +121,7 @@ unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *
         return FRAME_REFUSED_LOST;
     default:
         snprintf(why, FRAME_GREETING_TEXT_MAX, "node %llu cannot remember it: %.150s", (unsigned long long)r->id,
-                 r->io->error);
+                 io_error());
         return FRAME_REFUSED_LIMIT;
     }
 }

@@ -3,7 +3,7 @@
  *   submit --> lane's queue --> lane's thread: run() --> finished queue --> uv_async --> loop: done()
  *
  * One mutex guards every queue: a job costs two short visits to it, next to a disk write of its own.
- * Failure: a file call that fails says so in io->error and returns; nothing here retries or decides. */
+ * Failure: a file call that fails says so in io_error() and returns; nothing here retries or decides. */
 #include "raft/io_uv.h"
 #include <assert.h>
 #include <dirent.h>
@@ -94,7 +94,7 @@ static int disk_failed(struct io *io, const char *what, const char *name)
     snprintf(why, sizeof why, "%s %.60s: %s", what, name, strerror_r(errno, words, sizeof words));
     if (u->on_disk_failure != NULL)
         u->on_disk_failure(u->ctx, why);
-    memcpy(io->error, why, sizeof why);
+    memcpy(io_error(), why, sizeof why);
     return IO_EIO;
 }
 
@@ -105,7 +105,7 @@ static int failed(struct io *io, const char *what, const char *name)
     char words[80];
     if (e == EIO)
         return disk_failed(io, what, name);
-    snprintf(io->error, sizeof io->error, "%s %.60s: %s", what, name, strerror_r(e, words, sizeof words));
+    snprintf(io_error(), IO_ERROR_MAX, "%s %.60s: %s", what, name, strerror_r(e, words, sizeof words));
     return io_from_errno(e);
 }
 

@@ -113,7 +113,7 @@ int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
     if (rc == 0)
         io->ops->close(file);
     if (len < 0) {
-        snprintf(error, 256, "the file " PEER_DIRS_NAME " cannot be read: %s", io->error);
+        snprintf(error, 256, "the file " PEER_DIRS_NAME " cannot be read: %s", io_error());
         return PEER_DIRS_EIO;
     }
     rc = decode(k, bytes, (size_t)len);
@@ -130,7 +130,7 @@ int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
 static int add(struct peer_dirs *k, struct peer_dir node)
 {
     if (k->n == PEER_DIRS_NODES_MAX) {
-        snprintf(k->io->error, sizeof k->io->error, "more than %d nodes were met", PEER_DIRS_NODES_MAX);
+        snprintf(io_error(), IO_ERROR_MAX, "more than %d nodes were met", PEER_DIRS_NODES_MAX);
         return PEER_DIRS_EIO;
     }
     k->nodes[k->n++] = node;

@@ -46,7 +46,7 @@ static int read_file(struct io *io, const char *name, void *bytes, size_t len, c
         return 0;
     long got = rc == 0 ? io->ops->pread(file, bytes, len, 0) : -1;
     if (got < 0)
-        snprintf(error, 256, "the file %s cannot be read: %.180s", name, io->error);
+        snprintf(error, 256, "the file %s cannot be read: %.180s", name, io_error());
     if (rc == 0)
         io->ops->close(file);
     return got < 0 ? REPLICA_EIO : 1;

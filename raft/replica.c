@@ -64,7 +64,7 @@ void replica_store_vote(struct replica *r)
 {
     int rc = log_set_vote(r->log, raft_current_term(&r->raft), raft_voted_for(&r->raft));
     if (rc != 0)
-        replica_fail(r, "cannot store term and vote: %s", r->io->error);
+        replica_fail(r, "cannot store term and vote: %s", io_error());
 }
 
 /* The core's own barrier of a new leader: eight bytes that are ours from now on. */
@@ -129,7 +129,7 @@ static void apply_entry(struct replica *r, uint64_t index)
     struct log_entry e;
     if (log_read(r->log, index, &e) != 0) {
         replica_fail(r, "committed entry %llu cannot be read back from the log: %s", (unsigned long long)index,
-                     r->io->error);
+                     io_error());
         return;
     }
     r->applied = index;
@@ -224,7 +224,7 @@ static uint64_t leader_now(struct replica *r)
 static void meet(struct replica *r)
 {
     if (!r->failed && log_met(r->log) != 0)
-        replica_fail(r, "cannot store that this start was noticed: %s", r->io->error);
+        replica_fail(r, "cannot store that this start was noticed: %s", io_error());
 }
 
 /* The own-term rule: a leader proposes nothing, reads nothing and changes no membership before it has committed an

@@ -69,7 +69,7 @@ static int append_add(struct replica *r, struct append *a, uint64_t index)
         replica_fail(r,
                      "entry %llu, which a follower needs, cannot be read back from the log (it holds %llu to %llu): %s",
                      (unsigned long long)index, (unsigned long long)log_first(r->log),
-                     (unsigned long long)log_last(r->log), r->io->error);
+                     (unsigned long long)log_last(r->log), io_error());
         return -1;
     }
     if (is_choked(r, a, e.len)) {

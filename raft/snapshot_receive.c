@@ -103,7 +103,7 @@ static void begin(struct replica *r, uint64_t from, const struct frame_install *
     if (!has_space(r, from, m))
         return;
     if (r->io->ops->open(r->io, REPLICA_INCOMING_FILE, IO_READ | IO_WRITE | IO_CREATE, &in->file) != 0) {
-        refuse(r, from, m, r->io->error);
+        refuse(r, from, m, io_error());
         return;
     }
     in->state = RECEIVE_FILLING;
@@ -172,7 +172,7 @@ static void write_chunk(struct io_job *job)
         rc = ops->write_out(in->file, in->written, in->chunk_len);
     if (rc == 0 && in->written + in->chunk_len == in->head.file_bytes)
         rc = ops->sync(in->file);
-    snprintf(in->why, sizeof in->why, "%s", rc == 0 ? "" : r->io->error);
+    snprintf(in->why, sizeof in->why, "%s", rc == 0 ? "" : io_error());
 }
 
 static void could_not_write(struct replica *r)

@@ -312,7 +312,7 @@ void replica_snapshot_made(struct replica *r, const struct replica_snapshot *s)
         return;
     }
     if (r->io->ops->open(r->io, REPLICA_SNAPSHOT_FILE, IO_READ | IO_WRITE, &out->file) != 0) {
-        replica_say(r, 0, "cannot read the snapshot that was made: %s", r->io->error);
+        replica_say(r, 0, "cannot read the snapshot that was made: %s", io_error());
         leave(r, false);
         return;
     }
@@ -337,6 +337,8 @@ static void read_chunk(struct io_job *job)
     struct replica *r = replica_of(job);
     struct snapshot_send *out = &r->sending;
     out->chunk_len = r->io->ops->pread(out->file, out->chunk, SEND_CHUNK_BYTES, out->acked);
+    if (out->chunk_len < 0)
+        snprintf(out->why, sizeof out->why, "%s", io_error());
 }
 
 /* The time of the next: a pace that was not kept is not made up for. */
@@ -372,7 +374,7 @@ static void chunk_read(struct io_job *job)
     out->working = false;
     if (out->wish != SEND_GO_ON || r->failed || out->chunk_len <= 0) {
         if (out->chunk_len < 0)
-            replica_say(r, 0, "the snapshot cannot be read: %s", r->io->error);
+            replica_say(r, 0, "the snapshot cannot be read: %s", out->why);
         leave(r, out->wish == SEND_PAUSE && out->chunk_len > 0);
         return;
     }

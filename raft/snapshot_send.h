@@ -52,6 +52,7 @@ struct snapshot_send {
     struct io_job job;
     uint8_t *chunk;
     long chunk_len;
+    char why[IO_ERROR_MAX]; /* Why chunk_len is negative. */
 };
 
 /* A node without its state asks for ours. */

@@ -41,7 +41,7 @@ static int bootstrap(struct replica *r, const struct replica_options *o, char er
         return 0;
     if (log_set_vote(r->log, START_TERM, 0) == 0)
         return 0;
-    snprintf(error, 256, "cannot store the first term: %s", r->io->error);
+    snprintf(error, 256, "cannot store the first term: %s", io_error());
     return REPLICA_EIO;
 }
 
@@ -65,8 +65,7 @@ static int read_entry(struct replica *r, uint64_t index, struct raft_entry *ret,
     }
     int rc = log_read(r->log, index, ret_log);
     if (rc != 0) {
-        snprintf(error, 256, "entry %llu cannot be read back from the log: %s", (unsigned long long)index,
-                 r->io->error);
+        snprintf(error, 256, "entry %llu cannot be read back from the log: %s", (unsigned long long)index, io_error());
         return replica_from_log(rc);
     }
     *ret = (struct raft_entry){.term = ret_log->term, .type = (enum raft_entry_type)ret_log->type};
@@ -125,7 +124,7 @@ static int reach_term_of_state(struct replica *r, const struct replica_options *
 {
     if (log_term(r->log) >= o->applied_term || log_set_vote(r->log, o->applied_term, 0) == 0)
         return 0;
-    snprintf(error, 256, "cannot store the term of the state: %s", r->io->error);
+    snprintf(error, 256, "cannot store the term of the state: %s", io_error());
     return REPLICA_EIO;
 }
 
@@ -138,7 +137,7 @@ static int leave_old_term(struct replica *r, const struct replica_options *o, co
     int rc = votes_alone(r, o, entries, n, &alone);
     if (rc != 0 || !alone || log_set_vote(r->log, log_term(r->log) + 1, r->id) == 0)
         return rc;
-    snprintf(error, 256, "cannot store the next term: %s", r->io->error);
+    snprintf(error, 256, "cannot store the next term: %s", io_error());
     return REPLICA_EIO;
 }
 

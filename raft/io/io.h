@@ -17,7 +17,7 @@ enum io_err {
     IO_ENOMEM = -1,
     IO_ENOENT = -2,
     IO_ENOSPC = -3,
-    IO_EIO = -4, /* Anything else; io->error has errno's words. */
+    IO_EIO = -4, /* Anything else; io_error() has errno's words. */
     IO_EEXIST = -5,
 };
 
@@ -81,6 +81,9 @@ struct io_slice {
 
 struct io {
     const struct io_ops *ops;
-    struct replica *replica;  /* Set by replica_open(): whom to call. */
-    char error[IO_ERROR_MAX]; /* The last failed file call, in words (loop thread or its worker). */
+    struct replica *replica; /* Set by replica_open(): whom to call. */
 };
+
+/* The message of the calling thread's last failed file call, like errno: a buffer of IO_ERROR_MAX bytes. A job must copy
+ * the message if its done() needs it. */
+char *io_error(void);

@@ -90,7 +90,7 @@ int meta_create(struct meta *m, struct io *io, const struct meta_state *state, c
     int rc = io->ops->unlink(io, META_NAME_NEW); /* Left by a crash. */
     rc = rc != 0 && rc != IO_ENOENT ? log_from_io(rc) : create(m, state);
     if (rc != 0) {
-        snprintf(error, 256, "the file " META_NAME " cannot be made: %s", io->error);
+        snprintf(error, 256, "the file " META_NAME " cannot be made: %s", io_error());
         meta_close(m);
     }
     return rc;
@@ -111,7 +111,7 @@ static int load(struct meta *m, char error[256])
     uint8_t slots[2][META_SLOT_BYTES];
     memset(slots, 0, sizeof slots);
     if (m->io->ops->pread(m->file, slots, sizeof slots, 0) < 0) {
-        snprintf(error, 256, "the file " META_NAME " cannot be read: %s", m->io->error);
+        snprintf(error, 256, "the file " META_NAME " cannot be read: %s", io_error());
         return LOG_EIO;
     }
     const uint8_t *slot = newer_slot((const uint8_t(*)[META_SLOT_BYTES])slots);
@@ -136,7 +136,7 @@ int meta_open(struct meta *m, struct io *io, char error[256])
     if (rc == IO_ENOENT)
         return LOG_ENOENT;
     if (rc != 0) {
-        snprintf(error, 256, "the file " META_NAME " cannot be opened: %s", io->error);
+        snprintf(error, 256, "the file " META_NAME " cannot be opened: %s", io_error());
         return log_from_io(rc);
     }
     rc = load(m, error);

@@ -8,9 +8,9 @@
 
 #define SEGMENT_BYTES_MIN (2 * SEGMENT_HEADER_BYTES)
 
-static int explain(struct log *l, int rc, char error[256], const char *what)
+static int explain(int rc, char error[256], const char *what)
 {
-    snprintf(error, 256, "%s: %s", what, rc == LOG_ENOMEM ? "out of memory" : l->io->error);
+    snprintf(error, 256, "%s: %s", what, rc == LOG_ENOMEM ? "out of memory" : io_error());
     return rc;
 }
 
@@ -52,7 +52,7 @@ static int create_first(struct log *l, char error[256])
         return g->rc;
     }
     int rc = log_took_turn(l);
-    return rc != 0 ? explain(l, rc, error, "the log") : 0;
+    return rc != 0 ? explain(rc, error, "the log") : 0;
 }
 
 /* Be ready to write behind what was read: wipe what a torn tail left, sync what the last process wrote and perhaps
@@ -68,12 +68,12 @@ static int continue_last(struct log *l, struct recovery *v, char error[256])
     segment_name(name, g->number);
     int rc = l->io->ops->open(l->io, name, IO_READ | IO_WRITE, &g->file);
     if (rc != 0)
-        return explain(l, LOG_EIO, error, "the log");
+        return explain(LOG_EIO, error, "the log");
     rc = recovery_finish_tail(v, g->file);
     if (rc != 0)
         return rc;
     if (l->io->ops->sync(g->file) != 0 || l->io->ops->sync_dir(l->io) != 0)
-        return explain(l, LOG_EIO, error, "the log");
+        return explain(LOG_EIO, error, "the log");
     l->capacity = v->file_bytes > l->options.segment_bytes ? v->file_bytes : l->options.segment_bytes;
     l->last_recorded = v->last_index;
     l->marked = v->marked || segment_is_empty(segments_last(&l->segments));
@@ -88,7 +88,7 @@ static int mark_start(struct log *l, char error[256])
     if (rc == LOG_ENOSPC) /* The disk is full: then without. */
         return 0;
     if (rc != 0)
-        return explain(l, rc, error, "the log");
+        return explain(rc, error, "the log");
     segments_last(&l->segments)->end = l->group.offset;
     l->marked = true;
     return 0;
@@ -116,7 +116,7 @@ static int recover(struct log *l, const struct recovery_names *names, char error
     if (rc == 0)
         rc = mark_start(l, error);
     if (rc == 0 && remove_obsolete(l, names, v.first) != 0)
-        rc = explain(l, LOG_ENOMEM, error, "the log");
+        rc = explain(LOG_ENOMEM, error, "the log");
     recovery_release(&v);
     l->next_write = l->terms.last + 1;
     l->durable = l->terms.last;
@@ -153,7 +153,7 @@ static int count_start(struct log *l, char error[256])
         memcpy(state.cluster_name, l->options.cluster_name, sizeof state.cluster_name);
     log_note_synced(l, &state);
     int rc = meta_store(&l->meta, &state);
-    return rc != 0 ? explain(l, rc, error, "the file " META_NAME) : 0;
+    return rc != 0 ? explain(rc, error, "the file " META_NAME) : 0;
 }
 
 static void adopt_spares(struct log *l, const struct recovery_names *names)
@@ -169,7 +169,7 @@ static int open_all(struct log *l, char error[256])
     struct recovery_names names;
     int rc = terms_init(&l->terms, 0, 0);
     if (rc != 0)
-        return explain(l, rc, error, "the log");
+        return explain(rc, error, "the log");
     rc = recovery_list(l->io, &names, error);
     if (rc != 0)
         return rc;

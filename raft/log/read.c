@@ -16,7 +16,7 @@ static int read_from(struct log *l, const struct segments_point *p)
         int rc = reader_open(&l->reader, l->io, s->number, NULL, error);
         if (rc != 0) {
             reader_close(&l->reader);
-            snprintf(l->io->error, sizeof l->io->error, "%.*s", (int)sizeof l->io->error - 1, error);
+            snprintf(io_error(), IO_ERROR_MAX, "%.*s", IO_ERROR_MAX - 1, error);
             return rc == LOG_EVERSION ? LOG_ECORRUPT : rc;
         }
     }
@@ -33,7 +33,7 @@ static int read_damaged(struct log *l)
 {
     char name[SEGMENT_NAME_BYTES];
     segment_name(name, l->reader.number);
-    snprintf(l->io->error, sizeof l->io->error, "%s: damaged at offset %" PRIu64 ": found %s", name, l->read_offset,
+    snprintf(io_error(), IO_ERROR_MAX, "%s: damaged at offset %" PRIu64 ": found %s", name, l->read_offset,
              l->reader.why);
     reader_close(&l->reader);
     return LOG_ECORRUPT;
@@ -92,6 +92,6 @@ int log_read(struct log *l, uint64_t index, struct log_entry *ret)
         return LOG_ENOENT;
     int rc = read_back(l, index, ret);
     if (rc == LOG_ENOMEM)
-        snprintf(l->io->error, sizeof l->io->error, "out of memory");
+        snprintf(io_error(), IO_ERROR_MAX, "out of memory");
     return rc;
 }

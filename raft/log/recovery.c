@@ -56,7 +56,7 @@ int recovery_list(struct io *io, struct recovery_names *ret, char error[256])
     struct recovery_names names = {0};
     int rc = io->ops->list(io, listed, &names);
     if (rc != 0 || names.out_of_memory) {
-        snprintf(error, 256, "the directory cannot be listed: %s", rc != 0 ? io->error : "out of memory");
+        snprintf(error, 256, "the directory cannot be listed: %s", rc != 0 ? io_error() : "out of memory");
         recovery_names_release(&names);
         return rc != 0 ? LOG_EIO : LOG_ENOMEM;
     }
@@ -94,7 +94,7 @@ static int refuse(struct recovery *v, int rc, const char *what)
 
 static int refuse_io(struct recovery *v, int rc)
 {
-    return refuse(v, rc, rc == LOG_ENOMEM ? "out of memory" : v->io->error);
+    return refuse(v, rc, rc == LOG_ENOMEM ? "out of memory" : io_error());
 }
 
 /* Something that is not the next record, where the next record must be. */

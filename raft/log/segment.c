@@ -150,7 +150,7 @@ static int header_read(struct segment_reader *r, const char *name, struct segmen
     size_t len = 0;
     int rc = window_at(r, 0, SEGMENT_HEADER_BYTES, &bytes, &len);
     if (rc != 0) {
-        snprintf(error, 256, "%s cannot be read: %s", name, rc == LOG_ENOMEM ? "out of memory" : r->io->error);
+        snprintf(error, 256, "%s cannot be read: %s", name, rc == LOG_ENOMEM ? "out of memory" : io_error());
         return rc;
     }
     return header_check(r, bytes, len, name, ret, error);
@@ -169,7 +169,7 @@ int reader_open(struct segment_reader *r, struct io *io, uint64_t number, struct
     if (rc == 0)
         rc = io->ops->size(r->file, &r->size);
     if (rc != 0) {
-        snprintf(error, 256, "%s cannot be opened: %s", name, io->error);
+        snprintf(error, 256, "%s cannot be opened: %s", name, io_error());
         return LOG_EIO;
     }
     struct segment_header header;

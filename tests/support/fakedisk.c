@@ -77,13 +77,13 @@ static bool coin(struct fakedisk *d)
     return (roll(d) >> 32 & 1) != 0;
 }
 
-static int failed(struct fakedisk *d, int rc, const char *what)
+static int failed(int rc, const char *what)
 {
     const char *words = rc == IO_ENOENT   ? "no such file"
                         : rc == IO_ENOSPC ? "no space left on the disk"
                         : rc == IO_EEXIST ? "the file exists"
                                           : "input/output error";
-    snprintf(d->io.error, sizeof d->io.error, "%.100s: %s", what, words);
+    snprintf(io_error(), IO_ERROR_MAX, "%.100s: %s", what, words);
     return rc;
 }
 
@@ -291,14 +291,14 @@ static enum gate gate(struct fakedisk *d, bool needs_space, const char *what, in
 {
     *ret = 0;
     if (!d->powered) {
-        *ret = failed(d, IO_EIO, what);
+        *ret = failed(IO_EIO, what);
         return GATE_FAILED;
     }
     if (d->calls++ != d->fail_at || d->fault == FAKEDISK_READ || d->fault == FAKEDISK_SYNC)
         return GATE_OPEN;
     if (d->fault == FAKEDISK_FULL && !needs_space)
         return GATE_OPEN;
-    *ret = failed(d, d->fault == FAKEDISK_FULL ? IO_ENOSPC : IO_EIO, what);
+    *ret = failed(d->fault == FAKEDISK_FULL ? IO_ENOSPC : IO_EIO, what);
     if (d->fault != FAKEDISK_POWER)
         return GATE_FAILED;
     d->powered = false;
@@ -324,7 +324,7 @@ static int disk_create(struct fakedisk *d, const char *name, struct inode **ret)
 {
     int rc;
     if (find(&d->now, name) != NULL)
-        return failed(d, IO_EEXIST, name);
+        return failed(IO_EEXIST, name);
     if (gate(d, true, name, &rc) == GATE_FAILED)
         return rc;
     *ret = inode_new(d);
@@ -339,8 +339,8 @@ static int disk_open(struct io *io, const char *name, int flags, struct io_file 
     struct entry *e = find(&d->now, name);
     struct inode *inode = e != NULL ? e->inode : NULL;
     if (!d->powered)
-        return failed(d, IO_EIO, name);
-    int rc = (flags & IO_CREATE) != 0 ? disk_create(d, name, &inode) : inode == NULL ? failed(d, IO_ENOENT, name) : 0;
+        return failed(IO_EIO, name);
+    int rc = (flags & IO_CREATE) != 0 ? disk_create(d, name, &inode) : inode == NULL ? failed(IO_ENOENT, name) : 0;
     if (rc != 0)
         return rc;
     struct io_file *f = must(malloc(sizeof *f));
@@ -361,7 +361,7 @@ static long disk_pread(struct io_file *f, void *buf, size_t len, uint64_t offset
 {
     bool fails = f->d->reads++ == f->d->fail_at && f->d->fault == FAKEDISK_READ;
     if (!f->d->powered || fails)
-        return failed(f->d, IO_EIO, "read");
+        return failed(IO_EIO, "read");
     if (offset >= f->inode->now_len)
         return 0;
     if (len > f->inode->now_len - offset)
@@ -414,7 +414,7 @@ static int disk_pwritev(struct io_file *f, const struct iovec *iov, int n, uint6
         return rc;
     }
     if (!has_room(f->d, f->inode, offset + total(iov, n)))
-        return failed(f->d, IO_ENOSPC, "write");
+        return failed(IO_ENOSPC, "write");
     inode_write(f->inode, iov, n, offset);
     return rc;
 }
@@ -435,7 +435,7 @@ static int disk_sync(struct io_file *f)
 static int disk_size(struct io_file *f, uint64_t *ret)
 {
     *ret = f->inode->now_len;
-    return f->d->powered ? 0 : failed(f->d, IO_EIO, "size");
+    return f->d->powered ? 0 : failed(IO_EIO, "size");
 }
 
 static int disk_allocate(struct io_file *f, uint64_t len)
@@ -444,7 +444,7 @@ static int disk_allocate(struct io_file *f, uint64_t len)
     if (gate(f->d, true, "allocate", &rc) == GATE_FAILED)
         return rc;
     if (!has_room(f->d, f->inode, len))
-        return failed(f->d, IO_ENOSPC, "allocate");
+        return failed(IO_ENOSPC, "allocate");
     inode_reserve(f->inode, (size_t)len);
     if (len > f->inode->now_len)
         f->inode->now_len = (size_t)len;
@@ -476,7 +476,7 @@ static int disk_rename(struct io *io, const char *from, const char *to)
         return rc;
     struct entry *e = find(&d->now, from);
     if (e == NULL)
-        return failed(d, IO_ENOENT, from);
+        return failed(IO_ENOENT, from);
     change(d, CHANGE_RENAME, from, to, e->inode);
     return rc;
 }
@@ -487,7 +487,7 @@ static int disk_unlink(struct io *io, const char *name)
     struct entry *e = find(&d->now, name);
     int rc;
     if (e == NULL)
-        return failed(d, d->powered ? IO_ENOENT : IO_EIO, name);
+        return failed(d->powered ? IO_ENOENT : IO_EIO, name);
     if (gate(d, false, name, &rc) == GATE_FAILED)
         return rc;
     change(d, CHANGE_UNLINK, name, "", e->inode);
@@ -498,7 +498,7 @@ static int disk_list(struct io *io, void (*each)(void *ctx, const char *name), v
 {
     struct fakedisk *d = fakedisk_of(io);
     if (!d->powered)
-        return failed(d, IO_EIO, "list");
+        return failed(IO_EIO, "list");
     for (size_t i = 0; i < d->now.n; i++)
         each(ctx, d->now.list[i].name);
     return 0;

@@ -109,7 +109,7 @@ static void check_read(struct logmodel *m, uint64_t index)
         check_entry(m, index, held);
     int rc = log_read(m->l, index, &e);
     if (rc != 0)
-        print_error("index %llu: %s\n", (unsigned long long)index, fakedisk_io(m->d)->error);
+        print_error("index %llu: %s\n", (unsigned long long)index, io_error());
     assert_int_equal(rc, 0);
     check_entry(m, index, &e);
     blob_unref(e.blob);

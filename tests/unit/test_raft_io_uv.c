@@ -75,7 +75,7 @@ static void files(void **state)
     char buf[32] = {0};
     uint64_t size = 0;
     assert_int_equal(ops->open(f->io, "a", IO_READ, &file), IO_ENOENT);
-    assert_non_null(strstr(f->io->error, "open a: No such file"));
+    assert_non_null(strstr(io_error(), "open a: No such file"));
     assert_int_equal(ops->open(f->io, "a", IO_READ | IO_WRITE | IO_CREATE, &file), 0);
     struct iovec iov[3] = {{"hello", 5}, {NULL, 0}, {" world", 6}};
     assert_int_equal(ops->pwritev(file, iov, 3, 4), 0);
@@ -137,7 +137,7 @@ static void short_write(void **state)
     int rc = f->io->ops->pwritev(file, iov, 4, 0);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
     assert_int_equal(rc, IO_EIO);
-    assert_non_null(strstr(f->io->error, "write short: File too large"));
+    assert_non_null(strstr(io_error(), "write short: File too large"));
     assert_int_equal(f->io->ops->pread(file, back, sizeof back, 0), 2500);
     f->io->ops->close(file);
 }
