@@ -34,7 +34,9 @@ def connections(port, n, first_bytes=b"", source="127.0.0.1"):
 def is_closed(s):
     s.setblocking(False)
     try:
-        return s.recv(1000) == b""
+        while s.recv(1000):  # A TLS alert may come first.
+            pass
+        return True
     except BlockingIOError:
         return False
     except ConnectionError:
