@@ -89,6 +89,7 @@ static const struct error_code {
     {"SERIALPAST", "unknown"},
     {"ANSWERNOTKEPT", "too_large"},
     {"COMPACTED ", "refused"},
+    {"FUTUREREV ", "refused"},
     {"ERR value is not an integer", "wrong_type"},
     {"ERR value is not a valid float", "wrong_type"},
     {"ERR hash value is not", "wrong_type"},

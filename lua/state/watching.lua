@@ -69,7 +69,7 @@ local function bind_watching(state, conn)
   --- Call `fn` with every change of keys that begin with `prefix`, once and in order, those that end by themselves
   --- included, until fn returns false or the time is over. Without `from` it begins now; with it, behind that version:
   --- the one returned goes on where this watch ended. "refused": the cluster does not know all changes since `from` any
-  --- more.
+  --- more, or has not reached that version.
   ---@param prefix string "" for all keys
   ---@param fn fun(change: holdfast.Change): boolean?
   ---@param options? { from: integer?, timeout: number? } timeout in seconds; for ever without it

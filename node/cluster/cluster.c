@@ -317,6 +317,7 @@ void cluster_flush(struct cluster *c)
     replica_set_claim(c->replica, store_space_wanted(c->store));
     proposals_raise_level(c);
     member_changes_flush(&c->member_changes);
+    barriers_poll(&c->barriers);
     audience_tell(&c->listeners.audience, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
     route_flush(&c->requests);
@@ -562,6 +563,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     c->synced_before = synced_before(c);
     c->start = replica_start(c->replica);
     open_requests(c, o);
+    c->barriers.requests = &c->requests;
     open_member_changes(c, o);
     open_compare(c);
     c->levels.replica = c->replica;
@@ -574,6 +576,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
 
 void cluster_close(struct cluster *c)
 {
+    barriers_release(&c->barriers);
     requests_release(&c->requests);
     listeners_release(&c->listeners);
     replica_close(c->replica);

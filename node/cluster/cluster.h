@@ -2,6 +2,7 @@
  * meets store. Free of libuv: time, randomness and disks come through struct io and the owner's functions, so that a
  * simulated node runs this very code. Loop thread. */
 #pragma once
+#include "node/cluster/barriers.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/compare.h"
 #include "node/cluster/levels.h"
@@ -55,6 +56,7 @@ struct cluster {
     struct requests requests;
     struct listeners listeners;
     struct member_changes member_changes;
+    struct barriers barriers;
     struct promotion promotion;
     struct levels levels;
     bool reads_by_lease;

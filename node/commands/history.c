@@ -1,10 +1,15 @@
 /* history.c - HISTORY prefix FROM revision [COUNT n] [BLOCK ms]: the changes of keys, from this node's memory of
  * them. It needs no look at the leader: a node that is behind answers fewer, and the reader goes on where that
- * ended. */
+ * ended.
+ *
+ * The exception is a blocking query for a revision that this node has not reached. Either the node lags, or the
+ * revision comes from another cluster, such as a lost one that this cluster replaced. A barrier tells the two apart. */
 #include "node/commands/history.h"
+#include "node/cluster/barriers.h"
 #include "node/commands/commands_internal.h"
 #include "node/listeners/listeners.h"
 #include "node/member/node.h"
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +19,7 @@
 /* What is asked; kept while it waits. */
 struct history_query {
     struct history_watcher watcher;
+    struct barrier barrier;
     size_t count;
     int64_t block_ms; /* -1: not at all; 0: for ever */
     uint8_t prefix[];
@@ -61,8 +67,24 @@ static bool answer_or_advance(struct history_query *w, const struct history *h, 
     return true;
 }
 
+static bool is_ahead(const struct history_query *w, const struct history *h)
+{
+    return w->watcher.from > h->revision + 1;
+}
+
+static void barrier_passed(struct barrier *b)
+{
+    struct history_query *w = (struct history_query *)(void *)((char *)b - offsetof(struct history_query, barrier));
+    if (w->watcher.wake != NULL)
+        w->watcher.wake(w->watcher.ctx);
+}
+
 bool history_query_answer(struct history_query *w, struct history *h, struct resp_buf *out, bool now)
 {
+    if (w->barrier.has_passed && is_ahead(w, h)) {
+        resp_errorf(out, REPLY_FUTURE_REVISION, (unsigned long long)w->watcher.from, (unsigned long long)h->revision);
+        return true;
+    }
     if (w->watcher.set != NULL && !now)
         return false;
     history_watcher_remove(&w->watcher, h->revision + 1);
@@ -76,8 +98,10 @@ bool history_query_answer(struct history_query *w, struct history *h, struct res
 
 void history_query_free(struct history_query *w)
 {
-    if (w != NULL)
-        history_watcher_remove(&w->watcher, 0);
+    if (w == NULL)
+        return;
+    history_watcher_remove(&w->watcher, 0);
+    barrier_cancel(&w->barrier);
     free(w);
 }
 
@@ -116,13 +140,16 @@ static const char *take_question(const struct call *call, const struct history *
     return take_options(call, w);
 }
 
-struct history_query *history_query_begin(const struct call *call, struct history *h, uint64_t *ret_block_ms)
+struct history_query *history_query_begin(const struct call *call, struct history *h, struct barriers *barriers,
+                                          uint64_t *ret_block_ms)
 {
     struct history_query *w = malloc(sizeof *w + call->args[1].len);
     const char *wrong = w == NULL ? REPLY_NO_MEMORY : take_question(call, h, w);
     if (wrong != NULL)
         resp_error(call->out, wrong);
     else if (!history_query_answer(w, h, call->out, w->block_ms < 0 || call->in_exec)) {
+        if (is_ahead(w, h))
+            barrier_begin(barriers, &w->barrier, barrier_passed);
         *ret_block_ms = (uint64_t)w->block_ms;
         return w;
     }
@@ -149,7 +176,8 @@ static void wake(void *conn)
 static void run_history(struct call *call)
 {
     uint64_t block_ms = 0;
-    struct history_query *w = history_query_begin(call, &node_listeners(call->node)->history, &block_ms);
+    struct history_query *w =
+        history_query_begin(call, &node_listeners(call->node)->history, node_barriers(call->node), &block_ms);
     if (w == NULL)
         return;
     w->watcher.wake = wake;

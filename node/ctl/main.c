@@ -177,7 +177,7 @@ static const struct command {
     {"watch", "PREFIX", "Print every change of keys that begin with PREFIX, as it comes",
      "One line each: revision, event and key; '' is every key. To go on where an earlier watch ended, give --from the\n"
      "revision after its last. With --timeout it ends then. Exit status 5 when the cluster does not know all changes\n"
-     "since then any more.",
+     "since then any more, or has not reached that revision.",
      OPTION_DATABASE | OPTION_OUTPUT | OPTION_FROM, 1, 1, 0, false, cmd_watch},
     {"completion", "SHELL", "Print what lets bash or zsh complete this command line",
      "For example: holdfast completion bash > /etc/bash_completion.d/holdfast", 0, 1, 1, 0, true, cmd_completion},

@@ -115,6 +115,9 @@
 
 /* Words of our own. */
 #define REPLY_COMPACTED "COMPACTED %llu is the oldest revision whose changes this node still knows"
+#define REPLY_FUTURE_REVISION                                                                                          \
+    "FUTUREREV revision %llu is ahead of this cluster, which is at revision %llu. It may be from another cluster: "    \
+    "read the keys again, and watch from 0"
 #define REPLY_HISTORY_OFF "ERR this node keeps no history (history_bytes)"
 #define REPLY_HISTORY_FROM "ERR FROM must be a revision, or 0 for from now on"
 #define REPLY_HISTORY_OPTION                                                                                           \

@@ -146,6 +146,9 @@ unsigned node_replicas_at(const struct node *n, uint64_t index);
 bool node_seek(struct node *n, uint64_t id, const char *address);
 /* Changes of membership asked for at this node; the join tokens it has made. */
 struct member_changes *node_member_changes(const struct node *n);
+/* barriers.h */
+struct barriers;
+struct barriers *node_barriers(struct node *n);
 /* listeners.h */
 struct listeners;
 struct listeners *node_listeners(struct node *n);

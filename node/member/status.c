@@ -17,6 +17,11 @@ const struct config *node_config(const struct node *n)
     return &n->config;
 }
 
+struct barriers *node_barriers(struct node *n)
+{
+    return &n->cluster.barriers;
+}
+
 struct listeners *node_listeners(struct node *n)
 {
     return &n->cluster.listeners;

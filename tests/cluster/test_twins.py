@@ -4,8 +4,8 @@ import shutil
 import signal
 import subprocess
 
-from cli import answer, begin, holdfast
-from cluster import Cluster, Node, expect, free_ports, wait_for
+from cli import answer, holdfast
+from cluster import BUILD, TOP, Cluster, Node, expect, free_ports, wait_for
 from releases import release_prefix
 from wire import ReplyError
 
@@ -64,6 +64,12 @@ def expect_both_clusters_intact(c):
         c.wait_ready()
         for n in c.nodes:
             expect(n.call("GET", "owner") == owner and n.info()["disputed_by"] == "0", "%s of the cluster %s", n, owner)
+
+
+def lua(c, code):
+    env = dict(os.environ, HOLDFAST_NODES=c.addresses(), LUA_PATH=TOP + "/lua/?.lua", LUA_CPATH=BUILD + "/lua/?.so")
+    return subprocess.Popen(["lua5.4", "-e", 'local state = require("state").connect{timeout = 3}; ' + code], env=env, text=True, stdin=subprocess.PIPE,
+                            stdout=subprocess.PIPE)
 
 
 def error_of(node, *args):
@@ -272,21 +278,31 @@ def test_a_session_of_the_lost_cluster_is_unknown_to_its_replacement():
             expect(said.startswith("SESSIONEXPIRED"), "%s: %s", verb, said)
 
 
+def test_watchers_of_the_lost_cluster_get_an_error():
+    with Cluster() as c:
+        leader, follower = c.wait_leader(), c.followers()[0]
+        leader.call("SET", "k", "v")
+        for n in (leader, follower):
+            said = error_of(n, "HISTORY", "", "FROM", 3, "BLOCK", 0)
+            expect(said.startswith("FUTUREREV revision 3 "), "%s: %s", n, said)
+            expect(n.call("HISTORY", "", "FROM", 2, "BLOCK", 100) == [[], 2], "the next revision at %s", n)
+        holdfast(c, "watch", "", "--from", 1000, status=5, says="FUTUREREV")
+        with lua(c, 'print(select(3, state.watch("", print, {from = 1000, timeout = 30})))') as script:
+            said = script.stdout.read()
+        expect(said.split()[0] == "refused", "Lua: %s", said)
+
+
 def test_a_client_does_not_move_to_a_twin():
-    """Its node is replaced by a twin at the same address, while the rest of its cluster runs."""
+    """Its node and another are replaced by twins, which form a majority. One node of its own cluster is left."""
     with Cluster() as c:
         make_twins(c)
-        watch = begin(c, "watch", "", "--from", 1)
-        try:
-            expect("owner" in watch.stdout.readline(), "the first change")
-            leader = c.wait_leader()
-            watch.send_signal(signal.SIGSTOP)
-            intrude(c, leader)
-            watch.send_signal(signal.SIGCONT)
-            member = next(n for n in c.nodes if n is not leader)
-            wait_for(lambda: member.call("SET", "later", "v") == "OK", 10, "a write")
-            said = subprocess.run(["timeout", "8", "head", "-n1"], stdin=watch.stdout, capture_output=True, text=True).stdout
-            expect("set later" in said, "the watcher says %r", said)
-        finally:
-            watch.kill()
-            watch.wait()
+        with lua(c, 'print(state.get("owner")); io.stdout:flush(); io.read(); print(state.get("owner"))') as script:
+            expect(script.stdout.readline().strip() == "second", "the first read")
+            replaced = [c.wait_leader(), c.followers()[0]]
+            for n in replaced:
+                n.kill()
+            for n in replaced:
+                n.start(data_dir=n.dir + ".first")
+            wait_for(lambda: replaced[0].call("GET", "owner") == b"first", 10, "the twins to serve")
+            said = script.communicate("\n")[0]
+        expect(said.startswith("nil"), "the second read returned %s", said)

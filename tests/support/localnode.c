@@ -1,5 +1,6 @@
 /* localnode.c - two queues of encoded commands; each command becomes a batch of its own when its turn comes. */
 #include "tests/support/localnode.h"
+#include "node/cluster/barriers.h"
 #include "node/cluster/compare.h"
 #include "node/cluster/member_changes.h"
 #include "node/cluster/tokens.h"
@@ -579,6 +580,23 @@ unsigned node_replicas_at(const struct node *n, uint64_t index)
 struct listeners *node_listeners(struct node *n)
 {
     return &n->listeners;
+}
+
+/* Without a log, a barrier never passes. */
+struct barriers *node_barriers(struct node *n)
+{
+    (void)n;
+    return NULL;
+}
+
+void barrier_begin(struct barriers *all, struct barrier *b, void (*passed)(struct barrier *b))
+{
+    (void)all, (void)b, (void)passed;
+}
+
+void barrier_cancel(struct barrier *b)
+{
+    (void)b;
 }
 
 struct member_changes *node_member_changes(const struct node *n)
