@@ -85,6 +85,21 @@ static unsigned other_directory_code(const struct frame_greeting *g)
     return g->last > 1 ? FRAME_REFUSED_CLUSTER : FRAME_REFUSED_LOST;
 }
 
+/* The sender expects another directory here, so either this node has lost its disk or the sender is a twin. A new node
+ * must not record a twin's directory: it would then reject its own cluster's node. If it dials the sender's address
+ * anyway, the node at that address will settle the question. Otherwise it has to accept the sender and dial back. */
+static bool may_be_twin_of_a_peer(const struct replica *r, const struct frame_greeting *g)
+{
+    char address[REPLICA_ADDRESS_MAX];
+    if (r->identity != 0 || g->identity == 0 || g->expected == 0 || g->expected == log_incarnation(r->log))
+        return false;
+    replica_address_of(r, g->from, address);
+    for (size_t i = 0; r->raft.configuration.n == 0 && i < r->n_contacts; i++)
+        if (r->contacts[i].id == g->from)
+            memcpy(address, r->contacts[i].address, sizeof address);
+    return address[0] != '\0' && strcmp(address, g->peer) == 0;
+}
+
 unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *why)
 {
     unsigned long long id = g->from;
@@ -95,8 +110,7 @@ unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *
                  id, g->identity, (unsigned long long)r->id, r->identity);
         return FRAME_REFUSED_CLUSTER;
     }
-    /* A new node must not record a twin's directory for that id: it would then reject its own cluster's node. */
-    if (r->identity == 0 && g->identity != 0 && g->expected != 0 && g->expected != log_incarnation(r->log)) {
+    if (may_be_twin_of_a_peer(r, g)) {
         snprintf(why, FRAME_GREETING_TEXT_MAX,
                  "node %llu has another data directory than node %llu knows for it: it has lost its disk, or the two "
                  "belong to different clusters",

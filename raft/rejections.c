@@ -1,5 +1,5 @@
 /* rejections.c - see rejections.h. A peer that rejects this node does so again at every redial, at least once a second.
- * The node exits only while it handles such a rejection, so a peer that has gone away expels nobody.
+ * A rejection stands until that peer accepts the node, even if the peer goes down.
  *
  * If a file cannot be written, this process still acts on the rejection, and the next one depends on being rejected
  * again. */
@@ -98,13 +98,19 @@ static bool proves_removal(const struct replica *r, const struct frame_greeting 
     return g->code == FRAME_REFUSED_MEMBER && was_named && g->configuration > r->raft.configuration_committed_index;
 }
 
-static bool is_rejected_by(const struct replica *r, uint64_t id)
+/* Returns the code of that peer's standing rejection, or 0 if there is none or the peer is not trusted. */
+static unsigned rejection_by(const struct replica *r, uint64_t id)
 {
     const struct peer_answer *all = r->rejections.peers;
     for (const struct peer_answer *a = all; a < all + REJECTIONS_PEERS_MAX; a++)
         if (a->id == id)
-            return a->code != 0 && is_trusted(r, a);
-    return false;
+            return is_trusted(r, a) ? a->code : 0;
+    return 0;
+}
+
+static bool is_rejected_by(const struct replica *r, uint64_t id)
+{
+    return rejection_by(r, id) != 0;
 }
 
 static bool is_connected_to(const struct replica *r, uint64_t id)
@@ -146,11 +152,9 @@ static const struct peer_answer *strongest_dispute(const struct replica *r)
     return found;
 }
 
-void rejections_review(struct replica *r)
+static void review_disputes(struct replica *r)
 {
     struct rejections *j = &r->rejections;
-    if (j->expel_ms != 0 && for_majority(r, is_connected_to))
-        j->expel_ms = 0;
     const struct peer_answer *dispute = strongest_dispute(r);
     if (j->disputed_by == (dispute != NULL ? dispute->id : 0))
         return;
@@ -164,31 +168,50 @@ void rejections_review(struct replica *r)
     }
 }
 
-static bool must_exit(struct replica *r)
+static void expel(struct replica *r)
 {
-    struct rejections *j = &r->rejections;
-    if (for_majority(r, is_connected_to))
-        return false;
-    if (j->expel_ms == 0)
-        j->expel_ms = replica_now(r) + REJECTIONS_GRACE_MS;
-    return for_majority(r, is_rejected_by) || replica_now(r) >= j->expel_ms;
-}
-
-static void expel(struct replica *r, uint64_t by, const struct frame_greeting *g)
-{
-    char text[FRAME_GREETING_TEXT_MAX + 40];
-    if (!is_about_directory(g->code)) {
+    const char *why = r->rejections.expel_why;
+    uint64_t by = r->rejections.expel_by;
+    char text[FRAME_GREETING_TEXT_MAX + 48];
+    if (!is_about_directory(rejection_by(r, by))) {
         replica_expel(r, "node %" PRIu64 " was removed from its cluster, says node %" PRIu64, r->id, by);
         return;
     }
-    snprintf(text, sizeof text, "rejected by node %" PRIu64 ": %s", by, g->text);
+    snprintf(text, sizeof text, "rejected by node %" PRIu64 ": %s", by, why);
     write_file(r->io, TURNED_AWAY_FILE, text, strlen(text));
     replica_expel(r,
                   "node %" PRIu64 " refuses this node %" PRIu64
                   ": %s. A node whose disk was lost may not take part under its old id: bring the right data directory "
                   "back, or start a new node in its place, with an empty directory and --join ADDRESS --replace "
                   "%" PRIu64,
-                  by, r->id, g->text, r->id);
+                  by, r->id, why, r->id);
+}
+
+static void review_grace_period(struct replica *r)
+{
+    struct rejections *j = &r->rejections;
+    if (j->expel_ms == 0)
+        return;
+    if (for_majority(r, is_connected_to) || !is_rejected_by(r, j->expel_by))
+        j->expel_ms = 0;
+    else if (for_majority(r, is_rejected_by) || replica_now(r) >= j->expel_ms)
+        expel(r);
+}
+
+void rejections_review(struct replica *r)
+{
+    if (r->failed)
+        return;
+    review_disputes(r);
+    review_grace_period(r);
+}
+
+static void start_grace_period(struct replica *r, uint64_t by, const struct frame_greeting *g)
+{
+    struct rejections *j = &r->rejections;
+    j->expel_ms = replica_now(r) + REJECTIONS_GRACE_MS;
+    j->expel_by = by;
+    memcpy(j->expel_why, g->text, sizeof j->expel_why);
 }
 
 static void record(struct replica *r, struct peer_answer *a, const struct peer_answer *rejection)
@@ -212,11 +235,11 @@ void replica_refused(struct replica *r, uint64_t by, const struct frame_greeting
     if (a == NULL)
         return;
     record(r, a, &rejection);
-    rejections_review(r);
-    /* A directory that nobody can dispute is intact. It takes more than one peer to declare it lost. */
+    /* A rejection that cannot dispute the directory is probably wrong, so it counts only as part of a majority. */
     bool is_lone_doubt = is_about_directory(g->code) && !a->disputes && !for_majority(r, is_rejected_by);
-    if (!is_lone_doubt && must_exit(r))
-        expel(r, by, g);
+    if (!is_lone_doubt && r->rejections.expel_ms == 0)
+        start_grace_period(r, by, g);
+    rejections_review(r);
 }
 
 void rejections_accepted(struct replica *r, uint64_t peer)
@@ -224,7 +247,7 @@ void rejections_accepted(struct replica *r, uint64_t peer)
     struct peer_answer *a = answer_of(r, peer);
     if (a != NULL && !(a->is_from_file && a->code == FRAME_REFUSED_LOST && is_trusted(r, a)))
         *a = (struct peer_answer){.id = peer, .has_accepted = true};
-    rejections_review(r);
+    review_disputes(r);
 }
 
 uint64_t replica_disputed_by(const struct replica *r)

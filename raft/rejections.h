@@ -39,6 +39,8 @@ struct rejections {
     bool began_empty;     /* At startup the log held at most the bootstrap entry. */
     uint64_t disputed_by; /* A peer whose dispute stands; 0: none. */
     uint64_t expel_ms;    /* When the grace period ends; 0: it is not running. */
+    uint64_t expel_by;    /* The peer whose rejection started it, and the reason that the peer gave. */
+    char expel_why[FRAME_GREETING_TEXT_MAX + 1];
 };
 
 /* Reads the two files; the log must be open. Errors: REPLICA_EEXPELLED, REPLICA_EIO, with a message. */

@@ -599,7 +599,8 @@ void replica_timer(struct replica *r)
     snapshot_send_check(r);
     snapshot_receive_tick(r);
     identity_note(r);
-    replica_arm(r);
+    if (!r->failed)
+        replica_arm(r);
 }
 
 /* ---- The owner's calls ---- */

@@ -95,7 +95,8 @@ static void an_older_copy_without_a_majority_stops_for_good(void **state)
     struct frame_greeting g = rejection_by(leader, FRAME_REFUSED_LOST);
     fakecluster_isolate(c, accused, true);
     restart_accused();
-    keep_rejecting(&g);
+    replica_refused(fakecluster_replica(c, accused), leader, &g); /* Once: the peer may go down afterwards. */
+    fakecluster_run(c, 2 * REJECTIONS_GRACE_MS);
     check(fakecluster_expelled(c, accused));
     assert_int_equal(fakecluster_start(c, accused, error), REPLICA_EEXPELLED);
     assert_non_null(strstr(error, "an older copy"));
