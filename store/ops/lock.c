@@ -10,6 +10,7 @@
 #include "store/ops/lock_view.h"
 #include "store/ops/ops.h"
 #include "store/ops/session.h"
+#include "store/ops/users.h"
 #include <string.h>
 
 /* ---- Records come and go ---- */
@@ -82,6 +83,10 @@ static void grant(struct family *f, struct lock *l)
     while (lock_first_waiter(f, l, &r)) {
         if (expire(f, l, &r))
             continue;
+        if (session_owner_is_revoked(f, r.session, r.token)) {
+            take_out(f, l, &r, STORE_LOCK_WITHDRAWN);
+            continue;
+        }
         if (!fits(f, l, &r))
             return;
         begin_hold(f, &r);
@@ -359,7 +364,8 @@ static void refuse_stale(struct family *f, const struct lock *l)
     memcpy(detail, l->name.base, len);
     detail[len++] = ' ';
     struct lock_record last;
-    len += number_write_int(detail + len, lock_last_holder(f, l, &last) ? (int64_t)last.token : 0);
+    bool shows_token = users_caller_sees(f, l->name) && lock_last_holder(f, l, &last);
+    len += number_write_int(detail + len, shows_token ? (int64_t)last.token : 0);
     outcome_refusal(f->out, REFUSAL_STALE_TOKEN, detail, len);
 }
 
@@ -481,7 +487,8 @@ static bool list_one(void *ctx, const struct row *row)
     struct lock_record first = {0};
     if (!family_step(list->f, WORK_ROW_WALKED))
         return false;
-    if (!family_matches(list->f, list->glob, bytes_at(row->key, row->key_len)))
+    if (!family_matches(list->f, list->glob, bytes_at(row->key, row->key_len)) ||
+        !users_caller_sees(list->f, bytes_at(row->key, row->key_len)))
         return true;
     lock_summary(row, &l, &first);
     outcome_map(out, 5);

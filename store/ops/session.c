@@ -307,6 +307,27 @@ bool session_touch(struct family *f, uint64_t id)
     return true;
 }
 
+bool session_owner_is_revoked(struct family *f, uint64_t id, uint64_t revision)
+{
+    struct session_key key;
+    struct user u;
+    uint8_t name[USER_NAME_BYTES_MAX];
+    if (f->level < LEVEL_THIRD || rows_total(f->rows, SPACE_USERS).count == 0)
+        return false;
+    key_of(id, &key);
+    const struct row *row = session_row(f, &key);
+    if (row == NULL)
+        return false;
+    struct session s = session_parse(row);
+    struct bytes owner = s.owner == 0 ? bytes_of_text(USER_DEFAULT) : s.owner_name;
+    if (owner.len == 0)
+        return false; /* The session was opened below level 3. */
+    assert(owner.len <= sizeof name);
+    memcpy(name, owner.base, owner.len); /* Reading the user may evict the session's row. */
+    return !users_find(f->rows, bytes_at(name, owner.len), &u) || u.narrowed > revision ||
+           (!u.on && u.version > revision);
+}
+
 /* Where the lock's entry begins in the list; the list's length when it is not there. */
 static size_t find_lock(const struct session *s, struct bytes lock)
 {

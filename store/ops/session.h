@@ -18,6 +18,8 @@
 
 /* Renew it. False, with the refusal answered, when there is no such session. */
 bool session_touch(struct family *f, uint64_t id);
+/* From level 3: is the session's owner deleted or off, or has the owner lost a permission after this revision? */
+bool session_owner_is_revoked(struct family *f, uint64_t id, uint64_t revision);
 /* The lock is on the list of what the session owns, once, or no more. False: the list is full. */
 bool session_own(struct family *f, uint64_t id, struct bytes lock);
 void session_disown(struct family *f, uint64_t id, struct bytes lock);

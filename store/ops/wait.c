@@ -6,6 +6,7 @@
  *         u8 moves, u8 where, u8 to where and in its upper half the database, u8 offered, u32 keys, i64 count,
  *         u64 node, u64 start, u64 session, u64 serial;
  *         then each key it waits for, and the one it moves to: u32 length and bytes;
+ *         from level 3, with WAITER_STAMPED in `moves`: the stamp of its request (user.h), in the same form;
  *         and when it was offered something: u32 place of the key, u32 elements, the elements as outcomes
  *
  * From feature level 3 on, a key's queue row takes at most QUEUE_ROW_TOKENS tokens. Later ones wait in an overflow queue
@@ -21,6 +22,7 @@
 #include "store/ops/ops.h"
 #include "store/ops/row_queue.h"
 #include "store/ops/session.h"
+#include "store/ops/users.h"
 #include <stdlib.h>
 
 #define WAITER_KEY_BYTES 9
@@ -29,6 +31,8 @@
 #define TOKEN_BYTES 8
 #define QUEUE_MARK 128
 #define QUEUE_ROW_TOKENS 2
+
+enum { WAITER_MOVES = 1, WAITER_STAMPED = 2 }; /* At AT_MOVES. */
 
 enum {
     AT_MOVES = 0,
@@ -47,7 +51,8 @@ enum {
 struct waiter {
     uint64_t token;
     struct bytes value;
-    bool moves, offered;
+    bool moves, offered, is_stamped;
+    struct bytes stamp;
     enum list_where where, to_where;
     unsigned database;
     uint32_t n_keys; /* Without the one it moves to. */
@@ -95,7 +100,8 @@ static void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret)
     const uint8_t *v = value.base;
     *ret = (struct waiter){.token = token,
                            .value = value,
-                           .moves = v[AT_MOVES] != 0,
+                           .moves = (v[AT_MOVES] & WAITER_MOVES) != 0,
+                           .is_stamped = (v[AT_MOVES] & WAITER_STAMPED) != 0,
                            .offered = v[AT_OFFERED] != 0,
                            .where = v[AT_WHERE] == LIST_HEAD ? LIST_HEAD : LIST_TAIL,
                            .to_where = v[AT_TO_WHERE] % 16 == LIST_HEAD ? LIST_HEAD : LIST_TAIL,
@@ -109,6 +115,8 @@ static void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret)
     ret->send_at = HEAD_BYTES;
     for (uint32_t i = 0; i < ret->n_keys + ret->moves; i++)
         key_at(value, &ret->send_at);
+    if (ret->is_stamped)
+        ret->stamp = key_at(value, &ret->send_at);
 }
 
 /* False: there is none (any more). */
@@ -271,12 +279,14 @@ static size_t put_key(uint8_t *at, struct bytes key)
 static struct bytes waiter_build(struct family *f, const struct wait *want)
 {
     size_t len = HEAD_BYTES + (want->moves ? LENGTH_BYTES + want->to.len : 0);
+    bool is_stamped = f->level >= LEVEL_THIRD;
+    len += is_stamped ? LENGTH_BYTES + f->caller.stamp.len : 0;
     for (uint32_t i = 0; i < want->n_keys; i++)
         len += LENGTH_BYTES + want->keys[i].len;
     uint8_t *v = family_kept(f, KEEP_WAITER, len);
     if (v == NULL)
         return (struct bytes){.len = 0};
-    v[AT_MOVES] = want->moves;
+    v[AT_MOVES] = (want->moves ? WAITER_MOVES : 0) | (is_stamped ? WAITER_STAMPED : 0);
     v[AT_WHERE] = (uint8_t)want->where;
     v[AT_TO_WHERE] = (uint8_t)(want->to_where | f->database << 4);
     v[AT_OFFERED] = 0;
@@ -290,7 +300,9 @@ static struct bytes waiter_build(struct family *f, const struct wait *want)
     for (uint32_t i = 0; i < want->n_keys; i++)
         at += put_key(at, want->keys[i]);
     if (want->moves)
-        put_key(at, want->to);
+        at += put_key(at, want->to);
+    if (is_stamped)
+        put_key(at, f->caller.stamp);
     return (struct bytes){.base = v, .len = len};
 }
 
@@ -438,6 +450,25 @@ static void serve_waiter(struct family *f, const struct waiter *w, struct bytes 
     outcome_buf_release(&popped);
 }
 
+static bool is_revoked(struct family *f, const struct waiter *w, enum refusal *ret_why)
+{
+    return w->is_stamped && !users_stamp_holds(f->rows, w->stamp, ret_why);
+}
+
+/* Ends the wait if its user has lost a permission or its login. The caller takes it out of the queue of `key`. */
+static bool end_if_revoked(struct family *f, const struct waiter *w, struct bytes key)
+{
+    enum refusal why;
+    if (!is_revoked(f, w, &why))
+        return false;
+    for (uint32_t i = 0; i < w->n_keys; i++)
+        if (!bytes_equal(waiter_nth(w, i), key))
+            queue_leave(f, waiter_nth(w, i), w->token);
+    waiter_delete(f, w->token);
+    tell(f, STORE_WAIT_ENDED, w->token);
+    return true;
+}
+
 static const struct row *list_row(struct family *f, struct bytes key)
 {
     const struct row *row = family_live_for_write(f, key);
@@ -456,7 +487,7 @@ static bool serve_row(struct family *f, struct bytes key)
     while (!f->out->failed && at < queue.len && list_row(f, key) != NULL) {
         uint64_t token = little_u64(queue.base + at);
         at += TOKEN_BYTES;
-        if (waiter_load(f, token, &w))
+        if (waiter_load(f, token, &w) && !end_if_revoked(f, &w, key))
             serve_waiter(f, &w, key, list_row(f, key));
     }
     if (at > 0 && !f->out->failed)
@@ -566,10 +597,15 @@ void wait_take(struct family *f, const struct command *c)
     size_t mark = f->out->len;
     family_enter(f, w.database); /* Until the command is over. */
     waiter_delete(f, token);
-    if (w.moves)
+    enum refusal why;
+    if (is_revoked(f, &w, &why)) {
+        give_back(f, &w);
+        family_refuse(f, why);
+    } else if (w.moves) {
         take_moved(f, &w);
-    else
+    } else {
         take_popped(f, &w);
+    }
     if (w.session != 0 && !f->out->failed)
         session_settle(f, w.session, w.serial, (struct bytes){.base = f->out->base + mark, .len = f->out->len - mark});
 }

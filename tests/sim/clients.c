@@ -47,10 +47,10 @@ static struct {
 } calm_writes[NODES_MAX];
 static struct outcome_buf state_out;
 
-const struct workload *const workloads[] = {
-    &work_counter, &work_register, &work_set,  &work_pair, &work_ttl,   &work_pipeline,
-    &work_once,    &work_lock,     &work_bank, &work_list, &work_limit, &work_breaker,
-    &work_watch,   &work_await,    &work_any,  &work_move, NULL};
+const struct workload *const workloads[] = {&work_counter,  &work_register, &work_set,   &work_pair,  &work_ttl,
+                                            &work_pipeline, &work_once,     &work_lock,  &work_bank,  &work_list,
+                                            &work_limit,    &work_breaker,  &work_watch, &work_await, &work_any,
+                                            &work_move,     &work_revoke,   NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -429,6 +429,9 @@ static void draw_workloads(void)
         list[n++] = &work_move;
     if (percent(CHANCE_ANY, ANY_PERCENT) || profile.anything) { /* It leaves nothing alone that others count on. */
         list[0] = &work_any;
+        n = 1;
+    } else if (profile.revoke) { /* Its users would change the revisions that others count. */
+        list[0] = &work_revoke;
         n = 1;
     }
     for (size_t k = 0; k < CLIENTS; k++)

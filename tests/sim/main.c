@@ -32,6 +32,7 @@ static const char usage[] =
     "  --twice       run every seed twice: both must go the same way\n"
     "  --operators   in every run the members change, not only in some\n"
     "  --lose-pages  pages of state files turn into zeros, and nodes heal\n"
+    "  --revoke      in every run users are revoked while they wait\n"
     "  --crowd       in every run all clients queue for one lock, or all use lists\n"
     "  --anything    in every run clients ask for all there is, not only in some\n"
     "  --strangers   machines that are no members speak to the nodes, and were let in\n"
@@ -126,23 +127,19 @@ enum {
     OPT_STRANGERS,
     OPT_ANYTHING,
     OPT_CROWD,
+    OPT_REVOKE,
     OPT_SHRINK,
     OPT_PLANT
 };
 
-static const struct option long_options[] = {{"seeds", required_argument, NULL, OPT_SEEDS},
-                                             {"fault-ms", required_argument, NULL, OPT_FAULT_MS},
-                                             {"skip", required_argument, NULL, OPT_SKIP},
-                                             {"print", no_argument, NULL, OPT_PRINT},
-                                             {"twice", no_argument, NULL, OPT_TWICE},
-                                             {"operators", no_argument, NULL, OPT_OPERATORS},
-                                             {"lose-pages", no_argument, NULL, OPT_LOSE_PAGES},
-                                             {"strangers", no_argument, NULL, OPT_STRANGERS},
-                                             {"anything", no_argument, NULL, OPT_ANYTHING},
-                                             {"shrink", no_argument, NULL, OPT_SHRINK},
-                                             {"plant", required_argument, NULL, OPT_PLANT},
-                                             {"crowd", no_argument, NULL, OPT_CROWD},
-                                             {0}};
+static const struct option long_options[] = {
+    {"seeds", required_argument, NULL, OPT_SEEDS},     {"fault-ms", required_argument, NULL, OPT_FAULT_MS},
+    {"skip", required_argument, NULL, OPT_SKIP},       {"print", no_argument, NULL, OPT_PRINT},
+    {"twice", no_argument, NULL, OPT_TWICE},           {"operators", no_argument, NULL, OPT_OPERATORS},
+    {"lose-pages", no_argument, NULL, OPT_LOSE_PAGES}, {"strangers", no_argument, NULL, OPT_STRANGERS},
+    {"anything", no_argument, NULL, OPT_ANYTHING},     {"shrink", no_argument, NULL, OPT_SHRINK},
+    {"plant", required_argument, NULL, OPT_PLANT},     {"crowd", no_argument, NULL, OPT_CROWD},
+    {"revoke", no_argument, NULL, OPT_REVOKE},         {0}};
 
 struct wishes {
     const char *seeds;
@@ -187,6 +184,10 @@ static void take_option(int opt, struct wishes *w)
     case OPT_ANYTHING:
         options.anything = true;
         remember("--anything", "");
+        break;
+    case OPT_REVOKE:
+        options.revoke = true;
+        remember("--revoke", "");
         break;
     case OPT_CROWD:
         options.crowd = true;

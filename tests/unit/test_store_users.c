@@ -125,12 +125,55 @@ static void a_stamp_holds_until_something_is_taken_away(void **state)
     fixture_remove_dir(dir);
 }
 
+/* Applies a command about the list "l", with the stamp of the user app if version is not 0. Returns the first outcome. */
+static struct outcome on_list(struct store *s, uint64_t version, enum command_op op, const int64_t *nums,
+                              uint8_t n_nums, uint32_t n_args)
+{
+    struct command_buf b = {0};
+    struct outcome_buf out = {0};
+    struct outcome o;
+    enum store_applied applied;
+    uint8_t stamp[] = "........aaaaaaaaapp";
+    batch_begin(&b, 1, 1, store_applied(s) + 1);
+    batch_set_count(b.base, 1);
+    size_t at = (size_t)command_add(&b, op, 0, nums, n_nums, (struct bytes[]){text("l"), text("element")}, n_args);
+    little_put_u64(stamp, version);
+    assert_true(version == 0 || command_stamp(&b, at, bytes_at(stamp, sizeof stamp - 1)));
+    assert_int_equal(store_apply(s, store_applied(s) + 1, 1, b.base, b.len, &out, &applied), 0);
+    outcome_next(out.base, out.len, &o);
+    command_buf_release(&b);
+    outcome_buf_release(&out);
+    return (struct outcome){.tag = o.tag, .n = o.n};
+}
+
+static void an_offer_goes_back_if_its_waiter_is_revoked_before_taking_it(void **state)
+{
+    (void)state;
+    char dir[FIXTURE_PATH];
+    fixture_dir(dir);
+    const struct store_options o = fixture_options(dir);
+    struct store *s = fixture_open(&o);
+    uint64_t version = change(s, "app", "on #" A " ~l +@all");
+    struct outcome wait = on_list(s, version, OP_BPOP, (int64_t[]){0, 0, -1}, 3, 1);
+    assert_int_equal(wait.tag, OUTCOME_LATER);
+    on_list(s, 0, OP_PUSH, (int64_t[]){1}, 1, 2);
+    assert_int_equal(on_list(s, 0, OP_LLEN, NULL, 0, 1).n, 0);
+    change(s, "app", "resetkeys");
+    struct outcome taken = on_list(s, 0, OP_WAIT_TAKE, &wait.n, 1, 0);
+    assert_int_equal(taken.tag, OUTCOME_REFUSAL);
+    assert_int_equal(taken.n, REFUSAL_RIGHTS_CHANGED);
+    assert_int_equal(on_list(s, 0, OP_LLEN, NULL, 0, 1).n, 1);
+    store_close(s);
+    fixture_remove_dir(dir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rules_change_a_user),
         cmocka_unit_test(a_user_grows_to_its_limit),
         cmocka_unit_test(a_stamp_holds_until_something_is_taken_away),
+        cmocka_unit_test(an_offer_goes_back_if_its_waiter_is_revoked_before_taking_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

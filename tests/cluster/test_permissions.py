@@ -1,0 +1,109 @@
+"""Replies reveal nothing that the user may not read, and a waiter is not served after a revocation."""
+import json
+import urllib.request
+
+from cluster import expect, free_ports, wait_for
+from logins import LockedCluster, new_user, says, set_user
+from members import pairs
+
+OWN = "~own:* &* +@all -@admin"
+
+
+def at_level(c, level):
+    wait_for(lambda: all(n.info()["feature_level"] == str(level) for n in c.up()), 20, "feature level %d" % level)
+    return c.nodes[0]
+
+
+def wait_blocked(node, n):
+    wait_for(lambda: node.call("CLIENT", "LIST").count(b"flags=b") == n, 10, "%d clients to wait" % n)
+
+
+def test_users_whose_names_have_the_same_hash():
+    with LockedCluster(1, feature_level_max=2) as c:
+        node = at_level(c, 2)
+        owner, other = (new_user(c, node, name, OWN) for name in ("tenant895", "tenant9076"))
+        earlier = owner.call("SESSION", "OPEN", "TTL", 600000)
+        node.call("CONFIG", "SET", "feature_level_max", 0)
+        at_level(c, 3)
+        session = owner.call("SESSION", "OPEN", "TTL", 600000)
+        for s in (earlier, session):
+            owner.call("LOCK", "ACQUIRE", "own:%d" % s, s)
+            expect([owner.call("ONCE", s, 1, "INCR", "own:n%d" % s) for _ in range(2)] == [1, 1], "the owner's ONCE")
+        for command in ("ONCE %d 1 INCR own:x", "SESSION CLOSE %d", "SESSION KEEPALIVE %d", "SESSION INFO %d", "LOCK ACQUIRE own:l %d"):
+            says(other, command % session, "NOPERM")
+        expect(session not in [pairs(s)["id"] for s in other.call("SESSION", "LIST")], "it is listed for another user")
+        expect(pairs(owner.call("SESSION", "INFO", session))["answers"] == 1, "the owner's name counts as an answer")
+        says(owner, "SESSION CLOSE %d" % session, "OK")
+
+
+def test_what_a_user_may_not_read_is_shown_nowhere():
+    port = free_ports(1)[0]
+    with LockedCluster(1, slowlog_log_slower_than=0, metrics_listen="127.0.0.1:%d" % port) as c:
+        node = at_level(c, 3)
+        w, listener = (new_user(c, node, "app", OWN + " %W~drop:* +slowlog") for _ in range(2))
+        listener.call("PSUBSCRIBE", "__key*")
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+        tokens = {name: node.call("LOCK", "ACQUIRE", name, session) for name in ("hush", "drop:l", "own:l")}
+        node.call("SET", "hush", "hush")
+        node.call("SET", "own:k", 1)
+        says(w, "GUARD hush 1 SET own:k 1", "NOPERM")
+        says(w, "GUARD hush %d SET own:k 1" % tokens["hush"], "NOPERM")
+        expect(str(says(w, "GUARD drop:l 1 SET own:k 1", "STALETOKEN")).endswith(" 0"), "the token of a write-only lock")
+        says(w, "GUARD own:l 1 SET own:k 1", "STALETOKEN own:l %d" % tokens["own:l"])
+        expect([pairs(lock)["name"] for lock in w.call("LOCK", "LIST")] == [b"own:l"], "LOCK LIST")
+        shown = w.pipeline([("SLOWLOG", "GET", 128), ("SLOWLOG", "PHASES", 128), ("SESSION", "INFO", session), ("SESSION", "LIST"),
+                            ("EVAL", "return redis.call('LOCK', 'LIST')", 0)]) + [listener.reply(), listener.reply()]
+        expect("hush" not in str(shown) and "own:k" in str(shown[-1]), "%s", shown)
+
+        def locks():
+            with urllib.request.urlopen("http://127.0.0.1:%d/page/now.json" % port, timeout=30) as reply:
+                return json.load(reply)["locks"]
+        expect({lock["holders"][0]["token"] for lock in wait_for(locks, 10, "the locks panel")["top"]} == {None}, "tokens in the web UI")
+
+
+def revoke_and_serve(c, node):
+    """The writes follow the revocation at once: they are sent by another connection, as soon as the leader has it."""
+    leader = c.wait_leader()
+    waiters = [new_user(c, node, "app", "~* +@all") for _ in range(5)]
+    holder, session = (w.call("SESSION", "OPEN", "TTL", 600000) for w in (leader, waiters[0]))
+    leader.call("LOCK", "ACQUIRE", "lock", holder)
+    for w, command in zip(waiters, ("BLPOP list 0", "BLMOVE list to LEFT LEFT 0", "WAITFOR key EXISTS TIMEOUT 600000", "HISTORY key FROM 0 BLOCK 0",
+                                    "LOCK ACQUIRE lock %d WAIT 600000" % session)):
+        w.send(*command.split())
+    wait_blocked(node, 5)
+    with leader.wire() as admin, leader.wire() as writer:
+        admin.send("ACL", "SETUSER", "app", "resetkeys")
+        wait_for(lambda: b"~*" not in writer.call("ACL", "GETUSER", "app"), 10, "the revocation")
+        writer.pipeline([("RPUSH", "list", "a", "b"), ("SET", "key", "hush"), ("LOCK", "RELEASE", "lock", holder)])
+        expect([w.at_eof(20) for w in waiters] == [True] * 5, "a waiter got a reply")
+        wait_for(lambda: sorted(writer.call("LRANGE", "list", 0, -1)) == [b"a", b"b"] and not writer.call("LOCK", "LIST"), 20,
+                 "the elements in the list, and the lock free")
+
+
+def test_waiters_are_not_served_after_a_revocation():
+    with LockedCluster(1) as c:
+        revoke_and_serve(c, at_level(c, 3))
+
+
+def test_nor_at_level_2():
+    with LockedCluster(1, feature_level_max=2) as c:
+        revoke_and_serve(c, at_level(c, 2))
+
+
+def test_a_wait_that_a_session_remembers_ends_too():
+    """No node knows these waiters, because their clients hung up after they asked twice."""
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        wires = [new_user(c, node, "app", "~* +@all") for _ in range(4)]
+        holder, session = (w.call("SESSION", "OPEN", "TTL", 600000) for w in (node, wires[0]))
+        node.call("LOCK", "ACQUIRE", "lock", holder)
+        for i, w in enumerate(wires):
+            w.send("ONCE", session, *("1 BLPOP list 0" if i < 2 else "2 LOCK ACQUIRE lock - WAIT 600000").split())
+            wait_for(lambda: pairs(node.call("SESSION", "INFO", session))["last-serial"] == 1 + i // 2, 10, "the request")
+        wait_blocked(node, 4)
+        set_user(c, "app", "resetkeys ~own:*")
+        node.call("RPUSH", "list", "hush")
+        node.call("LOCK", "RELEASE", "lock", holder)
+        expect(node.call("LLEN", "list") == 1 and not node.call("LOCK", "LIST"), "a waiter was served")
+        with new_user(c, node, "app", "~own:* +@all") as w:
+            expect("hush" not in str(w.pipeline([("ONCE", session, 1, "SET", "own:k", 1)])), "the retry was served")

@@ -1,0 +1,145 @@
+/* work_revoke.c - users wait for a list and a lock while they are switched off or deleted. An element that is pushed
+ * after a revocation was acknowledged must never reach that user, and no element may be lost by that. The simulator's
+ * nodes do not disconnect such waiters, so the state alone has to refuse them.
+ *
+ * Each user has a new name and is revoked for good, so a request whose result is unknown cannot revive a user. */
+#include "store/bytes/little.h"
+#include "tests/sim/checks.h"
+#include "tests/sim/clients.h"
+#include "tests/sim/nodes.h"
+#include "tests/sim/words.h"
+#include <stdio.h>
+
+#define USERS_N 4096
+#define ELEMENTS_N (1u << 20)
+
+enum { CREATE, REVOKE, PUSH, POP, OPEN, LOCK };
+
+static struct {
+    uint64_t revoked_before; /* Elements from this number on were pushed after the revocation. 0: not revoked. */
+    uint64_t session;
+} users[USERS_N];
+static bool is_popped[ELEMENTS_N];
+static uint64_t n_users, user, next_element, pushed, popped, unanswered_pops, revocations;
+
+static void begin(void)
+{
+    memset(users, 0, sizeof users);
+    memset(is_popped, 0, sizeof is_popped);
+    n_users = user = pushed = popped = unanswered_pops = revocations = 0;
+    next_element = 1;
+}
+
+static int choose_kind(const struct op *op)
+{
+    unsigned at = (unsigned)below(CHANCE_CLIENTS, 100);
+    bool needs_user = user == 0 || users[user].revoked_before != 0;
+    if (needs_user && at < 15 && n_users + 1 < USERS_N && store_level(nodes[op->node].cluster.store) >= LEVEL_THIRD)
+        return CREATE;
+    if (at >= 15 && at < 40 && next_element < ELEMENTS_N / 2) /* Fewer than pops, so that clients wait. */
+        return PUSH;
+    if (user == 0)
+        return POP;
+    return at < 15 ? REVOKE : at < 93 ? POP : users[user].session == 0 ? OPEN : LOCK;
+}
+
+static void choose(struct op *op)
+{
+    op->kind = choose_kind(op);
+    op->is_write = true;
+    op->key = op->kind == CREATE ? ++n_users : user;
+    if (op->kind == POP && percent(CHANCE_CLIENTS, 40))
+        op->key = 0; /* The default user. */
+    op->value = op->kind == PUSH ? next_element++ % ELEMENTS_N : 0;
+    op->wait_ms = 1000 + LOCK_WAITERS_TAKE_MS;
+}
+
+static long encode_as_user(const struct op *op, struct command_buf *buf, const char *name)
+{
+    uint8_t stamp[USER_STAMP_HEAD + 32] = {0};
+    long at = op->kind == POP    ? words_encode(buf, WORDS("BLPOP", "revoke", "0.5"))
+              : op->kind == OPEN ? words_encode(buf, WORDS("SESSION", "OPEN", "TTL", "3000"))
+                                 : words_encode(buf, WORDS("LOCK", "ACQUIRE", "revoke", digits(users[op->key].session),
+                                                           "TTL", "50", "WAIT", "500"));
+    if (op->key == 0)
+        return at;
+    little_put_u64(stamp, UINT64_MAX);
+    size_t len = (size_t)sprintf((char *)stamp + USER_STAMP_HEAD, "%s", name);
+    return at >= 0 && command_stamp(buf, (size_t)at, bytes_at(stamp, USER_STAMP_HEAD + len)) ? at : -1;
+}
+
+static long encode(const struct op *op, struct command_buf *buf)
+{
+    char name[32];
+    snprintf(name, sizeof name, "u%llu", (unsigned long long)op->key);
+    if (op->kind == CREATE)
+        return words_encode(buf, WORDS("ACL", "SETUSER", name, "on", "nopass", "~revoke", "+@all"));
+    if (op->kind == REVOKE && op->key % 2 == 0)
+        return words_encode(buf, WORDS("ACL", "SETUSER", name, "off"));
+    if (op->kind == REVOKE)
+        return words_encode(buf, WORDS("ACL", "DELUSER", name));
+    if (op->kind == PUSH)
+        return words_encode(buf, WORDS("RPUSH", "revoke", digits(op->value)));
+    return encode_as_user(op, buf, name);
+}
+
+static void check_popped(const struct op *op, const uint8_t *parts, size_t len)
+{
+    struct outcome key;
+    size_t at = outcome_next(parts, len, &key);
+    uint64_t element = number_in(op, parts + at, len - at), revoked_before = users[op->key].revoked_before;
+    if (revoked_before != 0 && element >= revoked_before)
+        fail("user %llu got element %llu, which was pushed after its revocation", (unsigned long long)op->key,
+             (unsigned long long)element);
+    if (is_popped[element])
+        fail("element %llu was popped twice", (unsigned long long)element);
+    is_popped[element] = true;
+    popped++;
+}
+
+static void answered(struct op *op, const uint8_t *outcome, size_t len)
+{
+    struct outcome o;
+    size_t at = outcome_next(outcome, len, &o);
+    if (o.tag == OUTCOME_REFUSAL) {
+        if (o.n == REFUSAL_FOREIGN_SESSION)
+            fail("user %llu was refused its own session", (unsigned long long)op->key);
+        if (o.n == REFUSAL_SESSION_EXPIRED)
+            users[op->key].session = 0;
+    } else if (op->kind == CREATE) {
+        user = op->key;
+    } else if (op->kind == REVOKE && users[op->key].revoked_before == 0) {
+        users[op->key].revoked_before = next_element;
+        revocations++;
+    } else if (op->kind == OPEN) {
+        users[op->key].session = (uint64_t)o.n;
+    } else if (op->kind == POP && o.tag == OUTCOME_ARRAY) {
+        check_popped(op, outcome + at, len - at);
+    }
+    pushed += op->kind == PUSH && o.tag == OUTCOME_INT;
+}
+
+static void ended(struct op *op, enum op_end how)
+{
+    unanswered_pops += op->kind == POP && how == OP_UNKNOWN;
+}
+
+static void finish(void)
+{
+    for (int i = 0; i < n_nodes; i++) {
+        if (!node_is_judged(i) || !checks_caught_up(i))
+            continue;
+        uint64_t left = (uint64_t)state_words(i, WORDS("LLEN", "revoke")).n;
+        if (popped + left + unanswered_pops < pushed)
+            fail("of %llu elements, %llu were popped and n%d has %llu", (unsigned long long)pushed,
+                 (unsigned long long)popped, i + 1, (unsigned long long)left);
+    }
+}
+
+static void describe(char *text, size_t bytes)
+{
+    snprintf(text, bytes, "%llu users revoked, %llu elements pushed, %llu popped", (unsigned long long)revocations,
+             (unsigned long long)pushed, (unsigned long long)popped);
+}
+
+const struct workload work_revoke = {"revoke", 1, begin, choose, encode, answered, ended, finish, describe};
