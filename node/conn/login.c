@@ -197,8 +197,10 @@ void login_answered(struct conn *c, bool is_done)
 bool login_hears(struct conn *c, struct bytes name, bool is_pattern)
 {
     struct user u;
-    return find(c, &u) && opens(c->server, &c->login, &u) &&
-           (user_may_all(&u) || rights_allow_channel(u.rights, name, is_pattern));
+    if (!find(c, &u) || !opens(c->server, &c->login, &u))
+        return false;
+    const struct bytes args[] = {bytes_of_text(is_pattern ? "psubscribe" : "subscribe"), name};
+    return user_may_all(&u) || rights_judge(u.rights, commands_match(args, 2), args, 2).reason == DENIED_NOTHING;
 }
 
 static bool begins_with(struct bytes text, const char *prefix)

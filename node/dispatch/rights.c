@@ -164,7 +164,7 @@ static struct denial judge_keys(struct bytes rights, const struct command_row *r
 
 /* ---- Channels ---- */
 
-bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
+static bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
 {
     for (struct bytes word; user_next_word(&rights, &word);) {
         struct bytes own = bytes_at(word.base + 1, word.len - 1);

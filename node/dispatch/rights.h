@@ -25,4 +25,3 @@ struct denial rights_judge(struct bytes rights, const struct command_row *row, c
 /* The same inside a script, where the result must be that of the versions at this feature level. */
 struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                   size_t n, unsigned level);
-bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern);

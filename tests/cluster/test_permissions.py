@@ -107,3 +107,11 @@ def test_a_wait_that_a_session_remembers_ends_too():
         expect(node.call("LLEN", "list") == 1 and not node.call("LOCK", "LIST"), "a waiter was served")
         with new_user(c, node, "app", "~own:* +@all") as w:
             expect("hush" not in str(w.pipeline([("ONCE", session, 1, "SET", "own:k", 1)])), "the retry was served")
+
+
+def test_a_subscriber_that_loses_the_command():
+    with LockedCluster(1) as c, new_user(c, c.nodes[0], "app", "&* +@all") as w:
+        w.call("SUBSCRIBE", "news")
+        set_user(c, "app", "-subscribe")
+        c.nodes[0].call("PUBLISH", "news", "hush")
+        expect(w.at_eof(20), "it got the message")
