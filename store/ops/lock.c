@@ -476,6 +476,7 @@ void lock_info(struct family *f, const struct command *c)
 struct listing {
     struct family *f;
     struct bytes glob;
+    bool sees_all;
     uint32_t n;
 };
 
@@ -485,10 +486,11 @@ static bool list_one(void *ctx, const struct row *row)
     struct outcome_buf *out = list->f->out;
     struct lock l = {0};
     struct lock_record first = {0};
-    if (!family_step(list->f, WORK_ROW_WALKED))
+    uint64_t rights_work = list->sees_all ? 0 : list->f->caller.rights.len;
+    if (!family_step(list->f, WORK_ROW_WALKED + rights_work))
         return false;
     if (!family_matches(list->f, list->glob, bytes_at(row->key, row->key_len)) ||
-        !users_caller_sees(list->f, bytes_at(row->key, row->key_len)))
+        (!list->sees_all && !users_caller_sees(list->f, bytes_at(row->key, row->key_len))))
         return true;
     lock_summary(row, &l, &first);
     outcome_map(out, 5);
@@ -504,7 +506,7 @@ static bool list_one(void *ctx, const struct row *row)
 
 void lock_list(struct family *f, const struct command *c)
 {
-    struct listing list = {.f = f, .glob = c->args[0]};
+    struct listing list = {.f = f, .glob = c->args[0], .sees_all = users_caller_sees_all(f)};
     size_t at = f->out->len;
     outcome_array(f->out, 0);
     rows_walk_in(f->rows, SPACE_LOCKS, 0, list_one, &list);

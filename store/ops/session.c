@@ -669,12 +669,13 @@ void session_info(struct family *f, const struct command *c)
 struct listing {
     struct family *f;
     uint32_t n;
+    bool sees_all;
 };
 
 static bool list_one(void *ctx, const struct row *row)
 {
     struct listing *l = ctx;
-    if (!is_visible(l->f, row))
+    if (!l->sees_all && !is_callers(l->f, row))
         return true;
     struct session s = session_parse(row);
     outcome_map(l->f->out, 6);
@@ -687,7 +688,7 @@ static bool list_one(void *ctx, const struct row *row)
 void session_list(struct family *f, const struct command *c)
 {
     (void)c;
-    struct listing l = {.f = f};
+    struct listing l = {.f = f, .sees_all = users_caller_sees_all(f)};
     size_t at = f->out->len;
     outcome_array(f->out, 0);
     rows_walk_in(f->rows, SPACE_SESSIONS, 0, list_one, &l);
