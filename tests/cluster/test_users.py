@@ -149,6 +149,9 @@ def test_a_node_that_was_away_lets_nobody_in():
         set_user(c, "default", ">" + PASSWORD)
         gone = [n for n in c.up() if n is not knowing]
         for n in gone:
+            n.pause()  # Otherwise the survivors may elect a leader between two kills.
+        for n in gone:
+            n.process.kill()
             n.kill()
         away.start()
         wait_for(lambda: str(stranger(away).pipeline([("PING",)])[0]).startswith("LOADING"), 20, "it to hear that it lacks users")
