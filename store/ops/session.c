@@ -676,7 +676,7 @@ static bool list_one(void *ctx, const struct row *row)
 {
     struct listing *l = ctx;
     if (!l->sees_all && !is_callers(l->f, row))
-        return true;
+        return family_step(l->f, WORK_ROW_WALKED);
     struct session s = session_parse(row);
     outcome_map(l->f->out, 6);
     put_summary(l->f, row, &s);
