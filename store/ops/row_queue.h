@@ -6,13 +6,15 @@
 #pragma once
 #include "store/ops/family.h"
 
-/* The first byte of a row's key. wait.c uses 'k', 't' and 128 to 143 in the same space, and lock_rows.c uses 'r'. */
+/* The first byte of a row's key. wait.c uses 'k', 't' and 128 to 143 in the same space, lock_rows.c uses 'r',
+ * and session_locks.c uses 'l' and 'n'. */
 enum row_queue_kind {
     QUEUE_LOCK_HOLDERS = 'h',  /* name: the lock */
     QUEUE_LOCK_WAITERS = 'w',  /* name: the lock */
     QUEUE_LOCK_SESSION = 'o',  /* name: the lock; owner: a session. That session's holds and waits. */
     QUEUE_LIST_WAITERS = 'q',  /* name: the key; owner: its database */
     QUEUE_SESSION_WAITS = 's', /* owner: a session. That session's waits for lists. */
+    QUEUE_SESSION_LOCKS = 'e', /* owner: a session. The numbers of that session's lock names. */
 };
 
 struct row_queue {
@@ -25,6 +27,7 @@ uint32_t row_queue_length(struct family *f, struct row_queue q);
 /* These return 0 when there is no such token. */
 uint64_t row_queue_first(struct family *f, struct row_queue q);
 uint64_t row_queue_last(struct family *f, struct row_queue q);
+/* Token 0 comes before the first. */
 uint64_t row_queue_next(struct family *f, struct row_queue q, uint64_t token);
 
 void row_queue_push(struct family *f, struct row_queue q, uint64_t token);

@@ -6,7 +6,8 @@
  *     u40 opened          on the replicated clock
  *     u24 owner           the tag of the user who opened it (struct caller)
  *     u32 n answers, u32 n locks, u8 length of the name, the name
- *     locks               u16 length, name: in the order in which they were asked for
+ *     locks               u16 length, name: in the order in which they were asked for. From level 3, a single
+ *                         empty name means that the names are spread over other rows (session_locks.h)
  *     owner's name        from level 3, unless it is the default user: like an answer with serial 0, which no request
  *                         has, but not counted as one. Without it, the tag alone identifies the owner
  *     answers             u64 serial, u32 length, outcome: in the order in which they were run
@@ -19,6 +20,7 @@
 #include "store/language/number.h"
 #include "store/ops/lock.h"
 #include "store/ops/ops.h"
+#include "store/ops/session_locks.h"
 #include "store/ops/users.h"
 #include "store/ops/wait.h"
 #include <assert.h>
@@ -64,6 +66,13 @@ static struct bytes lock_at(const uint8_t *at)
     return (struct bytes){.base = at + LOCK_HEAD_BYTES, .len = little_u16(at)};
 }
 
+static const uint8_t spread_mark[LOCK_HEAD_BYTES];
+
+static bool is_spread(const struct session *s)
+{
+    return s->n_locks > 0 && lock_at(s->locks.base).len == 0;
+}
+
 static struct session session_parse(const struct row *row)
 {
     const uint8_t *v = row->value, *end = v + row->value_len;
@@ -80,6 +89,8 @@ static struct session session_parse(const struct row *row)
     for (uint32_t i = 0; i < s.n_locks; i++) {
         assert(end - at >= LOCK_HEAD_BYTES && (size_t)(end - at) >= LOCK_HEAD_BYTES + lock_at(at).len);
         at += LOCK_HEAD_BYTES + lock_at(at).len;
+        if (is_spread(&s))
+            break;
     }
     s.locks.len = (size_t)(at - s.locks.base);
     if (end - at >= ANSWER_HEAD_BYTES && little_u64(at) == 0) {
@@ -244,6 +255,14 @@ void session_keepalive(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
+static void drop_spread_locks(struct family *f, uint64_t id)
+{
+    for (struct session_lock first = {0}; session_locks_next(f, id, &first); first.number = 0) {
+        session_locks_remove(f, id, bytes_at(first.name, first.len));
+        lock_drop_session(f, bytes_at(first.name, first.len), id);
+    }
+}
+
 /* The row goes first, so that nobody finds a session that is ending; then what it owns, in the order of asking. */
 static void session_end(struct family *f, struct bytes key, const struct row *row)
 {
@@ -255,8 +274,11 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
     number_read_int(row->key, row->key_len, &id);
     if (s.locks.len > 0)
         memcpy(locks, s.locks.base, s.locks.len);
-    uint32_t n = s.n_locks;
+    bool spread = is_spread(&s);
+    uint32_t n = spread ? 0 : s.n_locks;
     family_delete_in(f, SPACE_SESSIONS, key, row);
+    if (spread)
+        drop_spread_locks(f, (uint64_t)id);
     for (const uint8_t *at = locks; n > 0; n--, at += LOCK_HEAD_BYTES + lock_at(at).len)
         lock_drop_session(f, lock_at(at), (uint64_t)id);
     wait_drop_session(f, (uint64_t)id);
@@ -350,6 +372,36 @@ static void put_locks(struct family *f, const struct session_key *key, const str
     free(b.base);
 }
 
+/* Writes the row of a session whose lock names are spread. The row is looked up again, as other rows were touched. */
+static void put_spread(struct family *f, const struct session_key *key, uint32_t n_locks)
+{
+    const struct row *row = session_row(f, key);
+    if (row == NULL)
+        return;
+    struct session s = session_parse(row);
+    s.n_locks = n_locks;
+    s.locks = bytes_at(spread_mark, n_locks > 0 ? sizeof spread_mark : 0);
+    put_locks(f, key, row, &s);
+}
+
+static void spread_locks(struct family *f, uint64_t id, struct bytes names)
+{
+    for (size_t at = 0; at < names.len; at += LOCK_HEAD_BYTES + lock_at(names.base + at).len)
+        session_locks_add(f, id, lock_at(names.base + at));
+}
+
+static bool own_spread(struct family *f, uint64_t id, const struct session_key *key, uint32_t n_locks,
+                       struct bytes lock)
+{
+    if (session_locks_has(f, id, lock))
+        return true;
+    if (n_locks >= SESSION_LOCKS_MAX)
+        return false;
+    session_locks_add(f, id, lock);
+    put_spread(f, key, n_locks + 1);
+    return true;
+}
+
 bool session_own(struct family *f, uint64_t id, struct bytes lock)
 {
     struct session_key key;
@@ -358,6 +410,8 @@ bool session_own(struct family *f, uint64_t id, struct bytes lock)
     if (row == NULL)
         return true; /* Only when reading failed: the store stops. */
     struct session s = session_parse(row);
+    if (is_spread(&s))
+        return own_spread(f, id, &key, s.n_locks, lock);
     if (find_lock(&s, lock) < s.locks.len)
         return true;
     if (s.n_locks >= SESSION_LOCKS_MAX)
@@ -372,7 +426,12 @@ bool session_own(struct family *f, uint64_t id, struct bytes lock)
     build(&b, lock.base, lock.len);
     s.locks = (struct bytes){.base = b.base, .len = b.len};
     s.n_locks++;
-    put_locks(f, &key, row, &s);
+    if (f->level >= LEVEL_THIRD && s.n_locks > SESSION_LOCKS_PACKED_MAX) {
+        spread_locks(f, id, s.locks);
+        put_spread(f, &key, s.n_locks);
+    } else {
+        put_locks(f, &key, row, &s);
+    }
     free(b.base);
     return true;
 }
@@ -385,6 +444,11 @@ void session_disown(struct family *f, uint64_t id, struct bytes lock)
     if (row == NULL)
         return; /* It is ending. */
     struct session s = session_parse(row);
+    if (is_spread(&s)) {
+        if (session_locks_remove(f, id, lock))
+            put_spread(f, &key, s.n_locks - 1);
+        return;
+    }
     size_t at = find_lock(&s, lock), len = LOCK_HEAD_BYTES + lock.len;
     if (at == s.locks.len)
         return;
@@ -661,6 +725,11 @@ void session_info(struct family *f, const struct command *c)
     put_number(f->out, "answers", s.n_answers);
     outcome_bulk(f->out, "locks", 5);
     outcome_array(f->out, s.n_locks);
+    if (is_spread(&s)) {
+        for (struct session_lock lock = {0}; session_locks_next(f, (uint64_t)c->nums[0], &lock);)
+            outcome_bulk(f->out, lock.name, lock.len);
+        return;
+    }
     const uint8_t *at = s.locks.base;
     for (uint32_t i = 0; i < s.n_locks; i++, at += LOCK_HEAD_BYTES + lock_at(at).len)
         outcome_bulk(f->out, lock_at(at).base, lock_at(at).len);

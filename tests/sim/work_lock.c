@@ -17,10 +17,11 @@
 
 #define LOCKS 4
 #define PERMITS 3
+#define HOARD_MAX 8 /* Locks that a session of a crowd takes for itself and never releases. */
 #define WAIT_MS_MAX 700
 #define UNUSED_US 1000000 /* So long nobody may have a lock that others wait for in vain. */
 
-enum { OPEN, CLOSE, KEEPALIVE, ACQUIRE, RELEASE, GUARD, KINDS };
+enum { OPEN, CLOSE, KEEPALIVE, ACQUIRE, RELEASE, GUARD, HOARD, KINDS };
 
 static const struct {
     const char *name;
@@ -205,6 +206,8 @@ static int choose_kind(struct worker *w)
         return KINDS;
     if (w->held)
         return choose_with_hold(w);
+    if (profile.crowd && percent(CHANCE_CLIENTS, 40))
+        return HOARD;
     return percent(CHANCE_CLIENTS, 90) ? ACQUIRE : KEEPALIVE;
 }
 
@@ -220,6 +223,8 @@ static void choose(struct op *op)
         choose_acquire(op, w);
     else if (op->kind == ACQUIRE)
         repeat_acquire(op, w);
+    else if (op->kind == HOARD)
+        op->value = below(CHANCE_CLIENTS, HOARD_MAX);
     else if (op->kind == GUARD)
         op->floor = seen[w->lock].newest;
     w->closing = w->closing || op->kind == CLOSE;
@@ -275,6 +280,9 @@ static long encode(const struct op *op, struct command_buf *buf)
         return encode_acquire(op, w, buf);
     case RELEASE:
         return words_encode(buf, WORDS("LOCK", "RELEASE", name, session, "TOKEN", digits(w->token)));
+    case HOARD:
+        snprintf(key, sizeof key, "h%llu.%u", (unsigned long long)w->session, (unsigned)op->value);
+        return words_encode(buf, WORDS("LOCK", "ACQUIRE", key, session, "REENTRANT"));
     case GUARD:
         return words_encode(buf, WORDS("GUARD", name, digits(w->token), "INCRBY", key, "1"));
     default:
@@ -370,7 +378,7 @@ static void take(const struct op *op, const struct outcome *o)
         *w = (struct worker){.session = (uint64_t)o->n, .ttl_ms = op->value, .renewed_us = op->began_us};
     else if (op->kind == CLOSE && o->tag == OUTCOME_OK)
         session_ended(w, true);
-    else if (op->kind == KEEPALIVE && o->tag == OUTCOME_OK)
+    else if ((op->kind == KEEPALIVE && o->tag == OUTCOME_OK) || (op->kind == HOARD && o->tag == OUTCOME_INT))
         renewed(w, op->began_us);
     else if (op->kind == ACQUIRE && o->tag == OUTCOME_INT)
         take_grant(op, (uint64_t)o->n);

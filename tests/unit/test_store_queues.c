@@ -1,6 +1,7 @@
 /* test_store_queues.c - long queues of locks and lists. At feature level 3 they behave as at level 2, and their cost is
  * linear in their length. Work is counted at the row cache, whose functions the linker wraps. */
 #include "tests/support/store_coord.h"
+#include "store/ops/session.h"
 #include "store/ops/wait.h"
 
 #define HOUR_MS 3600000
@@ -202,7 +203,53 @@ static void cost_is_linear(void **state)
         }
 }
 
+static uint64_t work_of_locks(int n)
+{
+    char name[16];
+    struct coord *f = open_at(LEVEL_THIRD);
+    uint64_t session = coord_open(f, "", HOUR_MS);
+    work = 0;
+    for (int i = 0; i < 2 * n; i++) {
+        snprintf(name, sizeof name, "lock %d", i % n);
+        assert_true(token_of(i < n ? acquire(f, name, session, (struct ask){0})
+                                   : let_go(f, OP_LOCK_RELEASE, name, session, 0)) > 0);
+    }
+    uint64_t total = work;
+    close_store(f);
+    return total;
+}
+
+static void cost_of_one_session_with_many_locks_is_linear(void **state)
+{
+    (void)state;
+    assert_in_range(work_of_locks(MANY), 0, work_of_locks(FEW) * (MANY / FEW + 1));
+}
+
 /* ---- Behaviour ---- */
+
+static void a_session_keeps_many_locks_in_order_and_frees_them(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"a", "b", "c", "d", "e", "f", "b"};
+    char name[16];
+    struct coord *f = open_at(LEVEL_THIRD);
+    uint64_t s = coord_open(f, "", HOUR_MS);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        acquire(f, names[i], s, (struct ask){.flags = CMD_SHARED});
+    let_go(f, OP_LOCK_RELEASE, "b", s, 0); /* One of two holds. */
+    let_go(f, OP_LOCK_RELEASE, "c", s, 0);
+    coord_once(f, s, 1, 0, &(struct coord_command){OP_TICK});
+    acquire(f, "c", s, (struct ask){0});
+    coord_reopen(f);
+    assert_non_null(strstr(coord_session(f, OP_SESSION_INFO, s), "locks: ['a' 'b' 'd' 'e' 'f' 'c']"));
+    for (int i = 6; i <= SESSION_LOCKS_MAX; i++) {
+        snprintf(name, sizeof name, "%d", i);
+        assert_int_equal(acquire(f, name, s, (struct ask){0})[0] == '!', i == SESSION_LOCKS_MAX);
+    }
+    coord_session(f, OP_SESSION_CLOSE, s);
+    assert_true(store_hash(f->store) == 0);
+    close_store(f);
+}
 
 /* The leader has not proposed any removal yet. */
 static void expired_records_of_a_spread_lock_do_not_count(void **state)
@@ -392,6 +439,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cost_is_linear),
+        cmocka_unit_test(cost_of_one_session_with_many_locks_is_linear),
+        cmocka_unit_test(a_session_keeps_many_locks_in_order_and_frees_them),
         cmocka_unit_test(expired_records_of_a_spread_lock_do_not_count),
         cmocka_unit_test(full_queues_reject_waiters),
         cmocka_unit_test(level_3_behaves_like_level_2),
