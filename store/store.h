@@ -117,7 +117,7 @@ int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now
                size_t *ret_used);
 struct store_read_result {
     size_t used;   /* Bytes of the encoded command. */
-    uint64_t work; /* store/ops/work.h */
+    uint64_t work; /* store/language/work.h */
 };
 /* As store_read(), with a lower work limit. If the result's work exceeds the limit, the read may have been stopped:
  * discard its outcome. */

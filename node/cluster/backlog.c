@@ -9,7 +9,7 @@
  * When heavy batches of several nodes collide nevertheless, the state runs only the first (store_apply()). */
 #include "node/cluster/requests_internal.h"
 #include "store/ops/op_table.h"
-#include "store/ops/work.h"
+#include "store/language/work.h"
 #include <assert.h>
 #include <stdlib.h>
 

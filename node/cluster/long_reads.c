@@ -4,7 +4,7 @@
  * with a small work limit, which spares it the wait behind reads that are really heavy. */
 #include "node/cluster/requests_internal.h"
 #include "store/key_scan.h"
-#include "store/ops/work.h"
+#include "store/language/work.h"
 #include <assert.h>
 #include <stdlib.h>
 

@@ -12,7 +12,7 @@
 #include "node/cluster/requests_internal.h"
 #include "store/bytes/little.h"
 #include "store/ops/op_table.h"
-#include "store/ops/work.h"
+#include "store/language/work.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -74,7 +74,7 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_READ_US 10000 /* So long a turn of the loop; the rest in the next. */
 #define REQUESTS_READ_LOOKS 16 /* The clock is looked at after so many. */
 
-/* In units of store/ops/work.h. The simulator sets smaller ones. */
+/* In units of store/language/work.h. The simulator sets smaller ones. */
 struct requests_budgets {
     uint32_t entry;     /* A batch of writes is cut short beyond this. */
     uint32_t reads;     /* For the reads that are run in one go. */

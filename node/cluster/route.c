@@ -9,7 +9,7 @@
  * So what it says nothing about is sent again after a while. */
 #include "node/cluster/requests_internal.h"
 #include "store/bytes/little.h"
-#include "store/ops/work.h"
+#include "store/language/work.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,6 @@
 #include "node/commands/commands_internal.h"
 #include "node/listeners/listeners.h"
 #include "node/member/node.h"
-#include "store/language/glob.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -107,7 +106,7 @@ struct listing {
 
 static void list_name(struct listing *l, struct bytes channel)
 {
-    if (l->glob != NULL && !glob_match((const uint8_t *)l->glob->base, l->glob->len, channel.base, channel.len))
+    if (l->glob != NULL && !pattern_matches(*l->glob, channel, &l->own->observer))
         return;
     l->n++;
     if (l->out != NULL)

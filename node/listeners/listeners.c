@@ -4,7 +4,7 @@
 static uint32_t receivers(void *ctx, struct bytes channel)
 {
     struct listeners *l = ctx;
-    return pubsub_receivers(&l->pubsub, channel) + audience_receivers(&l->audience, channel);
+    return pubsub_receivers(&l->pubsub, channel) + audience_receivers(&l->audience, channel, &l->pubsub.observer);
 }
 
 static void audience_changed(void *ctx, bool pattern, struct bytes name, uint32_t n)

@@ -208,7 +208,7 @@ void node_keep_alive(struct node *n)
         links_flush(n->links);
 }
 
-static void on_store_progress(void *ctx)
+static void on_progress(void *ctx)
 {
     node_keep_alive(ctx);
 }
@@ -523,8 +523,10 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     if (n->damage.condemned_at != 0)
         quarantine(n); /* This node died before it could. */
     int rc = cluster_open(&n->cluster, &o, error);
-    if (rc == 0)
-        store_on_progress(n->cluster.store, on_store_progress, n);
+    if (rc == 0) {
+        store_on_progress(n->cluster.store, on_progress, n);
+        n->cluster.listeners.pubsub.observer = (struct work_observer){on_progress, n};
+    }
     if (n->cluster.quarantine_name[0] != '\0')
         note_damage(n, n->cluster.quarantine_why, n->cluster.quarantine_name);
     else if (rc == 0 && replica_awaits_state(n->cluster.replica) && !damage_is_open(&n->damage))

@@ -66,7 +66,9 @@ bool glob_match_metered(struct bytes pattern, struct bytes text, const struct gl
         const uint8_t *element = p;
         bool is_star = p < p_end && *p == '*', fits = !is_star && p < p_end && glob_one(&p, p_end, *t);
         steps += p > element ? (uint64_t)(p - element) : 1; /* A class takes as long as its text is. */
-        if (is_star) {
+        if (is_star && p + 1 == p_end) {
+            t = t_end; /* It matches the rest, however long that is. */
+        } else if (is_star) {
             after_star = ++p;
             star_text = t;
         } else if (fits) {

@@ -5,7 +5,7 @@
 #pragma once
 #include "store/language/event.h"
 #include "store/language/outcome.h"
-#include "store/ops/work.h"
+#include "store/language/work.h"
 #include "store/rows/rows.h"
 
 struct due; /* due.h: what is due when */

@@ -55,3 +55,14 @@ def test_long_reads_keep_the_order_of_their_connection_and_let_others_pass():
                 bystander.call("SET", "new", 1)
                 expect([w.reply() for _ in range(60)][-1] == [b"new"], "the bystander had to wait for the whole pipeline")
                 bystander.call("DEL", "new")
+
+
+def test_a_slow_channel_pattern():
+    """Every node matches each published message against the patterns of all nodes."""
+    channel = "a" * 65000
+    with Cluster(request_timeout_ms=20000) as c:
+        leader = c.wait_leader()
+        with leader.wire() as subscriber:
+            subscriber.pipeline([("PSUBSCRIBE", "*" + channel[:30000] + "b"), ("PSUBSCRIBE", "a*")])
+            heavy.undisturbed(c, [leader], [("PUBLISH", channel, "hello")])
+            expect(subscriber.reply() == [b"pmessage", b"a*", channel.encode(), b"hello"], "the other pattern missed the message")
