@@ -120,6 +120,8 @@ void replica_link(struct replica *r, uint64_t peer, bool up);
 void replica_lost(struct replica *r, uint64_t peer);
 /* A part of a frame of this kind has come from the peer: a leader that is long about it is no silent one. */
 void replica_hears_bytes(struct replica *r, uint64_t peer, uint8_t kind);
+/* The same event, for the leader's quorum check: it must not step down because a large frame delays results. */
+void replica_large_frame_arrives(struct replica *r, uint64_t peer, uint8_t kind);
 
 /* The owner's loop has had no time to listen for so long, until now: that was no silence of the leader. */
 void replica_was_busy(struct replica *r, uint64_t ms);

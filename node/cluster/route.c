@@ -202,15 +202,16 @@ static bool has_room(const struct requests *q)
 {
     size_t bytes = 0;
     double us = 0;
-    if (q->flying_writes.n < REQUESTS_WRITES_IN_FLIGHT)
-        return q->unsent_writes.first != NULL || has_gathered(q);
-    if (q->unsent_writes.first == NULL || q->flying_writes.n >= REQUESTS_WRITES_IN_FLIGHT_MAX)
+    bool are_few = q->flying_writes.n < REQUESTS_WRITES_IN_FLIGHT;
+    if (q->unsent_writes.first == NULL)
+        return are_few && has_gathered(q);
+    if (q->flying_writes.n >= REQUESTS_WRITES_IN_FLIGHT_MAX)
         return false;
     for (const struct batch *b = q->flying_writes.first; b != NULL; b = b->next) {
         bytes += b->blob->len;
         us += b->effort_us;
     }
-    return bytes < REQUESTS_BYTES_IN_FLIGHT && us < REQUESTS_US_IN_FLIGHT;
+    return bytes < REQUESTS_BYTES_IN_FLIGHT && (are_few || us < REQUESTS_US_IN_FLIGHT);
 }
 
 /* In the order of arrival. NULL: none for now. */

@@ -364,6 +364,7 @@ static void on_bytes(void *ctx, uint64_t peer, uint8_t kind)
 {
     struct node *n = ctx;
     replica_hears_bytes(n->cluster.replica, peer, kind);
+    replica_large_frame_arrives(n->cluster.replica, peer, kind);
 }
 
 static void on_up(void *ctx, uint64_t peer)

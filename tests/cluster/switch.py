@@ -6,7 +6,7 @@ Peers speak over TCP, so what is lost in the network shows as bytes that come la
 for a retransmission, a cut holds everything back, silently, until it is mended. Bytes of one connection keep their order.
 
 Run by itself it is that process: told its ports in the arguments (node=listen:target ...), then one JSON object a line:
-  {"from": 1, "to": 2, "delay_ms": 20, "jitter_ms": 50, "loss": 0.05, "hole": true}   how it is from now on
+  {"from": 1, "to": 2, "delay_ms": 20, "jitter_ms": 50, "loss": 0.05, "bytes_per_s": 1e6, "hole": true}   how it is from now on
   {"reset": [1, 2]}   connections between these two end at once
   {"mend": true}      all links are perfect again
   {"node": 4, "listen": 12004, "target": 12007}   a node more, or one more address of a node
@@ -29,7 +29,7 @@ QUEUE_BYTES_MAX = 4 << 20
 # A lost packet is sent again after this, and again after twice the time.
 RETRANSMIT_S = 0.2
 RETRANSMITS_MAX = 3
-PERFECT = dict(delay_ms=0, jitter_ms=0, loss=0, hole=False)
+PERFECT = dict(delay_ms=0, jitter_ms=0, loss=0, hole=False, bytes_per_s=float("inf"))
 
 
 class Pipe:
@@ -53,7 +53,7 @@ class Pipe:
             if chance.random() >= rule["loss"]:
                 break
             late += RETRANSMIT_S * 2 ** i
-        self.last_due = max(self.last_due, self.switch.loop.time() + late)
+        self.last_due = max(self.last_due, self.switch.loop.time() + late) + len(data or b"") / rule["bytes_per_s"]
         self.queue.append((self.last_due, data))
         self.queued += len(data or b"")
         if self.queued > QUEUE_BYTES_MAX:

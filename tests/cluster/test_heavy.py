@@ -1,6 +1,7 @@
 """Heavy commands are slow for their sender, and cause no election. heavy.py has the test at full size."""
 import heavy
 from cluster import Cluster, expect, wait_for
+from switch import SwitchedCluster
 
 
 def test_every_command_has_a_case_that_disturbs_nobody():
@@ -66,3 +67,16 @@ def test_a_slow_channel_pattern():
             subscriber.pipeline([("PSUBSCRIBE", "*" + channel[:30000] + "b"), ("PSUBSCRIBE", "a*")])
             heavy.undisturbed(c, [leader], [("PUBLISH", channel, "hello")])
             expect(subscriber.reply() == [b"pmessage", b"a*", channel.encode(), b"hello"], "the other pattern missed the message")
+
+
+def test_large_values_on_narrow_links():
+    """Each value keeps a link busy for longer than two election timeouts, first to the leader and then from it."""
+    with SwitchedCluster(request_timeout_ms=60000) as c:
+        leader, before = c.wait_leader(), heavy.terms(c)
+        for follower in c.followers():
+            c.switch.both_ways(leader.id, follower.id, bytes_per_s=5e6)
+        heavy.load(leader, [("SET", "big", "v" * 7000000)])
+        for follower in c.followers():
+            c.switch.link(leader.id, follower.id)
+        errors = heavy.Flood(c.followers(), [("SET", "big", "v" * 7000000)]).run()
+        expect(not errors and heavy.terms(c) == before, "errors %s; terms %s became %s", errors, before, heavy.terms(c))
