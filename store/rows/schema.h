@@ -1,5 +1,5 @@
 /* schema.h - the tables of the state file, and what every connection to it is set to.
- * The one file that knows SQLite's settings, the columns, and how SQLite's errors are told. */
+ * Only schema.c and schema_meta.c know SQLite's settings, the columns, and how SQLite's errors are reported. */
 #pragma once
 #include "store/rows/rows.h"
 #include "store/rows/state_file.h"
