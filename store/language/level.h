@@ -7,6 +7,8 @@ enum feature_level {
     LEVEL_FIRST = 1, /* Version 0.1. */
     /* Version 0.2: other databases than 0, users; ops 22 to 26, 35 and 145, CMD_STAMPED, CMD_NX of EVAL and VINCR. */
     LEVEL_DATABASES = 2,
-    LEVEL_THIRD = 3, /* Version 0.3. */
+    /* Version 0.3: the cluster identity, work limits and cut batches, long queues in many rows, full names of session
+     * owners, and permission checks for waiters and listings. */
+    LEVEL_THIRD = 3,
     LEVEL_NEWEST = LEVEL_THIRD,
 };
