@@ -10,7 +10,7 @@
 
 #define LONG_READS_RUN_US 5000
 #define LONG_READS_SCANS_MAX 4        /* KEYS commands in progress. Each may hold a reply of the maximum size. */
-#define LONG_READS_SLOW_STEP_US 20000 /* A longer step is followed by a pause of half its duration. */
+#define LONG_READS_SLOW_STEP_US 20000 /* A longer step is followed by an equally long pause. */
 
 enum long_read_state { READ_UNTRIED, READ_HEAVY, READ_SCANNING };
 
@@ -189,7 +189,7 @@ void long_reads_run(struct requests *q)
             run_whole(q, r);
         now_us = q->now_us(q->ctx);
         if (now_us - begun_us > LONG_READS_SLOW_STEP_US)
-            l->pause_until_us = now_us + (now_us - begun_us) / 2;
+            l->pause_until_us = now_us + (now_us - begun_us);
     }
 }
 

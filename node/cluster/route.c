@@ -330,9 +330,9 @@ static void leave_to_sender(struct requests *q, size_t at)
     outcome_refusal(&q->outcomes, REFUSAL_LONG_READ, index, sizeof index);
 }
 
-/* Runs the first of n reads (n > 0), and more until the reply, the work or the time of this turn reaches its limit.
- * Returns how many; 0: they cannot be run. The read that exceeds the budget is left to its sender, if the sender can
- * run long reads. That moves all reads of a greedy connection behind those of the others. */
+/* Runs the first of n reads (n > 0), and more until the reply or the time of this turn reaches its limit.
+ * Returns how many; 0: they cannot be run. Reads that exceed what is left of the budget are left to their sender, if
+ * the sender can run long reads. That moves all reads of a greedy connection behind those of the others. */
 static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n, bool may_leave)
 {
     uint32_t done = 0;
@@ -354,7 +354,7 @@ static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t le
         }
         if (may_leave && result.work > limit)
             leave_to_sender(q, at);
-        is_last = is_last || result.work > (may_leave ? limit : q->budgets.reads);
+        is_last = is_last || (!may_leave && result.work > q->budgets.reads);
         work += result.work;
         commands += result.used;
         len -= result.used;

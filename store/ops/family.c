@@ -56,7 +56,8 @@ static void family_run_bounded(struct family *f, const struct command *c,
 {
     size_t at = f->out->len;
     f->out->bound = at + FAMILY_REPLY_BYTES_MAX;
-    run(f, c);
+    if (work_step(&f->work, 0)) /* Its arguments alone may exceed the limit. */
+        run(f, c);
     family_reject_incomplete(f, at);
 }
 

@@ -3,7 +3,10 @@
 
 Each command is pipelined from several connections at every node while bystanders write and read at every node. The term
 must not change, and every bystander request must succeed within its deadline. With arguments, only the cases of those
-commands run. The run takes minutes and about 6 GiB of memory; test_heavy.py runs the same cases at a small size."""
+commands run. The run takes about five minutes; test_heavy.py runs the same cases at a small size.
+
+Each node needs a core of its own to meet the deadline. With fewer, HOLDFAST_PATIENCE stretches the deadline, but not the
+election timeout."""
 import collections
 import hashlib
 import re
@@ -13,7 +16,7 @@ import sys
 import threading
 import time
 
-from cluster import IMPATIENT, Cluster, Failed, expect
+from cluster import PATIENCE, Cluster, Failed, expect
 from wire import Lost, ReplyError, encode
 
 # n: keys, and elements of the list and of the hash. value, key: bytes. args: of one command. loop: in scripts.
@@ -22,6 +25,7 @@ Size = collections.namedtuple("Size", "n value key args loop connections depth")
 FULL = Size(n=1000000, value=8 << 20, key=64 << 10, args=65000, loop="while true do", connections=2, depth=2)
 SMALL = Size(n=20000, value=64 << 10, key=1 << 10, args=200, loop="for i = 1, 3 do", connections=1, depth=1)
 
+DEADLINE_MS = 1500  # The default of request_timeout_ms.
 END = b"end of the pipeline"
 # Errors that say that a request was too heavy. Any other error means that a case does not test what it is meant to.
 LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|"
@@ -123,7 +127,7 @@ def terms(c):
 def undisturbed(c, nodes, commands):
     """Runs a flood beside bystanders. Returns the flood's errors and the slowest bystander request in seconds."""
     before = terms(c)
-    deadline_s = (c.settings["request-timeout-ms"] or 1500) / 1000
+    deadline_s = c.settings["request-timeout-ms"] / 1000
     flood = Flood(nodes, commands)
     with Bystanders(c.nodes) as bystanders:
         errors = flood.run()
@@ -306,7 +310,7 @@ def main():
         print("ok  " if failure is None else "FAIL", text, failure or "", flush=True)
         failures.append(failure is not None)
 
-    with Cluster(**IMPATIENT) as c:
+    with Cluster(request_timeout_ms=int(DEADLINE_MS * PATIENCE)) as c:
         run_cases(c, FULL, lambda name, _: len(sys.argv) == 1 or name in sys.argv[1:], report)
     print("%d passed, %d failed" % (failures.count(False), failures.count(True)))
     return 0 if failures and not any(failures) else 1

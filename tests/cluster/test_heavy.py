@@ -51,11 +51,16 @@ def test_long_reads_keep_the_order_of_their_connection_and_let_others_pass():
                 replies = w.pipeline([("KEYS", "key:*"), ("GET", "key:1"), ("KEYS", "new"), ("SET", "new", 1), ("KEYS", "new"), ("DEL", "new")])
                 expect(len(set(replies[0])) == len(replies[0]) == n, "KEYS returned %d of %d keys", len(replies[0]), n)
                 expect(replies[1:] == [b"1", [], "OK", [b"new"], 1], "replies: %s", replies[1:])
-                w.send_raw(b"KEYS new\r\n" * 60)
-                bystander.call("GET", "key:1")
-                bystander.call("SET", "new", 1)
-                expect([w.reply() for _ in range(60)][-1] == [b"new"], "the bystander had to wait for the whole pipeline")
-                bystander.call("DEL", "new")
+                readers = [node.wire(60) for _ in range(40)]
+                node.pause()  # So that all requests arrive together.
+                for reader in readers:
+                    reader.send("KEYS", "new")
+                bystander.send_raw(b"GET key:1\r\nSET new 1\r\n")  # The SET waits for the reply to the GET.
+                node.resume()
+                expect([b"new"] in [reader.reply() for reader in readers], "the bystander's GET waited for every KEYS")
+                expect([bystander.reply(), bystander.reply(), bystander.call("DEL", "new")] == [b"1", "OK", 1], "the bystander failed")
+                for reader in readers:
+                    reader.close()
 
 
 def test_a_slow_channel_pattern():
