@@ -11,9 +11,9 @@
 
 #define TOKENS 12
 #define NAME_BYTES 32
-#define LIST_PERCENT 20
+#define READ_PERCENT 40
 
-enum { CREATE, MOVE, LIST };
+enum { CREATE, MOVE, LIST, PEEK /* A cheap read, whose reply must not overtake that of a listing. */ };
 
 static struct token {
     uint64_t step;  /* The highest that a reply has shown. */
@@ -31,8 +31,8 @@ static void begin(void)
 
 static void choose(struct op *op)
 {
-    op->kind = !created ? CREATE : percent(CHANCE_CLIENTS, LIST_PERCENT) ? LIST : MOVE;
-    op->is_write = op->kind != LIST;
+    op->is_write = !created || !percent(CHANCE_CLIENTS, READ_PERCENT);
+    op->kind = !created ? CREATE : op->is_write ? MOVE : percent(CHANCE_CLIENTS, 50) ? LIST : PEEK;
     op->key = below(CHANCE_CLIENTS, TOKENS);
     op->value = tokens[op->key].step;
 }
@@ -64,6 +64,8 @@ static long encode(const struct op *op, struct command_buf *buf)
         return encode_create(buf);
     if (op->kind == LIST)
         return words_add(buf, OP_KEYS, 0, NULL, 0, &glob, 1);
+    if (op->kind == PEEK)
+        return words_add(buf, OP_EXISTS, 0, NULL, 0, names, 1);
     return words_add(buf, OP_RENAME, 0, NULL, 0, names, 2);
 }
 
