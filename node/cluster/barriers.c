@@ -24,10 +24,28 @@ void barrier_cancel(struct barrier *b)
     b->queue = NULL;
 }
 
+/* The state counts the sequence numbers that a cut skips as used, although no batch with them was applied. Barriers that
+ * wait for one of those wait for the next batch instead. Every cut is seen here before another can happen. */
+static void move_past_cut(struct barriers *all)
+{
+    struct requests *q = all->requests;
+    bool moved = false;
+    if (all->cut_seq == q->cut_seq)
+        return;
+    all->cut_seq = q->cut_seq;
+    for (struct barrier *b = all->last; b != NULL && b->seq > q->cut_seq; b = b->prev) {
+        b->seq = q->next_seq;
+        moved = true;
+    }
+    if (moved && !q->stopping)
+        requests_post(q, OP_NOP, NULL, 0, bytes_of_text(""));
+}
+
 void barriers_poll(struct barriers *all)
 {
     const struct requests *q = all->requests;
     uint64_t start, seq;
+    move_past_cut(all);
     if (all->first == NULL)
         return;
     store_origin(q->store, q->self, &start, &seq);

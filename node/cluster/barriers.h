@@ -21,6 +21,7 @@ struct barriers {
     struct requests *requests;
     struct barrier *first, *last; /* In the order of seq. */
     uint64_t posted_seq;          /* Of the last barrier that began. */
+    uint64_t cut_seq;             /* That of `requests` at the last poll. */
 };
 
 /* passed() is called once, from barriers_poll(), unless the barrier is cancelled first. */

@@ -546,6 +546,7 @@ static bool answer_cut(struct requests *q, struct batch *b, const struct cut *cu
         q->conns->ref(culprit);
     bool fits = batch_answer(q, b, true, cut->n_run, outcomes, len - CUT_BYTES, now_us);
     assert(fits);
+    q->cut_seq = b->seq;
     q->next_seq = b->seq + BATCH_CUT_SKIP + 1;
     backlog_cut(q, culprit, cut->last_work);
     if (culprit != NULL)
@@ -591,8 +592,10 @@ void requests_applied(struct requests *q, uint64_t seq, const uint8_t *outcomes,
 
 void requests_skipped(struct requests *q, uint64_t seq)
 {
-    if (q->next_seq <= seq) /* One of the batches was cut short. */
+    if (q->next_seq <= seq) { /* One of the batches was cut short. */
+        q->cut_seq = seq - BATCH_CUT_SKIP;
         q->next_seq = seq + 1;
+    }
     while (q->flying_writes.first != NULL && q->flying_writes.first->seq <= seq) {
         struct batch *b = batch_list_pop(&q->flying_writes);
         batch_fail(q, b, true, REQUEST_UNKNOWN);

@@ -162,6 +162,7 @@ struct requests {
     uint64_t answered_ms; /* When a batch last was. */
     bool stuck;           /* That was long before a write was given up. */
     uint64_t next_seq;
+    uint64_t cut_seq; /* Of the last batch that was cut short; 0: none. The next BATCH_CUT_SKIP were never applied. */
     struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded in this turn. */
     size_t n_proposals;
     /* Reads likewise; those that wait for a round here, or for an answer from the leader. */

@@ -85,13 +85,17 @@ struct saver *node_saver(struct node *n)
 static bool is_confirmed(struct cluster *c, struct saver *s)
 {
     uint64_t start, seq;
+    /* A cut skips sequence numbers, so the state may have reached `awaited` without such a batch. */
+    bool was_cut = c->requests.cut_seq != 0 && c->requests.cut_seq + BATCH_CUT_SKIP >= s->awaited;
+    if (was_cut && c->requests.next_seq <= s->awaited + BATCH_CUT_SKIP)
+        s->state = SAVER_ASKED;
     if (s->state == SAVER_ASKED && replica_leader(c->replica) != 0) {
         s->awaited = c->requests.next_seq; /* No batch of this number has left yet. */
         requests_post(&c->requests, OP_NOP, NULL, 0, bytes_of_text(""));
         s->state = SAVER_CONFIRMING;
     }
     store_origin(c->store, c->id, &start, &seq);
-    return s->state == SAVER_CONFIRMING && start == c->start && seq >= s->awaited;
+    return s->state == SAVER_CONFIRMING && start == c->start && seq >= s->awaited + (was_cut ? BATCH_CUT_SKIP : 0);
 }
 
 static void confirm(struct cluster *c, struct saver *s, uint64_t now_ms)

@@ -85,3 +85,13 @@ def test_large_values_on_narrow_links():
             c.switch.link(leader.id, follower.id)
         errors = heavy.Flood(c.followers(), [("SET", "big", "v" * 7000000)]).run()
         expect(not errors and heavy.terms(c) == before, "errors %s; terms %s became %s", errors, before, heavy.terms(c))
+
+
+def test_save_among_batches_that_are_cut_short():
+    """A backup waits for a batch by its sequence number, and each cut skips some numbers."""
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        wait_for(lambda: node.info()["feature_level"] == "3", 10, "feature level 3")
+        with node.wire(60) as w:
+            w.send_raw(b'EVAL "for i = 1, 5e6 do end" 0\r\n' * 10)
+            expect(node.call("SAVE", timeout=60) == "OK", "SAVE failed")
