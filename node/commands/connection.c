@@ -271,7 +271,7 @@ static bool read_ids(struct call *call)
 /* Nobody replicates by this port. */
 static bool has_type(struct conn *c, const struct bytes *type)
 {
-    return arg_is(type, conn_subscriptions(c)->first != NULL ? "pubsub" : "normal");
+    return arg_is(type, pubsub_is_subscribed(conn_subscriptions(c)) ? "pubsub" : "normal");
 }
 
 static bool is_listed(struct call *call, struct conn *c)

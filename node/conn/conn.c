@@ -63,7 +63,7 @@ struct subscriptions *conn_subscriptions(struct conn *c)
 
 bool conn_only_listens(const struct conn *c)
 {
-    return c->facts.proto == 2 && c->subscriptions.first != NULL;
+    return c->facts.proto == 2 && pubsub_is_subscribed(&c->subscriptions);
 }
 
 int conn_fd(const struct conn *c)
@@ -126,7 +126,7 @@ int conn_describe(struct conn *c, char *line, size_t cap)
     uint64_t now = uv_now(server_loop(s));
     char flags[8];
     const struct subscriptions *subs = conn_subscriptions(c);
-    snprintf(flags, sizeof flags, "%s%s%s%s", subs->first != NULL ? "P" : "", conn_is_waiting(c) ? "b" : "",
+    snprintf(flags, sizeof flags, "%s%s%s%s", pubsub_is_subscribed(subs) ? "P" : "", conn_is_waiting(c) ? "b" : "",
              f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");
     size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = conn_input_bytes(c),
            in_cap = conn_input_cap(c);
@@ -411,7 +411,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     if (c->life == CONN_CLOSED)
         return;
     if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting &&
-        c->subscriptions.first == NULL) {
+        !pubsub_is_subscribed(&c->subscriptions)) {
         log_info("client %s is closed: idle for more than %u s", c->facts.address, limit_s);
         conn_close(c);
         return;

@@ -233,7 +233,7 @@ static bool has_lapsed(struct conn *c)
         return true;
     bool waits = conn_is_waiting(c) && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
     if (!opens(c->server, &c->login, &u))
-        return waits || c->subscriptions.first != NULL;
+        return waits || pubsub_is_subscribed(&c->subscriptions);
     return waits && c->login.version < u.narrowed;
 }
 

@@ -1,5 +1,5 @@
 /* pubsub.c - two hash tables of topics (channels, patterns), each with a list of its subscriptions; a connection has a
- * list of its own ones. Invariants: a connection is in a topic's list once; a topic without listeners is gone, but for
+ * list of its channels and one of its patterns. Invariants: a connection is in a topic's list once; a topic without listeners is gone, but for
  * the time in which a message is handed out, when a listener that reads too slowly may be cut off and take its
  * subscriptions with it. */
 #include "node/listeners/pubsub.h"
@@ -108,10 +108,15 @@ static bool is_key_channel(const struct topic *x)
     return !x->pattern && (begins_with(name_of(x), KEYSPACE) || begins_with(name_of(x), KEYEVENT));
 }
 
-/* The subscription is in both lists, so the end of the shorter one ends the search. */
-static struct subscription *find_own(const struct subscriptions *of, const struct topic *topic)
+static struct subscription **list_of(struct subscriptions *of, const struct topic *topic)
 {
-    struct subscription *own = of->first, *other = topic->first;
+    return topic->pattern ? &of->patterns : &of->channels;
+}
+
+/* The subscription is in both lists, so the end of the shorter one ends the search. */
+static struct subscription *find_own(struct subscriptions *of, const struct topic *topic)
+{
+    struct subscription *own = *list_of(of, topic), *other = topic->first;
     for (; own != NULL && other != NULL; own = own->next_of_conn, other = other->next_of_topic) {
         if (own->topic == topic)
             return own;
@@ -123,13 +128,14 @@ static struct subscription *find_own(const struct subscriptions *of, const struc
 
 static void link_subscription(struct subscriptions *of, struct topic *topic, struct subscription *s)
 {
+    struct subscription **own = list_of(of, topic);
     s->next_of_topic = topic->first;
-    s->next_of_conn = of->first;
+    s->next_of_conn = *own;
     if (topic->first != NULL)
         topic->first->prev_of_topic = s;
-    if (of->first != NULL)
-        of->first->prev_of_conn = s;
-    topic->first = of->first = s;
+    if (*own != NULL)
+        (*own)->prev_of_conn = s;
+    topic->first = *own = s;
 }
 
 static size_t *count_of(struct subscriptions *of, const struct topic *topic)
@@ -151,7 +157,7 @@ static void end_subscription(struct pubsub *p, struct subscriptions *of, struct 
 {
     struct topic *topic = s->topic;
     *(s->prev_of_topic != NULL ? &s->prev_of_topic->next_of_topic : &topic->first) = s->next_of_topic;
-    *(s->prev_of_conn != NULL ? &s->prev_of_conn->next_of_conn : &of->first) = s->next_of_conn;
+    *(s->prev_of_conn != NULL ? &s->prev_of_conn->next_of_conn : list_of(of, topic)) = s->next_of_conn;
     if (s->next_of_topic != NULL)
         s->next_of_topic->prev_of_topic = s->prev_of_topic;
     if (s->next_of_conn != NULL)
@@ -197,21 +203,25 @@ void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, bool pattern
 
 bool pubsub_any(const struct subscriptions *of, bool pattern, struct bytes *ret)
 {
-    const struct subscription *s = of->first;
-    while (s != NULL && s->topic->pattern != pattern)
-        s = s->next_of_conn;
+    const struct subscription *s = pattern ? of->patterns : of->channels;
     if (s == NULL)
         return false;
     *ret = name_of(s->topic);
     return true;
 }
 
-void pubsub_drop(struct pubsub *p, struct subscriptions *of)
+static void end_subscriptions(struct pubsub *p, struct subscriptions *of, struct subscription *first)
 {
-    for (struct subscription *s = of->first, *next; s != NULL; s = next) {
+    for (struct subscription *s = first, *next; s != NULL; s = next) {
         next = s->next_of_conn;
         end_subscription(p, of, s);
     }
+}
+
+void pubsub_drop(struct pubsub *p, struct subscriptions *of)
+{
+    end_subscriptions(p, of, of->channels);
+    end_subscriptions(p, of, of->patterns);
 }
 
 void pubsub_release(struct pubsub *p)

@@ -29,9 +29,14 @@ struct pubsub {
 
 /* A connection's side; zero-initialise. */
 struct subscriptions {
-    struct subscription *first;
+    struct subscription *channels, *patterns;
     size_t n_channels, n_patterns;
 };
+
+static inline bool pubsub_is_subscribed(const struct subscriptions *of)
+{
+    return of->channels != NULL || of->patterns != NULL;
+}
 
 void pubsub_release(struct pubsub *p); /* No connection may be subscribed any more. */
 /* since: where this node's log ends. What stands there was said before, though it may be applied here only later, and

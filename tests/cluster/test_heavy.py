@@ -95,3 +95,20 @@ def test_save_among_batches_that_are_cut_short():
         with node.wire(60) as w:
             w.send_raw(b'EVAL "for i = 1, 5e6 do end" 0\r\n' * 10)
             expect(node.call("SAVE", timeout=60) == "OK", "SAVE failed")
+
+
+def test_unsubscribing_from_everything():
+    """The search for each next channel must not pass over all the patterns."""
+    n = 60000
+    with Cluster() as c:
+        leader, before = c.wait_leader(), heavy.terms(c)
+        with leader.wire(60) as w:
+            for command in "SUBSCRIBE", "PSUBSCRIBE":
+                for first in range(0, n, 10000):
+                    w.send(command, *("name:%d" % i for i in range(first, first + 10000)))
+                    for _ in range(10000):
+                        w.reply()
+            w.send("UNSUBSCRIBE")
+            expect([w.reply() for _ in range(n)][-1][2] == n, "the patterns should remain")
+        c.wait_ready()
+        expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
