@@ -144,7 +144,7 @@ static int apply_bulk(struct store *s, enum command_op op)
     uint64_t index = store_applied(s) + 1;
     batch_begin(&b, 1, 1, index);
     for (size_t i = 0; i < BULK_KEYS; i++) {
-        const struct bytes args[2] = {bytes_at("abc" + i, 1), {value, sizeof value}};
+        const struct bytes args[2] = {bytes_at(&"abc"[i], 1), {value, sizeof value}};
         command_add(&b, op, 0, NULL, 0, args, op == OP_SET ? 2 : 1);
     }
     batch_set_count(b.base, BULK_KEYS);
