@@ -265,6 +265,9 @@ void members_finish(void)
     for (int i = 0; i < n_nodes; i++) {
         if (!nodes[i].up)
             continue;
+        bool is_out = members_find(members_now(), (uint64_t)i + 1) == NULL || nodes[i].disk_lost;
+        if (is_out && peek_is_in_grace_period(nodes[i].cluster.replica))
+            continue;
         if (members_find(members_now(), (uint64_t)i + 1) == NULL && can_be_told(i))
             fail("n%d is no member, and goes on", i + 1);
         if (nodes[i].disk_lost && can_be_told(i))

@@ -33,6 +33,12 @@ uint64_t peek_applied(const struct replica *r)
     return r->applied;
 }
 
+bool peek_is_in_grace_period(const struct replica *r)
+{
+    const uint64_t review_ms = 1000; /* The node exits at its first timer after the period. */
+    return r->rejections.expel_ms != 0 && replica_now(r) < r->rejections.expel_ms + review_ms;
+}
+
 bool peek_candidate(const struct replica *r)
 {
     return raft_state((struct raft *)&r->raft) == RAFT_CANDIDATE;

@@ -34,6 +34,8 @@ void peek_lists(const struct replica *r, struct peek_list *ret_now, struct peek_
 void peek_decode(const struct log_entry *e, uint64_t index, struct peek_list *ret);
 /* The start of node `id` as this replica has met it last, and whether its directory has been met at all. */
 bool peek_met(const struct replica *r, uint64_t id, uint64_t *ret_start);
+/* Has a peer rejected this node, and is the grace period before its exit still running? */
+bool peek_is_in_grace_period(const struct replica *r);
 bool peek_candidate(const struct replica *r);
 bool peek_hears(const struct replica *r, uint64_t id);
 /* Against entries of a later term its time alone must do. */
