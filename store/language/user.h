@@ -22,6 +22,7 @@ struct user {
     bool on, nopass;
     uint64_t version;  /* Of its row; 0: the default user of a cluster that never had another. */
     uint64_t narrowed; /* The version that made it, or last took a right away. */
+    uint64_t created;  /* The version that created it; 0 for the default user, and for users from before level 3. */
 };
 
 /* In the order in which they stand. */

@@ -40,6 +40,7 @@ struct caller {
     struct bytes rights; /* Empty: all. */
     struct bytes name;   /* Empty: the default user. */
     struct bytes stamp;  /* The command's stamp (user.h), or empty. */
+    uint64_t created;    /* Distinguishes the user from a deleted one of the same name (struct user). */
 };
 
 /* What a command may see and use while it runs. */

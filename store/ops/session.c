@@ -8,8 +8,9 @@
  *     u32 n answers, u32 n locks, u8 length of the name, the name
  *     locks               u16 length, name: in the order in which they were asked for. From level 3, a single
  *                         empty name means that the names are spread over other rows (session_locks.h)
- *     owner's name        from level 3, unless it is the default user: like an answer with serial 0, which no request
- *                         has, but not counted as one. Without it, the tag alone identifies the owner
+ *     owner's name        from level 3, unless it is the default user: u64 0 (the serial of no answer), u32 length,
+ *                         u64 revision that created the user (struct user), the name. Without it, the owner is a user
+ *                         from before level 3 that has the tag
  *     answers             u64 serial, u32 length, outcome: in the order in which they were run
  *
  * so a command done once costs one change of one row beside its own. Rows are ours: their digest has been checked, and
@@ -38,6 +39,7 @@ enum {
 };
 #define SESSION_ID_OFFSETS UINT64_C(1000000000000) /* Keeps ids within the 14 digits that scripts print exactly. */
 #define ANSWER_HEAD_BYTES 12
+#define OWNER_HEAD_BYTES 20
 #define LOCK_HEAD_BYTES 2
 #define OPENED_BITS 40
 #define OPENED_MASK ((UINT64_C(1) << OPENED_BITS) - 1)
@@ -56,7 +58,7 @@ static void key_of(uint64_t id, struct session_key *ret)
 
 /* A value taken apart; the parts lie in the row. */
 struct session {
-    uint64_t acknowledged, last_serial, opened_ms, owner;
+    uint64_t acknowledged, last_serial, opened_ms, owner, owner_created;
     uint32_t n_answers, n_locks;
     struct bytes name, locks, owner_name, answers;
 };
@@ -93,8 +95,9 @@ static struct session session_parse(const struct row *row)
             break;
     }
     s.locks.len = (size_t)(at - s.locks.base);
-    if (end - at >= ANSWER_HEAD_BYTES && little_u64(at) == 0) {
-        s.owner_name = bytes_at(at + ANSWER_HEAD_BYTES, little_u32(at + 8));
+    if (end - at >= OWNER_HEAD_BYTES && little_u64(at) == 0) {
+        s.owner_created = little_u64(at + 12);
+        s.owner_name = bytes_at(at + OWNER_HEAD_BYTES, little_u32(at + 8));
         assert(s.owner_name.len <= (size_t)(end - s.owner_name.base));
         at = s.owner_name.base + s.owner_name.len;
     }
@@ -129,7 +132,8 @@ static const struct row *session_row(struct family *f, const struct session_key 
 static bool is_callers(const struct family *f, const struct row *row)
 {
     struct session s = session_parse(row);
-    return s.owner == f->caller.tag && (s.owner_name.len == 0 || bytes_equal(s.owner_name, f->caller.name));
+    return s.owner == f->caller.tag && s.owner_created == f->caller.created &&
+           (s.owner_name.len == 0 || bytes_equal(s.owner_name, f->caller.name));
 }
 
 /* A session names locks, so the sessions of other users are shown only to a user who may read all keys. */
@@ -186,6 +190,15 @@ static void build_answer(struct builder *b, const struct answer *a)
     build(b, a->outcome.base, a->outcome.len);
 }
 
+static void build_owner(struct builder *b, const struct session *s)
+{
+    uint8_t head[OWNER_HEAD_BYTES] = {0};
+    little_put_u32(head + 8, (uint32_t)s->owner_name.len);
+    little_put_u64(head + 12, s->owner_created);
+    build(b, head, sizeof head);
+    build(b, s->owner_name.base, s->owner_name.len);
+}
+
 static void build_head(struct builder *b, const struct session *s)
 {
     uint8_t head[AT_NAME];
@@ -199,12 +212,12 @@ static void build_head(struct builder *b, const struct session *s)
     build(b, s->name.base, s->name.len);
     build(b, s->locks.base, s->locks.len);
     if (s->owner_name.len > 0)
-        build_answer(b, &(struct answer){.serial = 0, .outcome = s->owner_name});
+        build_owner(b, s);
 }
 
 static size_t session_bytes(const struct session *s)
 {
-    size_t owner_bytes = s->owner_name.len > 0 ? ANSWER_HEAD_BYTES + s->owner_name.len : 0;
+    size_t owner_bytes = s->owner_name.len > 0 ? OWNER_HEAD_BYTES + s->owner_name.len : 0;
     return AT_NAME + s->name.len + s->locks.len + owner_bytes + s->answers.len;
 }
 
@@ -225,7 +238,7 @@ static uint64_t next_session_id(const struct family *f)
 void session_open(struct family *f, const struct command *c)
 {
     struct session_key key;
-    uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX + ANSWER_HEAD_BYTES + USER_NAME_BYTES_MAX];
+    uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX + OWNER_HEAD_BYTES + USER_NAME_BYTES_MAX];
     struct builder b = {.base = value};
     struct session s = {.opened_ms = f->clock_ms, .owner = f->caller.tag, .name = c->args[0]};
     uint64_t id = next_session_id(f);
@@ -235,8 +248,10 @@ void session_open(struct family *f, const struct command *c)
     }
     if (s.name.len > SESSION_NAME_BYTES_MAX)
         s.name.len = SESSION_NAME_BYTES_MAX;
-    if (f->level >= LEVEL_THIRD)
+    if (f->level >= LEVEL_THIRD) {
         s.owner_name = f->caller.name;
+        s.owner_created = f->caller.created;
+    }
     assert(s.owner_name.len <= USER_NAME_BYTES_MAX); /* The user exists. */
     key_of(id, &key);
     build_head(&b, &s);
@@ -346,8 +361,8 @@ bool session_owner_is_revoked(struct family *f, uint64_t id, uint64_t revision)
         return false; /* The session was opened below level 3. */
     assert(owner.len <= sizeof name);
     memcpy(name, owner.base, owner.len); /* Reading the user may evict the session's row. */
-    return !users_find(f->rows, bytes_at(name, owner.len), &u) || u.narrowed > revision ||
-           (!u.on && u.version > revision);
+    return !users_find(f->rows, bytes_at(name, owner.len), &u) || u.created != s.owner_created ||
+           u.narrowed > revision || (!u.on && u.version > revision);
 }
 
 /* Where the lock's entry begins in the list; the list's length when it is not there. */

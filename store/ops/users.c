@@ -1,19 +1,43 @@
 /* users.c - a user is one row: its key the name, its value the text, wall_ms when it was narrowed. Every change of any
- * user writes the default user's row, too: so that is there if any is, and its version is that of them all. */
+ * user writes the default user's row, too: so that is there if any is, and its version is that of them all.
+ *
+ * If the user was created at level 3 or later, the text is preceded by "@", that revision in decimal, and a space. */
 #include "store/ops/users.h"
 #include "store/bytes/little.h"
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <xxhash.h>
+
+#define CREATED_MARK '@'
+#define CREATED_BYTES_MAX 24
 
 static bool is_default(struct bytes name)
 {
     return bytes_equal(name, bytes_of_text(USER_DEFAULT));
 }
 
+/* Removes the creation revision from the front of a row's value. Returns 0 if the value has none. */
+static uint64_t take_created(struct bytes *value)
+{
+    uint64_t created = 0;
+    size_t at = 1;
+    if (value->len == 0 || value->base[0] != CREATED_MARK)
+        return 0;
+    for (; at + 1 < value->len && value->base[at] != ' '; at++)
+        created = created * 10 + (uint64_t)(value->base[at] - '0');
+    *value = bytes_at(value->base + at + 1, value->len - at - 1);
+    return created;
+}
+
 static struct user user_of(const struct row *row)
 {
-    struct user u = user_parse(family_value(row));
+    struct bytes text = family_value(row);
+    uint64_t created = take_created(&text);
+    struct user u = user_parse(text);
+    u.created = created;
     u.version = row->version;
     u.narrowed = (uint64_t)row->wall_ms;
     return u;
@@ -101,6 +125,7 @@ bool users_admit(struct family *f, const struct command *c)
     f->caller.stamp = c->stamp;
     if (!is_default(name)) {
         f->caller.name = name;
+        f->caller.created = u.created;
         f->caller.tag = (uint32_t)(XXH3_64bits(name.base, name.len) % CALLER_TAG_MAX) + 1;
     }
     if (!user_may_all(&u))
@@ -127,9 +152,14 @@ bool users_caller_sees_all(const struct family *f)
 
 /* ---- Changes ---- */
 
-static void put(struct family *f, struct bytes name, struct bytes text, uint64_t narrowed)
+static void put(struct family *f, struct bytes name, struct bytes text, uint64_t narrowed, uint64_t created)
 {
-    rows_put_in(f->rows, SPACE_USERS, name.base, name.len, 0, text.base, text.len, ++*f->revision, ROW_NO_EXPIRY,
+    char value[CREATED_BYTES_MAX + USER_BYTES_MAX];
+    size_t head =
+        created == 0 ? 0 : (size_t)snprintf(value, CREATED_BYTES_MAX, "%c%" PRIu64 " ", CREATED_MARK, created);
+    assert(text.len <= USER_BYTES_MAX);
+    memcpy(value + head, text.base, text.len);
+    rows_put_in(f->rows, SPACE_USERS, name.base, name.len, 0, value, head + text.len, ++*f->revision, ROW_NO_EXPIRY,
                 (int64_t)narrowed);
 }
 
@@ -137,7 +167,7 @@ static void note_change(struct family *f)
 {
     struct user u;
     if (users_find(f->rows, bytes_of_text(USER_DEFAULT), &u))
-        put(f, bytes_of_text(USER_DEFAULT), u.text, u.narrowed);
+        put(f, bytes_of_text(USER_DEFAULT), u.text, u.narrowed, 0);
 }
 
 void users_set(struct family *f, const struct command *c)
@@ -158,7 +188,9 @@ void users_set(struct family *f, const struct command *c)
         return;
     }
     note_change(f);
-    put(f, c->args[0], bytes_at(draft.text, draft.len), is_new || draft.narrows ? *f->revision + 1 : old.narrowed);
+    uint64_t version = *f->revision + 1;
+    uint64_t created = !is_new ? old.created : f->level >= LEVEL_THIRD ? version : 0;
+    put(f, c->args[0], bytes_at(draft.text, draft.len), is_new || draft.narrows ? version : old.narrowed, created);
     outcome_ok(f->out);
 }
 

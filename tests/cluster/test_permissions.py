@@ -36,6 +36,27 @@ def test_users_whose_names_have_the_same_hash():
         says(owner, "SESSION CLOSE %d" % session, "OK")
 
 
+def test_a_new_user_does_not_own_the_sessions_of_a_deleted_one():
+    with LockedCluster(1, feature_level_max=2) as c:
+        node = at_level(c, 2)
+        sessions = [new_user(c, node, "bob", OWN).call("SESSION", "OPEN", "TTL", 600000)]
+        node.call("CONFIG", "SET", "feature_level_max", 0)
+        at_level(c, 3)
+        for _ in range(2):  # The first bob was created at level 2, the second at level 3.
+            sessions.append(new_user(c, node, "bob", OWN).call("SESSION", "OPEN", "TTL", 600000))
+            bob = new_user(c, node, "bob", OWN + " >another ~more:*")
+            for s in sessions:
+                says(bob, "ONCE %d 1 LOCK ACQUIRE own:%d -" % (s, s), "")
+            node.call("ACL", "DELUSER", "bob")
+            bob = new_user(c, node, "bob", OWN)
+            for s in sessions:
+                for command in ("ONCE %d 1 SET own:x 1", "SESSION CLOSE %d", "SESSION KEEPALIVE %d", "SESSION INFO %d"):
+                    says(bob, command % s, "NOPERM")
+            expect(bob.call("SESSION", "LIST") == [], "the new user sees the sessions")
+            while sessions:
+                says(node.wire(), "SESSION CLOSE %d" % sessions.pop(), "OK")
+
+
 def test_what_a_user_may_not_read_is_shown_nowhere():
     port = free_ports(1)[0]
     with LockedCluster(1, slowlog_log_slower_than=0, metrics_listen="127.0.0.1:%d" % port) as c:
