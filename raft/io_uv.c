@@ -493,11 +493,14 @@ static const struct io_ops io_uv_ops = {
 
 /* ---- Opening and closing ---- */
 
-static int refuse(int rc, char error[256], const char *what, const char *directory)
+static int refuse(const struct io_uv *u, char error[256], const char *what, const char *directory)
 {
+    int e = errno;
     char words[80];
-    snprintf(error, 256, "%s %s: %s", what, directory, strerror_r(errno, words, sizeof words));
-    return rc;
+    snprintf(error, 256, "%s %s: %s", what, directory, strerror_r(e, words, sizeof words));
+    if (e == EIO && u->on_disk_failure != NULL)
+        u->on_disk_failure(u->ctx, error);
+    return IO_UV_EIO;
 }
 
 /* Or a power failure may take a new directory away with all that was synced in it. */
@@ -506,7 +509,7 @@ static bool sync_parent(struct io_uv *u, const char *directory)
     char path[PATH_MAX + 4];
     snprintf(path, sizeof path, "%s/..", directory);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool failed = fd >= 0 && fsync(fd) != 0 && errno != EINVAL && errno != EOPNOTSUPP && errno != EROFS;
+    bool failed = fd < 0 ? errno == EIO : fsync(fd) != 0 && errno != EINVAL && errno != EOPNOTSUPP && errno != EROFS;
     if (failed)
         disk_failed(&u->io, "sync the parent of", directory);
     if (fd >= 0)
@@ -519,7 +522,7 @@ static int lock_directory(struct io_uv *u, const char *directory, char error[256
     if (flock(u->lock, (u->only_reads ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
         return 0;
     if (errno != EWOULDBLOCK)
-        return refuse(IO_UV_EIO, error, "cannot lock the directory", directory);
+        return refuse(u, error, "cannot lock the directory", directory);
     snprintf(error, 256, "another process uses the directory %s", directory);
     return IO_UV_EBUSY;
 }
@@ -528,10 +531,10 @@ static int look_at_directory(struct io_uv *u, const char *directory, char error[
 {
     u->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (u->directory < 0)
-        return refuse(IO_UV_EIO, error, "cannot open the directory", directory);
+        return refuse(u, error, "cannot open the directory", directory);
     u->lock = openat(u->directory, LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (u->lock < 0)
-        return errno == ENOENT ? 0 : refuse(IO_UV_EIO, error, "cannot open the file " LOCK_NAME " in", directory);
+        return errno == ENOENT ? 0 : refuse(u, error, "cannot open the file " LOCK_NAME " in", directory);
     return lock_directory(u, directory, error);
 }
 
@@ -539,18 +542,18 @@ static int open_directory(struct io_uv *u, const char *directory, char error[256
 {
     bool is_new = mkdir(directory, 0700) == 0;
     if (!is_new && errno != EEXIST)
-        return refuse(IO_UV_EIO, error, "cannot make the directory", directory);
+        return refuse(u, error, "cannot make the directory", directory);
     if (is_new && !sync_parent(u, directory))
-        return refuse(IO_UV_EIO, error, "cannot sync the directory above", directory);
+        return refuse(u, error, "cannot sync the directory above", directory);
     u->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (u->directory < 0)
-        return refuse(IO_UV_EIO, error, "cannot open the directory", directory);
+        return refuse(u, error, "cannot open the directory", directory);
     if (faccessat(u->directory, ".", W_OK | X_OK, AT_EACCESS) !=
         0) /* Else found out by the next new file, days later. */
-        return refuse(IO_UV_EIO, error, "this user may not write in the directory", directory);
+        return refuse(u, error, "this user may not write in the directory", directory);
     u->lock = openat(u->directory, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (u->lock < 0)
-        return refuse(IO_UV_EIO, error, "cannot open the file " LOCK_NAME " in", directory);
+        return refuse(u, error, "cannot open the file " LOCK_NAME " in", directory);
     return lock_directory(u, directory, error);
 }
 
@@ -559,7 +562,7 @@ static int start_lanes(struct io_uv *u, char error[256])
     for (int i = 0; i < IO_LANES; i++) {
         errno = pthread_create(&u->lanes[i].thread, NULL, lane_work, &u->lanes[i]);
         if (errno != 0)
-            return refuse(IO_UV_EIO, error, "cannot start a thread for", "the log");
+            return refuse(u, error, "cannot start a thread for", "the log");
         u->lanes[i].running = true;
     }
     return 0;
@@ -635,7 +638,7 @@ int io_uv_open(const struct io_uv_options *options, char error[256], struct io *
     }
     int rc = (u->only_reads ? look_at_directory : open_directory)(u, options->directory, error);
     if (rc == 0 && uv_async_init(u->loop, &u->async, on_async) != 0)
-        rc = refuse(IO_UV_EIO, error, "cannot make a wake-up for", "the log");
+        rc = refuse(u, error, "cannot make a wake-up for", "the log");
     if (rc != 0) {
         destroy(u);
         return rc;

@@ -251,7 +251,7 @@ static int load_due(struct store *s, char error[SCHEMA_ERROR_BYTES])
  * log may be cut up to it: later, by a merge, where there is a thread for it, as it takes long. */
 static int attach(struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
-    if (access(s->path, F_OK) == -1 && errno == ENOENT)
+    if (!disk_exists(s->path))
         run_remove_before(s->dir, UINT64_MAX); /* Somebody took the file away, and what goes on from it with it. */
     int rc = schema_open(s->path, SCHEMA_CREATE, s->cluster_id, error, &s->db);
     if (rc == 0)

@@ -120,9 +120,13 @@ void history_load(struct history *h, const char *data_dir, uint64_t hash)
     char path[4200];
     snprintf(path, sizeof path, "%s/" FILE_NAME, data_dir);
     FILE *file = fopen(path, "re");
-    if (file == NULL)
+    if (file == NULL) {
+        disk_report_eio("open", path);
         return;
+    }
+    errno = 0; /* The C library hides a failed fstat(). */
     fseek(file, 0, SEEK_END);
+    disk_report_eio("read the size of", path);
     long len = ftell(file);
     uint8_t *bytes = len > 0 && history_on(h) ? malloc((size_t)len) : NULL;
     if (bytes != NULL && fseek(file, 0, SEEK_SET) == 0 && fread(bytes, 1, (size_t)len, file) == (size_t)len)

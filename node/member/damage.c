@@ -52,10 +52,10 @@ void damage_load(const char *data_dir, struct damage *ret)
     *ret = (struct damage){0};
     snprintf(path, sizeof path, "%s/" DAMAGE_FILE, data_dir);
     FILE *f = fopen(path, "re");
-    if (f == NULL && errno == EIO)
-        disk_report_failure("open", path);
-    if (f == NULL)
+    if (f == NULL) {
+        disk_report_eio("open", path);
         return;
+    }
     while (fgets(line, sizeof line, f) != NULL)
         take_line(line, ret);
     if (ferror(f))
@@ -70,8 +70,10 @@ bool damage_store(const char *data_dir, const struct damage *d)
     snprintf(path, sizeof path, "%s/" DAMAGE_FILE, data_dir);
     snprintf(fresh, sizeof fresh, "%s/" DAMAGE_FILE ".new", data_dir);
     FILE *f = fopen(fresh, "we");
-    if (f == NULL)
+    if (f == NULL) {
+        disk_report_eio("open", fresh);
         return false;
+    }
     fprintf(f,
             "found_ms %" PRIu64 "\nhealed_ms %" PRIu64 "\nhealings %" PRIu64 "\nrelapses %" PRIu64
             "\ncondemned_at %" PRIu64 "\nkept %s\nwhy %s\n",

@@ -61,7 +61,7 @@ static bool holds_founder(const struct node *n)
 {
     char path[NODE_PATH_BYTES];
     node_path_in(n, "meta", path);
-    return access(path, F_OK) == 0;
+    return disk_exists(path);
 }
 
 int node_check_certificate(const struct node *n, char error[256])
@@ -170,7 +170,7 @@ int node_find_identity(struct node *n, char error[256])
 {
     char path[NODE_PATH_BYTES];
     node_path_in(n, JOIN_RECOVERING, path);
-    if (access(path, F_OK) == 0) {
+    if (disk_exists(path)) {
         snprintf(error, 256, "'holdfast recover apply' into this directory was broken off: run it again");
         return NODE_EXIT_DATA_DIR;
     }

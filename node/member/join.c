@@ -75,6 +75,7 @@ bool join_parse(const char *text, size_t len, struct join *ret)
 
 static int say(char error[256], const char *what, const char *path)
 {
+    disk_report_eio("access", path);
     snprintf(error, 256, "%s %.160s: %s", what, path, strerror(errno));
     return -1;
 }

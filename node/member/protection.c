@@ -97,7 +97,7 @@ int protection_load(const char *data_dir, struct protection_level *ret)
     snprintf(path, sizeof path, "%s/" PROTECTION_FILE, data_dir);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return errno == ENOENT ? 0 : -1;
+        return disk_report_eio("open", path) || errno != ENOENT ? -1 : 0;
     int error = disk_read(fd, text, sizeof text - 1, 0, path) < 0 ? errno : parse(text, ret) ? 0 : EINVAL;
     close(fd);
     errno = error;

@@ -26,7 +26,10 @@ static int64_t time_of(const struct saver *s, const char *name)
 {
     char path[PATH_BYTES];
     struct stat st;
-    return stat(path_of(s, name, path), &st) == 0 ? st.st_mtime : 0;
+    if (stat(path_of(s, name, path), &st) == 0)
+        return st.st_mtime;
+    disk_report_eio("look up", path);
+    return 0;
 }
 
 static void remove_work(const struct saver *s)

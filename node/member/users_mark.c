@@ -10,7 +10,7 @@ void node_read_users_mark(struct node *n)
 {
     char path[NODE_PATH_BYTES];
     node_path_in(n, USERS_MARK, path);
-    n->has_users_mark = n->awaits_users = access(path, F_OK) == 0;
+    n->has_users_mark = n->awaits_users = disk_exists(path);
 }
 
 /* On a full disk it is tried again. */

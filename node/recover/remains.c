@@ -126,7 +126,7 @@ static bool open_directory(struct remains *r, char error[256])
     if (rc == IO_UV_EBUSY)
         snprintf(error, 256, "it is in use: stop its node first");
     snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_ACCEPTED, r->path);
-    if (access(r->state_path, F_OK) != 0)
+    if (!disk_exists(r->state_path))
         snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_FILE, r->path);
     return rc == 0 && look_at_state(r, error) && look_at_quarantined(r, error) && look_at_log(r, error);
 }
@@ -138,7 +138,7 @@ static bool is_beside_its_log(const char *path)
         path = real;
     const char *name = basename(path);
     snprintf(meta, sizeof meta, "%.*smeta", (int)(name - path), path);
-    return strcmp(name, STORE_FILE) == 0 && access(meta, F_OK) == 0;
+    return strcmp(name, STORE_FILE) == 0 && disk_exists(meta);
 }
 
 static bool open_path(struct remains *r, const char *path, char error[256])

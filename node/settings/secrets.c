@@ -25,7 +25,7 @@ static bool find_credential(char *const *environment, const char *name, char pat
     for (; environment != NULL && *environment != NULL; environment++)
         if (strncmp(*environment, prefix, sizeof prefix - 1) == 0)
             return snprintf(path, PATH_MAX, "%s/%s", *environment + sizeof prefix - 1, name) < PATH_MAX &&
-                   lstat(path, &(struct stat){0}) == 0;
+                   (lstat(path, &(struct stat){0}) == 0 || errno == EIO);
     return false;
 }
 

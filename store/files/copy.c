@@ -39,7 +39,9 @@ static bool has_journal(const char *path)
     char wal[PATH_MAX + 8];
     struct stat st;
     snprintf(wal, sizeof wal, "%s-wal", path);
-    return stat(wal, &st) == 0 ? st.st_size > 0 : errno != ENOENT && errno != ENAMETOOLONG;
+    if (stat(wal, &st) == 0)
+        return st.st_size > 0;
+    return disk_report_eio("look up", wal) || (errno != ENOENT && errno != ENAMETOOLONG);
 }
 
 int copy_open(const char *path, char error[256], sqlite3 **ret)
@@ -47,7 +49,7 @@ int copy_open(const char *path, char error[256], sqlite3 **ret)
     struct stat st;
     if (access(path, R_OK) != 0 || stat(path, &st) != 0) {
         snprintf(error, 256, "%s", strerror(errno));
-        return STORE_EMISSING;
+        return disk_report_eio("look up", path) ? STORE_EIO : STORE_EMISSING;
     }
     if (!S_ISREG(st.st_mode)) {
         snprintf(error, 256, "it is not a file");

@@ -4,6 +4,7 @@
  * that cannot finish therefore loses nothing: it is tried again later if a reader with an old view (a snapshot being
  * made) blocked it, or if a write found the disk full. Every other error stops the store. */
 #include "store/files/merge_internal.h"
+#include "store/rows/disk.h"
 #include <string.h>
 #include <sys/stat.h>
 
@@ -32,7 +33,10 @@ static int wal_grew(void *ctx, sqlite3 *db, const char *name, int pages)
 static uint64_t bytes_of(const char *path)
 {
     struct stat st;
-    return stat(path, &st) == 0 ? (uint64_t)st.st_size : 0;
+    if (stat(path, &st) == 0)
+        return (uint64_t)st.st_size;
+    disk_report_eio("look up", path);
+    return 0;
 }
 
 void merger_watch_wal(struct merger *f)

@@ -48,7 +48,7 @@ static const char *path_of(const char *dir, const char *name, const char *suffix
 static bool exists(const char *dir, const char *name)
 {
     char path[QUARANTINE_PATH_MAX];
-    return access(path_of(dir, name, "", path), F_OK) == 0 || errno != ENOENT;
+    return disk_exists(path_of(dir, name, "", path));
 }
 
 static int sync_dir(const char *dir, char error[256])
@@ -105,8 +105,10 @@ static bool is_quarantined(const char *name)
 static int list(const char *dir, char error[256], struct listing *ret)
 {
     DIR *d = opendir(dir);
-    if (d == NULL)
+    if (d == NULL) {
+        disk_report_eio("list", dir);
         return explain_errno("listing", dir, error);
+    }
     ret->n = 0;
     errno = 0;
     for (struct dirent *e; (e = readdir(d)) != NULL; errno = 0)
@@ -129,8 +131,10 @@ static struct worth worth_of(const char *dir, const char *name)
     char path[QUARANTINE_PATH_MAX], error[256];
     struct copy_info info;
     struct stat st;
-    if (stat(path_of(dir, name, "", path), &st) != 0)
+    if (stat(path_of(dir, name, "", path), &st) != 0) {
+        disk_report_eio("look up", path);
         return (struct worth){.bytes = -1};
+    }
     return (struct worth){copy_look(path, true, error, &info) == 0 ? info.state.applied : 0, st.st_size};
 }
 

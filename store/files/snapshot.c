@@ -26,6 +26,7 @@
 
 static int explain_errno(const char *what, const char *path, char error[SCHEMA_ERROR_BYTES])
 {
+    disk_report_eio("access", path);
     int rc = errno == ENOENT ? STORE_EMISSING : STORE_EIO;
     snprintf(error, SCHEMA_ERROR_BYTES, "%s %s: %s", what, path, strerror(errno));
     return rc;

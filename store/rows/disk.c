@@ -30,6 +30,19 @@ bool disk_report_failure(const char *action, const char *name)
     return false;
 }
 
+bool disk_report_eio(const char *action, const char *name)
+{
+    if (errno != EIO)
+        return false;
+    disk_report_failure(action, name);
+    return true;
+}
+
+bool disk_exists(const char *path)
+{
+    return access(path, F_OK) == 0 || disk_report_eio("look up", path) || (errno != ENOENT && errno != ENOTDIR);
+}
+
 static void close_keeping_errno(int fd)
 {
     int error = errno;
@@ -50,8 +63,10 @@ bool disk_sync_data(int fd, const char *name)
 bool disk_sync_path(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd == -1)
+    if (fd == -1) {
+        disk_report_eio("open", path);
         return false;
+    }
     bool synced = disk_sync(fd, path);
     close_keeping_errno(fd);
     return synced;
@@ -109,8 +124,10 @@ static bool rewrite(int fd, uint8_t *buffer, const char *name)
 bool disk_rewrite(const char *path)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC);
-    if (fd == -1)
+    if (fd == -1) {
+        disk_report_eio("open", path);
         return false;
+    }
     uint8_t *buffer = malloc(REWRITE_BYTES);
     bool durable = buffer != NULL && rewrite(fd, buffer, path);
     free(buffer);

@@ -1,4 +1,4 @@
-/* disk.h - the system calls whose failure means that the disk cannot be trusted: syncs and reads. Any thread.
+/* disk.h - the system calls whose failure means that the disk cannot be trusted: syncs, reads and lookups. Any thread.
  *
  * After a failed sync, Linux marks the unwritten pages clean: reads still return them, and the next sync succeeds
  * without writing them. So a failed sync is fatal whatever errno says, ENOSPC included. A failed read says nothing
@@ -15,10 +15,14 @@
 void disk_on_failure(void (*handler)(void *ctx, const char *why), void *ctx);
 /* Passes "cannot ACTION NAME: errno's text" to the handler. Returns false. */
 bool disk_report_failure(const char *action, const char *name);
+/* Call it after a failed open, stat or similar call. Reports EIO and returns true; any other errno is left alone. */
+bool disk_report_eio(const char *action, const char *name);
+/* False only if the path is known to be missing. EIO is reported. */
+bool disk_exists(const char *path);
 
 bool disk_sync(int fd, const char *name);      /* fsync */
 bool disk_sync_data(int fd, const char *name); /* fdatasync */
-/* Syncs a file or a directory. If the path cannot be opened, errno says why and the handler is not called. */
+/* Syncs a file or a directory. If the path cannot be opened, errno says why and only EIO is reported. */
 bool disk_sync_path(const char *path);
 /* Waits until this range is written (len 0: to the end of the file), so that the sync that must still follow is short.
  * One sync of thousands of pages would delay the syncs of the log by 100 ms. */

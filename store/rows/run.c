@@ -49,6 +49,8 @@ static int run_open(const char *dir, uint64_t index, int flags, int *ret)
     if (rc != 0)
         return rc;
     *ret = open(path, flags | O_CLOEXEC, 0600);
+    if (*ret == -1)
+        disk_report_eio("open", path);
     free(path);
     return *ret != -1 ? 0 : errno == ENOENT ? STORE_EMISSING : STORE_EIO;
 }
@@ -641,8 +643,10 @@ int run_list(const char *dir, uint64_t **ret, size_t *ret_n)
     uint64_t *list = NULL, index;
     int end, rc = 0;
     DIR *d = opendir(dir);
-    if (d == NULL)
+    if (d == NULL) {
+        disk_report_eio("list", dir);
         return STORE_EIO;
+    }
     for (const struct dirent *e; rc == 0 && (rc = next_entry(d, dir, &e)) == 0 && e != NULL;) {
         if (sscanf(e->d_name, RUN_NAME_PREFIX "%16" SCNx64 "%n", &index, &end) != 1 || e->d_name[end] != '\0')
             continue;

@@ -3,6 +3,7 @@
 #include "store/rows/vfs.h"
 #include "store/rows/disk.h"
 #include <assert.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stddef.h>
 
@@ -41,6 +42,13 @@ static int report(sqlite3_file *file, const char *action, int rc)
 {
     disk_report_failure(action, ((struct file *)file)->name);
     return fail(file, rc);
+}
+
+/* SQLite works around some failed system calls: it opens the file read-only, or takes the file for missing. Only errno
+ * shows the failure, so the caller clears errno before the call that returned rc. */
+static int check_errno(sqlite3_file *file, const char *action, int rc)
+{
+    return errno == EIO ? report(file, action, SQLITE_IOERR) : rc;
 }
 
 /* ---- Calls that reach the disk ---- */
@@ -87,18 +95,28 @@ static int file_size(sqlite3_file *file, sqlite3_int64 *ret)
 
 static int file_control(sqlite3_file *file, int op, void *arg)
 {
-    if (op != FCNTL_GET_FILE)
-        return below(file)->pMethods->xFileControl(below(file), op, arg);
-    *(struct file **)arg = database_of(file);
-    return SQLITE_OK;
+    if (op == FCNTL_GET_FILE) {
+        *(struct file **)arg = database_of(file);
+        return SQLITE_OK;
+    }
+    errno = 0;
+    return check_errno(file, "access", below(file)->pMethods->xFileControl(below(file), op, arg));
 }
 
-/* ---- Calls that are passed on unchanged ---- */
+static int file_shm_map(sqlite3_file *file, int region, int bytes, int extend, void volatile **ret)
+{
+    errno = 0;
+    int rc = below(file)->pMethods->xShmMap(below(file), region, bytes, extend, ret);
+    return check_errno(file, "open the -shm file of", rc);
+}
 
 static int file_close(sqlite3_file *file)
 {
-    return below(file)->pMethods->xClose(below(file));
+    errno = 0;
+    return check_errno(file, "close", below(file)->pMethods->xClose(below(file)));
 }
+
+/* ---- Calls that are passed on unchanged ---- */
 
 static int file_lock(sqlite3_file *file, int level)
 {
@@ -123,11 +141,6 @@ static int file_sector_size(sqlite3_file *file)
 static int file_device_characteristics(sqlite3_file *file)
 {
     return below(file)->pMethods->xDeviceCharacteristics(below(file));
-}
-
-static int file_shm_map(sqlite3_file *file, int region, int bytes, int extend, void volatile **ret)
-{
-    return below(file)->pMethods->xShmMap(below(file), region, bytes, extend, ret);
 }
 
 static int file_shm_lock(sqlite3_file *file, int first, int n, int flags)
@@ -180,28 +193,35 @@ static int vfs_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int 
     int rc = default_vfs->xOpen(default_vfs, path, below(file), flags, ret_flags);
     if (below(file)->pMethods != NULL) /* Then SQLite must close the file, even after an error. */
         file->pMethods = &file_methods;
-    return rc != SQLITE_OK && errno == EIO ? report(file, "open", SQLITE_IOERR) : rc;
+    return check_errno(file, "open", rc);
 }
 
 static int vfs_delete(sqlite3_vfs *vfs, const char *path, int syncs_directory)
 {
     (void)vfs;
+    errno = 0;
     int rc = default_vfs->xDelete(default_vfs, path, syncs_directory);
     if (rc == SQLITE_IOERR_DIR_FSYNC)
         disk_report_failure("sync the directory of", path);
+    else if (disk_report_eio("remove", path))
+        rc = SQLITE_IOERR_DELETE;
     return rc;
 }
 
 static int vfs_access(sqlite3_vfs *vfs, const char *path, int flags, int *ret)
 {
     (void)vfs;
-    return default_vfs->xAccess(default_vfs, path, flags, ret);
+    errno = 0;
+    int rc = default_vfs->xAccess(default_vfs, path, flags, ret);
+    return disk_report_eio("look up", path) ? SQLITE_IOERR_ACCESS : rc;
 }
 
 static int vfs_full_pathname(sqlite3_vfs *vfs, const char *path, int bytes, char *ret)
 {
     (void)vfs;
-    return default_vfs->xFullPathname(default_vfs, path, bytes, ret);
+    errno = 0;
+    int rc = default_vfs->xFullPathname(default_vfs, path, bytes, ret);
+    return disk_report_eio("look up", path) ? SQLITE_IOERR : rc;
 }
 
 static int vfs_randomness(sqlite3_vfs *vfs, int bytes, char *ret)
@@ -228,6 +248,15 @@ static int vfs_last_error(sqlite3_vfs *vfs, int bytes, char *ret)
     return default_vfs->xGetLastError(default_vfs, bytes, ret);
 }
 
+/* SQLite retries a failed open read-only. If the file was to be created, that replaces EIO with ENOENT in errno. */
+static int system_open(const char *path, int flags, int mode)
+{
+    int fd = open(path, flags, mode);
+    if (fd == -1)
+        disk_report_eio("open", path);
+    return fd;
+}
+
 /* If SQLite cannot be initialized, nothing is registered and every sqlite3_open_v2() fails. */
 static void register_vfs(void)
 {
@@ -246,6 +275,8 @@ static void register_vfs(void)
     default_vfs = sqlite3_vfs_find(NULL);
     if (default_vfs == NULL)
         return;
+    if (default_vfs->iVersion >= 3 && default_vfs->xSetSystemCall != NULL)
+        default_vfs->xSetSystemCall(default_vfs, "open", (sqlite3_syscall_ptr)system_open);
     vfs.szOsFile = (int)sizeof(struct file) + default_vfs->szOsFile;
     vfs.mxPathname = default_vfs->mxPathname;
     sqlite3_vfs_register(&vfs, 0);
