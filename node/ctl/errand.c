@@ -112,8 +112,16 @@ bool errand_fetch(struct errand *e, struct draft *into)
 bool errand_verify(struct errand *e, const char *path)
 {
     char error[256];
-    return (bare_state_is_current(path, error) && copy_look(path, true, error, &e->info) == 0) ||
-           job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
+    if (!bare_state_is_current(path, error) || copy_look(path, true, error, &e->info) != 0)
+        return job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
+    if (e->info.made_s == 0) {
+        progress_end(&e->progress);
+        ctl_say(CTL_OK,
+                "warning: %s was not made by 'holdfast backup' and may lack recent writes. If the node's data "
+                "directory still exists, use 'holdfast recover' on it",
+                path);
+    }
+    return true;
 }
 
 enum ctl_exit errand_end(struct errand *e)
