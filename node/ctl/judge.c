@@ -388,13 +388,20 @@ static void judge_lost_file(struct report *r, const struct report_node *node)
 /* For a day: somebody should look at the disk. */
 static void judge_healed(struct report *r, const struct report_node *node)
 {
-    char why[160], kept[70];
+    char why[160], kept[70], reused[70];
     int64_t ago_ms = report_number(node, "server_time_usec") / 1000 - report_number(node, "damage_healed_ms");
     char words[32];
     if (node->healing != 0 || report_number(node, "damage_healed_ms") == 0 || ago_ms > HEALED_MS)
         return;
     fields_copy(node->info->bytes, "damage_why", why, sizeof why);
     fields_copy(node->info->bytes, "damage_kept", kept, sizeof kept);
+    fields_copy(node->info->bytes, "damage_reused", reused, sizeof reused);
+    if (reused[0] != '\0') {
+        report_find(r, FINDING_NOTE,
+                    "%s found its quarantined file %s intact %s ago and uses it again (quarantined for: %s)",
+                    node->name, reused, in_words(ago_ms, words), why);
+        return;
+    }
     report_find(r, FINDING_NOTE, "%s got another state %s ago (%s)%s%s", node->name, in_words(ago_ms, words), why,
                 kept[0] != '\0' ? "; the old one is kept as " : "", kept);
 }

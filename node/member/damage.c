@@ -33,6 +33,7 @@ static void take_line(const char *line, struct damage *d)
     sscanf(line, "reuses %" SCNu64, &d->reuses);
     d->diverged = d->diverged || strcmp(line, "diverged 1\n") == 0;
     take_text(line, "never_reused", d->never_reused, sizeof d->never_reused);
+    take_text(line, "reused", d->reused, sizeof d->reused);
     take_text(line, "kept", d->kept, sizeof d->kept);
     take_text(line, "why", d->why, sizeof d->why);
 }
@@ -79,6 +80,7 @@ bool damage_store(const char *data_dir, const struct damage *d)
             "\ncondemned_at %" PRIu64 "\nkept %s\nwhy %s\n",
             d->found_ms, d->healed_ms, d->healings, d->relapses, d->condemned_at, d->kept, d->why);
     fprintf(f, "diverged %d\nreuses %" PRIu64 "\nnever_reused %s\n", d->diverged, d->reuses, d->never_reused);
+    fprintf(f, "reused %s\n", d->reused);
     bool ok = fflush(f) == 0 && disk_sync(fileno(f), fresh);
     ok = fclose(f) == 0 && ok;
     return ok && rename(fresh, path) == 0 && disk_sync_path(data_dir);
@@ -102,6 +104,7 @@ void damage_found(struct damage *d, uint64_t now_ms, const char *why, const char
         d->relapses = now_ms - d->healed_ms < DAMAGE_SOON_MS ? d->relapses + 1 : 0;
     d->found_ms = now_ms;
     d->healed_ms = 0;
+    d->reused[0] = '\0';
     snprintf(d->why, sizeof d->why, "%s", why);
     snprintf(d->kept, sizeof d->kept, "%s", kept);
 }

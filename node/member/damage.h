@@ -16,6 +16,7 @@ struct damage {
     char why[256];
     bool diverged;         /* The state was condemned because it differed from the majority's. */
     uint64_t reuses;       /* How often in a row a quarantined file became the state again. */
+    char reused[64];       /* The quarantined file that became the state again since found_ms, or "". */
     char never_reused[64]; /* A diverged file that version 0.2 quarantined, whose name does not say so; or "". */
 };
 

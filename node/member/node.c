@@ -124,6 +124,8 @@ static void quarantine(struct node *n)
 static void note_reuse(struct node *n)
 {
     n->damage.reuses++;
+    if (damage_is_open(&n->damage))
+        snprintf(n->damage.reused, sizeof n->damage.reused, "%s", n->cluster.reused_name);
     if (strcmp(n->damage.kept, n->cluster.reused_name) == 0)
         n->damage.kept[0] = '\0';
     keep_note(n);

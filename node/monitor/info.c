@@ -370,6 +370,7 @@ static void put_healing(struct facts *f)
     say(f, "damage_found_ms:%" PRIu64, n->damage.found_ms);
     say(f, "damage_healed_ms:%" PRIu64, n->damage.healed_ms);
     say(f, "damage_kept:%s", n->damage.kept);
+    say(f, "damage_reused:%s", n->damage.reused);
     say(f, "damage_why:%s", n->damage.why);
 }
 

@@ -49,6 +49,8 @@ def test_cluster_that_0_2_quarantined_comes_back():
             healed(n)
             expect_all(c, n)
             expect(not quarantined(n), "%s left %s", n, quarantined(n))
+        out = tool(c, "status")[1]
+        expect(out.count("and uses it again") == len(c.nodes) and "another state" not in out, "the reuse is not reported: %s", out)
 
 
 def test_diverged_file_of_0_2_is_not_used():
