@@ -58,10 +58,14 @@ bool bare_state_is_current(const char *path, char error[256])
     if (!has_log_or_runs(dir))
         return true;
     bool opened = remains_open(&r, dir, why);
-    if (!opened)
+    if (r.is_in_use)
         snprintf(error, 256,
-                 "it is a node's state file, and its log may have later entries ('holdfast backup' copies a running "
-                 "node). Its directory: %.130s",
+                 "it is the state file of a running node, whose log may have later entries: use 'holdfast backup' to "
+                 "copy a running node");
+    else if (!opened)
+        snprintf(error, 256,
+                 "it is a node's state file, and its log may have later entries. The data directory cannot be read: "
+                 "%.150s",
                  why);
     bool current = opened && is_current(&r, error);
     remains_close(&r);

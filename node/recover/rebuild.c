@@ -202,6 +202,15 @@ static bool put_in_place(struct rebuild *b)
 
 /* ---- All of it ---- */
 
+/* Callers see only EIO or SQLite's "disk I/O error". The real error is kept here. No other thread does I/O. */
+static void on_disk_failure(void *ctx, const char *why)
+{
+    struct rebuild *b = ctx;
+    size_t len = strlen(why), cut = len < sizeof b->disk_failure ? 0 : len - sizeof b->disk_failure + 1;
+    if (b->disk_failure[0] == '\0')
+        snprintf(b->disk_failure, sizeof b->disk_failure, "%s", why + cut); /* The end has the file and the error. */
+}
+
 static bool sync_directory(struct rebuild *b, struct io *io)
 {
     return io->ops->sync_dir(io) == 0 || failed(b, "cannot sync", b->into);
@@ -212,7 +221,8 @@ static bool build(struct rebuild *b, struct io *io)
     char work[PATH_BYTES];
     if (mkdir(path_in(b->into, JOIN_RECOVERING, work), 0700) != 0 && errno != EEXIST)
         return failed(b, "cannot make", work);
-    bool ok = sync_directory(b, io) && each_name(b, work, remove_file) && make_state(b, work) && put_in_place(b);
+    bool ok = sync_directory(b, io) && each_name(b, work, remove_file) && make_state(b, work) && put_in_place(b) &&
+              b->disk_failure[0] == '\0';
     if (!ok && !(remove_file(b, b->into, STORE_FILE) && remove_file(b, b->into, JOIN_FILE) &&
                  remove_file(b, b->into, JOIN_FILE ".new")))
         return false;
@@ -229,8 +239,12 @@ bool rebuild_run(struct rebuild *b)
         return false;
     if (uv_loop_init(&loop) != 0)
         return failed(b, "cannot open", b->into);
+    disk_on_failure(on_disk_failure, b);
     bool ok = io_uv_open(&(struct io_uv_options){.directory = b->into, .loop = &loop}, b->error, &io) == 0 &&
               each_name(b, b->into, is_no_obstacle) && build(b, io);
+    disk_on_failure(NULL, NULL);
+    if (!ok && b->disk_failure[0] != '\0')
+        memcpy(b->error, b->disk_failure, sizeof b->error);
     io_uv_close(io);
     uv_run(&loop, UV_RUN_DEFAULT);
     uv_loop_close(&loop);

@@ -13,6 +13,7 @@ struct rebuild {
 
     uint64_t keys, sessions; /* That it has; that were ended. */
     char error[256];
+    char disk_failure[256]; /* The first sync or read that failed, or "". */
 };
 
 /* False, with a sentence: nothing of it is left in the directory. */

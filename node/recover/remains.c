@@ -123,8 +123,9 @@ static bool open_directory(struct remains *r, char error[256])
     const struct io_uv_options o = {
         .directory = r->path, .only_reads = true, .loop = &r->loop, .on_disk_failure = on_read_failure, .ctx = r};
     int rc = r->is_directory ? io_uv_open(&o, error, &r->io) : IO_UV_ENOMEM;
-    if (rc == IO_UV_EBUSY)
-        snprintf(error, 256, "it is in use: stop its node first");
+    r->is_in_use = rc == IO_UV_EBUSY;
+    if (r->is_in_use)
+        snprintf(error, 256, "the data directory is in use by a running node: stop the node first");
     snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_ACCEPTED, r->path);
     if (!disk_exists(r->state_path))
         snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_FILE, r->path);
