@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import os
+import shutil
 import sqlite3
 
 from cluster import Cluster, expect, wait_for
@@ -47,6 +48,8 @@ def test_is_no_backup_while_the_log_is_ahead():
 
         numbers = itertools.count()
         expect_refused("of a running node")
+        err = tool(c, "backup", "verify", link)[2]
+        expect("state file of a running node" in err, "the refusal is unclear: %s", err)
         wait_for(killed_with_the_log_ahead, 20, "a kill between two merges")
         expect_refused("of a killed node")
         with Cluster(1) as other:
@@ -56,6 +59,22 @@ def test_is_no_backup_while_the_log_is_ahead():
         c.wait_ready()
         stop(node)
         expect(tool(c, "backup", "verify", state_of(node))[0] == 0, "the file of a node that shut down cleanly is refused")
+
+
+def test_copy_that_is_no_backup_gets_a_warning():
+    with Cluster(1) as c:
+        node, backup, copy = c.nodes[0], os.path.join(c.dir, "backup.db"), os.path.join(c.dir, "copy.db")
+        node.call("SET", "k", "v")
+        expect(tool(c, "backup", backup)[0] == 0, "the backup failed")
+        stop(node)
+        shutil.copy(state_of(node), copy)
+        node.start()
+        c.wait_ready()
+        for path in (backup, copy):
+            node.call("DEL", "k")
+            for args in (("backup", "verify", path), ("restore", path)):
+                code, _, err = tool(c, *args)
+                expect(code == 0 and ("may lack recent writes" in err) == (path == copy), "%s: status %d: %s", args, code, err)
 
 
 def size_of(node, name):
