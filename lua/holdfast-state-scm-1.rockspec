@@ -28,6 +28,7 @@ build = {
     ["state.changes"] = "lua/state/changes.lua",
     ["state.check"] = "lua/state/check.lua",
     ["state.client"] = "lua/state/client.lua",
+    ["state.commands"] = "lua/state/commands.lua",
     ["state.counters"] = "lua/state/counters.lua",
     ["state.elections"] = "lua/state/elections.lua",
     ["state.errors"] = "lua/state/errors.lua",

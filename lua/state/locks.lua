@@ -311,9 +311,7 @@ local function acquire(conn, full, ask)
   return true, lock
 end
 
--- Acquires a lock and calls body(lock), which must release it before it returns. If body raises an error, the lock is
--- released and the error goes on. -> what body returns; or nil, message, code
-local function while_held(conn, full, ask, body)
+local function acquire_and_call(conn, full, ask, body)
   local ok, lock, code
   local _ <close> = on_error(function()
     if ok then
@@ -326,6 +324,12 @@ local function while_held(conn, full, ask, body)
   end
   conn.entries[lock].pinned = true
   return body(lock)
+end
+
+-- Acquires a lock and calls body(lock), which must release it before it returns. If body raises an error, the lock is
+-- released and the error goes on. -> what body returns; or nil, message, code
+local function while_held(conn, full, ask, body)
+  return errors.unwinding(acquire_and_call, conn, full, ask, body)
 end
 
 -- What `fn` returns when called with a lock that is released afterwards; or nil, message, code.

@@ -1,0 +1,66 @@
+--- state/commands.lua - detects Ctrl-C during os.execute() in a function that the library runs.
+--
+-- system() ignores SIGINT in the calling process, so only the command's result shows the interrupt. While a watched
+-- function runs, os.execute is therefore a wrapper that checks each result, whatever the caller does with it.
+local error, next, rawget, rawset, setmetatable, type = error, next, rawget, rawset, setmetatable, type
+local coroutine, os = coroutine, os -- A host may lack either.
+
+local SIGINT = 2
+local EXIT_INTERRUPTED = 128 + SIGINT -- The status of a shell, or of a command that handles SIGINT and exits.
+
+local watches = setmetatable({}, { __mode = "k" }) -- Weak, because a suspended coroutine may be abandoned.
+local original, wrapper
+
+-- Are these the results of a command that Ctrl-C has ended?
+local function was_interrupted(ok, how, number)
+  return ok == nil and (how == "signal" and number == SIGINT or how == "exit" and number == EXIT_INTERRUPTED)
+end
+
+-- Marks the watched functions that are on the call stack. A suspended coroutine is left alone. -> true if there is one
+local function mark_interrupted()
+  local is_watched = false
+  for watch in next, watches do
+    local state = watch.thread and coroutine.status(watch.thread) or "running"
+    if state == "running" or state == "normal" then
+      watch.interrupted, is_watched = true, true
+    end
+  end
+  return is_watched
+end
+
+local function check_results(...)
+  if was_interrupted(...) and mark_interrupted() then
+    error("interrupted!", 0)
+  end
+  return ...
+end
+
+local function install()
+  local execute = type(os) == "table" and rawget(os, "execute")
+  if type(execute) == "function" and execute ~= wrapper then
+    original, wrapper = execute, function(...)
+      return check_results(execute(...))
+    end
+    rawset(os, "execute", wrapper)
+  end
+end
+
+local watch_meta = {
+  __close = function(watch)
+    watches[watch] = nil
+    if wrapper and next(watches) == nil and rawget(os, "execute") == wrapper then -- The program may have replaced it.
+      rawset(os, "execute", original)
+    end
+  end,
+}
+
+-- `local watch <close> = commands.watch()`: until the block ends, an interrupted command raises "interrupted!" and sets
+-- watch.interrupted.
+local function watch_new()
+  local watch = setmetatable({ thread = coroutine and coroutine.running() }, watch_meta)
+  watches[watch] = true
+  install()
+  return watch
+end
+
+return { watch = watch_new, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted }
