@@ -346,6 +346,13 @@ static int lclient_session(lua_State *L)
     return 1;
 }
 
+/* client:sessions_lost() -> how many sessions a write has found expired or closed. */
+static int lclient_sessions_lost(lua_State *L)
+{
+    lua_pushinteger(L, (lua_Integer)client_sessions_lost(lclient_check(L)->client));
+    return 1;
+}
+
 /* client:alive(session[, ms]) -> is that session this client's, and certain to live for more than ms (default: 0)?
  * A closed client has no session. */
 static int lclient_alive(lua_State *L)
@@ -536,10 +543,19 @@ static int core_pause(lua_State *L)
 }
 
 static const luaL_Reg client_methods[] = {
-    {"read", lclient_read},       {"write", lclient_write},         {"node", lclient_node},
-    {"nodes", lclient_nodes},     {"close", lclient_close},         {"lengths", lclient_lengths},
-    {"wait", lclient_wait},       {"wait_read", lclient_wait_read}, {"on_interrupt", lclient_on_interrupt},
-    {"session", lclient_session}, {"alive", lclient_alive},         {NULL, NULL},
+    {"read", lclient_read},
+    {"write", lclient_write},
+    {"node", lclient_node},
+    {"nodes", lclient_nodes},
+    {"close", lclient_close},
+    {"lengths", lclient_lengths},
+    {"wait", lclient_wait},
+    {"wait_read", lclient_wait_read},
+    {"on_interrupt", lclient_on_interrupt},
+    {"session", lclient_session},
+    {"alive", lclient_alive},
+    {"sessions_lost", lclient_sessions_lost},
+    {NULL, NULL},
 };
 static const luaL_Reg client_events[] = {{"__gc", lclient_close}, {"__close", lclient_close}, {NULL, NULL}};
 static const luaL_Reg core_functions[] = {

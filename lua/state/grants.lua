@@ -9,6 +9,7 @@
 -- Requests go straight to the handle. Through link.lua they could run on_lost callbacks, or give back the very grant
 -- that is being renewed, because it is not in conn.held yet.
 local core = require "state.core"
+local errors = require "state.errors"
 
 local format = string.format
 local insert, unpack = table.insert, table.unpack
@@ -16,6 +17,7 @@ local max, min = math.max, math.min
 
 local ROUNDS_MAX = 6 -- Requests for one lock. Only a lease shorter than a few commits needs them all.
 local LATE_MS = 50 -- A grant is renewed when this much of its lease, or a tenth, may have passed.
+local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
 
 -- -> true, token or nil; or false, message, code
 local function request(conn, full, ask, wait_ms, is_renewal)
@@ -35,6 +37,23 @@ local function request(conn, full, ask, wait_ms, is_renewal)
     end
   end
   return conn.handle:wait(wait_ms, "LOCK", "ACQUIRE", full, "-", unpack(words))
+end
+
+-- As request, until `deadline`. A session that has ended holds nothing and has left the queue, so the request is
+-- repeated with a new session. -> when the last request was sent, and its results
+local function request_until(conn, full, ask, deadline, is_renewal)
+  local sessions_lost = conn.handle:sessions_lost()
+  while true do
+    local sent_ms = core.now_ms()
+    local wait_ms = max(deadline - sent_ms, 0)
+    local ok, token, code = request(conn, full, ask, wait_ms, is_renewal)
+    local has_ended = conn.handle:session() == 0 and conn.handle:sessions_lost() > sessions_lost
+    if wait_ms == 0 or not has_ended or code ~= "unknown" and code ~= "unavailable" then
+      return sent_ms, ok, token, code
+    end
+    errors.raise_pending_interrupt()
+    core.pause(REQUEUE_PAUSE_MS)
+  end
 end
 
 -- Releases one entry of a hold. -> false if the cluster reports that the hold is gone
@@ -82,11 +101,10 @@ end
 --   message, code  instead of a grant if a request failed; neither if the lock was not free in time
 --   in_doubt       true if the session may have a hold or a place in the queue besides the grant
 local function obtain(conn, full, ask, lease_of)
-  local deadline, wait_ms = core.now_ms() + ask.wait_ms, ask.wait_ms
+  local deadline = core.now_ms() + ask.wait_ms
   local outcome, grant = {}, nil
   for _ = 1, ROUNDS_MAX do
-    local sent_ms = core.now_ms()
-    local ok, token, code = request(conn, full, ask, wait_ms, grant ~= nil)
+    local sent_ms, ok, token, code = request_until(conn, full, ask, deadline, grant ~= nil)
     if not ok then
       outcome.message, outcome.code = token, code
       outcome.in_doubt = outcome.in_doubt or grant ~= nil or code == "unknown"
@@ -102,7 +120,6 @@ local function obtain(conn, full, ask, lease_of)
     if grant and not is_late(conn, grant) then
       break
     end
-    wait_ms = max(deadline - core.now_ms(), 0)
   end
   outcome.grant = grant
   return outcome

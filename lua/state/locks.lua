@@ -101,7 +101,7 @@ local function drop_lock(conn, lock, entry)
   end
 end
 
--- A session that could not be renewed in time may still exist: the cluster's clock stops during an outage.
+-- A session that could not be renewed in time may still exist: a renewal may have arrived although its reply did not.
 local function session_may_exist(conn, entry)
   return conn.handle ~= nil and conn.handle:session() == entry.session
 end

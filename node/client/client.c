@@ -39,6 +39,7 @@ struct client {
     uint64_t session;        /* 0: none. */
     uint64_t serial;         /* Of the last write. */
     struct keepalive *keepalive;
+    uint64_t n_sessions_lost;
     volatile sig_atomic_t is_interrupted;
     char message[LEADER_CONN_MESSAGE_MAX + 128];
 };
@@ -479,6 +480,11 @@ uint64_t client_session(const struct client *c)
     return c->session;
 }
 
+uint64_t client_sessions_lost(const struct client *c)
+{
+    return c->n_sessions_lost;
+}
+
 /* Hanging up wakes whoever waits for an answer. */
 void client_interrupt(struct client *c)
 {
@@ -543,6 +549,7 @@ static int run_once(struct client *c, struct call *call, const struct client_req
  * may have been done while the session lived. */
 static int session_ended(struct client *c, struct call *call)
 {
+    c->n_sessions_lost++;
     drop_session(c);
     drop_replies(call);
     snprintf(c->message, sizeof c->message, "the session ended before the write's outcome was known");

@@ -77,7 +77,7 @@ static void end_by_signal(void)
 
 /* ---- Got and given back ---- */
 
-static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t wait_ms, bool again, struct resp_value **ret)
+static int request_lock(const struct ctl *ctl, int64_t wait_ms, bool again, struct resp_value **ret)
 {
     const struct options *o = ctl->options;
     char wait[24], permits[16], of[16];
@@ -98,6 +98,20 @@ static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t wait_ms, bool a
     patience_begin(&patience, ctl, ctl->timeout_ms + (unsigned)wait_ms);
     int rc = client_call_wait(ctl->client, true, (unsigned)wait_ms, argc, argv, NULL, ret);
     patience_end(&patience);
+    return rc;
+}
+
+/* A session that has ended holds nothing and has left the queue, so the request is repeated with a new session. */
+static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bool again, struct resp_value **ret)
+{
+    uint64_t sessions_lost = client_sessions_lost(ctl->client);
+    int64_t left_ms;
+    int rc;
+    do {
+        left_ms = deadline_ms - channel_now_ms();
+        rc = request_lock(ctl, left_ms > 0 ? left_ms : 0, again, ret);
+    } while ((rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 && ended_by == 0 &&
+             client_session(ctl->client) == 0 && client_sessions_lost(ctl->client) > sessions_lost);
     if (rc != 0 && ended_by != 0)
         return CTL_LOCK_FAILED; /* Who told us to end knows why. */
     return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
@@ -133,7 +147,7 @@ static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h, unsigned ttl
     int64_t sent_ms = channel_now_ms(), deadline_ms = sent_ms + wait_ms;
     for (int round = 0; round < ROUNDS_MAX && ended_by == 0; round++) {
         struct resp_value *reply;
-        if (ask_for_lock(ctl, deadline_ms > sent_ms ? deadline_ms - sent_ms : 0, round > 0, &reply) != CTL_OK)
+        if (ask_for_lock(ctl, deadline_ms, round > 0, &reply) != CTL_OK)
             return CTL_LOCK_FAILED;
         enum ctl_exit status = judge_answer(ctl, reply, h);
         resp_value_free(reply);

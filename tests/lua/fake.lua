@@ -82,6 +82,9 @@ local function handle_new(wire)
       return call(false, handle, ...)
     end,
     session = function() return wire.session end,
+    sessions_lost = function() return 0 end,
+    failures = function() return 0 end,
+    set_cleanup = function() end,
     alive = function(_, session, ms)
       return session == wire.session and (wire.session_until_ms or math.huge) - wire.now_ms > (ms or 0)
     end,
