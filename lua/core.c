@@ -353,6 +353,13 @@ static int lclient_sessions_lost(lua_State *L)
     return 1;
 }
 
+/* client:failures() -> a count that grows with each failed attempt, failed renewal and lost session. */
+static int lclient_failures(lua_State *L)
+{
+    lua_pushinteger(L, (lua_Integer)client_failures(lclient_check(L)->client));
+    return 1;
+}
+
 /* client:alive(session[, ms]) -> is that session this client's, and certain to live for more than ms (default: 0)?
  * A closed client has no session. */
 static int lclient_alive(lua_State *L)
@@ -554,6 +561,7 @@ static const luaL_Reg client_methods[] = {
     {"on_interrupt", lclient_on_interrupt},
     {"session", lclient_session},
     {"alive", lclient_alive},
+    {"failures", lclient_failures},
     {"sessions_lost", lclient_sessions_lost},
     {NULL, NULL},
 };

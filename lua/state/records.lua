@@ -128,4 +128,13 @@ local function store(conn, full, record, ttl_ms, how)
   return true, version ~= nil
 end
 
-return { encode = encode, load = load, store = store }
+-- Does the key hold the first result of this record? -> true, boolean; or false, message, code
+local function matches(conn, full, record)
+  local ok, row, code = read(conn, "VGET", full)
+  if not ok then
+    return false, row, code
+  end
+  return true, row and row[1] == record.bytes and row[2] == record.kind
+end
+
+return { encode = encode, load = load, store = store, matches = matches }

@@ -2,7 +2,8 @@
 --
 -- A caller that finds no record takes the lock of the key's name. The first holder runs the function, and later holders
 -- find its record. If the first holder dies, its session expires and the next holder runs the function. The record is
--- written under the lock's fencing token, so a worker that lost the lock cannot overwrite a newer record.
+-- written under the lock's fencing token, so a worker that lost the lock cannot overwrite a newer record. For `once`
+-- the first record wins: a worker that lost the lock still writes its record, but no worker replaces one.
 local core = require "state.core"
 local check = require "state.check"
 local errors = require "state.errors"
@@ -22,6 +23,8 @@ local check_fields, wait_milliseconds = check.fields, check.wait_milliseconds
 local RESULT_OPTIONS = { timeout = true, record_timeout = true }
 local RECORD_TIMEOUT_DEFAULT = { once = 300, cached = 30 } -- Seconds.
 local RETRY_PAUSE_MS = 200 -- Upper bound of the random pause between two attempts to write a record.
+local OUTAGE_MS_MIN = 1000 -- A call that got its lock sooner has met a dead node at most, not an outage.
+local GRACE_MS = 3000 -- After an outage, how long a former holder gets to record its step.
 local DONE = records.encode(pack(true))
 
 local function check_seconds(name, seconds, n)
@@ -71,8 +74,8 @@ end
 -- without the lock, without its further results, or without any result. Further results need permission to run scripts.
 local function fall_back(job, how, code)
   local record = how.record
-  if code == "lost" and job.is_once and not how.if_absent then
-    how.if_absent = true
+  if code == "lost" and job.is_once and not how.unfenced then
+    how.unfenced = true
   elseif (record.rest or how.replaces_rest) and (job.is_once or code == "denied") then
     how.record, how.replaces_rest = { bytes = record.bytes, kind = record.kind }, false
   elseif code == "too_large" and job.is_once and record ~= DONE then
@@ -83,16 +86,32 @@ local function fall_back(job, how, code)
   return true
 end
 
+-- The key already had a record. `may_be_ours`: an earlier attempt has an unknown outcome, and the record equals ours.
+-- That attempt wrote the record if this worker still holds the lock. Otherwise another worker may have run the step
+-- with the same result. -> true; or false, message, code
+local function judge_existing(lock, how, may_be_ours)
+  if not may_be_ours then
+    return false, "the function has run, but another worker has recorded its result first: " .. lock.name, "lost"
+  elseif how.unfenced then
+    return false, "the function has run and an equal result is recorded, but the lock was lost, so another worker may "
+      .. "have run it too: " .. lock.name, "unknown"
+  end
+  return true
+end
+
 -- Writes the record, and retries through an outage. -> true; or false, message, code
 local function store(conn, job, lock, how)
   local deadline, maybe_written = core.now_ms() + job.record_ms, false
   while true do
-    local through = how.if_absent and conn or fenced(conn, "once", lock)
+    local through = how.unfenced and conn or fenced(conn, "once", lock)
     local ok, written, code = records.store(through, job.full, how.record, job.ttl_ms, how)
-    if ok and (written or maybe_written) then
+    if ok and written then
       return true
-    elseif ok then
-      return false, "the lock was lost, and another worker has recorded its result: " .. lock.name, "lost"
+    elseif ok and maybe_written then
+      ok, written, code = records.matches(conn, job.full, how.record)
+    end
+    if ok then
+      return judge_existing(lock, how, written)
     elseif code == "unavailable" or code == "unknown" then
       maybe_written = maybe_written or code == "unknown"
       if core.now_ms() >= deadline then
@@ -100,6 +119,7 @@ local function store(conn, job, lock, how)
           job.record_ms, written)
         return false, message, maybe_written and "unknown" or code
       end
+      errors.raise_pending_interrupt()
       core.pause(RETRY_PAUSE_MS)
     elseif not fall_back(job, how, code) then
       return false, written, code
@@ -129,17 +149,37 @@ local function compute(conn, job, lock, replaces_rest)
   if record.left_out and not job.is_once then
     return nil, format("the function returned %s, which cannot be stored", record.left_out), "refused"
   end
-  ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest })
+  ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest, if_absent = job.is_once })
   if ok or code == "lost" then
     conn.unrecorded[job.full] = nil
   end
   return ok and results or nil, message, code
 end
 
+local function failures_of(conn)
+  return conn.handle and conn.handle:failures() or 0
+end
+
+-- As records.load, for the holder of the lock. An outage may have cost the former holder its lock while its step went
+-- on, so a call that has seen an outage waits for that holder's record.
+local function load_after_grace(conn, job)
+  local now = core.now_ms()
+  local saw_outage = failures_of(conn) > job.failures and now - job.started_ms >= OUTAGE_MS_MIN
+  local deadline = job.is_once and saw_outage and not unrecorded_results(conn, job) and now + GRACE_MS or now
+  while true do
+    local ok, results, detail = records.load(conn, job.full)
+    if not ok or results or core.now_ms() >= deadline then
+      return ok, results, detail
+    end
+    errors.raise_pending_interrupt()
+    core.pause(RETRY_PAUSE_MS)
+  end
+end
+
 -- -> packed results, whether the function ran; or nil, message, code; nothing if the lock was lost before the function
 -- could start
 local function load_or_compute(conn, job, lock)
-  local ok, results, detail = records.load(conn, job.full)
+  local ok, results, detail = load_after_grace(conn, job)
   if not ok then
     return nil, results, detail
   elseif results then
@@ -158,6 +198,7 @@ end
 
 -- -> packed results, whether the function ran; or nil, message, code
 local function results_of(conn, job)
+  job.started_ms, job.failures = core.now_ms(), failures_of(conn)
   local ok, results, code = records.load(conn, job.full)
   if not ok then
     return nil, results, code

@@ -40,6 +40,7 @@ struct client {
     uint64_t serial;         /* Of the last write. */
     struct keepalive *keepalive;
     uint64_t n_sessions_lost;
+    uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
     volatile sig_atomic_t is_interrupted;
     char message[LEADER_CONN_MESSAGE_MAX + 128];
 };
@@ -389,6 +390,7 @@ static int run(struct client *c, struct call *call)
             return call->rc;
         note_not_done(c, call, outcome, channel_now_ms() - start_ms);
         n_failed++;
+        c->n_failures++;
         if (outcome == ATTEMPT_LATER || n_failed % (unsigned)c->leader_conn.n_nodes == 0)
             pause_before_retry(n_pauses++, call->deadline_ms);
     } while (is_time_for_another(c, call));
@@ -440,6 +442,7 @@ static int call_many(struct client *c, struct call *call, const struct client_re
 
 static void drop_session(struct client *c)
 {
+    c->n_failures += keepalive_failures(c->keepalive);
     keepalive_stop(c->keepalive);
     c->keepalive = NULL;
     c->session = 0;
@@ -483,6 +486,12 @@ uint64_t client_session(const struct client *c)
 uint64_t client_sessions_lost(const struct client *c)
 {
     return c->n_sessions_lost;
+}
+
+uint64_t client_failures(struct client *c)
+{
+    check_process(c);
+    return c->n_failures + c->n_sessions_lost + keepalive_failures(c->keepalive);
 }
 
 /* Hanging up wakes whoever waits for an answer. */

@@ -18,7 +18,8 @@ struct keepalive {
 
     struct thread thread;
     int64_t renewed_ms; /* When the last renewal that was answered was sent. */
-    bool gone;          /* A node has said that there is no such session any more. */
+    uint64_t n_failures;
+    bool gone; /* A node has said that there is no such session any more. */
 };
 
 enum renewal { RENEWED, GONE, FAILED };
@@ -74,6 +75,7 @@ static void keep(struct keepalive *k)
     thread_lock(&k->thread);
     if (result == RENEWED && now > k->renewed_ms)
         k->renewed_ms = now;
+    k->n_failures += result != RENEWED;
     k->gone = k->gone || result == GONE;
     if (result == FAILED && !k->thread.stopping)
         wait_until(k, channel_now_ms() + retry_ms);
@@ -128,6 +130,16 @@ void keepalive_renewed(struct keepalive *k, int64_t sent_ms)
     if (sent_ms > k->renewed_ms)
         k->renewed_ms = sent_ms;
     thread_unlock(&k->thread);
+}
+
+uint64_t keepalive_failures(struct keepalive *k)
+{
+    if (k == NULL)
+        return 0;
+    thread_lock(&k->thread);
+    uint64_t n = k->n_failures;
+    thread_unlock(&k->thread);
+    return n;
 }
 
 bool keepalive_alive(struct keepalive *k)

@@ -21,3 +21,5 @@ void keepalive_renewed(struct keepalive *k, int64_t sent_ms);
 bool keepalive_alive(struct keepalive *k);
 /* For how long it is alive for sure, if nothing renews it; 0 when keepalive_alive() would say no. */
 int64_t keepalive_left_ms(struct keepalive *k);
+/* How many renewals have failed. 0 for NULL. */
+uint64_t keepalive_failures(struct keepalive *k);

@@ -239,7 +239,7 @@ add("after record_timeout, the next call records the step instead of running it"
     "unavailable" }, message, code)
   server.down = false
   check.returns({ 5, true }, state.once("l", error))
-  check.equal(wire.calls[#wire.calls - 1], "w GUARD l 2 VSET l 5 TYPE int")
+  check.equal(wire.calls[#wire.calls - 1], "w GUARD l 2 VSET l 5 TYPE int NX")
 end)
 
 add("an interrupt during any request leaves no lock behind", function()

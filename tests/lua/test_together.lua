@@ -134,7 +134,7 @@ add("a result that is not there is computed under a lock", function()
     "w LOCK ACQUIRE k - WAIT 30000",
     "r VMGET k k:holdfast.results",
     "r VGET k",
-    "w GUARD k 9 VSET k [1] TYPE json PX 2000",
+    "w GUARD k 9 VSET k [1] TYPE json PX 2000 NX",
     "w LOCK RELEASE k - TOKEN 9",
   })
 end)
