@@ -22,6 +22,9 @@
 #define WAIT_MS_MAX (24 * 3600 * 1000)
 
 #define UNDO_WORDS 4
+#define FINISH_MS 250   /* After Ctrl-C, for a request that does not wait on purpose. */
+#define CLEANUP_MS 1000 /* After Ctrl-C, for releasing a lock or leaving a queue. */
+#define NEVER INT64_MAX
 
 struct lclient {
     struct client *client;    /* NULL once closed. */
@@ -29,6 +32,7 @@ struct lclient {
     struct resp_value *reply; /* The last one, until the next call. */
     char *undo[UNDO_WORDS];   /* What the next wait is given up with; NULL: nothing. */
     size_t undo_lens[UNDO_WORDS];
+    int64_t cleanup_until_ms; /* Calls end at this time; 0: no limit. */
 };
 
 int luaopen_state_core(lua_State *L);
@@ -239,15 +243,27 @@ static _Thread_local struct {
     lua_State *main;
     lua_Hook hook; /* Before. */
     struct client *client;
+    int64_t finish_ms; /* How long the call may go on after Ctrl-C. */
+    int64_t until_ms;
     bool interrupted;
 } waiting;
 
 static bool ends_wait(void)
 {
-    waiting.interrupted = lua_gethook(waiting.main) != waiting.hook;
+    if (waiting.until_ms == NEVER && lua_gethook(waiting.main) != waiting.hook)
+        waiting.until_ms = channel_now_ms() + waiting.finish_ms;
+    waiting.interrupted = waiting.until_ms != NEVER && channel_now_ms() >= waiting.until_ms;
     if (waiting.interrupted)
         client_interrupt(waiting.client);
     return waiting.interrupted;
+}
+
+/* client:set_cleanup(on): while on, all calls together get CLEANUP_MS, so that an outage does not delay Ctrl-C. */
+static int lclient_set_cleanup(lua_State *L)
+{
+    struct lclient *lc = luaL_checkudata(L, 1, CLIENT_METATABLE);
+    lc->cleanup_until_ms = lua_toboolean(L, 2) ? channel_now_ms() + CLEANUP_MS : 0;
+    return 0;
 }
 
 /* client:on_interrupt(a, b, c, d): the command to be sent should the next wait be interrupted. */
@@ -278,15 +294,19 @@ static int call_waiting(lua_State *L, struct lclient *lc, bool is_write, unsigne
     lua_pop(L, 1);
     waiting.hook = lua_gethook(waiting.main);
     waiting.client = lc->client;
+    waiting.finish_ms = wait_ms > 0 ? 0 : FINISH_MS;
+    waiting.until_ms = lc->cleanup_until_ms != 0 ? lc->cleanup_until_ms : NEVER;
     waiting.interrupted = false;
     channel_on_signal(ends_wait);
     int rc = client_call_wait(lc->client, is_write, wait_ms, n, argv, lens, &lc->reply);
-    channel_on_signal(NULL);
-    if (waiting.interrupted)
+    client_resume(lc->client);
+    if (waiting.interrupted && lc->undo[0] != NULL) {
+        waiting.until_ms = channel_now_ms() + CLEANUP_MS;
+        if (client_call(lc->client, true, UNDO_WORDS, (const char *const *)lc->undo, lc->undo_lens, &ignored) == 0)
+            resp_value_free(ignored);
         client_resume(lc->client);
-    if (waiting.interrupted && lc->undo[0] != NULL &&
-        client_call(lc->client, true, UNDO_WORDS, (const char *const *)lc->undo, lc->undo_lens, &ignored) == 0)
-        resp_value_free(ignored);
+    }
+    channel_on_signal(NULL);
     undo_free(lc);
     return rc;
 }
@@ -304,8 +324,7 @@ static int lclient_call(lua_State *L, bool is_write, unsigned wait_ms, int first
     for (int i = 0; i < n; i++)
         argv[i] = luaL_checklstring(L, first + i, &lens[i]);
     lclient_drop_reply(lc);
-    int rc = wait_ms > 0 ? call_waiting(L, lc, is_write, wait_ms, n, argv, lens)
-                         : client_call(lc->client, is_write, n, argv, lens, &lc->reply);
+    int rc = call_waiting(L, lc, is_write, wait_ms, n, argv, lens);
     return rc == 0 ? lclient_answer(L, lc) : push_client_failure(L, lc, rc);
 }
 
@@ -561,6 +580,7 @@ static const luaL_Reg client_methods[] = {
     {"on_interrupt", lclient_on_interrupt},
     {"session", lclient_session},
     {"alive", lclient_alive},
+    {"set_cleanup", lclient_set_cleanup},
     {"failures", lclient_failures},
     {"sessions_lost", lclient_sessions_lost},
     {NULL, NULL},

@@ -58,17 +58,18 @@ end
 local on_error_meta = {
   __close = function(guard, err)
     if err ~= nil then
-      guard.cleanup()
+      guard.cleanup(err)
     end
   end,
 }
 
--- `local _ <close> = on_error(cleanup)` calls cleanup() if an error leaves the block.
+-- `local _ <close> = on_error(cleanup)` calls cleanup(err) if an error leaves the block.
 local function on_error(cleanup)
   return setmetatable({ cleanup = cleanup }, on_error_meta)
 end
 
 return {
+  is_interrupt = is_interrupt,
   try = try,
   unwinding = unwinding,
   on_error = on_error,

@@ -227,11 +227,28 @@ local function restart_leases(conn, full, grant)
   end
 end
 
+-- After Ctrl-C the release gets little time. If it fails, the next request or the end of the session frees the lock.
+local function release_after_error(conn, lock, err)
+  local handle = conn.handle
+  if not handle or not errors.is_interrupt(err) then
+    lock.release()
+    return
+  end
+  local _ <close> = on_error(function()
+    handle:set_cleanup(false)
+  end)
+  handle:set_cleanup(true)
+  lock.release()
+  handle:set_cleanup(false)
+end
+
+local conn_of = setmetatable({}, { __mode = "k" }) -- By lock.
+
 -- `local lock <close> = state.hold(...)`: it ends with its block, whatever ends that.
 local lock_meta = {
   __name = "holdfast.Lock",
-  __close = function(lock)
-    lock.release()
+  __close = function(lock, err)
+    release_after_error(conn_of[lock], lock, err)
   end,
 }
 
@@ -260,7 +277,7 @@ local function lock_new(conn, full, grant, ask)
     end
     entry.on_lost[#entry.on_lost + 1] = fn
   end
-  conn.entries[lock] = entry
+  conn.entries[lock], conn_of[lock] = entry, conn
   conn.held[full] = conn.held[full] or {}
   insert(conn.held[full], lock)
   restart_leases(conn, full, grant)
@@ -286,10 +303,10 @@ local function acquire(conn, full, ask)
   end
   settle_doubts(conn)
   local lock
-  local _ <close> = on_error(function()
+  local _ <close> = on_error(function(err)
     add_doubt(conn, full, tonumber(ask.ttl_ms))
     if lock then
-      lock.release()
+      release_after_error(conn, lock, err)
     end
   end)
   local outcome = grants.obtain(conn, full, ask, function(token)
@@ -313,9 +330,9 @@ end
 
 local function acquire_and_call(conn, full, ask, body)
   local ok, lock, code
-  local _ <close> = on_error(function()
+  local _ <close> = on_error(function(err)
     if ok then
-      lock.release()
+      release_after_error(conn, lock, err)
     end
   end)
   ok, lock, code = acquire(conn, full, ask)

@@ -19,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SIGNAL_LOOK_MS 1000
+#define SIGNAL_LOOK_MS 250
 #define READ_BYTES 16384
 #define IN_BYTES_KEPT (256 << 10) /* A larger buffer is given back once it is empty. */
 
