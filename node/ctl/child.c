@@ -132,7 +132,7 @@ int child_status(struct child *c)
     int status = 0;
     while (waitpid(c->pid, &status, 0) < 0 && errno == EINTR)
         continue;
-    c->interrupted = c->at_terminal && WIFSIGNALED(status) && WTERMSIG(status) == SIGINT;
+    c->interrupted = (c->at_terminal || c->passed == SIGINT) && WIFSIGNALED(status) && WTERMSIG(status) == SIGINT;
     c->is_to_end |= !WIFEXITED(status);
     return WIFEXITED(status) ? WEXITSTATUS(status) : CTL_SIGNALLED + WTERMSIG(status);
 }
