@@ -265,7 +265,7 @@ local function bind_transaction(state, conn)
       core.pause(pause)
       pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
     until core.now_ms() >= deadline
-    return false, "what the transaction read kept changing until the deadline", "timeout"
+    return false, "transaction timed out: other clients kept changing the keys that it read", "timeout"
   end
 end
 

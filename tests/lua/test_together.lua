@@ -67,7 +67,7 @@ end)
 add("a transaction in vain ends at its deadline", function()
   local state, wire = answering({ EVAL = 0 })
   local runs = 0
-  check.returns({ false, "what the transaction read kept changing until the deadline", "timeout" },
+  check.returns({ false, "transaction timed out: other clients kept changing the keys that it read", "timeout" },
     state.transaction(function(tx)
       runs = runs + 1
       tx.set("k", tx.get("k", 0) + 1)
