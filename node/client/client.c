@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -317,6 +318,25 @@ static int receive_all(struct client *c, struct call *call, int64_t deadline_ms)
     return rc;
 }
 
+/* Did the reply need a quorum? A node rejects malformed requests, and answers these commands, by itself. */
+static bool needed_quorum(const struct client *c, const struct call *call)
+{
+    static const char *const local[] = {"ACL",    "CLIENT",   "COMMAND", "CONFIG",  "ECHO",   "HELLO",
+                                        "INFO",   "LASTSAVE", "LATENCY", "MEMBER",  "MEMORY", "PING",
+                                        "PUBSUB", "ROLE",     "SELECT",  "SLOWLOG", "TIME"};
+    const char *name = (const char *)c->out.base, *end = name + c->out.len;
+    if (call->n == 0 || leader_conn_reply_is(call->replies[call->n - 1], "ERR"))
+        return false;
+    for (int lines = 0; lines < 2 && name < end; name++) /* Skips the headers of the array and of its first string. */
+        lines += *name == '\n';
+    for (size_t i = 0; call->n == 1 && i < sizeof local / sizeof *local; i++) {
+        size_t len = strlen(local[i]);
+        if (len < (size_t)(end - name) && name[len] == '\r' && strncasecmp(name, local[i], len) == 0)
+            return false;
+    }
+    return true;
+}
+
 static enum attempt attempt(struct client *c, struct call *call)
 {
     struct channel *channel = &c->leader_conn.channel;
@@ -331,7 +351,10 @@ static enum attempt attempt(struct client *c, struct call *call)
     if (rc != 0)
         return lost(c, call, rc);
     c->node = c->leader_conn.nodes[c->leader_conn.at].name;
-    return judge_all(c, call);
+    enum attempt verdict = judge_all(c, call);
+    if (verdict == ATTEMPT_DONE && needed_quorum(c, call))
+        leader_conn_pin_identity(&c->leader_conn);
+    return verdict;
 }
 
 /* ---- The call ---- */

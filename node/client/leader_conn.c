@@ -196,7 +196,7 @@ static bool reports_cluster(struct leader_conn *s, int node, const char *cluster
         resp_value_free(reply);
     }
     channel_close(&there);
-    return strcmp(now, cluster) == 0;
+    return begins_with(now, cluster);
 }
 
 /* The current node reports another cluster than the one used so far. Returns a node that shows that the former cluster
@@ -216,20 +216,27 @@ static int find_former_cluster(struct leader_conn *s, const char *cluster, int64
 /* Lists of nodes are written by people: what is asked of two clusters in turn would be true in neither. */
 static int check_cluster(struct leader_conn *s, const struct resp_value *reply, int64_t deadline_ms)
 {
-    char cluster[LEADER_CONN_CLUSTER_MAX];
-    cluster_from_info(reply, cluster);
-    if (begins_with(s->cluster, cluster)) /* The same, or a node that does not know the identity yet. */
+    cluster_from_info(reply, s->reported);
+    if (s->reported[0] == '\0' || (s->cluster[0] != '\0' && may_be_of_our_cluster(s, reply)))
         return 0;
-    int former = begins_with(cluster, s->cluster) ? -1 : find_former_cluster(s, cluster, deadline_ms);
+    int former = s->cluster[0] == '\0' ? -1 : find_former_cluster(s, s->reported, deadline_ms);
     if (former >= 0) {
         snprintf(s->message, sizeof s->message, "%s is a node of another cluster than %s", s->nodes[s->at].name,
                  s->nodes[former].name);
         s->cluster_at = former;
         return CLIENT_EUNAVAILABLE;
     }
-    memcpy(s->cluster, cluster, sizeof s->cluster);
+    fields_copy(reply->bytes, "cluster_id", s->cluster, sizeof s->cluster);
     s->cluster_at = s->at;
     return 0;
+}
+
+void leader_conn_pin_identity(struct leader_conn *s)
+{
+    if (strlen(s->reported) <= strlen(s->cluster))
+        return;
+    memcpy(s->cluster, s->reported, sizeof s->cluster);
+    s->cluster_at = s->at;
 }
 
 static int ask_leader(struct leader_conn *s, int64_t deadline_ms, int *ret_node)
@@ -257,6 +264,8 @@ static int dial_until_answered(struct leader_conn *s, int node, int64_t deadline
         rc = ask_info(s, node, ret, deadline_ms, &reply);
     if (rc == 0 && !may_be_of_our_cluster(s, reply))
         rc = CLIENT_EUNAVAILABLE;
+    if (rc == 0)
+        cluster_from_info(reply, s->reported);
     resp_value_free(reply);
     if (rc != 0)
         channel_close(ret);

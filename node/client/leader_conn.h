@@ -1,6 +1,7 @@
 /* leader_conn.h - a client's connection to the cluster: it connects to any node that answers, asks there for the leader
  * and moves to it. Every node serves everything, so another node is slower, never wrong; but a node of another cluster
- * than that of the first is refused. */
+ * than that of the first is refused. The cluster id is pinned on arrival; the cluster identity only once the cluster
+ * has served a request, because a stray node of a twin cluster also answers INFO. */
 #pragma once
 #include "node/client/certs.h"
 #include "node/client/channel.h"
@@ -21,13 +22,16 @@ struct leader_conn {
     int64_t check_ms;                      /* When to ask again who leads. */
     char cluster[LEADER_CONN_CLUSTER_MAX]; /* Whose nodes these are, as nodes[cluster_at] said; "": none has. */
     int cluster_at;
-    int64_t shun_ms[CLIENT_NODES_MAX];     /* A node that just failed is not followed as a leader before this. */
-    char message[LEADER_CONN_MESSAGE_MAX]; /* Why the last call failed. */
+    char reported[LEADER_CONN_CLUSTER_MAX]; /* The cluster that nodes[at] reported last. */
+    int64_t shun_ms[CLIENT_NODES_MAX];      /* A node that just failed is not followed as a leader before this. */
+    char message[LEADER_CONN_MESSAGE_MAX];  /* Why the last call failed. */
 };
 
 /* Connect to a node and, now and then, to the leader. Errors are enum client_err; CLIENT_EUNAVAILABLE is about this one
  * node: leader_conn_move_on() and try again. Takes a share of the time left only, so that other nodes get theirs. */
 int leader_conn_open(struct leader_conn *s, int64_t deadline_ms);
+/* The current node has answered a request that needs a quorum: from now on, accept only its cluster identity. */
+void leader_conn_pin_identity(struct leader_conn *s);
 /* Hang up; the next node is tried next. failed: this one is not to be followed for a while. */
 void leader_conn_move_on(struct leader_conn *s, bool failed);
 /* A connection of one's own to one node, authenticated. On failure *ret is closed. */

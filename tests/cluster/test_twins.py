@@ -306,3 +306,18 @@ def test_a_client_does_not_move_to_a_twin():
             wait_for(lambda: replaced[0].call("GET", "owner") == b"first", 10, "the twins to serve")
             said = script.communicate("\n")[0]
         expect(said.startswith("nil"), "the second read returned %s", said)
+
+
+def test_a_stray_twin_that_is_listed_first_does_not_capture_a_client():
+    with Cluster() as c:
+        identity_of(c)
+        make_twins(c)
+        identity_of(c)
+        stray = c.nodes[0]
+        stray.kill(signal.SIGTERM)
+        stray.start(data_dir=stray.dir + ".first", request_timeout_ms=200)
+        wait_for(lambda: stray.info()["cluster_identity"] and c.nodes[1].call("GET", "owner"), 10, "the twin and the majority")
+        with lua(c, 'print(state.get("owner"))') as script:
+            holdfast(c, "--timeout", 10, "get", "owner", says="second")
+            said = script.communicate()[0]
+        expect(said.startswith("second"), "Lua read %s", said)
