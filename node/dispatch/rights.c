@@ -207,22 +207,36 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
     }
 }
 
+/* These writes compare or report a stored value, so they need the permission to read, like SET with IFEQ. */
+static struct denial judge_value_test(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                      size_t n)
+{
+    static const char *const names[] = {"delifeq", "lrem", "linsert", "limit", "breaker"};
+    bool tests_value = n > 2 && strcmp(row->name, "delex") == 0;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        tests_value |= strcmp(row->name, names[i]) == 0;
+    return tests_value && n > 1 ? judge_key(rights, args[1], MAY_READ) : (struct denial){DENIED_NOTHING};
+}
+
 /* The result of GUARD reveals whether a token is current, so it needs some permission on its lock. */
 static struct denial judge_guard(struct bytes rights, const struct command_row *row, const struct bytes *args)
 {
     return strcmp(row->name, "guard") == 0 ? judge_key(rights, args[1], MAY_SEE) : (struct denial){DENIED_NOTHING};
 }
 
+/* Scripts in the log must replay as before, so below level 3 they run without the checks that it added. */
 static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
-                           bool checks_guard)
+                           bool has_level_3_checks)
 {
     for (; row != NULL; row = commands_match(args, n)) {
         if (!allows_command(rights, row))
             return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
-        if ((row->flags & ROW_FRAMED) == 0)
-            return judge_reach(rights, row, args, n);
+        if ((row->flags & ROW_FRAMED) == 0) {
+            struct denial d = judge_reach(rights, row, args, n);
+            return has_level_3_checks && d.reason == DENIED_NOTHING ? judge_value_test(rights, row, args, n) : d;
+        }
         struct denial d = judge_guard(rights, row, args);
-        if (checks_guard && d.reason != DENIED_NOTHING)
+        if (has_level_3_checks && d.reason != DENIED_NOTHING)
             return d;
         size_t words = command_row_frame_words(row, args, n);
         args += words;

@@ -136,3 +136,20 @@ def test_a_subscriber_that_loses_the_command():
         set_user(c, "app", "-subscribe")
         c.nodes[0].call("PUBLISH", "news", "hush")
         expect(w.at_eof(20), "it got the message")
+
+
+def test_a_write_only_user_cannot_test_values():
+    tests = ("DELIFEQ k 1", "DELEX k IFEQ 1", "DELEX k IFNE 1", "SET k 2 IFEQ 1", "VSET k 2 IFEQ 1", "LREM l 0 a", "LINSERT l BEFORE a b",
+             "LIMIT r a b c d e f", "BREAKER b STATE")
+    with LockedCluster(1, feature_level_max=2) as c:
+        node = at_level(c, 2)
+        writer, both = new_user(c, node, "writer", "%W~* +@all"), new_user(c, node, "both", "%W~* %R~* +@all")
+        script = ("EVAL", "return redis.call('DELIFEQ', 'k', '1')", 0)
+        says(writer, script, "0")  # As a node of version 0.2 applies it.
+        for command in tests:
+            says(writer, command, "NOPERM")
+            expect("NOPERM" not in str(both.pipeline([command.split()])), "%s is refused to a user who may read", command)
+        says(writer, "DELEX k", "0")
+        node.call("CONFIG", "SET", "feature_level_max", 0)
+        at_level(c, 3)
+        says(writer, script, "ERR The user executing the script can't")

@@ -15,7 +15,8 @@ from wire import Wire
 
 CALL = "return redis.call(unpack(ARGV))"
 # Refused here alone (False): they reach all keys, or have other categories. Allowed here alone: who the members are.
-OTHER_THAN_REDIS = {("flushall", False), ("flushdb", False), ("swapdb", False), ("function|flush", False), ("wait", False),
+OTHER_THAN_REDIS = {("linsert", False), ("lrem", False),  # They compare elements, so they need the permission to read.
+                    ("flushall", False), ("flushdb", False), ("swapdb", False), ("function|flush", False), ("wait", False),
                     ("cluster|replicas", True), ("cluster|slaves", True)}
 LUA = {"worker": """assert(s.lock("jobs:l", 10) and s.transaction(function(tx) tx.set("jobs:k", tx.get("flags:f", 1)) end))
                     assert(#s.keys() == 1 and select(3, s.set("flags:f", 1)) == "denied")""",
