@@ -108,14 +108,20 @@ static bool has_rights(struct conn *c, const struct denial *d, char error[ENCODI
     return false;
 }
 
+static bool lacks_setting(struct conn *c, const char *name)
+{
+    const char *missing = node_missing_setting(c->node);
+    return missing != NULL && strcmp(missing, name) == 0;
+}
+
 /* The listener enforces the node's own TLS settings. Inherited ones can begin at any time, so they are checked here. */
 static bool has_required_tls(struct conn *c, char error[ENCODING_ERROR_MAX])
 {
     unsigned inherited = node_inherited(c->node);
     if (c->tls == NULL && (inherited & PROTECT_TLS_ONLY) != 0)
-        snprintf(
-            error, ENCODING_ERROR_MAX,
-            "NOAUTH this cluster takes TLS only; this node needs tls_cert_file for that, and should have tls_only");
+        snprintf(error, ENCODING_ERROR_MAX, "NOAUTH this cluster takes TLS only: %s",
+                 lacks_setting(c, "tls_cert_file") ? "set tls_cert_file and tls_only on this node"
+                                                   : "connect with TLS");
     else if (c->tls != NULL && (inherited & PROTECT_CLIENT_CERTS) != 0 &&
              c->facts.created_ms <= node_asks_certificates_since_ms(c->node))
         snprintf(error, ENCODING_ERROR_MAX,

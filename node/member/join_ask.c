@@ -129,18 +129,61 @@ static enum asking judge_awaited(const struct config *c, int64_t id, const char 
     return ASK_LATER;
 }
 
-/* A cluster of version 0.2 does not report its protection, so the node checks whether clients need a password. The
- * result is stored before the node counts as joined. Reports from later versions correct it. */
-static enum asking note_password(const struct config *c, struct channel *ch, char why[256])
+/* Returns the reply, or NULL if there is none or it is an error. */
+static struct resp_value *query(struct channel *ch, const char *const *words)
 {
-    static const char hello[] = "*1\r\n$5\r\nHELLO\r\n";
+    struct resp_buf out = {0};
     struct resp_value *v = NULL;
+    size_t n = 0;
     int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
-    if (channel_send(ch, hello, sizeof hello - 1, deadline_ms) == 0)
+    while (words[n] != NULL)
+        n++;
+    resp_array(&out, n);
+    for (size_t i = 0; i < n; i++)
+        resp_text(&out, words[i]);
+    if (!out.failed && channel_send(ch, out.base, out.len, deadline_ms) == 0)
         channel_receive(ch, deadline_ms, &v);
-    bool is_open = v != NULL && v->type != RESP_ERROR;
+    resp_buf_release(&out);
+    if (v != NULL && v->type != RESP_ERROR)
+        return v;
     resp_value_free(v);
-    if (is_open || protection_store(c->data_dir, &(struct protection_level){.required = PROTECT_PASSWORD}) == 0)
+    return NULL;
+}
+
+static bool succeeds(struct channel *ch, const char *const *words)
+{
+    struct resp_value *v = query(ch, words);
+    bool has_reply = v != NULL;
+    resp_value_free(v);
+    return has_reply;
+}
+
+/* Returns `flag` if the member has this setting switched on, else 0. */
+static unsigned ask_switch(struct channel *ch, const char *setting, unsigned flag)
+{
+    struct resp_value *v = query(ch, (const char *const[]){"CONFIG", "GET", setting, NULL});
+    bool is_known = v != NULL && v->type == RESP_ARRAY && v->n == 2 && v->parts[1].type == RESP_BULK;
+    bool is_on = is_known && strcmp(v->parts[1].bytes, "yes") == 0;
+    resp_value_free(v);
+    if (!is_known)
+        log_warning("cannot read the setting %s of the member; if the cluster runs version 0.2 and has that setting, "
+                    "set it on this node too",
+                    setting);
+    return is_on ? flag : 0;
+}
+
+/* A cluster of version 0.2 does not report its protection, so the node checks what the member requires of clients. The
+ * result is stored before the node counts as joined. Reports from later versions correct it. */
+static enum asking note_protection(const struct config *c, struct channel *ch, char why[256])
+{
+    unsigned required = succeeds(ch, (const char *const[]){"HELLO", NULL}) ? 0 : PROTECT_PASSWORD;
+    if (ch->tls != NULL && c->inherit_protection && !(c->tls_only && c->tls_client_certs)) {
+        if (required != 0 && c->requirepass[0] != '\0')
+            succeeds(ch, (const char *const[]){"AUTH", c->requirepass, NULL}); /* ask_switch() reports a failure. */
+        required |= c->tls_only ? 0 : ask_switch(ch, "tls_only", PROTECT_TLS_ONLY);
+        required |= c->tls_client_certs ? 0 : ask_switch(ch, "tls_client_certs", PROTECT_CLIENT_CERTS);
+    }
+    if (required == 0 || protection_store(c->data_dir, &(struct protection_level){.required = required}) == 0)
         return ASK_TAKEN;
     snprintf(why, 256, "cannot write the file " PROTECTION_FILE " in %.150s: %s", c->data_dir, strerror(errno));
     return ASK_REFUSED;
@@ -162,7 +205,7 @@ static enum asking ask_one(const struct config *c, const char *address, struct j
     if (v == NULL && ch.tls != NULL) /* That our certificate is refused comes in place of the answer. */
         snprintf(why, 256, "%.80s: %.170s", address, ch.why);
     if (asking == ASK_TAKEN)
-        asking = note_password(c, &ch, why);
+        asking = note_protection(c, &ch, why);
     resp_value_free(v);
     resp_buf_release(&out);
     channel_close(&ch);

@@ -134,6 +134,8 @@ void node_set_password(struct node *n, const char *hash);
 unsigned node_inherited(const struct node *n);
 /* The hash of an inherited password; "" while it is not known; NULL if none is inherited. */
 const char *node_inherited_password(const struct node *n);
+/* The setting without which this node cannot meet its cluster's requirements, and serves no client; or NULL. */
+const char *node_missing_setting(const struct node *n);
 /* With PROTECT_CLIENT_CERTS inherited: TLS clients that connected later showed a certificate. UINT64_MAX: none did. */
 uint64_t node_asks_certificates_since_ms(const struct node *n);
 /* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the

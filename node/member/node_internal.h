@@ -123,8 +123,6 @@ void node_report_protection(struct node *n, uint64_t peer);
 void node_hear_protection(struct node *n, uint64_t peer, struct bytes report);
 /* False while the node cannot tell which password to require. */
 bool node_knows_protection(const struct node *n);
-/* The setting without which this node cannot meet its cluster's requirements, and serves no client; or NULL. */
-const char *node_missing_setting(const struct node *n);
 
 /* users_mark.c */
 void node_read_users_mark(struct node *n);

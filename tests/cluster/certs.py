@@ -76,7 +76,10 @@ class TlsNode(Node):
         return super().arguments(**dict(self.cluster.authority.settings(self.stem), **settings))
 
     def wire(self, timeout: float = 10.0) -> Wire:
-        return TlsWire(self.port, self.cluster.context)
+        wire = TlsWire(self.port, self.cluster.context)
+        if self.cluster.login:
+            wire.call("AUTH", *self.cluster.login)
+        return wire
 
 
 class TlsJoiner(TlsNode, Joiner):

@@ -116,3 +116,16 @@ def test_a_node_that_joins_without_the_tls_requirements():
         is_protected()
         Wire(joiner.peer_port).send("PING")
         wait_for(lambda: "does not prove who it is" in joiner.log_text(), 10, "it to refuse a peer without a proof")
+
+
+def test_joining_a_tls_only_cluster_of_0_2():
+    c = TlsCluster(1, tls_only="yes", requirepass=PASSWORD)
+    c.login = (PASSWORD,)
+    c.nodes[0].prefix = release_prefix("0.2")
+    with c:
+        joiner = TlsJoiner(c, 2)
+        c.nodes.append(joiner)
+        joiner.join(c.nodes[0], tls_only=None)
+        c.wait_ready()
+        refusal = says(stranger(joiner), ("AUTH", PASSWORD), "NOAUTH this cluster takes TLS only")
+        expect("tls_cert_file" not in str(refusal), "the node has a certificate: %s", refusal)
