@@ -140,7 +140,8 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     if (!has_required_tls(c, error))
         return false;
     if (!node_knows_users(c->node) && strcmp(row->name, "reset") != 0 && strcmp(row->name, "quit") != 0) {
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_USERS_UNKNOWN);
+        snprintf(error, ENCODING_ERROR_MAX, "%s",
+                 lacks_setting(c, "requirepass") ? REPLY_PASSWORD_UNKNOWN : REPLY_USERS_UNKNOWN);
         return false;
     }
     if ((row->flags & ROW_NO_AUTH) != 0)

@@ -89,7 +89,10 @@ static void judge_silent(struct report *r, const struct report_node *node)
                       "nodes without TLS");
     } else if (strstr(node->why, "LOADING ") != NULL) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r, "wait until the node at %s has caught up", node->address);
+        if (strstr(node->why, "requirepass") != NULL)
+            report_advise(r, "set requirepass or requirepass_file on the node at %s, and restart it", node->address);
+        else
+            report_advise(r, "wait until the node at %s has caught up", node->address);
     } else if (node->id != 0) {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
         report_advise(r, "start %s, or read its log; if it is gone for good: holdfast member replace %s", node->name,

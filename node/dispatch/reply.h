@@ -228,8 +228,8 @@ void reply_help(struct resp_buf *b, const char *command, const char *const *line
 #define REPLY_SCRIPT_MAY_NOT "ERR The user executing the script can't "
 #define REPLY_FOREIGN_SESSION "NOPERM another user has opened that session"
 #define REPLY_RIGHTS_CHANGED "TRYAGAIN this user's rights have changed just now; nothing was done"
-#define REPLY_USERS_UNKNOWN                                                                                            \
-    "LOADING this node has yet to hear who the cluster's users are, or lacks its requirepass; nothing was done"
+#define REPLY_USERS_UNKNOWN "LOADING this node has not received the cluster's users yet; nothing was done"
+#define REPLY_PASSWORD_UNKNOWN "LOADING this node lacks the cluster's password: set requirepass on it; nothing was done"
 #define REPLY_USER_RULE "ERR Error in ACL SETUSER: %.*s"
 #define REPLY_USER_MODIFIER "ERR Error in ACL SETUSER modifier '%.*s': %s"
 #define REPLY_USER_NAME "ERR Usernames can't contain spaces or null characters"

@@ -14,7 +14,7 @@ static const struct config_setting settings[] = {
      "This node's number, one of members. 0: that of the entry that is peer_listen, or of the only one; for a node "
      "that joins the next free one."},
     {"cluster_name", SETTING_TEXT, false, FIELD(cluster_name), 1, 63, "holdfast",
-     "Nodes of different clusters refuse each other: name and members make the identity of a new one."},
+     "Nodes of different clusters refuse each other: name and members make the cluster id of a new one."},
     {"data_dir", SETTING_PATH, false, FIELD(data_dir), 1, 4000, "./data",
      "Folder for the log and the state. Made if missing."},
     {"listen", SETTING_ADDRESS, false, FIELD(listen), 0, 0, "127.0.0.1:7401", "Address for clients."},

@@ -90,6 +90,8 @@ def test_joining_a_locked_cluster_of_0_2():
         joiner = c.newcomer(2).join(c.nodes[0], requirepass=None, metrics_listen="127.0.0.1:%d" % port)
         wait_for(lambda: "voter=1" in c.nodes[0].info().get("member_2", ""), 20, "it to catch up")
         expect(not is_open(joiner) and http_status(port, "/readyz") == 503, "it is open, or ready")
+        says(stranger(joiner), "GET k", "LOADING this node lacks the cluster's password")
+        holdfast(c, "status", status=None, says="set requirepass or requirepass_file on", env={"HOLDFAST_PASSWORD": PASSWORD})
         restart(joiner, join=c.nodes[0].address())
         c.wait_ready()
 
