@@ -68,6 +68,7 @@ bool settings_open(struct settings_file *f, const char *path)
     *f = (struct settings_file){0};
     char *text = read_all(path, &len);
     const char *encoding = text != NULL ? wide_encoding(text, len) : NULL;
+    f->starts_with_nul = encoding != NULL && text[0] == '\0';
     if (encoding != NULL)
         text = narrow(text, &len, encoding);
     if (text == NULL)
@@ -167,6 +168,13 @@ bool settings_next(struct settings_file *f, struct settings_line *ret)
     return false;
 }
 
+static bool is_ascii(const char *text)
+{
+    while (*text != '\0' && (unsigned char)*text < 0x80)
+        text++;
+    return *text == '\0';
+}
+
 bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX])
 {
     struct settings_file f;
@@ -176,11 +184,14 @@ bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETT
     }
     size_t len = strcspn(f.next, "\r\n");
     bool ok = strspn(f.next, BLANKS) < len && len < cap && f.next[len + strspn(f.next + len, "\r\n \t")] == '\0';
-    if (ok)
+    bool is_binary = f.starts_with_nul && !is_ascii(f.next); /* Most bytes decode as some UTF-16 text. */
+    if (is_binary)
+        snprintf(why, SETTINGS_WHY_MAX, "it starts with a NUL byte: save the secret as UTF-8 text");
+    else if (ok)
         snprintf(ret, cap, "%.*s", (int)len, f.next);
     else
         snprintf(why, SETTINGS_WHY_MAX, "it must hold one line of 1 to %zu bytes", cap - 1);
     explicit_bzero(f.next, len);
     settings_close(&f);
-    return ok;
+    return ok && !is_binary;
 }

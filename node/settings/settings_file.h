@@ -8,7 +8,8 @@
 struct settings_file {
     char *text, *next;
     unsigned line;
-    char why[128]; /* What is wrong with the line that settings_next() stopped at; "": nothing. */
+    bool starts_with_nul; /* The file was therefore read as UTF-16 without a byte order mark. */
+    char why[128];        /* What is wrong with the line that settings_next() stopped at; "": nothing. */
 };
 
 /* One line that says something. What is pointed to lives as long as the file is open. */

@@ -122,3 +122,10 @@ def test_an_open_node_says_so():
         expect(warnings() == [True] * 3, "open: %s", warnings())
         node.call("CONFIG", "SET", "requirepass", PASSWORD)
         expect(warnings() == [True, False, False], "with a password")
+
+
+def test_a_password_file_that_starts_with_nul_is_not_taken_for_utf_16():
+    with Cluster(1) as c:
+        for content, status in ((b"\0abc", 1), (b"\0abcdef", 1), ("abc".encode("utf-16-be"), 0)):
+            done = subprocess.run([HOLDFASTD, "--check", "--requirepass-file", write(c.dir + "/password", content)], capture_output=True)
+            expect(done.returncode == status, "%r: status %d", content, done.returncode)
