@@ -1,13 +1,16 @@
 /* bits.c - `bit`: 32-bit integers, as the bit library of LuaJIT has them. */
 #include "store/script/lib.h"
+#include "store/script/rates.h"
 #include <math.h>
 
 enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_LEFT, BIT_RIGHT, BIT_ARITHMETIC, BIT_ROTATE };
 
 static uint32_t check_bits(lua_State *L, int at)
 {
+    rates_charge(L, RATE_CALL);
+    rates_charge_numeral(L, at);
     double d = luaL_checknumber(L, at);
-    d = fmod(isfinite(d) ? nearbyint(d) : 0, 4294967296.0);
+    d = fmod(fabs(d) < 0x1p84 ? nearbyint(d) : 0, 4294967296.0); /* Larger numbers are multiples of 2^32. */
     return (uint32_t)(int64_t)d;
 }
 
@@ -67,6 +70,7 @@ static int lib_bit_hex(lua_State *L)
     char text[16];
     uint32_t bits = check_bits(L, 1);
     lua_Integer n = lib_check_integer(L, 2, 8);
+    rates_charge(L, RATE_PRINTF);
     bool upper = n < 0;
     int digits = (int)(n < -8 || n > 8 ? 8 : n < 0 ? -n : n);
     if (digits < 8)

@@ -10,6 +10,7 @@
 #include "store/language/number.h"
 #include "store/ops/cost.h"
 #include "store/ops/op_table.h"
+#include "store/script/rates.h"
 #include <math.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -91,6 +92,7 @@ static void push_refusal(lua_State *L, const struct outcome *o)
 static const uint8_t *push_outcome(lua_State *L, const uint8_t *at, const uint8_t *end)
 {
     struct outcome o = {.tag = OUTCOME_NIL};
+    rates_charge(L, RATE_CALL);
     at += outcome_next(at, (size_t)(end - at), &o);
     switch (o.tag) {
     case OUTCOME_NIL:
@@ -135,13 +137,12 @@ static bool take_arg(lua_State *L, int at, struct bytes *ret)
     char text[SCRIPT_NUMBER_MAX];
     size_t len;
     if (lua_type(L, at) == LUA_TNUMBER) {
-        double d = lua_tonumber(L, at);
-        int n = isnan(d) ? snprintf(text, sizeof text, "-nan") : snprintf(text, sizeof text, "%.17g", d);
-        lua_pushlstring(L, text, (size_t)n);
+        lua_pushlstring(L, text, script_number_digits(L, text, lua_tonumber(L, at), 17));
         lua_replace(L, at);
     } else if (lua_type(L, at) != LUA_TSTRING) {
         return false;
     }
+    rates_charge(L, RATE_VALUE);
     ret->base = (const uint8_t *)lua_tolstring(L, at, &len);
     ret->len = len;
     return true;
@@ -215,6 +216,7 @@ static void run_encoded(lua_State *L, struct script_run *run)
 {
     struct outcome_buf *out = run->f->out;
     uint64_t cost = cost_of(run->f, &run->command), written = run->undo.written;
+    rates_charge(L, RATE_COMMAND);
     run->out.len = 0;
     run->f->out = &run->out;
     family_run(run->f, &run->command);
@@ -320,6 +322,7 @@ static int reply_table(lua_State *L, const char *field)
 {
     if (lua_gettop(L) != 1 || lua_type(L, 1) != LUA_TSTRING)
         return push_error_table(L, "ERR wrong number or type of arguments");
+    rates_charge(L, RATE_STRING_CALL);
     lua_createtable(L, 0, 1);
     lua_pushvalue(L, 1);
     lua_setfield(L, -2, field);
@@ -335,6 +338,7 @@ static int redis_error_reply(lua_State *L)
 {
     const char *text = lua_tostring(L, 1);
     if (lua_gettop(L) == 1 && lua_type(L, 1) == LUA_TSTRING) {
+        rates_charge(L, RATE_STRING_CALL + lua_rawlen(L, 1) / (4 * (uint64_t)WORK_BYTES_A_UNIT));
         if (*text == '-')
             text++;
         if (strchr(text, ' ') == NULL)
@@ -365,12 +369,14 @@ static int redis_log(lua_State *L)
 {
     if (lua_gettop(L) < 2)
         return luaL_error(L, "redis.log() requires two arguments or more.");
+    rates_charge_numeral(L, 1);
     luaL_argcheck(L, lua_isnumber(L, 1), 1, "First argument must be a number (log level).");
     return 0;
 }
 
 static int redis_setresp(lua_State *L)
 {
+    rates_charge_numeral(L, 1);
     lua_Number resp = luaL_checknumber(L, 1);
     if (lua_gettop(L) != 1 || (resp != 2 && resp != 3))
         return luaL_error(L, "RESP version must be 2 or 3.");
@@ -434,8 +440,9 @@ bool script_sha1(const void *bytes, size_t len, char hex[41])
     unsigned digest_len = 0;
     if (EVP_Digest(bytes, len, digest, &digest_len, EVP_sha1(), NULL) != 1 || digest_len != 20)
         return false;
-    for (size_t i = 0; i < 20; i++)
-        snprintf(hex + 2 * i, 3, "%02x", digest[i]);
+    for (size_t i = 0; i < 40; i++)
+        hex[i] = "0123456789abcdef"[(digest[i / 2] >> (i % 2 == 0 ? 4 : 0)) & 15];
+    hex[40] = '\0';
     return true;
 }
 
@@ -491,6 +498,7 @@ static void answer_double(lua_State *L, struct outcome_buf *out)
 {
     char text[NUMBER_DOUBLE_BYTES_MAX];
     double d = lua_tonumber(L, -1);
+    rates_charge_float(L, d, sizeof text);
     size_t len = isfinite(d) ? number_write_double(text, d)
                              : (size_t)snprintf(text, sizeof text,
                                                 isnan(d) ? "nan"

@@ -1,5 +1,6 @@
 /* format.c - string.format: each option is read and checked here, and printed by snprintf. */
 #include "store/script/lib.h"
+#include "store/script/rates.h"
 #include <math.h>
 #include <string.h>
 
@@ -31,6 +32,7 @@ static void add_integer(lua_State *L, luaL_Buffer *b, int arg, char spec[SPEC_MA
     char text[128], tail[3] = {'l', kind == 'i' ? 'd' : kind, '\0'};
     luaL_checknumber(L, arg);
     lua_Integer i = lib_check_integer(L, arg, 0);
+    rates_charge(L, RATE_PRINTF);
     strcat(spec, "l");
     strcat(spec, tail);
     luaL_addlstring(b, text, (size_t)snprintf(text, sizeof text, spec, (long long)i));
@@ -39,9 +41,12 @@ static void add_integer(lua_State *L, luaL_Buffer *b, int arg, char spec[SPEC_MA
 static void add_float(lua_State *L, luaL_Buffer *b, int arg, char spec[SPEC_MAX], char kind)
 {
     char text[512];
+    rates_charge_numeral(L, arg);
     double d = luaL_checknumber(L, arg);
     strncat(spec, &kind, 1);
-    luaL_addlstring(b, text, (size_t)snprintf(text, sizeof text, spec, isnan(d) ? copysign(d, -1) : d));
+    size_t len = (size_t)snprintf(text, sizeof text, spec, isnan(d) ? copysign(d, -1) : d);
+    rates_charge_float(L, d, len);
+    luaL_addlstring(b, text, len);
 }
 
 static void add_string(lua_State *L, luaL_Buffer *b, int arg, char spec[SPEC_MAX])
@@ -56,6 +61,7 @@ static void add_string(lua_State *L, luaL_Buffer *b, int arg, char spec[SPEC_MAX
         luaL_addvalue(b);
         return;
     }
+    rates_charge(L, RATE_PRINTF);
     strcat(spec, "s");
     int n = snprintf(text, sizeof text, spec, s);
     lua_pop(L, 1);
@@ -69,6 +75,7 @@ static void add_quoted(lua_State *L, luaL_Buffer *b, int arg)
     const char *s = luaL_checklstring(L, arg, &len);
     luaL_addchar(b, '"');
     for (size_t i = 0; i < len; i++) {
+        rates_charge(L, s[i] == '\r' || s[i] == '\0' ? RATE_MOVE : 1);
         if (s[i] == '"' || s[i] == '\\' || s[i] == '\n')
             luaL_addchar(b, '\\');
         if (s[i] == '\r')
@@ -89,6 +96,7 @@ int lib_format(lua_State *L)
     const char *at = luaL_checklstring(L, 1, &len), *end = at + len;
     luaL_Buffer b;
     script_charge(L, len / BYTES_A_STEP);
+    rates_charge(L, RATE_STRING_CALL + len / 3);
     luaL_buffinit(L, &b);
     while (at < end) {
         char spec[SPEC_MAX];
@@ -101,6 +109,7 @@ int lib_format(lua_State *L)
             at += 2;
             continue;
         }
+        rates_charge(L, RATE_CALL);
         at = read_spec(L, at, spec);
         luaL_argcheck(L, ++arg <= last, arg, "no value"); /* Behind the last one stands the buffer. */
         switch (*at) {

@@ -3,11 +3,13 @@
  * in cjson. Text is gathered outside of Lua, where an error that leaps out of here does not lose it: the run frees
  * it. */
 #include "store/script/script_internal.h"
+#include "store/script/rates.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define JSON_DEPTH_MAX 100
+#define JSON_REPORT_BYTES 65536
 #define JSON_SPARSE_SAFE 10 /* Arrays up to this length may have any holes; longer ones must be half full. */
 
 /* ---- encode ---- */
@@ -45,10 +47,12 @@ static void put_escaped(lua_State *L, unsigned char c)
         put_char(L, shorts[i + 1]);
         return;
     }
-    if (c < 0x20 || c == 0x7f)
+    if (c < 0x20 || c == 0x7f) {
+        rates_charge(L, RATE_PRINTF / 2);
         put(L, text, (size_t)snprintf(text, sizeof text, "\\u%04x", c));
-    else
+    } else {
         put_char(L, (char)c);
+    }
 }
 
 static void put_string(lua_State *L, int at)
@@ -57,8 +61,10 @@ static void put_string(lua_State *L, int at)
     const char *s = lua_tolstring(L, at, &len);
     script_charge(L, len);
     put_char(L, '"');
-    for (size_t i = 0; i < len; i++)
+    for (size_t i = 0; i < len; i++) {
+        rates_charge(L, 1);
         put_escaped(L, (unsigned char)s[i]);
+    }
     put_char(L, '"');
 }
 
@@ -68,7 +74,7 @@ static void put_number(lua_State *L, int at)
     double d = lua_tonumber(L, at);
     if (!isfinite(d))
         luaL_error(L, "Cannot serialise number: must not be NaN or Infinity");
-    put(L, text, script_number(text, d));
+    put(L, text, script_number(L, text, d));
 }
 
 /* The length of the array at `at`, or -1 when it is an object. */
@@ -85,6 +91,7 @@ static lua_Integer array_length(lua_State *L, int at)
         max = i > max ? i : max;
     }
     script_charge(L, (uint64_t)n);
+    rates_charge_walk(L, &(struct rates_walk){.keys = (uint64_t)n}, false);
     if (max > JSON_SPARSE_SAFE && max / 2 > n)
         luaL_error(L, "Cannot serialise table: excessively sparse array");
     return n == 0 ? -1 : max;
@@ -142,6 +149,7 @@ static void put_value(lua_State *L, int at, int depth)
 {
     luaL_checkstack(L, 8, "too many nested tables");
     script_charge(L, 4);
+    rates_charge(L, RATE_JSON_VALUE);
     switch (lua_type(L, at)) {
     case LUA_TSTRING:
         put_string(L, at);
@@ -277,6 +285,8 @@ static void take_string(lua_State *L, struct reader *r)
         if (r->at == r->end)
             luaL_error(L, "Expected value but found unexpected end of string at character %d",
                        (int)(r->at - r->start) + 1);
+        if ((r->at - r->start) % JSON_REPORT_BYTES < 2)
+            work_report(&run->f->work);
         char c = *r->at++;
         if (c == '"')
             break;
@@ -340,6 +350,7 @@ static void take_object(lua_State *L, struct reader *r, int depth)
 static void take_value(lua_State *L, struct reader *r, int depth)
 {
     luaL_checkstack(L, 8, "too many nested data structures");
+    rates_charge(L, RATE_JSON_VALUE);
     if (depth > JSON_DEPTH_MAX)
         luaL_error(L, "Found too many nested data structures (%d)", depth);
     if (take_char(r, '{'))

@@ -13,7 +13,9 @@
  *     random         from the script's own chance
  * Whatever takes long for a few instructions of Lua is charged as cost. */
 #include "store/script/lib.h"
+#include "store/language/number.h"
 #include "store/script/dialect.h"
+#include "store/script/rates.h"
 #include <lualib.h>
 #include <math.h>
 #include <stdlib.h>
@@ -23,11 +25,21 @@
 #define LOAD_COST 8    /* For each byte of a source: its translation may have 13 for it. */
 #define MOVES_A_STEP 4 /* Elements of a table. */
 
-size_t script_number(char text[SCRIPT_NUMBER_MAX], double d)
+size_t script_number_digits(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d, int digits)
 {
-    if (isnan(d)) /* Its sign is the processor's. */
-        return (size_t)snprintf(text, SCRIPT_NUMBER_MAX, "-nan");
-    return (size_t)snprintf(text, SCRIPT_NUMBER_MAX, "%.14g", d);
+    if (fabs(d) < 1e14 && d == trunc(d) && (d != 0 || !signbit(d))) {
+        rates_charge(L, RATE_INTEGER_TEXT);
+        return number_write_int(text, (int64_t)d);
+    }
+    /* The sign of a NaN depends on the processor. */
+    size_t len = (size_t)snprintf(text, SCRIPT_NUMBER_MAX, "%.*g", digits, isnan(d) ? copysign(d, -1) : d);
+    rates_charge_float(L, d, len);
+    return len;
+}
+
+size_t script_number(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d)
+{
+    return script_number_digits(L, text, d, 14);
 }
 
 void lib_fix_number(lua_State *L, int at)
@@ -36,7 +48,7 @@ void lib_fix_number(lua_State *L, int at)
     if (lua_type(L, at) != LUA_TNUMBER)
         return;
     at = lua_absindex(L, at);
-    lua_pushlstring(L, text, script_number(text, lua_tonumber(L, at)));
+    lua_pushlstring(L, text, script_number(L, text, lua_tonumber(L, at)));
     lua_replace(L, at);
 }
 
@@ -58,6 +70,7 @@ lua_Integer lib_check_integer(lua_State *L, int at, lua_Integer missing)
 {
     if (lua_isnoneornil(L, at))
         return missing;
+    rates_charge_numeral(L, at);
     luaL_checknumber(L, at);
     if (lua_type(L, at) == LUA_TSTRING) {
         lua_pushnumber(L, lua_tonumber(L, at));
@@ -72,6 +85,7 @@ lua_Integer lib_check_integer(lua_State *L, int at, lua_Integer missing)
 int lib_tostring(lua_State *L)
 {
     luaL_checkany(L, 1);
+    rates_charge(L, RATE_CALL);
     lua_settop(L, 1);
     if (luaL_callmeta(L, 1, "__tostring")) {
         if (lua_type(L, -1) != LUA_TSTRING)
@@ -91,6 +105,7 @@ int lib_tostring(lua_State *L)
         lua_pushliteral(L, "nil");
         break;
     default:
+        rates_charge(L, RATE_STRING_CALL);
         lua_pushfstring(L, "%s: 0x0", luaL_typename(L, 1)); /* No addresses. */
         break;
     }
@@ -110,6 +125,7 @@ static int concat_left(lua_State *L)
 static int concat_right(lua_State *L)
 {
     struct script_run *run = script_of(L);
+    rates_charge(L, RATE_CONCAT);
     lua_settop(L, 2);
     lua_rawgeti(L, lua_upvalueindex(1), run->concats--);
     lua_replace(L, 1);
@@ -158,6 +174,7 @@ static void push_operators(lua_State *L)
 static int length_power(lua_State *L)
 {
     int type = lua_type(L, 2);
+    rates_charge(L, RATE_CALL);
     if (type != LUA_TTABLE && type != LUA_TSTRING)
         return luaL_error(L, "attempt to get length of a %s value", luaL_typename(L, 2));
     lua_pushinteger(L, type == LUA_TTABLE ? lib_end_of(L, 2) : (lua_Integer)lua_rawlen(L, 2));
@@ -236,6 +253,7 @@ static int lib_setmetatable(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
     luaL_argcheck(L, lua_isnil(L, 2) || lua_istable(L, 2), 2, "nil or table expected");
+    rates_charge(L, RATE_STRING_CALL + RATE_OBJECT);
     lua_settop(L, 2);
     if (luaL_getmetafield(L, 1, "__metatable") != LUA_TNIL)
         return luaL_error(L, "cannot change a protected metatable");
@@ -280,6 +298,7 @@ static int lib_unpack(lua_State *L)
     if ((lua_Unsigned)e - (lua_Unsigned)i >= 8000 || !lua_checkstack(L, (int)(e - i) + 1))
         return luaL_error(L, "too many results to unpack");
     script_charge(L, (uint64_t)(e - i));
+    rates_charge(L, RATE_STRING_CALL + (uint64_t)(e - i) / 2);
     int n = (int)(e - i) + 1;
     for (int k = 0; k < n; k++)
         lua_geti(L, 1, i + k);
@@ -293,9 +312,11 @@ static int lib_table_concat(lua_State *L)
     const char *sep = lua_isnoneornil(L, 2) ? "" : (lib_fix_number(L, 2), luaL_checklstring(L, 2, &sep_len));
     lua_Integer i = lib_check_integer(L, 3, 1), last = lib_check_integer(L, 4, lib_end_of(L, 1));
     luaL_Buffer b;
+    rates_charge(L, RATE_STRING_CALL);
     luaL_buffinit(L, &b);
     for (; i <= last; i++) {
         script_charge(L, 1);
+        rates_charge(L, RATE_CALL);
         lua_geti(L, 1, i);
         if (!lua_isstring(L, -1))
             return luaL_error(L, "invalid value (%s) at index %d in table for 'concat'", luaL_typename(L, -1), (int)i);
@@ -319,14 +340,16 @@ static int lib_getn(lua_State *L)
 static int lib_maxn(lua_State *L)
 {
     lua_Number max = 0;
-    uint64_t n = 0;
+    struct rates_walk walk = {0};
     luaL_checktype(L, 1, LUA_TTABLE);
-    for (lua_pushnil(L); lua_next(L, 1) != 0; n++) {
+    for (lua_pushnil(L); lua_next(L, 1) != 0;) {
         lua_pop(L, 1);
+        rates_note_key(L, &walk);
         if (lua_type(L, -1) == LUA_TNUMBER && lua_tonumber(L, -1) > max)
             max = lua_tonumber(L, -1);
     }
-    script_charge(L, n);
+    script_charge(L, walk.keys);
+    rates_charge_walk(L, &walk, false);
     lua_pushnumber(L, max);
     return 1;
 }
@@ -337,6 +360,7 @@ static int lib_insert(lua_State *L)
     luaL_checktype(L, 1, LUA_TTABLE);
     int n = lua_gettop(L);
     lua_Integer end = lib_end_of(L, 1) + 1, at = end;
+    rates_charge(L, RATE_CALL);
     if (n != 2 && n != 3)
         return luaL_error(L, "wrong number of arguments to 'insert'");
     if (n == 3) {
@@ -346,6 +370,7 @@ static int lib_insert(lua_State *L)
     if (at < end)
         script_charge(L, ((lua_Unsigned)end - (lua_Unsigned)at) / MOVES_A_STEP);
     for (lua_Integer i = end; i > at; i--) {
+        rates_charge(L, RATE_MOVE);
         lua_rawgeti(L, 1, i - 1);
         lua_rawseti(L, 1, i);
     }
@@ -357,11 +382,13 @@ static int lib_remove(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_Integer end = lib_end_of(L, 1), at = lib_check_integer(L, 2, end);
+    rates_charge(L, RATE_CALL);
     if (at < 1 || at > end)
         return 0;
     script_charge(L, (uint64_t)(end - at) / MOVES_A_STEP);
     lua_rawgeti(L, 1, at);
     for (; at < end; at++) {
+        rates_charge(L, RATE_MOVE);
         lua_rawgeti(L, 1, at + 1);
         lua_rawseti(L, 1, at);
     }
@@ -376,6 +403,7 @@ static int lib_random(lua_State *L)
 {
     double r = (double)(script_chance(script_of(L)) >> 11) * 0x1p-53;
     int n = lua_gettop(L);
+    rates_charge(L, RATE_CALL + (uint64_t)n * RATE_ITERATION);
     if (n == 0) {
         lua_pushnumber(L, r);
         return 1;
@@ -395,6 +423,7 @@ static int lib_randomseed(lua_State *L)
 
 static int lib_ldexp(lua_State *L)
 {
+    rates_charge(L, RATE_STRING_CALL);
     lua_pushnumber(L, ldexp(luaL_checknumber(L, 1), (int)lib_check_integer(L, 2, 0)));
     return 1;
 }
@@ -402,6 +431,7 @@ static int lib_ldexp(lua_State *L)
 static int lib_frexp(lua_State *L)
 {
     int exponent;
+    rates_charge(L, RATE_CALL);
     lua_pushnumber(L, frexp(luaL_checknumber(L, 1), &exponent));
     lua_pushinteger(L, exponent);
     return 2;
@@ -415,6 +445,7 @@ static int lib_tonumber(lua_State *L)
     luaL_checkany(L, 1);
     if (lua_type(L, 1) == LUA_TSTRING)
         script_charge(L, lua_rawlen(L, 1));
+    rates_charge(L, lua_type(L, 1) == LUA_TSTRING ? RATE_NUMERAL : RATE_CALL);
     if (base == 10) {
         if (lua_isnumber(L, 1))
             lua_pushnumber(L, lua_tonumber(L, 1));
@@ -446,6 +477,7 @@ static int lib_loadstring(lua_State *L)
     const char *source = luaL_checklstring(L, 1, &len);
     const char *name = luaL_optstring(L, 2, source);
     script_charge(L, LOAD_COST * len);
+    rates_charge(L, RATE_COMPILE);
     if (script_load(L, source, len, name) == LUA_OK)
         return 1;
     raise_stop(L, LUA_ERRRUN);

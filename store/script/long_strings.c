@@ -2,12 +2,15 @@
  * read a whole string without charging for it. */
 #include "store/script/long_strings.h"
 #include "store/script/dialect.h"
+#include <string.h>
 
 #define SHORT_BYTES 256                /* Scripts with only such strings are never run again. */
 #define UNCHARGED_BYTES_MAX 100000000u /* Instructions times the longest string. */
 #define OPERATOR_WORK 8
 #define EQUAL_BYTES_A_UNIT 32
-#define ORDER_BYTES_A_UNIT 2 /* Lua orders strings piecewise between zero bytes, which is slow if there are many. */
+#define CACHED_BYTES 16384 /* Strings up to this length are compared faster. */
+#define CACHED_BYTES_A_UNIT 128
+#define ZERO_BYTE_WORK 3 /* Lua orders strings piecewise between zero bytes, which is slow if there are many. */
 
 bool long_strings_need_charging(const struct script_run *run)
 {
@@ -34,22 +37,32 @@ static void charge(lua_State *L, int at, size_t bytes_a_unit)
     script_charge(L, 0);
 }
 
+static void charge_order(lua_State *L, int at)
+{
+    size_t len = 0;
+    const char *text = lua_type(L, at) == LUA_TSTRING ? lua_tolstring(L, at, &len) : "";
+    for (const char *zero = text; (zero = memchr(zero, 0, len - (size_t)(zero - text))) != NULL; zero++)
+        work_add(&script_of(L)->f->work, ZERO_BYTE_WORK);
+    charge(L, at, EQUAL_BYTES_A_UNIT);
+}
+
 void long_strings_charge_order(lua_State *L, int at)
 {
     if (lua_type(L, at) == LUA_TSTRING && lua_rawlen(L, at) > SHORT_BYTES)
-        charge(L, at, ORDER_BYTES_A_UNIT);
+        charge_order(L, at);
 }
 
 /* Each of the two returns its right operand. */
 static int before_equality(lua_State *L)
 {
-    charge(L, 2, EQUAL_BYTES_A_UNIT);
+    bool is_cached = lua_type(L, 2) == LUA_TSTRING && lua_rawlen(L, 2) <= CACHED_BYTES;
+    charge(L, 2, is_cached ? CACHED_BYTES_A_UNIT : EQUAL_BYTES_A_UNIT);
     return 1;
 }
 
 static int before_order(lua_State *L)
 {
-    charge(L, 2, ORDER_BYTES_A_UNIT);
+    charge_order(L, 2);
     return 1;
 }
 

@@ -2,7 +2,10 @@
 #include "store/ops/cost.h"
 #include "store/script/lib.h"
 #include "store/script/pattern.h"
+#include "store/script/rates.h"
 #include <string.h>
+
+#define SEARCH_BYTES_A_UNIT 8
 
 static void set_up(lua_State *L, struct pattern *p, bool *ret_anchored)
 {
@@ -11,6 +14,8 @@ static void set_up(lua_State *L, struct pattern *p, bool *ret_anchored)
     lib_fix_number(L, 2);
     p->subject = luaL_checklstring(L, 1, &subject_len);
     p->source = luaL_checklstring(L, 2, &len);
+    rates_charge(L, RATE_STRING_CALL + len / BYTES_A_STEP);
+    p->work = &script_of(L)->f->work;
     p->subject_end = p->subject + subject_len;
     p->source_end = p->source + len;
     *ret_anchored = len > 0 && *p->source == '^';
@@ -24,7 +29,9 @@ static bool try_match(lua_State *L, struct pattern *p, const char *at, const cha
     uint64_t left = run->cost < COST_MAX ? COST_MAX - run->cost : 0;
     p->steps = left;
     enum pattern_result r = pattern_match(p, at, ret_end);
-    script_charge(L, left - p->steps + (r == PATTERN_TIRED) + 1);
+    run->cost += left - p->steps; /* The steps are on the work meter already. */
+    script_charge(L, (r == PATTERN_TIRED) + 1);
+    rates_charge(L, RATE_MATCH_TRY);
     if (r == PATTERN_MALFORMED)
         luaL_error(L, "%s", p->error);
     return r == PATTERN_MATCH;
@@ -46,6 +53,7 @@ static bool search(lua_State *L, struct pattern *p, const char *from, bool ancho
 
 static void push_capture(lua_State *L, const struct pattern *p, size_t i, const char *at, const char *end)
 {
+    rates_charge(L, RATE_CAPTURE);
     if (p->n_captures == 0)
         lua_pushlstring(L, at, (size_t)(end - at));
     else if (p->captures[i].is_position)
@@ -78,6 +86,8 @@ static int find_plain(lua_State *L, const struct pattern *p, const char *from, c
 {
     script_charge(L, (uint64_t)(p->subject_end - from) / BYTES_A_STEP);
     const char *at = memmem(from, (size_t)(p->subject_end - from), what, len);
+    if (len > 1) /* A single byte is found much faster. */
+        rates_charge(L, (uint64_t)((at != NULL ? at : p->subject_end) - from) / SEARCH_BYTES_A_UNIT);
     if (at == NULL) {
         lua_pushnil(L);
         return 1;
@@ -149,6 +159,7 @@ int lib_gmatch(lua_State *L)
     luaL_checkstring(L, 1);
     luaL_checkstring(L, 2);
     lua_settop(L, 2);
+    rates_charge(L, RATE_CALL);
     lua_pushinteger(L, 0);
     lua_pushcclosure(L, gmatch_step, 3);
     return 1;
@@ -159,6 +170,7 @@ static void add_text(lua_State *L, luaL_Buffer *b, const struct pattern *p, cons
 {
     size_t len;
     const char *text = lua_tolstring(L, 3, &len);
+    rates_charge(L, RATE_VALUE + len / 2);
     for (size_t i = 0; i < len; i++) {
         if (text[i] != '%' || i + 1 == len) {
             luaL_addchar(b, text[i]);
@@ -186,6 +198,7 @@ static void add_replacement(lua_State *L, luaL_Buffer *b, const struct pattern *
 {
     switch (lua_type(L, 3)) {
     case LUA_TFUNCTION:
+        rates_charge(L, RATE_CALL);
         lua_pushvalue(L, 3);
         lua_call(L, push_captures(L, p, at, end), 1);
         break;

@@ -3,6 +3,7 @@
  * double's 53, all come out alike: hardly one result in 2^50 lies so near the middle between two doubles that it could
  * fall to either side. That takes microseconds, so each counts for many instructions. */
 #include "store/script/lib.h"
+#include "store/script/rates.h"
 #include <math.h>
 
 #define MATH_COST 300
@@ -34,6 +35,7 @@ static const struct math_function {
 static int lib_math(lua_State *L)
 {
     const struct math_function *function = lua_touserdata(L, lua_upvalueindex(1));
+    rates_charge_numeral(L, 1);
     double x = luaL_checknumber(L, 1);
     script_charge(L, MATH_COST);
     lua_pushnumber(L, (double)function->f(x));
@@ -73,6 +75,8 @@ static int lib_pow(lua_State *L)
 int lib_power(lua_State *L)
 {
     struct script_run *run = script_of(L);
+    rates_charge_numeral(L, 1);
+    rates_charge_numeral(L, 2);
     if (lua_type(L, 1) == LUA_TUSERDATA) {
         run->exponent = lua_tonumber(L, 2);
         lua_settop(L, lua_isnumber(L, 2) ? 1 : 2);

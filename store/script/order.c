@@ -2,9 +2,11 @@
  * and where they end. The sort is a merge sort: it is stable, and needs no pivot. */
 #include "store/script/lib.h"
 #include "store/script/long_strings.h"
+#include "store/script/rates.h"
 #include <string.h>
 
 #define SHORT_TABLE 8
+#define REPORT_ELEMENTS 4096
 #define END_COST 20                /* To find the end of a longer one. */
 #define END_MAX (INT64_C(1) << 40) /* Nobody has so many elements; some may have that one. */
 
@@ -20,14 +22,17 @@ static bool has_element(lua_State *L, int at, lua_Integer i)
 lua_Integer lib_end_of(lua_State *L, int at)
 {
     lua_Integer low = SHORT_TABLE, high = 2 * SHORT_TABLE;
+    rates_charge(L, RATE_LENGTH);
     if (!has_element(L, at, low)) {
         while (--low > 0 && !has_element(L, at, low))
             ;
         return low;
     }
     script_charge(L, END_COST);
-    for (; high < END_MAX && has_element(L, at, high); high *= 2)
+    for (; high < END_MAX && has_element(L, at, high); high *= 2) {
+        rates_charge(L, RATE_MOVE);
         low = high;
+    }
     while (high - low > 1) {
         lua_Integer middle = low + (high - low) / 2;
         *(has_element(L, at, middle) ? &low : &high) = middle;
@@ -51,22 +56,29 @@ static bool key_before(lua_State *L, int a, int b)
     return order < 0 || (order == 0 && la < lb);
 }
 
-static void check_key(lua_State *L, int at)
+static bool has_order(lua_State *L, int at)
 {
     int type = lua_type(L, at);
-    if (type != LUA_TNUMBER && type != LUA_TSTRING && type != LUA_TBOOLEAN) /* Of several, which is met first? */
+    return type == LUA_TNUMBER || type == LUA_TSTRING || type == LUA_TBOOLEAN;
+}
+
+/* Called after a walk, so that the charge does not depend on where in the table the bad key lies. */
+static void check_order(lua_State *L, bool all_have_order)
+{
+    if (!all_have_order)
         luaL_error(L, "a table with a key that is no number, string or boolean has no order to be walked in");
 }
 
 /* Does what stands at the two top places belong the other way round? Called with the values of a merge. */
 static bool sort_before(lua_State *L, int a, int b, int compare)
 {
-    if (compare <= 0)
+    if (compare == 0) /* Which keys are compared depends on the layout of their table, so those are charged ahead. */
         long_strings_charge_order(L, b);
     if (compare == 0)
         return lua_compare(L, a, b, LUA_OPLT) != 0;
     if (compare < 0)
         return key_before(L, a, b);
+    rates_charge(L, RATE_CALL);
     lua_pushvalue(L, compare);
     lua_pushvalue(L, a);
     lua_pushvalue(L, b);
@@ -81,6 +93,8 @@ static void merge(lua_State *L, int from, int to, lua_Integer lo, lua_Integer mi
 {
     lua_Integer i = lo, j = mid;
     for (lua_Integer k = lo; k < hi; k++) {
+        if (k % REPORT_ELEMENTS == 0)
+            work_report(&script_of(L)->f->work);
         lua_rawgeti(L, from, i);
         lua_rawgeti(L, from, j < hi ? j : i);
         bool right = i >= mid || (j < hi && sort_before(L, lua_gettop(L), lua_gettop(L) - 1, compare));
@@ -123,21 +137,29 @@ int lib_sort(lua_State *L)
     if (!lua_isnoneornil(L, 2))
         luaL_checktype(L, 2, LUA_TFUNCTION);
     lua_settop(L, 2);
-    sort(L, 1, lib_end_of(L, 1), lua_isnil(L, 2) ? 0 : 2);
+    lua_Integer n = lib_end_of(L, 1);
+    bool of_strings = lua_rawgeti(L, 1, 1) == LUA_TSTRING;
+    lua_pop(L, 1);
+    rates_charge_sort(L, &(struct rates_walk){.keys = (uint64_t)n, .strings = of_strings ? (uint64_t)n : 0}, false);
+    sort(L, 1, n, lua_isnil(L, 2) ? 0 : 2);
     return 0;
 }
 
 void script_push_keys(lua_State *L, int at)
 {
     lua_Integer n = 0, highest = 0;
-    bool in_order = true, all_positive_integers = true;
+    bool in_order = true, all_positive_integers = true, all_have_order = true;
+    struct rates_walk walk = {0};
     at = lua_absindex(L, at);
     luaL_checkstack(L, 8, "too many nested tables");
     lua_createtable(L, (int)lua_rawlen(L, at), 0);
     int keys = lua_gettop(L);
     for (lua_pushnil(L); lua_next(L, at) != 0;) {
         lua_pop(L, 1);
-        check_key(L, -1);
+        rates_note_key(L, &walk);
+        all_have_order = all_have_order && has_order(L, -1);
+        if (!all_have_order)
+            continue;
         lua_pushvalue(L, -1);
         lua_rawseti(L, keys, ++n);
         in_order = in_order && lua_isinteger(L, -1) && lua_tointeger(L, -1) == n;
@@ -145,11 +167,16 @@ void script_push_keys(lua_State *L, int at)
         all_positive_integers = all_positive_integers && key > 0;
         highest = key > highest ? key : highest;
     }
+    rates_charge_walk(L, &walk, true);
+    check_order(L, all_have_order);
     script_charge(L, (uint64_t)n);
+    bool is_array = all_positive_integers && highest == n;
+    if (!is_array)
+        rates_charge_sort(L, &walk, true);
     struct work *work = &script_of(L)->f->work, before = *work;
     if (!in_order)
         sort(L, keys, n, -1);
-    if (all_positive_integers && highest == n) /* Another node's table may have had these in order. */
+    if (is_array) /* Another node's table may have had these in order. */
         *work = before;
 }
 
@@ -159,6 +186,7 @@ static int pairs_step(lua_State *L)
     lua_Integer i = lua_tointeger(L, lua_upvalueindex(2));
     lua_settop(L, 1);
     do {
+        rates_charge(L, RATE_ITERATION);
         lua_settop(L, 1);
         lua_rawgeti(L, lua_upvalueindex(1), ++i);
         lua_pushvalue(L, 2);
@@ -185,22 +213,27 @@ int lib_pairs(lua_State *L)
 /* The least key after the one given: no state, and a walk of the whole table for each. */
 int lib_next(lua_State *L)
 {
-    uint64_t n = 0;
+    struct rates_walk walk = {0};
+    bool all_have_order = true;
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 2);
-    if (!lua_isnil(L, 2))
-        check_key(L, 2);
+    check_order(L, lua_isnil(L, 2) || has_order(L, 2));
     lua_pushnil(L); /* 3: the best yet */
-    for (lua_pushnil(L); lua_next(L, 1) != 0; n++) {
+    for (lua_pushnil(L); lua_next(L, 1) != 0;) {
         lua_pop(L, 1);
-        check_key(L, 4);
+        rates_note_key(L, &walk);
+        all_have_order = all_have_order && has_order(L, 4);
+        if (!all_have_order)
+            continue;
         bool after = lua_isnil(L, 2) || key_before(L, 2, 4);
         if (after && (lua_isnil(L, 3) || key_before(L, 4, 3))) {
             lua_pushvalue(L, 4);
             lua_replace(L, 3);
         }
     }
-    script_charge(L, n);
+    rates_charge_walk(L, &walk, true);
+    check_order(L, all_have_order);
+    script_charge(L, walk.keys);
     if (lua_isnil(L, 3))
         return 1;
     lua_pushvalue(L, 3);

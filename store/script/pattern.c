@@ -6,6 +6,8 @@
 #include <string.h>
 
 #define PATTERN_DEPTH_MAX 200
+#define STEP_WORK 2
+#define SET_BYTES_A_UNIT 5
 
 static const char *rest(struct pattern *p, const char *pat, const char *at, enum pattern_result *r);
 
@@ -19,7 +21,8 @@ static const char *fail_with(struct pattern *p, enum pattern_result *r, const ch
 /* One step of work; false when there is none left. */
 static bool spend(struct pattern *p, enum pattern_result *r)
 {
-    if (p->steps == 0) {
+    work_add(p->work, STEP_WORK);
+    if (p->steps == 0 || work_is_over_limit(p->work)) {
         *r = PATTERN_TIRED;
         return false;
     }
@@ -27,10 +30,16 @@ static bool spend(struct pattern *p, enum pattern_result *r)
     return true;
 }
 
+/* A [set] counts as one step, however long it is. */
+static void charge_set(const struct pattern *p, const char *set, const char *end)
+{
+    work_add(p->work, (uint64_t)(end - set) / SET_BYTES_A_UNIT);
+}
+
 /* Where the single class that begins at pat ends; NULL: malformed. */
 static const char *class_end(struct pattern *p, const char *pat, enum pattern_result *r)
 {
-    const char *end = p->source_end;
+    const char *start = pat, *end = p->source_end;
     if (*pat == '%') {
         if (pat + 1 == end)
             return fail_with(p, r, "malformed pattern (ends with '%')");
@@ -41,10 +50,13 @@ static const char *class_end(struct pattern *p, const char *pat, enum pattern_re
     if (pat < end && *pat == '^')
         pat++;
     do { /* A ] that comes first is itself. */
-        if (pat == end)
+        if (pat == end) {
+            charge_set(p, start, pat);
             return fail_with(p, r, "malformed pattern (missing ']')");
+        }
         pat += *pat == '%' && pat + 1 < end ? 2 : 1;
     } while (pat == end || *pat != ']');
+    charge_set(p, start, pat);
     return pat + 1;
 }
 
@@ -125,6 +137,7 @@ static bool single(const struct pattern *p, const char *at, const char *pat, con
     case '%':
         return in_class(c, (unsigned char)pat[1]);
     case '[':
+        charge_set(p, pat, end);
         return in_set(c, pat, end - 1);
     default:
         return (unsigned char)*pat == c;
@@ -174,6 +187,7 @@ static const char *back_reference(struct pattern *p, char digit, const char *at,
         return NULL;
     }
     p->steps -= len;
+    work_add(p->work, len / WORK_BYTES_A_UNIT);
     if ((size_t)(p->subject_end - at) < len || memcmp(p->captures[i].base, at, len) != 0)
         return NULL;
     return at + len;
@@ -206,6 +220,7 @@ static bool at_frontier(const struct pattern *p, const char *set, const char *en
 {
     unsigned char before = at == p->subject ? 0 : (unsigned char)at[-1];
     unsigned char here = at < p->subject_end ? (unsigned char)*at : 0;
+    charge_set(p, set, end);
     return !in_set(before, set, end - 1) && in_set(here, set, end - 1);
 }
 

@@ -1,6 +1,7 @@
 /* pattern.h - Lua's patterns, with a bound on the work: some patterns take for ever on some subjects, and whatever
  * takes for ever on one node does on all. Knows no Lua state. */
 #pragma once
+#include "store/language/work.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -11,7 +12,7 @@ enum pattern_result {
     PATTERN_NONE = 0,
     PATTERN_MATCH = 1,
     PATTERN_MALFORMED = -1, /* `error` says how. */
-    PATTERN_TIRED = -2,     /* `steps` is used up. */
+    PATTERN_TIRED = -2,     /* `steps` is used up, or the work limit is reached. */
 };
 
 struct pattern_capture {
@@ -24,6 +25,7 @@ struct pattern {
     const char *source, *source_end; /* The pattern without a leading ^. */
     const char *subject, *subject_end;
     uint64_t steps;    /* Left; each look at a character takes one. */
+    struct work *work; /* Is charged during the match, so that its observer is called. */
     const char *error; /* Static. */
     size_t n_captures;
     struct pattern_capture captures[PATTERN_CAPTURES_MAX];

@@ -17,6 +17,7 @@
 #include "store/ops/ops.h"
 #include "store/script/dialect.h"
 #include "store/script/long_strings.h"
+#include "store/script/rates.h"
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -109,6 +110,8 @@ static void *allocate(void *ctx, void *ptr, size_t old_size, size_t size)
         run->stop = SCRIPT_STOP_SYSTEM;
         return size <= old ? ptr : NULL; /* Lua takes it that making smaller works. */
     }
+    if (ptr == NULL && (old_size == LUA_TTABLE || old_size == LUA_TFUNCTION || old_size == LUA_TUSERDATA))
+        work_add(&run->f->work, RATE_OBJECT);
     run->bytes = run->bytes - old + size;
     return grown;
 }
@@ -300,6 +303,8 @@ static void push_environment(lua_State *L, const struct command *c, uint32_t n_k
 {
     lua_createtable(L, 0, 48);
     script_lib_open(L);
+    if (script_of(L)->f->work.limit != 0)
+        rates_open(L);
     if (script_of(L)->strings == STRINGS_CHARGED)
         long_strings_open(L);
     script_call_open(L);

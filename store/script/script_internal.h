@@ -59,9 +59,11 @@ static inline struct script_run *script_of(lua_State *L)
 void script_charge(lua_State *L, uint64_t cost);
 /* End the script: raises what no pcall catches. */
 int script_stop(lua_State *L, enum script_stop why);
-/* A number as 5.1 writes it. Returns the length. */
+/* A number as 5.1 writes it. Charges for it, and returns the length. */
 #define SCRIPT_NUMBER_MAX 32
-size_t script_number(char text[SCRIPT_NUMBER_MAX], double d);
+size_t script_number(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d);
+/* Likewise with this many significant digits, which must be at least 14. */
+size_t script_number_digits(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d, int digits);
 /* Load a chunk of 5.1; LUA_OK, or an error with its message pushed. */
 int script_load(lua_State *L, const char *source, size_t len, const char *name);
 uint64_t script_chance(struct script_run *run);

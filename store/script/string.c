@@ -1,5 +1,6 @@
 /* string.c - `string`: Lua's own functions charged for what they read, and those that can make much of little. */
 #include "store/script/lib.h"
+#include "store/script/rates.h"
 #include <lualib.h>
 #include <string.h>
 
@@ -9,13 +10,16 @@ static int lib_string(lua_State *L)
 {
     int n = lua_gettop(L);
     lib_fix_number(L, 1);
-    for (int i = 2; i <= n; i++)
+    for (int i = 2; i <= n; i++) {
+        rates_charge_numeral(L, i);
         lib_fix_integer(L, i);
+    }
     if (lua_type(L, 1) == LUA_TSTRING)
         script_charge(L, lua_rawlen(L, 1) / BYTES_A_STEP);
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_insert(L, 1);
     lua_call(L, n, LUA_MULTRET);
+    rates_charge(L, RATE_STRING_CALL + (uint64_t)n * RATE_VALUE + (uint64_t)lua_gettop(L) / 2);
     return lua_gettop(L);
 }
 
@@ -26,6 +30,7 @@ static int lib_rep(lua_State *L)
     const char *s = luaL_checklstring(L, 1, &len);
     lua_Integer n = lib_check_integer(L, 2, 0);
     luaL_Buffer b;
+    rates_charge(L, RATE_STRING_CALL);
     if (n <= 0 || len == 0) {
         lua_pushliteral(L, "");
         return 1;
@@ -34,8 +39,9 @@ static int lib_rep(lua_State *L)
         return luaL_error(L, "resulting string too large");
     script_charge(L, (uint64_t)n * len / BYTES_A_STEP);
     char *to = luaL_buffinitsize(L, &b, (size_t)n * len);
-    for (lua_Integer i = 0; i < n; i++)
-        memcpy(to + (size_t)i * len, s, len);
+    memcpy(to, s, len);
+    for (size_t done = len, all = (size_t)n * len; done < all; done *= 2)
+        memcpy(to + done, to, done < all - done ? done : all - done);
     luaL_pushresultsize(&b, (size_t)n * len);
     return 1;
 }
@@ -43,8 +49,11 @@ static int lib_rep(lua_State *L)
 static int lib_char(lua_State *L)
 {
     int n = lua_gettop(L);
-    for (int i = 1; i <= n; i++)
+    for (int i = 1; i <= n; i++) {
+        rates_charge_numeral(L, i);
         lib_fix_integer(L, i);
+    }
+    rates_charge(L, RATE_STRING_CALL + (uint64_t)n * RATE_CALL);
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_insert(L, 1);
     lua_call(L, n, 1);
@@ -57,6 +66,7 @@ static int lib_arithmetic(lua_State *L)
     for (int i = 1; i <= 2; i++)
         if (lua_type(L, i) == LUA_TSTRING)
             script_charge(L, lua_rawlen(L, i));
+    rates_charge(L, RATE_NUMERAL + RATE_CALL);
     lua_settop(L, 2);
     if (lua_isnumber(L, 1) && lua_isnumber(L, 2)) {
         lua_pushnumber(L, lua_tonumber(L, 1));

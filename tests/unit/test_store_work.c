@@ -29,6 +29,7 @@ struct fixture {
     uint32_t n;
     struct outcome_buf out;
     uint64_t clock_ms;
+    uint64_t cuts;
     char shown[256];
 };
 
@@ -267,6 +268,109 @@ static void a_slow_pattern_is_stopped_from_level_3_on_and_reports_progress(void 
     assert_string_equal(apply(f, 0, 0), "k r ");
 }
 
+/* ---- The library of scripts ---- */
+
+static void one_long_match_reports_progress_at_every_level(void **state)
+{
+    struct fixture *f = *state;
+    unsigned reports = 0;
+    store_on_progress(f->store, count_call, &reports);
+    for (int i = 0; i < 2; i++) {
+        reports = 0;
+        add(f, OP_EVAL, "return ('a'):rep(3000):find('^.-.-b')", "0");
+        assert_string_equal(apply(f, 0, 0), "n ");
+        assert_in_range(reports, 200, 2000);
+        raise_level(f);
+    }
+}
+
+static void library_rates_do_not_stop_scripts_before_level_3(void **state)
+{
+    static const char source[] = "local s = ('a'):rep(1e5) return s:find('[' .. s .. ']*')";
+    struct fixture *f = *state;
+    add(f, OP_EVAL, source, "0");
+    assert_string_equal(apply(f, 0, 0), "i ");
+    raise_level(f);
+    add(f, OP_EVAL, source, "0");
+    assert_string_equal(apply(f, 0, 0), STOPPED);
+}
+
+/* Several budgets in so few instructions that the script is not run again for its long strings. */
+#define COSTLY_CALLS "for i = 1, 3000 do pcall(type, 1) end"
+
+/* The script exceeds the budget of its batch, and the cut reports its work. */
+static uint64_t work_of(struct fixture *f, const char *setup_source, const char *body, int times)
+{
+    char source[512];
+    snprintf(source, sizeof source, COSTLY_CALLS " %s for i = 1, %d do %s end", setup_source, times, body);
+    add(f, OP_EVAL, source, "0");
+    f->clock_ms += 10000;
+    assert_string_equal(apply(f, 1, 1 + f->cuts++ * (BATCH_CUT_SKIP + 1)), "n cut ");
+    return little_u64(f->out.base + f->out.len - 8);
+}
+
+#define NUMBERS "local t = {} for i = 1, 1000 do t[i] = i end"
+#define NAMES "local t = {} for i = 1, 1000 do t['k' .. i] = i end"
+#define LONG_NAMES "local t, s = {}, ('a'):rep(1000) for i = 1, 100 do t[s .. i] = i end"
+
+/* The charge for each call is within a factor of two of its approximate time. */
+static void library_calls_are_charged_for_their_time(void **state)
+{
+    static const struct {
+        const char *setup, *body;
+        uint64_t ns;
+    } calls[] = {
+        {"", "string.format('%99.99f', 1e308)", 12000},
+        {"", "local x = 0.1 .. ''", 450},
+        {"", "math.fmod(1e308, 3)", 1200},
+        {"", "local x = {}", 90},
+        {"local s = ('a'):rep(200)", "s.format('%q', s)", 1000},
+        {"local s = ('1'):rep(200)", "bit.bor(s)", 500},
+        {NUMBERS, "table.insert(t, 1, table.remove(t, 1))", 35000},
+        {NUMBERS, "table.sort(t)", 500000},
+        {NUMBERS, "table.concat(t)", 130000},
+        {NUMBERS, "for _ in ipairs(t) do end", 60000},
+        {NUMBERS, "math.max(unpack(t))", 20000},
+        {NUMBERS, "cjson.encode(t)", 200000},
+        {NAMES, "next(t)", 80000},
+        {NAMES, "pairs(t)", 900000},
+        {NAMES, "table.maxn(t)", 70000},
+    };
+    struct fixture *f = *state;
+    raise_level(f);
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        int times = (int)(5000000 / calls[i].ns);
+        uint64_t work = work_of(f, calls[i].setup, calls[i].body, times) - work_of(f, calls[i].setup, "", times);
+        uint64_t ns = work * 1000 / WORK_A_US / (uint64_t)times;
+        if (ns < calls[i].ns / 2 || ns > calls[i].ns * 2)
+            fail_msg("%s is charged %llu ns", calls[i].body, (unsigned long long)ns);
+    }
+}
+
+static void the_work_of_walking_long_keys_does_not_depend_on_their_order(void **state)
+{
+    static const char body[] = "pairs(t) next(t) t[t] = 1 pcall(next, t) pcall(pairs, t) t[t] = nil";
+    struct fixture *f = *state;
+    void *shifts[8];
+    raise_level(f);
+    uint64_t first = work_of(f, LONG_NAMES, body, 1);
+    for (size_t i = 0; i < 8; i++) {
+        shifts[i] = malloc(1500); /* So that the next state has another address. */
+        assert_int_equal(work_of(f, LONG_NAMES, body, 1), first);
+    }
+    for (size_t i = 0; i < 8; i++)
+        free(shifts[i]);
+}
+
+static void sorting_strings_of_a_kilobyte_is_cheap(void **state)
+{
+    struct fixture *f = *state;
+    raise_level(f);
+    uint64_t work =
+        work_of(f, "local t, s = {}, ('a'):rep(1000) for i = 1, 2000 do t[i] = -i .. s end", "table.sort(t)", 1);
+    assert_in_range(work, 0, WORK_COMMAND_MAX / 25);
+}
+
 /* ---- KEYS in slices ---- */
 
 static const char *name_of(const char *prefix, int i)
@@ -371,6 +475,11 @@ int main(void)
         TEST(scripts_are_charged_for_long_strings),
         TEST(a_script_that_is_run_again_takes_effect_once),
         TEST(a_slow_pattern_is_stopped_from_level_3_on_and_reports_progress),
+        TEST(one_long_match_reports_progress_at_every_level),
+        TEST(library_rates_do_not_stop_scripts_before_level_3),
+        TEST(library_calls_are_charged_for_their_time),
+        TEST(the_work_of_walking_long_keys_does_not_depend_on_their_order),
+        TEST(sorting_strings_of_a_kilobyte_is_cheap),
         TEST(a_scan_lists_the_keys_of_its_first_slice),
         TEST(a_scan_lists_a_key_once_that_a_stopped_script_has_put_back),
         TEST(a_scan_starts_again_after_flushall),
