@@ -2,6 +2,7 @@
 local core = require "state.core"
 local raise = require("state.check").raise
 
+local ipairs, next = ipairs, next
 local format, sub = string.format, string.sub
 
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two tries.
@@ -57,11 +58,23 @@ local function fence_words(conn, ok, message, code)
   return ok, message, code
 end
 
+-- conn.running maps the key of each running `once` step to its job. Notes in the job when a write names that key.
+local function note_own_writes(running, ...)
+  for _, word in ipairs({ ... }) do
+    if running[word] then
+      running[word].wrote_own_key = true
+    end
+  end
+end
+
 -- As read, done once however often it has to be sent; and under a lock (check.fenced) only while that is held.
 local function write(conn, ...)
   local ok, message, code = ready(conn)
   if not ok then
     return false, message, code
+  end
+  if next(conn.running) then
+    note_own_writes(conn.running, ...)
   end
   local fence = conn.fence
   if fence then

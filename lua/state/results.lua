@@ -11,7 +11,7 @@ local link = require "state.link"
 local locks = require "state.locks"
 local records = require "state.records"
 
-local tonumber, tostring, type = tonumber, tostring, type
+local setmetatable, tonumber, tostring, type = setmetatable, tonumber, tostring, type
 local pack, unpack = table.pack, table.unpack
 local format = string.format
 local max = math.max
@@ -75,7 +75,7 @@ end
 local function fall_back(job, how, code)
   local record = how.record
   if code == "lost" and job.is_once and not how.unfenced then
-    how.unfenced = true
+    how.unfenced, how.if_absent = true, true
   elseif (record.rest or how.replaces_rest) and (job.is_once or code == "denied") then
     how.record, how.replaces_rest = { bytes = record.bytes, kind = record.kind }, false
   elseif code == "too_large" and job.is_once and record ~= DONE then
@@ -138,6 +138,10 @@ local function compute(conn, job, lock, replaces_rest)
   local results = unrecorded_results(conn, job)
   local ok, message, code
   if not results then
+    conn.running[job.full] = job.is_once and job or nil
+    local _ <close> = setmetatable({}, { __close = function()
+      conn.running[job.full] = nil
+    end })
     results, message, code = run(job, lock)
     if not results then
       return nil, message, code
@@ -149,7 +153,8 @@ local function compute(conn, job, lock, replaces_rest)
   if record.left_out and not job.is_once then
     return nil, format("the function returned %s, which cannot be stored", record.left_out), "refused"
   end
-  ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest, if_absent = job.is_once })
+  local if_absent = job.is_once and not job.wrote_own_key -- What the step wrote itself is not another worker's record.
+  ok, message, code = store(conn, job, lock, { record = record, replaces_rest = replaces_rest, if_absent = if_absent })
   if ok or code == "lost" then
     conn.unrecorded[job.full] = nil
   end
@@ -228,7 +233,7 @@ end
 local function bind_results(state, conn)
   ---@class holdfast.State
   local s = state
-  conn.unrecorded = {}
+  conn.unrecorded, conn.running = {}, {}
 
   --- Returns the value of a key. If the key is missing, calls fn, stores its results for `ttl` seconds and returns them.
   --- One worker calls fn while the others wait. fn runs under the lock of the key's name, and receives that lock for

@@ -217,6 +217,11 @@ local tests = {
     end
     check.returns({ { runs = 1 }, true }, a.once("setup", work))
     check.returns({ { runs = 1 }, false }, b.once("setup", work))
+    check.returns({ "done", true }, a.once("own", function()
+      a.set("own", "running")
+      return "done"
+    end))
+    check.returns({ "done", false }, b.once("own", work))
     check.returns({ true, true }, a.once("nothing", function() end))
     check.returns({ nil, "no route", "refused", n = 3 }, a.once("fails", function() return nil, "no route" end))
     check.returns({ nil, "busy", "refused", n = 3 }, b.once("fails", function() return false, "busy" end))
