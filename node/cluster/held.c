@@ -73,5 +73,9 @@ void held_answer(struct requests *q, struct held *h, const uint8_t *outcome, siz
     struct conn *conn = h->waiter.conn;
     held_free(q, h);
     q->waiting_reads--;
+    struct requests_answering others = q->answering;
+    q->answering =
+        (struct requests_answering){.now_us = q->now_us(q->ctx)}; /* The duration and its phases must agree. */
     requests_answer_read(q, conn, outcome, len);
+    q->answering = others;
 }
