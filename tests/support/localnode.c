@@ -479,6 +479,12 @@ const char *node_inherited_password(const struct node *n)
     return NULL;
 }
 
+const char *node_missing_setting(const struct node *n)
+{
+    (void)n;
+    return NULL;
+}
+
 uint64_t node_asks_certificates_since_ms(const struct node *n)
 {
     (void)n;
