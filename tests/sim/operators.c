@@ -271,6 +271,15 @@ static void remove_lost(uint64_t id)
     ask(a);
 }
 
+/* A node with a lost disk keeps running if a majority accepts it. As docs/MEMBERS.md says, the operator stops such a
+ * node when it reports the dispute. */
+static void stop_if_disputed(int i)
+{
+    const struct replica *r = nodes[i].cluster.replica;
+    if (ceased && node_counts(&nodes[i]) && replica_disputed_by(r) != 0 && !peek_is_in_grace_period(r))
+        node_give_up(i);
+}
+
 /* What came of a lost disk has ended: another node takes its place, often the same machine with a new disk. */
 static void mend(struct event *e)
 {
@@ -280,6 +289,8 @@ static void mend(struct event *e)
     world_in(MEND_US, -1, mend);
     for (size_t k = 0; k < members_now()->n; k++) {
         const struct peek_member *m = &members_now()->members[k];
+        if (is_lost(m->id))
+            stop_if_disputed((int)m->id - 1);
         if (!is_lost(m->id) || !nodes[m->id - 1].gone || is_being_replaced(m->id))
             continue;
         if (ceased || !m->voter || n_nodes + 2 * MACHINES >= NODES_MAX || percent(CHANCE_OPERATORS, 20))
