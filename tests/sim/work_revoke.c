@@ -58,7 +58,7 @@ static long encode_as_user(const struct op *op, struct command_buf *buf, const c
 {
     uint8_t stamp[USER_STAMP_HEAD + 32] = {0};
     long at = op->kind == POP    ? words_encode(buf, WORDS("BLPOP", "revoke", "0.5"))
-              : op->kind == OPEN ? words_encode(buf, WORDS("SESSION", "OPEN", "TTL", "3000"))
+              : op->kind == OPEN ? words_encode(buf, WORDS("SESSION", "OPEN", "TTL", "1000"))
                                  : words_encode(buf, WORDS("LOCK", "ACQUIRE", "revoke", digits(users[op->key].session),
                                                            "TTL", "50", "WAIT", "500"));
     if (op->key == 0)
