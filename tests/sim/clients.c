@@ -12,6 +12,7 @@
 
 #define NOTICED_LATE_US 400000 /* That somebody has hung up. */
 #define DEADLINE_SLACK_MS 150
+#define LONG_READ_SLACK_MS 3000 /* A long read runs to its end, also past its deadline. */
 #define EASY_THINK_US 200000
 #define CALM_WRITES_MIN 8 /* So many asked of a node, and none done: it is stuck. */
 #define WORKLOADS_MAX 20
@@ -387,7 +388,11 @@ void clients_check_deadlines(int i)
             continue;
         /* What it waits for it may have begun to wait for when it woke up. */
         uint64_t from_ms = c->first->deadline_ms > n->awake_ms ? c->first->deadline_ms : n->awake_ms;
-        if (now_ms > from_ms + c->first->wait_ms + DEADLINE_SLACK_MS)
+        bool reads_long = long_reads_queue_of(requests_at(i), c->conn) != NULL;
+        for (struct op *later = c->first->next; reads_long && later != NULL; later = later->next)
+            if (later->deadline_ms < now_ms) /* Replies keep their order. */
+                later->deadline_ms = now_ms;
+        if (now_ms > from_ms + c->first->wait_ms + (reads_long ? LONG_READ_SLACK_MS : DEADLINE_SLACK_MS))
             fail("client %d has had no answer from n%d since its deadline %llu ms ago", k, i + 1,
                  (unsigned long long)(now_ms - c->first->deadline_ms));
     }
