@@ -18,5 +18,5 @@ build() {
     cmake --build "$dir" --target "$@"
 }
 
-build 0.1 ebbf241 holdfastd
+build 0.1 ebbf241 holdfastd state_core
 build 0.2 1222de8 holdfastd holdfast state_core
