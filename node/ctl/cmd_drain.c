@@ -185,16 +185,7 @@ static void doubt_who_heals(const struct ctl *ctl, struct members *list)
 /* As the leader tells it, if it can be asked; place: of who is asked first (-1: any). */
 static enum ctl_exit get_members(struct ctl *ctl, int place, struct members *ret)
 {
-    struct members led;
-    enum ctl_exit status = members_get_at(ctl, place, ret);
-    for (size_t i = 0; status == CTL_OK && i < ret->n; i++) {
-        place = ret->all[i].leader != 0 ? members_place(ctl, &ret->all[i]) : -1;
-        if (place < 0)
-            continue;
-        if (members_get_at(ctl, place, &led) == CTL_OK)
-            *ret = led;
-        break;
-    }
+    enum ctl_exit status = members_get_from_leader(ctl, place, ret);
     if (status == CTL_OK)
         doubt_who_heals(ctl, ret);
     return status;

@@ -1,8 +1,12 @@
 /* members.c - see members.h. Of a map of MEMBER LIST the fields that are known are taken; others are a newer node's. */
 #include "node/ctl/members.h"
+#include "node/ctl/ask.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+
+#define SEARCH_MS 1000
+#define SEARCH_NODES_MAX (2 * MEMBERS_MAX)
 
 void members_take_text(char *to, size_t size, const struct resp_value *v)
 {
@@ -70,6 +74,51 @@ enum ctl_exit members_get_at(const struct ctl *ctl, int place, struct members *r
         status = ctl_surprised();
     resp_value_free(reply);
     return status;
+}
+
+static const struct member *leader_of(const struct members *list)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (list->all[i].leader != 0)
+            return &list->all[i];
+    return NULL;
+}
+
+/* A node that is cut off knows no leader, though the others may have one. Replaces `list` by one that names a leader,
+ * if a member or a node in the client's list has such a list. */
+static void search_for_leader(const struct ctl *ctl, struct members *list)
+{
+    static const char *const argv[] = {"MEMBER", "LIST"};
+    struct ask asks[SEARCH_NODES_MAX];
+    struct members theirs;
+    struct ctl briefly = *ctl;
+    size_t n = 0;
+    briefly.timeout_ms = ctl->timeout_ms < SEARCH_MS ? ctl->timeout_ms : SEARCH_MS;
+    for (size_t i = 0; i < list->n; i++)
+        if (list->all[i].client_address[0] != '\0')
+            asks[n++] = (struct ask){.address = list->all[i].client_address};
+    for (int i = 0; i < client_node_count(ctl->client) && n < SEARCH_NODES_MAX; i++)
+        if (members_find_at(list, client_node_name(ctl->client, i)) == NULL)
+            asks[n++] = (struct ask){.address = client_node_name(ctl->client, i)};
+    ask_all(&briefly, asks, n, 2, argv);
+    for (size_t i = 0; i < n && leader_of(list) == NULL; i++)
+        if (asks[i].reply != NULL && take_list(asks[i].reply, &theirs) && leader_of(&theirs) != NULL)
+            *list = theirs;
+    ask_release(asks, n);
+}
+
+enum ctl_exit members_get_from_leader(const struct ctl *ctl, int place, struct members *ret)
+{
+    struct members led;
+    enum ctl_exit status = members_get_at(ctl, place, ret);
+    if (status != CTL_OK)
+        return status;
+    if (leader_of(ret) == NULL)
+        search_for_leader(ctl, ret);
+    place = leader_of(ret) != NULL ? members_place(ctl, leader_of(ret)) : -1;
+    if (place >= 0 && members_get_at(ctl, place, &led) == CTL_OK)
+        *ret = led;
+    return CTL_OK;
 }
 
 const struct member *members_find(const struct members *list, int64_t id)

@@ -21,6 +21,8 @@ struct members {
 enum ctl_exit members_get(const struct ctl *ctl, struct members *ret);
 /* As the node in this place of the client's list tells it; -1: as above. */
 enum ctl_exit members_get_at(const struct ctl *ctl, int place, struct members *ret);
+/* Likewise, but the leader's list replaces it if a leader can be reached. Only the leader knows who is up. */
+enum ctl_exit members_get_from_leader(const struct ctl *ctl, int place, struct members *ret);
 /* NULL: there is none with this id. */
 const struct member *members_find(const struct members *list, int64_t id);
 /* NULL: none serves clients or peers there. */

@@ -182,7 +182,8 @@ def test_a_rollback_that_only_the_leader_sees_keeps_the_node_from_voting():
         wait_for(lambda: node.info()["disputed_by"] == str(leader.id), 10, "the dispute")
         expect("lost or rolled back" in node.info()["readyz"], "readyz: %s", node.info()["readyz"])
         holdfast(c, "status", status=CLI_NO, says="n%d does not vote" % node.id)
-        holdfast(c, "drain", other.id, status=5)
+        for first in (node, other, leader):  # The disputed node knows no leader, so its own view of the cluster is wrong.
+            holdfast(c, "--nodes", first.address() + "," + c.addresses(), "drain", other.id, status=5, says="would stand still")
 
 
 def test_the_state_file_of_a_twin_is_rejected():
