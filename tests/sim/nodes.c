@@ -264,9 +264,18 @@ static void owner_damaged(void *ctx, const char *why)
     world_in(1000, n->index, heal);
 }
 
+/* What it lost is in its place again. */
+static void note_healing(struct sim_node *n)
+{
+    if (n->may_heal && n->quarantined)
+        n->may_heal = replica_awaits_state(n->cluster.replica);
+}
+
 void node_look_at_state(int i)
 {
     struct sim_node *n = &nodes[i];
+    if (n->up)
+        note_healing(n); /* A state that was fetched a moment ago is not the damaged one. */
     if (n->up && n->may_heal && !n->cluster.damaged && !replica_awaits_state(n->cluster.replica))
         cluster_condemn(&n->cluster, "a look at all of it");
 }
@@ -300,13 +309,6 @@ void node_lose_page(int i, uint64_t which)
     n->may_heal = true;
     n->quarantined = false;
     zero_page(n, bytes, page);
-}
-
-/* What it lost is in its place again. */
-static void note_healing(struct sim_node *n)
-{
-    if (n->may_heal && n->quarantined)
-        n->may_heal = replica_awaits_state(n->cluster.replica);
 }
 
 static void snapshot_made(struct event *e)
