@@ -239,7 +239,7 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
                                .level = run->level,
                                .value_bytes_max = run->f->value_bytes_max,
                                .wall_ms = run->wall_ms,
-                               .chance = script_chance(run)};
+                               .chance = script_chance(&run->chance)};
     bool writes = false;
     size_t used;
     run->encoded.len = 0;

@@ -91,7 +91,7 @@ static lua_Integer array_length(lua_State *L, int at)
         max = i > max ? i : max;
     }
     script_charge(L, (uint64_t)n);
-    rates_charge_walk(L, &(struct rates_walk){.keys = (uint64_t)n}, false);
+    rates_charge_walk(L, at, &(struct rates_walk){.keys = (uint64_t)n}, false);
     if (max > JSON_SPARSE_SAFE && max / 2 > n)
         luaL_error(L, "Cannot serialise table: excessively sparse array");
     return n == 0 ? -1 : max;

@@ -349,7 +349,7 @@ static int lib_maxn(lua_State *L)
             max = lua_tonumber(L, -1);
     }
     script_charge(L, walk.keys);
-    rates_charge_walk(L, &walk, false);
+    rates_charge_walk(L, 1, &walk, false);
     lua_pushnumber(L, max);
     return 1;
 }
@@ -401,7 +401,7 @@ static int lib_remove(lua_State *L)
 
 static int lib_random(lua_State *L)
 {
-    double r = (double)(script_chance(script_of(L)) >> 11) * 0x1p-53;
+    double r = (double)(script_chance(&script_of(L)->chance) >> 11) * 0x1p-53;
     int n = lua_gettop(L);
     rates_charge(L, RATE_CALL + (uint64_t)n * RATE_ITERATION);
     if (n == 0) {

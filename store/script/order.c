@@ -167,7 +167,7 @@ void script_push_keys(lua_State *L, int at)
         all_positive_integers = all_positive_integers && key > 0;
         highest = key > highest ? key : highest;
     }
-    rates_charge_walk(L, &walk, true);
+    rates_charge_walk(L, at, &walk, true);
     check_order(L, all_have_order);
     script_charge(L, (uint64_t)n);
     bool is_array = all_positive_integers && highest == n;
@@ -231,7 +231,7 @@ int lib_next(lua_State *L)
             lua_replace(L, 3);
         }
     }
-    rates_charge_walk(L, &walk, true);
+    rates_charge_walk(L, 1, &walk, true);
     check_order(L, all_have_order);
     script_charge(L, walk.keys);
     if (lua_isnil(L, 3))

@@ -1,5 +1,6 @@
 /* rates.c - the charges that depend on the arguments of a library function. */
 #include "store/script/rates.h"
+#include "store/script/sparse_tables.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -13,6 +14,8 @@
 #define CACHED_STRINGS 16384 /* Beyond so many, each string is likely a cache miss. */
 #define CACHE_MISS_WORK 32
 #define REPORT_KEYS 4096
+#define REGISTERS_MAX 256 /* A Lua function has no more, so a taller stack holds values that are being passed on. */
+#define PASSED_VALUES_A_UNIT 6
 
 static int exponent_of(double d)
 {
@@ -32,6 +35,13 @@ void rates_charge_numeral(lua_State *L, int at)
         rates_charge(L, RATE_NUMERAL + lua_rawlen(L, at) / 2);
 }
 
+void rates_charge_passed_values(lua_State *L, uint64_t step)
+{
+    int values = lua_gettop(L);
+    if (values > REGISTERS_MAX)
+        rates_charge(L, (uint64_t)values * step / PASSED_VALUES_A_UNIT);
+}
+
 void rates_note_key(lua_State *L, struct rates_walk *walk)
 {
     if (lua_type(L, -1) == LUA_TSTRING) {
@@ -47,13 +57,14 @@ static uint64_t cache_misses(const struct rates_walk *walk)
     return walk->strings > CACHED_STRINGS ? walk->strings - CACHED_STRINGS : 0;
 }
 
-void rates_charge_walk(lua_State *L, const struct rates_walk *walk, bool compares)
+void rates_charge_walk(lua_State *L, int at, const struct rates_walk *walk, bool compares)
 {
     uint64_t units = RATE_CALL + walk->keys * KEY_WORK + walk->strings * STRING_KEY_WORK;
     if (compares)
         units += walk->keys * KEY_COMPARE_WORK + walk->bytes / KEY_BYTES_A_UNIT;
     rates_charge(L, units + cache_misses(walk) * CACHE_MISS_WORK);
     work_report(&script_of(L)->f->work); /* The slots of removed keys take time too, and cannot be counted. */
+    sparse_tables_after_walk(L, at, walk->keys);
 }
 
 void rates_charge_sort(lua_State *L, const struct rates_walk *walk, bool are_keys)

@@ -36,6 +36,9 @@ static inline void rates_charge(lua_State *L, uint64_t units)
 void rates_charge_float(lua_State *L, double d, size_t len);
 /* The value at `at` is about to be read as a number. Only strings are charged. */
 void rates_charge_numeral(lua_State *L, int at);
+/* For the count hook. One instruction can pass on any number of values, as in f(...). The instruction that the hook has
+ * met is taken as a sample of the last `step`. */
+void rates_charge_passed_values(lua_State *L, uint64_t step);
 
 /* The keys that a walk through a table has met. Zero-initialize. */
 struct rates_walk {
@@ -43,8 +46,8 @@ struct rates_walk {
 };
 /* Counts the key on top of the stack, and reports progress. */
 void rates_note_key(lua_State *L, struct rates_walk *walk);
-/* `compares`: each key was also compared with another. */
-void rates_charge_walk(lua_State *L, const struct rates_walk *walk, bool compares);
+/* The walk through the table at `at` has ended. `compares`: each key was also compared with another. */
+void rates_charge_walk(lua_State *L, int at, const struct rates_walk *walk, bool compares);
 /* The values that `walk` counts are about to be sorted. `are_keys`: they come in the order of their hashes. */
 void rates_charge_sort(lua_State *L, const struct rates_walk *walk, bool are_keys);
 

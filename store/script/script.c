@@ -60,16 +60,19 @@ static void on_instructions(lua_State *L, lua_Debug *ar)
 {
     (void)ar;
     struct script_run *run = script_of(L);
-    run->instructions += SCRIPT_HOOK_INSTRUCTIONS;
+    uint64_t step = (uint64_t)lua_gethookcount(L);
+    run->instructions += step;
     work_report(&run->f->work); /* Some instructions are much slower than what they are charged. */
     if (long_strings_need_charging(run))
         script_stop(L, SCRIPT_STOP_RERUN);
-    script_charge(L, SCRIPT_HOOK_INSTRUCTIONS);
+    if (run->f->work.limit != 0)
+        rates_charge_passed_values(L, step);
+    script_charge(L, step);
 }
 
-uint64_t script_chance(struct script_run *run)
+uint64_t script_chance(uint64_t *state)
 {
-    uint64_t z = (run->chance += 0x9e3779b97f4a7c15u);
+    uint64_t z = (*state += 0x9e3779b97f4a7c15u);
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
     z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
     return z ^ (z >> 31);
@@ -112,6 +115,7 @@ static void *allocate(void *ctx, void *ptr, size_t old_size, size_t size)
     }
     if (ptr == NULL && (old_size == LUA_TTABLE || old_size == LUA_TFUNCTION || old_size == LUA_TUSERDATA))
         work_add(&run->f->work, RATE_OBJECT);
+    run->allocations++;
     run->bytes = run->bytes - old + size;
     return grown;
 }
@@ -395,6 +399,7 @@ static bool run_open(struct script_run *run, struct family *f, const struct comm
     uint64_t seed = c->n_nums > 1 ? (uint64_t)c->nums[1] : 0;
     *run = (struct script_run){.f = f, .resp = 2, .wall_ms = c->n_nums > 0 ? c->nums[0] : 0};
     run->chance = seed ^ *f->revision ^ f->clock_ms << 20;
+    run->resize_chance = ~run->chance;
     run->collects = (c->flags & CMD_NX) != 0;
     /* Logs from before there were levels tell by that flag alone. */
     run->level = run->collects && f->level < LEVEL_DATABASES ? LEVEL_DATABASES : f->level;
@@ -404,7 +409,8 @@ static bool run_open(struct script_run *run, struct family *f, const struct comm
     if (run->L == NULL)
         return false;
     *(struct script_run **)lua_getextraspace(run->L) = run;
-    lua_sethook(run->L, on_instructions, LUA_MASKCOUNT, SCRIPT_HOOK_INSTRUCTIONS);
+    int step = f->work.limit != 0 ? SCRIPT_SAMPLE_INSTRUCTIONS : SCRIPT_HOOK_INSTRUCTIONS;
+    lua_sethook(run->L, on_instructions, LUA_MASKCOUNT, step);
     return true;
 }
 

@@ -19,6 +19,8 @@ enum script_stop {
 };
 
 #define SCRIPT_HOOK_INSTRUCTIONS 1000 /* Instructions are counted in steps of so many. */
+/* The step under a work limit. It is a prime, so that the hook meets every instruction of a loop in turn. */
+#define SCRIPT_SAMPLE_INSTRUCTIONS 997
 
 /* See long_strings.h. */
 enum script_strings { STRINGS_FREE, STRINGS_WATCHED, STRINGS_CHARGED };
@@ -31,6 +33,8 @@ struct script_run {
     int resp; /* redis.setresp() */
     int64_t wall_ms;
     uint64_t chance;
+    uint64_t resize_chance; /* For sparse_tables.h, apart from what math.random returns. */
+    uint64_t allocations;
     uint64_t cost;
     uint64_t work_before; /* The work meter when the script began. */
     uint64_t instructions;
@@ -66,7 +70,8 @@ size_t script_number(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d);
 size_t script_number_digits(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d, int digits);
 /* Load a chunk of 5.1; LUA_OK, or an error with its message pushed. */
 int script_load(lua_State *L, const char *source, size_t len, const char *name);
-uint64_t script_chance(struct script_run *run);
+/* The next random number of the generator with this state. */
+uint64_t script_chance(uint64_t *state);
 /* 40 hex digits and a zero. False: no memory. */
 bool script_sha1(const void *bytes, size_t len, char hex[41]);
 

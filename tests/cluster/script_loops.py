@@ -45,6 +45,12 @@ LOOPS = {
     table(2e4, "t['k' .. i] = 1"): "next(t); pairs(t); table.maxn(t); cjson.encode(t)",
     table(2e5, "t['k' .. i] = 1"): "next(t) t[math.random()] = 1; pairs(t)",
     table(2e5, "t[i] = tostring(-i)"): "table.sort(t)",
+    table(2e5, "t['k' .. i] = 1") + " for i = 1, 2e5 do t['k' .. i] = nil end": "next(t); pairs(t); table.maxn(t); cjson.encode(t)",
+    table(2e6, "t[i] = 1") + " for i = 1, 2e6 do t[i] = nil end": "next(t); pairs(t)",
+    table(7000, "t[i] = i") + " local function g() end local function f(...) for i = 1, 1e9 do g(...) end end": "f(unpack(t))",
+    "local function f(n) if n > 0 then return 1, f(n - 1) end end": "f(1e5)",
+    "local function f(n, ...) if n > 0 then return f(n - 1, 1, ...) end end": "f(1e5)",
+    "local a, x = 1e308, 0": "x = a % 3",
     "local function f(n) if n == 0 then error('x') end f(n - 1) end": "pcall(f, 150)",
 }
 

@@ -371,6 +371,42 @@ static void sorting_strings_of_a_kilobyte_is_cheap(void **state)
     assert_in_range(work, 0, WORK_COMMAND_MAX / 25);
 }
 
+static void passing_many_values_is_charged(void **state)
+{
+    struct fixture *f = *state;
+    raise_level(f);
+    uint64_t work = work_of(f, NUMBERS " local function g() end local function h(...) for i = 1, 1e5 do g(...) end end",
+                            "h(unpack(t))", 1);
+    assert_in_range(work, 100000 * 1000 / 12, 100000 * 1000 / 3);
+}
+
+#define EMPTIED "local t = {} for i = 1, 1e5 do t[-i] = 1 end for i = 1, 1e5 do t[-i] = nil end "
+
+/* Without the resizing, each of these loops takes about an hour to reach the limit. */
+static void walks_through_an_emptied_table_reach_the_limit(void **state)
+{
+    static const char *const sources[] = {EMPTIED "while true do next(t) end",
+                                          EMPTIED "while true do cjson.encode(t) end"};
+    struct fixture *f = *state;
+    raise_level(f);
+    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+        add(f, OP_EVAL, sources[i], "0");
+        assert_memory_equal(apply(f, 0, 0), STOPPED, strlen("ERR script stopped"));
+    }
+}
+
+static void resizing_keeps_the_contents_of_a_table(void **state)
+{
+    struct fixture *f = *state;
+    raise_level(f);
+    add(f, OP_EVAL,
+        EMPTIED "t[1], t[2], t.a, t[0.5], t[true] = 1, 2, 3, 4, 5 "
+                "for i = 1, 3000 do local order = '' "
+                "for k, v in pairs(t) do order = order .. v next(t) end assert(order == '41235' and #t == 2) end",
+        "0");
+    assert_string_equal(apply(f, 0, 0), "n ");
+}
+
 /* ---- KEYS in slices ---- */
 
 static const char *name_of(const char *prefix, int i)
@@ -480,6 +516,9 @@ int main(void)
         TEST(library_calls_are_charged_for_their_time),
         TEST(the_work_of_walking_long_keys_does_not_depend_on_their_order),
         TEST(sorting_strings_of_a_kilobyte_is_cheap),
+        TEST(passing_many_values_is_charged),
+        TEST(walks_through_an_emptied_table_reach_the_limit),
+        TEST(resizing_keeps_the_contents_of_a_table),
         TEST(a_scan_lists_the_keys_of_its_first_slice),
         TEST(a_scan_lists_a_key_once_that_a_stopped_script_has_put_back),
         TEST(a_scan_starts_again_after_flushall),
