@@ -26,7 +26,7 @@
 #define PEER_DIRS_NODE_BYTES 40
 
 enum peer_dirs_err {
-    PEER_DIRS_EIO = -1,      /* io_error() has the words. */
+    PEER_DIRS_EIO = -1,      /* io_error() has the message. */
     PEER_DIRS_ECORRUPT = -2, /* With a sentence. */
     PEER_DIRS_EOTHER = -3,   /* Not the directory that this id had. */
     PEER_DIRS_EOLDER = -4,   /* The directory, but as it was before. */

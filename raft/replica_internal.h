@@ -97,7 +97,7 @@ struct replica {
     bool distrusted; /* The owner's state is wrong: nothing is made of it any more. */
     struct peer_dirs peer_dirs;
     struct rejections rejections;
-    uint64_t identity; /* Of the cluster: the stored one or, until there is one, that of a peer that accepted us. */
+    uint64_t identity; /* The cluster's. Until one is stored, it is that of a peer that accepted us. */
 
     bool up[REPLICA_PEERS_MAX]; /* By place in `peers`. */
     uint64_t heard_ms[REPLICA_PEERS_MAX];

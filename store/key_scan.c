@@ -24,7 +24,7 @@ struct key_scan {
     struct command command;
     enum scan_phase phase;
     struct rows_observer observer; /* Registered during SCAN_WALK. */
-    uint64_t revision, clock_ms;   /* Of the view. */
+    uint64_t revision, clock_ms;   /* The instant that the scan shows. */
     uint64_t cursor;               /* Rows with smaller hashes have been walked. */
     void *saved_set;               /* A tsearch() tree, which owns the saved keys. */
     struct saved_key *unmatched;   /* The saved keys that have not been matched yet. */

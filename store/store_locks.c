@@ -9,7 +9,7 @@ struct step {
     struct store_locks_walk *walk;
     size_t left;
     uint64_t last_hash;
-    struct outcome_buf names; /* Of the locks found, as bulk strings. */
+    struct outcome_buf names; /* The locks found, as bulk strings. */
 };
 
 static int check_rows(struct store *s)

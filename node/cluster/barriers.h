@@ -20,7 +20,7 @@ struct barrier {
 struct barriers {
     struct requests *requests;
     struct barrier *first, *last; /* In the order of seq. */
-    uint64_t posted_seq;          /* Of the last barrier that began. */
+    uint64_t posted_seq;          /* The number of the last barrier that began. */
     uint64_t cut_seq;             /* That of `requests` at the last poll. */
 };
 

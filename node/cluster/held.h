@@ -7,7 +7,7 @@
 struct batch;
 struct requests;
 
-/* Who is waiting for a command. */
+/* The client that waits for a command. */
 struct waiter {
     struct conn *conn; /* NULL: it has had its answer (the deadline passed), or the command is the node's own. */
     bool own;          /* The node's own: nobody is answered. */

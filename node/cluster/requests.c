@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CUT_BYTES 15 /* Of an encoded REFUSAL_BATCH_CUT. */
+#define CUT_BYTES 15 /* The size of an encoded REFUSAL_BATCH_CUT. */
 
 /* ---- Lists ---- */
 

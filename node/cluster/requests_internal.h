@@ -162,7 +162,7 @@ struct requests {
     uint64_t answered_ms; /* When a batch last was. */
     bool stuck;           /* That was long before a write was given up. */
     uint64_t next_seq;
-    uint64_t cut_seq; /* Of the last batch that was cut short; 0: none. The next BATCH_CUT_SKIP were never applied. */
+    uint64_t cut_seq; /* The last batch that was cut short, or 0. The next BATCH_CUT_SKIP were never applied. */
     struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded in this turn. */
     size_t n_proposals;
     /* Reads likewise; those that wait for a round here, or for an answer from the leader. */
@@ -173,7 +173,7 @@ struct requests {
     struct foreign_reads *foreign, **foreign_last;
     size_t n_foreign;
     uint64_t read_until_us;   /* Of this turn. */
-    uint64_t local_read_work; /* Of the READONLY reads since the last route_flush(). */
+    uint64_t local_read_work; /* Work done by READONLY reads since the last route_flush(). */
     struct long_reads long_reads;
 
     uint64_t epoch; /* Grows whenever what was sent may have been lost. */

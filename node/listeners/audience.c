@@ -12,7 +12,7 @@
 #define PATTERN_BIT 0x80000000u
 
 struct topic {
-    struct pattern_link indexed; /* Of a pattern. The first member, so that it converts to its topic. */
+    struct pattern_link indexed; /* Only for patterns. The first member, so that it converts to its topic. */
     struct hashtable_link by_name;
     bool pattern;
     uint32_t n;

@@ -13,7 +13,7 @@
 #define KEYEVENT "__keyevent@"
 
 struct topic {
-    struct pattern_link indexed; /* Of a pattern. The first member, so that it converts to its topic. */
+    struct pattern_link indexed; /* Only for patterns. The first member, so that it converts to its topic. */
     struct hashtable_link by_name;
     struct subscription *first;
     uint32_t n;

@@ -28,7 +28,7 @@ enum protection_flag {
 struct protection_level {
     unsigned own;                   /* In the node's settings. */
     unsigned required;              /* Own and inherited. */
-    char hash[USER_HASH_CHARS + 1]; /* Of the required password. Empty: none is required, or it is not known yet. */
+    char hash[USER_HASH_CHARS + 1]; /* The required password's hash. Empty if none is required or known. */
 };
 
 struct protection {

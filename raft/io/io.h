@@ -17,7 +17,7 @@ enum io_err {
     IO_ENOMEM = -1,
     IO_ENOENT = -2,
     IO_ENOSPC = -3,
-    IO_EIO = -4, /* Anything else; io_error() has errno's words. */
+    IO_EIO = -4, /* Anything else; io_error() has the message. */
     IO_EEXIST = -5,
 };
 

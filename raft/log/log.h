@@ -114,7 +114,7 @@ int log_append(struct log *l, uint64_t index, const struct log_entry *entries, s
 /* The entry at index if it is in memory, else NULL. Borrowed until the next call that changes the log. */
 const struct log_entry *log_get(const struct log *l, uint64_t index);
 /* The entry at index, from memory or disk (blocking read of one segment; rare: far-behind followers and start).
- * The caller unrefs ret->blob. Errors: LOG_ENOENT; LOG_EIO, LOG_ECORRUPT, LOG_ENOMEM: io_error() has the words. */
+ * The caller unrefs ret->blob. Errors: LOG_ENOENT; LOG_EIO, LOG_ECORRUPT, LOG_ENOMEM: io_error() has the message. */
 int log_read(struct log *l, uint64_t index, struct log_entry *ret);
 /* Entries up to index have been applied: they may leave memory when memory_bytes is exceeded. */
 void log_applied(struct log *l, uint64_t index);

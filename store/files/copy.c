@@ -138,7 +138,7 @@ bool copy_is_superseded(const char *path, const struct copy_info *by)
     struct copy_info old;
     if (copy_look(path, false, error, &old) != 0 || old.made_s == 0 || old.level != by->level)
         return false;
-    bool may_be_replacement = by->identity.value == 0 && by->keys == 0 && old.keys > 0; /* Of a lost cluster. */
+    bool may_be_replacement = by->identity.value == 0 && by->keys == 0 && old.keys > 0; /* It may replace a lost one. */
     return !may_be_replacement && copy_may_precede(&old, by);
 }
 

@@ -16,7 +16,7 @@
 #define WORK_ROW_WALKED 60  /* By KEYS, SCAN and other walks. */
 #define WORK_ROW_CHANGED 60 /* Beside its bytes. */
 #define WORK_PART_READ 60   /* Beside its bytes. */
-#define WORK_ELEMENT 6      /* Of a list or hash, compared or returned. */
+#define WORK_ELEMENT 6      /* An element of a list or hash is compared or returned. */
 #define WORK_SCRIPT 10000   /* To set up a Lua state. */
 #define WORK_SOURCE_BYTE 8  /* To compile a script. */
 #define WORK_BYTES_A_UNIT 16

@@ -50,7 +50,7 @@ struct family {
     enum space keys;     /* they are here; see family_enter(). */
     uint64_t *databases; /* space_of_database() */
     unsigned level;      /* enum feature_level */
-    uint64_t identity;   /* Of the cluster; 0 below feature level 3. */
+    uint64_t identity;   /* The cluster's identity; 0 below feature level 3. */
     struct due *due;
     uint64_t *revision; /* ++ for each change of a row; the new number is the row's version */
     uint64_t clock_ms;  /* the replicated clock; for reads, the last stamp applied */

@@ -300,9 +300,9 @@ static void random_any(struct family *f, const struct command *c, bool packed, u
 }
 
 struct drawn {
-    uint64_t rank;  /* Of the field, in the order of a walk. */
-    uint64_t order; /* Of the draw. */
-    size_t at, len; /* Of the field's part of the reply. */
+    uint64_t rank;  /* The field's position in a walk. */
+    uint64_t order; /* The draw's position in the reply. */
+    size_t at, len; /* Where the field's bytes are in the reply. */
 };
 
 static int by_rank(const void *a, const void *b)

@@ -31,7 +31,7 @@ struct lock {
     uint32_t permits; /* 0: not a semaphore. */
     uint64_t taken;   /* The permits of all holders. */
     bool is_spread, changed;
-    struct lock_record *records; /* Of a packed lock, in kept memory: only one lock is open at a time. */
+    struct lock_record *records; /* A packed lock's records, in kept memory: one lock is open at a time. */
 };
 
 static inline uint32_t lock_n_records(const struct lock *l)

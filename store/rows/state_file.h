@@ -23,7 +23,7 @@ enum store_err {
  * digest of the settings, so clusters that were bootstrapped with the same settings share it. */
 struct cluster_identity {
     uint64_t value; /* 0 below feature level 3. */
-    uint64_t index; /* Of the log entry that assigned it. */
+    uint64_t index; /* The log entry that assigned it. */
 };
 
 #define STORE_IDENTITY_HEX_BYTES 17

@@ -63,7 +63,7 @@ enum fault_kind {
 /* Others of this run's kinds would spoil what these lead to. They take the nodes for those that the run began with. */
 #define CONTRIVED_PERCENT 15
 #define CONTRIVED_KINDS (1ull << FAULT_REBORN | 1ull << FAULT_LATE_VOTES | 1ull << FAULT_REGENT)
-#define TRANSFERS_PERCENT 20 /* Of the other runs: those that have abandoned transfers as well. */
+#define TRANSFERS_PERCENT 20 /* The share of the other runs that also have abandoned transfers. */
 #define STALLS_SHORTER 20    /* Than pauses: a turn of the loop that takes seconds is another fault. */
 
 struct fault {

@@ -264,7 +264,7 @@ static void owner_damaged(void *ctx, const char *why)
     world_in(1000, n->index, heal);
 }
 
-/* What it lost is in its place again. */
+/* A node has healed once it has fetched a state after its quarantine. */
 static void note_healing(struct sim_node *n)
 {
     if (n->may_heal && n->quarantined)
