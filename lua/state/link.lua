@@ -2,7 +2,7 @@
 local core = require "state.core"
 local raise = require("state.check").raise
 
-local ipairs, next = ipairs, next
+local next, tonumber = next, tonumber
 local format, sub = string.format, string.sub
 
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two tries.
@@ -58,11 +58,25 @@ local function fence_words(conn, ok, message, code)
   return ok, message, code
 end
 
--- conn.running maps the key of each running `once` step to its job. Notes in the job when a write names that key.
-local function note_own_writes(running, ...)
-  for _, word in ipairs({ ... }) do
-    if running[word] then
-      running[word].wrote_own_key = true
+-- Which arguments of a write are keys? -> the first and the last position, after the command's name
+local function key_positions(command, args)
+  if command == "LOCK" then
+    return 1, 0
+  elseif command == "GUARD" then
+    return 4, 4
+  elseif command == "EVAL" then
+    return 3, 2 + tonumber(args[2])
+  end
+  return 1, command == "DEL" and #args or 1
+end
+
+-- conn.running maps the key of each running `once` step to its job. Notes in the job when that key is written.
+local function note_own_writes(running, command, ...)
+  local args = { ... }
+  local first, last = key_positions(command, args)
+  for i = first, last do
+    if running[args[i]] then
+      running[args[i]].wrote_own_key = true
     end
   end
 end

@@ -121,4 +121,33 @@ return {
       check.equal(a.exists("stale" .. i), false)
     end
   end },
+  { "only a write to its own key lets a step replace a record", function()
+    local a <close> = connect()
+    local b <close> = connect()
+    local mentions = {
+      function(key) a.set("current", run .. ":" .. key) end,
+      function(key) a.with_lock(key, type, { reentrant = true }) end,
+      function(key) a.transaction(function(tx) tx.set("seen", tx.get(key, 0)) end) end,
+    }
+    for i, mention in ipairs(mentions) do
+      local key = "mentioned" .. i
+      check.equal(select(3, a.once(key, function()
+        mention(key)
+        b.set(key, "theirs")
+        return "mine"
+      end)), "lost")
+      check.equal(b.get(key), "theirs")
+    end
+    local writes = {
+      function(key) a.set(key, "running") end,
+      function(key) a.increment(key) end,
+      function(key) a.transaction(function(tx) tx.set("first", "a long value") tx.set(key, 1) end) end,
+    }
+    for i, write in ipairs(writes) do
+      check.returns({ "mine", true }, a.once("written" .. i, function()
+        write("written" .. i)
+        return "mine"
+      end))
+    end
+  end },
 }
