@@ -5,6 +5,7 @@
 #include "node/ctl/json.h"
 #include "node/ctl/show.h"
 #include <dirent.h>
+#include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -40,8 +41,14 @@ static void show(struct errand *e, const char *path)
 static bool may_write(struct errand *e, const char *path)
 {
     struct stat st;
-    return lstat(path, &st) != 0 || (S_ISREG(st.st_mode) && (st.st_size == 0 || copy_is_superseded(path, &e->info))) ||
-           job_fail(&e->job, JOB_OUTPUT,
+    char error[256] = "";
+    if (lstat(path, &st) != 0)
+        return errno != EIO || job_fail_errno(&e->job, JOB_OUTPUT, path);
+    if (S_ISREG(st.st_mode) && (st.st_size == 0 || copy_is_superseded(path, &e->info, error)))
+        return true;
+    if (error[0] != '\0')
+        return job_fail(&e->job, JOB_OUTPUT, "%s cannot be read, so it is not replaced: %s", path, error);
+    return job_fail(&e->job, JOB_OUTPUT,
                     "%s is there, and is not an earlier backup of this cluster at this feature level: remove it, or "
                     "choose another name",
                     path);
@@ -55,14 +62,14 @@ static int is_named_by_us(const struct dirent *entry)
 static bool prune(struct errand *e, const char *folder, const char *newest)
 {
     struct dirent **entries;
-    char path[PATH_BYTES];
+    char path[PATH_BYTES], error[256];
     int64_t kept = 1;
     int n = scandir(folder, &entries, is_named_by_us, alphasort);
     if (n < 0)
         return job_fail_errno(&e->job, JOB_OUTPUT, folder);
     while (n-- > 0) {
         snprintf(path, sizeof path, "%s/%s", folder, entries[n]->d_name);
-        if (strcmp(path, newest) != 0 && copy_is_superseded(path, &e->info) && ++kept > e->ctl.options->keep &&
+        if (strcmp(path, newest) != 0 && copy_is_superseded(path, &e->info, error) && ++kept > e->ctl.options->keep &&
             unlink(path) != 0)
             job_fail_errno(&e->job, JOB_OUTPUT, path);
         free(entries[n]);

@@ -73,7 +73,7 @@ static bool set_aside_foreign_dump(const struct saver *s, const char *work)
     struct copy_info made;
     if (access(path_of(s, SAVER_FILE, path), F_OK) != 0)
         return errno == ENOENT;
-    if (copy_look(work, false, error, &made) == 0 && copy_is_superseded(path, &made))
+    if (copy_look(work, false, error, &made) == 0 && copy_is_superseded(path, &made, error))
         return true;
     unsigned n = 0;
     do
@@ -81,9 +81,13 @@ static bool set_aside_foreign_dump(const struct saver *s, const char *work)
     while (access(path_of(s, name, aside), F_OK) == 0);
     if (rename(path, aside) != 0)
         return false;
-    log_warning("the file " SAVER_FILE
-                " is not an earlier backup of this cluster at this feature level: it is kept as %s",
-                name);
+    if (error[0] != '\0')
+        log_warning("the file " SAVER_FILE " could not be compared with the new one (%s): it is kept as %s", error,
+                    name);
+    else
+        log_warning("the file " SAVER_FILE
+                    " is not an earlier backup of this cluster at this feature level: it is kept as %s",
+                    name);
     return true;
 }
 

@@ -132,11 +132,13 @@ bool copy_may_precede(const struct copy_info *earlier, const struct copy_info *l
            earlier->level <= later->level;
 }
 
-bool copy_is_superseded(const char *path, const struct copy_info *by)
+bool copy_is_superseded(const char *path, const struct copy_info *by, char error[256])
 {
-    char error[256];
     struct copy_info old;
-    if (copy_look(path, false, error, &old) != 0 || old.made_s == 0 || old.level != by->level)
+    int rc = copy_look(path, false, error, &old);
+    if (rc != STORE_EIO && rc != STORE_ENOMEM && rc != STORE_EMISSING)
+        error[0] = '\0';
+    if (rc != 0 || old.made_s == 0 || old.level != by->level)
         return false;
     bool may_be_replacement = by->identity.value == 0 && by->keys == 0 && old.keys > 0; /* It may replace a lost one. */
     return !may_be_replacement && copy_may_precede(&old, by);

@@ -25,8 +25,9 @@ int copy_look(const char *path, bool verifies, char error[256], struct copy_info
  * nothing speaks against it. */
 bool copy_may_precede(const struct copy_info *earlier, const struct copy_info *later);
 /* May the backup `by` replace the file at path? Only if that is an earlier backup of the same cluster and feature
- * level: a backup of a lower level is the only way back from an upgrade. */
-bool copy_is_superseded(const char *path, const struct copy_info *by);
+ * level: a backup of a lower level is the only way back from an upgrade. If the file could not be read, the answer is
+ * no and `error` says why. Otherwise `error` is empty. */
+bool copy_is_superseded(const char *path, const struct copy_info *by, char error[256]);
 /* Where the runs of that directory lead from it. */
 void copy_follow_runs(const char *dir, const struct copy_info *info, uint64_t *ret_index, uint64_t *ret_term);
 

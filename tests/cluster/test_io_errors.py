@@ -101,3 +101,13 @@ def test_recover_names_the_error_of_a_failed_sync():
         for name, number, line in syncs:
             r = recover(name, "%s:error=ENOSPC:when=%d" % (name, number))
             expect(r.returncode == EXIT_OUTPUT and "No space left on device" in r.stderr, "%s: status %d: %s", line, r.returncode, r.stderr)
+
+
+def test_backup_does_not_take_an_unreadable_backup_for_a_foreign_file():
+    with Cluster(1) as c:
+        path = os.path.join(c.dir, "backup.db")
+        backup = [os.path.join(BUILD, "holdfast"), "--nodes", c.addresses(), "backup", path]
+        subprocess.run(backup, capture_output=True, timeout=60, check=True)
+        failing = strace(c, "pread64", "pread64:error=EIO:when=1") + ["-P", path]
+        r = subprocess.run(failing + backup, capture_output=True, text=True, timeout=60, check=False)
+        expect(r.returncode == EXIT_OUTPUT and "cannot be read" in r.stderr and "remove" not in r.stderr, "status %d: %s", r.returncode, r.stderr)
