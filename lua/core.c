@@ -372,6 +372,13 @@ static int lclient_sessions_lost(lua_State *L)
     return 1;
 }
 
+/* client:replacements() -> how often the client has found its cluster replaced by another one. */
+static int lclient_replacements(lua_State *L)
+{
+    lua_pushinteger(L, (lua_Integer)client_replacements(lclient_check(L)->client));
+    return 1;
+}
+
 /* client:failures() -> a count that grows with each failed attempt, failed renewal and lost session. */
 static int lclient_failures(lua_State *L)
 {
@@ -582,6 +589,7 @@ static const luaL_Reg client_methods[] = {
     {"alive", lclient_alive},
     {"set_cleanup", lclient_set_cleanup},
     {"failures", lclient_failures},
+    {"replacements", lclient_replacements},
     {"sessions_lost", lclient_sessions_lost},
     {NULL, NULL},
 };

@@ -48,6 +48,11 @@ local function changes_from(conn, prefix, next, ms)
   if not ok then
     return false, answer, code
   end
+  local before = conn.watched_replacements
+  conn.watched_replacements = conn.handle:replacements()
+  if next > 0 and before and before ~= conn.watched_replacements then
+    return false, format("the cluster has been replaced: version %d is from the former one", next - 1), "refused"
+  end
   return true, answer[1], answer[2]
 end
 
@@ -69,7 +74,7 @@ local function bind_watching(state, conn)
   --- Call `fn` with every change of keys that begin with `prefix`, once and in order, those that end by themselves
   --- included, until fn returns false or the time is over. Without `from` it begins now; with it, behind that version:
   --- the one returned goes on where this watch ended. "refused": the cluster does not know all changes since `from` any
-  --- more, or has not reached that version.
+  --- more, has not reached that version, or has replaced the cluster that this client watched last.
   ---@param prefix string "" for all keys
   ---@param fn fun(change: holdfast.Change): boolean?
   ---@param options? { from: integer?, timeout: number? } timeout in seconds; for ever without it

@@ -511,6 +511,11 @@ uint64_t client_sessions_lost(const struct client *c)
     return c->n_sessions_lost;
 }
 
+uint64_t client_replacements(const struct client *c)
+{
+    return c->leader_conn.n_replacements;
+}
+
 uint64_t client_failures(struct client *c)
 {
     check_process(c);

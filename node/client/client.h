@@ -63,6 +63,8 @@ int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc
 uint64_t client_session(const struct client *c);
 /* How many sessions of this client a write has found expired or closed. */
 uint64_t client_sessions_lost(const struct client *c);
+/* How often the client has found its cluster replaced by another one, whose revisions mean something else. */
+uint64_t client_replacements(const struct client *c);
 /* Counts failed attempts, failed renewals and lost sessions, including those that a retry has hidden. */
 uint64_t client_failures(struct client *c);
 /* Is that session still the client's, and alive for sure? False for 0. Judged without asking anybody, and never

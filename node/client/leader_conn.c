@@ -226,6 +226,7 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
         s->cluster_at = former;
         return CLIENT_EUNAVAILABLE;
     }
+    s->n_replacements += s->cluster[0] != '\0';
     fields_copy(reply->bytes, "cluster_id", s->cluster, sizeof s->cluster);
     s->cluster_at = s->at;
     return 0;

@@ -43,8 +43,9 @@ static void print_changes(const struct ctl *ctl, const struct resp_value *change
     }
 }
 
-/* One question; *from is moved on. ms 0: without waiting. CTL_NO: nothing has happened. */
-static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from)
+/* One question; *from is moved on. ms 0: without waiting. CTL_NO: nothing has happened.
+ * *replacements: client_replacements() at the previous answer, or UINT64_MAX before the first. */
+static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from, uint64_t *replacements)
 {
     char revision[24], block[16];
     const char *const argv[] = {"HISTORY", ctl->argv[0], "FROM", revision, "BLOCK", block};
@@ -57,8 +58,15 @@ static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from)
     enum ctl_exit status = ctl_reply(&reply);
     if (status != CTL_OK)
         return status;
+    uint64_t before = *replacements;
+    *replacements = client_replacements(ctl->client);
     if (!is_answer(reply)) {
         status = ctl_surprised();
+    } else if (before != UINT64_MAX && before != *replacements) {
+        status = ctl_say(CTL_REFUSED,
+                         "the cluster has been replaced: revision %" PRId64 " is from the former one. "
+                         "Read the keys again, and start a new watch",
+                         *from - 1);
     } else {
         print_changes(ctl, &reply->parts[0]);
         *from = reply->parts[1].n;
@@ -85,9 +93,10 @@ enum ctl_exit cmd_watch(struct ctl *ctl)
     int64_t from = (o->given & OPTION_FROM) != 0 ? o->from : 0;
     int64_t ends_ms = (o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX, left_ms;
     unsigned wait_ms = 0;
+    uint64_t replacements = UINT64_MAX;
     enum ctl_exit status;
     do {
-        status = ask(ctl, wait_ms, &from);
+        status = ask(ctl, wait_ms, &from, &replacements);
         if (status == CTL_NO)
             status = look(ctl);
         left_ms = ends_ms - channel_now_ms();

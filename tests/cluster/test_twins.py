@@ -4,7 +4,7 @@ import shutil
 import signal
 import subprocess
 
-from cli import answer, holdfast
+from cli import answer, begin, holdfast
 from cluster import BUILD, TOP, Cluster, Node, expect, free_ports, wait_for
 from releases import release_prefix
 from wire import ReplyError
@@ -291,6 +291,31 @@ def test_watchers_of_the_lost_cluster_get_an_error():
         with lua(c, 'print(select(3, state.watch("", print, {from = 1000, timeout = 30})))') as script:
             said = script.stdout.read()
         expect(said.split()[0] == "refused", "Lua: %s", said)
+
+
+def test_running_watchers_notice_a_replacement_that_has_passed_their_revision():
+    watch = """io.stdout:setvbuf("line")
+               print(select(2, state.watch("", function(change) print(change.key) end, {from = 0, timeout = 20})))"""
+    with Cluster() as c:
+        identity_of(c)
+        c.nodes[0].call("SET", "old", "v")
+        with lua(c, watch) as script, begin(c, "watch", "", "--from", 1, "--timeout", 20) as tool:
+            try:
+                for watcher in script, tool:
+                    expect("old" in watcher.stdout.readline(), "the first change")
+                    watcher.send_signal(signal.SIGSTOP)
+                bootstrap_twin(c)
+                identity_of(c)
+                for i in range(10):
+                    c.nodes[0].call("SET", "new", i)
+                c.wait_same_state()
+            finally:
+                for watcher in script, tool:
+                    watcher.send_signal(signal.SIGCONT)
+            for watcher in script, tool:
+                said = watcher.stdout.readline()
+                expect("the cluster has been replaced" in said, "%s printed %s", watcher.args[0], said)
+        expect(tool.returncode == 5, "holdfast watch ended with %s", tool.returncode)
 
 
 def test_a_client_does_not_move_to_a_twin():

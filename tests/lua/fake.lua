@@ -83,6 +83,7 @@ local function handle_new(wire)
     end,
     session = function() return wire.session end,
     sessions_lost = function() return 0 end,
+    replacements = function() return 0 end,
     failures = function() return 0 end,
     set_cleanup = function() end,
     alive = function(_, session, ms)
