@@ -106,7 +106,7 @@ struct listing {
 
 static void list_name(struct listing *l, struct bytes channel)
 {
-    if (l->glob != NULL && !pattern_matches(*l->glob, channel, &l->own->observer))
+    if (l->glob != NULL && !pattern_matches(*l->glob, channel))
         return;
     l->n++;
     if (l->out != NULL)

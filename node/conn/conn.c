@@ -26,6 +26,7 @@
 #include "node/listeners/listeners.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
+#include "store/language/pulse.h"
 #include <assert.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -182,6 +183,7 @@ void conn_close(struct conn *c)
 {
     if (c->life == CONN_CLOSED)
         return;
+    pulse_add(PULSE_SYSTEM_CALL);
     c->life = CONN_CLOSED;
     conn_secure_end(c);
     conn_forget_wait(c);

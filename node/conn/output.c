@@ -2,6 +2,7 @@
 #include "node/conn/conn_internal.h"
 #include "node/conn/denials.h"
 #include "node/conn/server.h"
+#include "store/language/pulse.h"
 
 #define CONN_OUTPUT_KEEP (64u << 10) /* A larger buffer is given back when it is empty. */
 
@@ -43,6 +44,7 @@ void conn_seal(struct conn *c, size_t mark)
 
 void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
 {
+    pulse_add(PULSE_CONNECTION + (channel.len + message.len) / WORK_BYTES_A_UNIT);
     if (c->life != CONN_OPEN)
         return;
     if (!login_hears(c, pattern != NULL ? *pattern : channel, pattern != NULL)) {
@@ -92,6 +94,7 @@ void conn_write_out(struct conn *c)
     struct server_stats *stats = server_stats(c->server);
     if ((c->out.len == 0 && c->tls == NULL) || c->is_writing)
         return;
+    pulse_add(PULSE_SYSTEM_CALL + c->out.len / WORK_BYTES_A_UNIT);
     if (c->out.len > stats->max_output)
         stats->max_output = c->out.len;
     if (c->tls != NULL) {

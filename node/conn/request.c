@@ -7,6 +7,7 @@
 #include "node/dispatch/table.h"
 #include "node/member/node.h"
 #include "store/language/outcome.h"
+#include "store/language/pulse.h"
 #include "store/ops/op_table.h"
 #include <assert.h>
 #include <stdio.h>
@@ -113,8 +114,7 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
         login_answered(c, len > 0 && outcome[0] != OUTCOME_REFUSAL);
     c->answered_ms = node_now_ms(c->node);
     guess_reply(c, len);
-    if (len >= CONN_REPLIES_MAX)
-        node_keep_alive(c->node);
+    pulse_add(PULSE_CONNECTION + len / WORK_BYTES_A_UNIT);
     if (c->life == CONN_CLOSED)
         return;
     size_t mark = c->out.len;

@@ -236,11 +236,11 @@ static void count_listeners(void *ctx, const struct pattern_link *pattern)
     *(uint32_t *)ctx += ((const struct topic *)pattern)->n;
 }
 
-uint32_t audience_receivers(const struct audience *a, struct bytes channel, const struct work_observer *observer)
+uint32_t audience_receivers(const struct audience *a, struct bytes channel)
 {
     uint32_t n = audience_listeners(a, channel);
     for (size_t i = 0; i < a->n; i++)
-        pattern_index_match(&a->nodes[i].patterns, channel, observer, count_listeners, &n);
+        pattern_index_match(&a->nodes[i].patterns, channel, count_listeners, &n);
     return n;
 }
 

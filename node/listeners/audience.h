@@ -40,6 +40,6 @@ void audience_forget(struct audience *a, uint64_t node);
 bool audience_is_there(const struct audience *a);
 uint32_t audience_listeners(const struct audience *a, struct bytes channel);
 /* With those who hear it by a pattern. */
-uint32_t audience_receivers(const struct audience *a, struct bytes channel, const struct work_observer *observer);
+uint32_t audience_receivers(const struct audience *a, struct bytes channel);
 /* Each channel, or pattern, once. */
 void audience_each(const struct audience *a, bool pattern, void (*each)(void *ctx, struct bytes name), void *ctx);

@@ -1,10 +1,11 @@
 /* listeners.c - the feed of an entry, filled only while somebody listens, and handed out in its order. */
 #include "node/listeners/listeners.h"
+#include "store/language/pulse.h"
 
 static uint32_t receivers(void *ctx, struct bytes channel)
 {
     struct listeners *l = ctx;
-    return pubsub_receivers(&l->pubsub, channel) + audience_receivers(&l->audience, channel, &l->pubsub.observer);
+    return pubsub_receivers(&l->pubsub, channel) + audience_receivers(&l->audience, channel);
 }
 
 static void audience_changed(void *ctx, bool pattern, struct bytes name, uint32_t n)
@@ -45,6 +46,7 @@ void listeners_begin(struct listeners *l)
 
 static void hand_out(struct listeners *l, const struct feed_item *item)
 {
+    pulse_add(WORK_ROW_CHANGED + item->key.len);
     if (item->kind == FEED_MESSAGE)
         pubsub_message(&l->pubsub, item->key, item->message);
     else if (item->kind == FEED_TOLD || (item->kind == FEED_CHANGE && !item->quiet))

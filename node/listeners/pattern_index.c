@@ -95,38 +95,29 @@ void pattern_index_release(struct pattern_index *index)
 
 /* ---- Searching ---- */
 
-#define STEPS_WORTH_REPORTING 1000
-
-struct match {
-    uint64_t steps;
-    const struct work_observer *observer;
-};
-
 static bool count_steps(void *ctx, uint64_t steps)
 {
-    struct match *m = ctx;
-    m->steps += steps;
-    if (steps >= STEPS_WORTH_REPORTING && m->observer->progress != NULL)
-        m->observer->progress(m->observer->ctx);
-    return m->steps <= PATTERN_STEPS_MAX;
+    uint64_t *total = ctx;
+    *total += steps;
+    return *total <= PATTERN_STEPS_MAX;
 }
 
-bool pattern_matches(struct bytes pattern, struct bytes text, const struct work_observer *observer)
+bool pattern_matches(struct bytes pattern, struct bytes text)
 {
-    return glob_match_metered(pattern, text, &(struct glob_meter){count_steps, &(struct match){.observer = observer}});
+    uint64_t steps = 0;
+    return glob_match_metered(pattern, text, &(struct glob_meter){count_steps, &steps});
 }
 
 struct search {
     const struct pattern_index *index;
     struct bytes text;
-    const struct work_observer *observer;
     void (*each)(void *ctx, const struct pattern_link *x);
     void *ctx;
 };
 
 static void try_pattern(const struct search *s, const struct pattern_link *x)
 {
-    if (pattern_matches(x->pattern, s->text, s->observer))
+    if (pattern_matches(x->pattern, s->text))
         s->each(s->ctx, x);
 }
 
@@ -163,10 +154,10 @@ static void try_grams(const struct search *s, size_t len)
     }
 }
 
-void pattern_index_match(const struct pattern_index *index, struct bytes text, const struct work_observer *observer,
+void pattern_index_match(const struct pattern_index *index, struct bytes text,
                          void (*each)(void *ctx, const struct pattern_link *x), void *ctx)
 {
-    const struct search s = {index, text, observer, each, ctx};
+    const struct search s = {index, text, each, ctx};
     if (text.len > TEXT_BYTES_MAX) {
         try_all(&s);
         return;

@@ -260,7 +260,7 @@ static void count_listeners(void *ctx, const struct pattern_link *pattern)
 uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel)
 {
     uint32_t n = pubsub_n_listeners(p, false, channel);
-    pattern_index_match(&p->pattern_index, channel, &p->observer, count_listeners, &n);
+    pattern_index_match(&p->pattern_index, channel, count_listeners, &n);
     return n;
 }
 
@@ -311,8 +311,7 @@ void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message
     p->is_telling = true;
     if (topic != NULL)
         tell(p, topic, channel, message);
-    pattern_index_match(&p->pattern_index, channel, &p->observer, deliver_by_pattern,
-                        &(struct delivery){p, channel, message});
+    pattern_index_match(&p->pattern_index, channel, deliver_by_pattern, &(struct delivery){p, channel, message});
     p->is_telling = false;
     if (p->has_empty) {
         sweep(p, &p->channels);

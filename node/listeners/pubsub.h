@@ -22,9 +22,8 @@ struct pubsub {
     /* So many listen to this name now; NULL: nobody wants to know. */
     void (*changed)(void *ctx, bool pattern, struct bytes name, uint32_t n);
     void *ctx;
-    struct work_observer observer; /* Called during long pattern matches. */
-    size_t n_key_channels;         /* Channels that may name keyspace notifications. */
-    bool is_telling, has_empty;    /* Topics without listeners stay until the telling is over. */
+    size_t n_key_channels;      /* Channels that may name keyspace notifications. */
+    bool is_telling, has_empty; /* Topics without listeners stay until the telling is over. */
 };
 
 /* A connection's side; zero-initialise. */

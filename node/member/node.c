@@ -9,6 +9,7 @@
 #include "node/trust/trust.h"
 #include "raft/io_uv.h"
 #include "raft/link/link.h"
+#include "store/language/pulse.h"
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
@@ -22,6 +23,7 @@
 #define NODE_TICK_MS 10 /* While requests wait: deadlines and retries. */
 #define NODE_LEASE_MS 5 /* Every change of leader takes twice as long more. Nodes of other versions rely on it. */
 #define NODE_HOUSEKEEPING_MS 100
+#define NODE_PULSE_MS_MAX 10000
 #define NODE_BUSY_MS 50     /* A turn of the loop that takes longer is told to the replica. */
 #define NODE_APPLY_US 10000 /* In one turn, twice that at most: what has come is heard in between. */
 #define NODE_DIRTY_CACHES 4 /* Writes are refused when what SQLite has yet to take is this many times the cache. */
@@ -213,6 +215,14 @@ void node_keep_alive(struct node *n)
 static void on_progress(void *ctx)
 {
     node_keep_alive(ctx);
+}
+
+/* This work keeps only this node busy. If it goes on and on, the cluster is better off with another leader. */
+static void on_pulse(void *ctx)
+{
+    struct node *n = ctx;
+    if (uv_hrtime() / 1000000 < uv_now(n->loop) + NODE_PULSE_MS_MAX)
+        node_keep_alive(n);
 }
 
 static void on_due(uv_timer_t *h)
@@ -528,7 +538,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     int rc = cluster_open(&n->cluster, &o, error);
     if (rc == 0) {
         store_on_progress(n->cluster.store, on_progress, n);
-        n->cluster.listeners.pubsub.observer = (struct work_observer){on_progress, n};
+        pulse_observe((struct work_observer){on_pulse, n});
     }
     if (n->cluster.quarantine_name[0] != '\0')
         note_damage(n, n->cluster.quarantine_why, n->cluster.quarantine_name);
@@ -680,6 +690,7 @@ void node_close(struct node *n)
         return;
     struct replica *replica = n->cluster.replica;
     n->closing = true;
+    pulse_observe((struct work_observer){0});
     atomic_store(&n->stop_work, true);
     saver_end(&n->saver, true);
     scrubber_end(&n->scrubber);

@@ -4,6 +4,7 @@
  * mean what they mean in Redis: a class that is never closed ends with the pattern, "[]" matches nothing and "[^]"
  * anything, a backslash at the very end is itself, a range may be the wrong way round. */
 #include "store/language/glob.h"
+#include "store/language/pulse.h"
 
 #define GLOB_CHARGE_STEPS 4096 /* The meter is charged after this many. */
 
@@ -50,6 +51,7 @@ static bool glob_one(const uint8_t **at, const uint8_t *end, uint8_t c)
 
 static bool charge(const struct glob_meter *meter, uint64_t *steps)
 {
+    pulse_add(*steps + 1);
     bool may_continue = meter == NULL || meter->charge(meter->ctx, *steps);
     *steps = 0;
     return may_continue;

@@ -2,6 +2,7 @@
  * ever. */
 #include "store/language/user.h"
 #include "store/language/glob.h"
+#include "store/language/pulse.h"
 
 static bool is(struct bytes word, const char *text)
 {
@@ -22,6 +23,7 @@ bool user_next_word(struct bytes *text, struct bytes *ret)
         ret->len++;
     if (ret->len > 0)
         *text = rest_of(*text, ret->len);
+    pulse_add(1 + ret->len / 4);
     return ret->len > 0;
 }
 

@@ -74,6 +74,39 @@ def test_a_slow_channel_pattern():
             expect(subscriber.reply() == [b"pmessage", b"a*", channel.encode(), b"hello"], "the other pattern missed the message")
 
 
+def mset(n):
+    return ["MSET"] + [word for i in range(n) for word in ("key:%d" % i, "v")]
+
+
+def test_many_patterns_that_do_not_match():
+    with Cluster(request_timeout_ms=20000) as c:
+        leader = c.wait_leader()
+        with leader.wire() as subscriber:
+            subscriber.pipeline([("PSUBSCRIBE", "*[x]%d?*" % i) for i in range(1000)])
+            heavy.undisturbed(c, [leader], [mset(8000)])
+
+
+def test_notifications_for_many_subscribers():
+    with Cluster(request_timeout_ms=20000) as c:
+        leader = c.wait_leader()
+        subscribers = [leader.wire() for _ in range(400)]
+        for subscriber in subscribers:
+            subscriber.call("PSUBSCRIBE", "__key*")
+        heavy.undisturbed(c, [leader], [mset(10000)])
+        for subscriber in subscribers:
+            expect(subscriber.reply()[0] == b"pmessage", "a subscriber got no notification")
+            subscriber.close()
+
+
+def test_many_keys_of_a_user_with_many_rules():
+    with Cluster(request_timeout_ms=20000) as c:
+        leader = c.wait_leader()
+        wait_for(lambda: leader.info()["feature_level"] == "3", 10, "feature level 3")
+        leader.call("ACL", "SETUSER", "u", "on", ">p", "+@all", *("~*:app%d:*" % i for i in range(1000)), "~key:*")
+        errors, _ = heavy.undisturbed(c, [leader], [("AUTH", "u", "p"), ["MGET"] + ["key:%d" % i for i in range(40000)]])
+        expect(not errors, "errors: %s", errors)
+
+
 def test_large_values_on_narrow_links():
     """Each value keeps a link busy for longer than two election timeouts, first to the leader and then from it."""
     with SwitchedCluster(request_timeout_ms=60000) as c:

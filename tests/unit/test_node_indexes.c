@@ -66,7 +66,7 @@ static void the_index_reports_each_matching_pattern_once(void **state)
         int counts[ITEMS] = {0};
         uint8_t room[TEXT_MAX];
         struct bytes channel = random_text(&c, "aaaaaaaaaabbb*]\\", room);
-        pattern_index_match(&index, channel, &(struct work_observer){0}, count_match, counts);
+        pattern_index_match(&index, channel, count_match, counts);
         for (size_t i = 0; i < ITEMS; i++) {
             struct bytes p = items[i].link.pattern;
             assert_int_equal(counts[i], items[i].is_in && glob_match(p.base, p.len, channel.base, channel.len));
