@@ -72,7 +72,7 @@ const struct row *parts_get(struct family *f, uint64_t id, uint64_t number)
     uint8_t key[KEY_BYTES];
     struct bytes k = key_of(id, number, key);
     const struct row *row = rows_get_in(f->rows, SPACE_PARTS, k.base, k.len);
-    work_add(&f->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_BYTES_A_UNIT);
+    work_add(&f->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
     return row;
 }
 

@@ -145,3 +145,15 @@ def test_unsubscribing_from_everything():
             expect([w.reply() for _ in range(n)][-1][2] == n, "the patterns should remain")
         c.wait_ready()
         expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
+
+
+def test_searching_a_list_of_long_elements_stays_below_the_work_limit():
+    """Version 0.2 runs this transaction in a fraction of a second."""
+    jobs = ["%05d" % i + "x" * 500 for i in range(10000)]
+    with Cluster(1, request_timeout_ms=20000) as c:
+        node = c.nodes[0]
+        wait_for(lambda: node.info()["feature_level"] == "3", 10, "feature level 3")
+        node.call("RPUSH", "jobs", *jobs)
+        with node.wire(60) as w:
+            replies = w.pipeline([("MULTI",)] + [("LREM", "jobs", 1, job) for job in jobs[-500:]] + [("EXEC",)])[-1]
+        expect(replies == [1] * 500, "the last reply is %s", replies[-1])
