@@ -145,6 +145,15 @@ int lib_sort(lua_State *L)
     return 0;
 }
 
+/* lua_rawlen() may return any end of a table with holes, even one far beyond its number of keys. */
+static int elements_before_a_hole(lua_State *L, int at)
+{
+    int n = 0;
+    while (has_element(L, at, n + 1))
+        n++;
+    return n;
+}
+
 void script_push_keys(lua_State *L, int at)
 {
     lua_Integer n = 0, highest = 0;
@@ -152,7 +161,7 @@ void script_push_keys(lua_State *L, int at)
     struct rates_walk walk = {0};
     at = lua_absindex(L, at);
     luaL_checkstack(L, 8, "too many nested tables");
-    lua_createtable(L, (int)lua_rawlen(L, at), 0);
+    lua_createtable(L, elements_before_a_hole(L, at), 0);
     int keys = lua_gettop(L);
     for (lua_pushnil(L); lua_next(L, at) != 0;) {
         lua_pop(L, 1);

@@ -6,8 +6,8 @@
  *                                                                                   `--> stopped: undo, refusal
  *
  * An error of the script's own leaves what it did before, as in Redis. Chance and time come from the entry.
- * Lua seeds its hashes from addresses and the clock, which cannot be set from outside; so nothing in a script's reach
- * may show the order of a table, nor where one with holes ends: order.c walks and measures them. Kept scripts
+ * So does the seed of Lua's string hashes (hash_seed.h). Other hashes depend on addresses, so nothing in a script's
+ * reach may show the order of a table, nor where one with holes ends: order.c walks and measures them. Kept scripts
  * are rows of their own space, by sha: replicated, in snapshots, and the same on all nodes. */
 #include "store/script/script.h"
 #include "store/script/script_internal.h"
@@ -16,6 +16,7 @@
 #include "store/ops/cost.h"
 #include "store/ops/ops.h"
 #include "store/script/dialect.h"
+#include "store/script/hash_seed.h"
 #include "store/script/long_strings.h"
 #include "store/script/rates.h"
 #include <ctype.h>
@@ -108,7 +109,9 @@ static void *allocate(void *ctx, void *ptr, size_t old_size, size_t size)
         long_strings_note(run, size);
     if (size > old && !may_grow(run, size, size - old))
         return NULL;
-    void *grown = realloc(ptr, size);
+    if (run->allocations == 1) /* run->bytes is the size of the first block. */
+        hash_seed_set(run->first_block, run->bytes, allocate, run, run->hash_seed);
+    void *grown = run->allocations == 0 ? (run->first_block = calloc(1, size)) : realloc(ptr, size);
     if (grown == NULL) {
         run->stop = SCRIPT_STOP_SYSTEM;
         return size <= old ? ptr : NULL; /* Lua takes it that making smaller works. */
@@ -400,6 +403,7 @@ static bool run_open(struct script_run *run, struct family *f, const struct comm
     *run = (struct script_run){.f = f, .resp = 2, .wall_ms = c->n_nums > 0 ? c->nums[0] : 0};
     run->chance = seed ^ *f->revision ^ f->clock_ms << 20;
     run->resize_chance = ~run->chance;
+    run->hash_seed = (unsigned)script_chance(&run->resize_chance);
     run->collects = (c->flags & CMD_NX) != 0;
     /* Logs from before there were levels tell by that flag alone. */
     run->level = run->collects && f->level < LEVEL_DATABASES ? LEVEL_DATABASES : f->level;
@@ -418,8 +422,8 @@ static void run_close(struct script_run *run)
 {
     if (run->L != NULL) {
         run->f->cost += run->cost;
-        /* What Lua allocates depends on the seeds of its hashes, so the exact point of these stops differs from node to
-         * node. The work meter must not. */
+        /* What Lua allocates can depend on addresses and on its version, so the exact point of these stops may differ
+         * from node to node. The work meter must not. */
         if (run->stop == SCRIPT_STOP_COST || run->stop == SCRIPT_STOP_MEMORY || run->stop == SCRIPT_STOP_WORK)
             run->f->work.reported = run->f->work.done = run->work_before + COST_MAX;
         lua_close(run->L);

@@ -35,6 +35,8 @@ struct script_run {
     uint64_t chance;
     uint64_t resize_chance; /* For sparse_tables.h, apart from what math.random returns. */
     uint64_t allocations;
+    void *first_block; /* Lua's own state. */
+    unsigned hash_seed;
     uint64_t cost;
     uint64_t work_before; /* The work meter when the script began. */
     uint64_t instructions;
