@@ -154,7 +154,7 @@ int store_session_version(struct store *s, uint64_t session, uint64_t *ret_versi
 /* Deadlines, for the leader. The earliest clock at which something is due, UINT64_MAX when nothing is known to be. */
 uint64_t store_next_due_ms(const struct store *s);
 /* Append commands naming up to max things due at clock_ms: one OP_EXPIRED, OP_SESSION_EXPIRED and OP_LOCK_DUE at most.
- * Returns how many commands. */
+ * A large value, or a session with locks, counts as several things. Returns how many commands. */
 uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct command_buf *ret);
 
 /* The flusher. store_poll() takes in finished flushes and starts the next when it is time: call it after

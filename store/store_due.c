@@ -3,8 +3,10 @@
  * proposal may be lost with the leadership. */
 #include "store/store_internal.h"
 #include "store/bytes/little.h"
+#include "store/ops/session.h"
 #include <stdlib.h>
 
+#define DUE_BYTES_A_ROW 16384
 #define STORE_DUE_RETRY_MS 2000   /* A due key that was named and is still there is named again. */
 #define STORE_DUE_RETRY_STEP 1024 /* Named keys looked at in one call. */
 #define STORE_DUE_NOTE_STEP 8192  /* Due keys of a new window taken in by one poll. */
@@ -98,21 +100,28 @@ uint64_t store_next_due_ms(const struct store *s)
     return next == INT64_MAX ? UINT64_MAX : next < 0 ? 0 : (uint64_t)next;
 }
 
-/* Take one hint. True: the row is due and now named; its key is kept by the list of named rows. */
-static bool take_due(struct store *s, uint64_t clock_ms, struct due_row *due, uint64_t *ret_version)
+/* The work of ending this row, as a number of small rows. */
+static size_t weight_of(enum space space, const struct row *row)
+{
+    return 1 + row->value_len / DUE_BYTES_A_ROW + (space == SPACE_SESSIONS ? session_lock_count(row) : 0);
+}
+
+/* Take one hint. If the row is due, it is now named and its weight is returned; its key is kept by the list of named
+ * rows. Otherwise returns 0. */
+static size_t take_due(struct store *s, uint64_t clock_ms, struct due_row *due, uint64_t *ret_version)
 {
     void *key = (void *)due->key;
     const struct row *row = rows_get_in(s->rows, due->space, key, due->len);
     bool is_due = row != NULL && row_due(row, clock_ms);
     if (is_due && named_push(s, due, store_plus_ms(clock_ms, STORE_DUE_RETRY_MS))) {
         *ret_version = row->version;
-        return true;
+        return weight_of(due->space, row);
     }
     if (row != NULL && row->expire_ms != ROW_NO_EXPIRY &&
         due_note(s->due, due->space, key, due->len, row->expire_ms) != 0)
         store_fail(s, STORE_ENOMEM, STORE_NO_MEMORY_FOR_DUE);
     free(key);
-    return false;
+    return 0;
 }
 
 /* What is named. */
@@ -192,13 +201,16 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct comman
     store_extend_horizon(s);
     store_retry_named(s, clock_ms);
     bool ok = due_names_init(&names, max); /* Out of memory: tried again when the leader asks again. */
-    for (size_t tries = max + STORE_DUE_STALE_STEP; ok && tries > 0 && names.n < max; tries--) {
+    size_t total = 0;
+    for (size_t tries = max + STORE_DUE_STALE_STEP; ok && tries > 0 && total < max; tries--) {
         uint64_t version = 0;
         void *key;
         if (!due_take(s->due, store_plus_ms(clock_ms, 0), &due.space, &key, &due.len, &due.ms))
             break;
         due.key = key;
-        if (take_due(s, clock_ms, &due, &version))
+        size_t weight = take_due(s, clock_ms, &due, &version);
+        total += weight;
+        if (weight > 0)
             due_names_add(&names, &due, version);
     }
     for (size_t i = 0; i < SPACE_N && names.n > 0; i++)

@@ -300,6 +300,11 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
     free(locks);
 }
 
+uint32_t session_lock_count(const struct row *row)
+{
+    return session_parse(row).n_locks;
+}
+
 void session_close(struct family *f, const struct command *c)
 {
     struct session_key key;

@@ -29,5 +29,7 @@ void session_settle(struct family *f, uint64_t id, uint64_t serial, struct bytes
 bool session_still_waits(struct rows *rows, uint64_t id, uint64_t token);
 /* Another one after each renewal; 0: there is no such session. */
 uint64_t session_version(struct rows *rows, uint64_t id, int64_t *ret_ttl_ms);
+/* How many locks the session in this row holds or waits for. */
+uint32_t session_lock_count(const struct row *row);
 /* Append its name as an outcome, "" when there is no such session. */
 void session_put_name(struct family *f, uint64_t id);
