@@ -12,6 +12,7 @@
  * so nothing is flushed any more: the file keeps its last whole state, and the log has the rest. */
 #include "store/store_internal.h"
 #include "store/bytes/little.h"
+#include "store/language/pulse.h"
 #include "store/ops/lock.h"
 #include "store/ops/op_table.h"
 #include "store/ops/session.h"
@@ -567,6 +568,7 @@ int store_read_within(struct store *s, const uint8_t *command, size_t len, uint6
 int store_read_again(struct store *s, const uint8_t *command, size_t len, struct outcome_buf *ret)
 {
     struct store_read_result result;
+    pulse_add(WORK_ARGUMENT); /* One change can make many listeners read again. */
     return answer_read(s, command, len, s->clock_ms, true, WORK_COMMAND_MAX, ret, &result);
 }
 

@@ -397,6 +397,7 @@ struct noting {
 static bool note_queue(void *ctx, const struct row *row)
 {
     struct noting *n = ctx;
+    work_add(&n->f->work, WORK_ROW_WALKED);
     if (row->key[0] == queue_mark(n->database))
         ready_add(n->f, n->database, (struct bytes){.base = row->key + 1, .len = row->key_len - 1});
     return !n->f->out->failed;
@@ -507,6 +508,7 @@ void wait_serve(struct family *f)
     struct bytes all = {.base = r->base, .len = r->len};
     unsigned database = f->database;
     for (size_t at = 0; at < all.len && !f->out->failed;) {
+        work_add(&f->work, 2 * WORK_ARGUMENT);
         family_enter(f, all.base[at++]);
         serve_key(f, key_at(all, &at));
     }
