@@ -318,7 +318,7 @@ void cluster_flush(struct cluster *c)
     proposals_raise_level(c);
     member_changes_flush(&c->member_changes);
     barriers_poll(&c->barriers);
-    audience_tell(&c->listeners.audience, send_listens_to_all, c);
+    audience_tell(&c->listeners.audience, &c->listeners.pubsub, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
     route_flush(&c->requests);
     replica_reads_flush(c->replica);

@@ -132,7 +132,7 @@ static void list_others(void *ctx, struct bytes name)
 static void list(const struct call *call, struct listing *l)
 {
     l->own = pubsub_of(call);
-    pubsub_each_topic(l->own, list_own, l);
+    pubsub_each_topic(l->own, false, list_own, l);
     audience_each(&node_listeners(call->node)->audience, l->patterns, list_others, l);
 }
 

@@ -3,6 +3,7 @@
 #include "node/listeners/audience.h"
 #include "node/listeners/hashtable.h"
 #include "store/bytes/little.h"
+#include "store/language/pulse.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,6 +48,7 @@ static void clear(struct audience_node *node)
     for (size_t i = 0; i < topics->cap; i++)
         for (struct hashtable_link *x = topics->list[i], *next; x != NULL; x = next) {
             next = x->next;
+            pulse_add(PULSE_LOOKUP);
             free(topic_of(x));
         }
     hashtable_release(topics);
@@ -75,6 +77,9 @@ static size_t put_topic(uint8_t *at, bool pattern, struct bytes name, uint32_t n
 void audience_note(struct audience *a, bool pattern, struct bytes name, uint32_t n)
 {
     size_t used = a->news_len == 0 ? HEAD_BYTES : a->news_len, need = used + TOPIC_BYTES + name.len;
+    a->news_overflowed |= need > PUBSUB_ANNOUNCED_BYTES_MAX;
+    if (a->news_overflowed)
+        return;
     if (need > a->news_cap) {
         uint8_t *grown = realloc(a->news, 2 * need);
         if (grown == NULL)
@@ -86,10 +91,13 @@ void audience_note(struct audience *a, bool pattern, struct bytes name, uint32_t
     a->news_len = used + put_topic(a->news + used, pattern, name, n);
 }
 
-void audience_tell(struct audience *a, audience_send send, void *ctx)
+void audience_tell(struct audience *a, const struct pubsub *p, audience_send send, void *ctx)
 {
-    if (a->news_len > 0)
+    if (a->news_overflowed)
+        audience_introduce(p, false, send, ctx);
+    else if (a->news_len > 0)
         send(ctx, a->news, a->news_len);
+    a->news_overflowed = false;
     a->news_len = 0;
 }
 
@@ -120,7 +128,7 @@ static void introduce_one(void *ctx, bool pattern, struct bytes name, uint32_t n
 void audience_introduce(const struct pubsub *p, bool asks, audience_send send, void *ctx)
 {
     struct introduction i = {.flags = AUDIENCE_ANEW | (asks ? AUDIENCE_ASKS : 0), .send = send, .ctx = ctx};
-    pubsub_each_topic(p, introduce_one, &i);
+    pubsub_each_topic(p, true, introduce_one, &i);
     if (i.flags != 0 || i.frame.news_len > 0)
         send_part(&i);
     free(i.frame.news);

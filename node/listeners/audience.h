@@ -22,6 +22,7 @@ struct audience {
     size_t n;
     uint8_t *news; /* What has changed here, as a frame has it. */
     size_t news_len, news_cap;
+    bool news_overflowed; /* There were too many changes, so the whole list is sent in their place. */
 };
 
 typedef void (*audience_send)(void *ctx, const uint8_t *frame, size_t len);
@@ -30,7 +31,7 @@ void audience_release(struct audience *a);
 /* So many clients of this node listen to it now. */
 void audience_note(struct audience *a, bool pattern, struct bytes name, uint32_t n);
 /* Tell what was noted since the last call, if anything was. */
-void audience_tell(struct audience *a, audience_send send, void *ctx);
+void audience_tell(struct audience *a, const struct pubsub *p, audience_send send, void *ctx);
 /* Tell one node all there is; asks: and have it do the same. */
 void audience_introduce(const struct pubsub *p, bool asks, audience_send send, void *ctx);
 /* Take in a frame. True: it asks. */

@@ -4,6 +4,7 @@
  * subscriptions with it. */
 #include "node/listeners/pubsub.h"
 #include "node/listeners/hashtable.h"
+#include "store/language/pulse.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,13 +12,14 @@
 
 #define KEYSPACE "__keyspace@"
 #define KEYEVENT "__keyevent@"
+#define ANNOUNCED_HEAD_BYTES 8
 
 struct topic {
     struct pattern_link indexed; /* Only for patterns. The first member, so that it converts to its topic. */
     struct hashtable_link by_name;
     struct subscription *first;
     uint32_t n;
-    bool pattern;
+    bool pattern, is_announced;
     size_t len;
     uint8_t name[];
 };
@@ -74,11 +76,16 @@ static struct topic *topic_new(struct pubsub *p, bool pattern, struct bytes name
         return NULL;
     }
     hashtable_add(table_of(p, pattern), &x->by_name, hash_of(name));
+    x->is_announced = p->announced_bytes + ANNOUNCED_HEAD_BYTES + name.len <= PUBSUB_ANNOUNCED_BYTES_MAX;
+    if (x->is_announced)
+        p->announced_bytes += ANNOUNCED_HEAD_BYTES + name.len;
     return x;
 }
 
 static void topic_free(struct pubsub *p, struct topic *x)
 {
+    if (x->is_announced)
+        p->announced_bytes -= ANNOUNCED_HEAD_BYTES + x->len;
     if (x->pattern)
         pattern_index_remove(&p->pattern_index, &x->indexed);
     hashtable_remove(table_of(p, x->pattern), &x->by_name);
@@ -149,7 +156,8 @@ static void count(struct pubsub *p, struct subscriptions *of, struct topic *topi
     topic->n += (uint32_t)more;
     if (is_key_channel(topic))
         p->n_key_channels += (size_t)more;
-    if (p->changed != NULL)
+    pulse_add(PULSE_LOOKUP);
+    if (p->changed != NULL && topic->is_announced)
         p->changed(p->ctx, topic->pattern, name_of(topic), topic->n);
 }
 
@@ -264,15 +272,17 @@ uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel)
     return n;
 }
 
-void pubsub_each_topic(const struct pubsub *p, void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n),
-                       void *ctx)
+void pubsub_each_topic(const struct pubsub *p, bool only_announced,
+                       void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n), void *ctx)
 {
     const struct hashtable *const both[] = {&p->channels, &p->patterns};
     for (size_t k = 0; k < 2; k++)
         for (size_t i = 0; i < both[k]->cap; i++)
-            for (struct hashtable_link *x = both[k]->list[i]; x != NULL; x = x->next)
-                if (topic_of(x)->n > 0)
+            for (struct hashtable_link *x = both[k]->list[i]; x != NULL; x = x->next) {
+                pulse_add(PULSE_LOOKUP);
+                if (topic_of(x)->n > 0 && (topic_of(x)->is_announced || !only_announced))
                     each(ctx, k == 1, name_of(topic_of(x)), topic_of(x)->n);
+            }
 }
 
 /* ---- Telling ---- */

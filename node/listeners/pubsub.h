@@ -9,6 +9,9 @@
 
 struct subscription;
 
+/* Other nodes hear of topics only up to this size in total, so that the list always fits into the queue of a link. */
+#define PUBSUB_ANNOUNCED_BYTES_MAX ((size_t)16 << 20)
+
 /* A place in the log. */
 struct log_place {
     uint64_t index, term;
@@ -19,9 +22,10 @@ struct pubsub {
     struct hashtable channels, patterns; /* By name. */
     struct pattern_index pattern_index;
     struct log_place at; /* Of the entry whose messages are told; 0: they are of the node itself. */
-    /* So many listen to this name now; NULL: nobody wants to know. */
+    /* So many listen to this announced name now; NULL: nobody wants to know. */
     void (*changed)(void *ctx, bool pattern, struct bytes name, uint32_t n);
     void *ctx;
+    size_t announced_bytes;
     size_t n_key_channels;      /* Channels that may name keyspace notifications. */
     bool is_telling, has_empty; /* Topics without listeners stay until the telling is over. */
 };
@@ -50,8 +54,8 @@ void pubsub_drop(struct pubsub *p, struct subscriptions *of);
 bool pubsub_listens(const struct pubsub *p);
 uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel);
 /* Each channel and pattern somebody listens to. */
-void pubsub_each_topic(const struct pubsub *p, void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n),
-                       void *ctx);
+void pubsub_each_topic(const struct pubsub *p, bool only_announced,
+                       void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n), void *ctx);
 uint32_t pubsub_n_listeners(const struct pubsub *p, bool pattern, struct bytes name);
 /* Hand out a message. */
 void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message);

@@ -6,6 +6,7 @@
 #pragma once
 #include "store/language/work.h"
 
+#define PULSE_LOOKUP 20        /* To find, add or remove one entry of an index. */
 #define PULSE_CONNECTION 40    /* To add a reply or message to a connection's output, beside its bytes. */
 #define PULSE_SYSTEM_CALL 1000 /* To write to a socket, or to close it. */
 
