@@ -9,6 +9,7 @@
 #include "node/member/node.h"
 #include "node/monitor/info.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define DEADLINE_MS_MAX 600000u
@@ -255,17 +256,29 @@ static void run_client_info(struct call *call)
     resp_verbatim(call->out, call->proto, line, (size_t)len);
 }
 
-/* The ids after CLIENT LIST ID. False: the error is written. */
-static bool read_ids(struct call *call)
+static int compare_ids(const void *a, const void *b)
 {
-    int64_t id;
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+/* The ids after CLIENT LIST ID, sorted. The caller frees them. NULL: the error is written. */
+static int64_t *read_ids(struct call *call)
+{
+    int64_t *ids = calloc(call->n, sizeof *ids);
+    if (ids == NULL) {
+        resp_error(call->out, REPLY_NO_MEMORY);
+        return NULL;
+    }
     for (size_t i = 3; i < call->n; i++) {
-        if (arg_int(&call->args[i], &id) && id >= 1)
+        if (arg_int(&call->args[i], &ids[i - 3]) && ids[i - 3] >= 1)
             continue;
         resp_error(call->out, REPLY_CLIENT_INVALID_ID);
-        return false;
+        free(ids);
+        return NULL;
     }
-    return true;
+    qsort(ids, call->n - 3, sizeof *ids, compare_ids);
+    return ids;
 }
 
 /* Nobody replicates by this port. */
@@ -274,17 +287,12 @@ static bool has_type(struct conn *c, const struct bytes *type)
     return arg_is(type, pubsub_is_subscribed(conn_subscriptions(c)) ? "pubsub" : "normal");
 }
 
-static bool is_listed(struct call *call, struct conn *c)
+static bool is_listed(struct call *call, struct conn *c, const int64_t *ids)
 {
-    int64_t id;
-    if (call->n < 4)
-        return true;
-    if (!arg_is(&call->args[2], "id"))
-        return has_type(c, &call->args[3]);
-    for (size_t i = 3; i < call->n; i++)
-        if (arg_int(&call->args[i], &id) && (uint64_t)id == conn_facts(c)->id)
-            return true;
-    return false;
+    int64_t id = (int64_t)conn_facts(c)->id;
+    if (ids != NULL)
+        return bsearch(&id, ids, call->n - 3, sizeof id, compare_ids) != NULL;
+    return call->n < 4 || has_type(c, &call->args[3]);
 }
 
 static bool is_client_type(const struct bytes *type)
@@ -306,12 +314,13 @@ static void run_client_list(struct call *call)
         resp_errorf(call->out, REPLY_CLIENT_TYPE, (int)(type->len < 128 ? type->len : 128), type->base);
         return;
     }
-    if (by_id && !read_ids(call))
+    int64_t *ids = by_id ? read_ids(call) : NULL;
+    if (by_id && ids == NULL)
         return;
     struct resp_buf lines = {0};
     for (struct conn *c = server_first_conn(call->server); c != NULL; c = server_next_conn(c)) {
         char line[CLIENT_LINE_MAX];
-        if (!is_listed(call, c))
+        if (!is_listed(call, c, ids))
             continue;
         int len = conn_describe(c, line, sizeof line);
         resp_raw(&lines, line, (size_t)(len < (int)sizeof line ? len : (int)sizeof line - 1));
@@ -322,6 +331,7 @@ static void run_client_list(struct call *call)
     else
         resp_verbatim(call->out, call->proto, lines.base, lines.len);
     resp_buf_release(&lines);
+    free(ids);
 }
 
 /* ---- CLIENT KILL ---- */

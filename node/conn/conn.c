@@ -126,6 +126,7 @@ int conn_describe(struct conn *c, char *line, size_t cap)
     const struct conn_facts *f = conn_facts(c);
     uint64_t now = uv_now(server_loop(s));
     char flags[8];
+    pulse_add(PULSE_CONNECTION + cap / WORK_BYTES_A_UNIT);
     const struct subscriptions *subs = conn_subscriptions(c);
     snprintf(flags, sizeof flags, "%s%s%s%s", pubsub_is_subscribed(subs) ? "P" : "", conn_is_waiting(c) ? "b" : "",
              f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");

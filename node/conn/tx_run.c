@@ -12,6 +12,7 @@
 #include "node/member/node.h"
 #include "node/settings/config.h"
 #include "store/language/outcome.h"
+#include "store/language/pulse.h"
 #include "store/ops/op_table.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -171,7 +172,11 @@ static void run_part(struct call *call, const struct tx_command *c)
     part.n = c->n;
     part.proto = call->facts->proto; /* HELLO may just have changed it. */
     part.in_exec = true;
+    size_t mark = call->out->len;
     c->row->run(&part);
+    pulse_add(PULSE_SYSTEM_CALL);
+    if (mark > server_config(call->server)->max_output_bytes)
+        call->out->len = mark; /* The client is going to be cut off, so it would never read this reply. */
 }
 
 /* The replies of all commands in their order; outcomes are those of the TX_DATA ones. */

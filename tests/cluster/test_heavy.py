@@ -157,3 +157,56 @@ def test_searching_a_list_of_long_elements_stays_below_the_work_limit():
         with node.wire(60) as w:
             replies = w.pipeline([("MULTI",)] + [("LREM", "jobs", 1, job) for job in jobs[-500:]] + [("EXEC",)])[-1]
         expect(replies == [1] * 500, "the last reply is %s", replies[-1])
+
+
+def test_a_transaction_of_local_commands_with_long_replies():
+    with Cluster(request_timeout_ms=20000) as c:
+        leader, before = c.wait_leader(), heavy.terms(c)
+        with leader.wire(60) as w:
+            w.pipeline([("MULTI",)] + [("COMMAND",)] * 9000)
+            w.send("EXEC")
+            wait_for(lambda: "max_output_bytes" in leader.log_text(), 60, "the client to be cut off")
+        with open("/proc/%d/status" % leader.process.pid, encoding="ascii") as status:
+            peak_kib = next(int(line.split()[1]) for line in status if line.startswith("VmHWM"))
+        expect(peak_kib < 250000, "the node took %d KiB", peak_kib)
+        c.wait_ready()
+        expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
+
+
+def test_swapdb_is_charged_for_blocked_clients():
+    with Cluster(1, request_timeout_ms=20000) as c:
+        node = c.nodes[0]
+        wait_for(lambda: node.info()["feature_level"] == "3", 10, "feature level 3")
+        with node.wire(60) as waiter, node.wire(60) as w:
+            waiter.send("BLPOP", *("queue:%d" % i for i in range(1000)), 0)
+            wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 10, "the waiter")
+            replies = w.pipeline([("MULTI",)] + [("SWAPDB", 0, 1)] * 2000 + [("EXEC",)])[-1]
+        expect(replies[0] == "OK" and "TOOLARGE" in str(replies[-1]), "replies: %s ... %s", replies[0], replies[-1])
+
+
+def test_sessions_with_many_locks_expire_in_separate_entries():
+    n = 8
+    with Cluster(1, request_timeout_ms=20000) as c:
+        node = c.nodes[0]
+        with node.wire(60) as w:
+            sessions = w.pipeline([("SESSION", "OPEN", "TTL", 4000)] * n)
+            for i in range(10):
+                w.pipeline([("LOCK", "ACQUIRE", "%d:%d:%d" % (s, i, k), s) for k in range(100) for s in sessions])
+            before = int(node.info()["applied_index"])
+            wait_for(lambda: not w.call("SESSION", "LIST"), 20, "the sessions to expire")
+        entries = int(node.info()["applied_index"]) - before
+        expect(entries >= n, "%d sessions expired in %d entries", n, entries)
+
+
+def test_more_channel_names_than_a_link_can_carry():
+    with Cluster(request_timeout_ms=20000) as c:
+        leader, follower = c.wait_leader(), c.followers()[0]
+        with leader.wire(60) as subscriber:
+            subscriber.call("SUBSCRIBE", "first")
+            for i in range(1300):
+                name = "%d:" % i + "x" * 60000
+                subscriber.call("SUBSCRIBE", name)
+            wait_for(lambda: follower.call("PUBSUB", "NUMSUB", "first")[1] == 1, 10, "the subscriber to be counted")
+            follower.call("PUBLISH", name, "hello")
+            expect(subscriber.reply()[2] == b"hello", "the last channel got no message")
+        wait_for(lambda: follower.call("PUBSUB", "CHANNELS") == [], 10, "the follower to forget the subscriber")
