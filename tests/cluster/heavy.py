@@ -1,12 +1,12 @@
 #!/usr/bin/python3
-"""heavy.py [COMMAND...] - run every command at its limits on three nodes with a million keys and default timeouts.
+"""heavy.py [--flood] [COMMAND...] - run every command at its limits on three nodes with a million keys and default timeouts.
 
-Each command is pipelined from several connections at every node while bystanders write and read at every node. The term
-must not change, and every bystander request must succeed within its deadline. With arguments, only the cases of those
-commands run. The run takes about five minutes; test_heavy.py runs the same cases at a small size.
+One client sends each command twice in a pipeline to the leader, while bystanders write and read at every node. The term
+must not change, and every bystander request must succeed within its deadline. With commands as arguments, only their
+cases run. The run takes a few minutes; test_heavy.py runs the same cases at a small size.
 
-Each node needs a core of its own to meet the deadline. With fewer, HOLDFAST_PATIENCE stretches the deadline, but not the
-election timeout."""
+With --flood, two clients at every node do the same. Each node then needs a core of its own to meet the deadline. With
+fewer, HOLDFAST_PATIENCE stretches the deadline, but not the election timeout."""
 import collections
 import hashlib
 import re
@@ -20,7 +20,7 @@ from cluster import PATIENCE, Cluster, Failed, expect
 from wire import Lost, ReplyError, encode
 
 # n: keys, and elements of the list and of the hash. value, key: bytes. args: of one command. loop: in scripts.
-# connections: to each node. depth: how often each connection sends the case.
+# connections: to each node; 0: only one, to the leader. depth: how often each connection sends the case.
 Size = collections.namedtuple("Size", "n value key args loop connections depth")
 FULL = Size(n=1000000, value=8 << 20, key=64 << 10, args=65000, loop="while true do", connections=2, depth=2)
 SMALL = Size(n=20000, value=64 << 10, key=1 << 10, args=200, loop="for i = 1, 3 do", connections=1, depth=1)
@@ -294,7 +294,7 @@ def run_cases(c, size, wanted, report):
         shown = pipeline[-2] if pipeline[-1] == ("EXEC",) else pipeline[-1]
         text, began = "%-12s %-40s" % (name, " ".join(str(word)[-28:] for word in shown[:5])[:40]), time.monotonic()
         try:
-            errors, slowest = undisturbed(c, c.nodes * size.connections, pipeline * size.depth)
+            errors, slowest = undisturbed(c, c.nodes * size.connections or [leader], pipeline * size.depth)
             odd = [e for e in errors if not LIMIT_ERRORS.match(e)]
             expect(not odd, "unexpected replies: %s", odd)
             codes = " ".join(sorted({e.split()[0].decode() for e in errors}))
@@ -305,13 +305,15 @@ def run_cases(c, size, wanted, report):
 
 def main():
     failures = []
+    names = [word for word in sys.argv[1:] if word != "--flood"]
+    size = FULL if "--flood" in sys.argv else FULL._replace(connections=0)
 
     def report(text, failure):
         print("ok  " if failure is None else "FAIL", text, failure or "", flush=True)
         failures.append(failure is not None)
 
     with Cluster(request_timeout_ms=int(DEADLINE_MS * PATIENCE)) as c:
-        run_cases(c, FULL, lambda name, _: len(sys.argv) == 1 or name in sys.argv[1:], report)
+        run_cases(c, size, lambda name, _: not names or name in names, report)
     print("%d passed, %d failed" % (failures.count(False), failures.count(True)))
     return 0 if failures and not any(failures) else 1
 
