@@ -34,7 +34,6 @@ static bool keep_large(void *ctx, const struct row *row)
 {
     struct large *l = ctx;
     struct parts parts = parts_of(row);
-    work_add(l->work, WORK_ROW_WALKED);
     work_note_row(l->work, row->value_len);
     if (parts.id == 0)
         return true;
@@ -55,8 +54,13 @@ static bool keep_large(void *ctx, const struct row *row)
 static void clear_one(struct family *f)
 {
     struct large l = {.work = &f->work};
-    if (rows_total(f->rows, SPACE_PARTS).count > 0)
-        rows_walk_in(f->rows, f->keys, 0, keep_large, &l);
+    struct rows_filter heads = {.value_len = PARTS_HEAD_BYTES};
+    for (int type = 0; type < 32; type++)
+        heads.types |= (uint32_t)(value_has_parts(type) != 0) << type;
+    if (rows_total(f->rows, SPACE_PARTS).count > 0) {
+        work_add(&f->work, rows_total(f->rows, f->keys).count * WORK_ROW_WALKED);
+        rows_walk_some(f->rows, f->keys, heads, keep_large, &l);
+    }
     f->out->failed = f->out->failed || l.failed;
     clear_space(f, f->keys);
     for (size_t i = 0; i < l.n; i++)

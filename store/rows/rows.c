@@ -537,6 +537,15 @@ void rows_walk_in(struct rows *r, enum space space, uint64_t from, bool (*each)(
         fail(r, rc);
 }
 
+void rows_walk_some(struct rows *r, enum space space, struct rows_filter filter,
+                    bool (*each)(void *ctx, const struct row *row), void *ctx)
+{
+    const struct walk_fetch fetch = {recall_range, r};
+    int rc = area_walk_some(&r->areas[space], filter, r->recall == NULL ? NULL : &fetch, each, ctx);
+    if (rc != 0)
+        fail(r, rc);
+}
+
 bool rows_failed(const struct rows *r)
 {
     return r->error != 0;

@@ -110,6 +110,17 @@ bool rows_failed(const struct rows *r);
 void rows_walk_in(struct rows *r, enum space space, uint64_t from, bool (*each)(void *ctx, const struct row *row),
                   void *ctx);
 
+/* Rows that have one of these types, or this length. Skipped rows are not verified, so a row that is wanted should meet
+ * both conditions: then one damaged column cannot hide it. */
+struct rows_filter {
+    uint32_t types; /* A bit for each. */
+    uint32_t value_len;
+};
+/* As rows_walk_in() from the start, but faster, because it may skip rows that the filter excludes. Which of those it
+ * skips depends on the cache. */
+void rows_walk_some(struct rows *r, enum space space, struct rows_filter filter,
+                    bool (*each)(void *ctx, const struct row *row), void *ctx);
+
 /* What a space holds, in memory or not. */
 struct rows_total {
     uint64_t count;

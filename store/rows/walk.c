@@ -1,14 +1,18 @@
 /* walk.c - all rows of a space in the order of (hash, key): two ordered streams merged, memory's and SQLite's.
  * Where both have a row, memory's counts. */
+#include "store/language/pulse.h"
 #include "store/rows/area.h"
 #include "store/rows/schema.h"
 #include "store/rows/state_file.h"
 #include <stdlib.h>
 #include <string.h>
 
+#define SCAN_REPORT_STEPS 10000 /* Instructions of SQLite. */
+
 struct walk {
     const struct area *area;
     const struct walk_fetch *fetch;
+    sqlite3_stmt *rows;
     uint64_t from;
     uint64_t next;              /* Where the next bucket begins; past 63 bits: memory is at its end. */
     const struct item **bucket; /* The items of the bucket under the walk, in order. */
@@ -71,10 +75,10 @@ static const struct item *walk_memory(struct walk *w)
 
 static void walk_file(struct walk *w)
 {
-    int rc = sqlite3_step(w->area->walk);
+    int rc = sqlite3_step(w->rows);
     w->file_left = rc == SQLITE_ROW;
     if (rc == SQLITE_ROW)
-        w->error = schema_row_read(w->area->walk, w->area->space, &w->file);
+        w->error = schema_row_read(w->rows, w->area->space, &w->file);
     else if (rc != SQLITE_DONE)
         w->error = schema_err(rc);
 }
@@ -99,6 +103,16 @@ static bool walk_step(struct walk *w, bool (*each)(void *ctx, const struct row *
     return w->error == 0;
 }
 
+static int walk_to_end(struct walk *w, bool (*each)(void *ctx, const struct row *row), void *ctx)
+{
+    if (w->rows != NULL && w->error == 0)
+        walk_file(w);
+    while (w->error == 0 && walk_step(w, each, ctx))
+        ;
+    free(w->bucket);
+    return w->error;
+}
+
 int area_walk(struct area *a, uint64_t from, const struct walk_fetch *fetch,
               bool (*each)(void *ctx, const struct row *row), void *ctx)
 {
@@ -110,13 +124,37 @@ int area_walk(struct area *a, uint64_t from, const struct walk_fetch *fetch,
         w.error =
             schema_prepare_in(a->db, "SELECT " SCHEMA_ROW " FROM", a->space, "hash >= ? ORDER BY hash, key", &a->walk);
     if (file && w.error == 0) {
-        sqlite3_bind_int64(a->walk, 1, (int64_t)from);
-        walk_file(&w);
+        w.rows = a->walk;
+        sqlite3_bind_int64(w.rows, 1, (int64_t)from);
     }
-    while (w.error == 0 && walk_step(&w, each, ctx))
-        ;
-    if (file)
-        sqlite3_reset(a->walk);
-    free(w.bucket);
-    return w.error;
+    int rc = walk_to_end(&w, each, ctx);
+    sqlite3_reset(w.rows);
+    return rc;
+}
+
+static int report_scan(void *ctx)
+{
+    (void)ctx;
+    pulse_add(SCAN_REPORT_STEPS);
+    return 0;
+}
+
+/* The "+" makes SQLite scan the table and sort the few matches, instead of following the index. */
+int area_walk_some(struct area *a, struct rows_filter filter, const struct walk_fetch *fetch,
+                   bool (*each)(void *ctx, const struct row *row), void *ctx)
+{
+    struct walk w = {.area = a, .fetch = fetch};
+    if (!all_resident(a))
+        w.error = schema_prepare_in(a->db, "SELECT " SCHEMA_ROW " FROM", a->space,
+                                    "((? >> type) & 1 OR length(value) = ?) ORDER BY +hash, key", &w.rows);
+    if (w.rows != NULL) {
+        sqlite3_bind_int64(w.rows, 1, filter.types);
+        sqlite3_bind_int64(w.rows, 2, filter.value_len);
+        sqlite3_progress_handler(a->db, SCAN_REPORT_STEPS, report_scan, NULL);
+    }
+    int rc = walk_to_end(&w, each, ctx);
+    if (w.rows != NULL)
+        sqlite3_progress_handler(a->db, 0, NULL, NULL);
+    sqlite3_finalize(w.rows);
+    return rc;
 }

@@ -3,7 +3,7 @@ import os
 import signal
 import subprocess
 
-from cluster import BUILD, HOLDFAST, Cluster, expect
+from cluster import BUILD, HOLDFAST, Cluster, expect, wait_for
 from wire import ReplyError, Wire
 
 
@@ -87,3 +87,26 @@ def test_transactions_and_events():
             other.call("SET", "seen", 2)
             got = wire.pipeline([("MULTI",), ("SET", "k", 3), ("EXEC",)])
             expect(got[-1] is None, "a watched key of another database had changed: %s", got)
+
+
+def test_flushdb_finds_large_values_that_are_not_cached():
+    """The restarted node finds them in its state file, the others in memory. All must remove the same rows."""
+    with Cluster() as c:
+        leader, restarted = c.wait_leader(), c.followers()[0]
+        wires = [chosen(leader, database) for database in range(3)]
+        for wire in wires:
+            wire.call("SET", "as long as a head", "x" * 56)
+            for i in range(4):
+                wire.call("RPUSH", "list%d" % i, *range(5000))
+                wire.call("HSET", "hash%d" % i, *range(5000))
+        c.wait_same_state()
+        wait_for(lambda: restarted.info("everything")["dirty_bytes"] == "0", 30, "the state file to be written")
+        restarted.kill(signal.SIGTERM)
+        restarted.start()
+        c.wait_ready()
+        for wire in wires[:2]:
+            wire.call("DEL", "list0")
+            wire.call("RPUSH", "new", *range(5000))
+            wire.call("FLUSHDB")
+        c.wait_same_state()
+        expect(wires[2].call("LINDEX", "list1", 4000) == b"4000", "FLUSHDB damaged another database")
