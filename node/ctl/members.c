@@ -84,6 +84,17 @@ static const struct member *leader_of(const struct members *list)
     return NULL;
 }
 
+/* A list of nodes that people wrote may name a node of another cluster. */
+static bool share_a_member(const struct members *a, const struct members *b)
+{
+    for (size_t i = 0; i < a->n; i++) {
+        const struct member *m = members_find(b, a->all[i].id);
+        if (m != NULL && strcmp(m->peer_address, a->all[i].peer_address) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* A node that is cut off knows no leader, though the others may have one. Replaces `list` by one that names a leader,
  * if a member or a node in the client's list has such a list. */
 static void search_for_leader(const struct ctl *ctl, struct members *list)
@@ -102,7 +113,8 @@ static void search_for_leader(const struct ctl *ctl, struct members *list)
             asks[n++] = (struct ask){.address = client_node_name(ctl->client, i)};
     ask_all(&briefly, asks, n, 2, argv);
     for (size_t i = 0; i < n && leader_of(list) == NULL; i++)
-        if (asks[i].reply != NULL && take_list(asks[i].reply, &theirs) && leader_of(&theirs) != NULL)
+        if (asks[i].reply != NULL && take_list(asks[i].reply, &theirs) && leader_of(&theirs) != NULL &&
+            share_a_member(list, &theirs))
             *list = theirs;
     ask_release(asks, n);
 }

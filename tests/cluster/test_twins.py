@@ -347,3 +347,14 @@ def test_a_stray_twin_that_is_listed_first_does_not_capture_a_client():
             holdfast(c, "--timeout", 10, "get", "owner", says="second")
             said = script.communicate()[0]
         expect(said.startswith("second"), "Lua read %s", said)
+
+
+def test_drain_does_not_take_the_leader_of_another_listed_cluster():
+    with Cluster() as c, Cluster(1) as other:
+        node = c.nodes[0]
+        for n in c.nodes[1:]:
+            n.kill()
+        wait_for(lambda: node.info()["leaderless_ms"] != "0", 10, "the node to lose its leader")
+        holdfast(c, "--nodes", node.address() + "," + other.addresses(), "drain", node.id, says=node.address() + " has ended")
+        expect(node.wait_exit() == 0, "the node was not drained")
+        expect(other.nodes[0].call("SET", "k", "v") == "OK", "the other cluster does not serve")
