@@ -1,4 +1,5 @@
-# Alerts for Prometheus. Each cluster is one job whose name begins with "holdfast": docs/MONITORING.md.
+# Prometheus alert rules for Holdfast. Scrape each cluster as one job whose name begins with "holdfast".
+# docs/operating/monitoring.md describes the alerts. The Debian package installs docs/ as /usr/share/doc/holdfast.
 groups:
   - name: holdfast
     rules:
@@ -7,8 +8,8 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has no leader: nothing is read or written."
-          runbook: docs/OPERATING.md#most-nodes-are-lost
+          summary: "{{ $labels.job }} has no leader and cannot serve reads or writes."
+          runbook: docs/operating/runbook.md#there-is-no-leader
 
       - alert: HoldfastAllNodesDown
         expr: max by (job) (up{job=~"holdfast.*"}) == 0
@@ -16,17 +17,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node of {{ $labels.job }} can be scraped."
-          runbook: docs/OPERATING.md#all-nodes-are-lost
+          runbook: docs/operating/runbook.md#all-nodes-are-lost
 
       - alert: HoldfastNodeDown
         expr: up{job=~"holdfast.*"} == 0 or holdfast_ready == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot be scraped, or is not ready."
-          runbook: docs/OPERATING.md#one-node-is-lost
+          summary: "{{ $labels.instance }} cannot be scraped or is not ready."
+          runbook: docs/operating/runbook.md#one-node-is-lost
 
-      # The voters that the leader hears, and that have a state, are a bare majority. A node alone is meant to be so.
+      # A voter is working if it is in contact with the leader and is not repairing its state. A single-node cluster is exempt.
       - alert: HoldfastOneMoreLossStopsWrites
         expr: |
           max by (job) (
@@ -42,20 +43,22 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has {{ $value }} voters at work and needs them all."
-          runbook: docs/OPERATING.md#one-node-is-lost
+          summary: "{{ $labels.job }} has {{ $value }} working voters and loses its quorum if one fails."
+          runbook: docs/operating/runbook.md#one-node-is-lost
 
       - alert: HoldfastLeaderChangesOften
         expr: max by (job) (increase(holdfast_leader_changes_total[15m])) > 6
         labels: {severity: warning}
         annotations:
-          summary: "The leader of {{ $labels.job }} keeps changing: look at links, disks and load."
+          summary: "The leader of {{ $labels.job }} changed more than 6 times in 15 minutes."
+          runbook: docs/operating/runbook.md#the-leader-changes-often
 
       - alert: HoldfastStatesSplit
         expr: max by (job) (holdfast_states_split) == 1
         labels: {severity: critical}
         annotations:
-          summary: "The nodes of {{ $labels.job }} have different states, and no majority agrees."
+          summary: "The states of the nodes of {{ $labels.job }} have diverged, and no majority agrees."
+          runbook: docs/operating/runbook.md#states-have-diverged
 
       - alert: HoldfastDiskFillsUp
         expr: |
@@ -65,31 +68,32 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} has little room for a snapshot, or is full within four hours."
-          runbook: docs/OPERATING.md#a-disk-is-full
+          summary: "{{ $labels.instance }} is low on disk space, or will run out within 4 hours."
+          runbook: docs/operating/runbook.md#a-disk-is-full
 
       - alert: HoldfastDiskFull
         expr: holdfast_disk_reserve == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has used up its disk reserve: writes may be refused."
-          runbook: docs/OPERATING.md#a-disk-is-full
+          summary: "{{ $labels.instance }} has used up its disk reserve. Writes may be rejected."
+          runbook: docs/operating/runbook.md#a-disk-is-full
 
       - alert: HoldfastSyncIsSlow
         expr: histogram_quantile(0.99, rate(holdfast_sync_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One in a hundred syncs of {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
-          runbook: docs/OPERATING.md#slow-requests
+          summary: "The p99 fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          runbook: docs/operating/runbook.md#slow-requests
 
       - alert: HoldfastNodeLags
         expr: holdfast_behind_entries > 10000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} entries behind."
+          summary: "{{ $labels.instance }} lags by {{ $value }} log entries."
+          runbook: docs/operating/runbook.md#a-node-lags
 
       - alert: HoldfastRequestsRefused
         expr: |
@@ -98,13 +102,15 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} does not serve {{ $value | humanizePercentage }} of its requests."
+          summary: "{{ $labels.job }} fails {{ $value | humanizePercentage }} of its requests."
+          runbook: docs/operating/runbook.md#requests-fail
 
       - alert: HoldfastClientsRefused
         expr: increase(holdfast_rejected_connections_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has turned clients away at max_clients."
+          summary: "{{ $labels.instance }} rejected connections because it reached max_clients."
+          runbook: docs/operating/runbook.md#too-many-connections
 
       - alert: HoldfastNearItsLimits
         expr: |
@@ -113,20 +119,22 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the clients or open files it may have."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connection or open-file limit."
+          runbook: docs/operating/runbook.md#too-many-connections
 
       - alert: HoldfastCertificateEnds
         expr: (holdfast_tls_expires_timestamp_seconds > 0) - time() < 14 * 86400
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          runbook: docs/operating/runbook.md#a-certificate-expires
 
-      # For a backup a day.
+      # This threshold suits daily backups.
       - alert: HoldfastBackupTooOld
         expr: time() - max by (job) (holdfast_last_backup_timestamp_seconds) > 26 * 3600
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} knows of no backup in the last 26 hours."
-          runbook: docs/OPERATING.md#backups
+          summary: "{{ $labels.job }} has had no backup in the last 26 hours."
+          runbook: docs/operating/runbook.md#backups

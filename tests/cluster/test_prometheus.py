@@ -8,6 +8,8 @@ import subprocess
 import tempfile
 import urllib.parse
 
+import yaml
+
 from cluster import TOP, Unavailable, die_with_parent, expect, free_ports, wait_for
 from test_metrics import Scraped, get, samples
 
@@ -79,6 +81,17 @@ def test_dashboard_and_alerts_with_real_nodes():
             wait_for(lambda: {r["health"] for g in ask(port, "rules").get("groups", []) for r in g["rules"]} == {"ok"}, 30, "all rules to be evaluated")
             node.kill()
             wait_series(port, 'ALERTS{alertname="Holdfast%s",alertstate="firing"}' % alert)
+
+
+def test_every_alert_is_documented_and_links_to_the_runbook():
+    runbook = "docs/operating/runbook.md"
+    headings = re.findall(r"(?m)^## (.*)", pathlib.Path(TOP, runbook).read_text())
+    links = {runbook + "#" + heading.lower().replace(" ", "-") for heading in headings}
+    rules = yaml.safe_load(ALERTS.read_text())["groups"][0]["rules"]
+    for rule in rules:
+        expect(rule["annotations"].get("runbook") in links, "%s links to no heading of the runbook", rule["alert"])
+    listed = re.findall(r"(?m)^\| `(Holdfast\w+)` \| (\w+)", pathlib.Path(TOP, "docs/operating/monitoring.md").read_text())
+    expect(listed == [(rule["alert"], rule["labels"]["severity"]) for rule in rules], "monitoring.md lists %s", listed)
 
 
 def voters(n, unlinked=(), silent=()):

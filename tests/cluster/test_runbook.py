@@ -1,6 +1,7 @@
-"""The commands of docs/OPERATING.md, as they stand there, after the mishap that each heading is about. A machine is a
-folder and two ports; of systemd there is what the page uses: the unit's command, with its file of variables. A package
-is its daemon."""
+"""Runs the commands of docs/operating/runbook.md, as written, after the incident that each heading describes.
+
+A machine is a directory and two ports. systemd is reduced to the unit's command and its environment file, and a package
+to its daemon. Each code block begins with a comment that names the machines on which it runs."""
 import os
 import re
 import shutil
@@ -15,9 +16,19 @@ from releases import release_prefix
 from test_disk import SmallDisks, fill
 from test_upgrade import refusal
 
-PAGE = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", read(os.path.join(TOP, "docs", "OPERATING.md")).decode(), re.MULTILINE))
-COMMAND = re.compile(r"^    ([\w,]+)# (.*)", re.MULTILINE)
+RUNBOOK = read(os.path.join(TOP, "docs", "operating", "runbook.md")).decode()
+PAGE = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", RUNBOOK, re.MULTILINE))
+BLOCK = re.compile(r"^ *```sh\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 OWN_VARIABLE = b"HOLDFAST_MAX_ARGS=5000"  # The operator's own line in holdfast.env, without a line end.
+
+
+def commands_of(heading):
+    """Pairs of a machine's number and a command, in the order in which an operator types them."""
+    for block in BLOCK.findall(PAGE[heading]):
+        comment, *lines = [line.strip() for line in block.replace("\\\n", "").splitlines()]
+        expect(re.fullmatch(r"# On (any machine|n\d(, n\d)*):", comment), "a block of '%s' names no machine: %s", heading, comment)
+        for number in re.findall(r"\d", comment) or ["1"]:
+            yield from ((int(number), line) for line in lines)
 
 
 class Machine(Node):
@@ -81,18 +92,19 @@ class Site(Cluster):
         return expect(done.returncode == 0, "%s: %s", line, done.stdout + done.stderr)
 
     def follow(self, heading):
-        for hosts, line in COMMAND.findall(PAGE[heading]):
-            for host in hosts.split(","):
-                node = self.nodes[0 if host == "ops" else int(host[1]) - 1]
-                self.type(node, line)
-                node.check_variables()
+        commands = list(commands_of(heading))
+        expect(commands, "'%s' has no commands", heading)
+        for number, line in commands:
+            node = self.nodes[number - 1]
+            self.type(node, line)
+            node.check_variables()
         expect(not any(b"JOIN" in read(n.dir + ".env") for n in self.nodes), "settings for joining are left")
         wait_for(lambda: len(voters(self.wait_ready())) == 3 and answer(self, "status", status=None)["well"], 20, "all to be well")
         expect(all(n.call("GET", "jobs:1") == b"a" and n.call("INCR", "after") for n in self.nodes), "the data")
 
 
 def test_every_heading_is_followed():
-    untried = [h for h, text in PAGE.items() if COMMAND.search(text) and 'follow("%s")' % h not in read(__file__).decode()]
+    untried = [h for h, text in PAGE.items() if BLOCK.search(text) and 'follow("%s")' % h not in read(__file__).decode()]
     expect(len(PAGE) > 7 and not untried, "no test follows %s", untried)
 
 

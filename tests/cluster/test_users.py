@@ -101,7 +101,7 @@ def test_rights_taken_away_in_the_middle():
 
 def test_the_users_of_the_manual_can_work():
     with Cluster(1) as c, c.nodes[0].wire() as w:
-        for line in re.findall(r"(?m)^    (ACL SETUSER .*)", read(TOP + "/docs/SECURITY.md").decode()):
+        for line in re.findall(r"(?m)^ACL SETUSER .*", read(TOP + "/docs/operating/authentication.md").decode()):
             w.call(*line.split())
         for user, program in LUA.items():
             env = dict(HOLDFAST_USER=user, HOLDFAST_PASSWORD="PASSWORD")

@@ -12,7 +12,9 @@ echo 'segment_bytes = 1m' >>/etc/holdfast/holdfast.conf
 cp /old/holdfast.service /etc/systemd/system/
 systemctl enable --now holdfast
 eventually ask set k kept
-(cd /new && bash -exc "$(sed -n '/^## From an installation by hand/,/^## /s/^    //p' /INSTALLING.md)")
+steps=$(sed -n '/^## Switch from a manual installation/,/^## /p' /installing.md | sed -n '/^```sh/,/^```$/{/^```/!p}')
+[ -n "$steps" ]
+(cd /new && bash -exc "$steps")
 hash -r
 [ "$(ask get k)" = kept ]
 [ "$(stat -c '%F %U' /var/lib/holdfast)" = 'directory holdfast' ]

@@ -15,5 +15,9 @@ version=$(dpkg-query -W -f '${source:Upstream-Version}' holdfast)
 [ "$(holdfastd --version), $(holdfast --version)" = "holdfastd $version, holdfast $version" ]
 [ "$(lua5.4 -e 'print(require("state")._VERSION)')" = "$version" ]
 fails command -v cc
+# The package has the entire manual, including subdirectories and images, and the unit refers to a page that exists.
+diff -r --exclude=copyright /src/docs /usr/share/doc/holdfast
+page=$(grep -o '/usr/share/doc/.*\.md' /lib/systemd/system/holdfast.service)
+[ -f "$page" ]
 dpkg --purge holdfast lua-holdfast
 get /old/*.deb iproute2 libnss-systemd

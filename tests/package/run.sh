@@ -50,7 +50,7 @@ systemd() {
     fresh_tree
     in_tree "$tree" sh -ec 'dpkg --purge holdfast; userdel holdfast; apt-get clean; rm -r /var/lib/apt/lists'
     cp "$top"/tests/package/{booted,checks}.sh "$tree/"
-    cp "$top/docs/INSTALLING.md" "$tree/"
+    cp "$top/docs/operating/installing.md" "$tree/"
     cp "$top/tests/package/trial.service" "$tree/etc/systemd/system/"
     mke2fs -qF -t ext4 -d "$tree" "$tree.disk" 6G
     timeout $BOOTED_S qemu-system-x86_64 -nodefaults -nic none -display none -no-reboot -m 2G -serial "file:$tree.console" \
