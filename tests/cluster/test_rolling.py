@@ -1,5 +1,6 @@
 """deploy/rolling-restart on a cluster under load."""
 import os
+import shutil
 import socket
 import subprocess
 import sys
@@ -56,3 +57,13 @@ def test_rolling_restart_under_load():
         final = int(c.wait_leader().call("GET", "counter"))
         acknowledged, unknown = load.check(final)
     return "%s; %d increments, %d of unknown outcome" % (done.stdout.strip().splitlines()[-1], acknowledged, unknown)
+
+
+def test_no_node_is_drained_without_a_command_that_can_start_it():
+    with Cluster(1) as c:
+        installed = shutil.copy(SCRIPT, c.dir)  # As in the package, which has no deploy/run to fall back on.
+        for arguments, status, output in (([], 2, "Usage:"), (["--help"], 0, "Usage:"), (["no-such-command"], 2, "not found")):
+            done = subprocess.run([installed, *arguments], capture_output=True, text=True, check=False, timeout=120 * PATIENCE,
+                                  env=dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses()))
+            expect(done.returncode == status and output in done.stdout + done.stderr, "%s: %s", arguments, done)
+        expect(c.nodes[0].call("SET", "k", "v") == "OK", "the node was drained")
