@@ -1,9 +1,13 @@
-# deploy/package 13 && docker build -t holdfast -f deploy/containers/Dockerfile build-package/debian13
+# The Holdfast image, for x86-64. Build it from the root of the source tree:
 #
-# Not built by a container engine yet. `deploy/test packages` runs its RUN line and its entry point in a Debian 13 tree.
+#   sudo deploy/package 13
+#   docker build -t holdfast -f deploy/containers/Dockerfile build-package/debian13
+#
+# No container engine has built this file yet. `deploy/test packages` runs its RUN line and its entry point in a
+# Debian 13 tree.
 FROM debian:13-slim
 COPY holdfast_*.deb /tmp/
-# A fixed number, so that a volume fits the next image, too.
+# The user ID is fixed so that later images can use the same volume.
 RUN groupadd --gid 7401 holdfast \
  && useradd --uid 7401 --gid holdfast --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast \
  && apt-get update \

@@ -1,12 +1,13 @@
-# Three nodes on one machine, of the image that Dockerfile makes:
+# A three-node cluster on one machine. Build the image as described in Dockerfile, then run:
 #
-#   printf 'HOLDFAST_%s\n' PASSWORD=$(openssl rand -hex 16) JOIN_TOKEN=$(openssl rand -hex 16) >.env
+#   (umask 077; printf 'HOLDFAST_%s\n' PASSWORD=$(openssl rand -hex 16) JOIN_TOKEN=$(openssl rand -hex 16) >.env)
 #   docker compose up --wait && docker compose exec holdfast-0 holdfast status
 #
-# Peers prove nothing to each other here: where strangers share this network, add a peer_secret_file (docs/TLS.md).
+# The nodes do not authenticate each other. If untrusted containers share the network, add a peer_secret_file
+# (see docs/operating/tls.md).
 #
-# Not run by a container engine yet. `docker compose config` accepts it, and tests/cluster/test_containers.py runs its
-# commands and variables in network namespaces.
+# No container engine has run this file yet. `docker compose config` accepts it, and tests/cluster/test_containers.py
+# runs its commands and variables in network namespaces.
 name: holdfast
 
 x-node: &node
@@ -25,7 +26,7 @@ x-node: &node
     HOLDFAST_REQUIREPASS: ${HOLDFAST_PASSWORD:?}
     HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:?}
   healthcheck:
-    test: [CMD, holdfast, lock, list, healthcheck] # A read: it needs a leader.
+    test: [CMD, holdfast, lock, list, healthcheck] # This read succeeds only if there is a leader.
     interval: 10s
     start_period: 1m
 

@@ -1,18 +1,21 @@
-# Three nodes or more, in any namespace; clients use holdfast:7401. Push the image that Dockerfile makes, name it below, and:
+# A cluster of three or more nodes, in any namespace. Clients connect to holdfast:7401. Build the image as described in
+# Dockerfile, push it to your registry, set `image` below, and run:
 #
 #   kubectl create secret generic holdfast --from-literal=password=$(openssl rand -hex 16) \
 #       --from-literal=join-token=$(openssl rand -hex 16) --from-literal=peer-secret=$(openssl rand -hex 32)
 #   kubectl apply -f kubernetes.yaml
 #
-# Not run by a kubelet yet. An API server accepts it, and tests/cluster/test_containers.py runs its arguments, variables,
-# probes and hook in network namespaces. Before scaling down, read docs/INSTALLING.md.
+# Read docs/operating/containers.md before you scale down.
+#
+# No kubelet has run this file yet. An API server accepts it, and tests/cluster/test_containers.py runs its arguments,
+# variables, probes and hook in network namespaces.
 apiVersion: v1
 kind: Service
 metadata:
   name: holdfast-nodes
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # None is ready before they have found each other.
+  publishNotReadyAddresses: true # The nodes must find each other before any of them is ready.
   selector: {app.kubernetes.io/name: holdfast}
   ports:
     - {name: client, port: 7401}
@@ -58,7 +61,7 @@ metadata:
 spec:
   serviceName: holdfast-nodes
   replicas: 3
-  podManagementPolicy: Parallel # The first is not ready without the others.
+  podManagementPolicy: Parallel # The first pod cannot become ready without the others.
   selector:
     matchLabels: {app.kubernetes.io/name: holdfast}
   template:
@@ -86,7 +89,7 @@ spec:
             - --auto-join
             - --peer-listen=$(POD).holdfast-nodes:7501
             - --advertise=$(POD).holdfast-nodes.$(NAMESPACE).svc:7401
-            # The first three, however many replicas there are.
+            # Always the first three pods, regardless of the number of replicas.
             - --members=1=holdfast-0.holdfast-nodes:7501,2=holdfast-1.holdfast-nodes:7501,3=holdfast-2.holdfast-nodes:7501
             - --join=holdfast-nodes:7401,holdfast-0.holdfast-nodes:7401,holdfast-1.holdfast-nodes:7401,holdfast-2.holdfast-nodes:7401
             - --metrics-listen=0.0.0.0:7601
@@ -112,7 +115,8 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # The pod ends either way. The hook may end with the node, and is then reported as failed.
+                # --force, because the pod stops in any case. The hook can be killed when the node exits, and is
+                # then reported as failed.
                 command: [holdfast, drain, --force, "127.0.0.1:7401"]
           resources:
             requests: {cpu: 500m, memory: 1Gi}

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# trees.sh - Debian systems in folders, for deploy/package and its test. Needs root.
+# trees.sh - creates and enters Debian chroot trees, for deploy/package and its test. Requires root.
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 work=$(realpath -m "${HOLDFAST_PACKAGE_DIR:-$top/build-package}")
 mirror=${HOLDFAST_MIRROR:-http://deb.debian.org/debian}
