@@ -56,6 +56,14 @@ bool channel_is_open(const struct channel *ch)
 static int fail(struct channel *ch, int rc, const char *why)
 {
     snprintf(ch->why, sizeof ch->why, "%.*s", (int)sizeof ch->why - 1, why);
+    ch->cause = CAUSE_OTHER;
+    return rc;
+}
+
+static int fail_tls(struct channel *ch, int rc, const char *why)
+{
+    fail(ch, rc, why);
+    ch->cause = CAUSE_TLS_FAILED;
     return rc;
 }
 
@@ -177,7 +185,7 @@ static int decipher(struct channel *ch, const char *bytes, size_t len)
     ch->has_ended |= rc == TLS_EENDED;
     if (ch->in.failed)
         return fail(ch, CHANNEL_ENOMEM, "out of memory");
-    return rc == TLS_EFAILED ? fail(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls)) : 0;
+    return rc == TLS_EFAILED ? fail_tls(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls)) : 0;
 }
 
 /* What has arrived, if anything. */
@@ -263,7 +271,7 @@ int channel_send(struct channel *ch, const void *bytes, size_t len, int64_t dead
     if (ch->tls == NULL)
         return send_all(ch, bytes, len, deadline_ms);
     if (cipher_write(ch->tls, bytes, len) != 0)
-        return fail(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls));
+        return fail_tls(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls));
     return send_output(ch, deadline_ms);
 }
 
@@ -279,8 +287,10 @@ static int shake_hands(struct channel *ch, int64_t deadline_ms)
             rc = read_some(ch);
     }
     size_t len = strlen(ch->why);
-    if (rc != 0 && tls_stream_why(ch->tls)[0] == '\0')
-        snprintf(ch->why + len, sizeof ch->why - len, " in the TLS handshake: does it speak TLS?");
+    if (rc != 0 && ch->cause != CAUSE_TLS_FAILED) {
+        snprintf(ch->why + len, sizeof ch->why - len, " during the TLS handshake; check that the server uses TLS");
+        ch->cause = CAUSE_TLS_UNANSWERED;
+    }
     return rc == CHANNEL_ECLOSED ? CHANNEL_ECONNECT : rc;
 }
 
@@ -289,7 +299,7 @@ int channel_secure(struct channel *ch, const struct tls_files *files, const char
     char why[TLS_WHY_MAX];
     assert(ch->tls == NULL);
     ch->tls = cipher_open(files, host, why);
-    int rc = ch->tls != NULL ? shake_hands(ch, deadline_ms) : fail(ch, CHANNEL_ECONNECT, why);
+    int rc = ch->tls != NULL ? shake_hands(ch, deadline_ms) : fail_tls(ch, CHANNEL_ECONNECT, why);
     if (rc != 0)
         channel_close(ch);
     return rc;

@@ -2,6 +2,7 @@
  * Deadlines are points on channel_now_ms()'s clock. */
 #pragma once
 #include "node/client/address.h"
+#include "node/client/cause.h"
 #include "node/resp/resp.h"
 #include "raft/tls/stream.h"
 
@@ -24,6 +25,7 @@ struct channel {
     struct tls_stream *tls; /* NULL: plain. */
     bool has_ended;         /* By the word of TLS; the socket follows. */
     char why[200];          /* The last failure, for people. */
+    enum cause cause;       /* The same failure, for programs. */
 };
 
 /* Never set by anybody, and counts the time that a machine sleeps: leases go on meanwhile. */

@@ -44,6 +44,7 @@ struct client {
     uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
     volatile sig_atomic_t is_interrupted;
     char message[LEADER_CONN_MESSAGE_MAX + 128];
+    enum cause cause;
 };
 
 /* ---- Opening ---- */
@@ -145,10 +146,9 @@ const char *client_message(const struct client *c)
     return c->message;
 }
 
-bool client_is_denial(const char *text)
+enum cause client_cause(const struct client *c)
 {
-    return strstr(text, "NOAUTH ") != NULL || strstr(text, "WRONGPASS ") != NULL || strstr(text, "NOPERM ") != NULL ||
-           strstr(text, "ERR AUTH ") != NULL; /* A password was sent to a node that has none. */
+    return c->cause;
 }
 
 const char *client_node(const struct client *c)
@@ -698,6 +698,7 @@ int client_dial(struct client *c, int node, struct channel *ret)
 {
     int rc = leader_conn_dial(&c->leader_conn, node, channel_now_ms() + c->timeout_ms, ret);
     snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn.message : "");
+    c->cause = rc != 0 ? c->leader_conn.cause : CAUSE_OTHER;
     return rc;
 }
 
@@ -709,6 +710,7 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
     struct client_request request = {argc, argv, lens};
     struct channel channel;
     check_process(c);
+    c->cause = CAUSE_OTHER;
     int rc = begin(c, 1, &request);
     if (rc != 0)
         return rc;
@@ -716,7 +718,9 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
     if (rc == 0)
         rc = call_channel(c, node, &channel, deadline_ms, ret);
     channel_close(&channel);
-    if (rc != 0)
+    if (rc != 0) {
         snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);
+        c->cause = c->leader_conn.cause;
+    }
     return rc;
 }

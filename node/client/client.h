@@ -11,6 +11,7 @@
  * it is lost all the same (the client was cut off, or stopped, for longer than its time to live), the next write opens
  * a new one; only a write that was under way just then may end as CLIENT_EUNKNOWN. */
 #pragma once
+#include "node/client/cause.h"
 #include "node/resp/value.h"
 
 struct client;
@@ -93,6 +94,8 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
 /* A connection of the caller's own to that node, logged in (channel.h). On failure it is closed. */
 struct channel;
 int client_dial(struct client *c, int node, struct channel *ret);
+/* Why the last client_call_node() or client_dial() failed. CAUSE_OTHER if it succeeded. */
+enum cause client_cause(const struct client *c);
 int client_node_count(const struct client *c);
 const char *client_node_name(const struct client *c, int node);
 /* One more node, "host:port", at the end of the list; its place is the count before. CLIENT_EINVAL: that is no address,
@@ -100,6 +103,3 @@ const char *client_node_name(const struct client *c, int node);
 int client_add_node(struct client *c, const char *address);
 /* A fork()ed child must not share its parent's sockets: every call checks whether the process changed since
  * client_open(), and if so lets go of the inherited connection and session, saying nothing on it, and makes its own. */
-
-/* Is this error of a node, or a sentence that quotes one, about a password or a right? */
-bool client_is_denial(const char *text);

@@ -26,6 +26,7 @@ static int64_t share_of(const struct leader_conn *s, int64_t deadline_ms)
 int leader_conn_from_channel(struct leader_conn *s, int node, const struct channel *ch, int rc)
 {
     snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, ch->why);
+    s->cause = ch->cause;
     if (rc == CHANNEL_ENOMEM)
         return CLIENT_ENOMEM;
     return rc == CHANNEL_EPROTOCOL ? CLIENT_EPROTOCOL : CLIENT_EUNAVAILABLE;
@@ -66,7 +67,8 @@ static int judge_auth(struct leader_conn *s, int node, const struct resp_value *
     if (reply->type != RESP_ERROR)
         return 0;
     snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, reply->bytes);
-    return leader_conn_reply_is(reply, "LOADING") ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
+    s->cause = cause_from_reply(reply);
+    return s->cause == CAUSE_LOADING ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
 }
 
 static int authenticate(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)

@@ -26,6 +26,7 @@ struct leader_conn {
     char reported[LEADER_CONN_CLUSTER_MAX]; /* The cluster that nodes[at] reported last. */
     int64_t shun_ms[CLIENT_NODES_MAX];      /* A node that just failed is not followed as a leader before this. */
     char message[LEADER_CONN_MESSAGE_MAX];  /* Why the last call failed. */
+    enum cause cause;                       /* Why the last dial or exchange failed, as a code. */
 };
 
 /* Connect to a node and, now and then, to the leader. Errors are enum client_err; CLIENT_EUNAVAILABLE is about this one

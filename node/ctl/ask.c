@@ -25,8 +25,7 @@ static int64_t wall_us(void)
     return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
-/* The client's sentence starts with the address, which is shown anyway. */
-static const char *without_address(const char *message, const char *address)
+const char *ask_without_address(const char *message, const char *address)
 {
     size_t len = strlen(address);
     return strncmp(message, address, len) == 0 && message[len] == ':' ? message + len + 2 : message;
@@ -47,7 +46,9 @@ static void *ask_one(void *arg)
     a->ask->came_us = wall_us();
     if (a->rc != 0 && a->rc != CLIENT_ENOMEM)
         snprintf(a->ask->why, sizeof a->ask->why, "%.*s", (int)sizeof a->ask->why - 1,
-                 without_address(client_message(client), a->ask->address));
+                 ask_without_address(client_message(client), a->ask->address));
+    if (a->rc != CLIENT_ENOMEM)
+        a->ask->cause = a->rc == 0 ? cause_from_reply(a->ask->reply) : client_cause(client);
     client_close(client);
     return NULL;
 }

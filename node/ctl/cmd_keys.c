@@ -1,5 +1,6 @@
 /* cmd_keys.c - get, set, incr, del, keys, ping: one request each, and what of its reply goes where.
  * Results go to stdout, everything said to people to stderr, so that a script can use one and show the other. */
+#include "node/ctl/ask.h"
 #include "node/ctl/json.h"
 #include "node/ctl/scan.h"
 #include "node/ctl/show.h"
@@ -219,10 +220,11 @@ static double now_ms(void)
 }
 
 /* says NULL: nothing. */
-static enum ctl_exit print_ping(const struct ctl *ctl, const char *name, const char *says, double took_ms)
+static enum ctl_exit print_ping(const struct ctl *ctl, const char *name, const char *says, enum cause cause,
+                                double took_ms)
 {
     bool answered = says != NULL && strcmp(says, "PONG") == 0;
-    enum ctl_exit status = answered ? CTL_OK : says != NULL && client_is_denial(says) ? CTL_REFUSED : CTL_UNAVAILABLE;
+    enum ctl_exit status = answered ? CTL_OK : says != NULL && cause_is_denial(cause) ? CTL_REFUSED : CTL_UNAVAILABLE;
     if (ctl->options->json) {
         json_t *json = json_pack("{s:s, s:b, s:f}", "node", name, "answers", (int)answered, "milliseconds", took_ms);
         return ctl_print_json(json) == CTL_OK ? status : CTL_OUTPUT;
@@ -244,9 +246,12 @@ static enum ctl_exit ping_node(const struct ctl *ctl, int node)
     double start_ms = now_ms();
     if (ctl_call_node(ctl, node, 1, argv, &reply) != 0) {
         fprintf(stderr, "holdfast: %s\n", client_message(ctl->client));
-        return print_ping(ctl, name, strstr(client_message(ctl->client), "WRONGPASS "), now_ms() - start_ms);
+        enum cause cause = client_cause(ctl->client);
+        const char *error = ask_without_address(client_message(ctl->client), name);
+        return print_ping(ctl, name, cause == CAUSE_WRONG_PASSWORD ? error : NULL, cause, now_ms() - start_ms);
     }
-    enum ctl_exit status = print_ping(ctl, name, reply->bytes != NULL ? reply->bytes : "nonsense", now_ms() - start_ms);
+    enum ctl_exit status = print_ping(ctl, name, reply->bytes != NULL ? reply->bytes : "an unexpected type",
+                                      cause_from_reply(reply), now_ms() - start_ms);
     resp_value_free(reply);
     return status;
 }

@@ -39,9 +39,9 @@ static enum ctl_exit ask_node(const struct ctl *ctl, int node, const char *count
     struct resp_value *reply;
     if (ctl_call_node(ctl, node, 3, argv, &reply) != 0) {
         fprintf(stderr, "holdfast: %s\n", client_message(ctl->client));
-        return client_is_denial(client_message(ctl->client)) ? CTL_REFUSED : CTL_UNAVAILABLE;
+        return cause_is_denial(client_cause(ctl->client)) ? CTL_REFUSED : CTL_UNAVAILABLE;
     }
-    if (reply->type == RESP_ERROR && client_is_denial(reply->bytes))
+    if (cause_is_denial(cause_from_reply(reply)))
         return ctl_reply(&reply);
     all->replies[all->n_replies++] = reply;
     if (reply->type != RESP_ARRAY)

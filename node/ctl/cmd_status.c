@@ -56,18 +56,15 @@ static void show_heard(char *cell, size_t size, int64_t ms)
         show_duration(cell, size, ms / 1000);
 }
 
-/* The node runs, but this client cannot log in, or cannot yet. */
-static bool refuses_us(const struct report_node *node)
-{
-    return client_is_denial(node->why) || strstr(node->why, "LOADING ") != NULL;
-}
-
 static void fill_row(struct table_row *row, const struct report *r, const struct report_node *node)
 {
     const size_t size = sizeof row->cells[0];
     bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
     snprintf(row->cells[NODE], size, "%s", node->id != 0 ? node->name : "-");
-    snprintf(row->cells[ROLE], size, "%s", node->up ? node->role : node->is_stray || refuses_us(node) ? "-" : "down");
+    snprintf(row->cells[ROLE], size, "%s",
+             node->up                                        ? node->role
+             : node->is_stray || report_rejects_client(node) ? "-"
+                                                             : "down");
     snprintf(row->cells[ADDRESS], size, "%.79s", node->address);
     row->color = node->is_stray ? SCREEN_FAINT : !node->up ? SCREEN_BAD : leads ? SCREEN_GOOD : SCREEN_PLAIN;
     for (int c = TERM; c < N_COLUMNS; c++)
@@ -159,7 +156,7 @@ static json_t *json_known(int64_t n)
 static json_t *json_node(const struct report_node *n)
 {
     json_t *json = json_pack("{s:s, s:I, s:b, s:b, s:b, s:o}", "address", n->address, "id", (json_int_t)n->id, "up",
-                             (int)n->up, "refuses_login", !n->up && refuses_us(n), "voter", (int)n->voter,
+                             (int)n->up, "refuses_login", !n->up && report_rejects_client(n), "voter", (int)n->voter,
                              "last_heard_ms", json_known(n->heard_ms));
     json_t *more = n->up ? json_pack("{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:b}", "role",
                                      report_json_text(n->role), "ready", (int)n->ready, "term", (json_int_t)n->term,

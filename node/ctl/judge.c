@@ -51,7 +51,7 @@ static bool was_removed(const struct report *r, const struct report_node *node)
 /* Something listens there. Silence in a handshake is a node that hangs, if others have shaken hands. */
 static bool differs_on_tls(const struct report *r, const struct report_node *node)
 {
-    return strstr(node->why, "TLS: ") != NULL || (r->n_up == 0 && strstr(node->why, "TLS handshake") != NULL);
+    return node->cause == CAUSE_TLS_FAILED || (r->n_up == 0 && node->cause == CAUSE_TLS_UNANSWERED);
 }
 
 static bool any_differs_on_tls(const struct report *r)
@@ -71,12 +71,12 @@ static void judge_silent(struct report *r, const struct report_node *node)
     if (node->is_stray) {
         report_find(r, FINDING_NOTE, "%s %s, and no member serves there: take it out of your list of nodes",
                     node->address, node->why);
-    } else if (client_is_denial(node->why)) {
+    } else if (cause_is_denial(node->cause)) {
         r->is_denied = true;
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        if (strstr(node->why, "TLS only") != NULL)
+        if (node->cause == CAUSE_TLS_REQUIRED)
             report_advise(r, "name the file of the cluster's authority in HOLDFAST_CA");
-        else if (strstr(node->why, "ERR AUTH ") != NULL)
+        else if (node->cause == CAUSE_NO_PASSWORD_SET)
             report_advise(r, "the node at %s has no password: set requirepass there, or unset HOLDFAST_PASSWORD",
                           node->address);
         else
@@ -87,12 +87,12 @@ static void judge_silent(struct report *r, const struct report_node *node)
         report_advise(r,
                       "check the certificates, and HOLDFAST_CA: it names the cluster's authority, and is not set for "
                       "nodes without TLS");
-    } else if (strstr(node->why, "LOADING ") != NULL) {
+    } else if (node->cause == CAUSE_LOADING) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        if (strstr(node->why, "requirepass") != NULL)
-            report_advise(r, "set requirepass or requirepass_file on the node at %s, and restart it", node->address);
-        else
-            report_advise(r, "wait until the node at %s has caught up", node->address);
+        report_advise(r,
+                      "wait until the node at %s has caught up; if it lacks the cluster's password, set requirepass or "
+                      "requirepass_file on it and restart it",
+                      node->address);
     } else if (node->id != 0) {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
         report_advise(r, "start %s, or read its log; if it is gone for good: holdfast member replace %s", node->name,

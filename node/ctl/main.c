@@ -1,4 +1,5 @@
 /* main.c - `holdfast`: the table of commands, help made from it, and the way from a command line to an exit status. */
+#include "node/client/leader_conn.h"
 #include "node/ctl/patience.h"
 #include <limits.h>
 #include <stdarg.h>
@@ -374,19 +375,20 @@ enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
     }
 }
 
-static enum ctl_exit status_from_error(const char *words)
+static enum ctl_exit status_from_error(const struct resp_value *error)
 {
-    return strncmp(words, "UNKNOWN ", 8) == 0                ? CTL_UNKNOWN
-           : strncmp(words, "CLUSTERDOWN ", 12) == 0         ? CTL_UNAVAILABLE
-           : strncmp(words, "ERR unknown command ", 20) == 0 ? CTL_PROTOCOL /* A Redis, say. */
-                                                             : CTL_REFUSED;
+    if (leader_conn_reply_is(error, "UNKNOWN"))
+        return CTL_UNKNOWN;
+    if (leader_conn_reply_is(error, "CLUSTERDOWN"))
+        return CTL_UNAVAILABLE;
+    return cause_from_reply(error) == CAUSE_UNKNOWN_COMMAND ? CTL_PROTOCOL : CTL_REFUSED;
 }
 
 enum ctl_exit ctl_reply(struct resp_value **reply)
 {
     if ((*reply)->type != RESP_ERROR)
         return CTL_OK;
-    enum ctl_exit status = status_from_error((*reply)->bytes);
+    enum ctl_exit status = status_from_error(*reply);
     fprintf(stderr, "holdfast: %s\n", (*reply)->bytes);
     resp_value_free(*reply);
     *reply = NULL;

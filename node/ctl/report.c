@@ -44,6 +44,11 @@ int64_t report_number(const struct report_node *node, const char *key)
     return n;
 }
 
+bool report_rejects_client(const struct report_node *node)
+{
+    return cause_is_denial(node->cause) || node->cause == CAUSE_LOADING;
+}
+
 static void read_wall_clock(struct report_node *node, const struct ask *ask)
 {
     node->round_trip_us = ask->came_us - ask->sent_us;
@@ -160,8 +165,9 @@ static void read_members(struct report *r, const char *info)
 static void read_reply(struct report *r, struct report_node *node, struct ask *ask)
 {
     const struct resp_value *reply = ask->reply;
+    node->cause = ask->cause;
     if (reply == NULL) {
-        snprintf(node->why, sizeof node->why, "%s: %s", client_is_denial(ask->why) ? "answers" : "does not answer",
+        snprintf(node->why, sizeof node->why, "%s: %s", report_rejects_client(node) ? "answers" : "does not answer",
                  ask->why);
         return;
     }

@@ -8,7 +8,8 @@ struct report_node {
     char name[24];       /* "n2", or the address while nobody knows its id. */
     bool is_stray;       /* No member serves there, as far as one can tell. */
     bool up;             /* It answered as a Holdfast node. */
-    char why[200];       /* Otherwise what it does instead: "does not answer: ...". */
+    char why[240];       /* Otherwise what it does instead: "does not respond: ...". */
+    enum cause cause;    /* The same as a code. */
     char role[16], cluster_id[40], cluster_identity[20], state_hash[20], version[24];
     int64_t id, term, leader_id, commit_index, applied_index, last_index, lag, uptime_s;
     int64_t process_id;    /* Tells two processes that claim one id from one that is listed under two names. */
@@ -75,6 +76,8 @@ bool report_same_cluster(const struct report_node *a, const struct report_node *
 const struct report_node *report_node_by_id(const struct report *r, int64_t id);
 /* How node `by` sees member `id`. False: not at all. */
 bool report_seen(const struct report_node *by, int64_t id, struct report_member *ret);
+/* The node is running, but this client cannot log in, or cannot log in yet. */
+bool report_rejects_client(const struct report_node *node);
 /* A field of what the node said; 0 when there is none. */
 int64_t report_number(const struct report_node *node, const char *key);
 /* An address that every host takes for its own: nobody can be sent there. */

@@ -19,7 +19,7 @@ const char *scrub_word(enum scrub_state state)
 
 bool scrub_is_denied(const struct scrub *s)
 {
-    return s->state == SCRUB_UNABLE && client_is_denial(s->error);
+    return s->state == SCRUB_UNABLE && cause_is_denial(s->cause);
 }
 
 /* ---- What a node answers ---- */
@@ -57,6 +57,7 @@ static void take_map(struct scrub *s, const struct resp_value *map)
 
 static void take_reply(struct scrub *s, const struct ask *ask)
 {
+    s->cause = ask->cause;
     if (ask->reply == NULL) {
         s->state = SCRUB_GONE;
         snprintf(s->error, sizeof s->error, "%s", ask->why);

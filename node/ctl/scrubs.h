@@ -16,6 +16,7 @@ struct scrub {
     enum scrub_state state;
     int64_t rows, of, index, took_ms;
     char error[256];
+    enum cause cause;
 };
 
 /* ret[i] is that of r->nodes[i]. Waits as long as it takes. What is wrong becomes findings. 0, or CLIENT_ENOMEM. */

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #define FETCH_POLL_MS 50
-#define UNKNOWN_COMMAND "ERR unknown command"
 
 static bool start(struct dialog *d, bool may_be_stale)
 {
@@ -16,7 +15,7 @@ static bool start(struct dialog *d, bool may_be_stale)
         return false;
     if (leader_conn_reply_is(d->reply, "INPROGRESS"))
         return job_fail(d->job, JOB_BUSY, "%s makes another backup", d->name);
-    if (leader_conn_reply_is(d->reply, UNKNOWN_COMMAND))
+    if (cause_from_reply(d->reply) == CAUSE_UNKNOWN_COMMAND)
         return job_fail(d->job, JOB_REFUSED, "%s runs a version without backups: upgrade one node first", d->name);
     return dialog_is(d, RESP_INT);
 }

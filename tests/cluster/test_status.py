@@ -271,3 +271,18 @@ def test_watch_on_a_small_terminal():
         # Of 40 columns, the time takes two lines, the summary one, and the finding three.
         expect(b"different versions" in first and b"NODE" not in first, "it shows %r", first)
         expect(first.count(b"\n") == 2, "the last line has an end: %r", first)
+
+
+def test_errors_are_classified_by_code():
+    """The advice follows an error's leading code, even when its text contains other codes or mentions TLS."""
+    for error, code, advice in (
+            (b"NOAUTH x", 5, "log in as"), (b"NOPERM LOADING TLS only", 5, "log in as"), (b"WRONGPASS", 5, "log in as"),
+            (b"NOAUTH this port takes TLS only", 5, "set HOLDFAST_CA"), (b"ERR AUTH x", 5, "has no password"),
+            (b"LOADING NOAUTH x", STOPPED, "has caught up"), (b"ERR TLS: NOAUTH LOADING x", STOPPED, "start the node")):
+        with fakes(None) as (node,):
+            node.answer = lambda args, error=error: b"-%s\r\n" % error
+            for login in ({}, {"HOLDFAST_PASSWORD": "secret"}):
+                done = subprocess.run([HOLDFAST, "--nodes", node.address(), "status", "-o", "json", "--timeout", "20s"],
+                                      capture_output=True, check=False, env=dict(os.environ, **login))
+                expect(done.returncode == code and any(advice in step for step in json.loads(done.stdout)["next"]),
+                       "%s with %s: status %d: %s", error, login, done.returncode, done.stdout)

@@ -1,0 +1,23 @@
+/* cause.h - why a request to one node failed, as a code. Callers decide by this code, never by a message's words. */
+#pragma once
+
+#include "node/resp/value.h"
+
+#include <stdbool.h>
+
+enum cause {
+    CAUSE_OTHER,           /* No failure, or one that no caller needs to distinguish. */
+    CAUSE_TLS_FAILED,      /* The TLS layer rejected a file, a certificate or a record. */
+    CAUSE_TLS_UNANSWERED,  /* The connection was closed or timed out during the TLS handshake. */
+    CAUSE_TLS_REQUIRED,    /* The node does not accept plaintext connections. */
+    CAUSE_DENIED,          /* NOAUTH or NOPERM. */
+    CAUSE_WRONG_PASSWORD,  /* WRONGPASS. */
+    CAUSE_NO_PASSWORD_SET, /* A password was sent to a node that has none. */
+    CAUSE_LOADING,         /* LOADING. */
+    CAUSE_UNKNOWN_COMMAND, /* The server is an older node, or is not a Holdfast node. */
+};
+
+/* Classifies an error reply. Any other reply is CAUSE_OTHER. */
+enum cause cause_from_reply(const struct resp_value *reply);
+/* Did a running node reject the client's login, permissions or transport? */
+bool cause_is_denial(enum cause cause);
