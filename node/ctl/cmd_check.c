@@ -15,7 +15,7 @@
 struct item {
     const char *name;
     bool ok;
-    char text[160];
+    char text[200];
 };
 
 struct check {
@@ -77,15 +77,16 @@ static void check_members(struct check *c)
         if (!r->nodes[i].up || r->nodes[i].healing != 0 || lists_alike(r, &r->nodes[i]))
             continue; /* A node without its state has no list either. */
         ok = false;
-        report_find(r, FINDING_WRONG,
-                    "%s does not list the members as the others do: compare 'holdfast --nodes %s member list'",
-                    r->nodes[i].name, r->nodes[i].address);
+        report_find(
+            r, FINDING_WRONG,
+            "the member list of %s differs from that of the other nodes: compare 'holdfast --nodes %s member list'",
+            r->nodes[i].name, r->nodes[i].address);
     }
     if (r->n_members == 0) {
-        item(c, "members", false, "no node that answers has a list of them");
+        item(c, "members", false, "no responding node has a member list");
         return;
     }
-    item(c, "members", ok && r->n_up >= count_expected(r), "%d, of which %d vote; %d of them answer", r->n_members,
+    item(c, "members", ok && r->n_up >= count_expected(r), "%d listed, %d voting, %d responding", r->n_members,
          r->n_voters, r->n_up);
 }
 
@@ -130,7 +131,7 @@ static void check_disks(struct check *c)
         least = n->disk_free >= 0 && n->disk_free < least ? n->disk_free : least;
     }
     if (least == INT64_MAX)
-        item(c, "disks", ok, "how much is free is not known");
+        item(c, "disks", ok, "the free space is unknown");
     else
         item(c, "disks", ok, "at least %" PRId64 " MiB are free", least >> 20);
 }
@@ -146,9 +147,9 @@ static bool log_joins(struct report *r, const struct report_node *node)
         return true;
     report_find(r, FINDING_WRONG,
                 "the log of %s has a gap: it holds entries %" PRId64 " to %" PRId64
-                ", the state file those up to %" PRId64 ", and %" PRId64 " were applied",
+                ", the state file is synced up to index %" PRId64 ", and the applied index is %" PRId64,
                 node->name, first, last, synced, node->applied_index);
-    report_advise(r, "put another node in its place: holdfast member replace %s", node->name);
+    report_advise(r, "replace the node with: holdfast member replace %s", node->name);
     return false;
 }
 
@@ -164,7 +165,8 @@ static void check_logs(struct check *c)
         least = n->last_index < least ? n->last_index : least;
         most = n->last_index > most ? n->last_index : most;
     }
-    item(c, "logs", ok, "%s; they end at %" PRId64 " to %" PRId64, ok ? "no gaps" : "incomplete", least, most);
+    item(c, "logs", ok, "%s; the last indexes range from %" PRId64 " to %" PRId64, ok ? "no gaps" : "incomplete", least,
+         most);
 }
 
 /* ---- States ---- */
@@ -179,7 +181,7 @@ static int check_states(const struct ctl *ctl, struct check *c)
         item(c, "states", false, "could not be compared");
     else
         item(c, "states", !found->differ, "%s on %d node%s at index %" PRId64 ", hash %016" PRIx64,
-             found->differ ? "differ" : "the same", found->n_nodes, found->n_nodes == 1 ? "" : "s", found->index,
+             found->differ ? "differ" : "identical", found->n_nodes, found->n_nodes == 1 ? "" : "s", found->index,
              found->hash);
     return 0;
 }
@@ -199,7 +201,7 @@ static int check_files(const struct ctl *ctl, struct check *c)
         took_ms = s->took_ms > took_ms ? s->took_ms : took_ms;
     }
     if (rc == 0 && !is_denied)
-        item(c, "files", n_sound == n_asked, "%d of %d state files are whole: %" PRId64 " rows looked at in %.1f s",
+        item(c, "files", n_sound == n_asked, "%d of %d state files are intact: %" PRId64 " rows verified in %.1f s",
              n_sound, n_asked, rows, (double)took_ms / 1000);
     return rc;
 }
@@ -226,9 +228,9 @@ static void print_check(const struct check *c)
     report_print_findings(r);
     printf("%s", screen_color(status == CTL_OK ? SCREEN_GOOD : SCREEN_BAD));
     if (status == CTL_OK)
-        printf("nothing is wrong");
+        printf("no problems found");
     else
-        printf("%d thing%s wrong", n_wrong, n_wrong == 1 ? " is" : "s are");
+        printf("%d problem%s found", n_wrong, n_wrong == 1 ? "" : "s");
     printf("%s\n", screen_color(SCREEN_PLAIN));
     report_print_advice(r);
 }

@@ -127,7 +127,7 @@ static void print_summary(const struct report *r)
            screen_color(status == CTL_OK   ? SCREEN_GOOD
                         : status == CTL_NO ? SCREEN_WARN
                                            : SCREEN_BAD),
-           summary, status == CTL_OK ? ": all is well" : "", screen_color(SCREEN_PLAIN));
+           summary, status == CTL_OK ? ": healthy" : "", screen_color(SCREEN_PLAIN));
 }
 
 static void print_report(const struct report *r)

@@ -194,11 +194,11 @@ static void judge_hashes(struct report *r, const struct telling *all, struct com
             continue;
         c->differ = true;
         report_find(r, FINDING_WRONG,
-                    "the state of %s is not that of the %d of %d nodes that agree: %016" PRIx64 ", not %016" PRIx64
-                    " at index %" PRId64,
+                    "the state of %s differs from the state that %d of %d nodes share: hash %016" PRIx64
+                    ", not %016" PRIx64 " at index %" PRId64,
                     all->nodes[i].node->name, most, c->n_nodes, s->hash, c->hash, c->index);
-        report_advise(
-            r, "check again in a minute: a node that differs from most heals itself. Then test its disk and memory");
+        report_advise(r, "check again in a minute, because a node that differs from the majority resyncs "
+                         "automatically; then test that node's disk and memory");
     }
 }
 
@@ -206,7 +206,8 @@ static void judge_gone(struct report *r, const struct telling *all)
 {
     for (int i = 0; i < all->n; i++)
         if (all->nodes[i].gone)
-            report_find(r, FINDING_WRONG, "%s went away while the states were compared", all->nodes[i].node->name);
+            report_find(r, FINDING_WRONG, "%s stopped responding during the state comparison",
+                        all->nodes[i].node->name);
 }
 
 static void begin(struct report *r, struct telling *all)
@@ -236,7 +237,7 @@ int compare_states(const struct ctl *ctl, struct report *r, struct comparison *r
         judge_hashes(r, all, ret);
     else if (rc == 0 && slowest(all) != NULL)
         report_find(r, FINDING_WRONG,
-                    "the states could not be compared: there is no index at which all were; %s is at %" PRId64,
+                    "the states could not be compared: the nodes reported no common index; %s is at index %" PRId64,
                     slowest(all)->node->name, slowest(all)->applied);
     free(all);
     return rc;

@@ -17,8 +17,9 @@ static void judge_one(struct report *r, const struct report_node *node)
     int64_t left_s = end - time(NULL);
     strftime(when, sizeof when, "%Y-%m-%d %H:%M UTC", &utc);
     report_find(r, left_s > WRONG_S ? FINDING_NOTE : FINDING_WRONG, "the certificate of %s %s on %s", node->name,
-                left_s > 0 ? "ends" : "has ended", when);
-    report_advise(r, "replace the certificate's files on %s ('holdfast help cert'); it needs no restart", node->name);
+                left_s > 0 ? "expires" : "expired", when);
+    report_advise(r, "replace the certificate and key files on %s (see 'holdfast help cert'); no restart is needed",
+                  node->name);
 }
 
 void expiry_judge(struct report *r)

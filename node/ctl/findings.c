@@ -48,7 +48,8 @@ static size_t gather_advice(const struct report *r, const char *ret[REPORT_FINDI
         }
     }
     if (n == 0 && report_status(r) != CTL_OK)
-        ret[n++] = "look again in a moment; if it stays so, the logs of the nodes named above say why";
+        ret[n++] =
+            "run this command again in a moment; if the problem persists, read the logs of the nodes named above";
     return n;
 }
 

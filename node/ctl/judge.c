@@ -64,29 +64,28 @@ static bool any_differs_on_tls(const struct report *r)
 
 static void judge_silent(struct report *r, const struct report_node *node)
 {
-    char since[64] = "", words[32];
+    char since[96] = "", words[32];
     if (node->heard_ms >= 0 && r->leader >= 0)
-        snprintf(since, sizeof since, ", and %s last heard from it %s ago", r->nodes[r->leader].name,
+        snprintf(since, sizeof since, "; its last contact with %s was %s ago", r->nodes[r->leader].name,
                  in_words(node->heard_ms, words));
     if (node->is_stray) {
-        report_find(r, FINDING_NOTE, "%s %s, and no member serves there: take it out of your list of nodes",
+        report_find(r, FINDING_NOTE, "%s %s; no member uses this address, so remove it from your node list",
                     node->address, node->why);
     } else if (cause_is_denial(node->cause)) {
         r->is_denied = true;
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         if (node->cause == CAUSE_TLS_REQUIRED)
-            report_advise(r, "name the file of the cluster's authority in HOLDFAST_CA");
+            report_advise(r, "set HOLDFAST_CA to the path of the cluster's CA certificate");
         else if (node->cause == CAUSE_NO_PASSWORD_SET)
             report_advise(r, "the node at %s has no password: set requirepass there, or unset HOLDFAST_PASSWORD",
                           node->address);
         else
-            report_advise(
-                r, "log in as a user who may run INFO: HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD");
+            report_advise(r, "log in as a user who may run INFO: set HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or "
+                             "HOLDFAST_PASSWORD");
     } else if (differs_on_tls(r, node)) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r,
-                      "check the certificates, and HOLDFAST_CA: it names the cluster's authority, and is not set for "
-                      "nodes without TLS");
+        report_advise(r, "check the certificates and HOLDFAST_CA: it must name the cluster's CA certificate, and must "
+                         "be unset if the nodes do not use TLS");
     } else if (node->cause == CAUSE_LOADING) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         report_advise(r,
@@ -95,11 +94,11 @@ static void judge_silent(struct report *r, const struct report_node *node)
                       node->address);
     } else if (node->id != 0) {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
-        report_advise(r, "start %s, or read its log; if it is gone for good: holdfast member replace %s", node->name,
-                      node->name);
+        report_advise(r, "start %s, or read its log; if it is permanently lost, run: holdfast member replace %s",
+                      node->name, node->name);
     } else {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r, "start the node at %s (with --join, if its directory is empty), or correct your list of nodes",
+        report_advise(r, "start the node at %s (with --join if its data directory is empty), or correct your node list",
                       node->address);
     }
 }
@@ -112,12 +111,11 @@ static void judge_unasked(struct report *r)
         if (member->linked || report_node_by_id(r, member->id) != NULL)
             continue;
         if (!member->voter && member->heard_ms < 0)
-            report_find(r, FINDING_NOTE, "n%" PRId64 " was taken in as a learner, and has not come yet", member->id);
+            report_find(r, FINDING_NOTE, "n%" PRId64 " was added as a learner and has not connected yet", member->id);
         else {
             report_find(r, FINDING_WRONG,
-                        "n%" PRId64 " cannot be reached by the leader, nor asked: its address for clients is not known",
-                        member->id);
-            report_advise(r, "start n%" PRId64 "; if it is gone for good: holdfast member replace n%" PRId64,
+                        "n%" PRId64 " is unreachable from the leader, and its client address is unknown", member->id);
+            report_advise(r, "start n%" PRId64 "; if it is permanently lost, run: holdfast member replace n%" PRId64,
                           member->id, member->id);
         }
     }
@@ -164,7 +162,7 @@ static void judge_no_leader(struct report *r)
     char words[32];
     if (r->n_up == 0)
         return;
-    report_find(r, FINDING_STOPPED, "no leader for %s: nothing can be read or written until one is elected",
+    report_find(r, FINDING_STOPPED, "no leader for %s: reads and writes are unavailable until a leader is elected",
                 in_words(leaderless_ms(r), words));
 }
 
@@ -175,34 +173,37 @@ static void judge_quorum(struct report *r)
     r->serves = r->followed_id != 0 || (ready && spare >= 0);
     if (r->followed_id != 0) {
         report_find(r, FINDING_WRONG,
-                    "n%" PRId64 ", the leader, cannot be asked from here: which voters it reaches is not known",
+                    "n%" PRId64
+                    ", the leader, is unreachable from this machine, so the number of connected voters is unknown",
                     r->followed_id);
-        report_advise(r, "run holdfast status where the leader's client address can be reached");
+        report_advise(r, "run holdfast status on a machine that can reach the leader's client address");
     } else if (r->is_denied && !r->serves) {
-        report_find(r, FINDING_WRONG, "whether the cluster serves cannot be told with this login");
+        report_find(r, FINDING_WRONG, "the cluster's availability cannot be determined with this login");
     } else if (r->n_up == 0) {
-        report_find(r, FINDING_STOPPED, "none of them answers: from here nothing can be read or written");
+        report_find(r, FINDING_STOPPED, "no node responds: reads and writes are unavailable from this machine");
         if (!any_differs_on_tls(r))
-            report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are gone: holdfast "
-                             "recover plan BACKUP");
+            report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are lost, run: "
+                             "holdfast recover plan BACKUP");
     } else if (spare < 0) {
         report_find(r, FINDING_STOPPED,
-                    "only %d of %d voters can be reached: no majority, nothing can be read or written", r->n_reachable,
-                    r->n_voters);
-        report_advise(r, "bring voters back, which loses nothing; if they are gone for good, stop the rest and: "
-                         "holdfast recover plan DIR");
+                    "no quorum: only %d of %d voters are reachable, so reads and writes are unavailable",
+                    r->n_reachable, r->n_voters);
+        report_advise(r, "restart the missing voters, which loses no data; if they are permanently lost, stop the "
+                         "remaining nodes and run: holdfast recover plan DIR");
     } else if (r->leader < 0)
         judge_no_leader(r);
     else if (!ready)
-        report_find(r, FINDING_STOPPED, "%s was elected a moment ago and is not ready yet", r->nodes[r->leader].name);
+        report_find(r, FINDING_STOPPED, "%s was just elected leader and is not ready yet", r->nodes[r->leader].name);
     else if (spare == 0 && r->n_reachable < r->n_voters) {
-        report_find(r, FINDING_WRONG, "%d of %d voters are there: one more loss stops reads and writes", r->n_reachable,
-                    r->n_voters);
-        report_advise(r, "restart or upgrade no other voter until the missing ones are back");
+        report_find(r, FINDING_WRONG, "%d of %d voters are reachable: one more failure stops reads and writes",
+                    r->n_reachable, r->n_voters);
+        report_advise(r, "do not restart or upgrade another voter until the missing voters are back");
     } else if (r->n_voters == 2)
-        report_find(r, FINDING_NOTE, "there are 2 voters only: the loss of either stops reads and writes; add a third");
+        report_find(r, FINDING_NOTE,
+                    "the cluster has only 2 voters: if either fails, reads and writes stop; add a third voter");
     else if (r->n_voters == 1 && r->n_members > 1)
-        report_find(r, FINDING_NOTE, "there is 1 voter only: its loss stops reads and writes; promote the learners");
+        report_find(r, FINDING_NOTE,
+                    "the cluster has only 1 voter: if it fails, reads and writes stop; promote the learners");
 }
 
 /* ---- Who hears whom ---- */
@@ -223,16 +224,17 @@ static void judge_link(struct report *r, const struct report_node *a, const stru
     if (!cut || !report_same_cluster(a, b))
         return;
     if (a->uptime_s < YOUNG_S || b->uptime_s < YOUNG_S) {
-        report_find(r, FINDING_NOTE, "%s and %s are not linked yet: %s was started a moment ago", a->name, b->name,
+        report_find(r, FINDING_NOTE, "%s and %s are not connected yet: %s has just started", a->name, b->name,
                     a->uptime_s < YOUNG_S ? a->name : b->name);
         return;
     }
     copy_trouble(a, b->id, why, sizeof why);
     if (why[0] == '\0')
         copy_trouble(b, a->id, why, sizeof why);
-    report_find(r, FINDING_WRONG, "%s and %s cannot hear each other%s%s", titled(r, a, title), b->name,
+    report_find(r, FINDING_WRONG, "%s and %s cannot reach each other%s%s", titled(r, a, title), b->name,
                 why[0] != '\0' ? ": " : "", why);
-    report_advise(r, "check the network and the firewalls between the peer addresses: holdfast member list");
+    report_advise(r,
+                  "check the network and the firewalls between the peer addresses, which 'holdfast member list' shows");
 }
 
 /* A process that is stopped keeps its connections, and is silent all the same. */
@@ -244,7 +246,7 @@ static void judge_silence(struct report *r, const struct report_node *node)
     if (leader == NULL || leader == node || !report_seen(leader, node->id, &seen) || !seen.linked)
         return;
     if (seen.heard_ms >= SILENCE_MS)
-        report_find(r, FINDING_WRONG, "%s, the leader, has not heard from %s for %s", leader->name, node->name,
+        report_find(r, FINDING_WRONG, "%s, the leader, has received nothing from %s for %s", leader->name, node->name,
                     in_words(seen.heard_ms, words));
 }
 
@@ -281,12 +283,13 @@ static void judge_turned_away(struct report *r)
         for (int i = 0; i < r->n_nodes; i++) {
             if (!was_rejected(&r->nodes[i], "turned_away", r->members[m].id, &ms, why, sizeof why))
                 continue;
-            report_find(r, FINDING_WRONG, "n%" PRId64 " was turned away by %s %s ago: %s", r->members[m].id,
+            report_find(r, FINDING_WRONG, "n%" PRId64 " was rejected by %s %s ago: %s", r->members[m].id,
                         r->nodes[i].name, in_words(ms, words), why);
-            report_advise(r,
-                          "give n%" PRId64
-                          " its own data directory and the cluster's version, or: holdfast member replace n%" PRId64,
-                          r->members[m].id, r->members[m].id);
+            report_advise(
+                r,
+                "start n%" PRId64
+                " with its own data directory and a compatible version, or run: holdfast member replace n%" PRId64,
+                r->members[m].id, r->members[m].id);
             break;
         }
     }
@@ -303,10 +306,10 @@ static void judge_other_clusters(struct report *r)
                 !was_rejected(node, "other_cluster", m->id, &ms, why, sizeof why) || ms >= SILENCE_MS)
                 continue;
             report_find(r, FINDING_WRONG,
-                        "a node of another cluster uses the id or the address of n%" PRId64 " (%s): %s", m->id,
+                        "a node of another cluster uses the ID or the address of n%" PRId64 " (%s): %s", m->id,
                         m->peer_address, why);
             report_advise(r,
-                          "stop the node of the other cluster, or give that cluster addresses of its own; the log of "
+                          "stop the node of the other cluster, or move that cluster to other addresses; the log of "
                           "%s shows where the node is",
                           node->name);
             break;
@@ -322,7 +325,9 @@ static void judge_dispute(struct report *r, const struct report_node *node)
     report_find(r, FINDING_WRONG,
                 "%s does not vote: n%" PRId64 " reports that its data directory was lost or rolled back", node->name,
                 by);
-    report_advise(r, "stop %s, then: holdfast member replace %s; if its data directory is intact, see docs/MEMBERS.md",
+    report_advise(r,
+                  "stop %s, then run: holdfast member replace %s; if its data directory is intact, see "
+                  "operating/membership.md in the manual",
                   node->name, node->name);
 }
 
@@ -333,7 +338,7 @@ static void judge_addresses(struct report *r)
     for (int m = 0; m < r->n_members; m++)
         if (report_is_wildcard(r->members[m].client_address)) {
             report_find(r, FINDING_WRONG,
-                        "n%" PRId64 " tells clients the address %s, which leads nowhere: set 'advertise' on it",
+                        "n%" PRId64 " advertises the wildcard address %s, which clients cannot connect to",
                         r->members[m].id, r->members[m].client_address);
             report_advise(r, "set advertise on n%" PRId64 " to an address that clients can reach, and restart it",
                           r->members[m].id);
@@ -344,13 +349,14 @@ static void judge_addresses(struct report *r)
 
 static void judge_lag(struct report *r, const struct report_node *node)
 {
-    const char *how = node->installing ? ", and is taking in a snapshot" : "";
+    const char *how = node->installing ? " and is installing a snapshot" : "";
     if (!node->voter && node->wants_vote)
         report_find(r, FINDING_NOTE, "%s is a learner that is catching up: it has %" PRId64 " of %" PRId64 " entries%s",
                     node->name, node->applied_index, node->applied_index + node->lag, how);
     else if (node->healing == 0 && (node->lag > REPORT_LAG_WORTH_TELLING || node->installing)) {
         report_find(r, FINDING_WRONG, "%s is %" PRId64 " entries behind%s", node->name, node->lag, how);
-        report_advise(r, "see whether %s catches up (holdfast status --watch); if not, look at its disk and network",
+        report_advise(r,
+                      "check that %s catches up (holdfast status --watch); if it does not, check its disk and network",
                       node->name);
     }
 }
@@ -363,28 +369,29 @@ static void judge_healing(struct report *r, const struct report_node *node)
     fields_copy(node->info->bytes, "damage_why", why, sizeof why);
     fields_copy(node->info->bytes, "healing_waits_for", waits_for, sizeof waits_for);
     if (node->healing == 2)
-        report_find(r, FINDING_WRONG, "the state of %s is damaged, and it is about to get another: %s", node->name,
+        report_find(r, FINDING_WRONG, "the state of %s is corrupt, and the node is about to resync: %s", node->name,
                     why);
     else if (node->healing == 1 && of > 0)
-        report_find(r, FINDING_WRONG, "%s has no state and takes that of n%" PRId64 ": %" PRId64 " of %" PRId64 " MiB",
-                    node->name, report_number(node, "healing_from"), report_number(node, "healing_bytes") / MIB,
-                    of / MIB);
+        report_find(r, FINDING_WRONG,
+                    "%s has no state and is resyncing from n%" PRId64 ": %" PRId64 " of %" PRId64 " MiB", node->name,
+                    report_number(node, "healing_from"), report_number(node, "healing_bytes") / MIB, of / MIB);
     else if (node->healing == 1)
-        report_find(r, FINDING_WRONG, "%s has no state and waits for that of another node%s%s", node->name,
+        report_find(r, FINDING_WRONG, "%s has no state and is waiting to resync from another node%s%s", node->name,
                     waits_for[0] != '\0' ? ": " : "", waits_for);
     if (node->healing != 0)
-        report_advise(r, "wait until %s has healed itself (holdfast status --watch), then test its disk", node->name);
+        report_advise(r, "wait until %s has resynced (holdfast status --watch), then test its disk", node->name);
 }
 
 static void judge_lost_file(struct report *r, const struct report_node *node)
 {
     if (report_number(node, "state_file_lost") != 0) {
-        report_find(r, FINDING_WRONG, "the state file of %s was deleted while it runs: %s", node->name,
-                    r->n_members > 1 ? "restart it, and it gets its state again"
-                                     : "do not stop it before another node has joined, or what it holds is lost");
-        report_advise(
-            r, r->n_members > 1 ? "holdfast drain %s, then start it" : "let a node join %s: holdfast member token",
-            node->name);
+        report_find(r, FINDING_WRONG, "the state file of %s was deleted while the node was running: %s", node->name,
+                    r->n_members > 1 ? "restart the node to resync it"
+                                     : "do not stop the node until another node has joined, or its data will be lost");
+        report_advise(r,
+                      r->n_members > 1 ? "run 'holdfast drain %s', then start the node again"
+                                       : "join another node to %s; 'holdfast member token' shows how",
+                      node->name);
     }
 }
 
@@ -401,33 +408,34 @@ static void judge_healed(struct report *r, const struct report_node *node)
     fields_copy(node->info->bytes, "damage_reused", reused, sizeof reused);
     if (reused[0] != '\0') {
         report_find(r, FINDING_NOTE,
-                    "%s found its quarantined file %s intact %s ago and uses it again (quarantined for: %s)",
+                    "%s found its quarantined file %s intact %s ago and is using it again (quarantined for: %s)",
                     node->name, reused, in_words(ago_ms, words), why);
         return;
     }
-    report_find(r, FINDING_NOTE, "%s got another state %s ago (%s)%s%s", node->name, in_words(ago_ms, words), why,
-                kept[0] != '\0' ? "; the old one is kept as " : "", kept);
+    report_find(r, FINDING_NOTE, "%s resynced its state %s ago (%s)%s%s", node->name, in_words(ago_ms, words), why,
+                kept[0] != '\0' ? "; the old state file is kept as " : "", kept);
 }
 
 static void judge_disk(struct report *r, const struct report_node *node)
 {
     bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
     if (node->short_of_disk)
-        report_find(r, FINDING_WRONG, "%s is short of disk space%s", node->name, leads ? ": writes are refused" : "");
+        report_find(r, FINDING_WRONG, "%s is low on disk space%s", node->name, leads ? ": writes are rejected" : "");
     else if (node->disk_free >= 0 && node->disk_free / 2 < node->disk_reserve)
         report_find(r, FINDING_WRONG,
-                    "the disk of %s is nearly full: %" PRId64 " MiB are free, and below %" PRId64
-                    " MiB a leader refuses writes",
+                    "the disk of %s is nearly full: %" PRId64
+                    " MiB are free, and a leader rejects writes below %" PRId64 " MiB",
                     node->name, node->disk_free / MIB, node->disk_reserve / MIB);
     else
         return;
-    report_advise(r, "make room on the disk of %s, or delete keys: holdfast del --prefix TEXT", node->name);
+    report_advise(r, "free disk space on %s, or delete keys with: holdfast del --prefix TEXT", node->name);
 }
 
 static void judge_node(struct report *r, const struct report_node *node)
 {
     if (was_removed(r, node)) {
-        report_find(r, FINDING_NOTE, "%s is not a member any more, and ends when it hears of that", node->name);
+        report_find(r, FINDING_NOTE, "%s is no longer a member and will exit when it learns of its removal",
+                    node->name);
         return;
     }
     judge_dispute(r, node);
@@ -437,7 +445,7 @@ static void judge_node(struct report *r, const struct report_node *node)
     judge_lag(r, node);
     judge_disk(r, node);
     if (node->draining)
-        report_find(r, FINDING_NOTE, "%s is draining: it is about to end", node->name);
+        report_find(r, FINDING_NOTE, "%s is draining and is about to exit", node->name);
 }
 
 /* ---- Two nodes ---- */
@@ -446,8 +454,9 @@ static void judge_two_leaders(struct report *r, const struct report_node *a, con
 {
     if (strcmp(a->role, "leader") == 0 && strcmp(b->role, "leader") == 0 && a->term != b->term)
         report_find(r, FINDING_WRONG,
-                    "%s and %s both say they lead; the one of the lower term, %" PRId64 ", is about to notice", a->name,
-                    b->name, a->term < b->term ? a->term : b->term);
+                    "%s and %s both report that they are the leader; the node in the lower term (%" PRId64
+                    ") is about to step down",
+                    a->name, b->name, a->term < b->term ? a->term : b->term);
 }
 
 static void judge_pair(struct report *r, const struct report_node *a, const struct report_node *b)
@@ -456,19 +465,20 @@ static void judge_pair(struct report *r, const struct report_node *a, const stru
         report_find(r, FINDING_WRONG, "%s (%s) and %s (%s) belong to different clusters", a->name, a->address, b->name,
                     b->address);
         report_advise(
-            r, "before all else stop the one that does not belong here: %s has %" PRId64 " keys, %s has %" PRId64,
+            r, "first stop the node that does not belong to this cluster: %s has %" PRId64 " keys, %s has %" PRId64,
             a->address, report_number(a, "keys"), b->address, report_number(b, "keys"));
         return;
     }
     judge_two_leaders(r, a, b);
     if (a->id == b->id && a->process_id != b->process_id) {
-        report_find(r, FINDING_WRONG, "%s and %s both run as node %" PRId64 ": stop the wrong one at once", a->address,
-                    b->address, a->id);
-        report_advise(r, "stop the one of %s and %s that runs on a copied directory", a->address, b->address);
+        report_find(r, FINDING_WRONG, "%s and %s both run as node %" PRId64 ": stop the duplicate immediately",
+                    a->address, b->address, a->id);
+        report_advise(r, "find out whether %s or %s runs on a copied data directory, and stop that node", a->address,
+                      b->address);
     } else if (a->applied_index == b->applied_index && strcmp(a->state_hash, b->state_hash) != 0) {
         report_find(r, FINDING_WRONG, "the states of %s and %s differ at index %" PRId64, a->name, b->name,
                     a->applied_index);
-        report_advise(r, "holdfast check says which state most nodes have");
+        report_advise(r, "run 'holdfast check' to see which state the majority has");
     }
 }
 
@@ -489,8 +499,9 @@ static void judge_versions(struct report *r)
         snprintf(all + len, sizeof all - len, "%s%s %s", len > 0 ? ", " : "", node->name, node->version);
     }
     if (differ) {
-        report_find(r, FINDING_WRONG, "the nodes run different versions: %s; bring all to the newest", all);
-        report_advise(r, "finish the upgrade, one node at a time: holdfast drain NODE, then start the new program");
+        report_find(r, FINDING_WRONG, "the nodes run different versions: %s", all);
+        report_advise(r,
+                      "finish the upgrade one node at a time: run 'holdfast drain NODE', then start the new version");
     }
 }
 
@@ -501,7 +512,7 @@ static void judge_level(struct report *r)
     if (holder != 0)
         report_find(r, FINDING_NOTE,
                     "the feature level stays at %" PRId64 " of %" PRId64 " while n%" PRId64
-                    " is older, down, or set to hold it (feature_level_max)",
+                    " runs an older version, is down, or is limited by feature_level_max",
                     report_number(leader, "feature_level"), report_number(leader, "feature_level_known"), holder);
 }
 
@@ -543,10 +554,11 @@ static void judge_clocks(struct report *r)
         char words[32];
         if (!node->up || llabs(apart_ms) < REPORT_CLOCK_APART_MS + node->round_trip_us / 1000)
             continue;
-        report_find(r, FINDING_WRONG,
-                    "the clock of %s is %s %s those of the others: EXPIREAT by it and its log's times are wrong",
-                    node->name, in_words(llabs(apart_ms), words), apart_ms < 0 ? "behind" : "ahead of");
-        report_advise(r, "set the clock of %s, and keep it right with NTP", node->name);
+        report_find(
+            r, FINDING_WRONG,
+            "the clock of %s is %s %s the other nodes, which affects EXPIREAT on that node and its log timestamps",
+            node->name, in_words(llabs(apart_ms), words), apart_ms < 0 ? "behind" : "ahead of");
+        report_advise(r, "correct the clock of %s, and synchronize it with NTP", node->name);
     }
 }
 
@@ -556,10 +568,12 @@ static void judge_split(struct report *r)
     for (int i = 0; i < r->n_nodes; i++) {
         if (!r->nodes[i].up || report_number(&r->nodes[i], "states_split") == 0)
             continue;
-        report_find(r, FINDING_WRONG,
-                    "the nodes have different states, and no majority agrees on one: stop all writes, keep "
-                    "copies of all data directories, and find out which is right");
-        report_advise(r, "stop all writes, copy every data directory, and compare them: holdfast recover plan DIR...");
+        report_find(
+            r, FINDING_WRONG,
+            "the nodes have different states, and no majority agrees on one, so they cannot be repaired automatically");
+        report_advise(
+            r,
+            "stop all writes, copy every data directory, and find the correct copy with: holdfast recover plan DIR...");
         return;
     }
 }
@@ -567,7 +581,7 @@ static void judge_split(struct report *r)
 static void judge_change(struct report *r)
 {
     if (r->leader >= 0 && r->nodes[r->leader].change_index != 0)
-        report_find(r, FINDING_NOTE, "a change of members is under way, at index %" PRId64 " of the log",
+        report_find(r, FINDING_NOTE, "a membership change is in progress at log index %" PRId64,
                     r->nodes[r->leader].change_index);
 }
 

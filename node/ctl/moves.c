@@ -56,12 +56,12 @@ void moves_judge(struct report *r)
     struct move moves[CLIENT_NODES_MAX];
     size_t n = find_moves(r, moves);
     for (const struct move *m = moves; m < moves + n; m++) {
-        report_find(r, FINDING_WRONG, "n%s is at %s by its settings, and its cluster looks for it at %s", m->id, m->to,
-                    m->from);
+        report_find(r, FINDING_WRONG, "n%s is configured with the peer address %s, but the cluster lists it at %s",
+                    m->id, m->to, m->from);
         if (n == 1 && r->serves && r->n_reachable == r->n_voters)
-            report_advise(r, "if it has moved: holdfast member update-address %s %s", m->id, m->to);
+            report_advise(r, "if the node has moved, run: holdfast member update-address %s %s", m->id, m->to);
         else
-            report_advise(r, "if nodes have moved, with all of them in --nodes: holdfast member relocate");
+            report_advise(r, "if nodes have moved, list all nodes in --nodes and run: holdfast member relocate");
     }
 }
 
@@ -141,8 +141,8 @@ static enum ctl_exit settle(const struct ctl *ctl, const struct report *r)
     size_t n = find_moves(r, moves);
     enum ctl_exit status = show(ctl, moves, n);
     if (n == 0) {
-        fprintf(stderr, "holdfast: %d of %d members answer, and none is seen to have moved%s\n", r->n_up, r->n_members,
-                r->serves ? "" : "; name the new client addresses of all in --nodes");
+        fprintf(stderr, "holdfast: %d of %d members respond, and no moved member was found%s\n", r->n_up, r->n_members,
+                r->serves ? "" : "; list the new client addresses of all members in --nodes");
         return r->serves ? status : CTL_UNAVAILABLE;
     }
     if (status != CTL_OK || (ctl->options->given & OPTION_DRY_RUN) != 0)

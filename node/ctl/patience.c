@@ -10,8 +10,8 @@ static void *watch(void *arg)
 {
     struct patience *p = arg;
     while (thread_sleep_ms(&p->thread, LOOK_MS))
-        progress_say(&p->line, "waiting for an answer: %" PRId64 " of %u s",
-                     (channel_now_ms() - p->line.began_ms) / 1000, (p->timeout_ms + 999) / 1000);
+        progress_say(&p->line, "waiting for a reply: %" PRId64 " of %u s", (channel_now_ms() - p->line.began_ms) / 1000,
+                     (p->timeout_ms + 999) / 1000);
     return NULL;
 }
 

@@ -167,12 +167,13 @@ static void read_reply(struct report *r, struct report_node *node, struct ask *a
     const struct resp_value *reply = ask->reply;
     node->cause = ask->cause;
     if (reply == NULL) {
-        snprintf(node->why, sizeof node->why, "%s: %s", report_rejects_client(node) ? "answers" : "does not answer",
+        snprintf(node->why, sizeof node->why, "%s: %s", report_rejects_client(node) ? "replies" : "does not respond",
                  ask->why);
         return;
     }
     if (reply->type != RESP_BULK && reply->type != RESP_VERBATIM) {
-        snprintf(node->why, sizeof node->why, "answers: %.180s", reply->bytes != NULL ? reply->bytes : "nonsense");
+        snprintf(node->why, sizeof node->why, "replies: %.220s",
+                 reply->bytes != NULL ? reply->bytes : "an unexpected type");
         return;
     }
     read_node(node, ask);

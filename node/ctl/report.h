@@ -37,7 +37,7 @@ enum finding_weight {
 };
 struct finding {
     enum finding_weight weight;
-    char text[320];
+    char text[480];
     char advice[400]; /* What to do about it; "": nothing of its own. */
 };
 

@@ -53,8 +53,7 @@ void screen_picture(void)
         return;
     strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", localtime_r(&now, &tm));
     if (is_terminal())
-        printf(CLEAR "%s%s, again and again until Ctrl-C%s\n", screen_color(SCREEN_FAINT), when,
-               screen_color(SCREEN_PLAIN));
+        printf(CLEAR "%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when, screen_color(SCREEN_PLAIN));
     else
         printf("%s%s\n", is_first ? "" : "\n", when);
     is_first = false;

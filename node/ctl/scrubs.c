@@ -65,7 +65,8 @@ static void take_reply(struct scrub *s, const struct ask *ask)
         take_map(s, ask->reply);
     } else {
         s->state = SCRUB_UNABLE;
-        snprintf(s->error, sizeof s->error, "%.255s", ask->reply->bytes != NULL ? ask->reply->bytes : "nonsense");
+        snprintf(s->error, sizeof s->error, "%.255s",
+                 ask->reply->bytes != NULL ? ask->reply->bytes : "unexpected reply");
     }
 }
 
@@ -109,30 +110,31 @@ static void tell_progress(struct progress *p, const struct report *r, const stru
             snprintf(line + len, sizeof line - len, "%s%s %d%%", len > 0 ? ", " : "", r->nodes[i].name,
                      scrubs[i].of > 0 ? (int)(100 * scrubs[i].rows / scrubs[i].of) : 0);
     }
-    progress_say(p, "looking at the state files: %s of the rows", line);
+    progress_say(p, "verifying the state files: %s", line);
 }
 
 static void judge(struct report *r, const struct report_node *node, const struct scrub *s)
 {
     if (scrub_is_denied(s)) {
-        report_find(r, FINDING_WRONG, "this user may not have the state file of %s looked at", node->name);
-        report_advise(r, "log in as a user with +scrub, or give --quick");
+        report_find(r, FINDING_WRONG, "this user lacks the permission to verify the state file of %s", node->name);
+        report_advise(r, "log in as a user with the +scrub permission, or use --quick");
         return;
     }
     if (s->state == SCRUB_DAMAGED)
         report_find(r, FINDING_WRONG, "%s: %s", node->name, s->error);
     else if (s->state == SCRUB_FAILED)
-        report_find(r, FINDING_WRONG, "the state file of %s could not be looked at: %s", node->name, s->error);
+        report_find(r, FINDING_WRONG, "the state file of %s could not be verified: %s", node->name, s->error);
     else if (s->state == SCRUB_GONE)
         report_find(r, FINDING_WRONG,
-                    "%s ended or was started again while its state file was looked at, as one does that finds it "
-                    "damaged: see its log",
+                    "%s exited or restarted while its state file was being verified, possibly because it found "
+                    "corruption: see its log",
                     node->name);
     else if (s->state == SCRUB_UNABLE)
-        report_find(r, FINDING_WRONG, "%s cannot look at its state file: %s", node->name, s->error);
+        report_find(r, FINDING_WRONG, "%s cannot verify its state file: %s", node->name, s->error);
     else
         return;
-    report_advise(r, "read the log of %s and test its disk; a damaged state file is replaced from the other nodes",
+    report_advise(r,
+                  "read the log of %s and test its disk; a node with a corrupt state file resyncs from the other nodes",
                   node->name);
 }
 
