@@ -1,0 +1,71 @@
+/* completion.c - prints the completion script for bash and zsh from the tables of commands and options. */
+#include "node/ctl/commands.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* What may stand behind a command, where that is one of a few words. */
+static const struct {
+    const char *command, *words;
+} followers[] = {
+    {"member", "list token add promote demote remove replace update-address relocate"},
+    {"leader", "transfer"},
+    {"backup", "verify"},
+    {"recover", "plan apply"},
+    {"cert", "authority node user"},
+    {"lock", "list info break"},
+    {"session", "list info close"},
+    {"completion", "bash zsh"},
+};
+
+static void print_words_of(const struct command *command)
+{
+    char names[512];
+    options_names(command->options | OPTION_EVERYWHERE, names, sizeof names);
+    printf("    %s) words='%s'", command->name, names);
+    for (size_t i = 0; i < sizeof followers / sizeof *followers; i++)
+        if (strcmp(followers[i].command, command->name) == 0)
+            printf("; [ \"$COMP_CWORD\" -ne $((at + 1)) ] || words+=' %s'", followers[i].words);
+    puts(" ;;");
+}
+
+static void print_commands(const char *between)
+{
+    for (size_t i = 0; i < n_commands; i++)
+        printf("%s%s", i > 0 ? between : "", commands[i].name);
+}
+
+/* The command need not come first: options may stand before it. While there is none, one is offered. */
+static void print_completion(void)
+{
+    char names[512];
+    options_names(OPTION_EVERYWHERE, names, sizeof names);
+    fputs("_holdfast() {\n  local words= word=${COMP_WORDS[COMP_CWORD]} at=1\n"
+          "  while [ \"$at\" -lt \"$COMP_CWORD\" ]; do\n    case \"${COMP_WORDS[at]}\" in ",
+          stdout);
+    print_commands("|");
+    puts(") break ;; esac\n    at=$((at + 1))\n  done\n  case \"${COMP_WORDS[at]}\" in");
+    for (size_t i = 0; i < n_commands; i++)
+        print_words_of(&commands[i]);
+    fputs("  esac\n  if [ \"$at\" -eq \"$COMP_CWORD\" ] || [ \"${COMP_WORDS[at]}\" = help ]; then\n    words='",
+          stdout);
+    print_commands(" ");
+    printf("'\n    case \"$word\" in -*) words='%s' ;; esac\n  fi\n"
+           "  case \"${COMP_WORDS[COMP_CWORD - 1]}\" in -o | --output) words='table json' ;; esac\n"
+           "  COMPREPLY=($(compgen -W \"$words\" -- \"$word\"))\n}\ncomplete -o default -F _holdfast holdfast\n",
+           names);
+}
+
+/* Both shells run one function; zsh has bash's way of asking for one. */
+enum ctl_exit cmd_completion(struct ctl *ctl)
+{
+    bool is_zsh = strcmp(ctl->argv[0], "zsh") == 0;
+    if (!is_zsh && strcmp(ctl->argv[0], "bash") != 0) {
+        fputs("Usage: holdfast completion bash|zsh\n", stderr);
+        return CTL_USAGE;
+    }
+    if (is_zsh)
+        puts("autoload -U +X bashcompinit && bashcompinit");
+    print_completion();
+    return CTL_OK;
+}
