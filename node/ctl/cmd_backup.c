@@ -131,14 +131,26 @@ static enum ctl_exit verify(struct ctl *ctl)
     return status;
 }
 
+// clang-format off
+const struct ctl_verb backup_verbs[] = {
+    {"verify", "FILE...", 1, INT_MAX, verify, .help = {
+         .summary = "Verify every page and row of a backup",
+         .details = "The command does not need a cluster.",
+         .is_offline = true,
+         .examples = "holdfast backup verify backup.db",
+         .exits = "0\tEvery FILE is intact.\n"
+                  "8\tA FILE is unreadable or corrupt."}},
+    {NULL},
+};
+// clang-format on
+
 enum ctl_exit cmd_backup(struct ctl *ctl)
 {
-    static const struct ctl_verb verbs[] = {{"verify", "FILE...", 1, INT_MAX, verify}};
     struct errand e;
     struct stat st;
     char *target = ctl->argv[0];
     if (ctl->argc > 1 || strcmp(target, "verify") == 0)
-        return ctl_run_verb(ctl, "backup", verbs, 1);
+        return ctl_run_verb(ctl, "backup", backup_verbs);
     bool is_folder = stat(target, &st) == 0 && S_ISDIR(st.st_mode);
     if (ctl->options->keep != 0 && !is_folder)
         return ctl_say(CTL_USAGE, "--keep is for a folder of backups, and there is no folder %s", target);

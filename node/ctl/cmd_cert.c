@@ -120,14 +120,31 @@ static enum ctl_exit run_user(struct ctl *ctl)
     return issue(ctl, file, (struct certificate_wish){.name = name, .purposes = "clientAuth"});
 }
 
+// clang-format off
+const struct ctl_verb cert_verbs[] = {
+    {"authority", "DIR", 1, 1, run_authority, OPTION_DAYS, .help = {
+         .summary = "Create a CA",
+         .details = "Writes ca.crt and ca.key. Distribute ca.crt to all nodes and clients, and keep ca.key private. An "
+                    "existing CA is never overwritten.",
+         .notes = {{OPTION_DAYS, "Make the CA valid for N days (default: 3650)."}},
+         .examples = "holdfast cert authority certs"}},
+    {"node", "DIR ID HOST...", 3, INT_MAX, run_node, OPTION_DAYS, .help = {
+         .summary = "Issue a certificate for a node",
+         .details = "Writes node-ID.crt and node-ID.key, signed by the CA in DIR. List every host name and IP address "
+                    "that clients use for the node (at most 32).",
+         .examples = "holdfast cert node certs 1 n1.example.com 192.0.2.1"}},
+    {"user", "DIR NAME", 2, 2, run_user, OPTION_DAYS, .help = {
+         .summary = "Issue a client certificate for a user",
+         .details = "Writes user-NAME.crt and user-NAME.key, signed by the CA in DIR. Clients need a certificate when "
+                    "the nodes have the setting tls_client_certs.",
+         .examples = "holdfast cert user certs alice --days 90"}},
+    {NULL},
+};
+// clang-format on
+
 enum ctl_exit cmd_cert(struct ctl *ctl)
 {
-    static const struct ctl_verb verbs[] = {
-        {"authority", "DIR", 1, 1, run_authority, OPTION_DAYS},
-        {"node", "DIR ID HOST...", 3, INT_MAX, run_node, OPTION_DAYS},
-        {"user", "DIR NAME", 2, 2, run_user, OPTION_DAYS},
-    };
     if (ctl->argc > 1 && (ctl->argv[1][0] == '\0' || strlen(ctl->argv[1]) > FOLDER_BYTES_MAX))
         return ctl_say(CTL_USAGE, "the name of the folder must have 1 to %d bytes", FOLDER_BYTES_MAX);
-    return ctl_run_verb(ctl, "cert", verbs, sizeof verbs / sizeof *verbs);
+    return ctl_run_verb(ctl, "cert", cert_verbs);
 }

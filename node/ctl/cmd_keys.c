@@ -168,11 +168,8 @@ enum ctl_exit cmd_del(struct ctl *ctl)
     uint64_t given = ctl->options->given;
     if (ctl->argc == 0 && (given & (OPTION_PREFIX | OPTION_MATCH)) != 0)
         return scan_delete(ctl);
-    if (ctl->argc == 0 || (given & (OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN)) != 0) {
-        fputs("Usage: holdfast del KEY...\n   or: holdfast del --prefix TEXT | --match PATTERN [--dry-run] [--yes]\n",
-              stderr);
-        return CTL_USAGE;
-    }
+    if (ctl->argc == 0 || (given & (OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN)) != 0)
+        return ctl_usage("del", NULL);
     const char **argv = malloc(((size_t)ctl->argc + 1) * sizeof *argv);
     struct resp_value *reply;
     int64_t n = 0;

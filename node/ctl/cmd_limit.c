@@ -39,10 +39,8 @@ enum ctl_exit cmd_limit(struct ctl *ctl)
     char rate[16], per[24];
     const char *const argv[] = {"LIMIT", ctl->argv[0], "ALGO", "window", "RATE", rate, "PER", per};
     struct resp_value *reply;
-    if ((o->given & OPTION_RATE) == 0) {
-        fputs("Usage: holdfast limit KEY --rate N [--per TIME]\n", stderr);
-        return CTL_USAGE;
-    }
+    if ((o->given & OPTION_RATE) == 0)
+        return ctl_usage("limit", NULL);
     snprintf(rate, sizeof rate, "%u", o->rate);
     snprintf(per, sizeof per, "%" PRId64, (o->given & OPTION_PER) != 0 ? o->per_ms : PER_MS_DEFAULT);
     enum ctl_exit status = ctl_ask(ctl, true, 8, argv, NULL, &reply);

@@ -5,6 +5,7 @@
  * befalls what is left when it was told to end, or was killed. Who is told to end while it waits leaves the queue. */
 #include "node/client/channel.h"
 #include "node/ctl/child.h"
+#include "node/ctl/commands.h"
 #include "node/ctl/guard.h"
 #include "node/ctl/holdwatch.h"
 #include "node/ctl/json.h"
@@ -361,18 +362,33 @@ static enum ctl_exit lock_break(struct ctl *ctl)
     return status;
 }
 
-static const struct ctl_verb verbs[] = {
-    {"list", "[PATTERN]", 0, 1, lock_list},
-    {"info", "NAME", 1, 1, lock_info},
-    {"break", "NAME [--reason TEXT]", 1, 1, lock_break, OPTION_REASON},
+// clang-format off
+const struct ctl_verb lock_verbs[] = {
+    {"list", "[PATTERN]", 0, 1, lock_list, .help = {
+         .summary = "List the locks that are held",
+         .details = "PATTERN is a glob pattern for the names (default: all locks).",
+         .examples = "holdfast lock list 'deploy*'",
+         .exits = "0\tThe locks were listed, even if none is held."}},
+    {"info", "NAME", 1, 1, lock_info, .help = {
+         .summary = "Show the holders and waiters of a lock",
+         .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit.",
+         .examples = "holdfast lock info deploy",
+         .exits = "0\tThe lock is held.\n"
+                  "1\tThe lock is free."}},
+    {"break", "NAME [--reason TEXT]", 1, 1, lock_break, OPTION_REASON, .help = {
+         .summary = "Release a lock by force",
+         .details = "Removes all holders of the lock, and prints how many there were. A holder may keep working until "
+                    "it notices the loss, so protect shared resources with the fencing token.",
+         .examples = "holdfast lock break deploy --reason 'the build host is down'",
+         .exits = "0\tAt least one holder was removed.\n"
+                  "1\tThe lock was free."}},
+    {NULL},
 };
+// clang-format on
 
 static bool is_verb(const char *word)
 {
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-        if (strcmp(verbs[i].name, word) == 0)
-            return true;
-    return false;
+    return find_verb(lock_verbs, word) != NULL;
 }
 
 bool cmd_lock_has_begun(int argc, char **argv)
@@ -385,7 +401,7 @@ static enum ctl_exit run_verb(struct ctl *ctl)
     enum ctl_exit status = CTL_OK;
     ctl->client = ctl_open(ctl, 0, 0, &status);
     if (ctl->client != NULL)
-        status = ctl_run_verb(ctl, "lock", verbs, sizeof verbs / sizeof *verbs);
+        status = ctl_run_verb(ctl, "lock", lock_verbs);
     client_close(ctl->client);
     return status;
 }
@@ -394,9 +410,7 @@ enum ctl_exit cmd_lock(struct ctl *ctl)
 {
     if (is_verb(ctl->argv[0]) && (ctl->options->n_before < 0 || ctl->argc <= 2))
         return run_verb(ctl);
-    if (ctl->options->n_before != 2 || ctl->argc < 2) { /* "lock" and the name; or the "--" was forgotten. */
-        fputs("Usage: holdfast lock NAME [OPTION...] -- COMMAND [ARGUMENT...]\n", stderr);
-        return CTL_USAGE;
-    }
+    if (ctl->options->n_before != 2 || ctl->argc < 2) /* "lock" and the name; or the "--" was forgotten. */
+        return ctl_usage("lock", NULL);
     return check_limits(ctl->options) ? (enum ctl_exit)run_under_lock(ctl) : CTL_USAGE;
 }

@@ -264,36 +264,83 @@ static enum ctl_exit member_replace(struct ctl *ctl)
     return change(ctl, strtoll(old, NULL, 10), 4, (const char *const[]){"MEMBER", "REPLACE", old, new});
 }
 
-static const struct ctl_verb verbs[] = {
-    {"list", "", 0, 0, member_list},
-    {"add", "HOST:PORT", 1, 1, member_add, OPTION_DRY_RUN | OPTION_FORCE},
-    {"promote", "NODE", 1, 1, member_promote, OPTION_DRY_RUN | OPTION_FORCE},
-    {"demote", "NODE", 1, 1, member_demote, OPTION_DRY_RUN | OPTION_FORCE},
-    {"remove", "NODE", 1, 1, member_remove, OPTION_DRY_RUN | OPTION_FORCE},
-    {"replace", "OLD [NEW]", 1, 2, member_replace, OPTION_DRY_RUN | OPTION_FORCE},
-    {"update-address", "NODE HOST:PORT", 2, 2, member_update_address, OPTION_DRY_RUN | OPTION_FORCE},
-    {"relocate", "", 0, 0, moves_settle, OPTION_DRY_RUN},
-    {"token", "[SECONDS]", 0, 1, member_token},
+// clang-format off
+const struct ctl_verb member_verbs[] = {
+    {"list", "", 0, 0, member_list, .help = {
+         .summary = "List the members with their roles and addresses",
+         .examples = "holdfast member list"}},
+    {"token", "[SECONDS]", 0, 1, member_token, .help = {
+         .summary = "Create a token with which a new node can join",
+         .details = "Pass the token to 'holdfastd --join ADDRESS --join-token TOKEN'. Every member accepts it for "
+                    "SECONDS (default: 3600, at most 604800). Keep the token secret.",
+         .examples = "holdfast member token 600"}},
+    {"add", "HOST:PORT", 1, 1, member_add, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Add a node as a learner, by its peer address",
+         .details = "A learner receives the log but does not vote. After adding the node, start it with a join token "
+                    "and this address as --peer-listen. A node that joins with a token also adds itself, so this "
+                    "step is optional.",
+         .examples = "holdfast member add 192.0.2.4:7501"}},
+    {"promote", "NODE", 1, 1, member_promote, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Make a learner a voter",
+         .details = "The learner must be reachable and must have caught up with the leader.\n" CTL_HELP_NODE,
+         .examples = "holdfast member promote n4"}},
+    {"demote", "NODE", 1, 1, member_demote, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Make a voter a learner",
+         .details = CTL_HELP_NODE,
+         .examples = "holdfast member demote n4"}},
+    {"remove", "NODE", 1, 1, member_remove, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Remove a node permanently",
+         .details = "The node exits when it learns of its removal.\n" CTL_HELP_NODE,
+         .examples = "holdfast member remove n4 --dry-run"}},
+    {"replace", "OLD [NEW]", 1, 2, member_replace, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Replace a member with a learner",
+         .details = "Removes the member OLD and promotes the learner NEW (default: the only learner). If there is no "
+                    "learner, the command prints how to start a replacement node and exits with status 5.\n"
+                    "OLD and NEW are node IDs, such as n1 or 1, or client or peer addresses as HOST:PORT.",
+         .examples = "holdfast member replace n2 n4"}},
+    {"update-address", "NODE HOST:PORT", 2, 2, member_update_address, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Change the peer address of a member",
+         .details = CTL_HELP_NODE,
+         .examples = "holdfast member update-address n2 192.0.2.12:7501"}},
+    {"relocate", "", 0, 0, moves_settle, OPTION_DRY_RUN, .help = {
+         .summary = "Update the peer addresses of all members that have moved",
+         .details = "List the new client addresses of all members in --nodes or HOLDFAST_NODES. The command works even "
+                    "if the cluster has no leader.",
+         .examples = "holdfast member relocate --dry-run"}},
+    {NULL},
 };
+// clang-format on
 
 enum ctl_exit cmd_member(struct ctl *ctl)
 {
     operator_sign(ctl->client);
-    return ctl_run_verb(ctl, "member", verbs, sizeof verbs / sizeof *verbs);
+    return ctl_run_verb(ctl, "member", member_verbs);
 }
 
 /* ---- Leadership ---- */
 
-enum ctl_exit cmd_leader(struct ctl *ctl)
+static enum ctl_exit leader_transfer(struct ctl *ctl)
 {
-    operator_sign(ctl->client);
     char node[MEMBERS_ID_MAX];
-    if (strcmp(ctl->argv[0], "transfer") != 0) {
-        fprintf(stderr, "Usage: holdfast leader transfer [NODE]\n");
-        return CTL_USAGE;
-    }
     enum ctl_exit status = ctl->argc > 1 ? members_node(ctl, ctl->argv[1], node) : CTL_OK;
     if (status != CTL_OK)
         return status;
     return change(ctl, 0, ctl->argc > 1 ? 3 : 2, (const char *const[]){"MEMBER", "TRANSFER", node});
+}
+
+// clang-format off
+const struct ctl_verb leader_verbs[] = {
+    {"transfer", "[NODE]", 0, 1, leader_transfer, OPTION_DRY_RUN, .help = {
+         .summary = "Make another voter the leader",
+         .details = "Transfers leadership to NODE (default: the voter with the most up-to-date log), and prints the "
+                    "member list before and after the transfer.\n" CTL_HELP_NODE,
+         .examples = "holdfast leader transfer n2"}},
+    {NULL},
+};
+// clang-format on
+
+enum ctl_exit cmd_leader(struct ctl *ctl)
+{
+    operator_sign(ctl->client);
+    return ctl_run_verb(ctl, "leader", leader_verbs);
 }

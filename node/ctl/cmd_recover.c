@@ -238,12 +238,25 @@ static enum ctl_exit recover_apply(struct ctl *ctl)
                                       : ctl_say(CTL_USAGE, "--into DIR is missing: the new data directory");
 }
 
+// clang-format off
+const struct ctl_verb recover_verbs[] = {
+    {"plan", "COPY...", 1, INT_MAX, recover, OPTION_UNTIL, .help = {
+         .summary = "Show what can be recovered",
+         .details = "Prints the contents of each COPY, the best combination of state and log, and which writes may be "
+                    "missing. Each COPY is a backup or the data directory of a stopped node.",
+         .examples = "holdfast recover plan backup.db"}},
+    {"apply", "COPY... --into DIR", 1, INT_MAX, recover_apply,
+     OPTION_UNTIL | OPTION_INTO | OPTION_MEMBERS | OPTION_FORGET_USERS, .help = {
+         .summary = "Create the first node of a new cluster",
+         .details = "Writes the best state that the copies provide to DIR, and prints how to start that node and join "
+                    "the other members. The new cluster has a new identity, so old members cannot rejoin it. All "
+                    "sessions are closed, all locks are released, and fencing tokens jump ahead.",
+         .examples = "holdfast recover apply backup.db --into data --members 1=192.0.2.1:7501"}},
+    {NULL},
+};
+// clang-format on
+
 enum ctl_exit cmd_recover(struct ctl *ctl)
 {
-    static const struct ctl_verb verbs[] = {
-        {"plan", "COPY...", 1, INT_MAX, recover, OPTION_UNTIL},
-        {"apply", "COPY... --into DIR", 1, INT_MAX, recover_apply,
-         OPTION_UNTIL | OPTION_INTO | OPTION_MEMBERS | OPTION_FORGET_USERS},
-    };
-    return ctl_run_verb(ctl, "recover", verbs, sizeof verbs / sizeof *verbs);
+    return ctl_run_verb(ctl, "recover", recover_verbs);
 }

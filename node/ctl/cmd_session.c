@@ -44,12 +44,24 @@ static enum ctl_exit session_close(struct ctl *ctl)
     return CTL_OK;
 }
 
+// clang-format off
+const struct ctl_verb session_verbs[] = {
+    {"list", "", 0, 0, session_list, .help = {
+         .summary = "List all sessions",
+         .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds.",
+         .examples = "holdfast session list"}},
+    {"info", "ID", 1, 1, session_info, .help = {
+         .summary = "Show a session and what it owns",
+         .details = "'holdfast session list' and 'holdfast lock info' show session IDs. Times are in milliseconds.",
+         .examples = "holdfast session info 42"}},
+    {"close", "ID", 1, 1, session_close, .help = {
+         .summary = "Close a session and release its locks",
+         .examples = "holdfast session close 42"}},
+    {NULL},
+};
+// clang-format on
+
 enum ctl_exit cmd_session(struct ctl *ctl)
 {
-    static const struct ctl_verb verbs[] = {
-        {"list", "", 0, 0, session_list},
-        {"info", "ID", 1, 1, session_info},
-        {"close", "ID", 1, 1, session_close},
-    };
-    return ctl_run_verb(ctl, "session", verbs, sizeof verbs / sizeof *verbs);
+    return ctl_run_verb(ctl, "session", session_verbs);
 }

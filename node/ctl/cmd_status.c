@@ -234,9 +234,7 @@ enum ctl_exit cmd_status(struct ctl *ctl)
     int64_t every_ms = ctl->options->watch_ms;
     if ((ctl->options->given & OPTION_WATCH) == 0 && ctl->argc == 0)
         return look(ctl);
-    if (ctl->argc > 0 && ((ctl->options->given & OPTION_WATCH) == 0 || !options_duration(ctl->argv[0], &every_ms))) {
-        fputs("Usage: holdfast status [--watch [TIME]]\n", stderr);
-        return CTL_USAGE;
-    }
+    if (ctl->argc > 0 && ((ctl->options->given & OPTION_WATCH) == 0 || !options_duration(ctl->argv[0], &every_ms)))
+        return ctl_usage("status", NULL);
     return screen_repeat(ctl, every_ms, look);
 }

@@ -1,8 +1,8 @@
-/* commands.c - the table of subcommands, with their help. */
+/* commands.c - the table of subcommands, with their help. A command's verbs are in that command's own file.
+ * After a change, run tests/docs/generate.py cli. tests/cluster/test_help.py runs the examples in this order. */
 #include "node/ctl/commands.h"
 
 #include <limits.h>
-#include <stdio.h>
 #include <string.h>
 
 #define QUICK_TIMEOUT_MS 2000 /* Of commands that ask every node, one of which may be silent. */
@@ -11,169 +11,362 @@
 #define BULK_TIMEOUT_MS 30000  /* For each step of what takes long anyway. */
 #define DRAIN_TIMEOUT_MS 15000 /* More than a node takes to finish what is in flight. */
 
+#define HEALTH_EXITS                                                                                                   \
+    "0\tThe cluster is healthy.\n"                                                                                     \
+    "1\tThe cluster is available, but has a problem.\n"                                                                \
+    "3\tThe cluster is unavailable.\n"                                                                                 \
+    "5\tThe nodes rejected the login."
+#define NODE_TIMEOUT_NOTE "Wait at most TIME for each node (default: 2 s)."
+#define BULK_TIMEOUT_NOTE "Wait at most TIME for each step (default: 30 s)."
+#define SOURCE_DATABASE_NOTE "Select only the keys of database N (default: all databases)."
+
+// clang-format off
 const struct command commands[] = {
-    {"status", "", "What every node says of itself, and what is wrong",
-     "The first line sums up; then what is wrong (!) or worth knowing (-), in words; then a line for each node: those\n"
-     "of --nodes and those that the cluster has besides. All are asked at the same time.\n"
-     "  LAG      entries it has yet to apply      HEARD    how long ago the leader heard from it\n"
-     "  UPTIME   since it was started             FREE     space on its disk\n"
-     "Exit status 0 when all is well, 1 when the cluster serves but something is wrong, 3 when it does not serve.",
-     OPTION_OUTPUT | OPTION_WATCH, 0, 1, QUICK_TIMEOUT_MS, false, cmd_status},
-    {"check", "", "Whether all nodes hold the same, and their files are whole",
-     "What status looks at, and besides: do the nodes agree on the members, does the log of each join its state file,\n"
-     "have all the same state at one index of the log, and is each state file whole. The nodes read their files "
-     "beside\n"
-     "their work; that takes about a second for each GiB (--quick leaves it out), and what is left is told.\n"
-     "Exit status 0 when nothing is wrong, 1 when something is, 3 when the cluster does not serve.",
-     OPTION_OUTPUT | OPTION_QUICK, 0, 0, QUICK_TIMEOUT_MS, false, cmd_check},
-    {"ping", "", "Whether every node answers, and how fast", "Exit status 3 when one does not.", OPTION_OUTPUT, 0, 0,
-     QUICK_TIMEOUT_MS, false, cmd_ping},
-    {"slow", "[COUNT]", "The slow requests of all nodes, and what took the time",
-     "The last COUNT (10) that each node has noted for its own clients, newest first: when, how long it took, which "
-     "part of\nthat was the longest and how long, where, and the request, shortened. The parts: queue (in that node), "
-     "leader (there\nwas none, or another took over), forward (the way to the leader), sync (the leader's disk), "
-     "replication (the\nmajority), apply, round (is the leader still leader?), read. --output json has all of them, in "
-     "microseconds. What\ncounts as slow is the setting slowlog_log_slower_than.\nExit status 3 when a node does not "
-     "answer.",
-     OPTION_OUTPUT, 0, 1, QUICK_TIMEOUT_MS, false, cmd_slow},
-    {"get", "KEY", "Print the value of KEY",
-     "A newline follows the value unless --raw is given. A missing key is exit status 1 and prints nothing.",
-     OPTION_DATABASE | OPTION_OUTPUT | OPTION_RAW, 1, 1, 0, false, cmd_get},
-    {"set", "KEY VALUE", "Store VALUE under KEY",
-     "VALUE - is read from standard input, every byte of it. Without --ttl the key stays; a TTL it had is dropped.\n"
-     "What is stored is text: Lua reads 2.1 as a number and 1.10 as a string, unless --type says what it is. A value "
-     "that\n"
-     "is not of its type is refused (exit status 5). Exit status 1 when --nx or --xx forbids it.",
-     OPTION_DATABASE | OPTION_OUTPUT | OPTION_TTL | OPTION_TYPE | OPTION_JSON | OPTION_NX | OPTION_XX, 2, 2, 0, false,
-     cmd_set},
-    {"incr", "KEY [BY]", "Add the integer BY (1) to the one under KEY and print it",
-     "A missing key counts as 0. When the outcome is unknown (exit status 4) it may have been added once, never twice.",
-     OPTION_DATABASE | OPTION_OUTPUT, 1, 2, 0, false, cmd_incr},
-    {"del", "KEY...", "Delete keys and print how many there were",
-     "With --prefix or --match instead of keys it counts them first, and on a terminal asks; elsewhere only\n"
-     "deleting every key takes --yes. They go a few hundred at a time, not at one instant.\n"
-     "Exit status 1 when there was none of them, or the answer was no.",
-     OPTION_DATABASE | OPTION_OUTPUT | OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN | OPTION_YES, 0, ARGS_ANY, 0,
-     false, cmd_del},
-    {"keys", "[PATTERN]", "Print the keys, or those that match a pattern of * ? [a-z]",
-     "Keys are printed as they are found, one a line, in no order; control characters appear as \\xNN unless --raw is\n"
-     "given. Keys written meanwhile may or may not appear.",
-     OPTION_DATABASE | OPTION_OUTPUT | OPTION_RAW, 0, 1, 0, false, cmd_keys},
-    {"member", "VERB...", "List the members, change them",
-     "  member list                       who they are\n"
-     "  member token [SECONDS]            a secret for holdfastd --join ... --join-token\n"
-     "  member add HOST:PORT              take a node in as a learner, by its peer address\n"
-     "  member promote NODE               a learner that has caught up gets its vote\n"
-     "  member demote NODE                and loses it\n"
-     "  member remove NODE                it leaves for good and ends\n"
-     "  member replace OLD [NEW]          the learner NEW, or the only one there is, takes the place of OLD\n"
-     "  member update-address NODE HOST:PORT\n"
-     "  member relocate                   the same for all of --nodes that have moved; needs no leader\n"
-     "NODE is n1, 1 or HOST:PORT, its address for clients or for peers. Shows the members before and after. A refusal "
-     "is\n"
-     "exit status 5, with the reason.",
-     OPTION_OUTPUT | OPTION_DRY_RUN | OPTION_FORCE, 1, 3, 0, false, cmd_member},
-    {"leader", "transfer [NODE]", "Hand leadership over, to NODE or to whoever is furthest along",
-     "NODE is n1, 1 or HOST:PORT. Shows the members before and after.", OPTION_OUTPUT | OPTION_DRY_RUN, 1, 2, 0, false,
-     cmd_leader},
-    {"drain", "NODE", "Let a node hand over, finish what is in flight, and end",
-     "NODE is n1, 1 or HOST:PORT. Its clients go on at the others. Refused (exit status 5) when the cluster would\n"
-     "stand still without it: another voter is down, or there are only two. Exit status 4: it has not ended in time.",
-     OPTION_DRY_RUN | OPTION_FORCE, 1, 1, DRAIN_TIMEOUT_MS, false, cmd_drain},
-    {"backup", "FILE", "Fetch a copy of all data while the cluster serves; verify one",
-     "  backup FILE              from a follower if there is one, with all that was acknowledged before\n"
-     "  backup FOLDER            the same, named by its time in UTC; --keep removes the oldest\n"
-     "  backup verify FILE...    check every page and row; needs no cluster\n"
-     "It is an SQLite file, and gets its name when it is checked and synced. Only earlier backups of the same cluster\n"
-     "are replaced or removed. --force takes one from a cluster without a leader. --timeout (30s) is for each step.\n"
-     "Exit status 3 when no node could make one, 7 when it cannot be written, 8 when a FILE is not whole.",
-     OPTION_OUTPUT | OPTION_KEEP | OPTION_FORCE, 1, ARGS_ANY, BULK_TIMEOUT_MS, true, cmd_backup},
-    {"restore", "FILE", "Put a backup into an empty cluster, or some of its keys into any",
-     "Alone it fills a cluster that has no keys, at one instant or not at all; fencing tokens leap ahead. With "
-     "--prefix,\n"
-     "--match or --database it adds those keys, each whole, and keeps what is there unless --replace is given.\n"
-     "Keys get the time to live that they had left. Users, sessions, locks, limits and breakers are not restored.\n"
-     "Exit status 1 when there was no such key, 8 when FILE is not whole, 4 when it was broken off: run it again.",
-     OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN, 1, 1, BULK_TIMEOUT_MS, true,
-     cmd_restore},
-    {"export", "[FILE]", "Write the keys of all databases as lines of JSON",
-     "  {\"key\":\"jobs\",\"type\":\"list\",\"value\":[\"a\",\"b\"],\"ttl_ms\":60000,\"database\":1}\n"
-     "To FILE, else to standard output. All are of one instant: a backup is fetched into $TMPDIR (/var/tmp) for it.\n"
-     "Bytes that are not UTF-8 appear as {\"hex\":\"00ff\"}. Limits and breakers are left out.",
-     OPTION_SOME_KEYS | OPTION_BACKUP, 0, 1, BULK_TIMEOUT_MS, true, cmd_export},
-    {"import", "SOURCE", "Add keys from lines of JSON, from Redis or from etcd",
-     "  FILE, -                            lines as export writes them; only key and value are needed\n"
-     "  FILE, -                            what etcdctl get --prefix '' -w json prints; only leased keys get --ttl\n"
-     "  dump.rdb, FILE.aof, appendonlydir  Redis's files; needs redis-server or valkey-server in PATH\n"
-     "  redis://HOST[:PORT][/DATABASE]     a Redis that runs; its password in $REDISCLI_AUTH, or USER:PASSWORD@\n"
-     "  rediss://HOST[:PORT][/DATABASE]    by TLS; files in $REDIS_CA (else the system's), $REDIS_CERT, $REDIS_KEY\n"
-     "All is read and checked before anything is written. Each key is written whole, into the database that it was "
-     "in;\n"
-     "keys that are there are kept unless --replace is given. Sets, sorted sets and streams stop it, unless --skip "
-     "is.\n"
-     "Exit status 1 when it has no such key, 8 when SOURCE cannot be used, 4 when it was broken off: run it again.",
-     OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN | OPTION_TTL, 1, 1,
-     BULK_TIMEOUT_MS, true, cmd_import},
-    {"recover", "VERB COPY...", "Make a new cluster of data directories or backups, offline",
-     "  recover plan COPY...               what each holds, which is best, what may be missing\n"
-     "  recover apply COPY... --into DIR   make the best the first node of a new cluster\n"
-     "A COPY is the data directory of a stopped node, or a backup; its data stays as it is. The state of one is\n"
-     "combined with the log of another where that leads further. DIR becomes the first of --members, and the others\n"
-     "join it; without --members it is the node of the first COPY, where that was. The cluster has a new identity,\n"
-     "so old members cannot come back into it. Sessions end and locks are free; fencing tokens leap ahead.",
-     OPTION_OUTPUT | OPTION_INTO | OPTION_MEMBERS | OPTION_UNTIL | OPTION_FORGET_USERS, 1, ARGS_ANY, 0, true,
-     cmd_recover},
-    {"cert", "VERB DIR...", "Make an authority, and certificates for nodes and users",
-     "  cert authority DIR         ca.crt, which everybody gets, and ca.key, which nobody does\n"
-     "  cert node DIR ID HOST...   node-ID.crt and .key; HOST: each name and address that clients use for it\n"
-     "  cert user DIR NAME         user-NAME.crt and .key, for nodes with tls_client_certs\n"
-     "All files are in DIR. Making a node's or a user's again renews it; an authority is never written over.\n"
-     "Every command speaks TLS when $HOLDFAST_CA names ca.crt, and shows $HOLDFAST_CERT with $HOLDFAST_KEY.",
-     OPTION_DAYS, 1, ARGS_ANY, 0, true, cmd_cert},
-    {"lock", "NAME -- COMMAND...", "Run a command while holding a lock; list, show, break locks",
-     "  lock NAME -- COMMAND [ARGUMENT...]  wait for the lock and run the command under it\n"
-     "  lock list [PATTERN]                 the locks that are held\n"
-     "  lock info NAME                      who holds it, and who waits; times in ms, left -1: no limit\n"
-     "  lock break NAME                     put out whoever holds it\n"
-     "The command finds the lock's name in HOLDFAST_LOCK and its fencing token in HOLDFAST_TOKEN. Signals are passed "
-     "on\n"
-     "to it. Should the lock be lost, it gets TERM, and KILL before another can hold the lock: at the latest when the\n"
-     "session's time (--ttl, 10s) since it was last renewed is over. Broken by hand, it has a quarter of that, 2s at\n"
-     "most. All that it has started ends with it, then and when it is told to end or killed, in whatever session: but "
-     "not\n"
-     "what runs as another user, or was started by others on request (at, docker, systemd). What it leaves behind "
-     "when\n"
-     "it ends by itself goes on, without the lock. Who is told to end while it waits leaves the queue.\n"
-     "A command that is stopped with Ctrl-Z keeps the lock.\n"
-     "Exit status: the command's own; 128 and the signal that ended it; 121 the lock was not free in time; 122 it was\n"
-     "lost; 123 the cluster is unavailable or refuses; 126 the command cannot be run; 127 there is no such command.",
-     OPTION_OUTPUT | OPTION_TTL | OPTION_WAIT | OPTION_SHARED | OPTION_PERMITS | OPTION_REASON, 1, ARGS_ANY, 0, true,
-     cmd_lock},
-    {"session", "VERB [ID]", "List, show and close the sessions of clients",
-     "  session list       all of them\n"
-     "  session info ID    what one owns\n"
-     "  session close ID   end it: its locks become free\n"
-     "ttl, left (until it ends) and age are in ms.",
-     OPTION_OUTPUT, 1, 2, 0, false, cmd_session},
-    {"limit", "KEY", "Count one more of KEY, unless that is too many",
-     "--rate of them at most in any --per, as state.rate_limit in Lua counts, too. Exit status 0 when it is allowed, 1 "
-     "when it is not; then the output says how long to wait. The whole cluster "
-     "counts\n"
-     "together, and a limit nobody uses any more is gone by itself.",
-     OPTION_DATABASE | OPTION_OUTPUT | OPTION_RATE | OPTION_PER, 1, 1, 0, false, cmd_limit},
-    {"wait", "KEY VALUE", "Wait until KEY holds VALUE",
-     "Nothing polls: the cluster tells of the change. A value that stands for a moment only may be missed.\n"
-     "Exit status 1 when KEY did not hold it within --timeout (30s).",
-     OPTION_DATABASE, 2, 2, 0, true, cmd_wait},
-    {"watch", "PREFIX", "Print every change of keys that begin with PREFIX, as it comes",
-     "One line each: revision, event and key; '' is every key. To go on where an earlier watch ended, give --from the\n"
-     "revision after its last. With --timeout it ends then. Exit status 5 when the cluster does not know all changes\n"
-     "since then any more, or has not reached that revision.",
-     OPTION_DATABASE | OPTION_OUTPUT | OPTION_FROM, 1, 1, 0, false, cmd_watch},
-    {"completion", "SHELL", "Print what lets bash or zsh complete this command line",
-     "For example: holdfast completion bash > /etc/bash_completion.d/holdfast", 0, 1, 1, 0, true, cmd_completion},
-    {"help", "[COMMAND]", "This help, or that of a command", NULL, 0, 0, 1, 0, true, cmd_help},
+    {.name = "set", .usage = "KEY VALUE", .group = GROUP_KEYS, .run = cmd_set, .args_min = 2, .args_max = 2,
+     .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_TTL | OPTION_TYPE | OPTION_JSON | OPTION_NX | OPTION_XX,
+     .help = {
+         .summary = "Set a key to a value",
+         .details = "If VALUE is '-', the value is read from standard input, byte for byte. Without --ttl the key does "
+                    "not expire, and an existing TTL is removed.\n"
+                    "Values are stored as text. Without --type, the Lua module infers the type from the text: it reads "
+                    "2.1 as a number and 1.10 as a string.",
+         .examples = "holdfast set greeting hello\n"
+                     "holdfast set cache:report ready --ttl 10m --nx\n"
+                     "echo '{\"replicas\": 3}' | holdfast set config - --json",
+         .exits = "0\tThe key was set.\n"
+                  "1\tThe condition of --nx or --xx was not met.\n"
+                  "5\tThe cluster rejected the write, for example because VALUE is not valid for --type."}},
+
+    {.name = "get", .usage = "KEY", .group = GROUP_KEYS, .run = cmd_get, .args_min = 1, .args_max = 1,
+     .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_RAW,
+     .help = {
+         .summary = "Print the value of a key",
+         .notes = {{OPTION_RAW, "Do not print a newline after the value."}},
+         .examples = "holdfast get greeting\n"
+                     "holdfast get config --raw > config.json",
+         .exits = "0\tThe value was printed.\n"
+                  "1\tThe key does not exist. Nothing is printed to standard output."}},
+
+    {.name = "incr", .usage = "KEY [BY]", .group = GROUP_KEYS, .run = cmd_incr, .args_min = 1, .args_max = 2,
+     .options = OPTION_DATABASE | OPTION_OUTPUT,
+     .help = {
+         .summary = "Add to an integer atomically and print the result",
+         .details = "BY is an integer and may be negative (default: 1). A missing key counts as 0.",
+         .examples = "holdfast incr builds\n"
+                     "holdfast incr stock -5",
+         .exits = "0\tThe key was incremented.\n"
+                  "4\tThe outcome is unknown. The increment was applied once or not at all.\n"
+                  "5\tThe cluster rejected the write, for example because the value is not an integer."}},
+
+    {.name = "keys", .usage = "[PATTERN]", .group = GROUP_KEYS, .run = cmd_keys, .args_max = 1,
+     .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_RAW,
+     .help = {
+         .summary = "List keys",
+         .details = "PATTERN is a glob pattern that may use '*', '?' and '[a-z]' (default: all keys). Keys are printed "
+                    "one per line, in no particular order. A key that is written during the scan may or may not appear.",
+         .notes = {{OPTION_RAW, "Print control characters unchanged instead of as '\\xNN'."}},
+         .examples = "holdfast keys 'cache:*'",
+         .exits = "0\tThe scan finished, even if no key matched."}},
+
+    {.name = "del", .usage = "KEY...\n--prefix TEXT\n--match PATTERN", .group = GROUP_KEYS, .run = cmd_del,
+     .args_max = ARGS_ANY,
+     .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN | OPTION_YES,
+     .help = {
+         .summary = "Delete keys and print how many were deleted",
+         .details = "With --prefix or --match, the command first counts the matching keys. It then deletes them in "
+                    "batches of up to 500, so the deletion is not atomic. On a terminal it asks for confirmation. In a "
+                    "script it does not ask, but requires --yes if the selection could be every key.",
+         .notes = {{OPTION_DRY_RUN, "Only count the keys that --prefix or --match selects."}},
+         .examples = "holdfast del builds stock\n"
+                     "holdfast del --prefix cache: --dry-run",
+         .exits = "0\tAt least one key was deleted, or would be with --dry-run.\n"
+                  "1\tNo key matched, or you declined the confirmation."}},
+
+    {.name = "lock", .usage = "NAME [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_COORDINATION, .run = cmd_lock,
+     .args_min = 1, .args_max = ARGS_ANY, .is_local = true, .verbs = lock_verbs,
+     .options = OPTION_OUTPUT | OPTION_TTL | OPTION_WAIT | OPTION_SHARED | OPTION_PERMITS | OPTION_REASON,
+     .help = {
+         .summary = "Run a command under a lock, or inspect and break locks",
+         .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND receives "
+                    "the lock's name in HOLDFAST_LOCK and its fencing token in HOLDFAST_TOKEN. Signals are forwarded "
+                    "to COMMAND. If holdfast is terminated while it waits for the lock, it leaves the wait queue.\n"
+                    "The lock belongs to a session that holdfast renews in the background. If the session cannot be "
+                    "renewed, COMMAND receives SIGTERM, and then SIGKILL before the session's TTL expires. COMMAND "
+                    "therefore stops before another client can acquire the lock. If the lock is broken, COMMAND "
+                    "receives SIGTERM, and SIGKILL after a quarter of the TTL (at most 2 s).\n"
+                    "When the lock is lost, or holdfast is terminated or killed, all descendants of COMMAND are "
+                    "stopped too, even those in another process group or session. This does not include processes "
+                    "that run as another user or that a service such as at, Docker or systemd started for COMMAND. If "
+                    "COMMAND exits by itself, its background processes keep running without the lock. A command that "
+                    "is suspended with Ctrl-Z keeps the lock.",
+         .notes = {{OPTION_TTL, "Set the session's TTL, from 100ms to 1d (default: 10 s)."},
+                   {OPTION_OUTPUT, NULL}, {OPTION_REASON, NULL}},
+         .examples = "holdfast lock deploy -- sh -c 'echo \"fencing token: $HOLDFAST_TOKEN\"'\n"
+                     "holdfast lock builders --permits 1/4 --wait 5m -- uname -n",
+         .exits = "N\tCOMMAND exited with status N.\n"
+                  "121\tThe lock was not acquired within --wait. COMMAND did not run.\n"
+                  "122\tThe lock was lost, and COMMAND was stopped.\n"
+                  "123\tThe cluster is unavailable or rejected the request. COMMAND did not run.\n"
+                  "126\tCOMMAND could not be executed.\n"
+                  "127\tCOMMAND was not found.\n"
+                  "128+N\tCOMMAND was terminated by signal N."}},
+
+    {.name = "session", .group = GROUP_COORDINATION, .run = cmd_session, .args_min = 1, .args_max = 2,
+     .options = OPTION_OUTPUT, .verbs = session_verbs,
+     .help = {
+         .summary = "List, inspect and close client sessions",
+         .exits = "0\tSuccess.\n"
+                  "5\tThe cluster rejected the request, for example because the session does not exist."}},
+
+    {.name = "limit", .usage = "KEY --rate N [--per TIME]", .group = GROUP_COORDINATION, .run = cmd_limit,
+     .args_min = 1, .args_max = 1, .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_RATE | OPTION_PER,
+     .help = {
+         .summary = "Count one request against a rate limit",
+         .details = "Allows at most N requests for KEY in any window of length TIME, across all clients of the "
+                    "cluster. The limit is shared with 'state.rate_limit' in Lua. A limit that is no longer used "
+                    "expires automatically.",
+         .examples = "holdfast limit alerts --rate 5 --per 1m && echo 'send the alert'",
+         .exits = "0\tThe request is allowed.\n"
+                  "1\tThe limit is exceeded. The output shows how long to wait."}},
+
+    {.name = "wait", .usage = "KEY VALUE", .group = GROUP_COORDINATION, .run = cmd_wait, .args_min = 2, .args_max = 2,
+     .options = OPTION_DATABASE, .is_local = true,
+     .help = {
+         .summary = "Wait until a key has a value",
+         .details = "The command blocks on the server and does not poll. It may miss a value that the key holds only "
+                    "briefly.",
+         .notes = {{OPTION_TIMEOUT, "Wait at most TIME for the value (default: 30 s)."}},
+         .examples = "holdfast wait greeting hello --timeout 5m",
+         .exits = "0\tKEY has the value VALUE.\n"
+                  "1\tThe timeout expired."}},
+
+    {.name = "watch", .usage = "PREFIX", .group = GROUP_COORDINATION, .run = cmd_watch, .args_min = 1, .args_max = 1,
+     .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_FROM,
+     .help = {
+         .summary = "Print changes to the keys with a prefix as they happen",
+         .details = "Prints one line for each change: the revision, the event and the key. An empty PREFIX selects all "
+                    "keys. To resume an earlier watch, set --from to the last printed revision plus one.",
+         .notes = {{OPTION_TIMEOUT, "Exit after TIME (default: run until interrupted)."}},
+         .examples = "holdfast watch config --timeout 1s",
+         .exits = "0\tThe timeout expired.\n"
+                  "5\tThe history no longer includes the revision, the cluster has not reached the revision, or the "
+                  "cluster was replaced. Read the keys again and start a new watch."}},
+
+    {.name = "status", .usage = "[--watch [TIME]]", .group = GROUP_MONITORING, .run = cmd_status, .args_max = 1,
+     .options = OPTION_OUTPUT | OPTION_WATCH, .timeout_ms = QUICK_TIMEOUT_MS,
+     .help = {
+         .summary = "Show the state of every node and any problems",
+         .details = "Queries the nodes in --nodes and all other members in parallel, and works without a leader. The "
+                    "output has a summary, problems (marked '!'), notes (marked '-'), a table of nodes, and advice. "
+                    "The table includes these columns:\n"
+                    "LAG\tCommitted log entries that the node has not applied yet.\n"
+                    "UPTIME\tTime since the node started.\n"
+                    "HEARD\tTime since the leader last received a message from the node.\n"
+                    "FREE\tFree space on the node's disk.",
+         .notes = {{OPTION_TIMEOUT, NODE_TIMEOUT_NOTE}},
+         .examples = "holdfast status\n"
+                     "holdfast status --output json",
+         .exits = HEALTH_EXITS}},
+
+    {.name = "check", .usage = "", .group = GROUP_MONITORING, .run = cmd_check,
+     .options = OPTION_OUTPUT | OPTION_QUICK, .timeout_ms = QUICK_TIMEOUT_MS,
+     .help = {
+         .summary = "Verify that the nodes are consistent and their files intact",
+         .details = "Runs the checks of 'holdfast status'. It also verifies that the nodes agree on the members, that "
+                    "no node has a gap between its state file and its log, that all nodes have the same state at one "
+                    "log index, and that every state file is intact.\n"
+                    "Each node reads its entire state file while it continues to serve requests. The command shows "
+                    "the progress.",
+         .notes = {{OPTION_TIMEOUT, NODE_TIMEOUT_NOTE}},
+         .examples = "holdfast check\n"
+                     "holdfast check --quick",
+         .exits = HEALTH_EXITS}},
+
+    {.name = "ping", .usage = "", .group = GROUP_MONITORING, .run = cmd_ping,
+     .options = OPTION_OUTPUT, .timeout_ms = QUICK_TIMEOUT_MS,
+     .help = {
+         .summary = "Measure the response time of each node in --nodes",
+         .notes = {{OPTION_TIMEOUT, NODE_TIMEOUT_NOTE}},
+         .examples = "holdfast ping",
+         .exits = "0\tEvery node responded.\n"
+                  "3\tA node did not respond.\n"
+                  "5\tA node rejected the login."}},
+
+    {.name = "slow", .usage = "[COUNT]", .group = GROUP_MONITORING, .run = cmd_slow, .args_max = 1,
+     .options = OPTION_OUTPUT, .timeout_ms = QUICK_TIMEOUT_MS,
+     .help = {
+         .summary = "Show recent slow requests and their slowest phase",
+         .details = "Fetches the last COUNT slow requests from each node in --nodes (default: 10, at most 1000), and "
+                    "prints them newest first. Each node records the requests of its own clients that take longer "
+                    "than the setting slowlog_log_slower_than.\n"
+                    "A line shows the time, the total duration, the slowest phase and its duration, the node, and the "
+                    "start of the request. JSON output has every phase, in microseconds. The phases are:\n"
+                    "queue\tWaiting in the node that received the request.\n"
+                    "leader\tWaiting for a leader during an election or a failover.\n"
+                    "forward\tForwarding the request to the leader.\n"
+                    "sync\tWaiting for the leader's fsync.\n"
+                    "replication\tWaiting for a majority to store the entry.\n"
+                    "apply\tApplying the entry.\n"
+                    "round\tConfirming leadership for a read.\n"
+                    "read\tExecuting the read.",
+         .notes = {{OPTION_TIMEOUT, NODE_TIMEOUT_NOTE}},
+         .examples = "holdfast slow 20",
+         .exits = "0\tEvery node responded.\n"
+                  "3\tA node did not respond."}},
+
+    {.name = "member", .group = GROUP_ADMINISTRATION, .run = cmd_member, .args_min = 1, .args_max = 3,
+     .options = OPTION_OUTPUT | OPTION_DRY_RUN | OPTION_FORCE, .verbs = member_verbs,
+     .help = {
+         .summary = "List and change the members of the cluster",
+         .details = "A membership change prints the member list before and after the change. The cluster rejects a "
+                    "change that would cost it its quorum.",
+         .exits = "0\tSuccess.\n"
+                  "5\tThe cluster rejected the change. The message gives the reason."}},
+
+    {.name = "leader", .group = GROUP_ADMINISTRATION, .run = cmd_leader, .args_min = 1, .args_max = 2,
+     .options = OPTION_OUTPUT | OPTION_DRY_RUN, .verbs = leader_verbs,
+     .help = {
+         .summary = "Transfer leadership to another node",
+         .exits = "0\tSuccess.\n"
+                  "5\tThe cluster rejected the transfer. The message gives the reason."}},
+
+    {.name = "drain", .usage = "NODE", .group = GROUP_ADMINISTRATION, .run = cmd_drain, .args_min = 1, .args_max = 1,
+     .options = OPTION_DRY_RUN | OPTION_FORCE, .timeout_ms = DRAIN_TIMEOUT_MS,
+     .help = {
+         .summary = "Shut a node down cleanly",
+         .details = "The node transfers leadership if it is the leader, finishes the requests in flight, and exits. It "
+                    "remains a member. Its clients must reconnect to the other nodes.\n" CTL_HELP_NODE,
+         .notes = {{OPTION_FORCE, "Drain the node even if the cluster loses its quorum."}},
+         .examples = "holdfast drain n2 --dry-run\n"
+                     "holdfast drain n2",
+         .exits = "0\tThe node has exited.\n"
+                  "4\tThe node did not exit within the timeout. It may still exit.\n"
+                  "5\tThe drain was rejected, for example because the cluster would lose its quorum or another drain "
+                  "is in progress."}},
+
+    {.name = "cert", .group = GROUP_ADMINISTRATION, .run = cmd_cert, .args_min = 1, .args_max = ARGS_ANY,
+     .options = OPTION_DAYS, .is_local = true, .verbs = cert_verbs,
+     .help = {
+         .summary = "Create a CA and TLS certificates for nodes and users",
+         .details = "All files are stored in the directory DIR. To renew a node's or a user's certificate, run the "
+                    "same command again.\n"
+                    "To use TLS with any holdfast command, set HOLDFAST_CA to the path of ca.crt. To present a client "
+                    "certificate, also set HOLDFAST_CERT and HOLDFAST_KEY.",
+         .is_offline = true,
+         .exits = "0\tThe certificate and its key were written.\n"
+                  "7\tA file could not be written.\n"
+                  "8\tThe CA is missing, invalid or expired, or 'cert authority' found an existing CA."}},
+
+    {.name = "backup", .usage = "FILE\nDIR [--keep N]", .group = GROUP_BACKUP, .run = cmd_backup,
+     .args_min = 1, .args_max = ARGS_ANY, .options = OPTION_OUTPUT | OPTION_KEEP | OPTION_FORCE,
+     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .verbs = backup_verbs,
+     .help = {
+         .summary = "Back up a running cluster, or verify a backup",
+         .details = "Fetches a consistent copy of all data, from a follower if possible. The copy includes every write "
+                    "that was acknowledged before the command started. If the target is an existing directory, the "
+                    "file is named after the current time in UTC.\n"
+                    "A backup is an SQLite file. It gets its final name only after verification and fsync. The "
+                    "command replaces or removes only earlier backups of the same cluster and feature level.",
+         .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE},
+                   {OPTION_FORCE, "Back up even if the cluster has no leader. The backup may be stale."}},
+         .examples = "holdfast backup backup.db\n"
+                     "mkdir -p backups && holdfast backup backups --keep 7",
+         .exits = "0\tThe backup was written.\n"
+                  "3\tNo node could provide a backup.\n"
+                  "7\tThe file could not be written."}},
+
+    {.name = "restore", .usage = "FILE", .group = GROUP_BACKUP, .run = cmd_restore, .args_min = 1, .args_max = 1,
+     .options = OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN,
+     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
+     .help = {
+         .summary = "Restore all keys or selected keys from a backup",
+         .details = "A full restore requires a cluster without keys, and is atomic. Fencing tokens jump ahead, so "
+                    "that tokens from before the restore are not reused.\n"
+                    "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
+                    "written atomically, and existing keys are kept unless you use --replace.\n"
+                    "Keys get the TTL that remained when the backup was made. Users, sessions, locks, rate limits "
+                    "and circuit breakers are not restored.",
+         .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE}, {OPTION_DATABASE, SOURCE_DATABASE_NOTE}},
+         .examples = "holdfast restore backup.db --prefix config --replace",
+         .exits = "0\tThe keys were restored.\n"
+                  "1\tThe backup has no matching key.\n"
+                  "4\tThe restore was interrupted. Run the same command again.\n"
+                  "8\tFILE is unreadable or corrupt."}},
+
+    {.name = "export", .usage = "[FILE]", .group = GROUP_BACKUP, .run = cmd_export, .args_max = 1,
+     .options = OPTION_SOME_KEYS | OPTION_BACKUP, .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
+     .help = {
+         .summary = "Write keys as JSON Lines",
+         .details = "Writes one JSON object per key to FILE (default: standard output). An object has the fields "
+                    "'key', 'type' and 'value', and may have 'ttl_ms' and 'database'. Bytes that are not valid UTF-8 "
+                    "appear as '{\"hex\":\"00ff\"}'. Rate limits and circuit breakers are not exported.\n"
+                    "The export is a consistent snapshot. To get one, the command fetches a backup into TMPDIR "
+                    "(default: /var/tmp).",
+         .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE}, {OPTION_DATABASE, SOURCE_DATABASE_NOTE}},
+         .examples = "holdfast export keys.jsonl\n"
+                     "holdfast export --backup backup.db --prefix config",
+         .exits = "0\tThe keys were exported.\n"
+                  "7\tThe output could not be written.\n"
+                  "8\tThe file of --backup is unreadable or corrupt."}},
+
+    {.name = "import", .usage = "SOURCE", .group = GROUP_BACKUP, .run = cmd_import, .args_min = 1, .args_max = 1,
+     .options = OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN | OPTION_TTL,
+     .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
+     .help = {
+         .summary = "Import keys from JSON Lines, Redis or etcd",
+         .details = "The entire source is read and validated before any key is written. Each key is written "
+                    "atomically, to the same database number as in the source. Existing keys are kept unless you use "
+                    "--replace. A set, sorted set or stream stops the import unless you use --skip. SOURCE is one of:\n"
+                    "FILE, -\tJSON Lines in the format of 'holdfast export', in which only 'key' and 'value' are "
+                    "required, or the output of 'etcdctl get --prefix \"\" -w json'. A '-' reads standard input.\n"
+                    "dump.rdb, FILE.aof, appendonlydir\tRedis data files. Requires redis-server or valkey-server in "
+                    "PATH.\n"
+                    "redis://HOST[:PORT][/DATABASE]\tA running Redis server. Put its password in REDISCLI_AUTH, or "
+                    "write 'USER:PASSWORD@' before HOST.\n"
+                    "rediss://HOST[:PORT][/DATABASE]\tThe same over TLS. REDIS_CA names the CA file (default: the "
+                    "system's CAs). REDIS_CERT and REDIS_KEY name a client certificate and its key.",
+         .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE}, {OPTION_DATABASE, SOURCE_DATABASE_NOTE},
+                   {OPTION_TTL, "Give this TTL to etcd keys that have a lease. Other keys are not affected."}},
+         .examples = "holdfast import keys.jsonl --dry-run\n"
+                     "holdfast import keys.jsonl --replace",
+         .exits = "0\tThe keys were imported.\n"
+                  "1\tThe source has no matching key.\n"
+                  "4\tThe import was interrupted. Run the same command again.\n"
+                  "8\tSOURCE is unreadable or invalid."}},
+
+    {.name = "recover", .group = GROUP_BACKUP, .run = cmd_recover, .args_min = 1, .args_max = ARGS_ANY,
+     .options = OPTION_OUTPUT | OPTION_INTO | OPTION_MEMBERS | OPTION_UNTIL | OPTION_FORGET_USERS,
+     .is_local = true, .verbs = recover_verbs,
+     .help = {
+         .summary = "Build a new cluster offline from data directories or backups",
+         .details = "Use this command when a cluster has permanently lost its quorum. Each COPY is a backup or the "
+                    "data directory of a stopped node, and its data is not modified. The state of one copy is combined "
+                    "with the log of another if that recovers more writes.",
+         .is_offline = true,
+         .exits = "0\tSuccess.\n"
+                  "7\tThe new data directory could not be written.\n"
+                  "8\tA COPY is unusable, or the copies do not contain a recoverable state."}},
+
+    {.name = "completion", .usage = "bash|zsh", .group = GROUP_OTHER, .run = cmd_completion,
+     .args_min = 1, .args_max = 1, .is_local = true, .choices = "bash zsh",
+     .help = {
+         .summary = "Print the completion script for bash or zsh",
+         .is_offline = true,
+         .examples = "source <(holdfast completion bash)",
+         .exits = "0\tThe script was printed."}},
+
+    {.name = "help", .usage = "[COMMAND [SUBCOMMAND]]", .group = GROUP_OTHER, .run = cmd_help, .args_max = 2,
+     .is_local = true,
+     .help = {
+         .summary = "Show the list of commands, or the help of one command",
+         .is_offline = true,
+         .examples = "holdfast help lock\n"
+                     "holdfast help member replace",
+         .exits = "0\tThe help was printed.\n"
+                  "2\tThe command does not exist."}},
 };
+// clang-format on
+
 const size_t n_commands = sizeof commands / sizeof *commands;
 
 const struct command *find_command(const char *name)
@@ -182,6 +375,14 @@ const struct command *find_command(const char *name)
         if (strcmp(commands[i].name, name) == 0)
             return &commands[i];
     }
-    fprintf(stderr, "holdfast: there is no command '%s'; 'holdfast help' lists them\n", name);
+    ctl_say(CTL_USAGE, "unknown command '%s'; run 'holdfast help' for a list", name);
+    return NULL;
+}
+
+const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name)
+{
+    for (const struct ctl_verb *v = verbs; v != NULL && v->name != NULL; v++)
+        if (strcmp(v->name, name) == 0)
+            return v;
     return NULL;
 }

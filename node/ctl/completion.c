@@ -4,28 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
-/* What may stand behind a command, where that is one of a few words. */
-static const struct {
-    const char *command, *words;
-} followers[] = {
-    {"member", "list token add promote demote remove replace update-address relocate"},
-    {"leader", "transfer"},
-    {"backup", "verify"},
-    {"recover", "plan apply"},
-    {"cert", "authority node user"},
-    {"lock", "list info break"},
-    {"session", "list info close"},
-    {"completion", "bash zsh"},
-};
-
 static void print_words_of(const struct command *command)
 {
     char names[512];
     options_names(command->options | OPTION_EVERYWHERE, names, sizeof names);
     printf("    %s) words='%s'", command->name, names);
-    for (size_t i = 0; i < sizeof followers / sizeof *followers; i++)
-        if (strcmp(followers[i].command, command->name) == 0)
-            printf("; [ \"$COMP_CWORD\" -ne $((at + 1)) ] || words+=' %s'", followers[i].words);
+    if (command->verbs != NULL || command->choices != NULL) {
+        fputs("; [ \"$COMP_CWORD\" -ne $((at + 1)) ] || words+='", stdout);
+        for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
+            printf(" %s", v->name);
+        printf("%s%s'", command->choices != NULL ? " " : "", command->choices != NULL ? command->choices : "");
+    }
     puts(" ;;");
 }
 
@@ -60,10 +49,8 @@ static void print_completion(void)
 enum ctl_exit cmd_completion(struct ctl *ctl)
 {
     bool is_zsh = strcmp(ctl->argv[0], "zsh") == 0;
-    if (!is_zsh && strcmp(ctl->argv[0], "bash") != 0) {
-        fputs("Usage: holdfast completion bash|zsh\n", stderr);
-        return CTL_USAGE;
-    }
+    if (!is_zsh && strcmp(ctl->argv[0], "bash") != 0)
+        return ctl_usage("completion", NULL);
     if (is_zsh)
         puts("autoload -U +X bashcompinit && bashcompinit");
     print_completion();

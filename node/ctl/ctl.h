@@ -47,14 +47,37 @@ int ctl_call_node(const struct ctl *ctl, int node, int argc, const char *const *
 /* A reply of a type the command cannot have. */
 enum ctl_exit ctl_surprised(void);
 
-/* One of several verbs under one name, by the first argument. */
+#define CTL_NOTES_MAX 4
+#define CTL_HELP_NODE "NODE is a node ID, such as n1 or 1, or the node's client or peer address as HOST:PORT."
+
+/* The help page of a command or a verb. help.c wraps the text. */
+struct ctl_help {
+    const char *summary; /* One line without a full stop. */
+    const char *details; /* Optional. Each line is a paragraph, or a list entry of the form "term\tdescription". */
+    struct {
+        uint64_t option;
+        const char *text;   /* NULL: omit the option. */
+    } notes[CTL_NOTES_MAX]; /* Options whose meaning on this page differs from the standard description. */
+    const char *examples;   /* Shell commands of at most 78 columns, one per line. */
+    const char *exits;      /* Lines of "status\tmeaning". A verb inherits its command's if this is NULL. */
+    bool is_offline;        /* It contacts no node, so --timeout has no effect. */
+};
+
+/* One of several verbs under one name, by the first argument. Help calls them subcommands. A table of verbs ends with a
+ * NULL name. */
 struct ctl_verb {
     const char *name, *usage;
     int args_min, args_max;
     enum ctl_exit (*run)(struct ctl *ctl); /* argv[0] is the verb. */
     uint64_t options;                      /* Beside --output and those of every command. */
+    struct ctl_help help;
 };
-enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs, size_t n);
+extern const struct ctl_verb backup_verbs[], cert_verbs[], leader_verbs[], lock_verbs[], member_verbs[],
+    recover_verbs[], session_verbs[];
+enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs);
+/* These print an error to stderr and return CTL_USAGE. `verb` is NULL for the usage of the whole command. */
+enum ctl_exit ctl_usage(const char *command, const struct ctl_verb *verb);
+enum ctl_exit ctl_unknown_verb(const char *command, const char *word);
 
 enum ctl_exit cmd_help(struct ctl *ctl);
 enum ctl_exit cmd_status(struct ctl *ctl);

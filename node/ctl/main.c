@@ -10,24 +10,21 @@
 
 /* ---- What commands share ---- */
 
-enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs, size_t n)
+enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
 {
-    for (size_t i = 0; i < n; i++) {
-        const struct ctl_verb *v = &verbs[i];
-        uint64_t foreign = ctl->options->given & ~(v->options | OPTION_OUTPUT | OPTION_EVERYWHERE);
-        if (strcmp(v->name, ctl->argv[0]) != 0)
-            continue;
-        if (foreign != 0) {
-            fprintf(stderr, "holdfast: '%s %s' takes no --%s\n", command, v->name, options_name(foreign));
-            return CTL_USAGE;
-        }
-        if (ctl->argc - 1 >= v->args_min && ctl->argc - 1 <= v->args_max)
-            return v->run(ctl);
-        fprintf(stderr, "Usage: holdfast %s %s%s%s\n", command, v->name, v->usage[0] != '\0' ? " " : "", v->usage);
-        return CTL_USAGE;
-    }
-    fprintf(stderr, "holdfast: there is no '%s %s'; 'holdfast help %s' lists them\n", command, ctl->argv[0], command);
-    return CTL_USAGE;
+    return ctl_say(CTL_USAGE, "unknown subcommand '%s %s'; see 'holdfast help %s'", command, word, command);
+}
+
+enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs)
+{
+    const struct ctl_verb *v = find_verb(verbs, ctl->argv[0]);
+    if (v == NULL)
+        return ctl_unknown_verb(command, ctl->argv[0]);
+    uint64_t foreign = ctl->options->given & ~(v->options | OPTION_OUTPUT | OPTION_EVERYWHERE);
+    if (foreign != 0)
+        return ctl_say(CTL_USAGE, "'%s %s' does not accept --%s; see 'holdfast help %s %s'", command, v->name,
+                       options_name(foreign), command, v->name);
+    return ctl->argc - 1 >= v->args_min && ctl->argc - 1 <= v->args_max ? v->run(ctl) : ctl_usage(command, v);
 }
 
 enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
@@ -104,7 +101,7 @@ int ctl_call_node(const struct ctl *ctl, int node, int argc, const char *const *
 
 enum ctl_exit ctl_surprised(void)
 {
-    fputs("holdfast: the node's answer makes no sense here\n", stderr);
+    fputs("holdfast: unexpected reply; check that --nodes lists Holdfast nodes of a compatible version\n", stderr);
     return CTL_PROTOCOL;
 }
 
@@ -115,12 +112,12 @@ static bool check_usage(const struct command *command, const struct options *o)
     uint64_t foreign = o->given & ~(command->options | OPTION_EVERYWHERE);
     int n = o->argc - 1;
     if (foreign != 0) {
-        fprintf(stderr, "holdfast: '%s' takes no --%s\n", command->name, options_name(foreign));
+        ctl_say(CTL_USAGE, "'%s' does not accept --%s; see 'holdfast help %s'", command->name, options_name(foreign),
+                command->name);
         return false;
     }
     if (n < command->args_min || n > command->args_max) {
-        fprintf(stderr, "Usage: holdfast %s%s%s\n", command->name, command->usage[0] != '\0' ? " " : "",
-                command->usage);
+        ctl_usage(command->name, n > 0 ? find_verb(command->verbs, o->argv[1]) : NULL);
         return false;
     }
     return true;
@@ -139,7 +136,8 @@ static void check_user(const struct options *o)
 {
     if ((o->given & OPTION_USER) != 0 && getenv("HOLDFAST_PASSWORD") == NULL &&
         getenv("HOLDFAST_PASSWORD_FILE") == NULL)
-        fputs("holdfast: --user is of no use without a password in $HOLDFAST_PASSWORD\n", stderr);
+        fputs("holdfast: --user has no effect without a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE\n",
+              stderr);
 }
 
 static int open_client(const struct options *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
@@ -178,7 +176,7 @@ static enum ctl_exit run_command(const struct options *o)
     if (command == NULL)
         return CTL_USAGE;
     if ((o->given & OPTION_HELP) != 0) {
-        print_command_help(command);
+        print_command_help(command, o->argv[1]);
         return CTL_OK;
     }
     if (!check_usage(command, o))
@@ -200,7 +198,8 @@ static enum ctl_exit run(const struct options *o)
     if (o->argc > 0)
         return run_command(o);
     if ((o->given & OPTION_HELP) == 0) {
-        fputs("Usage: holdfast [OPTION...] COMMAND [ARGUMENT...]; 'holdfast help' says more\n", stderr);
+        fputs("Usage: holdfast [OPTION...] COMMAND [ARGUMENT...]\nRun 'holdfast help' for a list of commands.\n",
+              stderr);
         return CTL_USAGE;
     }
     print_help();
@@ -214,7 +213,7 @@ int main(int argc, char **argv)
         return CTL_USAGE;
     enum ctl_exit status = run(&options);
     if (fflush(stdout) != 0 || ferror(stdout)) {
-        fputs("holdfast: the output could not be written\n", stderr);
+        fputs("holdfast: cannot write to standard output\n", stderr);
         return CTL_OUTPUT;
     }
     return status;

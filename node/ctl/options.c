@@ -12,52 +12,52 @@
 #define WATCH_MS_DEFAULT 2000
 #define DURATION_MS_MAX (100.0 * 365 * 24 * 3600 * 1000)
 
-static const struct option_row {
-    uint64_t bit;
-    const char *name;
-    char letter;              /* 0: none */
-    const char *value, *help; /* value NULL: takes none; [in brackets]: may be left out */
-} rows[] = {
+static const struct option_row rows[] = {
     {OPTION_NODES, "nodes", 'n', "LIST",
-     "host:port[,host:port...] of the nodes; else $HOLDFAST_NODES, else this machine"},
-    {OPTION_TIMEOUT, "timeout", 't', "TIME",
-     "how long to try in all: 2, 1.5s, 300ms; the help of a command has its default"},
-    {OPTION_USER, "user", 'u', "NAME", "log in as NAME; password: $HOLDFAST_PASSWORD, or in $HOLDFAST_PASSWORD_FILE"},
-    {OPTION_DATABASE, "database", 'd', "N",
-     "which database, 0 to 15; else $HOLDFAST_DATABASE, else 0 (export, import, restore: all)"},
-    {OPTION_OUTPUT, "output", 'o', "FORM", "table (for people) or json (stable, for programs)"},
-    {OPTION_TTL, "ttl", 0, "TIME", "the key (a lock: unless renewed) is gone after TIME: 30, 1.5s, 500ms, 10m, 2h, 7d"},
+     "Connect to these nodes, a comma-separated list of HOST:PORT (default: HOLDFAST_NODES, or ports 7401 to 7403 of "
+     "127.0.0.1)."},
+    {OPTION_USER, "user", 'u', "NAME",
+     "Log in as NAME (default: HOLDFAST_USER, or the default user). The password comes from the environment."},
+    {OPTION_TTL, "ttl", 0, "TIME", "Expire the key after TIME, such as 30, 500ms, 10m, 2h or 7d (default: never)."},
     {OPTION_TYPE, "type", 0, "TYPE",
-     "what Lua takes the value for: str, int, float, bool or json; else its looks decide"},
-    {OPTION_JSON, "json", 0, NULL, "the same as --type json"},
-    {OPTION_NX, "nx", 0, NULL, "only if there is no such key"},
-    {OPTION_XX, "xx", 0, NULL, "only if there is such a key"},
-    {OPTION_RAW, "raw", 0, NULL, "the bytes as they are: no newline after a value, nothing escaped"},
-    {OPTION_DRY_RUN, "dry-run", 0, NULL, "only say whether it would be done"},
-    {OPTION_FORCE, "force", 0, NULL, "also when a node is behind or too few of the voters can be seen"},
-    {OPTION_WAIT, "wait", 0, "TIME", "how long to wait for the lock (30s); 0: not at all"},
-    {OPTION_SHARED, "shared", 0, NULL, "together with others that share it"},
-    {OPTION_PERMITS, "permits", 0, "N/M", "the lock is a semaphore of M permits, of which N are taken"},
-    {OPTION_REASON, "reason", 0, "TEXT", "why: it goes to the logs of the nodes"},
-    {OPTION_RATE, "rate", 0, "N", "how many are allowed in the time of --per"},
-    {OPTION_PER, "per", 0, "TIME", "that time (1s)"},
-    {OPTION_FROM, "from", 0, "REVISION", "the first revision to tell of; else what happens from now on"},
-    {OPTION_WATCH, "watch", 0, "[TIME]", "look again every TIME (2s), until Ctrl-C"},
-    {OPTION_QUICK, "quick", 0, NULL, "without the state files, which take the longest"},
-    {OPTION_PREFIX, "prefix", 0, "TEXT", "the keys that begin with TEXT"},
-    {OPTION_MATCH, "match", 0, "PATTERN", "the keys that match a pattern of * ? [a-z]"},
-    {OPTION_YES, "yes", 'y', NULL, "without asking"},
-    {OPTION_INTO, "into", 0, "DIR", "the new data directory: empty, or not there yet"},
-    {OPTION_MEMBERS, "members", 0, "LIST", "id=host:port,... of the new members' peer addresses, that of DIR first"},
-    {OPTION_UNTIL, "until", 0, "INDEX", "leave out the log after this index"},
-    {OPTION_KEEP, "keep", 0, "N", "how many backups stay in the folder"},
-    {OPTION_REPLACE, "replace", 0, NULL, "write over keys that are there"},
-    {OPTION_FORGET_USERS, "forget-users", 0, NULL, "leave out users and passwords, for when nobody can log in"},
-    {OPTION_SKIP, "skip", 0, NULL, "leave out keys that the cluster cannot hold, and count them"},
-    {OPTION_BACKUP, "backup", 0, "FILE", "from this backup instead of the cluster"},
-    {OPTION_DAYS, "days", 0, "N", "for how long it is valid (an authority 3650, others 730)"},
-    {OPTION_HELP, "help", 'h', NULL, "this help"},
-    {OPTION_VERSION, "version", 'V', NULL, "the version"},
+     "Store the value with a type for Lua: str, int, float, bool or json (default: untyped)."},
+    {OPTION_JSON, "json", 0, NULL, "The same as '--type json'."},
+    {OPTION_NX, "nx", 0, NULL, "Set the key only if it does not exist."},
+    {OPTION_XX, "xx", 0, NULL, "Set the key only if it exists."},
+    {OPTION_RAW, "raw", 0, NULL, "Print the bytes unchanged."},
+    {OPTION_WAIT, "wait", 0, "TIME", "Wait at most TIME for the lock; 0 means do not wait (default: 30 s)."},
+    {OPTION_SHARED, "shared", 0, NULL, "Acquire the lock in shared mode (default: exclusive)."},
+    {OPTION_PERMITS, "permits", 0, "N/M", "Use the lock as a semaphore, and acquire N of its M permits."},
+    {OPTION_REASON, "reason", 0, "TEXT", "Record TEXT in the nodes' logs."},
+    {OPTION_RATE, "rate", 0, "N", "Allow N requests per window (required)."},
+    {OPTION_PER, "per", 0, "TIME", "Set the length of the window (default: 1 s)."},
+    {OPTION_FROM, "from", 0, "REVISION", "Start at REVISION (default: the next change)."},
+    {OPTION_WATCH, "watch", 0, "[TIME]", "Refresh every TIME until interrupted (default: 2 s)."},
+    {OPTION_QUICK, "quick", 0, NULL, "Skip the state files, which take the longest to verify."},
+    {OPTION_PREFIX, "prefix", 0, "TEXT", "Select the keys that start with TEXT."},
+    {OPTION_MATCH, "match", 0, "PATTERN",
+     "Select the keys that match a glob pattern, which may use '*', '?' and '[a-z]'."},
+    {OPTION_YES, "yes", 'y', NULL, "Do not ask for confirmation."},
+    {OPTION_INTO, "into", 0, "DIR", "Create the new data directory here (required). DIR must be empty or not exist."},
+    {OPTION_MEMBERS, "members", 0, "LIST",
+     "Set the new members and their peer addresses, as a comma-separated list of ID=HOST:PORT. DIR becomes the first "
+     "member (default: the node of the first COPY, at its old address)."},
+    {OPTION_UNTIL, "until", 0, "INDEX", "Ignore log entries after INDEX (default: use the entire log)."},
+    {OPTION_KEEP, "keep", 0, "N", "Keep only the newest N backups in DIR (default: keep all)."},
+    {OPTION_REPLACE, "replace", 0, NULL, "Overwrite existing keys."},
+    {OPTION_FORGET_USERS, "forget-users", 0, NULL,
+     "Discard all users and passwords, for when you can no longer log in."},
+    {OPTION_SKIP, "skip", 0, NULL, "Skip and count the keys that the cluster cannot store, instead of failing."},
+    {OPTION_BACKUP, "backup", 0, "FILE", "Read the keys from a backup instead of the cluster."},
+    {OPTION_DAYS, "days", 0, "N", "Make the certificate valid for N days, but not longer than its CA (default: 730)."},
+    {OPTION_DRY_RUN, "dry-run", 0, NULL, "Check the request, but change nothing."},
+    {OPTION_FORCE, "force", 0, NULL, "Proceed even if a node is lagging or too few voters are reachable."},
+    {OPTION_DATABASE, "database", 'd', "N", "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."},
+    {OPTION_OUTPUT, "output", 'o', "FORMAT", "Print 'table' for people or 'json' for programs (default: table)."},
+    {OPTION_TIMEOUT, "timeout", 't', "TIME",
+     "Give up after TIME, including retries (default: 5 s, unless the command's help gives another value)."},
+    {OPTION_HELP, "help", 'h', NULL, "Show the help."},
+    {OPTION_VERSION, "version", 'V', NULL, "Show the version."},
 };
 #define N_ROWS (sizeof rows / sizeof *rows)
 #define LONG_ONLY 256 /* getopt_long() answers LONG_ONLY + row for every option. */
@@ -80,18 +80,9 @@ void options_names(uint64_t mask, char *ret, size_t size)
             len += (size_t)snprintf(ret + len, size - len, "%s--%s", len > 0 ? " " : "", rows[i].name);
 }
 
-void options_print(uint64_t mask)
+const struct option_row *options_row(size_t i)
 {
-    for (size_t i = 0; i < N_ROWS; i++) {
-        const struct option_row *row = &rows[i];
-        char left[40];
-        if ((row->bit & mask) == 0)
-            continue;
-        char letter[] = {'-', row->letter, ',', ' ', '\0'};
-        snprintf(left, sizeof left, "%s--%s%s%s", row->letter != 0 ? letter : "    ", row->name,
-                 row->value != NULL ? " " : "", row->value != NULL ? row->value : "");
-        printf("  %-20s  %s\n", left, row->help);
-    }
+    return i < N_ROWS ? &rows[i] : NULL;
 }
 
 bool options_duration(const char *text, int64_t *ret_ms)
@@ -118,7 +109,7 @@ bool options_duration(const char *text, int64_t *ret_ms)
 
 static bool bad_value(const struct option_row *row, const char *value, const char *want)
 {
-    fprintf(stderr, "holdfast: --%s %s: %s\n", row->name, value, want);
+    fprintf(stderr, "holdfast: invalid value '%s' for --%s: expected %s\n", value, row->name, want);
     return false;
 }
 
@@ -158,36 +149,37 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         o->database = value;
         return true;
     case OPTION_TIMEOUT:
-        return options_duration(value, &o->timeout_ms) ||
-               bad_value(row, value, "a time like 2, 1.5s or 300ms is needed");
+        return options_duration(value, &o->timeout_ms) || bad_value(row, value, "a duration such as 2, 1.5s or 300ms");
     case OPTION_TTL:
-        return options_duration(value, &o->ttl_ms) || bad_value(row, value, "a time like 30, 500ms or 2h is needed");
+        return options_duration(value, &o->ttl_ms) || bad_value(row, value, "a duration such as 30, 500ms or 2h");
     case OPTION_WAIT:
         o->wait_ms = 0;
         return strcmp(value, "0") == 0 || options_duration(value, &o->wait_ms) ||
-               bad_value(row, value, "a time like 0, 30 or 500ms is needed");
+               bad_value(row, value, "0 or a duration such as 30 or 500ms");
     case OPTION_DAYS:
         return (revision_read(value, &o->days) && o->days <= DAYS_MAX) ||
-               bad_value(row, value, "a number from 1 to 36500 is needed");
+               bad_value(row, value, "an integer from 1 to 36500");
     case OPTION_PERMITS:
-        return permits_read(value, o) || bad_value(row, value, "a share like 1/4 is needed");
+        return permits_read(value, o) || bad_value(row, value, "N/M with N from 1 to M, such as 1/4");
     case OPTION_RATE:
-        return rate_read(value, o) || bad_value(row, value, "a number from 1 on is needed");
+        return rate_read(value, o) || bad_value(row, value, "an integer from 1 to 999999999");
     case OPTION_PER:
-        return options_duration(value, &o->per_ms) || bad_value(row, value, "a time like 1s or 500ms is needed");
+        return options_duration(value, &o->per_ms) || bad_value(row, value, "a duration such as 1s or 500ms");
     case OPTION_FROM:
-        return revision_read(value, &o->from) || bad_value(row, value, "a revision, a number from 1 on, is needed");
+        return revision_read(value, &o->from) || bad_value(row, value, "a revision, which is a positive integer");
     case OPTION_WATCH:
         o->watch_ms = WATCH_MS_DEFAULT;
         return value == NULL || options_duration(value, &o->watch_ms) ||
-               bad_value(row, value, "a time like 5 or 500ms is needed");
+               bad_value(row, value, "a duration such as 5 or 500ms");
     case OPTION_REASON:
         o->reason = value;
         return true;
     case OPTION_PREFIX:
     case OPTION_MATCH:
-        if (o->prefix != NULL || o->match != NULL)
-            return bad_value(row, value, "one --prefix or --match at a time");
+        if (o->prefix != NULL || o->match != NULL) {
+            ctl_say(CTL_USAGE, "use only one --prefix or --match");
+            return false;
+        }
         *(row->bit == OPTION_PREFIX ? &o->prefix : &o->match) = value;
         return true;
     case OPTION_BACKUP:
@@ -200,16 +192,16 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         o->members = value;
         return true;
     case OPTION_UNTIL:
-        return revision_read(value, &o->until) || bad_value(row, value, "an index, a number from 1 on, is needed");
+        return revision_read(value, &o->until) || bad_value(row, value, "a log index, which is a positive integer");
     case OPTION_KEEP:
-        return revision_read(value, &o->keep) || bad_value(row, value, "a number from 1 on is needed");
+        return revision_read(value, &o->keep) || bad_value(row, value, "a positive integer");
     case OPTION_TYPE:
     case OPTION_JSON:
         o->type = value != NULL ? value : "json";
         return true;
     case OPTION_OUTPUT:
         o->json = strcmp(value, "json") == 0;
-        return o->json || strcmp(value, "table") == 0 || bad_value(row, value, "either table or json");
+        return o->json || strcmp(value, "table") == 0 || bad_value(row, value, "table or json");
     default:
         return true;
     }

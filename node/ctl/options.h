@@ -46,6 +46,13 @@ enum option_bit {
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 
+struct option_row {
+    uint64_t bit;
+    const char *name;
+    char letter;              /* 0: none */
+    const char *value, *help; /* value NULL: takes none; [in brackets]: may be left out */
+};
+
 struct options {
     uint64_t given; /* enum option_bit, or'ed */
     const char *nodes, *user, *database;
@@ -63,8 +70,8 @@ struct options {
 bool options_parse(int argc, char **argv, struct options *ret);
 /* "30", "1.5s", "500ms", "10m", "2h", "7d"; more than nothing. */
 bool options_duration(const char *text, int64_t *ret_ms);
-/* The options of `mask`, one a line, as help shows them. */
-void options_print(uint64_t mask);
+/* Returns row i of the table of options, in the order of the help, or NULL after the last row. */
+const struct option_row *options_row(size_t i);
 /* "--nodes --timeout ...": those of `mask`. */
 void options_names(uint64_t mask, char *ret, size_t size);
 /* The name of the first option in `bits`. */
