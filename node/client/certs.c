@@ -14,9 +14,10 @@ static bool take_path(const char *given, const char *option, const char *variabl
     if (path == NULL)
         return true;
     if (snprintf(ret, CERTS_PATH_MAX, "%s", path) >= CERTS_PATH_MAX)
-        snprintf(why, TLS_WHY_MAX, "%s: a path has at most %d bytes", name, CERTS_PATH_MAX - 1);
+        snprintf(why, TLS_WHY_MAX, "%s: the path is %zu bytes long (limit: %d)", name, strlen(path),
+                 CERTS_PATH_MAX - 1);
     else if (strstr(path, "-----BEGIN") != NULL)
-        snprintf(why, TLS_WHY_MAX, "%s: the name of a file is needed, not its text", name);
+        snprintf(why, TLS_WHY_MAX, "%s: expected the path of a PEM file, not its contents", name);
     else if (eaccess(path, R_OK) != 0)
         snprintf(why, TLS_WHY_MAX, "%s: cannot read '%.150s': %s", name, path, strerror(errno));
     else
@@ -34,7 +35,7 @@ bool certs_init(struct certs *c, const struct client_options *options, char why[
         return true;
     if (c->ca[0] != '\0' && c->cert[0] != '\0')
         return take_path(options->key, "key", "HOLDFAST_KEY", why, c->key);
-    snprintf(why, TLS_WHY_MAX, "a client's certificate needs both ca (HOLDFAST_CA) and cert (HOLDFAST_CERT)");
+    snprintf(why, TLS_WHY_MAX, "a client certificate requires both ca (HOLDFAST_CA) and cert (HOLDFAST_CERT)");
     return false;
 }
 

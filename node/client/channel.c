@@ -334,6 +334,6 @@ int channel_receive(struct channel *ch, int64_t deadline_ms, struct resp_value *
             return rc;
     }
     if (status != RESP_VALUE_DONE)
-        return fail(ch, CHANNEL_EPROTOCOL, "the answer is not RESP");
+        return fail(ch, CHANNEL_EPROTOCOL, "the reply is not valid RESP");
     return take_reply(ch, ret);
 }

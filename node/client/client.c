@@ -88,7 +88,7 @@ static int set_database(struct client *c, const char *given)
         return 0;
     unsigned long n = strtoul(text, &end, 10);
     if (text[0] < '0' || text[0] > '9' || *end != '\0' || n >= CLIENT_DATABASES) {
-        snprintf(c->message, sizeof c->message, "database: '%.40s' is not a number from 0 to %d", text,
+        snprintf(c->message, sizeof c->message, "database: '%.40s' is not an integer from 0 to %d", text,
                  CLIENT_DATABASES - 1);
         return CLIENT_EINVAL;
     }
@@ -235,7 +235,8 @@ static enum attempt lost(struct client *c, struct call *call, int rc)
     call->maybe = true;
     if (rc != CLIENT_EUNAVAILABLE || !call->is_write || call->is_once)
         return leave(c, call, rc);
-    snprintf(c->message, sizeof c->message, "the request was sent, and no answer came: %s", c->leader_conn.message);
+    snprintf(c->message, sizeof c->message, "the outcome is unknown: the request was sent, but no reply arrived: %s",
+             c->leader_conn.message);
     leader_conn_move_on(&c->leader_conn, true);
     return failed(call, CLIENT_EUNKNOWN);
 }
@@ -376,11 +377,12 @@ static void pause_before_retry(unsigned n_pauses, int64_t deadline_ms)
 static int unavailable(struct client *c, const struct call *call)
 {
     if (call->is_write && call->maybe) {
-        snprintf(c->message, sizeof c->message, "the request was sent, and no node could tell what became of it: %s",
-                 call->last);
+        snprintf(c->message, sizeof c->message,
+                 "the outcome is unknown: the request was sent, but no node confirmed it: %s", call->last);
         return CLIENT_EUNKNOWN;
     }
-    snprintf(c->message, sizeof c->message, "not done within %u ms; last: %s", c->timeout_ms, call->last);
+    snprintf(c->message, sizeof c->message, "the request was not executed within %u ms; last error: %s", c->timeout_ms,
+             call->last);
     return CLIENT_EUNAVAILABLE;
 }
 
@@ -486,8 +488,8 @@ static int open_session(struct client *c, int64_t deadline_ms)
     int64_t sent_ms = channel_now_ms();
     int rc = call_many(c, &call, &request);
     if (rc == 0 && reply->type != RESP_INT) {
-        snprintf(c->message, sizeof c->message, "%s: no session: %s", c->node,
-                 reply->type == RESP_ERROR ? reply->bytes : "an answer of another kind");
+        snprintf(c->message, sizeof c->message, "%s: cannot open a session: %s", c->node,
+                 reply->type == RESP_ERROR ? reply->bytes : "unexpected reply type");
         rc = CLIENT_EPROTOCOL;
     }
     uint64_t session = rc == 0 ? (uint64_t)reply->n : 0;
@@ -589,7 +591,7 @@ static int session_ended(struct client *c, struct call *call)
     c->n_sessions_lost++;
     drop_session(c);
     drop_replies(call);
-    snprintf(c->message, sizeof c->message, "the session ended before the write's outcome was known");
+    snprintf(c->message, sizeof c->message, "the session expired or was closed before the write's outcome was known");
     if (call->maybe)
         return CLIENT_EUNKNOWN;
     return channel_now_ms() < call->deadline_ms ? 0 : CLIENT_EUNAVAILABLE;

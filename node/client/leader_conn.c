@@ -223,8 +223,8 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
         return 0;
     int former = s->cluster[0] == '\0' ? -1 : find_former_cluster(s, s->reported, deadline_ms);
     if (former >= 0) {
-        snprintf(s->message, sizeof s->message, "%s is a node of another cluster than %s", s->nodes[s->at].name,
-                 s->nodes[former].name);
+        snprintf(s->message, sizeof s->message, "%s and %s belong to different clusters; correct the node list",
+                 s->nodes[s->at].name, s->nodes[former].name);
         s->cluster_at = former;
         return CLIENT_EUNAVAILABLE;
     }

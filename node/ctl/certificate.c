@@ -76,7 +76,7 @@ bool certificate_make(struct certificate *c, const struct certificate_wish *wish
         X509_sign(x, by->key, digest_for(by->key)) > 0)
         return true;
     const char *why = ERR_reason_error_string(ERR_peek_error());
-    ctl_say(CTL_INPUT, "the certificate cannot be made: %s", why != NULL ? why : "out of memory");
+    ctl_say(CTL_INPUT, "cannot create the certificate: %s", why != NULL ? why : "out of memory");
     return false;
 }
 
@@ -94,14 +94,14 @@ static bool load_part(struct certificate *c, const char *stem, bool is_key)
     snprintf(path, sizeof path, "%s.%s", stem, is_key ? "key" : "crt");
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        ctl_say(CTL_INPUT, "%s: %s; 'holdfast cert authority DIR' makes an authority", path, strerror(errno));
+        ctl_say(CTL_INPUT, "%s: %s; create a CA with 'holdfast cert authority DIR'", path, strerror(errno));
         return false;
     }
     bool ok = is_key ? PEM_read_PrivateKey(file, &c->key, NULL, NULL) != NULL
                      : PEM_read_X509(file, &c->x509, NULL, NULL) != NULL;
     fclose(file);
     if (!ok)
-        ctl_say(CTL_INPUT, "%s is no %s in PEM", path, is_key ? "key" : "certificate");
+        ctl_say(CTL_INPUT, "%s is not a %s in PEM format", path, is_key ? "private key" : "certificate");
     return ok;
 }
 
@@ -110,9 +110,9 @@ bool certificate_load_authority(struct certificate *c, const char *stem)
     if (!load_part(c, stem, false) || !load_part(c, stem, true))
         return false;
     if (X509_check_ca(c->x509) == 0 || X509_check_private_key(c->x509, c->key) != 1)
-        ctl_say(CTL_INPUT, "%s.crt and %s.key are not an authority and its key", stem, stem);
+        ctl_say(CTL_INPUT, "%s.crt and %s.key are not a CA certificate and its private key", stem, stem);
     else if (X509_cmp_current_time(X509_get0_notAfter(c->x509)) <= 0)
-        ctl_say(CTL_INPUT, "%s.crt has expired", stem);
+        ctl_say(CTL_INPUT, "%s.crt has expired; create a new CA in another directory", stem);
     else
         return true;
     return false;
@@ -153,7 +153,7 @@ bool certificate_store(const struct certificate *c, const char *stem)
     if (write_draft(c, true, key) && write_draft(c, false, crt) && give_name(key, stem, "key") &&
         give_name(crt, stem, "crt"))
         return true;
-    ctl_say(CTL_OUTPUT, "%s.crt and its key cannot be written: %s", stem, strerror(errno));
+    ctl_say(CTL_OUTPUT, "cannot write %s.crt and its key: %s", stem, strerror(errno));
     unlink(key);
     unlink(crt);
     return false;

@@ -30,10 +30,10 @@ static void show(struct errand *e, const char *path)
         ctl_print_json(json);
         return;
     }
-    printf("%s is whole: %" PRIu64 " keys in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64
+    printf("%s is intact: %" PRIu64 " keys in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64
            "%s%s%s%s\n",
            path, c->keys, (double)c->state.bytes / (1 << 20), c->state.applied,
-           show_cluster(c->cluster_id, c->identity.value, cluster), c->level, c->made_s != 0 ? ", made " : "",
+           show_cluster(c->cluster_id, c->identity.value, cluster), c->level, c->made_s != 0 ? ", created " : "",
            c->made_s != 0 ? show_time(c->made_s, when) : "", e->from != NULL ? " by " : "",
            e->from != NULL ? e->from : "");
 }
@@ -48,10 +48,11 @@ static bool may_write(struct errand *e, const char *path)
         return true;
     if (error[0] != '\0')
         return job_fail(&e->job, JOB_OUTPUT, "%s cannot be read, so it is not replaced: %s", path, error);
-    return job_fail(&e->job, JOB_OUTPUT,
-                    "%s is there, and is not an earlier backup of this cluster at this feature level: remove it, or "
-                    "choose another name",
-                    path);
+    return job_fail(
+        &e->job, JOB_OUTPUT,
+        "%s already exists and is not an earlier backup of this cluster at this feature level: remove it, or "
+        "choose another name",
+        path);
 }
 
 static int is_named_by_us(const struct dirent *entry)
@@ -153,11 +154,12 @@ enum ctl_exit cmd_backup(struct ctl *ctl)
         return ctl_run_verb(ctl, "backup", backup_verbs);
     bool is_folder = stat(target, &st) == 0 && S_ISDIR(st.st_mode);
     if (ctl->options->keep != 0 && !is_folder)
-        return ctl_say(CTL_USAGE, "--keep is for a folder of backups, and there is no folder %s", target);
+        return ctl_say(CTL_USAGE, "--keep requires a directory, but %s is not an existing directory", target);
     if (strcmp(target, "-") == 0 || target[0] == '\0')
-        return ctl_say(CTL_USAGE, "a backup goes to a file, where it is checked");
+        return ctl_say(CTL_USAGE,
+                       "a backup must be written to a file so that it can be verified; give a file or directory name");
     if (!is_folder && target[strlen(target) - 1] == '/')
-        return ctl_say(CTL_OUTPUT, "there is no folder %s", target);
+        return ctl_say(CTL_OUTPUT, "the directory %s does not exist; create it first", target);
     for (size_t len = strlen(target); is_folder && len > 1 && target[len - 1] == '/'; len--)
         target[len - 1] = '\0';
     errand_begin(&e, ctl);

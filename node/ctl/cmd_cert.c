@@ -31,7 +31,7 @@ static void tell(const struct certificate *c, const char *stem)
     char day[32];
     ASN1_TIME_to_tm(X509_get0_notAfter(c->x509), &end);
     strftime(day, sizeof day, "%Y-%m-%d", &end);
-    printf("%s.crt and %s.key, valid until %s\n", stem, stem, day);
+    printf("wrote %s.crt and %s.key, valid until %s\n", stem, stem, day);
 }
 
 static enum ctl_exit make(const struct ctl *ctl, const char *file, struct certificate_wish wish,
@@ -72,9 +72,9 @@ static enum ctl_exit run_authority(struct ctl *ctl)
     const char *folder = ctl->argv[1];
     char name[64];
     if (mkdir(folder, 0755) != 0 && errno != EEXIST)
-        return ctl_say(CTL_OUTPUT, "%s cannot be made: %s", folder, strerror(errno));
+        return ctl_say(CTL_OUTPUT, "cannot create the directory %s: %s", folder, strerror(errno));
     if (has_file(folder, "ca.key") || has_file(folder, "ca.crt"))
-        return ctl_say(CTL_INPUT, "%s has an authority already; a new one needs another folder", folder);
+        return ctl_say(CTL_INPUT, "%s already contains a CA; use another directory for a new CA", folder);
     snprintf(name, sizeof name, "Holdfast authority %08x", arc4random()); /* The next one is told apart by it. */
     return make(ctl, "ca", (struct certificate_wish){.name = name}, NULL);
 }
@@ -95,14 +95,15 @@ static enum ctl_exit run_node(struct ctl *ctl)
     const char *digits = ctl->argv[2] + (ctl->argv[2][0] == 'n');
     unsigned long long id = is_made_of(digits, DIGITS, 10) ? strtoull(digits, NULL, 10) : 0;
     if (id == 0 || id > UINT32_MAX)
-        return ctl_say(CTL_USAGE, "'%s' is not a node's id, from 1 to %u", ctl->argv[2], UINT32_MAX);
+        return ctl_say(CTL_USAGE, "invalid node ID '%s': expected an integer from 1 to %u", ctl->argv[2], UINT32_MAX);
     if (ctl->argc - 3 > HOSTS_MAX)
-        return ctl_say(CTL_USAGE, "a certificate is for at most %d hosts", HOSTS_MAX);
+        return ctl_say(CTL_USAGE, "too many hosts for one certificate: %d (limit: %d)", ctl->argc - 3, HOSTS_MAX);
     size_t len = (size_t)snprintf(others, sizeof others, "URI:" TLS_NODE_URI "%llu", id);
     for (int i = 3; i < ctl->argc; i++) {
         const char *kind = kind_of_host(ctl->argv[i]);
         if (kind == NULL)
-            return ctl_say(CTL_USAGE, "'%s' is not one host's name or address, without a port", ctl->argv[i]);
+            return ctl_say(CTL_USAGE, "invalid host '%s': expected one host name or IP address, without a port",
+                           ctl->argv[i]);
         len += (size_t)snprintf(others + len, sizeof others - len, ",%s:%s", kind, ctl->argv[i]);
     }
     snprintf(name, sizeof name, "node-%llu", id);
@@ -115,7 +116,8 @@ static enum ctl_exit run_user(struct ctl *ctl)
     char file[USER_BYTES_MAX + 8];
     const char *name = ctl->argv[2];
     if (!is_made_of(name, NAME_LETTERS "@", USER_BYTES_MAX))
-        return ctl_say(CTL_USAGE, "'%s' is not a name of 1 to %d letters, digits and .-_@", name, USER_BYTES_MAX);
+        return ctl_say(CTL_USAGE, "invalid user name '%s': expected 1 to %d letters, digits or characters of .-_@",
+                       name, USER_BYTES_MAX);
     snprintf(file, sizeof file, "user-%s", name);
     return issue(ctl, file, (struct certificate_wish){.name = name, .purposes = "clientAuth"});
 }
@@ -145,6 +147,7 @@ const struct ctl_verb cert_verbs[] = {
 enum ctl_exit cmd_cert(struct ctl *ctl)
 {
     if (ctl->argc > 1 && (ctl->argv[1][0] == '\0' || strlen(ctl->argv[1]) > FOLDER_BYTES_MAX))
-        return ctl_say(CTL_USAGE, "the name of the folder must have 1 to %d bytes", FOLDER_BYTES_MAX);
+        return ctl_say(CTL_USAGE, "the directory path is %zu bytes long: expected 1 to %d bytes", strlen(ctl->argv[1]),
+                       FOLDER_BYTES_MAX);
     return ctl_run_verb(ctl, "cert", cert_verbs);
 }

@@ -51,9 +51,9 @@ static bool is_spared(const struct members *list, const struct member *node)
     if (!is_needed(list, node) || v.up - 1 >= v.needed)
         return true;
     fprintf(stderr,
-            "holdfast: without n%" PRId64
-            ", %zu of %zu voters would be up, and %zu are needed: the cluster would stand "
-            "still. Bring the others back first, or add one; or give --force\n",
+            "holdfast: the cluster would lose its quorum: without n%" PRId64
+            ", %zu of %zu voters would be up, and %zu are required. Restart the missing voters or add a voter first, "
+            "or use --force\n",
             node->id, v.up - 1, v.voters, v.needed);
     return false;
 }
@@ -75,7 +75,7 @@ static enum ctl_exit take_turn(struct ctl *ctl, int64_t id)
     int rc = client_call(ctl->client, true, 7, set, NULL, &reply);
     bool taken = rc == 0 && reply->type == RESP_BULK && strcmp(reply->bytes, name) != 0;
     if (taken)
-        fprintf(stderr, "holdfast: another operator drains %s: ask again when it has ended\n", reply->bytes);
+        fprintf(stderr, "holdfast: another operator is draining %s; retry after that node has exited\n", reply->bytes);
     resp_value_free(reply);
     return taken ? CTL_REFUSED : CTL_OK;
 }
@@ -101,11 +101,11 @@ static size_t add_others(struct ctl *ctl, const struct members *list, int64_t id
 static void say_ended(struct ctl *ctl, const char *address, int64_t id, bool has_others)
 {
     struct members list;
-    printf("%s has ended", address);
+    printf("%s has exited", address);
     if (has_others && members_get(ctl, &list) == CTL_OK)
         for (size_t i = 0; i < list.n; i++)
             if (list.all[i].leader != 0 && list.all[i].id != id)
-                printf("; n%" PRId64 " leads", list.all[i].id);
+                printf("; n%" PRId64 " is the leader", list.all[i].id);
     putchar('\n');
 }
 
@@ -116,7 +116,8 @@ static enum ctl_exit after_shutdown(struct ctl *ctl, const char *address, int64_
         say_ended(ctl, address, id, has_others);
         return CTL_OK;
     }
-    fprintf(stderr, "holdfast: %s was asked to end, and has not within %u ms; it may yet\n", address, ctl->timeout_ms);
+    fprintf(stderr, "holdfast: %s did not exit within %u ms of the shutdown request; it may still exit\n", address,
+            ctl->timeout_ms);
     return CTL_UNKNOWN;
 }
 
@@ -126,13 +127,15 @@ static enum ctl_exit shut_down(struct ctl *ctl, int node, const char *address, i
     struct resp_value *reply = NULL;
     int64_t until_ms = channel_now_ms() + ctl->timeout_ms;
     if (isatty(STDERR_FILENO))
-        fprintf(stderr, "%s hands over what it leads, and finishes what is in flight ...\n", address);
+        fprintf(stderr, "draining %s: waiting for the leadership transfer, if any, and for requests in flight...\n",
+                address);
     int rc = client_call_node(ctl->client, node, 1, shutdown, NULL, &reply);
     if (rc == CLIENT_EUNKNOWN)
         return after_shutdown(ctl, address, id, has_others, until_ms);
     if (rc != 0)
         return ctl_failed(ctl, rc);
-    fprintf(stderr, "holdfast: %s: %s\n", address, reply->type == RESP_ERROR ? reply->bytes : "it goes on");
+    fprintf(stderr, "holdfast: %s: %s\n", address,
+            reply->type == RESP_ERROR ? reply->bytes : "the node did not shut down");
     resp_value_free(reply);
     return CTL_REFUSED;
 }
@@ -149,7 +152,8 @@ static enum ctl_exit only_say(struct ctl *ctl, int node, bool leads)
     if (status != CTL_OK)
         return status;
     resp_value_free(reply);
-    printf("it would be done%s\n", leads ? ": it leads, and would hand over first" : "");
+    printf("dry run: the node would be drained%s\n",
+           leads ? "; it is the leader and would transfer leadership first" : "");
     return CTL_OK;
 }
 
@@ -206,7 +210,7 @@ static enum ctl_exit meet(struct ctl *ctl, int node, struct members *ret, const 
     if (rc == CLIENT_EUNAVAILABLE)
         return ctl_failed(ctl, rc);
     if (!known) {
-        fprintf(stderr, "holdfast: %s does not answer as a Holdfast node does: nothing was done\n",
+        fprintf(stderr, "holdfast: %s did not identify itself as a Holdfast node, so it was not shut down\n",
                 client_node_name(ctl->client, node));
         return CTL_PROTOCOL;
     }
@@ -235,7 +239,7 @@ static enum ctl_exit choose(struct ctl *ctl, int *ret_node, struct members *ret,
         return status;
     *ret_member = find_node(ret, name, id);
     if (!has_address && *ret_member == NULL) {
-        fprintf(stderr, "holdfast: there is no member %s\n", name);
+        fprintf(stderr, "holdfast: %s is not a member; see 'holdfast member list'\n", name);
         return CTL_REFUSED;
     }
     if (*ret_member == NULL)
@@ -243,7 +247,7 @@ static enum ctl_exit choose(struct ctl *ctl, int *ret_node, struct members *ret,
     *ret_node = members_place(ctl, *ret_member);
     if (*ret_node >= 0)
         return CTL_OK;
-    fprintf(stderr, "holdfast: the address of %s is not known; give it as HOST:PORT\n", name);
+    fprintf(stderr, "holdfast: the client address of %s is unknown; specify the node as HOST:PORT\n", name);
     return CTL_REFUSED;
 }
 

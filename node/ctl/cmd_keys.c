@@ -78,8 +78,8 @@ static enum ctl_exit read_input(struct resp_buf *ret)
     size_t n;
     do {
         if (ret->len > VALUE_BYTES_MAX || !resp_reserve(ret, BUFSIZ)) {
-            fputs("holdfast: the value on standard input is too long\n", stderr);
-            return CTL_USAGE;
+            return ctl_say(CTL_USAGE, "the value on standard input is too long to buffer (limit: %u MiB)",
+                           VALUE_BYTES_MAX >> 20);
         }
         n = fread(ret->base + ret->len, 1, BUFSIZ, stdin);
         ret->len += n;
@@ -101,7 +101,8 @@ static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *r
     }
     if (reply->type != RESP_NIL)
         return ctl_surprised();
-    return no((ctl->options->given & OPTION_NX) != 0 ? "not set, there is such a key" : "not set, there is no such key",
+    return no((ctl->options->given & OPTION_NX) != 0 ? "not set because the key already exists"
+                                                     : "not set because the key does not exist",
               ctl->argv[0]);
 }
 
@@ -138,7 +139,7 @@ enum ctl_exit cmd_set(struct ctl *ctl)
 {
     const char *value = ctl->argv[1];
     if ((ctl->options->given & OPTION_NX) != 0 && (ctl->options->given & OPTION_XX) != 0) {
-        fputs("holdfast: --nx and --xx exclude each other\n", stderr);
+        fputs("holdfast: --nx and --xx cannot be used together\n", stderr);
         return CTL_USAGE;
     }
     if (strcmp(value, "-") != 0)
@@ -227,11 +228,11 @@ static enum ctl_exit print_ping(const struct ctl *ctl, const char *name, const c
         return ctl_print_json(json) == CTL_OK ? status : CTL_OUTPUT;
     }
     if (answered)
-        printf("%s  answers in %.1f ms\n", name, took_ms);
+        printf("%s  responds in %.1f ms\n", name, took_ms);
     else if (says != NULL)
-        printf("%s  answers %s\n", name, says);
+        printf("%s  replies %s\n", name, says);
     else
-        printf("%s  does not answer\n", name);
+        printf("%s  does not respond\n", name);
     return status;
 }
 

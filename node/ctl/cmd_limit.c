@@ -29,7 +29,7 @@ static enum ctl_exit tell(const struct ctl *ctl, const struct resp_value *reply)
     else if (p[ALLOWED].n != 0)
         printf("allowed, %" PRId64 " left\n", p[LEFT].n);
     else
-        printf("too many, again in %" PRId64 " ms\n", p[RETRY_MS].n);
+        printf("rate limit exceeded, retry in %" PRId64 " ms\n", p[RETRY_MS].n);
     return p[ALLOWED].n != 0 ? CTL_OK : CTL_NO;
 }
 

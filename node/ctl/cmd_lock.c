@@ -121,7 +121,8 @@ static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bo
 static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value *reply, struct hold *h)
 {
     if (reply->type == RESP_NIL) {
-        fprintf(stderr, "holdfast: lock '%s' is not free\n", ctl->argv[0]);
+        fprintf(stderr, "holdfast: lock '%s' is held by another client and was not acquired in time (see --wait)\n",
+                ctl->argv[0]);
         return CTL_LOCK_TAKEN;
     }
     if (reply->type == RESP_ERROR) {
@@ -256,7 +257,7 @@ static int run_held(struct hold *h, struct client *asker, unsigned ttl_ms, char 
     }
     int status = supervise(h, argv);
     if (h->lost)
-        fprintf(stderr, "holdfast: lock '%s' is lost: %s\n", h->name,
+        fprintf(stderr, "holdfast: lock '%s' was lost: %s\n", h->name,
                 h->broken ? "it was broken" : "the session could not be renewed");
     holdwatch_stop(h->watch);
     return status;
@@ -264,18 +265,19 @@ static int run_held(struct hold *h, struct client *asker, unsigned ttl_ms, char 
 
 static bool check_limits(const struct options *o)
 {
-    const char *wrong = NULL;
+
     if ((o->given & OPTION_TTL) != 0 && (o->ttl_ms < LOCK_TTL_MS_MIN || o->ttl_ms > LOCK_TTL_MS_MAX))
-        wrong = "--ttl: from 100ms to a day";
+        ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", o->ttl_ms);
     else if (o->wait_ms > LOCK_WAIT_MS_MAX)
-        wrong = "--wait: 24 days at most";
+        ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", o->wait_ms,
+                LOCK_WAIT_MS_MAX);
     else if ((o->given & OPTION_SHARED) != 0 && (o->given & OPTION_PERMITS) != 0)
-        wrong = "--shared and --permits exclude each other";
+        ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
     else if ((o->given & OPTION_REASON) != 0)
-        wrong = "--reason is for 'lock break'";
-    if (wrong != NULL)
-        fprintf(stderr, "holdfast: %s\n", wrong);
-    return wrong == NULL;
+        ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
+    else
+        return true;
+    return false;
 }
 
 /* argv: the name, and behind it the command. */
@@ -287,7 +289,7 @@ static int run_under_lock(struct ctl *ctl)
     enum ctl_exit ignored; /* Told on stderr. */
     int status = CTL_LOCK_FAILED;
     if (!guard_begin()) {
-        fprintf(stderr, "holdfast: no process could be made: %s\n", strerror(errno));
+        fprintf(stderr, "holdfast: cannot create a process: %s\n", strerror(errno));
         return CTL_LOCK_FAILED;
     }
     struct client *asker = ctl_open(ctl, 0, ASK_TIMEOUT_MS, &ignored);
@@ -319,7 +321,7 @@ static enum ctl_exit lock_list(struct ctl *ctl)
     enum ctl_exit status = ctl_ask(ctl, false, 4, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
-    status = show_maps(ctl, reply, "no lock is held");
+    status = show_maps(ctl, reply, "no locks are held");
     resp_value_free(reply);
     return status;
 }

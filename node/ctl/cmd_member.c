@@ -65,7 +65,7 @@ static enum ctl_exit show(const struct ctl *ctl, const struct members *before, c
     puts("before:");
     members_print(before);
     if (dry) {
-        printf("it would be done%s%s\n", o->note[0] != '\0' ? ": " : "", o->note);
+        printf("dry run: the change would be accepted%s%s\n", o->note[0] != '\0' ? ": " : "", o->note);
         return CTL_OK;
     }
     puts("after:");
@@ -125,7 +125,7 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *
     take_outcome(reply, &outcome);
     resp_value_free(reply);
     if (members_get_at(ctl, place, &after) != CTL_OK) { /* What was done stays done. */
-        fprintf(stderr, "holdfast: it was done, but the members cannot be listed now\n");
+        fprintf(stderr, "holdfast: the change was applied, but the new member list is not available yet\n");
         after.n = 0;
     }
     return show(ctl, &before, &after, &outcome);
@@ -143,7 +143,8 @@ static enum ctl_exit member_add(struct ctl *ctl)
 {
     enum ctl_exit status = change(ctl, 0, 3, (const char *const[]){"MEMBER", "ADD", ctl->argv[1]});
     if (status == CTL_OK && (ctl->options->given & OPTION_DRY_RUN) == 0 && isatty(STDOUT_FILENO))
-        fprintf(stderr, "It has a place now. Start it there: 'holdfast member token' says how, with --peer-listen %s\n",
+        fprintf(stderr,
+                "The node was added. Start it with --peer-listen %s; 'holdfast member token' shows the full command.\n",
                 ctl->argv[1]);
     return status;
 }
@@ -194,8 +195,9 @@ static enum ctl_exit member_token(struct ctl *ctl)
         puts(reply->bytes);
     if (isatty(STDOUT_FILENO))
         fprintf(stderr,
-                "good at every member: holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT \\\n"
-                "  --join %s --join-token %s\n",
+                "Every member accepts this token. Start the new node with:\n"
+                "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT \\\n"
+                "            --join %s --join-token %s\n",
                 client_node(ctl->client), reply->bytes);
     resp_value_free(reply);
     return status;
@@ -209,10 +211,10 @@ static enum ctl_exit explain_replace(struct ctl *ctl, const char *old)
     if (status != CTL_OK)
         return status;
     fprintf(stderr,
-            "holdfast: there is no learner that could take the place of n%s. Start one with an empty directory:\n"
+            "holdfast: there is no learner to replace n%s. Start a new node with an empty data directory:\n"
             "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT --join %s --join-token %s \\\n"
             "            --replace %s\n"
-            "It replaces n%s by itself when it has caught up. The token is good for an hour.\n",
+            "The new node replaces n%s automatically when it has caught up. The token is valid for one hour.\n",
             old, client_node(ctl->client), reply->bytes, old, old);
     resp_value_free(reply);
     return CTL_REFUSED;
@@ -239,8 +241,7 @@ static enum ctl_exit choose_new(struct ctl *ctl, const struct members *list, con
         return explain_replace(ctl, old);
     if (n == 1)
         return CTL_OK;
-    fprintf(stderr, "holdfast: there are %zu learners; say which one is to take the place: member replace n%s NEW\n", n,
-            old);
+    fprintf(stderr, "holdfast: there are %zu learners; choose one with: holdfast member replace n%s NEW\n", n, old);
     return CTL_REFUSED;
 }
 
@@ -254,7 +255,7 @@ static enum ctl_exit member_replace(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     if (ctl->argc == 2 && members_find(&list, strtoll(old, NULL, 10)) == NULL) {
-        fprintf(stderr, "holdfast: n%s is not a member, or not any more\n", old);
+        fprintf(stderr, "holdfast: n%s is not a member; see 'holdfast member list'\n", old);
         return CTL_REFUSED;
     }
     if (ctl->argc == 2)

@@ -25,7 +25,8 @@ static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned sess
     int64_t database = -1;
     if (o->database != NULL &&
         (!number_read_int(o->database, strlen(o->database), &database) || database < 0 || database >= DATABASES))
-        return ctl_say(CTL_USAGE, "--database %s: a number from 0 to %d is needed", o->database, DATABASES - 1);
+        return ctl_say(CTL_USAGE, "invalid value '%s' for --database: expected an integer from 0 to %d", o->database,
+                       DATABASES - 1);
     errand_begin(&c->errand, ctl);
     c->sink = (struct sink){.job = &c->errand.job,
                             .prefix = o->prefix,
@@ -73,9 +74,10 @@ static bool may_replace(struct job *j, const char *path)
     bool is_export = file != NULL && (st.st_size == 0 || fgetc(file) == '{');
     if (file != NULL)
         fclose(file);
-    return is_export ||
-           job_fail(j, JOB_OUTPUT,
-                    "%s is there, and is no export: choose another name. To read a backup: --backup FILE", path);
+    return is_export || job_fail(j, JOB_OUTPUT,
+                                 "%s already exists and is not an export: choose another name. To export from a "
+                                 "backup, use --backup FILE",
+                                 path);
 }
 
 static bool export_to(struct carry *c, const char *path, const char *backup)
@@ -100,9 +102,9 @@ enum ctl_exit cmd_export(struct ctl *ctl)
     bool ok = to_file ? export_to(&c, ctl->argv[0], ctl->options->backup) : export_lines(&c, ctl->options->backup);
     status = end(&c);
     if (ok && to_file)
-        printf("%s has %" PRIu64 " keys\n", ctl->argv[0], c.sink.n);
+        printf("exported %" PRIu64 " keys to %s\n", c.sink.n, ctl->argv[0]);
     if (ok && c.sink.n_skipped > 0)
-        ctl_say(CTL_OK, "limits and breakers that were left out: %" PRIu64, c.sink.n_skipped);
+        ctl_say(CTL_OK, "rate limits and circuit breakers skipped: %" PRIu64, c.sink.n_skipped);
     return status;
 }
 
@@ -140,12 +142,13 @@ static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l, 
         return ctl_print_json(json_pack("{s:I, s:I, s:I, s:I}", "read", (json_int_t)l->n, "written",
                                         (json_int_t)l->n_written, "kept", (json_int_t)kept, "skipped",
                                         (json_int_t)skipped));
-    printf("keys read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->n, l->n_written, l->is_dry ? " (a dry run)" : "");
+    printf("keys read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->n, l->n_written, l->is_dry ? " (dry run)" : "");
     if (kept > 0)
-        printf("there already, and kept as they are: %" PRIu64 " (--replace writes over them)\n", kept);
+        printf("existing keys kept: %" PRIu64 " (use --replace to overwrite them)\n", kept);
     if (skipped > 0)
-        printf("left out: %" PRIu64 " (%s)\n", skipped,
-               (ctl->options->given & OPTION_SKIP) != 0 ? "--skip" : "limits and breakers begin anew");
+        printf("skipped: %" PRIu64 " (%s)\n", skipped,
+               (ctl->options->given & OPTION_SKIP) != 0 ? "--skip"
+                                                        : "rate limits and circuit breakers are not restored");
     return CTL_OK;
 }
 
@@ -163,15 +166,15 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     loader_close(&l);
     status = end(&c);
     if (ok && l.n == 0)
-        return ctl_say(CTL_NO, "there are no such keys in what was read%s",
-                       c.sink.database >= 0 ? " (--database says from which, not into which)" : "");
+        return ctl_say(CTL_NO, "the source has no matching keys%s",
+                       c.sink.database >= 0 ? " (--database selects the source database, not the destination)" : "");
     if (ok)
         return show_loaded(ctl, &l, c.sink.n_skipped);
     if (l.n_written == 0 && status != CTL_UNKNOWN)
         return ctl_say(status, "no key was written");
     return ctl_say(CTL_UNKNOWN,
                    "at least %" PRIu64 " of %" PRIu64
-                   " keys were written, each of them whole; the same command brings the rest",
+                   " keys were written, each atomically; run the same command again to write the rest",
                    l.n_written, l.n);
 }
 

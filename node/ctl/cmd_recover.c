@@ -25,18 +25,18 @@ static void print_state(const struct remains *r)
     char when[SHOW_TIME_BYTES];
     const struct copy_info *c = &r->copy;
     if (!r->has_state) {
-        printf("  state    of no use: %s\n", r->state_trouble);
+        printf("  state    unusable: %s\n", r->state_trouble);
         return;
     }
-    printf("  state    whole: index %" PRIu64 ", term %" PRIu64 ", %" PRIu64 " keys, hash %016" PRIx64
+    printf("  state    intact: index %" PRIu64 ", term %" PRIu64 ", %" PRIu64 " keys, hash %016" PRIx64
            ", feature level %" PRIu64 "\n",
            c->state.applied, c->state.applied_term, c->keys, c->state.hash, c->level);
     if (r->is_directory && strcmp(basename(r->state_path), STORE_FILE) != 0)
         printf("  file     %s\n", basename(r->state_path));
     if (c->made_s != 0 && r->log == NULL)
-        printf("  made     %s\n", show_time(c->made_s, when));
+        printf("  created  %s\n", show_time(c->made_s, when));
     if (r->runs_index > c->state.applied)
-        printf("  runs     lead on to index %" PRIu64 ", term %" PRIu64 "\n", r->runs_index, r->runs_term);
+        printf("  runs     continue to index %" PRIu64 ", term %" PRIu64 "\n", r->runs_index, r->runs_term);
 }
 
 static void print_remains(const struct remains *r)
@@ -46,14 +46,14 @@ static void print_remains(const struct remains *r)
         snprintf(who, sizeof who, "n%" PRIu64, r->node_id);
     printf("%s\n", r->path);
     if (remains_hold_anything(r))
-        printf("  is       %s of cluster %s\n", who, show_cluster(r->cluster_id, r->identity.value, cluster));
+        printf("  source   %s of cluster %s\n", who, show_cluster(r->cluster_id, r->identity.value, cluster));
     print_state(r);
     if (r->log != NULL)
         printf("  log      index %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "%s%s\n", log_first(r->log),
                log_last(r->log), log_term_at(r->log, log_last(r->log)), r->log_trouble[0] != '\0' ? "; then " : "",
                r->log_trouble);
     else if (r->is_directory)
-        printf("  log      of no use: %s\n", r->log_trouble);
+        printf("  log      unusable: %s\n", r->log_trouble);
     for (size_t i = 0; i < r->n_members; i++)
         printf("  %-7s  n%" PRIu64 " at %s%s\n", i == 0 ? "members" : "", r->members[i].id, r->members[i].address,
                r->members[i].voter ? "" : ", a learner");
@@ -79,11 +79,11 @@ static void print_rebuilt(const struct rebuild *b)
     const struct join *j = &b->join;
     char id[40];
     printf("\n%s is n%" PRIu64 " of the new cluster %s, with %" PRIu64
-           " keys. Sessions ended, with their locks: %" PRIu64 ".\n\n"
+           " keys. Sessions closed and their locks released: %" PRIu64 ".\n\n"
            "What to do next:\n"
-           "  1. start it; it serves at once, alone. FIRST is its host:port for clients:\n"
+           "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
-           "  2. let the others join. Started without --join, they would found a second, empty cluster:\n",
+           "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
            b->into, j->node_id, j->cluster_id, b->keys, b->sessions, b->into);
     for (size_t i = 0; i < j->n_members; i++) {
         snprintf(id, sizeof id, " --node-id %" PRIu64, j->members[i].id);
@@ -92,7 +92,8 @@ static void print_rebuilt(const struct rebuild *b)
     }
     if (j->n_members == 1)
         print_join("", "HOST:PORT");
-    puts("  3. unless this is a rehearsal: keep the old nodes from starting, restart the clients, and make a backup");
+    puts(
+        "  3. unless this is a rehearsal: prevent the old nodes from starting, restart the clients, and take a backup");
 }
 
 /* ---- For programs ---- */
@@ -161,13 +162,15 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
 static enum ctl_exit read_members(const char *text, struct join *ret)
 {
     static struct config config;
-    char error[CONFIG_ERROR_MAX] = "it names nobody";
+    char error[CONFIG_ERROR_MAX] = "the list is empty; expected ID=HOST:PORT,...";
     if (config_set(&config, config_setting_find("members", strlen("members")), text, error) != 0 ||
         config.n_members == 0)
         return ctl_say(CTL_USAGE, "--members: %s", error);
     for (size_t i = 0; i < config.n_members; i++)
         if (replica_address_is_any(config.members[i].address))
-            return ctl_say(CTL_USAGE, "--members: no other node can dial %s", config.members[i].address);
+            return ctl_say(CTL_USAGE,
+                           "--members: %s is a wildcard address; use an address that the other nodes can connect to",
+                           config.members[i].address);
     memcpy(ret->members, config.members, sizeof ret->members);
     ret->n_members = config.n_members;
     ret->node_id = config.members[0].id;
@@ -185,7 +188,7 @@ static enum ctl_exit keep_member(const struct remains *r, struct join *ret)
         ret->n_members = 1;
         return CTL_OK;
     }
-    return ctl_say(CTL_USAGE, "%s does not say which node this is to be: give --members ID=HOST:PORT,...", r->path);
+    return ctl_say(CTL_USAGE, "%s does not identify a member: use --members ID=HOST:PORT,...", r->path);
 }
 
 static void on_progress(void *ctx, uint64_t index)
@@ -201,7 +204,7 @@ static enum ctl_exit apply(struct recovery *v)
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
     if (!ok)
-        return ctl_say(CTL_OUTPUT, "%s; nothing was made", v->rebuild.error);
+        return ctl_say(CTL_OUTPUT, "%s; no cluster was created", v->rebuild.error);
     if (!v->options->json && v->options->until != 0 && v->options->members == NULL)
         printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n", v->rebuild.into);
     else if (!v->options->json)
@@ -225,7 +228,8 @@ static enum ctl_exit recover(struct ctl *ctl)
     if (status == CTL_OK && o->json)
         status = print_json(&v);
     else if (status == CTL_OK && o->into == NULL)
-        puts("\nWhat to do next: 'recover apply' with the same copies, --into DIR and --members ID=HOST:PORT,...");
+        puts("\nWhat to do next: run 'holdfast recover apply' with the same copies, --into DIR and --members "
+             "ID=HOST:PORT,...");
     while (v.n > 0)
         remains_close(&v.all[--v.n]);
     free(v.all);
@@ -235,7 +239,7 @@ static enum ctl_exit recover(struct ctl *ctl)
 static enum ctl_exit recover_apply(struct ctl *ctl)
 {
     return ctl->options->into != NULL ? recover(ctl)
-                                      : ctl_say(CTL_USAGE, "--into DIR is missing: the new data directory");
+                                      : ctl_say(CTL_USAGE, "--into DIR is required: it names the new data directory");
 }
 
 // clang-format off

@@ -162,7 +162,7 @@ enum ctl_exit cmd_slow(struct ctl *ctl)
     struct entries all = {.n = 0};
     enum ctl_exit worst = CTL_OK;
     if (!is_count(count)) {
-        fprintf(stderr, "holdfast: '%s' is no number from 1 to %d\n", count, SLOW_MAX);
+        fprintf(stderr, "holdfast: invalid count '%s': expected an integer from 1 to %d\n", count, SLOW_MAX);
         return CTL_USAGE;
     }
     for (int node = 0; node < client_node_count(ctl->client); node++) {

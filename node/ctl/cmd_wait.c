@@ -55,7 +55,7 @@ static enum ctl_exit wait_long(const struct ctl *ctl, int64_t wait_ms)
     if (status == CTL_UNAVAILABLE) /* The answer that it was in vain may only be late. */
         status = ask(ctl, 0);
     if (status == CTL_NO)
-        fprintf(stderr, "holdfast: did not come to hold it in time: '%s'\n", ctl->argv[0]);
+        fprintf(stderr, "holdfast: timed out waiting for key '%s' to equal '%s'\n", ctl->argv[0], ctl->argv[1]);
     return status == CTL_UNAVAILABLE ? ctl_failed(ctl, CLIENT_EUNAVAILABLE) : status;
 }
 

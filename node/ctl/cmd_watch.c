@@ -64,7 +64,7 @@ static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from, uint
         status = ctl_surprised();
     } else if (before != UINT64_MAX && before != *replacements) {
         status = ctl_say(CTL_REFUSED,
-                         "the cluster has been replaced: revision %" PRId64 " is from the former one. "
+                         "the cluster has been replaced: revision %" PRId64 " belongs to the previous cluster. "
                          "Read the keys again, and start a new watch",
                          *from - 1);
     } else {

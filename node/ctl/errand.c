@@ -65,7 +65,7 @@ static size_t list_sources(struct errand *e, const struct report_node *ret[CLIEN
             ret[n++] = node;
     }
     if (n == 0)
-        job_fail(&e->job, e->report.is_denied ? JOB_REFUSED : JOB_UNAVAILABLE, "no node can be asked: %s %s",
+        job_fail(&e->job, e->report.is_denied ? JOB_REFUSED : JOB_UNAVAILABLE, "no node is available: %s %s",
                  e->report.nodes[0].address, e->report.nodes[0].why);
     qsort(ret, n, sizeof *ret, by_rank);
     return e->job.fault == JOB_FINE ? n : 0;
@@ -81,7 +81,7 @@ static bool fetch_from(struct errand *e, const struct report_node *node, struct 
         f.node++;
     if (e->job.fault != JOB_FINE && e->job.fault != JOB_BUSY) {
         progress_end(&e->progress);
-        ctl_say(CTL_OK, "%s; asking %s", e->job.why, node->address);
+        ctl_say(CTL_OK, "%s; trying %s", e->job.why, node->address);
     }
     e->job.fault = JOB_FINE;
     bool ok = fetch_backup(&e->job, &f);
@@ -105,7 +105,9 @@ bool errand_fetch(struct errand *e, struct draft *into)
         }
     }
     if (n > 0 && !e->report.serves && (e->ctl.options->given & OPTION_FORCE) == 0)
-        ctl_say(CTL_OK, "the cluster does not serve; 'holdfast backup --force' takes what a node has, however old");
+        ctl_say(
+            CTL_OK,
+            "the cluster is unavailable; 'holdfast backup --force' copies a node's local state, which may be stale");
     return false;
 }
 

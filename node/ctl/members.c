@@ -150,10 +150,11 @@ int members_place(const struct ctl *ctl, const struct member *m)
     return m->client_address[0] != '\0' && client_add_node(ctl->client, m->client_address) == 0 ? n : -1;
 }
 
+/* deploy/rolling-restart reads "leader" and "not linked" from the table. */
 static void describe(const struct member *m, char words[48])
 {
     if (m->leader == 0 && m->snapshot_percent >= 0)
-        snprintf(words, 48, "takes in a snapshot, %" PRId64 "%%", m->snapshot_percent);
+        snprintf(words, 48, "installing a snapshot, %" PRId64 "%%", m->snapshot_percent);
     else
         snprintf(words, 48, "%s", m->leader != 0 ? "leader" : m->linked != 0 ? "" : "not linked");
 }
@@ -199,7 +200,7 @@ static enum ctl_exit node_at(const struct ctl *ctl, const char *address, char re
     if (m != NULL)
         snprintf(ret, MEMBERS_ID_MAX, "%" PRId64, m->id);
     else if (status == CTL_OK)
-        fprintf(stderr, "holdfast: no member has the address %s\n", address);
+        fprintf(stderr, "holdfast: no member has the address %s; see 'holdfast member list'\n", address);
     return m != NULL || status != CTL_OK ? status : CTL_REFUSED;
 }
 
@@ -213,6 +214,6 @@ enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEM
         memcpy(ret, digits, len + 1);
         return CTL_OK;
     }
-    fprintf(stderr, "holdfast: '%s' is no node; nodes are named n1, 1 or HOST:PORT\n", text);
+    fprintf(stderr, "holdfast: invalid node '%s': expected an ID such as n1 or 1, or HOST:PORT\n", text);
     return CTL_USAGE;
 }

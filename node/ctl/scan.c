@@ -86,7 +86,9 @@ static enum ctl_exit delete_some(const struct ctl *ctl, struct doomed *d)
     if (status == CTL_OK)
         d->deleted += reply->n;
     else
-        fprintf(stderr, "holdfast: at least %" PRId64 " were deleted; the same command deletes the rest\n", d->deleted);
+        fprintf(stderr,
+                "holdfast: at least %" PRId64 " keys were deleted; run the same command again to delete the rest\n",
+                d->deleted);
     resp_value_free(reply);
     return status;
 }
@@ -96,9 +98,10 @@ static enum ctl_exit confirm(const struct options *o)
 {
     bool is_all = o->prefix != NULL ? o->prefix[0] == '\0' : o->match[strspn(o->match, "*?")] == '\0';
     bool asks = isatty(STDIN_FILENO);
-    if ((o->given & OPTION_YES) != 0 || (asks ? operator_agrees("Delete them?") : !is_all))
+    if ((o->given & OPTION_YES) != 0 || (asks ? operator_agrees("Delete these keys?") : !is_all))
         return CTL_OK;
-    fprintf(stderr, "holdfast: nothing was deleted%s\n", asks ? "" : ": that may be every key, which takes --yes");
+    fprintf(stderr, "holdfast: nothing was deleted%s\n",
+            asks ? "" : ": the selection may include every key; use --yes to confirm");
     return asks ? CTL_NO : CTL_USAGE;
 }
 
@@ -107,7 +110,7 @@ static enum ctl_exit delete_counted(const struct ctl *ctl, struct doomed *d)
     const struct options *o = ctl->options;
     const char *text = o->prefix != NULL ? o->prefix : o->match;
     bool deletes = d->n > 0 && (o->given & OPTION_DRY_RUN) == 0;
-    fprintf(stderr, "keys that %s '%s': %" PRId64 "\n", o->prefix != NULL ? "begin with" : "match", text, d->n);
+    fprintf(stderr, "keys that %s '%s': %" PRId64 "\n", o->prefix != NULL ? "start with" : "match", text, d->n);
     enum ctl_exit status = deletes ? confirm(o) : CTL_OK;
     if (deletes && status == CTL_OK)
         operator_audit(ctl->client, o->prefix != NULL ? "del --prefix" : "del --match", text);

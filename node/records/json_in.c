@@ -39,7 +39,7 @@ static bool from_base64(struct reading *r, const char *text, struct bytes *ret)
                 ? EVP_DecodeBlock((uint8_t *)r->scratch.base, (const uint8_t *)text, (int)len)
                 : -1;
     *ret = bytes_at(r->scratch.base, (size_t)n - padding);
-    return (n >= (int)padding && padding <= 2) || refuse(r, "a key or value of etcd is not base64");
+    return (n >= (int)padding && padding <= 2) || refuse(r, "an etcd key or value is not valid base64");
 }
 
 /* A fraction with 15 digits, as it was probably written, unless that is another number. */
@@ -66,8 +66,8 @@ static bool bytes_of(struct reading *r, const json_t *json, struct bytes *ret)
     if (json_is_number(json) || json_is_boolean(json))
         return spell(r, json, ret);
     return json_is_string(json) || (is_hex(json) && from_hex(r, json_object_get(json, "hex"), ret)) ||
-           refuse(r, "a key, value or element must be text, a number, true, false or {\"hex\": \"00ff\"}; what is "
-                     "nested takes \"type\": \"json\"");
+           refuse(r, "a key, value or element must be a string, a number, true, false or {\"hex\": \"00ff\"}; a nested "
+                     "value requires \"type\": \"json\"");
 }
 
 /* ---- Our own ---- */
@@ -86,7 +86,8 @@ static bool add_parts(struct reading *r, int type, json_t *value)
     bool ok = json_is_array(value) ? type == VALUE_LIST || json_array_size(value) % 2 == 0
                                    : type == VALUE_HASH && json_is_object(value);
     if (!ok)
-        return refuse(r, "a list is an array; a hash is an object, or an array of fields and values in turn");
+        return refuse(
+            r, "a list must be an array; a hash must be an object, or an array of alternating fields and values");
     for (size_t i = 0; ok && i < json_array_size(value); i++)
         ok = add(r, json_array_get(value, i));
     for (void *it = json_object_iter(value); ok && it != NULL; it = json_object_iter_next(value, it)) {
@@ -103,7 +104,7 @@ static bool add_value(struct reading *r, int type, const json_t *value)
                                                                          : bytes_of(r, value, &text)))
         return false;
     pieces_add(&r->sink->record.pieces, text);
-    return value_text_fits(type, &text) || refuse(r, "the value is not of its type");
+    return value_text_fits(type, &text) || refuse(r, "the value is not valid for its type");
 }
 
 static int type_by_looks(const json_t *value)
@@ -126,16 +127,17 @@ static bool read_record(struct reading *r, json_t *json)
     char why[sizeof error.text + 100];
     if (json_unpack_ex(json, &error, JSON_STRICT, "{s:o, s:o, s?s, s?o, s?I}", "key", &key, "value", &value, "type",
                        &name, "ttl_ms", &ttl, "database", &database) != 0) {
-        snprintf(why, sizeof why, "%s (a line has key and value, and may have type, ttl_ms and database)", error.text);
+        snprintf(why, sizeof why, "%s (a line must have key and value, and may have type, ttl_ms and database)",
+                 error.text);
         return refuse(r, why);
     }
     int type = name != NULL ? record_type_from_name(name) : type_by_looks(value);
     if (type < 0)
         return refuse(r, "type must be string, list, hash, str, int, float, bool or json");
     if (!json_is_null(ttl) && json_integer_value(ttl) <= 0)
-        return refuse(r, "ttl_ms must be a whole number from 1 on");
+        return refuse(r, "ttl_ms must be a positive integer");
     if (database < 0 || database >= DATABASES)
-        return refuse(r, "database must be 0 to 15");
+        return refuse(r, "database must be an integer from 0 to 15");
     if (!bytes_of(r, key, &key_bytes))
         return false;
     record_begin(&r->sink->record, (unsigned)database, key_bytes, (enum value_type)type, json_integer_value(ttl));
@@ -155,12 +157,12 @@ static bool read_etcd_pair(struct reading *r, json_t *pair)
     struct bytes bytes;
     bool is_leased = json_object_get(pair, "lease") != NULL;
     if (json_unpack(pair, "{s:s, s?s}", "key", &key, "value", &value) != 0)
-        return refuse(r, "one of etcd's kvs has no key");
+        return refuse(r, "an entry in etcd's kvs array has no key");
     if (!from_base64(r, key, &bytes))
         return false;
     if (is_leased && r->source->lease_ms == 0)
         return !sink_wants(r->sink, 0, bytes) ||
-               sink_skip(r->sink, bytes, "has a lease, whose time etcd does not print: --ttl gives it one");
+               sink_skip(r->sink, bytes, "has an etcd lease whose TTL is not in the output: set a TTL with --ttl");
     record_begin(&r->sink->record, 0, bytes, VALUE_RAW, is_leased ? r->source->lease_ms : 0);
     if (!from_base64(r, value, &bytes))
         return false;
@@ -177,7 +179,7 @@ static bool is_all_of_etcd(const struct reading *r, const json_t *json)
     for (size_t i = 0; i < json_array_size(pairs); i++)
         has_values |= json_object_get(json_array_get(pairs, i), "value") != NULL;
     return (has_values && !json_is_true(json_object_get(json, "more"))) ||
-           refuse(r, "etcd has printed no values, or not all keys: ask without --keys-only and --limit");
+           refuse(r, "the etcd output lacks values or is truncated: run etcdctl without --keys-only and --limit");
 }
 
 static bool read_document(struct reading *r, json_t *json)

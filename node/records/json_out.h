@@ -1,4 +1,4 @@
-/* json_out.h - records as lines of JSON (docs/FORMATS.md). */
+/* json_out.h - records as lines of JSON (docs/internals/disk-formats.md). */
 #pragma once
 #include "node/records/record.h"
 #include <jansson.h>

@@ -28,7 +28,7 @@ static const char write_script[] =
     "    if wanted then call('VSET', key, ARGV[at + 6], 'TYPE', kind) end\n"
     "  elseif wanted or ends ~= '[]' then\n"
     "    if ends == '[]' or ends == '[-' then call('DEL', to)\n"
-    "    elseif call('EXISTS', to) == 0 then error(to .. ' was deleted meanwhile') end\n"
+    "    elseif call('EXISTS', to) == 0 then error(to .. ' was deleted during the load') end\n"
     "    call(kind == 'list' and 'RPUSH' or 'HSET', to, unpack(ARGV, at + 6, at + 5 + n))\n"
     "    if ends == '-]' and wanted then call('PERSIST', to) call('RENAME', to, key)\n"
     "    elseif ends == '-]' then call('DEL', to)\n"
@@ -114,7 +114,7 @@ static bool read_limit(struct loader *l, const char *name, int64_t *ret)
 static bool is_past(int64_t n, int64_t most, const char *what, const char *limit, char why[160])
 {
     if (n > most)
-        snprintf(why, 160, "%s %" PRId64 ", past %" PRId64 " (%s)", what, n, most, limit);
+        snprintf(why, 160, "%s %" PRId64 ", which exceeds %" PRId64 " (%s)", what, n, most, limit);
     return n > most;
 }
 
@@ -129,8 +129,8 @@ static bool is_too_large(const struct loader *l, const struct record *r, char wh
                     "max_request_bytes", why))
             return true;
     return is_past((int64_t)key.len, l->key_max < SCRIPT_KEY_BYTES ? l->key_max : SCRIPT_KEY_BYTES,
-                   "is a key of length", "max_key_bytes, and 64k at most", why) ||
-           is_past(r->database, DATABASES - 1, "is in database", "the last one", why);
+                   "has a key length of", "max_key_bytes, at most 64 KiB", why) ||
+           is_past(r->database, DATABASES - 1, "is in database", "the highest database number", why);
 }
 
 static bool take_record(void *ctx, const struct record *r)
@@ -279,7 +279,7 @@ static bool take_lock(struct loader *l)
         return false;
     snprintf(l->token, sizeof l->token, "%" PRId64, l->reply->n);
     return l->reply->type == RESP_INT ||
-           job_fail(l->job, JOB_BUSY, "another restore or import is under way: holdfast lock info " LOADER_NAME);
+           job_fail(l->job, JOB_BUSY, "another restore or import is in progress; see: holdfast lock info " LOADER_NAME);
 }
 
 /* Any command of that level tells, and waits where the level is about to come. */
@@ -290,8 +290,8 @@ static bool has_databases(struct loader *l)
         return l->reply != NULL;
     l->job->fault = JOB_FINE;
     return job_fail(l->job, JOB_REFUSED,
-                    "other databases than 0 and whole restores need feature level %d: finish the upgrade, or add the "
-                    "keys of one with --database 0",
+                    "full restores and databases other than 0 require feature level %d: finish the upgrade, or load "
+                    "only database 0 with --database 0",
                     LEVEL_DATABASES);
 }
 
@@ -316,9 +316,9 @@ static bool choose_places(struct loader *l)
         while (--spare > 0 && l->uses[spare])
             continue;
         if (spare == 0)
-            return job_fail(
-                l->job, JOB_REFUSED,
-                "too many databases are in use to restore all at one instant: take 'holdfast recover', or --prefix ''");
+            return job_fail(l->job, JOB_REFUSED,
+                            "the backup uses too many databases for an atomic restore: use 'holdfast recover', or "
+                            "restore key by key with --prefix ''");
         l->places[i] = spare;
     }
     return true;
@@ -328,23 +328,23 @@ static bool is_empty(struct loader *l)
 {
     ADD(l, "EVAL_RO", count_script, "0", "0");
     return ask(l, false, 0) &&
-           (l->reply->n == 0 ||
-            job_fail(l->job, JOB_REFUSED,
-                     "the cluster has %" PRId64
-                     " keys. Say which to add, with --prefix, --match or --database; --prefix '' is all",
-                     l->reply->n));
+           (l->reply->n == 0 || job_fail(l->job, JOB_REFUSED,
+                                         "the cluster has %" PRId64
+                                         " keys, but a full restore requires an empty cluster. Select the keys to add "
+                                         "with --prefix, --match or --database; --prefix '' selects all keys",
+                                         l->reply->n));
 }
 
 /* Clients may have chosen one of those databases: what they wrote is neither dropped nor moved unasked. */
 static bool has_staged_at_most(struct loader *l, uint64_t n)
 {
     ADD(l, "EVAL_RO", count_script, "0", "1");
-    return ask(l, false, 0) &&
-           ((uint64_t)l->reply->n <= n ||
-            job_fail(l->job, JOB_BUSY,
-                     "the databases that have the key " STAGED_KEY " hold %" PRIu64
-                     " keys of a restore that was broken off, or of other clients: --replace drops all that is in them",
-                     (uint64_t)l->reply->n - n));
+    return ask(l, false, 0) && ((uint64_t)l->reply->n <= n ||
+                                job_fail(l->job, JOB_BUSY,
+                                         "the staging databases, which are marked by the key " STAGED_KEY
+                                         ", hold %" PRIu64 " keys from an interrupted restore or from other clients: "
+                                                           "use --replace to delete all keys in those databases",
+                                         (uint64_t)l->reply->n - n));
 }
 
 static bool reset(struct loader *l, uint64_t revision)
@@ -382,10 +382,10 @@ static bool adopt(struct loader *l)
     for (unsigned i = 0; i < DATABASES; i++)
         staged += l->uses[i];
     ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "ADOPT");
-    return ask(l, true, 0) &&
-           ((l->reply->type == RESP_INT && l->reply->n == staged) ||
-            job_fail(l->job, JOB_REFUSED,
-                     "others have written meanwhile: stop them, or add to their keys with --prefix ''"));
+    return ask(l, true, 0) && ((l->reply->type == RESP_INT && l->reply->n == staged) ||
+                               job_fail(l->job, JOB_REFUSED,
+                                        "other clients wrote keys during the restore: stop those clients, or merge the "
+                                        "backup with --prefix ''"));
 }
 
 bool loader_fill(struct loader *l, uint64_t revision)

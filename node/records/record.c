@@ -74,5 +74,5 @@ bool sink_put(struct sink *s)
 bool sink_skip(struct sink *s, struct bytes key, const char *why)
 {
     s->n_skipped++;
-    return s->skips || job_fail(s->job, JOB_INPUT, "'%.*s' %s; --skip leaves such keys out", RECORD_SHOWN(key), why);
+    return s->skips || job_fail(s->job, JOB_INPUT, "'%.*s' %s; use --skip to omit such keys", RECORD_SHOWN(key), why);
 }

@@ -23,7 +23,7 @@ static bool take_cursor(struct dialog *d, char cursor[CURSOR_BYTES])
 {
     const struct resp_value *v = d->reply;
     if (v->n != 2 || v->parts[0].type != RESP_BULK || v->parts[0].len >= CURSOR_BYTES || v->parts[1].type != RESP_ARRAY)
-        return job_fail(d->job, d->fault, "%s: an answer of another kind", d->name);
+        return job_fail(d->job, d->fault, "%s: unexpected reply to a scan", d->name);
     memcpy(cursor, v->parts[0].bytes, v->parts[0].len + 1);
     return true;
 }
@@ -68,7 +68,7 @@ static bool read_other(struct dialog *d, unsigned database, struct bytes key, st
     if (!dialog_ask(d, RESP_SIMPLE, key, "TYPE ?"))
         return false;
     int type = record_type_from_name(d->reply->bytes);
-    snprintf(why, sizeof why, "is a %.40s, which Holdfast does not have", d->reply->bytes);
+    snprintf(why, sizeof why, "is a %.40s, which Holdfast does not support", d->reply->bytes);
     if (!value_has_parts(type))
         return strcmp(d->reply->bytes, "none") == 0 || sink_skip(s, key, why);
     if (!dialog_ask(d, RESP_INT, key, "PTTL ?"))
@@ -212,7 +212,7 @@ bool source_read_redis(const struct source *source, struct sink *s)
     struct dialog d = {.job = s->job, .name = u.address.name, .fault = JOB_INPUT, .timeout_ms = source->timeout_ms};
     if (!parse_url(source->name, &u, &s->database))
         return job_fail(s->job, JOB_INPUT,
-                        "a URL must be " SCHEME
+                        "invalid URL: expected " SCHEME
                         "[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or the same with " SCHEME_TLS);
     channel_init(&d.channel);
     bool ok = dial(&d, &u) || job_fail(s->job, JOB_INPUT, "%s: %s", d.name, d.channel.why);

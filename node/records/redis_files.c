@@ -69,7 +69,8 @@ static bool copy_folder(struct stand_in *r)
     snprintf(pattern, sizeof pattern, "%s/*" MANIFEST, r->source);
     bool ok = glob(pattern, 0, NULL, &found) == 0 && found.gl_pathc == 1
                   ? copy_parts(r, found.gl_pathv[0])
-                  : job_fail(r->job, JOB_INPUT, "%s is a folder, but not Redis's appendonlydir with one " MANIFEST,
+                  : job_fail(r->job, JOB_INPUT,
+                             "%s is not a Redis appendonlydir: expected a directory with exactly one " MANIFEST " file",
                              r->source);
     globfree(&found);
     return ok;
@@ -82,7 +83,8 @@ static bool copy_files(struct stand_in *r)
     if (stat(r->source, &st) == 0 && S_ISDIR(st.st_mode))
         return copy_folder(r);
     if (fnmatch("*.[0-9]*.@(incr|base).@(aof|rdb)", basename(r->source), FNM_EXTMATCH) == 0)
-        return job_fail(r->job, JOB_INPUT, "%s is one part of an AOF: name its folder", r->source);
+        return job_fail(r->job, JOB_INPUT, "%s is one part of a multi-part AOF: import its directory instead",
+                        r->source);
     return ending != NULL && strcmp(ending, MANIFEST) == 0 ? copy_parts(r, r->source)
                                                            : copy_in(r, r->source, ".", r->name);
 }
@@ -127,12 +129,15 @@ static void become_redis(struct stand_in *r)
 }
 
 /* Its last two complaints: the first often has the reason, the second what follows from it. */
+/* The phrases only choose which lines of Redis's log are quoted. No decision depends on them. */
 static bool explain_end(struct stand_in *r, int status)
 {
     char path[PATH_BYTES], line[1024], said[2][200] = {"", ""};
     if (WIFEXITED(status) && WEXITSTATUS(status) == NOT_FOUND)
-        return job_fail(r->job, JOB_INPUT,
-                        "%s is read by redis-server or valkey-server, and neither is in PATH: install one", r->source);
+        return job_fail(
+            r->job, JOB_INPUT,
+            "reading %s requires redis-server or valkey-server, but neither is in PATH: install one of them",
+            r->source);
     snprintf(path, sizeof path, "%s/log", r->folder);
     FILE *log = fopen(path, "re");
     while (log != NULL && fgets(line, sizeof line, log) != NULL) {
@@ -145,7 +150,8 @@ static bool explain_end(struct stand_in *r, int status)
     }
     if (log != NULL)
         fclose(log);
-    return job_fail(r->job, JOB_INPUT, "Redis cannot read %s; it is damaged, cut short, or of a newer Redis:%s%s",
+    return job_fail(r->job, JOB_INPUT,
+                    "Redis cannot read %s; the file is corrupt, truncated, or from a newer Redis version:%s%s",
                     r->source, strstr(said[0], "Configuration loaded") == NULL ? said[0] : "", said[1]);
 }
 
@@ -173,7 +179,7 @@ static bool start(struct stand_in *r, struct dialog *d)
     while (waitpid(r->pid, &status, WNOHANG) == 0) {
         if (has_loaded(r, d))
             return true;
-        job_tell(r->job, "redis-server loads %s", r->source);
+        job_tell(r->job, "redis-server is loading %s", r->source);
         poll(NULL, 0, POLL_MS);
     }
     r->pid = 0;
@@ -185,7 +191,7 @@ bool source_read_redis_files(const struct source *source, struct sink *s)
     struct stand_in r = {.job = s->job, .source = source->name, .name = "appendonly.aof"};
     struct dialog d = {.job = s->job, .name = source->name, .fault = JOB_INPUT, .timeout_ms = source->timeout_ms};
     if (snprintf(r.folder, sizeof r.folder, "%s/holdfast-XXXXXX", draft_folder()) >= (int)sizeof r.folder)
-        return job_fail(s->job, JOB_OUTPUT, "TMPDIR is too long for the name of a socket");
+        return job_fail(s->job, JOB_OUTPUT, "TMPDIR is too long for a Unix socket path: set it to a shorter path");
     if (mkdtemp(r.folder) == NULL)
         return job_fail_errno(s->job, JOB_OUTPUT, r.folder);
     channel_init(&d.channel);

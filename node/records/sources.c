@@ -87,7 +87,8 @@ static bool read_text(const struct source *source, FILE *file, struct resp_buf *
     if (ferror(file) || text->failed)
         return job_fail_errno(s->job, JOB_INPUT, source->name);
     if ((begins(text, "\xff\xfe") || begins(text, "\xfe\xff")) && !from_utf16(text))
-        return job_fail(s->job, JOB_INPUT, "%s begins as UTF-16, and is not", source->name);
+        return job_fail(s->job, JOB_INPUT, "%s starts with a UTF-16 byte order mark but is not valid UTF-16",
+                        source->name);
     size_t at = begins(text, mark) ? strlen(mark) : 0;
     return source_read_json(source, bytes_at(text->base + at, text->len - at), s);
 }
@@ -102,11 +103,11 @@ static bool read_file(const struct source *source, FILE *file, struct resp_buf *
     if (file != stdin && (S_ISDIR(st.st_mode) || (is_redis && S_ISREG(st.st_mode))))
         return source_read_redis_files(source, s);
     if (is_redis)
-        return job_fail(s->job, JOB_INPUT, "Redis's files are not read from a pipe: name the file");
+        return job_fail(s->job, JOB_INPUT, "Redis data files cannot be read from a pipe: give the file's path");
     if (begins(text, "SQLite format"))
-        return job_fail(s->job, JOB_INPUT, "%s is an SQLite file: backups are for 'holdfast restore'", source->name);
+        return job_fail(s->job, JOB_INPUT, "%s is an SQLite file: use 'holdfast restore' for backups", source->name);
     if (begins(text, "\x1f\x8b"))
-        return job_fail(s->job, JOB_INPUT, "%s is compressed: unpack it first", source->name);
+        return job_fail(s->job, JOB_INPUT, "%s is compressed: decompress it first", source->name);
     return read_text(source, file, text, s);
 }
 

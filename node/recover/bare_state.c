@@ -36,12 +36,13 @@ static bool is_current(const struct remains *r, char error[256])
                  basename(r->state_path));
     else if (last > applied)
         snprintf(error, 256,
-                 "it is at index %" PRIu64 ", but the log or runs beside it have later entries, up to index %" PRIu64
+                 "it is at index %" PRIu64
+                 ", but the log or runs in its directory have later entries, up to index %" PRIu64
                  ": use 'holdfast recover' on its directory",
                  applied, last);
     else if (r->log == NULL || r->log_trouble[0] != '\0')
         snprintf(error, 256,
-                 "the log beside it may have later entries (%.120s): use 'holdfast recover' on its directory",
+                 "the log in its directory may have later entries (%.120s): use 'holdfast recover' on its directory",
                  r->log_trouble);
     else
         return true;

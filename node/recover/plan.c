@@ -53,8 +53,9 @@ static bool are_of_one_cluster(const struct remains *all, size_t n, char words[P
         for (const struct remains *earlier = all; earlier < r; earlier++) {
             if (!remains_hold_anything(earlier) || !remains_hold_anything(r) || lineage_is_shared(earlier, r))
                 continue;
-            snprintf(words, PLAN_WORDS_BYTES, "%.250s and %.250s are of different clusters: name those of one",
-                     earlier->path, r->path);
+            snprintf(words, PLAN_WORDS_BYTES,
+                     "%.250s and %.250s belong to different clusters: use copies of one cluster only", earlier->path,
+                     r->path);
             return false;
         }
     }
@@ -89,27 +90,28 @@ static void count_voters(const struct remains *all, size_t n, struct plan *p)
     p->is_complete = voters > 0 && voters - here <= voters / 2;
     if (p->is_complete)
         snprintf(p->words, sizeof p->words,
-                 "nothing that was acknowledged, if these directories are as their nodes last left them: they have the "
-                 "whole logs of %u of %u voters",
+                 "no acknowledged writes, provided that these directories are unchanged since their nodes stopped: "
+                 "they contain the complete logs of %u of %u voters",
                  here, voters);
     else if (!source->is_directory)
-        snprintf(p->words, sizeof p->words, "all that was written after this copy was made");
+        snprintf(p->words, sizeof p->words, "all writes after this copy was made");
     else
-        snprintf(p->words, sizeof p->words,
-                 "writes after index %" PRIu64
-                 ", which other nodes may have acknowledged: the whole logs of only %u of %u voters are here",
-                 p->index, here, voters);
+        snprintf(
+            p->words, sizeof p->words,
+            "writes after index %" PRIu64
+            ", which other nodes may have acknowledged: the copies contain the complete logs of only %u of %u voters",
+            p->index, here, voters);
 }
 
 static void say_missing(const struct remains *all, size_t n, uint64_t until, struct plan *p)
 {
     const struct remains *ahead = out_of_reach(all, n, p);
     if (p->index == until)
-        snprintf(p->words, sizeof p->words, "all after index %" PRIu64 ", as asked", until);
+        snprintf(p->words, sizeof p->words, "all writes after index %" PRIu64 ", as requested with --until", until);
     else if (ahead != NULL)
         snprintf(p->words, sizeof p->words,
-                 "all after index %" PRIu64 ": the log of %.250s goes further, but needs a state of index %" PRIu64
-                 " or later",
+                 "all writes after index %" PRIu64
+                 ": the log of %.250s has later entries, but requires a state at index %" PRIu64 " or later",
                  p->index, ahead->path, log_first(ahead->log) - 1);
     else
         count_voters(all, n, p);
@@ -133,7 +135,8 @@ bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan 
         say_missing(all, n, until, ret);
     else
         snprintf(ret->words, sizeof ret->words,
-                 "there is no whole state%s, and no log from the beginning: name a backup, too",
+                 "the copies contain no intact state%s and no log that starts at the first entry: add a backup to the "
+                 "copies",
                  until != UINT64_MAX ? " from before that index" : "");
     return ret->index != 0;
 }

@@ -61,7 +61,8 @@ static bool is_no_obstacle(struct rebuild *b, const char *dir, const char *name)
     if (strcmp(name, "lock") == 0 || strcmp(name, "lost+found") == 0 ||
         (is_ours && access(work_path(b, "", path), F_OK) == 0))
         return true;
-    snprintf(b->error, sizeof b->error, "%.150s is not empty (%.40s): move it away, or name another", dir, name);
+    snprintf(b->error, sizeof b->error, "%.150s is not empty (%.40s): move it away, or choose another directory", dir,
+             name);
     return false;
 }
 
@@ -78,7 +79,7 @@ static bool give_to_owner(struct rebuild *b, const char *dir, const char *name)
     struct stat st;
     if (geteuid() != 0 || stat(dir, &st) != 0 || strcmp(name, "lost+found") == 0)
         return true;
-    return lchown(path_in(dir, name, path), st.st_uid, st.st_gid) == 0 || failed(b, "cannot give away", path);
+    return lchown(path_in(dir, name, path), st.st_uid, st.st_gid) == 0 || failed(b, "cannot change the owner of", path);
 }
 
 static bool copy_file(struct rebuild *b, const char *source, const char *name)
@@ -136,7 +137,7 @@ static bool replay(struct rebuild *b, struct store *s)
     for (uint64_t index = store_applied(s) + 1; rc == 0 && index <= p->index; index++) {
         struct log_entry e;
         if (p->log == NULL || log_read(p->log->log, index, &e) != 0) {
-            snprintf(b->error, sizeof b->error, "entry %" PRIu64 " cannot be read any more: is the disk failing?",
+            snprintf(b->error, sizeof b->error, "entry %" PRIu64 " can no longer be read: check the disk for errors",
                      index);
             return false;
         }
@@ -154,7 +155,7 @@ static bool refound(struct rebuild *b, struct store *s)
     struct blob *conf;
     uint64_t identity;
     if (getrandom(&identity, sizeof identity, 0) != sizeof identity)
-        return failed(b, "cannot draw", "an identity");
+        return failed(b, "cannot generate", "a random cluster identity");
     for (size_t i = 0; i < b->join.n_members; i++) {
         members[i].id = b->join.members[i].id;
         members[i].voter = members[i].id == b->join.node_id;
@@ -189,7 +190,7 @@ static bool put_in_place(struct rebuild *b)
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
     struct copy_info info;
     if (getrandom(cluster_id, sizeof cluster_id, 0) != sizeof cluster_id)
-        return failed(b, "cannot draw", "an identity");
+        return failed(b, "cannot generate", "a random cluster identity");
     store_cluster_hex(cluster_id, b->join.cluster_id);
     if (copy_hand_over(work_path(b, STORE_FILE, made), cluster_id, b->error) != 0 ||
         copy_look(made, true, b->error, &info) != 0)
@@ -220,7 +221,7 @@ static bool build(struct rebuild *b, struct io *io)
 {
     char work[PATH_BYTES];
     if (mkdir(path_in(b->into, JOIN_RECOVERING, work), 0700) != 0 && errno != EEXIST)
-        return failed(b, "cannot make", work);
+        return failed(b, "cannot create", work);
     bool ok = sync_directory(b, io) && each_name(b, work, remove_file) && make_state(b, work) && put_in_place(b) &&
               b->disk_failure[0] == '\0';
     if (!ok && !(remove_file(b, b->into, STORE_FILE) && remove_file(b, b->into, JOIN_FILE) &&

@@ -78,7 +78,9 @@ static bool look_at_log(struct remains *r, char error[256])
     if (rc != 0)
         return rc != LOG_EVERSION && rc != LOG_ENOMEM;
     if (r->has_state && !state_matches_log(r, &whose)) {
-        snprintf(error, 256, "its state file is of another cluster than its log: move that out, and name one of them");
+        snprintf(error, 256,
+                 "its state file and its log belong to different clusters: move the state file out of the directory, "
+                 "and use either the file or the directory");
         return false;
     }
     memcpy(r->cluster_id, whose.cluster_id, sizeof r->cluster_id);
@@ -118,7 +120,7 @@ static bool look_at_quarantined(struct remains *r, char error[256])
 
 static bool open_directory(struct remains *r, char error[256])
 {
-    snprintf(error, 256, "out of memory or files");
+    snprintf(error, 256, "out of memory or file descriptors");
     r->is_directory = uv_loop_init(&r->loop) == 0;
     const struct io_uv_options o = {
         .directory = r->path, .only_reads = true, .loop = &r->loop, .on_disk_failure = on_read_failure, .ctx = r};
@@ -152,7 +154,7 @@ static bool open_path(struct remains *r, const char *path, char error[256])
     }
     if (S_ISDIR(st.st_mode))
         return open_directory(r, error);
-    snprintf(error, 256, "name its directory instead: the log there has later writes");
+    snprintf(error, 256, "use its data directory instead, because the log there has later writes");
     snprintf(r->state_path, sizeof r->state_path, "%s", path);
     return !is_beside_its_log(path) && look_at_state(r, error);
 }
@@ -165,7 +167,7 @@ bool remains_open(struct remains *r, const char *path, char error[256])
     disk_on_failure(NULL, NULL);
     if (r->read_failure[0] == '\0')
         return opened;
-    snprintf(error, 256, "%s. Retry, or copy the readable files to another disk and name the copy", r->read_failure);
+    snprintf(error, 256, "%s. Retry, or copy the readable files to another disk and use the copy", r->read_failure);
     return false;
 }
 

@@ -35,9 +35,8 @@ bool dialog_next(struct dialog *d)
 bool dialog_is(struct dialog *d, enum resp_type type)
 {
     bool is_denied = d->fault == JOB_UNAVAILABLE && cause_is_denial(cause_from_reply(d->reply));
-    return d->reply->type == type ||
-           job_fail(d->job, is_denied ? JOB_REFUSED : d->fault, "%s: %s", d->name,
-                    d->reply->type == RESP_ERROR ? d->reply->bytes : "an answer of another kind");
+    return d->reply->type == type || job_fail(d->job, is_denied ? JOB_REFUSED : d->fault, "%s: %s", d->name,
+                                              d->reply->type == RESP_ERROR ? d->reply->bytes : "unexpected reply type");
 }
 
 bool dialog_ask(struct dialog *d, enum resp_type type, struct bytes arg, const char *format, ...)

@@ -14,9 +14,10 @@ static bool start(struct dialog *d, bool may_be_stale)
     if (!dialog_next(d))
         return false;
     if (leader_conn_reply_is(d->reply, "INPROGRESS"))
-        return job_fail(d->job, JOB_BUSY, "%s makes another backup", d->name);
+        return job_fail(d->job, JOB_BUSY, "%s is busy with another backup", d->name);
     if (cause_from_reply(d->reply) == CAUSE_UNKNOWN_COMMAND)
-        return job_fail(d->job, JOB_REFUSED, "%s runs a version without backups: upgrade one node first", d->name);
+        return job_fail(d->job, JOB_REFUSED, "%s runs a version that does not support backups: upgrade one node first",
+                        d->name);
     return dialog_is(d, RESP_INT);
 }
 
@@ -25,7 +26,7 @@ static bool await_size(struct dialog *d, int64_t id)
     while (dialog_ask(d, RESP_INT, DIALOG_NO_ARG, "BACKUP SIZE %" PRId64, id)) {
         if (d->reply->n > 0)
             return true;
-        job_tell(d->job, "%s copies and checks its state", d->name);
+        job_tell(d->job, "%s is copying and verifying its state", d->name);
         poll(NULL, 0, FETCH_POLL_MS);
     }
     return false;
@@ -40,7 +41,7 @@ static bool read_all(struct dialog *d, int64_t id, struct draft *into)
         if (!dialog_ask(d, RESP_BULK, DIALOG_NO_ARG, "BACKUP READ %" PRId64 " %" PRId64, id, at))
             return false;
         if (d->reply->len == 0)
-            return job_fail(d->job, d->fault, "%s: the backup ends early", d->name);
+            return job_fail(d->job, d->fault, "%s: the backup is truncated", d->name);
         if (fwrite(d->reply->bytes, d->reply->len, 1, into->file) != 1)
             return job_fail_errno(d->job, JOB_OUTPUT, into->path);
     }
@@ -68,7 +69,7 @@ bool fetch_backup(struct job *j, struct fetch *f)
     dialog_close(&d);
     if (!ok)
         return false;
-    j->progress(j->ctx, "checking what has arrived");
+    j->progress(j->ctx, "verifying the backup");
     return copy_look(f->into->path, true, error, &f->info) == 0 ||
-           job_fail(j, JOB_UNAVAILABLE, "what came from %s: %s", d.name, error);
+           job_fail(j, JOB_UNAVAILABLE, "the backup from %s failed verification: %s", d.name, error);
 }

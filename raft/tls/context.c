@@ -72,10 +72,11 @@ static int load_own(struct tls_context *x, const struct tls_files *files, char w
     const char *key = files->key != NULL ? files->key : files->cert;
     SSL_CTX_set_default_passwd_cb_userdata(x->ssl, ""); /* Else a terminal is asked. */
     if (SSL_CTX_use_certificate_chain_file(x->ssl, files->cert) != 1)
-        return tls_fail(why, "%.150s is no certificate in PEM: %s", files->cert, tls_reason());
+        return tls_fail(why, "%.150s is not a certificate in PEM format: %s", files->cert, tls_reason());
     if (SSL_CTX_use_PrivateKey_file(x->ssl, key, SSL_FILETYPE_PEM) != 1 || SSL_CTX_check_private_key(x->ssl) != 1)
-        return tls_fail(why, "%.130s %s, in PEM without a passphrase: %s", key,
-                        files->key != NULL ? "is not the certificate's key" : "lacks its key, and no key file is named",
+        return tls_fail(why, "%.120s %s (expected PEM without a passphrase): %s", key,
+                        files->key != NULL ? "is not the certificate's private key"
+                                           : "has no private key, and no key file is set",
                         tls_reason());
     const X509 *cert = SSL_CTX_get0_certificate(x->ssl);
     if (X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0)
@@ -105,19 +106,20 @@ static int verify_own(struct tls_context *x, int purpose)
 static int check_as_peer(struct tls_context *x, const struct tls_files *files, char why[TLS_WHY_MAX])
 {
     if (tls_context_node(x) == 0)
-        return tls_fail(why, "%.150s names no node: it needs one subjectAltName URI:" TLS_NODE_URI "ID", files->cert);
+        return tls_fail(why, "%.150s does not identify a node: it needs one subjectAltName URI:" TLS_NODE_URI "ID",
+                        files->cert);
     int verdict = verify_own(x, X509_PURPOSE_SSL_SERVER);
     if (verdict == X509_V_OK)
         verdict = verify_own(x, X509_PURPOSE_SSL_CLIENT);
     if (verdict == X509_V_OK)
         return 0;
-    return tls_fail(why, "%.150s would be refused by peers: %s", files->cert, X509_verify_cert_error_string(verdict));
+    return tls_fail(why, "%.150s would be rejected by peers: %s", files->cert, X509_verify_cert_error_string(verdict));
 }
 
 static int load(struct tls_context *x, enum tls_role role, const struct tls_files *files, char why[TLS_WHY_MAX])
 {
     if (files->ca != NULL && SSL_CTX_load_verify_file(x->ssl, files->ca) != 1)
-        return tls_fail(why, "%.150s is no authority's certificate in PEM: %s", files->ca, tls_reason());
+        return tls_fail(why, "%.150s is not a CA certificate in PEM format: %s", files->ca, tls_reason());
     /* Every certificate in the CA file is a trust anchor. Without the flag, a chain must end in a self-signed root,
      * and trusting the root admits certificates from all of its other intermediate CAs. */
     if (files->ca != NULL)

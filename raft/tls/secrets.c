@@ -25,7 +25,7 @@ static int add_line(struct tls_secrets *all, const char *line, const char *path,
     if (all->n == TLS_SECRETS_MAX)
         return tls_fail(why, "%.150s has more than %d secrets", path, TLS_SECRETS_MAX);
     if (len < TLS_SECRET_BYTES_MIN || len > TLS_SECRET_BYTES_MAX)
-        return tls_fail(why, "%.150s: a secret has %d to %d bytes, not %zu", path, TLS_SECRET_BYTES_MIN,
+        return tls_fail(why, "%.150s: a secret must have %d to %d bytes, not %zu", path, TLS_SECRET_BYTES_MIN,
                         TLS_SECRET_BYTES_MAX, len);
     struct tls_secret *s = &all->list[all->n++];
     if (!derive(line, len, "holdfast peer key", s->key) || !derive(line, len, "holdfast peer name", name))
@@ -47,7 +47,7 @@ static int read_text(const char *path, char text[FILE_BYTES_MAX + 1], char why[T
     if (error != 0)
         return tls_fail(why, "%.150s: %s", path, strerror(error));
     if (len == FILE_BYTES_MAX || strlen(text) != len)
-        return tls_fail(why, "%.150s is not a text of less than %d bytes", path, FILE_BYTES_MAX);
+        return tls_fail(why, "%.150s must be a text file of less than %d bytes", path, FILE_BYTES_MAX);
     return 0;
 }
 
@@ -59,7 +59,7 @@ int tls_secrets_load(const char *path, char why[TLS_WHY_MAX], struct tls_secrets
     while (rc == 0 && rest != NULL)
         rc = add_line(ret, strsep(&rest, "\n"), path, why);
     explicit_bzero(text, sizeof text);
-    return rc == 0 && ret->n == 0 ? tls_fail(why, "%.150s has no secret", path) : rc;
+    return rc == 0 && ret->n == 0 ? tls_fail(why, "%.150s contains no secret", path) : rc;
 }
 
 static const struct tls_secrets *secrets_of(const SSL *ssl)

@@ -153,9 +153,9 @@ static int fail(struct tls_stream *s, const char *reason)
     bool needs_secret = s->offers_secret || (s->context->secrets.n > 0 && SSL_get_certificate(s->ssl) == NULL);
     s->has_failed = true;
     if (needs_secret && !s->is_up)
-        tls_fail(s->why, "it does not share this node's peer secret (%s)", reason);
+        tls_fail(s->why, "the peer does not share this node's peer secret (%s)", reason);
     else if (verdict != X509_V_OK)
-        tls_fail(s->why, "TLS: its certificate is refused: %s", X509_verify_cert_error_string(verdict));
+        tls_fail(s->why, "TLS: the remote certificate was rejected: %s", X509_verify_cert_error_string(verdict));
     else
         tls_fail(s->why, "TLS: %s", reason);
     return TLS_EFAILED;
@@ -182,9 +182,9 @@ long tls_stream_read(struct tls_stream *s, void *to, size_t cap)
     s->is_up = s->is_up || SSL_is_init_finished(s->ssl);
     s->answer_bytes += s->filling.len - before;
     if (s->answer_bytes > ANSWER_BYTES_MAX)
-        return fail(s, "it keeps asking for new handshakes");
+        return fail(s, "the remote side requested too many handshakes");
     if (error == SSL_ERROR_ZERO_RETURN)
-        return s->is_up ? TLS_EENDED : fail(s, "it gave the handshake up");
+        return s->is_up ? TLS_EENDED : fail(s, "the remote side aborted the handshake");
     return error == SSL_ERROR_NONE ? (long)len : 0;
 }
 
@@ -247,9 +247,9 @@ bool tls_stream_is_node(struct tls_stream *s, uint64_t id)
     if (cert == NULL ? s->context->secrets.n > 0 && SSL_session_reused(s->ssl) : named != 0 && named == id)
         return true;
     if (named == 0)
-        tls_fail(s->why, "its certificate names no node");
+        tls_fail(s->why, "the peer's certificate does not identify a node");
     else
-        tls_fail(s->why, "its certificate is node %llu's, not node %llu's", named, (unsigned long long)id);
+        tls_fail(s->why, "the peer's certificate is for node %llu, not node %llu", named, (unsigned long long)id);
     return false;
 }
 
