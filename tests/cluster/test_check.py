@@ -48,7 +48,7 @@ def test_under_load_and_with_a_damaged_file():
         c.wait_leader().call("SET", "row", "needle" + "v" * 500)
         with Load(c.nodes) as load:
             load.wait_done(10)
-            is_well(c.addresses(), "the same on 3 nodes", "3 of 3 state files are whole")
+            is_well(c.addresses(), "identical on 3 nodes", "3 of 3 state files are intact")
             got = json.loads(check(c.nodes[0].address(), "-o", "json", "--quick")[1])
             expect(got["well"] and got["compared_index"] > 0 and len(got["checks"]) == 6, "as JSON: %s", got)
             expect([n["file"]["state"] for n in got["nodes"]] == ["not asked"] * 3, "--quick: %s", got["nodes"])
@@ -59,9 +59,9 @@ def test_under_load_and_with_a_damaged_file():
         sick.start()
         c.wait_ready()
         code, text = check(c.addresses())
-        expect(code == WRONG and "2 of 3 state files are whole" in text and "! n%d" % sick.id in text, "a flipped bit: %s", text)
+        expect(code == WRONG and "2 of 3 state files are intact" in text and "! n%d" % sick.id in text, "a flipped bit: %s", text)
         # It gets another state by itself; for a day that is told.
-        is_well(c.addresses(), "3 of 3 state files are whole", "- n%d got another state" % sick.id)
+        is_well(c.addresses(), "3 of 3 state files are intact", "- n%d resynced its state" % sick.id)
 
 
 def test_no_gap_in_the_log_of_a_node_that_was_killed():
@@ -79,23 +79,23 @@ def test_no_gap_in_the_log_of_a_node_that_was_killed():
 def test_what_nodes_say_is_judged():
     busy = {"applied_index": 90, "mark_64": "a" * 16}
     for given, code, words in (
-            ((), WELL, ["the same on 3 nodes at index 100", "no gaps", "3 of 3 state files are whole: 21 rows", "nothing is wrong"]),
-            ((None, {"state_hash": "1" * 16}), WRONG, ["BAD   states", "the state of n2 is not that of the 2 of 3 nodes that agree"]),
+            ((), WELL, ["identical on 3 nodes at index 100", "no gaps", "3 of 3 state files are intact: 21 rows", "no problems found"]),
+            ((None, {"state_hash": "1" * 16}), WRONG, ["BAD   states", "the state of n2 differs from the state that 2 of 3 nodes share"]),
             ((None, busy, {"applied_index": 95, "mark_64": "a" * 16}), WRONG, ["could not be compared"]),
-            (({"mark_64": "a" * 16}, busy, {"mark_64": "a" * 16}), WELL, ["the same on 3 nodes at index 64"]),
-            (({"mark_64": "a" * 16}, busy, {"mark_64": "b" * 16}), WRONG, ["the state of n3 is not that of"]),
+            (({"mark_64": "a" * 16}, busy, {"mark_64": "a" * 16}), WELL, ["identical on 3 nodes at index 64"]),
+            (({"mark_64": "a" * 16}, busy, {"mark_64": "b" * 16}), WRONG, ["the state of n3 differs from"]),
             (({"role": "follower", "cluster_id": "d" * 32, "state_hash": "1" * 16}, {"role": "leader", "ready": 1}), WRONG,
-             ["the same on 2 nodes", "belong to different clusters"]),
-            ((None, {"peer": "y:1"}), WRONG, ["BAD   members", "n2 does not list the members as the others do"]),
+             ["identical on 2 nodes", "belong to different clusters"]),
+            ((None, {"peer": "y:1"}), WRONG, ["BAD   members", "the member list of n2 differs"]),
             (({"commit_index": 5000, "last_index": 5000}, {"peer": "y:1"}), WRONG, ["ok    members", "n2 is 4900 entries behind"]),
             ((None, None, {"first_index": 52}), WRONG, ["BAD   logs", "the log of n3 has a gap"]),
             ((None, None, {"first_index": 51}), WELL, ["ok    logs"]),
-            ((None, {"scrub": None}), WRONG, ["n2 cannot look at its state file: ERR unknown command", "2 of 3 state files"]),
+            ((None, {"scrub": None}), WRONG, ["n2 cannot verify its state file: ERR unknown command", "2 of 3 state files"]),
             ((None, {"scrub": {"state": "damaged", "error": "row 3"}}), WRONG, ["BAD   files", "! n2: row 3"]),
-            ((None, {"scrub": {"state": "never"}}), WRONG, ["BAD   files", "n2 ended or was started again"]),
-            ((None, {"scrub": {"state": "failed", "error": "no disk"}}), WRONG, ["state file of n2 could not be looked at: no disk"]),
+            ((None, {"scrub": {"state": "never"}}), WRONG, ["BAD   files", "n2 exited or restarted"]),
+            ((None, {"scrub": {"state": "failed", "error": "no disk"}}), WRONG, ["state file of n2 could not be verified: no disk"]),
             ((None, {"disk_free_bytes": 3 * MIB, "disk_reserve": 0}), WRONG, ["BAD   disks", "at least 3 MiB"]),
-            ((None, {"ahead_s": 90, "holdfast_version": "2"}), WRONG, ["BAD   clocks", "BAD   versions", "2 things are wrong"]),
+            ((None, {"ahead_s": 90, "holdfast_version": "2"}), WRONG, ["BAD   clocks", "BAD   versions", "2 problems found"]),
     ):
         with fakes(*(given + (None,) * 3)[:3]) as nodes:
             got, text = check(",".join(n.address() for n in nodes))
@@ -105,7 +105,7 @@ def test_what_nodes_say_is_judged():
 def test_who_has_not_come_yet_is_no_trouble():
     with Cluster() as c:
         c.wait_leader().call("MEMBER", "ADD", "127.0.0.1:1")
-        is_well(c.addresses(), "ok    members   4, of which 3 vote; 3 of them answer", "has not come yet", "nothing is wrong")
+        is_well(c.addresses(), "ok    members   4 listed, 3 voting, 3 responding", "has not connected yet", "no problems found")
 
 
 def test_without_a_majority():
@@ -113,4 +113,4 @@ def test_without_a_majority():
         for n in c.followers():
             n.kill()
         code, text = check(c.addresses())
-        expect(code == STOPPED and "nothing can be read or written" in text and "1 of 1 state files are whole" in text, "it says %s", text)
+        expect(code == STOPPED and "reads and writes are unavailable" in text and "1 of 1 state files are intact" in text, "it says %s", text)

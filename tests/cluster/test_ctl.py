@@ -115,7 +115,7 @@ def test_every_command_has_help_and_completion():
             expect(verbs[command], "nothing is offered behind %s", command)
         for command, words in verbs.items():
             for word in words:
-                expect("there is no" not in tool(c, command, word, "x", "y", "z", "--help")[2], "'%s %s' is offered", command, word)
+                expect("unknown subcommand" not in tool(c, command, word, "--timeout", "20s")[2], "'%s %s' is offered", command, word)
                 expect(word in gives(c, 0, "help", command), "help %s does not name %s", command, word)
         expect("bashcompinit" in gives(c, 0, "completion", "zsh"), "no zsh completion")
 

@@ -18,7 +18,7 @@ def test_there_and_back():
             stock(w)
         before = holdings(node)
         node.call("LIMIT", "api", "ALGO", "window", "RATE", 5, "PER", 10000000)
-        holdfast(c, "export", "all.jsonl", says="left out: 1")
+        holdfast(c, "export", "all.jsonl", says="skipped: 1")
         line = holdfast(c, "export", "--prefix", "text", "-d", 15, stderr=subprocess.DEVNULL)
         expect(json.loads(line) == dict(key="text", type="string", value="other", database=15), "%s", line)
         node.call("FLUSHALL")
@@ -42,9 +42,9 @@ def test_files_as_people_save_them():
 
 def test_a_bad_line_writes_nothing():
     bad = {'{"key":"b","val': "line 2", '{"key":"b"}': "line 2: Object item not found: value", '{"key":"b","value":1,"ttl":5}': "ttl",
-           '{"key":"b","value":"x","type":"int"}': "not of its type", '{"key":"b","value":{"hex":"0"}}': "hex",
+           '{"key":"b","value":"x","type":"int"}': "not valid for its type", '{"key":"b","value":{"hex":"0"}}': "hex",
            '{"key":"b","value":1,"database":16}': "0 to 15", '{"key":"b","value":1,"ttl_ms":0}': "ttl_ms",
-           '{"key":"b","value":["f"],"type":"hash"}': "in turn", '{"key":"b","value":%s}' % ("9" * 30): "too big",
+           '{"key":"b","value":["f"],"type":"hash"}': "alternating", '{"key":"b","value":%s}' % ("9" * 30): "too big",
            '{"key":"b","value":"%s"}' % ("x" * 5000): "max_value_bytes"}
     with Cluster(1, max_value_bytes="4k") as c:
         for line, says in bad.items():
@@ -59,8 +59,8 @@ def test_from_etcd():
                b'{"key":"L2w=","version":1,"value":"eHl6","lease":7587869753216489000}],"count":3}\n')
     with Cluster(1) as c:
         path = write(os.path.join(c.dir, "etcd.json"), printed)
-        holdfast(c, "import", path, status=8, says="'/l' has a lease")
-        holdfast(c, "import", "-", status=1, says="no such keys")  # etcdctl has failed.
+        holdfast(c, "import", path, status=8, says="'/l' has an etcd lease")
+        holdfast(c, "import", "-", status=1, says="no matching keys")  # etcdctl has failed.
         for part in (printed.replace(b'"count"', b'"more":true,"count"'), printed.replace(b'"value"', b'"other"')):
             holdfast(c, "import", write(path + ".part", part), status=8, says="--limit")
         holdfast(c, "import", path, "--ttl", 5000)
@@ -92,7 +92,7 @@ def test_from_redis():
         holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="NOAUTH")
         holdfast(c, "import", "dump.rdb", status=8, says="'tags' is a set")
         aof = "appendonlydir/appendonly.aof.1.incr.aof"
-        holdfast(c, "import", aof, status=8, says="name its folder")
+        holdfast(c, "import", aof, status=8, says="import its directory")
         aof = shutil.copy(os.path.join(c.dir, aof), os.path.join(c.dir, "whole.aof"))
         for source in ("redis://:p%%40ss@127.0.0.1:%d" % port, "dump.rdb", "appendonlydir", aof):
             ours.call("FLUSHALL")

@@ -77,7 +77,7 @@ def test_a_blocked_stderr_does_not_keep_the_command_alive():
             pid = int(held.stdout.readline())
             c.nodes[0].pause()
             wait_for(lambda: not os.path.exists("/proc/%d" % pid), 5, "the command to be killed")
-            expect(b"is lost" in pipe.read() and held.wait(60 * PATIENCE) == LOST, "the loss was not reported")
+            expect(b"was lost" in pipe.read() and held.wait(60 * PATIENCE) == LOST, "the loss was not reported")
 
 
 def is_dead_before_the_next_grant(c, ttl_ms):

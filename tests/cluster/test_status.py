@@ -49,16 +49,16 @@ def report(addresses, timeout="1s"):
 
 def test_from_all_is_well_to_nothing():
     with Cluster() as c:
-        says(c.addresses(), WELL, "3 of 3 nodes up", "all is well")
+        says(c.addresses(), WELL, "3 of 3 nodes up", ": healthy")
         c.newcomer(4).join(c.nodes[0], learner="yes")
         says(c.nodes[0].address(), WELL, "4 of 4 nodes up", "learner")
         expect([n["voter"] for n in report(c.addresses())["nodes"]] == [True, True, True, False], "who votes")
         one, two = [n for n in c.founders if n is not c.wait_leader()]
         one.pause()
-        text = says(c.addresses(), WRONG, "n%d" % one.id, "last heard from it")
+        text = says(c.addresses(), WRONG, "n%d" % one.id, "its last contact with")
         expect("\033" not in text, "colours in a pipe: %r", text)
         two.kill()
-        says(c.addresses(), STOPPED, "nothing can be read or written")
+        says(c.addresses(), STOPPED, "reads and writes are unavailable")
         got = report(c.addresses())
         expect(not got["well"] and not got["serves"] and len(got["problems"]) >= 3, "as JSON: %s", got)
 
@@ -68,12 +68,12 @@ def test_who_cannot_hear_whom_and_who_was_turned_away():
         a, b = c.followers()
         c.switch.both_ways(a.id, b.id, hole=True)
         c.switch.reset(a.id, b.id)
-        says(c.addresses(), WRONG, "n%d and n%d cannot hear each other" % tuple(sorted([a.id, b.id])))
+        says(c.addresses(), WRONG, "n%d and n%d cannot reach each other" % tuple(sorted([a.id, b.id])))
         a.kill()
         shutil.rmtree(a.dir)
         a.start()
         a.wait_exit()
-        says(c.addresses(), WRONG, "n%d was turned away by n" % a.id, "data directory is not the one")
+        says(c.addresses(), WRONG, "n%d was rejected by n" % a.id, "data directory is not the one")
 
 
 # ---- Nodes that say what we like ----
@@ -88,39 +88,39 @@ def said(*given):
 def test_what_nodes_say_is_judged():
     no_leader = {"role": "follower", "leader_id": 0, "leaderless_ms": 4000}
     for given, code, words in (
-            ({}, WELL, ["all is well", "leader n1"]),
+            ({}, WELL, [": healthy", "leader n1"]),
             ({"two": {"holdfast_version": "1.1.0"}}, WRONG, ["different versions: n1 1.0.0, n2 1.1.0, n3 1.0.0"]),
             ({"two": {"disk_free_bytes": 90 * MIB}}, WRONG, ["disk of n2 is nearly full: 90 MiB are free"]),
-            ({"one": {"disk_reserve": 0}}, WRONG, ["n1 is short of disk space: writes are refused"]),
+            ({"one": {"disk_reserve": 0}}, WRONG, ["n1 is low on disk space: writes are rejected"]),
             ({"three": {"ahead_s": 3630}}, WRONG, ["clock of n3 is 60 min ahead of"]),
-            ({"two": {"ahead_s": -30}}, WRONG, ["clock of n2 is ", " s behind those"]),
+            ({"two": {"ahead_s": -30}}, WRONG, ["clock of n2 is ", " s behind the other nodes"]),
             ({"two": {"applied_index": 100, "state_hash": "1" * 16}}, WRONG, ["states of n1 and n2 differ at index 100"]),
             ({"three": {"applied_index": 1, "commit_index": 5000}}, WRONG, ["n3 is 4999 entries behind"]),
-            ({"two": {"heard_ms": 12000}}, WRONG, ["n1, the leader, has not heard from n2 for 12 s", "one more loss"]),
+            ({"two": {"heard_ms": 12000}}, WRONG, ["n1, the leader, has received nothing from n2 for 12 s", "one more failure"]),
             ({"two": {"cut": [3], "unlinked_3": "refused: no wire version in common: node 3 speaks 2 to 2"}}, WRONG,
-             ["n2 and n3 cannot hear each other: refused: no wire version in common: node 3 speaks 2 to 2"]),
-            ({"one": {"cut": [2]}}, WRONG, ["n1, the leader, and n2 cannot hear each other", "one more loss"]),
-            ({"two": {"cut": [3], "uptime_in_seconds": 1}}, WELL, ["- n2 and n3 are not linked yet: n2 was started a moment ago"]),
-            ({"one": {"turned_away_3": "2000,another disk"}}, WRONG, ["n3 was turned away by n1 2 s ago: another disk"]),
+             ["n2 and n3 cannot reach each other: refused: no wire version in common: node 3 speaks 2 to 2"]),
+            ({"one": {"cut": [2]}}, WRONG, ["n1, the leader, and n2 cannot reach each other", "one more failure"]),
+            ({"two": {"cut": [3], "uptime_in_seconds": 1}}, WELL, ["- n2 and n3 are not connected yet: n2 has just started"]),
+            ({"one": {"turned_away_3": "2000,another disk"}}, WRONG, ["n3 was rejected by n1 2 s ago: another disk"]),
             ({"one": {"turned_away_3": "200000,another disk"}}, WELL, []),
             ({"three": {"voter": 0, "wants_vote": 1, "applied_index": 40}}, WELL, ["- n3 is a learner that is catching up", "40 of 100"]),
-            ({"three": {"installing": 1, "applied_index": 0}}, WRONG, ["n3 is 100 entries behind, and is taking in a snapshot"]),
-            ({"one": {"change_index": 7}}, WELL, ["- a change of members is under way"]),
-            ({"two": {"healing": 2, "damage_why": "row 5"}}, WRONG, ["state of n2 is damaged, and it is about to get another: row 5"]),
+            ({"three": {"installing": 1, "applied_index": 0}}, WRONG, ["n3 is 100 entries behind and is installing a snapshot"]),
+            ({"one": {"change_index": 7}}, WELL, ["- a membership change is in progress"]),
+            ({"two": {"healing": 2, "damage_why": "row 5"}}, WRONG, ["state of n2 is corrupt, and the node is about to resync: row 5"]),
             ({"two": {"healing": 1, "healing_from": 3, "healing_bytes": 5 * MIB, "healing_of_bytes": 9 * MIB}}, WRONG,
-             ["n2 has no state and takes that of n3: 5 of 9 MiB"]),
-            ({"two": {"healing": 1, "healing_waits_for": "nobody has one"}}, WRONG, ["waits for that of another node: nobody has one"]),
+             ["n2 has no state and is resyncing from n3: 5 of 9 MiB"]),
+            ({"two": {"healing": 1, "healing_waits_for": "nobody has one"}}, WRONG, ["is waiting to resync from another node: nobody has one"]),
             ({"two": {"damage_healed_ms": int(time.time() * 1000) - 12000000, "damage_why": "row 5", "damage_kept": "state.db.damaged-7"}},
-             WELL, ["- n2 got another state 3 h ago (row 5); the old one is kept as state.db.damaged-7"]),
+             WELL, ["- n2 resynced its state 3 h ago (row 5); the old state file is kept as state.db.damaged-7"]),
             ({"two": {"damage_healed_ms": 1}}, WELL, []),
-            ({"two": {"state_file_lost": 1}}, WRONG, ["state file of n2 was deleted while it runs: restart it"]),
+            ({"two": {"state_file_lost": 1}}, WRONG, ["state file of n2 was deleted while the node was running: restart the node"]),
             ({"two": {"states_split": 1}, "three": {"states_split": 1}}, WRONG, ["! the nodes have different states, and no majority"]),
             ({"two": {"draining": 1}}, WELL, ["- n2 is draining"]),
-            ({"two": {"voter": 0}, "three": {"voter": 0}}, WELL, ["- there is 1 voter only: its loss stops reads and writes"]),
+            ({"two": {"voter": 0}, "three": {"voter": 0}}, WELL, ["- the cluster has only 1 voter: if it fails, reads and writes stop"]),
             ({"one": {"draining": 1}, "two": {"draining": 1}, "three": {"disk_free_bytes": 90 * MIB}}, WRONG,
-             ["\n  ! the disk of n3 is nearly full: 90 MiB are free, and below 64 MiB a leader refuses writes\n  - n1 is draining"]),
-            ({"one": {"ready": 0, "role": "leader"}}, STOPPED, ["n1 was elected a moment ago"]),
-            ({"two": {"role": "leader", "term": 4}}, WRONG, ["n1 and n2 both say they lead; the one of the lower term, 4"]),
+             ["\n  ! the disk of n3 is nearly full: 90 MiB are free, and a leader rejects writes below 64 MiB\n  - n1 is draining"]),
+            ({"one": {"ready": 0, "role": "leader"}}, STOPPED, ["n1 was just elected leader"]),
+            ({"two": {"role": "leader", "term": 4}}, WRONG, ["n1 and n2 both report that they are the leader; the node in the lower term (4)"]),
             ({"two": {"cluster_id": "d" * 32}}, WRONG, ["belong to different clusters"]),
             ({"two": {"node_id": 3}}, WRONG, ["both run as node 3"]),
             ({"one": no_leader, "two": no_leader, "three": no_leader}, STOPPED, ["! no leader for 4 s"]),
@@ -143,8 +143,8 @@ def test_all_tell_of_the_same_moment():
                {"silent_s": 3, "heard_ms": 1500}, {"leader_id": since(2, 1), "commit_index": grows, "applied_index": grows}) as nodes:
         got = report("%s,%s" % (nodes[0].address(), nodes[1].address()))
         expect([n["up"] for n in got["nodes"]] == [True, False, True], "who answers: %s", got)
-        expect(got["leader_id"] == 1 and not any("behind" in p or "leader, cannot" in p for p in got["problems"]), "it says %s", got)
-        expect(any("one more loss" in p for p in got["problems"]), "two miss a node, and it counts as there: %s", got)
+        expect(got["leader_id"] == 1 and not any("behind" in p or "leader, is unreachable" in p for p in got["problems"]), "it says %s", got)
+        expect(any("one more failure" in p for p in got["problems"]), "two miss a node, and it counts as there: %s", got)
 
 
 def unused_address():
@@ -156,14 +156,14 @@ def test_an_address_left_over_in_the_list():
     stray = unused_address()
     with fakes(None, None, None) as nodes:
         code, text = status(stray + "," + nodes[0].address(), "--timeout", "20s")
-        expect(code == WELL and "3 of 3 nodes up" in text and "- %s does not answer" % stray in text, "status %d: %s", code, text)
+        expect(code == WELL and "3 of 3 nodes up" in text and "- %s does not respond" % stray in text, "status %d: %s", code, text)
         gone = nodes.pop()
         for n in nodes:
             n.others = nodes + [gone]
         gone.shutdown()
         gone.server_close()
         code, text = status(stray + "," + nodes[0].address(), "--timeout", "20s")
-        expect(code == WRONG and "! %s does not answer" % stray in text, "a member is missing: status %d: %s", code, text)
+        expect(code == WRONG and "! %s does not respond" % stray in text, "a member is missing: status %d: %s", code, text)
 
 
 def test_an_address_left_over_in_the_built_in_list():
@@ -188,7 +188,7 @@ def test_a_node_that_was_removed_and_has_not_ended():
         for n in nodes[:3]:
             n.others = nodes[:3]
         code, text = status(",".join(n.address() for n in nodes), "--timeout", "20s")
-        expect(code == WELL and "- n4 is not a member any more" in text, "status %d: %s", code, text)
+        expect(code == WELL and "- n4 is no longer a member" in text, "status %d: %s", code, text)
 
 
 def test_nobody_answers():
@@ -218,7 +218,7 @@ def test_watch_in_a_pipe():
         line = [HOLDFAST, "--nodes", c.addresses(), "status", "--watch", "50ms"]
         watch = subprocess.Popen(line, stdout=subprocess.PIPE, text=True)
         seen = [l for l in iter(watch.stdout.readline, "") if "nodes up" in l and watch.send_signal(signal.SIGINT) is None]
-        expect(watch.wait(60 * PATIENCE) == WELL and seen and "all is well" in seen[0], "it showed %s", seen)
+        expect(watch.wait(60 * PATIENCE) == WELL and seen and ": healthy" in seen[0], "it showed %s", seen)
         watch = subprocess.Popen(line + ["-o", "json"], stdout=subprocess.PIPE, text=True)
         lines = [json.loads(watch.stdout.readline())["well"] for _ in range(3)]
         watch.send_signal(signal.SIGTERM)
@@ -247,7 +247,7 @@ def test_a_terminal_shows_what_is_waited_for():
         ours, theirs = pty.openpty()
         tool = subprocess.Popen(line, stdout=subprocess.PIPE, stderr=theirs)
         os.close(theirs)
-        read_until(ours, b"waiting for an answer: 1 of 3 s")
+        read_until(ours, b"waiting for a reply: 1 of 3 s")
         read_until(ours, b"\r\033[K")
         expect(b"nodes up" in tool.communicate(timeout=60 * PATIENCE)[0], "the report")
         os.close(ours)

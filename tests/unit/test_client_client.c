@@ -534,7 +534,7 @@ static void nobody_is_a_node(void **state)
     strcpy(f->b.info, GARBAGE);
     open_client(f, PATIENT_MS, f->a.name, f->b.name);
     int64_t start = now_ms();
-    expect_failure(f, true, CLIENT_EPROTOCOL, "not RESP");
+    expect_failure(f, true, CLIENT_EPROTOCOL, "not valid RESP");
     assert_true(now_ms() - start < PATIENT_MS / 2);
 }
 
@@ -608,7 +608,7 @@ static void cut_write_is_unknown(void **state)
     struct fixture *f = *state;
     fake_says(&f->a, CUT);
     open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "no answer came");
+    expect_failure(f, true, CLIENT_EUNKNOWN, "no reply arrived");
     assert_int_equal(fake_count(&f->a, &f->a.n_seen), 1);
     assert_int_equal(fake_count(&f->b, &f->b.n_seen), 0);
     expect_text(f, true, "OK");
@@ -679,7 +679,7 @@ static void silence_to_reads_everywhere(void **state)
     }
     open_client(f, HASTY_MS, f->a.name, f->b.name);
     int64_t start = now_ms();
-    expect_failure(f, false, CLIENT_EUNAVAILABLE, "not done within 1500 ms");
+    expect_failure(f, false, CLIENT_EUNAVAILABLE, "not executed within 1500 ms");
     assert_in_range(now_ms() - start, HASTY_MS, HASTY_MS + PATIENT_MS);
 }
 
@@ -698,7 +698,7 @@ static void garbage_is_told(void **state)
     struct fixture *f = *state;
     fake_says(&f->a, GARBAGE);
     open_client(f, PATIENT_MS, f->a.name, f->b.name);
-    expect_failure(f, true, CLIENT_EPROTOCOL, "not RESP");
+    expect_failure(f, true, CLIENT_EPROTOCOL, "not valid RESP");
     expect_text(f, true, "OK");
 }
 
@@ -910,7 +910,7 @@ static void silence_leaves_a_once_unknown(void **state)
     fake_says(&f->a, ":7\r\n");
     fake_says(&f->a, SILENT);
     open_with_session(f, HASTY_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "no node could tell");
+    expect_failure(f, true, CLIENT_EUNKNOWN, "no node confirmed it");
 }
 
 static void ended_session_is_replaced(void **state)
@@ -933,7 +933,7 @@ static void session_that_ends_under_a_write_leaves_it_unknown(void **state)
     fake_says(&f->a, CUT);
     fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
     open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EUNKNOWN, "session ended");
+    expect_failure(f, true, CLIENT_EUNKNOWN, "session expired or was closed");
     assert_true(client_session(f->client) == 0);
 }
 
@@ -945,7 +945,7 @@ static void sessions_that_end_at_once_end_the_call(void **state)
         fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
     }
     open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
-    expect_failure(f, true, CLIENT_EPROTOCOL, "no session"); /* The script has ended: OPEN is answered OK. */
+    expect_failure(f, true, CLIENT_EPROTOCOL, "cannot open a session"); /* The script has ended: OPEN is answered OK. */
 }
 
 static void session_is_kept_alive(void **state)
