@@ -32,7 +32,7 @@ const struct command commands[] = {
                     "2.1 as a number and 1.10 as a string.",
          .examples = "holdfast set greeting hello\n"
                      "holdfast set cache:report ready --ttl 10m --nx\n"
-                     "echo '{\"replicas\": 3}' | holdfast set config - --json",
+                     "printf '{\"replicas\": 3}' | holdfast set config - --json",
          .exits = "0\tThe key was set.\n"
                   "1\tThe condition of --nx or --xx was not met.\n"
                   "5\tThe cluster rejected the write, for example because VALUE is not valid for --type."}},

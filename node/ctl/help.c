@@ -1,6 +1,7 @@
 /* help.c - prints the help pages from the tables of commands and options, wrapped to 80 columns. */
 #include "node/ctl/help.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -48,11 +49,20 @@ static const char exit_statuses[] =
 
 /* ---- Layout ---- */
 
+/* A number stays on the same line as its unit, as in "10 s". */
+static int word_length(const char *text)
+{
+    size_t len = strcspn(text, " \n");
+    if (len > 0 && isdigit((unsigned char)text[len - 1]) && strncmp(text + len, " s)", 3) == 0)
+        len += 1 + strcspn(text + len + 1, " \n");
+    return (int)len;
+}
+
 /* Prints text up to its first newline. The cursor is at `column`, where every further line starts too. */
 static void print_wrapped(const char *text, int column)
 {
     for (int at = column; *text != '\0' && *text != '\n'; text += strspn(text, " ")) {
-        int len = (int)strcspn(text, " \n");
+        int len = word_length(text);
         if (at > column && at + 1 + len > WIDTH)
             at = printf("\n%*s", column, "") - 1;
         at += printf("%s%.*s", at > column ? " " : "", len, text);

@@ -259,7 +259,7 @@ def test_watch_on_a_small_terminal():
     """What does not fit is cut at the end: the first lines say what is wrong, and none may scroll away."""
     with fakes({"holdfast_version": "2"}, None, None) as nodes:
         ours, theirs = pty.openpty()
-        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 6, 40, 0, 0))
+        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 5, 40, 0, 0))
         line = [HOLDFAST, "--nodes", nodes[0].address(), "status", "--watch=50ms"]
         watch = subprocess.Popen(line, stdout=theirs, env=dict(os.environ, TERM="xterm"))
         os.close(theirs)
@@ -268,7 +268,7 @@ def test_watch_on_a_small_terminal():
         read_until(ours, b"\033[?1049l")
         watch.wait(60 * PATIENCE)
         os.close(ours)
-        # Of 40 columns, the time takes two lines, the summary one, and the finding three.
+        # Of 40 columns, the time takes two lines, the summary one, and the finding two.
         expect(b"different versions" in first and b"NODE" not in first, "it shows %r", first)
         expect(first.count(b"\n") == 2, "the last line has an end: %r", first)
 
