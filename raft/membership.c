@@ -87,7 +87,7 @@ static int check_turn(const struct replica *r, const struct replica_change *chan
         if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id && c->servers[i].id != leaves &&
             replica_hears(r, c->servers[i].id) &&
             replica_match(r, c->servers[i].id) < r->raft.configuration_committed_index)
-            return refuse(why, CHANGE_EBUSY, "node %llu has yet to take in the last change",
+            return refuse(why, CHANGE_ESETTLING, "node %llu has yet to take in the last change",
                           (unsigned long long)c->servers[i].id);
     return 0;
 }

@@ -473,13 +473,13 @@ static void remove_leftovers(struct replica *r)
 int replica_open(const struct replica_options *o, char error[256], struct replica **ret)
 {
     heap_use();
+    snprintf(error, 256, "out of memory");
     if (guard_library() != 0) {
-        snprintf(error, 256,
-                 "the libraft that was loaded does not behave as 0.22.1 does, which this version needs, or there is no "
-                 "memory to try it");
+        if (heap_was_short())
+            return REPLICA_ENOMEM;
+        snprintf(error, 256, "the installed libraft is not compatible with this program; install libraft 0.22.1");
         return REPLICA_EVERSION;
     }
-    snprintf(error, 256, "out of memory");
     struct replica *r = calloc(1, sizeof *r);
     if (r == NULL)
         return REPLICA_ENOMEM;

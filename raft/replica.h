@@ -189,6 +189,7 @@ enum change_err {
     CHANGE_EHANDOVER = -10, /* It leads itself: replica_transfer() first. */
     CHANGE_ELIMIT = -11,
     CHANGE_EINVAL = -12,
+    CHANGE_ESETTLING = -13, /* The previous change is committed, but a reachable voter has not replicated it yet. */
 };
 #define CHANGE_WHY_MAX 400
 /* A learner whose log is so close to the leader's has caught up. */

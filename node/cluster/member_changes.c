@@ -299,14 +299,19 @@ static void step_needless(struct member_changes *x, struct served *s, int rc, co
     step_done(x, s, note);
 }
 
-/* To be tried again at the next turn? */
-static bool waits_its_turn(const struct member_changes *x, const struct served *s, int rc, const char *why)
+static bool is_busy(int rc)
 {
-    if (rc != CHANGE_EBUSY)
+    return rc == CHANGE_EBUSY || rc == CHANGE_ESETTLING;
+}
+
+/* To be tried again at the next turn? */
+static bool waits_its_turn(const struct member_changes *x, const struct served *s, int rc)
+{
+    if (!is_busy(rc))
         return false;
     if (s->step > 0 || s->request.again)
         return now_ms(x) < s->began_ms + MEMBER_CHANGES_KEEP_MS;
-    return now_ms(x) < s->began_ms + MEMBER_CHANGES_TURN_MS && strstr(why, "has yet to take in") != NULL;
+    return rc == CHANGE_ESETTLING && now_ms(x) < s->began_ms + MEMBER_CHANGES_TURN_MS;
 }
 
 /* What was done is said, too. */
@@ -325,12 +330,12 @@ static void end_refused(struct member_changes *x, struct served *s, int rc, cons
         snprintf(text, sizeof text, "part of it may have been done before, but now: ");
     size_t len = strlen(text);
     snprintf(text + len, sizeof text - len, "%s", why);
-    served_end(x, s, rc == CHANGE_EBUSY ? ANSWER_BUSY : ANSWER_REFUSED, text);
+    served_end(x, s, is_busy(rc) ? ANSWER_BUSY : ANSWER_REFUSED, text);
 }
 
 static void step_refused(struct member_changes *x, struct served *s, int rc, const char *why)
 {
-    if (waits_its_turn(x, s, rc, why))
+    if (waits_its_turn(x, s, rc))
         return;
     if (s->request.dry_run && s->step > 0 && (rc == CHANGE_ELAST || rc == CHANGE_EQUORUM))
         step_done(x, s, ""); /* Not with the voter that the step before would have made. */

@@ -56,9 +56,7 @@ int copy_open(const char *path, char error[256], sqlite3 **ret)
         return STORE_EFOREIGN;
     }
     int rc = schema_open(path, has_journal(path) ? SCHEMA_READ : SCHEMA_SNAPSHOT, NULL, error, ret);
-    if (rc == STORE_EVERSION)
-        error[strcspn(error, ".")] = '\0'; /* What follows is advice for a node. */
-    else if (rc == STORE_ECORRUPT)
+    if (rc == STORE_ECORRUPT)
         snprintf(error + strlen(error), 256 - strlen(error),
                  " (cut short, damaged, compressed, or no copy of a state)");
     return rc;

@@ -301,12 +301,9 @@ static int judge(sqlite3 *db, char error[SCHEMA_ERROR_BYTES], enum file_kind *re
         return STORE_ECORRUPT;
     }
     if (version < SCHEMA_VERSION_OLDEST || version > SCHEMA_VERSION_NEWEST) {
-        snprintf(
-            error, SCHEMA_ERROR_BYTES,
-            "the state file has format version %" PRId64
-            ", this program reads versions %d to %d. If no newer one ran here, the file is damaged: move it away, and "
-            "the node gets its state from the others",
-            version, SCHEMA_VERSION_OLDEST, SCHEMA_VERSION_NEWEST);
+        snprintf(error, SCHEMA_ERROR_BYTES,
+                 "the state file has format version %" PRId64 ", but this program supports versions %d to %d", version,
+                 SCHEMA_VERSION_OLDEST, SCHEMA_VERSION_NEWEST);
         return STORE_EVERSION;
     }
     *ret = version >= SCHEMA_VERSION ? FILE_OURS : FILE_EARLIER;
@@ -421,6 +418,15 @@ static bool uri_from_path(const char *path, bool immutable, char uri[SCHEMA_PATH
     return true;
 }
 
+/* The advice is for a node that opens its own state file. It does not apply to backups and snapshots. */
+static void advise_on_version(char error[SCHEMA_ERROR_BYTES])
+{
+    size_t len = strlen(error);
+    snprintf(error + len, SCHEMA_ERROR_BYTES - len,
+             ". If no newer version has run here, the file is corrupt: move it away, and the node resyncs from the "
+             "other nodes");
+}
+
 static int check_and_set_up(sqlite3 *db, enum schema_open how, const uint8_t *cluster_id,
                             char error[SCHEMA_ERROR_BYTES])
 {
@@ -430,6 +436,8 @@ static int check_and_set_up(sqlite3 *db, enum schema_open how, const uint8_t *cl
         snprintf(error, SCHEMA_ERROR_BYTES, "the state file is damaged: its header does not say what it is");
         return STORE_ECORRUPT;
     }
+    if (rc == STORE_EVERSION && how == SCHEMA_CREATE)
+        advise_on_version(error);
     if (rc != 0)
         return rc;
     if (kind == FILE_EMPTY && how != SCHEMA_CREATE) {

@@ -33,11 +33,11 @@ static struct {
     enum fakedisk_fault fault;
 } bad_disk;
 
-static bool is_honest(uint64_t id, int rc, const char *error)
+static bool is_honest(uint64_t id, int rc)
 {
     if (rc == REPLICA_EIO || rc == REPLICA_ENOSPC)
         return id == bad_disk.node;
-    return rc == 0 || rc == REPLICA_ENOMEM || (rc == REPLICA_EVERSION && strstr(error, "no memory") != NULL);
+    return rc == 0 || rc == REPLICA_ENOMEM;
 }
 
 static void start(struct fakecluster *c, uint64_t id)
@@ -48,7 +48,7 @@ static void start(struct fakecluster *c, uint64_t id)
     if (id == bad_disk.node) /* A machine that starts again has forgotten what was to fail. */
         fakedisk_fail_at(fakecluster_disk(c, id), sweep_plan.nth, bad_disk.fault);
     int rc = fakecluster_start(c, id, error);
-    if (!is_honest(id, rc, error) || (rc != 0 && error[0] == '\0'))
+    if (!is_honest(id, rc) || (rc != 0 && error[0] == '\0'))
         fail_msg("call %" PRIu64 " failed, and node %" PRIu64 " says %d: %s", sweep_plan.nth, id, rc, error);
 }
 

@@ -528,6 +528,23 @@ static void who_asks_again_is_not_told_that_nothing_was_done(void **state)
     assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
 }
 
+/* The mock's message is "because", so only the code can make the request wait. */
+static void a_request_waits_briefly_for_the_previous_change_to_replicate(void **state)
+{
+    struct member_changes *x = *state;
+    const struct change_request remove = {.kind = REQUEST_REMOVE, .id = 3};
+    it.refuse_kind = CHANGE_REMOVE;
+    it.refusal = CHANGE_ESETTLING;
+    uint64_t ticket = ask(x, remove);
+    assert_null(settle(x, ticket));
+    it.now_ms += 1000;
+    assert_int_equal(settle(x, ticket)->code, ANSWER_BUSY);
+    ticket = ask(x, remove);
+    assert_null(settle(x, ticket));
+    it.refuse_kind = -1;
+    assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
+}
+
 /* Nobody can have removed who never was there, and a dry run has removed nobody. */
 static void who_asks_again_is_not_told_of_what_nobody_did(void **state)
 {
@@ -595,6 +612,7 @@ int main(void)
         TEST(who_was_taken_in_stays_so_when_the_request_comes_again),
         TEST(who_asks_for_an_id_gets_it_when_the_answer_was_lost),
         TEST(who_asks_again_is_not_told_that_nothing_was_done),
+        TEST(a_request_waits_briefly_for_the_previous_change_to_replicate),
         TEST(who_asks_again_is_not_told_of_what_nobody_did),
         TEST(what_stops_half_way_says_what_was_done),
         TEST(there_is_room_for_so_many),

@@ -273,7 +273,7 @@ static void a_voter_that_lags_can_be_removed(void **state)
     check(fakecluster_start(c, lags, NULL) == 0);
     fakecluster_run(c, 5000);
     check(status(lags).receiving.peer != 0);
-    check(is_refused(CHANGE_ADD, 5, CHANGE_EBUSY));
+    check(is_refused(CHANGE_ADD, 5, CHANGE_ESETTLING));
     check(change(CHANGE_REMOVE, lags) == 0);
 }
 
