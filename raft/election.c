@@ -276,7 +276,7 @@ void replica_lost(struct replica *r, uint64_t peer)
     if (r->failed || !r->opened || !has_leader(r) || r->raft.follower_state.current_leader.id != peer)
         return;
     uint64_t delay = r->io->ops->random(r->io) % ELECTION_KICK_SPREAD_MS;
-    replica_say(r, 2, "the leader's connection ended: electing another now");
+    replica_say(r, 2, "lost the connection to the leader: starting an election");
     forget_leader(r);
     stand_in(r, delay + (uint64_t)place_among_voters(r, peer) * ELECTION_KICK_STEP_MS);
 }

@@ -32,7 +32,7 @@ static int keep_identity(struct replica *r, uint64_t identity, char error[256])
         snprintf(error, 256,
                  "the state file belongs to another cluster: its identity is %016" PRIx64
                  ", and the identity of this data directory is %016" PRIx64
-                 ". Put the right state file back, or remove this one",
+                 ". Restore the correct state file, or remove this file",
                  identity, stored);
         return REPLICA_EFOREIGN;
     }
@@ -112,8 +112,8 @@ unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *
     }
     if (may_be_twin_of_a_peer(r, g)) {
         snprintf(why, FRAME_GREETING_TEXT_MAX,
-                 "node %llu has another data directory than node %llu knows for it: it has lost its disk, or the two "
-                 "belong to different clusters",
+                 "the data directory of node %llu is not the one that node %llu has on record: either the disk was "
+                 "lost, or the two nodes belong to different clusters",
                  (unsigned long long)r->id, id);
         return FRAME_REFUSED_CLUSTER;
     }
@@ -127,22 +127,25 @@ unsigned replica_judge(struct replica *r, const struct frame_greeting *g, char *
             r->identity = g->identity;
         return 0;
     case PEER_DIRS_EOTHER:
-        snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is not the one that node %llu had%s", id,
+        /* Keep the first words. A 0.2 node stores this text in its file turned-away, and after an upgrade
+         * rejections.c recognizes that file by them (OLD_OTHER_DIRECTORY). */
+        snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is not the one that node %llu used before%s", id,
                  g->last > 1 ? "; the two nodes may belong to different clusters with the same members" : "");
         return other_directory_code(g);
     case PEER_DIRS_EOLDER:
-        snprintf(why, FRAME_GREETING_TEXT_MAX, "its data directory is an older copy of the one that node %llu had", id);
+        snprintf(why, FRAME_GREETING_TEXT_MAX,
+                 "its data directory is an older copy of the one that node %llu used before", id);
         return FRAME_REFUSED_LOST;
     default:
-        snprintf(why, FRAME_GREETING_TEXT_MAX, "node %llu cannot remember it: %.150s", (unsigned long long)r->id,
-                 io_error());
+        snprintf(why, FRAME_GREETING_TEXT_MAX, "node %llu cannot record the peer's data directory: %.150s",
+                 (unsigned long long)r->id, io_error());
         return FRAME_REFUSED_LIMIT;
     }
 }
 
 void replica_expel(struct replica *r, const char *format, ...)
 {
-    char why[600];
+    char why[640];
     va_list args;
     if (r->failed)
         return;

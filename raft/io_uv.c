@@ -91,7 +91,7 @@ static int disk_failed(struct io *io, const char *what, const char *name)
 {
     const struct io_uv *u = io_uv_of(io);
     char words[80], why[IO_ERROR_MAX];
-    snprintf(why, sizeof why, "%s %.60s: %s", what, name, strerror_r(errno, words, sizeof words));
+    snprintf(why, sizeof why, "cannot %s %.60s: %s", what, name, strerror_r(errno, words, sizeof words));
     if (u->on_disk_failure != NULL)
         u->on_disk_failure(u->ctx, why);
     memcpy(io_error(), why, sizeof why);
@@ -105,7 +105,7 @@ static int failed(struct io *io, const char *what, const char *name)
     char words[80];
     if (e == EIO)
         return disk_failed(io, what, name);
-    snprintf(io_error(), IO_ERROR_MAX, "%s %.60s: %s", what, name, strerror_r(e, words, sizeof words));
+    snprintf(io_error(), IO_ERROR_MAX, "cannot %s %.60s: %s", what, name, strerror_r(e, words, sizeof words));
     return io_from_errno(e);
 }
 
@@ -228,7 +228,7 @@ static int file_sync(struct io_file *f)
     call_begins(f->io);
     int rc = fdatasync(f->fd);
     call_ends(f->io);
-    return rc == 0 ? 0 : disk_failed(&f->io->io, "sync", f->name);
+    return rc == 0 ? 0 : disk_failed(&f->io->io, "fsync", f->name);
 }
 
 /* A file system that cannot do it does it later. */
@@ -238,7 +238,7 @@ static int file_write_out(struct io_file *f, uint64_t offset, uint64_t len)
     int rc = sync_file_range(f->fd, (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
     call_ends(f->io);
     bool knows_no_ranges = rc != 0 && (errno == EINVAL || errno == ESPIPE || errno == ENOSYS || errno == EOPNOTSUPP);
-    return rc == 0 || knows_no_ranges ? 0 : disk_failed(&f->io->io, "sync", f->name);
+    return rc == 0 || knows_no_ranges ? 0 : disk_failed(&f->io->io, "fsync (sync_file_range)", f->name);
 }
 
 /* Gigabytes at once hold up the file system's journal and the disk, and with them the log's syncs, for a quarter of a
@@ -317,14 +317,14 @@ static int dir_sync(struct io *io)
     call_begins(u);
     int rc = fsync(u->directory);
     call_ends(u);
-    return rc == 0 ? 0 : disk_failed(io, "sync", "the directory");
+    return rc == 0 ? 0 : disk_failed(io, "fsync", "the directory");
 }
 
 static int dir_space(struct io *io, uint64_t *ret_free)
 {
     struct statvfs fs;
     if (fstatvfs(io_uv_of(io)->directory, &fs) != 0)
-        return failed(io, "ask for the free space of", "the directory");
+        return failed(io, "get the free space of", "the directory");
     *ret_free = (uint64_t)fs.f_bavail * fs.f_frsize;
     return 0;
 }
@@ -511,7 +511,7 @@ static bool sync_parent(struct io_uv *u, const char *directory)
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool failed = fd < 0 ? errno == EIO : fsync(fd) != 0 && errno != EINVAL && errno != EOPNOTSUPP && errno != EROFS;
     if (failed)
-        disk_failed(&u->io, "sync the parent of", directory);
+        disk_failed(&u->io, "fsync the parent of", directory);
     if (fd >= 0)
         close(fd);
     return !failed; /* One that may not be read, or knows no syncs, is left to its file system. */
@@ -523,7 +523,8 @@ static int lock_directory(struct io_uv *u, const char *directory, char error[256
         return 0;
     if (errno != EWOULDBLOCK)
         return refuse(u, error, "cannot lock the directory", directory);
-    snprintf(error, 256, "another process uses the directory %s", directory);
+    snprintf(error, 256, "the data directory %s is locked by another process; stop that process, or change data_dir",
+             directory);
     return IO_UV_EBUSY;
 }
 
@@ -542,15 +543,15 @@ static int open_directory(struct io_uv *u, const char *directory, char error[256
 {
     bool is_new = mkdir(directory, 0700) == 0;
     if (!is_new && errno != EEXIST)
-        return refuse(u, error, "cannot make the directory", directory);
+        return refuse(u, error, "cannot create the directory", directory);
     if (is_new && !sync_parent(u, directory))
-        return refuse(u, error, "cannot sync the directory above", directory);
+        return refuse(u, error, "cannot fsync the parent directory of", directory);
     u->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (u->directory < 0)
         return refuse(u, error, "cannot open the directory", directory);
     if (faccessat(u->directory, ".", W_OK | X_OK, AT_EACCESS) !=
         0) /* Else found out by the next new file, days later. */
-        return refuse(u, error, "this user may not write in the directory", directory);
+        return refuse(u, error, "no permission to write to the directory", directory);
     u->lock = openat(u->directory, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (u->lock < 0)
         return refuse(u, error, "cannot open the file " LOCK_NAME " in", directory);
@@ -562,7 +563,7 @@ static int start_lanes(struct io_uv *u, char error[256])
     for (int i = 0; i < IO_LANES; i++) {
         errno = pthread_create(&u->lanes[i].thread, NULL, lane_work, &u->lanes[i]);
         if (errno != 0)
-            return refuse(u, error, "cannot start a thread for", "the log");
+            return refuse(u, error, "cannot start an I/O thread for", "the Raft log");
         u->lanes[i].running = true;
     }
     return 0;
@@ -638,7 +639,7 @@ int io_uv_open(const struct io_uv_options *options, char error[256], struct io *
     }
     int rc = (u->only_reads ? look_at_directory : open_directory)(u, options->directory, error);
     if (rc == 0 && uv_async_init(u->loop, &u->async, on_async) != 0)
-        rc = refuse(u, error, "cannot make a wake-up for", "the log");
+        rc = refuse(u, error, "cannot create a wake-up handle for", "the Raft log");
     if (rc != 0) {
         destroy(u);
         return rc;

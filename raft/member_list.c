@@ -21,7 +21,7 @@ int member_list_encode(const struct replica_member *members, size_t n, char erro
         rv = *ret != NULL ? 0 : RAFT_NOMEM;
     }
     if (rv != 0)
-        snprintf(error, 256, "the members cannot form a cluster: %s", raft_strerror(rv));
+        snprintf(error, 256, "invalid member list: %s", raft_strerror(rv));
     return rv == 0 ? 0 : rv == RAFT_NOMEM ? REPLICA_ENOMEM : REPLICA_EINVAL;
 }
 

@@ -79,15 +79,17 @@ static int check_turn(const struct replica *r, const struct replica_change *chan
     uint64_t leaves = change->kind == CHANGE_REMOVE ? change->id : 0;
     unsigned long long index = r->raft.configuration_uncommitted_index;
     if (!replica_ready(r) || !replica_is_voter(r, r->id)) /* Who is no voter hands over as soon as it can. */
-        return refuse(why, CHANGE_ENOTLEADER, "this node does not lead, or is not ready to");
+        return refuse(why, CHANGE_ENOTLEADER, "this node is not the leader, or is not ready yet");
     if (index != 0)
-        return refuse(why, CHANGE_EBUSY, "another change is under way: %s, at index %llu of the log", r->change_words,
-                      index);
+        return refuse(why, CHANGE_EBUSY,
+                      "another membership change is in progress (%s, at log index %llu); retry when it has committed",
+                      r->change_words, index);
     for (unsigned i = 0; i < c->n; i++)
         if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id && c->servers[i].id != leaves &&
             replica_hears(r, c->servers[i].id) &&
             replica_match(r, c->servers[i].id) < r->raft.configuration_committed_index)
-            return refuse(why, CHANGE_ESETTLING, "node %llu has yet to take in the last change",
+            return refuse(why, CHANGE_ESETTLING,
+                          "node %llu has not replicated the previous membership change yet; retry in a moment",
                           (unsigned long long)c->servers[i].id);
     return 0;
 }
@@ -96,11 +98,11 @@ static int check_address(const struct replica *r, const struct replica_change *c
 {
     size_t len = strnlen(change->address, REPLICA_ADDRESS_MAX);
     if (len == 0 || len > FRAME_ADDRESS_MAX)
-        return refuse(why, CHANGE_EINVAL, "an address has 1 to %d bytes", FRAME_ADDRESS_MAX);
+        return refuse(why, CHANGE_EINVAL, "the address has %zu bytes; it must have 1 to %d", len, FRAME_ADDRESS_MAX);
     for (unsigned i = 0; i < r->raft.configuration.n; i++)
         if (r->raft.configuration.servers[i].id != change->id &&
             strcmp(r->raft.configuration.servers[i].address, change->address) == 0)
-            return refuse(why, CHANGE_EEXISTS, "%s is the address of node %llu", change->address,
+            return refuse(why, CHANGE_EEXISTS, "the address %s is in use by node %llu", change->address,
                           (unsigned long long)r->raft.configuration.servers[i].id);
     return 0;
 }
@@ -124,8 +126,8 @@ static int check_places(const struct replica *r, const struct replica_change *ch
         unsigned long long id = c->servers[i].id;
         if (replica_address_is_any(c->servers[i].address))
             return refuse(why, CHANGE_EINVAL,
-                          "node %llu is listed at %s, where no other machine finds it: tell them first, with "
-                          "'holdfast member update-address %llu HOST:PORT'",
+                          "node %llu is listed at %s, which other machines cannot connect to; first run 'holdfast "
+                          "member update-address %llu HOST:PORT'",
                           id, c->servers[i].address, id);
     }
     return 0;
@@ -134,12 +136,15 @@ static int check_places(const struct replica *r, const struct replica_change *ch
 static int check_add(const struct replica *r, const struct replica_change *change, char why[CHANGE_WHY_MAX])
 {
     if (server_of(r, change->id) != NULL)
-        return refuse(why, CHANGE_EEXISTS, "node %llu is a member already", (unsigned long long)change->id);
+        return refuse(why, CHANGE_EEXISTS, "node %llu is already a member", (unsigned long long)change->id);
     if (change->id < next_id(r))
-        return refuse(why, CHANGE_EEXISTS, "the id %llu was in use before, and ids are never given twice: %llu is free",
+        return refuse(why, CHANGE_EEXISTS,
+                      "node ID %llu was used before, and IDs are never reused; the next free ID is %llu",
                       (unsigned long long)change->id, (unsigned long long)next_id(r));
     if (r->raft.configuration.n >= REPLICA_MEMBERS_MAX)
-        return refuse(why, CHANGE_ELIMIT, "there are %d members, as many as there may be", REPLICA_MEMBERS_MAX);
+        return refuse(why, CHANGE_ELIMIT,
+                      "the cluster has the maximum number of members (limit: %d); remove a member first",
+                      REPLICA_MEMBERS_MAX);
     int rc = check_places(r, change, why);
     return rc == 0 ? check_address(r, change, why) : rc;
 }
@@ -150,11 +155,14 @@ static int check_promote(const struct replica *r, const struct replica_change *c
     unsigned long long id = change->id, match = replica_match(r, change->id),
                        last = raft_last_index((struct raft *)&r->raft);
     if (s->role == RAFT_VOTER)
-        return refuse(why, CHANGE_EALREADY, "node %llu is a voter already", id);
+        return refuse(why, CHANGE_EALREADY, "node %llu is already a voter", id);
     if (!change->force && !is_reachable(r, id))
-        return refuse(why, CHANGE_EBEHIND, "node %llu cannot be reached", id);
+        return refuse(why, CHANGE_EBEHIND, "node %llu is unreachable; start the node before you promote it", id);
     if (!change->force && (match == 0 || match + REPLICA_CAUGHT_UP_ENTRIES < last))
-        return refuse(why, CHANGE_EBEHIND, "node %llu is behind: it has the log up to %llu of %llu", id, match, last);
+        return refuse(why, CHANGE_EBEHIND,
+                      "node %llu has not caught up: its log ends at index %llu and the leader's at %llu (allowed lag: "
+                      "%d entries)",
+                      id, match, last, REPLICA_CAUGHT_UP_ENTRIES);
     return 0;
 }
 
@@ -165,19 +173,21 @@ static int check_leave(const struct replica *r, const struct replica_change *cha
     for (unsigned i = 0; i < r->raft.configuration.n; i++)
         voters += r->raft.configuration.servers[i].role == RAFT_VOTER;
     if (s->role != RAFT_VOTER && change->kind == CHANGE_DEMOTE)
-        return refuse(why, CHANGE_EALREADY, "node %llu is a learner already", (unsigned long long)change->id);
+        return refuse(why, CHANGE_EALREADY, "node %llu is already a learner", (unsigned long long)change->id);
     if (s->role == RAFT_VOTER && voters == 1)
-        return refuse(why, CHANGE_ELAST, "node %llu is the last voter: without it there is no cluster",
+        return refuse(why, CHANGE_ELAST,
+                      "node %llu is the last voter, and a cluster needs at least one; promote another node first",
                       (unsigned long long)change->id);
     if (change->id == r->id)
-        return refuse(why, CHANGE_EHANDOVER, "node %llu leads, and must hand over first", (unsigned long long)r->id);
+        return refuse(why, CHANGE_EHANDOVER, "node %llu is the leader and must transfer leadership first",
+                      (unsigned long long)r->id);
     return 0;
 }
 
 static int check_move(const struct replica *r, const struct replica_change *change, char why[CHANGE_WHY_MAX])
 {
     if (strcmp(server_of(r, change->id)->address, change->address) == 0)
-        return refuse(why, CHANGE_EALREADY, "node %llu has that address already", (unsigned long long)change->id);
+        return refuse(why, CHANGE_EALREADY, "node %llu already has that address", (unsigned long long)change->id);
     return check_address(r, change, why);
 }
 
@@ -207,8 +217,9 @@ static int check_quorum(const struct replica *r, const struct raft_configuration
     if (change->force || reachable > voters / 2 || (moves == r->id && voters == 1))
         return 0;
     return refuse(why, CHANGE_EQUORUM,
-                  "the cluster would lose its quorum: of %u voters then, %u can be reached%s and %u are needed", voters,
-                  reachable, moves != 0 ? " until the moved one is found" : "", voters / 2 + 1);
+                  "the cluster would lose its quorum: after the change it would have %u voters, of which %u are "
+                  "reachable%s, and a quorum is %u",
+                  voters, reachable, moves != 0 ? " (not counting the moved node)" : "", voters / 2 + 1);
 }
 
 /* ---- Doing it ---- */
@@ -273,7 +284,7 @@ static int carry_through(struct replica *r, const struct replica_change *change,
     uint64_t index = raft_last_index(&r->raft) + 1;
     int rc = submit(r, next);
     if (rc != 0)
-        return refuse(why, rc, "%s", rc == CHANGE_ENOMEM ? "out of memory" : "this node leads no longer");
+        return refuse(why, rc, "%s", rc == CHANGE_ENOMEM ? "out of memory" : "this node is no longer the leader");
     *ret_index = index;
     if (!r->failed)
         replica_follow_members(r);
@@ -491,7 +502,7 @@ void membership_committed(struct replica *r, const struct raft_configuration *c)
     peer_dirs_members(&r->peer_dirs, ids, n);
     r->is_member = is_named(c, r->id);
     if (was_member && !r->is_member)
-        replica_expel(r, "node %llu was removed from its cluster", (unsigned long long)r->id);
+        replica_expel(r, "node %llu was removed from the cluster", (unsigned long long)r->id);
 }
 
 void membership_followed(struct replica *r, uint64_t prev_index, uint64_t prev_term)

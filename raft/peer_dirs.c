@@ -120,8 +120,8 @@ int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
     if (rc != 0)
         snprintf(error, 256,
                  "the file " PEER_DIRS_NAME
-                 " is damaged, or of another version: it says which data directories the other "
-                 "nodes had. If none of them has lost its disk, it may be deleted");
+                 " is corrupt or has an unsupported version. It records the data directories of the other nodes; if "
+                 "none of them has lost its disk, delete the file and start again");
     return rc;
 }
 
@@ -130,7 +130,7 @@ int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
 static int add(struct peer_dirs *k, struct peer_dir node)
 {
     if (k->n == PEER_DIRS_NODES_MAX) {
-        snprintf(io_error(), IO_ERROR_MAX, "more than %d nodes were met", PEER_DIRS_NODES_MAX);
+        snprintf(io_error(), IO_ERROR_MAX, "too many nodes are on record (limit: %d)", PEER_DIRS_NODES_MAX);
         return PEER_DIRS_EIO;
     }
     k->nodes[k->n++] = node;

@@ -12,9 +12,10 @@ static bool guarded(struct replica *r, const struct raft_message *m)
     if (guard_stray_vote(&r->raft, m))
         return true; /* Late, and quite usual. */
     if (guard_second_leader(&r->raft, m))
-        what = "claims to lead in our own term: does another machine run with its id or ours?";
+        what = "claims to be leader in the same term as this node; check whether two processes use the same node ID";
     else if (guard_lost_log(&r->raft, m))
-        what = "has lost entries that it had acknowledged, and is left out: give it its old data directory back";
+        what = "has lost log entries that it had acknowledged and is excluded from replication; restore its data "
+               "directory or replace the node";
     else if (guard_stranger(&r->raft, m) && !membership_knows(r, m->server_id))
         what = "is not a member";
     if (what == NULL)

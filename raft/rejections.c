@@ -174,16 +174,15 @@ static void expel(struct replica *r)
     uint64_t by = r->rejections.expel_by;
     char text[FRAME_GREETING_TEXT_MAX + 48];
     if (!is_about_directory(rejection_by(r, by))) {
-        replica_expel(r, "node %" PRIu64 " was removed from its cluster, says node %" PRIu64, r->id, by);
+        replica_expel(r, "node %" PRIu64 " was removed from the cluster, according to node %" PRIu64, r->id, by);
         return;
     }
     snprintf(text, sizeof text, "rejected by node %" PRIu64 ": %s", by, why);
     write_file(r->io, TURNED_AWAY_FILE, text, strlen(text));
     replica_expel(r,
-                  "node %" PRIu64 " refuses this node %" PRIu64
-                  ": %s. A node whose disk was lost may not take part under its old id: bring the right data directory "
-                  "back, or start a new node in its place, with an empty directory and --join ADDRESS --replace "
-                  "%" PRIu64,
+                  "node %" PRIu64 " rejected this node (ID %" PRIu64
+                  "): %s. A node whose disk was lost cannot rejoin under its old ID. Restore the correct data "
+                  "directory, or start a replacement with an empty directory and --join ADDRESS --replace %" PRIu64,
                   by, r->id, why, r->id);
 }
 
@@ -271,8 +270,8 @@ static int check_turned_away(struct replica *r, char error[256])
         return 0;
     }
     snprintf(error, 256,
-             "the other nodes have turned this data directory away, as the file " TURNED_AWAY_FILE
-             " says: %.110s. Bring the right one back, or start a new node with --join",
+             "peers rejected this data directory (file " TURNED_AWAY_FILE
+             ": %.120s). Restore the correct directory, or start a replacement node with --join",
              why);
     return REPLICA_EEXPELLED;
 }

@@ -32,7 +32,7 @@ _Static_assert(CORE_SERVERS_MAX > REPLICA_MEMBERS_MAX, "core_voter_begin() has n
 
 void replica_say(struct replica *r, int level, const char *format, ...)
 {
-    char text[400];
+    char text[512];
     va_list args;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
@@ -64,7 +64,7 @@ void replica_store_vote(struct replica *r)
 {
     int rc = log_set_vote(r->log, raft_current_term(&r->raft), raft_voted_for(&r->raft));
     if (rc != 0)
-        replica_fail(r, "cannot store term and vote: %s", io_error());
+        replica_fail(r, "cannot persist the term and vote: %s", io_error());
 }
 
 /* The core's own barrier of a new leader: eight bytes that are ours from now on. */
@@ -112,7 +112,7 @@ static void configuration_committed(struct replica *r, uint64_t index, const str
     struct raft_event event = {.type = RAFT_CONFIGURATION};
     event.configuration.index = index;
     if (raft_configuration_decode(&buf, &event.configuration.conf) != 0) {
-        replica_fail(r, "configuration at index %llu cannot be read", (unsigned long long)index);
+        replica_fail(r, "cannot decode the membership entry at log index %llu", (unsigned long long)index);
         return;
     }
     membership_committed(r, &event.configuration.conf);
@@ -128,7 +128,7 @@ static void apply_entry(struct replica *r, uint64_t index)
 {
     struct log_entry e;
     if (log_read(r->log, index, &e) != 0) {
-        replica_fail(r, "committed entry %llu cannot be read back from the log: %s", (unsigned long long)index,
+        replica_fail(r, "cannot read committed entry %llu from the Raft log: %s", (unsigned long long)index,
                      io_error());
         return;
     }
@@ -224,7 +224,7 @@ static uint64_t leader_now(struct replica *r)
 static void meet(struct replica *r)
 {
     if (!r->failed && log_met(r->log) != 0)
-        replica_fail(r, "cannot store that this start was noticed: %s", io_error());
+        replica_fail(r, "cannot persist that a peer has seen this startup: %s", io_error());
 }
 
 /* The own-term rule: a leader proposes nothing, reads nothing and changes no membership before it has committed an
@@ -252,7 +252,7 @@ static void begin_to_lead(struct replica *r, bool has_barrier)
     event.submit.n = 1;
     r->own_index = raft_last_index(&r->raft) + 1;
     if (replica_step(r, &event, &given) != 0)
-        replica_fail(r, "the core refused the barrier of a new leader");
+        replica_fail(r, "libraft rejected the first entry of this leader's term");
     blob_unref(blob);
 }
 
@@ -372,7 +372,7 @@ static void log_is_durable(void *ctx, uint64_t index, uint64_t term)
 
 static void log_has_failed(void *ctx, const char *why)
 {
-    replica_fail(ctx, "the log cannot be written any more: %s", why);
+    replica_fail(ctx, "writing the Raft log failed: %s", why);
 }
 
 /* ---- Life ---- */
@@ -458,7 +458,8 @@ static int own_address(struct replica *r, const struct replica_options *o, char 
         memcpy(r->address, o->members[i].address, sizeof r->address);
         return 0;
     }
-    snprintf(error, 256, "node %llu is not among the members it was started with", (unsigned long long)o->id);
+    snprintf(error, 256, "node %llu is not in the initial member list; check node_id and members",
+             (unsigned long long)o->id);
     return REPLICA_EINVAL;
 }
 

@@ -66,8 +66,7 @@ static int append_add(struct replica *r, struct append *a, uint64_t index)
 {
     struct log_entry e;
     if (log_read(r->log, index, &e) != 0) {
-        replica_fail(r,
-                     "entry %llu, which a follower needs, cannot be read back from the log (it holds %llu to %llu): %s",
+        replica_fail(r, "cannot read entry %llu for a follower from the Raft log (which holds %llu to %llu): %s",
                      (unsigned long long)index, (unsigned long long)log_first(r->log),
                      (unsigned long long)log_last(r->log), io_error());
         return -1;

@@ -38,7 +38,7 @@ static void drop(struct replica *r, const char *why)
     r->fetch.patience_ms = 0; /* Another one is asked, if this was for want of a state. */
     r->io->ops->unlink(r->io, REPLICA_INCOMING_FILE);
     if (why != NULL)
-        replica_say(r, 1, "the snapshot from node %llu was given up: %s", (unsigned long long)in->from, why);
+        replica_say(r, 1, "discarded the snapshot from node %llu: %s", (unsigned long long)in->from, why);
 }
 
 static void ack(struct replica *r, uint64_t to, uint64_t index, uint64_t written)
@@ -54,8 +54,8 @@ static void refuse(struct replica *r, uint64_t to, const struct frame_install *h
 {
     if (!r->receiving.refusing)
         replica_say(r, 0,
-                    "cannot take the snapshot of %llu bytes from node %llu: %s. The state here stays as it was; it is "
-                    "asked for again until there is space",
+                    "cannot store the snapshot of %llu bytes from node %llu: %s. The local state is unchanged, and the "
+                    "transfer is retried until there is enough free space",
                     (unsigned long long)head->file_bytes, (unsigned long long)to, why);
     r->receiving.refusing = true;
     snprintf(r->fetch.words, sizeof r->fetch.words, "%s", why);
@@ -70,7 +70,7 @@ static bool has_space(struct replica *r, uint64_t from, const struct frame_insta
     if (r->io->ops->space == NULL || r->io->ops->space(r->io, &space) != 0 ||
         (space >= r->reserve_bytes && space - r->reserve_bytes >= m->file_bytes))
         return true;
-    snprintf(why, sizeof why, "the disk has %llu bytes free, of which %llu are reserved", (unsigned long long)space,
+    snprintf(why, sizeof why, "the disk has %llu bytes free, and disk_reserve_bytes is %llu", (unsigned long long)space,
              (unsigned long long)r->reserve_bytes);
     refuse(r, from, m, why);
     return false;
@@ -88,7 +88,7 @@ static void resume(struct replica *r)
 {
     struct snapshot_receive *in = &r->receiving;
     if (in->state == RECEIVE_BROKEN)
-        replica_say(r, 2, "the snapshot from node %llu goes on at byte %llu", (unsigned long long)in->from,
+        replica_say(r, 2, "resuming the snapshot from node %llu at byte %llu", (unsigned long long)in->from,
                     (unsigned long long)in->written);
     in->state = RECEIVE_FILLING;
     in->heard_ms = replica_now(r);
@@ -156,7 +156,7 @@ static void take_head(struct replica *r, uint64_t from, const struct frame_insta
     }
     /* It comes from the newest leader, who has begun anew. Even at the same index it may be another file. */
     if (filling)
-        drop(r, "another one is being sent");
+        drop(r, "a new snapshot transfer has started");
     if (in->state == RECEIVE_IDLE) /* Else still being written or checked; the leader will ask again. */
         begin(r, from, m);
 }
@@ -189,7 +189,7 @@ static void say_progress(struct replica *r)
     if (replica_now(r) < in->told_ms + RECEIVE_SAY_MS)
         return;
     in->told_ms = replica_now(r);
-    replica_say(r, 2, "the snapshot from node %llu: %llu of %llu bytes received", (unsigned long long)in->from,
+    replica_say(r, 2, "snapshot from node %llu: received %llu of %llu bytes", (unsigned long long)in->from,
                 (unsigned long long)in->written, (unsigned long long)in->head.file_bytes);
 }
 
@@ -199,7 +199,7 @@ static void chunk_written(struct io_job *job)
     struct snapshot_receive *in = &r->receiving;
     in->writing = false;
     if (in->failed || r->failed) {
-        drop(r, "another one is being sent");
+        drop(r, "a new snapshot transfer has started");
         return;
     }
     if (in->why[0] != '\0') {
@@ -228,7 +228,7 @@ static void take_chunk(struct replica *r, uint64_t from, const struct frame_chun
         return; /* Sent twice. */
     if (c->offset != in->written || c->total != in->head.file_bytes || c->len == 0 ||
         c->len > in->head.file_bytes - in->written) {
-        drop(r, "its pieces do not fit");
+        drop(r, "a chunk has an unexpected offset or size");
         return;
     }
     if (c->len > in->chunk_cap) {
@@ -264,7 +264,7 @@ void snapshot_receive_peer_down(struct replica *r, uint64_t peer)
     if (in->state != RECEIVE_FILLING || in->from != peer)
         return;
     in->state = RECEIVE_BROKEN;
-    replica_say(r, 1, "the snapshot from node %llu is interrupted at byte %llu of %llu: the link broke",
+    replica_say(r, 1, "the snapshot from node %llu was interrupted at byte %llu of %llu: the connection was lost",
                 (unsigned long long)peer, (unsigned long long)in->written, (unsigned long long)in->head.file_bytes);
 }
 
@@ -281,9 +281,9 @@ void snapshot_receive_tick(struct replica *r)
     uint64_t now = replica_now(r);
     bool filling = in->state == RECEIVE_FILLING || in->state == RECEIVE_BROKEN;
     if (filling && r->applied >= in->head.last_index)
-        drop(r, "it is no longer needed");
+        drop(r, "the snapshot is no longer needed");
     else if (filling && now > in->heard_ms + RECEIVE_KEEP_MS)
-        drop(r, "its sender did not go on");
+        drop(r, "timed out waiting for the next chunk");
     if (in->state == RECEIVE_CHECKING && now >= in->told_ms + RECEIVE_TELL_MS) {
         in->told_ms = now;
         ack(r, in->from, in->head.last_index, in->head.file_bytes);
@@ -308,10 +308,10 @@ static void fill(struct replica *r, bool ok)
 {
     struct snapshot_receive *in = &r->receiving;
     if (!ok) {
-        drop(r, "the file is damaged");
+        drop(r, "the file is corrupt or cannot be verified");
         ack(r, in->from, in->head.last_index, 0);
     } else if (r->owner.snapshot_install(r->owner.ctx) != 0) {
-        replica_fail(r, "the snapshot could not be put in place");
+        replica_fail(r, "cannot install the snapshot");
     } else {
         state_fetch_installed(r);
     }
@@ -328,7 +328,7 @@ void replica_snapshot_checked(struct replica *r, bool ok)
         return;
     }
     if (!ok || !is_needed(r)) {
-        drop(r, ok ? "it is no longer needed" : "the file is damaged");
+        drop(r, ok ? "the snapshot is no longer needed" : "the file is corrupt or cannot be verified");
         ack(r, in->from, in->head.last_index, 0); /* Its sender need not wait for us to put it in place. */
         return;
     }
@@ -354,14 +354,14 @@ void replica_snapshot_checked(struct replica *r, bool ok)
     uint64_t before = r->snapshots_installed;
     replica_step(r, &event, NULL);
     if (!r->failed && r->snapshots_installed == before)
-        drop(r, "the log had reached it already");
+        drop(r, "the Raft log already contains the snapshot's last entry");
 }
 
 static int put_in_place(struct replica *r)
 {
     struct snapshot_receive *in = &r->receiving;
     if (r->owner.snapshot_install(r->owner.ctx) != 0) {
-        replica_fail(r, "the snapshot could not be put in place");
+        replica_fail(r, "cannot install the snapshot");
         return -1;
     }
     if (log_reset(r->log, in->head.last_index, in->head.last_term) != 0) {

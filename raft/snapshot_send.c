@@ -108,7 +108,7 @@ static void arrived(struct replica *r)
     r->snapshots_sent++;
     out->rest_ms = out->failures = 0;
     replica_say(r, 2, "node %llu has %s the snapshot at index %llu: %llu bytes in %.1f s", (unsigned long long)out->to,
-                out->asked ? "taken in" : "installed", (unsigned long long)out->head.last_index,
+                out->asked ? "received" : "installed", (unsigned long long)out->head.last_index,
                 (unsigned long long)out->head.file_bytes, seconds_since(r, out->begun_ms));
     out->trail_to = out->asked ? 0 : out->to; /* Who asked begins anew, and is no follower yet. */
     out->trail_ms = replica_now(r);
@@ -140,7 +140,7 @@ static void say_progress(struct replica *r)
     if (replica_now(r) < out->said_ms + SEND_SAY_MS)
         return;
     out->said_ms = replica_now(r);
-    replica_say(r, 2, "the snapshot for node %llu: %llu of %llu bytes sent", (unsigned long long)out->to,
+    replica_say(r, 2, "snapshot for node %llu: sent %llu of %llu bytes", (unsigned long long)out->to,
                 (unsigned long long)out->acked, (unsigned long long)out->head.file_bytes);
 }
 
@@ -221,8 +221,8 @@ static void make(struct replica *r, uint64_t to)
     out->state = SEND_MAKING;
     out->to = to;
     out->wish = SEND_GO_ON;
-    replica_say(r, 2, "node %llu is %s: making a snapshot for it", (unsigned long long)to,
-                out->asked ? "without its state" : "too far behind for the log");
+    replica_say(r, 2, "node %llu %s: creating a snapshot for it", (unsigned long long)to,
+                out->asked ? "has lost its state" : "needs entries that log compaction has removed");
     r->owner.snapshot_make(r->owner.ctx);
 }
 
@@ -312,7 +312,7 @@ void replica_snapshot_made(struct replica *r, const struct replica_snapshot *s)
         return;
     }
     if (r->io->ops->open(r->io, REPLICA_SNAPSHOT_FILE, IO_READ | IO_WRITE, &out->file) != 0) {
-        replica_say(r, 0, "cannot read the snapshot that was made: %s", io_error());
+        replica_say(r, 0, "cannot open the new snapshot: %s", io_error());
         leave(r, false);
         return;
     }
@@ -374,7 +374,7 @@ static void chunk_read(struct io_job *job)
     out->working = false;
     if (out->wish != SEND_GO_ON || r->failed || out->chunk_len <= 0) {
         if (out->chunk_len < 0)
-            replica_say(r, 0, "the snapshot cannot be read: %s", out->why);
+            replica_say(r, 0, "cannot read the snapshot: %s", out->why);
         leave(r, out->wish == SEND_PAUSE && out->chunk_len > 0);
         return;
     }
@@ -403,7 +403,8 @@ static void refused(struct replica *r)
 {
     struct snapshot_send *out = &r->sending;
     if (out->pause_ms == 0)
-        replica_say(r, 1, "node %llu cannot take the snapshot for now: its log says why", (unsigned long long)out->to);
+        replica_say(r, 1, "node %llu cannot accept the snapshot now; see that node's log for the reason",
+                    (unsigned long long)out->to);
     out->pause_ms = SEND_REST_MS;
     rest(r);
     leave(r, true);

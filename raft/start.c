@@ -25,8 +25,8 @@ static int bootstrap(struct replica *r, const struct replica_options *o, char er
     struct blob *blob;
     if (o->founded_otherwise) {
         snprintf(error, 256,
-                 "members or cluster_name were changed before this node had begun to take part: set them as they "
-                 "were, or give it an empty directory");
+                 "members or cluster_name changed before this node finished bootstrapping; restore the previous "
+                 "values, or start with an empty data directory");
         return REPLICA_EFOREIGN;
     }
     int rc = member_list_encode(o->members, o->n_members, error, &blob);
@@ -41,7 +41,7 @@ static int bootstrap(struct replica *r, const struct replica_options *o, char er
         return 0;
     if (log_set_vote(r->log, START_TERM, 0) == 0)
         return 0;
-    snprintf(error, 256, "cannot store the first term: %s", io_error());
+    snprintf(error, 256, "cannot persist the first term: %s", io_error());
     return REPLICA_EIO;
 }
 
@@ -65,7 +65,7 @@ static int read_entry(struct replica *r, uint64_t index, struct raft_entry *ret,
     }
     int rc = log_read(r->log, index, ret_log);
     if (rc != 0) {
-        snprintf(error, 256, "entry %llu cannot be read back from the log: %s", (unsigned long long)index, io_error());
+        snprintf(error, 256, "cannot read entry %llu from the Raft log: %s", (unsigned long long)index, io_error());
         return replica_from_log(rc);
     }
     *ret = (struct raft_entry){.term = ret_log->term, .type = (enum raft_entry_type)ret_log->type};
@@ -77,7 +77,7 @@ static int read_entry(struct replica *r, uint64_t index, struct raft_entry *ret,
     ret->buf = (struct raft_buffer){ret_log->blob->bytes + ret_log->offset, ret_log->len};
     if (configuration_check(ret->buf.base, ret->buf.len) == 0)
         return 0;
-    snprintf(error, 256, "the configuration at log index %llu is damaged", (unsigned long long)index);
+    snprintf(error, 256, "the membership entry at log index %llu is corrupt", (unsigned long long)index);
     return REPLICA_ECORRUPT;
 }
 
@@ -85,7 +85,7 @@ static int decode_snapshot(const struct replica_options *o, struct raft_snapshot
 {
     struct raft_buffer buf = {(void *)o->conf, o->conf_len};
     if (o->conf_len == 0 || configuration_check(o->conf, o->conf_len) != 0) {
-        snprintf(error, 256, "the state file stands at index %llu but has no valid list of members",
+        snprintf(error, 256, "the state file is at index %llu but has no valid member list",
                  (unsigned long long)o->applied);
         return REPLICA_ECORRUPT;
     }
@@ -124,7 +124,7 @@ static int reach_term_of_state(struct replica *r, const struct replica_options *
 {
     if (log_term(r->log) >= o->applied_term || log_set_vote(r->log, o->applied_term, 0) == 0)
         return 0;
-    snprintf(error, 256, "cannot store the term of the state: %s", io_error());
+    snprintf(error, 256, "cannot persist the term of the state file: %s", io_error());
     return REPLICA_EIO;
 }
 
@@ -137,7 +137,7 @@ static int leave_old_term(struct replica *r, const struct replica_options *o, co
     int rc = votes_alone(r, o, entries, n, &alone);
     if (rc != 0 || !alone || log_set_vote(r->log, log_term(r->log) + 1, r->id) == 0)
         return rc;
-    snprintf(error, 256, "cannot store the next term: %s", io_error());
+    snprintf(error, 256, "cannot persist the next term: %s", io_error());
     return REPLICA_EIO;
 }
 
@@ -164,7 +164,7 @@ static int feed_start(struct replica *r, const struct replica_options *o, struct
     r->snapshot_given = o->applied;
     int rv = replica_step(r, &event, NULL);
     if (rv != 0) {
-        snprintf(error, 256, "libraft would not start from this log: %s", raft_strerror(rv));
+        snprintf(error, 256, "libraft cannot start from this log: %s", raft_strerror(rv));
         return rv == RAFT_NOMEM ? REPLICA_ENOMEM : REPLICA_ECORRUPT;
     }
     raft_free(entries);

@@ -21,8 +21,8 @@ void state_fetch_begin(struct replica *r)
     r->fetch = (struct state_fetch){.awaiting = true, .least = log_first(r->log) - 1};
     r->applied = 0;
     replica_say(r, 1,
-                "the log begins at index %llu, and the state before is missing: fetching it from another node. Until "
-                "then this node neither votes nor serves",
+                "the Raft log starts at index %llu, and the state up to that index is missing: requesting a snapshot "
+                "from another node. This node does not vote or serve clients until the snapshot is installed",
                 (unsigned long long)log_first(r->log));
 }
 
@@ -37,7 +37,7 @@ static bool rests(struct replica *r)
     if (now >= until)
         return false;
     snprintf(r->fetch.words, sizeof r->fetch.words,
-             "one after another was damaged soon after it had come, so the next is asked for in %llu s",
+             "the state became corrupt again after several resyncs; the next attempt is in %llu s",
              (unsigned long long)(until - now + 999) / 1000);
     return true;
 }
@@ -80,7 +80,7 @@ static void ask(struct replica *r)
     r->fetch.asked = whom(r);
     r->fetch.patience_ms = replica_now(r) + FETCH_ASK_MS;
     if (r->fetch.asked == 0)
-        snprintf(r->fetch.words, sizeof r->fetch.words, "no other node can be reached");
+        snprintf(r->fetch.words, sizeof r->fetch.words, "no other node is reachable");
     else
         r->io->ops->send(r->io, r->fetch.asked, FRAME_STATE_WANTED, buf, len, NULL, 0);
 }
@@ -91,7 +91,8 @@ static void say_again(struct replica *r)
     if (r->receiving.state != RECEIVE_IDLE || replica_now(r) < f->said_ms + FETCH_SAY_MS)
         return;
     if (f->said_ms != 0)
-        replica_say(r, 1, "the state is still missing: %s", f->words[0] != '\0' ? f->words : "nobody has answered yet");
+        replica_say(r, 1, "still waiting for a snapshot: %s",
+                    f->words[0] != '\0' ? f->words : "no node has replied yet");
     f->said_ms = replica_now(r);
 }
 
@@ -124,14 +125,14 @@ static void answered(struct replica *r, uint64_t from, const struct frame_wanted
         return;
     if (a->code == FRAME_STATE_COMES) {
         f->comes = true;
-        snprintf(f->words, sizeof f->words, "node %llu makes a snapshot", node);
+        snprintf(f->words, sizeof f->words, "node %llu is creating a snapshot", node);
     } else if (a->code == FRAME_STATE_BUSY) {
         snprintf(f->words, sizeof f->words, "node %llu is busy with another snapshot", node);
     } else if (a->code == FRAME_STATE_BEHIND) {
-        snprintf(f->words, sizeof f->words, "node %llu stands at index %llu, and %llu is needed at least", node,
+        snprintf(f->words, sizeof f->words, "node %llu is at index %llu, but index %llu or later is required", node,
                  applied, (unsigned long long)f->least);
     } else {
-        snprintf(f->words, sizeof f->words, "node %llu has no state to give either", node);
+        snprintf(f->words, sizeof f->words, "node %llu has no usable state either", node);
     }
 }
 
@@ -186,7 +187,7 @@ void state_fetch_installed(struct replica *r)
     r->snapshots_installed++;
     r->states_fetched++;
     in->state = RECEIVE_IDLE;
-    replica_say(r, 2, "the state is here again, as of index %llu, from node %llu", (unsigned long long)o.applied,
+    replica_say(r, 2, "restored the state from a snapshot at index %llu from node %llu", (unsigned long long)o.applied,
                 (unsigned long long)in->from);
     if (start_core(r, &o, error) != 0) {
         replica_fail(r, "%s", error);

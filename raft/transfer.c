@@ -37,7 +37,7 @@ int replica_transfer(struct replica *r, uint64_t to)
     r->transfer_began_ms = replica_now(r);
     r->transfer_asked_ms = 0;
     r->ready = false;
-    replica_say(r, 2, "handing leadership to node %llu", (unsigned long long)r->transfer_to);
+    replica_say(r, 2, "transferring leadership to node %llu", (unsigned long long)r->transfer_to);
     transfer_continue(r);
     r->owner.changed(r->owner.ctx);
     return 0;
@@ -57,7 +57,8 @@ void transfer_continue(struct replica *r)
     if (replica_match(r, r->transfer_to) != raft_last_index(&r->raft)) {
         if (replica_now(r) < r->transfer_began_ms + r->election_timeout_ms)
             return;
-        replica_say(r, 1, "node %llu does not catch up: not handing over", (unsigned long long)r->transfer_to);
+        replica_say(r, 1, "leadership transfer canceled: node %llu did not catch up in time",
+                    (unsigned long long)r->transfer_to);
         r->handing_over = false;
         return;
     }

@@ -110,7 +110,7 @@ int dump_file(const char *path, const struct dump_calls *calls, char error[256])
     if (rc == 0)
         rc = dump_all(&d, &m);
     if (rc != 0)
-        schema_explain(d.db, rc, "its rows cannot be read", error);
+        schema_explain(d.db, rc, "cannot read the rows", error);
     free(m.conf);
     sqlite3_close(d.db);
     return rc;

@@ -303,9 +303,9 @@ static int check_batch(struct store *s, uint64_t index, const uint8_t *batch, si
     if (rc == 0)
         return 0;
     snprintf(what, sizeof what, "log entry %" PRIu64 " (%zu bytes) %s", index, len,
-             rc == STORE_EVERSION   ? "is of a version this program cannot read"
-             : rc == STORE_ECORRUPT ? "is not a whole batch of commands"
-                                    : "found no memory");
+             rc == STORE_EVERSION   ? "has a format version that this program does not support"
+             : rc == STORE_ECORRUPT ? "is corrupt: it is not a complete batch of commands"
+                                    : "cannot be applied: out of memory");
     return fail_entry(s, rc, what);
 }
 
@@ -339,7 +339,7 @@ int store_check_run(struct store *s, const struct outcome_buf *out)
         return 0;
     return store_fail(s, rc,
                       rc == STORE_ENOMEM     ? "out of memory while applying an entry"
-                      : rc == STORE_ECORRUPT ? "a row of the state file is damaged"
+                      : rc == STORE_ECORRUPT ? "a row of the state file is corrupt"
                                              : "the state file cannot be read");
 }
 
@@ -516,7 +516,7 @@ int store_configure(struct store *s, uint64_t index, uint64_t term, const uint8_
         return s->fatal;
     uint8_t *copy = malloc(len + 1);
     if (copy == NULL)
-        return store_fail(s, STORE_ENOMEM, "out of memory while applying a configuration");
+        return store_fail(s, STORE_ENOMEM, "out of memory while applying a membership change");
     if (len > 0)
         memcpy(copy, conf, len);
     free(s->conf);

@@ -11,7 +11,7 @@
 #define STORE_DUE_RETRY_STEP 1024 /* Named keys looked at in one call. */
 #define STORE_DUE_NOTE_STEP 8192  /* Due keys of a new window taken in by one poll. */
 #define STORE_DUE_STALE_STEP 64   /* Stale hints passed in one call, beside one for each key wanted. */
-#define STORE_NO_MEMORY_FOR_DUE "out of memory for what is due"
+#define STORE_NO_MEMORY_FOR_DUE "out of memory for the expiration queue"
 
 static bool row_due(const struct row *row, uint64_t clock_ms)
 {

@@ -22,7 +22,7 @@ static int explain_errno(const char *what, const char *path, char error[SCHEMA_E
 
 static int sync_path(const char *path, char error[SCHEMA_ERROR_BYTES])
 {
-    return disk_sync_path(path) ? 0 : explain_errno("syncing", path, error);
+    return disk_sync_path(path) ? 0 : explain_errno("cannot fsync", path, error);
 }
 
 static int sync_dir(const struct store *s, char error[SCHEMA_ERROR_BYTES])
@@ -35,7 +35,7 @@ static int remove_beside(const struct store *s, const char *suffix, char error[S
     char *path;
     if (asprintf(&path, "%s%s", s->path, suffix) == -1)
         return schema_explain(NULL, STORE_ENOMEM, "removing a file", error);
-    int rc = unlink(path) == 0 || errno == ENOENT ? 0 : explain_errno("removing", path, error);
+    int rc = unlink(path) == 0 || errno == ENOENT ? 0 : explain_errno("cannot remove", path, error);
     free(path);
     return rc;
 }
@@ -52,7 +52,7 @@ static int install_accepted(struct store *s, const char *accepted, char error[SC
     if (rc == 0)
         rc = sync_dir(s, error);
     if (rc == 0 && rename(accepted, s->path) == -1)
-        rc = explain_errno("renaming", accepted, error);
+        rc = explain_errno("cannot rename", accepted, error);
     return rc == 0 ? sync_dir(s, error) : rc;
 }
 
@@ -65,7 +65,7 @@ static int finish_install(struct store *s, char error[SCHEMA_ERROR_BYTES])
     if (access(accepted, F_OK) == 0)
         rc = install_accepted(s, accepted, error);
     else if (errno != ENOENT)
-        rc = explain_errno("looking for", accepted, error);
+        rc = explain_errno("cannot look up", accepted, error);
     free(accepted);
     return rc;
 }
@@ -187,7 +187,7 @@ static int load_file(struct store *s, char error[SCHEMA_ERROR_BYTES])
     struct meta m;
     int rc = schema_meta_load(s->db, &m);
     if (rc != 0)
-        return schema_explain(s->db, rc, "reading where the state stands (table meta)", error);
+        return schema_explain(s->db, rc, "reading the meta table of the state file", error);
     s->merged = m.applied;
     s->merged_term = m.applied_term;
     if (merger_is_settled(s->merger)) {
@@ -197,7 +197,7 @@ static int load_file(struct store *s, char error[SCHEMA_ERROR_BYTES])
     take_meta(s, &m);
     rc = schema_origins_load(s->db, &s->origins, &s->n_origins);
     if (rc != 0)
-        return schema_explain(s->db, rc, "reading the origins", error);
+        return schema_explain(s->db, rc, "reading the origins table", error);
     s->origins_cap = s->n_origins;
     rc = rows_open(s->db, s->cache_bytes, m.totals, &s->rows);
     return rc == 0 ? 0 : schema_explain(s->db, rc, "preparing to read the state file", error);
@@ -224,8 +224,8 @@ static int load(struct store *s, char error[SCHEMA_ERROR_BYTES])
         return rc;
     rc = restore_runs(s);
     if (rc == 0 || rc == STORE_ENOMEM)
-        return rc == 0 ? 0 : schema_explain(NULL, rc, "reading runs", error);
-    return explain_errno("reading the files run-* in", s->dir, error);
+        return rc == 0 ? 0 : schema_explain(NULL, rc, "reading the run files", error);
+    return explain_errno("cannot read the run files (run-*) in", s->dir, error);
 }
 
 /* Everything due up to the first horizon. */
@@ -239,11 +239,11 @@ static int load_due(struct store *s, char error[SCHEMA_ERROR_BYTES])
     for (size_t i = 0; rc == 0 && i < s->n_runs; i++)
         rc = due_list_read_run(s->dir, &s->runs[i], INT64_MIN, s->due_read_ms, &s->window);
     if (rc != 0)
-        return schema_explain(s->db, rc, "reading what is due next", error);
+        return schema_explain(s->db, rc, "reading upcoming expirations", error);
     s->window_at = 0;
     rc = store_note_window(s, true);
     if (rc != 0)
-        schema_explain(NULL, rc, "reading what is due next", error);
+        schema_explain(NULL, rc, "reading upcoming expirations", error);
     return rc;
 }
 
@@ -367,7 +367,7 @@ int store_install(struct store *s)
     if (rc == 0)
         rc = sync_path(incoming, s->error);
     if (rc == 0 && rename(incoming, accepted) == -1)
-        rc = explain_errno("renaming", incoming, s->error);
+        rc = explain_errno("cannot rename", incoming, s->error);
     if (rc == 0)
         rc = sync_dir(s, s->error);
     if (rc == 0) {

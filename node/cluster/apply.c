@@ -31,17 +31,17 @@ static void note_event(struct cluster *c, const struct store_event *e)
 void apply_event(void *ctx, const struct store_event *e)
 {
     struct cluster *c = ctx;
-    char text[512];
+    char text[640];
     if (e->kind != STORE_LOCK_BROKEN) {
         lock_waiters_changed(&c->requests.lock_waiters, e);
         if (e->kind != STORE_ASKED_AGAIN)
             note_event(c, e);
         return;
     }
-    snprintf(text, sizeof text, "lock %.*s was broken by %.*s%s%.*s", (int)(e->name.len < 128 ? e->name.len : 128),
-             (const char *)e->name.base, (int)(e->who.len < 128 ? e->who.len : 128), (const char *)e->who.base,
-             e->reason.len > 0 ? ": " : "", (int)(e->reason.len < 200 ? e->reason.len : 200),
-             (const char *)e->reason.base);
+    snprintf(text, sizeof text, "lock %.*s was force-released by %.*s%s%.*s",
+             (int)(e->name.len < 128 ? e->name.len : 128), (const char *)e->name.base,
+             (int)(e->who.len < 128 ? e->who.len : 128), (const char *)e->who.base, e->reason.len > 0 ? ": " : "",
+             (int)(e->reason.len < 200 ? e->reason.len : 200), (const char *)e->reason.base);
     c->owner.log(c->owner.ctx, 1, text);
 }
 
@@ -49,8 +49,8 @@ void apply_event(void *ctx, const struct store_event *e)
 
 static void log_level_risen(struct cluster *c)
 {
-    char text[100];
-    snprintf(text, sizeof text, "the feature level is %u: older versions cannot take part any more",
+    char text[128];
+    snprintf(text, sizeof text, "the feature level is now %u: nodes that run an older version can no longer be members",
              store_level(c->store));
     c->owner.log(c->owner.ctx, 2, text);
 }
@@ -63,7 +63,8 @@ static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const 
     c->outcomes.failed = false;
     c->events_len = 0;
     if (batch_header_decode(payload, len, &h) != 0) {
-        c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, "a committed entry is not a batch that this version can read");
+        c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR,
+                     "cannot decode a committed log entry: the entry is corrupt, or a newer version wrote it");
         return;
     }
     listeners_begin(&c->listeners);

@@ -16,17 +16,17 @@
 /* All that there is of it is kept where it is, for there is no other one to be had. */
 static void condemn_the_only_one(struct cluster *c, const char *why)
 {
-    char text[400];
+    char text[512];
     snprintf(text, sizeof text,
-             "the state is damaged, and no other node has one: the file " STORE_FILE
-             " is left as it is (docs/OPERATING.md, 'All nodes are lost'): %s",
+             "the state is corrupt, and there is no other node to resync from. The file " STORE_FILE
+             " was left unchanged; see 'All nodes are lost' in docs/operating/runbook.md. Cause: %s",
              why);
     c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR, text);
 }
 
 void cluster_condemn(struct cluster *c, const char *why)
 {
-    char text[400];
+    char text[512];
     if (c->damaged)
         return;
     c->damaged = true;
@@ -36,7 +36,8 @@ void cluster_condemn(struct cluster *c, const char *why)
     }
     store_condemn(c->store, why);
     replica_distrust(c->replica);
-    snprintf(text, sizeof text, "the state of this node is not to be trusted, and will be replaced: %s", why);
+    snprintf(text, sizeof text,
+             "the state of this node is corrupt and will be replaced with a snapshot from another node: %s", why);
     c->owner.log(c->owner.ctx, 0, text);
     c->owner.damaged(c->owner.ctx, why);
 }
@@ -52,7 +53,7 @@ void cluster_store_failed(struct cluster *c, int rc)
                      rc == STORE_EIO || rc == STORE_EDENIED ? NODE_EXIT_DISK
                      : rc == STORE_ENOMEM                   ? NODE_EXIT_INTERNAL
                                                             : NODE_EXIT_DATA_DIR,
-                     words != NULL && *words != '\0' ? words : "the state cannot be changed any more");
+                     words != NULL && *words != '\0' ? words : "cannot apply log entries to the state any more");
 }
 
 uint64_t cluster_now_ms(const struct cluster *c)
@@ -303,7 +304,7 @@ static void give_way(struct cluster *c)
     if (to == 0 || !replica_ready(c->replica) || replica_has_reserve(c->replica))
         return;
     c->compare.roomy = 0; /* To be named again before it is asked again. */
-    on_log(c, 1, "short of disk space: another node that has some is to lead");
+    on_log(c, 1, "low on disk space: transferring leadership to a voter that has free space");
     replica_transfer(c->replica, to);
 }
 
@@ -353,7 +354,7 @@ static bool space_runs_short(const struct cluster *c)
 static void make_room(struct cluster *c)
 {
     if (store_lacks_space(c->store) && replica_make_room(c->replica))
-        on_log(c, 1, "the disk is full: the state file takes the space of a spare log file");
+        on_log(c, 1, "the disk is full: deleted a preallocated log file to free space for the state file");
 }
 
 void cluster_housekeep(struct cluster *c)
@@ -461,7 +462,7 @@ static int exit_from_replica(int rc)
 static int open_anew(struct cluster *c, const struct cluster_options *o, uint64_t index, const char *why,
                      char error[256])
 {
-    char text[400];
+    char text[512];
     snprintf(c->quarantine_why, sizeof c->quarantine_why, "%s", why);
     int rc = store_quarantine(o->store.dir, index, error, c->quarantine_name);
     if (rc != 0)
@@ -489,7 +490,7 @@ static int drop_older_state(struct cluster *c, const struct cluster_options *o, 
         return 0;
     store_abandon(c->store);
     c->store = NULL;
-    return open_anew(c, o, index, "it is older than the beginning of the log", error);
+    return open_anew(c, o, index, "the state file is older than the first entry of the Raft log", error);
 }
 
 /* A log without the state before it, and nobody to ask. */
@@ -500,12 +501,12 @@ static int refuse_alone(const struct cluster *c, char error[256])
         return 0;
     replica_status(c->replica, &s);
     snprintf(error, 256,
-             "the log begins at index %llu, the state file %s%s, and there is no other node to get a state from "
-             "(docs/OPERATING.md, 'All nodes are lost')",
+             "the Raft log starts at index %llu, the state file %s%s, and there is no other node to resync from; see "
+             "'All nodes are lost' in docs/operating/runbook.md",
              (unsigned long long)s.first,
-             c->quarantine_name[0] != '\0'  ? "was damaged, and is now "
+             c->quarantine_name[0] != '\0'  ? "was corrupt and was renamed to "
              : store_applied(c->store) == 0 ? "is missing or was quarantined"
-                                            : "is older",
+                                            : "is older than that",
              c->quarantine_name);
     return STORE_ECORRUPT;
 }
@@ -523,7 +524,7 @@ int cluster_open(struct cluster *c, const struct cluster_options *o, char error[
     c->owner = o->owner;
     c->id = o->replica.id;
     if (replica_make_room_to_start(o->io))
-        on_log(c, 1, "the disk is full: a spare log file makes room to start");
+        on_log(c, 1, "the disk is full: deleted a preallocated log file to free space for startup");
     int rc = open_store(c, o, error);
     if (rc == 0)
         rc = cluster_reuse_state(c, o, error);

@@ -142,8 +142,10 @@ static size_t count_voters(const struct compare *x)
 static void be_odd(struct compare *x, uint64_t index, uint64_t ours, uint64_t theirs)
 {
     char why[200];
+    /* After a downgrade to 0.2 and a second upgrade, damage.c finds the cause by "most nodes had another state". */
     snprintf(why, sizeof why,
-             "at index %" PRIu64 " most nodes had another state than this one (%016" PRIx64 ", here %016" PRIx64 ")",
+             "the state diverged: at index %" PRIu64 " most nodes had another state hash (%016" PRIx64
+             ") than this node (%016" PRIx64 ")",
              index, theirs, ours);
     x->odd(x->ctx, why);
 }
@@ -165,11 +167,11 @@ static void be_split(struct compare *x, uint64_t index)
     if (x->said_ms != 0 && now < x->said_ms + COMPARE_SAY_MS)
         return;
     x->said_ms = now;
-    snprintf(text, sizeof text,
-             "at index %" PRIu64
-             " nodes have different states, and no majority of all voters agrees: nobody can tell which "
-             "is right, and nothing is done. Look at 'holdfast check'",
-             index);
+    snprintf(
+        text, sizeof text,
+        "the states of the nodes diverged at index %" PRIu64
+        ", and no quorum of voters agrees on one state, so no node is repaired automatically; run 'holdfast check'",
+        index);
     x->log(x->ctx, 0, text);
 }
 

@@ -140,8 +140,9 @@ static void asked_expire(struct member_changes *x, struct asked *a)
 {
     struct change_answer answer = {.code = a->was_sent ? ANSWER_UNKNOWN : ANSWER_NO_LEADER};
     snprintf(answer.text, sizeof answer.text, "%s",
-             a->was_sent ? "the leader has not answered in time: it may have been done, or may be yet"
-                         : "no leader within the deadline; nothing was done");
+             a->was_sent ? "timed out waiting for the leader: the change may have been applied, or may still be "
+                           "applied; check 'holdfast member list'"
+                         : "timed out waiting for a leader; nothing was changed");
     asked_answered(x, a, &answer);
 }
 
@@ -295,7 +296,7 @@ static void step_needless(struct member_changes *x, struct served *s, int rc, co
 {
     char note[MEMBER_CHANGES_TEXT_MAX] = "";
     if (rc == CHANGE_EALREADY && s->n_steps == 1 && !s->request.again)
-        snprintf(note, sizeof note, "%s, so nothing changes", why);
+        snprintf(note, sizeof note, "%s; nothing was changed", why);
     step_done(x, s, note);
 }
 
@@ -317,17 +318,18 @@ static bool waits_its_turn(const struct member_changes *x, const struct served *
 /* What was done is said, too. */
 static void end_refused(struct member_changes *x, struct served *s, int rc, const char *why)
 {
-    static const char *const done[] = {[CHANGE_ADD] = "taken in",
+    static const char *const done[] = {[CHANGE_ADD] = "added",
                                        [CHANGE_PROMOTE] = "promoted",
                                        [CHANGE_DEMOTE] = "demoted",
                                        [CHANGE_REMOVE] = "removed",
                                        [CHANGE_ADDRESS] = "moved"};
     char text[MEMBER_CHANGES_TEXT_MAX] = "";
     if (s->step > 0 && !s->request.dry_run)
-        snprintf(text, sizeof text, "node %llu was %s, but then: ", (unsigned long long)s->steps[s->step - 1].id,
+        snprintf(text, sizeof text,
+                 "node %llu was %s, but the next step failed: ", (unsigned long long)s->steps[s->step - 1].id,
                  done[s->steps[s->step - 1].kind]);
     else if (s->n_steps > 1 && s->request.again)
-        snprintf(text, sizeof text, "part of it may have been done before, but now: ");
+        snprintf(text, sizeof text, "an earlier attempt may have applied part of the change, and the retry failed: ");
     size_t len = strlen(text);
     snprintf(text + len, sizeof text - len, "%s", why);
     served_end(x, s, is_busy(rc) ? ANSWER_BUSY : ANSWER_REFUSED, text);
@@ -340,9 +342,9 @@ static void step_refused(struct member_changes *x, struct served *s, int rc, con
     if (s->request.dry_run && s->step > 0 && (rc == CHANGE_ELAST || rc == CHANGE_EQUORUM))
         step_done(x, s, ""); /* Not with the voter that the step before would have made. */
     else if (rc == CHANGE_EHANDOVER && !s->request.dry_run && replica_transfer(x->replica, 0) == REPLICA_EINVAL)
-        served_end(x, s, ANSWER_REFUSED, "this node leads, and there is no other voter that could take over");
+        served_end(x, s, ANSWER_REFUSED, "cannot transfer leadership: no other voter is reachable");
     else if (rc == CHANGE_EHANDOVER && s->request.dry_run)
-        served_end(x, s, ANSWER_DONE, "it leads, and would hand over first");
+        served_end(x, s, ANSWER_DONE, "the node is the leader and would transfer leadership first");
     else if (rc == CHANGE_EHANDOVER || rc == CHANGE_ENOTLEADER)
         served_end(x, s, ANSWER_AGAIN, why);
     else
@@ -374,7 +376,8 @@ static int check_successor(struct member_changes *x, const struct served *s, cha
     if (s->request.again || s->request.force || has_voter_to_spare(x))
         return 0;
     snprintf(why, CHANGE_WHY_MAX,
-             "node %llu is a voter already, and takes nobody's place: to put node %llu out, remove it",
+             "node %llu is already a voter and cannot replace another node; to remove node %llu, use 'holdfast member "
+             "remove'",
              (unsigned long long)s->request.id, (unsigned long long)s->request.other);
     return CHANGE_EINVAL;
 }
@@ -387,19 +390,19 @@ static int check_places(struct member_changes *x, const struct served *s, char w
     if (s->step > 0)
         return 0;
     if (s->request.kind == REQUEST_JOIN && s->n_steps > 1 && id != 0 && replica_had_member(x->replica, id)) {
-        snprintf(why, CHANGE_WHY_MAX, "the id %llu was in use before, and ids are never given twice: join without one",
-                 id);
+        snprintf(why, CHANGE_WHY_MAX,
+                 "node ID %llu was used before, and IDs are never reused; join without setting node_id", id);
         return CHANGE_EINVAL;
     }
     if (s->request.kind == REQUEST_REPLACE && s->request.other == id) {
-        snprintf(why, CHANGE_WHY_MAX, "node %llu cannot take its own place", id);
+        snprintf(why, CHANGE_WHY_MAX, "node %llu cannot replace itself", id);
         return CHANGE_EINVAL;
     }
     if (s->request.other == 0)
         return 0;
     if (replica_had_member(x->replica, s->request.other))
         return s->request.kind == REQUEST_REPLACE ? check_successor(x, s, why) : 0;
-    snprintf(why, CHANGE_WHY_MAX, "there never was a node %llu that could be replaced",
+    snprintf(why, CHANGE_WHY_MAX, "cannot replace node %llu: the cluster never had a node with that ID",
              (unsigned long long)s->request.other);
     return CHANGE_EINVAL;
 }
@@ -453,7 +456,9 @@ static bool could_take_over(const struct member_changes *x, uint64_t wanted)
 
 static void transfer_refused(struct member_changes *x, struct served *s)
 {
-    served_end(x, s, ANSWER_REFUSED, "there is no such voter that could take over and can be reached");
+    served_end(
+        x, s, ANSWER_REFUSED,
+        "cannot transfer leadership: the target must be another voter that is reachable; check 'holdfast member list'");
 }
 
 /* Done when another leads: the one that was asked for, if one was. */
@@ -463,12 +468,13 @@ static void transfer_step(struct member_changes *x, struct served *s)
     bool leads = leader == x->self && replica_ready(x->replica);
     if (s->is_waiting && leader != 0 && leader != x->self) {
         s->id = leader;
-        served_end(x, s, wanted == 0 || wanted == leader ? ANSWER_DONE : ANSWER_REFUSED,
-                   wanted == 0 || wanted == leader ? "" : "another node was elected meanwhile");
+        served_end(
+            x, s, wanted == 0 || wanted == leader ? ANSWER_DONE : ANSWER_REFUSED,
+            wanted == 0 || wanted == leader ? "" : "a different node won the election during the leadership transfer");
     } else if (s->is_waiting && leads)
-        served_end(x, s, ANSWER_REFUSED, "the other node did not take over in time");
+        served_end(x, s, ANSWER_REFUSED, "the leadership transfer timed out: the target did not win an election");
     else if (!s->is_waiting && leads && wanted == x->self)
-        served_end(x, s, ANSWER_DONE, s->request.again ? "" : "it leads already, so nothing changes");
+        served_end(x, s, ANSWER_DONE, s->request.again ? "" : "the node is already the leader; nothing was changed");
     else if (!s->is_waiting && leads && s->request.dry_run && could_take_over(x, wanted))
         served_end(x, s, ANSWER_DONE, "");
     else if (!s->is_waiting && leads && s->request.dry_run)

@@ -23,7 +23,8 @@ static void take_answer(struct promotion *p, struct member_changes *x, uint64_t 
         return;
     if (a->code != ANSWER_DONE && strcmp(a->text, p->said) != 0) {
         snprintf(p->said, sizeof p->said, "%s", a->text);
-        snprintf(text, sizeof text, "%s: %s", p->votes ? "not a voter yet" : "not in its place yet", a->text);
+        snprintf(text, sizeof text, "%s: %s",
+                 p->votes ? "cannot promote this node to voter yet" : "cannot replace the old node yet", a->text);
         p->log(p->ctx, 2, text);
     }
     member_changes_forget(x, p->ticket);
@@ -65,5 +66,7 @@ void promotion_tick(struct promotion *p, struct member_changes *x)
     }
     p->wanted = false;
     p->done = true;
-    p->log(p->ctx, 2, p->votes ? "caught up: a voter from now on" : "caught up: a learner in the place of another");
+    p->log(p->ctx, 2,
+           p->votes ? "caught up with the leader: this node is now a voter"
+                    : "caught up with the leader: this node is a learner and has replaced the old node");
 }

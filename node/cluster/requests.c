@@ -575,7 +575,8 @@ void requests_answered(struct requests *q, uint64_t seq, const uint8_t *outcomes
     uint64_t sent_us = b->sent_us;
     route_answered(q, b, true, now_us);
     if (!answer_first(q, outcomes, len, now_us)) {
-        q->log(q->ctx, 0, "answers from the leader do not fit the batch they are for; waiting for our own");
+        q->log(q->ctx, 0,
+               "the leader's replies do not match the forwarded batch; waiting until this node has applied the batch");
         return;
     }
     histogram_record(&q->commit_times, now_us - sent_us);

@@ -43,9 +43,9 @@ int cluster_reuse_state(struct cluster *c, const struct cluster_options *o, char
         return 0;
     if (rc == 0) {
         memcpy(c->reused_name, name, sizeof name);
-        snprintf(text, sizeof text, "the quarantined file %s is intact, and is the state file again", name);
+        snprintf(text, sizeof text, "the quarantined file %s is intact and was restored as the state file", name);
     } else {
-        snprintf(text, sizeof text, "a quarantined state file cannot be used again: %s", error);
+        snprintf(text, sizeof text, "cannot restore a quarantined state file: %s", error);
     }
     o->owner.log(o->owner.ctx, LEVEL_WARNING, text);
     return c->store == NULL ? store_open(&o->store, error, &c->store) : 0;

@@ -537,13 +537,13 @@ static void reads_asked(struct requests *q, uint64_t from, const uint8_t *payloa
     size_t bytes = len - 16, at = 0;
     uint64_t n = little_u64(payload + 8);
     if (n == 0 || n > REQUESTS_BATCH_COMMANDS) {
-        q->log(q->ctx, 1, "dropped malformed reads from a peer");
+        q->log(q->ctx, 1, "dropped a malformed read request from a peer");
         return;
     }
     for (uint64_t i = 0; i < n; i++) {
         size_t span = at < bytes ? command_span(payload + 16 + at, bytes - at) : 0;
         if (span == 0) {
-            q->log(q->ctx, 1, "dropped malformed reads from a peer");
+            q->log(q->ctx, 1, "dropped a malformed read request from a peer");
             return;
         }
         at += span;
@@ -575,7 +575,7 @@ static void reads_answered(struct requests *q, uint64_t from, const uint8_t *pay
         return;
     }
     if (n > b->n || !batch_answer(q, b, false, (uint32_t)n, payload + 16, len - 16, q->now_us(q->ctx))) {
-        q->log(q->ctx, 0, "answers to reads from the leader do not fit what was asked");
+        q->log(q->ctx, 0, "the leader's replies do not match the forwarded reads");
         retry_later(q);
         return;
     }

@@ -108,7 +108,7 @@ void audit_request(struct conn *c, const struct command_row *row, bool is_doubtf
         snprintf(database, sizeof database, " in database %u", c->facts.database);
     node_status(c->node, &status);
     bool is_named = strcmp(c->login.user, USER_DEFAULT) != 0;
-    log_write(LOG_AUDIT, "client %s (%s) asks%s%s after index %" PRIu64 "%s:%s", c->facts.address, name_of(c),
+    log_write(LOG_AUDIT, "client %s (%s) requested%s%s after index %" PRIu64 "%s:%s", c->facts.address, name_of(c),
               is_named ? " as " : "", is_named ? c->login.user : "", status.applied_index, database, words);
     if (has_file(c))
         write_request(c, row->name, status.applied_index, is_doubtful);
@@ -124,7 +124,7 @@ void audit_reply(struct conn *c, const char *reply, size_t len)
     else if (reply[0] == '-' || bytes_begin(all, "+QUEUED"))
         words = bytes_at(reply + 1, len - strlen("-\r\n"));
     c->audit.awaits_answer = false;
-    log_write(LOG_AUDIT, "client %s (%s) is answered: %.*s", c->facts.address, name_of(c), (int)words.len,
+    log_write(LOG_AUDIT, "client %s (%s) received: %.*s", c->facts.address, name_of(c), (int)words.len,
               (const char *)words.base);
     if (has_file(c))
         write_event(c, "answer", bytes_of_text(c->login.user), json_pack("{so}", "result", audit_file_text(words)));

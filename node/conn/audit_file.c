@@ -54,7 +54,7 @@ void audit_file_write(const struct config *config, const char *event, json_t *fi
     char *line = json_object_update_new(all, fields) == 0 ? json_dumps(all, JSON_COMPACT) : NULL;
     json_decref(all);
     if (line == NULL) {
-        log_error("audit_file: no memory for an event '%s'", event);
+        log_error("audit_file: out of memory; a '%s' event was not recorded", event);
         return;
     }
     size_t len = strlen(line);

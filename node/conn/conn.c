@@ -212,7 +212,7 @@ void conn_close_after_output(struct conn *c)
 
 void conn_cut_off(struct conn *c, const char *why)
 {
-    log_warning("client %s (id %llu%s%s) is cut off: %s", c->facts.address, (unsigned long long)c->facts.id,
+    log_warning("client %s (id %llu%s%s) disconnected: %s", c->facts.address, (unsigned long long)c->facts.id,
                 c->facts.name[0] != '\0' ? ", " : "", c->facts.name, why);
     conn_close(c);
 }
@@ -334,9 +334,9 @@ static void end_broken(struct conn *c)
 {
     size_t mark = c->out.len;
     enum resp_parse why = c->broken;
-    log_info("client %s: %s", c->facts.address,
-             why == RESP_HANGUP  ? "speaks HTTP, closed"
-             : why == RESP_NOMEM ? "no memory for its request, closed"
+    log_info("client %s disconnected: %s", c->facts.address,
+             why == RESP_HANGUP  ? "the client sent an HTTP request to the Redis protocol port"
+             : why == RESP_NOMEM ? "out of memory for the request"
                                  : c->parser.error);
     if (why == RESP_HANGUP) {
         conn_close(c);
@@ -415,7 +415,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
         return;
     if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting &&
         !pubsub_is_subscribed(&c->subscriptions)) {
-        log_info("client %s is closed: idle for more than %u s", c->facts.address, limit_s);
+        log_info("client %s disconnected: idle for more than %u s (client_idle_s)", c->facts.address, limit_s);
         conn_close(c);
         return;
     }

@@ -132,7 +132,7 @@ static void keep_input(struct conn *c, const char *rest, size_t len)
     if (len == 0)
         return;
     if (!reserve_input(c, len)) {
-        conn_cut_off(c, "no memory for its requests");
+        conn_cut_off(c, "out of memory for the input buffer");
         return;
     }
     memcpy(c->in + c->in_len, rest, len);
@@ -189,7 +189,7 @@ void conn_input_ended(struct conn *c, ssize_t status)
     if (status == UV_ENOBUFS && c->wire != WIRE_PLAIN)
         return; /* Put off by on_alloc(). */
     if (status == UV_ENOBUFS) {
-        conn_cut_off(c, "no memory for its requests");
+        conn_cut_off(c, "out of memory for the input buffer");
         return;
     }
     /* Nothing to be read any more; who waits is not there to be answered. */

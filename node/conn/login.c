@@ -115,11 +115,12 @@ static bool lacks_setting(struct conn *c, const char *name)
 }
 
 /* The listener enforces the node's own TLS settings. Inherited ones can begin at any time, so they are checked here. */
+/* The 0.2 command line recognizes the first error by the words "TLS only". */
 static bool has_required_tls(struct conn *c, char error[ENCODING_ERROR_MAX])
 {
     unsigned inherited = node_inherited(c->node);
     if (c->tls == NULL && (inherited & PROTECT_TLS_ONLY) != 0)
-        snprintf(error, ENCODING_ERROR_MAX, "NOAUTH this cluster takes TLS only: %s",
+        snprintf(error, ENCODING_ERROR_MAX, "NOAUTH this cluster accepts TLS only: %s",
                  lacks_setting(c, "tls_cert_file") ? "set tls_cert_file and tls_only on this node"
                                                    : "connect with TLS");
     else if (c->tls != NULL && (inherited & PROTECT_CLIENT_CERTS) != 0 &&
@@ -248,8 +249,9 @@ void login_enforce(struct conn *c)
 {
     if (c->life != CONN_OPEN || conn_is_delayed(c) || !has_lapsed(c))
         return;
-    log_warning("client %s (id %llu) is closed: its user was deleted, or lost permissions while it waited",
-                c->facts.address, (unsigned long long)c->facts.id);
+    log_warning(
+        "client %s (id %llu) disconnected: its user was deleted, or lost permissions while the client was blocked",
+        c->facts.address, (unsigned long long)c->facts.id);
     size_t mark = c->out.len;
     if (c->is_blocked)
         requests_gone(c->requests, c);

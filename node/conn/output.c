@@ -12,17 +12,21 @@ static void on_written(uv_write_t *write, int status);
 
 static void bound_output(struct conn *c)
 {
-    if (conn_output_bytes(c) > server_config(c->server)->max_output_bytes) {
-        server_stats(c->server)->output_cut_off++;
-        conn_cut_off(c, "it reads too slowly, max_output_bytes of replies are waiting");
-    }
+    size_t limit = server_config(c->server)->max_output_bytes;
+    char why[160];
+    if (conn_output_bytes(c) <= limit)
+        return;
+    server_stats(c->server)->output_cut_off++;
+    snprintf(why, sizeof why, "the client reads too slowly: %zu bytes of replies are queued (max_output_bytes: %zu)",
+             conn_output_bytes(c), limit);
+    conn_cut_off(c, why);
 }
 
 /* The reply that began at mark is complete. */
 void conn_seal(struct conn *c, size_t mark)
 {
     if (c->out.failed) {
-        conn_cut_off(c, "no memory for its replies");
+        conn_cut_off(c, "out of memory for the output buffer");
         return;
     }
     if (c->out.len == mark)
@@ -48,7 +52,7 @@ void conn_message(struct conn *c, const struct bytes *pattern, struct bytes chan
     if (c->life != CONN_OPEN)
         return;
     if (!login_hears(c, pattern != NULL ? *pattern : channel, pattern != NULL)) {
-        conn_cut_off(c, "its user may no longer hear what it is subscribed to");
+        conn_cut_off(c, "its user lost permission for a subscribed channel");
         return;
     }
     if (!login_sees_message(c, channel, message))
@@ -61,7 +65,7 @@ void conn_message(struct conn *c, const struct bytes *pattern, struct bytes chan
     resp_bulk(&c->out, message.base, message.len);
     server_mark_dirty(c->server, c);
     if (c->out.failed)
-        conn_cut_off(c, "no memory for its messages");
+        conn_cut_off(c, "out of memory for Pub/Sub messages");
     else
         bound_output(c);
 }

@@ -92,7 +92,8 @@ bool refused_state_admits(struct conn *c, const struct command_row *row, const s
     if (missing == NULL)
         return true;
     snprintf(error, ENCODING_ERROR_MAX,
-             "ERR an earlier %s on this connection was refused, so nothing was done: send %s again", missing, missing);
+             "ERR an earlier %s on this connection was rejected, so this command did not run; retry %s first", missing,
+             missing);
     return false;
 }
 

@@ -17,7 +17,8 @@
 #define HANDSHAKES_MAX 1024
 #define HANDSHAKE_READS_MAX 8 /* In one turn of the loop. */
 #define WARN_MS 1000
-#define REPLY_TLS_ONLY "NOAUTH this port takes TLS only"
+/* The 0.2 command line recognizes this error by the words "TLS only". */
+#define REPLY_TLS_ONLY "NOAUTH this port accepts TLS only"
 
 static void handshakes_remove(struct server_handshakes *all, struct conn *c)
 {
@@ -52,7 +53,7 @@ static void note_failure(struct conn *c, const char *why)
     if (conn_now_ms(c) - all->warned_ms < WARN_MS)
         return;
     all->warned_ms = conn_now_ms(c);
-    log_warning("client %s is closed: %s", c->facts.address, why);
+    log_warning("client %s disconnected: %s", c->facts.address, why);
 }
 
 static void give_up(struct conn *c, const char *why)
@@ -126,7 +127,8 @@ static void await_handshake(struct conn *c)
     set_wire(c, WIRE_HANDSHAKE);
     c->handshake_until_ms = conn_now_ms(c) + HANDSHAKE_MS;
     if (all->n > HANDSHAKES_MAX)
-        give_up(conn_has_unread_input(all->first) ? c : all->first, "1024 TLS handshakes are under way already");
+        give_up(conn_has_unread_input(all->first) ? c : all->first,
+                "too many TLS handshakes are in progress (limit: 1024)");
 }
 
 void conn_secure_begin(struct conn *c, bool tls_only)
@@ -140,7 +142,7 @@ void conn_secure_begin(struct conn *c, bool tls_only)
 void conn_secure_cron(struct conn *c, uint64_t now_ms)
 {
     if (c->wire == WIRE_HANDSHAKE && now_ms >= c->handshake_until_ms)
-        give_up(c, "its TLS handshake was not done within 10 s");
+        give_up(c, "the TLS handshake timed out after 10 s");
 }
 
 bool conn_secure_may_read(struct conn *c)
@@ -156,7 +158,7 @@ static void begin_plain(struct conn *c, const char *bytes, size_t len)
         conn_take_input(c, bytes, len);
         return;
     }
-    note_failure(c, "it does not speak TLS");
+    note_failure(c, "the client sent plaintext to a port that requires TLS");
     resp_error(&c->out, REPLY_TLS_ONLY);
     c->lingers = true;
     conn_close_after_output(c);
@@ -167,7 +169,7 @@ static bool begin_tls(struct conn *c)
     if (c->wire == WIRE_EITHER)
         await_handshake(c);
     if (c->life != CONN_CLOSED && (c->tls = tls_stream_accept(trust_for_clients())) == NULL)
-        give_up(c, "no memory for TLS");
+        give_up(c, "out of memory for the TLS session");
     return c->tls != NULL;
 }
 

@@ -553,7 +553,7 @@ static void on_connection(uv_stream_t *listener, int status)
     if (now - s->accept_warned_ms < SERVER_WARN_MS)
         return; /* Out of memory or file descriptors, each attempt would be a line. */
     s->accept_warned_ms = now;
-    log_warning("cannot accept a client: %s", uv_strerror(status));
+    log_warning("cannot accept a client connection: %s", uv_strerror(status));
 }
 
 /* ---- Opening and closing ---- */
@@ -562,13 +562,13 @@ static int resolve(const char *address, struct sockaddr_storage *ret, char error
 {
     char host[256], port[16];
     if (!config_split_address(address, host, sizeof host, port, sizeof port)) {
-        snprintf(error, 256, "listen: '%.100s' is not host:port", address);
+        snprintf(error, 256, "invalid listen address '%.100s': expected HOST:PORT", address);
         return -1;
     }
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *found = NULL;
     int rc = getaddrinfo(host[0] != '\0' ? host : NULL, port, &hints, &found);
     if (rc != 0) {
-        snprintf(error, 256, "listen: cannot find the address of %.100s: %s", address, gai_strerror(rc));
+        snprintf(error, 256, "cannot resolve the listen address %.100s: %s", address, gai_strerror(rc));
         return -1;
     }
     memcpy(ret, found->ai_addr, found->ai_addrlen);
@@ -669,7 +669,8 @@ static void limit_clients(struct server *s)
     unsigned wanted = s->config.max_clients;
     s->config.max_clients = server_fit_clients(wanted);
     if (s->config.max_clients < wanted)
-        log_warning("max_clients is %u instead of %u: the system allows this process no more file descriptors",
+        log_warning("max_clients was lowered to %u from %u to fit the limit on open files; raise that limit (ulimit "
+                    "-n, or LimitNOFILE in systemd)",
                     s->config.max_clients, wanted);
 }
 

@@ -62,7 +62,7 @@ void server_reset_stats(struct server *s);
 unsigned server_port(const struct server *s); /* as bound */
 /* Can other machines reach it, and are let in without a password? */
 bool server_is_unprotected(struct server *s);
-#define SERVER_UNPROTECTED "listens beyond this machine without a password: whoever reaches it is let in"
+#define SERVER_UNPROTECTED "accepts connections from other machines without a password"
 uint64_t server_started_ms(const struct server *s); /* loop clock */
 int64_t server_started_wall_s(const struct server *s);
 size_t server_n_clients(const struct server *s);

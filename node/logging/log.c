@@ -97,7 +97,7 @@ void log_reopen(void)
         return;
     int fd = open_path(out.path);
     if (fd < 0) {
-        log_error("cannot open the log file %s again: %s; writing on to the old one", out.path, strerror(-fd));
+        log_error("cannot reopen the log file %s: %s; logging continues in the old file", out.path, strerror(-fd));
         return;
     }
     /* dup2 keeps the number, so a thread in the middle of a write() is not surprised. */

@@ -42,7 +42,9 @@ static void *watch(void *arg)
         if (!is_silent(w))
             continue;
         char why[128];
-        snprintf(why, sizeof why, "the disk has not answered for %.1f s", (double)w->timeout_ms / 1000);
+        snprintf(why, sizeof why,
+                 "a disk operation (read, write or fsync) has been blocked for %.1f s (disk_timeout_ms)",
+                 (double)w->timeout_ms / 1000);
         w->silent(w->ctx, why);
         break;
     }

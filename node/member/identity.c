@@ -78,17 +78,18 @@ static int become_member(struct node *n, char error[256])
         return NODE_EXIT_USAGE;
     if (join_try_listening(&n->config, error) != 0)
         return NODE_EXIT_LISTEN;
-    log_info("asking %s to be taken in as a member", n->config.join);
+    log_info("joining the cluster through %s", n->config.join);
     int rc = join_ask(&n->config, &n->join, error);
     if (rc == JOIN_FOUNDS) {
-        log_info("the cluster is new: this is node %llu of its first members", (unsigned long long)n->config.node_id);
+        log_info("bootstrapping a new cluster: this is node %llu of the initial members",
+                 (unsigned long long)n->config.node_id);
         return 0;
     }
     if (rc != 0)
         return NODE_EXIT_USAGE;
     if (join_store(n->config.data_dir, &n->join, error) != 0)
         return NODE_EXIT_DATA_DIR;
-    log_info("taken in as node %llu of cluster %s, a learner%s", (unsigned long long)n->join.node_id,
+    log_info("joined as node %llu of cluster %s; this node is a learner%s", (unsigned long long)n->join.node_id,
              n->join.cluster_id, n->join.wants_vote ? " until it has caught up" : "");
     n->joined = true;
     return 0;
@@ -118,16 +119,16 @@ static int go_on(struct node *n, const struct replica_whose *past, char error[25
         c->node_id = past->id;
     if (past->id != c->node_id) {
         snprintf(error, 256,
-                 "the data directory is node %llu's, and this is node %llu by the settings: correct node_id, or give "
-                 "each node a directory of its own",
+                 "the data directory belongs to node %llu, but node_id is %llu; correct node_id, or give each node its "
+                 "own directory",
                  (unsigned long long)past->id, (unsigned long long)c->node_id);
         return NODE_EXIT_DATA_DIR;
     }
     if (past->cluster_name[0] != '\0' && strcmp(past->cluster_name, c->cluster_name) != 0) {
-        snprintf(error, 256,
-                 "the data directory is of the cluster '%s', and cluster_name is '%s': correct that, or give this node "
-                 "a directory of its own",
-                 past->cluster_name, c->cluster_name);
+        snprintf(
+            error, 256,
+            "the data directory belongs to cluster '%s', but cluster_name is '%s'; correct cluster_name or data_dir",
+            past->cluster_name, c->cluster_name);
         return NODE_EXIT_DATA_DIR;
     }
     n->founded_otherwise = memcmp(n->cluster_id, past->cluster_id, sizeof n->cluster_id) != 0;
@@ -158,8 +159,8 @@ int node_check_members(const struct node *n, char error[256])
         if (replica_had_member(r, id))
             continue;
         snprintf(error, 256,
-                 "members names node %llu, which the cluster of this directory has never had: leave it out, and start "
-                 "that node with an empty directory and --join, so that it is taken in",
+                 "the members setting lists node %llu, which was never a member of this cluster; remove it from the "
+                 "setting, and add that node by starting it with an empty data directory and --join",
                  id);
         return NODE_EXIT_DATA_DIR;
     }
@@ -171,7 +172,8 @@ int node_find_identity(struct node *n, char error[256])
     char path[NODE_PATH_BYTES];
     node_path_in(n, JOIN_RECOVERING, path);
     if (disk_exists(path)) {
-        snprintf(error, 256, "'holdfast recover apply' into this directory was broken off: run it again");
+        snprintf(error, 256,
+                 "'holdfast recover apply' into this data directory was interrupted; run the command again");
         return NODE_EXIT_DATA_DIR;
     }
     int rc = join_load(n->config.data_dir, &n->join, error);
@@ -181,18 +183,19 @@ int node_find_identity(struct node *n, char error[256])
     if (!n->joined && n->config.join[0] != '\0' && holds_founder(n)) {
         if (n->config.n_members == 0 || n->config.node_id == 0) {
             snprintf(error, 256,
-                     "the directory is not empty: it holds a node that did not join. Start that with its "
-                     "node_id and members, or give an empty directory to one that is to join");
+                     "the data directory holds a node that was started with node_id and members; set those two "
+                     "settings to start that node, or use an empty directory to join");
             return NODE_EXIT_DATA_DIR;
         }
-        log_info("join is ignored: the directory holds a member already");
+        log_info("ignoring the join setting: the data directory already belongs to a member");
     } else if (!n->joined && n->config.join[0] != '\0') {
         rc = become_member(n, error);
         if (rc != 0)
             return rc;
     }
     if (!n->joined && forgot_join(n)) {
-        snprintf(error, 256, "replace and learner are for a node that joins; join, the addresses to ask, is missing");
+        snprintf(error, 256,
+                 "the replace and learner settings require join; set join to the client addresses of existing members");
         return NODE_EXIT_USAGE;
     }
     rc = 0;
@@ -279,7 +282,7 @@ static void hear_of_place(struct node *n)
     if (a == NULL)
         return;
     if (a->code == ANSWER_DONE)
-        log_info("other nodes find this one at %s from now on", node_own_place(n));
+        log_info("the peer address of this node was updated to %s", node_own_place(n));
     n->is_placed = a->code == ANSWER_DONE || a->code == ANSWER_REFUSED;
     member_changes_forget(changes, n->place_ticket);
     n->place_ticket = 0;
@@ -299,8 +302,8 @@ static void compare_places(struct node *n, const char *known, const char *place,
         n->place_ticket = member_changes_ask(&n->cluster.member_changes, &q, uv_now(n->loop) + PLACE_DEADLINE_MS);
         n->is_placed = false;
     } else if (!replica_address_is_here(place) || replica_address_is_here(known)) {
-        log_warning("the other nodes look for this one at %s, and by its settings it is at %s: if it has moved, "
-                    "'holdfast member update-address %llu %s' tells them",
+        log_warning("the membership lists this node at %s, but its settings give %s; if the node has moved, run "
+                    "'holdfast member update-address %llu %s'",
                     known, place, id, place);
     }
 }

@@ -95,7 +95,7 @@ int join_load(const char *data_dir, struct join *ret, char error[256])
         return say(error, "cannot read", path);
     if (join_parse(text, (size_t)n, ret))
         return 1;
-    snprintf(error, 256, "the file %.160s is damaged: it says which node of which cluster this directory is", path);
+    snprintf(error, 256, "the file %.160s is corrupt; it records the node ID and cluster of this data directory", path);
     return -1;
 }
 
@@ -119,7 +119,7 @@ int join_store(const char *data_dir, const struct join *join, char error[256])
     snprintf(fresh, sizeof fresh, "%s.new", path);
     bool is_new = mkdir(data_dir, 0700) == 0;
     if (!is_new && errno != EEXIST)
-        return say(error, "cannot make", data_dir);
+        return say(error, "cannot create", data_dir);
     if (is_new) {
         char above[4200];
         snprintf(above, sizeof above, "%s/..", data_dir);

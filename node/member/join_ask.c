@@ -97,14 +97,16 @@ static bool dial(struct channel *ch, const char *address, char why[256])
     if (is_address && channel_connect(ch, &to, deadline_ms) == 0 &&
         (files.ca == NULL || channel_secure(ch, &files, to.host, deadline_ms) == 0))
         return true;
-    snprintf(why, 256, "%.80s: %.170s", address, is_address ? ch->why : "not host:port");
+    snprintf(why, 256, "%.80s: %.170s", address, is_address ? ch->why : "invalid address, expected HOST:PORT");
     return false;
 }
 
 static enum asking judge(const struct resp_value *v, const char *address, struct join *ret, char why[256])
 {
     if (v == NULL) {
-        snprintf(why, 256, "%.100s did not answer; it must be a member's address for clients", address);
+        snprintf(why, 256,
+                 "%.100s did not reply; join must list the client addresses of members, not their peer addresses",
+                 address);
         return ASK_NOBODY;
     }
     if (v->type == RESP_ERROR) {
@@ -116,7 +118,8 @@ static enum asking judge(const struct resp_value *v, const char *address, struct
     bool is_text = v->type == RESP_BULK || v->type == RESP_VERBATIM;
     if (is_text && join_parse(v->bytes, v->len, ret))
         return ASK_TAKEN;
-    snprintf(why, 256, "%.100s is not a holdfast node that can take others in", address);
+    snprintf(why, 256, "%.100s sent an unexpected reply; join must list the client addresses of Holdfast members",
+             address);
     return ASK_REFUSED;
 }
 
@@ -125,7 +128,9 @@ static enum asking judge_awaited(const struct config *c, int64_t id, const char 
 {
     if (id > 0 && (uint64_t)id == c->node_id)
         return ASK_FOUNDS;
-    snprintf(why, 256, "%.100s awaits node %lld at this address, and members does not say so", address, (long long)id);
+    snprintf(why, 256,
+             "%.100s expects node %lld at this peer address, but the members setting gives this node a different ID",
+             address, (long long)id);
     return ASK_LATER;
 }
 
@@ -166,8 +171,8 @@ static unsigned ask_switch(struct channel *ch, const char *setting, unsigned fla
     bool is_on = is_known && strcmp(v->parts[1].bytes, "yes") == 0;
     resp_value_free(v);
     if (!is_known)
-        log_warning("cannot read the setting %s of the member; if the cluster runs version 0.2 and has that setting, "
-                    "set it on this node too",
+        log_warning("cannot read the setting %s from the member; if the cluster runs version 0.2 and uses that "
+                    "setting, set it on this node too",
                     setting);
     return is_on ? flag : 0;
 }
@@ -239,7 +244,7 @@ static void say_waiting(const char *why, char said[256], int64_t *said_ms)
     int64_t now_ms = channel_now_ms();
     if (strcmp(why, said) == 0 && now_ms < *said_ms + JOIN_SAY_MS)
         return;
-    log_warning("not taken in yet: %s; asking again until a member takes it in or refuses", why);
+    log_warning("cannot join yet: %s; retrying until a member accepts or rejects this node", why);
     snprintf(said, 256, "%s", why);
     *said_ms = now_ms;
 }
@@ -267,6 +272,6 @@ int join_ask(const struct config *config, struct join *ret, char error[256])
         ret->replaces = config->replace;
         return 0;
     }
-    snprintf(error, 256, "could not join: %.230s", why);
+    snprintf(error, 256, "cannot join: %.230s", why);
     return -1;
 }

@@ -58,7 +58,7 @@ static void on_die(void *ctx, enum node_exit status, const char *why)
     while (atomic_flag_test_and_set(&dying))
         pause();              /* A failing disk fails several threads at once. The first one ends the process. */
     log_set_level(LOG_ERROR); /* The loop thread may still run, and would log the lost connections after the cause. */
-    log_error("stopping at once: %s", why);
+    log_error("exiting immediately: %s", why);
     log_end();
     hang_up();
     _exit((int)status);
@@ -80,7 +80,7 @@ static uint64_t unix_ms(void)
 static void keep_note(struct node *n)
 {
     if (!damage_store(n->config.data_dir, &n->damage))
-        log_warning("the file " DAMAGE_FILE " cannot be written: %s", strerror(errno));
+        log_warning("cannot write the file " DAMAGE_FILE ": %s", strerror(errno));
 }
 
 /* Another look at it after the damage was healed would find nothing: so it is written down. */
@@ -115,11 +115,11 @@ static void quarantine(struct node *n)
     int rc = d->diverged ? store_quarantine_diverged(n->config.data_dir, d->condemned_at, error, d->kept)
                          : store_quarantine(n->config.data_dir, d->condemned_at, error, d->kept);
     if (rc != 0) {
-        log_error("the damaged state: %s", error);
+        log_error("cannot quarantine the corrupt state file: %s", error);
         return;
     }
     n->damage.condemned_at = 0;
-    log_info("the damaged state file is kept as %s", n->damage.kept);
+    log_info("the corrupt state file was quarantined as %s", n->damage.kept);
     keep_note(n);
 }
 
@@ -146,7 +146,7 @@ static void note_healing(struct node *n)
         return;
     n->damage.healed_ms = unix_ms();
     n->damage.healings++;
-    log_info("healed: the state is whole again, at index %llu", (unsigned long long)store_applied(n->cluster.store));
+    log_info("resync complete: the state is intact at index %llu", (unsigned long long)store_applied(n->cluster.store));
     keep_note(n);
 }
 
@@ -414,7 +414,7 @@ static bool is_too_old(const struct node *n, const struct frame_greeting *g, cha
     if (node_level(n) == LEVEL_FIRST || g->version_max >= needed)
         return false;
     snprintf(why, FRAME_GREETING_TEXT_MAX,
-             "the cluster is at feature level %u, and node %llu runs a version from before that: upgrade it",
+             "the cluster is at feature level %u, which the version on node %llu does not support; upgrade that node",
              node_level(n), (unsigned long long)g->from);
     return true;
 }
@@ -441,9 +441,10 @@ static void on_refused(void *ctx, uint64_t peer, const struct frame_greeting *g)
 {
     struct node *n = ctx;
     if (g->code == FRAME_REFUSED_AWAITED && !n->joined && replica_last(n->cluster.replica) <= 1)
-        on_die(n, NODE_EXIT_USAGE,
-               "this node was about to found a second, empty cluster, while one of its members has a cluster that "
-               "waits for it: empty the data directory, and start with --join (docs/OPERATING.md)");
+        on_die(
+            n, NODE_EXIT_USAGE,
+            "this node was about to bootstrap a second, empty cluster, but a peer already has a cluster that expects "
+            "this node to join; empty the data directory and start with --join (see docs/operating/runbook.md)");
     if (is_foreign(n, g))
         refused_peers_note_foreign(&n->refused_peers, peer, g->text, uv_now(n->loop));
     replica_refused(n->cluster.replica, peer, g);
@@ -743,6 +744,6 @@ void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx)
     n->drain_ctx = ctx;
     n->drain_until_ms = uv_now(n->loop) + n->config.request_timeout_ms;
     lock_waiters_end(&n->cluster.requests.lock_waiters); /* While their leaving can still be proposed. */
-    log_info("draining: handing over leadership, finishing what is in flight");
+    log_info("shutting down: transferring leadership if this node is the leader, and finishing requests in flight");
     uv_timer_start(&n->housekeeping, on_housekeeping, 0, NODE_TICK_MS); /* Look often from now on. */
 }

@@ -139,7 +139,8 @@ static void log_missing_setting(struct node *n)
 {
     const char *missing = n->caught_up ? node_missing_setting(n) : NULL;
     if (missing != NULL && missing != n->access.logged_missing)
-        log_error("this node serves no client: it needs the setting %s to protect clients as its cluster does",
+        log_error("this node rejects all clients: the cluster requires %s, which is not set on this node; set it and "
+                  "restart the node",
                   missing);
     n->access.logged_missing = missing;
 }
@@ -148,7 +149,7 @@ static void log_changes(unsigned before, unsigned now)
 {
     for (size_t i = 0; i < sizeof requirements / sizeof *requirements; i++) {
         if ((now & ~before & requirements[i].flag) != 0)
-            log_warning("this node's settings lack %s, which its cluster requires: the node inherits the requirement "
+            log_warning("the cluster requires %s, which is not set on this node: the node inherits the requirement "
                         "until no member has that setting",
                         requirements[i].settings);
         else if ((before & ~now & requirements[i].flag) != 0)

@@ -96,8 +96,8 @@ bool roll_call_all_empty(struct roll_call *r, char why[256])
     for (size_t i = 0; i < c->n_members; i++)
         if (!r->is_empty[i]) {
             strcpy(last, why);
-            snprintf(why, 256, "%.120s, and %.80s has not said (by UDP) that it is empty, too", last,
-                     c->members[i].address);
+            snprintf(why, 256, "%.120s, and %.60s has not confirmed over UDP that its data directory is empty too",
+                     last, c->members[i].address);
             return false;
         }
     return true;

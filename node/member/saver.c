@@ -82,11 +82,11 @@ static bool set_aside_foreign_dump(const struct saver *s, const char *work)
     if (rename(path, aside) != 0)
         return false;
     if (error[0] != '\0')
-        log_warning("the file " SAVER_FILE " could not be compared with the new one (%s): it is kept as %s", error,
-                    name);
+        log_warning("the file " SAVER_FILE " could not be compared with the new backup (%s), so it was renamed to %s",
+                    error, name);
     else
         log_warning("the file " SAVER_FILE
-                    " is not an earlier backup of this cluster at this feature level: it is kept as %s",
+                    " is not an earlier backup of this cluster at this feature level, so it was renamed to %s",
                     name);
     return true;
 }
@@ -131,7 +131,7 @@ static void finish(struct saver *s)
     bool failed = s->error[0] != '\0';
     s->state = failed || s->kind == SAVER_KEPT ? SAVER_IDLE : SAVER_READY;
     if (failed)
-        log_warning("no backup was made: %s", s->error);
+        log_warning("backup failed: %s", s->error);
     if (s->kind != SAVER_KEPT)
         return;
     s->saves++;
@@ -152,7 +152,7 @@ void saver_copy(struct saver *s)
     if (thread_start(&s->thread, copy, s))
         return;
     thread_release(&s->thread);
-    saver_fail(s, "the system has no thread for it");
+    saver_fail(s, "cannot start a thread");
 }
 
 static void join(struct saver *s)

@@ -36,7 +36,7 @@ static bool take(struct scrubber *s, uint64_t now_ms, uint64_t installs)
     s->passes += r.state != SCRUB_FAILED;
     s->found += r.state == SCRUB_DAMAGED;
     if (r.state == SCRUB_FAILED)
-        log_warning("the state file could not be checked: %s", r.error);
+        log_warning("cannot verify the state file: %s", r.error);
     return r.state == SCRUB_DAMAGED;
 }
 

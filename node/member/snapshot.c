@@ -43,7 +43,7 @@ static void work_done(uv_work_t *work, int status)
     if (was == WORK_MAKING && n->work_rc == STORE_ECORRUPT)
         cluster_condemn(&n->cluster, n->work_error);
     if (!ok)
-        log_error("a snapshot could not be %s: %s", was == WORK_MAKING ? "made" : "accepted", n->work_error);
+        log_error("cannot %s snapshot: %s", was == WORK_MAKING ? "create a" : "accept the received", n->work_error);
     check_next(n);
     if (was == WORK_MAKING)
         cluster_snapshot_made(&n->cluster, ok, &made);
@@ -104,7 +104,8 @@ static void confirm(struct cluster *c, struct saver *s, uint64_t now_ms)
         s->awaited = store_applied(c->store);
         s->state = SAVER_FLUSHING;
     } else if (now_ms >= s->began_ms + SAVER_CONFIRM_MS) {
-        saver_fail(s, "this node cannot tell that it has all writes: it has no leader, or is far behind");
+        saver_fail(
+            s, "cannot confirm that this node has every committed write: the node has no leader or lags far behind");
     }
 }
 
@@ -125,7 +126,8 @@ void node_tick_saver(struct node *n)
     if (s->state == SAVER_IDLE || s->state > SAVER_FLUSHING)
         return;
     if (n->draining || replica_awaits_state(n->cluster.replica))
-        saver_fail(s, n->draining ? "this node is about to end" : "this node has no state");
+        saver_fail(s, n->draining ? "this node is shutting down"
+                                  : "this node is waiting for a snapshot from another node");
     else if (s->state != SAVER_FLUSHING)
         confirm(&n->cluster, s, node_now_ms(n));
     if (s->state == SAVER_FLUSHING)

@@ -315,40 +315,41 @@ static void say_ready(const struct node_status *s, char why[METRICS_WHY_MAX])
 {
     char lag[80] = "";
     if (s->behind > METRICS_LAG_MAX)
-        snprintf(lag, sizeof lag, ", but %" PRIu64 " entries behind: what READONLY reads is old", s->behind);
+        snprintf(lag, sizeof lag, ", but %" PRIu64 " entries behind: READONLY reads are stale", s->behind);
     snprintf(why, METRICS_WHY_MAX, "ready%s%s", lag,
-             s->has_disk_reserve ? "" : ", but short of disk space: writes may be refused");
+             s->has_disk_reserve ? "" : ", but low on disk space: writes may be rejected");
 }
 
 bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_WHY_MAX])
 {
     bool ready = false;
     if (s->damaged)
-        snprintf(why, METRICS_WHY_MAX, "not ready: the state is damaged (%.100s), and will be replaced", s->damage.why);
+        snprintf(why, METRICS_WHY_MAX, "not ready: the state is corrupt and will be replaced (%.140s)", s->damage.why);
     else if (s->awaits_state && s->awaits_of != 0)
         snprintf(why, METRICS_WHY_MAX,
-                 "not ready: healing, %" PRIu64 " of %" PRIu64 " bytes of the state have come from node %" PRIu64,
+                 "not ready: resyncing, received %" PRIu64 " of %" PRIu64 " bytes of a snapshot from node %" PRIu64,
                  s->awaits_bytes, s->awaits_of, s->awaits_from);
     else if (s->awaits_state)
-        snprintf(why, METRICS_WHY_MAX, "not ready: healing, waiting for another node's state: %s",
-                 s->awaits_words[0] != '\0' ? s->awaits_words : "nobody has answered yet");
+        snprintf(why, METRICS_WHY_MAX, "not ready: resyncing, waiting for a snapshot from another node: %s",
+                 s->awaits_words[0] != '\0' ? s->awaits_words : "no node has replied yet");
     else if (s->disputed_by != 0)
         snprintf(why, METRICS_WHY_MAX, "not ready: node %" PRIu64 " reports this data directory as lost or rolled back",
                  s->disputed_by);
     else if (s->missing_setting != NULL)
-        snprintf(why, METRICS_WHY_MAX, "not ready: it needs the setting %s to protect clients as its cluster does",
+        snprintf(why, METRICS_WHY_MAX, "not ready: the cluster requires %s, which is not set on this node",
                  s->missing_setting);
     else if (draining)
-        snprintf(why, METRICS_WHY_MAX, "not ready: draining, it is about to end");
+        snprintf(why, METRICS_WHY_MAX, "not ready: draining, the node is shutting down");
     else if (s->leader == 0)
-        snprintf(why, METRICS_WHY_MAX, "not ready: no leader is known, nothing can be read or written");
+        snprintf(why, METRICS_WHY_MAX,
+                 "not ready: no leader is known (an election is in progress, or there is no quorum)");
     else if (s->leader == s->id && !s->ready)
-        snprintf(why, METRICS_WHY_MAX, "not ready: elected a moment ago, nothing of its term is committed yet");
+        snprintf(why, METRICS_WHY_MAX, "not ready: this node won the election but cannot serve as leader yet");
     else if (s->leader != s->id && !is_linked(s, s->leader))
-        snprintf(why, METRICS_WHY_MAX, "not ready: no link to node %" PRIu64 ", the leader", s->leader);
+        snprintf(why, METRICS_WHY_MAX, "not ready: no connection to the leader, node %" PRIu64, s->leader);
     else if (!s->caught_up)
-        snprintf(why, METRICS_WHY_MAX, "not ready: catching up since its start, %" PRIu64 " entries behind%s",
-                 s->behind, s->installing ? ", and taking in a snapshot" : "");
+        snprintf(why, METRICS_WHY_MAX, "not ready: catching up after startup, %" PRIu64 " entries behind%s", s->behind,
+                 s->installing ? ", installing a snapshot" : "");
     else {
         ready = true;
         say_ready(s, why);

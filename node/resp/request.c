@@ -86,9 +86,9 @@ static enum resp_parse broken(struct resp_parser *p, const char *why)
     return RESP_BROKEN;
 }
 
-static enum resp_parse oversize(struct resp_parser *p, const char *what, size_t max)
+static enum resp_parse oversize(struct resp_parser *p, const char *what, size_t max, const char *setting)
 {
-    snprintf(p->error, sizeof p->error, "%s, the limit is %zu", what, max);
+    snprintf(p->error, sizeof p->error, "%s (limit: %zu; see %s)", what, max, setting);
     return RESP_OVERSIZE;
 }
 
@@ -279,7 +279,7 @@ static enum resp_parse inline_split(struct resp_parser *p, const char *line, siz
         if (!words_next(&w))
             return broken(p, "unbalanced quotes in request");
         if (p->n_args >= p->limits->args_max)
-            return oversize(p, "too many arguments in one request", p->limits->args_max);
+            return oversize(p, "the request has too many arguments", p->limits->args_max, "max_args");
         if (!args_push(p, (size_t)(word - p->unquoted), (size_t)(w.to - word)))
             return RESP_NOMEM;
     }
@@ -319,7 +319,7 @@ static enum resp_parse multi_start(struct resp_parser *p, const char *buf, size_
         return broken(p, "invalid multibulk length");
     if (n > 0 && (uint64_t)n > limits->args_max) {
         return limits->before_auth ? broken(p, "unauthenticated multibulk length")
-                                   : oversize(p, "too many arguments in one request", limits->args_max);
+                                   : oversize(p, "the request has too many arguments", limits->args_max, "max_args");
     }
     line_consume(p, end + 2);
     p->multi_left = n > 0 ? (long)n : 0;
@@ -344,11 +344,12 @@ static enum resp_parse bulk_start(struct resp_parser *p, const char *buf, size_t
     if (!digits_read(buf + p->pos + 1, end - p->pos - 1, &n) || n < 0 || n > BULK_BYTES_REDIS_MAX)
         return broken(p, "invalid bulk length");
     if ((uint64_t)n > limits->bulk_bytes_max) {
-        return limits->before_auth ? broken(p, "unauthenticated bulk length")
-                                   : oversize(p, "one argument is too long", limits->bulk_bytes_max);
+        return limits->before_auth
+                   ? broken(p, "unauthenticated bulk length")
+                   : oversize(p, "an argument has too many bytes", limits->bulk_bytes_max, "max_request_bytes");
     }
     if ((size_t)n > limits->request_bytes_max - p->body_bytes)
-        return oversize(p, "the request is too long", limits->request_bytes_max);
+        return oversize(p, "the request has too many bytes", limits->request_bytes_max, "max_request_bytes");
     line_consume(p, end + 2);
     p->bulk_len = (long)n;
     return RESP_REQUEST;

@@ -60,8 +60,8 @@ static int check_node(uint64_t named, uint64_t id, char why[TLS_WHY_MAX])
 {
     if (named == 0 || id == 0 || named == id)
         return 0;
-    snprintf(why, TLS_WHY_MAX, "%.150s is node %llu's, and this is node %llu", trust.paths[FILE_CERT],
-             (unsigned long long)named, (unsigned long long)id);
+    snprintf(why, TLS_WHY_MAX, "the certificate %.150s was issued for node %llu, but this is node %llu",
+             trust.paths[FILE_CERT], (unsigned long long)named, (unsigned long long)id);
     return -1;
 }
 
@@ -122,7 +122,8 @@ int trust_begin(const struct config *config, char why[TLS_WHY_MAX])
         trust.peer_secret = STEP_NO;
     if (trust.peer_secret == STEP_NO || has_secret)
         return read_all(why);
-    snprintf(why, TLS_WHY_MAX, "peer_secret_use needs peer_secret_file, or a systemd credential peer_secret");
+    snprintf(why, TLS_WHY_MAX,
+             "peer_secret_use requires a secret: set peer_secret_file, or provide the systemd credential peer_secret");
     return -1;
 }
 
@@ -133,9 +134,9 @@ void trust_reread(void)
         return;
     trust.retry_ticks = read_all(why) == 0 ? 0 : RETRY_TICKS;
     if (trust.retry_ticks == 0)
-        log_info("certificates and secrets were read again");
+        log_info("reloaded certificates and secrets");
     else
-        log_warning("certificates and secrets stay as they were: %s", why);
+        log_warning("cannot reload certificates and secrets; the previous ones stay in use: %s", why);
 }
 
 bool trust_ask_clients(bool asks)

@@ -123,11 +123,11 @@ static void deadline_passed(uv_timer_t *timer)
     if (c->state == LINK_CLOSING)
         return;
     if (!c->dialled)
-        link_conn_cut(c, "it did not say who it is in time");
+        link_conn_cut(c, "timed out waiting for the peer's handshake");
     else if (c->state == LINK_GREETING)
-        link_conn_close(c, "no answer to the greeting in time");
+        link_conn_close(c, "timed out waiting for the handshake reply");
     else
-        link_conn_close(c, c->state == LINK_RESOLVING ? "the name was not resolved in time" : "connecting timed out");
+        link_conn_close(c, c->state == LINK_RESOLVING ? "timed out resolving the host name" : "timed out connecting");
 }
 
 void link_conn_deadline(struct link_conn *c, unsigned ms)
@@ -228,19 +228,21 @@ static void kind_unknown(struct link_conn *c, uint8_t kind)
     if (c->odd_kinds[kind / 8] & bit)
         return;
     c->odd_kinds[kind / 8] |= bit;
-    links_log(c->l, LINK_WARNING, "frames of kind %u from node %llu are skipped: this version does not know them", kind,
+    links_log(c->l, LINK_WARNING, "ignoring frames of kind %u from node %llu: this version does not support them", kind,
               (unsigned long long)c->id);
 }
+
+_Static_assert(FRAME_BYTES_MAX == 72u << 20, "inbox_trouble() names the limit");
 
 static const char *inbox_trouble(int rc)
 {
     switch (rc) {
     case INBOX_ETOOBIG:
-        return "a frame is too large";
+        return "a frame is too large (limit: 72 MiB)";
     case INBOX_ECRC:
-        return "a frame's checksum is wrong";
+        return "a frame is corrupt (checksum mismatch)";
     default:
-        return "a frame's header is damaged";
+        return "a frame header is corrupt";
     }
 }
 
@@ -271,8 +273,9 @@ static void read_ended(struct link_conn *c, int status)
     bool lost = gone && !c->dialled && c->state == LINK_UP;
     uint64_t id = c->id;
     if (c->dialled && gone && c->tls != NULL && !tls_stream_is_up(c->tls))
-        link_conn_close(c, "it hung up on the handshake: does it accept %s?",
-                        l->o.dials_with == LINK_PROOF_SECRET ? "a peer secret" : "peer_tls");
+        link_conn_close(
+            c, "the peer closed the connection during the TLS handshake; check that the peer is configured with %s",
+            l->o.dials_with == LINK_PROOF_SECRET ? "a peer secret" : "peer_tls");
     else if (c->dialled)
         link_conn_close(c, "%s", status == UV_EOF ? "closed by the peer" : uv_strerror(status));
     else if (c->state == LINK_GREETING && !gone)
@@ -304,7 +307,7 @@ void link_conn_received(struct link_conn *c, size_t len)
     if (!c->dialled)
         frames_step(c);
     else if (left > 0)
-        link_conn_close(c, "the peer sent something where nothing is expected");
+        link_conn_close(c, "the peer sent unexpected data on a send-only connection");
 }
 
 static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)

@@ -11,9 +11,9 @@ static void greeting_written(uv_write_t *write, int status)
 {
     struct link_conn *c = container_of(write, struct link_conn, greet);
     if (status != 0)
-        link_conn_close(c, "writing the greeting: %s", uv_strerror(status));
+        link_conn_close(c, "cannot send the handshake: %s", uv_strerror(status));
     else if (c->state == LINK_REFUSING)
-        link_conn_close(c, "refused");
+        link_conn_close(c, "rejected");
 }
 
 static uint64_t own_identity(const struct links *l)
@@ -46,7 +46,7 @@ static void conn_greet(struct link_conn *c, struct frame_greeting *g)
     uv_buf_t buf = {.base = (char *)c->greeting, .len = len};
     int rc = uv_write(&c->greet, (uv_stream_t *)&c->tcp, &buf, 1, greeting_written);
     if (rc != 0)
-        link_conn_close(c, "writing the greeting: %s", uv_strerror(rc));
+        link_conn_close(c, "cannot send the handshake: %s", uv_strerror(rc));
 }
 
 void link_greet_hello(struct link_conn *c)
@@ -77,7 +77,7 @@ static void conn_refuse(struct link_conn *c, const struct frame_greeting *hello,
     snprintf(g.text, sizeof g.text, "%s", why);
     char name[LINK_NAME_MAX], line[FRAME_GREETING_TEXT_MAX + 64];
     link_conn_name(c, name);
-    snprintf(line, sizeof line, "node %llu was refused: %s", (unsigned long long)hello->from, why);
+    snprintf(line, sizeof line, "rejected node %llu: %s", (unsigned long long)hello->from, why);
     c->state = LINK_REFUSING; /* Before greeting_written can be called. */
     links_noise(c->l, name, line);
     conn_greet(c, &g);
@@ -95,7 +95,9 @@ static bool is_here_already(const struct links *l, const struct frame_greeting *
         if (has[i] == NULL || has[i]->state != LINK_UP || has[i]->start == g->start || !link_conn_lives(has[i]))
             continue;
         link_conn_name(has[i], name);
-        snprintf(why, FRAME_GREETING_TEXT_MAX, "node %llu is here already, from %s: is this a copy of its directory?",
+        snprintf(why, FRAME_GREETING_TEXT_MAX,
+                 "node %llu is already connected from %s; check whether a second process runs on a copy of its data "
+                 "directory",
                  (unsigned long long)g->from, name);
         return true;
     }
@@ -108,21 +110,24 @@ static int hello_check(struct links *l, const struct frame_greeting *g, char why
     const unsigned long long self = l->o.node_id, from = g->from;
     const size_t size = FRAME_GREETING_TEXT_MAX;
     if (g->version_min > FRAME_VERSION_MAX || g->version_max < FRAME_VERSION_MIN) {
-        snprintf(why, size, "no wire version in common: node %llu speaks %u to %u, node %llu speaks %u to %u", self,
-                 FRAME_VERSION_MIN, FRAME_VERSION_MAX, from, g->version_min, g->version_max);
+        snprintf(why, size,
+                 "no common peer protocol version: node %llu supports %u to %u, node %llu supports %u to %u; upgrade "
+                 "the older node",
+                 self, FRAME_VERSION_MIN, FRAME_VERSION_MAX, from, g->version_min, g->version_max);
         return FRAME_REFUSED_VERSION;
     }
     if (memcmp(g->cluster_id, l->o.cluster_id, sizeof g->cluster_id) != 0) {
-        snprintf(why, size, "this is node %llu of another cluster", self);
+        snprintf(why, size, "node %llu belongs to another cluster; check cluster_name and members", self);
         return g->to == self && l->o.awaits != NULL && l->o.awaits(l->o.ctx, g->from) ? FRAME_REFUSED_AWAITED
                                                                                       : FRAME_REFUSED_CLUSTER;
     }
     if (g->to != self) {
-        snprintf(why, size, "this is node %llu, not node %llu", self, (unsigned long long)g->to);
+        snprintf(why, size, "this address belongs to node %llu, not to node %llu; check the peer addresses", self,
+                 (unsigned long long)g->to);
         return FRAME_REFUSED_TO;
     }
     if (from == self) {
-        snprintf(why, size, "this node has the id %llu itself", self);
+        snprintf(why, size, "both nodes have the ID %llu; give each node its own node_id", self);
         return FRAME_REFUSED_SELF;
     }
     if (l->o.admit != NULL && !l->o.admit(l->o.ctx, g->from)) {
@@ -146,9 +151,9 @@ static void peer_heard(struct link_peer *p, const struct frame_greeting *g)
 static void peer_dial_again(struct link_peer *p, uint64_t start)
 {
     if (p->dialled != NULL && p->dialled->state == LINK_UP && p->dialled->start != start)
-        link_conn_close(p->dialled, "the peer's process was restarted");
+        link_conn_close(p->dialled, "the peer restarted");
     else if (p->dialled != NULL && p->dialled->state == LINK_CONNECTING)
-        link_conn_close(p->dialled, "connecting again, as the peer is alive");
+        link_conn_close(p->dialled, "reconnecting because the peer is reachable again");
     if (!p->wanted || p->dialled != NULL)
         return;
     p->backoff_ms = 0;
@@ -175,13 +180,15 @@ static void peer_accept(struct link_peer *p, struct link_conn *c, const struct f
         l->o.on_lost(l->o.ctx, p->id);
 }
 
+_Static_assert(LINKS_PEERS_MAX == 64, "hello_received() names the limit");
+
 /* The first bytes of an accepted connection. */
 static void hello_received(struct link_conn *c, const struct frame_greeting *g)
 {
     struct links *l = c->l;
     char why[FRAME_GREETING_TEXT_MAX];
     if (g->kind != FRAME_HELLO || g->from == 0 || g->version_min > g->version_max) {
-        link_conn_cut(c, "its greeting makes no sense");
+        link_conn_cut(c, "the peer sent an invalid handshake");
         return;
     }
     if (c->tls != NULL && !tls_stream_is_node(c->tls, g->from)) {
@@ -194,7 +201,7 @@ static void hello_received(struct link_conn *c, const struct frame_greeting *g)
     struct link_peer *p = code == 0 ? link_peer_need(l, g->from) : NULL;
     if (p == NULL) {
         conn_refuse(c, g, code != 0 ? (enum frame_refusal)code : FRAME_REFUSED_LIMIT,
-                    code != 0 ? why : "this node has no room for another peer");
+                    code != 0 ? why : "this node has the maximum number of peers (limit: 64)");
         return;
     }
     c->id = g->from;
@@ -210,7 +217,7 @@ static void refusal_received(struct link_conn *c, const struct frame_greeting *g
     struct links *l = c->l;
     uint64_t id = c->id;
     c->peer->backoff_ms = l->o.backoff_max_ms; /* It will take someone to change something. */
-    link_conn_close(c, "refused: %s", g->text);
+    link_conn_close(c, "rejected by the peer: %s", g->text);
     if (l->o.on_refused != NULL && !l->closing)
         l->o.on_refused(l->o.ctx, id, g);
 }
@@ -233,7 +240,7 @@ static void answer_received(struct link_conn *c, const struct frame_greeting *g)
         return;
     }
     if (!welcome_is_sound(c, g)) {
-        link_conn_close(c, "the answer to the greeting makes no sense");
+        link_conn_close(c, "the peer sent an invalid handshake reply");
         return;
     }
     char why[FRAME_GREETING_TEXT_MAX];
@@ -255,12 +262,12 @@ static void answer_received(struct link_conn *c, const struct frame_greeting *g)
     peer_heard(p, g);
     bool lost = p->accepted != NULL && p->accepted->start != g->start;
     if (lost)
-        link_conn_close(p->accepted, "the peer's process was restarted");
+        link_conn_close(p->accepted, "the peer restarted");
     links_log(l, LINK_INFO, "link to node %llu at %s is up", (unsigned long long)c->id, link_peer_place(p));
     if (link_peer_is_elsewhere(p))
         links_log(l, LINK_WARNING,
-                  "node %llu is not at %s, where its cluster looks for it, but at %s: "
-                  "'holdfast member update-address %llu %s' tells all nodes",
+                  "the membership lists node %llu at %s, but the node was reached at %s; run 'holdfast member "
+                  "update-address %llu %s'",
                   (unsigned long long)c->id, p->address, link_peer_place(p), (unsigned long long)c->id,
                   link_peer_place(p));
     l->o.on_up(l->o.ctx, c->id);
@@ -278,9 +285,9 @@ void link_greet_received(struct link_conn *c)
         return;
     if (used < 0) {
         if (c->dialled)
-            link_conn_close(c, "what answers there is not a holdfast peer");
+            link_conn_close(c, "the reply is not from a Holdfast peer port; check the peer address");
         else
-            link_conn_cut(c, "it does not speak the peer protocol");
+            link_conn_cut(c, "the remote end does not use the Holdfast peer protocol");
         return;
     }
     inbox_consume(&c->inbox, (size_t)used);

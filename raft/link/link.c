@@ -14,7 +14,7 @@
 #define FLUSH_BYTES (256u << 10)     /* Gathered this much: let it leave before the round of the loop ends. */
 #define NOISE_INTERVAL_MS 1000       /* Lines about strangers: one in this time, */
 #define NOISE_REPEAT_MS (60u * 1000) /* and the same as the one before one in this. */
-#define LOG_LINE_MAX 640
+#define LOG_LINE_MAX 1024
 
 void links_log(struct links *l, enum link_level level, const char *format, ...)
 {
@@ -38,7 +38,7 @@ void links_noise(struct links *l, const char *who, const char *why)
         return;
     }
     if (l->noise_held > 0)
-        links_log(l, LINK_WARNING, "connection from %s closed: %s (%u lines like this were left out)", who, why,
+        links_log(l, LINK_WARNING, "connection from %s closed: %s (%u similar messages suppressed)", who, why,
                   l->noise_held);
     else
         links_log(l, LINK_WARNING, "connection from %s closed: %s", who, why);
@@ -102,7 +102,8 @@ static bool frame_fits(const struct link_conn *c, uint8_t kind, size_t head_len,
     for (size_t i = 0; i < n && len <= FRAME_BYTES_MAX; i++)
         len += slices[i].len;
     if (len > FRAME_BYTES_MAX)
-        links_log(c->l, LINK_ERROR, "a frame of kind %u to node %llu was dropped: it is larger than %u bytes", kind,
+        links_log(c->l, LINK_ERROR,
+                  "dropped a frame of kind %u for node %llu: the frame is too large (limit: %u bytes)", kind,
                   (unsigned long long)c->id, FRAME_BYTES_MAX);
     return len <= FRAME_BYTES_MAX;
 }
@@ -117,7 +118,7 @@ void links_send(struct links *l, uint64_t peer, uint8_t kind, const void *head, 
         return;
     size_t waiting = link_conn_backlog(c);
     if (waiting > l->o.queue_bytes_max) {
-        link_conn_close(c, "cut, because %zu bytes wait to be sent (the limit is %zu)", waiting, l->o.queue_bytes_max);
+        link_conn_close(c, "the send queue is full: %zu bytes are queued (limit: %zu)", waiting, l->o.queue_bytes_max);
         return;
     }
     if (outbox_add(&c->outbox, kind, head, head_len, slices, n) != 0) {
@@ -170,7 +171,8 @@ void links_peer(struct links *l, uint64_t peer, const char *address)
         return;
     }
     if (p == NULL) {
-        links_log(l, LINK_ERROR, "node %llu cannot be linked: too many peers", (unsigned long long)peer);
+        links_log(l, LINK_ERROR, "cannot connect to node %llu: too many peers (limit: %d)", (unsigned long long)peer,
+                  LINKS_PEERS_MAX);
         return;
     }
     if (p->wanted && strcmp(p->address, address) == 0)
@@ -234,7 +236,7 @@ static void evict_stranger(struct links *l, struct link_conn *newest)
         if (uv_fileno((uv_handle_t *)&strangers[n]->tcp, &fd) != 0 || ioctl(fd, FIONREAD, &unread) != 0 || unread == 0)
             victim = strangers[n];
     }
-    link_conn_cut(victim, "too many connections have not yet said who they are");
+    link_conn_cut(victim, "too many connections are waiting to complete the handshake");
 }
 
 static void accept_one(uv_stream_t *listener, int status)
@@ -339,7 +341,7 @@ int links_open(const struct links_options *options, char error[256], struct link
     options_settle(l, options);
     int rc = handles_init(l);
     if (rc != 0) {
-        snprintf(error, 256, "the peer listener cannot be made: %s", uv_strerror(rc));
+        snprintf(error, 256, "cannot create the peer listener: %s", uv_strerror(rc));
         free(l);
         return -1;
     }

@@ -19,7 +19,7 @@
 #include "raft/link/outbox.h"
 #include "raft/tls/stream.h"
 
-#define LINK_WHY_MAX 192
+#define LINK_WHY_MAX (FRAME_GREETING_TEXT_MAX + 64) /* Holds a peer's reason for a rejection, with a prefix. */
 #define LINK_NAME_MAX 64
 #define LINK_WIRE_BYTES (64u << 10)
 

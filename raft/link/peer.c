@@ -145,7 +145,7 @@ static void looked_up(uv_getaddrinfo_t *lookup, int status, struct addrinfo *lis
     if (c->state == LINK_CLOSING) {
         /* Too late. */
     } else if (status != 0 || list == NULL) {
-        link_conn_close(c, "the name cannot be resolved: %s", uv_strerror(status != 0 ? status : UV_EAI_NODATA));
+        link_conn_close(c, "cannot resolve the host name: %s", uv_strerror(status != 0 ? status : UV_EAI_NODATA));
     } else {
         unsigned n = 0;
         for (struct addrinfo *a = list; a != NULL; a = a->ai_next)
@@ -166,7 +166,7 @@ static void conn_look_up(struct link_conn *c, const char *host, const char *port
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     int rc = uv_getaddrinfo(c->l->o.loop, &c->lookup, looked_up, host, port, &hints);
     if (rc != 0) {
-        link_conn_close(c, "the name cannot be resolved: %s", uv_strerror(rc));
+        link_conn_close(c, "cannot resolve the host name: %s", uv_strerror(rc));
         return;
     }
     c->looking_up = true;
@@ -195,7 +195,7 @@ void link_peer_dial(struct link_peer *p)
     struct sockaddr_storage address;
     link_conn_deadline(c, p->l->o.connect_timeout_ms);
     if (!link_address_split(link_peer_place(p), host, port) || host[0] == '\0' || atoi(port) == 0)
-        link_conn_close(c, "the address is not host:port");
+        link_conn_close(c, "invalid address, expected HOST:PORT");
     else if (link_address_numeric(host, atoi(port), &address))
         conn_connect(c, (struct sockaddr *)&address);
     else
@@ -213,7 +213,7 @@ void link_peer_forget(struct link_peer *p)
     }
     /* The last of these takes the peer with it. */
     if (dialled != NULL)
-        link_conn_close(dialled, "the peer is no longer wanted");
+        link_conn_close(dialled, "the peer is no longer a member");
     if (accepted != NULL)
-        link_conn_close(accepted, "the peer is no longer wanted");
+        link_conn_close(accepted, "the peer is no longer a member");
 }

@@ -85,7 +85,7 @@ void link_secure_greet(struct link_conn *c, size_t len)
         give_up(c, tls_stream_why(c->tls));
     send_output(c);
     if (c->state == LINK_REFUSING)
-        link_conn_close(c, "refused");
+        link_conn_close(c, "rejected");
 }
 
 /* ---- Receiving ---- */
@@ -147,11 +147,11 @@ void link_secure_accept(struct link_conn *c, const char *first, size_t len)
 {
     const struct links_options *o = &c->l->o;
     if (first[0] != TLS_FIRST_BYTE && o->requires_proof) {
-        give_up(c, "it does not prove who it is, by a certificate (peer_tls) or the peer secret");
+        give_up(c, "the peer did not authenticate; this node requires a certificate (peer_tls) or the peer secret");
     } else if (first[0] != TLS_FIRST_BYTE) {
         link_conn_received(c, len);
     } else if (o->proofs == NULL) {
-        give_up(c, "it does not speak the peer protocol in plain, and this node has no peer_tls and no peer secret");
+        give_up(c, "the peer uses TLS, but this node has neither peer_tls nor a peer secret");
     } else {
         memcpy(c->l->wire, first, len);
         begin(c, tls_stream_accept(o->proofs()), len);

@@ -133,7 +133,7 @@ static int finish(struct group_commit *g, int rc)
         return 0;
     char name[SEGMENT_NAME_BYTES];
     segment_name(name, g->turn ? g->header.number : g->number);
-    snprintf(g->why, sizeof g->why, "the log file %s cannot be written: %s", name, io_error());
+    snprintf(g->why, sizeof g->why, "log file %s: %s", name, io_error());
     return rc == IO_ENOSPC ? LOG_ENOSPC : LOG_EIO;
 }
 

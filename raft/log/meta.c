@@ -90,7 +90,7 @@ int meta_create(struct meta *m, struct io *io, const struct meta_state *state, c
     int rc = io->ops->unlink(io, META_NAME_NEW); /* Left by a crash. */
     rc = rc != 0 && rc != IO_ENOENT ? log_from_io(rc) : create(m, state);
     if (rc != 0) {
-        snprintf(error, 256, "the file " META_NAME " cannot be made: %s", io_error());
+        snprintf(error, 256, "the file " META_NAME " cannot be created: %s", io_error());
         meta_close(m);
     }
     return rc;
@@ -116,11 +116,12 @@ static int load(struct meta *m, char error[256])
     }
     const uint8_t *slot = newer_slot((const uint8_t(*)[META_SLOT_BYTES])slots);
     if (slot == NULL) {
-        snprintf(error, 256, "both copies in the file " META_NAME " are damaged: term and vote of this node are lost");
+        snprintf(error, 256,
+                 "both copies in the file " META_NAME " are corrupt: the term and vote of this node are lost");
         return LOG_ECORRUPT;
     }
     if (le32_get(slot + 4) != META_VERSION) {
-        snprintf(error, 256, "the file " META_NAME " has format version %u; this program knows version %d",
+        snprintf(error, 256, "the file " META_NAME " has format version %u, but this program supports version %d",
                  le32_get(slot + 4), META_VERSION);
         return LOG_EVERSION;
     }

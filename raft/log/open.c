@@ -18,7 +18,8 @@ static int open_meta(struct log *l, const struct recovery_names *names, char err
 {
     int rc = meta_open(&l->meta, l->io, error);
     if (rc == LOG_ENOENT && names->n_logs > 0) {
-        snprintf(error, 256, "there are log files but no file " META_NAME ": term and vote of this node are lost");
+        snprintf(error, 256,
+                 "the data directory has log files but no file " META_NAME ": the term and vote of this node are lost");
         return LOG_ECORRUPT;
     }
     if (rc == LOG_ENOENT) {
@@ -34,7 +35,7 @@ static int open_meta(struct log *l, const struct recovery_names *names, char err
     char theirs[80], ours[80];
     recovery_identity(theirs, m->cluster_id, m->node_id);
     recovery_identity(ours, l->options.cluster_id, l->options.node_id);
-    snprintf(error, 256, "the directory belongs to %s, not to %s", theirs, ours);
+    snprintf(error, 256, "the data directory belongs to %s, but the settings describe %s", theirs, ours);
     return LOG_EFOREIGN;
 }
 
@@ -52,7 +53,7 @@ static int create_first(struct log *l, char error[256])
         return g->rc;
     }
     int rc = log_took_turn(l);
-    return rc != 0 ? explain(rc, error, "the log") : 0;
+    return rc != 0 ? explain(rc, error, "cannot open the Raft log") : 0;
 }
 
 /* Be ready to write behind what was read: wipe what a torn tail left, sync what the last process wrote and perhaps
@@ -68,12 +69,12 @@ static int continue_last(struct log *l, struct recovery *v, char error[256])
     segment_name(name, g->number);
     int rc = l->io->ops->open(l->io, name, IO_READ | IO_WRITE, &g->file);
     if (rc != 0)
-        return explain(LOG_EIO, error, "the log");
+        return explain(LOG_EIO, error, "cannot open the Raft log");
     rc = recovery_finish_tail(v, g->file);
     if (rc != 0)
         return rc;
     if (l->io->ops->sync(g->file) != 0 || l->io->ops->sync_dir(l->io) != 0)
-        return explain(LOG_EIO, error, "the log");
+        return explain(LOG_EIO, error, "cannot open the Raft log");
     l->capacity = v->file_bytes > l->options.segment_bytes ? v->file_bytes : l->options.segment_bytes;
     l->last_recorded = v->last_index;
     l->marked = v->marked || segment_is_empty(segments_last(&l->segments));
@@ -88,7 +89,7 @@ static int mark_start(struct log *l, char error[256])
     if (rc == LOG_ENOSPC) /* The disk is full: then without. */
         return 0;
     if (rc != 0)
-        return explain(rc, error, "the log");
+        return explain(rc, error, "cannot open the Raft log");
     segments_last(&l->segments)->end = l->group.offset;
     l->marked = true;
     return 0;
@@ -116,7 +117,7 @@ static int recover(struct log *l, const struct recovery_names *names, char error
     if (rc == 0)
         rc = mark_start(l, error);
     if (rc == 0 && remove_obsolete(l, names, v.first) != 0)
-        rc = explain(LOG_ENOMEM, error, "the log");
+        rc = explain(LOG_ENOMEM, error, "cannot open the Raft log");
     recovery_release(&v);
     l->next_write = l->terms.last + 1;
     l->durable = l->terms.last;
@@ -128,7 +129,7 @@ static int open_files(struct log *l, const struct recovery_names *names, char er
     if (names->n_logs > 0)
         return recover(l, names, error);
     if (l->meta.state.segment > 0) {
-        snprintf(error, 256, "the log files are missing: there must be one of number %016" PRIx64 " or higher",
+        snprintf(error, 256, "the Raft log files are missing: expected a file numbered %016" PRIx64 " or higher",
                  l->meta.state.segment);
         return LOG_ECORRUPT;
     }
@@ -153,7 +154,7 @@ static int count_start(struct log *l, char error[256])
         memcpy(state.cluster_name, l->options.cluster_name, sizeof state.cluster_name);
     log_note_synced(l, &state);
     int rc = meta_store(&l->meta, &state);
-    return rc != 0 ? explain(rc, error, "the file " META_NAME) : 0;
+    return rc != 0 ? explain(rc, error, "cannot update the file " META_NAME) : 0;
 }
 
 static void adopt_spares(struct log *l, const struct recovery_names *names)
@@ -169,7 +170,7 @@ static int open_all(struct log *l, char error[256])
     struct recovery_names names;
     int rc = terms_init(&l->terms, 0, 0);
     if (rc != 0)
-        return explain(rc, error, "the log");
+        return explain(rc, error, "cannot open the Raft log");
     rc = recovery_list(l->io, &names, error);
     if (rc != 0)
         return rc;

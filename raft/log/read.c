@@ -33,7 +33,7 @@ static int read_damaged(struct log *l)
 {
     char name[SEGMENT_NAME_BYTES];
     segment_name(name, l->reader.number);
-    snprintf(io_error(), IO_ERROR_MAX, "%s: damaged at offset %" PRIu64 ": found %s", name, l->read_offset,
+    snprintf(io_error(), IO_ERROR_MAX, "%s: corrupt at offset %" PRIu64 ": found %s", name, l->read_offset,
              l->reader.why);
     reader_close(&l->reader);
     return LOG_ECORRUPT;

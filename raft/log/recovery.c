@@ -56,7 +56,7 @@ int recovery_list(struct io *io, struct recovery_names *ret, char error[256])
     struct recovery_names names = {0};
     int rc = io->ops->list(io, listed, &names);
     if (rc != 0 || names.out_of_memory) {
-        snprintf(error, 256, "the directory cannot be listed: %s", rc != 0 ? io_error() : "out of memory");
+        snprintf(error, 256, "cannot list the data directory: %s", rc != 0 ? io_error() : "out of memory");
         recovery_names_release(&names);
         return rc != 0 ? LOG_EIO : LOG_ENOMEM;
     }
@@ -102,8 +102,8 @@ static int refuse_damage(struct recovery *v, uint64_t must_reach)
 {
     char what[220];
     snprintf(what, sizeof what,
-             "damaged at offset %" PRIu64 ", after index %" PRIu64
-             ": found %s, but what was synced reaches to offset %" PRIu64,
+             "corrupt at offset %" PRIu64 ", after index %" PRIu64
+             ": found %s, but data was fsynced up to offset %" PRIu64,
              v->end, v->terms->last, v->reader.why, must_reach);
     return refuse(v, LOG_ECORRUPT, what);
 }
@@ -123,7 +123,7 @@ static int check_identity(struct recovery *v)
     char theirs[80], ours[80], what[256];
     recovery_identity(theirs, v->header.cluster_id, v->header.node_id);
     recovery_identity(ours, v->options->cluster_id, v->options->node_id);
-    snprintf(what, sizeof what, "belongs to %s, not to %s", theirs, ours);
+    snprintf(what, sizeof what, "belongs to %s, but the settings describe %s", theirs, ours);
     return refuse(v, LOG_EFOREIGN, what);
 }
 
@@ -159,8 +159,8 @@ static int check_seam(struct recovery *v)
     if (h->base_index > v->terms->last || terms_at(v->terms, h->base_index) != h->base_term) {
         char what[160];
         snprintf(what, sizeof what,
-                 "follows index %" PRIu64 " of term %" PRIu64 ", which is not in the files before it", h->base_index,
-                 h->base_term);
+                 "continues from index %" PRIu64 " of term %" PRIu64 ", which the earlier log files do not contain",
+                 h->base_index, h->base_term);
         return refuse(v, LOG_ECORRUPT, what);
     }
     return 0;
@@ -170,14 +170,14 @@ static int check_record(struct recovery *v, const struct record *r)
 {
     char what[160];
     if (r->type < LOG_COMMAND || r->type > LOG_CHANGE) {
-        snprintf(what, sizeof what, "a record of unknown type %u: written by a newer version?", r->type);
+        snprintf(what, sizeof what, "found a record of unknown type %u; a newer version may have written it", r->type);
         return refuse(v, LOG_EVERSION, what);
     }
     uint64_t base = v->header.base_index;
     uint64_t highest = v->last_index == 0 ? base + 1 : v->terms->last + 1;
     if (r->index > base && r->index <= highest)
         return 0;
-    snprintf(what, sizeof what, "damaged at offset %" PRIu64 ": a record of index %" PRIu64 " follows index %" PRIu64,
+    snprintf(what, sizeof what, "corrupt at offset %" PRIu64 ": a record of index %" PRIu64 " follows index %" PRIu64,
              v->end, r->index, v->terms->last);
     return refuse(v, LOG_ECORRUPT, what);
 }
@@ -234,7 +234,7 @@ static int read_records(struct recovery *v)
         if (rc == 0)
             return 0;
         if (r.previous_crc != v->chain) {
-            snprintf(v->reader.why, sizeof v->reader.why, "a record that continues another one");
+            snprintf(v->reader.why, sizeof v->reader.why, "a record that does not chain to the previous record");
             return 0;
         }
         v->marked = r.type == RECORD_MARK;
@@ -305,7 +305,7 @@ static int check_numbers(struct recovery *v, const struct recovery_names *names,
     if (missing == 0)
         return 0;
     v->reader.number = missing;
-    return refuse(v, LOG_ECORRUPT, "this file of the log is missing");
+    return refuse(v, LOG_ECORRUPT, "this log file is missing");
 }
 
 static int check_tail(struct recovery *v)

@@ -122,23 +122,23 @@ static int header_check(struct segment_reader *r, const uint8_t *bytes, size_t l
                         struct segment_header *ret, char error[256])
 {
     if (len < SEGMENT_HEADER_BYTES || memcmp(bytes + 8, segment_magic, sizeof segment_magic) != 0) {
-        snprintf(error, 256, "%s: damaged: it does not begin with the header of a log file", name);
+        snprintf(error, 256, "%s: corrupt: the log file header is missing", name);
         return LOG_ECORRUPT;
     }
     r->seed = le32_get(bytes);
     uint32_t crc = crc32c(0, bytes + 4, SEGMENT_HEADER_BYTES - 4);
     if (r->seed != crc) {
-        snprintf(error, 256, "%s: damaged: the header has CRC %08x, computed %08x", name, r->seed, crc);
+        snprintf(error, 256, "%s: corrupt: the header has CRC %08x, computed %08x", name, r->seed, crc);
         return LOG_ECORRUPT;
     }
     if (le32_get(bytes + 4) != SEGMENT_VERSION) {
-        snprintf(error, 256, "%s has format version %u; this program knows version %d", name, le32_get(bytes + 4),
-                 SEGMENT_VERSION);
+        snprintf(error, 256, "%s has format version %u, but this program supports version %d", name,
+                 le32_get(bytes + 4), SEGMENT_VERSION);
         return LOG_EVERSION;
     }
     header_decode(bytes, ret);
     if (ret->number != r->number) {
-        snprintf(error, 256, "%s: damaged: its header is that of number %016" PRIx64, name, ret->number);
+        snprintf(error, 256, "%s: corrupt: the header belongs to log file number %016" PRIx64, name, ret->number);
         return LOG_ECORRUPT;
     }
     return 0;
@@ -202,11 +202,11 @@ void reader_release(struct segment_reader *r)
 static bool record_plausible(struct segment_reader *r, uint64_t offset, const struct record *record)
 {
     if (record->segment != r->number) {
-        snprintf(r->why, sizeof r->why, "no record of this file");
+        snprintf(r->why, sizeof r->why, "data that is not a record of this file");
         return false;
     }
     if (record->len > LOG_ENTRY_BYTES_MAX || record_bytes(record->len) > r->limit - offset) {
-        snprintf(r->why, sizeof r->why, "a record of impossible length %u", record->len);
+        snprintf(r->why, sizeof r->why, "a record with the invalid length %u", record->len);
         return false;
     }
     return true;

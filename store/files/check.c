@@ -28,11 +28,11 @@ int check_pages(sqlite3 *db, const char *subject, char error[SCHEMA_ERROR_BYTES]
         if (unreadable)
             say_found(subject, "cannot be read", "disk I/O error", error);
         else if (!whole)
-            say_found(subject, "is damaged", found, error);
+            say_found(subject, "is corrupt", found, error);
     }
     sqlite3_finalize(stmt);
     if (rc != SQLITE_ROW)
-        return schema_explain(db, schema_err(rc), "checking the pages", error);
+        return schema_explain(db, schema_err(rc), "verifying the pages", error);
     return unreadable ? STORE_EIO : whole ? 0 : STORE_ECORRUPT;
 }
 
@@ -68,16 +68,16 @@ static int check_space(sqlite3 *db, const struct meta *m, enum space space, cons
     struct rows_total sum = {0}, want = m->totals[space];
     int rc = sum_rows(db, space, seen, &sum);
     if (rc == STORE_ECORRUPT)
-        snprintf(error, SCHEMA_ERROR_BYTES, "%s is damaged: row %" PRIu64 " does not have its digest", subject,
+        snprintf(error, SCHEMA_ERROR_BYTES, "%s is corrupt: row %" PRIu64 " does not match its checksum", subject,
                  sum.count + 1);
     else if (rc != 0)
-        schema_explain(db, rc, "checking the rows", error);
+        schema_explain(db, rc, "verifying the rows", error);
     if (rc != 0)
         return rc;
     if (sum.hash == want.hash && sum.count == want.count && sum.expiring == want.expiring)
         return 0;
     snprintf(error, SCHEMA_ERROR_BYTES,
-             "%s is damaged: its rows (%" PRIu64 ", hash %016" PRIx64 ") are not those it stands for (%" PRIu64
+             "%s is corrupt: its rows (%" PRIu64 ", hash %016" PRIx64 ") do not match the recorded totals (%" PRIu64
              ", hash %016" PRIx64 ")",
              subject, sum.count, sum.hash, want.count, want.hash);
     return STORE_ECORRUPT;
@@ -100,6 +100,6 @@ int check_origins(sqlite3 *db, const char *subject, char error[SCHEMA_ERROR_BYTE
     int rc = schema_origins_load(db, &origins, &n);
     free(origins);
     if (rc == STORE_ECORRUPT)
-        snprintf(error, SCHEMA_ERROR_BYTES, "%s is damaged: its origins cannot be read", subject);
-    return rc == 0 || rc == STORE_ECORRUPT ? rc : schema_explain(db, rc, "checking the origins", error);
+        snprintf(error, SCHEMA_ERROR_BYTES, "%s is corrupt: the origins table cannot be read", subject);
+    return rc == 0 || rc == STORE_ECORRUPT ? rc : schema_explain(db, rc, "verifying the origins table", error);
 }

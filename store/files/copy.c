@@ -26,7 +26,7 @@ int copy_bytes(const char *source, const char *target, char error[256])
         n = sendfile(to, from, NULL, COPY_STEP_BYTES);
     int rc = n == 0 && disk_sync(to, target) ? 0 : STORE_EIO;
     if (rc != 0)
-        snprintf(error, 256, "copying %.90s to %.90s: %s", source, target, strerror(errno));
+        snprintf(error, 256, "cannot copy %.90s to %.90s: %s", source, target, strerror(errno));
     if (to >= 0)
         close(to);
     if (from >= 0)
@@ -52,13 +52,13 @@ int copy_open(const char *path, char error[256], sqlite3 **ret)
         return disk_report_eio("look up", path) ? STORE_EIO : STORE_EMISSING;
     }
     if (!S_ISREG(st.st_mode)) {
-        snprintf(error, 256, "it is not a file");
+        snprintf(error, 256, "not a regular file");
         return STORE_EFOREIGN;
     }
     int rc = schema_open(path, has_journal(path) ? SCHEMA_READ : SCHEMA_SNAPSHOT, NULL, error, ret);
     if (rc == STORE_ECORRUPT)
         snprintf(error + strlen(error), 256 - strlen(error),
-                 " (cut short, damaged, compressed, or no copy of a state)");
+                 " (the file is truncated, corrupt, compressed, or not a Holdfast backup)");
     return rc;
 }
 
@@ -106,9 +106,9 @@ int copy_look(const char *path, bool verifies, char error[256], struct copy_info
         return rc;
     rc = read_info(db, ret);
     if (rc == STORE_ECORRUPT)
-        snprintf(error, 256, "it is damaged: its table meta cannot be read");
+        snprintf(error, 256, "the file is corrupt: the meta table cannot be read");
     else if (rc != 0)
-        snprintf(error, 256, "reading its table meta: %s", rc == STORE_ENOMEM ? "out of memory" : "disk I/O error");
+        snprintf(error, 256, "reading the meta table: %s", rc == STORE_ENOMEM ? "out of memory" : "disk I/O error");
     else if (verifies)
         rc = snapshot_check_open(db, has_journal(path), error, &ret->state);
     sqlite3_close(db);
@@ -177,7 +177,7 @@ int copy_checkpoint(const char *path, char error[256])
     bool journal = has_journal(path);
     if (journal ? disk_rewrite(wal) : disk_sync_path(path))
         return journal ? change(path, "", error) : 0;
-    snprintf(error, 256, "syncing %.150s: %s", path, strerror(errno));
+    snprintf(error, 256, "cannot fsync %.150s: %s", path, strerror(errno));
     return STORE_EIO;
 }
 

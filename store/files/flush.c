@@ -164,7 +164,7 @@ static int write_run(struct flusher *f, struct flush *flush)
     } while (full && worker_rest(f->worker, FLUSH_FULL_WAIT_MS));
     flush->written = rc == 0;
     if (rc != 0)
-        snprintf(flush->error, sizeof flush->error, "writing what changed: %s",
+        snprintf(flush->error, sizeof flush->error, "flushing changes to a run file: %s",
                  rc == STORE_ENOMEM ? "out of memory" : strerror(errno));
     return rc;
 }
@@ -178,7 +178,7 @@ static void run(void *ctx, void *job)
         return;
     flush->rc = read_due(f, flush);
     if (flush->rc != 0)
-        schema_explain(f->db, flush->rc, "reading what is due next", flush->error);
+        schema_explain(f->db, flush->rc, "reading upcoming expirations", flush->error);
 }
 
 void flusher_start(struct flusher *f, struct flush *flush)

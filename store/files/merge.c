@@ -168,7 +168,7 @@ static int explain_runs(struct merger *f, int rc)
 {
     f->is_full = false;
     snprintf(f->error, SCHEMA_ERROR_BYTES, "writing the state file: %s",
-             rc == STORE_ENOMEM ? "out of memory" : "a file run-... that it is to take cannot be read");
+             rc == STORE_ENOMEM ? "out of memory" : "cannot read a run file (run-*) for the merge");
     return rc == STORE_EMISSING ? STORE_EIO : rc;
 }
 

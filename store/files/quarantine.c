@@ -53,14 +53,15 @@ static bool exists(const char *dir, const char *name)
 
 static int sync_dir(const char *dir, char error[256])
 {
-    return disk_sync_path(dir) ? 0 : explain_errno("syncing", dir, error);
+    return disk_sync_path(dir) ? 0 : explain_errno("cannot fsync", dir, error);
 }
 
 static int remove_file(const char *dir, const char *name, const char *suffix, char error[256])
 {
     char path[QUARANTINE_PATH_MAX];
-    return unlink(path_of(dir, name, suffix, path)) == 0 || errno == ENOENT ? 0
-                                                                            : explain_errno("removing", path, error);
+    return unlink(path_of(dir, name, suffix, path)) == 0 || errno == ENOENT
+               ? 0
+               : explain_errno("cannot remove", path, error);
 }
 
 static int move_file(const char *dir, const char *from, const char *to, const char *suffix, char error[256])
@@ -68,7 +69,7 @@ static int move_file(const char *dir, const char *from, const char *to, const ch
     char old_path[QUARANTINE_PATH_MAX], new_path[QUARANTINE_PATH_MAX];
     if (rename(path_of(dir, from, suffix, old_path), path_of(dir, to, suffix, new_path)) == 0 || errno == ENOENT)
         return 0;
-    return explain_errno("renaming", old_path, error);
+    return explain_errno("cannot rename", old_path, error);
 }
 
 /* Its WAL must not end up beside the next file of that name. */
@@ -107,14 +108,14 @@ static int list(const char *dir, char error[256], struct listing *ret)
     DIR *d = opendir(dir);
     if (d == NULL) {
         disk_report_eio("list", dir);
-        return explain_errno("listing", dir, error);
+        return explain_errno("cannot list", dir, error);
     }
     ret->n = 0;
     errno = 0;
     for (struct dirent *e; (e = readdir(d)) != NULL; errno = 0)
         if (is_quarantined(e->d_name) && ret->n < QUARANTINE_LISTED_MAX)
             memcpy(ret->names[ret->n++], e->d_name, strlen(e->d_name) + 1);
-    int rc = errno == 0 || disk_report_failure("list", dir) ? 0 : explain_errno("listing", dir, error);
+    int rc = errno == 0 || disk_report_failure("list", dir) ? 0 : explain_errno("cannot list", dir, error);
     closedir(d);
     return rc;
 }

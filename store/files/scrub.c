@@ -97,7 +97,7 @@ static int check_view(struct scrub *s, sqlite3 *db, char error[SCHEMA_ERROR_BYTE
         rc = schema_meta_load(db, &m);
     free(m.conf);
     if (rc != 0)
-        return schema_explain(db, rc, "reading where the state file stands (table meta)", error);
+        return schema_explain(db, rc, "reading the meta table of the state file", error);
     note_view(s, &m);
     rc = check_pages(db, SCRUB_SUBJECT, error);
     if (rc == 0)

@@ -34,14 +34,14 @@ static int explain_errno(const char *what, const char *path, char error[SCHEMA_E
 
 static int sync_path(const char *path, char error[SCHEMA_ERROR_BYTES])
 {
-    return disk_sync_path(path) ? 0 : explain_errno("syncing", path, error);
+    return disk_sync_path(path) ? 0 : explain_errno("cannot fsync", path, error);
 }
 
 static int sync_parent(const char *path, char error[SCHEMA_ERROR_BYTES])
 {
     char *copy = strdup(path); /* dirname() may write into it. */
     if (copy == NULL)
-        return schema_explain(NULL, STORE_ENOMEM, "making a snapshot", error);
+        return schema_explain(NULL, STORE_ENOMEM, "creating a snapshot", error);
     int rc = sync_path(dirname(copy), error);
     free(copy);
     return rc;
@@ -55,7 +55,7 @@ static int fill_info(sqlite3 *db, const char *path, char error[SCHEMA_ERROR_BYTE
     struct stat st;
     int rc = schema_meta_load(db, ret_meta);
     if (rc != 0)
-        return schema_explain(db, rc, "reading where a snapshot stands (table meta)", error);
+        return schema_explain(db, rc, "reading the meta table of the snapshot", error);
     size_t conf_len = ret_meta->conf_len;
     bool fits = conf_len <= sizeof ret->conf;
     if (fits && conf_len > 0)
@@ -63,11 +63,12 @@ static int fill_info(sqlite3 *db, const char *path, char error[SCHEMA_ERROR_BYTE
     free(ret_meta->conf);
     ret_meta->conf = NULL;
     if (!fits) {
-        snprintf(error, SCHEMA_ERROR_BYTES, "the snapshot is damaged: its list of members has %zu bytes", conf_len);
+        snprintf(error, SCHEMA_ERROR_BYTES, "the snapshot is corrupt: its member list has an invalid size (%zu bytes)",
+                 conf_len);
         return STORE_ECORRUPT;
     }
     if (stat(path, &st) == -1)
-        return explain_errno("reading", path, error);
+        return explain_errno("cannot read", path, error);
     ret->applied = ret_meta->applied;
     ret->applied_term = ret_meta->applied_term;
     ret->conf_index = ret_meta->conf_index;
@@ -86,10 +87,12 @@ static int check_length(sqlite3 *db, uint64_t bytes, char error[SCHEMA_ERROR_BYT
     if (rc == 0)
         rc = schema_number(db, "PRAGMA page_size", &page_bytes);
     if (rc != 0)
-        return schema_explain(db, rc, "checking a snapshot", error);
+        return schema_explain(db, rc, "verifying a snapshot", error);
     if ((uint64_t)pages * (uint64_t)page_bytes == bytes)
         return 0;
-    snprintf(error, SCHEMA_ERROR_BYTES, "the snapshot is damaged: %" PRIu64 " bytes, but %" PRId64 " pages of %" PRId64,
+    snprintf(error, SCHEMA_ERROR_BYTES,
+             "the snapshot is corrupt: the file has %" PRIu64 " bytes, but its header declares %" PRId64
+             " pages of %" PRId64,
              bytes, pages, page_bytes);
     return STORE_ECORRUPT;
 }
@@ -136,7 +139,7 @@ int snapshot_check(const char *path, const uint8_t *cluster_id, const struct sna
 {
     sqlite3 *db;
     if (access(path, R_OK) == -1)
-        return explain_errno("opening", path, error);
+        return explain_errno("cannot open", path, error);
     int rc = schema_open(path, SCHEMA_SNAPSHOT, cluster_id, error, &db);
     if (rc != 0)
         return rc;
@@ -203,11 +206,11 @@ static int copy_all(sqlite3 *from, sqlite3 *to, int fd, const struct snapshot_pa
 {
     sqlite3_backup *b = sqlite3_backup_init(to, "main", from, "main");
     if (b == NULL)
-        return schema_explain(to, schema_err(sqlite3_errcode(to)), "making a snapshot", error);
+        return schema_explain(to, schema_err(sqlite3_errcode(to)), "creating a snapshot", error);
     int rc = copy_pages(b, fd, pace), end = sqlite3_backup_finish(b);
     if (rc == SQLITE_DONE)
         rc = end;
-    return rc == SQLITE_OK ? 0 : schema_explain(to, schema_err(rc), "making a snapshot", error);
+    return rc == SQLITE_OK ? 0 : schema_explain(to, schema_err(rc), "creating a snapshot", error);
 }
 
 /* What becomes of a copy when its writer crashes is nobody's concern: no journal, no syncs but our own. */
@@ -217,7 +220,7 @@ static int open_copy(const char *dest, char error[SCHEMA_ERROR_BYTES], sqlite3 *
     int rc = schema_err(sqlite3_open_v2(dest, ret, flags, vfs_name()));
     if (rc == 0)
         rc = schema_run(*ret, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = 64;");
-    return rc == 0 ? 0 : schema_explain(*ret, rc, "making a snapshot", error);
+    return rc == 0 ? 0 : schema_explain(*ret, rc, "creating a snapshot", error);
 }
 
 static int copy_to(sqlite3 *from, const char *dest, const struct snapshot_pace *pace, char error[SCHEMA_ERROR_BYTES])
@@ -225,7 +228,7 @@ static int copy_to(sqlite3 *from, const char *dest, const struct snapshot_pace *
     sqlite3 *to = NULL;
     int fd = -1, rc = open_copy(dest, error, &to);
     if (rc == 0 && (fd = open(dest, O_RDWR | O_CLOEXEC)) == -1) {
-        explain_errno("opening", dest, error);
+        explain_errno("cannot open", dest, error);
         rc = STORE_EIO;
     }
     if (rc == 0)
@@ -244,10 +247,10 @@ static int check_space_for_copy(sqlite3 *db, const char *dest, const struct snap
     int64_t pages = 0;
     int rc = schema_number(db, "PRAGMA page_count", &pages);
     if (rc != 0)
-        return schema_explain(db, rc, "making a snapshot", error);
+        return schema_explain(db, rc, "creating a snapshot", error);
     char *copy = strdup(dest); /* dirname() may write into it. */
     if (copy == NULL)
-        return schema_explain(NULL, STORE_ENOMEM, "making a snapshot", error);
+        return schema_explain(NULL, STORE_ENOMEM, "creating a snapshot", error);
     bool known = statvfs(dirname(copy), &fs) == 0;
     free(copy);
     uint64_t bytes = (uint64_t)pages * 4096, space = known ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
@@ -255,8 +258,9 @@ static int check_space_for_copy(sqlite3 *db, const char *dest, const struct snap
     if (space >= reserve && space - reserve >= bytes)
         return 0;
     snprintf(error, SCHEMA_ERROR_BYTES,
-             "a snapshot takes %" PRIu64 " bytes; the disk has %" PRIu64 ", of which %" PRIu64 " are reserved", bytes,
-             space, reserve);
+             "not enough disk space: a snapshot needs %" PRIu64 " bytes; the disk has %" PRIu64
+             " bytes free, and disk_reserve_bytes is %" PRIu64,
+             bytes, space, reserve);
     return STORE_EIO;
 }
 
@@ -268,7 +272,7 @@ static int copy_view(sqlite3 *db, const char *dest, const struct snapshot_pace *
     if (rc == 0)
         rc = schema_number(db, "PRAGMA schema_version", &pages); /* The view is of the first thing read. */
     if (rc != 0)
-        return schema_explain(db, rc, "making a snapshot", error);
+        return schema_explain(db, rc, "creating a snapshot", error);
     rc = check_space_for_copy(db, dest, pace, error);
     return rc == 0 ? copy_to(db, dest, pace, error) : rc;
 }
@@ -292,14 +296,14 @@ static int make(const char *state, const char *part, const char *dest, const str
 {
     struct snapshot_info info;
     if (unlink(part) == -1 && errno != ENOENT)
-        return explain_errno("removing", part, error);
+        return explain_errno("cannot remove", part, error);
     int rc = copy_state(state, part, pace, error);
     if (rc == 0)
         rc = sync_path(part, error);
     if (rc == 0)
         rc = snapshot_check(part, NULL, pace, error, &info);
     if (rc == 0 && rename(part, dest) == -1)
-        rc = explain_errno("renaming", part, error);
+        rc = explain_errno("cannot rename", part, error);
     if (rc == 0)
         rc = sync_parent(dest, error);
     if (rc != 0) {
@@ -320,9 +324,9 @@ int snapshot_make(const char *db_dir, const char *dest, const struct snapshot_pa
     if (asprintf(&part, "%s.part", dest) == -1)
         part = NULL;
     if (state == NULL || part == NULL)
-        schema_explain(NULL, rc, "making a snapshot", error);
+        schema_explain(NULL, rc, "creating a snapshot", error);
     else if (access(state, F_OK) == -1)
-        rc = explain_errno("opening", state, error);
+        rc = explain_errno("cannot open", state, error);
     else
         rc = make(state, part, dest, pace, error, ret);
     free(state);

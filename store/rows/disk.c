@@ -52,12 +52,12 @@ static void close_keeping_errno(int fd)
 
 bool disk_sync(int fd, const char *name)
 {
-    return fsync(fd) == 0 || disk_report_failure("sync", name);
+    return fsync(fd) == 0 || disk_report_failure("fsync", name);
 }
 
 bool disk_sync_data(int fd, const char *name)
 {
-    return fdatasync(fd) == 0 || disk_report_failure("sync", name);
+    return fdatasync(fd) == 0 || disk_report_failure("fsync", name);
 }
 
 bool disk_sync_path(const char *path)
@@ -77,7 +77,7 @@ bool disk_write_out(int fd, off_t at, off_t len, const char *name)
     if (sync_file_range(fd, at, len, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) == 0)
         return true;
     bool unsupported = errno == EINVAL || errno == ESPIPE || errno == ENOSYS || errno == EOPNOTSUPP;
-    return unsupported || disk_report_failure("sync", name);
+    return unsupported || disk_report_failure("fsync (sync_file_range)", name);
 }
 
 ssize_t disk_read(int fd, void *to, size_t len, off_t at, const char *name)

@@ -150,7 +150,8 @@ void schema_flatten(char *text)
 
 int schema_explain(sqlite3 *db, int rc, const char *what, char error[SCHEMA_ERROR_BYTES])
 {
-    snprintf(error, SCHEMA_ERROR_BYTES, "%s: %s", what, db == NULL ? "out of memory" : sqlite3_errmsg(db));
+    snprintf(error, SCHEMA_ERROR_BYTES, "%s: %s%s", what, rc == STORE_ECORRUPT ? "the file is corrupt: " : "",
+             db == NULL ? "out of memory" : sqlite3_errmsg(db));
     schema_flatten(error);
     return rc;
 }
@@ -256,12 +257,12 @@ static int check_cluster(sqlite3 *db, const uint8_t *cluster_id, char error[SCHE
     snprintf(found, sizeof found, "%s", text == NULL ? "" : text);
     sqlite3_finalize(stmt);
     if (rc != SQLITE_ROW && rc != SQLITE_DONE)
-        return schema_explain(db, schema_err(rc), "reading the cluster id", error);
+        return schema_explain(db, schema_err(rc), "reading the cluster ID", error);
     store_cluster_hex(cluster_id, hex);
     if (strcmp(hex, found) == 0)
         return 0;
     snprintf(error, SCHEMA_ERROR_BYTES,
-             "the state is of cluster %s; cluster_name and members of these settings are those of cluster %s", found,
+             "the state belongs to cluster %s, but the settings cluster_name and members describe cluster %s", found,
              hex);
     return STORE_EFOREIGN;
 }
@@ -292,12 +293,11 @@ static int judge(sqlite3 *db, char error[SCHEMA_ERROR_BYTES], enum file_kind *re
     }
     if (app != SCHEMA_APPLICATION_ID) {
         snprintf(error, SCHEMA_ERROR_BYTES,
-                 "an SQLite file, but not a Holdfast state file (application id %" PRId64 ")", app);
+                 "the file is an SQLite database but not a Holdfast state file (application ID %" PRId64 ")", app);
         return STORE_EFOREIGN;
     }
     if (version < 0 || version > SCHEMA_VERSION_PLAUSIBLE) {
-        snprintf(error, SCHEMA_ERROR_BYTES, "the state file is damaged: no program has format version %" PRId64,
-                 version);
+        snprintf(error, SCHEMA_ERROR_BYTES, "the state file is corrupt: invalid format version %" PRId64, version);
         return STORE_ECORRUPT;
     }
     if (version < SCHEMA_VERSION_OLDEST || version > SCHEMA_VERSION_NEWEST) {
@@ -433,7 +433,8 @@ static int check_and_set_up(sqlite3 *db, enum schema_open how, const uint8_t *cl
     enum file_kind kind = FILE_EMPTY;
     int rc = judge(db, error, &kind);
     if (rc == STORE_EFOREIGN && cluster_id != NULL && is_of_cluster(db, cluster_id)) {
-        snprintf(error, SCHEMA_ERROR_BYTES, "the state file is damaged: its header does not say what it is");
+        snprintf(error, SCHEMA_ERROR_BYTES,
+                 "the state file is corrupt: its header does not identify it as a Holdfast file");
         return STORE_ECORRUPT;
     }
     if (rc == STORE_EVERSION && how == SCHEMA_CREATE)
@@ -445,7 +446,7 @@ static int check_and_set_up(sqlite3 *db, enum schema_open how, const uint8_t *cl
         return STORE_ECORRUPT;
     }
     if (kind == FILE_EARLIER && how == SCHEMA_WRITE) {
-        snprintf(error, SCHEMA_ERROR_BYTES, "the state file is of an earlier version");
+        snprintf(error, SCHEMA_ERROR_BYTES, "the state file has an older format version");
         return STORE_EVERSION;
     }
     if (kind != FILE_EMPTY && cluster_id != NULL && (rc = check_cluster(db, cluster_id, error)) != 0)

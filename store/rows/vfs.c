@@ -84,7 +84,7 @@ static int file_sync(sqlite3_file *file, int flags)
         return SQLITE_IOERR_FSYNC;
     errno = 0;
     int rc = below(file)->pMethods->xSync(below(file), flags);
-    return rc == SQLITE_OK && errno != EIO && !is_no_space(errno) ? rc : report(file, "sync", SQLITE_IOERR_FSYNC);
+    return rc == SQLITE_OK && errno != EIO && !is_no_space(errno) ? rc : report(file, "fsync", SQLITE_IOERR_FSYNC);
 }
 
 static int file_size(sqlite3_file *file, sqlite3_int64 *ret)
@@ -202,7 +202,7 @@ static int vfs_delete(sqlite3_vfs *vfs, const char *path, int syncs_directory)
     errno = 0;
     int rc = default_vfs->xDelete(default_vfs, path, syncs_directory);
     if (rc == SQLITE_IOERR_DIR_FSYNC)
-        disk_report_failure("sync the directory of", path);
+        disk_report_failure("fsync the directory of", path);
     else if (disk_report_eio("remove", path))
         rc = SQLITE_IOERR_DELETE;
     return rc;

@@ -1,4 +1,4 @@
-/* main.c - the simulator's command line; docs/SIMULATOR.md has what it is and how to use it. */
+/* main.c - the simulator's command line; docs/internals/simulator.md has what it is and how to use it. */
 #include "tests/sim/disks.h"
 #include "tests/sim/run.h"
 #include "tests/sim/shrink.h"

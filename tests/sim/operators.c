@@ -271,7 +271,7 @@ static void remove_lost(uint64_t id)
     ask(a);
 }
 
-/* A node with a lost disk keeps running if a majority accepts it. As docs/MEMBERS.md says, the operator stops such a
+/* A node with a lost disk keeps running if a majority accepts it. As docs/operating/membership.md says, the operator stops such a
  * node when it reports the dispute. */
 static void stop_if_disputed(int i)
 {

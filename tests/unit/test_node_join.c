@@ -94,7 +94,7 @@ static void the_file_is_there_or_not(void **state)
     fputs("half a li", f);
     fclose(f);
     assert_int_equal(join_load(dir, &out, error), -1);
-    assert_non_null(strstr(error, "damaged"));
+    assert_non_null(strstr(error, "corrupt"));
     assert_int_equal(unlink(path), 0);
     assert_int_equal(rmdir(dir), 0);
 }

@@ -382,7 +382,8 @@ static void who_never_was_there_is_not_replaced(void **state)
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         uint64_t ticket = ask(x, (struct change_request){.kind = kinds[i], .id = 4, .other = 9, .address = "d:1"});
         assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
-        assert_string_equal(member_changes_answer(x, ticket)->text, "there never was a node 9 that could be replaced");
+        assert_string_equal(member_changes_answer(x, ticket)->text,
+                            "cannot replace node 9: the cluster never had a node with that ID");
     }
     assert_int_equal(it.n_done, 0);
 }
@@ -568,13 +569,14 @@ static void what_stops_half_way_says_what_was_done(void **state)
     it.refusal = CHANGE_EQUORUM;
     const struct change_answer *a = settle(x, ticket);
     assert_int_equal(a->code, ANSWER_REFUSED);
-    assert_string_equal(a->text, "node 4 was promoted, but then: because");
+    assert_string_equal(a->text, "node 4 was promoted, but the next step failed: because");
     it.refuse_kind = CHANGE_PROMOTE; /* An earlier leader may have removed the old one. */
     it.n_sent = 0;
     ticket = ask_twice(x, (struct change_request){.kind = REQUEST_REPLACE, .id = 4, .other = 3});
     a = settle(x, ticket);
     assert_int_equal(a->code, ANSWER_REFUSED);
-    assert_string_equal(a->text, "part of it may have been done before, but now: because");
+    assert_string_equal(a->text,
+                        "an earlier attempt may have applied part of the change, and the retry failed: because");
 }
 
 static void there_is_room_for_so_many(void **state)

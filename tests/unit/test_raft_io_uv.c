@@ -171,7 +171,8 @@ static void one_user(void **state)
     struct io *second = NULL;
     char error[256];
     assert_int_equal(open_io(f, &second, error), IO_UV_EBUSY);
-    assert_non_null(strstr(error, "another process uses the directory /tmp/"));
+    assert_non_null(strstr(error, "the data directory /tmp/"));
+    assert_non_null(strstr(error, "is locked by another process"));
     io_uv_close(f->io);
     assert_int_equal(open_io(f, &f->io, error), 0);
 }

@@ -467,7 +467,7 @@ static void the_largest_frame_arrives(void **state)
     node_send(a, 2, 3, FRAME_BYTES_MAX - 7); /* Too large: dropped, with a line. */
     node_send(a, 2, 4, 1);
     WAIT(b->frames == 3);
-    assert_non_null(strstr(a->text, "larger than"));
+    assert_non_null(strstr(a->text, "the frame is too large"));
     assert_int_equal(a->downs, 0);
 }
 
@@ -543,7 +543,7 @@ static void bad_addresses_are_told(void **state)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         a->text[0] = '\0';
         links_peer(a->links, 2, bad[i]);
-        if (strstr(a->text, "not host:port") == NULL)
+        if (strstr(a->text, "expected HOST:PORT") == NULL)
             fail_msg("'%s': %s", bad[i], a->text);
     }
 }
@@ -636,7 +636,7 @@ static void a_newer_connection_replaces_the_older(void **state)
     raw_greet(third, &g);
     WAIT(raw_greeted(third, &answer));
     assert_int_equal(answer.kind, FRAME_REFUSED);
-    assert_non_null(strstr(answer.text, "is here already, from 127.0.0.1"));
+    assert_non_null(strstr(answer.text, "is already connected from 127.0.0.1"));
     close(second);
     int fourth = raw_link(a, 2, 8); /* The one before has ended. */
     WAIT(a->losts == 1);
@@ -790,7 +790,7 @@ static void a_silent_reader_overflows_its_queue(void **state)
         assert_true(backlog == SIZE_MAX || backlog <= (1u << 20) + 51000);
     }
     WAIT(a->downs == 1);
-    assert_non_null(strstr(a->why, "wait to be sent"));
+    assert_non_null(strstr(a->why, "send queue is full"));
     close(fd);
     close(listener);
 }
@@ -814,8 +814,8 @@ static void a_damaged_frame_cuts_the_link_only(void **state)
         close(fd);
     }
     assert_non_null(strstr(a->text, "too large"));
-    assert_non_null(strstr(a->text, "header is damaged"));
-    assert_non_null(strstr(a->text, "checksum is wrong"));
+    assert_non_null(strstr(a->text, "header is corrupt"));
+    assert_non_null(strstr(a->text, "checksum mismatch"));
     assert_int_equal(a->losts, 0);
 }
 
@@ -831,7 +831,7 @@ static void another_cluster_is_refused(void **state)
     node_peer(a, b);
     WAIT(a->refusals >= 5);
     assert_int_equal(a->code, FRAME_REFUSED_CLUSTER);
-    assert_string_equal(a->why, "this is node 2 of another cluster");
+    assert_string_equal(a->why, "node 2 belongs to another cluster; check cluster_name and members");
     assert_int_equal(a->lines, 1); /* However often it was tried. */
     assert_int_equal(a->ups + b->ups, 0);
 }
@@ -845,7 +845,7 @@ static void another_node_is_refused(void **state)
     peer_at_port(a, 3, b->port);
     WAIT(a->refusals == 1);
     assert_int_equal(a->code, FRAME_REFUSED_TO);
-    assert_string_equal(a->why, "this is node 2, not node 3");
+    assert_string_equal(a->why, "this address belongs to node 2, not to node 3; check the peer addresses");
 }
 
 static void a_twin_is_refused(void **state)
@@ -876,7 +876,7 @@ static void a_newer_wire_is_refused_or_met(void **state)
     WAIT(raw_greeted(fd, &answer));
     assert_int_equal(answer.kind, FRAME_REFUSED);
     assert_int_equal(answer.code, FRAME_REFUSED_VERSION);
-    assert_non_null(strstr(answer.text, "no wire version in common"));
+    assert_non_null(strstr(answer.text, "no common peer protocol version"));
     WAIT(raw_ended(fd));
     close(fd);
     g.version_min = FRAME_VERSION_MIN;
@@ -925,7 +925,7 @@ static void a_silent_stranger_is_cut_off(void **state)
     raw_send(half, "HFPEER", 6);
     WAIT(raw_ended(silent));
     WAIT(raw_ended(half));
-    assert_non_null(strstr(a->text, "in time"));
+    assert_non_null(strstr(a->text, "timed out"));
     close(silent);
     close(half);
 }
@@ -1000,24 +1000,24 @@ static void bad_answers_end_the_dial(void **state)
     node_open(a);
     peer_at_port(a, 2, port);
     int fd = raw_accept(listener);
-    WAIT(strstr(a->text, "no answer to the greeting") != NULL);
+    WAIT(strstr(a->text, "timed out waiting for the handshake reply") != NULL);
     close(fd);
     fd = raw_accept(listener);
     raw_send(fd, "-ERR what?\r\n", 12);
-    WAIT(strstr(a->text, "not a holdfast peer") != NULL);
+    WAIT(strstr(a->text, "not from a Holdfast peer port") != NULL);
     close(fd);
     fd = raw_accept(listener);
     struct frame_greeting welcome = raw_hello(a, 3, 1); /* Who is that? */
     welcome.kind = FRAME_WELCOME;
     raw_greet(fd, &welcome);
-    WAIT(strstr(a->text, "the answer to the greeting makes no sense") != NULL);
+    WAIT(strstr(a->text, "an invalid handshake reply") != NULL);
     close(fd);
     fd = raw_accept(listener);
     welcome.from = 2;
     raw_greet(fd, &welcome);
     WAIT(a->ups == 1);
     raw_send(fd, "more", 4);
-    WAIT(strstr(a->text, "where nothing is expected") != NULL);
+    WAIT(strstr(a->text, "unexpected data") != NULL);
     close(fd);
     close(listener);
 }

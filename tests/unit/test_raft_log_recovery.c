@@ -273,7 +273,7 @@ static void damage_is_named(void **state)
     struct logmodel *m = sound_log(seed | 1);
     char error[256];
     assert_int_equal(open_flipped(m, "log-0000000000000001", SEGMENT_HEADER_BYTES + 30, 1, error), LOG_ECORRUPT);
-    assert_non_null(strstr(error, "log-0000000000000001: damaged at offset 4096, after index 0: found"));
+    assert_non_null(strstr(error, "log-0000000000000001: corrupt at offset 4096, after index 0: found"));
     model_free(m);
 }
 

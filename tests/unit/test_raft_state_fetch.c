@@ -109,7 +109,7 @@ static void a_node_may_rest_first(uint64_t with_seed)
     propose(100);
     fakecluster_run(c, 4000);
     check(replica_awaits_state(fakecluster_replica(c, hurt)) && status(hurt).receiving.peer == 0);
-    check(strstr(status(hurt).awaits_words, "so the next is asked for in") != NULL);
+    check(strstr(status(hurt).awaits_words, "the next attempt is in") != NULL);
     check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
     check(fakecluster_counts(c)->snapshots_made > made);
     agree();
@@ -236,7 +236,7 @@ static void an_older_state_is_not_taken(uint64_t with_seed)
     check(fakecluster_start(c, hurt, NULL) == 0);
     fakecluster_run(c, 10000);
     check(replica_awaits_state(fakecluster_replica(c, hurt)));
-    check(strstr(status(hurt).awaits_words, "stands at index") != NULL);
+    check(strstr(status(hurt).awaits_words, "is at index") != NULL);
     fakecluster_start_all(c);
     check(fakecluster_until(c, nobody_waits, NULL, AGREED_MS));
     agree();

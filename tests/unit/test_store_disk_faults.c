@@ -302,7 +302,7 @@ static void sweep_reads(const char *original, uint64_t hash, int (*scenario)(con
         int rc = scenario(dir, error);
         failed = disk.reads_left == 0;
         disk.reads_left = 0;
-        if (rc != (failed ? STORE_EIO : 0) || disk.reported != failed || (failed && strstr(error, "damaged") != NULL))
+        if (rc != (failed ? STORE_EIO : 0) || disk.reported != failed || (failed && strstr(error, "corrupt") != NULL))
             fail_msg("read %ld: result %d, %u reports: %s", n, rc, disk.reported, error);
         struct store *s = open_as_daemon(dir);
         assert_true(store_applied(s) == ENTRIES && store_hash(s) == hash);

@@ -76,7 +76,7 @@ static bool damage_is_found(struct fixture *f, const struct content *c, uint8_t 
         return false;
     assert_int_equal(r.state, SCRUB_DAMAGED);
     assert_int_equal(r.rc, STORE_ECORRUPT);
-    assert_non_null(strstr(r.error, "the state file is damaged"));
+    assert_non_null(strstr(r.error, "the state file is corrupt"));
     return true;
 }
 
