@@ -2,7 +2,9 @@
  * index, entries up to there are needed only by followers that lag. Some are kept for those, by count and by size; a
  * follower behind even these gets the file. */
 #include "raft/replica_internal.h"
+#include "raft/debug_log.h"
 #include <assert.h>
+#include <inttypes.h>
 
 /* So many times what is to be kept: small entries cost little, and each checkpoint writes whole pages. */
 #define COMPACT_ENTRIES_TIMES 16
@@ -43,8 +45,15 @@ void replica_checkpoint(struct replica *r, uint64_t index, uint64_t term)
     event.snapshot.trailing = (unsigned)(index - cut);
     r->snapshot_given = index;
     replica_step(r, &event, NULL);
-    if (!r->failed)
-        log_cut(r->log, cut);
+    if (r->failed)
+        return;
+    uint64_t first = log_first(r->log);
+    log_cut(r->log, cut);
+    if (log_first(r->log) > first)
+        debug_log(r,
+                  "log compaction: removed entries %" PRIu64 " to %" PRIu64
+                  "; the state file is durable at index %" PRIu64,
+                  first, log_first(r->log) - 1, index);
 }
 
 bool replica_wants_checkpoint(const struct replica *r)

@@ -25,6 +25,7 @@
  *
  * All of it decides only how soon there is a leader, never who may be one. */
 #include "raft/replica_internal.h"
+#include "raft/debug_log.h"
 #include "raft/core_writes.h"
 #include "raft/guard.h"
 #include <assert.h>
@@ -94,6 +95,9 @@ static void stand_in(struct replica *r, uint64_t delay_ms)
 static void forget_leader(struct replica *r)
 {
     r->silent_leader = core_forget_leader(&r->raft);
+    debug_log(r, "election: node %llu no longer counts as leader (last contact: %llu ms ago)",
+              (unsigned long long)r->silent_leader,
+              (unsigned long long)(replica_now(r) - r->raft.election_timer_start));
     r->leader_heard_ms = 0;
     replica_tell_owner(r);
 }
@@ -134,6 +138,8 @@ static bool is_only_voter(const struct replica *r)
 static void stand(struct replica *r)
 {
     struct raft_event event = {.type = RAFT_TIMEOUT};
+    if (replica_is_voter(r, r->id))
+        debug_log(r, "election: the timer expired in term %llu; campaigning", raft_current_term(&r->raft));
     core_expire_election_timer(&r->raft);
     if (raft_state(&r->raft) == RAFT_FOLLOWER && is_only_voter(r) && !r->raft.snapshot.installing) {
         core_enter_next_term(&r->raft);

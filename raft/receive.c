@@ -1,5 +1,6 @@
 /* receive.c - frames from peers, checked and guarded, as events for the core. */
 #include "raft/replica_internal.h"
+#include "raft/debug_log.h"
 #include "raft/guard.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -56,6 +57,7 @@ static void receive_small(struct replica *r, uint64_t from, uint8_t kind, const 
     m.server_id = from;
     m.server_address = address;
     replica_address_of(r, from, address);
+    debug_log_received(r, &m);
     if (m.type == RAFT_APPEND_ENTRIES_RESULT && m.append_entries_result.rejected != 0)
         send_again(r, from);
     if (!guarded(r, &m))

@@ -486,6 +486,7 @@ int replica_open(const struct replica_options *o, char error[256], struct replic
         return REPLICA_ENOMEM;
     r->io = o->io;
     r->owner = o->owner;
+    r->logs_debug = o->logs_debug;
     r->id = o->id;
     r->keep_entries = o->keep_entries;
     r->keep_bytes = o->keep_bytes;

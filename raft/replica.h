@@ -92,6 +92,7 @@ struct replica_options {
     uint64_t past_start; /* The last start of this node that the state has heard of. */
     uint64_t past_id;    /* The highest id of a node that the state has heard of: it is not given again. */
     struct replica_owner owner;
+    bool (*logs_debug)(void); /* Does the owner want lines of level 3 now? NULL: never. */
 };
 
 /* Whose directory it is, since it was made. */

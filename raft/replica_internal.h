@@ -54,6 +54,7 @@ struct replica {
     struct io *io;
     struct log *log;
     struct replica_owner owner;
+    bool (*logs_debug)(void);
     uint64_t id, keep_entries, keep_bytes, reserve_bytes, snapshot_bytes_per_s;
     char address[REPLICA_ADDRESS_MAX];
     unsigned election_timeout_ms, heartbeat_ms;

@@ -9,6 +9,7 @@
  * A follower hears of a commit with the next entries or the next heartbeat. When no entries follow, that is long for
  * who subscribes there or waits for a change: it is told alone. */
 #include "raft/replica_internal.h"
+#include "raft/debug_log.h"
 #include <assert.h>
 #include <string.h>
 
@@ -200,6 +201,7 @@ void send_message(struct replica *r, const struct raft_message *m)
     }
     if (m->type == RAFT_APPEND_ENTRIES_RESULT)
         r->last_result = m->append_entries_result;
+    debug_log_sent(r, m);
     size_t len = frame_small_encode(m, 0, &kind, buf);
     r->io->ops->send(r->io, m->server_id, kind, buf, len, NULL, 0);
 }

@@ -69,6 +69,14 @@ uint64_t store_file_bytes(const struct store *s); /* state.db and its WAL, as of
 /* Highest index whose effects are in the SQLite file AND synced there: the log may be cut up to it. */
 uint64_t store_durable(const struct store *s);
 uint64_t store_durable_term(const struct store *s);
+/* How far the applied entries have come on their way to disk, as log indexes. */
+struct store_progress {
+    uint64_t flushed; /* In run files. */
+    uint64_t merged;  /* In the state file. */
+    uint64_t durable; /* In the state file, and fsynced. */
+    size_t n_runs;    /* Run files that wait to be merged. */
+};
+struct store_progress store_progress(const struct store *s);
 /* Last start and seq applied for an origin node; 0, 0 when it never wrote. */
 void store_origin(const struct store *s, uint64_t node, uint64_t *ret_start, uint64_t *ret_seq);
 /* The highest id of an origin node that ever wrote; 0: none did. */

@@ -355,6 +355,12 @@ int store_poll(struct store *s, uint64_t now_ms)
     return rc != 0 ? rc : s->fatal;
 }
 
+struct store_progress store_progress(const struct store *s)
+{
+    return (struct store_progress){
+        .flushed = s->run_base.applied, .merged = s->merged, .durable = s->durable, .n_runs = s->n_runs};
+}
+
 void store_checkpoint_soon(struct store *s)
 {
     s->checkpoint_wanted = true;

@@ -7,6 +7,8 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/reuse_state.h"
 #include "store/bytes/little.h"
+#include "node/logging/log.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -325,11 +327,27 @@ void cluster_flush(struct cluster *c)
     replica_reads_flush(c->replica);
 }
 
+/* Polls the store, and logs the flushes, merges and checkpoints that have finished. */
+static int poll_store_verbosely(struct cluster *c)
+{
+    struct store_progress before = store_progress(c->store);
+    int rc = store_poll(c->store, cluster_now_ms(c));
+    struct store_progress now = store_progress(c->store);
+    if (now.flushed > before.flushed)
+        log_debug("flush: wrote the changes up to index %" PRIu64 " to a run file (unmerged run files: %zu)",
+                  now.flushed, now.n_runs);
+    if (now.merged > before.merged)
+        log_debug("merge: the state file advanced from index %" PRIu64 " to %" PRIu64, before.merged, now.merged);
+    if (now.durable > before.durable)
+        log_debug("checkpoint: the state file is fsynced up to index %" PRIu64, now.durable);
+    return rc;
+}
+
 void cluster_poll_store(struct cluster *c)
 {
     if (c->damaged)
         return;
-    int rc = store_poll(c->store, cluster_now_ms(c));
+    int rc = log_is_debug() ? poll_store_verbosely(c) : store_poll(c->store, cluster_now_ms(c));
     if (rc != 0) {
         cluster_store_failed(c, rc);
         return;

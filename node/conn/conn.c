@@ -180,10 +180,12 @@ static void on_closed(uv_handle_t *handle)
     conn_unref(c);
 }
 
-void conn_close(struct conn *c)
+void conn_close_because(struct conn *c, const char *why)
 {
     if (c->life == CONN_CLOSED)
         return;
+    log_debug("client %s (id %llu) closed: %s", c->facts.address, (unsigned long long)c->facts.id,
+              c->life == CONN_OPEN ? why : c->end_reason);
     pulse_add(PULSE_SYSTEM_CALL);
     c->life = CONN_CLOSED;
     conn_secure_end(c);
@@ -195,29 +197,40 @@ void conn_close(struct conn *c)
     uv_close((uv_handle_t *)&c->tcp, on_closed);
 }
 
-void conn_begin_ending(struct conn *c)
+void conn_close(struct conn *c)
+{
+    conn_close_because(c, "CLIENT KILL");
+}
+
+void conn_begin_ending(struct conn *c, const char *why)
 {
     assert(c->life == CONN_OPEN);
+    c->end_reason = why;
     c->life = CONN_ENDING;
     c->closing_since_ms = conn_now_ms(c);
 }
 
-void conn_close_after_output(struct conn *c)
+void conn_end_because(struct conn *c, const char *why)
 {
     if (c->life != CONN_OPEN)
         return;
-    conn_begin_ending(c);
+    conn_begin_ending(c, why);
     server_mark_dirty(c->server, c);
+}
+
+void conn_close_after_output(struct conn *c)
+{
+    conn_end_because(c, "the client sent QUIT or CLIENT KILL");
 }
 
 void conn_cut_off(struct conn *c, const char *why)
 {
     log_warning("client %s (id %llu%s%s) disconnected: %s", c->facts.address, (unsigned long long)c->facts.id,
                 c->facts.name[0] != '\0' ? ", " : "", c->facts.name, why);
-    conn_close(c);
+    conn_close_because(c, why);
 }
 
-void conn_finish(struct conn *c)
+void conn_finish(struct conn *c, const char *why)
 {
     if (c->life != CONN_CLOSED && c->tls != NULL) {
         conn_write_out(c);
@@ -225,7 +238,7 @@ void conn_finish(struct conn *c)
         uv_buf_t buf = uv_buf_init(c->out.base, (unsigned)c->out.len);
         uv_try_write(conn_stream(c), &buf, 1);
     }
-    conn_close(c);
+    conn_close_because(c, why);
 }
 
 static void address_text(char *text, size_t cap, const struct sockaddr_storage *sa)
@@ -285,7 +298,7 @@ static bool make_place_for(struct conn *c)
         return false;
     if (oldest->wire != WIRE_HANDSHAKE)
         resp_error(&oldest->out, REPLY_MAXCLIENTS);
-    conn_finish(oldest);
+    conn_finish(oldest, "max_clients is reached, and this client has not authenticated");
     return true;
 }
 
@@ -298,12 +311,12 @@ static void refuse_when_full(struct conn *c)
     if (make_place_for(c))
         return;
     if (server_n_clients(s) > server_config(s)->max_clients + CONN_REFUSED_MAX) {
-        conn_close(c);
+        conn_close_because(c, "max_clients is reached");
         return;
     }
     resp_error(&c->out, REPLY_MAXCLIENTS);
     c->lingers = true;
-    conn_close_after_output(c);
+    conn_end_because(c, "max_clients is reached");
 }
 
 int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only)
@@ -313,10 +326,12 @@ int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only)
         return UV_ENOMEM;
     server_stats(s)->connections++;
     if (uv_accept(listener, conn_stream(c)) != 0) {
-        conn_close(c);
+        conn_close_because(c, "accept failed");
         return 0;
     }
     note_addresses(c);
+    log_debug("client %s (id %llu) connected to %s", c->facts.address, (unsigned long long)c->facts.id,
+              c->facts.local_address);
     uv_tcp_nodelay(&c->tcp, 1);
     if (server_config(s)->tcp_keepalive_s > 0)
         uv_tcp_keepalive(&c->tcp, 1, server_config(s)->tcp_keepalive_s);
@@ -339,7 +354,7 @@ static void end_broken(struct conn *c)
              : why == RESP_NOMEM ? "out of memory for the request"
                                  : c->parser.error);
     if (why == RESP_HANGUP) {
-        conn_close(c);
+        conn_close_because(c, "HTTP request");
         return;
     }
     if (why == RESP_BROKEN)
@@ -351,14 +366,14 @@ static void end_broken(struct conn *c)
     c->lingers = true;
     conn_seal(c, mark);
     if (c->life == CONN_OPEN)
-        conn_begin_ending(c);
+        conn_begin_ending(c, "invalid or oversized request");
 }
 
 /* Everything is answered and sent: the connection may end. */
 static void end_quietly(struct conn *c)
 {
     if (!c->lingers || c->at_eof) {
-        conn_close(c);
+        conn_close_because(c, c->end_reason);
         return;
     }
     c->life = CONN_LINGERING;
@@ -377,7 +392,7 @@ static void advance_end(struct conn *c)
     if (c->life == CONN_OPEN && c->broken != RESP_REQUEST)
         end_broken(c);
     if (c->life == CONN_OPEN && c->at_eof && !c->stalled)
-        conn_begin_ending(c);
+        conn_begin_ending(c, "the client closed the connection");
 }
 
 bool conn_tick(struct conn *c)
@@ -407,7 +422,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     unsigned limit_s = server_config(c->server)->client_idle_s;
     uint64_t closing_ms = c->life == CONN_LINGERING ? CONN_LINGER_MS : CONN_ENDING_MS;
     if (c->life != CONN_OPEN && now_ms - c->closing_since_ms >= closing_ms) {
-        conn_close(c);
+        conn_close_because(c, c->end_reason);
         return;
     }
     login_enforce(c); /* login_watch() skips a connection that is delayed. */
@@ -416,7 +431,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting &&
         !pubsub_is_subscribed(&c->subscriptions)) {
         log_info("client %s disconnected: idle for more than %u s (client_idle_s)", c->facts.address, limit_s);
-        conn_close(c);
+        conn_close_because(c, "idle timeout");
         return;
     }
     conn_secure_cron(c, now_ms);

@@ -92,7 +92,8 @@ struct subscriptions *conn_subscriptions(struct conn *c);
 /* Is it a RESP2 connection with a subscription, which may do little else? */
 bool conn_only_listens(const struct conn *c);
 
-/* Close at once, dropping output. Requests under way stay so; their answers are dropped. Idempotent. */
+/* The next two are for commands (QUIT, CLIENT KILL), and the debug log says so.
+ * Close at once, dropping output. Requests under way stay so; their answers are dropped. Idempotent. */
 void conn_close(struct conn *c);
 /* Take no further requests; close when what is in the output buffer has been sent. */
 void conn_close_after_output(struct conn *c);
@@ -133,4 +134,4 @@ void conn_check_blocked(struct conn *c, uint64_t now_ms);
 /* Once a second: give back the memory of an idle connection, close one that is idle or lingers for too long. */
 void conn_cron(struct conn *c, uint64_t now_ms);
 /* The server ends: send what is there without waiting, then close. */
-void conn_finish(struct conn *c);
+void conn_finish(struct conn *c, const char *why);

@@ -45,6 +45,7 @@ struct conn {
     struct conn_facts facts;
     unsigned refs; /* One for the open handle, one for each request under way, one while dirty. */
     enum conn_life life;
+    const char *end_reason; /* Why it left CONN_OPEN, for the debug log. A string with static storage. */
     enum conn_wire wire;
     struct tls_stream *tls; /* From the first byte of a handshake on. */
     uint64_t handshake_until_ms;
@@ -99,7 +100,11 @@ void conn_cut_off(struct conn *c, const char *why);
 /* True when the socket holds bytes that the node has not read yet. */
 bool conn_has_unread_input(const struct conn *c);
 /* No more requests: it closes when all is answered and sent. */
-void conn_begin_ending(struct conn *c);
+void conn_begin_ending(struct conn *c, const char *why);
+/* As conn_close() and conn_close_after_output(), with a reason for the debug log. The reason contains no data of the
+ * client. For conn_begin_ending() and conn_end_because() it must have static storage. */
+void conn_close_because(struct conn *c, const char *why);
+void conn_end_because(struct conn *c, const char *why);
 
 /* input.c */
 /* Is there nothing that holds the next request back? */

@@ -258,7 +258,7 @@ void login_enforce(struct conn *c)
     else
         conn_unblock(c, true);
     c->out.len = mark; /* The wait ends without a reply. */
-    conn_close_after_output(c);
+    conn_end_because(c, "its user was deleted or lost permissions");
 }
 
 bool login_withholds_reply(struct conn *c)

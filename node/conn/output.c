@@ -89,7 +89,7 @@ static void write_rest(struct conn *c, size_t sent)
     c->is_writing = true;
     if (uv_write(&c->write, conn_stream(c), &buf, 1, on_written) != 0) {
         c->is_writing = false;
-        conn_close(c);
+        conn_close_because(c, "cannot write to the socket");
     }
 }
 
@@ -112,7 +112,7 @@ void conn_write_out(struct conn *c)
     if (sent == UV_EAGAIN)
         sent = 0;
     if (sent < 0) {
-        conn_close(c);
+        conn_close_because(c, uv_strerror(sent));
         return;
     }
     stats->output_bytes += c->out.len;
@@ -129,7 +129,7 @@ static void on_written(uv_write_t *write, int status)
     if (c->life == CONN_CLOSED)
         return;
     if (status != 0) {
-        conn_close(c);
+        conn_close_because(c, uv_strerror(status));
         return;
     }
     trim_output(&c->sending);

@@ -102,5 +102,5 @@ void refused_state_enforce(struct conn *c)
     if (c->refused.close_ms == 0)
         c->refused.close_ms = conn_now_ms(c) + REFUSED_STATE_CLOSE_MS;
     else if (conn_now_ms(c) >= c->refused.close_ms)
-        conn_close_after_output(c);
+        conn_end_because(c, "the client did not retry a rejected command");
 }

@@ -104,7 +104,7 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
     bool is_withheld = login_withholds_reply(c);
     const struct command_row *row = count_answer(c);
     if (is_withheld) {
-        conn_close_after_output(c);
+        conn_end_because(c, "its user was deleted or lost permissions");
         server_mark_dirty(c->server, c);
         return;
     }

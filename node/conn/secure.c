@@ -59,7 +59,7 @@ static void note_failure(struct conn *c, const char *why)
 static void give_up(struct conn *c, const char *why)
 {
     note_failure(c, why);
-    conn_close(c);
+    conn_close_because(c, why);
 }
 
 /* ---- Bytes out ---- */
@@ -71,7 +71,7 @@ static void on_written(uv_write_t *write, int status)
     tls_stream_output(c->tls, &len);
     tls_stream_sent(c->tls, len);
     if (status != 0)
-        conn_close(c);
+        conn_close_because(c, uv_strerror(status));
     c->is_writing = false;
     if (c->life != CONN_CLOSED)
         server_mark_dirty(c->server, c);
@@ -103,7 +103,7 @@ void conn_secure_write(struct conn *c)
         c->is_writing = rc == 0;
     }
     if (rc != 0)
-        conn_close(c);
+        conn_close_because(c, uv_strerror(rc));
 }
 
 void conn_secure_end(struct conn *c)
@@ -161,7 +161,7 @@ static void begin_plain(struct conn *c, const char *bytes, size_t len)
     note_failure(c, "the client sent plaintext to a port that requires TLS");
     resp_error(&c->out, REPLY_TLS_ONLY);
     c->lingers = true;
-    conn_close_after_output(c);
+    conn_end_because(c, "plaintext on a TLS port");
 }
 
 static bool begin_tls(struct conn *c)

@@ -751,7 +751,7 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx)
     server_stop_listening(s);
     for (struct conn *c = s->first, *next; c != NULL; c = next) {
         next = server_next_conn(c);
-        conn_finish(c);
+        conn_finish(c, "the node is shutting down");
     }
     drop_dirty(s);
     uv_close((uv_handle_t *)&s->prepare, on_handle_closed);

@@ -91,6 +91,11 @@ enum log_level log_get_level(void)
     return out.level;
 }
 
+bool log_is_debug(void)
+{
+    return out.level >= LOG_DEBUG;
+}
+
 void log_reopen(void)
 {
     if (out.path[0] == '\0')

@@ -21,6 +21,7 @@ int log_begin(const char *path, enum log_level level);
 void log_set_json(bool is_json);
 void log_set_level(enum log_level level);
 enum log_level log_get_level(void);
+bool log_is_debug(void);
 /* Open the same path anew, for a log rotator that has moved the file (SIGHUP). */
 void log_reopen(void);
 void log_end(void);
@@ -31,4 +32,4 @@ void log_write(enum log_level level, const char *format, ...) __attribute__((for
 #define log_warning(...) log_write(LOG_WARNING, __VA_ARGS__)
 #define log_info(...) log_write(LOG_INFO, __VA_ARGS__)
 /* The arguments are evaluated only when the level is on. */
-#define log_debug(...) ((void)(log_get_level() >= LOG_DEBUG && (log_write(LOG_DEBUG, __VA_ARGS__), true)))
+#define log_debug(...) ((void)(log_is_debug() && (log_write(LOG_DEBUG, __VA_ARGS__), true)))

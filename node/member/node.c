@@ -517,7 +517,8 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
                     .reserve_bytes = n->config.disk_reserve_bytes,
                     .keep_entries = n->config.log_keep_entries,
                     .keep_bytes = n->config.log_keep_bytes,
-                    .snapshot_bytes_per_s = n->config.snapshot_bytes_per_s},
+                    .snapshot_bytes_per_s = n->config.snapshot_bytes_per_s,
+                    .logs_debug = log_is_debug},
         .wants_vote = n->joined && n->join.wants_vote,
         .replaces = n->joined ? n->join.replaces : 0,
         .value_bytes_max = n->config.max_value_bytes,
@@ -580,7 +581,8 @@ static int open_links(struct node *n, char error[256])
                               .on_up = on_up,
                               .on_down = on_down,
                               .on_lost = on_lost,
-                              .on_log = on_link_log};
+                              .on_log = on_link_log,
+                              .logs_debug = log_is_debug};
     choose_proofs(&o);
     memcpy(o.cluster_id, n->cluster_id, sizeof o.cluster_id);
     return links_open(&o, error, &n->links) == 0 ? 0 : NODE_EXIT_LISTEN;

@@ -73,6 +73,9 @@ void link_conn_close(struct link_conn *c, const char *format, ...)
     va_start(args, format);
     vsnprintf(c->why, sizeof c->why, format, args);
     va_end(args);
+    if (c->id != 0) /* links_noise() reports connections that never completed a handshake. */
+        links_log(c->l, LINK_DEBUG, "connection %s node %llu %s: %s", c->dialled ? "to" : "from",
+                  (unsigned long long)c->id, c->dialled && !c->was_up ? "failed" : "closed", c->why);
     enum link_state before = c->state;
     c->state = LINK_CLOSING;
     *c->link = c->next;

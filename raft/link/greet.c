@@ -205,6 +205,7 @@ static void hello_received(struct link_conn *c, const struct frame_greeting *g)
         return;
     }
     c->id = g->from;
+    links_log(l, LINK_DEBUG, "accepted a connection from node %llu", (unsigned long long)c->id);
     conn_welcome(c, g->version_max < FRAME_VERSION_MAX ? g->version_max : FRAME_VERSION_MAX);
     if (c->state != LINK_CLOSING)
         peer_accept(p, c, g);

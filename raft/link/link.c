@@ -18,7 +18,7 @@
 
 void links_log(struct links *l, enum link_level level, const char *format, ...)
 {
-    if (l->closing)
+    if (l->closing || (level == LINK_DEBUG && (l->o.logs_debug == NULL || !l->o.logs_debug())))
         return;
     char line[LOG_LINE_MAX];
     va_list args;

@@ -13,7 +13,8 @@
 
 struct links;
 
-enum link_level { LINK_ERROR = 0, LINK_WARNING = 1, LINK_INFO = 2 }; /* As the log callback of replica.h. */
+/* As the log callback of replica.h. */
+enum link_level { LINK_ERROR = 0, LINK_WARNING = 1, LINK_INFO = 2, LINK_DEBUG = 3 };
 
 #define LINKS_PEERS_MAX 64     /* Peers known at once, told or admitted. */
 #define LINKS_STRANGERS_MAX 64 /* Accepted connections that have not yet said who they are. */
@@ -68,6 +69,7 @@ struct links_options {
     /* The peer refused us: code is an enum frame_refusal, text its words. May be NULL. Called for every attempt. */
     void (*on_refused)(void *ctx, uint64_t peer, const struct frame_greeting *g);
     void (*on_log)(void *ctx, enum link_level level, const char *text);
+    bool (*logs_debug)(void); /* Does the owner want LINK_DEBUG lines now? NULL: never. */
 };
 
 /* Listen, and be ready for links_peer(). Everything in options but ctx, loop and the functions is copied. On failure -1

@@ -193,6 +193,7 @@ void link_peer_dial(struct link_peer *p)
     p->dialled = c;
     char host[LINKS_ADDRESS_MAX], port[8];
     struct sockaddr_storage address;
+    links_log(p->l, LINK_DEBUG, "connecting to node %llu at %s", (unsigned long long)p->id, link_peer_place(p));
     link_conn_deadline(c, p->l->o.connect_timeout_ms);
     if (!link_address_split(link_peer_place(p), host, port) || host[0] == '\0' || atoi(port) == 0)
         link_conn_close(c, "invalid address, expected HOST:PORT");
