@@ -102,7 +102,7 @@ static void close_behind_newcomers(uv_timer_t *timer)
 static void on_drained(void *ctx)
 {
     struct daemon *d = ctx;
-    log_info("everything in flight is finished");
+    log_info("drained: no requests are in flight");
     uv_timer_init(&d->loop, &d->newcomers);
     d->newcomers.data = d;
     uv_timer_start(&d->newcomers, close_behind_newcomers, 0, NEWCOMERS_LOOK_MS);
@@ -115,7 +115,7 @@ static void drain(struct daemon *d, const char *why)
     if (d->draining)
         return;
     d->draining = true;
-    log_info("%s: ending; no new clients, finishing what is in flight", why);
+    log_info("%s: shutting down; rejecting new clients and finishing requests in flight", why);
     server_stop_listening(d->server);
     node_drain(d->node, on_drained, d);
 }
@@ -131,7 +131,7 @@ static void on_damaged(void *ctx)
 {
     struct daemon *d = ctx;
     d->heals = !d->draining;
-    drain(d, "the state is damaged");
+    drain(d, "the state is corrupt");
 }
 
 static void reread(struct daemon *d)
@@ -186,7 +186,7 @@ static int start_log(const struct config *config)
 static int say_error(const struct config *config, int status, const char *error)
 {
     if (status == NODE_EXIT_DATA_DIR)
-        log_error("cannot start on data_dir %s: %s", config->data_dir, error);
+        log_error("cannot start with data_dir %s: %s", config->data_dir, error);
     else
         log_error("cannot start: %s", error);
     return status;
@@ -231,7 +231,7 @@ static int serve(struct daemon *d)
     uv_run(&d->loop, UV_RUN_DEFAULT);
     node_close(d->node);
     page_close(d->page);
-    log_info(d->heals ? "starting again, to get another state" : "ended");
+    log_info(d->heals ? "restarting to resync the state from another node" : "shutdown complete");
     return NODE_EXIT_DRAINED;
 }
 
@@ -239,7 +239,7 @@ static int serve(struct daemon *d)
 static int start_again(char **argv)
 {
     execv("/proc/self/exe", argv);
-    fprintf(stderr, "holdfastd: cannot start itself again: %s\n", strerror(errno));
+    fprintf(stderr, "holdfastd: cannot restart to resync the state: %s; start the node again\n", strerror(errno));
     return NODE_EXIT_DATA_DIR;
 }
 
@@ -303,7 +303,7 @@ int main(int argc, char **argv)
         printf("holdfastd " HOLDFAST_VERSION "\n");
         return 0;
     case CONFIG_CHECK:
-        printf("holdfastd: the settings are good\n");
+        printf("holdfastd: the settings are valid\n");
         return 0;
     case CONFIG_RUN:
         break;

@@ -77,12 +77,12 @@ static void report(const struct draft *d, struct server *server)
     struct user u;
     if (strstr(d->taken, "requirepass") != NULL && node_user(server_node(server), bytes_of_text(USER_DEFAULT), &u) &&
         !u.nopass)
-        log_warning("reload: requirepass has no effect, as the cluster has a password of its own: change that by "
-                    "CONFIG SET requirepass");
+        log_warning("reload: requirepass has no effect, because the cluster-wide password overrides it: change that "
+                    "password with CONFIG SET requirepass");
     if (d->taken[0] != '\0' && d->running.audit_file[0] != '\0')
         audit_file_write(&d->running, "reload", json_pack("{ss}", "settings", d->taken));
     if (d->left[0] != '\0')
-        log_warning("reload: only a restart changes %s", d->left);
+        log_warning("reload: a restart is required to change %s", d->left);
     if (d->taken[0] != '\0')
         log_write(LOG_AUDIT, "reload: changed %s", d->taken);
     else
@@ -98,6 +98,6 @@ void reload_settings(struct reload *r, struct server *server)
     if (d != NULL && take(r, server, d, why))
         report(d, server);
     else
-        log_error("reload: %s; all settings stay as they were", why);
+        log_error("reload failed, and no setting was changed: %s", why);
     free(d);
 }

@@ -36,7 +36,7 @@ static void look_up(const char *address, char why[128])
     if (rc == 0)
         try_address(found, why);
     else if (rc == EAI_NONAME || rc == EAI_AGAIN || rc == EAI_FAIL || rc == EAI_NODATA)
-        snprintf(why, 128, "nobody knows that name yet (%s)", gai_strerror(rc));
+        snprintf(why, 128, "the host name does not resolve yet (%s)", gai_strerror(rc));
     if (rc == 0)
         freeaddrinfo(found);
 }

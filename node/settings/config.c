@@ -1,4 +1,5 @@
-/* config.c - the table of settings. A row says what a setting accepts, its default, and its text in --help. */
+/* config.c - the table of settings. A row says what a setting accepts, its default, and its description.
+ * --help prints the rows (help.c), and docs/reference/settings.md is generated from --help. */
 #include "node/settings/config_internal.h"
 #include <ctype.h>
 #include <stdarg.h>
@@ -10,132 +11,195 @@
 #define GIB (1024ull * MIB)
 
 static const struct config_setting settings[] = {
-    {"node_id", SETTING_ID, false, FIELD(node_id), 0, UINT32_MAX, "0",
-     "This node's number, one of members. 0: that of the entry that is peer_listen, or of the only one; for a node "
-     "that joins the next free one."},
-    {"cluster_name", SETTING_TEXT, false, FIELD(cluster_name), 1, 63, "holdfast",
-     "Nodes of different clusters refuse each other: name and members make the cluster id of a new one."},
-    {"data_dir", SETTING_PATH, false, FIELD(data_dir), 1, 4000, "./data",
-     "Folder for the log and the state. Made if missing."},
-    {"listen", SETTING_ADDRESS, false, FIELD(listen), 0, 0, "127.0.0.1:7401", "Address for clients."},
-    {"advertise", SETTING_ADDRESS, false, FIELD(advertise), 0, 0, "",
-     "Address that others are told for clients of this node; needed when listen is 0.0.0.0 or ::. Default: listen."},
-    {"metrics_listen", SETTING_ADDRESS, false, FIELD(metrics_listen), 0, 0, "",
-     "Address for HTTP: a page for browsers, /metrics, /livez and /readyz. Default: none."},
-    {"page_lock_names", SETTING_SWITCH, true, FIELD(page_lock_names), 0, 1, "no",
-     "The page at metrics_listen shows the names of locks, which may be those of keys."},
-    {"peer_listen", SETTING_ADDRESS, false, FIELD(peer_listen), 0, 0, "",
-     "Address for the other nodes. Default: this node's entry of members."},
-    {"members", SETTING_MEMBERS, false, FIELD(members), 0, 0, "",
-     "The first set of nodes: id=host:port,id=host:port,... of their peer addresses; later, where else they may be. "
-     "Default: this node alone."},
-    {"join", SETTING_ADDRESSES, false, FIELD(join), 0, 0, "",
-     "Client addresses of a running cluster, host:port,...: with an empty data_dir, become a member of it."},
-    {"join_token", SETTING_SECRET, false, FIELD(join_token), 0, 127, "",
-     "Secret for joining: from 'holdfast member token', or this same setting of the node that is asked."},
-    {"join_token_file", SETTING_PATH, false, FIELD(join_token_file), 0, 4000, "",
-     "File that holds join_token. Default: systemd's credential join_token, if there is one."},
-    {"auto_join", SETTING_SWITCH, false, FIELD(auto_join), 0, 1, "no",
-     "For containers: with an empty data_dir, join, in the place of whoever had this peer_listen; found the cluster "
-     "only if all of members are empty."},
-    {"learner", SETTING_SWITCH, false, FIELD(learner), 0, 1, "no",
-     "When joining: stay a learner, which follows the log and has no vote."},
-    {"replace", SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
-     "When joining: take the place of this node, which is removed. 0: of nobody."},
-    {"requirepass", SETTING_SECRET, true, FIELD(requirepass), 0, 1024, "",
-     "Password that clients need at this node, unless ACL SETUSER has given the default user one. Default: none."},
-    {"requirepass_file", SETTING_PATH, false, FIELD(requirepass_file), 0, 4000, "",
-     "File that holds requirepass. Default: systemd's credential requirepass, if there is one."},
-    {"inherit_protection", SETTING_SWITCH, false, FIELD(inherit_protection), 0, 1, "yes",
+    {"node_id", GROUP_NODE, SETTING_ID, false, FIELD(node_id), 0, UINT32_MAX, "0",
+     "The id of this node, as listed in 'members'. With 0, the node takes the id of the entry that matches "
+     "peer_listen, or of the only entry, and a joining node gets the next free id. Never give the id of a lost node to "
+     "a new node."},
+    {"cluster_name", GROUP_NODE, SETTING_TEXT, false, FIELD(cluster_name), 1, 63, "holdfast",
+     "The name of the cluster, which must be the same on all nodes. A new cluster derives its cluster id from "
+     "cluster_name and 'members'. Nodes with different cluster ids reject each other."},
+    {"data_dir", GROUP_NODE, SETTING_PATH, false, FIELD(data_dir), 1, 4000, "./data",
+     "The directory for the Raft log and the state file. It is created if it is missing."},
+    {"members", GROUP_NODE, SETTING_MEMBERS, false, FIELD(members), 0, 0, "",
+     "The initial members and their peer addresses. The list must be the same on all nodes that bootstrap a cluster. "
+     "After that, the cluster tracks its own membership, and this list only supplies alternative addresses.",
+     "this node alone"},
+    {"feature_level_max", GROUP_NODE, SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",
+     "The highest feature level that this node lets the cluster reach. Set it on any one member before an upgrade, so "
+     "that you can still roll back. With 0, the level rises as soon as all members support the next level."},
+
+    {"listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(listen), 0, 0, "127.0.0.1:7401",
+     "The address on which the node accepts clients. Set a password before you listen on an address that other "
+     "machines can reach."},
+    {"advertise", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(advertise), 0, 0, "",
+     "The client address that the node publishes to clients and to other nodes. Set it when 'listen' is 0.0.0.0 or "
+     "[::].",
+     "the value of 'listen'"},
+    {"peer_listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(peer_listen), 0, 0, "",
+     "The address on which the node accepts other nodes.", "this node's entry in 'members', or 127.0.0.1:7501"},
+    {"metrics_listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(metrics_listen), 0, 0, "",
+     "The HTTP address for the web UI, /metrics, /livez and /readyz. The port has no authentication, and is opened "
+     "only if this is set."},
+    {"page_lock_names", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(page_lock_names), 0, 1, "no",
+     "Show lock names in the web UI. Lock names often contain key names."},
+    {"tcp_backlog", GROUP_NETWORK, SETTING_COUNT, false, FIELD(tcp_backlog), 1, 65535, "511",
+     "The maximum number of client connections that wait to be accepted."},
+    {"tcp_keepalive_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(tcp_keepalive_s), 0, 86400, "300s",
+     "The idle time before TCP keepalive probes start on a client connection. 0 disables them. A change applies to new "
+     "connections."},
+    {"client_idle_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(client_idle_s), 0, 31536000, "0",
+     "Close a client connection that has been idle for this long. Blocked clients and subscribers are exempt. 0 "
+     "disables the timeout."},
+
+    {"join", GROUP_JOINING, SETTING_ADDRESSES, false, FIELD(join), 0, 0, "",
+     "The client addresses of members of a running cluster. A node with an empty data_dir asks these members to add it "
+     "to the cluster. Requires peer_listen."},
+    {"join_token", GROUP_JOINING, SETTING_SECRET, false, FIELD(join_token), 0, 127, "",
+     "The token that this node presents when it joins, as printed by 'holdfast member token'. A member also accepts "
+     "its own join_token from joining nodes, with no expiry."},
+    {"join_token_file", GROUP_JOINING, SETTING_PATH, false, FIELD(join_token_file), 0, 4000, "",
+     "A file that contains the value of join_token.", "the systemd credential join_token, if present"},
+    {"learner", GROUP_JOINING, SETTING_SWITCH, false, FIELD(learner), 0, 1, "no",
+     "Join as a learner, which replicates the log but does not vote."},
+    {"replace", GROUP_JOINING, SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
+     "Join in place of the member with this id, which is then removed. 0 replaces no member."},
+    {"auto_join", GROUP_JOINING, SETTING_SWITCH, false, FIELD(auto_join), 0, 1, "no",
+     "Let a node with an empty data_dir choose how to start, for use in containers. If all nodes in 'members' are "
+     "empty, they bootstrap the cluster. Otherwise the node joins, and replaces any member that had its peer address. "
+     "Requires 'join', join_token and at least 3 members."},
+
+    {"requirepass", GROUP_AUTHENTICATION, SETTING_SECRET, true, FIELD(requirepass), 0, 1024, "",
+     "The password of the user 'default' on this node. A cluster-wide password, set with ACL SETUSER or CONFIG SET, "
+     "overrides it. A reload can set or change the password, but cannot remove it."},
+    {"requirepass_file", GROUP_AUTHENTICATION, SETTING_PATH, false, FIELD(requirepass_file), 0, 4000, "",
+     "A file that contains the value of requirepass.", "the systemd credential requirepass, if present"},
+    {"inherit_protection", GROUP_AUTHENTICATION, SETTING_SWITCH, false, FIELD(inherit_protection), 0, 1, "yes",
      "Enforce the cluster's password and TLS requirements even if this node's settings lack them."},
-    {"audit_file", SETTING_PATH, false, FIELD(audit_file), 0, 4000, "",
-     "File for logins, refusals and what operators change, as lines of JSON; -: standard error. Default: none."},
-    {"feature_level_max", SETTING_COUNT, true, FIELD(feature_level_max), 0, 255, "0",
-     "The cluster's feature level does not rise past this, so that an upgrade can be taken back; 0: it rises when all "
-     "members can."},
-    {"tls_cert_file", SETTING_PATH, false, FIELD(tls_cert_file), 0, 1023, "",
-     "This node's certificate, in PEM. With it, listen takes TLS beside plain connections. Read again when it "
-     "changes."},
-    {"tls_key_file", SETTING_PATH, false, FIELD(tls_key_file), 0, 1023, "", "Its key. Default: in tls_cert_file."},
-    {"tls_ca_file", SETTING_PATH, false, FIELD(tls_ca_file), 0, 1023, "",
-     "The authorities whose certificates are believed. With it, join asks by TLS."},
-    {"tls_listen", SETTING_ADDRESS, false, FIELD(tls_listen), 0, 0, "",
-     "A second address for clients, which takes TLS only. Default: none."},
-    {"tls_only", SETTING_SWITCH, false, FIELD(tls_only), 0, 1, "no", "listen takes no plain connections."},
-    {"tls_client_certs", SETTING_SWITCH, false, FIELD(tls_client_certs), 0, 1, "no",
-     "Clients that speak TLS must show a certificate by tls_ca_file."},
-    {"metrics_tls", SETTING_SWITCH, false, FIELD(metrics_tls), 0, 1, "no",
-     "metrics_listen speaks HTTPS instead of HTTP."},
-    {"peer_tls", SETTING_TEXT, false, FIELD(peer_tls), 0, 15, "no",
-     "Certificates between nodes: no, accept, send or require. A running cluster takes these steps one by one."},
-    {"peer_secret_file", SETTING_PATH, false, FIELD(peer_secret_file), 0, 1023, "",
-     "A secret by which nodes without certificates know each other. Default: the systemd credential peer_secret, if "
-     "any."},
-    {"peer_secret_use", SETTING_TEXT, false, FIELD(peer_secret_use), 0, 15, "",
-     "The steps of peer_tls, for that secret. Default: require, if there is one."},
-    {"election_timeout_ms", SETTING_MS, false, FIELD(election_timeout_ms), 50, 60000, "600",
-     "A leader unheard of for so long is replaced."},
-    {"heartbeat_ms", SETTING_MS, false, FIELD(heartbeat_ms), 5, 10000, "60",
-     "How often a leader speaks; at most a fifth of election_timeout_ms."},
-    {"read_lease", SETTING_SWITCH, false, FIELD(read_lease), 0, 1, "no",
-     "A leader answers reads for 5 ms without asking a majority. They stay linearizable unless its clock runs less "
-     "than half as fast as another node's, or stops, as when a machine is suspended or migrated."},
-    {"request_timeout_ms", SETTING_MS, true, FIELD(request_timeout_ms), 10, 600000, "1500",
-     "After so long a command is answered with what is known of it. Keep it below the clients' own timeout."},
-    {"max_key_bytes", SETTING_BYTES, true, FIELD(max_key_bytes), 1, 1 * MIB, "64k", "Longest key."},
-    {"max_value_bytes", SETTING_BYTES, true, FIELD(max_value_bytes), 1, 512 * MIB, "8m", "Longest value."},
-    {"max_request_bytes", SETTING_BYTES, true, FIELD(max_request_bytes), 64 * KIB, 1 * GIB, "16m",
-     "Largest request, all arguments together."},
-    {"max_args", SETTING_SIZE, true, FIELD(max_args), 16, 1024 * KIB, "65536", "Most arguments of one request."},
-    {"max_inline_bytes", SETTING_BYTES, true, FIELD(max_inline_bytes), 64, 1 * MIB, "64k", "Longest inline command."},
-    {"max_pipeline", SETTING_SIZE, true, FIELD(max_pipeline), 1, 10000000, "10000",
-     "Commands of one connection under way; past that it is not read."},
-    {"max_output_bytes", SETTING_BYTES, true, FIELD(max_output_bytes), 64 * KIB, 64 * GIB, "64m",
-     "Replies one connection may leave unread before it is closed."},
-    {"max_clients", SETTING_COUNT, true, FIELD(max_clients), 1, 1000000, "10000", "Most client connections."},
-    {"max_queue_bytes", SETTING_BYTES, false, FIELD(max_queue_bytes), 1 * MIB, 64 * GIB, "256m",
-     "Commands waiting in this node; past that they are refused with OVERLOADED."},
-    {"history_bytes", SETTING_BYTES, false, FIELD(history_bytes), 0, 64 * GIB, "16m",
-     "Memory for the last changes of keys, which HISTORY answers from; 0: none."},
-    {"cache_bytes", SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "256m",
-     "Memory for rows. Many TTLs take up to an eighth more."},
-    {"flush_interval_ms", SETTING_MS, false, FIELD(flush_interval_ms), 1, 3600000, "300s",
-     "How long changes wait at most before they are written into the state file (the log has them at once)."},
-    {"checkpoint_bytes", SETTING_BYTES, false, FIELD(checkpoint_bytes), 1 * MIB, 64 * GIB, "64m",
-     "The state file is checkpointed when its journal has grown so far."},
-    {"segment_bytes", SETTING_BYTES, false, FIELD(segment_bytes), 64 * KIB, 4 * GIB, "64m", "Size of a log file."},
-    {"log_memory_bytes", SETTING_BYTES, false, FIELD(log_memory_bytes), 1 * MIB, 64 * GIB, "64m",
-     "Recent log entries kept in memory."},
-    {"log_keep_entries", SETTING_COUNT64, false, FIELD(log_keep_entries), 0, UINT64_MAX / 2, "100000",
-     "Log entries kept behind the checkpoint, for followers that were away."},
-    {"log_keep_bytes", SETTING_BYTES64, false, FIELD(log_keep_bytes), 0, UINT64_MAX / 2, "256m",
-     "The same in bytes; whichever is less."},
-    {"snapshot_bytes_per_s", SETTING_BYTES64, false, FIELD(snapshot_bytes_per_s), 0, UINT64_MAX / 2, "64m",
-     "How fast a copy of the state is made and sent to a node that joins or was away for long; 0: as fast as it goes."},
-    {"disk_reserve_bytes", SETTING_BYTES64, false, FIELD(disk_reserve_bytes), 0, UINT64_MAX / 2, "64m",
-     "With less free space on the disk, writes other than deletes are refused with MISCONF."},
-    {"disk_timeout_ms", SETTING_MS, false, FIELD(disk_timeout_ms), 0, 86400000, "30000",
-     "A node whose disk does not answer for so long exits; 0: it waits for ever."},
-    {"scrub_interval_s", SETTING_SECONDS, false, FIELD(scrub_interval_s), 0, 31536000, "86400",
-     "How often all of the state file is looked at, and once after each start; 0: only when asked (SCRUB START)."},
-    {"log_level", SETTING_LEVEL, true, FIELD(log_level), 0, 0, "info", "error, warning, info or debug."},
-    {"log_file", SETTING_PATH, false, FIELD(log_file), 0, 4000, "", "File to log to. Default: standard error."},
-    {"log_json", SETTING_SWITCH, false, FIELD(log_json), 0, 1, "no", "Log lines of JSON: time, level, message."},
-    {"tcp_backlog", SETTING_COUNT, false, FIELD(tcp_backlog), 1, 65535, "511", "Clients that may wait to be accepted."},
-    {"tcp_keepalive_s", SETTING_SECONDS, true, FIELD(tcp_keepalive_s), 0, 86400, "300",
-     "Silent client connections are probed after so long; 0: never."},
-    {"client_idle_s", SETTING_SECONDS, true, FIELD(client_idle_s), 0, 31536000, "0",
-     "Clients idle for so long are closed; 0: never."},
-    {"slowlog_log_slower_than", SETTING_US, true, FIELD(slowlog_log_slower_than), 0, INT64_MAX, "10000",
-     "Requests that took so many microseconds are noted for SLOWLOG; -1: none are."},
-    {"slowlog_max_len", SETTING_SIZE, true, FIELD(slowlog_max_len), 0, CONFIG_SLOWLOG_MAX, "128",
-     "Slow requests that are kept."},
-    {"latency_monitor_threshold", SETTING_MS, true, FIELD(latency_monitor_threshold), 0, 86400000, "100",
-     "What took so long is noted for LATENCY; 0: nothing is."},
-    {"cluster_facade", SETTING_SWITCH, false, FIELD(cluster_facade), 0, 1, "no",
-     "Be a Redis Cluster of one shard for clients that know it: all slots are the leader's, the others its replicas."},
-    {"sentinel_name", SETTING_TEXT, false, FIELD(sentinel_name), 1, 63, "mymaster",
-     "What clients of Redis Sentinel call the master they ask for: it is the leader."},
+    {"audit_file", GROUP_AUTHENTICATION, SETTING_PATH, false, FIELD(audit_file), 0, 4000, "",
+     "The file for the audit log, which records logins, denied requests and administrative commands as JSON lines. '-' "
+     "means standard error."},
+
+    {"tls_cert_file", GROUP_TLS, SETTING_PATH, false, FIELD(tls_cert_file), 0, 1023, "",
+     "This node's certificate, in PEM format. With a certificate, 'listen' accepts both TLS and plain connections. The "
+     "node reloads the certificate, key and CA files when they change."},
+    {"tls_key_file", GROUP_TLS, SETTING_PATH, false, FIELD(tls_key_file), 0, 1023, "",
+     "The private key of the certificate, in PEM format.", "the key in tls_cert_file"},
+    {"tls_ca_file", GROUP_TLS, SETTING_PATH, false, FIELD(tls_ca_file), 0, 1023, "",
+     "The CA certificates that this node trusts, in PEM format. If it is set, the node also uses TLS to join."},
+    {"tls_listen", GROUP_TLS, SETTING_ADDRESS, false, FIELD(tls_listen), 0, 0, "",
+     "A second client address, which accepts only TLS. Requires tls_cert_file."},
+    {"tls_only", GROUP_TLS, SETTING_SWITCH, false, FIELD(tls_only), 0, 1, "no",
+     "Reject plain connections on 'listen'. Requires tls_cert_file."},
+    {"tls_client_certs", GROUP_TLS, SETTING_SWITCH, false, FIELD(tls_client_certs), 0, 1, "no",
+     "Require TLS clients to present a certificate that was issued by a CA in tls_ca_file. Requires tls_only or "
+     "tls_listen."},
+    {"metrics_tls", GROUP_TLS, SETTING_SWITCH, false, FIELD(metrics_tls), 0, 1, "no",
+     "Serve HTTPS instead of HTTP on metrics_listen. Requires tls_cert_file."},
+    {"peer_tls", GROUP_TLS, SETTING_TEXT, false, FIELD(peer_tls), 0, 15, "no",
+     "Mutual TLS between nodes: 'no', 'accept', 'send' or 'require'. With 'accept', the node accepts TLS and plain "
+     "connections. With 'send', it also connects with TLS. With 'require', it also rejects plain connections. Take a "
+     "running cluster through these modes in order. All modes except 'no' need tls_cert_file and tls_ca_file."},
+    {"peer_secret_file", GROUP_TLS, SETTING_PATH, false, FIELD(peer_secret_file), 0, 1023, "",
+     "A file with a shared secret that authenticates and encrypts the connections between nodes, as an alternative to "
+     "peer_tls.",
+     "the systemd credential peer_secret, if present"},
+    {"peer_secret_use", GROUP_TLS, SETTING_TEXT, false, FIELD(peer_secret_use), 0, 15, "",
+     "How the node uses the peer secret: 'no', 'accept', 'send' or 'require'. The modes are those of peer_tls.",
+     "'require' if there is a secret, otherwise 'no'"},
+
+    {"election_timeout_ms", GROUP_TIMING, SETTING_MS, false, FIELD(election_timeout_ms), 50, 60000, "600ms",
+     "How long followers wait for a silent leader before they elect a new leader. Raise it, and heartbeat_ms, if the "
+     "nodes are far apart or if your largest value takes longer than this to transfer."},
+    {"heartbeat_ms", GROUP_TIMING, SETTING_MS, false, FIELD(heartbeat_ms), 5, 10000, "60ms",
+     "The interval between the leader's heartbeats. It must be at most a fifth of election_timeout_ms."},
+    {"request_timeout_ms", GROUP_TIMING, SETTING_MS, true, FIELD(request_timeout_ms), 10, 600000, "1500ms",
+     "How long a command may wait for the cluster. After that, the node returns an error that says whether the command "
+     "may have been applied. Keep it below the clients' own timeouts, so that they receive this error."},
+    {"read_lease", GROUP_TIMING, SETTING_SWITCH, false, FIELD(read_lease), 0, 1, "no",
+     "Let the leader serve reads for 5 ms after a quorum has confirmed it, which saves a round trip. Reads stay "
+     "linearizable only if no node's monotonic clock stops or runs at less than half the speed of another's. A clock "
+     "can stop when a virtual machine is suspended or migrated."},
+
+    {"max_clients", GROUP_LIMITS, SETTING_COUNT, true, FIELD(max_clients), 1, 1000000, "10000",
+     "The maximum number of client connections. At startup, the node lowers it if the process cannot get enough file "
+     "descriptors."},
+    {"max_key_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_key_bytes), 1, 1 * MIB, "64k",
+     "The maximum size of a key."},
+    {"max_value_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_value_bytes), 1, 512 * MIB, "8m",
+     "The maximum size of a value, and of any other argument that is not a key. Whatever this setting is, a single "
+     "write cannot exceed 63 MiB."},
+    {"max_request_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_request_bytes), 64 * KIB, 1 * GIB, "16m",
+     "The maximum size of a request with all its arguments, and of a transaction. It must be at least max_key_bytes "
+     "plus max_value_bytes."},
+    {"max_args", GROUP_LIMITS, SETTING_SIZE, true, FIELD(max_args), 16, 1024 * KIB, "65536",
+     "The maximum number of arguments in a request."},
+    {"max_inline_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_inline_bytes), 64, 1 * MIB, "64k",
+     "The maximum size of an inline command, which is a command sent as a line of text."},
+    {"max_pipeline", GROUP_LIMITS, SETTING_SIZE, true, FIELD(max_pipeline), 1, 10000000, "10000",
+     "The maximum number of commands in flight on a connection. At the limit, the node pauses reading from that "
+     "connection."},
+    {"max_output_bytes", GROUP_LIMITS, SETTING_BYTES, true, FIELD(max_output_bytes), 64 * KIB, 64 * GIB, "64m",
+     "The maximum size of the replies that a client has not read yet. The node disconnects a client that exceeds it."},
+    {"max_queue_bytes", GROUP_LIMITS, SETTING_BYTES, false, FIELD(max_queue_bytes), 1 * MIB, 64 * GIB, "256m",
+     "The maximum total size of the commands that wait for the cluster on this node. Further commands fail with "
+     "OVERLOADED. It must be at least max_request_bytes."},
+
+    {"cache_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "256m",
+     "The memory for the cache of the state file. The data set can be larger than the cache. With many TTLs, the node "
+     "uses up to an eighth more."},
+    {"history_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(history_bytes), 0, 64 * GIB, "16m",
+     "The memory for recent key changes, which HISTORY returns. 0 keeps no history."},
+    {"flush_interval_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(flush_interval_ms), 1, 3600000, "300s",
+     "The longest time before a change is written to the state file. Changes get there within seconds under light "
+     "load, and early when many have accumulated. Durability does not depend on this setting: a write is fsynced to "
+     "the Raft log before it is acknowledged."},
+    {"checkpoint_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(checkpoint_bytes), 1 * MIB, 64 * GIB, "64m",
+     "Checkpoint the state file when its SQLite write-ahead log reaches this size."},
+    {"segment_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(segment_bytes), 64 * KIB, 4 * GIB, "64m",
+     "The size of a segment file of the Raft log."},
+    {"log_memory_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(log_memory_bytes), 1 * MIB, 64 * GIB, "64m",
+     "The memory for caching recent Raft log entries."},
+    {"log_keep_entries", GROUP_STORAGE, SETTING_COUNT64, false, FIELD(log_keep_entries), 0, UINT64_MAX / 2, "100000",
+     "The number of entries before the last checkpoint that log compaction keeps, so that a follower can catch up "
+     "without a snapshot. The lower of log_keep_entries and log_keep_bytes applies."},
+    {"log_keep_bytes", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(log_keep_bytes), 0, UINT64_MAX / 2, "256m",
+     "The size of the entries before the last checkpoint that log compaction keeps. Between checkpoints, the log can "
+     "grow to twice this size."},
+    {"snapshot_bytes_per_s", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(snapshot_bytes_per_s), 0, UINT64_MAX / 2,
+     "64m",
+     "The rate limit, per second, for creating and sending a snapshot, and for creating a backup. 0 disables the "
+     "limit."},
+    {"disk_reserve_bytes", GROUP_STORAGE, SETTING_BYTES64, false, FIELD(disk_reserve_bytes), 0, UINT64_MAX / 2, "64m",
+     "The free disk space to keep in reserve. When the leader has less, writes fail with MISCONF until space is freed. "
+     "Reads and deletes still work."},
+    {"disk_timeout_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(disk_timeout_ms), 0, 86400000, "30s",
+     "Exit with status 4 if the disk does not respond for this long. 0 disables the timeout."},
+    {"scrub_interval_s", GROUP_STORAGE, SETTING_SECONDS, false, FIELD(scrub_interval_s), 0, 31536000, "86400s",
+     "The interval between scrubs. A scrub scans the whole state file for corruption, at a low rate. The first scrub "
+     "starts shortly after startup. With 0, only SCRUB START starts a scrub."},
+
+    {"log_level", GROUP_LOGGING, SETTING_LEVEL, true, FIELD(log_level), 0, 0, "info",
+     "The lowest severity to log: 'error', 'warning', 'info' or 'debug'. The debug level adds client connections, peer "
+     "connection attempts, votes and election steps, flushes and log compaction."},
+    {"log_file", GROUP_LOGGING, SETTING_PATH, false, FIELD(log_file), 0, 4000, "",
+     "The file to log to. SIGHUP reopens it, for log rotation.", "standard error"},
+    {"log_json", GROUP_LOGGING, SETTING_SWITCH, false, FIELD(log_json), 0, 1, "no",
+     "Write each log line as a JSON object with the fields 'time', 'level' and 'message'."},
+    {"slowlog_log_slower_than", GROUP_LOGGING, SETTING_US, true, FIELD(slowlog_log_slower_than), 0, INT64_MAX, "10000",
+     "Record requests that take at least this many microseconds in the slow log, which SLOWLOG and 'holdfast slow' "
+     "show. -1 disables the slow log."},
+    {"slowlog_max_len", GROUP_LOGGING, SETTING_SIZE, true, FIELD(slowlog_max_len), 0, CONFIG_SLOWLOG_MAX, "128",
+     "The number of requests that the slow log keeps."},
+    {"latency_monitor_threshold", GROUP_LOGGING, SETTING_MS, true, FIELD(latency_monitor_threshold), 0, 86400000,
+     "100ms",
+     "Record requests, and phases of requests, that take at least this long as LATENCY events. 0 disables the latency "
+     "monitor."},
+
+    {"cluster_facade", GROUP_REDIS, SETTING_SWITCH, false, FIELD(cluster_facade), 0, 1, "no",
+     "Appear as a Redis Cluster with one shard, for clients that run in cluster mode. The leader owns all slots, and "
+     "the other nodes appear as its replicas. Use the same value on all nodes."},
+    {"sentinel_name", GROUP_REDIS, SETTING_TEXT, false, FIELD(sentinel_name), 1, 63, "mymaster",
+     "The master name that Redis Sentinel clients ask for. It resolves to the leader."},
 };
 #define SETTINGS_N (sizeof settings / sizeof *settings)
 _Static_assert(SETTINGS_N <= CONFIG_SETTINGS_MAX, "raise CONFIG_SETTINGS_MAX");
@@ -178,11 +242,6 @@ const char *config_setting_name(const struct config_setting *setting)
     return setting->name;
 }
 
-const char *config_setting_help(const struct config_setting *setting)
-{
-    return setting->help;
-}
-
 bool config_setting_is_live(const struct config_setting *setting)
 {
     return setting->live;
@@ -191,31 +250,4 @@ bool config_setting_is_live(const struct config_setting *setting)
 bool config_setting_is_secret(const struct config_setting *setting)
 {
     return setting->type == SETTING_SECRET;
-}
-
-/* ---- Help ---- */
-
-void config_print_help(void)
-{
-    printf("holdfastd " HOLDFAST_VERSION " - one node of a Holdfast cluster\n\n"
-           "usage: holdfastd [--config FILE] [--check] [--SETTING VALUE]...\n\n"
-           "  --config FILE   read settings from FILE (name = value lines; also HOLDFAST_CONFIG)\n"
-           "  --check         check the settings and exit\n"
-           "  --version       say the version and exit\n"
-           "  --help          this text\n\n"
-           "Settings, with their defaults. A flag goes before the environment, the environment before the file.\n"
-           "--max-key-bytes is HOLDFAST_MAX_KEY_BYTES in the environment and max_key_bytes in the file. Sizes take\n"
-           "k, m and g (of 1024), durations ms and s, addresses are host:port.\n\n");
-    for (size_t i = 0; i < SETTINGS_N; i++) {
-        char flag[64];
-        snprintf(flag, sizeof flag, "--%s", settings[i].name);
-        for (char *c = flag; *c != '\0'; c++)
-            *c = *c == '_' ? '-' : *c;
-        printf("  %-27s %s%s%s%s\n", flag, settings[i].help, *settings[i].fallback != '\0' ? " [" : "",
-               settings[i].fallback, *settings[i].fallback != '\0' ? "]" : "");
-    }
-    printf("\nExit status: 0 drained after SIGTERM, SIGINT or SHUTDOWN; 1 bad settings; 2 data directory foreign, "
-           "corrupt,\n"
-           "locked or not writable; 3 cannot listen; 4 the disk failed at run time; 5 out of memory or internal "
-           "failure;\n6 the cluster has removed this node, or its disk is not the one it had.\n");
 }

@@ -13,7 +13,7 @@ struct config_member {
     char address[256]; /* host:port of its peer listener */
 };
 
-#define CONFIG_WHICH_MEMBER "node_id is missing: members names %zu nodes, and nothing says which of them this is"
+#define CONFIG_WHICH_MEMBER "node_id is missing: members names %zu nodes; set node_id to the id of this node"
 
 /* The steps by which a running cluster takes up a proof between its nodes. */
 enum config_step { STEP_UNKNOWN = -1, STEP_NO, STEP_ACCEPT, STEP_SEND, STEP_REQUIRE };
@@ -103,7 +103,6 @@ struct config_setting;
 const struct config_setting *config_setting_at(size_t i);
 const struct config_setting *config_setting_find(const char *name, size_t len);
 const char *config_setting_name(const struct config_setting *setting);
-const char *config_setting_help(const struct config_setting *setting);
 /* May CONFIG SET change it while the node runs? */
 bool config_setting_is_live(const struct config_setting *setting);
 bool config_setting_is_secret(const struct config_setting *setting);

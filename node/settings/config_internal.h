@@ -1,5 +1,5 @@
 /* config_internal.h - what the table of settings (config.c) shares with the value parsers (values.c), the sources
- * (sources.c) and the cross-checks (cross_check.c). */
+ * (sources.c), the cross-checks (cross_check.c) and the help text (help.c). */
 #pragma once
 #include "node/settings/config.h"
 
@@ -25,15 +25,36 @@ enum setting_type {
     SETTING_US,        /* int64_t microseconds, or -1 */
 };
 
+/* The headings of --help, in order. */
+enum setting_group {
+    GROUP_NODE,
+    GROUP_NETWORK,
+    GROUP_JOINING,
+    GROUP_AUTHENTICATION,
+    GROUP_TLS,
+    GROUP_TIMING,
+    GROUP_LIMITS,
+    GROUP_STORAGE,
+    GROUP_LOGGING,
+    GROUP_REDIS,
+    GROUPS_N,
+};
+
 struct config_setting {
     const char *name;
+    enum setting_group group;
     enum setting_type type;
     bool live;
     size_t offset, size;
     uint64_t min, max;
     const char *fallback; /* The default, as text. */
-    const char *help;
+    const char *help;     /* Full sentences. help.c adds the default, the range and whether a restart is needed. */
+    const char *if_unset; /* What applies when fallback is empty; NULL: nothing does. */
 };
+
+#define CONFIG_RANGE_MAX 64
+/* Writes the range of a numeric setting in the setting's unit, such as "64k to 1g". */
+void config_format_range(const struct config_setting *setting, char text[CONFIG_RANGE_MAX]);
 
 /* Write the message into error, and return -1. */
 int config_fail(char error[CONFIG_ERROR_MAX], const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -23,10 +23,13 @@ static int check_join(struct config *config, char error[CONFIG_ERROR_MAX])
     if (config->peer_listen[0] == '\0' && self != NULL)
         strcpy(config->peer_listen, self->address);
     if (config->peer_listen[0] == '\0')
-        return config_fail(error, "join needs peer_listen: the address at which the other nodes find this one");
+        return config_fail(error,
+                           "join needs peer_listen: set it to the address at which other nodes can reach this node");
     config_split_address(config->peer_listen, host, sizeof host, port, sizeof port);
     if (host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
-        return config_fail(error, "peer_listen must be an address that the other nodes can dial, not %.100s",
+        return config_fail(error,
+                           "peer_listen is the wildcard address %.100s: a joining node needs an address that other "
+                           "nodes can connect to",
                            config->peer_listen);
     return 0;
 }
@@ -47,15 +50,17 @@ static void guess_node_id(struct config *config)
 static int check_auto_join(struct config *config, char error[CONFIG_ERROR_MAX])
 {
     if (config->join[0] == '\0' || config->join_token[0] == '\0')
-        return config_fail(error, "auto_join needs join and join_token, the same on all nodes");
+        return config_fail(error, "auto_join needs join and join_token: set both to the same values on all nodes");
     if (config->n_members < AUTO_JOIN_MEMBERS_MIN)
-        return config_fail(error, "auto_join needs at least %d members: fewer cannot replace a lost one",
-                           AUTO_JOIN_MEMBERS_MIN);
+        return config_fail(
+            error,
+            "auto_join needs at least %d nodes in members, not %zu: a smaller cluster cannot replace a lost node",
+            AUTO_JOIN_MEMBERS_MIN, config->n_members);
     if (config_step_named(config->peer_tls) != STEP_NO)
-        return config_fail(error,
-                           "auto_join takes new ids, which no certificate names: use peer_secret_file, not peer_tls");
+        return config_fail(error, "auto_join cannot be used with peer_tls, because it assigns node ids that no "
+                                  "certificate names: use peer_secret_file instead");
     if (config->replace != 0)
-        return config_fail(error, "auto_join finds out which node to replace: leave replace out");
+        return config_fail(error, "auto_join chooses the node to replace by itself: remove the setting replace");
     for (size_t i = 0; i < config->n_members && config->node_id == 0; i++)
         if (strcmp(config->members[i].address, config->peer_listen) == 0)
             config->node_id = config->members[i].id;
@@ -80,7 +85,8 @@ static int check_members(struct config *config, char error[CONFIG_ERROR_MAX])
     if (self == NULL && config->node_id_is_guessed)
         return config_fail(error, CONFIG_WHICH_MEMBER, config->n_members);
     if (self == NULL)
-        return config_fail(error, "members does not contain this node, node_id %" PRIu64, config->node_id);
+        return config_fail(error, "node_id %" PRIu64 " is not in members: correct node_id, or add this node to members",
+                           config->node_id);
     config->listens_by_members = config->peer_listen[0] == '\0' && !config->listens_by_default;
     if (config->peer_listen[0] == '\0')
         strcpy(config->peer_listen, self->address);
@@ -111,18 +117,19 @@ static int check_tls(const struct config *c, char error[CONFIG_ERROR_MAX])
         {"metrics_tls", c->metrics_tls, false},
     };
     if (peers == STEP_UNKNOWN)
-        return config_fail(error, "peer_tls: '%s' is not no, accept, send or require", c->peer_tls);
+        return config_fail(error, "peer_tls: invalid value '%s': expected no, accept, send or require", c->peer_tls);
     if (c->peer_secret_use[0] != '\0' && config_step_named(c->peer_secret_use) == STEP_UNKNOWN)
-        return config_fail(error, "peer_secret_use: '%s' is not no, accept, send or require", c->peer_secret_use);
+        return config_fail(error, "peer_secret_use: invalid value '%s': expected no, accept, send or require",
+                           c->peer_secret_use);
     for (size_t i = 0; i < sizeof uses / sizeof *uses; i++) {
         if (uses[i].is_set && c->tls_cert_file[0] == '\0')
-            return config_fail(error, "%s needs tls_cert_file", uses[i].name);
+            return config_fail(error, "%s needs tls_cert_file: set it to this node's certificate", uses[i].name);
         if (uses[i].is_set && uses[i].needs_ca && c->tls_ca_file[0] == '\0')
-            return config_fail(error, "%s needs tls_ca_file", uses[i].name);
+            return config_fail(error, "%s needs tls_ca_file: set it to the CA certificate", uses[i].name);
     }
     if (c->tls_client_certs && !c->tls_only && c->tls_listen[0] == '\0')
-        return config_fail(error,
-                           "tls_client_certs needs tls_only or tls_listen: a plain connection shows no certificate");
+        return config_fail(error, "tls_client_certs needs tls_only or tls_listen: otherwise a client could avoid the "
+                                  "check with a plain connection");
     return 0;
 }
 
@@ -131,23 +138,23 @@ int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
     if (check_members(config, error) != 0 || check_tls(config, error) != 0)
         return -1;
     if (config->listen[0] == '\0')
-        return config_fail(error, "listen must not be empty");
+        return config_fail(error, "listen is empty: set it to host:port, or remove the setting");
     if (config->advertise[0] == '\0')
         strcpy(config->advertise, config->listen);
     if (strcmp(config->listen, config->peer_listen) == 0)
-        return config_fail(error, "listen and peer_listen are the same address, %.200s", config->listen);
+        return config_fail(error, "listen and peer_listen are both %.200s: use different ports", config->listen);
     if ((uint64_t)config->heartbeat_ms * HEARTBEATS_PER_ELECTION > config->election_timeout_ms)
         return config_fail(error,
-                           "heartbeat_ms (%u) must be at most a fifth of election_timeout_ms (%u), or one late message "
-                           "deposes a leader",
+                           "heartbeat_ms (%u) must be at most a fifth of election_timeout_ms (%u): lower heartbeat_ms "
+                           "or raise election_timeout_ms",
                            config->heartbeat_ms, config->election_timeout_ms);
     if (config->max_request_bytes < config->max_value_bytes ||
         config->max_request_bytes - config->max_value_bytes < config->max_key_bytes)
-        return config_fail(error, "max_request_bytes (%zu) must have room for the longest value and key (%zu + %zu)",
+        return config_fail(error,
+                           "max_request_bytes (%zu) must be at least max_value_bytes (%zu) plus max_key_bytes (%zu)",
                            config->max_request_bytes, config->max_value_bytes, config->max_key_bytes);
     if (config->max_queue_bytes < config->max_request_bytes)
-        return config_fail(error,
-                           "max_queue_bytes (%zu) must have room for the largest request (max_request_bytes, %zu)",
+        return config_fail(error, "max_queue_bytes (%zu) must be at least max_request_bytes (%zu)",
                            config->max_queue_bytes, config->max_request_bytes);
     return 0;
 }

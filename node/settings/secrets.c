@@ -39,14 +39,14 @@ static int load(struct secret s, char *const *environment, char error[CONFIG_ERR
 {
     char credential[PATH_MAX], why[SETTINGS_WHY_MAX];
     if (*s.value != '\0' && *s.file != '\0') {
-        snprintf(error, CONFIG_ERROR_MAX, "%s and %s_file are both set: leave out one", s.name, s.name);
+        snprintf(error, CONFIG_ERROR_MAX, "%s and %s_file are both set: remove one of them", s.name, s.name);
         return -1;
     }
     if (*s.value == '\0' && *s.file == '\0' && find_credential(environment, s.name, credential))
         s.file = credential;
     if (*s.file == '\0' || settings_read_secret(s.file, s.value, s.cap, why))
         return 0;
-    snprintf(error, CONFIG_ERROR_MAX, "%s_file: %.300s: %s", s.name, s.file, why);
+    snprintf(error, CONFIG_ERROR_MAX, "%s_file: cannot use %.300s: %s", s.name, s.file, why);
     return -1;
 }
 
@@ -67,7 +67,7 @@ int secrets_within_reach(char error[CONFIG_ERROR_MAX])
     snprintf(path, sizeof path, "%s/.", folder);
     if (access(path, F_OK) == 0 || errno == ENOENT) /* There may be no folder where there are none. */
         return 0;
-    snprintf(error, CONFIG_ERROR_MAX, "cannot look at systemd's credentials in %.300s: %s", folder, strerror(errno));
+    snprintf(error, CONFIG_ERROR_MAX, "cannot access the systemd credentials in %.300s: %s", folder, strerror(errno));
     return -1;
 }
 

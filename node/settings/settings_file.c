@@ -135,7 +135,7 @@ static bool unquote(struct settings_file *f, char **value)
     if (v[0] != '"' && v[0] != '\'')
         return true;
     if (end == NULL || end[1] != '\0') {
-        snprintf(f->why, sizeof f->why, "the value begins with %c and does not end with it", v[0]);
+        snprintf(f->why, sizeof f->why, "the value starts with a quote (%c) but does not end with one", v[0]);
         return false;
     }
     *end = '\0';
@@ -179,18 +179,18 @@ bool settings_read_secret(const char *path, char *ret, size_t cap, char why[SETT
 {
     struct settings_file f;
     if (!settings_open(&f, path)) {
-        snprintf(why, SETTINGS_WHY_MAX, "%s", errno != 0 ? strerror(errno) : "it is not a text");
+        snprintf(why, SETTINGS_WHY_MAX, "%s", errno != 0 ? strerror(errno) : SETTINGS_NOT_TEXT);
         return false;
     }
     size_t len = strcspn(f.next, "\r\n");
     bool ok = strspn(f.next, BLANKS) < len && len < cap && f.next[len + strspn(f.next + len, "\r\n \t")] == '\0';
     bool is_binary = f.starts_with_nul && !is_ascii(f.next); /* Most bytes decode as some UTF-16 text. */
     if (is_binary)
-        snprintf(why, SETTINGS_WHY_MAX, "it starts with a NUL byte: save the secret as UTF-8 text");
+        snprintf(why, SETTINGS_WHY_MAX, "the file starts with a NUL byte: save the secret as UTF-8 text");
     else if (ok)
         snprintf(ret, cap, "%.*s", (int)len, f.next);
     else
-        snprintf(why, SETTINGS_WHY_MAX, "it must hold one line of 1 to %zu bytes", cap - 1);
+        snprintf(why, SETTINGS_WHY_MAX, "the file must contain one line of 1 to %zu bytes", cap - 1);
     explicit_bzero(f.next, len);
     settings_close(&f);
     return ok && !is_binary;

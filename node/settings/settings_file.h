@@ -22,6 +22,7 @@ struct settings_line {
     bool may_be_cut; /* An unquoted value ended at a comment that could be part of it, as in "abc #def". */
 };
 
+#define SETTINGS_NOT_TEXT "the file is not UTF-8 or UTF-16 text"
 /* False: it cannot be read; errno says why, or 0 when it is no text. */
 bool settings_open(struct settings_file *f, const char *path);
 /* False at the end, or at a line with something wrong in it. */

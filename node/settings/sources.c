@@ -63,17 +63,19 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
     snprintf(where, sizeof where, "%.200s:%u", r->path, line->number);
     const struct config_setting *setting = setting_of(r, line, &value);
     if (setting == NULL && line->all[0] == '[')
-        return config_fail(r->error, "%s: there are no sections, as %.60s would begin one", where, line->all);
+        return config_fail(r->error, "%s: sections are not supported: remove the line %.60s", where, line->all);
     if (setting == NULL && line->value == NULL)
-        return config_fail(r->error, "%s: not a line of the form name = value", where);
+        return config_fail(r->error, "%s: invalid line: expected name = value", where);
     if (setting == NULL)
         return config_fail(r->error, "%s: unknown setting '%.*s'%s", where, (int)strcspn(line->name, " \t"), line->name,
-                           strpbrk(line->name, " \t") != NULL ? " and more before the =" : "");
+                           strpbrk(line->name, " \t") != NULL ? " followed by more text: expected name = value"
+                                                              : ": see holdfastd --help");
     unsigned *set_in = &r->set_in[setting - config_setting_at(0)];
     if (*set_in != 0 && setting->type != SETTING_MEMBERS)
-        return config_fail(r->error, "%s: %s stands in line %u already", where, setting->name, *set_in);
+        return config_fail(r->error, "%s: %s is already set on line %u: remove one of the two lines", where,
+                           setting->name, *set_in);
     if (line->may_be_cut && config_setting_is_secret(setting))
-        return config_fail(r->error, "%s: %s would end at a # or ; that starts a comment: put the value in quotes",
+        return config_fail(r->error, "%s: %s contains a # or ; that would start a comment: put the value in quotes",
                            where, setting->name);
     *set_in = line->number;
     r->last = setting;
@@ -87,7 +89,8 @@ static int load_file(struct config *config, const char *path, char error[CONFIG_
     struct settings_line line;
     int rc = 0;
     if (!settings_open(&file, path))
-        return config_fail(error, "cannot read %.300s: %s", path, errno != 0 ? strerror(errno) : "it is not a text");
+        return config_fail(error, "cannot read config file %.300s: %s", path,
+                           errno != 0 ? strerror(errno) : SETTINGS_NOT_TEXT);
     config->n_members = 0; /* Lines of members add up, but not to a default. */
     while (rc == 0 && settings_next(&file, &line))
         rc = take_line(&r, &line);
@@ -134,7 +137,7 @@ static int check_spelling(char *const *environment, char error[CONFIG_ERROR_MAX]
         snprintf(word, sizeof word, "%.*s", (int)(len - (sizeof prefix - 1)), name);
         const struct config_setting *meant = meant_setting(word);
         if (meant != NULL && config_setting_find(word, strlen(word)) == NULL)
-            return config_fail(error, "HOLDFAST_%s: there is no such setting; is %s meant?", word, meant->name);
+            return config_fail(error, "HOLDFAST_%s: unknown setting: did you mean %s?", word, meant->name);
     }
     return 0;
 }
@@ -209,13 +212,13 @@ static int walk_flags(int argc, char *const *argv, struct config *config, const 
 {
     for (int i = 1; i < argc; i++) {
         struct flag flag;
-        if (!parse_flag(argv[i], &flag))
-            return config_fail(error, "'%.100s' is not a flag; try --help", argv[i]);
+        if (!parse_flag(strcmp(argv[i], "-h") == 0 ? "--help" : argv[i], &flag))
+            return config_fail(error, "unexpected argument '%.100s': see holdfastd --help", argv[i]);
         if (flag.value == NULL && is_action(flag.name, ret_action))
             continue;
         const struct config_setting *setting = config_setting_find(flag.name, strlen(flag.name));
         if (setting == NULL && strcmp(flag.name, "config") != 0)
-            return config_fail(error, "unknown flag %.*s; try --help", (int)strcspn(argv[i], "="), argv[i]);
+            return config_fail(error, "unknown flag %.*s: see holdfastd --help", (int)strcspn(argv[i], "="), argv[i]);
         const char *shown = argv[i];
         bool is_switch = setting != NULL && setting->type == SETTING_SWITCH;
         bool is_secret = setting != NULL && secrets_must_have_value(setting);

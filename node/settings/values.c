@@ -150,17 +150,18 @@ static int add_member(struct config *config, char *entry, char error[CONFIG_ERRO
     const char *rest;
     uint64_t id;
     if (!digits(entry, &rest, &id) || id < 1 || id > UINT32_MAX || *rest != '=' || !is_address(rest + 1))
-        return config_fail(error, "'%.100s' is not id=host:port", entry);
+        return config_fail(error, "invalid entry '%.100s': expected id=host:port with an id of 1 or more", entry);
     if (strlen(rest + 1) >= sizeof config->members[0].address)
-        return config_fail(error, "the address of %" PRIu64 " is too long", id);
+        return config_fail(error, "the address of node %" PRIu64 " is too long (limit: %zu bytes)", id,
+                           sizeof config->members[0].address - 1);
     for (size_t i = 0; i < config->n_members; i++) {
         if (config->members[i].id == id)
-            return config_fail(error, "node %" PRIu64 " stands there twice", id);
+            return config_fail(error, "node %" PRIu64 " is listed twice: give each node its own id", id);
         if (strcmp(config->members[i].address, rest + 1) == 0)
-            return config_fail(error, "address %.100s stands there twice", rest + 1);
+            return config_fail(error, "address %.100s is listed twice: give each node its own address", rest + 1);
     }
     if (config->n_members == CONFIG_MEMBERS_MAX)
-        return config_fail(error, "more than %d members", CONFIG_MEMBERS_MAX);
+        return config_fail(error, "too many members (limit: %d)", CONFIG_MEMBERS_MAX);
     struct config_member *m = &config->members[config->n_members++];
     m->id = id;
     strcpy(m->address, rest + 1);
@@ -224,18 +225,18 @@ static int set_text(struct config *config, const struct config_setting *setting,
     char path[PATH_MAX];
     const char *given = value;
     if (setting->type == SETTING_PATH && !in_home(value, path, &value))
-        return config_fail(error, "'%.100s': only a shell knows what ~ is here; give the whole path", given);
+        return config_fail(error, "cannot expand the ~ in '%.100s': use an absolute path", given);
     if (setting->type == SETTING_LEVEL && (value = level_named(value)) == NULL)
-        return config_fail(error, "'%.100s' is not error, warning, info or debug", given);
+        return config_fail(error, "invalid value '%.100s': expected error, warning, info or debug", given);
     size_t len = strlen(value);
     if (setting->type == SETTING_ADDRESS && len > 0 && !is_address(value))
-        return config_fail(error, "'%.100s' is not host:port", value);
+        return config_fail(error, "invalid address '%.100s': expected host:port, or [host]:port for IPv6", value);
     if (setting->type == SETTING_ADDRESSES && len > 0 && !are_addresses(value))
-        return config_fail(error, "'%.100s' is not host:port,host:port,...", value);
+        return config_fail(error, "invalid address list '%.100s': expected host:port,host:port,...", value);
     if ((setting->type == SETTING_TEXT || setting->type == SETTING_PATH) && len < setting->min)
-        return config_fail(error, "must not be empty");
+        return config_fail(error, "the value is empty: set a value, or remove the setting");
     if (len >= setting->size)
-        return config_fail(error, "longer than %zu bytes", setting->size - 1);
+        return config_fail(error, "the value is too long (%zu bytes; limit: %zu)", len, setting->size - 1);
     memcpy(field(config, setting), value, len + 1);
     return 0;
 }
@@ -249,7 +250,7 @@ static int set_switch(struct config *config, const struct config_setting *settin
             *(bool *)field(config, setting) = i % 2 != 0;
             return 0;
         }
-    return config_fail(error, "'%.100s' is not yes or no", value);
+    return config_fail(error, "invalid value '%.100s': expected yes or no", value);
 }
 
 static int set_number(struct config *config, const struct config_setting *setting, const char *value,
@@ -268,16 +269,18 @@ static int set_number(struct config *config, const struct config_setting *settin
     else
         ok = count_from_text(value, &n);
     if (!ok)
-        return config_fail(error, "'%.100s' is not %s", value,
-                           bytes                              ? "a size (such as 64k, 8m, 1g)"
-                           : setting->type == SETTING_MS      ? "a duration (such as 500ms or 2s)"
-                           : setting->type == SETTING_SECONDS ? "a duration in seconds (such as 300s)"
+        return config_fail(error, "invalid value '%.100s': expected %s", value,
+                           bytes                              ? "a size such as 64k, 8m or 1g"
+                           : setting->type == SETTING_MS      ? "a duration such as 500ms or 2s"
+                           : setting->type == SETTING_SECONDS ? "a number of seconds such as 300s"
                            : setting->type == SETTING_US      ? "a number of microseconds, or -1"
-                                                              : "a number");
+                                                              : "a whole number");
     bool none = setting->type == SETTING_US && n == UINT64_MAX; /* Stored, it is -1. */
-    if (!none && (n < setting->min || n > setting->max))
-        return config_fail(error, "%s is out of range: from %" PRIu64 " to %" PRIu64, value, setting->min,
-                           setting->max);
+    if (!none && (n < setting->min || n > setting->max)) {
+        char range[CONFIG_RANGE_MAX];
+        config_format_range(setting, range);
+        return config_fail(error, "%.100s is out of range: expected %s", value, range);
+    }
     store_number(config, setting, n);
     return 0;
 }
@@ -320,6 +323,26 @@ static int format_bytes(uint64_t n, char *text, size_t cap)
     for (; n != 0 && n % 1024 == 0 && unit < 3; unit++)
         n /= 1024;
     return snprintf(text, cap, "%" PRIu64 "%s", n, units[unit]);
+}
+
+static void format_with_unit(enum setting_type type, uint64_t n, char *text, size_t cap)
+{
+    if (n != 0 && (type == SETTING_BYTES || type == SETTING_BYTES64))
+        format_bytes(n, text, cap);
+    else if (n != 0 && type == SETTING_MS)
+        snprintf(text, cap, "%" PRIu64 "%s", n % 1000 == 0 ? n / 1000 : n, n % 1000 == 0 ? "s" : "ms");
+    else
+        snprintf(text, cap, "%" PRIu64 "%s", n, n != 0 && type == SETTING_SECONDS ? "s" : "");
+}
+
+void config_format_range(const struct config_setting *setting, char text[CONFIG_RANGE_MAX])
+{
+    char min[24] = "-1", max[24] = "2^63-1";
+    if (setting->type != SETTING_US)
+        format_with_unit(setting->type, setting->min, min, sizeof min);
+    if (setting->max != INT64_MAX)
+        format_with_unit(setting->type, setting->max, max, sizeof max);
+    snprintf(text, CONFIG_RANGE_MAX, "%s to %s", min, max);
 }
 
 int config_format(const struct config *config, const struct config_setting *setting, char *text, size_t cap)

@@ -124,31 +124,33 @@ static void mistakes_are_told_with_their_place(void **state)
     static const struct {
         const char *text, *want;
     } rows[] = {
-        {"node_id = 1\nfoo = 2\n", "F:2: unknown setting 'foo'"},
-        {"\n\nmax_clients = many\n", "F:3: max_clients: 'many' is not a number"},
-        {"max_clients = 0\n", "F:1: max_clients: 0 is out of range: from 1 to 1000000"},
-        {"max_key_bytes = 1x\n", "F:1: max_key_bytes: '1x' is not a size (such as 64k, 8m, 1g)"},
+        {"node_id = 1\nfoo = 2\n", "F:2: unknown setting 'foo': see holdfastd --help"},
+        {"\n\nmax_clients = many\n", "F:3: max_clients: invalid value 'many': expected a whole number"},
+        {"max_clients = 0\n", "F:1: max_clients: 0 is out of range: expected 1 to 1000000"},
+        {"max_key_bytes = 2m\n", "F:1: max_key_bytes: 2m is out of range: expected 1 to 1m"},
+        {"heartbeat_ms = 1\n", "F:1: heartbeat_ms: 1 is out of range: expected 5ms to 10s"},
+        {"client_idle_s = 99999999\n", "F:1: client_idle_s: 99999999 is out of range: expected 0 to 31536000s"},
+        {"max_key_bytes = 1x\n", "F:1: max_key_bytes: invalid value '1x': expected a size such as 64k, 8m or 1g"},
         {"max_key_bytes = 99999999999999999999g\n",
-         "F:1: max_key_bytes: '99999999999999999999g' is not a size (such as 64k, 8m, 1g)"},
+         "F:1: max_key_bytes: invalid value '99999999999999999999g': expected a size such as 64k, 8m or 1g"},
         {"request_timeout_ms = 5 minutes\n",
-         "F:1: request_timeout_ms: '5 minutes' is not a duration (such as 500ms or 2s)"},
-        {"listen = here\n", "F:1: listen: 'here' is not host:port"},
-        {"listen = ::1:7401\n", "F:1: listen: '::1:7401' is not host:port"},
-        {"log_level = loud\n", "F:1: log_level: 'loud' is not error, warning, info or debug"},
-        {"cluster_name =\n", "F:1: cluster_name: must not be empty"},
-        {"members = 1\n", "F:1: members: '1' is not id=host:port"},
-        {"members = 1=a:1,1=b:1\n", "F:1: members: node 1 stands there twice"},
-        {"members = 1=a:1,2=a:1\n", "F:1: members: address a:1 stands there twice"},
-        {"[limits]\nmax_clients = 5\n", "F:1: there are no sections, as [limits] would begin one"},
-        {"max_clients\n", "F:1: not a line of the form name = value"},
-        {"node_id = 4\nmembers = 1=a:1\n", "members does not contain this node, node_id 4"},
-        {"members = 2=a:1,3=b:1\n",
-         "node_id is missing: members names 2 nodes, and nothing says which of them this is"},
-        {"heartbeat_ms = 200\n", "heartbeat_ms (200) must be at most a fifth of election_timeout_ms (600), or one late "
-                                 "message deposes a leader"},
-        {"listen = 127.0.0.1:7501\n", "listen and peer_listen are the same address, 127.0.0.1:7501"},
+         "F:1: request_timeout_ms: invalid value '5 minutes': expected a duration such as 500ms or 2s"},
+        {"listen = here\n", "F:1: listen: invalid address 'here': expected host:port, or [host]:port for IPv6"},
+        {"listen = ::1:7401\n", "F:1: listen: invalid address '::1:7401': expected host:port, or [host]:port for IPv6"},
+        {"log_level = loud\n", "F:1: log_level: invalid value 'loud': expected error, warning, info or debug"},
+        {"cluster_name =\n", "F:1: cluster_name: the value is empty: set a value, or remove the setting"},
+        {"members = 1\n", "F:1: members: invalid entry '1': expected id=host:port with an id of 1 or more"},
+        {"members = 1=a:1,1=b:1\n", "F:1: members: node 1 is listed twice: give each node its own id"},
+        {"members = 1=a:1,2=a:1\n", "F:1: members: address a:1 is listed twice: give each node its own address"},
+        {"[limits]\nmax_clients = 5\n", "F:1: sections are not supported: remove the line [limits]"},
+        {"max_clients\n", "F:1: invalid line: expected name = value"},
+        {"node_id = 4\nmembers = 1=a:1\n", "node_id 4 is not in members: correct node_id, or add this node to members"},
+        {"members = 2=a:1,3=b:1\n", "node_id is missing: members names 2 nodes; set node_id to the id of this node"},
+        {"heartbeat_ms = 200\n", "heartbeat_ms (200) must be at most a fifth of election_timeout_ms (600): lower "
+                                 "heartbeat_ms or raise election_timeout_ms"},
+        {"listen = 127.0.0.1:7501\n", "listen and peer_listen are both 127.0.0.1:7501: use different ports"},
         {"max_value_bytes = 16m\n",
-         "max_request_bytes (16777216) must have room for the longest value and key (16777216 + 65536)"},
+         "max_request_bytes (16777216) must be at least max_value_bytes (16777216) plus max_key_bytes (65536)"},
     };
     struct load l;
     (void)state;
@@ -176,9 +178,9 @@ static void files_are_read_as_people_write_them(void **state)
     static const struct {
         const char *text, *error;
     } wrong[] = {
-        {"data_dir = \"/var/lib/x\n", "F:1: the value begins with \" and does not end with it"},
+        {"data_dir = \"/var/lib/x\n", "F:1: the value starts with a quote (\") but does not end with one"},
         {"node_id = 1\ndata_dir = ~somebody/x\n",
-         "F:2: data_dir: '~somebody/x': only a shell knows what ~ is here; give the whole path"},
+         "F:2: data_dir: cannot expand the ~ in '~somebody/x': use an absolute path"},
     };
     struct load l;
     (void)state;
@@ -269,17 +271,17 @@ static void bad_flags_and_variables_are_told(void **state)
     char *const environment[] = {"HOLDFAST_NODE_ID=x", NULL};
     (void)state;
     load(&l, NULL, environment, NULL);
-    assert_string_equal(l.error, "HOLDFAST_NODE_ID: node_id: 'x' is not a number");
+    assert_string_equal(l.error, "HOLDFAST_NODE_ID: node_id: invalid value 'x': expected a whole number");
     load(&l, NULL, NULL, FLAGS("--node-id=x"));
-    assert_string_equal(l.error, "--node-id: node_id: 'x' is not a number");
+    assert_string_equal(l.error, "--node-id: node_id: invalid value 'x': expected a whole number");
     load(&l, NULL, NULL, FLAGS("--node-id"));
     assert_string_equal(l.error, "--node-id needs a value");
     load(&l, NULL, NULL, FLAGS("--foo=1"));
-    assert_string_equal(l.error, "unknown flag --foo; try --help");
+    assert_string_equal(l.error, "unknown flag --foo: see holdfastd --help");
     load(&l, NULL, NULL, FLAGS("foo"));
-    assert_string_equal(l.error, "'foo' is not a flag; try --help");
+    assert_string_equal(l.error, "unexpected argument 'foo': see holdfastd --help");
     load(&l, NULL, NULL, FLAGS("--config", "/nonexistent"));
-    assert_string_equal(l.error, "cannot read /nonexistent: No such file or directory");
+    assert_string_equal(l.error, "cannot read config file /nonexistent: No such file or directory");
     load(&l, NULL, NULL, FLAGS("--config", "/tmp"));
     assert_int_equal(l.rc, -1);
 }
@@ -290,7 +292,7 @@ static void a_repeated_line_is_refused(void **state)
     (void)state;
     load(&l, "max_clients = 5\n\nmax_clients = 6\n", NULL, NULL);
     assert_int_equal(l.rc, -1);
-    assert_string_equal(l.error, "F:3: max_clients stands in line 1 already");
+    assert_string_equal(l.error, "F:3: max_clients is already set on line 1: remove one of the two lines");
     load(&l, "members = 1=127.0.0.1:7501\nmembers = 2=127.0.0.1:7502\n", NULL, NULL);
     assert_int_equal(l.rc, 0);
     assert_int_equal(l.config.n_members, 2);
@@ -301,9 +303,9 @@ static void a_misspelt_variable_is_refused(void **state)
     static const struct {
         const char *entry, *error;
     } cases[] = {
-        {"HOLDFAST_DATADIR=/x", "HOLDFAST_DATADIR: there is no such setting; is data_dir meant?"},
-        {"HOLDFAST_max_cleints=/x", "HOLDFAST_max_cleints: there is no such setting; is max_clients meant?"},
-        {"HOLDFAST_LISTN", "HOLDFAST_LISTN: there is no such setting; is listen meant?"},
+        {"HOLDFAST_DATADIR=/x", "HOLDFAST_DATADIR: unknown setting: did you mean data_dir?"},
+        {"HOLDFAST_max_cleints=/x", "HOLDFAST_max_cleints: unknown setting: did you mean max_clients?"},
+        {"HOLDFAST_LISTN", "HOLDFAST_LISTN: unknown setting: did you mean listen?"},
         {"HOLDFAST_NODES=127.0.0.1:7401", ""}, /* The client's. */
         {"HOLDFAST_PASSWORD=x", ""},
         {"HOLDFAST_PORT_7401_TCP=tcp://10.0.0.1:7401", ""}, /* A container's. */
@@ -328,6 +330,10 @@ static void actions_are_seen(void **state)
     assert_int_equal(l.action, CONFIG_CHECK);
     load(&l, NULL, NULL, FLAGS("--help"));
     assert_int_equal(l.action, CONFIG_HELP);
+    load(&l, NULL, NULL, FLAGS("-h"));
+    assert_int_equal(l.action, CONFIG_HELP);
+    load(&l, NULL, NULL, FLAGS("--cluster-name", "-h"));
+    assert_string_equal(l.config.cluster_name, "-h");
     load(&l, NULL, NULL, FLAGS("--version"));
     assert_int_equal(l.action, CONFIG_VERSION);
 }

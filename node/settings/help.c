@@ -1,0 +1,137 @@
+/* help.c - prints --help from the table of settings.
+ * deploy/manuals turns this text into the man page, and tests/docs/settings_page.py into the reference page. Both rely
+ * on the layout: a heading ends in a colon, an entry is indented by two spaces, and its description by eight. */
+#include "node/settings/config_internal.h"
+#include <stdio.h>
+#include <string.h>
+
+#define HELP_COLUMNS 80
+#define HELP_INDENT 8
+
+static const char *const headings[GROUPS_N] = {
+    [GROUP_NODE] = "Node and cluster",
+    [GROUP_NETWORK] = "Network",
+    [GROUP_JOINING] = "Joining a cluster",
+    [GROUP_AUTHENTICATION] = "Authentication and auditing",
+    [GROUP_TLS] = "Encryption",
+    [GROUP_TIMING] = "Timeouts and leases",
+    [GROUP_LIMITS] = "Limits",
+    [GROUP_STORAGE] = "Memory and disk",
+    [GROUP_LOGGING] = "Logging",
+    [GROUP_REDIS] = "Redis compatibility",
+};
+
+static const struct {
+    const char *placeholder;
+    bool has_range;
+} types[] = {
+    [SETTING_TEXT] = {"TEXT"},
+    [SETTING_SECRET] = {"SECRET"},
+    [SETTING_PATH] = {"PATH"},
+    [SETTING_ADDRESS] = {"HOST:PORT"},
+    [SETTING_ADDRESSES] = {"HOST:PORT,..."},
+    [SETTING_MEMBERS] = {"ID=HOST:PORT,..."},
+    [SETTING_LEVEL] = {"LEVEL"},
+    [SETTING_SWITCH] = {"[yes|no]"},
+    [SETTING_ID] = {"ID", true},
+    [SETTING_COUNT] = {"NUMBER", true},
+    [SETTING_SIZE] = {"NUMBER", true},
+    [SETTING_COUNT64] = {"NUMBER", true},
+    [SETTING_BYTES] = {"SIZE", true},
+    [SETTING_BYTES64] = {"SIZE", true},
+    [SETTING_MS] = {"DURATION", true},
+    [SETTING_SECONDS] = {"SECONDS", true},
+    [SETTING_US] = {"MICROSECONDS", true},
+};
+
+static const char introduction[] = "holdfastd " HOLDFAST_VERSION " - one node of a Holdfast cluster\n"
+                                   "\n"
+                                   "Usage: holdfastd [--config FILE] [--check] [--SETTING VALUE]...\n"
+                                   "\n"
+                                   "Every setting has three forms: a flag (--max-clients 500), an environment\n"
+                                   "variable (HOLDFAST_MAX_CLIENTS=500) and a line in the config file\n"
+                                   "(max_clients = 500). A flag overrides the variable, and the variable overrides\n"
+                                   "the file.\n"
+                                   "\n"
+                                   "A SIZE is a number of bytes, or has the suffix k, m or g (powers of 1024).\n"
+                                   "A DURATION is a number of milliseconds, or has the suffix ms or s.\n"
+                                   "A setting marked \"live\" can be changed with SIGHUP or CONFIG SET. Changing any\n"
+                                   "other setting needs a restart.\n"
+                                   "\n"
+                                   "Options:\n"
+                                   "  --config FILE  Read settings from FILE (default: $HOLDFAST_CONFIG).\n"
+                                   "  --check        Validate the settings and exit.\n"
+                                   "  --version      Print the version and exit.\n"
+                                   "  -h, --help     Print this help and exit.\n"
+                                   "\n"
+                                   "Examples:\n"
+                                   "  holdfastd --data-dir ./data\n"
+                                   "        Run a single-node cluster on 127.0.0.1:7401.\n"
+                                   "  holdfastd --node-id 1 --listen n1:7401 --members 1=n1:7501,2=n2:7501,3=n3:7501\n"
+                                   "        Run the first of three nodes, on the host n1.\n"
+                                   "  holdfastd --config /etc/holdfast/holdfast.conf --check\n"
+                                   "        Validate a config file.\n";
+
+static const char conclusion[] = "\n"
+                                 "Signals:\n"
+                                 "  SIGTERM, SIGINT\n"
+                                 "        Transfer leadership, finish the requests in flight, and exit.\n"
+                                 "  SIGHUP\n"
+                                 "        Reload the config file and the TLS files, and reopen the log file.\n"
+                                 "\n"
+                                 "Exit status:\n"
+                                 "  0  The node shut down cleanly after SIGTERM, SIGINT or SHUTDOWN.\n"
+                                 "  1  A setting is invalid, or the cluster rejected the request to join.\n"
+                                 "  2  The data directory is corrupt, in use, not writable, or not this node's.\n"
+                                 "  3  The node cannot listen on one of its addresses.\n"
+                                 "  4  A disk read, write or fsync failed, or the disk timed out.\n"
+                                 "  5  The node ran out of memory, or had an internal error.\n"
+                                 "  6  The node was removed, or its data directory was lost or rolled back.\n";
+
+static void print_wrapped(const char *text)
+{
+    const size_t width = HELP_COLUMNS - HELP_INDENT;
+    while (*text != '\0') {
+        size_t len = strlen(text);
+        const char *space = len > width ? memrchr(text, ' ', width + 1) : NULL;
+        if (space != NULL)
+            len = (size_t)(space - text);
+        printf("%*s%.*s\n", HELP_INDENT, "", (int)len, text);
+        text += len + (space != NULL);
+    }
+}
+
+static const char *default_of(const struct config_setting *s)
+{
+    if (s->fallback[0] != '\0')
+        return s->fallback;
+    return s->if_unset != NULL ? s->if_unset : "none";
+}
+
+static void print_setting(const struct config_setting *s)
+{
+    char range[CONFIG_RANGE_MAX] = "", facts[256];
+    printf("  --");
+    for (const char *c = s->name; *c != '\0'; c++)
+        putchar(*c == '_' ? '-' : *c);
+    printf(" %s\n", types[s->type].placeholder);
+    print_wrapped(s->help);
+    if (types[s->type].has_range)
+        config_format_range(s, range);
+    snprintf(facts, sizeof facts, "(default: %s%s%s%s)", default_of(s), range[0] != '\0' ? "; range: " : "", range,
+             s->live ? "; live" : "");
+    print_wrapped(facts);
+}
+
+void config_print_help(void)
+{
+    const struct config_setting *s;
+    fputs(introduction, stdout);
+    for (enum setting_group group = 0; group < GROUPS_N; group++) {
+        printf("\n%s:\n", headings[group]);
+        for (size_t i = 0; (s = config_setting_at(i)) != NULL; i++)
+            if (s->group == group)
+                print_setting(s);
+    }
+    fputs(conclusion, stdout);
+}
