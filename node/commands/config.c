@@ -183,7 +183,8 @@ static bool change_setting(struct config *changed, const struct config_setting *
     if (is_value(changed, setting, value))
         return true;
     if (config_setting_is_secret(setting) && config_setting_is_live(setting)) {
-        snprintf(why, CONFIG_ERROR_MAX, "it is set for the whole cluster: give it alone, outside of a transaction");
+        snprintf(why, CONFIG_ERROR_MAX,
+                 "the password is set for the whole cluster: send CONFIG SET requirepass alone, outside a transaction");
         return false;
     }
     if (!config_setting_is_live(setting)) {
@@ -220,7 +221,7 @@ static bool change_parameter(struct call *call, struct config *changed, const st
         return true;
     if (p->source == FROM_SETTING)
         return change_setting(changed, setting_named(p->value), value, why);
-    snprintf(why, CONFIG_ERROR_MAX, "this server has nothing that it would change; it stays '%.60s'", now);
+    snprintf(why, CONFIG_ERROR_MAX, "Holdfast cannot change this Redis parameter; its value is '%.60s'", now);
     return false;
 }
 
@@ -252,7 +253,8 @@ static bool clients_fit(const struct config *now, const struct config *changed, 
     if (changed->max_clients <= now->max_clients)
         return true;
     unsigned most = server_fit_clients(changed->max_clients);
-    snprintf(why, CONFIG_ERROR_MAX, "the system allows this process the file descriptors of %u clients", most);
+    snprintf(why, CONFIG_ERROR_MAX, "the open-file limit allows %u clients, not %u: raise the limit (ulimit -n)", most,
+             changed->max_clients);
     return most == changed->max_clients;
 }
 
@@ -264,7 +266,8 @@ static void set_password(struct call *call, struct bytes password)
     if (password.len == 0 && login_is_needless(call->server)) {
         resp_ok(call->out);
     } else if (password.len == 0 && *server_password_hash(call->server) != '\0') {
-        resp_error(call->out, "ERR the settings have a password: remove requirepass from all nodes first");
+        resp_error(call->out, "ERR cannot remove the password while this node's settings have one: remove requirepass "
+                              "from all nodes first");
     } else if (!encoding_has_level(&e, LEVEL_DATABASES)) {
         call_admit(call->node, PREPARED_REFUSED, &e, 0);
         resp_error(call->out, e.error);
@@ -331,7 +334,13 @@ static void run_config_resetstat(struct call *call)
 
 static void run_config_rewrite(struct call *call)
 {
-    resp_error(call->out, REPLY_CONFIG_NO_FILE);
+    const char *file = server_config(call->server)->file;
+    if (file[0] == '\0')
+        resp_error(call->out, REPLY_CONFIG_NO_FILE);
+    else
+        resp_errorf(
+            call->out,
+            "ERR Holdfast does not rewrite %s: edit the file, then send SIGHUP to reload it or restart the node", file);
 }
 
 static void run_config_help(struct call *call)

@@ -1,0 +1,42 @@
+"""What a node says about its settings: --help, the sample config file, and CONFIG REWRITE."""
+import os
+import re
+import subprocess
+
+from cluster import HOLDFASTD, TOP, Cluster, expect
+from stock import read, write
+from test_upgrade import refusal
+
+
+def help_text(flag: str = "--help") -> str:
+    return subprocess.run([HOLDFASTD, flag], capture_output=True, text=True, check=True).stdout
+
+
+def test_help_fits_a_terminal() -> None:
+    text = help_text()
+    expect(help_text("-h") == text, "-h differs from --help")
+    too_wide = [line for line in text.splitlines() if len(line) > 80]
+    expect(not too_wide, "these lines exceed 80 columns: %s", too_wide)
+
+
+def test_sample_file_shows_the_defaults() -> None:
+    defaults = dict(re.findall(r"^  --([a-z-]+) \S+\n(?: {8}.*\n)*? {8}\(default: ([^;)]+)", help_text(), re.M))
+    paragraphs = read(os.path.join(TOP, "deploy", "holdfast.conf")).decode().split("\n\n")
+    shown = [line for p in paragraphs if "Example" not in p for line in re.findall(r"^#(\w+) = (.*)", p, re.M)]
+    wrong = [(name, value) for name, value in shown if defaults[name.replace("_", "-")] != value]
+    expect(len(shown) > 40 and not wrong, "of %d settings, these do not show the default: %s", len(shown), wrong)
+
+
+def test_config_rewrite_names_the_file() -> None:
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        error = refusal(node, "CONFIG", "REWRITE")
+        expect(error == "ERR The server is running without a config file", "without a file: %s", error)
+        path, text = os.path.realpath(node.dir + ".conf"), b"max_args = 100\n"
+        write(path, text)
+        node.kill()
+        node.start(config=path)
+        c.wait_ready().call("CONFIG", "SET", "max_args", 200)
+        error = refusal(node, "CONFIG", "REWRITE")
+        expect(error.startswith("ERR Holdfast does not rewrite %s: edit the file" % path), "with a file: %s", error)
+        expect(read(path) == text, "the file has changed")
