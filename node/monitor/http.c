@@ -118,7 +118,7 @@ static enum MHD_Result answer_site(struct http *h, struct MHD_Connection *c, con
     if (h->site.get != NULL && (strcmp(path, "/") != 0 || wants_html(c)))
         file = h->site.get(h->site.ctx, path);
     if (file.type == NULL)
-        return answer_line(c, MHD_HTTP_NOT_FOUND, "there are /metrics, /livez and /readyz");
+        return answer_line(c, MHD_HTTP_NOT_FOUND, "not found: use /metrics, /livez or /readyz, or open / in a browser");
     return file.bytes != NULL ? answer_file(c, &file) : MHD_NO;
 }
 
@@ -135,7 +135,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
     struct http *h = ctx;
     (void)version, (void)upload, (void)upload_len;
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)
-        return answer_line(c, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD");
+        return answer_line(c, MHD_HTTP_METHOD_NOT_ALLOWED, "method not allowed: use GET or HEAD");
     if (*request == NULL && !has_body(c)) { /* Its head is there. Who is answered so early is hung up on. */
         *request = h;
         return MHD_YES;
@@ -207,7 +207,7 @@ static int open_socket(const char *address, char error[256])
     config_split_address(address, host, sizeof host, port, sizeof port);
     int rc = getaddrinfo(host[0] != '\0' ? host : NULL, port, &hints, &found);
     if (rc != 0) {
-        snprintf(error, 256, "metrics_listen: cannot find the address of %.100s: %s", address, gai_strerror(rc));
+        snprintf(error, 256, "metrics_listen: cannot resolve %.100s: %s", address, gai_strerror(rc));
         return -1;
     }
     int fd = listen_at(found);
@@ -251,7 +251,7 @@ int http_open(const struct config *config, char error[256], struct http **ret)
     else
         close(fd);
     if (h == NULL || h->port == NULL) {
-        snprintf(error, 256, "metrics_listen: the HTTP server does not start");
+        snprintf(error, 256, "metrics_listen: cannot start the HTTP server: out of memory or file descriptors");
         free(h);
         return NODE_EXIT_INTERNAL;
     }

@@ -1,5 +1,9 @@
 /* metrics.c - the same facts as INFO's (node_status, server_stats, commands_counts, node_times), so that the two agree.
- * Source: Prometheus's exposition format 0.0.4 and its advice on names: base units, _total for what only grows. */
+ * Source: Prometheus's exposition format 0.0.4 and its advice on names: base units, _total for what only grows.
+ *
+ * docs/reference/metrics.md is generated from this file by tests/docs/metrics_page.py. A metric is documented by its
+ * HELP text. A comment that opens with two stars gives a heading if it precedes a function, and describes a label, as
+ * "name: text", if it precedes the declaration of a metric. */
 #include "node/monitor/metrics.h"
 #include "node/conn/server.h"
 #include "node/conn/slow.h"
@@ -10,7 +14,6 @@
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -36,13 +39,17 @@ static void head(struct resp_buf *text, const char *name, const char *type, cons
     say(text, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-static void sample(struct resp_buf *text, const char *name, const char *type, const char *help, uint64_t n)
+static void gauge(struct resp_buf *text, const char *name, const char *help, uint64_t n)
 {
-    head(text, name, type, help);
+    head(text, name, "gauge", help);
     say(text, "%s %" PRIu64 "\n", name, n);
 }
 
-/* ---- Histograms ---- */
+static void counter(struct resp_buf *text, const char *name, const char *help, uint64_t n)
+{
+    head(text, name, "counter", help);
+    say(text, "%s %" PRIu64 "\n", name, n);
+}
 
 void metrics_histogram(struct resp_buf *text, const char *name, const char *labels, const struct histogram *h)
 {
@@ -59,26 +66,170 @@ void metrics_histogram(struct resp_buf *text, const char *name, const char *labe
     say(text, "%s_count%s%s%s %" PRIu64 "\n", name, open, labels, close, h->n);
 }
 
-static void put_times(struct resp_buf *text, const struct node *n)
+static void histogram(struct resp_buf *text, const char *name, const char *help, const struct histogram *h)
 {
-    struct node_times t;
-    node_times(n, &t);
-    head(text, "holdfast_queue_seconds", "histogram",
-         "Batches of requests taken in at this node, from their first request until they were sent.");
-    metrics_histogram(text, "holdfast_queue_seconds", "", t.queue);
-    head(text, "holdfast_replication_seconds", "histogram",
-         "While this node led: entries proposed until a majority held them.");
-    metrics_histogram(text, "holdfast_replication_seconds", "", t.replication);
-    head(text, "holdfast_round_seconds", "histogram",
-         "While this node led: batches of reads until its leadership was confirmed.");
-    metrics_histogram(text, "holdfast_round_seconds", "", t.round);
-    head(text, "holdfast_sync_seconds", "histogram", "Syncs of the log to the disk.");
-    metrics_histogram(text, "holdfast_sync_seconds", "", t.sync);
-    head(text, "holdfast_commit_seconds", "histogram",
-         "Batches of writes taken in at this node, from being sent to the log until their answers were known.");
-    metrics_histogram(text, "holdfast_commit_seconds", "", t.commit);
-    head(text, "holdfast_apply_seconds", "histogram", "Log entries with commands being applied to the state.");
-    metrics_histogram(text, "holdfast_apply_seconds", "", t.apply);
+    head(text, name, "histogram", help);
+    metrics_histogram(text, name, "", h);
+}
+
+/* ---- The metrics ---- */
+
+/** Node and leadership */
+static void put_node(struct resp_buf *text, const struct node *n, const struct node_status *s)
+{
+    char why[METRICS_WHY_MAX];
+    /** version: The Holdfast version. */
+    /** node: The node id. */
+    /** cluster: The cluster id. */
+    head(text, "holdfast_info", "gauge", "Always 1. The labels identify this node.");
+    say(text, "holdfast_info{version=\"" HOLDFAST_VERSION "\",node=\"%" PRIu64 "\",cluster=\"%s\"} 1\n", s->id,
+        s->cluster_id);
+    gauge(text, "holdfast_ready", "1 if /readyz returns 200, otherwise 0.", metrics_ready(s, node_is_draining(n), why));
+    gauge(text, "holdfast_feature_level", "The cluster's feature level, as applied on this node.", node_level(n));
+    gauge(text, "holdfast_leads", "1 if this node is the leader, otherwise 0.", s->leader == s->id);
+    gauge(text, "holdfast_leader_id", "The node id of the leader, or 0 if no leader is known.", s->leader);
+    gauge(text, "holdfast_leaderless_seconds", "Time since this node last knew a leader, or 0 if it knows one.",
+          s->leaderless_ms / 1000);
+    gauge(text, "holdfast_term", "The current Raft term.", s->term);
+    counter(text, "holdfast_leader_changes_total", "Times that this node saw leadership move to a different node.",
+            s->leader_changes);
+    counter(text, "holdfast_elections_total", "Elections that this node has won.", s->elections);
+}
+
+/** Members */
+static void put_members(struct resp_buf *text, const struct node_status *s)
+{
+    const struct node_member *end = s->members + s->n_members;
+    /** member: The node id of a member. */
+    /** voter: 1 for a voter, 0 for a learner. */
+    head(text, "holdfast_member_linked", "gauge",
+         "1 if the member is this node or is connected in both directions, otherwise 0.");
+    for (const struct node_member *m = s->members; m < end; m++)
+        say(text, "holdfast_member_linked{member=\"%" PRIu64 "\",voter=\"%d\"} %d\n", m->id, m->voter, m->linked);
+    /** member: The node id of a member. */
+    head(text, "holdfast_member_last_heard_seconds", "gauge",
+         "Time since this node last received a message from the member.");
+    for (const struct node_member *m = s->members; m < end; m++)
+        if (m->last_heard_ms != UINT64_MAX)
+            say(text, "holdfast_member_last_heard_seconds{member=\"%" PRIu64 "\"} %" PRIu64 ".%03" PRIu64 "\n", m->id,
+                m->last_heard_ms / 1000, m->last_heard_ms % 1000);
+    /** member: The node id of a member. */
+    head(text, "holdfast_member_round_trip_seconds", "gauge",
+         "The latest round-trip time to the member, measured once a second.");
+    for (const struct node_member *m = s->members; m < end; m++)
+        if (m->round_trip_us != 0)
+            say(text, "holdfast_member_round_trip_seconds{member=\"%" PRIu64 "\"} %" PRIu64 ".%06" PRIu64 "\n", m->id,
+                m->round_trip_us / 1000000, m->round_trip_us % 1000000);
+}
+
+/** Replication */
+static void put_replication(struct resp_buf *text, const struct node_status *s)
+{
+    gauge(text, "holdfast_commit_index", "The last log index that this node knows to be committed.", s->commit_index);
+    gauge(text, "holdfast_applied_index", "The last log index that this node has applied.", s->applied_index);
+    gauge(text, "holdfast_durable_index", "The last log index that this node has fsynced.", s->durable_index);
+    gauge(text, "holdfast_checkpoint_index", "The last log index that is durable in the state file.",
+          s->checkpoint_index);
+    gauge(text, "holdfast_behind_entries", "Committed entries that this node has not applied yet.", s->behind);
+    counter(text, "holdfast_batches_proposed_total",
+            "Write batches from this node's clients that it proposed as leader.", s->batches_proposed);
+    counter(text, "holdfast_batches_forwarded_total", "Write batches that this node forwarded to the leader.",
+            s->batches_forwarded);
+    counter(text, "holdfast_batches_resent_total", "Write batches that this node sent again, such as after a failover.",
+            s->batches_resent);
+    counter(text, "holdfast_read_rounds_total", "Quorum round trips that this node started, as leader, to serve reads.",
+            s->reads_rounds);
+    counter(text, "holdfast_read_rounds_saved_total", "Quorum round trips that read_lease avoided.",
+            s->read_rounds_saved);
+    counter(text, "holdfast_snapshots_sent_total", "Snapshots that this node has sent.", s->snapshots_sent);
+    counter(text, "holdfast_snapshots_installed_total", "Snapshots that this node has installed.",
+            s->snapshots_installed);
+}
+
+/** Data */
+static void put_data(struct resp_buf *text, const struct node_status *s)
+{
+    gauge(text, "holdfast_revision", "The revision of the data, which grows by one with each change.", s->revision);
+    gauge(text, "holdfast_keys", "Keys in all databases.", s->keys);
+    gauge(text, "holdfast_sessions", "Open sessions in the cluster.", s->sessions);
+    gauge(text, "holdfast_locks", "Locks that have a holder or a waiter.", s->locks);
+    counter(text, "holdfast_expired_keys_total", "Keys that were removed because their TTL expired.", s->expired_total);
+    gauge(text, "holdfast_states_split", "1 if the nodes' states differ and no majority agrees, otherwise 0.",
+          s->split);
+    gauge(text, "holdfast_healing", "1 while this node's state is corrupt or is being resynced, otherwise 0.",
+          s->awaits_state || s->damaged);
+    counter(text, "holdfast_healings_total",
+            "Repairs of a corrupt or missing state, over the life of the data directory.", s->damage.healings);
+}
+
+/** Memory and disk */
+static void put_storage(struct resp_buf *text, struct node *n, const struct node_status *s)
+{
+    gauge(text, "holdfast_cache_bytes", "Memory that the cache of the state file uses.", s->cache_bytes);
+    gauge(text, "holdfast_dirty_bytes", "Size of the applied changes that are not in the state file yet.",
+          s->dirty_bytes);
+    gauge(text, "holdfast_state_file_bytes", "Size of the state file and its write-ahead log, as of the last flush.",
+          s->file_bytes);
+    gauge(text, "holdfast_log_bytes", "Size of the Raft log entries on disk.", s->log_bytes);
+    counter(text, "holdfast_syncs_total", "Fsyncs of the Raft log.", s->syncs);
+    gauge(text, "holdfast_disk_free_bytes", "Free space on the disk of the data directory, as of the last check.",
+          s->disk_free_bytes);
+    gauge(text, "holdfast_disk_reserve_bytes", "The setting disk_reserve_bytes.", s->disk_reserve_bytes);
+    gauge(text, "holdfast_disk_reserve", "1 if the disk has enough free space for writes, otherwise 0.",
+          s->has_disk_reserve);
+    gauge(text, "holdfast_last_backup_timestamp_seconds", "Unix time of the last backup that this node knows of, or 0.",
+          (uint64_t)saver_last_s(node_saver(n)));
+}
+
+/** Connections */
+static void put_connections(struct resp_buf *text, struct server *server)
+{
+    const struct server_stats *s = server_stats(server);
+    gauge(text, "holdfast_clients", "Open client connections.", server_n_clients(server));
+    gauge(text, "holdfast_max_clients", "The limit on client connections that is in effect.",
+          server_config(server)->max_clients);
+    counter(text, "holdfast_connections_total", "Client connections that this node has accepted.", s->connections);
+    counter(text, "holdfast_rejected_connections_total",
+            "Client connections that were rejected or evicted at max_clients.", s->rejected_connections);
+    counter(text, "holdfast_output_cut_off_total", "Clients that were disconnected for exceeding max_output_bytes.",
+            s->output_cut_off);
+    counter(text, "holdfast_input_bytes_total", "Bytes received from clients.", s->input_bytes);
+    counter(text, "holdfast_output_bytes_total", "Bytes sent to clients.", s->output_bytes);
+    counter(text, "holdfast_wrong_passwords_total", "Wrong passwords and join tokens that this node has rejected.",
+            s->denied[DENIED_AUTH]);
+    counter(text, "holdfast_tls_failures_total", "Clients that were disconnected because TLS failed or was not used.",
+            s->tls_failures);
+    gauge(text, "holdfast_tls_expires_timestamp_seconds",
+          "Unix time at which this node's certificate expires, or 0 without TLS.", (uint64_t)trust_expires_s());
+}
+
+/** Requests */
+static void put_requests(struct resp_buf *text, struct server *server, const struct node_status *s)
+{
+    size_t n;
+    const struct command_row *rows = commands_table(&n);
+    const struct server_stats *stats = server_stats(server);
+    /** command: The command name in lowercase. A subcommand is written like `lock|acquire`. */
+    head(text, "holdfast_commands_total", "counter", "Commands that this node has accepted from its clients.");
+    for (size_t i = 0; i < n; i++)
+        if (commands_counts(&rows[i])->calls > 0)
+            say(text, "holdfast_commands_total{command=\"%s\"} %" PRIu64 "\n", rows[i].name,
+                commands_counts(&rows[i])->calls);
+    gauge(text, "holdfast_writes_waiting", "Writes from this node's clients that are queued or in flight.",
+          s->writes_waiting);
+    gauge(text, "holdfast_reads_waiting", "Reads from this node's clients that are queued or in flight.",
+          s->reads_waiting);
+    counter(text, "holdfast_error_replies_total", "Error replies that this node has sent.", stats->errors);
+    /* Zero counts are included. Otherwise a scraper would miss the error that starts a series. */
+    /** code: The first word of the error reply. Codes that scripts invent count as `other`. */
+    head(text, "holdfast_errors_total", "counter", "Error replies that this node has sent, by error code.");
+    for (unsigned i = 0; i < ERROR_CODES_N; i++)
+        say(text, "holdfast_errors_total{code=\"%s\"} %" PRIu64 "\n", error_code_name(i), stats->errors_by_code[i]);
+    /** phase: The longest phase: `queue`, `leader`, `forward`, `sync`, `replication`, `apply`, `round` or `read`. */
+    head(text, "holdfast_slow_requests_total", "counter", "Requests that took at least slowlog_log_slower_than.");
+    for (unsigned i = 0; i < PHASES_N; i++)
+        say(text, "holdfast_slow_requests_total{phase=\"%s\"} %" PRIu64 "\n", phase_name((enum phase)i),
+            server_slow(server)->total[i]);
 }
 
 /* A row's group is its family. Each is summed at its first row. */
@@ -101,122 +252,28 @@ static void put_family(struct resp_buf *text, const char *family)
         metrics_histogram(text, "holdfast_request_seconds", label, &sum);
 }
 
-static void put_requests(struct resp_buf *text)
+/** Latency */
+static void put_latency(struct resp_buf *text, const struct node *node)
 {
     size_t n;
     const struct command_row *rows = commands_table(&n);
-    head(text, "holdfast_request_seconds", "histogram",
-         "Requests that the cluster answered, by family of commands, from being read until their answers.");
+    struct node_times t;
+    node_times(node, &t);
+    /** family: The command group, as in `COMMAND DOCS`. */
+    head(text, "holdfast_request_seconds", "histogram", "Time from reading a request until its reply is known.");
     for (size_t i = 0; i < n; i++)
         if (is_first_of_family(rows, i))
             put_family(text, rows[i].group);
-    head(text, "holdfast_commands_total", "counter", "Commands run.");
-    for (size_t i = 0; i < n; i++)
-        if (commands_counts(&rows[i])->calls > 0)
-            say(text, "holdfast_commands_total{command=\"%s\"} %" PRIu64 "\n", rows[i].name,
-                commands_counts(&rows[i])->calls);
-}
-
-static void put_slow(struct resp_buf *text, const struct slow *s)
-{
-    head(text, "holdfast_slow_requests_total", "counter",
-         "Requests that took slowlog_log_slower_than, by what took longest.");
-    for (unsigned i = 0; i < PHASES_N; i++)
-        say(text, "holdfast_slow_requests_total{phase=\"%s\"} %" PRIu64 "\n", phase_name((enum phase)i), s->total[i]);
-}
-
-/* Those that are 0 too: of a series that begins with its first error, a scraper misses that one. */
-static void put_errors(struct resp_buf *text, const struct server_stats *s)
-{
-    head(text, "holdfast_errors_total", "counter", "Error replies, by their first word.");
-    for (unsigned i = 0; i < ERROR_CODES_N; i++)
-        say(text, "holdfast_errors_total{code=\"%s\"} %" PRIu64 "\n", error_code_name(i), s->errors_by_code[i]);
-}
-
-/* ---- Numbers ---- */
-
-#define STATUS(field) offsetof(struct node_status, field)
-#define STATS(field) offsetof(struct server_stats, field)
-struct number {
-    const char *name, *type, *help;
-    size_t offset; /* Of a uint64_t. */
-};
-
-static const struct number of_node[] = {
-    {"holdfast_term", "gauge", "Term of the log.", STATUS(term)},
-    {"holdfast_leader_id", "gauge", "The node that leads, 0 when none is known.", STATUS(leader)},
-    {"holdfast_leader_changes_total", "counter", "Times this node saw another leader take over.",
-     STATUS(leader_changes)},
-    {"holdfast_commit_index", "gauge", "Last log index known to be committed.", STATUS(commit_index)},
-    {"holdfast_applied_index", "gauge", "Last log index applied to the state.", STATUS(applied_index)},
-    {"holdfast_durable_index", "gauge", "Last log index on this node's disk.", STATUS(durable_index)},
-    {"holdfast_checkpoint_index", "gauge", "Log index up to which the state file is synced.", STATUS(checkpoint_index)},
-    {"holdfast_revision", "gauge", "Revision of the state.", STATUS(revision)},
-    {"holdfast_keys", "gauge", "Keys in the state.", STATUS(keys)},
-    {"holdfast_sessions", "gauge", "Open sessions.", STATUS(sessions)},
-    {"holdfast_locks", "gauge", "Locks that are held or waited for.", STATUS(locks)},
-    {"holdfast_cache_bytes", "gauge", "Memory of the row cache.", STATUS(cache_bytes)},
-    {"holdfast_dirty_bytes", "gauge", "Changes that the state file has yet to take.", STATUS(dirty_bytes)},
-    {"holdfast_state_file_bytes", "gauge", "Size of the state file.", STATUS(file_bytes)},
-    {"holdfast_log_bytes", "gauge", "Log records held on disk.", STATUS(log_bytes)},
-    {"holdfast_behind_entries", "gauge", "Committed entries that this node has yet to apply.", STATUS(behind)},
-    {"holdfast_disk_free_bytes", "gauge", "Free space on the disk, as last looked up.", STATUS(disk_free_bytes)},
-    {"holdfast_disk_reserve_bytes", "gauge", "With less free, writes are refused.", STATUS(disk_reserve_bytes)},
-    {"holdfast_writes_waiting", "gauge", "Writes without an answer.", STATUS(writes_waiting)},
-    {"holdfast_reads_waiting", "gauge", "Reads without an answer.", STATUS(reads_waiting)},
-    {"holdfast_expired_keys_total", "counter", "Keys ended by their time to live.", STATUS(expired_total)},
-    {"holdfast_syncs_total", "counter", "Syncs of the log.", STATUS(syncs)},
-    {"holdfast_batches_proposed_total", "counter", "Batches put into the log by this node.", STATUS(batches_proposed)},
-    {"holdfast_batches_forwarded_total", "counter", "Batches sent to a leader.", STATUS(batches_forwarded)},
-    {"holdfast_batches_resent_total", "counter", "Batches sent again.", STATUS(batches_resent)},
-    {"holdfast_read_rounds_total", "counter", "Rounds by which leadership was confirmed.", STATUS(reads_rounds)},
-    {"holdfast_read_rounds_saved_total", "counter", "Rounds that read_lease made needless.", STATUS(read_rounds_saved)},
-    {"holdfast_snapshots_sent_total", "counter", "Snapshots sent.", STATUS(snapshots_sent)},
-    {"holdfast_snapshots_installed_total", "counter", "Snapshots installed.", STATUS(snapshots_installed)},
-    {"holdfast_elections_total", "counter", "Elections this node has begun.", STATUS(elections)},
-};
-
-static const struct number of_server[] = {
-    {"holdfast_connections_total", "counter", "Client connections taken.", STATS(connections)},
-    {"holdfast_wrong_passwords_total", "counter", "Wrong passwords and join tokens.", STATS(denied[DENIED_AUTH])},
-    {"holdfast_rejected_connections_total", "counter", "Client connections past max_clients.",
-     STATS(rejected_connections)},
-    {"holdfast_input_bytes_total", "counter", "Bytes read from clients.", STATS(input_bytes)},
-    {"holdfast_output_bytes_total", "counter", "Bytes written to clients.", STATS(output_bytes)},
-    {"holdfast_error_replies_total", "counter", "Error replies.", STATS(errors)},
-    {"holdfast_output_cut_off_total", "counter", "Clients closed for reading too slowly.", STATS(output_cut_off)},
-};
-
-static void put_numbers(struct resp_buf *text, const struct number *numbers, size_t n, const void *from)
-{
-    for (size_t i = 0; i < n; i++) {
-        uint64_t value;
-        memcpy(&value, (const char *)from + numbers[i].offset, sizeof value);
-        sample(text, numbers[i].name, numbers[i].type, numbers[i].help, value);
-    }
-}
-
-static void put_members(struct resp_buf *text, const struct node_status *s)
-{
-    head(text, "holdfast_member_linked", "gauge", "1: this node has a link to the member.");
-    for (size_t i = 0; i < s->n_members; i++)
-        say(text, "holdfast_member_linked{member=\"%" PRIu64 "\",voter=\"%d\"} %d\n", s->members[i].id,
-            s->members[i].voter, s->members[i].linked);
-    head(text, "holdfast_member_last_heard_seconds", "gauge",
-         "Since anything came from the member; of a leader, which hears from all many times a second.");
-    for (size_t i = 0; i < s->n_members; i++)
-        if (s->members[i].last_heard_ms != UINT64_MAX)
-            say(text, "holdfast_member_last_heard_seconds{member=\"%" PRIu64 "\"} %" PRIu64 ".%03" PRIu64 "\n",
-                s->members[i].id, s->members[i].last_heard_ms / 1000, s->members[i].last_heard_ms % 1000);
-}
-
-static void put_round_trips(struct resp_buf *text, const struct node_status *s)
-{
-    head(text, "holdfast_member_round_trip_seconds", "gauge", "The last frame to the member and back.");
-    for (size_t i = 0; i < s->n_members; i++)
-        if (s->members[i].round_trip_us != 0)
-            say(text, "holdfast_member_round_trip_seconds{member=\"%" PRIu64 "\"} %" PRIu64 ".%06" PRIu64 "\n",
-                s->members[i].id, s->members[i].round_trip_us / 1000000, s->members[i].round_trip_us % 1000000);
+    histogram(text, "holdfast_queue_seconds", "Time from a batch's first request until this node sends the batch.",
+              t.queue);
+    histogram(text, "holdfast_commit_seconds", "Time from sending a write batch until this node knows its replies.",
+              t.commit);
+    histogram(text, "holdfast_sync_seconds", "Time to fsync the Raft log.", t.sync);
+    histogram(text, "holdfast_replication_seconds",
+              "On the leader, time from proposing an entry until a quorum has it.", t.replication);
+    histogram(text, "holdfast_apply_seconds", "Time to apply a log entry that contains commands.", t.apply);
+    histogram(text, "holdfast_round_seconds",
+              "On the leader, time for a quorum to confirm leadership for a read batch.", t.round);
 }
 
 /* Since Linux 6.2 the folder's size is their number, which spares listing one for each client. 0: not known. */
@@ -235,67 +292,39 @@ static uint64_t open_files(void)
     return n > 0 ? n - 1 : 0; /* Without the folder's own. */
 }
 
-static void put_limits(struct resp_buf *text, struct server *s)
-{
-    struct rlimit limit;
-    uint64_t n_open = open_files();
-    sample(text, "holdfast_max_clients", "gauge", "Clients past so many are refused.", server_config(s)->max_clients);
-    if (n_open > 0)
-        sample(text, "process_open_fds", "gauge", "Open file descriptors.", n_open);
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
-        sample(text, "process_max_fds", "gauge", "File descriptors that may be open.", limit.rlim_cur);
-}
-
+/** Process */
 static void put_process(struct resp_buf *text, const struct server *s)
 {
     struct rusage u;
+    struct rlimit limit;
+    uint64_t n_open = open_files();
     getrusage(RUSAGE_SELF, &u);
     uint64_t us = (uint64_t)(u.ru_utime.tv_sec + u.ru_stime.tv_sec) * 1000000 +
                   (uint64_t)(u.ru_utime.tv_usec + u.ru_stime.tv_usec);
-    head(text, "process_cpu_seconds_total", "counter", "User and system time.");
+    head(text, "process_cpu_seconds_total", "counter", "User and system CPU time.");
     say(text, "process_cpu_seconds_total %" PRIu64 ".%06" PRIu64 "\n", us / 1000000, us % 1000000);
-    sample(text, "process_resident_memory_bytes", "gauge", "Resident memory.", info_resident_bytes());
-    sample(text, "process_start_time_seconds", "gauge", "Unix time at which this node began to serve.",
-           (uint64_t)server_started_wall_s(s));
+    gauge(text, "process_resident_memory_bytes", "Resident memory.", info_resident_bytes());
+    gauge(text, "process_start_time_seconds", "Unix time at which this node began to accept clients.",
+          (uint64_t)server_started_wall_s(s));
+    if (n_open > 0)
+        gauge(text, "process_open_fds", "Open file descriptors.", n_open);
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
+        gauge(text, "process_max_fds", "The limit on open file descriptors.", limit.rlim_cur);
 }
 
 void metrics_write(struct server *s, struct resp_buf *text)
 {
+    struct node *node = server_node(s);
     struct node_status status;
-    char why[METRICS_WHY_MAX];
-    node_status(server_node(s), &status);
-    head(text, "holdfast_info", "gauge", "What runs here.");
-    say(text, "holdfast_info{version=\"" HOLDFAST_VERSION "\",node=\"%" PRIu64 "\",cluster=\"%s\"} 1\n", status.id,
-        status.cluster_id);
-    sample(text, "holdfast_leads", "gauge", "1: this node leads.", status.leader == status.id);
-    sample(text, "holdfast_ready", "gauge", "1: /readyz says yes.",
-           metrics_ready(&status, node_is_draining(server_node(s)), why));
-    sample(text, "holdfast_leaderless_seconds", "gauge", "No leader has been known for so long; 0: one is.",
-           status.leaderless_ms / 1000);
-    sample(text, "holdfast_disk_reserve", "gauge", "0: short of disk space.", status.has_disk_reserve);
-    sample(text, "holdfast_clients", "gauge", "Connected clients.", server_n_clients(s));
-    sample(text, "holdfast_feature_level", "gauge", "Of the cluster, as applied here.", node_level(server_node(s)));
-    sample(text, "holdfast_last_backup_timestamp_seconds", "gauge",
-           "Of the last backup that this node knows of; 0: none.", (uint64_t)saver_last_s(node_saver(server_node(s))));
-    sample(text, "holdfast_tls_expires_timestamp_seconds", "gauge",
-           "The end of this node's certificate; 0: it has none.", (uint64_t)trust_expires_s());
-    sample(text, "holdfast_tls_failures_total", "counter", "Clients closed because TLS failed or was not spoken.",
-           server_stats(s)->tls_failures);
-    sample(text, "holdfast_healing", "gauge", "1: without a state, or about to be.",
-           status.awaits_state || status.damaged);
-    sample(text, "holdfast_states_split", "gauge", "1: nodes have different states, and no majority agrees.",
-           status.split);
-    sample(text, "holdfast_healings_total", "counter", "States that were damaged or missing and have been replaced.",
-           status.damage.healings);
-    put_numbers(text, of_node, sizeof of_node / sizeof *of_node, &status);
-    put_numbers(text, of_server, sizeof of_server / sizeof *of_server, server_stats(s));
+    node_status(node, &status);
+    put_node(text, node, &status);
     put_members(text, &status);
-    put_round_trips(text, &status);
-    put_requests(text);
-    put_times(text, server_node(s));
-    put_slow(text, server_slow(s));
-    put_errors(text, server_stats(s));
-    put_limits(text, s);
+    put_replication(text, &status);
+    put_data(text, &status);
+    put_storage(text, node, &status);
+    put_connections(text, s);
+    put_requests(text, s, &status);
+    put_latency(text, node);
     put_process(text, s);
 }
 

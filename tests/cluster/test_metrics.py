@@ -107,6 +107,17 @@ def test_round_trips_and_changes_of_leader():
             wait_for(lambda: leader.id not in trips(node), 15, "no round trip to the dead")
 
 
+def test_elections_total_counts_wins():
+    with Scraped(2) as c:
+        leader, follower = c.wait_leader(), c.followers()[0]
+        expect(samples(leader.http)["holdfast_elections_total"] >= 1, "the leader has won no election")
+        leader.kill()
+        follower.kill()
+        follower.start()
+        wait_for(lambda: follower.info()["node_role"] == "candidate", 15, "a campaign that cannot succeed")
+        expect(samples(follower.http)["holdfast_elections_total"] == 0, "a campaign counts as an election")
+
+
 def test_ready_tells_why_not():
     with Scraped() as c:
         left = c.nodes[0]
