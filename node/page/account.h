@@ -1,5 +1,6 @@
-/* account.h - what a node tells of itself for the page, and how that travels (docs/PROTOCOL.md, frame 53). It has no
- * place for a key, a value or an argument. All texts are borrowed, and may be any bytes. */
+/* account.h - what a node tells of itself for the page, and how that travels (frame 53 in
+ * docs/internals/peer-protocol.md). It has no place for a key, a value or an argument.
+ * All texts are borrowed, and may be any bytes. */
 #pragma once
 #include "node/cluster/phases.h"
 #include "store/bytes/bytes.h"

@@ -97,10 +97,10 @@ def test_beside_released_nodes():
 
 
 def look_at_panels(b):
-    b.wait_text("verdict", "All is well")
-    b.wait_text("members", "node 1 this one", "node 2", "node 3", "leader")
+    b.wait_text("verdict", "Healthy")
+    b.wait_text("members", "node 1 (this node)", "node 2", "node 3", "leader")
     b.wait_text("locks", MARKUP * 5, "holder" + MARKUP, "waiter" + MARKUP)
-    b.wait_text("clients", "waiter" + MARKUP, "waits for a lock")
+    b.wait_text("clients", "waiter" + MARKUP, "blocked on a lock")
     b.wait_text("queues", "Waiting for locks all nodes1")
     b.wait_text("slow", "EXISTS", "node 1", "node 2", "node 3")
     b.wait("['#traffic .violet', '#latency .blue'].every(c => document.querySelector(c + '.curve').getAttribute('d'))")
@@ -117,16 +117,16 @@ def look_with_devices(b):
 
 def look_at_losses(b, c):
     c.nodes[2].kill()
-    b.wait_text("verdict", "one more loss stops writes")
-    b.wait_text("slow", "No answer from node 3")
+    b.wait_text("verdict", "one more failure will stop writes")
+    b.wait_text("slow", "No data from node 3")
     c.nodes[1].pause()
     b.wait_text("verdict", "No leader")
-    b.wait_text("members", "silent", "out of reach")
-    b.wait_text("leaders", "nobody", "node ")
+    b.wait_text("members", "not responding", "unreachable")
+    b.wait_text("leaders", "no leader", "node ")
     b.wait_text("locks", "holder")
     b.screenshot("no-leader")
     c.nodes[0].kill()
-    b.wait_text("verdict", "does not answer")
+    b.wait_text("verdict", "is not responding")
     c.nodes[0].start()
     b.wait_text("verdict", "No leader")
 

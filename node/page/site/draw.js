@@ -44,7 +44,8 @@ export const PHASE_TONES = {
 };
 const NODE_TONES = ["olive", "blue", "teal", "violet", "orange", "pink"];
 export const nodeTone = (id) => (id ? NODE_TONES[id % NODE_TONES.length] : "bad");
-export const nodeLabel = (id) => [dot(nodeTone(id)), id ? `node\u00a0${id}` : "nobody"];
+export const nodeLabel = (id) => [dot(nodeTone(id)), id ? `node\u00a0${id}` : "no leader"];
+export const nodeList = (members) => `node${members.length > 1 ? "s" : ""} ${members.map((m) => m.id).join(", ")}`;
 
 function scaled(n, units) {
   if (n === null || n === undefined) return "–";

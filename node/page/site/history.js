@@ -6,19 +6,19 @@ const MINUTE_MS = 60000;
 const rate = (column) => (sample) => (sample[column] === null ? null : 1000 * sample[column] / sample.span_ms);
 
 const TRAFFIC = [
-  { label: "changes in the cluster", tone: "blue", filled: true, value: rate("changes"), help: "Through whatever node: the growth of the revision" },
-  { label: "writes here", tone: "violet", value: rate("writes"), help: "Commands of this node's clients that may write" },
-  { label: "reads here", tone: "teal", value: rate("reads"), help: "Commands of this node's clients that only read" },
-  { label: "not served", tone: "bad", value: rate("unserved"), help: "CLUSTERDOWN, TRYAGAIN, OVERLOADED, MISCONF, LOADING or UNKNOWN from this node" },
+  { label: "cluster changes", tone: "blue", filled: true, value: rate("changes"), help: "Changes made through any node, measured by the growth of the revision" },
+  { label: "writes on this node", tone: "violet", value: rate("writes"), help: "Write commands from this node's clients" },
+  { label: "reads on this node", tone: "teal", value: rate("reads"), help: "Read-only commands from this node's clients" },
+  { label: "cluster errors", tone: "bad", value: rate("unserved"), help: "CLUSTERDOWN, TRYAGAIN, OVERLOADED, MISCONF, LOADING or UNKNOWN replies from this node" },
 ];
 
 const PHASES = {
-  commit: "Writes, from leaving this node until their answers",
-  queue: "Requests, until they left this node",
-  sync: "The log to this node's disk",
-  replication: "While this node led: entries, until a majority had them",
-  apply: "Entries to the state",
-  round: "While this node led: reads, until its leadership was confirmed",
+  commit: "Time from sending a write batch until this node knows its replies",
+  queue: "Time that requests wait on this node before they are sent",
+  sync: "Time to fsync the Raft log on this node",
+  replication: "On the leader, time from proposing an entry until a quorum has it",
+  apply: "Time to apply a log entry",
+  round: "On the leader, time for a quorum to confirm leadership for a read batch",
 };
 
 function showLeaders(leaders, time) {
@@ -27,7 +27,7 @@ function showLeaders(leaders, time) {
   const part = (s) => ({ from: share(s.since_ms), share: share(s.until_ms) - share(s.since_ms), tone: nodeTone(s.leader), title: nodeLabel(s.leader)[1] });
   const row = (s) => [nodeLabel(s.leader), when(time.wall(s.since_ms)), millis(s.until_ms - s.since_ms), s.leader ? s.term : "–"];
   const parts = stretches.filter((s) => s.until_ms > time.from).map(part).sort((a, b) => b.share - a.share);
-  show("leaders", bar(parts), table(["leader", "from", "for", "term"], stretches.map(row)));
+  show("leaders", bar(parts), table(["leader", "since", "duration", "term"], stretches.map(row)));
 }
 
 export function showHistory({ node, leaders }, samples, wallOffsetMs) {

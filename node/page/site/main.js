@@ -53,7 +53,7 @@ function redrawHistory() {
 async function refresh() {
   const answered = await ask().then(() => true, () => false);
   document.body.classList.toggle("stale", !answered);
-  if (!answered) return showVerdict("bad", `This node does not answer${heardMs ? `; last at ${when(heardMs)}` : ""}`);
+  if (!answered) return showVerdict("bad", `This node is not responding${heardMs ? `; last response at ${when(heardMs)}` : ""}`);
   showMembers(now);
   showTables(now);
   redrawHistory();

@@ -1,31 +1,31 @@
 // members.js - the members, and how the cluster is in one sentence.
-import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, several, show } from "./draw.js";
+import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, nodeList, several, show } from "./draw.js";
 
 const isAway = (m) => !m.linked || m.silent;
 export const isAwaited = (m) => !m.says && !m.untelling && !isAway(m);
-const complaint = (m) => (isAwaited(m) ? "Linked, but no answer." : m.says?.readyz !== "ready" && m.says?.readyz);
+const complaint = (m) => (isAwaited(m) ? "Connected, but not reporting its status." : m.says?.readyz !== "ready" && m.says?.readyz);
 
 function verdict({ node, members }) {
   const voters = members.filter((m) => m.voter);
   // A node that heals neither asks nor answers, and knows no leader.
-  const mayLackState = (m) => /healing|damaged/.test(m.says?.readyz) || (node.leader && isAwaited(m));
+  const mayLackState = (m) => (m.id === node.id && node.healing) || (node.leader && isAwaited(m));
   const there = voters.filter((m) => !isAway(m) && !mayLackState(m)).length;
   const unwell = members.filter((m) => isAway(m) || complaint(m));
   if (node.split) return ["bad", "The nodes' states differ, and no majority agrees"];
-  if (!node.leader) return ["bad", `No leader: ${there} of ${voters.length} voters in reach`];
-  if (voters.length > 1 && 2 * (there - 1) <= voters.length) return ["warn", `Node ${node.leader} leads; one more loss stops writes`];
-  if (unwell.length > 0) return ["warn", `Node ${node.leader} leads; look at node ${unwell.map((m) => m.id).join(", ")}`];
-  return ["good", `All is well: node ${node.leader} leads`];
+  if (!node.leader) return ["bad", `No leader: ${there} of ${voters.length} voters available`];
+  if (voters.length > 1 && 2 * (there - 1) <= voters.length) return ["warn", `Node ${node.leader} is the leader; one more failure will stop writes`];
+  if (unwell.length > 0) return ["warn", `Node ${node.leader} is the leader; check ${nodeList(unwell)}`];
+  return ["good", `Healthy: node ${node.leader} is the leader`];
 }
 
 function role(m, node) {
-  if (isAway(m)) return badge("bad", m.linked ? "silent" : "out of reach");
+  if (isAway(m)) return badge("bad", m.linked ? "not responding" : "unreachable");
   return m.id === node.leader ? badge("good", "leader") : badge("grey", m.voter ? "follower" : "learner");
 }
 
 function figures(m) {
   const all = {
-    "clients": count(m.says?.connected_clients), "blocked": count(m.says?.blocked_clients), "behind": count(m.says?.behind),
+    "clients": count(m.says?.connected_clients), "blocked": count(m.says?.blocked_clients), "entries behind": count(m.says?.behind),
     "disk free": bytes(m.says?.disk_free_bytes), "round trip": micros(m.round_trip_us),
   };
   return html("dl", {}, Object.entries(all).map(([what, value]) => html("div", {}, html("dt", {}, what), html("dd", {}, value))));
@@ -33,10 +33,10 @@ function figures(m) {
 
 function card(m, node) {
   const trouble = (tone, text) => text && html("p", { class: `trouble ${tone}` }, name(text));
-  const heard = m.heard_ms === null ? "Never heard." : `Last heard ${millis(m.heard_ms)} ago.`;
+  const heard = m.heard_ms === null ? "No contact yet." : `Last contact ${millis(m.heard_ms)} ago.`;
   return html("article", {},
-    html("div", { class: "head" }, html("h3", {}, nodeLabel(m.id), m.id === node.id && faint(" this one")), role(m, node)),
-    faint(name([m.address, m.untelling ? "its version tells no figures" : m.says?.holdfast_version].filter(Boolean).join(" · "))),
+    html("div", { class: "head" }, html("h3", {}, nodeLabel(m.id), m.id === node.id && faint(" (this node)")), role(m, node)),
+    faint(name([m.address, m.untelling ? "version too old to report statistics" : m.says?.holdfast_version].filter(Boolean).join(" · "))),
     isAway(m) ? trouble("bad", `${heard} ${m.trouble}`) : [figures(m), trouble("warn", complaint(m))]);
 }
 
@@ -48,7 +48,7 @@ export function showVerdict(tone, text) {
 export function showMembers(now) {
   const { node, members } = now;
   show("where", "cluster ", name(node.cluster), ` · ${several(node.keys, "key")} · ${several(node.sessions, "session")}`,
-    ` · seen from node\u00a0${node.id}, up\u00a0${millis(node.now_ms - node.started_ms)}`);
+    ` · viewed from node\u00a0${node.id}, up\u00a0${millis(node.now_ms - node.started_ms)}`);
   showVerdict(...verdict(now));
   show("members", members.map((m) => card(m, node)));
 }

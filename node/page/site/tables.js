@@ -1,8 +1,8 @@
 // tables.js - queues, locks, slow requests and clients.
-import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, note, several, show, table, when } from "./draw.js";
+import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, nodeList, note, several, show, table, when } from "./draw.js";
 
 const QUEUES = {
-  writes: "Writes under way", reads: "Reads under way", list: "Blocked on lists", key: "Waiting for keys", lock: "Waiting for locks",
+  writes: "Writes in flight", reads: "Reads in flight", list: "Blocked on lists", key: "Waiting for keys", lock: "Waiting for locks",
 };
 
 const who = (client) => (client.name ? [name(client.name), " ", faint(client.address)] : name(client.address));
@@ -10,7 +10,7 @@ const command = (text) => text && code(text.replace("|", " ").toUpperCase());
 
 function showQueues({ clients, locks }) {
   const row = (what, where, n, us) => [[what, " ", faint(where)], count(n), n ? micros(us) : "–"];
-  const here = Object.entries(QUEUES).map(([key, what]) => row(what, "here", clients.queues[key].n, clients.queues[key].oldest_us));
+  const here = Object.entries(QUEUES).map(([key, what]) => row(what, "this node", clients.queues[key].n, clients.queues[key].oldest_us));
   show("queues", table(["queue", "length", "oldest"], [...here, row(QUEUES.lock, "all nodes", locks?.n_waiters, 1000 * locks?.oldest_wait_ms)]));
 }
 
@@ -22,17 +22,17 @@ function parties(first, n) {
 
 function lockRow(lock) {
   const token = lock.holders[0]?.token;
-  const title = lock.name !== null ? code(lock.name) : token ? `token ${token}` : "a lock";
+  const title = lock.name !== null ? code(lock.name) : token ? `token ${token}` : "(name hidden)";
   return [[title, lock.permits > 0 && faint(` ${several(lock.permits, "permit")}`)],
     parties(lock.holders, lock.n_holders), parties(lock.waiters, lock.n_waiters)];
 }
 
 function showLocks({ locks }) {
-  if (!locks?.n) return show("locks", note(locks ? "No lock is held." : "Not known yet."));
+  if (!locks?.n) return show("locks", note(locks ? "No locks are held." : "Loading…"));
   show("locks",
     note(`${several(locks.n, "lock")} held`, locks.n > locks.top.length && `, ${locks.top.length} shown`, ".",
-      locks.top[0].name === null && [" Their names may be those of keys; ", code("CONFIG SET page_lock_names yes"), " shows them."]),
-    table(["lock", "held by", "waiting"], locks.top.map(lockRow)));
+      locks.top[0].name === null && [" Lock names are hidden because they can contain key names. To show them, run ", code("CONFIG SET page_lock_names yes"), "."]),
+    table(["lock", "holders", "waiters"], locks.top.map(lockRow)));
 }
 
 function phases(request) {
@@ -56,23 +56,23 @@ function folded(requests) {
 }
 
 function showSlow({ slow, members, node }) {
-  const missing = members.filter((m) => !m.says && !m.untelling).map((m) => m.id);
-  const untelling = members.filter((m) => m.untelling).map((m) => m.id);
+  const missing = members.filter((m) => !m.says && !m.untelling);
+  const untelling = members.filter((m) => m.untelling);
   const row = (r) => [[command(r.command), r.n > 1 && faint(` ×${r.n}`)], micros(r.us), nodeLabel(r.node), phases(r), when(1000 * r.time), who(r)];
   show("slow",
-    missing.length > 0 && note(`No answer from node ${missing.join(", ")} so far.`),
-    untelling.length > 0 && note(`The version of node ${untelling.join(", ")} does not tell.`),
-    table(["command", "took", "on", "mostly", "at", "client"], folded(slow).map(row)) ||
-      note(node.slow_us < 0 ? "This node notes none." : `None has taken ${micros(node.slow_us)}.`));
+    missing.length > 0 && note(`No data from ${nodeList(missing)} yet.`),
+    untelling.length > 0 && note(`The Holdfast version on ${nodeList(untelling)} is too old to report slow requests.`),
+    table(["command", "duration", "node", "longest phase", "time", "client"], folded(slow).map(row)) ||
+      note(node.slow_us < 0 ? "The slow log is disabled on this node." : `No request has taken ${micros(node.slow_us)} or longer.`));
 }
 
 function showClients({ clients }) {
-  const state = (c) => (c.waits ? [badge("warn", `waits for a ${c.waits}`), ` ${millis(c.quiet_ms)}`]
+  const state = (c) => (c.waits ? [badge("warn", `blocked on a ${c.waits}`), ` ${millis(c.quiet_ms)}`]
     : c.quiet_ms < 2000 ? badge("good", "active") : [badge("grey", "idle"), ` ${millis(c.quiet_ms)}`]);
   const row = (c) => [who(c), state(c), command(c.last), count(c.commands), millis(c.age_ms)];
   show("clients",
-    note(`${count(clients.n)} of at most ${count(clients.max)}.`, clients.n > clients.top.length && " Shown: the busiest, and who has waited longest."),
-    table(["client", "now", "last", "commands", "connected"], clients.top.map(row)));
+    note(`${count(clients.n)} connected (limit: ${count(clients.max)}).`, clients.n > clients.top.length && " Showing the busiest clients and the longest-blocked clients."),
+    table(["client", "state", "last command", "commands", "connected for"], clients.top.map(row)));
 }
 
 export function showTables(now) {
