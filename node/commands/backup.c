@@ -138,24 +138,6 @@ static void run_backup_kept(struct call *call)
     resp_ok(call->out);
 }
 
-static void run_backup_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "START [STALE]",
-        "    Begin a copy of the state with all writes so far, or with what this node has; answers its id.",
-        "SIZE <id>",
-        "    Its bytes; 0 while it is being made.",
-        "READ <id> <offset>",
-        "    Its next bytes from there on.",
-        "END <id>",
-        "    Let it go.",
-        "KEPT",
-        "    Tell this node that a good backup of now is kept somewhere.",
-        NULL,
-    };
-    reply_help(call->out, "BACKUP", lines);
-}
-
 /* STAGED RESET [revision] | ADOPT */
 static int encode_staged(struct encoding *e)
 {
@@ -171,24 +153,28 @@ static int encode_staged(struct encoding *e)
 
 const struct command_row backup_commands[] = {
     {"lastsave", 1, FAST | ANYTIME | ROW_ADMIN | ROW_DANGEROUS, NO_KEYS, LOCAL(run_lastsave), "server", "1.0.0", "O(1)",
-     "When this node last wrote " SAVER_FILE "; 0: never"},
+     "Return the time of this node's last SAVE or BGSAVE"},
     {"save", 1, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_save), "server", "1.0.0",
-     "O(N) in all rows, beside everything else", "Write a backup, " SAVER_FILE ", into this node's data directory"},
-    {"bgsave", -1, ADMIN, NO_KEYS, LOCAL(run_bgsave), "server", "1.0.0", "O(1)", "SAVE, without waiting for it"},
+     "O(N) in the size of the data, in the background",
+     "Write a backup to " SAVER_FILE " in this node's data directory"},
+    {"bgsave", -1, ADMIN, NO_KEYS, LOCAL(run_bgsave), "server", "1.0.0", "O(1)",
+     "Start a SAVE and return without waiting for it", "[SCHEDULE]"},
     {"backup", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "7.2.0", "depends on the subcommand",
-     "Fetch a copy of the state"},
-    {"backup|end", 3, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_backup_end), "server", "7.2.0", "O(1)", "Let a copy go"},
-    {"backup|help", 2, ANYTIME, NO_KEYS, LOCAL(run_backup_help), "server", "7.2.0", "O(1)", "The subcommands"},
+     "Download a backup from this node"},
+    {"backup|end", 3, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_backup_end), "server", "7.2.0", "O(1)",
+     "Delete a prepared backup from the node", "id:int"},
+    {"backup|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "server", "7.2.0", "O(1)", "List the subcommands"},
     {"backup|kept", 2, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_backup_kept), "server", "7.2.0", "O(1)",
-     "Note that a backup was made"},
+     "Record that a backup has been stored safely"},
     {"backup|read", 4, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_backup_read), "server", "7.2.0", "O(1)",
-     "A piece of a copy", .reach = REACH_ALL_KEYS},
+     "Return the next chunk of a prepared backup", "id:int offset:int", .reach = REACH_ALL_KEYS},
     {"backup|size", 3, ADMIN | ROW_NO_MULTI, NO_KEYS, LOCAL(run_backup_size), "server", "7.2.0", "O(1)",
-     "The bytes of a copy, once it is made"},
+     "Return the size of a backup, or 0 while it is being prepared", "id:int"},
     {"backup|start", -2, ADMIN | ROW_NO_MULTI | ROW_AUDITED, NO_KEYS, LOCAL(run_backup_start), "server", "7.2.0",
-     "O(N) in all rows, beside everything else", "Begin a copy", .reach = REACH_ALL_KEYS},
+     "O(N) in the size of the data, in the background", "Start preparing a backup and return its ID", "[STALE]",
+     .reach = REACH_ALL_KEYS},
     {"staged", -2, WRITE | ADMIN | KEYSPACE | ROW_AUDITED, NO_KEYS, DATA(encode_staged), "server", "7.2.0",
-     "O(N) in the keys that are dropped", "Drop the databases that a restore fills, or put them in their places",
-     .level = LEVEL_DATABASES, .reach = REACH_ALL_KEYS},
+     "O(N) in the number of keys discarded", "Activate or discard the databases that a restore has filled",
+     "(RESET [revision:int] | ADOPT)", .level = LEVEL_DATABASES, .reach = REACH_ALL_KEYS},
     {NULL},
 };

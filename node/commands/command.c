@@ -121,22 +121,10 @@ static void put_key_specs(struct call *call, const struct command_row *row)
         put_key_range(call, row);
 }
 
-/* The subcommands of a container follow it in the table. */
-static size_t count_subs(const struct command_row *row)
-{
-    size_t n_rows, n = 0;
-    const struct command_row *rows = commands_table(&n_rows);
-    if ((row->flags & ROW_CONTAINER) == 0)
-        return 0;
-    while (row + n + 1 < rows + n_rows && command_row_is_sub(&row[n + 1]))
-        n++;
-    return n;
-}
-
 static void put_row_info(struct call *call, const struct command_row *row)
 {
     const char *categories[CATEGORIES_MAX];
-    size_t subs = count_subs(row);
+    size_t subs = command_row_count_subs(row);
     resp_array(call->out, 10);
     resp_text(call->out, row->name);
     resp_int(call->out, row->arity);
@@ -199,34 +187,11 @@ static void run_command_count(struct call *call)
     resp_int(call->out, (int64_t)count_commands());
 }
 
-static void put_field(struct call *call, const char *name, const char *value)
-{
-    resp_text(call->out, name);
-    resp_text(call->out, value);
-}
-
-static void put_row_docs(struct call *call, const struct command_row *row)
-{
-    size_t subs = count_subs(row);
-    resp_text(call->out, row->name);
-    resp_map(call->out, call->proto, 4 + (subs > 0));
-    put_field(call, "summary", row->summary);
-    put_field(call, "since", row->since);
-    put_field(call, "group", row->group);
-    put_field(call, "complexity", row->complexity);
-    if (subs == 0)
-        return;
-    resp_text(call->out, "subcommands");
-    resp_map(call->out, call->proto, subs);
-    for (size_t i = 1; i <= subs; i++)
-        put_row_docs(call, &row[i]);
-}
-
 static void run_command_docs(struct call *call)
 {
     if (call->n == 2) {
         resp_map(call->out, call->proto, count_commands());
-        put_each_command(call, put_row_docs);
+        put_each_command(call, help_put_docs);
         return;
     }
     size_t known = 0;
@@ -236,7 +201,7 @@ static void run_command_docs(struct call *call)
     for (size_t i = 2; i < call->n; i++) {
         const struct command_row *row = commands_find(call->args[i].base, call->args[i].len);
         if (row != NULL)
-            put_row_docs(call, row);
+            help_put_docs(call, row);
     }
 }
 
@@ -321,40 +286,22 @@ static void run_command_getkeys(struct call *call)
         resp_bulk(call->out, args[i].base, args[i].len);
 }
 
-static void run_command_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "(no subcommand)",
-        "    Return details about all commands.",
-        "COUNT",
-        "    Return how many commands there are.",
-        "LIST [FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <pattern>)]",
-        "    Return the commands' names.",
-        "INFO [<command> ...]",
-        "    Return details about commands.",
-        "DOCS [<command> ...]",
-        "    Return documentation of commands.",
-        "GETKEYS <command> [<arg> ...]",
-        "    Return the keys of a full command.",
-        NULL,
-    };
-    reply_help(call->out, "COMMAND", lines);
-}
-
 const struct command_row command_commands[] = {
     {"command", -1, ANYTIME | ROW_CONTAINER | ROW_CONNECTION, NO_KEYS, LOCAL(run_command), "server", "2.8.13",
-     "O(N) in the commands", "About commands"},
+     "O(N) in the number of commands", "Describe the commands that this node supports"},
     {"command|count", 2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_count), "server", "2.8.13", "O(1)",
-     "How many commands there are"},
+     "Count the supported commands"},
     {"command|docs", -2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_docs), "server", "7.0.0",
-     "O(N) in the commands asked for", "Documentation of commands"},
+     "O(N) in the number of commands requested", "Return the summary and argument syntax of commands", "[command...]"},
     {"command|getkeys", -4, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_getkeys), "server", "2.8.13",
-     "O(N) in the arguments", "The keys of a command"},
-    {"command|help", 2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_help), "server", "5.0.0", "O(1)",
-     "The subcommands"},
+     "O(N) in the number of arguments", "Return the arguments of a command that are keys", "command argument..."},
+    {"command|help", 2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_help), "server", "5.0.0", "O(1)",
+     "List the subcommands"},
     {"command|info", -2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_info), "server", "2.8.13",
-     "O(N) in the commands asked for", "Arity, flags and keys of commands"},
+     "O(N) in the number of commands requested", "Return the arity, flags and key positions of commands",
+     "[command...]"},
     {"command|list", -2, ANYTIME | ROW_CONNECTION, NO_KEYS, LOCAL(run_command_list), "server", "7.0.0",
-     "O(N) in the commands", "Names of commands"},
+     "O(N) in the number of commands", "List the names of the supported commands",
+     "[FILTERBY (MODULE name | ACLCAT category | PATTERN pattern)]"},
     {NULL},
 };

@@ -1,11 +1,15 @@
 /* commands_internal.h - what each family of commands is written with. A family is one file: its encoders and handlers,
- * their help, and at its end their rows of the table.
+ * and at its end their rows of the table.
  *
- *     name, arity, flags, keys, DATA(encoder) or LOCAL(handler), group, since, complexity, summary
+ *     name, arity, flags, keys, DATA(encoder) or LOCAL(handler), group, since, complexity, summary, syntax
+ *
+ * COMMAND DOCS and the HELP subcommands are made from the summary and the syntax (see syntax.h). Every row also needs
+ * an entry with an example in node/commands/docs/, from which tests/docs/commands_page.py makes the command reference.
  *
  * Syntax is checked in Redis's order, which decides which of two errors a client sees. What only the state can tell
  * (wrong type, not an integer, no such key) is left to the store. */
 #pragma once
+#include "node/commands/help.h"
 #include "node/conn/call.h"
 #include "node/dispatch/reply.h"
 
@@ -28,12 +32,13 @@
 #define TX (ROW_NOSCRIPT | ROW_LOADING | ROW_STALE | ROW_TRANSACTION | ROW_TX_NOW)
 #define KEYSPACE ROW_KEYSPACE
 #define NO_KEYS 0, 0, 0, KEYS_NONE
-#define COUNTED_KEYS(use) 0, 0, 0, use /* And key_count_at behind the summary. */
+#define COUNTED_KEYS(use) 0, 0, 0, use /* The row also sets key_count_at. */
 #define ONE_KEY(use) 1, 1, 1, use
 #define ALL_KEYS(use) 1, -1, 1, use
 #define DATA(f) NULL, f
 #define LOCAL(f) f, NULL
 #define CONTAINER NULL, NULL
+#define EXPIRY_SYNTAX "EX seconds:int | PX milliseconds:int | EXAT unix-seconds:time | PXAT unix-milliseconds:time"
 
 /* Each ends with a row that has no name. */
 extern const struct command_row strings_commands[], typed_commands[], lists_commands[], hashes_commands[],

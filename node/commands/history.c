@@ -187,7 +187,7 @@ static void run_history(struct call *call)
 
 const struct command_row history_commands[] = {
     {"history", -4, READ | ROW_BLOCKING | ROW_NOSCRIPT, NO_KEYS, LOCAL(run_history), "generic", "7.2.0",
-     "O(N) in the changes looked at",
-     "The changes of keys that begin with a prefix, by revision; may wait for the next", .reach = REACH_PREFIX},
+     "O(N) in the number of changes scanned", "Return or wait for the changes to keys with a prefix, in order",
+     "prefix FROM revision:int [COUNT count:int] [BLOCK milliseconds:int]", .reach = REACH_PREFIX},
     {NULL},
 };

@@ -15,6 +15,6 @@ static void run_info(struct call *call)
 
 const struct command_row info_commands[] = {
     {"info", -1, ANYTIME | ROW_DANGEROUS, NO_KEYS, LOCAL(run_info), "server", "1.0.0", "O(1)",
-     "About this node and its cluster"},
+     "Return status fields and counters of this node and its cluster", "[section...]"},
     {NULL},
 };

@@ -109,8 +109,11 @@ static int encode_breaker(struct encoding *e)
 
 const struct command_row limits_commands[] = {
     {"limit", -8, WRITE | OOM | FAST, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_limit), "limit", "7.2.0", "O(1)",
-     "May this be done now? Counts it against a rate, if so"},
+     "Check a rate limit and count the request if it is allowed",
+     "key ALGO (GCRA | WINDOW) RATE count:int PER milliseconds:int [BURST count:int] [COST count:int]"},
     {"breaker", -3, WRITE | OOM | FAST, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_breaker), "limit", "7.2.0",
-     "O(N) in the failures that open it", "May calls be made, and how they went: a circuit breaker for all workers"},
+     "O(N) in the FAILURES threshold", "Query a shared circuit breaker, or report the result of a call",
+     "key (ALLOW | SUCCESS | FAILURE | STATE | RESET) [FAILURES count:int] [WINDOW milliseconds:int] [COOLDOWN "
+     "milliseconds:int] [PROBES count:int]"},
     {NULL},
 };

@@ -158,39 +158,28 @@ static int encode_guard(struct encoding *e)
     return encode_op(e, OP_GUARD);
 }
 
-static void run_lock_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "ACQUIRE <name> <session> [TTL <ms>] [WAIT <ms>] [MAXHOLD <ms>] [REENTRANT] [SHARED] [PERMITS <n> OF <m>]",
-        "    Hold a lock, or n of the m permits of a semaphore; answers the token, or nil.",
-        "RELEASE <name> <session> [TOKEN <token>]",
-        "    Let go of the session's oldest hold, or of the one with that token.",
-        "INFO <name>",
-        "    Who holds a lock, and who waits for it.",
-        "LIST [MATCH <glob>]",
-        "    All locks that are held.",
-        "BREAK <name> [REASON <text>]",
-        "    Put out whoever holds a lock.",
-        NULL};
-    reply_help(call->out, "LOCK", lines);
-}
-
 const struct command_row locks_commands[] = {
     {"lock", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "session", "7.2.0", "depends on the subcommand",
-     "Locks and semaphores, owned by sessions, granted in arrival order"},
+     "Manage locks and semaphores with fencing tokens"},
     {"lock|acquire", -4, WRITE | OOM | ROW_NOSCRIPT | ROW_BLOCKING, NO_KEYS, DATA(encode_lock_acquire), "session",
-     "7.2.0", "O(N) in the waiters", "Hold a lock or permits of a semaphore, now or when it is this request's turn",
+     "7.2.0", "O(N) in the number of waiters", "Acquire a lock or semaphore permits and return a fencing token",
+     "name session [TTL milliseconds:int] [WAIT milliseconds:int] [MAXHOLD milliseconds:int] [REENTRANT] [SHARED | "
+     "PERMITS count:int OF total:int]",
      .reach = REACH_LOCK},
     {"lock|release", -4, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0",
-     "O(N) in the waiters", "Let go of a lock; the next waiter gets it", .reach = REACH_LOCK},
+     "O(N) in the number of waiters", "Release a lock, or stop waiting for it", "name session [TOKEN token:int]",
+     .reach = REACH_LOCK},
     {"lock|break", -3, WRITE | ROW_NOSCRIPT | ROW_ADMIN | ROW_DANGEROUS | ROW_AUDITED, NO_KEYS, DATA(encode_lock_break),
-     "session", "7.2.0", "O(N) in the waiters", "Put out whoever holds a lock", .reach = REACH_LOCK},
-    {"lock|info", 3, READ, NO_KEYS, DATA(encode_lock_info), "session", "7.2.0", "O(N) in holders and waiters",
-     "Who holds a lock, and who waits for it", .reach = REACH_LOCK},
-    {"lock|list", -2, READ | ROW_DANGEROUS, NO_KEYS, DATA(encode_lock_list), "session", "7.2.0", "O(N) in the locks",
-     "Locks that are held"},
-    {"lock|help", 2, ANYTIME, NO_KEYS, LOCAL(run_lock_help), "session", "7.2.0", "O(1)", "The subcommands"},
+     "session", "7.2.0", "O(N) in the number of waiters", "Remove all holders of a lock by force", "name [REASON text]",
+     .reach = REACH_LOCK},
+    {"lock|info", 3, READ, NO_KEYS, DATA(encode_lock_info), "session", "7.2.0",
+     "O(N) in the number of holders and waiters", "Return the holders and waiters of a lock", "name",
+     .reach = REACH_LOCK},
+    {"lock|list", -2, READ | ROW_DANGEROUS, NO_KEYS, DATA(encode_lock_list), "session", "7.2.0",
+     "O(N) in the number of locks", "List the locks that are held", "[MATCH pattern]"},
+    {"lock|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "session", "7.2.0", "O(1)", "List the subcommands"},
     {"guard", -4, WRITE | OOM | ROW_NOSCRIPT | ROW_FRAMED, NO_KEYS, DATA(encode_guard), "session", "7.2.0",
-     "that of the command", "Do a command only if the token is that of a present holder of the lock"},
+     "that of the wrapped command", "Run a command only if a fencing token still holds its lock",
+     "name token:int command [argument...]"},
     {NULL},
 };

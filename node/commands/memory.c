@@ -12,8 +12,8 @@ static void run_memory_doctor(struct call *call)
     struct node_status s;
     node_status(call->node, &s);
     int len = snprintf(text, sizeof text,
-                       "%zu bytes resident, %" PRIu64 " of them rows in the cache (%" PRIu64
-                       " not yet in the state file). Nothing to complain about.\n",
+                       "This node has %zu bytes resident in memory. The row cache uses %" PRIu64
+                       " bytes, of which %" PRIu64 " bytes are not yet written to the state file.\n",
                        info_resident_bytes(), s.cache_bytes, s.dirty_bytes);
     resp_verbatim(call->out, call->proto, text, (size_t)len);
 }
@@ -54,24 +54,6 @@ static void run_memory_stats(struct call *call)
     }
 }
 
-static void run_memory_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "DOCTOR",
-        "    Say where memory is.",
-        "MALLOC-STATS",
-        "    Return what the allocator says of itself.",
-        "PURGE",
-        "    Give free memory back to the system.",
-        "STATS",
-        "    Return where memory is, as numbers.",
-        "USAGE <key> [SAMPLES <count>]",
-        "    Return the bytes a key takes.",
-        NULL,
-    };
-    reply_help(call->out, "MEMORY", lines);
-}
-
 static int encode_memory_usage(struct encoding *e)
 {
     int64_t samples;
@@ -85,15 +67,18 @@ static int encode_memory_usage(struct encoding *e)
 }
 
 const struct command_row memory_commands[] = {
-    {"memory", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "4.0.0", "depends on the subcommand", "About memory"},
-    {"memory|doctor", 2, 0, NO_KEYS, LOCAL(run_memory_doctor), "server", "4.0.0", "O(1)", "Is memory used well?"},
-    {"memory|help", 2, ANYTIME, NO_KEYS, LOCAL(run_memory_help), "server", "4.0.0", "O(1)", "The subcommands"},
+    {"memory", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "4.0.0", "depends on the subcommand",
+     "Inspect this node's memory use"},
+    {"memory|doctor", 2, 0, NO_KEYS, LOCAL(run_memory_doctor), "server", "4.0.0", "O(1)",
+     "Summarize this node's memory use in a sentence"},
+    {"memory|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "server", "4.0.0", "O(1)", "List the subcommands"},
     {"memory|malloc-stats", 2, 0, NO_KEYS, LOCAL(run_memory_malloc_stats), "server", "4.0.0", "O(1)",
-     "What the allocator says of itself"},
+     "Return the statistics of the memory allocator"},
     {"memory|purge", 2, 0, NO_KEYS, LOCAL(run_memory_purge), "server", "4.0.0", "O(N) in the free memory",
-     "Give free memory back to the system"},
-    {"memory|stats", 2, 0, NO_KEYS, LOCAL(run_memory_stats), "server", "4.0.0", "O(1)", "Where memory is"},
+     "Return free memory to the operating system"},
+    {"memory|stats", 2, 0, NO_KEYS, LOCAL(run_memory_stats), "server", "4.0.0", "O(1)",
+     "Return this node's memory use as named numbers"},
     {"memory|usage", -3, READ, 2, 2, 1, KEYS_RO, DATA(encode_memory_usage), "server", "4.0.0", "O(1)",
-     "Bytes a key takes"},
+     "Estimate the size of a key and its value in bytes", "key [SAMPLES count:int]"},
     {NULL},
 };

@@ -167,24 +167,6 @@ static void run_pubsub_numpat(struct call *call)
     resp_int(call->out, (int64_t)count.n);
 }
 
-static void run_pubsub_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "PUBSUB <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-        "CHANNELS [<pattern>]",
-        "    The channels that clients are subscribed to, at whatever node.",
-        "NUMPAT",
-        "    How many patterns clients are subscribed to.",
-        "NUMSUB [<channel> ...]",
-        "    How many clients are subscribed to each channel.",
-        "HELP",
-        "    Print this help.",
-    };
-    resp_array(call->out, sizeof lines / sizeof *lines);
-    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
-        resp_simple(call->out, lines[i]);
-}
-
 /* ---- PUBLISH channel message ---- */
 
 static int encode_publish(struct encoding *e)
@@ -193,24 +175,25 @@ static int encode_publish(struct encoding *e)
 }
 
 const struct command_row pubsub_commands[] = {
-    {"publish", 3, FAST | SUB, NO_KEYS, DATA(encode_publish), "pubsub", "2.0.0", "O(N) in the subscribers",
-     "Send a message to the subscribers of a channel, at all nodes", .reach = REACH_CHANNEL},
-    {"subscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_subscribe), "pubsub", "2.0.0", "O(N) in the channels",
-     "Hear what is published to channels", .reach = REACH_CHANNELS},
-    {"unsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_unsubscribe), "pubsub", "2.0.0", "O(N) in the channels",
-     "Hear of channels, or of any, no more"},
-    {"psubscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_psubscribe), "pubsub", "2.0.0", "O(N) in the patterns",
-     "Hear what is published to channels that match patterns", .reach = REACH_PATTERNS},
-    {"punsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_punsubscribe), "pubsub", "2.0.0", "O(N) in the patterns",
-     "Hear of patterns, or of any, no more"},
+    {"publish", 3, FAST | SUB, NO_KEYS, DATA(encode_publish), "pubsub", "2.0.0", "O(N) in the number of subscribers",
+     "Send a message to a channel's subscribers on all nodes", "channel message", .reach = REACH_CHANNEL},
+    {"subscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_subscribe), "pubsub", "2.0.0", "O(N) in the number of channels",
+     "Start receiving the messages of channels", "channel...", .reach = REACH_CHANNELS},
+    {"unsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_unsubscribe), "pubsub", "2.0.0",
+     "O(N) in the number of channels", "Stop receiving the messages of channels", "[channel...]"},
+    {"psubscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_psubscribe), "pubsub", "2.0.0", "O(N) in the number of patterns",
+     "Start receiving the messages of channels that match patterns", "pattern...", .reach = REACH_PATTERNS},
+    {"punsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_punsubscribe), "pubsub", "2.0.0",
+     "O(N) in the number of patterns", "Cancel pattern subscriptions", "[pattern...]"},
     {"pubsub", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "pubsub", "2.8.0", "depends on the subcommand",
-     "Who is subscribed to what at this node"},
-    {"pubsub|channels", -2, SUB, NO_KEYS, LOCAL(run_pubsub_channels), "pubsub", "2.8.0", "O(N) in the channels",
-     "The channels that clients of this node are subscribed to"},
-    {"pubsub|help", 2, ANYTIME, NO_KEYS, LOCAL(run_pubsub_help), "pubsub", "6.2.0", "O(1)", "The subcommands"},
+     "Inspect the subscriptions on all nodes"},
+    {"pubsub|channels", -2, SUB, NO_KEYS, LOCAL(run_pubsub_channels), "pubsub", "2.8.0",
+     "O(N) in the number of channels", "List the channels that have a subscriber on any node", "[pattern]"},
+    {"pubsub|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "pubsub", "6.2.0", "O(1)", "List the subcommands"},
     {"pubsub|numpat", 2, SUB, NO_KEYS, LOCAL(run_pubsub_numpat), "pubsub", "2.8.0", "O(1)",
-     "How many patterns clients of this node are subscribed to"},
-    {"pubsub|numsub", -2, SUB, NO_KEYS, LOCAL(run_pubsub_numsub), "pubsub", "2.8.0", "O(N) in the channels asked for",
-     "How many clients of this node are subscribed to each channel"},
+     "Count the distinct subscribed patterns on all nodes"},
+    {"pubsub|numsub", -2, SUB, NO_KEYS, LOCAL(run_pubsub_numsub), "pubsub", "2.8.0",
+     "O(N) in the number of channels requested", "Count the subscribers of each given channel on all nodes",
+     "[channel...]"},
     {NULL},
 };

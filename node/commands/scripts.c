@@ -130,20 +130,6 @@ static void run_function_stats(struct call *call)
     put_zero(call, "functions_count");
 }
 
-static void run_function_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "FLUSH [ASYNC|SYNC]",
-        "    Return OK: there are no functions.",
-        "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-        "    Return an empty list.",
-        "STATS",
-        "    Return that no function runs.",
-        NULL,
-    };
-    reply_help(call->out, "FUNCTION", lines);
-}
-
 /* ---- What scripts call ---- */
 
 static const struct command_row *find(const struct script_request *r)
@@ -210,34 +196,38 @@ const struct script_host scripts_host = {
 
 const struct command_row scripts_commands[] = {
     {"eval", -3, SCRIPT, COUNTED_KEYS(KEYS_RW_ACCESS_UPDATE), DATA(encode_eval), "scripting", "2.6.0",
-     "depends on the script", "Run a Lua script", 2},
+     "depends on the script", "Run a Lua script atomically", "script numkeys:int [key...] [argument...]",
+     .key_count_at = 2},
     {"evalsha", -3, SCRIPT, COUNTED_KEYS(KEYS_RW_ACCESS_UPDATE), DATA(encode_evalsha), "scripting", "2.6.0",
-     "depends on the script", "Run a kept Lua script, named by its SHA-1", 2},
+     "depends on the script", "Run a stored Lua script, identified by its SHA-1 digest",
+     "sha1 numkeys:int [key...] [argument...]", .key_count_at = 2},
     {"eval_ro", -3, SCRIPT | READ, COUNTED_KEYS(KEYS_RO_ACCESS), DATA(encode_eval_ro), "scripting", "7.0.0",
-     "depends on the script", "Run a Lua script that only reads, without a write to the log", 2},
+     "depends on the script", "Run a read-only Lua script without writing to the log",
+     "script numkeys:int [key...] [argument...]", .key_count_at = 2},
     {"evalsha_ro", -3, SCRIPT | READ, COUNTED_KEYS(KEYS_RO_ACCESS), DATA(encode_evalsha_ro), "scripting", "7.0.0",
-     "depends on the script", "Run a kept Lua script that only reads", 2},
+     "depends on the script", "Run a stored read-only Lua script without writing to the log",
+     "sha1 numkeys:int [key...] [argument...]", .key_count_at = 2},
     {"script", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "scripting", "2.6.0", "depends on the subcommand",
-     "Kept Lua scripts"},
+     "Manage stored Lua scripts"},
     {"script|exists", -3, ROW_NOSCRIPT | ROW_SCRIPTING | READ, NO_KEYS, DATA(encode_script_exists), "scripting",
-     "2.6.0", "O(N) in the scripts asked for", "Which scripts are kept"},
+     "2.6.0", "O(N) in the number of scripts requested", "Check which of the given scripts are stored", "sha1..."},
     {"script|flush", -2, ROW_NOSCRIPT | ROW_SCRIPTING | ROW_AUDITED, NO_KEYS, DATA(encode_script_flush), "scripting",
-     "2.6.0", "O(1)", "Forget all kept scripts, on all nodes"},
+     "2.6.0", "O(1)", "Delete all stored scripts from the cluster", "[ASYNC | SYNC]"},
     {"script|help", 2, ANYTIME | ROW_SCRIPTING, NO_KEYS, LOCAL(run_script_help), "scripting", "5.0.0", "O(1)",
-     "The subcommands"},
+     "List the subcommands"},
     {"script|kill", 2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_script_kill), "scripting", "2.6.0", "O(1)",
-     "Nothing to do: scripts end by themselves"},
+     "Return NOTBUSY, because scripts stop at their own limits"},
     {"script|load", 3, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, DATA(encode_script_load), "scripting", "2.6.0",
-     "O(N) in the script's length", "Keep a script on all nodes; answers its SHA-1"},
+     "O(N) in the script's length", "Store a script on every node and return its SHA-1 digest", "script"},
     {"function", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "scripting", "7.0.0", "depends on the subcommand",
-     "Libraries of functions (there are none)"},
+     "Compatibility stubs for Redis functions, which are not supported"},
     {"function|flush", -2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_flush), "scripting", "7.0.0",
-     "O(1)", "Nothing to do: there are no functions"},
-    {"function|help", 2, ANYTIME | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_help), "scripting", "7.0.0", "O(1)",
-     "The subcommands"},
+     "O(1)", "Do nothing, because functions are not supported", "[ASYNC | SYNC]"},
+    {"function|help", 2, ANYTIME | ROW_SCRIPTING, NO_KEYS, LOCAL(run_help), "scripting", "7.0.0", "O(1)",
+     "List the subcommands"},
     {"function|list", -2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_list), "scripting", "7.0.0", "O(1)",
-     "Libraries of functions (there are none)"},
+     "Return an empty list, because functions are not supported", "[LIBRARYNAME pattern] [WITHCODE]"},
     {"function|stats", 2, ROW_NOSCRIPT | ROW_SCRIPTING, NO_KEYS, LOCAL(run_function_stats), "scripting", "7.0.0",
-     "O(1)", "Which function runs (none does)"},
+     "O(1)", "Report that no functions are loaded or running"},
     {NULL},
 };

@@ -54,11 +54,12 @@ static void run_scrub_status(struct call *call)
 
 const struct command_row scrub_commands[] = {
     {"scrub", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "7.2.0", "depends on the subcommand",
-     "Whether this node's state file is whole"},
+     "Check this node's state file for corruption"},
+    {"scrub|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "server", "7.2.0", "O(1)", "List the subcommands",
+     .level = LEVEL_THIRD},
     {"scrub|start", 2, ADMIN | ROW_NO_MULTI | ROW_STALE, NO_KEYS, LOCAL(run_scrub_start), "server", "7.2.0",
-     "O(N) in all rows, beside everything else",
-     "Look at all of this node's state file now; SCRUB STATUS says what was found"},
+     "O(N) in the size of the data, in the background", "Start verifying this node's state file in the background"},
     {"scrub|status", 2, ANYTIME, NO_KEYS, LOCAL(run_scrub_status), "server", "7.2.0", "O(1)",
-     "The look under way, or what the last one found"},
+     "Return the progress or result of the latest scrub"},
     {NULL},
 };

@@ -185,46 +185,25 @@ static void run_sentinel_ckquorum(struct call *call)
     resp_simple(call->out, text);
 }
 
-static void run_sentinel_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "CKQUORUM <name>",
-        "    Does this node reach a majority of the voters?",
-        "GET-MASTER-ADDR-BY-NAME <name>",
-        "    The client address of the leader.",
-        "MASTER <name>",
-        "    What this node knows of the leader.",
-        "MASTERS",
-        "    The same, as a list of one.",
-        "MYID",
-        "    This node's name.",
-        "REPLICAS <name>",
-        "    The nodes that do not lead.",
-        "SENTINELS <name>",
-        "    The other nodes.",
-        NULL,
-    };
-    reply_help(call->out, "SENTINEL", lines);
-}
-
 const struct command_row sentinel_commands[] = {
     {"sentinel", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "sentinel", "2.8.4", "depends on the subcommand",
-     "Redis Sentinel's view of this cluster"},
-    {"sentinel|ckquorum", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_ckquorum), "sentinel", "2.8.4", "O(N) in the nodes",
-     "Does this node reach a majority of the voters?"},
+     "Describe the cluster to Redis Sentinel clients"},
+    {"sentinel|ckquorum", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_ckquorum), "sentinel", "2.8.4",
+     "O(N) in the number of nodes", "Check that this node is connected to a quorum of voters", "name"},
     {"sentinel|get-master-addr-by-name", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_get_master_addr), "sentinel", "2.8.4",
-     "O(N) in the nodes", "The client address of the leader"},
-    {"sentinel|help", 2, ANYTIME, NO_KEYS, LOCAL(run_sentinel_help), "sentinel", "6.2.0", "O(1)", "The subcommands"},
-    {"sentinel|master", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_master), "sentinel", "2.8.4", "O(N) in the nodes",
-     "What this node knows of the leader"},
-    {"sentinel|masters", 2, ANYTIME, NO_KEYS, LOCAL(run_sentinel_masters), "sentinel", "2.8.4", "O(N) in the nodes",
-     "The leader, as a list of one"},
-    {"sentinel|myid", 2, ANYTIME, NO_KEYS, LOCAL(run_cluster_myid), "sentinel", "6.2.0", "O(1)", "This node's name"},
-    {"sentinel|replicas", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_replicas), "sentinel", "5.0.0", "O(N) in the nodes",
-     "The nodes that do not lead"},
-    {"sentinel|sentinels", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_sentinels), "sentinel", "2.8.4", "O(N) in the nodes",
-     "The other nodes"},
-    {"sentinel|slaves", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_replicas), "sentinel", "2.8.4", "O(N) in the nodes",
-     "The nodes that do not lead"},
+     "O(N) in the number of nodes", "Return the client address of the leader", "name"},
+    {"sentinel|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "sentinel", "6.2.0", "O(1)", "List the subcommands"},
+    {"sentinel|master", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_master), "sentinel", "2.8.4",
+     "O(N) in the number of nodes", "Describe the leader", "name"},
+    {"sentinel|masters", 2, ANYTIME, NO_KEYS, LOCAL(run_sentinel_masters), "sentinel", "2.8.4",
+     "O(N) in the number of nodes", "Describe the leader, as a list with one entry"},
+    {"sentinel|myid", 2, ANYTIME, NO_KEYS, LOCAL(run_cluster_myid), "sentinel", "6.2.0", "O(1)",
+     "Return this node's ID in Sentinel format"},
+    {"sentinel|replicas", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_replicas), "sentinel", "5.0.0",
+     "O(N) in the number of nodes", "Describe the nodes other than the leader", "name"},
+    {"sentinel|sentinels", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_sentinels), "sentinel", "2.8.4",
+     "O(N) in the number of nodes", "Describe the nodes other than this one", "name"},
+    {"sentinel|slaves", 3, ANYTIME, NO_KEYS, LOCAL(run_sentinel_replicas), "sentinel", "2.8.4",
+     "O(N) in the number of nodes", "Describe the followers (older name of SENTINEL REPLICAS)", "name"},
     {NULL},
 };

@@ -58,10 +58,13 @@ static void run_lolwut(struct call *call)
 
 const struct command_row server_commands[] = {
     {"shutdown", -1, ADMIN | ROW_NO_MULTI | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_shutdown), "server", "1.0.0",
-     "O(1)", "Hand leadership over, finish what is under way, and end this node"},
+     "O(1)", "Transfer leadership if necessary and shut this node down cleanly",
+     "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]"},
     {"audit", -2, ADMIN | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_audit), "server", "7.2.0", "O(1)",
-     "Note words in this node's log, with who said them"},
-    {"debug", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_debug), "server", "1.0.0", "O(1)", "Not allowed"},
-    {"lolwut", -1, READ | FAST, NO_KEYS, LOCAL(run_lolwut), "server", "5.0.0", "O(1)", "A picture and the version"},
+     "Write a note to this node's audit log", "word..."},
+    {"debug", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_debug), "server", "1.0.0", "O(1)",
+     "Not supported: always returns an error", "subcommand [argument...]"},
+    {"lolwut", -1, READ | FAST, NO_KEYS, LOCAL(run_lolwut), "server", "5.0.0", "O(1)",
+     "Return a picture and the Holdfast version"},
     {NULL},
 };

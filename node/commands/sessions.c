@@ -92,39 +92,22 @@ static int encode_once(struct encoding *e)
     return encode_op(e, OP_ONCE);
 }
 
-static void run_session_help(struct call *call)
-{
-    static const char *const lines[] = {
-        "OPEN [TTL <ms>] [NAME <name>]",
-        "    Open a session; answers its id. It ends when nothing has named it for TTL.",
-        "KEEPALIVE <id>",
-        "    Renew a session.",
-        "CLOSE <id>",
-        "    End a session and free what it owns.",
-        "INFO <id>",
-        "    About a session.",
-        "LIST",
-        "    All sessions.",
-        NULL};
-    reply_help(call->out, "SESSION", lines);
-}
-
 const struct command_row sessions_commands[] = {
     {"session", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "session", "7.2.0", "depends on the subcommand",
-     "Who is there, and which of their commands are done"},
+     "Manage sessions, which own locks and make writes idempotent"},
     {"session|open", -2, WRITE | ALONE | FAST, NO_KEYS, DATA(encode_session_open), "session", "7.2.0", "O(1)",
-     "Open a session that ends when it is not used for its time to live; answers its id"},
+     "Open a session and return its ID", "[TTL milliseconds:int] [NAME name]"},
     {"session|keepalive", 3, WRITE | ALONE | FAST, NO_KEYS, DATA(encode_session_keepalive), "session", "7.2.0", "O(1)",
-     "Renew a session"},
-    {"session|close", 3, WRITE | ALONE, NO_KEYS, DATA(encode_session_close), "session", "7.2.0", "O(N) in what it owns",
-     "End a session and free what it owns"},
+     "Renew a session for another TTL", "session:int"},
+    {"session|close", 3, WRITE | ALONE, NO_KEYS, DATA(encode_session_close), "session", "7.2.0",
+     "O(N) in the number of the session's locks", "Close a session and release its locks", "session:int"},
     {"session|info", 3, READ | FAST, NO_KEYS, DATA(encode_session_info), "session", "7.2.0",
-     "O(N) in the locks it owns", "About a session"},
+     "O(N) in the number of the session's locks", "Return the details of a session", "session:int"},
     {"session|list", 2, READ | ROW_DANGEROUS, NO_KEYS, DATA(encode_session_list), "session", "7.2.0",
-     "O(N) in the sessions", "All sessions"},
-    {"session|help", 2, ANYTIME, NO_KEYS, LOCAL(run_session_help), "session", "7.2.0", "O(1)", "The subcommands"},
+     "O(N) in the number of sessions", "List the open sessions"},
+    {"session|help", 2, ANYTIME, NO_KEYS, LOCAL(run_help), "session", "7.2.0", "O(1)", "List the subcommands"},
     {"once", -4, WRITE | OOM | ALONE | ROW_FRAMED | ROW_IN_SESSION, NO_KEYS, DATA(encode_once), "session", "7.2.0",
-     "that of the command",
-     "Do a write once for a session's serial number, however often it is sent; answers the first answer"},
+     "that of the wrapped command", "Run a write at most once, so that it is safe to retry",
+     "session:int sequence:int [ACK acknowledged:int] command [argument...]"},
     {NULL},
 };

@@ -120,7 +120,7 @@ static void run_slowlog_help(struct call *call)
         "LEN",
         "    Return the length of the slowlog.",
         "PHASES [<count>]",
-        "    Return the same entries with what their time went to, in microseconds.",
+        "    Return the same entries with the microseconds spent in each phase.",
         "RESET",
         "    Reset the slowlog.",
         NULL,
@@ -191,21 +191,22 @@ static void run_latency_reset(struct call *call)
 /* ---- LATENCY DOCTOR ---- */
 
 static const char *const advice[LATENCY_EVENTS] = {
-    [PHASE_QUEUE] = "This node had more to do than it could send on: writes wait for the batches before them. Spread "
-                    "the clients over the nodes, or ask for less at once.",
-    [PHASE_LEADER] =
-        "There was no leader for a while, or another took over: see whose log tells of an election, and why.",
-    [PHASE_FORWARD] = "The way to the leader and back took long: look at the link to it. Clients that use the leader "
-                      "itself are spared that.",
-    [PHASE_SYNC] = "The leader's disk was slow to save the log: see sync_us_p99 of INFO, and who else uses that disk.",
-    [PHASE_REPLICATION] = "The majority was slow to take the log: look at the links between the nodes, and at the "
-                          "followers' disks.",
-    [PHASE_APPLY] = "Applying took long: scripts, transactions or commands over very many elements. SLOWLOG GET names "
-                    "them, and those that waited behind them.",
-    [PHASE_ROUND] = "The leader was slow to hear from a majority that it still leads: look at the links, and at how "
-                    "busy the nodes are.",
-    [PHASE_READ] = "Reading took long: KEYS, large answers, or rows that had to come from the state file. SLOWLOG GET "
-                   "names them.",
+    [PHASE_QUEUE] = "Requests waited in this node behind earlier batches. Spread the clients over the nodes, or send "
+                    "fewer requests at a time.",
+    [PHASE_LEADER] = "The cluster had no leader for a while, or the leader changed. Search the nodes' logs for the "
+                     "election and its cause.",
+    [PHASE_FORWARD] = "The round trip to the leader was slow. Check the network between this node and the leader. "
+                      "Clients that connect to the leader avoid this hop.",
+    [PHASE_SYNC] = "The leader was slow to fsync its log. Check sync_us_p99 in INFO holdfast on the leader, and "
+                   "whether other programs use the same disk.",
+    [PHASE_REPLICATION] =
+        "A quorum was slow to store the log entries. Check the network between the nodes and the followers' disks.",
+    [PHASE_APPLY] = "Applying log entries was slow. The usual causes are scripts, transactions and commands on very "
+                    "large values. SLOWLOG GET lists them, along with the requests that they delayed.",
+    [PHASE_ROUND] = "The leader was slow to confirm its leadership with a quorum before a read. Check the network "
+                    "between the nodes and their CPU load.",
+    [PHASE_READ] = "Reading the data was slow. The usual causes are KEYS, large replies and rows that are not in the "
+                   "cache. SLOWLOG GET lists the requests.",
 };
 
 static void say_event(struct resp_buf *text, const struct latency_event *e, unsigned event)
@@ -217,10 +218,10 @@ static void say_event(struct resp_buf *text, const struct latency_event *e, unsi
     for (size_t i = 0; i < kept; i++)
         sum += latency_at(e, i)->ms;
     int len = snprintf(line, sizeof line,
-                       "%s: %zu spike%s (average %" PRIu64 " ms, worst %" PRIu32 " ms, the last %" PRId64
-                       " s ago: %" PRIu32 " ms).%s%s\n",
-                       latency_event_name(event), kept, kept == 1 ? "" : "s", sum / kept, e->max_ms,
-                       wall_now_ms() / 1000 - last->wall_s, last->ms, advice[event] != NULL ? " " : "",
+                       "%s: %zu spike%s (average %" PRIu64 " ms, worst %" PRIu32 " ms, latest %" PRIu32 " ms, %" PRId64
+                       " s ago).%s%s\n",
+                       latency_event_name(event), kept, kept == 1 ? "" : "s", sum / kept, e->max_ms, last->ms,
+                       wall_now_ms() / 1000 - last->wall_s, advice[event] != NULL ? " " : "",
                        advice[event] != NULL ? advice[event] : "");
     resp_raw(text, line, (size_t)len);
 }
@@ -242,9 +243,10 @@ static void run_latency_doctor(struct call *call)
         n++;
     }
     if (n == 0 && s->latency_us == UINT64_MAX)
-        say(&text, "Nothing is watched: CONFIG SET latency-monitor-threshold 100 notes what takes 100 ms.\n");
+        say(&text, "Latency monitoring is off. To record requests that take 100 ms or more, run CONFIG SET "
+                   "latency-monitor-threshold 100.\n");
     else if (n == 0)
-        say(&text, "No request of this node's clients has taken too long.\n");
+        say(&text, "No request on this node has reached latency_monitor_threshold.\n");
     if (text.failed)
         resp_error(call->out, REPLY_NO_MEMORY);
     else
@@ -350,8 +352,8 @@ static void run_latency_help(struct call *call)
         "    Reset latency data of one or more <event> classes.",
         "    (default: reset all data for all event classes)",
         "HISTOGRAM [COMMAND ...]",
-        "    Return a cumulative distribution of latencies in the format of a histogram for the specified command "
-        "names, and for families of commands (@string).",
+        "    Return a cumulative distribution of latencies in the format of a",
+        "    histogram for the specified command names or groups (such as @string).",
         "    If no commands are specified then all histograms are replied.",
         NULL,
     };
@@ -360,28 +362,28 @@ static void run_latency_help(struct call *call)
 
 const struct command_row slow_commands[] = {
     {"latency", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.8.13", "depends on the subcommand",
-     "How long requests of this node's clients take"},
+     "Inspect the latency of this node's requests"},
     {"latency|doctor", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_doctor), "server", "2.8.13", "O(1)",
-     "What took too long, and what to look at"},
-    {"latency|help", 2, ANYTIME, NO_KEYS, LOCAL(run_latency_help), "server", "2.8.13", "O(1)", "The subcommands"},
+     "Describe recent latency spikes and suggest what to check"},
+    {"latency|help", 2, ANYTIME, NO_KEYS, LOCAL(run_latency_help), "server", "2.8.13", "O(1)", "List the subcommands"},
     {"latency|histogram", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_histogram), "server", "7.0.0",
-     "O(N) in the commands", "How many requests took how long, by command; @FAMILY for all of a family"},
+     "O(N) in the number of commands", "Return latency histograms of commands or command groups", "[command...]"},
     {"latency|history", 3, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_history), "server", "2.8.13", "O(1)",
-     "When an event took too long, and how long"},
+     "Return the recorded latency spikes of an event", "event"},
     {"latency|latest", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_latest), "server", "2.8.13", "O(1)",
-     "The last spike of each event, and the worst"},
+     "Return the latest and the worst spike of each event"},
     {"latency|reset", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_latency_reset), "server", "2.8.13", "O(1)",
-     "Forget the spikes of events, or of all"},
+     "Delete the recorded latency spikes", "[event...]"},
     {"slowlog", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.2.12", "depends on the subcommand",
-     "Slow requests of this node's clients"},
+     "Inspect this node's log of slow requests"},
     {"slowlog|get", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_get), "server", "2.2.12",
-     "O(N) in the entries asked for", "Slow requests, newest first"},
-    {"slowlog|help", 2, ANYTIME, NO_KEYS, LOCAL(run_slowlog_help), "server", "6.2.0", "O(1)", "The subcommands"},
+     "O(N) in the number of entries returned", "Return slow requests, newest first", "[count:int]"},
+    {"slowlog|help", 2, ANYTIME, NO_KEYS, LOCAL(run_slowlog_help), "server", "6.2.0", "O(1)", "List the subcommands"},
     {"slowlog|len", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_len), "server", "2.2.12", "O(1)",
-     "How many slow requests are kept"},
+     "Count the entries in the slow log"},
     {"slowlog|phases", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_phases), "server", "7.2.0",
-     "O(N) in the entries asked for", "Slow requests, and what their time went to"},
+     "O(N) in the number of entries returned", "Return slow requests with the time spent in each phase", "[count:int]"},
     {"slowlog|reset", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_slowlog_reset), "server", "2.2.12", "O(1)",
-     "Forget the slow requests"},
+     "Delete all entries from the slow log"},
     {NULL},
 };

@@ -100,10 +100,11 @@ static void run_wait(struct call *call)
 }
 
 const struct command_row status_commands[] = {
-    {"time", 1, FAST | ANYTIME, NO_KEYS, LOCAL(run_time), "server", "2.6.0", "O(1)", "This node's wall clock"},
+    {"time", 1, FAST | ANYTIME, NO_KEYS, LOCAL(run_time), "server", "2.6.0", "O(1)",
+     "Return the wall-clock time of this node"},
     {"role", 1, FAST | ANYTIME | ROW_NOSCRIPT | ROW_ADMIN | ROW_DANGEROUS, NO_KEYS, LOCAL(run_role), "server", "2.8.12",
-     "O(1)", "The node's part in replication"},
+     "O(1)", "Report whether this node is the leader"},
     {"wait", 3, ROW_BLOCKING | ROW_CONNECTION, NO_KEYS, LOCAL(run_wait), "generic", "3.0.0", "O(1)",
-     "Wait until so many other nodes hold what this connection has written; answers how many do"},
+     "Wait until other nodes have stored this connection's writes", "nodes:int milliseconds:int"},
     {NULL},
 };

@@ -31,14 +31,15 @@ static void run_unwatch(struct call *call)
 }
 
 const struct command_row transactions_commands[] = {
-    {"multi", 1, FAST | TX, NO_KEYS, LOCAL(run_multi), "transactions", "1.2.0", "O(1)", "Begin a transaction"},
-    {"exec", 1, TX, NO_KEYS, LOCAL(tx_run_exec), "transactions", "1.2.0", "depends on the commands queued",
-     "Do what was queued since MULTI, all at one instant, unless a watched key has changed"},
-    {"discard", 1, FAST | TX, NO_KEYS, LOCAL(run_discard), "transactions", "2.0.0", "O(N) in the commands queued",
-     "Forget what was queued since MULTI"},
+    {"multi", 1, FAST | TX, NO_KEYS, LOCAL(run_multi), "transactions", "1.2.0", "O(1)",
+     "Start queuing commands for a transaction"},
+    {"exec", 1, TX, NO_KEYS, LOCAL(tx_run_exec), "transactions", "1.2.0", "depends on the queued commands",
+     "Run the queued commands atomically"},
+    {"discard", 1, FAST | TX, NO_KEYS, LOCAL(run_discard), "transactions", "2.0.0",
+     "O(N) in the number of commands queued", "Abandon the transaction and its queued commands"},
     {"watch", -2, FAST | TX, ALL_KEYS(KEYS_RO), LOCAL(tx_run_watch), "transactions", "2.2.0", "O(1) for each key",
-     "Let the next EXEC do nothing if one of the keys changes before it"},
+     "Make the next EXEC abort if any of the given keys changes", "key..."},
     {"unwatch", 1, FAST | ROW_NOSCRIPT | ANYTIME | ROW_TRANSACTION, NO_KEYS, LOCAL(run_unwatch), "transactions",
-     "2.2.0", "O(1)", "End all watches of the connection"},
+     "2.2.0", "O(1)", "Stop watching all keys"},
     {NULL},
 };

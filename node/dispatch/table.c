@@ -90,6 +90,16 @@ bool command_row_is_sub(const struct command_row *row)
     return is_sub[row - rows];
 }
 
+size_t command_row_count_subs(const struct command_row *row)
+{
+    size_t n = 0;
+    if ((row->flags & ROW_CONTAINER) == 0)
+        return 0;
+    while (row + n + 1 < rows + n_rows && command_row_is_sub(&row[n + 1]))
+        n++;
+    return n;
+}
+
 const struct command_row *commands_table(size_t *ret_n)
 {
     *ret_n = n_rows;

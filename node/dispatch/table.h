@@ -80,8 +80,9 @@ struct command_row {
     void (*run)(struct call *call);
     int (*encode)(struct encoding *e); /* 0, or -1 with e->error set */
     const char *group, *since, *complexity, *summary;
-    int key_count_at; /* Where it says how many keys follow; 0: first_key tells. */
-    unsigned level;   /* The feature level that brought it; 0: it always was there. */
+    const char *syntax; /* The arguments, in the notation of node/commands/syntax.h; NULL if there are none. */
+    int key_count_at;   /* Where it says how many keys follow; 0: first_key tells. */
+    unsigned level;     /* The feature level that brought it; 0: it always was there. */
     enum command_reach reach;
 };
 
@@ -108,6 +109,8 @@ const struct command_row *commands_match(const struct bytes *args, size_t n);
 /* In a request of a row with ROW_FRAMED: where the command begins that it holds; n at most. */
 size_t command_row_frame_words(const struct command_row *row, const struct bytes *args, size_t n);
 bool command_row_is_sub(const struct command_row *row);
+/* The number of subcommands of a row. Their rows follow it in the table. */
+size_t command_row_count_subs(const struct command_row *row);
 
 /* The position of the last key in a request of argc arguments, 0 without keys. */
 size_t command_row_last_key(const struct command_row *row, size_t argc);
