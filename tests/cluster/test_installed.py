@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 from cluster import BUILD, HOLDFAST, TOP, Cluster, expect
+from help_pages import command_pages, read_page
 from stock import read, write
 
 
@@ -34,6 +35,11 @@ def check_manual(c: Cluster, page: str, helps: str) -> None:
     expect("troff:" not in shown and not missing, "%s lacks %s: %s", page, missing, shown[:300])
 
 
+def without_pointers(helps: str) -> str:
+    """The man page holds all help pages, so it omits the lines that refer from one page to another."""
+    return re.sub(r"^Run 'holdfast help.*", "", helps, flags=re.M)
+
+
 def test_cmake_install() -> None:
     with Cluster(1) as c:
         root = c.dir + "/root"
@@ -46,7 +52,7 @@ def test_cmake_install() -> None:
         complete = '. "$0"; COMP_WORDS=(holdfast ""); COMP_CWORD=1; _holdfast; echo "${COMPREPLY[@]}"'
         commands = run(c, "bash", "-c", complete, find(root, "completions/holdfast")).split()
         expect("status" in commands, "completion offers %s", commands)
-        check_manual(c, find(root, "man1/holdfast.1"), "".join(run(c, find(root, "bin/holdfast"), "help", name) for name in commands))
+        check_manual(c, find(root, "man1/holdfast.1"), without_pointers(read_page().text + "".join(p.text for p in command_pages())))
         check_manual(c, find(root, "man8/holdfastd.8"), run(c, root + daemon, "--help"))
 
         write(root + settings, b"node_id = 7\n")
