@@ -122,7 +122,22 @@ static bool is_plain(const struct bytes *name)
     for (size_t i = 0; i < name->len; i++)
         if (name->base[i] < '!' || name->base[i] > '~')
             return false;
-    return name->len < CONN_NAME_MAX;
+    return true;
+}
+
+/* Return false, after writing the error, if a name cannot be stored. `field` is NULL for the client's own name. */
+static bool check_name(struct call *call, const char *field, const struct bytes *name)
+{
+    if (name->len >= CONN_NAME_MAX)
+        resp_errorf(call->out, REPLY_NAME_TOO_LONG, field != NULL ? field : "the client name", name->len,
+                    CONN_NAME_MAX - 1);
+    else if (is_plain(name))
+        return true;
+    else if (field != NULL)
+        resp_errorf(call->out, REPLY_CLIENT_INFO_FIELD, field);
+    else
+        resp_error(call->out, REPLY_CLIENT_NAME);
+    return false;
 }
 
 static void keep_name(char to[CONN_NAME_MAX], const struct bytes *name)
@@ -168,10 +183,8 @@ static bool hello_options(struct call *call, struct hello *ret)
         } else if (arg_is(arg, "setname") && more >= 1) {
             ret->name = arg + 1;
             i += 1;
-            if (!is_plain(ret->name)) {
-                resp_error(call->out, REPLY_CLIENT_NAME);
+            if (!check_name(call, NULL, ret->name))
                 return false;
-            }
         } else {
             resp_errorf(call->out, REPLY_HELLO_OPTION, (int)(arg->len < 128 ? arg->len : 128), arg->base);
             return false;
@@ -221,10 +234,8 @@ static void run_client_getname(struct call *call)
 
 static void run_client_setname(struct call *call)
 {
-    if (!is_plain(&call->args[2])) {
-        resp_error(call->out, REPLY_CLIENT_NAME);
+    if (!check_name(call, NULL, &call->args[2]))
         return;
-    }
     keep_name(call->facts->name, &call->args[2]);
     resp_ok(call->out);
 }
@@ -237,10 +248,8 @@ static void run_client_setinfo(struct call *call)
         resp_errorf(call->out, REPLY_CLIENT_SETINFO, (int)(field->len < 128 ? field->len : 128), field->base);
         return;
     }
-    if (!is_plain(value)) {
-        resp_errorf(call->out, REPLY_CLIENT_INFO_FIELD, is_name ? "lib-name" : "lib-ver");
+    if (!check_name(call, is_name ? "lib-name" : "lib-ver", value))
         return;
-    }
     keep_name(is_name ? call->facts->lib_name : call->facts->lib_version, value);
     resp_ok(call->out);
 }

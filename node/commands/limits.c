@@ -61,7 +61,7 @@ static int encode_limit(struct encoding *e)
         return encode_refuse(e, is_window ? REPLY_LIMIT_WINDOW : REPLY_LIMIT_RATE);
     int64_t burst = options[BURST].value > 0 ? options[BURST].value : options[RATE].value;
     if (options[COST].value > burst)
-        return encode_refuse(e, REPLY_LIMIT_COST);
+        return encode_refuse(e, REPLY_LIMIT_COST, (long long)options[COST].value, (long long)burst);
     if (limit_burst_too_long(options[RATE].value, options[PER].value, burst))
         return encode_refuse(e, REPLY_LIMIT_BURST);
     const int64_t nums[] = {is_window ? LIMIT_WINDOW : LIMIT_GCRA, options[RATE].value, options[PER].value, burst,

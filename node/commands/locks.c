@@ -19,7 +19,7 @@ static int put_name(struct encoding *e, size_t i)
 {
     const struct bytes *arg = &e->argv[i];
     if (arg->len == 0 || arg->len > LOCK_NAME_BYTES_MAX)
-        return encode_refuse(e, REPLY_LOCK_NAME, LOCK_NAME_BYTES_MAX);
+        return encode_refuse(e, REPLY_LOCK_NAME, LOCK_NAME_BYTES_MAX, arg->len);
     encode_arg(e, *arg);
     return 0;
 }
@@ -31,14 +31,14 @@ struct acquire {
 };
 
 /* A time: from `least` to the longest there is. */
-static int acquire_ms(struct encoding *e, size_t i, int64_t least, int64_t *ret)
+static int acquire_ms(struct encoding *e, size_t i, const char *option, int64_t least, int64_t *ret)
 {
     if (i >= e->argc)
         return encode_refuse(e, REPLY_SYNTAX);
     if (!arg_int(&e->argv[i], ret))
         return encode_refuse(e, REPLY_NOT_INTEGER);
     if (*ret < least || *ret > LOCK_MS_MAX)
-        return encode_refuse(e, REPLY_INVALID_EXPIRE, e->row->name);
+        return encode_refuse(e, REPLY_LOCK_TIME, option, (long long)least, LOCK_MS_MAX);
     return 0;
 }
 
@@ -68,11 +68,11 @@ static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
     }
     ++*i;
     if (arg_is(arg, "ttl"))
-        return acquire_ms(e, *i, 1, &a->ttl_ms);
+        return acquire_ms(e, *i, "TTL", 1, &a->ttl_ms);
     if (arg_is(arg, "wait"))
-        return acquire_ms(e, *i, 0, &a->wait_ms);
+        return acquire_ms(e, *i, "WAIT", 0, &a->wait_ms);
     if (arg_is(arg, "maxhold"))
-        return acquire_ms(e, *i, 1, &a->longest_ms);
+        return acquire_ms(e, *i, "MAXHOLD", 1, &a->longest_ms);
     return encode_refuse(e, REPLY_SYNTAX);
 }
 

@@ -131,7 +131,7 @@ static void ask(struct call *call, const struct change_request *q, conn_change_r
     uint64_t deadline_ms = node_now_ms(call->node) + MEMBER_DEADLINE_MS;
     uint64_t ticket = member_changes_ask(changes, q, deadline_ms);
     if (ticket == 0)
-        resp_error(call->out, REPLY_OVERLOADED);
+        resp_errorf(call->out, REPLY_TOO_MANY_CHANGES, MEMBER_CHANGES_ASKED_MAX);
     else
         conn_wait_change(call->conn, ticket, deadline_ms, reply);
 }

@@ -182,10 +182,10 @@ static const char *forbids_script(struct bytes rights, const struct bytes *args,
     return row == NULL || row->level > level ? NULL : errors[rights_judge_script(rights, row, args, n, level).reason];
 }
 
-static void words_for_script(const struct outcome *refusal, char text[SCRIPT_ERROR_MAX])
+static void words_for_script(const struct outcome *refusal, unsigned level, char text[SCRIPT_ERROR_MAX])
 {
     struct resp_buf b = {0};
-    reply_refusal(&b, refusal);
+    reply_refusal(&b, refusal, level);
     size_t len = b.len > 3 ? b.len - 3 : 0; /* Without '-' and the line's end. */
     snprintf(text, SCRIPT_ERROR_MAX, "%.*s", (int)len, b.base != NULL ? b.base + 1 : "");
     resp_buf_release(&b);

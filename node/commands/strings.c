@@ -2,6 +2,7 @@
  * missing key with a bad time), the argument is judged first here. */
 #include "node/commands/commands_internal.h"
 #include "node/commands/set_options.h"
+#include "store/language/number.h"
 
 /* ---- SET and its kin ---- */
 
@@ -140,6 +141,18 @@ static int encode_getbit(struct encoding *e)
     return encode_key(e, OP_GETBIT);
 }
 
+#define REDIS_STRING_BYTES_MAX (512u << 20)
+
+/* Redis's exact reply where Redis would refuse too. Otherwise the reply goes on to name our lower limit. */
+static int refuse_too_long(struct encoding *e, uint64_t len)
+{
+    char limit[NUMBER_INT_BYTES_MAX];
+    if (len > REDIS_STRING_BYTES_MAX)
+        return encode_refuse(e, REPLY_STRING_TOO_LONG);
+    return encode_refuse(e, REPLY_VALUE_GROWS_TOO_LONG, (int)number_write_int(limit, (int64_t)e->value_bytes_max),
+                         limit);
+}
+
 static int encode_setrange(struct encoding *e)
 {
     int64_t offset;
@@ -149,7 +162,7 @@ static int encode_setrange(struct encoding *e)
     if (offset < 0)
         return encode_refuse(e, REPLY_OFFSET);
     if (len > 0 && (len > e->value_bytes_max || (uint64_t)offset > e->value_bytes_max - len))
-        return encode_refuse(e, REPLY_STRING_TOO_LONG);
+        return refuse_too_long(e, (uint64_t)offset + len);
     encode_num(e, offset);
     encode_arg(e, e->argv[1]);
     encode_arg(e, e->argv[3]);

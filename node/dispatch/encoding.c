@@ -1,5 +1,6 @@
 /* encoding.c - nothing is copied: an encoded command points into its request until encoding_add(). */
 #include "node/dispatch/encoding.h"
+#include "node/dispatch/old_wording.h"
 #include "node/dispatch/reply.h"
 #include <assert.h>
 #include <errno.h>
@@ -97,8 +98,9 @@ int encode_key(struct encoding *e, enum command_op op)
 int encode_refuse(struct encoding *e, const char *format, ...)
 {
     va_list args;
+    bool in_script = e->wall_ms != 0;
     va_start(args, format);
-    vsnprintf(e->error, sizeof e->error, format, args);
+    vsnprintf(e->error, sizeof e->error, in_script ? old_wording(format, e->level) : format, args);
     va_end(args);
     return -1;
 }

@@ -1,7 +1,12 @@
 /* reply.c - outcomes come from the store of this node or over a peer link; either way their bytes are checked as they
  * are read. The nesting is bounded by outcome_span(), which refuses anything deeper than its limit. */
 #include "node/dispatch/reply.h"
+#include "node/dispatch/old_wording.h"
+#include "store/language/level.h"
 #include "store/language/outcome.h"
+#include "store/ops/lock.h"
+#include "store/ops/session.h"
+#include "store/ops/wait.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,11 +15,18 @@
 #define UNKNOWN_ARGS_MAX 128
 #define STALE_NAME_MAX 600
 #define DOUBLE_TEXT_MAX 63
+#define UNKNOWN_DETAIL_MAX 200
+#define DETAIL_MAX 4096 /* More than any node sends. */
 
-/* NULL: they hold a detail, and reply_refusal() makes them. There is no default, so that no refusal is forgotten. */
-static const char *plain_words(enum refusal code)
+_Static_assert(SESSIONS_MAX == 200000 && SESSION_LOCKS_MAX == 1024, "reply.h states these limits");
+_Static_assert(WAIT_QUEUE_MAX == 20000 && WAIT_KEYS_MAX == 1024, "reply.h states these limits");
+_Static_assert(LOCK_QUEUE_MAX == 20000 && SESSION_ANSWERS_BYTES_MAX >> 20 == 1, "reply.h states these limits");
+
+/* The format of a refusal. Its only conversion, if it has one, is %.*s for the detail. The switch has no default, so
+ * that no refusal is forgotten. */
+static const char *refusal_format(const struct outcome *o)
 {
-    switch (code) {
+    switch ((enum refusal)o->n) {
     case REFUSAL_WRONGTYPE:
         return REPLY_WRONGTYPE;
     case REFUSAL_NOT_INTEGER:
@@ -28,7 +40,7 @@ static const char *plain_words(enum refusal code)
     case REFUSAL_NO_SUCH_KEY:
         return REPLY_NO_SUCH_KEY;
     case REFUSAL_VALUE_TOO_LONG:
-        return REPLY_STRING_TOO_LONG;
+        return REPLY_VALUE_GROWS_TOO_LONG;
     case REFUSAL_INVALID_CURSOR:
         return REPLY_INVALID_CURSOR;
     case REFUSAL_UNKNOWN_COMMAND:
@@ -44,7 +56,13 @@ static const char *plain_words(enum refusal code)
     case REFUSAL_TOO_MANY_LOCKS:
         return REPLY_TOO_MANY_LOCKS;
     case REFUSAL_QUEUE_FULL:
-        return REPLY_QUEUE_FULL;
+        return o->len > 0 ? REPLY_NAMED_QUEUE_FULL : REPLY_QUEUE_FULL;
+    case REFUSAL_TOO_MANY_WAIT_KEYS:
+        return REPLY_TOO_MANY_WAIT_KEYS;
+    case REFUSAL_TOO_MANY_DRAWS:
+        return REPLY_TOO_MANY_DRAWS;
+    case REFUSAL_LCS_TOO_LARGE:
+        return REPLY_LCS_TOO_LARGE;
     case REFUSAL_TOO_MANY_SESSIONS:
         return REPLY_TOO_MANY_SESSIONS;
     case REFUSAL_INDEX:
@@ -70,13 +88,19 @@ static const char *plain_words(enum refusal code)
     case REFUSAL_ANSWER_TOO_LARGE:
         return REPLY_ANSWER_TOO_LARGE;
     case REFUSAL_REPLY_TOO_LARGE:
+        return REPLY_REPLY_TOO_LARGE;
     case REFUSAL_GROWN_TOO_LARGE:
+        return REPLY_GROWN_TOO_LARGE;
     case REFUSAL_SERIAL_PAST:
+        return REPLY_SERIAL_PAST;
     case REFUSAL_STALE_TOKEN:
+        return REPLY_STALE_TOKEN;
     case REFUSAL_LOCK_PERMITS:
-    case REFUSAL_SCRIPT:
+        return REPLY_LOCK_PERMITS;
     case REFUSAL_USER_RULE:
-        return NULL;
+        return REPLY_USER_RULE;
+    case REFUSAL_SCRIPT:
+        return "%.*s";
     case REFUSAL_LOGGED_OUT:
         return REPLY_NOAUTH;
     case REFUSAL_RIGHTS_CHANGED:
@@ -87,41 +111,25 @@ static const char *plain_words(enum refusal code)
     return NULL; /* A newer node knows it. */
 }
 
-void reply_refusal(struct resp_buf *b, const struct outcome *o)
+static void put_with_detail(struct resp_buf *b, const char *format, const char *detail, int len)
 {
-    const char *words = plain_words((enum refusal)o->n);
-    int number_len = (int)(o->len > 20 ? 20 : o->len);
-    if (words != NULL) {
-        resp_error(b, words);
-        return;
-    }
-    switch (o->n) {
-    case REFUSAL_REPLY_TOO_LARGE:
-        resp_errorf(b, REPLY_REPLY_TOO_LARGE, number_len, o->bytes);
-        break;
-    case REFUSAL_GROWN_TOO_LARGE:
-        resp_errorf(b, REPLY_GROWN_TOO_LARGE, number_len, o->bytes);
-        break;
-    case REFUSAL_SERIAL_PAST:
-        resp_errorf(b, REPLY_SERIAL_PAST, number_len, o->bytes);
-        break;
-    case REFUSAL_STALE_TOKEN:
-        resp_errorf(b, REPLY_STALE_TOKEN, (int)(o->len > STALE_NAME_MAX ? STALE_NAME_MAX : o->len), o->bytes);
-        break;
-    case REFUSAL_LOCK_PERMITS:
-        resp_errorf(b, REPLY_LOCK_PERMITS, number_len, o->bytes);
-        break;
-    case REFUSAL_USER_RULE:
-        resp_errorf(b, REPLY_USER_RULE, (int)o->len, o->bytes);
-        break;
-    case REFUSAL_SCRIPT:
-        resp_errorf(b, "%.*s", (int)o->len, o->bytes);
-        break;
-    default:
-        resp_errorf(b, "ERR refused (%d)%s%.*s", (int)o->n, o->len > 0 ? ": " : "", (int)(o->len > 200 ? 200 : o->len),
-                    o->bytes);
-        break;
-    }
+    static const char conversion[] = "%.*s";
+    const char *at = strstr(format, conversion);
+    if (at == NULL)
+        resp_error(b, format);
+    else
+        resp_errorf(b, "%.*s%.*s%s", (int)(at - format), format, len, detail, at + strlen(conversion));
+}
+
+void reply_refusal(struct resp_buf *b, const struct outcome *o, unsigned level)
+{
+    const char *format = refusal_format(o);
+    size_t max = format == NULL ? UNKNOWN_DETAIL_MAX : o->n == REFUSAL_STALE_TOKEN ? STALE_NAME_MAX : DETAIL_MAX;
+    int len = (int)(o->len < max ? o->len : max);
+    if (format == NULL)
+        resp_errorf(b, "ERR refused (%d)%s%.*s", (int)o->n, len > 0 ? ": " : "", len, o->bytes);
+    else
+        put_with_detail(b, old_wording(format, level), o->bytes, len);
 }
 
 /* A word that came from a peer may have line breaks, which would put the client out of step. */
@@ -213,7 +221,7 @@ static size_t put_head(struct resp_buf *b, int proto, const struct outcome *o)
         resp_map(b, proto, (size_t)o->n);
         return 2 * (size_t)o->n;
     case OUTCOME_REFUSAL:
-        reply_refusal(b, o);
+        reply_refusal(b, o, LEVEL_NEWEST);
         return 0;
     case OUTCOME_LATER: /* Of a request for which nobody expected to wait. */
         resp_error(b, REPLY_OUTCOME_UNKNOWN);
@@ -283,7 +291,7 @@ void reply_refused(struct resp_buf *b, int err)
     else if (err == REQUESTS_EFLOODED)
         resp_error(b, REPLY_FLOODED);
     else
-        resp_error(b, REPLY_OVERLOADED);
+        resp_error(b, REPLY_QUEUE_BYTES);
 }
 
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n)

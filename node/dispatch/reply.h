@@ -46,15 +46,16 @@
 #define REPLY_DB_SECOND "ERR invalid second DB index"
 #define REPLY_DB_CLUSTER "ERR SELECT is not allowed in cluster mode"
 #define REPLY_SAVE_BUSY "ERR Background save already in progress"
-#define REPLY_SAVE_GOES_ON "ERR it is not saved yet, and goes on in the background"
-#define REPLY_BACKUP_BUSY "INPROGRESS this node makes another backup"
-#define REPLY_BACKUP_FAILED "ERR no backup was made: %s"
-#define REPLY_BACKUP_GONE "ERR there is no such backup: it was ended, or not asked about for %d s"
-#define REPLY_BACKUP_OFFSET "ERR the backup is not ready, or has no such offset"
+#define REPLY_SAVE_GOES_ON "ERR the save did not finish in time and continues in the background; check LASTSAVE"
+#define REPLY_BACKUP_BUSY "INPROGRESS this node is already making a backup; retry when that one has finished"
+#define REPLY_BACKUP_FAILED "ERR the backup failed: %s"
+#define REPLY_BACKUP_GONE "ERR no such backup: it was ended, or expired after %d s without a request"
+#define REPLY_BACKUP_OFFSET "ERR the backup is not ready or the offset is out of range; check BACKUP SIZE"
 #define REPLY_LEVEL_HELD                                                                                               \
-    "ERR this needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version and is "    \
-    "not held back by feature_level_max"
-#define REPLY_LEVEL_UNKNOWN "LOADING this needs feature level %u, which this node has yet to hear of; nothing was done"
+    "ERR this command needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version "   \
+    "and is not held back by feature_level_max"
+#define REPLY_LEVEL_UNKNOWN                                                                                            \
+    "LOADING this command needs feature level %u, which this node has not reached yet; nothing was done"
 #define REPLY_LCS_BOTH "ERR If you want both the length and indexes, please just use IDX."
 #define REPLY_ARITY "ERR wrong number of arguments for '%s' command"
 #define REPLY_UNKNOWN_SUBCOMMAND "ERR unknown subcommand '%.128s'. Try %s HELP."
@@ -113,99 +114,123 @@
     "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 #define REPLY_NOT_IN_MULTI "ERR Command not allowed inside a transaction"
 
-/* Words of our own. */
-#define REPLY_COMPACTED "COMPACTED %llu is the oldest revision whose changes this node still knows"
+/* Holdfast's own messages. Scripts can store the ones that they see, so rewording one of those needs an entry in
+ * old_wording.c. */
+#define REPLY_COMPACTED                                                                                                \
+    "COMPACTED %llu is the oldest revision in this node's history; read the keys again, and watch from the present"
 #define REPLY_FUTURE_REVISION                                                                                          \
     "FUTUREREV revision %llu is ahead of this cluster, which is at revision %llu. It may be from another cluster: "    \
     "read the keys again, and watch from 0"
-#define REPLY_HISTORY_OFF "ERR this node keeps no history (history_bytes)"
-#define REPLY_HISTORY_FROM "ERR FROM must be a revision, or 0 for from now on"
-#define REPLY_HISTORY_OPTION                                                                                           \
-    "ERR COUNT must be from 1 to 10000, BLOCK at least 0 milliseconds, and there is nothing else"
+#define REPLY_HISTORY_OFF "ERR history is disabled on this node; set history_bytes to enable it"
+#define REPLY_HISTORY_FROM "ERR FROM must be a revision, or 0 to start at the present"
+#define REPLY_HISTORY_OPTION "ERR the options of HISTORY are COUNT (1 to 10000) and BLOCK (0 or more milliseconds)"
 #define REPLY_KEY_TOO_LARGE "TOOLARGE key of %zu bytes; the limit is %zu (max_key_bytes)"
 #define REPLY_VALUE_TOO_LARGE "TOOLARGE value of %zu bytes; the limit is %zu (max_value_bytes)"
+#define REPLY_VALUE_GROWS_TOO_LONG REPLY_STRING_TOO_LONG ": the limit is %.*s bytes (max_value_bytes)"
 #define REPLY_REQUEST_TOO_LARGE "TOOLARGE %s"
-#define REPLY_COMMAND_TOO_LARGE "TOOLARGE a command of more than 63 MiB, which no setting allows"
-#define REPLY_REPLY_TOO_LARGE "TOOLARGE reply of more than %.*s bytes; ask for less at a time"
+#define REPLY_COMMAND_TOO_LARGE "TOOLARGE the command is larger than a log entry (limit: 63 MiB); split it up"
+#define REPLY_REPLY_TOO_LARGE "TOOLARGE the reply would be too large (limit: %.*s bytes); request less at a time"
+#define REPLY_TOO_MANY_DRAWS "TOOLARGE the negative count of HRANDFIELD is too large (limit: %.*s fields)"
 #define REPLY_GROWN_TOO_LARGE                                                                                          \
-    "TOOLARGE COPY and SETRANGE have made more than %.*s bytes in this transaction already; this was not done"
+    "TOOLARGE COPY and SETRANGE have written too much in this transaction or script (limit: %.*s bytes); this "        \
+    "command was not run"
 #define REPLY_TOO_COSTLY                                                                                               \
-    "TOOLARGE the commands before it in this transaction have taken too long together; this was not done"
+    "TOOLARGE the transaction has reached the work limit of about half a second; this command was not run"
 #define REPLY_WORK_LIMIT                                                                                               \
     "TOOLARGE the command exceeds the work limit of about half a second; use SCAN, a smaller range or a simpler "      \
     "pattern"
 #define REPLY_BATCH_TOO_LARGE                                                                                          \
-    "OVERLOADED the replies to the commands before it are too large; nothing was done, try again later"
-#define REPLY_OVERLOADED "OVERLOADED this node's queue of waiting requests is full; nothing was done, try again later"
-#define REPLY_FLOODED "OVERLOADED the disk does not keep up with what is written; nothing was done, try again later"
+    "OVERLOADED the replies to earlier commands in the same log entry are too large (limit: 64 MiB); nothing was "     \
+    "done, try again later"
+#define REPLY_OVERLOADED                                                                                               \
+    "OVERLOADED this node has more requests than it can serve within request_timeout_ms; nothing was done, try again " \
+    "later"
+#define REPLY_QUEUE_BYTES                                                                                              \
+    "OVERLOADED this node's request queue is full (max_queue_bytes); nothing was done, try again later"
+#define REPLY_FLOODED "OVERLOADED the disk cannot keep up with the writes; nothing was done, try again later"
 #define REPLY_NO_MEMORY "OVERLOADED this node is out of memory; nothing was done, try again later"
 #define REPLY_NO_SPACE                                                                                                 \
-    "MISCONF no space: the disk reserve of the cluster is used up; writes are refused until space is freed, reads "    \
-    "and deletes go on"
-#define REPLY_HEALING "CLUSTERDOWN this node fetches its state from another node; nothing was done"
-#define REPLY_NO_MEMBERS "CLUSTERDOWN this node has yet to hear who the members are; ask another"
+    "MISCONF no space: free disk space is below the reserve; writes are rejected until space is freed, but reads and " \
+    "deletes still work"
+#define REPLY_HEALING "CLUSTERDOWN this node is fetching its state from another node; nothing was done"
+#define REPLY_NO_MEMBERS "CLUSTERDOWN this node has not received the member list yet; use another node"
 #define REPLY_NO_LEADER "CLUSTERDOWN no leader within the deadline; nothing was done"
-#define REPLY_NO_QUORUM "CLUSTERDOWN no quorum: no leader could confirm that it still leads; nothing was done"
-#define REPLY_NO_LINK "TRYAGAIN the leader is known but there is no link to it; nothing was done"
-#define REPLY_OUTCOME_UNKNOWN "UNKNOWN outcome not known: the command was proposed and may or may not have been done"
+#define REPLY_NO_QUORUM                                                                                                \
+    "CLUSTERDOWN no quorum: no leader could confirm its leadership within the deadline; nothing was done"
+#define REPLY_NO_LINK "TRYAGAIN this node has no connection to the leader; nothing was done"
+#define REPLY_OUTCOME_UNKNOWN "UNKNOWN outcome not known: the command was proposed and may or may not have been applied"
 #define REPLY_STOPPING "CLUSTERDOWN this node is shutting down; nothing was done, use another node"
-#define REPLY_UNREADABLE_OUTCOME "UNKNOWN outcome not known: the command was done, but its answer could not be read"
-#define REPLY_NEWER_COMMAND "ERR this node's version does not have that command; nothing was done"
-#define REPLY_ANSWER_TOO_LARGE "ERR the command was done, but the answers of its transaction would be too long"
-#define REPLY_TX_TOO_LARGE "TOOLARGE a transaction of more than %zu bytes (max_request_bytes)"
-#define REPLY_TX_TOO_MANY "TOOLARGE a transaction of more than %u commands"
+#define REPLY_UNREADABLE_OUTCOME "UNKNOWN outcome not known: the command was applied, but its reply could not be read"
+#define REPLY_NEWER_COMMAND "ERR this node's version does not support the command; nothing was done"
+#define REPLY_ANSWER_TOO_LARGE                                                                                         \
+    "ERR the command was applied, but the transaction's replies are too large (limit: 32 MiB)"
+#define REPLY_TX_TOO_LARGE "TOOLARGE the transaction is too large (limit: %zu bytes, max_request_bytes)"
+#define REPLY_TX_TOO_MANY "TOOLARGE the transaction has too many commands (limit: %u)"
 #define REPLY_TYPE_NAME "ERR unknown value type '%.32s'"
-#define REPLY_NOT_OF_TYPE "ERR the value cannot be read as %s"
+#define REPLY_NOT_OF_TYPE "ERR the value is not a valid %s"
 #define REPLY_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 #define REPLY_NO_TRACKING "ERR client tracking is not supported"
 #define REPLY_LCS_IDX "ERR LCS with IDX is not supported"
-#define REPLY_NO_SORT "ERR SORT does not sort lists here: LRANGE, and sort what it answers"
+#define REPLY_LCS_TOO_LARGE "ERR the strings are too long for LCS (limit: (length1 + 1) * (length2 + 1) <= %.*s)"
+#define REPLY_NO_SORT "ERR SORT is not supported for lists; use LRANGE and sort the reply"
 #define REPLY_SORT_STORE "ERR SORT with STORE is not supported"
-#define REPLY_DEADLINE_RANGE "ERR the deadline must be from 1 to %u milliseconds, or 0 for the node's own"
-#define REPLY_SESSION_EXPIRED "SESSIONEXPIRED there is no such session, or it has ended; nothing was done"
+#define REPLY_DEADLINE_RANGE "ERR the deadline must be from 1 to %u milliseconds, or 0 for request_timeout_ms"
+#define REPLY_NAME_TOO_LONG "ERR %s is %zu bytes long (limit: %d)"
+#define REPLY_SESSION_EXPIRED "SESSIONEXPIRED the session has expired, was closed or never existed; nothing was done"
 #define REPLY_SERIAL_PAST                                                                                              \
-    "SERIALPAST serials up to %.*s of this session were acknowledged or are forgotten; nothing was done now"
-#define REPLY_ANSWER_NOT_KEPT "ANSWERNOTKEPT done before, but the answer was too large to be remembered"
-#define REPLY_TOO_MANY_SESSIONS "OVERLOADED there are as many sessions as there may be; nothing was done"
+    "SERIALPAST this session's replies up to sequence number %.*s were acknowledged or discarded; the command was "    \
+    "not run again"
+#define REPLY_ANSWER_NOT_KEPT                                                                                          \
+    "ANSWERNOTKEPT the command was applied earlier, but its reply was too large to keep (limit: 1 MiB)"
+#define REPLY_TOO_MANY_SESSIONS "OVERLOADED the cluster has too many sessions (limit: 200000); nothing was done"
 #define REPLY_STALE_TOKEN "STALETOKEN %.*s"
-#define REPLY_OPTION_RANGE "ERR %s: a number from %lld to %lld expected"
-#define REPLY_LIMIT_ALGO_WORD "ERR ALGO gcra or ALGO window expected after the key"
-#define REPLY_LIMIT_RATE "ERR RATE and PER are needed"
-#define REPLY_LIMIT_WINDOW "ERR RATE and PER are needed, and BURST is for gcra only"
-#define REPLY_LIMIT_COST "ERR COST is more than is ever allowed at once"
-#define REPLY_LIMIT_BURST "ERR BURST would take more than 10 years at that rate"
-#define REPLY_LIMIT_ALGO "ERR the key is a limit of the other ALGO"
-#define REPLY_BREAKER_VERB "ERR ALLOW, SUCCESS, FAILURE, STATE or RESET expected after the name"
+#define REPLY_OPTION_RANGE "ERR %s must be an integer from %lld to %lld"
+#define REPLY_LIMIT_ALGO_WORD "ERR expected ALGO gcra or ALGO window after the key"
+#define REPLY_LIMIT_RATE "ERR RATE and PER are required"
+#define REPLY_LIMIT_WINDOW "ERR ALGO window requires RATE and PER, and does not accept BURST"
+#define REPLY_LIMIT_COST "ERR COST %lld could never be allowed; the limit is %lld (BURST, or RATE without it)"
+#define REPLY_LIMIT_BURST "ERR BURST is too large: refilling it at this rate would take more than 10 years"
+#define REPLY_LIMIT_ALGO "ERR the key holds a rate limit with a different ALGO; delete the key to change the algorithm"
+#define REPLY_BREAKER_VERB "ERR expected ALLOW, SUCCESS, FAILURE, STATE or RESET after the name"
+/* The Lua clients of 0.1 and 0.2 look for "another number of permits". */
 #define REPLY_LOCK_PERMITS "ERR the lock is in use with another number of permits: %.*s"
-#define REPLY_TOO_MANY_LOCKS "ERR the session has as many locks as it may"
-#define REPLY_QUEUE_FULL "OVERLOADED as many as may wait for this already; nothing was done"
-#define REPLY_LOCK_NAME "ERR the name of a lock has 1 to %d bytes"
-#define REPLY_TOKEN "ERR a token is a positive integer"
-#define REPLY_PERMITS "ERR permits: 1 to m of m, which is up to %d"
-#define REPLY_REASON "ERR a reason has at most %d bytes"
+#define REPLY_TOO_MANY_LOCKS "ERR the session holds or waits for too many locks (limit: 1024)"
+#define REPLY_QUEUE_FULL                                                                                               \
+    "OVERLOADED the wait queue is full (limit: 20000 waiters), or the command has too many keys (limit: 1024); "       \
+    "nothing was done"
+#define REPLY_TOO_MANY_WAIT_KEYS "OVERLOADED cannot wait for %.*s keys in one command (limit: 1024); nothing was done"
+#define REPLY_NAMED_QUEUE_FULL "OVERLOADED the wait queue of '%.*s' is full (limit: 20000 waiters); nothing was done"
+#define REPLY_LOCK_NAME "ERR a lock name must be 1 to %d bytes long, not %zu"
+#define REPLY_LOCK_TIME "ERR invalid expire time in 'lock|acquire' command: %s must be from %lld to %lld milliseconds"
+#define REPLY_TOKEN "ERR the fencing token must be a positive integer"
+#define REPLY_PERMITS "ERR PERMITS n OF m requires 1 <= n <= m <= %d"
+#define REPLY_REASON "ERR REASON is too long (limit: %d bytes)"
 #define REPLY_FORCED "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 #define REPLY_CHANGE_BUSY "INPROGRESS %s"
-#define REPLY_JOIN_ALIVE "INPROGRESS node %llu still answers at that address"
+#define REPLY_TOO_MANY_CHANGES                                                                                         \
+    "OVERLOADED too many membership requests are in progress on this node (limit: %d); nothing was done"
+#define REPLY_JOIN_ALIVE "INPROGRESS node %llu is still running at that address; stop it first"
 #define REPLY_CHANGE_REFUSED "REFUSED %s"
 #define REPLY_CHANGE_UNKNOWN "UNKNOWN %s"
-#define REPLY_MEMBER_ID "ERR a node's id is an integer from 1 to 4294967295"
+#define REPLY_MEMBER_ID "ERR a node id must be an integer from 1 to 4294967295"
 #define REPLY_MEMBER_ADDRESS "ERR the address must be host:port of the node's peer listener"
 #define REPLY_JOIN_TOKEN                                                                                               \
-    "NOPERM this node does not know the join token, or it has expired: 'holdfast member token' makes one"
-#define REPLY_TOKEN_TTL "ERR a token lasts from 1 to %d seconds"
-#define REPLY_NO_CHANCE "ERR the system has no random numbers"
+    "NOPERM the join token is unknown to this node or has expired; create one with 'holdfast member token'"
+#define REPLY_TOKEN_TTL "ERR the lifetime of a join token must be from 1 to %d seconds"
+#define REPLY_NO_CHANCE "ERR the system's random number generator failed"
 #define REPLY_NOT_NESTED "ERR '%s' cannot be used inside '%s'"
-#define REPLY_SESSION_ID "ERR a session is a positive integer"
-#define REPLY_SERIAL "ERR a serial is a positive integer, and the acknowledged one is lower"
-#define REPLY_SESSION_TTL "ERR a session's time to live is from %d to %d milliseconds"
-#define REPLY_SESSION_NAME "ERR a session's name has at most %d bytes"
+#define REPLY_ONCE_NEEDS_WRITE "ERR ONCE requires a write command; reads and SESSION commands cannot be used inside it"
+#define REPLY_SESSION_ID "ERR the session id must be a positive integer"
+#define REPLY_SERIAL "ERR the sequence number must be a positive integer, and ACK must be from 0 to one less than it"
+#define REPLY_SESSION_TTL "ERR the session TTL must be from %d to %d milliseconds"
+#define REPLY_SESSION_NAME "ERR the session name is too long (limit: %d bytes)"
 #define REPLY_SHUTDOWN_ABORT "ERR No shutdown in progress."
 
 /* Append the RESP form of one outcome value. A malformed one answers REPLY_UNREADABLE_OUTCOME. */
 void reply_outcome(struct resp_buf *b, int proto, const uint8_t *outcome, size_t len);
-/* A refusal alone. */
+/* A refusal alone, in the wording of a feature level. Clients always get LEVEL_NEWEST. */
 struct outcome;
-void reply_refusal(struct resp_buf *b, const struct outcome *o);
+void reply_refusal(struct resp_buf *b, const struct outcome *o, unsigned level);
 /* Why a request has no outcome. */
 void reply_failure(struct resp_buf *b, enum request_failure why);
 /* Why a request was not taken: an enum requests_err. */
@@ -224,16 +249,16 @@ void reply_help(struct resp_buf *b, const char *command, const char *const *line
 #define REPLY_NOPERM_COMMAND "NOPERM this user has no permissions to run the '%.*s' command"
 #define REPLY_NOPERM_KEY "NOPERM this user has no permissions to access one of the keys used as arguments"
 #define REPLY_NOPERM_CHANNEL "NOPERM this user has no permissions to access one of the channels used as arguments"
-#define REPLY_NOPERM_ALL_KEYS "NOPERM this user has no permissions to access all keys, as this command does"
+#define REPLY_NOPERM_ALL_KEYS "NOPERM this command requires permission to access all keys"
 #define REPLY_SCRIPT_MAY_NOT "ERR The user executing the script can't "
 #define REPLY_FOREIGN_SESSION "NOPERM another user has opened that session"
-#define REPLY_RIGHTS_CHANGED "TRYAGAIN this user's rights have changed just now; nothing was done"
+#define REPLY_RIGHTS_CHANGED "TRYAGAIN this user's permissions have just changed; nothing was done"
 #define REPLY_USERS_UNKNOWN "LOADING this node has not received the cluster's users yet; nothing was done"
 #define REPLY_PASSWORD_UNKNOWN "LOADING this node lacks the cluster's password: set requirepass on it; nothing was done"
 #define REPLY_USER_RULE "ERR Error in ACL SETUSER: %.*s"
 #define REPLY_USER_MODIFIER "ERR Error in ACL SETUSER modifier '%.*s': %s"
 #define REPLY_USER_NAME "ERR Usernames can't contain spaces or null characters"
-#define REPLY_USER_NAME_LENGTH "ERR a user's name has from 1 to %d bytes"
+#define REPLY_USER_NAME_LENGTH "ERR a user name must be 1 to %d bytes long"
 
 static inline bool reply_is_loading(const char *error)
 {

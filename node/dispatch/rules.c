@@ -129,7 +129,7 @@ static const char *put_rule(struct user_draft *d, struct bytes rule)
     case '-':
         return put_commands(d, sign, rest);
     case '(':
-        return "there are no selectors; use %R~ and %W~, or two users";
+        return "selectors are not supported; use %R~ and %W~, or two users";
     default:
         return put_word(d, rule);
     }

@@ -13,7 +13,7 @@
 #include <string.h>
 
 _Static_assert(LDBL_MANT_DIG == 64,
-               "Holdfast needs the 80-bit long double of x86: INCRBYFLOAT must give the same bytes on every node");
+               "the server builds only on x86-64: INCRBYFLOAT needs its 80-bit long double to match on every node");
 
 bool number_read_int(const void *text, size_t len, int64_t *ret)
 {

@@ -58,7 +58,7 @@ enum refusal {
     REFUSAL_STALE_TOKEN,     /* No holder of the lock has that token: detail is the name and the last holder's, or 0. */
     REFUSAL_LOCK_PERMITS,    /* The lock has another number of permits, or none: detail is the number. */
     REFUSAL_TOO_MANY_LOCKS,  /* The session has as many as it may. */
-    REFUSAL_QUEUE_FULL,      /* So many wait for that already. */
+    REFUSAL_QUEUE_FULL,      /* Too many waiters. From feature level 3, detail is the key or the lock's name. */
     REFUSAL_REPLY_TOO_LARGE, /* One answer past the limit: detail is the limit in bytes. */
     REFUSAL_BATCH_TOO_LARGE, /* The answers before it in its batch have used up what a batch may answer. */
     REFUSAL_SCRIPT = 51,     /* What went wrong in a script: detail is the whole reply, without '-'. */
@@ -80,6 +80,10 @@ enum refusal {
     /* The next two are for the node that sent the batch, never for a client. Feature level 3. */
     REFUSAL_BATCH_CUT, /* Follows the outcome of the last command that was run. Detail: u64, its work or 0. */
     REFUSAL_LONG_READ, /* The leader leaves this read to the sender. Detail: u64, the index to apply first. */
+    /* Feature level 3 has these in place of less exact refusals. */
+    REFUSAL_TOO_MANY_WAIT_KEYS,    /* Detail: the number of keys given. */
+    REFUSAL_TOO_MANY_DRAWS,        /* HRANDFIELD. Detail: the limit. */
+    REFUSAL_LCS_TOO_LARGE,         /* Detail: the limit. */
     REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 

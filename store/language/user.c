@@ -161,9 +161,9 @@ static const char *apply(struct user_draft *d, struct bytes rule)
         return take_away(d, rule);
     bool is_all = kind == WORD_SWITCH || is(rule, "~*") || is(rule, "&*") || is(rule, "+@all") || is(rule, "-@all");
     if (kind == WORD_KEYS && !is_all && has_word(d, "~*"))
-        return "the user has all keys, so a pattern would narrow nothing: put 'resetkeys' before it";
+        return "the user already has access to all keys; put 'resetkeys' before the pattern to restrict it";
     if (kind == WORD_CHANNELS && !is_all && has_word(d, "&*"))
-        return "the user has all channels, so a pattern would narrow nothing: put 'resetchannels' before it";
+        return "the user already has access to all channels; put 'resetchannels' before the pattern to restrict it";
     if (kind == WORD_NOPASS || kind == WORD_HASH)
         drop(d, kind == WORD_HASH ? WORD_NOPASS : WORD_HASH, NULL);
     drop(d, kind, is_all ? NULL : &rule);

@@ -10,7 +10,7 @@
 #define USERS_MAX 10000
 #define USER_NAME_BYTES_MAX 128
 #define USER_BYTES_MAX 16384
-#define USER_TOO_LONG "a user's rules may take 16384 bytes at most"
+#define USER_TOO_LONG "the user's rules are too long (limit: 16384 bytes)"
 #define USER_HASH_CHARS 64
 #define USER_DEFAULT "default" /* Who has not logged in. */
 #define USER_ALL_RIGHTS "~* &* +@all"

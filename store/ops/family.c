@@ -13,6 +13,7 @@
 #include <string.h>
 
 #define FAMILY_DEPTH_MAX 2
+#define FAMILY_NAME_SHOWN_MAX 128 /* Bytes of a key that a refusal repeats. */
 
 /* Has the command the args and nums that its function relies on? */
 static bool family_is_complete(const struct op_row *op, const struct command *c)
@@ -21,8 +22,7 @@ static bool family_is_complete(const struct op_row *op, const struct command *c)
            ((c->flags & CMD_EXPIRE) == 0 || c->n_nums >= op->nums_expiring);
 }
 
-/* The limit is the detail. */
-static void family_refuse_past(struct family *f, enum refusal code, size_t limit)
+void family_refuse_past(struct family *f, enum refusal code, size_t limit)
 {
     char detail[NUMBER_INT_BYTES_MAX];
     outcome_refusal(f->out, code, detail, number_write_int(detail, (int64_t)limit));
@@ -380,6 +380,12 @@ bool family_may_grow(struct family *f, size_t bytes)
 void family_refuse(struct family *f, enum refusal code)
 {
     outcome_refusal(f->out, code, NULL, 0);
+}
+
+void family_refuse_queue_full(struct family *f, struct bytes name)
+{
+    size_t shown = name.len < FAMILY_NAME_SHOWN_MAX ? name.len : FAMILY_NAME_SHOWN_MAX;
+    outcome_refusal(f->out, REFUSAL_QUEUE_FULL, name.base, f->level >= LEVEL_THIRD ? shown : 0);
 }
 
 void family_refuse_too_long(struct family *f, size_t limit)

@@ -192,6 +192,9 @@ void family_keeps_release(struct family_keeps *k);
 
 /* Answers. */
 void family_refuse(struct family *f, enum refusal code);
+/* Refuse with a number, usually the limit, as the detail. */
+void family_refuse_past(struct family *f, enum refusal code, size_t limit);
+void family_refuse_queue_full(struct family *f, struct bytes name);
 void family_refuse_too_long(struct family *f, size_t limit);
 /* The row's value, or nil when row is NULL. */
 void family_answer_value(struct family *f, const struct row *row);

@@ -381,8 +381,10 @@ static void random_distinct(struct family *f, const struct command *c, const str
 
 static void refuse_so_many(struct family *f)
 {
-    char detail[NUMBER_INT_BYTES_MAX];
-    outcome_refusal(f->out, REFUSAL_REPLY_TOO_LARGE, detail, number_write_int(detail, (int64_t)FAMILY_REPLY_BYTES_MAX));
+    if (f->level >= LEVEL_THIRD)
+        family_refuse_past(f, REFUSAL_TOO_MANY_DRAWS, HASH_OP_RANDOM_MAX);
+    else
+        family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, FAMILY_REPLY_BYTES_MAX);
 }
 
 void hash_op_randfield(struct family *f, const struct command *c)

@@ -169,7 +169,7 @@ static void acquire_new(struct family *f, struct lock *l, const struct command *
         return;
     }
     if (!at_once && l->n_waiters >= LOCK_QUEUE_MAX) {
-        family_refuse(f, REFUSAL_QUEUE_FULL);
+        family_refuse_queue_full(f, l->name);
         return;
     }
     if (!session_own(f, (uint64_t)c->nums[NUM_SESSION], l->name)) {

@@ -276,7 +276,10 @@ static void strings_lcs_trace(const uint32_t *cells, struct bytes a, struct byte
 static void strings_lcs_answer(struct family *f, struct bytes a, struct bytes b, bool only_length)
 {
     if ((a.len + 1) > STRINGS_LCS_CELLS_MAX / (b.len + 1)) {
-        family_refuse_too_long(f, STRINGS_LCS_CELLS_MAX * sizeof(uint32_t));
+        if (f->level >= LEVEL_THIRD)
+            family_refuse_past(f, REFUSAL_LCS_TOO_LARGE, STRINGS_LCS_CELLS_MAX);
+        else
+            family_refuse_too_long(f, STRINGS_LCS_CELLS_MAX * sizeof(uint32_t));
         return;
     }
     size_t n_cells = (a.len + 1) * (b.len + 1);

@@ -182,7 +182,7 @@ void users_set(struct family *f, const struct command *c)
     const char *why = user_change(is_new ? bytes_of_text(USER_TEXT_NEW) : old.text, c->args[1], &draft);
     _Static_assert(USERS_MAX == 10000, "as is said here");
     if (is_new && rows_total(f->rows, SPACE_USERS).count >= USERS_MAX)
-        why = "there may be 10000 users at most";
+        why = "too many users (limit: 10000)";
     if (why != NULL) {
         outcome_refusal(f->out, REFUSAL_USER_RULE, why, strlen(why));
         return;

@@ -313,15 +313,28 @@ static int64_t after_ms(const struct family *f, int64_t ms)
     return family_expiry(f, ms < WAIT_MS_MAX ? ms : WAIT_MS_MAX, 0).ms;
 }
 
+/* Return true, after writing the refusal, if a new waiter would exceed a limit. */
+static bool refuse_past_limits(struct family *f, const struct wait *want)
+{
+    if (want->n_keys > WAIT_KEYS_MAX) {
+        if (f->level >= LEVEL_THIRD)
+            family_refuse_past(f, REFUSAL_TOO_MANY_WAIT_KEYS, want->n_keys);
+        else
+            family_refuse(f, REFUSAL_QUEUE_FULL);
+        return true;
+    }
+    for (uint32_t i = 0; i < want->n_keys; i++)
+        if (queue_full(f, want->keys[i])) {
+            family_refuse_queue_full(f, want->keys[i]);
+            return true;
+        }
+    return false;
+}
+
 void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms)
 {
-    bool full = want->n_keys > WAIT_KEYS_MAX;
-    for (uint32_t i = 0; i < want->n_keys && !full; i++)
-        full = queue_full(f, want->keys[i]);
-    if (full) {
-        family_refuse(f, REFUSAL_QUEUE_FULL);
+    if (refuse_past_limits(f, want))
         return;
-    }
     uint64_t token = ++*f->revision;
     struct bytes value = waiter_build(f, want);
     if (f->out->failed)

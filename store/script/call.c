@@ -84,7 +84,8 @@ static void push_nil(lua_State *L)
 static void push_refusal(lua_State *L, const struct outcome *o)
 {
     char text[SCRIPT_ERROR_MAX];
-    script_of(L)->f->host->words(o, text);
+    const struct family *f = script_of(L)->f;
+    f->host->words(o, f->level, text);
     push_error_table(L, text);
 }
 

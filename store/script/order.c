@@ -65,8 +65,11 @@ static bool has_order(lua_State *L, int at)
 /* Called after a walk, so that the charge does not depend on where in the table the bad key lies. */
 static void check_order(lua_State *L, bool all_have_order)
 {
-    if (!all_have_order)
-        luaL_error(L, "a table with a key that is no number, string or boolean has no order to be walked in");
+    if (all_have_order)
+        return;
+    if (script_of(L)->f->level >= LEVEL_THIRD)
+        luaL_error(L, "cannot iterate over a table with a key that is not a number, string or boolean");
+    luaL_error(L, "a table with a key that is no number, string or boolean has no order to be walked in");
 }
 
 /* Does what stands at the two top places belong the other way round? Called with the values of a merge. */

@@ -123,7 +123,7 @@ static void *allocate(void *ctx, void *ptr, size_t old_size, size_t size)
     return grown;
 }
 
-static const char *stop_words(enum script_stop why)
+static const char *stop_words(enum script_stop why, unsigned level)
 {
     switch (why) {
     case SCRIPT_STOP_COST:
@@ -135,7 +135,8 @@ static const char *stop_words(enum script_stop why)
     case SCRIPT_STOP_UNDO:
         return "it changed more than 128 MiB of values";
     case SCRIPT_STOP_REPLY:
-        return "its reply is too long or nested too deeply";
+        return level >= LEVEL_THIRD ? "its reply exceeds 32 MiB or 24 levels of nesting"
+                                    : "its reply is too long or nested too deeply";
     default:
         return "this node has no memory";
     }
@@ -446,7 +447,8 @@ static void refuse_with_top(struct family *f, lua_State *L)
     size_t len = 0;
     const char *text = lua_tolstring(L, -1, &len);
     if (text == NULL)
-        refuse(f, "ERR the script ended with an error that is no text");
+        refuse(f, f->level >= LEVEL_THIRD ? "ERR the script raised an error that is not a string"
+                                          : "ERR the script ended with an error that is no text");
     else
         outcome_refusal(f->out, REFUSAL_SCRIPT, text, len < SCRIPT_ERROR_MAX ? len : SCRIPT_ERROR_MAX);
 }
@@ -493,7 +495,7 @@ static void refuse_stopped(struct script_run *run)
     if (run->stop == SCRIPT_STOP_RERUN)
         return; /* The second run replies. */
     snprintf(words, sizeof words, "ERR script stopped: %s; nothing was changed. script: %s, on " CHUNK_NAME ".",
-             stop_words(run->stop), run->sha);
+             stop_words(run->stop, run->f->level), run->sha);
     refuse(run->f, words);
 }
 

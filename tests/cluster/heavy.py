@@ -29,7 +29,7 @@ DEADLINE_MS = 1500  # The default of request_timeout_ms.
 END = b"end of the pipeline"
 # Errors that say that a request was too heavy. Any other error means that a case does not test what it is meant to.
 LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|"
-                          rb"ERR (script stopped|the command was done|string exceeds|Background save already))")
+                          rb"ERR (script stopped|the command was applied|string exceeds|Background save already))")
 
 # Commands without a case, and why.
 EXEMPT = {

@@ -244,10 +244,10 @@ def test_who_may_not_join():
         a = c.nodes[0]
         token = a.call("MEMBER", "TOKEN").decode()
         node = c.newcomer(4)
-        must_not_join(node, EXIT_USAGE, "does not know the join token", join=a.address(), join_token="wrong")
+        must_not_join(node, EXIT_USAGE, "join token is unknown", join=a.address(), join_token="wrong")
         short = a.call("MEMBER", "TOKEN", 1).decode()
         wait_for(lambda: "expired" in (refusal(a, "JOIN", short, node.peer_address(), "DRYRUN") or ""), 15, "its end")
-        must_not_join(node, EXIT_USAGE, "it has expired", join=a.address(), join_token=short)
+        must_not_join(node, EXIT_USAGE, "has expired", join=a.address(), join_token=short)
         must_not_join(node, EXIT_USAGE, "is a member already", join=a.address(), join_token=token, node_id=2)
         c.nodes[1].kill()  # Else the address could not be listened on.
         must_not_join(node, EXIT_USAGE, "is the address of node 2", join=a.address(), join_token=token,

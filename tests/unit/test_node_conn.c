@@ -375,8 +375,11 @@ static void key_and_value_limits_leave_the_connection_open(void **state)
     send_set(c, 100, 1000);
     client_expect(c, "+OK\r\n");
     client_send_text(c, "SETRANGE k 990 12345678901\r\nAPPEND k2 12345\r\nSETRANGE k2 998 ab\r\nAPPEND k2 c\r\n");
-    client_expect(c, "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n:5\r\n:1000\r\n"
-                     "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n");
+    client_expect(
+        c,
+        "-ERR string exceeds maximum allowed size (proto-max-bulk-len): the limit is 1000 bytes "
+        "(max_value_bytes)\r\n:5\r\n:1000\r\n"
+        "-ERR string exceeds maximum allowed size (proto-max-bulk-len): the limit is 1000 bytes (max_value_bytes)\r\n");
     client_free(c);
 }
 
@@ -567,8 +570,8 @@ static void a_flood_is_slowed_before_it_is_refused(void **state)
     client_expect(c, "+OK\r\n$1\r\n1\r\n");
     localnode_knobs(h->node)->refuse_writes = REQUESTS_EFLOODED;
     client_send_text(c, "SET a 2\r\nSET a 3\r\nGET a\r\n");
-    client_expect(c, "-OVERLOADED the disk does not keep up with what is written; nothing was done, try again later\r\n"
-                     "-OVERLOADED the disk does not keep up with what is written; nothing was done, try again later\r\n"
+    client_expect(c, "-OVERLOADED the disk cannot keep up with the writes; nothing was done, try again later\r\n"
+                     "-OVERLOADED the disk cannot keep up with the writes; nothing was done, try again later\r\n"
                      "$1\r\n1\r\n");
     client_free(c);
 }
@@ -758,7 +761,7 @@ static void a_wait_that_is_over_answers_nil(void **state)
     client_expect_silence(b.c);
     send_number(a.c, "SESSION CLOSE", b.session, "");
     client_expect(a.c, "+OK\r\n");
-    client_expect(b.c, "-SESSIONEXPIRED there is no such session, or it has ended; nothing was done\r\n");
+    client_expect(b.c, "-SESSIONEXPIRED the session has expired, was closed or never existed; nothing was done\r\n");
     client_free(a.c);
     client_free(b.c);
 }
@@ -852,23 +855,26 @@ static void malformed_lock_commands_are_refused(void **state)
     struct harness *h = *state;
     struct client *c = harness_start_one(h);
     client_send_text(c, "LOCK ACQUIRE l 0\r\nLOCK ACQUIRE l -\r\nLOCK ACQUIRE l 1 WAIT\r\nLOCK ACQUIRE l 1 WAIT x\r\n");
-    client_expect(c, "-ERR a session is a positive integer\r\n-ERR a session is a positive integer\r\n"
-                     "-ERR syntax error\r\n-ERR value is not an integer or out of range\r\n");
+    client_expect(c,
+                  "-ERR the session id must be a positive integer\r\n-ERR the session id must be a positive integer\r\n"
+                  "-ERR syntax error\r\n-ERR value is not an integer or out of range\r\n");
     client_send_text(c, "LOCK ACQUIRE l 1 PERMITS 2 OF 1\r\nLOCK ACQUIRE l 1 SHARED PERMITS 1 OF 2\r\n");
-    client_expect(c, "-ERR permits: 1 to m of m, which is up to 1000000\r\n-ERR syntax error\r\n");
+    client_expect(c, "-ERR PERMITS n OF m requires 1 <= n <= m <= 1000000\r\n-ERR syntax error\r\n");
     client_send_text(c, "LOCK RELEASE l 1 TOKEN 0\r\nLOCK BREAK l REASON\r\nGUARD l 0 SET k v\r\nGUARD l 1 PING\r\n");
-    client_expect(c, "-ERR a token is a positive integer\r\n-ERR syntax error\r\n-ERR a token is a positive integer\r\n"
+    client_expect(c, "-ERR the fencing token must be a positive integer\r\n-ERR syntax error\r\n-ERR the fencing token "
+                     "must be a positive integer\r\n"
                      "-ERR 'ping' cannot be used inside 'guard'\r\n");
     client_send_text(c, "GUARD l 1 GUARD l 1 SET k v\r\nONCE 1 1 ONCE 1 2 SET k v\r\nGUARD l 1 ONCE 1 2 SET k v\r\n");
     client_expect(c, "-ERR 'guard' cannot be used inside 'guard'\r\n-ERR 'once' cannot be used inside 'once'\r\n"
                      "-ERR 'once' cannot be used inside 'guard'\r\n");
     client_send_text(c, "ONCE 1 0 SET k v\r\nONCE 1 1 ACK 1 SET k v\r\nONCE 1 1 GET k\r\nONCE 1 1 SET k\r\n");
-    client_expect(c, "-ERR a serial is a positive integer, and the acknowledged one is lower\r\n"
-                     "-ERR a serial is a positive integer, and the acknowledged one is lower\r\n"
-                     "-ERR 'a command that writes nothing, or is about sessions,' cannot be used inside 'once'\r\n"
-                     "-ERR wrong number of arguments for 'set' command\r\n");
+    client_expect(c,
+                  "-ERR the sequence number must be a positive integer, and ACK must be from 0 to one less than it\r\n"
+                  "-ERR the sequence number must be a positive integer, and ACK must be from 0 to one less than it\r\n"
+                  "-ERR ONCE requires a write command; reads and SESSION commands cannot be used inside it\r\n"
+                  "-ERR wrong number of arguments for 'set' command\r\n");
     client_send_text(c, "ONCE 99 1 GUARD l 1 SET k v\r\n");
-    client_expect(c, "-SESSIONEXPIRED there is no such session, or it has ended; nothing was done\r\n");
+    client_expect(c, "-SESSIONEXPIRED the session has expired, was closed or never existed; nothing was done\r\n");
     client_free(c);
 }
 
@@ -881,20 +887,21 @@ static void limits_and_breakers_name_what_is_wrong(void **state)
     client_expect(c, "*4\r\n:1\r\n:1\r\n:0\r\n:500000\r\n");
     client_send_text(c, "LIMIT l ALGO drip RATE 2 PER 1000\r\nLIMIT l ALGO gcra RATE 0 PER 1000\r\n"
                         "LIMIT l ALGO gcra RATE 2 COST 1\r\nLIMIT w ALGO window RATE 2 PER 1000 BURST 3\r\n");
-    client_expect(c, "-ERR ALGO gcra or ALGO window expected after the key\r\n"
-                     "-ERR RATE: a number from 1 to 1000000 expected\r\n-ERR RATE and PER are needed\r\n"
-                     "-ERR RATE and PER are needed, and BURST is for gcra only\r\n");
+    client_expect(c, "-ERR expected ALGO gcra or ALGO window after the key\r\n"
+                     "-ERR RATE must be an integer from 1 to 1000000\r\n-ERR RATE and PER are required\r\n"
+                     "-ERR ALGO window requires RATE and PER, and does not accept BURST\r\n");
     client_send_text(c,
                      "LIMIT w ALGO gcra RATE 2 PER 1000 COST 3\r\nLIMIT w ALGO gcra RATE 1 PER 31622400000 BURST 11\r\n"
                      "LIMIT w ALGO gcra RATE 2 PER 1000 COST\r\nLIMIT l ALGO window RATE 2 PER 1000\r\n");
-    client_expect(c, "-ERR COST is more than is ever allowed at once\r\n"
-                     "-ERR BURST would take more than 10 years at that rate\r\n-ERR syntax error\r\n"
-                     "-ERR the key is a limit of the other ALGO\r\n");
+    client_expect(
+        c, "-ERR COST 3 could never be allowed; the limit is 2 (BURST, or RATE without it)\r\n"
+           "-ERR BURST is too large: refilling it at this rate would take more than 10 years\r\n-ERR syntax error\r\n"
+           "-ERR the key holds a rate limit with a different ALGO; delete the key to change the algorithm\r\n");
     client_send_text(c, "BREAKER b FAILURE FAILURES 1 COOLDOWN 1000000\r\nBREAKER b TRY\r\nBREAKER b STATE PROBES 0\r\n"
                         "BREAKER b STATE PROBES\r\nBREAKER b STATE COLOUR 1\r\nTYPE b\r\nOBJECT ENCODING b\r\n");
     client_expect(c, "*4\r\n$4\r\nopen\r\n$8\r\nfailures\r\n:0\r\n:1000000\r\n"
-                     "-ERR ALLOW, SUCCESS, FAILURE, STATE or RESET expected after the name\r\n"
-                     "-ERR PROBES: a number from 1 to 100 expected\r\n-ERR syntax error\r\n-ERR syntax error\r\n"
+                     "-ERR expected ALLOW, SUCCESS, FAILURE, STATE or RESET after the name\r\n"
+                     "-ERR PROBES must be an integer from 1 to 100\r\n-ERR syntax error\r\n-ERR syntax error\r\n"
                      "+breaker\r\n$3\r\nraw\r\n");
     client_send_text(c, "MULTI\r\nLIMIT m ALGO gcra RATE 1 PER 1000\r\nBREAKER n ALLOW\r\nEXEC\r\n");
     client_expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n*4\r\n:1\r\n:0\r\n:0\r\n:1000\r\n"
@@ -958,7 +965,8 @@ static void typed_commands_reach_the_state(void **state)
     struct client *c = harness_start_one(*state);
     client_send_text(
         c, "VSET k 1.5 TYPE float\r\nVGET k\r\nVSET k x IFVER 7\r\nVSET k x TYPE nosuch\r\nVSET k x IFVER 1 NX\r\n");
-    client_expect(c, ":1\r\n*4\r\n$3\r\n1.5\r\n+float\r\n:1\r\n:-1\r\n$-1\r\n-ERR unknown value type 'nosuch'\r\n-ERR "
+    client_expect(c, ":1\r\n*4\r\n$3\r\n1.5\r\n+float\r\n:1\r\n:-1\r\n$-1\r\n-ERR unknown value type 'nosuch'; "
+                     "expected raw, int, float, bool, json or str\r\n-ERR "
                      "syntax error\r\n");
     client_send_text(
         c, "CAS k 1.5 2 TYPES float int\r\nCAS k 1.5 2 TYPES float int\r\nCAS k 2 x TYPES int nil\r\nEXISTS k\r\n");

@@ -60,15 +60,18 @@ static void each_refusal_has_words(void **state)
         {REFUSAL_OVERFLOW, "-ERR increment or decrement would overflow\r\n"},
         {REFUSAL_NAN_OR_INFINITY, "-ERR increment would produce NaN or Infinity\r\n"},
         {REFUSAL_NO_SUCH_KEY, "-ERR no such key\r\n"},
-        {REFUSAL_VALUE_TOO_LONG, "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n"},
+        {REFUSAL_VALUE_TOO_LONG, "-ERR string exceeds maximum allowed size (proto-max-bulk-len): the limit is because "
+                                 "bytes (max_value_bytes)\r\n"},
         {REFUSAL_INVALID_CURSOR, "-ERR invalid cursor\r\n"},
-        {REFUSAL_REPLY_TOO_LARGE, "-TOOLARGE reply of more than because bytes; ask for less at a time\r\n"},
-        {REFUSAL_BATCH_TOO_LARGE, "-OVERLOADED the replies to the commands before it are too large; nothing was done, "
+        {REFUSAL_REPLY_TOO_LARGE,
+         "-TOOLARGE the reply would be too large (limit: because bytes); request less at a time\r\n"},
+        {REFUSAL_BATCH_TOO_LARGE, "-OVERLOADED the replies to earlier commands in the same log entry are too large "
+                                  "(limit: 64 MiB); nothing was done, "
                                   "try again later\r\n"},
-        {REFUSAL_GROWN_TOO_LARGE, "-TOOLARGE COPY and SETRANGE have made more than because bytes in this transaction "
-                                  "already; this was not done\r\n"},
-        {REFUSAL_TOO_COSTLY, "-TOOLARGE the commands before it in this transaction have taken too long together; this "
-                             "was not done\r\n"},
+        {REFUSAL_GROWN_TOO_LARGE, "-TOOLARGE COPY and SETRANGE have written too much in this transaction or script "
+                                  "(limit: because bytes); this command was not run\r\n"},
+        {REFUSAL_TOO_COSTLY,
+         "-TOOLARGE the transaction has reached the work limit of about half a second; this command was not run\r\n"},
         {(enum refusal)999, "-ERR refused (999): because\r\n"},
     };
     (void)state;

@@ -162,11 +162,13 @@ static void failed_watch_spoils_what_follows(void **state)
     client_send_text(c, "WATCH k\r\nMULTI\r\nSET k 1\r\nEXEC\r\nMULTI\r\nSET k 2\r\nEXEC\r\n");
     harness_expect_waiting(h, 0, 1);
     localnode_fail(h->node, false, REQUEST_NO_QUORUM);
-    client_expect(c, "-CLUSTERDOWN no quorum: no leader could confirm that it still leads; nothing was done\r\n"
-                     "+OK\r\n+QUEUED\r\n" ABORTED "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+    client_expect(
+        c, "-CLUSTERDOWN no quorum: no leader could confirm its leadership within the deadline; nothing was done\r\n"
+           "+OK\r\n+QUEUED\r\n" ABORTED "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
     localnode_knobs(h->node)->refuse_reads = REQUESTS_EOVERLOADED;
-    client_talk(c, "WATCH k\r\n",
-                "-OVERLOADED this node's queue of waiting requests is full; nothing was done, try again later\r\n");
+    client_talk(
+        c, "WATCH k\r\n",
+        "-OVERLOADED this node's request queue is full (max_queue_bytes); nothing was done, try again later\r\n");
     client_talk(c, "MULTI\r\nEXEC\r\nMULTI\r\nEXEC\r\n", "+OK\r\n" ABORTED "+OK\r\n*0\r\n");
     client_free(c);
 }
@@ -181,7 +183,7 @@ static void exec_without_an_outcome(void **state)
     localnode_fail(h->node, true, REQUEST_UNKNOWN);
     client_expect(
         c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
-           "-UNKNOWN outcome not known: the command was proposed and may or may not have been done\r\n+PONG\r\n");
+           "-UNKNOWN outcome not known: the command was proposed and may or may not have been applied\r\n+PONG\r\n");
     localnode_knobs(h->node)->refuse_writes = REQUESTS_ENOSPC;
     client_send_text(c, "MULTI\r\nSET k 1\r\nEXEC\r\n");
     client_expect(c, "+OK\r\n+QUEUED\r\n-MISCONF no space");
@@ -232,7 +234,8 @@ static void transactions_are_bounded(void **state)
     client_send(c, set, (size_t)len);
     client_send(c, set, (size_t)len);
     client_send(c, set, (size_t)len);
-    client_expect(c, "+QUEUED\r\n+QUEUED\r\n-TOOLARGE a transaction of more than 65536 bytes (max_request_bytes)\r\n");
+    client_expect(
+        c, "+QUEUED\r\n+QUEUED\r\n-TOOLARGE the transaction is too large (limit: 65536 bytes, max_request_bytes)\r\n");
     client_talk(c, "EXEC\r\n", ABORTED);
     h->config.max_request_bytes = 16u << 20;
     free(set);
@@ -251,7 +254,7 @@ static void commands_are_counted(void **state)
                 client_expect(c, "+QUEUED\r\n");
     }
     client_send_text(c, "CLIENT INFO\r\n");
-    client_expect(c, "-TOOLARGE a transaction of more than 10000 commands\r\n");
+    client_expect(c, "-TOOLARGE the transaction has too many commands (limit: 10000)\r\n");
     client_talk(c, "EXEC\r\n", ABORTED);
     client_free(c);
 }

@@ -49,8 +49,9 @@ static enum script_verdict host_encode(const struct script_request *r, struct co
     return SCRIPT_UNKNOWN;
 }
 
-static void host_words(const struct outcome *refusal, char text[SCRIPT_ERROR_MAX])
+static void host_words(const struct outcome *refusal, unsigned level, char text[SCRIPT_ERROR_MAX])
 {
+    (void)level;
     snprintf(text, SCRIPT_ERROR_MAX, "ERR refused %d", (int)refusal->n);
 }
 

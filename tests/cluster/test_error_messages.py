@@ -1,0 +1,70 @@
+"""Errors name the limit that was hit, and scripts see the wording of their cluster's feature level."""
+import itertools
+
+from cluster import Cluster, expect
+from releases import release_prefix
+from test_upgrade import refusal, wait_level
+
+MIB = 1 << 20
+SETUP = [("SET", "text", "x" * 5000), ("RPUSH", "list", "a"), ("HSET", "hash", "f", "v"),
+         ("LIMIT", "limit", "ALGO", "gcra", "RATE", 1, "PER", 10 ** 9)]
+LIMIT = ("LIMIT", "limit", "ALGO")
+# Errors that the argument patterns of failing_calls() do not reach.
+SPECIAL = [(*LIMIT, "window", "RATE", 1, "PER", 1), (*LIMIT, "gcra", "RATE", 0, "PER", 1), (*LIMIT, "gcra", "RATE", 1, "COST", 1),
+           (*LIMIT, "window", "RATE", 1, "COST", 1), (*LIMIT, "gcra", "RATE", 1, "PER", 1, "COST", 2), (*LIMIT, "?", "RATE", 1, "PER", 1),
+           (*LIMIT, "gcra", "RATE", 1, "PER", 10 ** 10, "BURST", 1000), ("VSET", "k", "v", "TYPE", "?"), ("LOCK", "INFO", ""),
+           ("SESSION", "INFO", 0), ("SESSION", "INFO", 7), ("HRANDFIELD", "hash", -300000), ("LCS", "text", "text"),
+           ("LCS", "a", "b", "IDX"), ("SORT", "list", "STORE", "x"), ("SETRANGE", "text", 8 * MIB, "x")]
+ERROR_OF_CALL = "local r = redis.pcall(unpack(ARGV)) return type(r) == 'table' and r.err or ''"
+FAILING_SCRIPTS = ["return select(2, pcall(next, {[{}] = 1}))", "local t = {} t[1] = t return t",
+                   "redis.call('SETRANGE', 'big', 8388607, 'x') return redis.pcall('APPEND', 'big', 'x').err"]
+
+
+def test_a_refusal_names_its_limit():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        wait_level(c, 3)
+        for words in SETUP + [("SETRANGE", "big", 8 * MIB - 1, "x")]:
+            node.call(*words)
+        for words, code, limit in [
+                (("BLPOP", *range(1025), 1), "OVERLOADED", "1025 keys in one command (limit: 1024)"),
+                (("APPEND", "big", "x"), "ERR", "8388608 bytes (max_value_bytes)"),
+                (("VAPPEND", "big", "x"), "ERR", "8388608 bytes (max_value_bytes)"),
+                (("SETRANGE", "big", 8 * MIB, "x"), "ERR", "8388608 bytes (max_value_bytes)"),
+                (("HRANDFIELD", "hash", -300000), "TOOLARGE", "262144 fields"),
+                (("LCS", "text", "text"), "ERR", "<= 16777216"),
+                (("LOCK", "INFO", "n" * 513), "ERR", "512 bytes long, not 513"),
+                (("LOCK", "ACQUIRE", "l", 1, "MAXHOLD", 0), "ERR", "MAXHOLD must be from 1 to"),
+                (("CLIENT", "SETNAME", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
+                (("CLIENT", "SETINFO", "lib-ver", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
+                (("HELLO", 2, "SETNAME", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
+                ((*LIMIT, "gcra", "RATE", 3, "PER", 1, "COST", 4), "ERR", "the limit is 3"),
+                (("EVAL", FAILING_SCRIPTS[1], 0), "ERR", "24 levels")]:
+            error = refusal(node, *words)
+            expect(error.startswith(code + " ") and limit in error, "%s: %r", words[0], error)
+
+
+def failing_calls(commands):
+    """Every command, with arguments that are wrong in many ways."""
+    tails = [(), ("?",), (-1,), ("?", "?"), (-1, -1), (0, "?", "?")]
+    return SPECIAL + [(name, key, *tail) for name, key, tail in itertools.product(commands, ("text", "list", "limit"), tails)]
+
+
+def errors_seen_by_scripts(cluster, calls):
+    wait_level(cluster, 2)
+    with cluster.nodes[0].wire() as wire:
+        errors = wire.pipeline([words for call in calls for words in [("FLUSHALL",), *SETUP, ("EVAL", ERROR_OF_CALL, 0, *call)]])
+        errors = errors[len(SETUP) + 1::len(SETUP) + 2] + wire.pipeline([("EVAL", script, 0) for script in FAILING_SCRIPTS])
+    return [str(error) for error in errors]
+
+
+def test_scripts_see_the_errors_of_0_2_at_its_feature_level():
+    """A script can store an error's text, so nodes of two versions must agree on it byte for byte."""
+    old = Cluster(1)
+    old.nodes[0].prefix = release_prefix("0.2")
+    with old, Cluster(1, feature_level_max=2) as new:
+        calls = failing_calls(sorted(row[0] for row in old.nodes[0].call("COMMAND") if "noscript" not in str(row[2])))
+        expected, found = errors_seen_by_scripts(old, calls), errors_seen_by_scripts(new, calls)
+    for call, a, b in zip(calls + FAILING_SCRIPTS, expected, found):
+        expect(a == b, "%s: 0.2 returns %s, this version %s", call, a, b)
+    expect(len(set(expected)) > 40, "only %d different errors", len(set(expected)))
