@@ -70,7 +70,7 @@ static int push_client_failure(lua_State *L, const struct lclient *lc, int rc)
     return push_failure(L, message[0] != '\0' ? message : code, code);
 }
 
-/* The server's words; the first row whose text begins an error decides. ERR has no word of its own for these cases. */
+/* Maps the server's error codes to those of the Lua client. The first row that is a prefix of the reply applies. */
 static const struct error_code {
     const char *begins;
     const char *code;
@@ -94,6 +94,8 @@ static const struct error_code {
     {"ANSWERNOTKEPT", "too_large"},
     {"COMPACTED ", "refused"},
     {"FUTUREREV ", "refused"},
+    /* Redis gives these errors no code of their own. Their texts are fixed, because the server must send the same
+     * texts as Redis. Match no other text, here or in Lua. */
     {"ERR value is not an integer", "wrong_type"},
     {"ERR value is not a valid float", "wrong_type"},
     {"ERR hash value is not", "wrong_type"},
@@ -102,7 +104,6 @@ static const struct error_code {
     {"ERR string exceeds maximum allowed size", "too_large"},
     {"ERR Protocol error: invalid bulk length", "too_large"}, /* More than 512 MiB. */
     {"ERR invalid expire time", "refused"},
-    {"ERR the lock is in use with another number of permits", "refused"},
 };
 
 static const char *code_from_error(const char *text)

@@ -11,13 +11,15 @@
 local core = require "state.core"
 local errors = require "state.errors"
 
-local format = string.format
+local format, sub = string.format, string.sub
 local insert, unpack = table.insert, table.unpack
 local max, min = math.max, math.min
 
 local ROUNDS_MAX = 6 -- Requests for one lock. Only a lease shorter than a few commits needs them all.
 local LATE_MS = 50 -- A grant is renewed when this much of its lease, or a tenth, may have passed.
 local REQUEUE_PAUSE_MS = 100 -- Upper bound of the random pause before a request with a new session.
+local REJECTIONS_MAX = 10 -- Requests that end in an unexplained ERR before that error is returned.
+local REJECTION_PAUSE_MS = 10 -- Upper bound of the random pause after such a request.
 
 -- -> true, token or nil; or false, message, code
 local function request(conn, full, ask, wait_ms, is_renewal)
@@ -53,6 +55,58 @@ local function request_until(conn, full, ask, deadline, is_renewal)
     end
     errors.raise_pending_interrupt()
     core.pause(REQUEUE_PAUSE_MS)
+  end
+end
+
+-- LOCK ACQUIRE reports a different number of permits with the generic code ERR. This function asks LOCK INFO whether
+-- that was the cause of `reply`. A plain lock has 0 permits.
+---@param conn table
+---@param full string
+---@param ask table
+---@param reply string
+---@return string? message nil if the lock is now free or has the requested number of permits
+---@return holdfast.Code? code
+local function explain_rejection(conn, full, ask, reply)
+  local ok, info, code = conn.handle:read("LOCK", "INFO", full)
+  if code == "denied" then
+    return reply, "refused" -- This user cannot check, so assume the usual cause.
+  elseif not ok then
+    return code == "protocol" and reply or info, code
+  end
+  local wanted = ask.permits or 0
+  for i = 1, info and #info or 0, 2 do
+    if info[i] == "permits" and info[i + 1] ~= wanted then
+      return format("lock '%s' is in use with another number of permits: %d (requested: %d; a plain lock has 0)",
+        sub(full, #conn.prefix + 1), info[i + 1], wanted), "refused"
+    end
+  end
+end
+
+-- As request_until, but a different number of permits is "refused". The lock may be freed between the ERR and LOCK
+-- INFO, so an unexplained ERR is retried. The random pause keeps the retries out of step with the other holder.
+---@param conn table
+---@param full string
+---@param ask table
+---@param deadline integer
+---@param is_renewal boolean
+---@return integer sent_ms
+---@return boolean ok
+---@return integer|string|nil token or message
+---@return holdfast.Code? code
+local function request_explained(conn, full, ask, deadline, is_renewal)
+  local rejections = 0
+  while true do
+    local sent_ms, ok, reply, code = request_until(conn, full, ask, deadline, is_renewal)
+    if code ~= "protocol" or sub(reply, 1, 4) ~= "ERR " then
+      return sent_ms, ok, reply, code
+    end
+    local message, cause = explain_rejection(conn, full, ask, reply)
+    rejections = rejections + 1
+    if message or rejections == REJECTIONS_MAX then
+      return sent_ms, false, message or reply, cause or code
+    end
+    errors.raise_pending_interrupt()
+    core.pause(REJECTION_PAUSE_MS)
   end
 end
 
@@ -104,7 +158,7 @@ local function obtain(conn, full, ask, lease_of)
   local deadline = core.now_ms() + ask.wait_ms
   local outcome, grant = {}, nil
   for _ = 1, ROUNDS_MAX do
-    local sent_ms, ok, token, code = request_until(conn, full, ask, deadline, grant ~= nil)
+    local sent_ms, ok, token, code = request_explained(conn, full, ask, deadline, grant ~= nil)
     if not ok then
       outcome.message, outcome.code = token, code
       outcome.in_doubt = outcome.in_doubt or grant ~= nil or code == "unknown"

@@ -3,7 +3,7 @@ local core = require "state.core"
 local check = require "state.check"
 local locks = require "state.locks"
 
-local find, format = string.find, string.format
+local format = string.format
 local math_type = math.type
 local bad_argument, check_lock_name, wait_milliseconds = check.bad_argument, check.lock_name, check.wait_milliseconds
 
@@ -38,15 +38,16 @@ local function bind_semaphores(state, conn)
     check_permits("semaphore", permits, 2, PERMITS_MAX)
     local semaphore = {}
 
-    -- While it is in use with another number of permits there is no queue for ours, so that is asked for again.
+    -- The server does not queue a request while the lock has a different number of permits, so the client polls.
+    -- A request that may wait is "refused" for no other reason.
     local function take(wait_ms, n)
       local words = { "PERMITS", format("%d", n), "OF", format("%d", permits) }
       local deadline = core.now_ms() + wait_ms
       local ok, lock, code
       repeat
         local left = deadline - core.now_ms()
-        ok, lock, code = acquire(conn, full, { wait_ms = left > 0 and left or 0, words = words })
-        local other = code == "refused" and left > 0 and find(lock, "another number of permits", 1, true)
+        ok, lock, code = acquire(conn, full, { wait_ms = left > 0 and left or 0, words = words, permits = permits })
+        local other = code == "refused" and left > 0
         if other then
           core.pause(left < OTHER_PERMITS_MS and left or OTHER_PERMITS_MS)
         end

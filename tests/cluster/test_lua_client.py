@@ -40,6 +40,32 @@ def test_a_lease_that_was_waited_for_excludes():
             expect(outputs == ["0\ttrue\n"] * 6, "other workers inside, and alive(): %s", outputs)
 
 
+CHANGES_THE_PERMITS = """
+local old = state.connect({ timeout = 60, session_ttl = 600 })
+local new = state.connect({ timeout = 60 })
+assert(old.semaphore("s", 2).acquire())
+print(select(3, new.semaphore("s", 3).try_acquire()), select(3, new.semaphore("s", 3).acquire(0.05)), select(3, new.lock("s")))
+old.close()
+print((new.semaphore("s", 3).acquire()))
+"""
+
+
+def test_a_different_number_of_permits_is_refused():
+    """On today's server, for a user who may not run LOCK INFO, and on the released servers."""
+    wanted = "refused\trefused\trefused\ntrue\n"
+    with LockedCluster(1) as c:
+        for rules in ("+@all", "+@all -lock|info"):
+            set_user(c, "worker", "reset on >secret ~* " + rules)
+            output = lua.run(c, CHANGES_THE_PERMITS, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
+            expect(output == wanted, "with %s: %r", rules, output)
+    for version in ("0.1", "0.2"):
+        c = Cluster(1)
+        c.nodes[0].prefix = release_prefix(version)
+        with c:
+            output = lua.run(c, CHANGES_THE_PERMITS)
+            expect(output == wanted, "on %s: %r", version, output)
+
+
 ENDS_IN_AN_OUTAGE = """
 local client = state.connect({ timeout = 0.5, session_ttl = 3 })
 local ran, results

@@ -25,6 +25,7 @@ local OFFLINE = {
   "test_arguments.lua",
   "test_calls.lua",
   "test_leases.lua",
+  "test_permits.lua",
   "test_together.lua",
   "test_waiting.lua",
 }
