@@ -1,49 +1,80 @@
---- state.lua - `require "state"`: what workers on many machines remember together.
---
--- The module table is itself a client that connects at its first call (see state.connect for others):
+--- state.lua - `require "state"`: the Lua client of a Holdfast cluster.
 --
 --     local state = require "state"
---     state.set("last_version", "v1.2.3")
---     local n = state.increment("workers_completed")
+--     assert(state.set("last_version", "v1.2.3"))
+--     local n = assert(state.increment("workers_completed"))
 --
--- Conventions
---  * A caller's mistake raises "bad argument #n to 'name' (...)", before anything is sent.
---  * The world's failures return the call's sentinel (nil, false, -1 or 0: each call says which), a message and a code:
---      unavailable  no node would take it within the deadline: nothing was done
---      unknown      a write was sent, and its session was lost, or no node could tell what became of it until the deadline:
---                   it may or may not have been done
---      timeout      others kept changing the key, or holding the lock, until the deadline: nothing was done
---      denied       user or password missing or wrong
---      wrong_type   the stored value is no number, no list, or nothing this client can read
---      too_large    key, value or request is larger than the cluster takes
---      refused      a precondition did not hold; a lock is not free; an increment would overflow
---      lost         the lock, or the session that held it, is gone
---      session_expired  the session ended while a call waited
---      protocol     a node answered what this client does not understand
---    An error in your own function: where the function says what is to be written (transaction, atomic_update) nothing
---    is, and the error goes on to you; where it does the work (with_lock, cached, once) the call answers nil and
---    "Function execution failed: ..." without a code. Ctrl-C is never returned: the lock is released, and the
---    interrupt is raised again.
---    A missing key is no failure: get, get_with_version and set_ttl answer it with a message and no code.
---  * Durations are seconds, fractions allowed, kept as milliseconds.
---  * Keys are non-empty strings of up to 64 KiB; a number is turned into a string as Lua's `..` does.
---  * Values keep their Lua type: string, integer, float, boolean, table (as JSON; string keys or a sequence, not both).
---    A JSON null that another client stored inside a table reads as state.null. Text that another program stored reads
---    as a number where Lua would write that number so (2.1, not 1.10), and else as a string; wait, changed and
---    compare_swap take it for any value with the same characters. Texts that may look like numbers, versions for
---    instance, keep their type when they are stored from Lua.
---  * Read-change-write calls (changed, atomic_update, list_push, list_pop) write only if nobody else wrote in between,
---    try again until the deadline otherwise, and keep the key's TTL.
---  * Every write takes `lock =` in its options, a lock of this client: it is done only while that is held, and "lost"
---    when it has gone to somebody else, however long this worker was away. `state.transaction(fn, { lock = lock })`.
---  * Writes go through a session under serial numbers, so one that is sent again after a lost connection is still done
---    once and answers its first answer. The session opens at the first write and is kept alive by a thread of the C core.
---    It is closed, and its locks are freed, when the program ends or calls os.exit().
+-- Each function is documented where it is defined, in state/. tests/docs/lua_page.py generates docs/reference/lua.md
+-- from those annotations and from the sections below.
+--
+-- ## Conventions
+--
+-- ### Errors
+--
+-- Invalid arguments raise an error such as `bad argument #1 to 'get' (...)`, and nothing is written.
+--
+-- Network and cluster errors are returned as three values: a failure value, a message and an error code. The failure
+-- value is `nil` or `false`, so `assert` works, except in `append`, `list_push`, `list_length`, `get_ttl` and `flag`.
+-- Some functions also return `nil` or `false` as an ordinary result. Check the code to distinguish the two cases. A
+-- missing key, for example, has a message but no code. Decide by the code, because messages can change.
+--
+-- If your own function raises an error, `transaction`, `atomic_update`, `wait` and `watch` propagate the error.
+-- `with_lock`, `once` and `cached` release their lock and return `nil, "Function execution failed: ..."` without a
+-- code. Ctrl-C is never turned into a result: these three functions release the lock and raise the interrupt again.
+--
+-- ### Sessions and retries
+--
+-- A client opens a session at its first write, and a background thread renews the session. Locks belong to the session.
+-- The client closes the session, and so releases its locks, when the program ends or calls `os.exit()`. After a crash,
+-- the locks are released when the session expires. A forked child opens its own session.
+--
+-- The client finds the leader and retries each request until its `timeout` expires. Every write carries a sequence
+-- number, so a retried write is applied only once. Reads and writes are linearizable.
+--
+-- `atomic_update`, `changed`, `list_push` and `list_pop` read a key and write it only if it is unchanged. After a
+-- conflict they retry until `timeout` expires.
+--
+-- ### Keys and durations
+--
+-- A key is a non-empty string of up to 64 KiB. The name of a lock, a semaphore or an election can have up to 512 bytes.
+-- Both limits include the namespace. A number is converted to a string, as by the `..` operator. Lock names are
+-- separate from keys, so a lock and a key can have the same name.
+--
+-- Durations are in seconds. They may have a fraction, and are rounded to milliseconds. A wait can last up to 86,400
+-- seconds, and a TTL up to 100 years.
+--
+-- ### Fenced writes
+--
+-- A parameter named `fence` accepts the table `{ lock = lock }`, where `lock` is a lock object of the same client.
+-- `set` and `compare_swap` accept `lock` among their options. The cluster applies a fenced write only while the lock is
+-- held. Otherwise the call fails with the code `lost`, however long the worker was paused.
+--
+-- ## Value types
+--
+-- A value keeps its Lua type.
+--
+-- | Lua type | What other clients read with `GET` |
+-- | --- | --- |
+-- | string | the same bytes, which need not be UTF-8 |
+-- | integer | decimal text |
+-- | float | decimal text that converts back to the same float |
+-- | boolean | `true` or `false` |
+-- | table | JSON: an object with sorted keys, or an array |
+--
+-- A table must have either string keys or consecutive integer keys from 1, and can be nested 128 levels deep. Its
+-- strings must be valid UTF-8. Metatables are not stored. Storing nil, a function, a thread or a userdata raises an
+-- error. So does a table that contains a function, a thread, a userdata, NaN, infinity or a cycle. A JSON `null` inside
+-- a table is read and written as `state.null`.
+--
+-- A value that another client wrote with `SET` has no type. It is read as a number if the text is exactly how this
+-- client would store that number, and as a string otherwise: `2.1` is a float, but `1.10` and `true` are strings.
+-- `wait`, `changed` and `compare_swap` treat such a value as equal to any value with the same text. A string that was
+-- stored from Lua always remains a string.
 
 local core = require "state.core"
 local check = require "state.check"
 
-local ipairs, next, pairs, setmetatable, tostring, type = ipairs, next, pairs, setmetatable, tostring, type
+local ipairs, next, pairs, setmetatable, type = ipairs, next, pairs, setmetatable, type
 local concat = table.concat
 local format = string.format
 local floor, tointeger = math.floor, math.tointeger
@@ -89,16 +120,16 @@ local function bind(state, conn)
 end
 
 ---@class holdfast.Options
----@field nodes? string|string[] "host:port,..."; default: HOLDFAST_NODES, else ports 7401 to 7403 of this host
----@field namespace? string goes before every key with a colon; default: HOLDFAST_NAMESPACE; "" for none
----@field timeout? number seconds for one call, retries included; 5 by default
----@field session_ttl? number seconds without a sign of life after which the cluster ends this client's session; 10 by default
----@field user? string default: HOLDFAST_USER
----@field password? string default: HOLDFAST_PASSWORD, or what the file HOLDFAST_PASSWORD_FILE holds
----@field ca? string file of the authority that the nodes' certificates are by; asks for TLS; default: HOLDFAST_CA
----@field cert? string file of this client's certificate, where nodes ask for one; default: HOLDFAST_CERT
----@field key? string file of its key; default: HOLDFAST_KEY, else the certificate's
----@field database? integer 0 to 15, as Redis's SELECT counts them; default: HOLDFAST_DATABASE, else 0
+---@field nodes? string|string[] up to 16 `host:port` addresses, comma-separated in a string (default: `HOLDFAST_NODES`)
+---@field namespace? string a prefix for all keys and lock names; `""` for none (default: `HOLDFAST_NAMESPACE`)
+---@field timeout? number seconds for one request, including retries but not a requested wait (default: 5)
+---@field session_ttl? number seconds without a renewal until the session expires, from 0.1 to 86,400 (default: 10)
+---@field database? integer the database, from 0 to 15 (default: `HOLDFAST_DATABASE`, or 0)
+---@field user? string the user name (default: `HOLDFAST_USER`)
+---@field password? string the password (default: `HOLDFAST_PASSWORD`, or the content of `HOLDFAST_PASSWORD_FILE`)
+---@field ca? string the path of the CA certificate, which enables TLS (default: `HOLDFAST_CA`)
+---@field cert? string the path of the client certificate (default: `HOLDFAST_CERT`)
+---@field key? string the path of the client's private key (default: `HOLDFAST_KEY`, or the certificate file)
 
 local CONNECT_OPTIONS = {
   nodes = "string",
@@ -122,24 +153,24 @@ local function options_fault(options)
   for name, value in next, options do
     local kind = CONNECT_OPTIONS[name]
     if not kind then
-      return format("option '%s' is not one of this version", tostring(name))
+      return check.unknown_option(name, CONNECT_OPTIONS)
     elseif type(value) ~= kind then
       return format("%s: %s", name, expected(kind, value))
     end
   end
   local timeout = options.timeout or TIMEOUT_DEFAULT
   if not (timeout >= 0.001 and timeout <= TIMEOUT_MAX) then
-    return "timeout: 0.001 to 86400 seconds expected"
+    return check.invalid("timeout: 0.001 to 86400 seconds", timeout)
   end
   local session_ttl = options.session_ttl or SESSION_TTL_DEFAULT
   if not (session_ttl >= SESSION_TTL_MIN and session_ttl <= SESSION_TTL_MAX) then
-    return "session_ttl: 0.1 to 86400 seconds expected"
+    return check.invalid("session_ttl: 0.1 to 86400 seconds", session_ttl)
   elseif #(options.namespace or "") > KEY_BYTES_MAX // 2 then
-    return "namespace: too long"
+    return format("namespace: at most %d bytes expected, got %d", KEY_BYTES_MAX // 2, #options.namespace)
   end
   local database = tointeger(options.database or 0)
   if not (database and database >= 0 and database < DATABASES) then
-    return "database: 0 to 15 expected"
+    return check.invalid("database: integer from 0 to 15", options.database)
   end
 end
 
@@ -179,7 +210,17 @@ local module = bind({}, module_conn)
 ---@type string
 module._VERSION = require "state.version"
 
---- A client of its own, with the same calls (`local s = state.connect{...}; s.get("k")`). Connects at its first call.
+--- Creates a client with its own options, connection and session. The client has the same functions as the module,
+--- except `connect`. It connects at its first call. Close it with `client.close()`, or assign it to a `<close>`
+--- variable.
+---
+--- Returns the client. Invalid options raise an error.
+---
+--- ```lua
+--- local client <close> = state.connect({ namespace = "billing", timeout = 30 })
+--- assert(client.set("currency", "EUR")) -- Writes the key billing:currency.
+--- print(client.get("currency")) --> EUR
+--- ```
 ---@param options? holdfast.Options
 ---@return holdfast.State client
 function module.connect(options)

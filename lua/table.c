@@ -16,6 +16,8 @@
 #define WRITER_METATABLE "holdfast.writer"
 #define JSON_METATABLE "holdfast.json"
 
+static_assert(TABLE_BYTES_MAX == 64u << 20 && TABLE_DEPTH_MAX == 128, "error messages name these limits");
+
 /* ---- Writing ---- */
 
 struct writer {
@@ -61,7 +63,7 @@ static bool writer_fail(struct writer *w, const char *why)
 static bool put(struct writer *w, const char *bytes, size_t len)
 {
     if (len > TABLE_BYTES_MAX - w->len)
-        return writer_fail(w, "the value is too large");
+        return writer_fail(w, "the table is too large as JSON (limit: 64 MiB)");
     if (w->len + len > w->cap) {
         size_t cap = (w->len + len) * 2;
         char *base = realloc(w->base, cap);
@@ -85,7 +87,8 @@ static bool put_string(struct writer *w, const char *bytes, size_t len)
     errno = 0;
     json_t *string = json_stringn(bytes, len);
     if (string == NULL)
-        return writer_fail(w, errno == ENOMEM ? "not enough memory" : "a string inside the table is not valid UTF-8");
+        return writer_fail(w, errno == ENOMEM ? "not enough memory"
+                                              : "the table contains a string that is not valid UTF-8");
     int rc = json_dump_callback(string, put_jansson, w, JSON_ENCODE_ANY);
     json_decref(string);
     if (rc != 0 && w->why == NULL)
@@ -97,9 +100,9 @@ static bool put_float(struct writer *w, double d)
 {
     char text[NUMBER_TEXT_MAX];
     if (isnan(d))
-        return writer_fail(w, "NaN inside the table");
+        return writer_fail(w, "the table contains NaN, which cannot be stored");
     if (isinf(d))
-        return writer_fail(w, "infinity inside the table");
+        return writer_fail(w, "the table contains infinity, which cannot be stored");
     size_t len = number_write_float(text, d);
     if (strpbrk(text, ".e") == NULL) { /* Without one of them JSON would read an integer. */
         text[len++] = '.';
@@ -137,13 +140,13 @@ static bool put_value(lua_State *L, struct writer *w, const struct frame *outer)
     case LUA_TLIGHTUSERDATA:
         if (lua_touserdata(L, -1) == NULL)
             return put(w, "null", 4);
-        return writer_fail(w, "a userdata inside the table");
+        return writer_fail(w, "the table contains a userdata, which cannot be stored");
     case LUA_TFUNCTION:
-        return writer_fail(w, "a function inside the table");
+        return writer_fail(w, "the table contains a function, which cannot be stored");
     case LUA_TTHREAD:
-        return writer_fail(w, "a thread inside the table");
+        return writer_fail(w, "the table contains a thread, which cannot be stored");
     default:
-        return writer_fail(w, "a userdata inside the table");
+        return writer_fail(w, "the table contains a userdata, which cannot be stored");
     }
 }
 
@@ -155,16 +158,16 @@ static bool table_shape(lua_State *L, struct writer *w, size_t *ret_names, size_
         lua_Integer at = lua_isinteger(L, -2) ? lua_tointeger(L, -2) : 0;
         bool is_name = lua_type(L, -2) == LUA_TSTRING;
         if (!is_name && at < 1)
-            return writer_fail(w, "a table key that is neither a string nor part of a sequence from 1");
+            return writer_fail(w, "table keys must be strings or consecutive integers from 1");
         names += is_name;
         items += !is_name;
         if (!is_name && (size_t)at > last)
             last = (size_t)at;
     }
     if (names > 0 && items > 0)
-        return writer_fail(w, "a table with both string keys and a sequence");
+        return writer_fail(w, "the table mixes string keys and integer keys; use only one kind");
     if (last != items)
-        return writer_fail(w, "a sequence with holes");
+        return writer_fail(w, "the array has holes; its keys must be consecutive integers from 1");
     *ret_names = names;
     *ret_items = items;
     return true;
@@ -208,7 +211,7 @@ static struct member *members_push(lua_State *L, size_t n)
 static bool put_member(lua_State *L, struct writer *w, const struct frame *here, const struct member *m)
 {
     if (memchr(m->name, '\0', m->len) != NULL)
-        return writer_fail(w, "a table key with a NUL byte");
+        return writer_fail(w, "a table key contains a NUL byte");
     if (!put_string(w, m->name, m->len) || !put(w, ":", 1))
         return false;
     lua_pushlstring(L, m->name, m->len);
@@ -244,9 +247,9 @@ static bool put_table(lua_State *L, struct writer *w, const struct frame *outer)
     struct frame here = {outer, lua_topointer(L, -1), outer == NULL ? 1 : outer->depth + 1};
     for (const struct frame *f = outer; f != NULL; f = f->outer)
         if (f->table == here.table)
-            return writer_fail(w, "a table that contains itself");
+            return writer_fail(w, "the table contains a cycle, which cannot be stored");
     if (here.depth > TABLE_DEPTH_MAX)
-        return writer_fail(w, "tables nested too deep");
+        return writer_fail(w, "tables are nested too deeply (limit: 128 levels)");
     luaL_checkstack(L, 6, "value");
     size_t names, items;
     if (!table_shape(L, w, &names, &items))
@@ -417,7 +420,7 @@ bool table_decode(lua_State *L, const char *bytes, size_t len)
     if (ok)
         push_json(L, *root);
     else
-        lua_pushfstring(L, "JSON that cannot be read: %s", error.text);
+        lua_pushfstring(L, "invalid JSON: %s", error.text);
     json_decref(*root);
     *root = NULL;
     lua_remove(L, box);

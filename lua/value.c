@@ -34,7 +34,7 @@ const char *value_encode(lua_State *L, int index)
         return table_encode(L, index) ? "json" : NULL;
     case LUA_TNIL:
     case LUA_TNONE:
-        lua_pushstring(L, "nil cannot be stored: use delete");
+        lua_pushstring(L, "nil cannot be stored; use delete to remove a key");
         return NULL;
     default:
         lua_pushfstring(L, "a %s cannot be stored", luaL_typename(L, index));
@@ -49,7 +49,7 @@ static bool decode_int(lua_State *L, const char *bytes, size_t len)
     if (ok)
         lua_pushinteger(L, n);
     else
-        lua_pushstring(L, "an integer that cannot be read");
+        lua_pushstring(L, "an invalid integer");
     return ok;
 }
 
@@ -60,7 +60,7 @@ static bool decode_float(lua_State *L, const char *bytes, size_t len)
     if (ok)
         lua_pushnumber(L, d);
     else
-        lua_pushstring(L, "a float that cannot be read");
+        lua_pushstring(L, "an invalid float");
     return ok;
 }
 
@@ -71,7 +71,7 @@ static bool decode_bool(lua_State *L, const char *bytes, size_t len)
     if (ok)
         lua_pushboolean(L, yes);
     else
-        lua_pushstring(L, "a boolean that cannot be read");
+        lua_pushstring(L, "an invalid boolean");
     return ok;
 }
 
@@ -105,7 +105,7 @@ bool value_decode(lua_State *L, const char *type, const char *bytes, size_t len)
     for (size_t i = 0; i < sizeof decoders / sizeof decoders[0]; i++)
         if (strcmp(type, decoders[i].type) == 0)
             return decoders[i].decode(L, bytes, len);
-    lua_pushfstring(L, "a value of the unknown type %s", type);
+    lua_pushfstring(L, "a value of unknown type '%s'", type);
     return false;
 }
 

@@ -61,20 +61,34 @@ local function bind_changes(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- Store `new` only if the key holds `old`, type and value; what another program wrote has no type, and is whatever
-  --- value has the same characters. `old` nil: only if the key is absent; `new` nil: delete it; both nil: is the key
-  --- absent? Keeps the TTL unless one is given.
-  --- Both have to be written out, nil too: a forgotten third argument must not delete.
+  --- Atomically replaces the value of a key if the key contains the expected value. Both the type and the value must
+  --- match, and tables are compared by content. The key keeps its TTL unless you give a new one.
+  ---
+  --- If `old` is nil, the key must be missing. If `new` is nil, the key is deleted. If both are nil, the call only
+  --- checks that the key is missing. You must pass `new` even when it is nil, so that a forgotten argument cannot
+  --- delete a key. `options` accepts `ttl` and `lock`, as in `state.set`.
+  ---
+  --- Returns `true` if the value matched, and `false` if it did not. On failure, returns `false, message, code`.
+  ---
+  --- ```text
+  --- state.compare_swap(key, old, new [, options])
+  --- ```
+  ---
+  --- ```lua
+  --- print(state.compare_swap("job:7", nil, "queued")) --> true
+  --- print(state.compare_swap("job:7", "queued", "running")) --> true
+  --- print(state.compare_swap("job:7", "queued", "running")) --> false
+  --- ```
   ---@param key holdfast.Key
   ---@param old? holdfast.Value
-  ---@param ... holdfast.Value|{ ttl: number?, lock: holdfast.Lock? }|nil new, options
+  ---@param ... holdfast.Value|{ ttl: number?, lock: holdfast.Lock? }|nil the new value, then the options
   ---@return boolean swapped
   ---@return string? message
   ---@return holdfast.Code? code
   function s.compare_swap(key, old, ...)
     local full = check_key(conn, "compare_swap", key)
     if select("#", ...) == 0 then
-      bad_argument(3, "compare_swap", "value expected, got no value: nil, written out, deletes")
+      bad_argument(3, "compare_swap", "value expected, got no value; pass nil to delete the key")
     end
     local new, options = ...
     local old_bytes, old_kind = encode_or_absent(old)
@@ -108,9 +122,23 @@ local function bind_changes(state, conn)
     end
     return swapped == 1
   end
+
+  --- Older name: use `state.compare_swap`.
+  ---
+  --- ```lua
+  --- print(state.compare_and_swap("job:7", nil, "queued")) --> true
+  --- ```
   s.compare_and_swap = s.compare_swap
 
-  --- Store `new` if it differs from what is stored, and say whether it did. Keeps the TTL.
+  --- Stores a value if it differs from the stored value or the key is missing. The key keeps its TTL.
+  ---
+  --- Returns `true` if the value was stored, and `false` if it was already there. On failure, returns
+  --- `false, message, code`.
+  ---
+  --- ```lua
+  --- print(state.changed("checksum:nginx.conf", "9f2c")) --> true
+  --- print(state.changed("checksum:nginx.conf", "9f2c")) --> false
+  --- ```
   ---@param key holdfast.Key
   ---@param new holdfast.Value
   ---@param fence? holdfast.Fence
@@ -134,10 +162,22 @@ local function bind_changes(state, conn)
     return differs
   end
 
-  --- Store what `fn` makes of the value. fn gets nil for a missing key, may run more than once, and may return nil to
-  --- leave the key alone: the answer is then what the key holds. Keeps the TTL.
+  --- Atomically replaces the value of a key with a value that you compute from it. If another client changes the key
+  --- in between, `fn` runs again, so `fn` must have no side effects. The key keeps its TTL.
+  ---
+  --- Returns the new value, or the current value if `fn` returned nil. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- local function add_host(hosts)
+  ---   hosts = hosts or {}
+  ---   table.insert(hosts, "web1")
+  ---   return hosts
+  --- end
+  --- local hosts = assert(state.atomic_update("hosts", add_host))
+  --- print(#hosts, hosts[1]) --> 1 web1
+  --- ```
   ---@param key holdfast.Key
-  ---@param fn fun(value: any): any
+  ---@param fn fun(value: any): any receives the value (nil if missing); returns the new value, or nil for no change
   ---@param fence? holdfast.Fence
   ---@return any value
   ---@return string? message
@@ -157,7 +197,7 @@ local function bind_changes(state, conn)
       end
       local bytes, kind = core.encode(result)
       if not bytes then
-        bad_argument(2, "atomic_update", "the function returned " .. kind)
+        bad_argument(2, "atomic_update", "invalid result of the function: " .. kind)
       end
       return bytes, kind
     end)

@@ -2,6 +2,7 @@
 local core = require "state.core"
 
 local error, next, setmetatable, tonumber, tostring, type = error, next, setmetatable, tonumber, tostring, type
+local concat, sort = table.concat, table.sort
 local format, gsub, sub = string.format, string.gsub, string.sub
 local getinfo = debug.getinfo
 local floor, huge, math_type = math.floor, math.huge, math.type
@@ -10,6 +11,7 @@ local KEY_BYTES_MAX = 64 * 1024
 local TTL_MAX = 100 * 365 * 86400
 local LOCK_NAME_BYTES_MAX = 512
 local WAIT_MAX = 24 * 3600 -- Seconds.
+local SHOWN_BYTES_MAX = 40 -- Of a string in an error message.
 
 local HERE = sub(getinfo(1, "S").source, 1, -#"/check.lua" - 1) -- ".../state": its pages, and state.lua itself.
 
@@ -37,6 +39,43 @@ local function text_of(number)
   return (gsub(number .. "", "[^%w+-]+", "."))
 end
 
+-- Describes an argument that has an invalid value. Unlike `expected`, the message shows the value itself.
+---@param what string
+---@param value any
+---@return string
+local function invalid(what, value)
+  local shown = type(value)
+  if shown == "number" then
+    shown = value ~= value and "NaN" or text_of(value)
+  elseif shown == "string" then
+    shown = format("'%s%s'", sub(value, 1, SHOWN_BYTES_MAX), #value > SHOWN_BYTES_MAX and "..." or "")
+  end
+  return format("%s expected, got %s", what, shown)
+end
+
+---@param what string
+---@param conn table
+---@param text string
+---@param limit integer
+---@return string
+local function too_long(what, conn, text, limit)
+  local with = conn.prefix == "" and "" or " with the namespace"
+  return format("the %s has %d bytes%s; the limit is %d", what, #conn.prefix + #text, with, limit)
+end
+
+-- Describes an option that is not a key of `known`.
+---@param field any
+---@param known table<string, any>
+---@return string
+local function unknown_option(field, known)
+  local names = {}
+  for name in next, known do
+    names[#names + 1] = name
+  end
+  sort(names)
+  return format("unknown option '%s'; valid options: %s", tostring(field), concat(names, ", "))
+end
+
 -- The key as the cluster knows it.
 local function check_key(conn, name, key, n)
   if type(key) == "number" then
@@ -47,7 +86,7 @@ local function check_key(conn, name, key, n)
   if key == "" then
     bad_argument(n or 1, name, "the key is empty")
   elseif #conn.prefix + #key > KEY_BYTES_MAX then
-    bad_argument(n or 1, name, "the key is longer than 64 KiB")
+    bad_argument(n or 1, name, too_long("key", conn, key, KEY_BYTES_MAX))
   end
   return conn.prefix .. key
 end
@@ -75,9 +114,9 @@ local function milliseconds(seconds)
   if type(seconds) ~= "number" then
     return nil, expected("seconds (number)", seconds)
   elseif seconds <= 0 or seconds ~= seconds then
-    return nil, "more than 0 seconds expected"
+    return nil, invalid("more than 0 seconds", seconds)
   elseif seconds > TTL_MAX then
-    return nil, "more than 100 years"
+    return nil, invalid(format("at most %d seconds (100 years)", TTL_MAX), seconds)
   end
   local ms = floor(seconds * 1000 + 0.5)
   return format("%d", ms < 1 and 1 or ms)
@@ -95,7 +134,7 @@ end
 local function check_fields(name, options, n, known)
   for field in next, options do
     if not known[field] then
-      bad_argument(n, name, format("unknown option '%s'", tostring(field)))
+      bad_argument(n, name, unknown_option(field, known))
     end
   end
 end
@@ -108,7 +147,7 @@ local function fenced(conn, name, lock, n)
   end
   local entry = conn.entries[lock]
   if not entry then
-    bad_argument(n, name, "lock: a lock of this client expected")
+    bad_argument(n, name, "lock: " .. expected("a lock object acquired by this client", lock))
   end
   local fence = { name = entry.full, token = format("%d", lock.token) }
   return setmetatable({ fence = fence }, { __index = conn, __newindex = conn })
@@ -132,7 +171,7 @@ local SET_OPTIONS = { ttl = true, if_absent = true, if_present = true, if_versio
 -- The words of VSET that make a write conditional.
 local function set_condition(options)
   if options.if_absent and options.if_present or options.if_version and (options.if_absent or options.if_present) then
-    return nil, "if_absent, if_present and if_version exclude each other"
+    return nil, "use only one of if_absent, if_present and if_version"
   elseif options.if_absent then
     return { "NX" }
   elseif options.if_present then
@@ -140,7 +179,7 @@ local function set_condition(options)
   elseif options.if_version == nil then
     return {}
   elseif math_type(options.if_version) ~= "integer" or options.if_version < 0 then
-    return nil, "if_version: a version (integer) expected"
+    return nil, invalid("if_version: non-negative integer", options.if_version)
   end
   return { "IFVER", format("%d", options.if_version) }
 end
@@ -174,7 +213,7 @@ local function check_delta(name, delta, n)
   if type(number) ~= "number" then
     bad_argument(n, name, expected("number", delta))
   elseif number ~= number or number == huge or number == -huge then
-    bad_argument(n, name, "a finite number expected")
+    bad_argument(n, name, invalid("finite number", number))
   end
   return number
 end
@@ -194,9 +233,9 @@ local function check_lock_name(conn, name, lock_name, n)
     bad_argument(n or 1, name, expected("lock name (string or number)", lock_name))
   end
   if lock_name == "" then
-    bad_argument(n or 1, name, "the name is empty")
+    bad_argument(n or 1, name, "the lock name is empty")
   elseif #conn.prefix + #lock_name > LOCK_NAME_BYTES_MAX then
-    bad_argument(n or 1, name, "the name is longer than 512 bytes")
+    bad_argument(n or 1, name, too_long("lock name", conn, lock_name, LOCK_NAME_BYTES_MAX))
   end
   return conn.prefix .. lock_name
 end
@@ -206,7 +245,7 @@ local function wait_milliseconds(seconds)
   if type(seconds) ~= "number" then
     return nil, expected("seconds (number)", seconds)
   elseif not (seconds >= 0 and seconds <= WAIT_MAX) then
-    return nil, "0 to 86400 seconds expected"
+    return nil, invalid("0 to 86400 seconds", seconds)
   end
   return floor(seconds * 1000 + 0.5)
 end
@@ -216,6 +255,8 @@ return {
   raise = raise,
   bad_argument = bad_argument,
   expected = expected,
+  invalid = invalid,
+  unknown_option = unknown_option,
   key = check_key,
   value = check_value,
   string = check_string,

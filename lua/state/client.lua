@@ -7,15 +7,15 @@ local floor = math.floor
 local read = link.read
 
 ---@class holdfast.Stats
----@field total_keys integer in the whole cluster, whatever the namespace
----@field expired_keys integer that have ended by their TTL
----@field active_locks integer
----@field db_size_bytes integer of the state on disk of the node that answered
----@field total_size integer the same as db_size_bytes
----@field backend string
----@field leader string host:port, "" when unknown
----@field nodes string[] host:port, as configured
----@field revision integer of the last change of all
+---@field total_keys integer the number of keys in the client's database, in all namespaces
+---@field expired_keys integer the number of expired keys that the replying node has counted
+---@field active_locks integer the number of locks in use
+---@field db_size_bytes integer the size of the replying node's state file
+---@field total_size integer the same as `db_size_bytes`
+---@field backend string always `"holdfast"`
+---@field leader string the leader's `host:port`, or `""` if it is unknown
+---@field nodes string[] the addresses that this client was configured with
+---@field revision integer the version of the most recent change, for use as `from` in `state.watch`
 
 -- INFO's "name:value" lines.
 local function parse_info(text)
@@ -34,7 +34,14 @@ local function bind_client(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- What the cluster says about itself.
+  --- Reads statistics about the cluster.
+  ---
+  --- Returns a table. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- local stats = assert(state.stats())
+  --- print(stats.backend, math.type(stats.revision)) --> holdfast integer
+  --- ```
   ---@return holdfast.Stats? stats
   ---@return string? message
   ---@return holdfast.Code? code
@@ -63,8 +70,17 @@ local function bind_client(state, conn)
     }
   end
 
-  --- Close the connection and end the session, and with it all that it holds. A client of state.connect is then closed
-  --- for good and raises when it is used again; the module's own connection opens again at the next call.
+  --- Closes the connection and the session, which releases all locks of the client. A client from `state.connect`
+  --- raises an error if you use it afterwards. The default client reconnects at its next call.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- local client = state.connect()
+  --- assert(client.lock("deploy"))
+  --- client.close()
+  --- print(state.is_locked("deploy")) --> false
+  --- ```
   function s.close()
     if conn.handle then
       conn.handle:close()

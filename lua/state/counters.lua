@@ -23,17 +23,25 @@ local function bind_counters(state, conn)
     local text, kind = core.encode(delta)
     local ok, answer, code = write(through, "VINCR", full, text, "TYPE", kind)
     if code == "wrong_type" then
-      return nil, "key " .. key .. " holds no number", code
+      return nil, "key '" .. key .. "' does not contain a number", code
     elseif not ok then
       return nil, answer, code
     end
     return decode(answer, key)
   end
 
-  --- Add to a number in one step; a missing key counts as 0, a numeric string as its number. Keeps the TTL. An
-  --- integer that would overflow is "refused" and changes nothing; what is no number is a "wrong_type".
+  --- Atomically adds to a number. A missing key counts as 0, and a numeric string counts as its number. The key keeps
+  --- its TTL.
+  ---
+  --- Returns the new number. On failure, returns `nil, message, code`. The code is `wrong_type` if the value is not a
+  --- number, and `refused` if the result would overflow.
+  ---
+  --- ```lua
+  --- print(state.increment("builds")) --> 1
+  --- print(state.increment("builds", 10)) --> 11
+  --- ```
   ---@param key holdfast.Key
-  ---@param delta? number 1 by default; a float makes the result a float
+  ---@param delta? number the amount to add; a float makes the result a float (default: 1)
   ---@param fence? holdfast.Fence
   ---@return number? new
   ---@return string? message
@@ -43,11 +51,24 @@ local function bind_counters(state, conn)
     local number = check_delta("increment", delta, 2)
     return add(check_fence(conn, "increment", fence, 3), key, full, number)
   end
+
+  --- Older name: use `state.increment`.
+  ---
+  --- ```lua
+  --- print(state.atomic_increment("builds")) --> 1
+  --- ```
   s.atomic_increment = s.increment
 
-  --- Subtract from a number in one step, as increment adds.
+  --- Atomically subtracts from a number. The rules of `state.increment` apply.
+  ---
+  --- Returns the new number. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("stock", 10))
+  --- print(state.decrement("stock", 3)) --> 7
+  --- ```
   ---@param key holdfast.Key
-  ---@param delta? number 1 by default
+  ---@param delta? number the amount to subtract (default: 1)
   ---@param fence? holdfast.Fence
   ---@return number? new
   ---@return string? message
@@ -56,17 +77,26 @@ local function bind_counters(state, conn)
     local full = check_key(conn, "decrement", key)
     local number = check_delta("decrement", delta, 2)
     if math_type(number) == "integer" and number == mininteger then
-      bad_argument(2, "decrement", "out of range") -- It has no negative.
+      bad_argument(2, "decrement", "math.mininteger cannot be negated; use a larger number")
     end
     return add(check_fence(conn, "decrement", fence, 3), key, full, -number)
   end
 
-  --- Append to a string in one step; a missing key counts as "". Keeps the TTL.
+  --- Atomically appends text to a value. A missing key counts as an empty string. The result is always a string, and
+  --- the key keeps its TTL.
+  ---
+  --- Returns the new length in bytes. On failure, returns `-1, message, code`.
+  ---
+  --- ```lua
+  --- print(state.append("steps", "build", ",")) --> 5
+  --- print(state.append("steps", "test", ",")) --> 10
+  --- print(state.get("steps")) --> build,test
+  --- ```
   ---@param key holdfast.Key
-  ---@param text string|number
-  ---@param separator? string goes between what is there and text, never before the first
+  ---@param text string|number the text to append
+  ---@param separator? string inserted between an existing value and `text` (default: none)
   ---@param fence? holdfast.Fence
-  ---@return integer length in bytes, -1 on failure
+  ---@return integer length
   ---@return string? message
   ---@return holdfast.Code? code
   function s.append(key, text, separator, fence)
@@ -80,11 +110,21 @@ local function bind_counters(state, conn)
     return length
   end
 
-  --- Add a value to a running mean, in one step. The key is a hash of count and sum. Without a value: the mean so far.
+  --- Atomically adds a sample to a running mean. The key is a Redis hash with the fields `count` and `sum`, so
+  --- `state.get` cannot read it.
+  ---
+  --- Returns the mean and the number of samples, or `nil, 0` if there are no samples. On failure, returns
+  --- `nil, message, code`.
+  ---
+  --- ```lua
+  --- print(state.average("build_seconds", 10)) --> 10.0 1
+  --- print(state.average("build_seconds", 20)) --> 15.0 2
+  --- print(state.average("build_seconds")) --> 15.0 2
+  --- ```
   ---@param key holdfast.Key
-  ---@param value? number
+  ---@param value? number the sample; omit it to read the mean
   ---@param fence? holdfast.Fence
-  ---@return number? mean nil on failure, and when there is no value yet
+  ---@return number? mean
   ---@return integer|string count or message
   ---@return holdfast.Code? code
   function s.average(key, value, fence)

@@ -14,8 +14,6 @@ local wait_milliseconds = check.wait_milliseconds
 local read_version, write = link.read_version, link.write
 local acquire, lock_state, holder_name = locks.acquire, locks.lock_state, locks.holder_name
 
-
-
 -- Where the leader's id stands. It is a key of the namespace like any other.
 local function id_key(full)
   return full .. ":leader"
@@ -31,23 +29,42 @@ local function bind_elections(state, conn)
   ---@class holdfast.State
   local s = state
 
-  ---@class holdfast.Election
-  ---@field campaign fun(timeout: number?): boolean, holdfast.Lock|string, holdfast.Code?
-  ---@field resign fun(): boolean, string?, holdfast.Code?
-  ---@field leader fun(): string?, integer|string|nil, holdfast.Code? its id and epoch; nil, message when there is none
-  ---@field epoch fun(): integer? of this client's own leadership; nil when it does not lead, for sure
-  ---@field is_leader fun(): boolean asks nobody, and never says yes too late
-
-  --- An election among all who use this name. campaign waits up to timeout (30 seconds) to lead and gives the lock that
-  --- leadership is; it ends by resign, or with this client's session.
+  --- Creates a candidate for a leader election. The election is a lock of the same name, and its fencing token is
+  --- called the epoch. A leader remains the leader until it resigns or its session ends. The leader's `id` is stored
+  --- in the key `NAME:leader`.
+  ---
+  --- Returns an election object. The call sends no request.
+  ---
+  --- ```lua
+  --- local election = state.election("scheduler", "worker-1")
+  --- assert(election.campaign(60))
+  --- print((election.leader())) --> worker-1
+  --- assert(election.resign())
+  --- ```
   ---@param name holdfast.Key
-  ---@param id? string what others are told of this candidate; its host and process by default
+  ---@param id? string the name that others see for this candidate (default: host name and process ID)
   ---@return holdfast.Election
   function s.election(name, id)
     local full = check_lock_name(conn, "election", name)
     id = id ~= nil and check_string("election", id, 2) or nil
-    local election, mine = {}, nil
+    ---@class holdfast.Election
+    local election = {}
+    local mine
 
+    --- Waits until this candidate is the leader. Candidates win in the order in which they campaigned. If this
+    --- candidate is already the leader, the call returns immediately.
+    ---
+    --- Returns `true` and a lock object for fencing the leader's writes. On failure, returns `false, message, code`.
+    --- The code is `timeout` if the wait timed out.
+    ---
+    --- ```lua
+    --- local _, leadership = assert(state.election("scheduler").campaign(60))
+    --- print(state.set("schedule", { "backup" }, { lock = leadership })) --> true
+    --- ```
+    ---@param timeout? number seconds to wait (default: 30)
+    ---@return boolean ok
+    ---@return holdfast.Lock|string lock or message
+    ---@return holdfast.Code? code
     function election.campaign(timeout)
       local ms, why = wait_milliseconds(timeout or locks.LOCK_TIMEOUT_DEFAULT)
       if not ms then
@@ -75,6 +92,18 @@ local function bind_elections(state, conn)
       return true, lock
     end
 
+    --- Gives up the leadership, so that the next candidate becomes the leader.
+    ---
+    --- Returns the same results as `state.unlock`.
+    ---
+    --- ```lua
+    --- local election = state.election("scheduler")
+    --- assert(election.campaign())
+    --- print(election.resign()) --> true
+    --- ```
+    ---@return boolean ok
+    ---@return string? message
+    ---@return holdfast.Code? code
     function election.resign()
       if not mine then
         return false, locks.NOT_HELD
@@ -84,6 +113,18 @@ local function bind_elections(state, conn)
       return lock.release()
     end
 
+    --- Reads the current leader from the cluster. A client can call this function without campaigning. Until a new
+    --- leader has stored its `id`, the call reports the name of the leader's session instead.
+    ---
+    --- Returns the leader's `id` and epoch. If there is no leader, returns `nil, "no leader: NAME"` without a code. On
+    --- failure, returns `nil, message, code`.
+    ---
+    --- ```lua
+    --- print(state.election("scheduler").leader()) --> nil no leader: scheduler
+    --- ```
+    ---@return string? id
+    ---@return integer|string|nil epoch or message
+    ---@return holdfast.Code? code
     function election.leader()
       local holder, message, code = lock_state(conn, full)
       if holder == nil then
@@ -100,10 +141,31 @@ local function bind_elections(state, conn)
       return holder_name(holder), holder.token -- It has not said its id, or not yet.
     end
 
+    --- Checks whether this candidate is certainly still the leader. Like `lock.alive`, the call sends no request.
+    ---
+    --- Returns `true` or `false`.
+    ---
+    --- ```lua
+    --- local election = state.election("scheduler")
+    --- assert(election.campaign())
+    --- print(election.is_leader()) --> true
+    --- ```
+    ---@return boolean is_leader
     function election.is_leader()
       return mine ~= nil and mine.alive()
     end
 
+    --- Reports the epoch of this candidate's leadership. Each leader has a higher epoch than all earlier leaders. The
+    --- call sends no request.
+    ---
+    --- Returns the epoch, or nil if `election.is_leader()` is false.
+    ---
+    --- ```lua
+    --- local election = state.election("scheduler")
+    --- local _, leadership = assert(election.campaign())
+    --- print(election.epoch() == leadership.token) --> true
+    --- ```
+    ---@return integer? epoch
     function election.epoch()
       return election.is_leader() and mine.token or nil
     end

@@ -67,7 +67,7 @@ return 0]]
 
 local function check_count(name, count, n, max)
   if math_type(count) ~= "integer" or count < 1 or count > max then
-    bad_argument(n, name, format("1 to %d (integer) expected", max))
+    bad_argument(n, name, check.invalid(format("integer from 1 to %d", max), count))
   end
   return count
 end
@@ -91,21 +91,39 @@ local function bind_gates(state, conn)
   ---@class holdfast.State
   local s = state
 
-  ---@class holdfast.Latch
-  ---@field count_down fun(by: integer?, fence: holdfast.Fence?): integer?, string?, holdfast.Code? how many are left
-  ---@field await fun(timeout: number?): boolean, string?, holdfast.Code? true when nothing is left
-  ---@field count fun(): integer?, string?, holdfast.Code?
-  ---@field reset fun(): boolean, string?, holdfast.Code? forgets it; who waits goes on waiting
-
-  --- A latch that opens for good when it was counted down n times. Its name is a key.
+  --- Creates a handle for a countdown latch. The latch opens when its count reaches zero, and stays open until it is
+  --- reset. It uses the keys `NAME` and `NAME:gate`.
+  ---
+  --- Returns a latch object. The call sends no request.
+  ---
+  --- ```lua
+  --- local shards = state.latch("shards_done", 2)
+  --- assert(shards.count_down()) -- Each worker counts down once.
+  --- assert(shards.count_down())
+  --- print(shards.await(60)) --> true
+  --- ```
   ---@param name holdfast.Key
-  ---@param n integer the same for all who use this name
+  ---@param n integer the initial count, from 1 to 1,000,000; all clients must give the same number
   ---@return holdfast.Latch
   function s.latch(name, n)
     local full = check_key(conn, "latch", name)
     check_count("latch", n, 2, LATCH_MAX)
-    local gate, latch, first = full .. ":gate", {}, format("%d", n)
+    local gate, first = full .. ":gate", format("%d", n)
+    ---@class holdfast.Latch
+    local latch = {}
 
+    --- Atomically lowers the count. The count never drops below zero.
+    ---
+    --- Returns the remaining count. On failure, returns `nil, message, code`.
+    ---
+    --- ```lua
+    --- print(state.latch("shards_done", 5).count_down(2)) --> 3
+    --- ```
+    ---@param by? integer the amount to subtract (default: 1)
+    ---@param fence? holdfast.Fence
+    ---@return integer? remaining
+    ---@return string? message
+    ---@return holdfast.Code? code
     function latch.count_down(by, fence)
       local done = check_count("count_down", by or 1, 1, LATCH_MAX)
       local through = check_fence(conn, "count_down", fence, 2)
@@ -116,6 +134,17 @@ local function bind_gates(state, conn)
       return left
     end
 
+    --- Waits until the latch is open.
+    ---
+    --- Returns `true`. On failure, returns `false, message, code`. The code is `timeout` if the wait timed out.
+    ---
+    --- ```lua
+    --- print(state.latch("shards_done", 5).await(0.1)) --> false timeout timeout
+    --- ```
+    ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+    ---@return boolean ok
+    ---@return string? message
+    ---@return holdfast.Code? code
     function latch.await(timeout)
       local ms, why = wait_milliseconds(timeout or TIMEOUT_DEFAULT)
       if not ms then
@@ -130,6 +159,16 @@ local function bind_gates(state, conn)
       return pass(wait(conn, ms, "BLMOVE", gate, gate, "LEFT", "RIGHT", seconds(ms)))
     end
 
+    --- Reads the count.
+    ---
+    --- Returns the remaining count. On failure, returns `nil, message, code`.
+    ---
+    --- ```lua
+    --- print(state.latch("shards_done", 5).count()) --> 5
+    --- ```
+    ---@return integer? remaining
+    ---@return string? message
+    ---@return holdfast.Code? code
     function latch.count()
       local ok, left, code = read(conn, "GET", full)
       if not ok then
@@ -138,6 +177,19 @@ local function bind_gates(state, conn)
       return left and floor(left) or n
     end
 
+    --- Deletes the keys of the latch, which restores the initial count. Clients that are waiting continue to wait.
+    ---
+    --- Returns `true`. On failure, returns `false, message, code`.
+    ---
+    --- ```lua
+    --- local shards = state.latch("shards_done", 5)
+    --- assert(shards.count_down())
+    --- assert(shards.reset())
+    --- print(shards.count()) --> 5
+    --- ```
+    ---@return boolean ok
+    ---@return string? message
+    ---@return holdfast.Code? code
     function latch.reset()
       local ok, message, code = write(conn, "DEL", full, gate)
       if not ok then
@@ -149,17 +201,23 @@ local function bind_gates(state, conn)
     return latch
   end
 
-  ---@class holdfast.Barrier
-  ---@field await fun(timeout: number?): boolean, boolean|string|nil, holdfast.Code? true, and whether this one came last
-
-  --- A barrier that lets n pass together, again and again. Who waits in vain for `timeout` (30 seconds) takes itself
-  --- off the count; one that dies while it waits counts until its session's time is over. Its name is a key.
+  --- Creates a handle for a reusable barrier. The barrier blocks clients until `n` of them are waiting, releases them
+  --- together, and starts a new round. It uses the key `NAME`, and a temporary key `NAME:ROUND` for each round.
+  ---
+  --- Returns a barrier object. The call sends no request.
+  ---
+  --- ```lua
+  --- local phase = state.barrier("phase", 3)
+  --- print(phase.await(0.1)) --> false timeout timeout
+  --- -- The other two workers did not arrive.
+  --- ```
   ---@param name holdfast.Key
-  ---@param n integer the same for all who use this name
+  ---@param n integer the number of clients, from 1 to 1,000; all clients must give the same number
   ---@return holdfast.Barrier
   function s.barrier(name, n)
     local full = check_key(conn, "barrier", name)
     check_count("barrier", n, 2, BARRIER_MAX)
+    ---@class holdfast.Barrier
     local barrier = {}
 
     -- The round's gate has an element for each of them.
@@ -167,6 +225,20 @@ local function bind_gates(state, conn)
       return pass(wait(conn, ms, "BLPOP", full .. ":" .. format("%d", round), seconds(ms)))
     end
 
+    --- Waits until `n` clients are waiting. A client that times out no longer counts. A client that dies while it waits
+    --- counts until its session expires.
+    ---
+    --- Returns `true` and whether this client arrived last. On failure, returns `false, message, code`. The code is
+    --- `timeout` if the wait timed out.
+    ---
+    --- ```lua
+    --- local ok, was_last = state.barrier("phase", 1).await(60)
+    --- print(ok, was_last) --> true true
+    --- ```
+    ---@param timeout? number seconds to wait (default: 30)
+    ---@return boolean ok
+    ---@return boolean|string|nil was_last or message
+    ---@return holdfast.Code? code
     function barrier.await(timeout)
       local ms, why = wait_milliseconds(timeout or TIMEOUT_DEFAULT)
       if not ms then
@@ -192,7 +264,10 @@ local function bind_gates(state, conn)
       if sent and gone == 1 then -- It went off between the two.
         ok, message, code = pass_gate(arrived[1], conn.timeout_ms)
       end
-      return ok, ok and false or message, code
+      if ok then
+        return true, false
+      end
+      return false, message, code
     end
 
     return barrier

@@ -86,8 +86,17 @@ local function bind_keys(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- The keys that match a glob (`* ? [a-z] \x`, bytes, case-sensitive), sorted.
-  ---@param glob? string all keys by default
+  --- Lists the keys that match a glob pattern. `*` matches any bytes, `?` matches one byte, `[a-z]` matches one byte
+  --- of a set, and a backslash escapes the next character. Matching is case-sensitive.
+  ---
+  --- Returns a sorted array of keys. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("host:web1", "up"))
+  --- assert(state.set("host:db1", "down"))
+  --- print(table.concat(assert(state.keys("host:*")), " ")) --> host:db1 host:web1
+  --- ```
+  ---@param glob? string the pattern (default: all keys)
   ---@return string[]? keys
   ---@return string? message
   ---@return holdfast.Code? code
@@ -102,9 +111,19 @@ local function bind_keys(state, conn)
     return keys
   end
 
-  --- Keys and values below a prefix. Each piece of 512 keys, less when they are large, is read at one instant, the
-  --- whole is not.
-  ---@param prefix? string all keys by default
+  --- Reads all keys that start with a prefix, with their values. The client reads in batches of up to 512 keys. Each
+  --- batch is atomic, but the call as a whole is not. Redis lists, hashes, rate limits and circuit breakers are
+  --- skipped.
+  ---
+  --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("host:web1", "up"))
+  --- for key, value in pairs(assert(state.list("host:"))) do
+  ---   print(key, value) --> host:web1 up
+  --- end
+  --- ```
+  ---@param prefix? string the start of the keys, which is not a pattern (default: all keys)
   ---@return table<string, any>? map
   ---@return string? message
   ---@return holdfast.Code? code
@@ -125,7 +144,14 @@ local function bind_keys(state, conn)
     return map
   end
 
-  --- All keys and values, as list reads them.
+  --- Older name: use `state.list()`.
+  ---
+  --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("theme", "dark"))
+  --- print(state.get_all().theme) --> dark
+  --- ```
   ---@return table<string, any>? map
   ---@return string? message
   ---@return holdfast.Code? code
@@ -133,9 +159,18 @@ local function bind_keys(state, conn)
     return s.list()
   end
 
-  --- Delete the keys that match a glob. Atomic for each piece of up to 512 keys only: other workers may see some of them
-  --- gone and others not yet, and a key made meanwhile may stay.
-  ---@param glob? string all keys by default
+  --- Deletes the keys that match a glob pattern. The client deletes in batches of up to 512 keys. Each batch is atomic,
+  --- but the call as a whole is not. A key that is created during the call may remain.
+  ---
+  --- Returns `true` and the number of deleted keys. On failure, returns `false, message, code`, and some keys may
+  --- already be deleted.
+  ---
+  --- ```lua
+  --- assert(state.set("tmp:1", "a"))
+  --- assert(state.set("tmp:2", "b"))
+  --- print(state.clear("tmp:*")) --> true 2
+  --- ```
+  ---@param glob? string a pattern as in `state.keys` (default: all keys of the namespace)
   ---@param fence? holdfast.Fence
   ---@return boolean ok
   ---@return integer|string count or message

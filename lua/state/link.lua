@@ -10,7 +10,7 @@ local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses
 -- A conn: `options` for core.open, `prefix` before every key, `handle` once open; `closed` for good, if ever.
 local function conn_open(conn)
   if conn.closed then
-    raise("the client is closed")
+    raise("the client is closed; create a new client with state.connect")
   end
   local handle, message = core.open(conn.options)
   if not handle then
@@ -53,7 +53,7 @@ end
 -- Who lost a lock is told by its name: the node's words are about tokens.
 local function fence_words(conn, ok, message, code)
   if not ok and code == "lost" then
-    message = "the lock is not held any more: " .. sub(conn.fence.name, #conn.prefix + 1)
+    message = format("lock '%s' is no longer held, so the write was rejected", sub(conn.fence.name, #conn.prefix + 1))
   end
   return ok, message, code
 end
@@ -119,7 +119,7 @@ end
 local function decode(answer, key)
   local value, why = core.decode(answer[1], answer[2])
   if value == nil then
-    return nil, format("key %s holds %s", key, why), "wrong_type"
+    return nil, format("key '%s' contains %s", key, why), "wrong_type"
   end
   return value
 end
@@ -194,7 +194,8 @@ local function change(conn, key, step)
     core.pause(pause)
     pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
   until core.now_ms() >= deadline
-  return false, format("key %s kept changing until the deadline", sub(key, #conn.prefix + 1)), "timeout"
+  return false, format("update of key '%s' timed out after %d ms: other clients kept changing the key",
+    sub(key, #conn.prefix + 1), conn.timeout_ms), "timeout"
 end
 
 return {

@@ -16,16 +16,24 @@ local function is_list(value)
 end
 
 local function no_list(key)
-  return format("key %s holds no list", key), "wrong_type"
+  return format("key '%s' does not contain a list", key), "wrong_type"
 end
 
 local function bind_lists(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- Mark a table as a list: it is stored as [] when it is empty, too, where any other empty table is {}. Lists that
-  --- were read are marked.
-  ---@param items? table {} by default
+  --- Marks a table as a JSON array, so that it is stored as `[]` instead of `{}` when it is empty. This matters only
+  --- to readers in other languages. Arrays that you read from the cluster are already marked. The mark is a
+  --- metatable, and replaces any other metatable.
+  ---
+  --- Returns the same table. The call sends no request.
+  ---
+  --- ```lua
+  --- print(state.set("config", { hosts = state.array() })) --> true
+  --- -- Other clients read {"hosts":[]}.
+  --- ```
+  ---@param items? table the table to mark (default: a new empty table)
   ---@return table items
   function s.array(items)
     if items ~= nil and type(items) ~= "table" then
@@ -34,11 +42,18 @@ local function bind_lists(state, conn)
     return core.list(items or {})
   end
 
-  --- Add an item at the tail of a list; a missing key counts as an empty one. Keeps the TTL.
+  --- Atomically appends an item to a list. A missing key counts as an empty list. The key keeps its TTL.
+  ---
+  --- Returns the new length. On failure, returns `-1, message, code`.
+  ---
+  --- ```lua
+  --- print(state.list_push("pending", "build")) --> 1
+  --- print(state.list_push("pending", { step = "test" })) --> 2
+  --- ```
   ---@param key holdfast.Key
   ---@param item holdfast.Value
   ---@param fence? holdfast.Fence
-  ---@return integer length -1 on failure
+  ---@return integer length
   ---@return string? message
   ---@return holdfast.Code? code
   function s.list_push(key, item, fence)
@@ -68,9 +83,18 @@ local function bind_lists(state, conn)
     return length
   end
 
-  --- Take an item off a list: the last one pushed, or with "head" the first. nil and a message when there is none.
+  --- Atomically removes an item from one end of a list. The call does not wait for an item. The key keeps its TTL.
+  ---
+  --- Returns the item. If the list is empty or missing, returns `nil, "list is empty: KEY"` without a code. On
+  --- failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("pending", { "build", "test", "deploy" }))
+  --- print(state.list_pop("pending")) --> deploy
+  --- print(state.list_pop("pending", "head")) --> build
+  --- ```
   ---@param key holdfast.Key
-  ---@param from? "tail"|"head"
+  ---@param from? "tail"|"head" `"tail"` for the last item, or `"head"` for the first (default: `"tail"`)
   ---@param fence? holdfast.Fence
   ---@return any item
   ---@return string? message
@@ -78,7 +102,7 @@ local function bind_lists(state, conn)
   function s.list_pop(key, from, fence)
     local full = check_key(conn, "list_pop", key)
     if from ~= nil and from ~= "head" and from ~= "tail" then
-      bad_argument(2, "list_pop", "\"head\" or \"tail\" expected")
+      bad_argument(2, "list_pop", check.invalid("'head' or 'tail'", from))
     end
     local through = check_fence(conn, "list_pop", fence, 3)
     local item, wrong
@@ -102,9 +126,16 @@ local function bind_lists(state, conn)
     return item
   end
 
-  --- How many items a list has; 0 for a missing key.
+  --- Counts the items of a list.
+  ---
+  --- Returns the length, which is 0 for a missing key. On failure, returns `0, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("pending", { "build", "test" }))
+  --- print(state.list_length("pending")) --> 2
+  --- ```
   ---@param key holdfast.Key
-  ---@return integer length 0 on failure, with a message
+  ---@return integer length
   ---@return string? message
   ---@return holdfast.Code? code
   function s.list_length(key)

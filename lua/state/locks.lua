@@ -252,15 +252,40 @@ local lock_meta = {
   end,
 }
 
----@class holdfast.Lock
----@field name string
----@field token integer grows with each grant of this lock. Writes with { lock = lock } carry it
----@field alive fun(): boolean is it still held, for sure? Asks nobody, and never says yes too late
----@field release fun(): boolean, string?, holdfast.Code?
----@field on_lost fun(fn: fun(lock: holdfast.Lock)) fn is called once, in the first call of this client after the loss
+---@class holdfast.LockOptions
+---@field wait? number seconds to wait for the lock (default: 30, or 0 in `try_lock`)
+---@field timeout? number another name for `wait`
+---@field ttl? number makes the lock a lease that expires this many seconds after the grant (default: no lease)
+---@field shared? boolean acquire a shared (read) lock, which excludes only holders that are not shared
+---@field reentrant? boolean succeed if this client already holds the lock, and restart its lease; release once per call
+
+---@class holdfast.LockInfo
+---@field holder string the holder's name, as in `state.is_locked`
+---@field token integer the holder's fencing token
+---@field held_for number seconds since the grant
+---@field ttl number seconds until the lease expires, or -1 without a lease
+---@field waiters integer the number of queued requests
+
 local function lock_new(conn, full, grant, ask)
   local entry = { full = full, session = grant.session, lease_ms = grant.lease_ms, on_lost = {}, holder = ask.holder }
+  ---@class holdfast.Lock
+  ---@field name string the name of the lock, without the namespace
+  ---@field token integer the fencing token, which is higher than that of every earlier grant of this lock
   local lock = setmetatable({ name = sub(full, #conn.prefix + 1), token = grant.token }, lock_meta)
+
+  --- Checks whether the lock is certainly still held. The call sends no request, and returns false no later than the
+  --- server's deadline. It does not detect `LOCK BREAK`, and detects `SESSION CLOSE` only at the next renewal of the
+  --- session. Your process can be paused just after the check, so protect writes with `{ lock = lock }` as well.
+  ---
+  --- Returns `true` or `false`.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy"))
+  --- print(lock.alive()) --> true
+  --- assert(lock.release())
+  --- print(lock.alive()) --> false
+  --- ```
+  ---@return boolean alive
   function lock.alive()
     local alive = lock_is_alive(conn, entry)
     if not alive then
@@ -268,15 +293,44 @@ local function lock_new(conn, full, grant, ask)
     end
     return alive
   end
+
+  --- Releases the lock. Treat the lock as released even if the call fails: the client repeats the release after a later
+  --- request, and the lock ends with the session at the latest.
+  ---
+  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy"))
+  --- print(lock.release()) --> true
+  --- print(lock.release()) --> false lock not held by this session lost
+  --- ```
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
   function lock.release()
     return release_lock(conn, lock, entry)
   end
+
+  --- Registers a function to call once if the lock is lost. The function does not interrupt your code. It runs inside
+  --- the first request, `lock.alive()` or `lock.release()` of this client that notices the loss.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy", { ttl = 600 }))
+  --- lock.on_lost(function(lost)
+  ---   io.stderr:write("lost the lock ", lost.name, "\n")
+  --- end)
+  --- assert(lock.release()) -- A successful release does not call the function.
+  --- ```
+  ---@param fn fun(lock: holdfast.Lock) receives the lock
   function lock.on_lost(fn)
     if type(fn) ~= "function" then
       bad_argument(1, "on_lost", expected("function", fn))
     end
     entry.on_lost[#entry.on_lost + 1] = fn
   end
+
   conn.entries[lock], conn_of[lock] = entry, conn
   conn.held[full] = conn.held[full] or {}
   insert(conn.held[full], lock)
@@ -286,13 +340,13 @@ end
 
 -- -> false, message, code
 local function not_granted(conn, full, ask, outcome)
-  local ours = conn.held[full] and ask.words[1] ~= "PERMITS" and " (this client holds it itself)" or ""
+  local ours = conn.held[full] and ask.words[1] ~= "PERMITS" and " (this client already holds the lock)" or ""
   if outcome.code then
     return false, outcome.message, outcome.code
   elseif ask.wait_ms > 0 then
     return false, "timeout" .. ours, "timeout"
   end
-  return false, "lock is not free: " .. sub(full, #conn.prefix + 1) .. ours, "refused"
+  return false, format("lock '%s' is not free%s", sub(full, #conn.prefix + 1), ours), "refused"
 end
 
 -- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
@@ -358,7 +412,7 @@ local function run_locked(conn, lock, fn)
   if not results[1] then
     return nil, "Function execution failed: " .. tostring(results[2])
   elseif code == "lost" or may_be_lost and not released then
-    return nil, "the lock was lost before the function had ended: " .. lock.name, "lost"
+    return nil, format("lock '%s' was lost before the function returned", lock.name), "lost"
   end
   return unpack(results, 2, results.n)
 end
@@ -427,26 +481,52 @@ local function bind_locks(state, conn)
     settle_doubts(conn)
   end
 
-  --- Take a lock if it is free. It lives as long as this client's session, or for `ttl` seconds.
+  --- Acquires a lock if it is free. The call does not wait unless you pass the option `wait`.
+  ---
+  --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `refused` if the lock
+  --- is not free.
+  ---
+  --- ```lua
+  --- local ok, lock, code = state.try_lock("backup")
+  --- if ok then
+  ---   print("backing up") --> backing up
+  ---   assert(lock.release())
+  --- elseif code ~= "refused" then
+  ---   error(lock) -- On failure, the second result is the message.
+  --- end
+  --- ```
   ---@param name holdfast.Key
-  ---@param options? number|{ ttl: number?, wait: number?, reentrant: boolean?, shared: boolean? } ttl in seconds, or options
+  ---@param options? number|holdfast.LockOptions a table of options, or just `ttl`
   ---@return boolean ok
   ---@return holdfast.Lock|string lock or message
-  ---@return holdfast.Code? code "refused" when it is not free
+  ---@return holdfast.Code? code
   function s.try_lock(name, options)
     local full = check_lock_name(conn, "try_lock", name)
     local ask = check_lock_options("try_lock", options, 2, "ttl", 0)
     return acquire(conn, full, ask)
   end
 
-  --- Wait for a lock; whoever asks first gets it first. With a string as second argument, the tool's other dialect:
-  --- take the lock if it is free, for `secs` seconds at most, and no longer than this client lives.
+  --- Waits for a lock and acquires it. Waiters receive the lock in the order in which they requested it.
+  ---
+  --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `timeout` if the wait
+  --- timed out, and `refused` if `wait` is 0 and the lock is not free.
+  ---
+  --- ```text
+  --- state.lock(name [, options])
+  --- ```
+  ---
+  --- ```lua
+  --- local _, lock = assert(state.lock("deploy", { wait = 10 }))
+  --- print(state.set("deployed", "v2", { lock = lock })) --> true
+  --- assert(lock.release())
+  --- ```
   ---@param name holdfast.Key
-  ---@param options? number|string|{ wait: number?, ttl: number?, reentrant: boolean?, shared: boolean? } seconds to wait, or options
-  ---@param secs? number only after a holder's name
+  ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
+  ---@param secs? number only in the older form `lock(name, holder, secs)`: the lease, in seconds
   ---@return boolean ok
   ---@return holdfast.Lock|string lock or message
-  ---@return holdfast.Code? code "timeout" when others held it all the time
+  ---@return holdfast.Code? code
+  ---@overload fun(name: holdfast.Key, holder: string, secs: number): boolean, holdfast.Lock|string, holdfast.Code?
   function s.lock(name, options, secs)
     local full = check_lock_name(conn, "lock", name)
     local ask
@@ -458,13 +538,23 @@ local function bind_locks(state, conn)
     return acquire(conn, full, ask)
   end
 
-  --- As lock, for a block: `local lock <close> = state.hold("deploy")` is released where the block ends, by an error,
-  --- too.
+  --- Acquires a lock like `state.lock`, but returns the lock object first. Assign the object to a `<close>` variable
+  --- to release the lock at the end of the block, even after an error.
+  ---
+  --- Returns a lock object. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- do
+  ---   local lock <close> = assert(state.hold("deploy", { wait = 10 }))
+  ---   assert(state.set("deployed", "v2", { lock = lock }))
+  --- end
+  --- print(state.is_locked("deploy")) --> false
+  --- ```
   ---@param name holdfast.Key
-  ---@param options? number|{ wait: number?, ttl: number?, reentrant: boolean?, shared: boolean? } seconds to wait, or options
+  ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
   ---@return holdfast.Lock? lock
   ---@return string? message
-  ---@return holdfast.Code? code "timeout" when others held it all the time
+  ---@return holdfast.Code? code
   function s.hold(name, options)
     local full = check_lock_name(conn, "hold", name)
     local ask = check_lock_options("hold", options, 2, "timeout", LOCK_TIMEOUT_DEFAULT)
@@ -475,9 +565,21 @@ local function bind_locks(state, conn)
     return lock
   end
 
-  --- Release the lock that this client took last under that name (and, in the other dialect, for that holder).
+  --- Releases the lock that this client most recently acquired under a name.
+  ---
+  --- Returns `true`. If the client holds no such lock, returns `false, "lock not held by this session"` without a
+  --- code. On failure, returns `false, message, code`, as `lock.release` does.
+  ---
+  --- ```text
+  --- state.unlock(name)
+  --- ```
+  ---
+  --- ```lua
+  --- assert(state.lock("deploy"))
+  --- print(state.unlock("deploy")) --> true
+  --- ```
   ---@param name holdfast.Key
-  ---@param holder? string
+  ---@param holder? string only in the older form: the holder that was given to `lock`
   ---@return boolean ok
   ---@return string? message
   ---@return holdfast.Code? code
@@ -496,18 +598,51 @@ local function bind_locks(state, conn)
     return lock.release()
   end
 
-  --- Run `fn` with the lock held: with_lock(name, fn[, timeout or options]), or with_lock(name, holder, secs, fn).
-  --- Ctrl-C during fn releases the lock and raises the interrupt again.
-  ---@return any ... what fn returns; nil, message, code when it was not run, or lost the lock meanwhile; nil, message when it raised
-  function s.with_lock(name, second, third, fourth)
+  --- Waits for a lock, calls a function, and releases the lock. The lock provides mutual exclusion among all clients
+  --- of the cluster. Pass `{ lock = lock }` to the writes in `fn`, so that the cluster rejects them if the lock has
+  --- been lost.
+  ---
+  --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
+  --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
+  --- `nil, "Function execution failed: ..."` without a code.
+  ---
+  --- ```text
+  --- state.with_lock(name, fn [, options])
+  --- ```
+  ---
+  --- ```lua
+  --- local version = assert(state.with_lock("deploy", function(lock)
+  ---   assert(state.set("deployed", "v2", { lock = lock }))
+  ---   return "v2"
+  --- end, { wait = 60 }))
+  --- print(version) --> v2
+  --- ```
+  ---@param name holdfast.Key
+  ---@param fn fun(lock: holdfast.Lock): ... receives the lock object
+  ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
+  ---@param holder_fn? function only in the older form `with_lock(name, holder, secs, fn)`: the function
+  ---@return any ... the results of fn; or nil, message, code
+  ---@overload fun(name: holdfast.Key, holder: string, secs: number, fn: function): ...
+  function s.with_lock(name, fn, options, holder_fn)
     local full = check_lock_name(conn, "with_lock", name)
-    local fn, ask = check_with_lock(second, third, fourth)
+    local body, ask = check_with_lock(fn, options, holder_fn)
     return while_held(conn, full, ask, function(lock)
-      return run_locked(conn, lock, fn)
+      return run_locked(conn, lock, body)
     end)
   end
 
-  --- Does anybody hold the lock?
+  --- Checks whether any client holds a lock. If the lock has several holders, the call reports the first.
+  ---
+  --- Returns `true`, the holder's name and the fencing token, or `false` if the lock is free. The holder's name is
+  --- that of its session, which consists of the host name and the process ID. On failure, returns
+  --- `false, message, code`.
+  ---
+  --- ```lua
+  --- print(state.is_locked("deploy")) --> false
+  --- local lock <close> = assert(state.hold("deploy"))
+  --- local locked, _, token = state.is_locked("deploy")
+  --- print(locked, token == lock.token) --> true true
+  --- ```
   ---@param name holdfast.Key
   ---@return boolean locked
   ---@return string? holder or message
@@ -523,10 +658,18 @@ local function bind_locks(state, conn)
     return true, told_name(conn, full, holder), holder.token
   end
 
-  --- Who holds the lock, since when, for how long still (-1: no limit), and how many wait. nil and a message when it is
-  --- free.
+  --- Describes a lock and its first holder.
+  ---
+  --- Returns a table. If the lock is free, returns `nil, "lock not found: NAME"` without a code. On failure, returns
+  --- `nil, message, code`.
+  ---
+  --- ```lua
+  --- local lock <close> = assert(state.hold("deploy"))
+  --- local info = assert(state.lock_info("deploy"))
+  --- print(info.token == lock.token, info.ttl, info.waiters) --> true -1 0
+  --- ```
   ---@param name holdfast.Key
-  ---@return { holder: string, token: integer, held_for: number, ttl: number, waiters: integer }? info
+  ---@return holdfast.LockInfo? info
   ---@return string? message
   ---@return holdfast.Code? code
   function s.lock_info(name)

@@ -91,10 +91,10 @@ end
 -- with the same result. -> true; or false, message, code
 local function judge_existing(lock, how, may_be_ours)
   if not may_be_ours then
-    return false, "the function has run, but another worker has recorded its result first: " .. lock.name, "lost"
+    return false, format("the function ran, but another worker recorded a result for key '%s' first", lock.name), "lost"
   elseif how.unfenced then
-    return false, "the function has run and an equal result is recorded, but the lock was lost, so another worker may "
-      .. "have run it too: " .. lock.name, "unknown"
+    return false, format("the function ran and key '%s' contains an equal result, but the lock was lost, so another "
+      .. "worker may also have run the function", lock.name), "unknown"
   end
   return true
 end
@@ -115,7 +115,7 @@ local function store(conn, job, lock, how)
     elseif code == "unavailable" or code == "unknown" then
       maybe_written = maybe_written or code == "unknown"
       if core.now_ms() >= deadline then
-        local message = format("the function has run, but its result was not recorded within %d ms (record_timeout): %s",
+        local message = format("the function ran, but its result was not recorded within %d ms (record_timeout): %s",
           job.record_ms, written)
         return false, message, maybe_written and "unknown" or code
       end
@@ -227,23 +227,40 @@ local function results_of(conn, job)
 end
 
 ---@class holdfast.ResultOptions
----@field timeout? number seconds to wait for the worker that runs the function (default: 30)
----@field record_timeout? number seconds to retry writing the result during an outage (default: once 300, cached 30)
+---@field timeout? number seconds to wait while another client runs the function (default: 30)
+---@field record_timeout? number seconds to retry storing the result in an outage (default: `once` 300, `cached` 30)
 
 local function bind_results(state, conn)
   ---@class holdfast.State
   local s = state
   conn.unrecorded, conn.running = {}, {}
 
-  --- Returns the value of a key. If the key is missing, calls fn, stores its results for `ttl` seconds and returns them.
-  --- One worker calls fn while the others wait. fn runs under the lock of the key's name, and receives that lock for
-  --- fenced writes (`{ lock = lock }`). If fn returns nil or false and a reason, nothing is stored and the reason is
-  --- returned. Results that contain a function, a thread or a userdata are refused. Ctrl-C is raised again.
-  ---@param key holdfast.Key up to 512 bytes with the namespace
-  ---@param ttl number seconds
-  ---@param fn fun(lock: holdfast.Lock): ...
+  --- Returns a cached result, and computes it first if the key is missing. Only one client runs `fn`, under a lock with
+  --- the key's name. Other clients wait for its result. Delete the key to invalidate the result.
+  ---
+  --- Nothing is stored if `fn` raises an error, if its first result is nil or false, if a result contains a function,
+  --- a thread or a userdata, or if the lock is lost.
+  ---
+  --- Returns all results of `fn`. On failure, returns `nil, message, code`. If `fn` returns `nil, reason` or
+  --- `false, reason`, the message is that reason and the code is `refused`. If `fn` raises an error, returns
+  --- `nil, "Function execution failed: ..."` without a code.
+  ---
+  --- ```lua
+  --- local function build_report()
+  ---   print("computing")
+  ---   return { rows = 3 }
+  --- end
+  --- print(assert(state.cached("report", 3600, build_report)).rows)
+  --- print(assert(state.cached("report", 3600, build_report)).rows)
+  --- --> computing
+  --- --> 3
+  --- --> 3
+  --- ```
+  ---@param key holdfast.Key also the name of the lock, so at most 512 bytes including the namespace
+  ---@param ttl number seconds to keep the result
+  ---@param fn fun(lock: holdfast.Lock): ... computes the result; receives the lock object for fenced writes
   ---@param options? holdfast.ResultOptions
-  ---@return any ... the results of fn; nil, message when fn raised; nil, message, code on failure
+  ---@return any ... the results of fn; or nil, message, code
   function s.cached(key, ttl, fn, options)
     check_key(conn, "cached", key)
     local ttl_ms = check_ttl("cached", ttl, 2)
@@ -256,16 +273,32 @@ local function bind_results(state, conn)
     return unpack(results, 1, results.n)
   end
 
-  --- Calls fn unless it has succeeded for this key before, and records its results, forever or for `ttl` seconds.
-  --- Locking and failures are as in cached. A finished step is always recorded: functions, threads and userdata in its
-  --- results are recorded as nil, and a first result that is missing, unstorable or too large is recorded as true.
-  --- If the worker dies before the record is written, the next caller runs fn again.
-  ---@param key holdfast.Key up to 512 bytes with the namespace
-  ---@param fn fun(lock: holdfast.Lock): ...
-  ---@param ttl? number seconds
+  --- Runs a step unless it has already succeeded, and records its results under a key. Only one client runs `fn`, under
+  --- a lock with the key's name. Other clients wait and receive the recorded results. Delete the key to run the step
+  --- again.
+  ---
+  --- If `fn` raises an error, or its first result is nil or false, nothing is recorded and the next caller runs the
+  --- step. A step also runs again if its worker dies or loses its session before the record is written, so make steps
+  --- idempotent. A function that returns nothing counts as returning `true`. Functions, threads and userdata are
+  --- recorded as nil. A first result that cannot be stored is recorded as `true`.
+  ---
+  --- Returns the first result of `fn`, whether this call ran the step, and any further results. On failure, returns
+  --- `nil, message, code`. If `fn` returns `nil, reason` or `false, reason`, the message is that reason and the code is
+  --- `refused`. If `fn` raises an error, returns `nil, "Function execution failed: ..."` without a code.
+  ---
+  --- ```lua
+  --- local function migrate()
+  ---   return "schema 42"
+  --- end
+  --- print(state.once("migration:42", migrate)) --> schema 42 true
+  --- print(state.once("migration:42", migrate)) --> schema 42 false
+  --- ```
+  ---@param key holdfast.Key also the name of the lock, so at most 512 bytes including the namespace
+  ---@param fn fun(lock: holdfast.Lock): ... the step; receives the lock object for fenced writes
+  ---@param ttl? number seconds to keep the record (default: forever)
   ---@param options? holdfast.ResultOptions
-  ---@return any value the first result of fn; nil, message when fn raised; nil, message, code on failure
-  ---@return boolean|string|nil ran true if this client ran fn and this call recorded it; or message
+  ---@return any value
+  ---@return boolean|string|nil ran or message
   ---@return any ... the further results of fn; or code
   function s.once(key, fn, ttl, options)
     local job = job_new(conn, "once", key, fn, 2, options)

@@ -14,7 +14,7 @@ local OTHER_PERMITS_MS = 200 -- Longest pause before a lock with another number 
 
 local function check_permits(name, permits, n, max)
   if math_type(permits) ~= "integer" or permits < 1 or permits > max then
-    bad_argument(n, name, format("1 to %d permits (integer) expected", max))
+    bad_argument(n, name, check.invalid(format("permits: integer from 1 to %d", max), permits))
   end
   return permits
 end
@@ -23,19 +23,26 @@ local function bind_semaphores(state, conn)
   ---@class holdfast.State
   local s = state
 
-  ---@class holdfast.Semaphore
-  ---@field acquire fun(timeout: number?, n: integer?): boolean, holdfast.Lock|string, holdfast.Code?
-  ---@field try_acquire fun(n: integer?): boolean, holdfast.Lock|string, holdfast.Code?
-  ---@field release fun(): boolean, string?, holdfast.Code?
-
-  --- A lock that up to `permits` may hold at once. acquire waits up to timeout (30 seconds) for n permits (1) and gives
-  --- a lock, try_acquire does not wait; release gives back what this client acquired last.
+  --- Creates a handle for a semaphore, which is a lock with several permits.
+  ---
+  --- All clients must give the same number of permits for a name. While the semaphore is in use with a different
+  --- number, `semaphore.acquire` waits for it to become unused, and fails with `refused` if that takes too long.
+  ---
+  --- Returns a semaphore object. The call sends no request.
+  ---
+  --- ```lua
+  --- local downloads = state.semaphore("downloads", 3)
+  --- assert(downloads.acquire())
+  --- print("downloading") --> downloading
+  --- assert(downloads.release())
+  --- ```
   ---@param name holdfast.Key
-  ---@param permits integer the same for all who use this name; another number has to wait until the old one is out of use
+  ---@param permits integer the total number of permits, from 1 to 1,000,000
   ---@return holdfast.Semaphore
   function s.semaphore(name, permits)
     local full = check_lock_name(conn, "semaphore", name)
     check_permits("semaphore", permits, 2, PERMITS_MAX)
+    ---@class holdfast.Semaphore
     local semaphore = {}
 
     -- The server does not queue a request while the lock has a different number of permits, so the client polls.
@@ -55,6 +62,20 @@ local function bind_semaphores(state, conn)
       return ok, lock, code
     end
 
+    --- Waits for permits and acquires them.
+    ---
+    --- Returns `true` and a lock object for the permits. On failure, returns `false, message, code`. The code is
+    --- `timeout` if the wait timed out.
+    ---
+    --- ```lua
+    --- local _, permits = assert(state.semaphore("cpus", 8).acquire(10, 4))
+    --- print(permits.release()) --> true
+    --- ```
+    ---@param timeout? number seconds to wait (default: 30)
+    ---@param n? integer the number of permits (default: 1)
+    ---@return boolean ok
+    ---@return holdfast.Lock|string lock or message
+    ---@return holdfast.Code? code
     function semaphore.acquire(timeout, n)
       local ms, why = wait_milliseconds(timeout or LOCK_TIMEOUT_DEFAULT)
       if not ms then
@@ -63,10 +84,37 @@ local function bind_semaphores(state, conn)
       return take(ms, check_permits("acquire", n or 1, 2, permits))
     end
 
+    --- Acquires permits if they are free, without waiting.
+    ---
+    --- Returns `true` and a lock object for the permits. On failure, returns `false, message, code`. The code is
+    --- `refused` if the permits are not free.
+    ---
+    --- ```lua
+    --- local cpus = state.semaphore("cpus", 8)
+    --- assert(cpus.try_acquire(6))
+    --- local ok, _, code = cpus.try_acquire(6)
+    --- print(ok, code) --> false refused
+    --- ```
+    ---@param n? integer the number of permits (default: 1)
+    ---@return boolean ok
+    ---@return holdfast.Lock|string lock or message
+    ---@return holdfast.Code? code
     function semaphore.try_acquire(n)
       return take(0, check_permits("try_acquire", n or 1, 1, permits))
     end
 
+    --- Releases the permits of this client's most recent acquisition.
+    ---
+    --- Returns the same results as `state.unlock`.
+    ---
+    --- ```lua
+    --- local cpus = state.semaphore("cpus", 8)
+    --- assert(cpus.acquire(10, 4))
+    --- print(cpus.release()) --> true
+    --- ```
+    ---@return boolean ok
+    ---@return string? message
+    ---@return holdfast.Code? code
     function semaphore.release()
       return s.unlock(name)
     end

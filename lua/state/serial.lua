@@ -15,6 +15,7 @@ local format, match, pack, sub, unpack = string.format, string.match, string.pac
 local math_type = math.type
 
 local DEPTH_MAX = 1000 -- Tables inside tables.
+local TOO_DEEP = format("tables nested more than %d levels deep", DEPTH_MAX)
 local LIST_META = getmetatable(core.list({}))
 local CONSTANTS = { t = true, f = false, z = core.null }
 
@@ -38,7 +39,7 @@ end
 -- `out` collects the pieces of text. `out.ids` numbers the tables written so far, from 1.
 local function put(out, value, depth)
   if not is_storable(value, depth) then
-    out.left_out = out.left_out or type(value) == "table" and "tables nested too deep" or "a " .. type(value)
+    out.left_out = out.left_out or type(value) == "table" and TOO_DEEP or "a " .. type(value)
     out[#out + 1] = "n"
   elseif type(value) ~= "table" then
     out[#out + 1] = scalar_text(value)

@@ -64,7 +64,7 @@ local function tx_new(conn)
     if not t.seen[full] and not t.queued[full] then
       t.n = t.n + 1
       if t.n > KEYS_MAX then
-        give_up(format("a transaction has up to %d keys", KEYS_MAX), "too_large")
+        give_up(format("the transaction uses too many keys (limit: %d)", KEYS_MAX), "too_large")
       end
     end
   end
@@ -94,9 +94,17 @@ local function tx_new(conn)
   local tx = {}
   t.tx = tx
 
-  --- The value of a key as this transaction sees it, its own writes included.
+  --- Reads a key. The result reflects the earlier writes of this transaction.
+  ---
+  --- Returns the value, or `default` if the key is missing.
+  ---
+  --- ```lua
+  --- print(state.transaction(function(tx)
+  ---   return tx.get("balance", 0)
+  --- end)) --> true 0
+  --- ```
   ---@param key holdfast.Key
-  ---@param default? any
+  ---@param default? any the result for a missing key
   ---@return any value
   function tx.get(key, default)
     local value = value_of(check_key(conn, "get", key))
@@ -106,17 +114,35 @@ local function tx_new(conn)
     return value
   end
 
-  --- Does the key exist?
+  --- Checks whether a key exists. The result reflects the earlier writes of this transaction.
+  ---
+  --- Returns `true` or `false`.
+  ---
+  --- ```lua
+  --- print(state.transaction(function(tx)
+  ---   tx.set("owner", "ada")
+  ---   return tx.exists("owner")
+  --- end)) --> true true
+  --- ```
   ---@param key holdfast.Key
-  ---@return boolean
+  ---@return boolean exists
   function tx.exists(key)
     return value_of(check_key(conn, "exists", key)) ~= nil
   end
 
-  --- Store a value when the transaction ends. Without a ttl the key loses the TTL it had.
+  --- Stores a value when the transaction commits. The key loses its previous TTL unless you give a new one.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- assert(state.transaction(function(tx)
+  ---   tx.set("release", "v2")
+  ---   tx.set("release_banner", "v2 is out", 3600)
+  --- end))
+  --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
-  ---@param ttl? number seconds
+  ---@param ttl? number seconds until the key expires (default: no TTL)
   function tx.set(key, value, ttl)
     local full = check_key(conn, "set", key)
     local bytes, kind = check_value("set", value, 2)
@@ -127,40 +153,65 @@ local function tx_new(conn)
     end
   end
 
-  --- Delete a key when the transaction ends.
+  --- Deletes a key when the transaction commits.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- assert(state.transaction(function(tx)
+  ---   tx.set("published", tx.get("draft", ""))
+  ---   tx.delete("draft")
+  --- end))
+  --- ```
   ---@param key holdfast.Key
   function tx.delete(key)
     queue(check_key(conn, "delete", key), nil, "")
   end
 
-  --- Add to a number, which is read first; a missing key counts as 0. Keeps the TTL.
+  --- Reads a number, and stores the sum when the transaction commits. The rules of `state.increment` apply.
+  ---
+  --- Returns the new number.
+  ---
+  --- ```lua
+  --- print(state.transaction(function(tx)
+  ---   return tx.increment("orders", 2)
+  --- end)) --> true 2
+  --- ```
   ---@param key holdfast.Key
-  ---@param delta? number 1 by default
+  ---@param delta? number the amount to add (default: 1)
   ---@return number new
   function tx.increment(key, delta)
     local full = check_key(conn, "increment", key)
     local by, old = check_delta("increment", delta, 2), number_of(value_of(full))
     if not old then
-      give_up(format("key %s holds no number", key), "wrong_type")
+      give_up(format("key '%s' does not contain a number", key), "wrong_type")
     end
     local text = value_of(full)
     if type(text) == "string" and find(text, "^-?%d+$") and math_type(tonumber(text)) == "float" then
-      give_up("the number that is there does not fit 64 bits", "refused")
+      give_up(format("the integer in key '%s' does not fit in 64 bits", key), "refused")
     end
     local new = old + by
     local bytes, kind = core.encode(new)
     if by ~= 0 and (by > 0) ~= (new > old) and math_type(new) == "integer" or new ~= new or new - new ~= 0 then
-      give_up("the increment would overflow", "refused")
+      give_up(format("adding %s to key '%s' would overflow", by, key), "refused")
     end
     local before = t.queued[full]
     queue(full, new, bytes, kind, unpack(before and before.options or { "KEEPTTL" }))
     return new
   end
 
-  --- End it here, with nothing done: transaction returns false, message, "refused".
-  ---@param message? string
+  --- Ends the transaction without writing anything. `state.transaction` then returns `false, message, "refused"`.
+  ---
+  --- Returns no result, because the call exits your function.
+  ---
+  --- ```lua
+  --- print(state.transaction(function(tx)
+  ---   tx.abort("out of stock")
+  --- end)) --> false out of stock refused
+  --- ```
+  ---@param message? string the message that `state.transaction` returns
   function tx.abort(message)
-    give_up(message == nil and "the transaction was given up" or tostring(message), "refused")
+    give_up(message == nil and "the transaction was aborted" or tostring(message), "refused")
   end
 
   return t
@@ -243,14 +294,31 @@ local function bind_transaction(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- Read and write several keys at one instant. fn gets a tx: its reads are the cluster's values, its writes are done
-  --- when fn returns, all or none. When somebody else has changed what it read, fn runs again, until the deadline; so
-  --- it must do nothing else. An error that fn raises ends the transaction with nothing done, and goes on to the
-  --- caller. An error or an abort counts only if the reads are still valid; otherwise fn runs again.
-  ---@param fn fun(tx: holdfast.Transaction): ...
+  --- Reads and writes several keys atomically. `fn` reads through `tx`, and its writes are committed together when it
+  --- returns. A transaction can use up to 1,000 keys.
+  ---
+  --- Transactions are optimistic. If another client has changed a key that `fn` read, `fn` runs again, until the
+  --- client's `timeout` expires. `fn` must therefore have no side effects. The reads of one run may come from
+  --- different moments, so the client validates them before it passes on a result, an abort or an error. If `fn`
+  --- raises an error, nothing is written and the error propagates to the caller.
+  ---
+  --- Returns `true` and the results of `fn`. On failure, returns `false, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("account:a", 100))
+  --- local ok, balance = state.transaction(function(tx)
+  ---   if tx.get("account:a", 0) < 10 then
+  ---     tx.abort("insufficient funds")
+  ---   end
+  ---   tx.increment("account:b", 10)
+  ---   return tx.increment("account:a", -10)
+  --- end)
+  --- print(ok, balance) --> true 90
+  --- ```
+  ---@param fn fun(tx: holdfast.Transaction): ... the body of the transaction
   ---@param fence? holdfast.Fence
   ---@return boolean ok
-  ---@return any ... what fn returned; or message, code
+  ---@return any ... the results of fn; or message, code
   function s.transaction(fn, fence)
     if type(fn) ~= "function" then
       bad_argument(1, "transaction", expected("function", fn))

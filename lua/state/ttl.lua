@@ -19,9 +19,18 @@ local function bind_ttl(state, conn)
     return ok, done, code
   end
 
-  --- Let a key live for `seconds` from now; 0 or less: for ever.
+  --- Sets or removes the TTL of an existing key.
+  ---
+  --- Returns `true`. For a missing key, returns `false, "key not found: KEY"` without a code. On failure, returns
+  --- `false, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("upload:7", "partial"))
+  --- print(state.set_ttl("upload:7", 600)) --> true
+  --- print(state.set_ttl("upload:8", 600)) --> false key not found: upload:8
+  --- ```
   ---@param key holdfast.Key
-  ---@param seconds number
+  ---@param seconds number seconds from now until the key expires; 0 or less removes the TTL
   ---@param fence? holdfast.Fence
   ---@return boolean ok
   ---@return string? message
@@ -44,9 +53,18 @@ local function bind_ttl(state, conn)
     return true
   end
 
-  --- Seconds a key has left to live: -1 without a TTL, -2 without a key.
+  --- Reads the remaining TTL of a key.
+  ---
+  --- Returns the seconds left as a float, -1 if the key has no TTL, or -2 if the key is missing. On failure, returns
+  --- `-1, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("upload:7", "partial", { ttl = 600 }))
+  --- print(state.get_ttl("upload:7") > 0) --> true
+  --- print(state.get_ttl("upload:8")) --> -2
+  --- ```
   ---@param key holdfast.Key
-  ---@return number seconds -1 on failure, with a message
+  ---@return number seconds
   ---@return string? message
   ---@return holdfast.Code? code
   function s.get_ttl(key)
@@ -58,6 +76,12 @@ local function bind_ttl(state, conn)
     end
     return ms / 1000
   end
+
+  --- Older name: use `state.get_ttl`.
+  ---
+  --- ```lua
+  --- print(state.ttl("upload:8")) --> -2
+  --- ```
   s.ttl = s.get_ttl
 end
 

@@ -11,26 +11,26 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---@alias holdfast.Key string|number
 ---@alias holdfast.Value string|number|boolean|table
 ---@alias holdfast.Code
----| "unavailable"
----| "unknown"
----| "timeout"
----| "denied"
----| "wrong_type"
----| "too_large"
----| "refused"
----| "lost"
----| "session_expired"
----| "protocol"
+---| "unavailable" # No node accepted the request before the timeout. The request was not applied.
+---| "unknown" # A write may or may not have been applied. Never retry automatically.
+---| "timeout" # A wait timed out, or other clients kept changing a key. Nothing was written.
+---| "refused" # A precondition failed: for example, a lock is not free or a number would overflow.
+---| "lost" # The lock has expired or was broken, or its session has ended.
+---| "session_expired" # The session has ended. The client normally opens a new session instead.
+---| "denied" # Authentication failed, or the user lacks a permission.
+---| "wrong_type" # The key contains a value that the function cannot use.
+---| "too_large" # A key, a value, a request or a reply exceeds a limit.
+---| "protocol" # A node sent an invalid reply, or an error that has no other code.
 
 ---@class holdfast.SetOptions
----@field ttl? number seconds
----@field if_absent? boolean only if the key does not exist
----@field if_present? boolean only if the key exists
----@field if_version? integer only if this is the key's version; 0: only if it does not exist
----@field lock? holdfast.Lock only while this client holds it
+---@field ttl? number seconds until the key expires (default: no TTL)
+---@field if_absent? boolean write only if the key does not exist
+---@field if_present? boolean write only if the key exists
+---@field if_version? integer write only if the key has this version; 0 means that the key must not exist
+---@field lock? holdfast.Lock write only while this lock is held
 
 ---@class holdfast.Fence
----@field lock? holdfast.Lock write only while this client holds it; "lost" when it does not any more
+---@field lock? holdfast.Lock write only while this lock is held; otherwise the call fails with the code `lost`
 
 -- What people write for yes and no, at a prompt or with another client.
 local SWITCHES = {
@@ -52,10 +52,17 @@ local function switch_of(value, default, name)
   local on = word and SWITCHES[word]
   if on == nil or not word then
     local shown = word and format("%q", tostring(value):sub(1, 40)) or "a table"
-    return default, format("flag %s is neither on nor off: %s", name, shown), "wrong_type"
+    return default, format("flag '%s' contains %s; expected a boolean such as on or off", name, shown), "wrong_type"
   end
   return on
 end
+
+-- Why a conditional VSET wrote nothing, by its condition.
+local UNMET = {
+  NX = "key '%s' already exists (if_absent)",
+  XX = "key '%s' does not exist (if_present)",
+  IFVER = "key '%s' does not have version %s (if_version)",
+}
 
 local function bind_values(state, conn)
   ---@class holdfast.State
@@ -67,18 +74,28 @@ local function bind_values(state, conn)
     if not ok then
       return false, version, code
     elseif version == nil then
-      return false, "the condition does not hold", "refused"
+      return false, format(UNMET[words[1]], key:sub(#conn.prefix + 1), words[2]), "refused"
     end
     return true
   end
 
-  --- Store a value. Without a ttl the key loses the TTL it had.
+  --- Stores a value under a key. The key loses its previous TTL unless you give a new one.
+  ---
+  --- Returns `true`. On failure, returns `false, message, code`. The code is `refused` if a condition is not met.
+  ---
+  --- ```lua
+  --- assert(state.set("config", { retries = 3 }))
+  --- assert(state.set("login:ada", "active", { ttl = 3600 }))
+  ---
+  --- local ok, _, code = state.set("config", {}, { if_absent = true })
+  --- print(ok, code) --> false refused
+  --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
-  ---@param options? number|holdfast.SetOptions ttl in seconds, or options
+  ---@param options? number|holdfast.SetOptions a table of options, or just the TTL in seconds
   ---@return boolean ok
   ---@return string? message
-  ---@return holdfast.Code? code "refused" when the condition did not hold
+  ---@return holdfast.Code? code
   function s.set(key, value, options)
     local full = check_key(conn, "set", key)
     local bytes, kind = check_value("set", value, 2)
@@ -90,10 +107,16 @@ local function bind_values(state, conn)
     return store(through, full, bytes, kind, words)
   end
 
-  --- Store a value that is gone after `ttl` seconds.
+  --- Older name: use `state.set(key, value, { ttl = seconds })`.
+  ---
+  --- Returns `true`. On failure, returns `false, message, code`.
+  ---
+  --- ```lua
+  --- print(state.set_with_ttl("login:ada", "active", 3600)) --> true
+  --- ```
   ---@param key holdfast.Key
   ---@param value holdfast.Value
-  ---@param ttl number seconds
+  ---@param ttl number seconds until the key expires
   ---@param fence? holdfast.Fence
   ---@return boolean ok
   ---@return string? message
@@ -105,10 +128,25 @@ local function bind_values(state, conn)
     return store(check_fence(conn, "set_with_ttl", fence, 4), full, bytes, kind, { "PX", ms })
   end
 
-  --- The value of a key. Of a missing key: the default alone, or nil and "key not found: K". A stored false is a value.
+  --- Reads the value of a key. A stored `false` is a value, so the default does not replace it.
+  ---
+  --- Returns the value. For a missing key, returns `default`, or `nil, "key not found: KEY"` without a code if you
+  --- gave no default. On failure, returns `nil, message, code`, even if you gave a default.
+  ---
+  --- ```lua
+  --- assert(state.set("config", { retries = 3 }))
+  --- print(state.get("config").retries) --> 3
+  --- print(state.get("theme", "dark")) --> dark
+  ---
+  --- local value, message, code = state.get("theme")
+  --- if code then
+  ---   error(message) -- The read failed, so the key may or may not exist.
+  --- end
+  --- print(value, message) --> nil key not found: theme
+  --- ```
   ---@param key holdfast.Key
-  ---@param default? any
-  ---@return any value nil on failure, whatever the default
+  ---@param default? any the result for a missing key
+  ---@return any value
   ---@return string? message
   ---@return holdfast.Code? code
   function s.get(key, default)
@@ -123,7 +161,17 @@ local function bind_values(state, conn)
     return not_found(key)
   end
 
-  --- The value and its version, which grows with each change of the key.
+  --- Reads the value of a key and its version. The version increases with every change of the key. Pass it to
+  --- `state.set` as `if_version` to write only if the key is unchanged.
+  ---
+  --- Returns the value and the version. For a missing key, returns `nil, "key not found: KEY"` without a code. On
+  --- failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("replicas", 3))
+  --- local replicas, version = assert(state.get_with_version("replicas"))
+  --- print(state.set("replicas", replicas + 1, { if_version = version })) --> true
+  --- ```
   ---@param key holdfast.Key
   ---@return any value
   ---@return integer|string|nil version or message
@@ -142,7 +190,15 @@ local function bind_values(state, conn)
     return value, answer[3]
   end
 
-  --- Delete a key; one that does not exist is fine.
+  --- Deletes a key. Deleting a missing key is not an error.
+  ---
+  --- Returns `true` and whether the key existed. On failure, returns `false, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("draft", "text"))
+  --- print(state.delete("draft")) --> true true
+  --- print(state.delete("draft")) --> true false
+  --- ```
   ---@param key holdfast.Key
   ---@param fence? holdfast.Fence
   ---@return boolean ok
@@ -157,7 +213,14 @@ local function bind_values(state, conn)
     return true, count > 0
   end
 
-  --- Does the key exist?
+  --- Checks whether a key exists.
+  ---
+  --- Returns `true` or `false`. On failure, returns `false, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("maintenance", false))
+  --- print(state.exists("maintenance")) --> true
+  --- ```
   ---@param key holdfast.Key
   ---@return boolean exists
   ---@return string? message
@@ -169,13 +232,29 @@ local function bind_values(state, conn)
     end
     return count > 0
   end
+
+  --- Older name: use `state.exists`.
+  ---
+  --- ```lua
+  --- print(state.has("maintenance")) --> false
+  --- ```
   s.has = s.exists
 
-  --- A feature flag: what the key holds, else the default; the default too when the cluster cannot be asked. With true,
-  --- false or no default it is a switch: yes, on, true, 1 and no, off, false, 0 are understood however they were written,
-  --- and for anything else the default comes with a message.
+  --- Reads a feature flag. Unlike `state.get`, this function also returns the default when the read fails.
+  ---
+  --- If `default` is a boolean or nil, the stored value is converted to a boolean. `true`, `yes`, `on`, `enabled` and
+  --- `1` mean true. `false`, `no`, `off`, `disabled` and `0` mean false. Case and surrounding spaces are ignored. Any
+  --- other value is a failure with the code `wrong_type`. With a default of another type, the value is not converted.
+  ---
+  --- Returns the value, or `default` if the key is missing. On failure, returns `default, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.set("flags:new_layout", "on"))
+  --- print(state.flag("flags:new_layout", false)) --> true
+  --- print(state.flag("flags:page_size", 20)) --> 20
+  --- ```
   ---@param name holdfast.Key
-  ---@param default any
+  ---@param default? any the result if the key is missing or cannot be read
   ---@return any value
   ---@return string? message
   ---@return holdfast.Code? code

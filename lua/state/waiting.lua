@@ -45,13 +45,24 @@ local function bind_waiting(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- Wait until the key holds a value (as compare_swap compares), or one for which a function says so. The function is
-  --- called in this client, with each new value that is seen: of two changes in short order perhaps only the second;
-  --- never for a missing key. Nothing polls: the cluster tells of the change.
+  --- Waits until a key contains a given value, or a value that a predicate accepts. The cluster wakes the client when
+  --- the key changes. If the key changes twice in quick succession, the client may see only the second value. Use
+  --- `state.watch` to receive every change.
+  ---
+  --- Values are compared as in `state.compare_swap`. A predicate runs in your process, once for each version that the
+  --- client reads. It is never called for a missing key.
+  ---
+  --- Returns the value. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out.
+  ---
+  --- ```lua
+  --- assert(state.set("workers_ready", 5))
+  --- print(state.wait("workers_ready", function(n) return n >= 3 end, 60)) --> 5
+  --- print(state.wait("release", "done", 0.1)) --> nil timeout timeout
+  --- ```
   ---@param key holdfast.Key
-  ---@param value_or_predicate holdfast.Value|fun(value: any): any
-  ---@param timeout? number seconds, 30 by default; 0 looks once
-  ---@return any value nil, "timeout", "timeout" when it has not come; nil, message, code on failure
+  ---@param value_or_predicate holdfast.Value|fun(value: any): any the value to wait for, or a predicate
+  ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+  ---@return any value
   ---@return string? message
   ---@return holdfast.Code? code
   function s.wait(key, value_or_predicate, timeout)

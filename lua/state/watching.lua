@@ -16,16 +16,20 @@ local BLOCK_MS_MAX = 10000
 local WATCH_OPTIONS = { from = true, timeout = true }
 
 ---@class holdfast.Change
----@field key? string nil when all keys are gone
----@field event string as Redis's keyspace notifications call it: "set", "del", "expired", "incrby", ...; "flushall"
----@field version integer
+---@field key? string the key, or nil for the event `"flushall"`
+---@field event string the name of the Redis keyspace event, such as `"set"`, `"del"` or `"expired"`; or `"flushall"`
+---@field version integer the version of the change
+
+---@class holdfast.WatchOptions
+---@field from? integer deliver the changes after this version (default: the changes from now on)
+---@field timeout? number seconds until the watch ends (default: no limit)
 
 -- The third argument of watch -> the version to go on after, milliseconds; each nil when not given. Or nil, nil, reason
 local function watch_options(options)
   local from = options.from
   local ms, why
   if from ~= nil and (math_type(from) ~= "integer" or from < 0) then
-    return nil, nil, "from: a version (integer) expected"
+    return nil, nil, check.invalid("from: non-negative integer", from)
   end
   if options.timeout ~= nil then
     ms, why = wait_milliseconds(options.timeout)
@@ -51,7 +55,7 @@ local function changes_from(conn, prefix, next, ms)
   local before = conn.watched_replacements
   conn.watched_replacements = conn.handle:replacements()
   if next > 0 and before and before ~= conn.watched_replacements then
-    return false, format("the cluster has been replaced: version %d is from the former one", next - 1), "refused"
+    return false, format("version %d is from a cluster that was replaced; read the keys again", next - 1), "refused"
   end
   return true, answer[1], answer[2]
 end
@@ -71,17 +75,34 @@ local function bind_watching(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- Call `fn` with every change of keys that begin with `prefix`, once and in order, those that end by themselves
-  --- included, until fn returns false or the time is over. Without `from` it begins now; with it, behind that version:
-  --- the one returned goes on where this watch ended. "refused": the cluster does not know all changes since `from` any
-  --- more, has not reached that version, or has replaced the cluster that this client watched last.
-  ---@param prefix string "" for all keys
-  ---@param fn fun(change: holdfast.Change): boolean?
-  ---@param options? { from: integer?, timeout: number? } timeout in seconds; for ever without it
-  ---@return integer? version behind which there is more to hear; nil on failure
+  --- Calls a function for every change of the keys that start with a prefix. Each change is delivered once and in
+  --- order, including expiry. The call blocks until `fn` returns `false` or the timeout expires. A change does not
+  --- include the value, so read the key if you need it.
+  ---
+  --- Returns the version to pass as `from` to resume the watch. On failure, returns `nil, message, code`, followed by
+  --- that version if it is known. The code `refused` means that the watch cannot resume, so you must read the keys
+  --- again. This happens if the history since `from` has been discarded, if the cluster has not reached that version,
+  --- or if the cluster has been replaced.
+  ---
+  --- ```lua
+  --- local start = assert(state.stats()).revision
+  --- assert(state.set("config:retries", 3))
+  --- assert(state.delete("config:retries"))
+  ---
+  --- assert(state.watch("config:", function(change)
+  ---   print(change.event, change.key)
+  ---   return change.event ~= "del" -- false ends the watch.
+  --- end, { from = start, timeout = 60 }))
+  --- --> set config:retries
+  --- --> del config:retries
+  --- ```
+  ---@param prefix string the start of the keys to watch, or `""` for all keys
+  ---@param fn fun(change: holdfast.Change): boolean? called with a table that describes each change
+  ---@param options? holdfast.WatchOptions
+  ---@return integer? version
   ---@return string? message
   ---@return holdfast.Code? code
-  ---@return integer? version on failure, if anything was heard by then
+  ---@return integer? resume_version only on failure
   function s.watch(prefix, fn, options)
     local full = conn.prefix .. check_string("watch", prefix, 1)
     if type(fn) ~= "function" then

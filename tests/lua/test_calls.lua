@@ -325,11 +325,13 @@ end)
 
 add("a condition that does not hold is refused", function()
   local state = fake.new()
-  local refused = { false, "the condition does not hold", "refused" }
-  check.returns(refused, state.set("k", 1, { if_present = true }))
+  local function refused(why)
+    return { false, "key 'k' " .. why, "refused" }
+  end
+  check.returns(refused("does not exist (if_present)"), state.set("k", 1, { if_present = true }))
   check.returns({ true }, state.set("k", 1, { if_absent = true }))
-  check.returns(refused, state.set("k", 1, { if_absent = true }))
-  check.returns(refused, state.set("k", 1, { if_version = 0 }))
+  check.returns(refused("already exists (if_absent)"), state.set("k", 1, { if_absent = true }))
+  check.returns(refused("does not have version 0 (if_version)"), state.set("k", 1, { if_version = 0 }))
   check.returns({ true }, state.set("k", 2, { if_version = 1 }))
 end)
 
@@ -358,9 +360,9 @@ add("endless conflicts end at the deadline", function()
       return true, nil
     end
   end
-  check.returns({ nil, "key k kept changing until the deadline", "timeout", n = 3 },
+  check.returns({ nil, "update of key 'k' timed out after 5000 ms: other clients kept changing the key", "timeout", n = 3 },
     state.atomic_update("k", function(value) return value + 1 end))
-  check.returns({ -1, "key l kept changing until the deadline", "timeout" }, state.list_push("l", 1))
+  check.returns({ -1, "update of key 'l' timed out after 5000 ms: other clients kept changing the key", "timeout" }, state.list_push("l", 1))
   check.truthy(wire.now_ms >= 10000 and wire.now_ms < 11000, "waited " .. wire.now_ms .. " ms")
 end)
 
@@ -378,7 +380,7 @@ end)
 add("an error in the function of atomic_update comes out and stores nothing", function()
   local state, wire = fake.new()
   check.raises("mine", state.atomic_update, "k", function() error("mine") end)
-  check.raises("bad argument #2 to 'atomic_update' (the function returned a thread cannot be stored)",
+  check.raises("bad argument #2 to 'atomic_update' (invalid result of the function: a thread cannot be stored)",
     state.atomic_update, "k", function() return coroutine.create(print) end)
   check.equal(wire.calls, { "r VGET k", "r VGET k" })
 end)
@@ -435,24 +437,24 @@ add("what is no list is told and left alone", function()
   for _, value in ipairs({ "text", 5, true, { a = 1 } }) do
     state.set("k", value)
     local calls = #wire.calls
-    check.returns({ -1, "key k holds no list", "wrong_type" }, state.list_push("k", 1))
-    check.returns({ nil, "key k holds no list", "wrong_type", n = 3 }, state.list_pop("k"))
-    check.returns({ 0, "key k holds no list", "wrong_type" }, state.list_length("k"))
+    check.returns({ -1, "key 'k' does not contain a list", "wrong_type" }, state.list_push("k", 1))
+    check.returns({ nil, "key 'k' does not contain a list", "wrong_type", n = 3 }, state.list_pop("k"))
+    check.returns({ 0, "key 'k' does not contain a list", "wrong_type" }, state.list_length("k"))
     check.equal(#wire.calls, calls + 3)
   end
 end)
 
 add("an item that no list can hold raises", function()
   local state = fake.new()
-  check.raises("bad argument #2 to 'list_push' (a string inside the table is not valid UTF-8)",
+  check.raises("bad argument #2 to 'list_push' (the table contains a string that is not valid UTF-8)",
     state.list_push, "l", "\xff")
 end)
 
 add("what this client cannot read is told with its key", function()
   local state = answering(true, { "{", "json", 1, -1 })
   local value, message, code = state.get("k")
-  check.equal({ value, message:match("^key k holds JSON that cannot be read"), code },
-    { nil, "key k holds JSON that cannot be read", "wrong_type" })
+  check.equal({ value, message:match("^key 'k' contains invalid JSON"), code },
+    { nil, "key 'k' contains invalid JSON", "wrong_type" })
   check.equal(select(3, state.atomic_update("k", function() return 1 end)), "wrong_type")
 end)
 
@@ -468,7 +470,7 @@ add("namespaces go before keys and come off again", function()
   check.returns({ nil, "key not found: x", n = 2 }, client.get("x"))
   client.clear()
   check.equal(wire.calls[#wire.calls], "w DEL a*b:k a*b:l")
-  check.raises("longer than 64 KiB", client.get, string.rep("k", 65533))
+  check.raises("65537 bytes with the namespace; the limit is 65536", client.get, string.rep("k", 65533))
   client.get(string.rep("k", 65532))
 end)
 

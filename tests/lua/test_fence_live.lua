@@ -81,11 +81,11 @@ return {
       local theirs <close> = b.hold("work")
       local answer, message, code = write(a, { lock = lock })
       check.truthy(not done(answer), name .. " without its lock")
-      check.returns({ "the lock is not held any more: work", "lost" }, message, code)
+      check.returns({ "lock 'work' is no longer held, so the write was rejected", "lost" }, message, code)
       check.returns({ before }, a.list())
       check.truthy(theirs.alive())
-      check.raises("to '" .. name .. "' (lock: a lock of this client expected)", write, b, { lock = lock })
-      check.raises("to '" .. name .. "' (unknown option 'lok')", write, b, { lok = theirs })
+      check.raises("to '" .. name .. "' (lock: a lock object acquired by this client expected, got table)", write, b, { lock = lock })
+      check.raises("to '" .. name .. "' (unknown option 'lok'; valid options: ", write, b, { lok = theirs })
     end
   end },
   { "a worker that was paused does not overwrite what the next holder wrote", function()

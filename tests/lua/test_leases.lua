@@ -235,7 +235,7 @@ add("after record_timeout, the next call records the step instead of running it"
     server.down = true
     return 5
   end, nil, { record_timeout = 2 })
-  check.returns({ "the function has run, but its result was not recorded within 2000 ms (record_timeout): no leader",
+  check.returns({ "the function ran, but its result was not recorded within 2000 ms (record_timeout): no leader",
     "unavailable" }, message, code)
   server.down = false
   check.returns({ 5, true }, state.once("l", error))

@@ -13,7 +13,7 @@ return {
     local ok, lock = a.try_lock("one")
     check.truthy(ok and lock.alive())
     local refused, message, code = b.try_lock("one")
-    check.returns({ false, "lock is not free: one", "refused" }, refused, message, code)
+    check.returns({ false, "lock 'one' is not free", "refused" }, refused, message, code)
     check.returns({ false, "timeout", "timeout" }, b.lock("one", 0.2))
     check.returns({ false, "lock not held by this session" }, b.unlock("one"))
     local locked, holder, token = a.is_locked("one")
@@ -42,10 +42,10 @@ return {
     check.returns({ nil, "Function execution failed: no luck", n = 2 }, got, message)
     check.returns({ false }, a.is_locked("with"))
     a.lock("with")
-    local itself = "timeout (this client holds it itself)"
+    local itself = "timeout (this client already holds the lock)"
     check.returns({ nil, itself, "timeout", n = 3 }, a.with_lock("with", error, 0.05))
     a.unlock("with")
-    check.returns({ nil, "the lock was lost before the function had ended: with", "lost", n = 3 }, a.with_lock("with", "me", 0.2, function(lock)
+    check.returns({ nil, "lock 'with' was lost before the function returned", "lost", n = 3 }, a.with_lock("with", "me", 0.2, function(lock)
       until_true(function()
         return not lock.alive() and not a.is_locked("with") -- It judges early, the cluster late.
       end, "the end of the lease")
@@ -141,7 +141,7 @@ return {
     local ok, message, why = other.try_acquire()
     check.returns({ false, "refused" }, ok, why)
     check.truthy(message:find("another number of permits"), message)
-    check.raises("bad argument #2 to 'acquire' (1 to 3 permits (integer) expected)", one.acquire, 1, 4)
+    check.raises("bad argument #2 to 'acquire' (permits: integer from 1 to 3 expected, got 4)", one.acquire, 1, 4)
   end },
   { "a semaphore's new number of permits waits until the old one is out of use", function()
     local a <close> = connect()

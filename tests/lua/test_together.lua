@@ -91,7 +91,7 @@ end)
 
 add("too many keys are refused before anything is sent", function()
   local state, wire = answering({ EVAL = 1 })
-  check.returns({ false, "a transaction has up to 1000 keys", "too_large" }, state.transaction(function(tx)
+  check.returns({ false, "the transaction uses too many keys (limit: 1000)", "too_large" }, state.transaction(function(tx)
     for i = 1, 1001 do
       tx.set("k" .. i, i)
     end

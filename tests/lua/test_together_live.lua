@@ -115,12 +115,12 @@ local tests = {
       tx.set("given-up", 1)
       pcall(tx.increment, "text") -- Cannot be hidden.
     end)
-    check.returns({ false, "key text holds no number", "wrong_type" }, ok, message, code)
+    check.returns({ false, "key 'text' does not contain a number", "wrong_type" }, ok, message, code)
     a.set("large", math.maxinteger)
     ok, message, code = a.transaction(function(tx)
       tx.increment("large")
     end)
-    check.returns({ false, "the increment would overflow", "refused" }, ok, message, code)
+    check.returns({ false, "adding 1 to key 'large' would overflow", "refused" }, ok, message, code)
     ok = a.transaction(function(tx)
       tx.set("given-up", 1)
       tx.set("huge", ("x"):rep(9 * 1024 * 1024))
@@ -188,8 +188,8 @@ local tests = {
     local allowed, remaining, retry = a.rate_limit("api", 2, 3600)
     check.truthy(not allowed and remaining == 0 and retry > 3000 and retry < 3800)
     check.returns({ true, 2, 0.0 }, a.rate_limit("bucket", 1, 3600, { algo = "gcra", burst = 5, cost = 3 }))
-    check.raises("bad argument #2 to 'rate_limit' (1 to 1000000 (integer) expected)", a.rate_limit, "k", 0, 1)
-    check.raises("bad argument #4 to 'rate_limit' (burst is for gcra only)", a.rate_limit, "k", 1, 1, { burst = 2 })
+    check.raises("bad argument #2 to 'rate_limit' (integer from 1 to 1000000 expected, got 0)", a.rate_limit, "k", 0, 1)
+    check.raises("bad argument #4 to 'rate_limit' (the option burst requires algo = 'gcra')", a.rate_limit, "k", 1, 1, { burst = 2 })
     check.raises("unknown option 'speed'", a.rate_limit, "k", 1, 1, { speed = 2 })
     local options = { failures = 2, window = 3600, cooldown = 3600, probes = 1 }
     local one, two = a.circuit("api-circuit", options), b.circuit("api-circuit", options)
@@ -201,7 +201,7 @@ local tests = {
     check.returns({ "open", "cooldown" }, two.state())
     check.returns({ "open", "cooldown" }, two.success())
     check.returns({ "closed", "reset" }, two.reset())
-    check.raises("bad argument #2 to 'circuit' (probes: 1 to 1000000 (integer) expected)", a.circuit, "k", { probes = 0 })
+    check.raises("bad argument #2 to 'circuit' (probes: integer from 1 to 100 expected, got 0)", a.circuit, "k", { probes = 0 })
     a.set("text", "text")
     local none, message, code = a.circuit("text").allow()
     check.equal(none, nil)
@@ -259,8 +259,8 @@ local tests = {
       check.returns({ text }, a.flag("switch", "a layout"))
     end
     a.set("switch", "maybe")
-    check.returns({ false, "flag switch is neither on nor off: \"maybe\"", "wrong_type" }, a.flag("switch", false))
-    check.returns({ nil, "flag switch is neither on nor off: \"maybe\"", "wrong_type", n = 3 }, a.flag("switch"))
+    check.returns({ false, "flag 'switch' contains \"maybe\"; expected a boolean such as on or off", "wrong_type" }, a.flag("switch", false))
+    check.returns({ nil, "flag 'switch' contains \"maybe\"; expected a boolean such as on or off", "wrong_type", n = 3 }, a.flag("switch"))
     a.set("new-ui", false)
     check.returns({ false }, a.flag("new-ui", true))
     check.returns({ nil, 0, n = 2 }, a.average("latency"))
@@ -293,8 +293,8 @@ local tests = {
     local barrier = a.barrier("barrier", 2)
     check.returns({ false, "timeout", "timeout" }, barrier.await(0.05)) -- And is off the count again.
     check.returns({ false, "timeout", "timeout" }, barrier.await(0.05))
-    check.raises("bad argument #2 to 'latch' (1 to 1000000 (integer) expected)", a.latch, "l", 0)
-    check.raises("bad argument #2 to 'barrier' (1 to 1000 (integer) expected)", a.barrier, "b", 1001)
+    check.raises("bad argument #2 to 'latch' (integer from 1 to 1000000 expected, got 0)", a.latch, "l", 0)
+    check.raises("bad argument #2 to 'barrier' (integer from 1 to 1000 expected, got 1001)", a.barrier, "b", 1001)
   end },
 }
 

@@ -64,7 +64,7 @@ return {
         finish(tx)
       end
     end
-    check.returns({ false, "the transaction was given up", "refused" }, a.transaction(ending(ENDS.abort)))
+    check.returns({ false, "the transaction was aborted", "refused" }, a.transaction(ending(ENDS.abort)))
     check.raises("wrong sum", a.transaction, ending(ENDS.error))
     check.equal({ runs, a.exists("never") }, { 2, false })
   end },

@@ -65,7 +65,7 @@ return {
     local read = core.decode('{"id":12345678901234567890,"s":"\\"12345678901234567890, ","n":[9223372036854775807,-1e3]}', "json")
     check.equal(read, { id = 12345678901234567890.0, s = '"12345678901234567890, ', n = { math.maxinteger, -1000.0 } })
     check.equal(core.decode("-9223372036854775809", "json"), -9223372036854775808.0)
-    check.returns({ nil, "JSON that cannot be read: real number overflow near '1e999'", n = 2 }, core.decode("[1e999]", "json"))
+    check.returns({ nil, "invalid JSON: real number overflow near '1e999'", n = 2 }, core.decode("[1e999]", "json"))
   end },
   { "strings of any bytes", function()
     stored_as("", "", "str")
@@ -127,23 +127,23 @@ return {
     check.returns({ nil, "a userdata cannot be stored", n = 2 }, core.encode(core.null))
   end },
   { "what cannot be stored is refused with the reason", function()
-    refused(nil, "nil cannot be stored: use delete")
+    refused(nil, "nil cannot be stored; use delete to remove a key")
     refused(print, "a function cannot be stored")
     refused(coroutine.create(print), "a thread cannot be stored")
     refused(io.stdout, "a userdata cannot be stored")
-    refused({ print }, "a function inside the table")
-    refused({ a = { coroutine.create(print) } }, "a thread inside the table")
-    refused({ io.stdout }, "a userdata inside the table")
-    refused({ 0 / 0 }, "NaN inside the table")
-    refused({ x = -math.huge }, "infinity inside the table")
-    refused({ "\xff" }, "a string inside the table is not valid UTF-8")
-    refused({ "\xed\xa0\x80" }, "a string inside the table is not valid UTF-8")
-    refused({ ["\xc0\x80"] = 1 }, "a string inside the table is not valid UTF-8")
-    refused({ ["a\0b"] = 1 }, "a table key with a NUL byte")
-    refused({ 1, a = 2 }, "a table with both string keys and a sequence")
-    refused({ 1, nil, 3 }, "a sequence with holes")
-    refused({ [2] = 1 }, "a sequence with holes")
-    local keys = "a table key that is neither a string nor part of a sequence from 1"
+    refused({ print }, "the table contains a function, which cannot be stored")
+    refused({ a = { coroutine.create(print) } }, "the table contains a thread, which cannot be stored")
+    refused({ io.stdout }, "the table contains a userdata, which cannot be stored")
+    refused({ 0 / 0 }, "the table contains NaN, which cannot be stored")
+    refused({ x = -math.huge }, "the table contains infinity, which cannot be stored")
+    refused({ "\xff" }, "the table contains a string that is not valid UTF-8")
+    refused({ "\xed\xa0\x80" }, "the table contains a string that is not valid UTF-8")
+    refused({ ["\xc0\x80"] = 1 }, "the table contains a string that is not valid UTF-8")
+    refused({ ["a\0b"] = 1 }, "a table key contains a NUL byte")
+    refused({ 1, a = 2 }, "the table mixes string keys and integer keys; use only one kind")
+    refused({ 1, nil, 3 }, "the array has holes; its keys must be consecutive integers from 1")
+    refused({ [2] = 1 }, "the array has holes; its keys must be consecutive integers from 1")
+    local keys = "table keys must be strings or consecutive integers from 1"
     refused({ [0] = 1 }, keys)
     refused({ [1.5] = 1 }, keys)
     refused({ [true] = 1 }, keys)
@@ -153,22 +153,22 @@ return {
   { "cycles are found, near and far", function()
     local near = {}
     near.me = near
-    refused(near, "a table that contains itself")
+    refused(near, "the table contains a cycle, which cannot be stored")
     local far = { {} }
     far[1][1] = { back = far }
-    refused(far, "a table that contains itself")
+    refused(far, "the table contains a cycle, which cannot be stored")
   end },
   { "depth is limited", function()
     check.equal((round_trip(nested(128))), nested(128))
-    refused(nested(129), "tables nested too deep")
-    refused(nested(100000), "tables nested too deep")
+    refused(nested(129), "tables are nested too deeply (limit: 128 levels)")
+    refused(nested(100000), "tables are nested too deeply (limit: 128 levels)")
   end },
   { "a table that repeats itself cannot eat all memory", function()
     local value = { string.rep("x", 1000) }
     for _ = 1, 60 do
       value = { value, value }
     end
-    refused(value, "the value is too large")
+    refused(value, "the table is too large as JSON (limit: 64 MiB)")
   end },
   { "metamethods are not called", function()
     local value = setmetatable({ a = 1 }, {
@@ -192,16 +192,16 @@ return {
     end
   end },
   { "stored bytes that are none of ours are refused", function()
-    check.returns({ nil, "an integer that cannot be read", n = 2 }, core.decode("x", "int"))
-    check.returns({ nil, "an integer that cannot be read", n = 2 }, core.decode("", "int"))
-    check.returns({ nil, "a float that cannot be read", n = 2 }, core.decode("1.5x", "float"))
-    check.returns({ nil, "a boolean that cannot be read", n = 2 }, core.decode("yes", "bool"))
-    check.returns({ nil, "a value of the unknown type list", n = 2 }, core.decode("yes", "list"))
+    check.returns({ nil, "an invalid integer", n = 2 }, core.decode("x", "int"))
+    check.returns({ nil, "an invalid integer", n = 2 }, core.decode("", "int"))
+    check.returns({ nil, "an invalid float", n = 2 }, core.decode("1.5x", "float"))
+    check.returns({ nil, "an invalid boolean", n = 2 }, core.decode("yes", "bool"))
+    check.returns({ nil, "a value of unknown type 'list'", n = 2 }, core.decode("yes", "list"))
     for _, text in ipairs({ "", "{", "[1,]", "{\"a\":1}x", "[\"\xff\"]", "[1e999]",
       string.rep("[", 5000) }) do
       local value, why = core.decode(text, "json")
       check.equal(value, nil)
-      check.truthy(why:find("JSON that cannot be read", 1, true), why)
+      check.truthy(why:find("invalid JSON", 1, true), why)
     end
   end },
   { "JSON scalars and deep JSON of other clients are read", function()

@@ -1,0 +1,26 @@
+--- lua_exports.lua - prints the name of every function that the Lua client exports, for lua_page.py.
+-- The client runs over the fake cluster of tests/lua. Add each new kind of object to OBJECTS.
+local state, wire = require("fake").new()
+
+function wire.answer()
+  return true, 1 -- Grants the lock below.
+end
+
+local OBJECTS = {
+  state = state,
+  lock = state.hold("name"),
+  tx = select(2, state.transaction(function(tx) return tx end)),
+  semaphore = state.semaphore("name", 1),
+  election = state.election("name"),
+  latch = state.latch("name", 1),
+  barrier = state.barrier("name", 1),
+  circuit = state.circuit("name"),
+}
+
+for object_name, object in pairs(OBJECTS) do
+  for name, value in pairs(object) do
+    if type(value) == "function" then
+      print(object_name .. "." .. name)
+    end
+  end
+end

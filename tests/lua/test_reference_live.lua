@@ -1,0 +1,60 @@
+--- test_reference_live.lua - runs every example of docs/reference/lua.md; against a cluster.
+-- The page is generated from the annotations in lua/. `--> text` in an example is a line that it must print.
+local context = ...
+local check = context.check
+
+local run = string.format("reference%d-%p", os.time(), {})
+
+-- A stand-in for the module, whose clients all stay inside the namespace. -> the module, all its clients
+local function module_in(namespace)
+  local clients = {}
+  local function connect(options)
+    options = options or {}
+    options.namespace = namespace .. (options.namespace and ":" .. options.namespace or "")
+    clients[#clients + 1] = context.connect(options)
+    return clients[#clients]
+  end
+  return setmetatable({ connect = connect }, { __index = connect() }), clients
+end
+
+local function run_example(name, code, namespace)
+  local state, clients = module_in(namespace)
+  local printed, wanted = {}, {}
+  local globals = setmetatable({ state = state }, { __index = _G })
+  function globals.require(module)
+    return module == "state" and state or require(module)
+  end
+  function globals.print(...)
+    local words = table.pack(...)
+    for i = 1, words.n do
+      words[i] = tostring(words[i])
+    end
+    printed[#printed + 1] = table.concat(words, " ")
+  end
+  for line in code:gmatch("%-%-> ([^\n]*)") do
+    wanted[#wanted + 1] = line
+  end
+  assert(load(code, "=" .. name, "t", globals))()
+  check.equal(printed, wanted)
+  check.truthy(state.clear())
+  for _, client in ipairs(clients) do
+    client.close()
+  end
+end
+
+local tests, heading, lines = {}, nil, nil
+for line in io.lines(context.here .. "../../docs/reference/lua.md") do
+  if line == "```lua" then
+    lines = {}
+  elseif lines and line == "```" then
+    local name, code, namespace = heading, table.concat(lines, "\n"), run .. "-" .. #tests
+    tests[#tests + 1] = { name, function() run_example(name, code, namespace) end }
+    lines = nil
+  elseif lines then
+    lines[#lines + 1] = line
+  else
+    heading = line:match("^#+ (.*)") or heading
+  end
+end
+assert(#tests > 0, "docs/reference/lua.md has no examples")
+return tests
