@@ -39,6 +39,8 @@ local LIVE = {
   "test_waiting_live.lua",
   "test_watching_live.lua",
   "test_process_live.lua",
+  "test_reference_live.lua",
+  "test_examples_live.lua",
   "test_seed_live.lua",
 }
 
@@ -58,6 +60,7 @@ end
 local context = {
   here = here,
   examples = here .. "../../lua/examples/",
+  seed = here .. "seed/",
   lua = string.format("LUA_PATH='%s' LUA_CPATH='%s' %s", package.path, package.cpath, arg[-1] or "lua5.4"),
   check = require("check"),
 }

@@ -1,41 +1,13 @@
---- test_seed_live.lua - the examples, each by several workers at once, as separate processes; against a cluster.
+--- test_seed_live.lua - Sloth Runner's seven scripts in seed/, each run by several workers at once; against a cluster.
+-- Do not edit the scripts: they show that existing programs keep working. Scripts 02 and 05 exist twice: as Sloth Runner
+-- publishes them (*_original.lua), and as Holdfast has shipped them, with a transaction and a lock.
 local context = ...
 local check = context.check
+local programs = require "programs"
 
-local run = string.format("seed%d-%p", os.time(), {})
-local WORKERS = 5
-
--- Start an example: env is "NAME=value ..." before the command.
-local function start(namespace, env, script, ...)
-  local command = string.format("HOLDFAST_NAMESPACE='%s' %s %s %s%s.lua %s 2>&1", namespace, env, context.lua,
-    context.examples, script, table.concat({ ... }, " "))
-  return assert(io.popen(command))
-end
-
--- What the example printed; it must have ended well.
-local function finish(pipe)
-  local text = pipe:read("a")
-  check.truthy(pipe:close(), "an example's exit status, after: " .. text)
-  return text
-end
-
--- WORKERS processes at once -> their outputs. env may have %d for the worker's number.
-local function parallel(namespace, env, script, ...)
-  local pipes, texts = {}, {}
-  for i = 1, WORKERS do
-    pipes[i] = start(namespace, env:gsub("%%d", tostring(i)), script, ...)
-  end
-  for i, pipe in ipairs(pipes) do
-    texts[i] = finish(pipe)
-  end
-  return texts
-end
-
-local function says(text, what)
-  if not text:find(what, 1, true) then
-    error(string.format("%q is not in:\n%s", what, text), 2)
-  end
-end
+local WORKERS, finish, says = programs.WORKERS, programs.finish, programs.says
+local start, parallel = programs.of(context, context.seed)
+local tests, add = programs.tests(context, "seed")
 
 local function says_one_of(text, ...)
   for _, what in ipairs({ ... }) do
@@ -44,16 +16,6 @@ local function says_one_of(text, ...)
     end
   end
   error("none of " .. table.concat({ ... }, " | ") .. " is in:\n" .. text, 2)
-end
-
-local tests = {}
-local function add(name, fn)
-  local namespace = run .. "-" .. #tests
-  tests[#tests + 1] = { name, function()
-    local client <close> = context.connect({ namespace = namespace })
-    fn(client, namespace)
-    client.clear()
-  end }
 end
 
 add("01 deploy: the version is remembered", function(client, namespace)
@@ -165,96 +127,19 @@ add("07 feature flags: what an operator sets is seen", function(client, namespac
   end
 end)
 
-add("08 locks: all workers get their turn", function(client, namespace)
-  for _, text in ipairs(parallel(namespace, "", "08_locks")) do
-    says(text, "critical_operation: true, Critical operation completed")
-    says(text, "few_at_a_time: true, downloaded")
-  end
-  check.returns({ false }, client.is_locked("critical_operation"))
-  check.returns({ false }, client.is_locked("downloads"))
+add("02 workers, original: five count to exactly five", function(client, namespace)
+  parallel(namespace, "WORKER_ID=%d", "02_workers_original", "worker_process")
+  check.returns({ WORKERS }, client.get("workers_completed"))
+  says(finish(start(namespace, "", "02_workers_original", "master_coordinator")), "true, All workers completed")
 end)
 
--- How many times `what` stands in the texts.
-local function count_in(texts, what)
-  local n = 0
-  for _, text in ipairs(texts) do
-    for _ in text:gmatch(what) do
-      n = n + 1
-    end
+add("05 lock, original: a key marks the owner", function(client, namespace)
+  for _, text in ipairs(parallel(namespace, "HOSTNAME=host%d", "05_lock_original")) do
+    says_one_of(text, "true, Critical operation completed", "false, Critical operation already running")
   end
-  return n
-end
-
-add("09 worker pool: each job counts once, a lost one too", function(client, namespace)
-  client.set("taken", { 100 }) -- By a worker that is gone.
-  for _, text in ipairs(parallel(namespace, "JOBS=20", "09_worker_pool")) do
-    says(text, "work: true, No more jobs")
-  end
-  says(finish(start(namespace, "", "09_worker_pool")), "work: true, No more jobs")
-  check.returns({ 21 }, client.get("jobs_done"))
-  check.returns({ 2870 + 100 * 100 }, client.get("sum_of_squares"))
-  check.returns({ {} }, client.get("taken"))
-
-  client.set("taken", { 7 }) -- By a worker that is about to die.
-  local lock = client.hold("job-7")
-  local other = start(namespace, "", "09_worker_pool")
-  local stop = os.time() + 60
-  while client.lock_info("job-7").waiters == 0 do
-    check.truthy(os.time() < stop, "the other waits for what becomes of it")
-  end
-  lock.release()
-  says(finish(other), "work: true, No more jobs")
-  check.returns({ 22 }, client.get("jobs_done"))
-end)
-
-add("10 leader: all lead in turn, in growing epochs", function(client, namespace)
-  local epochs = {}
-  for i, text in ipairs(parallel(namespace, "WORKER_ID=%d", "10_leader")) do
-    says(text, "lead: true, Scheduled by worker-" .. i)
-    local epoch = check.truthy(text:match("worker%-" .. i .. " leads in epoch (%d+)"), text)
-    check.equal(epochs[epoch], nil)
-    epochs[epoch] = i
-  end
-  check.returns({ WORKERS }, client.get("schedules"))
-end)
-
-add("11 API client: ten calls for all, and a circuit that opens", function(client, namespace)
-  local texts = parallel(namespace, "CALLS=4", "11_api_client")
-  local good = 0
-  for _, text in ipairs(texts) do
-    good = good + math.tointeger(tonumber(text:match("API call successful=(%d+)") or 0))
-  end
-  check.equal(good, 10)
-  check.returns({ 10 }, client.get("api_calls"))
-  client.delete("api_rate")
-  client.delete("api_calls")
-  parallel(namespace, "API_FAILS=1 CALLS=4", "11_api_client")
-  local calls = client.get("api_calls")
-  check.truthy(calls >= 3 and calls < 3 + WORKERS, "calls of a failing API: " .. tostring(calls))
-  says(finish(start(namespace, "", "11_api_client")), "call_api: true, {circuit open=4}")
-end)
-
-add("12 cached report: one computes", function(client, namespace)
-  local texts = parallel(namespace, "", "12_cached_report")
-  check.equal(count_in(texts, "computing the report"), 1)
-  check.equal(count_in(texts, "report: true, Report of 3 rows"), WORKERS)
-  check.returns({ 1 }, client.get("reports_computed"))
-end)
-
-add("13 flags: all see what an operator sets", function(client, namespace)
-  check.equal(count_in(parallel(namespace, "", "13_flags", "render"), "render: true, old layout, 20 rows"), WORKERS)
-  local follower = start(namespace, "", "13_flags", "follow")
-  says(finish(start(namespace, "", "13_flags", "enable")), "enable: true")
-  says(finish(follower), "follow: true, new layout")
-  check.equal(count_in(parallel(namespace, "", "13_flags", "render"), "render: true, new layout, 50 rows"), WORKERS)
-  check.returns({ 35.0, 2 * WORKERS }, client.average("page_sizes"))
-end)
-
-add("14 deploy lock: a version is deployed once", function(client, namespace)
-  local texts = parallel(namespace, "VERSION=v3", "14_deploy_lock")
-  check.equal(count_in(texts, "deploy: true, Deployed v3"), 1)
-  check.equal(count_in(texts, "deploy: true, Already deployed"), WORKERS - 1)
-  check.returns({ 1 }, client.get("deployments"))
+  check.returns({ false }, client.exists("critical_operation_lock"))
+  client.set("critical_operation_lock", "instance_other")
+  says(finish(start(namespace, "", "05_lock_original")), "false, Critical operation already running")
 end)
 
 add("the counters of many processes lose nothing", function(client, namespace)

@@ -1,0 +1,15 @@
+-- Caches an expensive report for an hour. If several workers need the report at once, one computes
+-- it and the others wait for the result.
+--
+-- Usage: lua5.4 cached_report.lua
+
+local state <close> = require("state").connect({ timeout = 30 })
+
+-- Replace this function with your computation. To report a failure, return nil and a reason.
+local function build_report()
+  print("computing the report")
+  return { rows = 3, columns = { "name", "size" } }
+end
+
+local report = assert(state.cached("report:sizes", 3600, build_report, { timeout = 60 }))
+print(string.format("the report has %d rows and %d columns", report.rows, #report.columns))

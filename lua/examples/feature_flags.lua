@@ -1,0 +1,44 @@
+-- Reads, changes and follows feature flags.
+--
+-- Usage: lua5.4 feature_flags.lua [show | enable | follow]
+--   show     prints the current settings (default)
+--   enable   turns on the new layout for all workers
+--   follow   prints the settings after each change, until the new layout is on or a minute passes
+
+local state <close> = require("state").connect({ timeout = 30 })
+
+-- state.flag returns the default if the read fails. A service could log the message and continue.
+local function flag(name, default)
+  local value, message, code = state.flag("flags:" .. name, default)
+  assert(not code, message)
+  return value
+end
+
+local commands = {}
+
+function commands.show()
+  local new_layout, page_size = flag("new_layout", false), flag("page_size", 20)
+  print(string.format("%s layout, %s rows per page", new_layout and "new" or "old", page_size))
+  return new_layout
+end
+
+function commands.enable()
+  assert(state.transaction(function(tx)
+    tx.set("flags:new_layout", true)
+    tx.set("flags:page_size", 50)
+  end))
+  print("enabled the new layout")
+end
+
+function commands.follow()
+  io.stdout:setvbuf("line")
+  -- Read the revision before the flags, so that the watch cannot miss a change in between.
+  local revision = assert(state.stats()).revision
+  if not commands.show() then
+    assert(state.watch("flags:", function()
+      return not commands.show() -- false ends the watch.
+    end, { from = revision, timeout = 60 }))
+  end
+end
+
+assert(commands[arg[1] or "show"], "the command must be show, enable or follow")()

@@ -1,0 +1,23 @@
+-- Elects one scheduler among several workers. Each worker waits until it is the leader, schedules
+-- one round of work and resigns. If a leader dies, the next candidate takes over.
+--
+-- Usage: lua5.4 leader_election.lua [NAME]
+
+local state <close> = require("state").connect({ timeout = 30 })
+local name = arg[1] or "worker-1"
+
+local election = state.election("scheduler", name)
+local _, leadership = assert(election.campaign(60))
+leadership.on_lost(function()
+  io.stderr:write(name, " is no longer the leader\n")
+end)
+
+local leader, epoch = assert(election.leader())
+print(string.format("%s is the leader in epoch %d", leader, epoch))
+
+-- A real scheduler would loop while election.is_leader() is true. The fence makes the cluster
+-- reject the writes of a former leader that has not yet noticed its loss.
+local round = assert(state.increment("scheduler:rounds", 1, { lock = leadership }))
+print(string.format("%s scheduled round %d", name, round))
+
+assert(election.resign())

@@ -1,0 +1,14 @@
+-- Uses a semaphore to allow at most three downloads at once, across all workers.
+--
+-- Usage: lua5.4 limited_downloads.lua [FILE]
+
+local state <close> = require("state").connect({ timeout = 30 })
+local file = arg[1] or "image.tar"
+
+local slots = state.semaphore("downloads", 3)
+local _, permit = assert(slots.acquire(60))
+
+-- Put your download here. If the program exits or crashes, the permit ends with its session.
+print("downloading " .. file)
+
+assert(permit.release())
