@@ -57,6 +57,7 @@ build = {
         "lua/value.c",
         "node/client/address.c",
         "node/client/at_exit.c",
+        "node/client/cause.c",
         "node/client/certs.c",
         "node/client/channel.c",
         "node/client/cipher.c",
