@@ -345,7 +345,7 @@ static void a_voter_takes_nobodys_place(void **state)
     for (size_t i = 0; i < 2; i++) {
         uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_REPLACE, .id = voters[i], .other = 3});
         assert_int_equal(settle(x, ticket)->code, ANSWER_REFUSED);
-        assert_non_null(strstr(member_changes_answer(x, ticket)->text, "remove it"));
+        assert_non_null(strstr(member_changes_answer(x, ticket)->text, "to remove node"));
     }
     assert_int_equal(it.n_done, 0);
 }
@@ -395,7 +395,7 @@ static void what_was_so_before_is_said(void **state)
     it.refusal = CHANGE_EALREADY;
     uint64_t ticket = ask(x, (struct change_request){.kind = REQUEST_PROMOTE, .id = 3});
     assert_int_equal(settle(x, ticket)->code, ANSWER_DONE);
-    assert_string_equal(member_changes_answer(x, ticket)->text, "because, so nothing changes");
+    assert_string_equal(member_changes_answer(x, ticket)->text, "because; nothing was changed");
 }
 
 /* Whoever was cut off from the others, and does not know it yet, says nothing of its list. */
