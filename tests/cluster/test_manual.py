@@ -180,6 +180,30 @@ def test_go() -> str:
     return follow([block for block in all_blocks() if block.is_run() and block.language == "go"])
 
 
+FAILOVER_PROGRAM = """
+import os, signal
+from holdfast_helper import Session
+
+def signal_node(index, how):
+    with open("run/n%d.pid" % (index + 1)) as f:
+        os.kill(int(f.read()), how)
+
+with Session(ttl=120) as session, session.lock("job") as token:
+    frozen = session.client.current
+    signal_node(frozen, signal.SIGSTOP)
+    print(session.write("GUARD", "job", token, "INCR", "n"))
+    signal_node(frozen, signal.SIGCONT)  # This node now reads the first attempt.
+    signal_node(session.client.current, signal.SIGKILL)
+    print(session.write("GUARD", "job", token, "INCR", "n"))
+print(session.client.call("GET", "n"), session.client.call("LOCK", "INFO", "job"))
+"""
+
+
+def test_python_helper_fails_over() -> None:
+    """The module of the sessions guide keeps its lock and writes once when its node freezes or dies."""
+    follow([Block("FAILOVER_PROGRAM", "python", FAILOVER_PROGRAM, output="1\n2\n2 None\n")])
+
+
 def test_saved_files_are_used() -> None:
     blocks = all_blocks()
     names = [block.directives["save"] for block in blocks if "save" in block.directives]
