@@ -65,12 +65,12 @@ static const char introduction[] = "holdfastd " HOLDFAST_VERSION " - one node of
                                    "  -h, --help     Print this help and exit.\n"
                                    "\n"
                                    "Examples:\n"
+                                   "  # Run a single-node cluster on 127.0.0.1:7401.\n"
                                    "  holdfastd --data-dir ./data\n"
-                                   "        Run a single-node cluster on 127.0.0.1:7401.\n"
+                                   "  # Run the first of three nodes, on the host n1.\n"
                                    "  holdfastd --node-id 1 --listen n1:7401 --members 1=n1:7501,2=n2:7501,3=n3:7501\n"
-                                   "        Run the first of three nodes, on the host n1.\n"
-                                   "  holdfastd --config /etc/holdfast/holdfast.conf --check\n"
-                                   "        Validate a config file.\n";
+                                   "  # Validate a config file.\n"
+                                   "  holdfastd --config /etc/holdfast/holdfast.conf --check\n";
 
 static const char conclusion[] = "\n"
                                  "Signals:\n"

@@ -1,13 +1,16 @@
 #!/usr/bin/python3
 """Take the screenshot docs/images/web-ui.png: a three-node cluster under light load, with a few locks held.
 
-It takes about two minutes, needs Chromium, and uses the default ports, so run it in a private network namespace:
+It takes two minutes, and needs Chromium and pngquant. It uses the default ports, so run it in a private network
+namespace:
 
     unshare -n sh -c 'ip link set lo up && tests/docs/web_ui_image.py'
 """
 import base64
 import math
+import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -46,16 +49,16 @@ def request_lock(node: Node, lock: str, client: str) -> Wire:
     return wire
 
 
-def run_load(cluster: Cluster) -> None:
+def run_load(cluster: Cluster, stop: threading.Event) -> None:
     """Send each node a mix of writes and reads whose rate rises and falls."""
     wires = [node.wire() for node in cluster.nodes]
     began = time.monotonic()
-    while (elapsed := time.monotonic() - began) < LOAD_S:
+    while not stop.wait(0.05 - time.monotonic() % 0.05):
+        elapsed = time.monotonic() - began
         n = round(12 + 4 * math.sin(elapsed / 9))
         for wire in wires:
             wire.pipeline([("INCR", f"counter:{(int(elapsed) * n + i) % 500}") for i in range(n)])
             wire.pipeline([("GET", f"counter:{i}") for i in range(2 * n)])
-        time.sleep(0.05 - time.monotonic() % 0.05)
 
 
 def capture(node: Node) -> bytes:
@@ -70,16 +73,28 @@ def capture(node: Node) -> bytes:
         return base64.b64decode(browser.call("Page.captureScreenshot", captureBeyondViewport=True, clip=clip)["data"])
 
 
+def save(png: bytes) -> None:
+    """Store the image with a palette, which makes it much smaller."""
+    path = TOP / "docs" / "images" / "web-ui.png"
+    subprocess.run(["pngquant", "--nofs", "--strip", "--force", "--output", path, "-"], input=png, check=True)
+
+
 def main() -> None:
+    stop = threading.Event()
     cluster = Cluster(3, page_lock_names="yes")
     try:
         leader = start_cluster(cluster)
         wires = [request_lock(leader, lock, client) for lock, clients in LOCKS.items() for client in clients]
-        run_load(cluster)
-        (TOP / "docs" / "images" / "web-ui.png").write_bytes(capture(leader))
+        load = threading.Thread(target=run_load, args=(cluster, stop))
+        load.start()
+        time.sleep(LOAD_S)
+        save(capture(leader))
+        stop.set()
+        load.join()
         for wire in wires:
             wire.close()
     finally:
+        stop.set()
         cluster.close()
 
 

@@ -7,8 +7,8 @@ const rate = (column) => (sample) => (sample[column] === null ? null : 1000 * sa
 
 const TRAFFIC = [
   { label: "cluster changes", tone: "blue", filled: true, value: rate("changes"), help: "Changes made through any node, measured by the growth of the revision" },
-  { label: "writes on this node", tone: "violet", value: rate("writes"), help: "Write commands from this node's clients" },
-  { label: "reads on this node", tone: "teal", value: rate("reads"), help: "Read-only commands from this node's clients" },
+  { label: "node writes", tone: "violet", value: rate("writes"), help: "Write commands from this node's clients" },
+  { label: "node reads", tone: "teal", value: rate("reads"), help: "Read-only commands from this node's clients" },
   { label: "cluster errors", tone: "bad", value: rate("unserved"), help: "CLUSTERDOWN, TRYAGAIN, OVERLOADED, MISCONF, LOADING or UNKNOWN replies from this node" },
 ];
 

@@ -25,7 +25,7 @@ function role(m, node) {
 
 function figures(m) {
   const all = {
-    "clients": count(m.says?.connected_clients), "blocked": count(m.says?.blocked_clients), "entries behind": count(m.says?.behind),
+    "clients": count(m.says?.connected_clients), "blocked": count(m.says?.blocked_clients), "log lag": count(m.says?.behind),
     "disk free": bytes(m.says?.disk_free_bytes), "round trip": micros(m.round_trip_us),
   };
   return html("dl", {}, Object.entries(all).map(([what, value]) => html("div", {}, html("dt", {}, what), html("dd", {}, value))));
