@@ -4,9 +4,6 @@
 #include "node/dispatch/old_wording.h"
 #include "store/language/level.h"
 #include "store/language/outcome.h"
-#include "store/ops/lock.h"
-#include "store/ops/session.h"
-#include "store/ops/wait.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,10 +14,6 @@
 #define DOUBLE_TEXT_MAX 63
 #define UNKNOWN_DETAIL_MAX 200
 #define DETAIL_MAX 4096 /* More than any node sends. */
-
-_Static_assert(SESSIONS_MAX == 200000 && SESSION_LOCKS_MAX == 1024, "reply.h states these limits");
-_Static_assert(WAIT_QUEUE_MAX == 20000 && WAIT_KEYS_MAX == 1024, "reply.h states these limits");
-_Static_assert(LOCK_QUEUE_MAX == 20000 && SESSION_ANSWERS_BYTES_MAX >> 20 == 1, "reply.h states these limits");
 
 /* The format of a refusal. Its only conversion, if it has one, is %.*s for the detail. The switch has no default, so
  * that no refusal is forgotten. */

@@ -965,8 +965,7 @@ static void typed_commands_reach_the_state(void **state)
     struct client *c = harness_start_one(*state);
     client_send_text(
         c, "VSET k 1.5 TYPE float\r\nVGET k\r\nVSET k x IFVER 7\r\nVSET k x TYPE nosuch\r\nVSET k x IFVER 1 NX\r\n");
-    client_expect(c, ":1\r\n*4\r\n$3\r\n1.5\r\n+float\r\n:1\r\n:-1\r\n$-1\r\n-ERR unknown value type 'nosuch'; "
-                     "expected raw, int, float, bool, json or str\r\n-ERR "
+    client_expect(c, ":1\r\n*4\r\n$3\r\n1.5\r\n+float\r\n:1\r\n:-1\r\n$-1\r\n-ERR unknown value type 'nosuch'\r\n-ERR "
                      "syntax error\r\n");
     client_send_text(
         c, "CAS k 1.5 2 TYPES float int\r\nCAS k 1.5 2 TYPES float int\r\nCAS k 2 x TYPES int nil\r\nEXISTS k\r\n");

@@ -2,11 +2,18 @@
 #include "node/dispatch/table.h"
 #include "node/dispatch/reply.h"
 #include "store/language/outcome.h"
+#include "store/ops/lock.h"
+#include "store/ops/session.h"
+#include "store/ops/wait.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>
 #include <stdlib.h>
 #include <string.h>
+
+_Static_assert(SESSIONS_MAX == 200000 && SESSION_LOCKS_MAX == 1024, "reply.h states these limits");
+_Static_assert(WAIT_QUEUE_MAX == 20000 && WAIT_KEYS_MAX == 1024, "reply.h states these limits");
+_Static_assert(LOCK_QUEUE_MAX == 20000 && SESSION_ANSWERS_BYTES_MAX >> 20 == 1, "reply.h states these limits");
 
 static void expect_reply(const struct outcome_buf *o, int proto, const char *want)
 {
