@@ -289,6 +289,7 @@ bool commands_take_settings(struct server *s, struct config *changed, char why[C
     *server_config(s) = *changed;
     server_apply_limits(s);
     node_limit_level(server_node(s), changed->feature_level_max);
+    node_limit_values(server_node(s), changed->max_value_bytes);
     log_set_level((enum log_level)log_level_from_name(changed->log_level));
     return true;
 }
@@ -361,15 +362,15 @@ static void run_config_help(struct call *call)
 
 const struct command_row config_commands[] = {
     {"config", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "server", "2.0.0", "depends on the subcommand",
-     "This node's settings"},
-    {"config|get", -3, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_get), "server", "2.0.0", "O(N) in the settings",
-     "Settings that match patterns"},
-    {"config|help", 2, ANYTIME, NO_KEYS, LOCAL(run_config_help), "server", "5.0.0", "O(1)", "The subcommands"},
+     "Read and change this node's settings"},
+    {"config|get", -3, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_get), "server", "2.0.0",
+     "O(N) in the number of settings", "Return the settings whose names match patterns", "pattern..."},
+    {"config|help", 2, ANYTIME, NO_KEYS, LOCAL(run_config_help), "server", "5.0.0", "O(1)", "List the subcommands"},
     {"config|resetstat", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_resetstat), "server", "2.0.0", "O(1)",
-     "Set the counters of INFO to zero"},
+     "Reset the counters that INFO reports"},
     {"config|rewrite", 2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_config_rewrite), "server", "2.8.0", "O(1)",
-     "Not supported: the file is the operator's"},
+     "Not supported: a node never writes its configuration file"},
     {"config|set", -4, ADMIN | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_config_set), "server", "2.0.0",
-     "O(N) in the settings given", "Change settings while the node runs"},
+     "O(N) in the number of settings given", "Change settings of this node without a restart", "(name value)..."},
     {NULL},
 };

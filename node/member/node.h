@@ -122,6 +122,8 @@ unsigned node_level(const struct node *n);
 uint64_t node_level_holder(const struct node *n);
 /* The setting feature_level_max has changed. */
 void node_limit_level(struct node *n, unsigned most);
+/* The setting max_value_bytes has changed. Batches that are sent from now on carry the new limit. */
+void node_limit_values(struct node *n, size_t bytes);
 /* The users as far as this node has applied the log: store_user(), store_each_user(). */
 bool node_user(const struct node *n, struct bytes name, struct user *ret);
 void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);

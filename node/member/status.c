@@ -221,6 +221,11 @@ void node_limit_level(struct node *n, unsigned most)
     levels_limit(&n->cluster.levels, most);
 }
 
+void node_limit_values(struct node *n, size_t bytes)
+{
+    n->cluster.requests.value_bytes_max = bytes;
+}
+
 bool node_lost_state_file(const struct node *n)
 {
     char path[NODE_PATH_BYTES];

@@ -189,7 +189,7 @@ def install(c, leader, node, report, name, voter):
     report.phase("  sent, checked, put in place", marks["receiving"], marks["installed"])
     report.phase("  caught up", marks["installed"], ended)
     state = os.path.getsize(os.path.join(node.dir, "state.db"))
-    tries = leader.log_text()[mark:].count("making a snapshot")
+    tries = leader.log_text()[mark:].count("creating a snapshot")
     print("  %.0f MiB in %.1f s: %.1f MiB/s; snapshots begun: %d" % (
         state / 2**20, ended - before, state / 2**20 / (ended - before), tries), flush=True)
 

@@ -24,10 +24,10 @@ CLOUDED_S = 10  # More than twice as long as a node keeps a request.
 # Answers that promise that nothing was done, and pass.
 FOR_NOW = ("CLUSTERDOWN", "TRYAGAIN", "LOADING", "OVERLOADED", "INPROGRESS")
 # Refusals that pass when the faults do.
-WHY_NOT_NOW = ("cannot be reached", "is behind", "would lose its quorum", "did not take over in time", "could take over",
-               "another node was elected", "of unknown outcome")
+WHY_NOT_NOW = ("is unreachable", "has not caught up", "would lose its quorum", "transfer timed out", "cannot transfer leadership",
+               "a different node won the election", "of unknown outcome")
 # Why a node that asks to be taken in may be told to come again.
-JOIN_AGAIN = WHY_NOT_NOW + ("CLUSTERDOWN", "INPROGRESS", "UNKNOWN", "did not answer", "Connection refused", "Connection reset",
+JOIN_AGAIN = WHY_NOT_NOW + ("CLUSTERDOWN", "INPROGRESS", "UNKNOWN", "did not reply", "Connection refused", "Connection reset",
                             "TRYAGAIN", "LOADING", "the join token")
 GONE = frozenset([None])
 
@@ -431,7 +431,7 @@ def add_nobody(op, address):
             try:
                 return w.call("MEMBER", "ADD", address) and True
             except cluster.ReplyError as e:
-                return "is the address of" in str(e)
+                return "is in use by" in str(e)
 
     def left():
         there = [i for i, m in members(op.anyone()).items() if m["peer_address"].decode() == address]
@@ -453,7 +453,7 @@ def turned_away(node):
     wait_for(lambda: not node.alive(), INSIST_S, "%s to be turned away" % node)
     code, text = node.process.returncode, node.log_text()[-2000:]
     if isinstance(node, Newcomer) and code == EXIT_USAGE:
-        return expect("is the address of node" in text, "%s ended with %s: %s", node, code, text)
+        return expect("is in use by node" in text, "%s ended with %s: %s", node, code, text)
     return expect(code == EXIT_EXPELLED and "disk was lost" in text, "%s ended with %s: %s", node, code, text)
 
 

@@ -23,7 +23,7 @@ import sys
 
 from cluster import SEED, Cluster, Node, die_with_parent, free_ports
 
-# Of a peer's greeting (docs/PROTOCOL.md): who dials. Its layout is the same in every version.
+# Of a peer's greeting (docs/internals/peer-protocol.md): who dials. Its layout is the same in every version.
 GREETING_FROM = struct.Struct("<8x24xQ")
 QUEUE_BYTES_MAX = 4 << 20
 # A lost packet is sent again after this, and again after twice the time.

@@ -52,7 +52,7 @@ def damage_alone(prepare):
         except (ReplyError, Lost, OSError):
             pass
         expect(node.wait_exit() == EXIT_DATA_DIR, "its exit status")
-        expect("no other node has one" in node.log_text(), "it does not say why it ended")
+        expect("no other node to resync from" in node.log_text(), "it does not say why it ended")
         expect(os.listdir(node.dir).count("state.db") == 1 and not any("damaged" in f for f in os.listdir(node.dir)), "the state was moved")
         node.start()
         c.wait_ready()
@@ -123,7 +123,7 @@ def test_copy_put_back_alone():
         stop(node)
         with open(state_of(node), "wb") as f:
             f.write(b"no database at all" * 400)
-        for words in ("was damaged, and is now state.db.damaged-0", "is missing or was quarantined"):
+        for words in ("was corrupt and was renamed to state.db.damaged-0", "is missing or was quarantined"):
             node.start()
             expect(node.wait_exit() == EXIT_DATA_DIR and words in node.log_text(), "it does not say: %s", words)
         shutil.rmtree(node.dir)

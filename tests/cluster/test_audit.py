@@ -8,7 +8,7 @@ from cluster import Cluster, expect, free_ports
 
 def audited(node):
     """(name, request, answer) of each."""
-    asked = r"audit   client (127.0.0.1:\d+) \((.*)\) asks after index \d+: (.*)\n(?:.*\n)*?.* client \1 .* is answered: (.*)"
+    asked = r"audit   client (127.0.0.1:\d+) \((.*)\) requested after index \d+: (.*)\n(?:.*\n)*?.* client \1 .* received: (.*)"
     return [found[1:] for found in re.findall(asked, node.log_text())]
 
 

@@ -53,7 +53,7 @@ def test_save_saves():
         node.start(disk_reserve_bytes="1000000g")
         c.wait_ready()
         with node.wire(60) as w:
-            expect("reserved" in str(w.pipeline([("SAVE",)])), "a save without room")
+            expect("disk_reserve_bytes" in str(w.pipeline([("SAVE",)])), "a save without room")
         expect(node.info("persistence")["rdb_last_bgsave_status"] == "err", "its status")
         expect(node.call("LASTSAVE") == int(os.stat(path).st_mtime) and counter_in(path) == 2, "the one before stays")
 
@@ -64,7 +64,7 @@ def test_not_from_a_node_that_is_cut_off():
         c.wait_same_state()
         for n in c.nodes[1:]:
             n.kill()
-        holdfast(c, "backup", "b.db", status=3, says="cannot tell that it has all writes")
+        holdfast(c, "backup", "b.db", status=3, says="cannot confirm that this node has every committed write")
         expect(answer(c, "backup", "b.db", "--force")["keys"] == 1, "what it has")
         expect(c.nodes[0].info()["last_backup_time"] == "0", "that one silences no alert")
 
@@ -114,9 +114,9 @@ def test_files_that_are_no_whole_backups():
         path = stocked(c)
         whole = read(path)
         c.nodes[0].call("FLUSHALL")
-        bad = {write(path + ".cut", whole[:len(whole) // 2]): "cut short", write(path + ".byte", whole[:-1]): "damaged",
-               write(path + ".empty", b""): "empty", write(path + ".text", b"some text\n" * 99): "no copy of a state",
-               write(path + ".bit", whole.replace("caf\u00e9".encode(), "Caf\u00e9".encode())): "digest",
+        bad = {write(path + ".cut", whole[:len(whole) // 2]): "truncated", write(path + ".byte", whole[:-1]): "corrupt",
+               write(path + ".empty", b""): "empty", write(path + ".text", b"some text\n" * 99): "not a Holdfast backup",
+               write(path + ".bit", whole.replace("caf\u00e9".encode(), "Caf\u00e9".encode())): "checksum",
                changed(path + ".foreign", "CREATE TABLE t (a)"): "not a Holdfast state file", path + ".none": "No such file",
                changed(write(path + ".newer", whole), "PRAGMA user_version = 99"): "format version 99"}
         for name, says in bad.items():
@@ -182,7 +182,7 @@ def test_a_restore_is_whole_or_nothing():
         expect(node.call("DBSIZE") == 0, "a part of it shows")
         node.call("LOCK", "BREAK", "holdfast:loading")
         node.call("EVAL", "redis.call('SELECT', 14) redis.call('SET', 'left over', 1)", 0)
-        holdfast(c, "restore", path, status=5, says="broken off")
+        holdfast(c, "restore", path, status=5, says="interrupted restore")
         holdfast(c, "restore", path, "--replace")
         expect(holdings(node) == holdings(old.nodes[0]), "it differs")
 

@@ -112,12 +112,12 @@ def test_a_stateful_set_is_founded_healed_scaled_and_drained() -> None:
         first, second, third, fourth = c.nodes
         for pod in c.nodes[:3]:
             pod.start()
-            wait_for(lambda: "nobody knows that name yet" in pod.log_text(), 20, "it to wait for its name")
+            wait_for(lambda: "the host name does not resolve yet" in pod.log_text(), 20, "it to wait for its name")
             expect(pod.passes("livenessProbe") and not pod.passes("readinessProbe"), "the probes of who waits")
         c.publish(c.nodes)
         for pod in c.nodes[:3]:
             wait_for(lambda: pod.passes("readinessProbe"), 30, "it to be ready")
-            expect("node %d of its first members" % pod.id in pod.log_text(), "the id of %s", pod.name)
+            expect("node %d of the initial members" % pod.id in pod.log_text(), "the id of %s", pod.name)
         wait_for(lambda: first.execute("holdfast", "set", "k", "kept") is not None, 20, "a write")
         wait_for(lambda: first.execute("holdfast", "status"), 20, "all to have met")
 
@@ -129,7 +129,7 @@ def test_a_stateful_set_is_founded_healed_scaled_and_drained() -> None:
 
         for pod in (first, second):
             pod.execute(*POD["lifecycle"]["preStop"]["exec"]["command"])
-            expect(pod.wait_exit() == 0 and json.loads(pod.log_text().splitlines()[-1])["message"] == "ended", "it is drained")
+            expect(pod.wait_exit() == 0 and json.loads(pod.log_text().splitlines()[-1])["message"] == "shutdown complete", "it is drained")
             pod.start()
             wait_for(lambda: pod.passes("readinessProbe") and pod.execute("holdfast", "get", "k") == "kept\n", 30, "the data")
         third.wait_voters([2, 3, 4, 5])
@@ -141,7 +141,7 @@ def test_two_empty_services_found_nothing_while_the_third_is_away() -> None:
         for n in c.nodes[:2]:
             n.start()
         for n in c.nodes[:2]:  # Each has heard the other, or would name that one.
-            wait_for(lambda: "holdfast-2:7501 has not said" in n.log_text(), 20, "it to wait for the third")
+            wait_for(lambda: "holdfast-2:7501 has not confirmed" in n.log_text(), 20, "it to wait for the third")
         check = SERVICES["holdfast-0"]["healthcheck"]["test"][1:]
         expect(c.nodes[0].execute(*check, "--timeout", "1s") is None, "healthy without a cluster")
         expect(not any(os.path.exists(n.dir + "/data/meta") for n in c.nodes), "a cluster was founded")
@@ -152,7 +152,7 @@ def test_two_empty_services_found_nothing_while_the_third_is_away() -> None:
 def test_auto_join_names_what_it_lacks() -> None:
     joins = ["--join=a:1", "--join-token=t"]
     three = [*joins, "--members=1=a:2,2=b:2,3=c:2"]
-    for words, says in (([], "join and join_token"), (joins, "at least 3 members"), (three, "peer_listen"),
-                        ([*three, "--peer-tls=require", "--tls-cert-file=c", "--tls-ca-file=c"], "not peer_tls"), ([*three, "--replace=1"], "replace out")):
+    for words, says in (([], "join and join_token"), (joins, "at least 3 nodes in members"), (three, "peer_listen"),
+                        ([*three, "--peer-tls=require", "--tls-cert-file=c", "--tls-ca-file=c"], "cannot be used with peer_tls"), ([*three, "--replace=1"], "remove the setting replace")):
         done = subprocess.run([HOLDFASTD, "--check", "--auto-join", *words], capture_output=True, text=True)
         expect(done.returncode == 1 and says in done.stderr, "%s: %s", words, done.stderr)

@@ -59,7 +59,7 @@ def test_our_own_clients_choose():
         expect(run(HOLDFAST, "set", "-d", "3", "k", "three") == "OK", "set -d 3")
         expect(run(HOLDFAST, "get", "k") != "three", "it went to database 0")
         expect(run(HOLDFAST, "get", "k", HOLDFAST_DATABASE="3") == "three", "the environment")
-        expect("'16' is not a number from 0 to 15" in run(HOLDFAST, "get", "-d", "16", "k"), "16 is taken")
+        expect("'16' is not an integer from 0 to 15" in run(HOLDFAST, "get", "-d", "16", "k"), "16 is taken")
         script = "local state = require 'state' local s = state.connect{database = 3} print(s.get 'k', s.set('k', 'lua'), (state.get 'k'))"
         expect(run("lua5.4", "-e", script, **lua).split() == ["three", "true", "nil"], "Lua's option")
         leader = c.wait_leader()

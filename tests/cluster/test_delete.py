@@ -28,10 +28,10 @@ def test_a_terminal_is_asked():
         for typed, status, late, left in ((b"\n", 1, "k1", 2), (b"y\n", 0, "k2", 1)):
             keyboard, terminal = pty.openpty()
             process = begin(c, "-t", 30, "del", "--prefix", "k", stdin=terminal)
-            expect("keys that begin with 'k'" in process.stdout.readline(), "no count")
+            expect("keys that start with 'k'" in process.stdout.readline(), "no count")
             node.call("SET", late, 1)
             os.write(keyboard, typed)
-            expect("Delete them?" in process.stdout.read() and process.wait() == status, "answered %s", typed)
+            expect("Delete these keys?" in process.stdout.read() and process.wait() == status, "answered %s", typed)
             expect(node.call("DBSIZE") == left, "only what was counted and agreed to goes")
             os.close(keyboard)
             os.close(terminal)

@@ -74,7 +74,7 @@ def test_add_whose_answer_is_lost():
             for n in c.nodes:
                 tool(c, "member", "add", address)
             w.reply()
-        wait_for(lambda: "is the address of node" in tool(c, "member", "add", address)[2], 20, "the address to be in use")
+        wait_for(lambda: "is in use by node" in tool(c, "member", "add", address)[2], 20, "the address to be in use")
         there = [m for m in members(c.wait_leader()).values() if m["peer_address"].decode() == address]
         expect(len(there) == 1, "the address was taken in as %s", there)
         must(c, "member", "remove", there[0]["id"])
@@ -87,26 +87,26 @@ def test_drain_with_another_node_down():
         down, other = [n for n in c.nodes if n is not leader]
         down.kill()
         wait_for(lambda: members(leader)[down.id]["linked"] == 0 and members(other)[down.id]["linked"] == 0, 15, "the dead node is missed")
-        refused(c, "drain", leader.id, word="would stand still")
-        refused(c, "drain", leader.id, "--dry-run", word="would stand still")
-        refused(c, "drain", "localhost:%d" % other.port, word="would stand still")  # As no member calls it.
+        refused(c, "drain", leader.id, word="would lose its quorum")
+        refused(c, "drain", leader.id, "--dry-run", word="would lose its quorum")
+        refused(c, "drain", "localhost:%d" % other.port, word="would lose its quorum")  # As no member calls it.
         for more in ([], ["--dry-run"]):
             code, _, err = tool(c, "drain", down.id, *more)
-            expect(code == UNAVAILABLE and "stand still" not in err, "of the dead node it says %d %s", code, err)
+            expect(code == UNAVAILABLE and "lose its quorum" not in err, "of the dead node it says %d %s", code, err)
         expect(leader.call("SET", "k", "v") == "OK", "the two that are left")
         down.start()
         c.wait_ready()
         leader = c.wait_leader()
-        expect("hand over first" in must(c, "drain", leader.id, "--dry-run"), "a dry run of the leader's drain")
+        expect("transfer leadership first" in must(c, "drain", leader.id, "--dry-run"), "a dry run of the leader's drain")
         expect(leader.alive() and c.wait_leader() is leader, "a dry run drained it")
         out = must(c, "drain", leader.address())
-        expect(leader.wait_exit() == 0 and "has ended" in out and "n%d leads" % leader.id not in out, "it says %s", out)
+        expect(leader.wait_exit() == 0 and "has exited" in out and "n%d is the leader" % leader.id not in out, "it says %s", out)
         leader.start()
         c.wait_ready()
         named = c.followers()[0]
         code, out, err = end(subprocess.Popen([HOLDFAST, "--nodes", named.address(), "drain", named.address()], stdout=subprocess.PIPE,
                                               stderr=subprocess.PIPE, text=True))
-        expect(code == 0 and "leads" in out and err == "", "of the only node that was named it says %s %s", out, err)
+        expect(code == 0 and "is the leader" in out and err == "", "of the only node that was named it says %s %s", out, err)
         expect(named.wait_exit() == 0, "it was drained")
         named.start()
         c.wait_ready()
@@ -114,7 +114,7 @@ def test_drain_with_another_node_down():
         deaf.pause()
         done = begin(c, "drain", deaf.address(), "--timeout", "2s", "--force")
         code, out, err = end(done)
-        expect(code in (UNAVAILABLE, UNKNOWN) and "has ended" not in out, "of a silent node it says %s %s", out, err)
+        expect(code in (UNAVAILABLE, UNKNOWN) and "has exited" not in out, "of a silent node it says %s %s", out, err)
         deaf.resume()
         if code == UNKNOWN:
             expect(deaf.wait_exit(20) == 0, "it was asked to end, and has not")
@@ -124,10 +124,10 @@ def test_the_only_voter_is_not_drained_by_mistake():
     """Learners follow it, and none of them can take over."""
     with Cluster(1) as c:
         alone = c.wait_leader()
-        expect("hand over" not in must(c, "drain", alone.id, "--dry-run"), "there is nobody to hand over to")
+        expect("transfer leadership" not in must(c, "drain", alone.id, "--dry-run"), "there is nobody to hand over to")
         learner = c.newcomer(2).join(alone, learner="yes")
         wait_for(lambda: learner.call("SET", "k", "v") == "OK", 20, "the learner to take part")
-        refused(c, "drain", alone.id, word="would stand still")
+        refused(c, "drain", alone.id, word="would lose its quorum")
         must(c, "drain", alone.id, "--force")
         expect(alone.wait_exit() == 0, "it was drained")
 
@@ -140,7 +140,7 @@ def test_two_operators_drain_at_once():
             ends = [end(tool) for tool in [begin(c, "drain", n.id) for n in (first, second)]]
             expect(sorted(code for code, _, _ in ends) == [0, REFUSED], "they were told %s", ends)
             told = next(err for code, _, err in ends if code == REFUSED)
-            expect("another operator drains n" in told or "would stand still" in told, "the other was told %s", told)
+            expect("another operator is draining n" in told or "would lose its quorum" in told, "the other was told %s", told)
             down = next(n for n, (code, _, _) in zip((first, second), ends) if code == 0)
             expect(down.wait_exit() == 0 and len(c.up()) == 2, "who is up: %s", c.up())
             down.start()
@@ -158,8 +158,8 @@ def test_rolling_restart_stops_at_a_node_that_does_not_come_back():
         done = roll("true")
         ended = wait_for(lambda: [n for n in c.nodes if not n.alive()], 10, "the drained node's end")
         expect(done.returncode != 0 and len(ended) == 1, "it went on with %s: %s", ended, done.stdout)
-        expect("n%d is not whole again after 1 s; nothing more is done" % ended[0].id in done.stderr, "it says %s", done.stderr)
+        expect("n%d is not healthy after 1 s; the remaining nodes were not restarted" % ended[0].id in done.stderr, "it says %s", done.stderr)
         expect(ended[0].wait_exit() == 0 and c.wait_leader().call("SET", "k", "v") == "OK", "the others")
         again = roll("true")
-        expect(again.returncode != 0 and "make the cluster whole first" in again.stderr.lower() and len(c.up()) == 2, "asked again it says %s",
+        expect(again.returncode != 0 and "all nodes must be healthy first" in again.stderr.lower() and len(c.up()) == 2, "asked again it says %s",
                again.stderr)

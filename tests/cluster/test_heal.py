@@ -130,7 +130,7 @@ def test_damaged_row_of_a_follower():
         except (ReplyError, Lost):
             pass
         info = healed(node)
-        expect("damaged" in info["damage_why"], "INFO does not say why: %s", info["damage_why"])
+        expect("corrupt" in info["damage_why"], "INFO does not say why: %s", info["damage_why"])
         kept = glob.glob(state_of(node) + ".damaged-*")
         expect(len(kept) >= 1 and os.path.basename(kept[0]).startswith(info["damage_kept"]), "the damaged file was not kept: %s", kept)
         expect(node.process.pid == pid and node.alive(), "the process is another one")
@@ -214,7 +214,7 @@ def test_damaged_leader():
         wait_for(lambda: len(writer.acknowledged) > before + 20, 20, "writes after healing")
         acknowledged = writer.end()
         expect_all(c, node)
-        expect("handing leadership" in node.log_text(), "it did not hand over")
+        expect("transferring leadership to" in node.log_text(), "it did not hand over")
         with node.wire(20) as w:
             lost = [n for n in acknowledged if w.call("GET", "written:%d" % n) != b"%d" % n]
         expect(not lost, "acknowledged and lost: %s", lost[:5])
@@ -275,7 +275,7 @@ def test_killed_while_healing():
         wait_for(lambda: "no other node" in node.info()["healing_waits_for"], 15, "it to say what stands in the way")
         expect(info["role"] == "follower" and info["leader_id"] == "0", "it takes part without a state: %s", info)
         seen = subprocess.run([HOLDFAST, "--nodes", node.address(), "check"], stdout=subprocess.PIPE, text=True, check=False)
-        expect(seen.returncode == 3 and "has a list of them" in seen.stdout, "check knows members: %s", seen.stdout)
+        expect(seen.returncode == 3 and "has a member list" in seen.stdout, "check knows members: %s", seen.stdout)
         try:
             node.call("GET", "row:1")
             expect(False, "a node without a state answered")
@@ -314,7 +314,7 @@ def test_killed_before_the_state_was_quarantined():
 
 def expect_no_drain(c, node):
     said = subprocess.run([HOLDFAST, "--nodes", c.addresses(), "drain", "n%d" % node.id], capture_output=True, text=True, timeout=60)
-    expect(said.returncode == 5 and "stand still" in said.stderr, "drain ended with %d: %s", said.returncode, said.stderr)
+    expect(said.returncode == 5 and "lose its quorum" in said.stderr, "drain ended with %d: %s", said.returncode, said.stderr)
 
 
 def test_a_disk_that_spoils_one_state_after_another():
@@ -328,7 +328,7 @@ def test_a_disk_that_spoils_one_state_after_another():
             f.write("found_ms %d\nhealed_ms %d\nhealings 4\nrelapses 3\n" % (2 * (time.time() * 1000,)))
         os.remove(state_of(node))
         node.start()
-        wait_for(lambda: "so the next is asked for in" in node.info()["healing_waits_for"], 15, "it to say that it rests")
+        wait_for(lambda: "the next attempt is in" in node.info()["healing_waits_for"], 15, "it to say that it rests")
         wait_for(lambda: leader.peers_linked() == 2, 15, "its links")
         expect_no_drain(c, other)
         expect(node.info()["healing"] == "1", "it did not rest")
@@ -348,7 +348,7 @@ def test_nobody_is_drained_while_another_heals():
         node.kill()
         os.remove(state_of(node))
         node.start()
-        wait_for(lambda: "without its state: making a snapshot" in leader.log_text(), 20, "a copy for it")
+        wait_for(lambda: "has lost its state: creating a snapshot" in leader.log_text(), 20, "a copy for it")
         expect_no_drain(c, other)
 
 

@@ -32,7 +32,7 @@ def test_a_single_node_grows():
         first.start(data_dir=first.dir + ".data", **alone)
         c.wait_ready()
         expect(first.call("GET", "k") == b"v", "its data")
-        found = "other nodes find this one at %s from now on" % first.peer_address()
+        found = "the peer address of this node was updated to %s" % first.peer_address()
         wait_for(lambda: found in first.log_text(), 10, found)
         second = c.newcomer(2).join(first)
         wait_for(lambda: second.info()["role"] == "follower" and second.call("GET", "k") == b"v", 20, "the second node has joined")
@@ -51,7 +51,7 @@ def test_members_are_corrected():
         expect(c.nodes[0].call("GET", "k") == b"v", "their data")
         for n in c.nodes:
             command = ["member", "update-address", str(n.id), n.peer_address()]
-            words = "'holdfast %s' tells" % " ".join(command)
+            words = "run 'holdfast %s'" % " ".join(command)
             wait_for(lambda: any(words in o.log_text() for o in c.nodes), 10, words)
             done = subprocess.run([HOLDFAST, "-n", c.addresses(), "-t", "30", *command], capture_output=True, text=True)
             expect(done.returncode == 0, "%s: %s", command, done.stderr)
@@ -97,10 +97,10 @@ def test_who_is_who():
         node = c.nodes[0]
         stop(c)
         refused(node, EXIT_USAGE, "node_id is missing: members names 3 nodes", node_id=None, peer_listen=None, data_dir=node.dir + ".new")
-        refused(node, EXIT_DATA_DIR, "the data directory is node 1's, and this is node 2", node_id=2, peer_listen=None)
-        refused(node, EXIT_DATA_DIR, "is of the cluster 'holdfast', and cluster_name is 'other'", cluster_name="other")
+        refused(node, EXIT_DATA_DIR, "the data directory belongs to node 1, but node_id is 2", node_id=2, peer_listen=None)
+        refused(node, EXIT_DATA_DIR, "belongs to cluster 'holdfast', but cluster_name is 'other'", cluster_name="other")
         members = c.members() + ",4=127.0.0.1:%d" % free_ports(1)[0]
-        refused(node, EXIT_DATA_DIR, "members names node 4, which the cluster of this directory has never had", members=members)
+        refused(node, EXIT_DATA_DIR, "lists node 4, which was never a member of this cluster", members=members)
         for n in c.nodes:  # Each finds itself in members.
             n.start(node_id=None)
         c.wait_ready()

@@ -163,7 +163,7 @@ def test_client_takes_all_file_descriptors():
             refused.call("CONFIG", "SET", "maxclients", "1000")
             expect(False, "more clients than file descriptors were promised")
         except ReplyError as e:
-            expect("file descriptors of 144 clients" in str(e), "CONFIG SET maxclients: %s", e)
+            expect("open-file limit allows 144 clients" in str(e), "CONFIG SET maxclients: %s", e)
         with node.wire(20) as w:
             crowd = [socket.create_connection((node.host, node.port)) for _ in range(600)]
             for i in range(20):
@@ -290,7 +290,7 @@ def test_an_address_that_comes_later():
         wait_for(lambda: "does not have that address yet" in node.log_text(), 10, "it to say what it waits for")
         expect(node.kill(signal.SIGTERM) == 0, "it did not end at once")
         node.start(listen="no-such-name.invalid:%d" % node.port)
-        wait_for(lambda: "nobody knows that name yet" in node.log_text(), 20, "it to say which name")
+        wait_for(lambda: "the host name does not resolve yet" in node.log_text(), 20, "it to say which name")
         expect(node.kill(signal.SIGTERM) == 0, "it did not end at once")
         if subprocess.call(["ip", "address", "add", "198.51.100.7/32", "dev", "lo"], stderr=subprocess.DEVNULL) != 0:
             raise Unavailable("this user may not give the machine an address")

@@ -68,9 +68,9 @@ def test_broken_link():
         wait_whole(c, away)
         same = c.wait_leader() is leader and leader.info()["elections"] == elections
         if same:
-            made = leader.log_text().count("making a snapshot")
+            made = leader.log_text().count("creating a snapshot")
             expect(made == 1, "the snapshot was made %d times", made)
-            expect("goes on at byte" in away.log_text(), "it was begun from the start")
+            expect("resuming the snapshot" in away.log_text(), "it was begun from the start")
     return None if same else "the leader changed meanwhile: not looked at"
 
 
@@ -108,7 +108,7 @@ def test_damage_on_the_way():
         with open(os.path.join(leader.dir, "snapshot.db"), "r+b") as f:
             f.seek(total - 65536)
             f.write(b"\xff" * 65536)
-        wait_for(lambda: "damaged" in away.log_text(), 30, "the damage to be found")
+        wait_for(lambda: "corrupt" in away.log_text(), 30, "the damage to be found")
         wait_whole(c, away)
 
 
@@ -173,7 +173,7 @@ class DiskCluster(Cluster):
 
 
 def refusals(node):
-    return node.log_text().count("cannot take the snapshot")
+    return node.log_text().count("cannot store the snapshot")
 
 
 def test_full_disk():

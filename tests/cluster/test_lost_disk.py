@@ -147,7 +147,7 @@ def test_a_copy_of_a_running_node_is_refused():
         node.resume()
         c.nodes.append(copy)
         copy.start()
-        wait_for(lambda: "is here already, from 127.0.0.1" in copy.log_text(), 10, "the copy to be told")
+        wait_for(lambda: "is already connected from 127.0.0.1" in copy.log_text(), 10, "the copy to be told")
         for n in c.nodes:
             if n is not copy:
                 expect(n.alive() and n.call("GET", "k") == b"v", "%s has ended", n)

@@ -57,7 +57,7 @@ def test_a_removed_node_ends():
         leader = c.wait_leader()
         insist(c, "REMOVE", leader.id)
         expect(leader.wait_exit() == EXIT_EXPELLED, "the removed leader ended otherwise")
-        expect("was removed from its cluster" in leader.log_text(), "its log does not say so")
+        expect("was removed from the cluster" in leader.log_text(), "its log does not say so")
         expect(c.wait_leader().call("SET", "k", "v") == "OK", "the two that are left")
         leader.start()
         expect(leader.wait_exit() == EXIT_EXPELLED, "it came back")
@@ -98,7 +98,7 @@ def test_a_node_removed_before_it_came_ends():
         insist(c, "REMOVE", 4)
         node.start()
         expect(node.wait_exit(20) == EXIT_EXPELLED, "the removed node ended otherwise: %s", node.log_text()[-300:])
-        expect("was removed from its cluster" in node.log_text(), "its log does not say so")
+        expect("was removed from the cluster" in node.log_text(), "its log does not say so")
 
 
 def test_three_five_three_under_load():
@@ -123,7 +123,7 @@ def test_signals_while_it_waits_to_join():
             node.kill()
         new = c.newcomer(4)
         new.start(join=asked.address(), join_token=token)
-        wait_for(lambda: "to be taken in" in new.log_text(), 10, "it to ask")
+        wait_for(lambda: "joining the cluster through" in new.log_text(), 10, "it to ask")
         new.process.send_signal(signal.SIGHUP)
         code = new.kill(signal.SIGTERM)
         expect(code == 0, "TERM ended it with %s", code)

@@ -80,7 +80,7 @@ def test_the_tool_shows_and_changes():
         expect(shown["id"] == target.id and not shown["dry_run"], "it shows %s", shown)
         wait_for(lambda: c.leader() is target, 15, "the new leader")
         would = must(c, "member", "remove", target.id, "--dry-run")
-        expect("hand over first" in would, "a dry run says %s", would)
+        expect("transfer leadership first" in would, "a dry run says %s", would)
         expect(len(members(target)) == 3, "a dry run removed it")
         port = free_ports(1)[0]
         shown = json.loads(must(c, "member", "add", "127.0.0.1:%d" % port, "-o", "json"))
@@ -125,9 +125,9 @@ def test_who_has_just_connected_is_answered_by_a_node_that_ends():
     def is_refused():
         with node.wire() as w:
             w.call("PING")
-            before = node.log_text().count("in flight is finished")
+            before = node.log_text().count("no requests are in flight")
             node.process.terminate()
-            wait_for(lambda: node.log_text().count("in flight is finished") > before, 10, "the drain")
+            wait_for(lambda: node.log_text().count("no requests are in flight") > before, 10, "the drain")
             try:
                 said = w.call("SET", "k", "v")
             except (Lost, ReplyError) as e:
@@ -160,24 +160,24 @@ def test_nonsense_is_refused():
     with Cluster() as c:
         a, b = c.nodes[0], c.nodes[1]
         new = "127.0.0.1:%d" % free_ports(1)[0]
-        refused(c, "member", "add", b.peer_address(), word="is the address of node 2")
-        expect("is a member already" in refusal(a, "ADD", new, "ID", 2), "an id in use")
+        refused(c, "member", "add", b.peer_address(), word="is in use by node 2")
+        expect("is already a member" in refusal(a, "ADD", new, "ID", 2), "an id in use")
         for bad in ("nowhere", "127.0.0.1", ":7501", "127.0.0.1:0", "x" * 300 + ":1"):
             expect("host:port" in (refusal(a, "ADD", bad) or ""), "address %s was taken", bad[:20])
         expect("is not a member" in refusal(a, "REMOVE", 9), "a stranger was removed")
-        refused(c, "leader", "transfer", 9, word="no such voter")
-        refused(c, "leader", "transfer", 9, "--dry-run", word="no such voter")
-        refused(c, "member", "replace", 2, 3, word="remove it")
+        refused(c, "leader", "transfer", 9, word="the target must be another voter")
+        refused(c, "leader", "transfer", 9, "--dry-run", word="the target must be another voter")
+        refused(c, "member", "replace", 2, 3, word="to remove node 2")
         for n in c.nodes:  # Also the one that is to take the place.
-            expect("remove it" in (refusal(n, "REPLACE", 2, 3) or ""), "node %d let a voter replace another", n.id)
-        expect("never was a node 9" in refusal(a, "REPLACE", 9, 3), "a stranger was replaced")
+            expect("to remove node 2" in (refusal(n, "REPLACE", 2, 3) or ""), "node %d let a voter replace another", n.id)
+        expect("cannot replace node 9: the cluster never had" in refusal(a, "REPLACE", 9, 3), "a stranger was replaced")
         refused(c, "member", "replace", 1, word="there is no learner")
         change(a, "ADD", new)
-        expect("cannot be reached" in refusal(b, "PROMOTE", 4), "a node that never was there got a vote")
-        expect("cannot be reached" in refusal(b, "REPLACE", 1, 4), "a node that never was there replaced another")
+        expect("is unreachable" in refusal(b, "PROMOTE", 4), "a node that never was there got a vote")
+        expect("is unreachable" in refusal(b, "REPLACE", 1, 4), "a node that never was there replaced another")
         expect(sorted(members(a)) == [1, 2, 3, 4], "members after all that: %s", members(a))
         must(c, "member", "add", "127.0.0.1:%d" % free_ports(1)[0])
-        refused(c, "member", "replace", 1, word="there are 2 learners; say which one")
+        refused(c, "member", "replace", 1, word="there are 2 learners; choose one")
 
 
 def test_nodes_are_named_by_their_addresses():
@@ -191,12 +191,12 @@ def test_nodes_are_named_by_their_addresses():
         refused(c, "leader", "transfer", "127.0.0.1:1", word="no member has the address")
         node = c.followers()[0]
         out = must(c, "member", "promote", node.peer_address())
-        expect("is a voter already, so nothing changes" in out, "it shows %s", out)
+        expect("is already a voter; nothing was changed" in out, "it shows %s", out)
         must(c, "drain", node.peer_address())
         expect(node.wait_exit() == 0, "the drained node's exit status")
         stranger = "localhost:%d" % c.followers()[0].peer_port  # Nobody calls it so, and it is no port for clients.
         code, out, err = tool(c, "drain", stranger)
-        expect(code == CTL_PROTOCOL and "ended" not in out, "drain of %s: status %d, %s%s", stranger, code, out, err)
+        expect(code == CTL_PROTOCOL and "exited" not in out, "drain of %s: status %d, %s%s", stranger, code, out, err)
 
 
 def test_no_change_may_lose_the_quorum():
@@ -212,7 +212,7 @@ def test_no_change_may_lose_the_quorum():
         must(c, "member", "remove", down.id)
         expect(voters(leader) == sorted([leader.id, up.id]), "voters %s", voters(leader))
         expect(leader.call("SET", "k", "v") == "OK", "a write by two of two")
-        refused(c, "drain", up.id, word="would stand still")
+        refused(c, "drain", up.id, word="would lose its quorum")
         down.start()
         expect(down.wait_exit() == EXIT_EXPELLED, "it was removed while it was down")
 
@@ -224,7 +224,7 @@ def test_a_node_that_hangs_is_missed():
         lead(c, leader)
         hangs.pause()
         wait_for(lambda: members(leader)[hangs.id]["last_heard_ms"] > 3000, 15, "its silence to be noticed")
-        refused(c, "drain", other.id, word="would stand still")
+        refused(c, "drain", other.id, word="would lose its quorum")
         refused(c, "member", "remove", other.id, word="would lose its quorum")
         expect(sorted(members(leader)) == [1, 2, 3] and other.alive(), "members %s", members(leader))
         hangs.resume()
@@ -248,25 +248,25 @@ def test_who_may_not_join():
         short = a.call("MEMBER", "TOKEN", 1).decode()
         wait_for(lambda: "expired" in (refusal(a, "JOIN", short, node.peer_address(), "DRYRUN") or ""), 15, "its end")
         must_not_join(node, EXIT_USAGE, "has expired", join=a.address(), join_token=short)
-        must_not_join(node, EXIT_USAGE, "is a member already", join=a.address(), join_token=token, node_id=2)
+        must_not_join(node, EXIT_USAGE, "is already a member", join=a.address(), join_token=token, node_id=2)
         c.nodes[1].kill()  # Else the address could not be listened on.
-        must_not_join(node, EXIT_USAGE, "is the address of node 2", join=a.address(), join_token=token,
+        must_not_join(node, EXIT_USAGE, "is in use by node 2", join=a.address(), join_token=token,
                       peer_listen=c.nodes[1].peer_address())
         c.nodes[1].start()
         c.wait_ready()
-        must_not_join(node, EXIT_USAGE, "join, the addresses to ask, is missing", replace=2)
-        must_not_join(node, EXIT_USAGE, "there never was a node 77", join=a.address(), join_token=token, replace=77)
+        must_not_join(node, EXIT_USAGE, "the replace and learner settings require join", replace=2)
+        must_not_join(node, EXIT_USAGE, "cannot replace node 77: the cluster never had", join=a.address(), join_token=token, replace=77)
         for setting in ("listen", "peer_listen", "metrics_listen"):
             must_not_join(node, EXIT_LISTEN, "cannot listen on", join=a.address(), join_token=token, **{setting: other.nodes[0].address()})
         expect(sorted(members(a)) == [1, 2, 3], "who could not start was taken in: %s", members(a))
         foreign = other.nodes[0]
         foreign.kill()
         shutil.copytree(foreign.dir, node.dir, dirs_exist_ok=True)
-        must_not_join(node, EXIT_DATA_DIR, "is not empty", join=a.address(), join_token=token)
+        must_not_join(node, EXIT_DATA_DIR, "use an empty directory to join", join=a.address(), join_token=token)
         shutil.rmtree(node.dir)
         stranger = "127.0.0.1:%d" % free_ports(1)[0]
         node.start(join=stranger, join_token=token)
-        wait_for(lambda: "not taken in yet: %s: Connection refused; asking again" % stranger in node.log_text(), 15, "what it waits for")
+        wait_for(lambda: "cannot join yet: %s: Connection refused; retrying" % stranger in node.log_text(), 15, "what it waits for")
         node.kill()
         # The token is good at every member, one that was started after it was made, too.
         again = c.nodes[2]
@@ -294,7 +294,7 @@ def test_many_operators_at_once():
             t.start()
         for t in threads:
             t.join()
-        expect(all("under way" in t or "yet to take in" in t for t in told), "refused otherwise: %s", told)
+        expect(all("in progress" in t or "has not replicated" in t for t in told), "refused otherwise: %s", told)
         expect(done and len(set(done)) == len(done), "ids given: %s", done)
         wait_for(lambda: sorted(members(c.nodes[2])) == sorted([1, 2, 3] + done), 15, "members 1 to 3 and %s" % done)
     return "%d done, %d told to wait" % (len(done), len(told))

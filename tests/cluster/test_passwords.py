@@ -102,7 +102,7 @@ def test_passwords_from_files():
             expect(done.returncode == 1 and "one line of 1 to 1024 bytes" in done.stderr, "%r: %s", content, done.stderr)
         node.kill()
         node.environment = {"CREDENTIALS_DIRECTORY": path}  # No folder: permissions would not keep root out.
-        expect(node.start(requirepass=None).wait_exit() == 1 and "cannot look at systemd's credentials" in node.log_text(), "it started open")
+        expect(node.start(requirepass=None).wait_exit() == 1 and "cannot access the systemd credentials" in node.log_text(), "it started open")
 
 
 def test_an_open_node_says_so():

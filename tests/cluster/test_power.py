@@ -143,7 +143,7 @@ def test_hung_disk_is_given_up():
             load.wait_going_on(c.nodes, time.monotonic())
             hung = time.monotonic()
             c.disk(sick).slow(HUNG_MS)
-            wait_for(lambda: "the disk has not answered" in sick.log_text(), 20, "%s to give its disk up" % sick)
+            wait_for(lambda: "has been blocked for" in sick.log_text(), 20, "%s to give its disk up" % sick)
             wait_for(lambda: any(op.began > hung for w in load.of([sick]) for op in w.errors()), 20, "its clients to be told")
             load.wait_going_on(others, time.monotonic())
             c.disk(sick).heal()
@@ -162,7 +162,7 @@ def test_hung_folder_is_given_up():
         sick = c.followers()[0]
         c.disk(sick).slow(HUNG_MS, "sync", ".")
         with Load(c.nodes, per_node=1):
-            wait_for(lambda: "the disk has not answered" in sick.log_text(), 30, "%s to give its disk up" % sick)
+            wait_for(lambda: "has been blocked for" in sick.log_text(), 30, "%s to give its disk up" % sick)
             c.disk(sick).heal()
             code = sick.wait_exit()
             expect(code == EXIT_DISK, "%s ended with %s", sick, code)
@@ -177,7 +177,7 @@ def test_vote_that_hangs():
             expect(w.call("GET", "k") is None, "before")
             c.disk(sick).slow(HUNG_MS)
             leader.kill()
-            wait_for(lambda: "the disk has not answered" in sick.log_text(), 20, "%s to give its disk up" % sick)
+            wait_for(lambda: "has been blocked for" in sick.log_text(), 20, "%s to give its disk up" % sick)
             expect(w.at_eof(20 * PATIENCE), "a client of the node that has ended is left hanging")
         c.disk(sick).heal()
         code = sick.wait_exit()

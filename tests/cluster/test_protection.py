@@ -56,7 +56,7 @@ def test_a_password_ends_when_the_last_node_drops_it():
         restart(c.nodes[0], requirepass=None, inherit_protection="no")
         expect(is_open(c.nodes[0]), "inherit_protection = no")
         said = holdfast(c, "status", status=None, says="has no password", env={"HOLDFAST_PASSWORD": PASSWORD})
-        expect("down" not in said and "does not answer" not in said, "status calls an open node down: %s", said)
+        expect("down" not in said and "does not respond" not in said, "status calls an open node down: %s", said)
         restart(c.nodes[2], requirepass=None)
         wait_for(lambda: all(map(is_open, c.nodes)), 20, "all nodes to be open")
 
@@ -117,7 +117,7 @@ def test_a_node_that_joins_without_the_tls_requirements():
         restart(joiner, join=c.nodes[0].address(), **weak)
         is_protected()
         Wire(joiner.peer_port).send("PING")
-        wait_for(lambda: "does not prove who it is" in joiner.log_text(), 10, "it to refuse a peer without a proof")
+        wait_for(lambda: "did not authenticate" in joiner.log_text(), 10, "it to refuse a peer without a proof")
 
 
 def test_joining_a_tls_only_cluster_of_0_2():
@@ -129,5 +129,5 @@ def test_joining_a_tls_only_cluster_of_0_2():
         c.nodes.append(joiner)
         joiner.join(c.nodes[0], tls_only=None)
         c.wait_ready()
-        refusal = says(stranger(joiner), ("AUTH", PASSWORD), "NOAUTH this cluster takes TLS only")
+        refusal = says(stranger(joiner), ("AUTH", PASSWORD), "NOAUTH this cluster accepts TLS only")
         expect("tls_cert_file" not in str(refusal), "the node has a certificate: %s", refusal)

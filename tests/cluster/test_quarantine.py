@@ -50,7 +50,7 @@ def test_cluster_that_0_2_quarantined_comes_back():
             expect_all(c, n)
             expect(not quarantined(n), "%s left %s", n, quarantined(n))
         out = tool(c, "status")[1]
-        expect(out.count("and uses it again") == len(c.nodes) and "another state" not in out, "the reuse is not reported: %s", out)
+        expect(out.count("and is using it again") == len(c.nodes) and "resynced" not in out, "the reuse is not reported: %s", out)
 
 
 def test_diverged_file_of_0_2_is_not_used():
@@ -99,7 +99,7 @@ def test_recover_and_verify_report_a_failed_read():
                            ("dump.db", ("backup", "verify", os.path.join(node.dir, "dump.db")))):
             c.disk(node).fail("EIO", "read", name)
             code, out, err = tool(c, *args)
-            expect(code == EXIT_INPUT and ("nput/output error" in err or "I/O error" in err) and "damaged" not in out + err,
+            expect(code == EXIT_INPUT and ("nput/output error" in err or "I/O error" in err) and not any(word in out + err for word in ("damaged", "corrupt")),
                    "%s with an unreadable %s: status %d: %s%s", args[:2], name, code, out, err)
             c.disk(node).heal()
             expect(tool(c, *args)[0] == 0, "%s fails on a healthy disk", args[:2])

@@ -75,7 +75,7 @@ def test_a_survivor_of_replaced_machines():
         nodes[0].kill()
         expect(holdings(c.wait_ready()) == before, "it differs")
         old = c.nodes[2].start()
-        wait_for(lambda: "of another cluster" in old.log_text(), 15, "a refusal")
+        wait_for(lambda: "belongs to another cluster" in old.log_text(), 15, "a refusal")
 
 
 def test_the_others_do_not_found_an_empty_cluster_beside_it():
@@ -132,8 +132,8 @@ def test_a_backup_and_a_log_without_its_state():
         node.kill(signal.SIGTERM)
         write(node.dir + "/state.db", b"lost" * 2000)
         os.unlink(node.dir + "/meta")
-        holdfast(c, "recover", "plan", node.dir, status=8, says="name a backup, too")
-        holdfast(c, "recover", "plan", node.dir, "old.db", says="goes further, but needs a state")
+        holdfast(c, "recover", "plan", node.dir, status=8, says="add a backup to the copies")
+        holdfast(c, "recover", "plan", node.dir, "old.db", says="has later entries, but requires a state")
         (first,), _ = recovered(c, "old.db", node.dir, "b.db")
         expect(first.call("GET", "counter") == b"120", "counted %s", first.call("GET", "counter"))
 
@@ -167,14 +167,14 @@ def test_nothing_is_half_done():
         node.call("SET", "k", "v")
         holdfast(c, "recover", "plan", node.dir, status=8, says="in use")
         node.kill()
-        holdfast(c, "recover", "plan", node.dir + "/state.db", status=8, says="name its directory")
+        holdfast(c, "recover", "plan", node.dir + "/state.db", status=8, says="use its data directory")
         holdfast(c, "recover", "apply", node.dir, "--into", node.dir, status=7, says="not empty")
         holdfast(c, "recover", "apply", node.dir, "--into", "new", "--members", "1=a", status=2, says="--members")
         os.rename(node.dir, c.dir + "/old")
         os.makedirs(node.dir + "/recovering")  # As a kill leaves it.
         for name in ("state.db", "recovering/state.db"):
             write(os.path.join(node.dir, name), b"half")
-        expect(node.start().wait_exit() == EXIT_DATA_DIR and "broken off" in node.log_text(), "a node started on it")
+        expect(node.start().wait_exit() == EXIT_DATA_DIR and "was interrupted" in node.log_text(), "a node started on it")
         holdfast(c, "recover", "apply", "old", "--into", node.dir)
         holdfast(c, "recover", "apply", "old", "--into", node.dir, status=7, says="not empty")
         node.start()
@@ -189,5 +189,5 @@ def test_a_disk_that_is_too_small():
             os.unlink(path)
         for kib in (16, 400, 800):
             with small_disk(os.path.join(c.dir, "small%d" % kib), kib) as small:
-                holdfast(c, "recover", "apply", c.nodes[0].dir, "--into", small, status=7, says="nothing was made")
+                holdfast(c, "recover", "apply", c.nodes[0].dir, "--into", small, status=7, says="no cluster was created")
                 expect(os.listdir(small) == ["lock"], "left: %s", os.listdir(small))

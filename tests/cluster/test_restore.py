@@ -40,7 +40,7 @@ def test_an_id_that_only_the_copy_knows_of():
     """It is not given again: the state has counted the starts of who had it, and takes no writes of one that starts anew."""
     with Cluster() as c:
         fourth = c.newcomer(4).join(c.nodes[0])
-        wait_for(lambda: "a voter from now on" in fourth.log_text(), 10, "its vote")
+        wait_for(lambda: "is now a voter" in fourth.log_text(), 10, "its vote")
         stop(fourth)
         fourth.start()
         c.wait_ready()
@@ -59,12 +59,12 @@ def test_a_member_that_was_no_founder_is_replaced():
     not its id."""
     with Cluster() as c:
         fourth = c.newcomer(4).join(c.nodes[0])
-        wait_for(lambda: "a voter from now on" in fourth.log_text(), 10, "its vote")
+        wait_for(lambda: "is now a voter" in fourth.log_text(), 10, "its vote")
         stop(fourth)
         c.nodes.remove(fourth)
         lose_all_but_a_copy(c)
         new = c.newcomer(5)
         new.port, new.peer_port = fourth.port, fourth.peer_port
         new.join(c.nodes[0], replace=4)
-        wait_for(lambda: "a voter from now on" in new.log_text(), 10, "the vote of the one in its place")
+        wait_for(lambda: "is now a voter" in new.log_text(), 10, "the vote of the one in its place")
         expect([m for m in c.nodes[0].info() if m.startswith("member_")] == ["member_1", "member_2", "member_3", "member_5"], "the members")

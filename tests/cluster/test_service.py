@@ -57,14 +57,14 @@ def test_a_reload_takes_edits_whole_or_not_at_all() -> None:
 
         good = "max_args = 200\ncache_bytes = 2m\njoin_token = sesame\nrequest_timeout_ms = 20\n"
         for says in ("changed max_args\n", "no setting has changed"):
-            expect("only a restart changes join_token, cache_bytes\n" in reload(node, good, says), "what is left is named")
-        reload(node, "max_args = 300\nnonsense\n", ".conf:2: not a line")
-        reload(node, "max_args = 300\nmax_request_bytes = 512m\nmax_queue_bytes = 1g\n", "must have room")
+            expect("a restart is required to change join_token, cache_bytes\n" in reload(node, good, says), "what is left is named")
+        reload(node, "max_args = 300\nnonsense\n", ".conf:2: invalid line")
+        reload(node, "max_args = 300\nmax_request_bytes = 512m\nmax_queue_bytes = 1g\n", "must be at least max_request_bytes")
         expect(values() == b"200 256m 7 8000" and "sesame" not in node.log_text(), "it runs with %s", values())
         reload(node, "log_level = error\n", "audit   reload: changed max_args, log_level")
         expect(values() == b"65536 256m 7 8000", "a line that was removed: %s", values())
         reload(node, "requirepass = sesame\n", "changed requirepass")
-        reload(node, "", "only a restart changes requirepass")
+        reload(node, "", "a restart is required to change requirepass")
         expect("NOAUTH" in refusal(node, "GET", "k") and node.call("AUTH", "sesame") == "OK", "the password")
 
 

@@ -40,3 +40,13 @@ def test_config_rewrite_names_the_file() -> None:
         error = refusal(node, "CONFIG", "REWRITE")
         expect(error.startswith("ERR Holdfast does not rewrite %s: edit the file" % path), "with a file: %s", error)
         expect(read(path) == text, "the file has changed")
+
+
+def test_a_changed_max_value_bytes_limits_growing_values() -> None:
+    with Cluster(1, max_value_bytes=1000) as c:
+        node = c.nodes[0]
+        node.call("CONFIG", "SET", "max_value_bytes", 100)
+        node.call("APPEND", "k", "x" * 60)
+        expect(refusal(node, "APPEND", "k", "x" * 60) != "", "APPEND ignores the lower limit")
+        node.call("CONFIG", "SET", "max_value_bytes", 2000)
+        expect(node.call("APPEND", "k", "x" * 1500) == 1560, "APPEND ignores the higher limit")

@@ -73,7 +73,7 @@ def test_a_node_refuses_clients():
     with TlsCluster(1, tls_listen="127.0.0.1:%d" % port, tls_client_certs="yes") as c:
         for stem in [None, c.authority.expired(c.user), Authority(c.dir + "/foreign").user("app")]:
             expect(not is_served(port, c.authority.context(stem)), "%s was served", stem)
-        run(HOLDFAST, "-n", "127.0.0.1:%d" % port, "-t", 30, "set", "k", "v", status=5, says="takes TLS only")
+        run(HOLDFAST, "-n", "127.0.0.1:%d" % port, "-t", 30, "set", "k", "v", status=5, says="accepts TLS only")
         run("openssl", "s_client", "-connect", "127.0.0.1:%d" % port, "-tls1_1", "-cipher", "ALL:@SECLEVEL=0", status=1, says="alert protocol version")
         expect(c.nodes[0].info()["tls_failures"] == "5", "each is counted")
         c.context.maximum_version = ssl.TLSVersion.TLSv1_2
@@ -129,7 +129,7 @@ def test_half_handshakes_are_bounded_in_number_and_time():
         for s in halves[:100]:
             s.sendall(b"\x16\x03\x01\x02\x00\x01")
         node.resume()
-        wait_for(lambda: "handshakes are under way" in node.log_text(), 20, "one too many")
+        wait_for(lambda: "too many TLS handshakes" in node.log_text(), 20, "one too many")
         expect(w.call("INCR", "n") == 1, "who is there is served")
         expect(all(s.recv(1) == b"" for s in halves), "all are closed")
         expect(w.call("INCR", "n") == 2 and is_served(node.port, c.context), "afterwards")
@@ -150,9 +150,9 @@ def test_certificates_are_read_again():
         first = end()
         expect("certificate" not in c.holdfast("status", status=None), "a warning 100 days ahead")
         node.process.send_signal(signal.SIGHUP)
-        wait_for(lambda: "were read again" in node.log_text(), 20, "SIGHUP")
-        bad = {"has expired": c.authority.expired(node.stem), "is node 2's": c.authority.node(2), "names no node": c.user,
-               "refused by peers": Authority(c.dir + "/foreign").node(1)}
+        wait_for(lambda: "reloaded certificates" in node.log_text(), 20, "SIGHUP")
+        bad = {"has expired": c.authority.expired(node.stem), "is node 2's": c.authority.node(2), "does not identify a node": c.user,
+               "rejected by peers": Authority(c.dir + "/foreign").node(1)}
         for why, stem in bad.items():
             for ending in ".crt", ".key":
                 os.rename(shutil.copy(stem + ending, c.dir + "/next"), node.stem + ending)
@@ -163,7 +163,7 @@ def test_certificates_are_read_again():
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=c.context))
         with opener.open("https://127.0.0.1:%d/metrics" % port) as page:
             expect(b"holdfast_tls_expires_timestamp_seconds %d\n" % end() in page.read(), "the metric")
-        c.holdfast("status", status=1, says="the certificate of n1 ends on")
+        c.holdfast("status", status=1, says="the certificate of n1 expires on")
         expect(before.call("PING") == "PONG", "a connection from before")
 
 
@@ -171,17 +171,17 @@ def test_mistakes_are_named():
     with contextlib.closing(TlsCluster(1)) as c:
         node, folder = c.nodes[0], c.authority.dir
         expect(os.stat(node.stem + ".key").st_mode & 0o77 == 0, "others may read the key")
-        run(HOLDFAST, "cert", "authority", folder, status=8, says="has an authority already")
+        run(HOLDFAST, "cert", "authority", folder, status=8, says="already contains a CA")
         run(HOLDFAST, "cert", "user", c.dir, "app", status=8, says="ca.crt: No such file")
         for words in [("node", folder, 0, "a"), ("node", folder, 2, "a,URI:urn:holdfast:node:3"), ("user", folder, "../ca")]:
-            run(HOLDFAST, "cert", *words, status=2, says="is not")
-        for says, settings in {"is not the certificate's key": dict(tls_key_file=c.user + ".key"), "No such file": dict(tls_cert_file=folder + "/no"),
-                               "is not no, accept": dict(peer_tls="yes"), "needs tls_ca_file": dict(peer_tls="send", tls_ca_file=None),
-                               "needs tls_only": dict(tls_client_certs="yes"), "needs peer_secret_file": dict(peer_secret_use="require"),
+            run(HOLDFAST, "cert", *words, status=2, says="invalid ")
+        for says, settings in {"is not the certificate's private key": dict(tls_key_file=c.user + ".key"), "No such file": dict(tls_cert_file=folder + "/no"),
+                               "expected no, accept": dict(peer_tls="yes"), "needs tls_ca_file": dict(peer_tls="send", tls_ca_file=None),
+                               "needs tls_only": dict(tls_client_certs="yes"), "requires a secret: set peer_secret_file": dict(peer_secret_use="require"),
                                "is node 2's": dict(c.authority.settings(c.authority.node(2)), peer_tls="require")}.items():
             run(*node.arguments(**settings), status=1, says=says)
             run(*node.arguments(**settings), "--check", status=1, says=says)
-        run(*node.arguments(tls_key_file=None), status=1, says="no key file is named")
+        run(*node.arguments(tls_key_file=None), status=1, says="no key file is set")
         run(*node.arguments(**c.authority.settings(folder + "/node-2"), peer_tls="require", node_id=None, members=None), "--check")
 
 
@@ -234,6 +234,6 @@ def test_import_from_a_redis_with_tls():
             stack.callback(server.kill)
             with wait_for(lambda: TlsWire(port, theirs.context()), 20, "Redis") as w:
                 w.call("SET", "k", "v")
-            c.holdfast("import", url, status=8, says="its certificate is refused")
+            c.holdfast("import", url, status=8, says="the remote certificate was rejected")
             c.holdfast("import", url, REDIS_CA=theirs.ca)
         expect(c.nodes[0].call("GET", "k") == b"v", "the key")

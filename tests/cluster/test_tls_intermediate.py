@@ -72,11 +72,11 @@ def test_peers_check_and_reload():
         outsider = c.sibling.node(3)
         run(*third.arguments(), "--check")
         files = dict(tls_cert_file=outsider + ".crt", tls_key_file=outsider + ".key")
-        run(*third.arguments(**files), "--check", status=1, says="would be refused by peers")
+        run(*third.arguments(**files), "--check", status=1, says="would be rejected by peers")
 
         third.kill()
         third.start(tls_ca_file=c.root.ca, **files)
-        wait_for(lambda: "certificate is refused" in first.log_text(), 20, "the peer of the sibling CA to be rejected")
+        wait_for(lambda: "certificate was rejected" in first.log_text(), 20, "the peer of the sibling CA to be rejected")
         expect(first.peers_linked() == 1, "the peer of the sibling CA is linked")
 
         both = c.dir + "/both.crt"

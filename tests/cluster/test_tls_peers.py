@@ -60,7 +60,7 @@ def first_alone(**settings):
 
 def not_node_3(c):
     return {"expired": c.authority.expired(c.nodes[2].stem), "unable to get local issuer": Authority(c.dir + "/foreign").node(3),
-            "is node 2's, not node 3's": c.nodes[1].stem, "purpose": c.authority.user("node-3")}
+            "is for node 2, not node 3": c.nodes[1].stem, "purpose": c.authority.user("node-3")}
 
 
 def test_who_dials_is_answered_only_with_its_own_certificate():
@@ -137,7 +137,7 @@ def test_the_secret_is_needed_and_can_be_changed():
         with socket.create_server((second.peer_host, second.peer_port)) as server:
             server.settimeout(WAIT_S)
             expect(exchange(server.accept()[0], stranger, b"", server_side=True) is None, "a certificate passed for the secret")
-        for text, says in [("short\n", "16 to 512 bytes, not 5"), ("\n", "has no secret"), (OLD * 3, "more than 2")]:
+        for text, says in [("short\n", "16 to 512 bytes, not 5"), ("\n", "contains no secret"), (OLD * 3, "more than 2")]:
             secrets[1].write_text(text)
             run(*second.arguments(), "--check", status=1, says=says, **second.environment)
         secrets[1].write_text(NEW)
@@ -155,7 +155,7 @@ def test_a_node_joins_under_the_id_of_its_certificate():
         c.followers()[0].call("SET", "large", value)
         new = TlsJoiner(c, 7)
         c.nodes.append(new)
-        expect(new.join(c.nodes[0], node_id=3).wait_exit() == 1 and "is node 7's, and this is node 3" in new.log_text(), "under another id")
+        expect(new.join(c.nodes[0], node_id=3).wait_exit() == 1 and "was issued for node 7, but this is node 3" in new.log_text(), "under another id")
         expect(c.nodes[0].info()["members"] == "2", "it was taken in all the same")
         new.join(c.nodes[0])
         wait_for(lambda: "voter=1" in c.nodes[0].info().get("member_7", ""), 30, "its vote")

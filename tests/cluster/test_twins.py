@@ -49,7 +49,7 @@ def intrude(c, node):
     node.start(data_dir=node.dir + ".first")
 
     def has_met_twin(n, other):
-        return not n.alive() or "refused: " in n.info().get("unlinked_%d" % other.id, "")
+        return not n.alive() or "rejected by the peer: " in n.info().get("unlinked_%d" % other.id, "")
     for n in c.nodes:
         if n is not node:
             wait_for(lambda: has_met_twin(n, node) and has_met_twin(node, n), 10, "rejections between %s and the twin" % n)
@@ -91,7 +91,7 @@ def test_a_twin_at_a_members_address_harms_neither_cluster():
         for n in c.nodes:
             expect("belong to different clusters" in n.log_text(), "the log of %s does not report the twin", n)
         said = holdfast(c, "--nodes", member.address(), "status", status=CLI_NO)
-        expect("a node of another cluster uses the id or the address of n3" in said, "status: %s", said)
+        expect("a node of another cluster uses the ID or the address of n3" in said, "status: %s", said)
         holdfast(c, "check", status=CLI_NO, says="belong to different clusters")
         holdfast(c, "backup", "mixed.db", status=5, says="belong to different clusters")
         identities = [n["cluster_identity"] for n in answer(c, "status", status=CLI_NO)["nodes"]]
@@ -110,7 +110,7 @@ def test_a_twin_that_dials_a_new_node_does_not_disturb_its_bootstrap():
         early = c.nodes[2].start()
         try:
             twin.start(data_dir=c.nodes[0].dir + ".first")
-            wait_for(lambda: "another data directory" in twin.info().get("unlinked_3", ""), 10, "the twin to reach the new node")
+            wait_for(lambda: "has on record" in twin.info().get("unlinked_3", ""), 10, "the twin to reach the new node")
             for n in c.nodes[:2]:
                 n.start()
             c.wait_ready()
@@ -159,7 +159,7 @@ def test_one_peer_with_wrong_records_evicts_nobody():
         for n in c.nodes:
             n.start()
         for n in c.nodes[:2]:
-            wait_for(lambda: "refused: " in n.info().get("unlinked_3", ""), 10, "the rejection of %s" % n)
+            wait_for(lambda: "rejected by the peer: " in n.info().get("unlinked_3", ""), 10, "the rejection of %s" % n)
             wait_for(lambda: n.call("SET", "k", "v") == "OK", 10, "a write at %s" % n)
 
 
@@ -183,7 +183,7 @@ def test_a_rollback_that_only_the_leader_sees_keeps_the_node_from_voting():
         expect("lost or rolled back" in node.info()["readyz"], "readyz: %s", node.info()["readyz"])
         holdfast(c, "status", status=CLI_NO, says="n%d does not vote" % node.id)
         for first in (node, other, leader):  # The disputed node knows no leader, so its own view of the cluster is wrong.
-            holdfast(c, "--nodes", first.address() + "," + c.addresses(), "drain", other.id, status=5, says="would stand still")
+            holdfast(c, "--nodes", first.address() + "," + c.addresses(), "drain", other.id, status=5, says="would lose its quorum")
 
 
 def test_the_state_file_of_a_twin_is_rejected():
@@ -229,7 +229,7 @@ def check_backups_survive(c):
 
 
 def expect_plan_refused(c, *sources):
-    said = holdfast(c, "recover", "plan", *sources, status=None, says="are of different clusters")
+    said = holdfast(c, "recover", "plan", *sources, status=None, says="belong to different clusters")
     expect("Best:" not in said, "it has chosen one: %s", said)
 
 
@@ -355,6 +355,6 @@ def test_drain_does_not_take_the_leader_of_another_listed_cluster():
         for n in c.nodes[1:]:
             n.kill()
         wait_for(lambda: node.info()["leaderless_ms"] != "0", 10, "the node to lose its leader")
-        holdfast(c, "--nodes", node.address() + "," + other.addresses(), "drain", node.id, says=node.address() + " has ended")
+        holdfast(c, "--nodes", node.address() + "," + other.addresses(), "drain", node.id, says=node.address() + " has exited")
         expect(node.wait_exit() == 0, "the node was not drained")
         expect(other.nodes[0].call("SET", "k", "v") == "OK", "the other cluster does not serve")

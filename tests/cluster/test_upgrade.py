@@ -195,7 +195,7 @@ def refuse_to_roll_back(version):
         late = c.newcomer(4)
         late.prefix = prefix
         late.join(c.wait_ready())
-        wait_for(lambda: "runs a version from before that: upgrade it" in late.log_text(), 15, "an old node to be told")
+        wait_for(lambda: "does not support; upgrade that node" in late.log_text(), 15, "an old node to be told")
 
 
 def test_no_way_back_to_0_1():

@@ -6,7 +6,7 @@ set -euo pipefail
 self=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/layers.sh
 
 # room | the libraries it may use | the rooms it may include. Each folder with C in it is a room, and a library of
-# CMakeLists.txt; docs/ARCHITECTURE.md says what lives there.
+# CMakeLists.txt; docs/internals/architecture.md says what lives there.
 rooms='
 store/bytes    |                               |
 store/thread   |                               |

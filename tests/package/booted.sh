@@ -57,7 +57,7 @@ echo '--- Reload'
 printf '%s\n' 'max_clients = 77' 'cache_bytes = 8m' >>/etc/holdfast/holdfast-1.conf
 systemctl reload holdfast@1
 eventually says ' audit .*changed max_clients' journalctl -u holdfast@1 -p notice..notice
-says 'only a restart changes cache_bytes' journalctl -u holdfast@1 -p warning..warning
+says 'a restart is required to change cache_bytes' journalctl -u holdfast@1 -p warning..warning
 says 'NOAUTH|password' env -u HOLDFAST_PASSWORD holdfast --timeout 2m --nodes 127.0.0.1:7401 get k
 echo nonsense >>/etc/holdfast/holdfast-1.conf
 fails systemctl reload holdfast@1
@@ -77,7 +77,7 @@ systemctl stop holdfast@3
 LC_ALL=C sed -i s/as-written/as-damaged/g /var/lib/holdfast-3/state.db
 systemctl start holdfast@3
 ask check || true # Finds it.
-eventually says 'starting again' journalctl -u holdfast@3
+eventually says 'restarting to resync' journalctl -u holdfast@3
 eventually ask check
 is holdfast@3 NRestarts 0
 ask drain --force 3

@@ -503,6 +503,12 @@ uint64_t node_level_holder(const struct node *n)
     return 0;
 }
 
+void node_limit_values(struct node *n, size_t bytes)
+{
+    (void)n;
+    (void)bytes;
+}
+
 void node_limit_level(struct node *n, unsigned most)
 {
     (void)n;
