@@ -2,6 +2,7 @@
  * Inside ONCE a session may be written as "-": it is ONCE's own, which its client need not know. */
 #include "node/commands/commands_internal.h"
 #include "store/ops/lock.h"
+#include "store/ops/op_table.h"
 #include <string.h>
 
 /* The session at argv[i] as the next number. */
@@ -151,6 +152,8 @@ static int encode_guard(struct encoding *e)
         return encode_refuse(e, REPLY_TOKEN);
     if (encode_nested(e, 3, &buf, &op) != 0)
         return -1;
+    if (op_is((uint8_t)op, TRAIT_ALONE))
+        return encode_refuse(e, REPLY_NOT_NESTED, "session", e->row->name);
     encode_arg(e, bytes_at(buf.base, buf.len));
     if (put_name(e, 1) != 0)
         return -1;

@@ -35,6 +35,7 @@ def test_a_refusal_names_its_limit():
                 (("LCS", "text", "text"), "ERR", "<= 16777216"),
                 (("LOCK", "INFO", "n" * 513), "ERR", "512 bytes long, not 513"),
                 (("LOCK", "ACQUIRE", "l", 1, "MAXHOLD", 0), "ERR", "MAXHOLD must be from 1 to"),
+                (("GUARD", "l", 1, "SESSION", "CLOSE", 1), "ERR", "'session' cannot be used inside 'guard'"),
                 (("CLIENT", "SETNAME", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
                 (("CLIENT", "SETINFO", "lib-ver", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
                 (("HELLO", 2, "SETNAME", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
