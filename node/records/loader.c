@@ -343,7 +343,7 @@ static bool has_staged_at_most(struct loader *l, uint64_t n)
                                 job_fail(l->job, JOB_BUSY,
                                          "the staging databases, which are marked by the key " STAGED_KEY
                                          ", hold %" PRIu64 " keys from an interrupted restore or from other clients: "
-                                                           "use --replace to delete all keys in those databases",
+                                         "use --replace to delete all keys in those databases",
                                          (uint64_t)l->reply->n - n));
 }
 

@@ -151,7 +151,7 @@ def test_certificates_are_read_again():
         expect("certificate" not in c.holdfast("status", status=None), "a warning 100 days ahead")
         node.process.send_signal(signal.SIGHUP)
         wait_for(lambda: "reloaded certificates" in node.log_text(), 20, "SIGHUP")
-        bad = {"has expired": c.authority.expired(node.stem), "is node 2's": c.authority.node(2), "does not identify a node": c.user,
+        bad = {"has expired": c.authority.expired(node.stem), "was issued for node 2": c.authority.node(2), "does not identify a node": c.user,
                "rejected by peers": Authority(c.dir + "/foreign").node(1)}
         for why, stem in bad.items():
             for ending in ".crt", ".key":
@@ -178,7 +178,7 @@ def test_mistakes_are_named():
         for says, settings in {"is not the certificate's private key": dict(tls_key_file=c.user + ".key"), "No such file": dict(tls_cert_file=folder + "/no"),
                                "expected no, accept": dict(peer_tls="yes"), "needs tls_ca_file": dict(peer_tls="send", tls_ca_file=None),
                                "needs tls_only": dict(tls_client_certs="yes"), "requires a secret: set peer_secret_file": dict(peer_secret_use="require"),
-                               "is node 2's": dict(c.authority.settings(c.authority.node(2)), peer_tls="require")}.items():
+                               "was issued for node 2": dict(c.authority.settings(c.authority.node(2)), peer_tls="require")}.items():
             run(*node.arguments(**settings), status=1, says=says)
             run(*node.arguments(**settings), "--check", status=1, says=says)
         run(*node.arguments(tls_key_file=None), status=1, says="no key file is set")

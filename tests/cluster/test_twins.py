@@ -314,7 +314,7 @@ def test_running_watchers_notice_a_replacement_that_has_passed_their_revision():
                     watcher.send_signal(signal.SIGCONT)
             for watcher in script, tool:
                 said = watcher.stdout.readline()
-                expect("the cluster has been replaced" in said, "%s printed %s", watcher.args[0], said)
+                expect("replaced" in said and "read the keys again" in said.lower(), "%s printed %s", watcher.args[0], said)
         expect(tool.returncode == 5, "holdfast watch ended with %s", tool.returncode)
 
 
