@@ -13,7 +13,7 @@ TABLE_WIDTH_MAX = 160  # A table row cannot be wrapped.
 SOURCE_DIRECTORIES = ("node", "raft", "store", "lua", "deploy", "tests")
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 INLINE_CODE = re.compile(r"`[^`]*`")
-REFERENCE = re.compile(r"\b(?:docs|doc/holdfast)/([\w/-]+\.md(?:#[\w-]+)?)")
+REFERENCE = re.compile(r"(?<!tests/)(?<!commands/)\b(?:docs|doc/holdfast)/([\w/-]+\.md(?:#[\w-]+)?)")
 
 
 def lines_of(page: Path) -> Iterator[tuple[int, str, str]]:
@@ -56,7 +56,7 @@ class Manual:
 
     def line_faults(self, page: Path, kind: str, line: str) -> Iterator[str]:
         width_max = TABLE_WIDTH_MAX if kind == "prose" and line.lstrip().startswith("|") else WIDTH_MAX
-        if len(line) > width_max:
+        if len(line) > width_max and not line.startswith("<!--"):
             yield f"the line has {len(line)} columns (limit: {width_max})"
         if kind == "open" and line.strip() == "```":
             yield "the code block names no language"

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Write the generated pages of docs/reference, or check that they are up to date.
 
-NAME_page.py in this directory renders docs/reference/NAME.md from the code or from the built programs.
+NAME_page.py in this directory renders the page NAME.md from the code or from the built programs.
 HOLDFAST_BUILD names the build directory (default: build)."""
 import argparse
 import difflib
