@@ -2,6 +2,7 @@
 local core = require "state.core"
 
 local error, next, setmetatable, tonumber, tostring, type = error, next, setmetatable, tonumber, tostring, type
+local getmetatable = getmetatable
 local concat, sort = table.concat, table.sort
 local format, gsub, sub = string.format, string.gsub, string.sub
 local getinfo = debug.getinfo
@@ -134,6 +135,10 @@ end
 local function check_fields(name, options, n, known)
   for field in next, options do
     if not known[field] then
+      local meta = getmetatable(options)
+      if known.lock and type(meta) == "table" and meta.__name == "holdfast.Lock" then
+        bad_argument(n, name, "options expected, got a lock; to fence the write, pass { lock = lock }")
+      end
       bad_argument(n, name, unknown_option(field, known))
     end
   end
