@@ -604,7 +604,7 @@ local function bind_locks(state, conn)
   ---
   --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
   --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
-  --- `nil, "Function execution failed: ..."` without a code.
+  --- `nil, "Function execution failed: ..."` without a code, even if the lock was lost.
   ---
   --- ```text
   --- state.with_lock(name, fn [, options])
