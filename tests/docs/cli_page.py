@@ -1,27 +1,17 @@
 """Render docs/reference/cli.md from `holdfast help`. The text is in node/ctl: commands.c, options.c, help.c and the
 tables of subcommands."""
 import re
-import textwrap
 
 import generate
 from help_pages import INTRODUCTION, Item, Page, command_groups, pages_of, read_page
+from layout import fenced, list_item, wrap
 
-WIDTH = 100
 # Quoted text, options, and the names of variables and settings are set as code.
 CODE = re.compile(r"(?<!\w)'([^']+)'(?!\w)|((?<![\w-])--[a-z][a-z-]*|\b[A-Za-z]+(?:_[A-Za-z]+)+\b)")
 
 
-def wrap(text: str, bullet: str = "") -> str:
-    return textwrap.fill(text, WIDTH, initial_indent=bullet, subsequent_indent=" " * len(bullet),
-                         break_long_words=False, break_on_hyphens=False)
-
-
 def inline(text: str) -> str:
     return CODE.sub(lambda found: f"`{found[1] or found[2]}`", text)
-
-
-def fenced(language: str, lines: list[str]) -> str:
-    return "\n".join([f"```{language}", *lines, "```"])
 
 
 def prose(items: list[Item]) -> str:
@@ -29,7 +19,7 @@ def prose(items: list[Item]) -> str:
     text = ""
     for previous, item in zip([Item("", "")] + items, items):
         if item.term:
-            text += ("\n" if previous.term else "\n\n") + wrap(f"`{item.term}`: {inline(item.text)}", "- ")
+            text += ("\n" if previous.term else "\n\n") + list_item(f"`{item.term}`: {inline(item.text)}")
         elif not item.text.startswith("Run 'holdfast help"):
             text += "\n\n" + wrap(inline(item.text))
     return text.strip()
@@ -51,14 +41,14 @@ def section(page: Page, parent: Page) -> str:
         if not page.terms(heading):
             raise ValueError(f"'holdfast help {name}' has nothing under '{heading}'")
     examples = [line for line in page.terms("Examples") if not any(f"{name} {verb}" in line for verb in verbs)]
-    parts = [f"{'#' * (2 + len(page.words))} holdfast {name}", fenced("text", page.usage),
+    parts = [f"{'#' * (2 + len(page.words))} holdfast {name}", fenced("text", "\n".join(page.usage)),
              prose(page.sections[INTRODUCTION])]
     if verbs:
         parts.append(index("Subcommand", page.sections["Subcommands"], name))
     if "Options" in page.sections:
         parts += ["Options:", prose(page.sections["Options"])]
     if examples:
-        parts += ["Examples:" if len(examples) > 1 else "Example:", fenced("sh", examples)]
+        parts += ["Examples:" if len(examples) > 1 else "Example:", fenced("sh", "\n".join(examples))]
     if page is parent or page.sections["Exit status"] != parent.sections["Exit status"]:
         parts += ["Exit status:", prose(page.sections["Exit status"])]
     return "\n\n".join(parts)
@@ -87,7 +77,7 @@ def render() -> str:
     overview = read_page()
     groups = command_groups(overview)
     text: str = generate.template("cli").format(
-        usage=fenced("text", overview.usage),
+        usage=fenced("text", "\n".join(overview.usage)),
         index="\n\n".join(index(group, overview.sections[group]) for group in groups),
         options=prose(overview.sections["Global options"]),
         environment=prose(overview.sections["Environment"]),

@@ -2,20 +2,18 @@
 
 Summaries, syntax, complexity and ACL categories come from a running node. Descriptions and examples come from
 node/commands/docs (see command_entries.py)."""
-import textwrap
 from dataclasses import dataclass
 from typing import Any
 
 import generate
 from cluster import Cluster
 from command_entries import SOURCES, VARIABLE, Entry, Section, read_sections
+from layout import GLUE, WIDTH, fenced, list_item, wrap
 
-COLUMNS = 100
 # The files of node/commands/docs, in the order of the page.
 OWN_SECTIONS = ["sessions", "locks", "typed", "watching", "limits", "members", "maintenance"]
 REDIS_SECTIONS = ["strings", "lists", "hashes", "keys", "expiry", "transactions", "scripting", "pubsub", "connection",
                   "acl", "server", "sentinel", "cluster"]
-GLUE = "\0"  # A space at which a line must not break.
 
 
 @dataclass
@@ -87,11 +85,6 @@ def check_complete(sections: dict[str, Section], commands: dict[str, Command]) -
             raise ValueError(f"the entry of {entry.name} in {SOURCES} does not describe its reply")
 
 
-def wrap(text: str, indent: str = "") -> str:
-    lines = textwrap.wrap(text, COLUMNS, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
-    return "\n".join(lines).replace(GLUE, " ")
-
-
 def link(title: str) -> str:
     return f"[{title.replace(' ', GLUE)}](#{title.lower().replace(' ', '-')})"
 
@@ -102,21 +95,21 @@ def format_syntax(syntax: str) -> str:
     for character in syntax:
         depth += (character in "[(") - (character in "])")
         glued += GLUE if character == " " and depth > 0 else character
-    fits = all(len(word) <= COLUMNS - 4 for word in glued.split(" "))
-    return wrap(glued if fits else syntax, "    ")
+    fits = all(len(word) <= WIDTH - 4 for word in glued.split(" "))
+    return wrap(glued if fits else syntax, rest="    ")
 
 
 def format_entry(entry: Entry, command: Command, commands: dict[str, Command]) -> str:
     blocks = [f"### {entry.name}", f"{command.summary}."]
     if command.subcommands:
         blocks += [entry.description,
-                   "\n".join(wrap(f"- {link(sub)}: {commands[sub].summary}.", "  ") for sub in command.subcommands),
+                   "\n".join(list_item(f"{link(sub)}: {commands[sub].summary}.") for sub in command.subcommands),
                    f"`{entry.name} HELP` lists the subcommands with their syntax:"]
     else:
         categories = ", ".join(f"`{category}`" for category in command.categories)
-        blocks += [f"```text\n{format_syntax(command.syntax)}\n```", entry.description,
+        blocks += [fenced("text", format_syntax(command.syntax)), entry.description,
                    wrap(f"**Complexity:** {command.complexity}. **ACL{GLUE}categories:** {categories}.")]
-    blocks.append("```text\n" + VARIABLE.sub(r"\1", entry.example) + "\n```")
+    blocks.append(fenced("text", VARIABLE.sub(r"\1", entry.example)))
     return "\n\n".join(filter(None, blocks))
 
 
@@ -131,7 +124,7 @@ def format_index(sections: list[Section], commands: dict[str, Command], with_sub
     for section in sections:
         names = [entry.name for entry in section.entries]
         shown = [name for name in names if (not commands[name].subcommands if with_subcommands else " " not in name)]
-        lines.append(wrap(f"- **{link(section.title)}:** {', '.join(map(link, shown))}", "  "))
+        lines.append(list_item(f"**{link(section.title)}:** {', '.join(map(link, shown))}"))
     return "\n".join(lines)
 
 

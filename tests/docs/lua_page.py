@@ -12,20 +12,18 @@ lua_annotations.py describes the annotations. A line of the template can be one 
 import os
 import re
 import subprocess
-import textwrap
 
+import layout
 from cluster import BUILD
 from generate import HERE, TOP, template
 from lua_annotations import OLDER, Function, Item, Module, Undocumented, read_module
 
-WIDTH = 100
 DIRECTIVE = re.compile(r"^\{\{(\w+)(.*)\}\}$", re.MULTILINE)
 CLASS = re.compile(r"holdfast\.\w+")
 # The conventions describe these types, so a parameter of such a type needs no description.
 CONVENTIONAL = {"holdfast.Key", "holdfast.Value", "holdfast.Fence"}
 TYPE_NAMES = {"holdfast.Key": "string", "holdfast.Value": "any value", "holdfast.Lock": "lock object",
               "string[]": "array of strings"}
-GLUE = "\0"  # Replaces a space at which no line may break.
 
 
 def exported_functions() -> set[str]:
@@ -34,9 +32,9 @@ def exported_functions() -> set[str]:
 
 
 def wrap(text: str, first: str = "", rest: str = "") -> str:
-    glued = re.sub(r"`[^`]*`", lambda span: span[0].replace(" ", GLUE), " ".join(text.split()))
-    return textwrap.fill(glued, WIDTH, initial_indent=first, subsequent_indent=rest, break_long_words=False,
-                         break_on_hyphens=False).replace(GLUE, " ")
+    """Wrap a paragraph without breaking its inline code."""
+    glued = re.sub(r"`[^`]*`", lambda span: span[0].replace(" ", layout.GLUE), " ".join(text.split()))
+    return layout.wrap(glued, first, rest)
 
 
 def reflow(markdown: str) -> str:

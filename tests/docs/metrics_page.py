@@ -3,13 +3,13 @@
 The comment at the top of each of those files says how to document a metric or a field. This module reads the source,
 because some fields appear only during a failure. It then checks the result against what a running node reports."""
 import re
-import textwrap
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 import generate
 from cluster import Cluster, free_ports
+from layout import wrap
 
 STRING = r'(?:"(?:[^"\\]|\\.)*"\s*)+'
 COMMENT = r"/\*\*\s(?P<comment>(?:(?!\*/).)*?)\s*\*/"
@@ -154,7 +154,7 @@ def check_info(sections: dict[str, tuple[str, list[Table]]], info: str) -> None:
 
 
 def render_section(name: str, description: str, tables: list[Table]) -> str:
-    lines = [f"### INFO {name}", "", textwrap.fill(description, 100)]
+    lines = [f"### INFO {name}", "", wrap(description)]
     for table in tables:
         lines += ["", f"#### {table.heading}"] if table.heading else []
         lines += ["", row("field", "description"), row("---", "---")]

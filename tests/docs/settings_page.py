@@ -3,11 +3,11 @@
 To document a setting, describe it in its row in node/settings/config.c, and add it to deploy/holdfast.conf."""
 import re
 import subprocess
-import textwrap
 from dataclasses import dataclass
 
 import generate
 from cluster import HOLDFASTD
+from layout import list_item, wrap
 
 ENTRY = re.compile(r"^  --([a-z0-9-]+) (\S+)\n((?: {8}.*\n)*)", re.M)
 FACTS = re.compile(r"(.+\.) \(default: (.+?)(?:; range: (.+?))?(; live)?\)")
@@ -66,10 +66,6 @@ def markdown(text: str) -> str:
     return re.sub(rf"(?<!\w)'([^']+)'(?!\w)|{code}", lambda m: f"`{m[1] or m[0]}`", text)
 
 
-def wrap(text: str) -> str:
-    return textwrap.fill(text, 100, break_long_words=False, break_on_hyphens=False)
-
-
 def render_setting(s: Setting) -> str:
     default = markdown(s.default) if " " in s.default or s.default == "none" else f"`{s.default}`"
     limits = ", from `{}` to `{}`".format(*s.range.split(" to ")) if s.range else ""
@@ -79,9 +75,9 @@ def render_setting(s: Setting) -> str:
 
 
 def render_index(groups: dict[str, list[Setting]]) -> str:
-    items = (f"- **{heading}:** " + ", ".join(f"[`{s.name}`](#{s.name})" for s in settings)
+    items = (f"**{heading}:** " + ", ".join(f"[`{s.name}`](#{s.name})" for s in settings)
              for heading, settings in groups.items())
-    return "\n".join(textwrap.fill(item, 100, subsequent_indent="  ") for item in items)
+    return "\n".join(map(list_item, items))
 
 
 def render_parameters() -> tuple[str, str]:
