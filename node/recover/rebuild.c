@@ -214,7 +214,7 @@ static void on_disk_failure(void *ctx, const char *why)
 
 static bool sync_directory(struct rebuild *b, struct io *io)
 {
-    return io->ops->sync_dir(io) == 0 || failed(b, "cannot sync", b->into);
+    return io->ops->sync_dir(io) == 0 || failed(b, "cannot fsync", b->into);
 }
 
 static bool build(struct rebuild *b, struct io *io)
