@@ -13,6 +13,7 @@
 #include "node/conn/server.h"
 #include "node/logging/exit.h"
 #include "node/logging/log.h"
+#include "node/member/join.h"
 #include "node/member/node.h"
 #include "node/monitor/http.h"
 #include "node/page/page.h"
@@ -115,7 +116,7 @@ static void drain(struct daemon *d, const char *why)
     if (d->draining)
         return;
     d->draining = true;
-    log_info("%s: shutting down; rejecting new clients and finishing requests in flight", why);
+    log_info("%s: shutting down; rejecting new clients", why);
     server_stop_listening(d->server);
     node_drain(d->node, on_drained, d);
 }
@@ -272,9 +273,14 @@ static void fill_standard_files(void)
     close(fd);
 }
 
-/* 0: the data directory will tell. */
+/* Returns the ID that the node would start with, or 0 if that is not known before startup. A node that joined takes its
+ * ID from the data directory and ignores node_id, which may still name the node that it replaced. */
 static uint64_t certain_id(const struct config *config)
 {
+    struct join join;
+    char ignored[256];
+    if (join_load(config->data_dir, &join, ignored) == 1)
+        return join.node_id;
     return config->node_id_is_guessed || config->auto_join ? 0 : config->node_id;
 }
 

@@ -60,7 +60,9 @@ static int check_node(uint64_t named, uint64_t id, char why[TLS_WHY_MAX])
 {
     if (named == 0 || id == 0 || named == id)
         return 0;
-    snprintf(why, TLS_WHY_MAX, "the certificate %.150s was issued for node %llu, but this is node %llu",
+    snprintf(why, TLS_WHY_MAX,
+             "the certificate %.110s was issued for node %llu, but this is node %llu: check tls_cert_file, node_id and "
+             "data_dir",
              trust.paths[FILE_CERT], (unsigned long long)named, (unsigned long long)id);
     return -1;
 }

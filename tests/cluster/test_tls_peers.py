@@ -162,6 +162,10 @@ def test_a_node_joins_under_the_id_of_its_certificate():
         c.wait_ready()
         expect(new.call("GET", "large") == value, "the value")
         wait_for(lambda: c.holdfast("status", status=None).count(" follower ") == 2, 20, "status finds the others")
+        stale = dict(node_id=3, members=c.members() + ",3=" + new.peer_address(), join=None)  # As after a replacement.
+        run(*new.arguments(**stale), "--check")
+        run(*new.arguments(**stale, data_dir=new.dir + ".new"), "--check", status=1, says="for node 7, but this is node 3")
+        run(*new.arguments(**stale, **c.authority.settings(c.authority.node(3))), "--check", status=1, says="for node 3, but this is node 7")
         c.holdfast("backup", c.dir + "/backup.db")
         c.holdfast("member", "relocate", "--nodes", c.addresses())
         c.holdfast("drain", "n7", "--force")
