@@ -183,10 +183,21 @@ static enum ctl_exit ask_token(struct ctl *ctl, const char *ttl_s, struct resp_v
     return ctl_surprised();
 }
 
+/* Converts a TIME to whole seconds, rounding up. Other text is returned unchanged, for the node to reject. */
+static const char *in_seconds(const char *text, char ret[24])
+{
+    int64_t ms;
+    if (!options_duration(text, &ms))
+        return text;
+    snprintf(ret, 24, "%" PRId64, ms / 1000 + (ms % 1000 != 0));
+    return ret;
+}
+
 static enum ctl_exit member_token(struct ctl *ctl)
 {
     struct resp_value *reply;
-    enum ctl_exit status = ask_token(ctl, ctl->argc > 1 ? ctl->argv[1] : NULL, &reply);
+    char seconds[24];
+    enum ctl_exit status = ask_token(ctl, ctl->argc > 1 ? in_seconds(ctl->argv[1], seconds) : NULL, &reply);
     if (status != CTL_OK)
         return status;
     if (ctl->options->json)
@@ -214,7 +225,8 @@ static enum ctl_exit explain_replace(struct ctl *ctl, const char *old)
             "holdfast: there is no learner to replace n%s. Start a new node with an empty data directory:\n"
             "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT --join %s --join-token %s \\\n"
             "            --replace %s\n"
-            "The new node replaces n%s automatically when it has caught up. The token is valid for one hour.\n",
+            "The new node replaces n%s automatically when it has caught up. The token is valid for one hour.\n"
+            "If the cluster uses peer_tls, the new node needs a certificate for an unused node ID.\n",
             old, client_node(ctl->client), reply->bytes, old, old);
     resp_value_free(reply);
     return CTL_REFUSED;
@@ -270,11 +282,11 @@ const struct ctl_verb member_verbs[] = {
     {"list", "", 0, 0, member_list, .help = {
          .summary = "List the members with their roles and addresses",
          .examples = "holdfast member list"}},
-    {"token", "[SECONDS]", 0, 1, member_token, .help = {
+    {"token", "[TIME]", 0, 1, member_token, .help = {
          .summary = "Create a token with which a new node can join",
          .details = "Pass the token to 'holdfastd --join ADDRESS --join-token TOKEN'. Every member accepts it for "
-                    "SECONDS (default: 3600, at most 604800). Keep the token secret.",
-         .examples = "holdfast member token 600"}},
+                    "TIME (default: 1h, at most 7d). Keep the token secret.",
+         .examples = "holdfast member token 10m"}},
     {"add", "HOST:PORT", 1, 1, member_add, OPTION_DRY_RUN | OPTION_FORCE, .help = {
          .summary = "Add a node as a learner, by its peer address",
          .details = "A learner receives the log but does not vote. After adding the node, start it with a join token "

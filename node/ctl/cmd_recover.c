@@ -62,9 +62,13 @@ static void print_remains(const struct remains *r)
 
 static void print_plan(const struct plan *p)
 {
-    printf("Best: %s%s%s%s, up to index %" PRIu64 " of term %" PRIu64 ".\nMay be missing: %s.\n",
-           p->state != NULL ? "the state of " : "an empty state", p->state != NULL ? p->state->path : "",
-           p->log != NULL ? " with the log of " : "", p->log != NULL ? p->log->path : "", p->index, p->term, p->words);
+    if (p->state != NULL && p->state == p->log)
+        printf("Best: the state and the log of %s", p->state->path);
+    else
+        printf("Best: %s%s%s%s", p->state != NULL ? "the state of " : "an empty state",
+               p->state != NULL ? p->state->path : "", p->log != NULL ? " with the log of " : "",
+               p->log != NULL ? p->log->path : "");
+    printf(", up to index %" PRIu64 " of term %" PRIu64 ".\nMay be missing: %s.\n", p->index, p->term, p->words);
 }
 
 static void print_join(const char *id, const char *address)

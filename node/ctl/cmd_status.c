@@ -114,6 +114,8 @@ static void write_summary(const struct report *r, char *ret, size_t size)
     else if (r->followed_id != 0)
         snprintf(ret, size, "%d of %d nodes up, leader n%" PRId64 ", term %" PRId64, r->n_up, r->n_nodes - r->n_strays,
                  r->followed_id, r->followed_term);
+    else if (r->n_up == 0 && r->is_denied)
+        snprintf(ret, size, "status unknown: this client was denied access");
     else
         snprintf(ret, size, "%d of %d nodes up, no leader", r->n_up, r->n_nodes - r->n_strays);
 }

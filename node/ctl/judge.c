@@ -62,6 +62,17 @@ static bool any_differs_on_tls(const struct report *r)
     return false;
 }
 
+/* If TLS works with another node, HOLDFAST_CA is not the cause. A node at max_clients replies in plaintext. */
+static void advise_on_tls(struct report *r, const struct report_node *node)
+{
+    if (r->n_up > 0)
+        report_advise(r, "check that the node at %s is below max_clients, and has a valid certificate for that host",
+                      node->address);
+    else
+        report_advise(r, "check that HOLDFAST_CA names the cluster's CA certificate (unset it if the nodes do not use "
+                         "TLS), and that the nodes' certificates are valid for the hosts in your node list");
+}
+
 static void judge_silent(struct report *r, const struct report_node *node)
 {
     char since[96] = "", words[32];
@@ -84,8 +95,7 @@ static void judge_silent(struct report *r, const struct report_node *node)
                              "HOLDFAST_PASSWORD");
     } else if (differs_on_tls(r, node)) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r, "check the certificates and HOLDFAST_CA: it must name the cluster's CA certificate, and must "
-                         "be unset if the nodes do not use TLS");
+        advise_on_tls(r, node);
     } else if (node->cause == CAUSE_LOADING) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         report_advise(r,
