@@ -99,7 +99,7 @@ static void put_server(struct facts *f)
     /** The pointer size in bits. */
     say(f, "arch_bits:%zu", 8 * sizeof(void *));
     constant(f, "multiplexing_api:epoll");
-    /** The process id. */
+    /** The process ID. */
     say(f, "process_id:%ld", (long)getpid());
     constant(f, "process_supervised:no");
     /** An identifier that changes with each startup. */
@@ -285,7 +285,7 @@ static void put_replication(struct facts *f)
             m->last_heard_ms / 1000);
     }
     constant(f, "master_failover_state:no-failover");
-    /** The cluster id, padded with zeros. */
+    /** The cluster ID, padded with zeros. */
     say(f, "master_replid:%.32s00000000", f->node.cluster_id);
     constant(f, "master_replid2:0000000000000000000000000000000000000000");
     /** The last log index that this node has applied. */
@@ -415,7 +415,7 @@ static void put_troubles(struct facts *f)
             say(f, "unlinked_%" PRIu64 ":%s", f->node.members[i].id, f->node.members[i].trouble);
     /** turned_away_<id>: `MS,REASON`: this node rejected that node's handshake MS milliseconds ago, and has not
      * accepted it since. */
-    /** other_cluster_<id>: `MS,REASON`: a node of another cluster used this member's id or address MS milliseconds
+    /** other_cluster_<id>: `MS,REASON`: a node of another cluster used this member's ID or address MS milliseconds
      * ago. */
     for (size_t i = 0; i < REFUSED_PEERS_MAX; i++)
         if (refused_peers->list[i].id != 0)
@@ -501,7 +501,7 @@ static void put_identity(struct facts *f)
     /** The Holdfast version. Omitted if the reply includes the section `server`. */
     if (!f->has_server)
         say(f, "holdfast_version:" HOLDFAST_VERSION);
-    /** The cluster id in hex. Clusters that were bootstrapped with the same settings share it. */
+    /** The cluster ID in hex. Clusters that were bootstrapped with the same settings share it. */
     say(f, "cluster_id:%s", n->cluster_id);
     /** A random identifier of this cluster, as 16 hex digits. Empty below feature level 3. */
     say(f, "cluster_identity:%s", n->cluster_identity);
@@ -515,7 +515,7 @@ static void put_identity(struct facts *f)
     say(f, "feature_level_known:%d", LEVEL_NEWEST);
     /** A member that keeps the feature level from rising, or 0. */
     say(f, "feature_level_held_by:%" PRIu64, node_level_holder(server_node(f->server)));
-    /** The id of this node. */
+    /** The ID of this node. */
     say(f, "node_id:%" PRIu64, n->id);
     /** The peer address of this node, according to its settings. */
     say(f, "peer_address:%s", n->peer_address);
@@ -541,7 +541,7 @@ static void put_leadership(struct facts *f)
     /** The same as `node_role`. Omitted if the reply includes the section `replication`. */
     if (!f->has_replication)
         say(f, "role:%s", n->role);
-    /** The node id of the leader, or 0 if no leader is known. */
+    /** The node ID of the leader, or 0 if no leader is known. */
     say(f, "leader_id:%" PRIu64, n->leader);
     /** The client address of the leader; empty if it is not known. */
     say(f, "leader_client_address:%s", leader != NULL ? leader->client_address : "");

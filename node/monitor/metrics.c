@@ -79,15 +79,15 @@ static void put_node(struct resp_buf *text, const struct node *n, const struct n
 {
     char why[METRICS_WHY_MAX];
     /** version: The Holdfast version. */
-    /** node: The node id. */
-    /** cluster: The cluster id. */
+    /** node: The node ID. */
+    /** cluster: The cluster ID. */
     head(text, "holdfast_info", "gauge", "Always 1. The labels identify this node.");
     say(text, "holdfast_info{version=\"" HOLDFAST_VERSION "\",node=\"%" PRIu64 "\",cluster=\"%s\"} 1\n", s->id,
         s->cluster_id);
     gauge(text, "holdfast_ready", "1 if /readyz returns 200, otherwise 0.", metrics_ready(s, node_is_draining(n), why));
     gauge(text, "holdfast_feature_level", "The cluster's feature level, as applied on this node.", node_level(n));
     gauge(text, "holdfast_leads", "1 if this node is the leader, otherwise 0.", s->leader == s->id);
-    gauge(text, "holdfast_leader_id", "The node id of the leader, or 0 if no leader is known.", s->leader);
+    gauge(text, "holdfast_leader_id", "The node ID of the leader, or 0 if no leader is known.", s->leader);
     gauge(text, "holdfast_leaderless_seconds", "Time since this node last knew a leader, or 0 if it knows one.",
           s->leaderless_ms / 1000);
     gauge(text, "holdfast_term", "The current Raft term.", s->term);
@@ -100,20 +100,20 @@ static void put_node(struct resp_buf *text, const struct node *n, const struct n
 static void put_members(struct resp_buf *text, const struct node_status *s)
 {
     const struct node_member *end = s->members + s->n_members;
-    /** member: The node id of a member. */
+    /** member: The node ID of a member. */
     /** voter: 1 for a voter, 0 for a learner. */
     head(text, "holdfast_member_linked", "gauge",
          "1 if the member is this node or is connected in both directions, otherwise 0.");
     for (const struct node_member *m = s->members; m < end; m++)
         say(text, "holdfast_member_linked{member=\"%" PRIu64 "\",voter=\"%d\"} %d\n", m->id, m->voter, m->linked);
-    /** member: The node id of a member. */
+    /** member: The node ID of a member. */
     head(text, "holdfast_member_last_heard_seconds", "gauge",
          "Time since this node last received a message from the member.");
     for (const struct node_member *m = s->members; m < end; m++)
         if (m->last_heard_ms != UINT64_MAX)
             say(text, "holdfast_member_last_heard_seconds{member=\"%" PRIu64 "\"} %" PRIu64 ".%03" PRIu64 "\n", m->id,
                 m->last_heard_ms / 1000, m->last_heard_ms % 1000);
-    /** member: The node id of a member. */
+    /** member: The node ID of a member. */
     head(text, "holdfast_member_round_trip_seconds", "gauge",
          "The latest round-trip time to the member, measured once a second.");
     for (const struct node_member *m = s->members; m < end; m++)

@@ -12,12 +12,12 @@
 
 static const struct config_setting settings[] = {
     {"node_id", GROUP_NODE, SETTING_ID, false, FIELD(node_id), 0, UINT32_MAX, "0",
-     "The id of this node, as listed in 'members'. With 0, the node takes the id of the entry that matches "
-     "peer_listen, or of the only entry, and a joining node gets the next free id. Never give the id of a lost node to "
+     "The ID of this node, as listed in 'members'. With 0, the node takes the ID of the entry that matches "
+     "peer_listen, or of the only entry, and a joining node gets the next free ID. Never give the ID of a lost node to "
      "a new node."},
     {"cluster_name", GROUP_NODE, SETTING_TEXT, false, FIELD(cluster_name), 1, 63, "holdfast",
-     "The name of the cluster, which must be the same on all nodes. A new cluster derives its cluster id from "
-     "cluster_name and 'members'. Nodes with different cluster ids reject each other."},
+     "The name of the cluster, which must be the same on all nodes. A new cluster derives its cluster ID from "
+     "cluster_name and 'members'. Nodes with different cluster IDs reject each other."},
     {"data_dir", GROUP_NODE, SETTING_PATH, false, FIELD(data_dir), 1, 4000, "./data",
      "The directory for the Raft log and the state file. It is created if it is missing."},
     {"members", GROUP_NODE, SETTING_MEMBERS, false, FIELD(members), 0, 0, "",
@@ -62,7 +62,7 @@ static const struct config_setting settings[] = {
     {"learner", GROUP_JOINING, SETTING_SWITCH, false, FIELD(learner), 0, 1, "no",
      "Join as a learner, which replicates the log but does not vote."},
     {"replace", GROUP_JOINING, SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
-     "Join in place of the member with this id, which is then removed. 0 replaces no member."},
+     "Join in place of the member with this ID, which is then removed. 0 replaces no member."},
     {"auto_join", GROUP_JOINING, SETTING_SWITCH, false, FIELD(auto_join), 0, 1, "no",
      "Let a node with an empty data_dir choose how to start, for use in containers. If all nodes in 'members' are "
      "empty, they bootstrap the cluster. Otherwise the node joins, and replaces any member that had its peer address. "
@@ -80,8 +80,8 @@ static const struct config_setting settings[] = {
      "means standard error."},
 
     {"tls_cert_file", GROUP_TLS, SETTING_PATH, false, FIELD(tls_cert_file), 0, 1023, "",
-     "This node's certificate, in PEM format. With a certificate, 'listen' accepts both TLS and plain connections. The "
-     "node reloads the certificate, key and CA files when they change."},
+     "This node's certificate, in PEM format. With a certificate, 'listen' accepts both TLS and plaintext connections. "
+     "The node reloads the certificate, key and CA files when they change."},
     {"tls_key_file", GROUP_TLS, SETTING_PATH, false, FIELD(tls_key_file), 0, 1023, "",
      "The private key of the certificate, in PEM format.", "the key in tls_cert_file"},
     {"tls_ca_file", GROUP_TLS, SETTING_PATH, false, FIELD(tls_ca_file), 0, 1023, "",
@@ -89,16 +89,16 @@ static const struct config_setting settings[] = {
     {"tls_listen", GROUP_TLS, SETTING_ADDRESS, false, FIELD(tls_listen), 0, 0, "",
      "A second client address, which accepts only TLS. Requires tls_cert_file."},
     {"tls_only", GROUP_TLS, SETTING_SWITCH, false, FIELD(tls_only), 0, 1, "no",
-     "Reject plain connections on 'listen'. Requires tls_cert_file."},
+     "Reject plaintext connections on 'listen'. Requires tls_cert_file."},
     {"tls_client_certs", GROUP_TLS, SETTING_SWITCH, false, FIELD(tls_client_certs), 0, 1, "no",
      "Require TLS clients to present a certificate that was issued by a CA in tls_ca_file. Requires tls_only or "
      "tls_listen."},
     {"metrics_tls", GROUP_TLS, SETTING_SWITCH, false, FIELD(metrics_tls), 0, 1, "no",
      "Serve HTTPS instead of HTTP on metrics_listen. Requires tls_cert_file."},
     {"peer_tls", GROUP_TLS, SETTING_TEXT, false, FIELD(peer_tls), 0, 15, "no",
-     "Mutual TLS between nodes: 'no', 'accept', 'send' or 'require'. With 'accept', the node accepts TLS and plain "
-     "connections. With 'send', it also connects with TLS. With 'require', it also rejects plain connections. Take a "
-     "running cluster through these modes in order. All modes except 'no' need tls_cert_file and tls_ca_file."},
+     "Mutual TLS between nodes: 'no', 'accept', 'send' or 'require'. With 'accept', the node accepts TLS and plaintext "
+     "connections. With 'send', it also connects with TLS. With 'require', it also rejects plaintext connections. Take "
+     "a running cluster through these modes in order. All modes except 'no' need tls_cert_file and tls_ca_file."},
     {"peer_secret_file", GROUP_TLS, SETTING_PATH, false, FIELD(peer_secret_file), 0, 1023, "",
      "A file with a shared secret that authenticates and encrypts the connections between nodes, as an alternative to "
      "peer_tls.",

@@ -10,9 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 
 #define SLIP_MAX 2      /* Letters a misspelt variable is away from a setting, at most. */
 #define SLIP_NAME_MIN 5 /* In shorter names as many slips make any word of any other. */
+#define ADVICE_MAX 80
 
 static int set_from(struct config *config, const struct config_setting *setting, const char *value, const char *where,
                     char error[CONFIG_ERROR_MAX])
@@ -33,6 +35,26 @@ static void load_defaults(struct config *config)
     for (size_t i = 0; (setting = config_setting_at(i)) != NULL; i++)
         if (*setting->fallback != '\0')
             config_set(config, setting, setting->fallback, ignored);
+}
+
+/* Returns the setting that `name` is probably a misspelling of, or NULL. */
+static const struct config_setting *meant_setting(const char *name)
+{
+    const struct config_setting *setting;
+    for (size_t i = 0; (setting = config_setting_at(i)) != NULL && strlen(name) >= SLIP_NAME_MIN; i++)
+        if (spelling_distance(name, setting->name) <= SLIP_MAX)
+            return setting;
+    return NULL;
+}
+
+/* Returns what to do about the unknown setting `name`. */
+static const char *advice_for(const char *name, char ret[ADVICE_MAX])
+{
+    const struct config_setting *meant = meant_setting(name);
+    if (meant == NULL)
+        return "see holdfastd --help";
+    snprintf(ret, ADVICE_MAX, "did you mean %s?", meant->name);
+    return ret;
 }
 
 /* ---- The file ---- */
@@ -58,7 +80,7 @@ static const struct config_setting *setting_of(const struct file_reader *r, cons
 
 static int take_line(struct file_reader *r, const struct settings_line *line)
 {
-    char where[256];
+    char where[256], advice[ADVICE_MAX];
     const char *value;
     snprintf(where, sizeof where, "%.200s:%u", r->path, line->number);
     const struct config_setting *setting = setting_of(r, line, &value);
@@ -66,10 +88,11 @@ static int take_line(struct file_reader *r, const struct settings_line *line)
         return config_fail(r->error, "%s: sections are not supported: remove the line %.60s", where, line->all);
     if (setting == NULL && line->value == NULL)
         return config_fail(r->error, "%s: invalid line: expected name = value", where);
+    bool has_blank = setting == NULL && strpbrk(line->name, " \t") != NULL;
     if (setting == NULL)
-        return config_fail(r->error, "%s: unknown setting '%.*s'%s", where, (int)strcspn(line->name, " \t"), line->name,
-                           strpbrk(line->name, " \t") != NULL ? " followed by more text: expected name = value"
-                                                              : ": see holdfastd --help");
+        return config_fail(r->error, "%s: unknown setting '%.*s'%s%s", where, (int)strcspn(line->name, " \t"),
+                           line->name, has_blank ? " followed by more text: " : ": ",
+                           has_blank ? "expected name = value" : advice_for(line->name, advice));
     unsigned *set_in = &r->set_in[setting - config_setting_at(0)];
     if (*set_in != 0 && setting->type != SETTING_MEMBERS)
         return config_fail(r->error, "%s: %s is already set on line %u: remove one of the two lines", where,
@@ -110,16 +133,6 @@ static const char *environment_value(char *const *environment, const char *name)
         if (strncmp(entry, prefix, n) == 0 && strncasecmp(entry + n, name, len) == 0 && entry[n + len] == '=')
             return entry + n + len + 1;
     }
-    return NULL;
-}
-
-/* The setting that a variable's name, without HOLDFAST_, is a slip away from; NULL: none. */
-static const struct config_setting *meant_setting(const char *name)
-{
-    const struct config_setting *setting;
-    for (size_t i = 0; (setting = config_setting_at(i)) != NULL && strlen(name) >= SLIP_NAME_MIN; i++)
-        if (spelling_distance(name, setting->name) <= SLIP_MAX)
-            return setting;
     return NULL;
 }
 
@@ -206,19 +219,28 @@ static bool is_known_flag(const char *arg)
                                       config_setting_find(flag.name, strlen(flag.name)) != NULL);
 }
 
+static bool is_regular_file(const char *path)
+{
+    struct stat s;
+    return stat(path, &s) == 0 && S_ISREG(s.st_mode);
+}
+
 /* Walk the flags: actions and --config are noted; settings are set when `config` is given. */
 static int walk_flags(int argc, char *const *argv, struct config *config, const char **ret_path,
                       enum config_action *ret_action, char error[CONFIG_ERROR_MAX])
 {
     for (int i = 1; i < argc; i++) {
         struct flag flag;
+        char advice[ADVICE_MAX];
         if (!parse_flag(strcmp(argv[i], "-h") == 0 ? "--help" : argv[i], &flag))
-            return config_fail(error, "unexpected argument '%.100s': see holdfastd --help", argv[i]);
+            return config_fail(error, "unexpected argument '%.100s': %s", argv[i],
+                               is_regular_file(argv[i]) ? "put --config before a config file" : "see holdfastd --help");
         if (flag.value == NULL && is_action(flag.name, ret_action))
             continue;
         const struct config_setting *setting = config_setting_find(flag.name, strlen(flag.name));
         if (setting == NULL && strcmp(flag.name, "config") != 0)
-            return config_fail(error, "unknown flag %.*s: see holdfastd --help", (int)strcspn(argv[i], "="), argv[i]);
+            return config_fail(error, "unknown flag %.*s: %s", (int)strcspn(argv[i], "="), argv[i],
+                               advice_for(flag.name, advice));
         const char *shown = argv[i];
         bool is_switch = setting != NULL && setting->type == SETTING_SWITCH;
         bool is_secret = setting != NULL && secrets_must_have_value(setting);

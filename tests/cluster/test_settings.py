@@ -2,6 +2,7 @@
 import os
 import re
 import subprocess
+import tempfile
 
 from cluster import HOLDFASTD, TOP, Cluster, expect
 from stock import read, write
@@ -50,3 +51,13 @@ def test_a_changed_max_value_bytes_limits_growing_values() -> None:
         expect(refusal(node, "APPEND", "k", "x" * 60) != "", "APPEND ignores the lower limit")
         node.call("CONFIG", "SET", "max_value_bytes", 2000)
         expect(node.call("APPEND", "k", "x" * 1500) == 1560, "APPEND ignores the higher limit")
+
+
+def test_a_misspelled_setting_gets_a_suggestion() -> None:
+    with tempfile.NamedTemporaryFile("w") as file:
+        print("maxclients = 5", file=file, flush=True)
+        for arguments, says in [(["--max-client", "5"], "unknown flag --max-client: did you mean max_clients?"),
+                                (["--config", file.name], "unknown setting 'maxclients': did you mean max_clients?"),
+                                ([file.name], "put --config before a config file")]:
+            done = subprocess.run([HOLDFASTD, "--check", *arguments], capture_output=True, text=True)
+            expect(done.returncode == 1 and says in done.stderr, "%s: %s", arguments, done.stderr)
