@@ -86,6 +86,7 @@ return {
       check.truthy(theirs.alive())
       check.raises("to '" .. name .. "' (lock: a lock object acquired by this client expected, got table)", write, b, { lock = lock })
       check.raises("to '" .. name .. "' (unknown option 'lok'; valid options: ", write, b, { lok = theirs })
+      check.raises("(options expected, got a lock; to fence the write, pass { lock = lock })", write, b, theirs)
     end
   end },
   { "a worker that was paused does not overwrite what the next holder wrote", function()
