@@ -288,7 +288,8 @@ static int shake_hands(struct channel *ch, int64_t deadline_ms)
     }
     size_t len = strlen(ch->why);
     if (rc != 0 && ch->cause != CAUSE_TLS_FAILED) {
-        snprintf(ch->why + len, sizeof ch->why - len, " during the TLS handshake; check that the server uses TLS");
+        snprintf(ch->why + len, sizeof ch->why - len,
+                 " during the TLS handshake; the server may be hung, or may not use TLS");
         ch->cause = CAUSE_TLS_UNANSWERED;
     }
     return rc == CHANNEL_ECLOSED ? CHANNEL_ECONNECT : rc;

@@ -50,7 +50,7 @@ int pulse_receive(struct pulse *p, struct leader_conn *s, int64_t deadline_ms, s
             return rc;
         if (beats(p, s) || p->ends(p->ctx))
             continue;
-        snprintf(s->channel.why, sizeof s->channel.why, "the node is no longer serving requests");
+        snprintf(s->channel.why, sizeof s->channel.why, "the node has stopped replying or has lost its quorum");
         s->channel.cause = CAUSE_OTHER;
         return CHANNEL_EDEADLINE;
     }

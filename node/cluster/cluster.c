@@ -88,24 +88,33 @@ static void hear_users(struct cluster *c, const uint8_t *payload, size_t len)
 
 /* ---- What the replica asks ---- */
 
-static void on_changed(void *ctx)
+static void log_role(struct cluster *c, const struct replica_status *s)
 {
     static const char *const roles[] = {"follower", "candidate", "leader"};
+    char text[160], detail[48] = "no leader is known";
+    if (s->role == REPLICA_LEADER)
+        snprintf(detail, sizeof detail, "%s",
+                 s->ready         ? "serving requests"
+                 : s->leader != 0 ? "not serving requests yet"
+                                  : "transferring leadership");
+    else if (s->leader != 0)
+        snprintf(detail, sizeof detail, "the leader is node %llu", (unsigned long long)s->leader);
+    snprintf(text, sizeof text, "%s in term %llu; %s", roles[s->role], (unsigned long long)s->term, detail);
+    c->owner.log(c->owner.ctx, 2, text);
+}
+
+static void on_changed(void *ctx)
+{
     struct cluster *c = ctx;
     bool ready = replica_ready(c->replica);
     struct replica_status s;
-    char text[160], leader[40] = "no leader";
     if (ready && !c->was_ready) {
         c->own_index = 0;
         clock_lead(&c->clock, replica_term(c->replica), timekeeping_now_ms(c));
     }
     c->was_ready = ready;
     replica_status(c->replica, &s);
-    if (s.leader != 0)
-        snprintf(leader, sizeof leader, "leader: node %llu", (unsigned long long)s.leader);
-    snprintf(text, sizeof text, "%s in term %llu; %s%s", roles[s.role], (unsigned long long)s.term, leader,
-             s.ready ? ", ready" : "");
-    c->owner.log(c->owner.ctx, 2, text);
+    log_role(c, &s);
     route_changed(&c->requests);
 }
 

@@ -391,7 +391,9 @@ static int check_places(struct member_changes *x, const struct served *s, char w
         return 0;
     if (s->request.kind == REQUEST_JOIN && s->n_steps > 1 && id != 0 && replica_had_member(x->replica, id)) {
         snprintf(why, CHANGE_WHY_MAX,
-                 "node ID %llu was used before, and IDs are never reused; join without setting node_id", id);
+                 "node ID %llu was used before, and IDs are never reused; join without node_id, and under peer TLS "
+                 "with a certificate for a new ID",
+                 id);
         return CHANGE_EINVAL;
     }
     if (s->request.kind == REQUEST_REPLACE && s->request.other == id) {

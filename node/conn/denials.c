@@ -71,7 +71,7 @@ void denials_note(struct conn *c, struct bytes user, const struct denial *d, con
     if (conn_now_ms(c) < all->warn_ms)
         return;
     all->warn_ms = conn_now_ms(c) + DENIALS_WARN_MS;
-    log_warning("client %s failed to authenticate: wrong password or token (%" PRIu64 " failures so far; see ACL LOG)",
+    log_warning("client %s failed to authenticate: wrong password or token (failed attempts: %" PRIu64 "; see ACL LOG)",
                 c->facts.address, count);
 }
 

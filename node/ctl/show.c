@@ -79,7 +79,7 @@ static void cell(const struct resp_value *v, char ret[CELL_BYTES])
     if (v->type == RESP_INT || v->type == RESP_BOOL)
         snprintf(ret, CELL_BYTES, "%" PRId64, v->n);
     else if (v->type == RESP_ARRAY || v->type == RESP_MAP)
-        snprintf(ret, CELL_BYTES, "%" PRId64 " items", v->n);
+        snprintf(ret, CELL_BYTES, "%" PRId64 " item%s", v->n, v->n == 1 ? "" : "s");
     else
         snprintf(ret, CELL_BYTES, "%s", v->bytes != NULL ? v->bytes : "-");
     for (char *c = ret; *c != '\0'; c++)

@@ -650,6 +650,15 @@ static void script_eval(struct family *f, const struct command *c)
 
 /* ---- SCRIPT ---- */
 
+static const char *why_not_kept(const struct family *f, struct bytes source)
+{
+    if (f->level < LEVEL_THIRD)
+        return "TOOLARGE a script of more than 1 MiB, or more than 10000 kept scripts: see SCRIPT FLUSH";
+    return source.len > SCRIPT_SOURCE_BYTES_MAX
+               ? "TOOLARGE the script is too large to store (limit: 1 MiB)"
+               : "TOOLARGE too many stored scripts (limit: 10000); remove them with SCRIPT FLUSH";
+}
+
 static void load_compiled(struct script_run *run, const struct command *c)
 {
     struct family *f = run->f;
@@ -666,7 +675,7 @@ static void load_compiled(struct script_run *run, const struct command *c)
         run->stop != SCRIPT_RUNS ? refuse_stopped(run) : refuse_with_top(f, run->L);
         f->out->failed |= run->stop == SCRIPT_STOP_SYSTEM;
     } else if (!keep(f, run->sha, source, SCRIPT_KEPT_MAX)) {
-        refuse(f, "TOOLARGE a script of more than 1 MiB, or more than 10000 kept scripts: see SCRIPT FLUSH");
+        refuse(f, why_not_kept(f, source));
     } else {
         outcome_bulk(f->out, run->sha, SHA_LEN);
     }

@@ -40,6 +40,7 @@ def test_a_refusal_names_its_limit():
                 (("CLIENT", "SETINFO", "lib-ver", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
                 (("HELLO", 2, "SETNAME", "n" * 256), "ERR", "256 bytes long (limit: 255)"),
                 ((*LIMIT, "gcra", "RATE", 3, "PER", 1, "COST", 4), "ERR", "the limit is 3"),
+                (("SCRIPT", "LOAD", " " * (MIB + 1)), "TOOLARGE", "(limit: 1 MiB)"),
                 (("EVAL", FAILING_SCRIPTS[1], 0), "ERR", "24 levels")]:
             error = refusal(node, *words)
             expect(error.startswith(code + " ") and limit in error, "%s: %r", words[0], error)
