@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Take the screenshot docs/images/web-ui.png: a three-node cluster under light load, with a few locks held.
 
-It takes two minutes, and needs Chromium and pngquant. It uses the default ports, so run it in a private network
-namespace:
+It takes two minutes, and needs the packages of `deploy/install screenshot`. It uses the default ports, so run it in a
+private network namespace:
 
     unshare -n sh -c 'ip link set lo up && tests/docs/web_ui_image.py'
 """
