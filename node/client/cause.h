@@ -15,6 +15,7 @@ enum cause {
     CAUSE_NO_PASSWORD_SET, /* A password was sent to a node that has none. */
     CAUSE_LOADING,         /* LOADING. */
     CAUSE_UNKNOWN_COMMAND, /* The server is an older node, or is not a Holdfast node. */
+    CAUSE_WRONG_SERVER,    /* The server does not speak RESP, or belongs to another cluster. */
 };
 
 /* Classifies an error reply. Any other reply is CAUSE_OTHER. */

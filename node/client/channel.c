@@ -334,7 +334,9 @@ int channel_receive(struct channel *ch, int64_t deadline_ms, struct resp_value *
         if (rc != 0)
             return rc;
     }
-    if (status != RESP_VALUE_DONE)
-        return fail(ch, CHANNEL_EPROTOCOL, "the reply is not valid RESP");
-    return take_reply(ch, ret);
+    if (status == RESP_VALUE_DONE)
+        return take_reply(ch, ret);
+    fail(ch, CHANNEL_EPROTOCOL, "the reply is not valid RESP");
+    ch->cause = CAUSE_WRONG_SERVER;
+    return CHANNEL_EPROTOCOL;
 }

@@ -190,6 +190,13 @@ enum attempt {
     ATTEMPT_FAILED, /* The call ends with call->rc. */
 };
 
+/* A call that runs out of time reports the latest error of the highest rank. */
+enum error_rank {
+    RANK_CONNECTION, /* A connection was refused, was lost or timed out. */
+    RANK_HANDSHAKE,  /* A server replied, but the client could not use it: a rejected certificate, for example. */
+    RANK_REPLY,      /* A node replied to the request itself: CLUSTERDOWN, for example. */
+};
+
 struct call {
     bool is_write;
     int64_t deadline_ms;
@@ -200,10 +207,30 @@ struct call {
     size_t n;                    /* Requests in c->out. */
     struct resp_value **replies; /* n of them; NULL where none has come. */
     int rc;
-    int64_t refusal_ms; /* How long the slowest refusal took; 0: there was none. */
-    char
-        last[LEADER_CONN_MESSAGE_MAX]; /* Why it is not done yet: a node's own words before trouble with connections. */
+    int64_t refusal_ms;                 /* How long the slowest refusal took; 0: there was none. */
+    char last[LEADER_CONN_MESSAGE_MAX]; /* The error to report if the time runs out. */
+    enum error_rank last_rank;
+    bool failed_without_timeout[CLIENT_NODES_MAX];
 };
+
+static void record_error(struct call *call, enum error_rank rank, const char *message)
+{
+    if (rank < call->last_rank)
+        return;
+    call->last_rank = rank;
+    snprintf(call->last, sizeof call->last, "%.*s", LEADER_CONN_MESSAGE_MAX - 1, message);
+}
+
+/* The last attempts of a call get almost no time, so they can time out on any node. Such a timeout must not hide the
+ * error that the node gave when it had enough time. */
+static void record_conn_error(struct call *call, const struct leader_conn *conn)
+{
+    if (conn->timed_out && call->failed_without_timeout[conn->at])
+        return;
+    call->failed_without_timeout[conn->at] = !conn->timed_out;
+    bool replied = conn->cause != CAUSE_OTHER && conn->cause != CAUSE_TLS_UNANSWERED;
+    record_error(call, replied ? RANK_HANDSHAKE : RANK_CONNECTION, conn->message);
+}
 
 static void drop_replies(struct call *call)
 {
@@ -224,6 +251,7 @@ static enum attempt failed(struct call *call, int rc)
 static enum attempt leave(struct client *c, struct call *call, int rc)
 {
     snprintf(c->message, sizeof c->message, "%s", c->leader_conn.message);
+    record_conn_error(call, &c->leader_conn);
     leader_conn_move_on(&c->leader_conn, true);
     return rc == CLIENT_EUNAVAILABLE ? ATTEMPT_NEXT : failed(call, rc);
 }
@@ -273,6 +301,7 @@ static enum attempt judge_all(struct client *c, struct call *call)
         if (verdict == ATTEMPT_DONE)
             continue;
         snprintf(c->message, sizeof c->message, "%s: %s", c->node, call->replies[i]->bytes);
+        record_error(call, RANK_REPLY, c->message);
         if (verdict == ATTEMPT_LATER && c->leader_conn.n_nodes > 1)
             leader_conn_move_on(&c->leader_conn, false);
         return verdict;
@@ -386,14 +415,6 @@ static int unavailable(struct client *c, const struct call *call)
     return CLIENT_EUNAVAILABLE;
 }
 
-static void note_not_done(struct client *c, struct call *call, enum attempt outcome, int64_t took_ms)
-{
-    if (outcome == ATTEMPT_LATER && took_ms >= call->refusal_ms)
-        call->refusal_ms = took_ms + 1; /* Rounded up, so that 0 stays "none". */
-    if (outcome == ATTEMPT_LATER || call->refusal_ms == 0)
-        snprintf(call->last, sizeof call->last, "%.*s", LEADER_CONN_MESSAGE_MAX - 1, c->message);
-}
-
 /* Cut off by our deadline, a write that would have been refused once more becomes one of unknown outcome: better to
  * stop while it is known not to be done. */
 static bool is_time_for_another(const struct client *c, const struct call *call)
@@ -413,7 +434,9 @@ static int run(struct client *c, struct call *call)
         drop_replies(call);
         if (outcome == ATTEMPT_FAILED)
             return call->rc;
-        note_not_done(c, call, outcome, channel_now_ms() - start_ms);
+        int64_t took_ms = channel_now_ms() - start_ms;
+        if (outcome == ATTEMPT_LATER && took_ms >= call->refusal_ms)
+            call->refusal_ms = took_ms + 1; /* Rounded up, so that 0 stays "none". */
         n_failed++;
         c->n_failures++;
         if (outcome == ATTEMPT_LATER || n_failed % (unsigned)c->leader_conn.n_nodes == 0)

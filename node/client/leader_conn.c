@@ -27,6 +27,7 @@ int leader_conn_from_channel(struct leader_conn *s, int node, const struct chann
 {
     snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, ch->why);
     s->cause = ch->cause;
+    s->timed_out = rc == CHANNEL_EDEADLINE;
     if (rc == CHANNEL_ENOMEM)
         return CLIENT_ENOMEM;
     return rc == CHANNEL_EPROTOCOL ? CLIENT_EPROTOCOL : CLIENT_EUNAVAILABLE;
@@ -68,6 +69,7 @@ static int judge_auth(struct leader_conn *s, int node, const struct resp_value *
         return 0;
     snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, reply->bytes);
     s->cause = cause_from_reply(reply);
+    s->timed_out = false;
     return s->cause == CAUSE_LOADING ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
 }
 
@@ -225,6 +227,8 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
     if (former >= 0) {
         snprintf(s->message, sizeof s->message, "%s and %s belong to different clusters; correct the node list",
                  s->nodes[s->at].name, s->nodes[former].name);
+        s->cause = CAUSE_WRONG_SERVER;
+        s->timed_out = false;
         s->cluster_at = former;
         return CLIENT_EUNAVAILABLE;
     }

@@ -27,6 +27,7 @@ struct leader_conn {
     int64_t shun_ms[CLIENT_NODES_MAX];      /* A node that just failed is not followed as a leader before this. */
     char message[LEADER_CONN_MESSAGE_MAX];  /* Why the last call failed. */
     enum cause cause;                       /* Why the last dial or exchange failed, as a code. */
+    bool timed_out;                         /* That failure was a timeout. */
 };
 
 /* Connect to a node and, now and then, to the leader. Errors are enum client_err; CLIENT_EUNAVAILABLE is about this one

@@ -44,14 +44,14 @@ def is_served(node, context):
 
 
 def lua_set(c, timeout_s, **environment):
-    script = 'local state = require "state"; state.connect{timeout = %d}; assert(state.set("k", "v"))' % timeout_s
+    script = 'local client = require("state").connect{timeout = %d}; assert(client.set("k", "v"))' % timeout_s
     paths = dict(LUA_PATH="%s/lua/?.lua;;" % TOP, LUA_CPATH="%s/lua/?.so;;" % BUILD)
     return subprocess.run(["lua5.4", "-e", script], env={**os.environ, **paths, **c.client_environment(), **environment},
                           capture_output=True, text=True)
 
 
 def test_clients():
-    port, = free_ports(1)
+    port, unused_port = free_ports(2)
     with IntermediateCluster(1, tls_only="yes", tls_client_certs="yes", metrics_tls="yes", metrics_listen="127.0.0.1:%d" % port) as c:
         node, outsider = c.nodes[0], c.sibling.user("app")
         expect(not is_served(node, c.root.context(outsider)), "a client of the sibling CA was served")
@@ -60,8 +60,11 @@ def test_clients():
         c.holdfast("ping", status=3, says="unable to get local issuer", HOLDFAST_CA=c.sibling.ca)
         done = lua_set(c, 30)
         expect(done.returncode == 0, "Lua: %s", done.stderr)
-        done = lua_set(c, 1, HOLDFAST_CA=c.sibling.ca)
-        expect("unable to get local issuer" in done.stderr, "Lua accepted a node of another CA: %s", done.stderr)
+        # The address that refuses connections is tried last, and must not hide the certificate error.
+        wrong_ca = dict(HOLDFAST_CA=c.sibling.ca, HOLDFAST_NODES="127.0.0.1:%d,127.0.0.1:%d" % (node.port, unused_port))
+        done = lua_set(c, 2, **wrong_ca)
+        expect("unable to get local issuer" in done.stderr, "Lua did not report the node's certificate: %s", done.stderr)
+        c.holdfast("--timeout", "2s", "get", "k", status=3, says="unable to get local issuer", **wrong_ca)
         for context in c.context, c.root.context():
             expect(urllib.request.urlopen("https://127.0.0.1:%d/livez" % port, context=context).status == 200, "HTTPS")
 

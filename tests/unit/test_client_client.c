@@ -683,6 +683,37 @@ static void silence_to_reads_everywhere(void **state)
     assert_in_range(now_ms() - start, HASTY_MS, HASTY_MS + PATIENT_MS);
 }
 
+/* ---- The error that is reported when the time runs out ---- */
+
+static void timeout_does_not_hide_an_earlier_error(void **state)
+{
+    struct fixture *f = *state;
+    fake_says(&f->a, CUT);
+    for (int i = 1; i < FAKE_SCRIPT_MAX; i++)
+        fake_says(&f->a, SILENT);
+    open_client(f, HASTY_MS, f->a.name, NULL);
+    expect_failure(f, false, CLIENT_EUNAVAILABLE, "closed the connection");
+}
+
+static void dead_node_does_not_hide_a_wrong_server(void **state)
+{
+    struct fixture *f = *state;
+    strcpy(f->a.info, GARBAGE);
+    open_client(f, HASTY_MS, f->a.name, f->refuser);
+    expect_failure(f, false, CLIENT_EUNAVAILABLE, "not valid RESP");
+}
+
+static void dead_node_does_not_hide_a_loading_node(void **state)
+{
+    struct fixture *f = *state;
+    char nodes[80];
+    snprintf(nodes, sizeof nodes, "%s,%s", f->a.name, f->refuser);
+    struct client_options options = {.nodes = nodes, .timeout_ms = HASTY_MS, .password = "secret"};
+    f->a.auth = "-LOADING the state\r\n";
+    assert_int_equal(client_open(&options, &f->client), 0);
+    expect_failure(f, false, CLIENT_EUNAVAILABLE, "LOADING the state");
+}
+
 /* ---- Answers ---- */
 
 static void refusal_is_an_answer(void **state)
@@ -1091,6 +1122,9 @@ int main(void)
         T(silent_node_keeps_the_deadline),
         T(silent_node_leaves_time_for_another),
         T(silence_to_reads_everywhere),
+        T(timeout_does_not_hide_an_earlier_error),
+        T(dead_node_does_not_hide_a_wrong_server),
+        T(dead_node_does_not_hide_a_loading_node),
         T(refusal_is_an_answer),
         T(garbage_is_told),
         T(denial_is_told),
