@@ -10,10 +10,20 @@ static void on_written(uv_write_t *write, int status);
 
 /* ---- Replies ---- */
 
+/* Growing a buffer copies it. Subscribers receive the same messages, so all their buffers grow at the same message. */
+static void report_growth(struct conn *c)
+{
+    if (c->out.cap == c->out_cap_reported)
+        return;
+    c->out_cap_reported = c->out.cap;
+    pulse_add(c->out.len / WORK_BYTES_A_UNIT);
+}
+
 static void bound_output(struct conn *c)
 {
     size_t limit = server_config(c->server)->max_output_bytes;
     char why[160];
+    report_growth(c);
     if (conn_output_bytes(c) <= limit)
         return;
     server_stats(c->server)->output_cut_off++;

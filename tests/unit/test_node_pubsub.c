@@ -1,8 +1,11 @@
 /* test_node_pubsub.c - what subscribers hear, and that nothing of those who have gone is left behind. */
+#include "node/conn/conn.h"
+#include "store/language/pulse.h"
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -74,12 +77,60 @@ static void who_reads_too_slowly_leaves_nothing(void **state)
     client_free(other);
 }
 
+/* The total capacity of all output buffers, and the most that it grew between two pulses. */
+struct growth {
+    struct server *server;
+    size_t capacity, largest_capacity, largest_step;
+};
+
+static void measure_growth(void *ctx)
+{
+    struct growth *g = ctx;
+    size_t capacity = 0;
+    for (struct conn *c = server_first_conn(g->server); c != NULL; c = server_next_conn(c))
+        capacity += conn_output_cap(c);
+    if (capacity > g->capacity + g->largest_step)
+        g->largest_step = capacity - g->capacity;
+    if (capacity > g->largest_capacity)
+        g->largest_capacity = capacity;
+    g->capacity = capacity;
+}
+
+static void heartbeats_continue_while_output_buffers_grow(void **state)
+{
+    enum { SUBSCRIBERS = 40, KEYS = 2000 };
+    struct harness *h = *state;
+    struct client *subscribers[SUBSCRIBERS], *writer = client_new(h);
+    for (int i = 0; i < SUBSCRIBERS; i++) {
+        subscribers[i] = client_new(h);
+        client_talk(subscribers[i], "PSUBSCRIBE *\r\n", "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
+    }
+    char mset[KEYS * 16] = "MSET";
+    size_t len = strlen(mset);
+    for (int i = 0; i < KEYS; i++)
+        len += (size_t)snprintf(mset + len, sizeof mset - len, " key:%d v", i);
+    snprintf(mset + len, sizeof mset - len, "\r\n");
+
+    struct growth growth = {.server = h->server};
+    pulse_observe((struct work_observer){measure_growth, &growth});
+    client_talk(writer, mset, "+OK\r\n");
+    assert_true(client_need(subscribers[0], 1));
+    pulse_observe((struct work_observer){0});
+
+    assert_true(growth.largest_capacity > (8 << 20));
+    assert_in_range(growth.largest_step, 1, 1 << 20);
+    for (int i = 0; i < SUBSCRIBERS; i++)
+        client_free(subscribers[i]);
+    client_free(writer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(messages_and_changes_are_heard_once, setup, harness_teardown),
         cmocka_unit_test_setup_teardown(subscribers_are_not_idle, setup, harness_teardown),
         cmocka_unit_test_setup_teardown(who_reads_too_slowly_leaves_nothing, setup, harness_teardown),
+        cmocka_unit_test_setup_teardown(heartbeats_continue_while_output_buffers_grow, setup, harness_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
