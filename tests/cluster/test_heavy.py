@@ -1,4 +1,6 @@
 """Heavy commands are slow for their sender, and cause no election. heavy.py has the test at full size."""
+import time
+
 import heavy
 from cluster import Cluster, expect, wait_for
 from switch import SwitchedCluster
@@ -78,12 +80,23 @@ def mset(n):
     return ["MSET"] + [word for i in range(n) for word in ("key:%d" % i, "v")]
 
 
+def undisturbed_by_a_long_request(c, leader, commands, most_keys):
+    """Runs commands(n) with as many keys as keep the leader busy for about 2 s, and returns the errors.
+
+    That is well above the election timeout, and well below the 10 s after which a busy leader gives up its term on
+    purpose. A fixed number of keys can reach that limit on a loaded machine, so a small trial run sets the number."""
+    trial_keys, began = most_keys // 8, time.monotonic()
+    errors, _ = heavy.undisturbed(c, [leader], commands(trial_keys))
+    n = min(most_keys, int(trial_keys * 2 / (time.monotonic() - began)))
+    return errors or heavy.undisturbed(c, [leader], commands(n))[0]
+
+
 def test_many_patterns_that_do_not_match():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
         with leader.wire() as subscriber:
             subscriber.pipeline([("PSUBSCRIBE", "*[x]%d?*" % i) for i in range(1000)])
-            heavy.undisturbed(c, [leader], [mset(8000)])
+            undisturbed_by_a_long_request(c, leader, lambda n: [mset(n)], 8000)
 
 
 def test_notifications_for_many_subscribers():
@@ -92,7 +105,7 @@ def test_notifications_for_many_subscribers():
         subscribers = [leader.wire() for _ in range(400)]
         for subscriber in subscribers:
             subscriber.call("PSUBSCRIBE", "__key*")
-        heavy.undisturbed(c, [leader], [mset(10000)])
+        undisturbed_by_a_long_request(c, leader, lambda n: [mset(n)], 8000)
         for subscriber in subscribers:
             expect(subscriber.reply()[0] == b"pmessage", "a subscriber got no notification")
             subscriber.close()
@@ -103,7 +116,7 @@ def test_many_keys_of_a_user_with_many_rules():
         leader = c.wait_leader()
         wait_for(lambda: leader.info()["feature_level"] == "3", 10, "feature level 3")
         leader.call("ACL", "SETUSER", "u", "on", ">p", "+@all", *("~*:app%d:*" % i for i in range(1000)), "~key:*")
-        errors, _ = heavy.undisturbed(c, [leader], [("AUTH", "u", "p"), ["MGET"] + ["key:%d" % i for i in range(40000)]])
+        errors = undisturbed_by_a_long_request(c, leader, lambda n: [("AUTH", "u", "p"), ["MGET"] + ["key:%d" % i for i in range(n)]], 40000)
         expect(not errors, "errors: %s", errors)
 
 
