@@ -1,14 +1,29 @@
 --- check.lua - what the tests of the Lua client say about what they got. Each check raises at its caller's line.
+local runtime = require "runtime"
+
 local check = {}
+
+local math_type = rawget(math, "type")
+
+local function is_big_integer(value)
+  local meta = getmetatable(value)
+  return type(meta) == "table" and meta.__name == "holdfast.BigInteger"
+end
 
 --- Text of a value, tables with sorted keys: equal text means equal in value and in type, integers and floats apart.
 local function show(value, depth)
   if type(value) == "string" then
     return string.format("%q", value)
-  elseif math.type(value) == "float" then
+  elseif value ~= value then
+    return "NaN"
+  elseif type(value) == "number" and not math_type then
+    return string.format("%.17g", value)
+  elseif type(value) == "number" and math_type(value) == "float" then
     return string.format("float %.17g", value)
   elseif type(value) ~= "table" then
     return tostring(value)
+  elseif is_big_integer(value) then
+    return "big integer " .. value.text
   elseif (depth or 0) > 200 then
     return "..."
   end
@@ -17,7 +32,7 @@ local function show(value, depth)
     parts[#parts + 1] = "[" .. show(k) .. "]=" .. show(v, (depth or 0) + 1)
   end
   table.sort(parts)
-  return "{" .. table.concat(parts, ",") .. "}"
+  return "{" .. runtime.concat(parts, ",") .. "}"
 end
 check.show = show
 
@@ -43,7 +58,7 @@ end
 
 --- The call raises with `text` in its message (plain text, not a pattern).
 function check.raises(text, fn, ...)
-  local ok, message = pcall(fn, ...)
+  local ok, message = runtime.pcall(fn, ...)
   if ok then
     error("did not raise: " .. text, 2)
   elseif not string.find(tostring(message), text, 1, true) then

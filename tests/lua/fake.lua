@@ -1,7 +1,10 @@
 --- fake.lua - a client over a cluster that lives in a table, to see what goes over the wire and what failures become.
 -- local state, wire = fake.new([environment variables]): wire.calls are the commands so far, each as one text;
 -- wire.answer(words) may return an answer (true, reply; or false, message, code) instead of the table's.
-local real = require "state.core"
+local runtime = require "runtime"
+
+local HAS_TRANSPORT = pcall(runtime.searchpath, "state.transport")
+local real = require(HAS_TRANSPORT and "state.transport" or "state.core")
 
 local fake = {}
 
@@ -28,7 +31,7 @@ function commands.VSET(data, key, bytes, _, kind, condition, version)
   local row = data.rows[key]
   if condition == "NX" and row or condition == "XX" and not row then
     return nil
-  elseif condition == "IFVER" and (row and row.version or 0) ~= math.tointeger(tonumber(version)) then
+  elseif condition == "IFVER" and (row and row.version or 0) ~= tonumber(version) then
     return nil
   end
   data.revision = data.revision + 1
@@ -57,17 +60,31 @@ function commands.KEYS(data)
   return keys
 end
 
+-- The arguments of a request. The last one may be an array of further arguments.
+local function arguments_of(...)
+  local words, n = { ... }, select("#", ...)
+  local more = type(words[n]) == "table" and not getmetatable(words[n]) and table.remove(words)
+  for _, word in ipairs(more or {}) do
+    words[#words + 1] = word
+  end
+  for i = 1, more and #words or n do
+    assert(type(words[i]) == "string" or type(words[i]) == "number", "a request has an argument of type " .. type(words[i]))
+  end
+  return words
+end
+
 local function handle_new(wire)
   local data = { rows = {}, revision = 0 }
-  local function call(is_write, _, name, ...)
-    wire.calls[#wire.calls + 1] = (is_write and "w " or "r ") .. table.concat({ name, ... }, " ")
+  local function call(is_write, _, ...)
+    local words = arguments_of(...)
+    wire.calls[#wire.calls + 1] = (is_write and "w " or "r ") .. runtime.concat(words, " ")
     if wire.answer then
-      local ok, reply, code = wire.answer(name, ...)
+      local ok, reply, code = wire.answer(runtime.unpack(words))
       if ok ~= nil then
         return ok, reply, code
       end
     end
-    return true, assert(commands[name], name)(data, ...)
+    return true, assert(commands[words[1]], words[1])(data, runtime.unpack(words, 2))
   end
   return {
     read = function(...) return call(false, ...) end,
@@ -86,17 +103,23 @@ local function handle_new(wire)
     replacements = function() return 0 end,
     failures = function() return 0 end,
     set_cleanup = function() end,
+    set_timeout = function(_, ms) wire.timeout_ms = ms end,
+    end_session = function()
+      wire.session = wire.session + 1
+      return true
+    end,
     alive = function(_, session, ms)
       return session == wire.session and (wire.session_until_ms or math.huge) - wire.now_ms > (ms or 0)
     end,
     lengths = function(_, ...)
       local lengths = {}
-      for i, key in ipairs({ ... }) do
+      for i, key in ipairs(arguments_of(...)) do
         lengths[i] = data.rows[key] and #data.rows[key].bytes or 0
       end
       return true, lengths
     end,
     close = function() wire.closed = wire.closed + 1 end,
+    node = function() return "n1:1" end,
     nodes = function() return { "n1:1", "n2:2" } end,
   }
 end
@@ -112,19 +135,22 @@ function fake.new(environment)
       return handle_new(wire)
     end,
     now_ms = function() return wire.now_ms end,
+    recent_ms = function() return wire.now_ms end,
     pause = function(ms) wire.now_ms = wire.now_ms + ms end,
+    sleep = function(ms) wire.now_ms = wire.now_ms + ms end,
   }, { __index = real })
   local allowed = { os = setmetatable({ getenv = function(name)
     return environment and environment[name]
   end }, { __index = os }) }
-  local loaded, strict = { ["state.core"] = core }, nil
+  -- The real transport decodes values, so the client must share its big integers.
+  local loaded = { ["state.core"] = core, ["state.transport"] = core, ["state.integers"] = package.loaded["state.integers"] }
   function allowed.require(name)
     if loaded[name] == nil then
-      loaded[name] = assert(loadfile(assert(package.searchpath(name, package.path)), "t", strict))()
+      loaded[name] = runtime.loadfile(runtime.searchpath(name), allowed)()
     end
     return loaded[name]
   end
-  strict = setmetatable(allowed, {
+  setmetatable(allowed, {
     __index = function(_, name)
       return _G[name] ~= nil and _G[name] or error("reads the global " .. tostring(name), 2)
     end,
@@ -132,7 +158,7 @@ function fake.new(environment)
       error("sets the global " .. tostring(name), 2)
     end,
   })
-  return allowed.require("state"), wire
+  return allowed.require(HAS_TRANSPORT and "holdfast" or "state"), wire
 end
 
 return fake

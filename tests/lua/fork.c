@@ -31,6 +31,10 @@ static const luaL_Reg functions[] = {{"fork", fork_fork}, {"leave", fork_leave},
 
 int luaopen_fork(lua_State *L)
 {
-    luaL_newlib(L, functions);
+    lua_newtable(L); /* Lua 5.1 has no luaL_newlib(). */
+    for (const luaL_Reg *f = functions; f->name != NULL; f++) {
+        lua_pushcfunction(L, f->func);
+        lua_setfield(L, -2, f->name);
+    }
     return 1;
 }

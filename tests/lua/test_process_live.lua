@@ -41,7 +41,7 @@ return {
   { "clients that are dropped are closed by the collector", function()
     local before = sockets()
     for _ = 1, 20 do
-      connect("dropped").get("k")
+      require("state").connect({ timeout = 60 }).get(run) -- context.connect would keep the client.
     end
     collectgarbage()
     collectgarbage()

@@ -143,16 +143,12 @@ add("05 lock, original: a key marks the owner", function(client, namespace)
 end)
 
 add("the counters of many processes lose nothing", function(client, namespace)
-  local script = string.format([[%s -e 'local s = require "state"
-    for i = 1, 40 do assert(s.increment("n")) assert(s.list_push("l", i) > 0)
-    assert(s.atomic_update("t", function(t) t = t or { n = 0 } t.n = t.n + 1 return t end)) end' 2>&1]], context.lua)
-  local pipes = {}
-  for i = 1, WORKERS do
-    pipes[i] = assert(io.popen(string.format("HOLDFAST_NAMESPACE='%s' %s", namespace, script)))
-  end
-  for _, pipe in ipairs(pipes) do
-    finish(pipe)
-  end
+  programs.spawn_many(context, namespace, WORKERS, [[
+    for i = 1, 40 do
+      assert(state.increment("n"))
+      assert(state.list_push("l", i) > 0)
+      assert(state.atomic_update("t", function(t) t = t or { n = 0 } t.n = t.n + 1 return t end))
+    end]])()
   check.returns({ 40 * WORKERS }, client.get("n"))
   check.returns({ 40 * WORKERS }, client.list_length("l"))
   check.returns({ { n = 40 * WORKERS } }, client.get("t"))

@@ -1,0 +1,90 @@
+--- context.lua - what every test file gets as its argument: paths, checks, and clients of the cluster.
+local check = require "check"
+local runtime = require "runtime"
+
+local context = { check = check, runtime = runtime, transport = require(pcall(runtime.searchpath, "state.transport") and "state.transport" or "state.core") }
+
+local RUN = os.time() .. "-" .. runtime.pid()
+local current = {} -- `clients` lists the clients of the running test.
+
+-- A name that no other run uses, for a namespace.
+function context.unique(prefix)
+  return prefix .. RUN
+end
+
+-- A client whose calls outlast a stall of the machine. A client that a test opens is closed when the test ends.
+function context.connect(options)
+  options = options or {}
+  options.timeout = options.timeout or 60
+  local client = require("state").connect(options)
+  if current.clients then
+    table.insert(current.clients, client)
+  end
+  return client
+end
+
+-- Calls fn(...), and then closes the clients that it opened. -> the first two results of fn
+function context.closing_clients(fn, ...)
+  current.clients = {}
+  local first, second = fn(...)
+  for _, client in ipairs(current.clients) do
+    client.close()
+  end
+  current.clients = nil
+  return first, second
+end
+
+-- A connect() whose clients all have this namespace.
+function context.connect_in(namespace)
+  return function(options)
+    options = options or {}
+    options.namespace = namespace
+    return context.connect(options)
+  end
+end
+
+-- Polls until the condition is true. Tests have no other way to let time pass.
+function context.until_true(condition, what)
+  local stop = os.time() + 60
+  while not condition() do
+    check.truthy(os.time() < stop, what)
+    require("state").exists("until_true")
+  end
+end
+
+-- The module of fork.c, compiled for this runtime. A test that calls this needs "fork".
+function context.fork_module()
+  if not current.fork then
+    local path = os.tmpname()
+    local command = "cc -shared -fPIC -I/usr/include/lua%s -I/usr/local/include -o %s %sfork.c"
+    local open = runtime.execute(command:format(runtime.VERSION, path, context.here)) and package.loadlib(path, "luaopen_fork")
+    os.remove(path)
+    current.fork = assert(open, "tests/lua/fork.c could not be compiled")()
+  end
+  return current.fork
+end
+
+-- Sends a command without the client's functions. -> the reply
+function context.call(...)
+  local handle = assert(context.transport.open({ timeout_ms = 60000 }))
+  local ok, reply = handle:write(...)
+  handle:close()
+  return assert(ok and reply, reply)
+end
+
+-- The session that holds a lock.
+function context.session_of(lock)
+  local holders = context.call("LOCK", "INFO", lock)[6]
+  return tostring(holders[1][2])
+end
+
+-- `here` is the directory of the tests. `context.lua` is a shell command that starts this runtime with the same paths.
+local function new(here, interpreter)
+  context.here = here
+  context.examples = here .. "../../lua/examples/"
+  context.seed = here .. "seed/"
+  context.lua = string.format("LUA_PATH='%s' LUA_CPATH='%s' %s", package.path, package.cpath or "", interpreter)
+  return context
+end
+
+return { new = new }

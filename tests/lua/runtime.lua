@@ -1,0 +1,121 @@
+--- runtime.lua - the differences between Lua 5.1, 5.3, 5.4, LuaJIT and gopher-lua, for the tests.
+local runtime = {}
+
+local math_type, setfenv = rawget(math, "type"), rawget(_G, "setfenv")
+local is_gopher = rawget(package, "loadlib") == nil or rawget(_G, "channel") ~= nil
+
+runtime.VERSION = is_gopher and "5.1" or _VERSION:match("%d+%.%d+")
+runtime.NAME = is_gopher and "gopher-lua" or rawget(_G, "jit") and "luajit" or "lua" .. runtime.VERSION
+
+-- The transport that this run must use.
+local wanted = os.getenv("HOLDFAST_TRANSPORT") or ""
+runtime.TRANSPORT = wanted ~= "" and wanted or is_gopher and "bridge" or "native"
+
+-- The features that a test can name in `needs`.
+runtime.has = {
+  integers = math_type ~= nil, -- Integers and floats are different types.
+  big_integers = math_type == nil,
+  close = runtime.VERSION == "5.4", -- `<close>` and coroutine.close
+  collector = not is_gopher, -- Finalizers and weak tables
+  signals = not is_gopher, -- Ctrl-C raises an error.
+  native = runtime.TRANSPORT == "native",
+  bridge = runtime.TRANSPORT == "bridge",
+  fork = runtime.TRANSPORT == "native",
+  reference = runtime.VERSION == "5.4", -- The manual's examples are written for Lua 5.4.
+}
+
+runtime.INFINITY = 1 / 0 -- In gopher-lua, math.huge is finite.
+runtime.NEGATIVE_ZERO = -1 / runtime.INFINITY -- Lua 5.1 merges the constants 0 and -0.0 of a function.
+
+runtime.unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
+function runtime.pack(...)
+  return { n = select("#", ...), ... }
+end
+
+-- pcall. In gopher-lua, an error under pcall detaches every closure from the local variables of the running functions.
+-- An error under xpcall does not.
+function runtime.pcall(fn, ...)
+  if not is_gopher then
+    return pcall(fn, ...)
+  end
+  local arguments = runtime.pack(...)
+  return xpcall(function()
+    return fn(runtime.unpack(arguments, 1, arguments.n))
+  end, function(err)
+    return err
+  end)
+end
+
+-- table.concat for any length: gopher-lua puts all items on its stack.
+function runtime.concat(items, separator)
+  local pieces = {}
+  for first = 1, #items, 500 do
+    pieces[#pieces + 1] = table.concat(items, separator, first, math.min(first + 499, #items))
+  end
+  return table.concat(pieces, separator)
+end
+
+-- The 64-bit integer with this decimal text. Where Lua has no integers, a large one is a big integer.
+function runtime.integer(text)
+  return assert(math_type and math_type(tonumber(text)) == "integer" and tonumber(text)
+    or require("state.integers").from_text(text), text)
+end
+
+-- Is the value an integer? Where Lua has no integers, any whole number is one.
+function runtime.is_integer(value)
+  if math_type then
+    return math_type(value) == "integer"
+  end
+  return type(value) == "number" and value == math.floor(value)
+end
+
+-- Compiles source text, with `globals` as its environment if given. -> the function
+function runtime.load(source, name, globals)
+  if not setfenv then
+    return assert(load(source, name, "t", globals or _G))
+  end
+  local chunk = assert(rawget(_G, "loadstring")(source, name))
+  setfenv(chunk, globals or _G)
+  return chunk
+end
+
+local compiled = {}
+
+-- The same for a file. gopher-lua compiles slowly, so the compiled file is reused where the environment can change.
+function runtime.loadfile(path, globals)
+  if not setfenv then
+    return assert(loadfile(path, "t", globals or _G))
+  end
+  compiled[path] = compiled[path] or assert(loadfile(path))
+  setfenv(compiled[path], globals or _G)
+  return compiled[path]
+end
+
+-- The file that `require(name)` loads.
+function runtime.searchpath(name)
+  for template in package.path:gmatch("[^;]+") do
+    local path = template:gsub("%?", (name:gsub("%.", "/")))
+    local file = io.open(path)
+    if file then
+      file:close()
+      return path
+    end
+  end
+  error("module '" .. name .. "' is not in " .. package.path, 2)
+end
+
+-- Runs a shell command. -> did it succeed?
+function runtime.execute(command)
+  local result = os.execute(command)
+  return result == true or result == 0
+end
+
+function runtime.pid()
+  local stat = assert(io.open("/proc/self/stat"))
+  local pid = stat:read("*l"):match("^%d+")
+  stat:close()
+  return pid
+end
+
+return runtime
