@@ -25,23 +25,23 @@ static int put_name(struct encoding *e, size_t i)
     return 0;
 }
 
-/* ---- LOCK ACQUIRE name session [TTL ms] [WAIT ms] [MAXHOLD ms] [REENTRANT] [SHARED] [PERMITS n OF m] ---- */
-
-struct acquire {
-    int64_t ttl_ms, wait_ms, longest_ms, permits, of;
-};
-
 /* A time: from `least` to the longest there is. */
-static int acquire_ms(struct encoding *e, size_t i, const char *option, int64_t least, int64_t *ret)
+static int read_ms(struct encoding *e, size_t i, const char *option, int64_t least, int64_t *ret)
 {
     if (i >= e->argc)
         return encode_refuse(e, REPLY_SYNTAX);
     if (!arg_int(&e->argv[i], ret))
         return encode_refuse(e, REPLY_NOT_INTEGER);
     if (*ret < least || *ret > LOCK_MS_MAX)
-        return encode_refuse(e, REPLY_LOCK_TIME, option, (long long)least, LOCK_MS_MAX);
+        return encode_refuse(e, REPLY_LOCK_TIME, e->row->name, option, (long long)least, LOCK_MS_MAX);
     return 0;
 }
+
+/* ---- LOCK ACQUIRE name session [TTL ms] [WAIT ms] [MAXHOLD ms] [REENTRANT] [SHARED] [PERMITS n OF m] ---- */
+
+struct acquire {
+    int64_t ttl_ms, wait_ms, longest_ms, permits, of;
+};
 
 /* PERMITS n OF m, at i. */
 static int acquire_permits(struct encoding *e, size_t i, struct acquire *a)
@@ -69,11 +69,11 @@ static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
     }
     ++*i;
     if (arg_is(arg, "ttl"))
-        return acquire_ms(e, *i, "TTL", 1, &a->ttl_ms);
+        return read_ms(e, *i, "TTL", 1, &a->ttl_ms);
     if (arg_is(arg, "wait"))
-        return acquire_ms(e, *i, "WAIT", 0, &a->wait_ms);
+        return read_ms(e, *i, "WAIT", 0, &a->wait_ms);
     if (arg_is(arg, "maxhold"))
-        return acquire_ms(e, *i, "MAXHOLD", 1, &a->longest_ms);
+        return read_ms(e, *i, "MAXHOLD", 1, &a->longest_ms);
     return encode_refuse(e, REPLY_SYNTAX);
 }
 
@@ -109,6 +109,23 @@ static int encode_lock_release(struct encoding *e)
         return -1;
     encode_num(e, token);
     return encode_op(e, OP_LOCK_RELEASE);
+}
+
+/* LOCK EXTEND name session TOKEN t TTL ms */
+static int encode_lock_extend(struct encoding *e)
+{
+    int64_t token, ttl_ms;
+    if (!encoding_has_level(e, LEVEL_THIRD))
+        return encode_refuse(e, REPLY_UNKNOWN_SUBCOMMAND, "EXTEND", "LOCK");
+    if (!arg_is(&e->argv[4], "token") || !arg_is(&e->argv[6], "ttl"))
+        return encode_refuse(e, REPLY_SYNTAX);
+    if (!arg_int(&e->argv[5], &token) || token <= 0)
+        return encode_refuse(e, REPLY_TOKEN);
+    if (read_ms(e, 7, "TTL", 1, &ttl_ms) != 0 || put_name(e, 2) != 0 || put_session(e, 3) != 0)
+        return -1;
+    encode_num(e, token);
+    encode_num(e, ttl_ms);
+    return encode_op(e, OP_LOCK_EXTEND);
 }
 
 /* LOCK BREAK name [REASON text] */
@@ -172,6 +189,9 @@ const struct command_row locks_commands[] = {
     {"lock|release", -4, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_release), "session", "7.2.0",
      "O(N) in the number of waiters", "Release a lock, or stop waiting for it", "name session [TOKEN token:int]",
      .reach = REACH_LOCK},
+    {"lock|extend", 8, WRITE | FAST | ROW_NOSCRIPT, NO_KEYS, DATA(encode_lock_extend), "session", "7.2.0", "O(1)",
+     "Extend the lease of a lock that is held", "name session TOKEN token:int TTL milliseconds:int",
+     .reach = REACH_LOCK, .level = LEVEL_THIRD},
     {"lock|break", -3, WRITE | ROW_NOSCRIPT | ROW_ADMIN | ROW_DANGEROUS | ROW_AUDITED, NO_KEYS, DATA(encode_lock_break),
      "session", "7.2.0", "O(N) in the number of waiters", "Remove all holders of a lock by force", "name [REASON text]",
      .reach = REACH_LOCK},

@@ -201,7 +201,7 @@
 #define REPLY_TOO_MANY_WAIT_KEYS "OVERLOADED cannot wait for %.*s keys in one command (limit: 1024); nothing was done"
 #define REPLY_NAMED_QUEUE_FULL "OVERLOADED the wait queue of '%.*s' is full (limit: 20000 waiters); nothing was done"
 #define REPLY_LOCK_NAME "ERR a lock name must be 1 to %d bytes long, not %zu"
-#define REPLY_LOCK_TIME "ERR invalid expire time in 'lock|acquire' command: %s must be from %lld to %lld milliseconds"
+#define REPLY_LOCK_TIME "ERR invalid expire time in '%s' command: %s must be from %lld to %lld milliseconds"
 #define REPLY_TOKEN "ERR the fencing token must be a positive integer"
 #define REPLY_PERMITS "ERR PERMITS n OF m requires 1 <= n <= m <= %d"
 #define REPLY_REASON "ERR REASON is too long (limit: %d bytes)"

@@ -85,6 +85,7 @@ enum command_op {
     OP_LOCK_LEAVE = 43,   /* args: name; nums: session token; nobody waits for that request any more; answers 1/0 */
     OP_GUARD = 44,        /* args: nested name; nums: token; the nested command's answer, or a refusal */
     OP_LOCK_DUE = 45, /* args: names; the leader names locks with a deadline that is over; answers how many changed */
+    OP_LOCK_EXTEND = 46, /* args: name; nums: session token lease (ms); answers 1/0. Feature level 3 */
 
     /* Users (user.h). */
     OP_USER_SET = 25, /* args: name rules; answers OK */

@@ -61,6 +61,15 @@ static void begin_lease(const struct family *f, struct lock_record *r)
     r->until_ms = earlier(after(f->clock_ms, r->lease_ms), after(r->since_ms, r->longest_ms));
 }
 
+/* Never shortens the hold: its holder may still rely on the earlier deadline. */
+static void restart_lease(const struct family *f, struct lock_record *r)
+{
+    int64_t promised_ms = r->until_ms;
+    begin_lease(f, r);
+    if (r->until_ms < promised_ms)
+        r->until_ms = promised_ms;
+}
+
 static void begin_hold(const struct family *f, struct lock_record *r)
 {
     r->since_ms = f->clock_ms;
@@ -196,7 +205,7 @@ static void acquire(struct family *f, struct lock *l, const struct command *c)
         outcome_refusal(f->out, REFUSAL_LOCK_PERMITS, detail, number_write_int(detail, l->permits));
     } else if (find_reentered(f, l, c, &again)) {
         again.depth++;
-        begin_lease(f, &again);
+        restart_lease(f, &again);
         lock_update(f, l, &again);
         outcome_int(f->out, (int64_t)again.token);
     } else {
@@ -225,7 +234,7 @@ void lock_acquire(struct family *f, const struct command *c)
     lock_save(f, &l);
 }
 
-/* ---- Letting go ---- */
+/* ---- Releasing and extending ---- */
 
 /* Finds the session's hold with this token, or with token 0 its first hold. Call grant() afterwards. */
 static bool find_hold(struct family *f, struct lock *l, uint64_t session, uint64_t token, struct lock_record *ret)
@@ -272,6 +281,28 @@ void lock_release(struct family *f, const struct command *c)
     grant(f, &l);
     lock_save(f, &l);
     outcome_int(f->out, n);
+}
+
+void lock_extend(struct family *f, const struct command *c)
+{
+    struct lock l;
+    struct lock_record r;
+    uint64_t session = (uint64_t)c->nums[0], token = (uint64_t)c->nums[1];
+    if (f->level < LEVEL_THIRD || token == 0 || c->nums[2] <= 0) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
+    if (!session_touch(f, session) || !lock_open(f, c->args[0], &l))
+        return;
+    bool holds = find_hold(f, &l, session, token, &r);
+    if (holds && r.lease_ms > 0) {
+        r.lease_ms = clamp_ms(c->nums[2]);
+        restart_lease(f, &r);
+        lock_update(f, &l, &r);
+    }
+    grant(f, &l);
+    lock_save(f, &l);
+    outcome_int(f->out, holds);
 }
 
 /* Nobody waits for this request's answer any more: whether it was granted meanwhile or not, it goes. */

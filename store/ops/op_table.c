@@ -99,6 +99,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     /* Locks. */
     [OP_LOCK_ACQUIRE] = {lock_acquire, 1, 1, 6, ANY_KIND, TRAIT_FREES_SPACE},
     [OP_LOCK_RELEASE] = {lock_release, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},
+    [OP_LOCK_EXTEND] = {lock_extend, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE},
     [OP_LOCK_BREAK] = {lock_break, 3, 3, 0, ANY_KIND, TRAIT_FREES_SPACE},
     [OP_LOCK_LEAVE] = {lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     [OP_GUARD] = {lock_guard, 2, 2, 1, ANY_KIND, TRAIT_FRAME},

@@ -149,6 +149,7 @@ void session_list(struct family *f, const struct command *c);
 /* lock.c */
 void lock_acquire(struct family *f, const struct command *c);
 void lock_release(struct family *f, const struct command *c);
+void lock_extend(struct family *f, const struct command *c);
 void lock_break(struct family *f, const struct command *c);
 void lock_leave(struct family *f, const struct command *c);
 void lock_guard(struct family *f, const struct command *c);

@@ -4,6 +4,7 @@
  *   - while a client trusts its hold, nobody else is told that he has one that does not go with it;
  *   - tokens grow, and what is outside and takes no token older than the newest never refuses one who trusts his hold;
  *   - GUARD does not refuse such a one either, and refuses who has been told that the lock is another's by now;
+ *   - LOCK EXTEND succeeds for a trusted hold, never shortens it, and fails once the lock is another client's;
  *   - a lock that nobody has had for long, in a calm cluster, is granted to whoever asks;
  *   - when all sessions are over, no hold and no waiter is left on any node.
  * Clients hang up while they wait, and go on with their session; they close sessions, leave them to end by themselves,
@@ -21,7 +22,7 @@
 #define WAIT_MS_MAX 700
 #define UNUSED_US 1000000 /* So long nobody may have a lock that others wait for in vain. */
 
-enum { OPEN, CLOSE, KEEPALIVE, ACQUIRE, RELEASE, GUARD, HOARD, KINDS };
+enum { OPEN, CLOSE, KEEPALIVE, ACQUIRE, RELEASE, GUARD, HOARD, EXTEND, KINDS };
 
 static const struct {
     const char *name;
@@ -48,15 +49,16 @@ static struct worker {
     unsigned lock;
     uint64_t serial, token, asked_us, wait_ms, lease_ms, permits;
     bool shared;
+    uint64_t lease_until_us; /* The soonest that its lease can end. */
     uint64_t trusts_until_us;
 } workers[CLIENTS];
-static uint64_t grants, waits_over, sessions_over, stale_guards;
+static uint64_t grants, extensions, waits_over, sessions_over, stale_guards;
 
 static void begin(void)
 {
     memset(workers, 0, sizeof workers);
     memset(seen, 0, sizeof seen);
-    grants = waits_over = sessions_over = stale_guards = 0;
+    grants = extensions = waits_over = sessions_over = stale_guards = 0;
 }
 
 static uint64_t later(uint64_t a, uint64_t b)
@@ -83,8 +85,12 @@ static void renewed(struct worker *w, uint64_t asked_us)
         return;
     w->trusts_until_us = session_soonest_us(w);
     if (w->lease_ms > 0)
-        w->trusts_until_us =
-            sooner(w->trusts_until_us, w->asked_us + w->lease_ms * 1000 * 1000 / profile.clock_fastest - 2000);
+        w->trusts_until_us = sooner(w->trusts_until_us, w->lease_until_us);
+}
+
+static uint64_t lease_soonest_us(uint64_t asked_us, uint64_t lease_ms)
+{
+    return asked_us + lease_ms * 1000 * 1000 / profile.clock_fastest - 2000;
 }
 
 static bool trusts(const struct worker *w)
@@ -188,6 +194,8 @@ static int choose_with_hold(struct worker *w)
         return RELEASE;
     if (w->shunned != 0)
         return at < 60 ? GUARD : KEEPALIVE; /* Its session must live, for a hold that it should not have to last. */
+    if (at < (w->lease_ms > 0 ? 50 : 35))
+        return EXTEND;
     if (at >= 94)
         w->sleeps_until_us = world.now_us + below(CHANCE_CLIENTS, 2000 * w->ttl_ms);
     return at < 75 ? GUARD : at < 90 ? KEEPALIVE : at < 94 ? CLOSE : GUARD;
@@ -225,7 +233,9 @@ static void choose(struct op *op)
         repeat_acquire(op, w);
     else if (op->kind == HOARD)
         op->value = below(CHANCE_CLIENTS, HOARD_MAX);
-    else if (op->kind == GUARD)
+    else if (op->kind == EXTEND)
+        op->value = percent(CHANCE_CLIENTS, 30) ? 1 : between(CHANCE_CLIENTS, 50, 900);
+    if (op->kind == GUARD || op->kind == EXTEND)
         op->floor = seen[w->lock].newest;
     w->closing = w->closing || op->kind == CLOSE;
     w->releasing = w->releasing || op->kind == RELEASE;
@@ -280,6 +290,9 @@ static long encode(const struct op *op, struct command_buf *buf)
         return encode_acquire(op, w, buf);
     case RELEASE:
         return words_encode(buf, WORDS("LOCK", "RELEASE", name, session, "TOKEN", digits(w->token)));
+    case EXTEND:
+        return words_encode(
+            buf, WORDS("LOCK", "EXTEND", name, session, "TOKEN", digits(w->token), "TTL", digits(op->value)));
     case HOARD:
         snprintf(key, sizeof key, "h%llu.%u", (unsigned long long)w->session, (unsigned)op->value);
         return words_encode(buf, WORDS("LOCK", "ACQUIRE", key, session, "REENTRANT"));
@@ -302,6 +315,7 @@ static void take_grant(const struct op *op, uint64_t token)
     w->held = true;
     w->pending = w->releasing = w->release_unsure = false;
     w->token = token;
+    w->lease_until_us = lease_soonest_us(w->asked_us, w->lease_ms);
     renewed(w, op->began_us);
     l->newest = later(l->newest, token);
     grants++;
@@ -371,6 +385,25 @@ static void take_guard(const struct op *op, const struct outcome *o)
         let_go(w);
 }
 
+static void take_extend(const struct op *op, bool extended)
+{
+    struct worker *w = &workers[op->client];
+    if (!extended && trusts(w))
+        fail("client %d has %s, token %llu, and cannot extend it", op->client, locks[w->lock].name,
+             (unsigned long long)w->token);
+    if (extended && w->lock < 2 && op->floor > w->token)
+        fail("client %d extends %s with the token %llu, though %llu was granted before", op->client,
+             locks[w->lock].name, (unsigned long long)w->token, (unsigned long long)op->floor);
+    if (extended)
+        w->lease_until_us = later(w->lease_until_us, lease_soonest_us(op->began_us, op->value));
+    else
+        let_go(w);
+    renewed(w, op->began_us);
+    extensions += extended;
+    if (trusts(w))
+        check_alone(op->client);
+}
+
 static void take(const struct op *op, const struct outcome *o)
 {
     struct worker *w = &workers[op->client];
@@ -388,6 +421,10 @@ static void take(const struct op *op, const struct outcome *o)
         take_release(op, o->n);
     else if (op->kind == GUARD)
         take_guard(op, o);
+    else if (op->kind == EXTEND && o->tag == OUTCOME_INT)
+        take_extend(op, o->n == 1);
+    else if (op->kind == EXTEND && o->tag == OUTCOME_REFUSAL && o->n == REFUSAL_UNKNOWN_COMMAND)
+        return; /* The cluster is below feature level 3. */
     else if (op->kind != KINDS)
         fail("client %d, locks: a request of kind %d was answered with '%c' %lld", op->client, op->kind, (int)o->tag,
              (long long)o->n);
@@ -458,9 +495,9 @@ static void finish(void)
 
 static void describe(char *text, size_t bytes)
 {
-    snprintf(text, bytes, "%llu grants, %llu in vain, %llu sessions over, %llu stale tokens refused",
-             (unsigned long long)grants, (unsigned long long)waits_over, (unsigned long long)sessions_over,
-             (unsigned long long)stale_guards);
+    snprintf(text, bytes, "%llu grants, %llu extended, %llu in vain, %llu sessions over, %llu stale tokens refused",
+             (unsigned long long)grants, (unsigned long long)extensions, (unsigned long long)waits_over,
+             (unsigned long long)sessions_over, (unsigned long long)stale_guards);
 }
 
 const struct workload work_lock = {"lock", 1, begin, choose, encode, answered, ended, finish, describe};

@@ -149,6 +149,18 @@ static inline void coord_apply(struct coord *f, const struct command_buf *comman
     command_buf_release(&batch);
 }
 
+static inline void coord_raise_level(struct coord *f, unsigned level)
+{
+    struct command_buf batch = {0};
+    enum store_applied applied;
+    batch_begin(&batch, 0, 0, 0);
+    batch_set_level(batch.base, level);
+    batch_stamp(batch.base, f->clock_ms);
+    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, batch.base, batch.len, &f->out, &applied),
+                     0);
+    command_buf_release(&batch);
+}
+
 /* An encoded command; args end with NULL. */
 struct coord_command {
     enum command_op op;

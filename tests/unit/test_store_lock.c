@@ -165,6 +165,92 @@ static void a_hold_has_a_longest_time(void **state)
     assert_string_equal(release(f, "l", a, t), "0");
 }
 
+static const char *extend(struct coord *f, uint64_t session, uint64_t token, int64_t lease_ms)
+{
+    const struct coord_command c = {OP_LOCK_EXTEND, .n_nums = 3, .nums = {(int64_t)session, (int64_t)token, lease_ms},
+                                    .args = {text("l")}, .n_args = 1};
+    return coord_run(f, &c);
+}
+
+/* The hold ends exactly so many ms from now. */
+static void assert_hold_ends_in(struct coord *f, uint64_t token, uint64_t ms)
+{
+    const struct coord_command incr = coord_incr("n", 1);
+    coord_pass(f, ms - 1);
+    assert_int_not_equal(strncmp(guard(f, "l", token, &incr), STALE, 4), 0);
+    coord_pass(f, 1);
+    assert_int_equal(strncmp(guard(f, "l", token, &incr), STALE, 4), 0);
+}
+
+static void only_the_holder_extends_its_lease(void **state)
+{
+    struct coord *f = *state;
+    uint64_t a = coord_open(f, "a", 60000), b = coord_open(f, "b", 60000);
+    uint64_t ta = token_of(ACQUIRE(f, "l", a, .lease = 1000));
+    uint64_t tb = token_of(ACQUIRE(f, "l", b, .wait = 10000, .lease = 1000));
+    assert_string_equal(extend(f, a, ta, 9000), "!9"); /* As an older node replies. */
+    coord_raise_level(f, LEVEL_THIRD);
+    coord_pass(f, 900);
+    assert_string_equal(extend(f, a, ta, 2000), "1");
+    assert_string_equal(extend(f, b, ta, 9000), "0");
+    assert_string_equal(extend(f, b, tb, 9000), "0"); /* It only waits. */
+    assert_string_equal(extend(f, a, tb, 9000), "0");
+    assert_string_equal(extend(f, b + 1000, ta, 9000), "!10");
+    coord_reopen(f);
+    assert_hold_ends_in(f, ta, 2000);
+    assert_events(f, GRANTED, tb);
+    f->clock_ms += 1000; /* Expired, though the leader has not removed it yet. */
+    assert_string_equal(extend(f, b, tb, 9000), "0");
+    assert_int_equal(store_locks(f->store), 0);
+}
+
+static void extending_never_shortens_and_keeps_the_longest_time(void **state)
+{
+    struct coord *f = *state;
+    coord_raise_level(f, LEVEL_THIRD);
+    uint64_t a = coord_open(f, "a", 60000), t = token_of(ACQUIRE(f, "l", a, .lease = 1000));
+    assert_string_equal(extend(f, a, t, 10), "1");
+    assert_int_equal(token_of(ACQUIRE(f, "l", a, CMD_REENTRANT)), t);
+    assert_hold_ends_in(f, t, 1000);
+
+    t = token_of(ACQUIRE(f, "l", a, .lease = 1000));
+    assert_string_equal(extend(f, a, t, 3000), "1");
+    coord_pass(f, 2000);
+    assert_int_equal(token_of(ACQUIRE(f, "l", a, CMD_REENTRANT, .lease = 1000)), t);
+    assert_hold_ends_in(f, t, 3000);
+
+    t = token_of(ACQUIRE(f, "l", a, .lease = 1000, .longest = 1500));
+    assert_string_equal(extend(f, a, t, 3000), "1");
+    assert_hold_ends_in(f, t, 1500);
+
+    t = token_of(ACQUIRE(f, "l", a));
+    assert_string_equal(extend(f, a, t, 10), "1");
+    assert_int_equal(token_of(ACQUIRE(f, "l", a, CMD_REENTRANT)), t);
+    coord_pass(f, 50000);
+    assert_string_equal(release(f, "l", a, t), "1");
+}
+
+/* With more than four holders the lock is spread over several rows. */
+static void one_of_many_holders_extends_its_own_lease(void **state)
+{
+    struct coord *f = *state;
+    const struct ask kinds[] = {{.flags = CMD_SHARED}, {.permits = 2, .of = 20}};
+    coord_raise_level(f, LEVEL_THIRD);
+    for (size_t i = 0; i < 4; i++) {
+        struct ask ask = kinds[i % 2];
+        uint64_t tokens[8];
+        ask.name = "l";
+        ask.session = coord_open(f, "s", 60000);
+        ask.lease = 1000;
+        for (size_t k = 0; k < (i < 2 ? 3 : 8); k++)
+            tokens[k] = token_of(acquire(f, &ask));
+        assert_string_equal(extend(f, ask.session, tokens[1], 5000), "1");
+        assert_hold_ends_in(f, tokens[2], 1000);
+        assert_hold_ends_in(f, tokens[1], 4000);
+        assert_int_equal(store_locks(f->store), 0);
+    }
+}
+
 static void reentering_counts(void **state)
 {
     struct coord *f = *state;
@@ -610,6 +696,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_wait_ends_at_its_deadline, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(a_lease_ends_and_the_next_gets_it, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(a_hold_has_a_longest_time, coord_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(only_the_holder_extends_its_lease, coord_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(extending_never_shortens_and_keeps_the_longest_time, coord_setup,
+                                        coord_teardown),
+        cmocka_unit_test_setup_teardown(one_of_many_holders_extends_its_own_lease, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(reentering_counts, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(readers_share_and_do_not_starve_writers, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(permits_are_counted, coord_setup, coord_teardown),

@@ -44,23 +44,11 @@ void __wrap_rows_walk_in(struct rows *r, enum space space, uint64_t from,
 
 /* ---- Commands ---- */
 
-static void raise_level(struct coord *f, unsigned level)
-{
-    struct command_buf batch = {0};
-    enum store_applied applied;
-    batch_begin(&batch, 0, 0, 0);
-    batch_set_level(batch.base, level);
-    batch_stamp(batch.base, f->clock_ms);
-    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, batch.base, batch.len, &f->out, &applied),
-                     0);
-    command_buf_release(&batch);
-}
-
 static struct coord *open_at(unsigned level)
 {
     struct coord *f;
     coord_setup((void **)&f);
-    raise_level(f, level);
+    coord_raise_level(f, level);
     return f;
 }
 
@@ -406,7 +394,7 @@ static void level_3_behaves_like_level_2(void **state)
     new.f->options.cache_bytes = 1;
     for (int step = 0; step < STEPS; step++) {
         if (step == 300)
-            raise_level(new.f, LEVEL_THIRD);
+            coord_raise_level(new.f, LEVEL_THIRD);
         if (step % 1000 == 999)
             coord_reopen(new.f);
         take_step(&old, step);
