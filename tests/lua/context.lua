@@ -4,6 +4,9 @@ local runtime = require "runtime"
 
 local context = { check = check, runtime = runtime, transport = require(pcall(runtime.searchpath, "state.transport") and "state.transport" or "state.core") }
 
+context.MAX_INTEGER = runtime.integer("9223372036854775807")
+context.MIN_INTEGER = runtime.integer("-9223372036854775808")
+
 local RUN = os.time() .. "-" .. runtime.pid()
 local current = {} -- `clients` lists the clients of the running test.
 
@@ -84,6 +87,10 @@ local function new(here, interpreter)
   context.examples = here .. "../../lua/examples/"
   context.seed = here .. "seed/"
   context.lua = string.format("LUA_PATH='%s' LUA_CPATH='%s' %s", package.path, package.cpath or "", interpreter)
+  if runtime.NAME == "gopher-lua" then -- The host has a module named "state" of its own.
+    package.loaded.state = require "holdfast"
+    context.lua = context.lua .. [[ -e 'package.loaded.state = require "holdfast"']]
+  end
   return context
 end
 

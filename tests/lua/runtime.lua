@@ -58,8 +58,8 @@ end
 
 -- The 64-bit integer with this decimal text. Where Lua has no integers, a large one is a big integer.
 function runtime.integer(text)
-  return assert(math_type and math_type(tonumber(text)) == "integer" and tonumber(text)
-    or require("state.integers").from_text(text), text)
+  return (assert(math_type and math_type(tonumber(text)) == "integer" and tonumber(text)
+    or require("state.integers").from_text(text), text))
 end
 
 -- Is the value an integer? Where Lua has no integers, any whole number is one.
@@ -103,6 +103,18 @@ function runtime.searchpath(name)
     end
   end
   error("module '" .. name .. "' is not in " .. package.path, 2)
+end
+
+-- Calls fn in the current locale, and in each installed locale that has a decimal comma.
+function runtime.in_each_locale(fn)
+  fn()
+  local before = os.setlocale(nil, "numeric")
+  for _, locale in ipairs({ "de_DE.UTF-8", "pt_BR.UTF-8", "fr_FR.UTF-8" }) do
+    if os.setlocale(locale, "numeric") then
+      fn()
+    end
+  end
+  os.setlocale(before, "numeric")
 end
 
 -- Runs a shell command. -> did it succeed?

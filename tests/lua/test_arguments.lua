@@ -1,6 +1,6 @@
 --- test_arguments.lua - a mistake raises, names the call and the argument, and sends nothing; needs no cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 local fake = require "fake"
 
 --- Each row: what the message says, the call, its arguments.
@@ -15,7 +15,7 @@ local MISTAKES = {
   { "bad argument #3 to 'set' (ttl (number) or options (table) expected, got string)", "set", "k", 1, "5" },
   { "bad argument #3 to 'set' (more than 0 seconds expected, got 0)", "set", "k", 1, 0 },
   { "bad argument #3 to 'set' (more than 0 seconds expected, got NaN)", "set", "k", 1, 0 / 0 },
-  { "bad argument #3 to 'set' (at most 3153600000 seconds (100 years) expected, got inf)", "set", "k", 1, math.huge },
+  { "bad argument #3 to 'set' (at most 3153600000 seconds (100 years) expected, got inf)", "set", "k", 1, runtime.INFINITY },
   { "bad argument #3 to 'set' (seconds (number) expected, got string)", "set", "k", 1, { ttl = "5" } },
   { "bad argument #3 to 'set' (unknown option 'tll'; valid options: if_absent, if_present, if_version, lock, ttl)", "set", "k", 1, { tll = 5 } },
   { "bad argument #3 to 'set' (use only one of if_absent, if_present and if_version)", "set", "k", 1,
@@ -30,8 +30,8 @@ local MISTAKES = {
   { "bad argument #2 to 'increment' (number expected, got table)", "increment", "k", {} },
   { "bad argument #2 to 'increment' (number expected, got string)", "increment", "k", "many" },
   { "bad argument #2 to 'increment' (finite number expected, got NaN)", "increment", "k", 0 / 0 },
-  { "bad argument #2 to 'decrement' (finite number expected, got -inf)", "decrement", "k", -math.huge },
-  { "bad argument #2 to 'decrement' (math.mininteger cannot be negated; use a larger number)", "decrement", "k", math.mininteger },
+  { "bad argument #2 to 'decrement' (finite number expected, got -inf)", "decrement", "k", -runtime.INFINITY },
+  { "bad argument #2 to 'decrement' (math.mininteger cannot be negated; use a larger number)", "decrement", "k", context.MIN_INTEGER },
   { "bad argument #2 to 'append' (string expected, got nil)", "append", "k" },
   { "bad argument #3 to 'append' (string expected, got table)", "append", "k", "x", {} },
   { "bad argument #2 to 'compare_swap' (a function cannot be stored)", "compare_swap", "k", print, 1 },
@@ -92,16 +92,16 @@ local tests = {}
 for _, row in ipairs(MISTAKES) do
   tests[#tests + 1] = { row[1]:sub(1, 100), function()
     local state, wire = fake.new()
-    local _, message = pcall(function()
-      state[row[2]](table.unpack(row, 3))
+    local _, message = runtime.pcall(function()
+      state[row[2]](runtime.unpack(row, 3))
     end)
     check.truthy(message and message:find("test_arguments.lua:%d+: ") and message:find(row[1], 1, true), message)
     check.equal(wire.calls, {})
   end }
 end
 
-local function add(name, fn)
-  tests[#tests + 1] = { name, fn }
+local function add(name, fn, needs)
+  tests[#tests + 1] = { name, fn, needs = needs }
 end
 
 add("a mistake is reported in the caller's line", function()
@@ -114,7 +114,7 @@ add("a mistake is reported in the caller's line", function()
     function() state.list_push("k", 0 / 0) end, function() state.set_ttl("k") end, function() state.connect(1) end,
   }) do
     local line = debug.getinfo(call, "S").linedefined
-    local _, message = pcall(call)
+    local _, message = runtime.pcall(call)
     check.truthy(message:find("test_arguments.lua:" .. line .. ": bad argument", 1, true), message)
   end
 end)
@@ -127,7 +127,7 @@ add("a closed client raises, the module's own opens again", function()
   client.close()
   check.equal(wire.closed, 1)
   check.raises("the client is closed", client.get, "k")
-  local ok, message = pcall(function() client.get("k") end)
+  local ok, message = runtime.pcall(function() client.get("k") end)
   check.truthy(not ok and message:find("test_arguments.lua", 1, true), message)
   state.get("k")
   state.close()
@@ -137,17 +137,15 @@ end)
 
 add("a to-be-closed client closes with its block, by an error too", function()
   local state, wire = fake.new()
-  do
+  local get = runtime.load([[
+    local state, key = ...
     local client <close> = state.connect({ nodes = "n1:1" })
-    client.get("k")
-  end
+    client.get(key)]])
+  get(state, "k")
   check.equal(wire.closed, 1)
-  pcall(function()
-    local client <close> = state.connect({ nodes = "n1:1" })
-    client.get({})
-  end)
+  runtime.pcall(get, state, {})
   check.equal(wire.closed, 2)
-end)
+end, "close")
 
 add("connecting waits for the first call, options arrive", function()
   local state, wire = fake.new()
@@ -173,14 +171,14 @@ add("all calls of a client work after globals are gone", function()
   local state, wire = fake.new() -- Its environment raises on any global it reads or sets.
   local saved = { tostring, pairs }
   tostring, pairs = nil, nil -- luacheck: ignore
-  local ok, message = pcall(function()
+  local ok, message = runtime.pcall(function()
     assert(state.set("k", { a = 1 }))
     assert(state.get("k").a == 1)
     assert(state.keys()[1] == "k")
     assert(state.list_push("l", 1) == 1)
     assert(state.clear() == true)
   end)
-  tostring, pairs = table.unpack(saved) -- luacheck: ignore
+  tostring, pairs = runtime.unpack(saved) -- luacheck: ignore
   check.truthy(ok, tostring(message))
   check.truthy(#wire.calls > 0)
 end)

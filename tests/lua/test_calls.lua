@@ -1,14 +1,14 @@
 --- test_calls.lua - what each call sends, how often, and what answers and failures become; needs no cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 local fake = require "fake"
 
 -- A client whose wire answers everything with the same words.
 local function answering(...)
   local state, wire = fake.new()
-  local answer = table.pack(...)
+  local answer = runtime.pack(...)
   wire.answer = function()
-    return table.unpack(answer, 1, answer.n)
+    return runtime.unpack(answer, 1, answer.n)
   end
   return state, wire
 end
@@ -206,24 +206,20 @@ add("a lease ends by the local clock, counted from when it was asked for", funct
 end)
 
 add("a locale with a decimal comma changes no command", function()
-  local before = os.setlocale(nil, "numeric")
-  for _, locale in ipairs({ before, "de_DE.UTF-8", "pt_BR.UTF-8", "fr_FR.UTF-8" }) do
-    if os.setlocale(locale, "numeric") then
-      sends("r VGET 1.5", nil, "get", 1.5)
-      sends("w VAPPEND k 0.25 ", 4, "append", "k", 0.25)
-      sends("r LOCK INFO 1e+100", nil, "lock_info", 1e100)
-      local state, wire = answering(true, "open")
-      state.latch("l", 2).await(1.05)
-      check.equal(wire.calls, { "w BLMOVE l:gate l:gate LEFT RIGHT 1.050" })
-    end
-  end
-  os.setlocale(before, "numeric")
+  runtime.in_each_locale(function()
+    sends("r VGET 1.5", nil, "get", 1.5)
+    sends("w VAPPEND k 0.25 ", 4, "append", "k", 0.25)
+    sends("r LOCK INFO 1e+100", nil, "lock_info", 1e100)
+    local state, wire = answering(true, "open")
+    state.latch("l", 2).await(1.05)
+    check.equal(wire.calls, { "w BLMOVE l:gate l:gate LEFT RIGHT 1.050" })
+  end)
 end)
 
 add("one call is one command", function()
   sends("w VSET k v TYPE str", 1, "set", "k", "v")
   sends("w VSET 1 2 TYPE int", 1, "set", 1, 2)
-  sends("w VSET 1.0 {} TYPE json", 1, "set", 1.0, {})
+  sends("w VSET " .. (runtime.has.integers and "1.0" or "1") .. " {} TYPE json", 1, "set", 1.0, {})
   sends("w VSET k true TYPE bool PX 1500", 1, "set", "k", true, 1.5)
   sends("w VSET k 0.5 TYPE float NX PX 1", 1, "set", "k", 0.5, { ttl = 0.0001, if_absent = true })
   sends("w VSET k 1 TYPE int XX", 1, "set", "k", 1, { if_present = true })
@@ -268,7 +264,7 @@ add("one call is one command", function()
 end)
 
 add("failures become each call's sentinel, the message and the code", function()
-  local state = answering(false, table.unpack(FAILURE))
+  local state = answering(false, runtime.unpack(FAILURE))
   local function fails(sentinel, name, ...)
     check.returns({ sentinel, "no leader", "unavailable", n = 3 }, state[name](...))
   end
@@ -397,9 +393,9 @@ add("changed writes only what differs in value or type", function()
   check.returns({ true }, state.changed("k", { b = 1, a = 2 }))
   check.returns({ false }, state.changed("k", { a = 2, b = 1 }))
   check.returns({ true }, state.changed("k", 1))
-  check.returns({ true }, state.changed("k", 1.0))
+  check.returns({ runtime.has.integers }, state.changed("k", 1.0))
   check.returns({ true }, state.changed("k", "1"))
-  check.equal(#wire.calls, 9)
+  check.equal(#wire.calls, runtime.has.integers and 9 or 8)
 end)
 
 add("changed compares what other clients wrote by its meaning", function()
@@ -447,7 +443,7 @@ end)
 add("an item that no list can hold raises", function()
   local state = fake.new()
   check.raises("bad argument #2 to 'list_push' (the table contains a string that is not valid UTF-8)",
-    state.list_push, "l", "\xff")
+    state.list_push, "l", "\255")
 end)
 
 add("what this client cannot read is told with its key", function()
@@ -491,7 +487,7 @@ end)
 
 add("large values go in requests of at most 32 MiB", function()
   local state, wire = fake.new()
-  local large = string.rep("x", 7 << 20)
+  local large = string.rep("x", 7 * 1024 * 1024)
   for i = 1, 9 do
     state.set("k" .. i, large)
   end

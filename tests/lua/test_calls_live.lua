@@ -1,24 +1,24 @@
 --- test_calls_live.lua - every call against a cluster (HOLDFAST_NODES).
 local context = ...
-local check = context.check
-local module = require "state"
+local check, runtime = context.check, context.runtime
+local core, module = context.transport, require "state"
 
 -- Each run, and each test of it, has keys of its own.
-local run = string.format("test%d-%p", os.time(), {})
+local run = context.unique("test")
 local s
 
 local tests = {}
-local function add(name, fn)
+local function add(name, fn, needs)
   local namespace = run .. "-" .. #tests
   tests[#tests + 1] = { name, function()
     s = context.connect({ namespace = namespace })
-    local ok, message = xpcall(fn, debug.traceback)
+    local ok, message = xpcall(fn, function(err) return debug.traceback(tostring(err)) end)
     s.clear()
     s.close()
     if not ok then
       error(message, 0)
     end
-  end }
+  end, needs = needs }
 end
 
 local function wait_until(what, condition)
@@ -29,8 +29,8 @@ local function wait_until(what, condition)
 end
 
 add("values keep their type", function()
-  for _, value in ipairs({ "", "text", "\0\r\n\xff", "12", 0, -5, math.maxinteger, math.mininteger, 0.1, 3.0, -0.0,
-    1e22, math.huge, true, false, {}, { 1, 2.5, "x", { a = {} } }, { b = 1, a = { true, false } } }) do
+  for _, value in ipairs({ "", "text", "\0\r\n\255", "12", 0, -5, context.MAX_INTEGER, context.MIN_INTEGER, 0.1, 3.0, runtime.NEGATIVE_ZERO,
+    1e22, runtime.INFINITY, true, false, {}, { 1, 2.5, "x", { a = {} } }, { b = 1, a = { true, false } } }) do
     check.returns({ true }, s.set("k", value))
     check.returns({ value }, s.get("k"))
     check.returns({ value }, s.get("k", "default"))
@@ -56,10 +56,10 @@ add("an error in the caller's own function", function()
 end)
 
 add("large values and keys of any bytes", function()
-  local large = string.rep("0123456789abcdef", 1 << 16)
+  local large = string.rep("0123456789abcdef", 65536)
   check.returns({ true }, s.set("k", large))
   check.truthy(s.get("k") == large)
-  local key = string.rep("k", 60000) .. "\0\r\n\xff*"
+  local key = string.rep("k", 60000) .. "\0\r\n\255*"
   check.returns({ true }, s.set(key, 1))
   check.returns({ 1 }, s.get(key))
   check.returns({ { "k", key } }, s.keys())
@@ -67,7 +67,7 @@ end)
 
 add("a value past the limit is too large", function()
   for _, mib in ipairs({ 9, 20, 20, 20, 20, 20, 20, 70 }) do -- Of most the node takes in a part, answers and hangs up.
-    local ok, message, code = s.set("k", string.rep("x", mib << 20))
+    local ok, message, code = s.set("k", string.rep("x", mib * 1024 * 1024))
     check.equal({ ok, code }, { false, "too_large" }, tostring(message))
   end
   check.returns({ false }, s.exists("k"))
@@ -75,9 +75,10 @@ end)
 
 add("numbers are keys as their text", function()
   s.set(1, "int")
-  s.set(1.0, "float")
   check.returns({ "int" }, s.get("1"))
-  check.returns({ "float" }, s.get("1.0"))
+  s.set(1.0, "float")
+  check.returns({ runtime.has.integers and "int" or "float" }, s.get("1"))
+  check.returns({ "float" }, s.get(runtime.has.integers and "1.0" or "1"))
 end)
 
 add("missing keys and defaults", function()
@@ -129,7 +130,6 @@ add("time to live", function()
 end)
 
 add("a key ends with its time to live, not before", function()
-  local core = require "state.core"
   local before = core.now_ms()
   check.returns({ true }, s.set_with_ttl("k", "v", 0.3))
   wait_until("the key to end", function() return s.get("k") == nil end)
@@ -176,11 +176,11 @@ add("counters refuse what is no number, and overflow", function()
     check.returns({ nil, "key 'k' does not contain a number", "wrong_type", n = 3 }, s.increment("k"))
     check.returns({ value }, s.get("k"))
   end
-  s.set("k", math.maxinteger)
+  s.set("k", context.MAX_INTEGER)
   local got, message, code = s.increment("k")
   check.equal({ got, code }, { nil, "refused" }, tostring(message))
-  check.returns({ math.maxinteger }, s.get("k"))
-  s.set("k", math.mininteger)
+  check.returns({ context.MAX_INTEGER }, s.get("k"))
+  s.set("k", context.MIN_INTEGER)
   check.equal(select(3, s.decrement("k")), "refused")
   s.set("k", 1.7e308)
   check.equal(select(3, s.increment("k", 1.7e308)), "refused")
@@ -201,7 +201,7 @@ add("compare_swap compares type and value", function()
   check.returns({ true }, s.compare_swap("k", nil, 1))
   check.returns({ false }, s.compare_swap("k", nil, 1))
   check.returns({ false }, s.compare_swap("k", nil, nil))
-  for _, old in ipairs({ "1", 1.0, true, { 1 }, 2 }) do
+  for _, old in ipairs({ "1", runtime.has.integers and 1.0 or 1.5, true, { 1 }, 2 }) do
     check.returns({ false }, s.compare_and_swap("k", old, 5))
   end
   check.returns({ true }, s.compare_swap("k", 1, { b = 1, a = { 2 } }))
@@ -254,7 +254,7 @@ add("lists", function()
 end)
 
 add("keys, list, get_all and clear see their namespace only", function()
-  local other <close> = context.connect({ namespace = run .. "-other*" })
+  local other = context.connect({ namespace = run .. "-other*" })
   other.set("a1", "theirs")
   for i = 3, 1, -1 do
     s.set("a" .. i, i)
@@ -286,7 +286,7 @@ add("more keys than one piece holds", function()
 end)
 
 add("more bytes than one reply may have", function()
-  local large = string.rep("x", 7 << 20)
+  local large = string.rep("x", 7 * 1024 * 1024)
   for i = 1, 10 do
     check.returns({ true }, s.set("k" .. i, large))
   end
@@ -300,7 +300,7 @@ end)
 
 add("values of plain clients read as numbers where they are ones", function()
   local namespace = run .. "-plain"
-  local client <close> = context.connect({ namespace = namespace })
+  local client = context.connect({ namespace = namespace })
   for text, value in pairs({ ["5"] = 5, ["0.5"] = 0.5, ["05"] = "05", ["v1"] = "v1", ["1.50"] = "1.50" }) do
     context.call("SET", namespace .. ":k", text)
     check.returns({ value }, client.get("k"))
@@ -320,7 +320,7 @@ end)
 
 add("JSON of other clients that cannot be read", function()
   local namespace = run .. "-json"
-  local client <close> = context.connect({ namespace = namespace })
+  local client = context.connect({ namespace = namespace })
   context.call("EVAL", "return redis.call('VSET',KEYS[1],'{','TYPE','json')", "1", namespace .. ":k")
   check.equal(select(3, client.get("k")), "wrong_type")
   client.clear()
@@ -336,7 +336,7 @@ add("stats", function()
   check.truthy(#after.nodes >= 1)
   check.truthy(after.leader:find(":", 1, true), "leader " .. after.leader)
   for _, name in ipairs({ "expired_keys", "active_locks", "db_size_bytes", "total_size" }) do
-    check.equal(math.type(after[name]), "integer", name)
+    check.truthy(runtime.is_integer(after[name]), name)
   end
 end)
 
@@ -350,8 +350,7 @@ add("the module itself connects at its first call", function()
 end)
 
 add("no node: unavailable, within the deadline", function()
-  local core = require "state.core"
-  local client <close> = context.connect({ nodes = "127.0.0.1:1,127.0.0.1:2", timeout = 0.3 })
+  local client = context.connect({ nodes = "127.0.0.1:1,127.0.0.1:2", timeout = 0.3 })
   local before = core.now_ms()
   local value, message, code = client.get("k", "default")
   check.equal({ value, code }, { nil, "unavailable" }, tostring(message))

@@ -13,13 +13,14 @@ local function count_in(texts, pattern)
 end
 
 add("every example succeeds without arguments, and fails when the cluster rejects it", function(_, namespace)
-  local listing <close> = assert(io.popen("ls " .. context.examples))
+  local listing = assert(io.popen("ls " .. context.examples))
   local count = 0
-  for name in listing:read("a"):gmatch("(%S+)%.lua") do
+  for name in listing:read("*a"):gmatch("(%S+)%.lua") do
     finish(start(namespace, "", name))
     says(finish(start(namespace, "HOLDFAST_USER=nobody HOLDFAST_PASSWORD=wrong", name), 1), "WRONGPASS")
     count = count + 1
   end
+  listing:close()
   check.truthy(count > 0)
 end)
 
@@ -108,7 +109,7 @@ end)
 add("feature_flags: all workers see a change", function(_, namespace)
   check.equal(count_in(parallel(namespace, "", "feature_flags"), "old layout, 20 rows"), WORKERS)
   local follower = start(namespace, "", "feature_flags", "follow")
-  says(follower:read("l"), "old layout")
+  says(follower:read("*l"), "old layout")
   finish(start(namespace, "", "feature_flags", "enable"))
   says(finish(follower), "new layout, 50 rows")
   check.equal(count_in(parallel(namespace, "", "feature_flags"), "new layout, 50 rows"), WORKERS)

@@ -1,8 +1,8 @@
 --- test_fence_live.lua - writes that carry a lock: done while it is held, refused when it has gone; against a cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 
-local run = string.format("fence%d-%p", os.time(), {})
+local run = context.unique("fence")
 local connect = context.connect_in(run)
 
 -- Every call that writes, with what comes last. -> its answers
@@ -65,8 +65,8 @@ end
 
 return {
   { "every write can carry a lock", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     for name, write in pairs(WRITES) do
       a.clear()
       a.set("there", 1)
@@ -78,7 +78,7 @@ return {
       a.set("full", { 1, 2 })
       local before = a.list()
       check.truthy(lock.release())
-      local theirs <close> = b.hold("work")
+      local theirs = b.hold("work")
       local answer, message, code = write(a, { lock = lock })
       check.truthy(not done(answer), name .. " without its lock")
       check.returns({ "lock 'work' is no longer held, so the write was rejected", "lost" }, message, code)
@@ -87,11 +87,12 @@ return {
       check.raises("to '" .. name .. "' (lock: a lock object acquired by this client expected, got table)", write, b, { lock = lock })
       check.raises("to '" .. name .. "' (unknown option 'lok'; valid options: ", write, b, { lok = theirs })
       check.raises("(options expected, got a lock; to fence the write, pass { lock = lock })", write, b, theirs)
+      check.truthy(theirs.release())
     end
   end },
   { "a worker that was paused does not overwrite what the next holder wrote", function()
     local fork = context.fork_module()
-    local a <close> = connect()
+    local a = connect()
     local pid = fork.fork()
     if pid == 0 then
       local mine = connect({ session_ttl = 2 })
@@ -103,25 +104,24 @@ return {
     end
     check.truthy(a.wait("holder", "first", 60))
     os.execute("kill -STOP " .. pid)
-    local lock <close> = a.hold("deploy", 60) -- The paused one's session has to end first.
+    local lock = a.hold("deploy", 60) -- The paused one's session has to end first.
     check.returns({ true }, a.set("holder", "second", { lock = lock }))
     os.execute("kill -CONT " .. pid)
     a.set("go", true)
     check.equal(fork.wait(pid), 0)
     check.returns({ "second" }, a.get("holder"))
-  end },
+  end, needs = "fork" },
   { "a lock that is held for a block ends with it", function()
-    local a <close> = connect()
-    local b <close> = connect()
-    local ok = pcall(function()
+    local a = connect()
+    local b = connect()
+    check.raises("no luck", runtime.load([[
+      local check, a, b = ...
       local lock <close> = a.hold("block")
       check.truthy(lock.alive())
       check.returns({ nil, "timeout", "timeout", n = 3 }, b.hold("block", 0.05))
-      error("no luck")
-    end)
-    check.equal(ok, false)
+      error("no luck")]]), check, a, b)
     check.returns({ false }, a.is_locked("block"))
-    local none <close>, _, code = b.hold("block", { timeout = 0 })
-    check.truthy(none and not code)
-  end },
+    local lock, _, code = b.hold("block", { timeout = 0 })
+    check.truthy(lock and not code)
+  end, needs = "close" },
 }

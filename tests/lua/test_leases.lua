@@ -1,6 +1,6 @@
 --- test_leases.lua - late grants, leases and sessions, against a model of one lock on a virtual clock; needs no cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 local fake = require "fake"
 
 local tests = {}
@@ -254,7 +254,7 @@ add("an interrupt during any request leaves no lock behind", function()
     function(state) return state.election("l", "me").campaign() end,
   }
   for i, way in ipairs(ways) do
-    for nth = 1, math.huge do
+    for nth = 1, 1000 do
       local state, wire, server = modelled({ { 1000, 0 } })
       local answer = wire.answer
       wire.answer = function(...)
@@ -262,7 +262,7 @@ add("an interrupt during any request leaves no lock behind", function()
         assert(#wire.calls ~= nth, "interrupted!")
         return ok, reply, code
       end
-      local finished = pcall(way, state)
+      local finished = runtime.pcall(way, state)
       if #wire.calls < nth then
         break
       end

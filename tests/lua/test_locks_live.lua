@@ -1,15 +1,16 @@
 --- test_locks_live.lua - locks and semaphores against a cluster: who gets them, who loses them, and what a program hears.
 local context = ...
 local check = context.check
+local programs = require "programs"
 
-local run = string.format("locks%d-%p", os.time(), {})
+local run = context.unique("locks")
 local connect = context.connect_in(run)
 local until_true = context.until_true
 
 return {
   { "one holds a lock, and tokens grow", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     local ok, lock = a.try_lock("one")
     check.truthy(ok and lock.alive())
     local refused, message, code = b.try_lock("one")
@@ -29,7 +30,7 @@ return {
     check.returns({ false, "lock not held by this session", "lost" }, second.release())
   end },
   { "with_lock returns what the function returns, and releases whatever happens", function()
-    local a <close> = connect()
+    local a = connect()
     check.returns({ 1, nil, 3, n = 3 }, a.with_lock("with", function(lock)
       check.truthy(lock.alive())
       check.equal(lock.name, "with")
@@ -53,8 +54,8 @@ return {
     end))
   end },
   { "the other dialect names a holder and bounds the hold", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     local _, mine = a.lock("dialect", "me", 60)
     check.returns({ true, "me", mine.token }, b.is_locked("dialect"))
     check.equal(b.lock_info("dialect").holder, "me")
@@ -75,8 +76,8 @@ return {
     check.returns({ false, "lock not held by this session", "lost" }, lock.release())
   end },
   { "reentrant only when asked; shared ones exclude exclusive ones", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     local _, first = a.try_lock("again", { reentrant = true })
     check.equal(a.try_lock("again"), false)
     local _, second = a.try_lock("again", { reentrant = true })
@@ -90,7 +91,7 @@ return {
   end },
   { "lock_info tells, and a closed client's locks are free", function()
     local a = connect()
-    local b <close> = connect()
+    local b = connect()
     check.truthy(a.lock("info", { ttl = 60 }))
     local info = b.lock_info("info")
     check.truthy(info.ttl > 50 and info.ttl <= 60 and info.held_for >= 0 and info.waiters == 0)
@@ -102,8 +103,8 @@ return {
     check.truthy(b.try_lock("forever"))
   end },
   { "a session that is ended by others takes its locks with it", function()
-    local a <close> = connect({ session_ttl = 3 })
-    local b <close> = connect()
+    local a = connect({ session_ttl = 3 })
+    local b = connect()
     local _, lock = a.lock("lost")
     local heard = 0
     lock.on_lost(function(which)
@@ -127,8 +128,8 @@ return {
     check.returns({ false, "lock not held by this session" }, a.unlock("lost"))
   end },
   { "a semaphore has as many holders as permits", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     local one, two = a.semaphore("sem", 3), b.semaphore("sem", 3)
     check.truthy(one.acquire(5, 2))
     check.truthy(two.acquire())
@@ -144,8 +145,8 @@ return {
     check.raises("bad argument #2 to 'acquire' (permits: integer from 1 to 3 expected, got 4)", one.acquire, 1, 4)
   end },
   { "a semaphore's new number of permits waits until the old one is out of use", function()
-    local a <close> = connect()
-    local b <close> = connect({ session_ttl = 2 })
+    local a = connect()
+    local b = connect({ session_ttl = 2 })
     check.truthy(b.semaphore("grown", 2).acquire(5))
     local grown = a.semaphore("grown", 3)
     local _, message, code = grown.acquire(0.1)
@@ -156,7 +157,7 @@ return {
   end },
   { "a fork()ed child has not its parent's locks", function()
     local fork = context.fork_module()
-    local a <close> = connect()
+    local a = connect()
     local _, lock = a.lock("forked")
     local pid = fork.fork()
     if pid == 0 then
@@ -166,31 +167,16 @@ return {
     check.equal(fork.wait(pid), 0)
     check.truthy(lock.alive())
     check.returns({ true }, lock.release())
-  end },
+  end, needs = "fork" },
   { "workers take turns", function()
-    local fork = context.fork_module()
-    local a <close> = connect()
+    local a = connect()
     a.set("turns", 0)
-    local children = {}
-    for i = 1, 4 do
-      local pid = fork.fork()
-      if pid == 0 then
-        local mine = connect()
-        for _ = 1, 25 do
-          local ok = mine.with_lock("turn", function()
-            return mine.set("turns", mine.get("turns") + 1)
-          end)
-          if not ok then
-            fork.leave(1)
-          end
-        end
-        fork.leave(0)
-      end
-      children[i] = pid
-    end
-    for _, pid in ipairs(children) do
-      check.equal(fork.wait(pid), 0)
-    end
+    programs.spawn_many(context, run, 4, [[
+      for _ = 1, 25 do
+        assert(state.with_lock("turn", function()
+          return state.set("turns", state.get("turns") + 1)
+        end))
+      end]])()
     check.returns({ 100 }, a.get("turns"))
   end },
 }

@@ -1,6 +1,6 @@
 --- test_permits.lua - the client recognizes a different number of permits without reading the server's text.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 local fake = require "fake"
 
 local REJECTION = "ERR any text"
@@ -8,11 +8,11 @@ local REJECTION = "ERR any text"
 -- The first `rejections` requests for a lock end in ERR. The other arguments are the results of LOCK INFO.
 local function client_with(rejections, ...)
   local state, wire = fake.new()
-  local info = table.pack(...)
+  local info = runtime.pack(...)
   wire.requests = 0
   function wire.answer(_, verb)
     if verb == "INFO" then
-      return table.unpack(info, 1, info.n)
+      return runtime.unpack(info, 1, info.n)
     end
     wire.requests = wire.requests + 1
     if wire.requests <= rejections then

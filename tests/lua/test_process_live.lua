@@ -2,7 +2,7 @@
 local context = ...
 local check = context.check
 
-local run = string.format("process%d-%p", os.time(), {})
+local run = context.unique("process")
 
 local function connect(name)
   return context.connect({ namespace = run .. "-" .. name })
@@ -11,7 +11,7 @@ end
 -- How many sockets this process has open.
 local function sockets()
   local pipe = assert(io.popen("ls -l /proc/$PPID/fd | grep -c socket:"))
-  local count = tonumber(pipe:read("a"))
+  local count = tonumber(pipe:read("*l"))
   pipe:close()
   return count
 end
@@ -37,7 +37,7 @@ return {
       client.close()
     end
     check.equal(sockets(), before)
-  end },
+  end, needs = "native" },
   { "clients that are dropped are closed by the collector", function()
     local before = sockets()
     for _ = 1, 20 do
@@ -46,11 +46,11 @@ return {
     collectgarbage()
     collectgarbage()
     check.equal(sockets(), before)
-  end },
+  end, needs = "collector native" },
   { "all calls under an aggressive collector", function()
     collectgarbage("setpause", 1)
     collectgarbage("setstepmul", 1000)
-    local client <close> = connect("collector")
+    local client = connect("collector")
     for i = 1, 200 do
       check.truthy(client.set("k" .. i, { i, name = nil, { deep = { tostring(i) } } }))
       check.equal(client.list_push("l", { i }), i)
@@ -79,10 +79,10 @@ return {
     check.returns({ true, 201 }, client.clear())
     collectgarbage("setpause", 200)
     collectgarbage("setstepmul", 100)
-  end },
+  end, needs = "collector" },
   { "a fork()ed child opens its own connection", function()
     local fork = context.fork_module()
-    local client <close> = connect("fork")
+    local client = connect("fork")
     check.returns({ true, false }, client.delete("n"))
     local children = {}
     for i = 1, 3 do
@@ -99,10 +99,10 @@ return {
     check.truthy(ok, "the parent's answers")
     check.returns({ 200 }, client.get("n"))
     client.clear()
-  end },
+  end, needs = "fork" },
   { "a child that closes the client leaves its parent's alone", function()
     local fork = context.fork_module()
-    local client <close> = connect("child")
+    local client = connect("child")
     client.set("k", 1)
     local pid = fork.fork()
     if pid == 0 then
@@ -112,5 +112,5 @@ return {
     check.equal(fork.wait(pid), 0)
     check.returns({ 1 }, client.get("k"))
     client.clear()
-  end },
+  end, needs = "fork" },
 }

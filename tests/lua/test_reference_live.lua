@@ -1,9 +1,9 @@
 --- test_reference_live.lua - runs every example of docs/reference/lua.md; against a cluster.
--- The page is generated from the annotations in lua/. `--> text` in an example is a line that it must print.
+-- The examples are written for Lua 5.4. The page is generated from the annotations in lua/. `--> text` in an example is a line that it must print.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 
-local run = string.format("reference%d-%p", os.time(), {})
+local run = context.unique("reference")
 
 -- A stand-in for the module, whose clients all stay inside the namespace. -> the module, all its clients
 local function module_in(namespace)
@@ -22,10 +22,10 @@ local function run_example(name, code, namespace)
   local printed, wanted = {}, {}
   local globals = setmetatable({ state = state }, { __index = _G })
   function globals.require(module)
-    return module == "state" and state or require(module)
+    return (module == "state" or module == "holdfast") and state or require(module)
   end
   function globals.print(...)
-    local words = table.pack(...)
+    local words = runtime.pack(...)
     for i = 1, words.n do
       words[i] = tostring(words[i])
     end
@@ -34,7 +34,7 @@ local function run_example(name, code, namespace)
   for line in code:gmatch("%-%-> ([^\n]*)") do
     wanted[#wanted + 1] = line
   end
-  assert(load(code, "=" .. name, "t", globals))()
+  runtime.load(code, "=" .. name, globals)()
   check.equal(printed, wanted)
   check.truthy(state.clear())
   for _, client in ipairs(clients) do
@@ -48,7 +48,7 @@ for line in io.lines(context.here .. "../../docs/reference/lua.md") do
     lines = {}
   elseif lines and line == "```" then
     local name, code, namespace = heading, table.concat(lines, "\n"), run .. "-" .. #tests
-    tests[#tests + 1] = { name, function() run_example(name, code, namespace) end }
+    tests[#tests + 1] = { name, function() run_example(name, code, namespace) end, needs = "reference" }
     lines = nil
   elseif lines then
     lines[#lines + 1] = line

@@ -1,9 +1,9 @@
 --- test_results_live.lua - once and cached record any result; against a cluster.
 local context = ...
-local check = context.check
-local pack, unpack = table.pack, table.unpack
+local check, runtime = context.check, context.runtime
+local pack, unpack = runtime.pack, runtime.unpack
 
-local run = string.format("results%d-%p", os.time(), {})
+local run = context.unique("results")
 local connect = context.connect_in(run)
 
 local function returning(...)
@@ -26,22 +26,22 @@ local function nested(depth)
 end
 
 local RESULTS = {
-  pack({ out = "caf\xe9" }),
+  pack({ out = "caf\233" }),
   pack(all_bytes()),
   pack({ [all_bytes()] = all_bytes() }),
   pack({ 1, 2, nil, 4, name = "mixed", [0] = 0, [1.5] = true, [false] = false }),
-  pack({ math.huge, -math.huge, 0 / 0, -0.0, 0.1, math.mininteger, require("state").null }),
+  pack({ runtime.INFINITY, -runtime.INFINITY, 0 / 0, runtime.NEGATIVE_ZERO, 0.1, context.MIN_INTEGER, require("state").null }),
   pack(nested(150)),
   pack({ ["holdfast.result"] = "i1;" }),
   pack(1, 2, 3),
-  pack(true, nil, false, "caf\xe9", nil),
-  pack({ "\xff" }, { "\xfe" }),
+  pack(true, nil, false, "caf\233", nil),
+  pack({ "\255" }, { "\254" }),
 }
 
 return {
   { "once and cached return the same results to every caller", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     for i, results in ipairs(RESULTS) do
       local fn = returning(unpack(results, 1, results.n))
       check.returns(pack(results[1], true, unpack(results, 2, results.n)), a.once("once" .. i, fn))
@@ -52,7 +52,7 @@ return {
     check.truthy(a.list(), "every key is readable")
   end },
   { "cycles and shared tables are recorded", function()
-    local a <close> = connect()
+    local a = connect()
     local node = { name = "n" }
     node.self, node.list = node, { node, node }
     a.once("cycle", returning(node))
@@ -60,7 +60,7 @@ return {
     check.truthy(got.name == "n" and got.self == got and got.list[2] == got, "the same shape")
   end },
   { "a step whose result cannot be stored still runs only once", function()
-    local a <close> = connect()
+    local a = connect()
     local large = ("x"):rep(9 * 1024 * 1024)
     local cases = { -- What the step returns, and what later callers get.
       { pack(print), pack(true, false) },
@@ -81,7 +81,7 @@ return {
     check.equal(a.exists("no-cache"), false)
   end },
   { "the key holds the first result, and further results never outlive it", function()
-    local a <close> = connect()
+    local a = connect()
     a.once("k", returning("first", "second"), 600)
     check.returns({ "first" }, a.get("k"))
     check.truthy(a.get_ttl("k") > 0 and a.get_ttl("k:holdfast.results") > 0, "both TTLs")
@@ -93,7 +93,7 @@ return {
     check.equal(a.keys("k*"), { "k" })
   end },
   { "malformed records are plain values, and a list is not overwritten", function()
-    local a <close> = connect()
+    local a = connect()
     for _, text in ipairs({ "", "{", "s9;x", "s-3;", "r1;", "i99999999999999999999;", "?", ("{"):rep(5000) }) do
       a.set("odd", { ["holdfast.result"] = text })
       a.set("odd:holdfast.results", text)
@@ -103,8 +103,8 @@ return {
     check.equal(select(3, a.once("list", error)), "wrong_type")
   end },
   { "a step that lost its lock is recorded, unless another worker's is", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     for i, results in ipairs({ pack("mine"), pack("mine", 2) }) do
       local function losing(key, meanwhile)
         return function()
@@ -122,8 +122,8 @@ return {
     end
   end },
   { "only a write to its own key lets a step replace a record", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     local mentions = {
       function(key) a.set("current", run .. ":" .. key) end,
       function(key) a.with_lock(key, type, { reentrant = true }) end,

@@ -2,7 +2,7 @@
 -- Do not edit the scripts: they show that existing programs keep working. Scripts 02 and 05 exist twice: as Sloth Runner
 -- publishes them (*_original.lua), and as Holdfast has shipped them, with a transaction and a lock.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 local programs = require "programs"
 
 local WORKERS, finish, says = programs.WORKERS, programs.finish, programs.says
@@ -33,7 +33,7 @@ add("02 workers: five count to exactly five", function(client, namespace)
   local seen = {}
   for _, text in ipairs(parallel(namespace, "WORKER_ID=%d", "02_workers", "worker_process")) do
     says(text, "worker_process: true, Worker completed")
-    seen[#seen + 1] = math.tointeger(tonumber(text:match("concluídos: (%d+)")))
+    seen[#seen + 1] = tonumber(text:match("concluídos: (%d+)"))
   end
   table.sort(seen)
   check.equal(seen, { 1, 2, 3, 4, 5 })
@@ -67,7 +67,7 @@ add("03 circuit breaker: five failures open it", function(client, namespace)
     says(text, "call_external_api: false, API call failed")
   end
   check.returns({ 5 }, client.get("api_failures"))
-  check.equal(math.type(client.get("last_api_failure")), "integer")
+  check.truthy(runtime.is_integer(client.get("last_api_failure")))
   says(finish(start(namespace, "", "03_circuit_breaker")), "call_external_api: false, Circuit breaker active")
 end)
 
@@ -84,7 +84,7 @@ add("04 metrics: every deployment counts", function(client, namespace)
   end
   check.equal(today, 5)
   local mean = client.get("avg_deploy_duration")
-  check.truthy(math.type(mean) == "float" and mean >= 10 and mean < 60, "mean " .. tostring(mean))
+  check.truthy(not (runtime.has.integers and runtime.is_integer(mean)) and mean >= 10 and mean < 60, "mean " .. tostring(mean))
 end)
 
 add("05 lock: nobody leaves it behind", function(client, namespace)
@@ -97,7 +97,7 @@ add("05 lock: nobody leaves it behind", function(client, namespace)
   end
   check.truthy(completed >= 1)
   check.returns({ false }, client.is_locked("critical_operation"))
-  check.equal(math.type(client.get("critical_operation_started")), "integer")
+  check.truthy(runtime.is_integer(client.get("critical_operation_started")))
   check.truthy(client.lock("critical_operation"))
   says(finish(start(namespace, "HOSTNAME=host1", "05_lock")),
     "critical_operation: false, Critical operation already running")

@@ -1,6 +1,6 @@
 --- test_together.lua - what transactions, elections, limits and shared results send, and how often; needs no cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 local fake = require "fake"
 
 local tests = {}
@@ -82,7 +82,7 @@ add("a read that fails ends a transaction, whatever the function makes of it", f
     return false, "no leader", "unavailable"
   end
   check.returns({ false, "no leader", "unavailable" }, state.transaction(function(tx)
-    pcall(tx.get, "a")
+    runtime.pcall(tx.get, "a")
     tx.set("b", 1)
     return "went on"
   end))
@@ -190,7 +190,7 @@ end)
 -- A rock that lacks a file builds, and fails where it is installed.
 add("the rockspec names every page and source", function()
   local top, spec = context.here .. "../../", {}
-  assert(loadfile(top .. "lua/holdfast-state-scm-1.rockspec", "t", spec))()
+  runtime.loadfile(top .. "lua/holdfast-state-scm-1.rockspec", spec)()
   local named = {}
   for name, module in pairs(spec.build.modules) do
     for _, file in ipairs(type(module) == "table" and module.sources or { module }) do

@@ -1,42 +1,15 @@
 --- test_together_live.lua - transactions, elections, latches, barriers, limits and shared results, against a cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
+local programs = require "programs"
 
-local run = string.format("together%d-%p", os.time(), {})
+local run = context.unique("together")
 local connect = context.connect_in(run)
 local until_true = context.until_true
 
-local fork = context.fork_module()
-
--- Each function in a child of its own; all must return true.
-local function in_children(...)
-  local children = {}
-  for i, fn in ipairs({ ... }) do
-    local pid = fork.fork()
-    if pid == 0 then
-      local ok, good = pcall(fn)
-      fork.leave(ok and good and 0 or 1)
-    end
-    children[i] = pid
-  end
-  return function()
-    for i, pid in ipairs(children) do
-      check.equal(fork.wait(pid), 0, "child " .. i)
-    end
-  end
-end
-
-local function many(n, fn)
-  local fns = {}
-  for i = 1, n do
-    fns[i] = fn
-  end
-  return table.unpack(fns)
-end
-
 local tests = {
   { "a transaction reads its own writes and does all of them", function()
-    local a <close> = connect()
+    local a = connect()
     a.set("gone", 1)
     a.set("n", 5, 60)
     check.returns({ true, "done", nil, 3, n = 4 }, a.transaction(function(tx)
@@ -63,7 +36,7 @@ local tests = {
     end))
   end },
   { "a transaction increments what increment does, to the same number", function()
-    local a <close> = connect()
+    local a = connect()
     for _, value in ipairs({ false, true, {}, "0x10", " 5", "007", "+5", "1e3", "5.0", "-0", "7", "inf", "", 1.5,
       "9223372036854775806", "9223372036854775807", "9223372036854775808", "-9223372036854775809" }) do
       a.set("by-itself", value)
@@ -76,8 +49,8 @@ local tests = {
     end
   end },
   { "a transaction whose reads have changed runs again", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     a.set("x", 1)
     local runs = 0
     check.returns({ true }, a.transaction(function(tx)
@@ -101,7 +74,7 @@ local tests = {
     check.equal(runs, 4)
   end },
   { "a transaction that is given up does nothing", function()
-    local a <close> = connect()
+    local a = connect()
     check.returns({ false, "no", "refused" }, a.transaction(function(tx)
       tx.set("given-up", 1)
       tx.abort("no")
@@ -113,10 +86,10 @@ local tests = {
     a.set("text", "no number")
     local ok, message, code = a.transaction(function(tx)
       tx.set("given-up", 1)
-      pcall(tx.increment, "text") -- Cannot be hidden.
+      runtime.pcall(tx.increment, "text") -- Cannot be hidden.
     end)
     check.returns({ false, "key 'text' does not contain a number", "wrong_type" }, ok, message, code)
-    a.set("large", math.maxinteger)
+    a.set("large", context.MAX_INTEGER)
     ok, message, code = a.transaction(function(tx)
       tx.increment("large")
     end)
@@ -133,7 +106,7 @@ local tests = {
     end)
   end },
   { "an election has one leader, and who follows has a higher epoch", function()
-    local a, b <close> = connect(), connect()
+    local a, b = connect(), connect()
     local one, two = a.election("boss", "one"), b.election("boss", "two")
     check.returns({ nil, "no leader: boss", n = 2 }, one.leader())
     check.returns({ false, "lock not held by this session" }, one.resign())
@@ -154,7 +127,7 @@ local tests = {
     check.truthy(three.leader():find(":"), "a name without an id")
   end },
   { "on_lost is called in the first call after the loss", function()
-    local a <close> = connect({ session_ttl = 10 })
+    local a = connect({ session_ttl = 10 })
     local _, lock = a.lock("noticed")
     local heard = 0
     lock.on_lost(function()
@@ -172,7 +145,7 @@ local tests = {
     check.equal(heard, 1)
   end },
   { "a lock whose lease was over by this machine's clock does not stay behind", function()
-    local a <close> = connect()
+    local a = connect()
     local _, lock = a.lock("leased", { ttl = 1 })
     until_true(function()
       return not lock.alive()
@@ -181,8 +154,8 @@ local tests = {
     check.truthy(ok and again.alive())
   end },
   { "limits and circuits", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     check.returns({ true, 1, 0.0 }, a.rate_limit("api", 2, 3600))
     check.returns({ true, 0, 0.0 }, b.rate_limit("api", 2, 3600))
     local allowed, remaining, retry = a.rate_limit("api", 2, 3600)
@@ -208,8 +181,8 @@ local tests = {
     check.truthy(message:find("WRONGTYPE") and code == "wrong_type")
   end },
   { "once runs once, cached computes once, and failures are told", function()
-    local a <close> = connect()
-    local b <close> = connect()
+    local a = connect()
+    local b = connect()
     local runs = 0
     local function work()
       runs = runs + 1
@@ -240,7 +213,7 @@ local tests = {
     check.raises("bad argument #3 to 'cached'", a.cached, "k", 1)
     check.raises("bad argument #2 to 'once'", a.once, "k")
 
-    local _ <close> = a.hold("slow") -- Somebody who computes.
+    local _ = a.hold("slow") -- Somebody who computes.
     local _, _, code = b.cached("slow", 60, work, { timeout = 0.05 })
     check.equal(code, "timeout")
     _, _, code = b.once("slow", work, nil, { timeout = 0 })
@@ -250,7 +223,7 @@ local tests = {
     check.raises("bad argument #4 to 'once'", a.once, "k", work, 60, 5)
   end },
   { "flags and averages", function()
-    local a <close> = connect()
+    local a = connect()
     check.returns({ true }, a.flag("new-ui", true))
     for text, on in pairs({ ["false"] = false, Off = false, ["0"] = false, [" no "] = false, yes = true, TRUE = true, ["1"] = true }) do
       a.set("switch", text)
@@ -268,14 +241,14 @@ local tests = {
     check.returns({ 15.25, 2 }, a.average("latency", 20.5))
     check.returns({ 15.25, 2 }, a.average("latency"))
     check.raises("bad argument #2 to 'average'", a.average, "latency", "much")
-    local nobody <close> = context.connect({ nodes = "127.0.0.1:1", timeout = 0.05 })
+    local nobody = context.connect({ nodes = "127.0.0.1:1", timeout = 0.05 })
     local value, _, code = nobody.flag("new-ui", "default")
     check.equal(value, "default")
     check.equal(code, "unavailable")
     check.equal(nobody.transaction(function(tx) return tx.get("k") end), false)
   end },
   { "a latch opens for all, a barrier for each round", function()
-    local a <close> = connect()
+    local a = connect()
     local latch = a.latch("latch", 2)
     check.returns({ 2 }, latch.count())
     check.returns({ false, "timeout", "timeout" }, latch.await(0.05))
@@ -298,82 +271,66 @@ local tests = {
   end },
 }
 
-local function forked(name, fn)
+local function add(name, fn)
   tests[#tests + 1] = { name, fn }
 end
 
-forked("workers move money, and none is lost or made", function()
-  local a <close> = connect()
+add("workers move money, and none is lost or made", function()
+  local a = connect()
   for i = 1, 3 do
     a.set("account" .. i, 100)
   end
-  local finished = in_children(many(4, function()
-    local mine <close> = connect({ timeout = 60 })
+  programs.spawn_many(context, run, 4, [[
     for i = 1, 10 do
       local from, to = "account" .. (i % 3 + 1), "account" .. ((i + 1) % 3 + 1)
-      local ok = mine.transaction(function(tx)
+      assert(state.transaction(function(tx)
         tx.set(from, tx.get(from) - i)
         tx.increment(to, i)
-      end)
-      if not ok then
-        return false
-      end
-    end
-    return true
-  end))
-  finished()
+      end))
+    end]])()
   local _, sum = a.transaction(function(tx)
     return tx.get("account1") + tx.get("account2") + tx.get("account3")
   end)
   check.equal(sum, 300)
 end)
 
-forked("who waits at a latch or a barrier is woken", function()
-  local a <close> = connect()
-  local rounds = 3
-  local finished = in_children(many(4, function()
-    local mine <close> = connect()
-    if not mine.latch("start", 1).await(60) then
-      return false
-    end
-    for round = 1, rounds do
-      mine.increment("round" .. round)
-      if not mine.barrier("meet", 4).await(60) or mine.get("round" .. round) ~= 4 then
-        return false
-      end
-    end
-    return true
-  end))
+add("who waits at a latch or a barrier is woken", function()
+  local a = connect()
+  local finished = programs.spawn_many(context, run, 4, [[
+    assert(state.latch("start", 1).await(60))
+    for round = 1, 3 do
+      assert(state.increment("round" .. round))
+      assert(state.barrier("meet", 4).await(60))
+      assert(state.get("round" .. round) == 4)
+    end]])
   a.latch("start", 1).count_down()
   finished()
   check.equal(a.keys("meet:*"), {})
 end)
 
-forked("the place of a worker that was killed is free when its session is over", function()
-  local a <close> = connect()
-  local pid = fork.fork()
-  if pid == 0 then
-    local mine = connect({ session_ttl = 2 })
+add("the place of a worker that was killed is free when its session is over", function()
+  local a = connect()
+  local worker, pid = programs.spawn(context, run, [[
+    local mine = require("state").connect({ timeout = 60, session_ttl = 2 })
     mine.lock("orphan")
-    mine.barrier("orphans", 2).await(60)
-    fork.leave(1)
-  end
-  repeat until a.exists("orphans")
+    mine.barrier("orphans", 2).await(60)]])
+  until_true(function() return a.exists("orphans") end, "the worker's arrival")
   os.execute("kill -9 " .. pid)
-  fork.wait(pid)
+  programs.finish(worker, 128 + 9)
   check.truthy(a.lock("orphan", 30))
   check.returns({ false, "timeout", "timeout" }, a.barrier("orphans", 2).await(0.05))
 end)
 
-forked("one computes while the others wait for its value", function()
-  local a <close> = connect()
-  in_children(many(5, function()
-    local mine <close> = connect()
-    return mine.cached("costly", 3600, function()
-      mine.increment("computed")
+add("one computes while the others wait for its value", function()
+  local a = connect()
+  local finished = programs.spawn_many(context, run, 5, [[
+    assert(state.latch("compute", 1).await(60))
+    assert(state.cached("costly", 3600, function()
+      state.increment("computed")
       return 42
-    end) == 42
-  end))()
+    end) == 42)]])
+  a.latch("compute", 1).count_down()
+  finished()
   check.returns({ 1 }, a.get("computed"))
 end)
 

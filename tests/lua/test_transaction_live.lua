@@ -1,8 +1,8 @@
 --- test_transaction_live.lua - no outcome of a transaction rests on a state that never existed; against a cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 
-local run = string.format("transaction%d-%p", os.time(), {})
+local run = context.unique("transaction")
 local connect = context.connect_in(run)
 
 -- Each reads "b" and returns its value as the transaction sees it.
@@ -15,7 +15,7 @@ local READS = {
 -- Each ends a transaction that has seen a wrong sum.
 local ENDS = {
   abort = function(tx) tx.abort() end,
-  caught_abort = function(tx) pcall(tx.abort) end,
+  caught_abort = function(tx) runtime.pcall(tx.abort) end,
   error = function() error("wrong sum") end,
   bad_argument = function(tx) tx.set("k", nil) end,
   wrong_type = function(tx) tx.increment("text") end,
@@ -26,10 +26,10 @@ local ENDS = {
 
 return {
   { "a transaction that ends on reads from two states runs again", function()
-    local a <close> = connect()
-    local mover <close> = connect()
+    local a = connect()
+    local mover = connect()
     a.set("text", "x")
-    a.set("large", math.maxinteger)
+    a.set("large", context.MAX_INTEGER)
     context.call("RPUSH", run .. ":list", "x")
     for read_name, read in pairs(READS) do
       for end_name, finish in pairs(ENDS) do
@@ -55,7 +55,7 @@ return {
     end
   end },
   { "an abort or an error on valid reads is passed on at once, with nothing written", function()
-    local a <close> = connect()
+    local a = connect()
     local runs = 0
     local function ending(finish)
       return function(tx)
@@ -69,7 +69,7 @@ return {
     check.equal({ runs, a.exists("never") }, { 2, false })
   end },
   { "a key that was read and has become a list makes the transaction run again", function()
-    local a <close> = connect()
+    local a = connect()
     local runs = 0
     check.returns({ true }, a.transaction(function(tx)
       runs = runs + 1

@@ -1,7 +1,7 @@
 --- test_values.lua - Lua values to typed bytes and back; needs no cluster.
 local context = ...
-local check = context.check
-local core = require "state.core"
+local check, runtime = context.check, context.runtime
+local core, has = context.transport, runtime.has
 
 local function round_trip(value)
   local bytes, kind = core.encode(value)
@@ -28,26 +28,48 @@ local function nested(depth)
   return value
 end
 
+local random = math.random -- Always with two arguments: with one, gopher-lua never returns the upper bound.
+
+-- An integer with up to 19 digits, so that all 64 bits vary.
+local function random_integer()
+  local digits = string.format("%d%09d%09d", random(0, 8), random(0, 999999999), random(0, 999999999))
+  return runtime.integer((random(1, 2) == 1 and "-" or "") .. digits:sub(random(1, 2) == 1 and 1 or random(1, 19)))
+end
+
+-- Any finite float.
+local function random_float()
+  local mantissa = random(0, 0x3FFFFFF) * 2 ^ 27 + random(0, 0x7FFFFFF)
+  return (random(1, 2) == 1 and -1 or 1) * mantissa * 2 ^ random(-1074, 971)
+end
+
+local function utf8_char(point)
+  local floor = math.floor
+  if point < 0x80 then
+    return string.char(point)
+  elseif point < 0x800 then
+    return string.char(0xC0 + floor(point / 64), 0x80 + point % 64)
+  end
+  return string.char(0xE0 + floor(point / 4096), 0x80 + floor(point / 64) % 64, 0x80 + point % 64)
+end
+
 local function random_value(depth)
-  local kinds = depth > 0 and 6 or 4
-  local kind = math.random(kinds)
+  local kind = random(1, depth > 0 and 6 or 4)
   if kind == 1 then
-    return math.random(0) -- All 64 bits.
+    return random_integer()
   elseif kind == 2 then
-    local d = string.unpack("d", string.pack("i8", math.random(0)))
-    return (d ~= d or d == math.huge or d == -math.huge) and 0.5 or d
+    return random_float()
   elseif kind == 3 then
-    return math.random(2) == 1
+    return random(1, 2) == 1
   elseif kind == 4 then
     local points = {}
-    for i = 1, math.random(0, 6) do
-      points[i] = utf8.char(math.random(0, 0xD7FF))
+    for i = 1, random(0, 6) do
+      points[i] = utf8_char(random(0, 0xD7FF))
     end
     return table.concat(points)
   end
   local value = {}
-  for i = 1, math.random(0, 4) do
-    local key = kind == 5 and i or "k" .. math.random(1000)
+  for i = 1, random(0, 4) do
+    local key = kind == 5 and i or "k" .. random(1, 1000)
     value[key] = random_value(depth - 1)
   end
   return value
@@ -63,31 +85,31 @@ return {
   end },
   { "whole numbers past 64 bits leave the rest readable", function()
     local read = core.decode('{"id":12345678901234567890,"s":"\\"12345678901234567890, ","n":[9223372036854775807,-1e3]}', "json")
-    check.equal(read, { id = 12345678901234567890.0, s = '"12345678901234567890, ', n = { math.maxinteger, -1000.0 } })
+    check.equal(read, { id = 12345678901234567890.0, s = '"12345678901234567890, ', n = { context.MAX_INTEGER, -1000.0 } })
     check.equal(core.decode("-9223372036854775809", "json"), -9223372036854775808.0)
     check.returns({ nil, "invalid JSON: real number overflow near '1e999'", n = 2 }, core.decode("[1e999]", "json"))
   end },
   { "strings of any bytes", function()
     stored_as("", "", "str")
-    stored_as("caf\u{e9}", "caf\u{e9}", "str")
-    stored_as("\0\r\n\xff", "\0\r\n\xff", "str")
+    stored_as("caf\195\169", "caf\195\169", "str")
+    stored_as("\0\r\n\255", "\0\r\n\255", "str")
     stored_as("12", "12", "str")
-    stored_as(string.rep("x", 1 << 20), string.rep("x", 1 << 20), "str")
+    stored_as(string.rep("x", 1024 * 1024), string.rep("x", 1024 * 1024), "str")
   end },
   { "integers stay integers", function()
     stored_as(0, "0", "int")
     stored_as(-7, "-7", "int")
-    stored_as(math.maxinteger, "9223372036854775807", "int")
-    stored_as(math.mininteger, "-9223372036854775808", "int")
+    stored_as(context.MAX_INTEGER, "9223372036854775807", "int")
+    stored_as(context.MIN_INTEGER, "-9223372036854775808", "int")
   end },
   { "floats stay floats, in the shortest text", function()
     stored_as(0.1, "0.1", "float")
-    stored_as(3.0, "3", "float")
-    stored_as(-0.0, "-0", "float")
+    stored_as(3.0, "3", has.integers and "float" or "int")
+    stored_as(runtime.NEGATIVE_ZERO, "-0", "float")
     stored_as(1e22, "1e+22", "float")
     stored_as(1 / 3, "0.3333333333333333", "float")
     stored_as(0.1 + 0.2, "0.30000000000000004", "float")
-    stored_as(math.huge, "inf", "float")
+    stored_as(runtime.INFINITY, "inf", "float")
     local nan, bytes = round_trip(0 / 0)
     check.truthy(nan ~= nan and bytes == "nan")
     stored_as(5e-324, "4.94065645841247e-324", "float")
@@ -99,12 +121,13 @@ return {
   end },
   { "tables as JSON with sorted keys", function()
     stored_as({}, "{}", "json")
-    stored_as({ 1, 2.0, 2.5, "x", true, false }, "[1,2.0,2.5,\"x\",true,false]", "json")
-    stored_as({ b = 1, a = { c = {} }, ["a\u{1}"] = 2 }, "{\"a\":{\"c\":{}},\"a\\u0001\":2,\"b\":1}", "json")
+    stored_as({ 1, 2.5, "x", true, false }, "[1,2.5,\"x\",true,false]", "json")
+    stored_as({ 2.0 }, has.integers and "[2.0]" or "[2]", "json")
+    stored_as({ b = 1, a = { c = {} }, ["a\001"] = 2 }, "{\"a\":{\"c\":{}},\"a\\u0001\":2,\"b\":1}", "json")
     stored_as({ [""] = 1, ["1"] = 2 }, "{\"\":1,\"1\":2}", "json")
     stored_as({ { { 1e100 } } }, "[[[1e+100]]]", "json")
-    stored_as({ -0.0, math.mininteger }, "[-0.0,-9223372036854775808]", "json")
-    stored_as({ "a\0b\"\\/\u{2028}\u{1F600}" }, "[\"a\\u0000b\\\"\\\\/\u{2028}\u{1F600}\"]", "json")
+    stored_as({ runtime.NEGATIVE_ZERO, context.MIN_INTEGER }, "[-0.0,-9223372036854775808]", "json")
+    stored_as({ "a\0b\"\\/\226\128\168\240\159\152\128" }, "[\"a\\u0000b\\\"\\\\/\226\128\168\240\159\152\128\"]", "json")
   end },
   { "equal tables encode alike, however they were made", function()
     local left, right = {}, {}
@@ -135,10 +158,10 @@ return {
     refused({ a = { coroutine.create(print) } }, "the table contains a thread, which cannot be stored")
     refused({ io.stdout }, "the table contains a userdata, which cannot be stored")
     refused({ 0 / 0 }, "the table contains NaN, which cannot be stored")
-    refused({ x = -math.huge }, "the table contains infinity, which cannot be stored")
-    refused({ "\xff" }, "the table contains a string that is not valid UTF-8")
-    refused({ "\xed\xa0\x80" }, "the table contains a string that is not valid UTF-8")
-    refused({ ["\xc0\x80"] = 1 }, "the table contains a string that is not valid UTF-8")
+    refused({ x = -runtime.INFINITY }, "the table contains infinity, which cannot be stored")
+    refused({ "\255" }, "the table contains a string that is not valid UTF-8")
+    refused({ "\237\160\128" }, "the table contains a string that is not valid UTF-8")
+    refused({ ["\192\128"] = 1 }, "the table contains a string that is not valid UTF-8")
     refused({ ["a\0b"] = 1 }, "a table key contains a NUL byte")
     refused({ 1, a = 2 }, "the table mixes string keys and integer keys; use only one kind")
     refused({ 1, nil, 3 }, "the array has holes; its keys must be consecutive integers from 1")
@@ -148,7 +171,7 @@ return {
     refused({ [1.5] = 1 }, keys)
     refused({ [true] = 1 }, keys)
     refused({ [{}] = 1 }, keys)
-    refused({ [math.mininteger] = 1 }, keys)
+    refused({ [context.MIN_INTEGER] = 1 }, keys)
   end },
   { "cycles are found, near and far", function()
     local near = {}
@@ -183,7 +206,7 @@ return {
       check.equal(core.decode(text, "raw"), value, "raw " .. text)
     end
     for text, value in pairs({ ["0"] = 0, ["42"] = 42, ["-1"] = -1, ["0.5"] = 0.5, ["-2.25"] = -2.25,
-      ["1e+22"] = 1e22, ["-0"] = -0.0, ["9223372036854775807"] = math.maxinteger, ["10.6"] = 10.6 }) do
+      ["1e+22"] = 1e22, ["-0"] = runtime.NEGATIVE_ZERO, ["9223372036854775807"] = context.MAX_INTEGER, ["10.6"] = 10.6 }) do
       reads(text, value)
     end
     for _, text in ipairs({ "", " 1", "1 ", "+5", "007", "1.50", "1.", ".5", "0x10", "inf", "nan", "-inf",
@@ -197,7 +220,7 @@ return {
     check.returns({ nil, "an invalid float", n = 2 }, core.decode("1.5x", "float"))
     check.returns({ nil, "an invalid boolean", n = 2 }, core.decode("yes", "bool"))
     check.returns({ nil, "a value of unknown type 'list'", n = 2 }, core.decode("yes", "list"))
-    for _, text in ipairs({ "", "{", "[1,]", "{\"a\":1}x", "[\"\xff\"]", "[1e999]",
+    for _, text in ipairs({ "", "{", "[1,]", "{\"a\":1}x", "[\"\255\"]", "[1e999]",
       string.rep("[", 5000) }) do
       local value, why = core.decode(text, "json")
       check.equal(value, nil)
@@ -230,16 +253,12 @@ return {
     end
     collectgarbage("setpause", 200)
     collectgarbage("setstepmul", 100)
-  end },
+  end, needs = "collector" },
   { "a locale with a decimal comma changes nothing", function()
-    local before = os.setlocale(nil, "numeric")
-    for _, locale in ipairs({ "de_DE.UTF-8", "pt_BR.UTF-8", "fr_FR.UTF-8" }) do
-      if os.setlocale(locale, "numeric") then
-        stored_as(0.5, "0.5", "float")
-        stored_as({ 0.5 }, "[0.5]", "json")
-        check.equal(core.decode("0.5", "raw"), 0.5)
-      end
-    end
-    os.setlocale(before, "numeric")
+    runtime.in_each_locale(function()
+      stored_as(0.5, "0.5", "float")
+      stored_as({ 0.5 }, "[0.5]", "json")
+      check.equal(core.decode("0.5", "raw"), 0.5)
+    end)
   end },
 }

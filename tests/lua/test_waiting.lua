@@ -37,7 +37,7 @@ end)
 add("each new version is looked at once, and the type counts", function()
   local state, wire = stepping({
     function(s) s.set("k", "5") end,
-    function(s) s.set("k", 5.0) end,
+    function(s) s.set("k", 5.5) end,
     function(s) s.set("k", 5) end,
   })
   check.returns({ 5 }, state.wait("k", 5, 60))

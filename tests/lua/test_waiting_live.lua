@@ -1,18 +1,17 @@
 --- test_waiting_live.lua - wait, against a cluster.
 local context = ...
 local check = context.check
+local programs = require "programs"
 
-local run = string.format("waiting%d-%p", os.time(), {})
+local run = context.unique("waiting")
 
 local function connect()
   return context.connect({ namespace = run })
 end
 
-local fork = context.fork_module()
-
 local tests = {
   { "what is there already, and what does not come", function()
-    local a <close> = connect()
+    local a = connect()
     a.set("table", { 1, { deep = true } })
     check.returns({ { 1, { deep = true } } }, a.wait("table", { 1, { deep = true } }))
     a.set("no", false)
@@ -26,7 +25,7 @@ local tests = {
     check.equal(code, "wrong_type")
   end },
   { "what another program wrote is the value with the same characters", function()
-    local a <close> = connect()
+    local a = connect()
     for text, others in pairs({ ["2.1"] = { 2.1, "2.1" }, ["58467965"] = { 58467965, "58467965" }, ["1.10"] = { "1.10" }, ["true"] = { true, "true" } }) do
       for _, value in ipairs(others) do
         context.call("SET", run .. ":version", text)
@@ -45,26 +44,18 @@ local tests = {
 -- Two that answer each other: waits that nothing wakes take longer than all may.
 tests[#tests + 1] = { "a wait is woken by the change", function()
   local rounds = 20
-  local pid = fork.fork()
-  if pid == 0 then
-    local ok, good = pcall(function()
-      local b <close> = connect()
-      for i = 1, rounds do
-        if b.wait("ping", function(value) return value >= i end, 600) ~= i or not b.set("pong", i) then
-          return false
-        end
-      end
-      return true
-    end)
-    fork.leave(ok and good and 0 or 1)
-  end
-  local a <close> = connect()
+  local other = programs.spawn(context, run, [[
+    for i = 1, ]] .. rounds .. [[ do
+      assert(state.wait("ping", function(value) return value >= i end, 600) == i)
+      assert(state.set("pong", i))
+    end]])
+  local a = connect()
   local started = os.time()
   for i = 1, rounds do
     check.returns({ true }, a.set("ping", i))
     check.returns({ i }, a.wait("pong", i, 600))
   end
-  check.equal(fork.wait(pid), 0, "the other one")
+  programs.finish(other)
   check.truthy(os.time() - started < rounds * 5, "all were woken in time")
 end }
 

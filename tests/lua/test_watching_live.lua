@@ -1,8 +1,8 @@
 --- test_watching_live.lua - watch, against a cluster.
 local context = ...
-local check = context.check
+local check, runtime = context.check, context.runtime
 
-local run = string.format("watching%d-%p", os.time(), {})
+local run = context.unique("watching")
 
 local function connect()
   return context.connect({ namespace = run })
@@ -10,9 +10,9 @@ end
 
 return {
   { "every change, the ones that were and the one to come", function()
-    local a <close> = connect()
+    local a = connect()
     local start = a.watch("k", print, { timeout = 0 })
-    check.equal(math.type(start), "integer")
+    check.truthy(runtime.is_integer(start), start)
     a.set("k:1", "x")
     a.increment("k:2")
     a.set("other", "x")
@@ -34,7 +34,7 @@ return {
     check.equal(heard[#heard], "set k:4")
   end },
   { "the end of the time, and a past that nobody knows", function()
-    local a <close> = connect()
+    local a = connect()
     local start = a.watch("", function() return true end, { timeout = 0 })
     check.truthy(a.watch("none", print, { from = start, timeout = 0.05 }) >= start)
     local version, _, code = a.watch("none", print, { from = 0, timeout = 0 })

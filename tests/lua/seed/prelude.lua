@@ -23,8 +23,12 @@ local function show(value)
   return "{" .. table.concat(parts, ", ") .. "}"
 end
 
+local function pack(...)
+  return { n = select("#", ...), ... }
+end
+
 local function run(name, fn)
-  local results = table.pack(pcall(fn))
+  local results = pack(pcall(fn))
   if not results[1] then
     io.stderr:write(name, ": ", tostring(results[2]), "\n")
     os.exit(1, true)
