@@ -9,6 +9,7 @@
 #include "node/client/at_exit.h"
 #include "node/client/channel.h"
 #include "node/client/client.h"
+#include "node/client/codes.h"
 #include <lauxlib.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -47,20 +48,6 @@ static int push_failure(lua_State *L, const char *message, const char *code)
     return 3;
 }
 
-static const char *code_from_client(int rc)
-{
-    switch (rc) {
-    case CLIENT_EUNAVAILABLE:
-        return "unavailable";
-    case CLIENT_EUNKNOWN:
-        return "unknown";
-    case CLIENT_EDENIED:
-        return "denied";
-    default:
-        return "protocol";
-    }
-}
-
 static int push_client_failure(lua_State *L, const struct lclient *lc, int rc)
 {
     if (rc == CLIENT_ENOMEM)
@@ -68,50 +55,6 @@ static int push_client_failure(lua_State *L, const struct lclient *lc, int rc)
     const char *message = client_message(lc->client);
     const char *code = code_from_client(rc);
     return push_failure(L, message[0] != '\0' ? message : code, code);
-}
-
-/* Maps the server's error codes to those of the Lua client. The first row that is a prefix of the reply applies. */
-static const struct error_code {
-    const char *begins;
-    const char *code;
-} error_codes[] = {
-    {"CLUSTERDOWN ", "unavailable"},
-    {"TRYAGAIN ", "unavailable"},
-    {"OVERLOADED", "unavailable"},
-    {"LOADING ", "unavailable"},
-    {"MISCONF ", "unavailable"},
-    {"READONLY ", "unavailable"},
-    {"UNKNOWN ", "unknown"},
-    {"NOAUTH ", "denied"},
-    {"WRONGPASS ", "denied"},
-    {"NOPERM ", "denied"},
-    {"WRONGTYPE ", "wrong_type"},
-    {"TOOLARGE ", "too_large"},
-    {"STALETOKEN ", "lost"},
-    {"NOTHELD", "lost"},
-    {"SESSIONEXPIRED", "session_expired"},
-    {"SERIALPAST", "unknown"},
-    {"ANSWERNOTKEPT", "too_large"},
-    {"COMPACTED ", "refused"},
-    {"FUTUREREV ", "refused"},
-    /* Redis gives these errors no code of their own. Their texts are fixed, because the server must send the same
-     * texts as Redis. Match no other text, here or in Lua. */
-    {"ERR value is not an integer", "wrong_type"},
-    {"ERR value is not a valid float", "wrong_type"},
-    {"ERR hash value is not", "wrong_type"},
-    {"ERR increment or decrement would overflow", "refused"},
-    {"ERR increment would produce NaN or Infinity", "refused"},
-    {"ERR string exceeds maximum allowed size", "too_large"},
-    {"ERR Protocol error: invalid bulk length", "too_large"}, /* More than 512 MiB. */
-    {"ERR invalid expire time", "refused"},
-};
-
-static const char *code_from_error(const char *text)
-{
-    for (size_t i = 0; i < sizeof error_codes / sizeof error_codes[0]; i++)
-        if (strncmp(text, error_codes[i].begins, strlen(error_codes[i].begins)) == 0)
-            return error_codes[i].code;
-    return "protocol";
 }
 
 /* ---- Replies ---- */

@@ -62,6 +62,7 @@ build = {
         "node/client/channel.c",
         "node/client/cipher.c",
         "node/client/client.c",
+        "node/client/codes.c",
         "node/client/fields.c",
         "node/client/keepalive.c",
         "node/client/pulse.c",

@@ -96,9 +96,9 @@ static int set_database(struct client *c, const char *given)
     return 0;
 }
 
-static int read_password(struct client *c)
+static int read_password(struct client *c, const char *given)
 {
-    const char *path = or_environment(NULL, "HOLDFAST_PASSWORD_FILE");
+    const char *path = or_environment(given, "HOLDFAST_PASSWORD_FILE");
     char password[1025], why[SETTINGS_WHY_MAX];
     if (path == NULL || c->leader_conn.password != NULL)
         return 0;
@@ -119,7 +119,7 @@ int client_open(const struct client_options *options, struct client **ret)
     channel_init(&c->leader_conn.channel);
     c->pid = getpid();
     c->node = "";
-    c->timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
+    client_set_timeout(c, options->timeout_ms);
     c->session_ttl_ms = options->session_ttl_ms;
     bool named = options->session_name == NULL || (c->session_name = strdup(options->session_name)) != NULL;
     if (!named || !copy_credential(options->user, "HOLDFAST_USER", &c->leader_conn.user) ||
@@ -132,13 +132,23 @@ int client_open(const struct client_options *options, struct client **ret)
         return CLIENT_EINVAL;
     int rc = set_nodes(c, options->nodes);
     if (rc == 0)
-        rc = read_password(c);
+        rc = read_password(c, options->password_file);
     return rc != 0 ? rc : set_database(c, options->database);
 }
 
 void client_set_name(struct client *c, const char *name)
 {
     snprintf(c->leader_conn.name, sizeof c->leader_conn.name, "%s", name);
+}
+
+void client_set_timeout(struct client *c, unsigned timeout_ms)
+{
+    c->timeout_ms = timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
+}
+
+void client_disconnect(struct client *c)
+{
+    channel_close(&c->leader_conn.channel);
 }
 
 const char *client_message(const struct client *c)

@@ -34,6 +34,7 @@ struct client_options {
     const char *session_name;    /* Shown to others; NULL: this machine's name and the process id */
     /* Files. With ca all connections are TLS. NULL: HOLDFAST_CA, HOLDFAST_CERT, HOLDFAST_KEY, else none */
     const char *ca, *cert, *key;
+    const char *password_file; /* Read if there is no password. NULL: HOLDFAST_PASSWORD_FILE, else none */
 };
 #define CLIENT_NODES_MAX 16
 #define CLIENT_DATABASES 16
@@ -48,6 +49,10 @@ int client_open(const struct client_options *options, struct client **ret);
 void client_close(struct client *c); /* NULL is fine. */
 /* What its connections call themselves from now on. Copied. */
 void client_set_name(struct client *c, const char *name);
+/* Replaces options->timeout_ms for the calls that follow. 0: the default. */
+void client_set_timeout(struct client *c, unsigned timeout_ms);
+/* Closes the connection between two calls. The session and the pinned cluster stay, and the next call reconnects. */
+void client_disconnect(struct client *c);
 /* What went wrong last, for people; "" when nothing. Lives until the next call. */
 const char *client_message(const struct client *c);
 /* host:port of the node the last answer came from; "" before the first. */

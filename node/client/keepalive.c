@@ -22,7 +22,14 @@ struct keepalive {
     bool gone; /* A node has said that there is no such session any more. */
 };
 
-enum renewal { RENEWED, GONE, FAILED };
+enum renewal { RENEWED, GONE, FAILED, SKIPPED };
+
+static bool (*_Atomic renewal_condition)(void);
+
+void keepalive_renew_only_if(bool (*may_renew)(void))
+{
+    renewal_condition = may_renew;
+}
 
 static enum renewal judge(const struct resp_value *reply)
 {
@@ -71,13 +78,14 @@ static void keep(struct keepalive *k)
         return;
     }
     thread_unlock(&k->thread);
-    enum renewal result = renew(k);
+    bool (*may_renew)(void) = renewal_condition;
+    enum renewal result = may_renew == NULL || may_renew() ? renew(k) : SKIPPED;
     thread_lock(&k->thread);
     if (result == RENEWED && now > k->renewed_ms)
         k->renewed_ms = now;
-    k->n_failures += result != RENEWED;
+    k->n_failures += result == GONE || result == FAILED;
     k->gone = k->gone || result == GONE;
-    if (result == FAILED && !k->thread.stopping)
+    if ((result == FAILED || result == SKIPPED) && !k->thread.stopping)
         wait_until(k, channel_now_ms() + retry_ms);
 }
 

@@ -1,9 +1,13 @@
 /* keepalive.h - keeps a session alive from a thread with a connection of its own, while its owner works or sleeps.
- * All calls are the owner's, from one thread; its own thread never calls back. */
+ * All calls are the owner's, from one thread at a time. */
 #pragma once
 #include "node/client/leader_conn.h"
 
 struct keepalive;
+
+/* For the whole process: no session is renewed while may_renew() returns false. Every keepalive thread calls the
+ * function before a renewal, so it must be thread-safe. NULL (the default): always renew. */
+void keepalive_renew_only_if(bool (*may_renew)(void));
 
 /* Keep `session` alive, which was renewed by something sent at renewed_ms. Nodes and credentials are copied from
  * `like`. Errors: CLIENT_ENOMEM. */
