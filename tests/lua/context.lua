@@ -7,6 +7,7 @@ local context = { check = check, runtime = runtime, transport = require(pcall(ru
 context.MAX_INTEGER = runtime.integer("9223372036854775807")
 context.MIN_INTEGER = runtime.integer("-9223372036854775808")
 
+local POLL_MS = 20
 local RUN = os.time() .. "-" .. runtime.pid()
 local current = {} -- `clients` lists the clients of the running test.
 
@@ -51,7 +52,7 @@ function context.until_true(condition, what)
   local stop = os.time() + 60
   while not condition() do
     check.truthy(os.time() < stop, what)
-    require("state").exists("until_true")
+    context.transport.pause(POLL_MS)
   end
 end
 

@@ -21,6 +21,7 @@ runtime.has = {
   native = runtime.TRANSPORT == "native",
   bridge = runtime.TRANSPORT == "bridge",
   fork = runtime.TRANSPORT == "native",
+  slow = os.getenv("HOLDFAST_QUICK") == nil, -- run_all.py sets this variable for most runtimes.
   reference = runtime.VERSION == "5.4", -- The manual's examples are written for Lua 5.4.
 }
 

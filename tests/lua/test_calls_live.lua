@@ -21,13 +21,6 @@ local function add(name, fn, needs)
   end, needs = needs }
 end
 
-local function wait_until(what, condition)
-  local deadline = os.time() + 60
-  while not condition() do
-    check.truthy(os.time() < deadline, what)
-  end
-end
-
 add("values keep their type", function()
   for _, value in ipairs({ "", "text", "\0\r\n\255", "12", 0, -5, context.MAX_INTEGER, context.MIN_INTEGER, 0.1, 3.0, runtime.NEGATIVE_ZERO,
     1e22, runtime.INFINITY, true, false, {}, { 1, 2.5, "x", { a = {} } }, { b = 1, a = { true, false } } }) do
@@ -132,7 +125,7 @@ end)
 add("a key ends with its time to live, not before", function()
   local before = core.now_ms()
   check.returns({ true }, s.set_with_ttl("k", "v", 0.3))
-  wait_until("the key to end", function() return s.get("k") == nil end)
+  context.until_true(function() return s.get("k") == nil end, "the key to end")
   check.truthy(core.now_ms() - before >= 299, "ended after " .. core.now_ms() - before .. " ms")
 end)
 
