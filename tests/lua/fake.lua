@@ -84,6 +84,9 @@ local function handle_new(wire)
         return ok, reply, code
       end
     end
+    if words[1] == "VLEN" then -- As below feature level 3, so lists use compare-and-swap.
+      return false, "ERR unknown command 'VLEN'", "protocol"
+    end
     return true, assert(commands[words[1]], words[1])(data, runtime.unpack(words, 2))
   end
   return {

@@ -436,7 +436,7 @@ add("what is no list is told and left alone", function()
     check.returns({ -1, "key 'k' does not contain a list", "wrong_type" }, state.list_push("k", 1))
     check.returns({ nil, "key 'k' does not contain a list", "wrong_type", n = 3 }, state.list_pop("k"))
     check.returns({ 0, "key 'k' does not contain a list", "wrong_type" }, state.list_length("k"))
-    check.equal(#wire.calls, calls + 3)
+    check.equal(table.concat(wire.calls, "\n", calls + 1):find("VSET"), nil)
   end
 end)
 
