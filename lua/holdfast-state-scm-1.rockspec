@@ -51,8 +51,14 @@ build = {
     ["state.watching"] = "lua/state/watching.lua",
     ["state.core"] = {
       sources = {
+        "lua/arguments.c",
+        "lua/blocking.c",
         "lua/core.c",
+        "lua/handle.c",
+        "lua/integer.c",
+        "lua/interrupt.c",
         "lua/number.c",
+        "lua/reply.c",
         "lua/table.c",
         "lua/value.c",
         "node/client/address.c",
@@ -62,6 +68,7 @@ build = {
         "node/client/channel.c",
         "node/client/cipher.c",
         "node/client/client.c",
+        "node/client/client_job.c",
         "node/client/codes.c",
         "node/client/fields.c",
         "node/client/keepalive.c",

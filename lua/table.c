@@ -3,10 +3,10 @@
  * before Lua can raise. Failure: the first reason found is kept in the writer and every caller up the tables returns
  * false. */
 #include "lua/table.h"
+#include "lua/integer.h"
 #include "lua/number.h"
 #include <errno.h>
 #include <jansson.h>
-#include <lauxlib.h>
 #include <assert.h>
 #include <math.h>
 #include <stdlib.h>
@@ -48,7 +48,7 @@ static int writer_gc(lua_State *L)
 
 static struct writer *writer_push(lua_State *L)
 {
-    struct writer *w = lua_newuserdatauv(L, sizeof *w, 0);
+    struct writer *w = compat_new_userdata(L, sizeof *w);
     *w = (struct writer){0};
     luaL_setmetatable(L, WRITER_METATABLE);
     return w;
@@ -114,10 +114,10 @@ static bool put_float(struct writer *w, double d)
 static bool put_number(lua_State *L, struct writer *w)
 {
     char text[NUMBER_TEXT_MAX];
-    if (!lua_isinteger(L, -1))
-        return put_float(w, lua_tonumber(L, -1));
-    size_t len = number_write_integer(text, lua_tointeger(L, -1));
-    return put(w, text, len);
+    int64_t n;
+    if (integer_get(L, -1, &n))
+        return put(w, text, number_write_integer(text, n));
+    return lua_istable(L, -1) ? writer_fail(w, INTEGER_INVALID_BIG) : put_float(w, lua_tonumber(L, -1));
 }
 
 static bool put_table(lua_State *L, struct writer *w, const struct frame *outer);
@@ -136,7 +136,7 @@ static bool put_value(lua_State *L, struct writer *w, const struct frame *outer)
     case LUA_TBOOLEAN:
         return lua_toboolean(L, -1) ? put(w, "true", 4) : put(w, "false", 5);
     case LUA_TTABLE:
-        return put_table(L, w, outer);
+        return integer_is_big(L, -1) ? put_number(L, w) : put_table(L, w, outer);
     case LUA_TLIGHTUSERDATA:
         if (lua_touserdata(L, -1) == NULL)
             return put(w, "null", 4);
@@ -155,9 +155,10 @@ static bool table_shape(lua_State *L, struct writer *w, size_t *ret_names, size_
 {
     size_t names = 0, items = 0, last = 0;
     for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1)) {
-        lua_Integer at = lua_isinteger(L, -2) ? lua_tointeger(L, -2) : 0;
+        int64_t at = 0;
+        bool is_index = lua_type(L, -2) == LUA_TNUMBER && integer_get(L, -2, &at) && at >= 1;
         bool is_name = lua_type(L, -2) == LUA_TSTRING;
-        if (!is_name && at < 1)
+        if (!is_name && !is_index)
             return writer_fail(w, "table keys must be strings or consecutive integers from 1");
         names += is_name;
         items += !is_name;
@@ -176,7 +177,7 @@ static bool table_shape(lua_State *L, struct writer *w, size_t *ret_names, size_
 static bool put_items(lua_State *L, struct writer *w, const struct frame *here, size_t n)
 {
     for (size_t i = 1; i <= n; i++) {
-        lua_rawgeti(L, -1, (lua_Integer)i);
+        lua_rawgeti(L, -1, (int)i);
         bool ok = put(w, i == 1 ? "[" : ",", 1) && put_value(L, w, here);
         lua_pop(L, 1);
         if (!ok)
@@ -197,7 +198,7 @@ static int member_order(const void *left, const void *right)
 /* Push a userdata that holds the sorted keys of the table on top of the stack. */
 static struct member *members_push(lua_State *L, size_t n)
 {
-    struct member *members = lua_newuserdatauv(L, n * sizeof *members, 0);
+    struct member *members = compat_new_userdata(L, n * sizeof *members);
     size_t i = 0;
     for (lua_pushnil(L); lua_next(L, -3) != 0; lua_pop(L, 1)) {
         assert(i < n);
@@ -307,7 +308,7 @@ static void push_array(lua_State *L, const json_t *array)
     lua_createtable(L, (int)n, 0);
     for (size_t i = 0; i < n; i++) {
         push_json(L, json_array_get(array, i));
-        lua_rawseti(L, -2, (lua_Integer)i + 1);
+        lua_rawseti(L, -2, (int)i + 1);
     }
     luaL_setmetatable(L, LIST_METATABLE);
 }
@@ -315,7 +316,7 @@ static void push_array(lua_State *L, const json_t *array)
 /* Depth is bounded by jansson's JSON_PARSER_MAX_DEPTH (2,048), counts by the bytes of one reply. */
 static void push_json(lua_State *L, const json_t *json)
 {
-    luaL_checkstack(L, 3, "value");
+    luaL_checkstack(L, 4, "value");
     switch (json_typeof(json)) {
     case JSON_OBJECT:
         push_object(L, json);
@@ -327,7 +328,7 @@ static void push_json(lua_State *L, const json_t *json)
         lua_pushlstring(L, json_string_value(json), json_string_length(json));
         break;
     case JSON_INTEGER:
-        lua_pushinteger(L, json_integer_value(json));
+        integer_push(L, json_integer_value(json));
         break;
     case JSON_REAL:
         lua_pushnumber(L, json_real_value(json));
@@ -375,7 +376,7 @@ static size_t copy_plain(const char *from, size_t len, char *to)
 /* The same JSON with such numbers as floats, at most so much longer: pushes a userdata that holds it. */
 static const char *with_fractions(lua_State *L, const char *bytes, size_t len, size_t *ret_len)
 {
-    char *to = lua_newuserdatauv(L, len + len / WHOLE_DIGITS_MIN * 2 + 1, 0);
+    char *to = compat_new_userdata(L, len + len / WHOLE_DIGITS_MIN * 2 + 1);
     size_t n = 0;
     bool inside = false;
     for (size_t at = 0, end; at < len; at = end) {
@@ -408,7 +409,7 @@ static json_t *load(lua_State *L, const char *bytes, size_t len, json_error_t *e
 bool table_decode(lua_State *L, const char *bytes, size_t len)
 {
     json_error_t error;
-    json_t **root = lua_newuserdatauv(L, sizeof *root, 0);
+    json_t **root = compat_new_userdata(L, sizeof *root);
     *root = NULL;
     luaL_setmetatable(L, JSON_METATABLE);
     int box = lua_gettop(L);

@@ -2,9 +2,9 @@
  * marked as a list, as all are that were arrays. Equal tables have equal text. Only a failing allocation of Lua itself
  * raises in here; nothing on the C heap is lost by it. */
 #pragma once
+#include "lua/compat.h"
 #include <stdbool.h>
 #include <stddef.h>
-#include <lua.h>
 
 #define TABLE_DEPTH_MAX 128         /* Tables inside tables that can be stored. */
 #define TABLE_BYTES_MAX (64u << 20) /* Of the JSON: a table that repeats itself grows fast. */

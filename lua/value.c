@@ -1,17 +1,21 @@
 /* value.c - scalars are text, tables are JSON (table.h). */
 #include "lua/value.h"
+#include "lua/integer.h"
 #include "lua/number.h"
 #include "lua/table.h"
-#include <lauxlib.h>
 #include <string.h>
 
 static const char *encode_number(lua_State *L, int index)
 {
     char text[NUMBER_TEXT_MAX];
-    if (lua_isinteger(L, index)) {
-        size_t len = number_write_integer(text, lua_tointeger(L, index));
-        lua_pushlstring(L, text, len);
+    int64_t n;
+    if (integer_get(L, index, &n)) {
+        lua_pushlstring(L, text, number_write_integer(text, n));
         return "int";
+    }
+    if (lua_istable(L, index)) {
+        lua_pushstring(L, INTEGER_INVALID_BIG);
+        return NULL;
     }
     size_t len = number_write_float(text, lua_tonumber(L, index));
     lua_pushlstring(L, text, len);
@@ -31,6 +35,8 @@ const char *value_encode(lua_State *L, int index)
         lua_pushstring(L, lua_toboolean(L, index) ? "true" : "false");
         return "bool";
     case LUA_TTABLE:
+        if (integer_is_big(L, index))
+            return encode_number(L, index);
         return table_encode(L, index) ? "json" : NULL;
     case LUA_TNIL:
     case LUA_TNONE:
@@ -47,7 +53,7 @@ static bool decode_int(lua_State *L, const char *bytes, size_t len)
     int64_t n;
     bool ok = number_read_integer(bytes, len, &n);
     if (ok)
-        lua_pushinteger(L, n);
+        integer_push(L, n);
     else
         lua_pushstring(L, "an invalid integer");
     return ok;
@@ -80,7 +86,7 @@ static bool decode_raw(lua_State *L, const char *bytes, size_t len)
     int64_t n;
     double d;
     if (number_is_integer(bytes, len, &n))
-        lua_pushinteger(L, n);
+        integer_push(L, n);
     else if (number_is_float(bytes, len, &d))
         lua_pushnumber(L, d);
     else

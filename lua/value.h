@@ -2,9 +2,9 @@
  * Types are named as VSET names them: str int float bool json, and raw for what has no Lua type.
  * Only a failing allocation of Lua itself raises in here; nothing on the C heap is lost by it. */
 #pragma once
+#include "lua/compat.h"
 #include <stdbool.h>
 #include <stddef.h>
-#include <lua.h>
 
 /* Once per Lua state, before the others. */
 void value_init(lua_State *L);

@@ -1,0 +1,29 @@
+/* client_job.h - one call on a client as data, so that the caller or another thread can run it. */
+#pragma once
+#include "node/client/client.h"
+
+#define CLIENT_JOB_MESSAGE_MAX 640
+
+enum client_job_kind {
+    CLIENT_JOB_READ,
+    CLIENT_JOB_WRITE,
+    CLIENT_JOB_LENGTHS,     /* The arguments are keys. The reply is an array with the length of each value. */
+    CLIENT_JOB_END_SESSION, /* No arguments, and no reply. */
+};
+
+struct client_job {
+    enum client_job_kind kind;
+    struct client_request args; /* Borrowed. `lens` is not NULL. */
+    unsigned timeout_ms;
+    unsigned wait_ms; /* As for client_call_wait(). */
+};
+
+struct client_result {
+    int rc;                               /* 0, or an enum client_err. */
+    struct resp_value *reply;             /* Owned. NULL after a failure, and if the job has no reply. */
+    char message[CLIENT_JOB_MESSAGE_MAX]; /* Describes a failure. */
+};
+
+void client_job_run(const struct client_job *job, struct client *c, struct client_result *ret);
+/* Makes *result a failure. Does not free a previous reply. */
+void client_result_fail(struct client_result *result, int rc, const char *message);
