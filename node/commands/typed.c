@@ -2,6 +2,7 @@
 #include "node/commands/commands_internal.h"
 #include "node/commands/set_options.h"
 #include "node/commands/value_text.h"
+#include "store/ops/list.h"
 
 static int refuse_type(struct encoding *e, const struct bytes *arg)
 {
@@ -145,6 +146,35 @@ static int encode_vappend(struct encoding *e)
     return encode_op(e, OP_VAPPEND);
 }
 
+static int encode_vpush(struct encoding *e)
+{
+    if (e->argc != 3 && (e->argc != 5 || !arg_is(&e->argv[3], "type")))
+        return encode_refuse(e, REPLY_SYNTAX);
+    int type = e->argc == 3 ? VALUE_STR : value_type_from_name(e->argv[4].base, e->argv[4].len);
+    if (type < 0 || type == VALUE_NIL)
+        return refuse_type(e, &e->argv[4]);
+    if (check_type(e, type, &e->argv[2]) != 0)
+        return -1;
+    encode_num(e, type);
+    return encode_args(e, OP_VPUSH, 1, 2);
+}
+
+static int encode_vpop(struct encoding *e)
+{
+    bool is_left = e->argc == 3 && arg_is(&e->argv[2], "left");
+    if (e->argc > 3 || (e->argc == 3 && !is_left && !arg_is(&e->argv[2], "right")))
+        return encode_refuse(e, REPLY_SYNTAX);
+    encode_num(e, is_left ? LIST_HEAD : LIST_TAIL);
+    return encode_key(e, OP_VPOP);
+}
+
+static int encode_vlen(struct encoding *e)
+{
+    return encode_key(e, OP_VLEN);
+}
+
+#define ARRAY_COMPLEXITY "O(N) in the bytes of a JSON array; O(1) for a list"
+
 const struct command_row typed_commands[] = {
     {"vget", 2, READ | FAST | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_vget), "string", "7.2.0", "O(1)",
      "Return the value, type, version and TTL of a key", "key"},
@@ -161,5 +191,11 @@ const struct command_row typed_commands[] = {
     {"vappend", -3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_INSERT), DATA(encode_vappend), "string", "7.2.0",
      "O(N) in the length of the new value", "Add text to the end of a typed value, with an optional separator",
      "key text [separator]"},
+    {"vpush", -3, WRITE | OOM | LIST, ONE_KEY(KEYS_RW_INSERT), DATA(encode_vpush), "list", "7.2.0", ARRAY_COMPLEXITY,
+     "Append a typed item to a JSON array or a list", "key item [TYPE type]", .level = LEVEL_THIRD},
+    {"vpop", -2, WRITE | LIST, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_vpop), "list", "7.2.0", ARRAY_COMPLEXITY,
+     "Remove and return the first or last item of a JSON array or a list", "key [LEFT | RIGHT]", .level = LEVEL_THIRD},
+    {"vlen", 2, READ | LIST, ONE_KEY(KEYS_RO), DATA(encode_vlen), "list", "7.2.0", ARRAY_COMPLEXITY,
+     "Return the number of items in a JSON array or a list", "key", .level = LEVEL_THIRD},
     {NULL},
 };

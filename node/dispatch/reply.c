@@ -56,6 +56,10 @@ static const char *refusal_format(const struct outcome *o)
         return REPLY_TOO_MANY_DRAWS;
     case REFUSAL_LCS_TOO_LARGE:
         return REPLY_LCS_TOO_LARGE;
+    case REFUSAL_NOT_JSON_ITEM:
+        return REPLY_NOT_JSON_ITEM;
+    case REFUSAL_ITEM_TOO_LARGE:
+        return REPLY_ITEM_TOO_LARGE;
     case REFUSAL_TOO_MANY_SESSIONS:
         return REPLY_TOO_MANY_SESSIONS;
     case REFUSAL_INDEX:

@@ -168,6 +168,11 @@
 #define REPLY_TX_TOO_MANY "TOOLARGE the transaction has too many commands (limit: %u)"
 #define REPLY_TYPE_NAME "ERR unknown value type '%.32s'"
 #define REPLY_NOT_OF_TYPE "ERR the value is not a valid %s"
+#define REPLY_NOT_JSON_ITEM                                                                                            \
+    "ERR an item of a JSON array must be UTF-8 text, a finite number, a boolean, or JSON nested at most %.*s deep"
+#define REPLY_ITEM_TOO_LARGE                                                                                           \
+    "TOOLARGE the item is too large for a session to repeat the reply (limit: %.*s bytes); nothing was done, use "     \
+    "VGET and VSET with IFVER"
 #define REPLY_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 #define REPLY_NO_TRACKING "ERR client tracking is not supported"
 #define REPLY_LCS_IDX "ERR LCS with IDX is not supported"

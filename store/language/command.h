@@ -143,6 +143,10 @@ enum command_op {
     OP_WAIT_LEAVE = 71, /* nums: token; nobody waits any more: what was offered goes back; answers 1/0 */
     OP_WAIT_DUE = 72,  /* args: tokens (8 bytes); the leader names who has waited long enough; answers how many ended */
     OP_TRASH_DUE = 73, /* args: ids (8 bytes) of deleted large values; takes away some of the rest; answers how many */
+    /* A JSON array or a Redis list, whichever the key holds. Feature level 3. */
+    OP_VPUSH = 85, /* args: key value; nums: the value's type; answers the length */
+    OP_VPOP = 86,  /* args: key; nums: where; answers ARRAY item, type word; or nil */
+    OP_VLEN = 179, /* args: key; a read */
     /* Hashes. */
     OP_HSET = 75,    /* args: key (field value)...; nums: 0 answers how many are new, 1 answers OK; CMD_NX: HSETNX */
     OP_HDEL = 76,    /* args: key fields; answers how many there were */

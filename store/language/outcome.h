@@ -84,6 +84,8 @@ enum refusal {
     REFUSAL_TOO_MANY_WAIT_KEYS,    /* Detail: the number of keys given. */
     REFUSAL_TOO_MANY_DRAWS,        /* HRANDFIELD. Detail: the limit. */
     REFUSAL_LCS_TOO_LARGE,         /* Detail: the limit. */
+    REFUSAL_NOT_JSON_ITEM = 140,   /* VPUSH. Detail: the limit for the item's nesting. */
+    REFUSAL_ITEM_TOO_LARGE,        /* VPOP inside ONCE. Detail: the limit in bytes. */
     REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 

@@ -20,6 +20,7 @@
 #define WORK_SCRIPT 10000   /* To set up a Lua state. */
 #define WORK_SOURCE_BYTE 8  /* To compile a script. */
 #define WORK_BYTES_A_UNIT 16
+#define WORK_JSON_BYTES_A_UNIT 2   /* JSON text is scanned. */
 #define WORK_PART_BYTES_A_UNIT 128 /* A part is read in place. Bytes that are copied are charged there. */
 
 /* Called every so often during a long command. It must not call the store. */

@@ -159,6 +159,12 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_WAIT_LEAVE] = {wait_leave, 0, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     [OP_WAIT_DUE] = {wait_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
 
+    /* JSON arrays and lists. */
+    [OP_VPUSH] = {typed_lists_push, 2, 2, 1, ANY_KIND, TRAIT_REBUILDS, .cost = cost_rewrite},
+    [OP_VPOP] = {typed_lists_pop, 1, 1, 1, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_REBUILDS,
+                 .cost = cost_rewrite},
+    [OP_VLEN] = {typed_lists_length, 1, 1, 0, ANY_KIND, TRAIT_READS, .cost = cost_rewrite},
+
     /* Hashes. */
     [OP_HSET] = {hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hset"},
     [OP_HDEL] = {hash_op_del, 2, ARGS_ANY, 0, KIND_HASH, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "hdel"},

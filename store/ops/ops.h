@@ -94,6 +94,11 @@ void typed_vappend(struct family *f, const struct command *c);
 void typed_vget(struct family *f, const struct command *c);
 void typed_vmget(struct family *f, const struct command *c);
 
+/* typed_lists.c */
+void typed_lists_push(struct family *f, const struct command *c);
+void typed_lists_pop(struct family *f, const struct command *c);
+void typed_lists_length(struct family *f, const struct command *c);
+
 /* await.c */
 void await_look(struct family *f, const struct command *c);
 
