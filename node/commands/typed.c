@@ -117,20 +117,25 @@ static int encode_cas(struct encoding *e)
     return encode_args(e, OP_CAS, 1, 3);
 }
 
-/* VINCR key delta [TYPE] int|float: without a type, an integer where the text is one. */
+/* VINCR key delta [[TYPE] int|float] [TTLNX ms]: without a type, an integer where the text is one. */
 static int encode_vincr(struct encoding *e)
 {
     int64_t ignored;
     int type = arg_int(&e->argv[2], &ignored) ? VALUE_INT : VALUE_FLOAT;
-    size_t at = e->argc == 5 && arg_is(&e->argv[3], "type") ? 4 : 3;
-    if (e->argc > at + 1)
+    bool has_ttl = e->argc >= 5 && arg_is(&e->argv[e->argc - 2], "ttlnx") && encoding_has_level(e, LEVEL_THIRD);
+    size_t argc = has_ttl ? e->argc - 2 : e->argc;
+    size_t at = argc == 5 && arg_is(&e->argv[3], "type") ? 4 : 3;
+    if (argc > at + 1)
         return encode_refuse(e, REPLY_SYNTAX);
-    if (e->argc == at + 1)
+    if (argc == at + 1)
         type = value_type_from_name(e->argv[at].base, e->argv[at].len);
     if (type != VALUE_INT && type != VALUE_FLOAT)
         return refuse_type(e, &e->argv[at]);
-    e->flags = e->wall_ms == 0 && e->level >= LEVEL_DATABASES ? CMD_NX : 0; /* Old scripts are run again. */
     encode_num(e, type);
+    if (has_ttl && set_options_encode_time(e, &e->argv[argc + 1], IN_MS, FROM_NOW) != 0)
+        return -1;
+    /* No CMD_EXPIRE, which would report an event even if the key keeps its TTL. */
+    e->flags = e->wall_ms == 0 && e->level >= LEVEL_DATABASES ? CMD_NX : 0; /* Old scripts are run again. */
     return encode_args(e, OP_VINCR, 1, 2);
 }
 
@@ -187,7 +192,8 @@ const struct command_row typed_commands[] = {
      "O(1)", "Replace a value if it equals the expected value (compare-and-swap)",
      "key expected new [TYPES expected-type new-type] [" EXPIRY_SYNTAX "]"},
     {"vincr", -3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_vincr), "string", "7.2.0",
-     "O(1)", "Add an amount to a typed integer or float", "key amount:float [TYPE (INT | FLOAT)]"},
+     "O(1)", "Add an amount to a typed integer or float",
+     "key amount:float [TYPE (INT | FLOAT)] [TTLNX milliseconds:int]"},
     {"vappend", -3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_INSERT), DATA(encode_vappend), "string", "7.2.0",
      "O(N) in the length of the new value", "Add text to the end of a typed value, with an optional separator",
      "key text [separator]"},

@@ -57,7 +57,8 @@ enum command_op {
     OP_EXPIRED = 18,    /* args: keys; the leader names what is due; each is deleted if really due; answers count */
     OP_TICK = 19,       /* moves the clock only */
     OP_VINCR = 20,      /* args: key delta-text; nums: row type of delta (int or float); Lua's increment, typed answer;
-                           CMD_NX: a whole number that is there and past 64 bits is refused */
+                           CMD_NX: a whole number that is there and past 64 bits is refused. From feature level 3,
+                           nums may go on with left wall: the TTL for a key that has none */
     OP_VAPPEND = 21,    /* args: key tail separator; answers length; separator only between */
     OP_MOVE = 22,       /* args: key; nums: the database it comes from; answers 1/0 */
     OP_SWAPDB = 23,     /* nums: two databases; answers OK */

@@ -91,14 +91,21 @@ static bool counters_read(enum value_type type, struct bytes text, struct counte
     return number_read_double(text.base, text.len, &ret->d);
 }
 
+/* nums of VINCR with TTLNX. */
+enum { VINCR_LEFT = 1, VINCR_WALL = 2 };
+
 /* Stores the sum and answers it with its type. */
-static void counters_vincr_put(struct family *f, struct bytes key, const struct row *row,
+static void counters_vincr_put(struct family *f, const struct command *c, const struct row *row,
                                const struct counters_number *n)
 {
+    struct bytes key = c->args[0];
+    bool starts_ttl = c->n_nums > VINCR_WALL && counters_expiry(row).ms == ROW_NO_EXPIRY;
     char text[NUMBER_DOUBLE_BYTES_MAX];
     size_t len = n->is_int ? number_write_int(text, n->i) : number_write_double(text, n->d);
     enum value_type type = n->is_int ? VALUE_INT : VALUE_FLOAT;
     family_put(f, key, row, type, counters_text(text, len), counters_expiry(row));
+    if (starts_ttl)
+        family_set_expiry(f, key, family_live(f, key), family_expiry(f, c->nums[VINCR_LEFT], c->nums[VINCR_WALL]));
     outcome_array(f->out, 2);
     outcome_bulk(f->out, text, len);
     outcome_simple(f->out, value_type_name(type));
@@ -146,5 +153,5 @@ void counters_vincr(struct family *f, const struct command *c)
     else if (!n.is_int && !isfinite(n.d))
         family_refuse(f, REFUSAL_NAN_OR_INFINITY);
     else
-        counters_vincr_put(f, c->args[0], row, &n);
+        counters_vincr_put(f, c, row, &n);
 }
