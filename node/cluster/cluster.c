@@ -435,7 +435,7 @@ static void open_requests(struct cluster *c, const struct cluster_options *o)
     q->ctx = c;
     q->conns = o->conns;
     listeners_init(&c->listeners, c->store, o->conns);
-    listeners_keep(&c->listeners, o->history_bytes);
+    listeners_keep(&c->listeners, o->history_bytes, o->history_value_bytes);
     q->listeners = &c->listeners;
     requests_init(q, c->replica, c->store, c->id, c->start);
 }

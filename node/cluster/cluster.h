@@ -39,7 +39,7 @@ struct cluster_options {
     bool wants_vote;                /* A learner by now, this node asks to be promoted once it has caught up, */
     uint64_t replaces;              /* and for this one to go (0: nobody). */
     size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
-    size_t history_bytes; /* listeners_keep() */
+    size_t history_bytes, history_value_bytes; /* listeners_keep() */
     bool reads_by_lease;
     unsigned level_max;       /* levels_limit() */
     bool reuses_state;        /* An intact quarantined file may become the state again (reuse_state.h), */

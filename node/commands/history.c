@@ -1,6 +1,6 @@
-/* history.c - HISTORY prefix FROM revision [COUNT n] [BLOCK ms]: the changes of keys, from this node's memory of
- * them. It needs no look at the leader: a node that is behind answers fewer, and the reader goes on where that
- * ended.
+/* history.c - HISTORY prefix FROM revision [COUNT n] [BLOCK ms] [WITHVALUES]: the changes of keys, from this
+ * node's memory of them. It needs no look at the leader: a node that is behind answers fewer, and the reader goes on
+ * where that ended.
  *
  * The exception is a blocking query for a revision that this node has not reached. Either the node lags, or the
  * revision comes from another cluster, such as a lost one that this cluster replaced. A barrier tells the two apart. */
@@ -21,32 +21,55 @@ struct history_query {
     struct history_watcher watcher;
     struct barrier barrier;
     size_t count;
+    bool with_values;
+    int proto;
     int64_t block_ms; /* -1: not at all; 0: for ever */
     uint8_t prefix[];
 };
 
 static struct history_wish wish_of(const struct history_query *w)
 {
-    return (struct history_wish){.database = w->watcher.database, .prefix = w->watcher.prefix};
+    return (struct history_wish){
+        .database = w->watcher.database, .prefix = w->watcher.prefix, .with_values = w->with_values};
 }
 
 static void put_change(struct resp_buf *out, const struct feed_item *item)
 {
-    resp_array(out, 3);
     resp_int(out, (int64_t)item->revision);
     resp_text(out, item->kind == FEED_CLEARED ? "flushall" : item->event);
     resp_bulk(out, item->key.base, item->key.len);
 }
 
-static void put_page(struct resp_buf *out, const struct history_query *w, const struct history_page *page)
+/* The value and its type; or nil and the reason. */
+static void put_value(struct resp_buf *out, int proto, struct history_value value)
 {
+    static const char *const reasons[] = {[HISTORY_VALUE_NONE] = "none",
+                                          [HISTORY_VALUE_NOT_STRING] = "notstring",
+                                          [HISTORY_VALUE_TOO_LARGE] = "toolarge",
+                                          [HISTORY_VALUE_COMPACTED] = "compacted"};
+    bool is_kept = value.state == HISTORY_VALUE_KEPT;
+    if (is_kept)
+        resp_bulk(out, value.bytes.base, value.bytes.len);
+    else
+        resp_nil(out, proto);
+    resp_simple(out, is_kept ? value_type_name(value.type) : reasons[value.state]);
+}
+
+static void put_page(struct resp_buf *out, const struct history_query *w, const struct history *h,
+                     const struct history_page *page)
+{
+    struct history_values_cursor value_at = {0};
     struct history_cursor at = page->start;
     struct feed_item item;
     const struct history_wish wish = wish_of(w);
     resp_array(out, 2);
     resp_array(out, page->n);
-    for (size_t i = 0; i < page->n && history_next(&at, &wish, &item); i++)
+    for (size_t i = 0; i < page->n && history_next(&at, &wish, &item); i++) {
+        resp_array(out, w->with_values ? 5 : 3);
         put_change(out, &item);
+        if (w->with_values)
+            put_value(out, w->proto, history_values_find(&h->values, &value_at, &item));
+    }
     resp_int(out, (int64_t)page->next);
 }
 
@@ -63,7 +86,7 @@ static bool answer_or_advance(struct history_query *w, const struct history *h, 
     w->watcher.from = page.next;
     if (page.n == 0 && !now && page.next > h->revision)
         return false;
-    put_page(out, w, &page);
+    put_page(out, w, h, &page);
     return true;
 }
 
@@ -107,13 +130,16 @@ void history_query_free(struct history_query *w)
 
 static const char *take_options(const struct call *call, struct history_query *w)
 {
-    for (size_t i = 4; i < call->n; i += 2) {
+    for (size_t i = 4; i < call->n; i++) {
+        const struct bytes *option = &call->args[i];
         int64_t n;
-        if (i + 1 == call->n || !arg_int(&call->args[i + 1], &n))
+        if (arg_is(option, "WITHVALUES"))
+            w->with_values = true;
+        else if (++i == call->n || !arg_int(&call->args[i], &n))
             return REPLY_SYNTAX;
-        if (arg_is(&call->args[i], "COUNT") && n >= 1 && n <= HISTORY_COUNT_MAX)
+        else if (arg_is(option, "COUNT") && n >= 1 && n <= HISTORY_COUNT_MAX)
             w->count = (size_t)n;
-        else if (arg_is(&call->args[i], "BLOCK") && n >= 0 && n <= BLOCK_MS_MAX)
+        else if (arg_is(option, "BLOCK") && n >= 0 && n <= BLOCK_MS_MAX)
             w->block_ms = n;
         else
             return REPLY_HISTORY_OPTION;
@@ -135,6 +161,7 @@ static const char *take_question(const struct call *call, const struct history *
                                             .prefix = bytes_at(w->prefix, call->args[1].len),
                                             .from = from > 0 ? (uint64_t)from : h->revision + 1},
                                 .count = COUNT_DEFAULT,
+                                .proto = call->proto,
                                 .block_ms = -1};
     memcpy(w->prefix, call->args[1].base, call->args[1].len);
     return take_options(call, w);
@@ -188,6 +215,6 @@ static void run_history(struct call *call)
 const struct command_row history_commands[] = {
     {"history", -4, READ | ROW_BLOCKING | ROW_NOSCRIPT, NO_KEYS, LOCAL(run_history), "generic", "7.2.0",
      "O(N) in the number of changes scanned", "Return or wait for the changes to keys with a prefix, in order",
-     "prefix FROM revision:int [COUNT count:int] [BLOCK milliseconds:int]", .reach = REACH_PREFIX},
+     "prefix FROM revision:int [COUNT count:int] [BLOCK milliseconds:int] [WITHVALUES]", .reach = REACH_PREFIX},
     {NULL},
 };

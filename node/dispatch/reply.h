@@ -123,7 +123,8 @@
     "read the keys again, and watch from 0"
 #define REPLY_HISTORY_OFF "ERR history is disabled on this node; set history_bytes to enable it"
 #define REPLY_HISTORY_FROM "ERR FROM must be a revision, or 0 to start at the present"
-#define REPLY_HISTORY_OPTION "ERR the options of HISTORY are COUNT (1 to 10000) and BLOCK (0 or more milliseconds)"
+#define REPLY_HISTORY_OPTION                                                                                           \
+    "ERR the options of HISTORY are COUNT (1 to 10000), BLOCK (0 or more milliseconds) and WITHVALUES"
 #define REPLY_KEY_TOO_LARGE "TOOLARGE key of %zu bytes; the limit is %zu (max_key_bytes)"
 #define REPLY_VALUE_TOO_LARGE "TOOLARGE value of %zu bytes; the limit is %zu (max_value_bytes)"
 #define REPLY_VALUE_GROWS_TOO_LONG REPLY_STRING_TOO_LONG ": the limit is %.*s bytes (max_value_bytes)"

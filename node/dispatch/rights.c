@@ -218,6 +218,15 @@ static struct denial judge_value_test(struct bytes rights, const struct command_
     return tests_value && n > 1 ? judge_key(rights, args[1], MAY_READ) : (struct denial){DENIED_NOTHING};
 }
 
+/* A user who may follow changes, but may not run VGET, must not get values from HISTORY either. */
+static struct denial judge_history_values(struct bytes rights, const struct bytes *args, size_t n)
+{
+    for (size_t i = 4; i < n; i++)
+        if (arg_is(&args[i], "withvalues") && !allows_command(rights, commands_find("vget", 4)))
+            return (struct denial){DENIED_COMMAND, bytes_of_text("vget")};
+    return (struct denial){DENIED_NOTHING};
+}
+
 /* The result of GUARD reveals whether a token is current, so it needs some permission on its lock. */
 static struct denial judge_guard(struct bytes rights, const struct command_row *row, const struct bytes *args)
 {
@@ -233,6 +242,8 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
             return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
         if ((row->flags & ROW_FRAMED) == 0) {
             struct denial d = judge_reach(rights, row, args, n);
+            if (d.reason == DENIED_NOTHING && strcmp(row->name, "history") == 0)
+                return judge_history_values(rights, args, n);
             return has_level_3_checks && d.reason == DENIED_NOTHING ? judge_value_test(rights, row, args, n) : d;
         }
         struct denial d = judge_guard(rights, row, args);

@@ -25,7 +25,7 @@ struct history_chunk {
 
 void history_init(struct history *h, size_t bytes_max, uint64_t revision)
 {
-    *h = (struct history){.bytes_max = bytes_max, .floor = revision, .revision = revision};
+    *h = (struct history){.bytes_max = bytes_max, .floor = revision, .revision = revision, .values.floor = revision};
 }
 
 void history_release(struct history *h)
@@ -37,6 +37,7 @@ void history_release(struct history *h)
     }
     h->first = h->last = NULL;
     h->bytes = 0;
+    history_values_reset(&h->values, h->revision);
 }
 
 bool history_on(const struct history *h)
@@ -48,6 +49,7 @@ void history_reset(struct history *h, uint64_t revision)
 {
     history_release(h);
     h->floor = h->revision = revision;
+    history_values_reset(&h->values, revision);
 }
 
 static void drop_first(struct history *h)
@@ -164,6 +166,7 @@ int history_read(const struct history *h, const struct history_wish *w, uint64_t
         return HISTORY_ECOMPACTED;
     struct history_page page = {.start = seek(h, from), .next = from > h->revision ? from : h->revision + 1};
     struct history_cursor c = page.start;
+    struct history_values_cursor value_at = {0};
     struct feed_item item;
     uint64_t last = 0;
     size_t bytes = 0, scanned = 0;
@@ -177,6 +180,7 @@ int history_read(const struct history *h, const struct history_wish *w, uint64_t
         if (belongs(&item, w)) {
             page.n++;
             bytes += item.key.len;
+            bytes += w->with_values ? history_values_find(&h->values, &value_at, &item).bytes.len : 0;
         }
     }
     *ret = page;

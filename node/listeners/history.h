@@ -4,11 +4,12 @@
  * node started, which is where the log's replay begins, too. In the state itself each write would cost a second row,
  * and its flush. Loop thread. */
 #pragma once
+#include "node/listeners/history_values.h"
 #include "node/listeners/history_watchers.h"
 #include "store/language/feed.h"
 
 #define HISTORY_COUNT_MAX 10000       /* Changes of one answer, */
-#define HISTORY_PAGE_BYTES (4u << 20) /* the bytes of their keys, */
+#define HISTORY_PAGE_BYTES (4u << 20) /* the bytes of their keys and values, */
 #define HISTORY_SCAN_MAX 100000       /* and changes looked at for one. */
 
 struct history_chunk;
@@ -20,6 +21,7 @@ struct history {
     uint64_t floor;    /* Changes up to this revision are not here, or not all of them. */
     uint64_t revision; /* Up to this one all that happened is told. */
     struct history_watchers watchers;
+    struct history_values values; /* None are kept until the owner sets values.bytes_max. */
 };
 
 /* Where a reader is; good until the next change of the history. */
@@ -52,6 +54,7 @@ void history_reset(struct history *h, uint64_t revision);
 struct history_wish {
     unsigned database;
     struct bytes prefix;
+    bool with_values; /* They count toward the size of a page. */
 };
 
 /* At most `count` changes from a revision on, or fewer; those of one revision are never parted. HISTORY_ECOMPACTED: see

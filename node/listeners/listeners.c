@@ -22,9 +22,11 @@ void listeners_init(struct listeners *l, struct store *store, const struct conn_
     key_waiters_init(&l->key_waiters, store, conns);
 }
 
-void listeners_keep(struct listeners *l, size_t bytes)
+void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes)
 {
     history_init(&l->history, bytes, store_revision(l->store));
+    l->history.values.bytes_max = value_bytes;
+    l->feed.wants_values = bytes > 0 && value_bytes > 0;
 }
 
 void listeners_release(struct listeners *l)
@@ -47,6 +49,10 @@ void listeners_begin(struct listeners *l)
 static void hand_out(struct listeners *l, const struct feed_item *item)
 {
     pulse_add(WORK_ROW_CHANGED + item->key.len);
+    if (item->kind == FEED_VALUE) {
+        history_values_add(&l->history.values, item);
+        return;
+    }
     if (item->kind == FEED_MESSAGE)
         pubsub_message(&l->pubsub, item->key, item->message);
     else if (item->kind == FEED_TOLD || (item->kind == FEED_CHANGE && !item->quiet))

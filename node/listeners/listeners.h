@@ -16,8 +16,8 @@ struct listeners {
 };
 
 void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns);
-/* Keep so many bytes of changes for HISTORY, from now on; none at first. */
-void listeners_keep(struct listeners *l, size_t bytes);
+/* Keep so many bytes of changes, and of their values, for HISTORY, from now on; none at first. */
+void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes);
 /* No connection is left. */
 void listeners_release(struct listeners *l);
 void listeners_begin(struct listeners *l);

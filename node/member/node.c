@@ -526,6 +526,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .reads_by_lease = n->config.read_lease,
         .level_max = n->config.feature_level_max,
         .history_bytes = n->config.history_bytes,
+        .history_value_bytes = n->config.history_value_bytes,
         .dirty_bytes_max = NODE_DIRTY_CACHES * n->config.cache_bytes,
         .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot},
     };

@@ -149,6 +149,8 @@ static const struct config_setting settings[] = {
      "uses up to an eighth more."},
     {"history_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(history_bytes), 0, 64 * GIB, "16m",
      "The memory for recent key changes, which HISTORY returns. 0 keeps no history."},
+    {"history_value_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(history_value_bytes), 0, 64 * GIB, "16m",
+     "The memory for the values of recent key changes, which HISTORY WITHVALUES returns. 0 keeps no values."},
     {"flush_interval_ms", GROUP_STORAGE, SETTING_MS, false, FIELD(flush_interval_ms), 1, 3600000, "300s",
      "The longest time before a change is written to the state file. Changes get there within seconds under light "
      "load, and early when many have accumulated. Durability does not depend on this setting: a write is fsynced to "

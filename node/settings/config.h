@@ -51,6 +51,7 @@ struct config {
     unsigned max_clients;          /* 60000 */
     size_t max_queue_bytes;        /* 256M of requests waiting in this node: past it -OVERLOADED */
     size_t history_bytes;          /* 16M of changes for HISTORY */
+    size_t history_value_bytes;    /* 16M of their values */
     size_t cache_bytes;            /* 256M row cache */
     unsigned flush_interval_ms;    /* 10000 */
     size_t checkpoint_bytes;       /* 64M */

@@ -12,14 +12,20 @@ enum feed_kind {
     FEED_TOLD,
     FEED_MESSAGE, /* key: the channel; message. */
     FEED_CLEARED, /* All keys of the database are gone. */
+    FEED_VALUE,   /* message: the string that this revision left in a key. It precedes the revision's changes. */
 };
+
+#define FEED_VALUE_BYTES_MAX (64u << 10)  /* A larger value is left out, */
+#define FEED_VALUES_BYTES_MAX (16u << 20) /* and so is every value once the feed of an entry is this large. */
 
 #define FEED_ALL_DATABASES DATABASES
 
 struct feed_item {
     enum feed_kind kind;
-    uint8_t database; /* But for MESSAGE: whose keys; CLEARED also FEED_ALL_DATABASES. */
-    bool quiet;       /* CHANGE: subscribers are told by items of their own. */
+    uint8_t database;  /* But for MESSAGE: whose keys; CLEARED also FEED_ALL_DATABASES. */
+    bool quiet;        /* CHANGE: subscribers are told by items of their own. */
+    uint8_t type;      /* VALUE: enum value_type. */
+    bool is_too_large; /* VALUE: the message is left out. */
     uint64_t revision;
     const char *event; /* CHANGE, TOLD; lives for ever. */
     struct bytes key, message;
@@ -29,7 +35,8 @@ struct feed_item {
 struct feed {
     uint8_t *base;
     size_t len, cap;
-    bool failed; /* Memory ran out: some of it is missing. */
+    bool wants_values; /* Only then are there items of FEED_VALUE. */
+    bool failed;       /* Memory ran out: some of it is missing. */
     /* How many would hear a message here now; NULL: nobody does. */
     uint32_t (*receivers)(void *ctx, struct bytes channel);
     void *ctx;

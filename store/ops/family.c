@@ -247,6 +247,8 @@ void family_put_in(struct family *f, enum space space, struct bytes key, const s
     family_change_due(f, space, key, old, expiry.ms);
     work_add(&f->work, WORK_ROW_CHANGED + (key.len + value.len) / WORK_BYTES_A_UNIT);
     ++*f->revision;
+    if (space_has_keys(space))
+        notify_value(f, type, value);
     rows_put_in(f->rows, space, key.base, key.len, (uint8_t)type, value.base, value.len, *f->revision, expiry.ms,
                 expiry.wall_ms);
     if (space_has_keys(space))
@@ -260,6 +262,8 @@ void family_set_expiry_in(struct family *f, enum space space, struct bytes key, 
     family_change_due(f, space, key, old, expiry.ms);
     work_add(&f->work, WORK_ROW_CHANGED + (old == NULL ? 0 : old->value_len) / WORK_BYTES_A_UNIT);
     ++*f->revision;
+    if (space_has_keys(space) && old != NULL)
+        notify_value(f, (enum value_type)old->type, family_value(old));
     rows_set_expiry_in(f->rows, space, key.base, key.len, *f->revision, expiry.ms, expiry.wall_ms);
     if (space_has_keys(space))
         notify_expiry(f, key, expiry.ms != ROW_NO_EXPIRY);

@@ -80,6 +80,19 @@ void notify_set_past(struct family *f, struct bytes key)
     notify_told(f, "expired", key);
 }
 
+void notify_value(struct family *f, enum value_type type, struct bytes value)
+{
+    if (f->feed == NULL || !f->feed->wants_values || value_kind(type) != KIND_STRING)
+        return;
+    bool is_too_large = value.len > FEED_VALUE_BYTES_MAX || f->feed->len > FEED_VALUES_BYTES_MAX;
+    const struct feed_item item = {.kind = FEED_VALUE,
+                                   .type = (uint8_t)type,
+                                   .is_too_large = is_too_large,
+                                   .revision = *f->revision,
+                                   .message = bytes_at(value.base, is_too_large ? 0 : value.len)};
+    feed_put(f->feed, &item);
+}
+
 void notify_put(struct family *f, struct bytes key, bool ends)
 {
     const struct command *c = f->command;

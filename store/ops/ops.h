@@ -103,6 +103,8 @@ void typed_lists_length(struct family *f, const struct command *c);
 void await_look(struct family *f, const struct command *c);
 
 /* notify.c: what is told to those who listen. ends: the key has an expiry. */
+/* The value of a key at the current revision. Call it before the row changes, because the value may point into it. */
+void notify_value(struct family *f, enum value_type type, struct bytes value);
 void notify_put(struct family *f, struct bytes key, bool ends);
 void notify_expiry(struct family *f, struct bytes key, bool ends);
 void notify_delete(struct family *f, struct bytes key, bool expired);

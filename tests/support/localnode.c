@@ -358,7 +358,7 @@ struct node *localnode_open(uv_loop_t *loop, const struct config *config, const 
     n->index = store_applied(n->store);
     n->clock_ms = store_clock_ms(n->store);
     listeners_init(&n->listeners, n->store, &conn_calls);
-    listeners_keep(&n->listeners, LOCALNODE_HISTORY_BYTES);
+    listeners_keep(&n->listeners, LOCALNODE_HISTORY_BYTES, LOCALNODE_HISTORY_BYTES);
     lock_waiters_init(
         &n->lock_waiters, n->store,
         &(struct lock_waiters){.conns = &conn_calls, .leave = leave, .take = take, .stray = leave_as_stray, .ctx = n});
