@@ -192,6 +192,9 @@ def cases(size, session, token):
     yield from (one("CAS", "new", big[:-100], big[:-100]), one("DELIFEQ", "big", big), one("DELEX", "big", "IFEQ", big))
     yield "getdel", [("COPY", "big", "new"), ("GETDEL", "new")]
     yield from ((name.lower(), [reset] + [(name, "big", "x")] * 40) for name in ("APPEND", "VAPPEND"))
+    array = ("VSET", "new", "[" + "1," * (size.value // 2 - 500) + "1]", "TYPE", "json")
+    yield "vpush", [array] + [("VPUSH", "new", "x")] * 40
+    yield from ((name.lower(), [array] + [(name, "new")] * 40) for name in ("VPOP", "VLEN"))
     yield "setrange", [("SETRANGE", "big", size.value - 1, "x")] * 40
     yield "expire", [("EXPIRE", "big", 10 ** 6)] * 200
     yield "lcs", [("MSET", "a", "a" * min(4000, size.key), "b", "ab" * min(2000, size.key)), ("LCS", "a", "b")]

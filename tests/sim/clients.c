@@ -507,11 +507,11 @@ bool clients_are_calm(uint64_t since_us)
     return since_us >= calm_us;
 }
 
-/* Limits and breakers have their times, too, and some a long one. */
+/* Some limits and breakers, and one counter, have a long TTL. */
 static uint64_t n_that_may_last(int node)
 {
-    return (uint64_t)state_words(node,
-                                 WORDS("EXISTS", "n-window", "n-gcra", "n-window-short", "n-gcra-short", "k0", "k1"))
+    return (uint64_t)state_words(
+               node, WORDS("EXISTS", "n-window", "n-gcra", "n-window-short", "n-gcra-short", "k0", "k1", "c1"))
         .n;
 }
 

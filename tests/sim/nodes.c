@@ -461,6 +461,7 @@ static int open_cluster(struct sim_node *n, char error[256])
         .queue_bytes_max = 1 << 20,
         .dirty_bytes_max = 1 << 24,
         .history_bytes = workload_runs(&work_watch) || workload_runs(&work_any) ? HISTORY_BYTES : 0,
+        .history_value_bytes = 1, /* One chunk. */
         .reads_by_lease = profile.lease_ms > 0,
         .level_max = n->level_max,
         .conns = &clients_conns,

@@ -1,7 +1,8 @@
 /* work_counter.c - a few counters that everybody increments and reads.
  *   - an increment's number is its own, and greater than all that were answered before it began;
  *   - a read is no older than what was answered before it began, and no newer than what was begun when it ended;
- *   - at the end a counter is at least what was acknowledged, and at most what was begun. */
+ *   - at the end a counter is at least what was acknowledged, and at most what was begun.
+ * One counter has a TTL that later increments must leave alone, and one is the length of a JSON array. */
 #include "tests/sim/clients.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/words.h"
@@ -9,8 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define COUNTERS 3
+#define LONG_TTL_MS "1000000000"
 
+enum { PLAIN, WITH_TTL, ARRAY_LENGTH, COUNTERS };
 enum { INCREMENT, READ };
 
 static struct counter {
@@ -47,6 +49,12 @@ static long encode(const struct op *op, struct command_buf *buf)
     char name[16];
     int64_t one = 1;
     name_of(op->key, name);
+    if (op->key == ARRAY_LENGTH)
+        return op->kind == READ     ? words_encode(buf, WORDS("VLEN", name))
+               : op->floor % 8 == 0 ? words_encode(buf, WORDS("VPUSH", name, "\",\""))
+                                    : words_encode(buf, WORDS("VPUSH", name, "1", "TYPE", "int"));
+    if (op->key == WITH_TTL && op->kind == INCREMENT) /* A floor shows that the key has its long TTL. */
+        return words_encode(buf, WORDS("VINCR", name, "1", "TTLNX", op->floor > 0 ? "1" : LONG_TTL_MS));
     struct bytes arg = text_of(name);
     return op->kind == INCREMENT ? words_add(buf, OP_INCRBY, 0, &one, 1, &arg, 1)
                                  : words_add(buf, OP_GET, 0, NULL, 0, &arg, 1);
@@ -68,11 +76,12 @@ static void answered(struct op *op, const uint8_t *outcome, size_t len)
 {
     struct counter *c = &counters[op->key];
     struct outcome o;
-    outcome_next(outcome, len, &o);
+    size_t head = outcome_next(outcome, len, &o);
     bool increment = op->kind == INCREMENT;
-    if (increment && o.tag != OUTCOME_INT)
+    size_t at = o.tag == OUTCOME_ARRAY ? head : 0; /* VINCR replies with the number and its type. */
+    if (increment && o.tag != (op->key == WITH_TTL ? OUTCOME_ARRAY : OUTCOME_INT))
         fail("an increment was answered with '%c'", (int)o.tag);
-    uint64_t v = increment ? (uint64_t)o.n : number_in(op, outcome, len);
+    uint64_t v = o.tag == OUTCOME_INT ? (uint64_t)o.n : number_in(op, outcome + at, len - at);
     if (v > c->begun)
         fail("counter %llu: %llu after only %llu increments were begun", (unsigned long long)op->key,
              (unsigned long long)v, (unsigned long long)c->begun);
@@ -99,10 +108,10 @@ static void finish(void)
         for (int i = 0; i < n_nodes; i++) {
             if (!node_is_judged(i))
                 continue; /* No member any more. */
-            struct outcome o = state_answer(i, OP_GET, name);
+            struct outcome o = state_answer(i, key == ARRAY_LENGTH ? OP_VLEN : OP_GET, name);
             char text[32] = "";
             memcpy(text, o.bytes, o.tag == OUTCOME_BULK && o.len < sizeof text ? o.len : 0);
-            uint64_t v = strtoull(text, NULL, 10);
+            uint64_t v = o.tag == OUTCOME_INT ? (uint64_t)o.n : strtoull(text, NULL, 10);
             if (v < counters[key].acked || v < counters[key].highest || v > counters[key].begun)
                 fail("n%d has %llu for counter %llu: %llu were acknowledged, up to %llu; %llu were begun", i + 1,
                      (unsigned long long)v, (unsigned long long)key, (unsigned long long)counters[key].acked,

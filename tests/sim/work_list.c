@@ -255,13 +255,18 @@ static const char *seconds(uint64_t ms)
     return text;
 }
 
+static bool uses_vpop(const struct worker *w)
+{
+    return w->kind == POP && w->generation % 2 == 1;
+}
+
 static size_t put_words(const struct worker *w, const char *words[])
 {
     static const char *const names[] = {
         [PUSH] = "LPUSH",     [POP] = "RPOP",         [MOVE] = "LMOVE", [WAIT_POP] = "BRPOP",
         [WAIT_ANY] = "BRPOP", [WAIT_MOVE] = "BLMOVE", [LENGTH] = "LLEN"};
     size_t n = 0;
-    words[n++] = names[w->kind];
+    words[n++] = uses_vpop(w) ? "VPOP" : names[w->kind];
     words[n++] = key_of(w->generation, w->list);
     for (size_t i = 0; w->kind == PUSH && i < w->n; i++)
         words[n++] = element_text(i, w->first + i, w->list);
@@ -422,7 +427,9 @@ static void take(int client, struct worker *w, const uint8_t *outcome, size_t le
     else if (pops_or_moves(w->kind) && (o.tag == OUTCOME_NIL || o.tag == OUTCOME_NIL_ARRAY))
         take_nothing(client, w);
     else if (pops_or_moves(w->kind) && (o.tag == OUTCOME_BULK || o.tag == OUTCOME_ARRAY)) {
-        if (o.tag == OUTCOME_ARRAY) {
+        if (o.tag == OUTCOME_ARRAY && uses_vpop(w)) {
+            outcome_next(outcome + at, len - at, &o);
+        } else if (o.tag == OUTCOME_ARRAY) {
             at += outcome_next(outcome + at, len - at, &o);
             list = list_called(w, &o);
             outcome_next(outcome + at, len - at, &o);

@@ -3,6 +3,7 @@
  *   - what a revision changed is the same whoever is asked, wherever, and each answer is whole up to where it ends: so
  *     a reader misses nothing and meets nothing twice, at whatever nodes it reads;
  *   - a write that was told its revision is the change of that revision;
+ *   - a change carries the value that its write stored, or reports that the value is no longer kept;
  *   - who is told that changes are not kept any more did ask for such;
  *   - nobody who waits is told of nothing before his time;
  *   - at the end every node knows all that came after where its history begins. */
@@ -32,6 +33,7 @@ enum { PUT, PUT_SHORT, REMOVE, RENAME, COUNT_UP };
 static struct change_seen {
     bool known;
     uint64_t digest;
+    uint64_t value; /* 0: unknown. */
 } *changes;
 static size_t cap;
 
@@ -62,7 +64,7 @@ static uint64_t digest_of(uint64_t before, const char *event, size_t event_len, 
     return digest | 1;
 }
 
-static void settle(uint64_t revision, uint64_t digest, const char *who)
+static struct change_seen *change_at(uint64_t revision)
 {
     if (revision >= cap) {
         size_t grown = cap == 0 ? 1 << 16 : cap;
@@ -72,13 +74,27 @@ static void settle(uint64_t revision, uint64_t digest, const char *who)
         memset(changes + cap, 0, (grown - cap) * sizeof *changes);
         cap = grown;
     }
-    struct change_seen *c = &changes[revision];
+    return &changes[revision];
+}
+
+static void settle_value(uint64_t revision, uint64_t value, const char *who)
+{
+    struct change_seen *c = change_at(revision);
+    if (c->value != 0 && c->value != value)
+        fail("%s: revision %llu has the value %llu, but had %llu before", who, (unsigned long long)revision,
+             (unsigned long long)value, (unsigned long long)c->value);
+    c->value = value;
+}
+
+static void settle(uint64_t revision, uint64_t digest, const char *who)
+{
+    struct change_seen *c = change_at(revision);
     if (c->known && c->digest != digest)
         fail("%s: revision %llu changed %s, as was told before", who, (unsigned long long)revision,
              digest == 0      ? "nothing, and not something"
              : c->digest == 0 ? "something, and not nothing"
                               : "other things");
-    *c = (struct change_seen){true, digest};
+    *c = (struct change_seen){true, digest, c->value};
     if (revision > highest)
         highest = revision;
 }
@@ -99,9 +115,9 @@ static long encode(const struct op *op, struct command_buf *buf)
     const char *key = key_of(op->key);
     switch (op->kind) {
     case PUT:
-        return words_encode(buf, WORDS("VSET", key, "1"));
+        return words_encode(buf, WORDS("VSET", key, digits(op->value)));
     case PUT_SHORT:
-        return words_encode(buf, WORDS("VSET", key, "1", "PX", digits(op->value)));
+        return words_encode(buf, WORDS("VSET", key, digits(op->value), "PX", digits(op->value)));
     case REMOVE:
         return words_encode(buf, WORDS("DEL", key));
     case RENAME:
@@ -124,6 +140,7 @@ static void answered(struct op *op, const uint8_t *outcome, size_t len)
     if (op->kind == PUT_SHORT)
         digest = digest_of(digest, "expire", 6, key, strlen(key));
     settle((uint64_t)o.n, digest, "a write");
+    settle_value((uint64_t)o.n, op->value, "a write");
     told++;
 }
 
@@ -152,6 +169,19 @@ static const char *take_bulk(const char **at, size_t *ret_len)
     return bytes;
 }
 
+/* The two elements that WITHVALUES adds. All watched keys hold positive numbers. */
+static void take_value(const char **at, uint64_t revision, const char *who)
+{
+    size_t len;
+    if (strncmp(*at, "$-1", 3) == 0)
+        take_head(at, '$');
+    else
+        settle_value(revision, strtoull(take_bulk(at, &len), NULL, 10), who);
+    if (strncmp(*at, "+notstring", 10) == 0 || strncmp(*at, "+toolarge", 9) == 0)
+        fail("%s: revision %llu has no value, for the reason %.10s", who, (unsigned long long)revision, *at);
+    take_head(at, '+');
+}
+
 /* Everything from `from` on up to where the answer says that it ends. */
 static uint64_t take_page(const char *at, uint64_t from, const char *who)
 {
@@ -159,9 +189,11 @@ static uint64_t take_page(const char *at, uint64_t from, const char *who)
     take_head(&at, '*');
     for (int64_t n = take_head(&at, '*'); n > 0; n--) {
         size_t event_len, key_len;
-        take_head(&at, '*');
+        bool has_value = take_head(&at, '*') == 5;
         uint64_t of = (uint64_t)take_head(&at, ':');
         const char *event = take_bulk(&at, &event_len), *key = take_bulk(&at, &key_len);
+        if (has_value)
+            take_value(&at, of, who);
         if (of < revision)
             fail("%s: HISTORY FROM %llu tells of revision %llu behind %llu", who, (unsigned long long)from,
                  (unsigned long long)of, (unsigned long long)revision);
@@ -205,7 +237,7 @@ static struct history *history_at(int node)
 /* r: who waits, if the words say BLOCK. */
 static void run_words(struct reader *r, int node, size_t n, const char *const *words, struct resp_buf *out)
 {
-    struct bytes args[8];
+    struct bytes args[9];
     for (size_t i = 0; i < n; i++)
         args[i] = bytes_of_text(words[i]);
     struct conn_facts facts = {.database = profile.database};
@@ -223,13 +255,15 @@ static void run_words(struct reader *r, int node, size_t n, const char *const *w
 static void ask(struct reader *r, const char *who)
 {
     struct resp_buf out = {0};
-    const char *words[8] = {"HISTORY",       WATCH_PREFIX, "FROM",
+    const char *words[9] = {"HISTORY",       WATCH_PREFIX, "FROM",
                             digits(r->from), "COUNT",      digits(between(CHANCE_WORKLOADS, 1, 60))};
     size_t n = 6;
     if (percent(CHANCE_WORKLOADS, 50)) {
         words[n++] = "BLOCK";
         words[n++] = digits(between(CHANCE_WORKLOADS, 1, 500));
     }
+    if ((r - readers) % 2 == 0)
+        words[n++] = "WITHVALUES";
     run_words(r, r->node, n, words, &out);
     r->life = nodes[r->node].life;
     if (r->query == NULL)
