@@ -1,8 +1,9 @@
 /* core.c - the module "state.core", the native transport of the Lua client. It builds for Lua 5.1, 5.3 and 5.4.
- * This file has the module's functions for values, time and random numbers. handle.c has the connection. */
+ * This file has the module's functions for values, time and random numbers. See also handle.c and request.c. */
 #include "lua/handle.h"
 #include "lua/integer.h"
 #include "lua/interrupt.h"
+#include "lua/request.h"
 #include "lua/table.h"
 #include "lua/value.h"
 #include "node/client/channel.h"
@@ -120,22 +121,16 @@ static int core_pause(lua_State *L)
 int luaopen_state_core(lua_State *L)
 {
     static const luaL_Reg functions[] = {
-        {"open", handle_open},
-        {"encode", core_encode},
-        {"decode", core_decode},
-        {"list", core_list},
-        {"use_big_integers", core_use_big_integers},
-        {"now_ms", core_now_ms},
-        {"recent_ms", core_now_ms},
-        {"random", core_random},
-        {"sleep", core_sleep},
-        {"pause", core_pause},
-        {NULL, NULL},
+        {"open", handle_open},   {"request", request_open},  {"encode", core_encode},
+        {"decode", core_decode}, {"list", core_list},        {"use_big_integers", core_use_big_integers},
+        {"now_ms", core_now_ms}, {"recent_ms", core_now_ms}, {"random", core_random},
+        {"sleep", core_sleep},   {"pause", core_pause},      {NULL, NULL},
     };
     interrupt_watch(L); /* Remembers the main coroutine in Lua 5.1. */
     integer_init(L);
     value_init(L);
     handle_init(L);
+    request_init(L);
     compat_new_library(L, functions);
     lua_pushliteral(L, "native");
     lua_setfield(L, -2, "name");

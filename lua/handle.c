@@ -7,6 +7,7 @@
 #include "lua/blocking.h"
 #include "lua/integer.h"
 #include "lua/reply.h"
+#include "lua/request.h"
 #include "node/client/at_exit.h"
 #include "node/client/channel.h"
 #include <limits.h>
@@ -18,10 +19,11 @@
 #define UNDO_ARGS 4
 
 struct handle {
-    struct client *client;   /* NULL once closed. */
-    struct at_exit *at_exit; /* os.exit() runs no finalizers unless it is asked to close the state. */
-    unsigned timeout_ms;     /* 0: the default. */
-    char *undo[UNDO_ARGS];   /* See handle:on_interrupt. NULL: none. */
+    struct client *client;        /* NULL once closed. */
+    struct client_thread *thread; /* NULL until the first handle:start. */
+    struct at_exit *at_exit;      /* os.exit() runs no finalizers unless it is asked to close the state. */
+    unsigned timeout_ms;
+    char *undo[UNDO_ARGS]; /* See handle:on_interrupt. NULL: none. */
     size_t undo_lens[UNDO_ARGS];
     int64_t cleanup_until_ms; /* Blocking calls end at this time. 0: no limit. */
 };
@@ -33,6 +35,11 @@ static struct handle *handle_check(lua_State *L)
         luaL_error(L, "the client is closed");
     at_exit_claim(h->at_exit);
     return h;
+}
+
+static unsigned timeout_or_default(unsigned ms)
+{
+    return ms != 0 ? ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
 static void undo_free(struct handle *h)
@@ -50,6 +57,8 @@ static int handle_close(lua_State *L)
     undo_free(h);
     at_exit_remove(h->at_exit);
     h->at_exit = NULL;
+    client_thread_close(h->thread);
+    h->thread = NULL;
     client_close(h->client);
     h->client = NULL;
     return 0;
@@ -85,6 +94,7 @@ static int call(lua_State *L, enum method method)
     struct blocking_options options = {.watch = interrupt_watch(L)};
     struct handle *h = handle_check(L);
     job.timeout_ms = h->timeout_ms;
+    options.thread = h->thread;
     options.until_ms = h->cleanup_until_ms;
     if (h->undo[UNDO_ARGS - 1] != NULL)
         options.undo = (struct client_request){UNDO_ARGS, (const char *const *)h->undo, h->undo_lens};
@@ -129,13 +139,43 @@ static int handle_end_session(lua_State *L)
     return call(L, METHOD_END_SESSION);
 }
 
+/* handle:start(request, method, ...) -> true. Begins one of the calls above without blocking. The handle runs its
+ * requests in order, and a blocking call runs after them. on_interrupt and set_cleanup apply only to blocking calls. */
+static int handle_start(lua_State *L)
+{
+    static const char *const names[] = {
+        [METHOD_READ] = "read",
+        [METHOD_WRITE] = "write",
+        [METHOD_WAIT] = "wait",
+        [METHOD_WAIT_READ] = "wait_read",
+        [METHOD_LENGTHS] = "lengths",
+        [METHOD_END_SESSION] = "end_session",
+        NULL,
+    };
+    struct arguments storage;
+    luaL_checkudata(L, 1, HANDLE_METATABLE);
+    struct client_job job = job_check(L, (enum method)luaL_checkoption(L, 3, NULL, names), 4, &storage);
+    struct client_future *future = request_check_idle(L, 2);
+    struct handle *h = handle_check(L);
+    job.timeout_ms = h->timeout_ms;
+    undo_free(h);
+    if (h->thread == NULL && (h->thread = client_thread_open(h->client)) == NULL)
+        return luaL_error(L, "not enough memory");
+    at_exit_set_thread(h->at_exit, h->thread);
+    int error = client_future_start(future, h->thread, &job);
+    if (error != 0)
+        return request_push_error(L, error);
+    lua_pushboolean(L, true);
+    return 1;
+}
+
 /* ---- Settings ---- */
 
 /* handle:set_timeout(ms), for later calls. 0 means the default. */
 static int handle_set_timeout(lua_State *L)
 {
     unsigned ms = integer_check_ms(L, 2, UINT_MAX);
-    handle_check(L)->timeout_ms = ms;
+    handle_check(L)->timeout_ms = timeout_or_default(ms);
     return 0;
 }
 
@@ -258,7 +298,7 @@ int handle_open(lua_State *L)
         .timeout_ms = ms_field(L, "timeout_ms"),
     };
     struct handle *h = compat_new_userdata(L, sizeof *h);
-    *h = (struct handle){.timeout_ms = options.timeout_ms};
+    *h = (struct handle){.timeout_ms = timeout_or_default(options.timeout_ms)};
     luaL_setmetatable(L, HANDLE_METATABLE); /* From here on, __gc frees whatever a failure leaves behind. */
     int rc = client_open(&options, &h->client);
     if (rc == 0 && (h->at_exit = at_exit_add(h->client)) != NULL)
@@ -280,6 +320,7 @@ void handle_init(lua_State *L)
         {"wait_read", handle_wait_read},
         {"lengths", handle_lengths},
         {"end_session", handle_end_session},
+        {"start", handle_start},
         {"set_timeout", handle_set_timeout},
         {"set_cleanup", handle_set_cleanup},
         {"on_interrupt", handle_on_interrupt},

@@ -10,7 +10,8 @@
 struct at_exit {
     struct at_exit *next, **link; /* `link` is the pointer that points to this entry. */
     struct client *client;
-    _Atomic pthread_t thread; /* The last thread that used the client. */
+    struct client_thread *client_thread; /* NULL: none. */
+    _Atomic pthread_t thread;            /* The last thread that used the client. */
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -26,23 +27,28 @@ static void unlock(void)
     pthread_mutex_unlock(&mutex);
 }
 
-/* Returns a client of this thread that has a session, or NULL. */
-static struct client *next_client(void)
+static bool needs_closing(const struct at_exit *entry)
+{
+    return pthread_equal(entry->thread, pthread_self()) &&
+           (client_thread_is_running(entry->client_thread) || client_session(entry->client) != 0);
+}
+
+static struct at_exit *next_entry(void)
 {
     lock();
     struct at_exit *entry = entries;
-    while (entry != NULL && (!pthread_equal(entry->thread, pthread_self()) || client_session(entry->client) == 0))
+    while (entry != NULL && !needs_closing(entry))
         entry = entry->next;
-    struct client *client = entry != NULL ? entry->client : NULL;
     unlock();
-    return client;
+    return entry;
 }
 
 static void close_sessions(void)
 {
-    for (struct client *client = next_client(); client != NULL; client = next_client()) {
+    for (struct at_exit *entry = next_entry(); entry != NULL; entry = next_entry()) {
         fflush(NULL); /* exit() flushes only after this handler, and the next holder must see what was written. */
-        client_end_session(client);
+        client_thread_stop(entry->client_thread);
+        client_end_session(entry->client);
     }
 }
 
@@ -71,6 +77,11 @@ struct at_exit *at_exit_add(struct client *client)
     entries = entry;
     unlock();
     return entry;
+}
+
+void at_exit_set_thread(struct at_exit *entry, struct client_thread *thread)
+{
+    entry->client_thread = thread;
 }
 
 void at_exit_claim(struct at_exit *entry)

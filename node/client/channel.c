@@ -5,9 +5,9 @@
  * is lost. Name lookup is the one step that may outlast its deadline, as long as the resolver's own. */
 #include "node/client/channel.h"
 #include "node/client/cipher.h"
+#include "node/client/descriptor.h"
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -73,10 +73,23 @@ static int fail_errno(struct channel *ch, int rc, int error)
 }
 
 static _Thread_local bool (*signal_ends)(void);
+static _Thread_local int wake_fd = -1; /* poll() ignores -1. */
 
 void channel_on_signal(bool (*ends)(void))
 {
     signal_ends = ends;
+}
+
+void channel_wake_on(int fd)
+{
+    wake_fd = fd;
+}
+
+void channel_pause(int ms)
+{
+    poll(&(struct pollfd){.fd = wake_fd, .events = POLLIN}, 1, ms);
+    if (signal_ends != NULL)
+        signal_ends();
 }
 
 /* Until the socket is ready for one of `events` or has failed, which the next call on it will tell. */
@@ -86,10 +99,10 @@ static int wait_ready(struct channel *ch, short events, int64_t deadline_ms, sho
         if (signal_ends != NULL && signal_ends()) /* One that comes between two polls interrupts neither. */
             return fail(ch, CHANNEL_EDEADLINE, "interrupted");
         int64_t left = deadline_ms - channel_now_ms(), most = signal_ends != NULL ? SIGNAL_LOOK_MS : INT_MAX;
-        struct pollfd poll_fd = {.fd = ch->fd, .events = events};
-        int n = poll(&poll_fd, 1, (int)(left < 0 ? 0 : left > most ? most : left));
-        if (n > 0) {
-            *ret_events = poll_fd.revents;
+        struct pollfd fds[] = {{.fd = ch->fd, .events = events}, {.fd = wake_fd, .events = POLLIN}};
+        int n = poll(fds, 2, (int)(left < 0 ? 0 : left > most ? most : left));
+        if (n > 0 && fds[0].revents != 0) {
+            *ret_events = fds[0].revents;
             return 0;
         }
         if (n < 0 && errno != EINTR)
@@ -114,23 +127,10 @@ static int await_connected(struct channel *ch, int64_t deadline_ms)
     return error == 0 ? 0 : fail_errno(ch, CHANNEL_ECONNECT, error);
 }
 
-/* Never one of the standard three, which a program may have been started without: what it prints would be sent to the
- * node, and done there. */
-static int open_socket(const struct addrinfo *to)
-{
-    int fd = socket(to->ai_family, to->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, to->ai_protocol);
-    if (fd < 0 || fd > STDERR_FILENO)
-        return fd;
-    int higher = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-    int error = errno;
-    close(fd);
-    errno = error;
-    return higher;
-}
-
 static int connect_one(struct channel *ch, const struct addrinfo *to, int64_t deadline_ms)
 {
-    ch->fd = open_socket(to);
+    ch->fd = descriptor_above_standard(
+        socket(to->ai_family, to->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, to->ai_protocol));
     if (ch->fd < 0)
         return fail_errno(ch, CHANNEL_ECONNECT, errno);
     int rc = 0;

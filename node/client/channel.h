@@ -16,6 +16,10 @@ enum channel_err {
 
 /* Asked while this thread waits on a channel, after a signal and every second: true ends the wait. NULL: it goes on. */
 void channel_on_signal(bool (*ends)(void));
+/* On this thread, also call that function as soon as fd is readable. The function must then return true. */
+void channel_wake_on(int fd);
+/* Sleeps for up to ms. A signal or a readable wake descriptor ends the sleep. Then calls that function. */
+void channel_pause(int ms);
 
 struct channel {
     int fd;             /* -1: closed */

@@ -13,7 +13,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
-#include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,17 +31,19 @@
 
 struct client {
     struct leader_conn leader_conn;
-    unsigned timeout_ms;
-    pid_t pid;               /* The process that may use leader_conn. */
-    struct resp_buf out;     /* The call under way as bytes. */
-    const char *node;        /* Name of the last node that answered. */
-    unsigned session_ttl_ms; /* 0: there are no sessions. */
-    char *session_name;      /* NULL: the host and the process. */
-    uint64_t session;        /* 0: none. */
-    uint64_t serial;         /* Of the last write. */
+    unsigned timeout_ms, delay_ms;
+    pid_t pid;                /* The process that may use leader_conn. */
+    bool is_shared;           /* See client_share(). */
+    struct resp_buf out;      /* The call under way as bytes. */
+    const char *_Atomic node; /* Name of the last node that answered. */
+    unsigned session_ttl_ms;  /* 0: there are no sessions. */
+    char *session_name;       /* NULL: the host and the process. */
+    uint64_t serial;          /* Of the last write. */
+    pthread_mutex_t mutex;    /* Held to replace `session` and `keepalive`, and by other threads to use `keepalive`. */
+    _Atomic uint64_t session; /* 0: none. */
     struct keepalive *keepalive;
-    uint64_t n_sessions_lost;
-    uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
+    _Atomic uint64_t n_sessions_lost;
+    _Atomic uint64_t n_failures; /* Failed attempts, and failed renewals of earlier sessions. */
     volatile sig_atomic_t is_interrupted;
     char message[LEADER_CONN_MESSAGE_MAX + 128];
     enum cause cause;
@@ -117,6 +119,7 @@ int client_open(const struct client_options *options, struct client **ret)
     if (c == NULL)
         return CLIENT_ENOMEM;
     channel_init(&c->leader_conn.channel);
+    pthread_mutex_init(&c->mutex, NULL);
     c->pid = getpid();
     c->node = "";
     client_set_timeout(c, options->timeout_ms);
@@ -146,9 +149,14 @@ void client_set_timeout(struct client *c, unsigned timeout_ms)
     c->timeout_ms = timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
-void client_disconnect(struct client *c)
+void client_set_delay(struct client *c, unsigned delay_ms)
 {
-    channel_close(&c->leader_conn.channel);
+    c->delay_ms = delay_ms;
+}
+
+static int64_t deadline_from_now(const struct client *c)
+{
+    return channel_now_ms() + c->timeout_ms - c->delay_ms;
 }
 
 const char *client_message(const struct client *c)
@@ -410,7 +418,7 @@ static void pause_before_retry(unsigned n_pauses, int64_t deadline_ms)
     ms -= now.tv_nsec % (ms / 2 + 1);
     int64_t left = deadline_ms - channel_now_ms();
     if (left > 0)
-        poll(NULL, 0, (int)(ms < left ? ms : left));
+        channel_pause((int)(ms < left ? ms : left));
 }
 
 static int unavailable(struct client *c, const struct call *call)
@@ -459,11 +467,29 @@ static void check_process(struct client *c)
 {
     if (c->pid == getpid())
         return;
+    if (c->is_shared) { /* The parent's other thread may have been changing these, so they cannot be freed. */
+        channel_init(&c->leader_conn.channel);
+        c->out = (struct resp_buf){0};
+        c->is_interrupted = 0;
+        pthread_mutex_init(&c->mutex, NULL);
+    }
     channel_close(&c->leader_conn.channel); /* Only our copy of it: the parent's goes on undisturbed. */
     keepalive_abandon(c->keepalive);
     c->keepalive = NULL;
     c->session = 0;
     c->pid = getpid();
+}
+
+void client_share(struct client *c)
+{
+    check_process(c); /* From here on, the two threads only read c->pid. */
+    c->is_shared = true;
+}
+
+void client_disconnect(struct client *c)
+{
+    check_process(c);
+    channel_close(&c->leader_conn.channel);
 }
 
 static int no_memory(struct client *c)
@@ -500,10 +526,33 @@ static int call_many(struct client *c, struct call *call, const struct client_re
 
 static void drop_session(struct client *c)
 {
-    c->n_failures += keepalive_failures(c->keepalive);
-    keepalive_stop(c->keepalive);
+    struct keepalive *keepalive = c->keepalive;
+    pthread_mutex_lock(&c->mutex);
+    c->n_failures += keepalive_failures(keepalive);
     c->keepalive = NULL;
     c->session = 0;
+    pthread_mutex_unlock(&c->mutex);
+    keepalive_stop(keepalive); /* Can take a second, so it is not under the mutex. */
+}
+
+/* Begins to use a session that was opened by a request sent at sent_ms. */
+static int adopt_session(struct client *c, uint64_t session, int64_t sent_ms)
+{
+    struct keepalive *keepalive;
+    int rc = keepalive_start(&c->leader_conn, session, c->session_ttl_ms, sent_ms, &keepalive);
+    if (rc == CLIENT_ENOMEM)
+        return no_memory(c);
+    if (rc != 0) {
+        snprintf(c->message, sizeof c->message,
+                 "the request was not executed: cannot start a thread to keep the session alive (see ulimit -u)");
+        return rc;
+    }
+    pthread_mutex_lock(&c->mutex);
+    c->keepalive = keepalive;
+    c->session = session;
+    pthread_mutex_unlock(&c->mutex);
+    c->serial = 0;
+    return 0;
 }
 
 /* An opening whose answer is lost leaves a session behind that nobody renews. So it may be sent again like a read. */
@@ -527,13 +576,7 @@ static int open_session(struct client *c, int64_t deadline_ms)
     }
     uint64_t session = rc == 0 ? (uint64_t)reply->n : 0;
     resp_value_free(reply);
-    if (rc == 0 && keepalive_start(&c->leader_conn, session, c->session_ttl_ms, sent_ms, &c->keepalive) != 0)
-        rc = no_memory(c);
-    if (rc == 0) {
-        c->session = session;
-        c->serial = 0;
-    }
-    return rc;
+    return rc == 0 ? adopt_session(c, session, sent_ms) : rc;
 }
 
 uint64_t client_session(const struct client *c)
@@ -554,7 +597,10 @@ uint64_t client_replacements(const struct client *c)
 uint64_t client_failures(struct client *c)
 {
     check_process(c);
-    return c->n_failures + c->n_sessions_lost + keepalive_failures(c->keepalive);
+    pthread_mutex_lock(&c->mutex);
+    uint64_t n = c->n_failures + c->n_sessions_lost + keepalive_failures(c->keepalive);
+    pthread_mutex_unlock(&c->mutex);
+    return n;
 }
 
 /* Hanging up wakes whoever waits for an answer. */
@@ -572,14 +618,16 @@ void client_resume(struct client *c)
 
 bool client_session_alive(struct client *c, uint64_t session)
 {
-    check_process(c);
-    return session != 0 && session == c->session && keepalive_alive(c->keepalive);
+    return client_session_left_ms(c, session) > 0;
 }
 
 int64_t client_session_left_ms(struct client *c, uint64_t session)
 {
     check_process(c);
-    return session != 0 && session == c->session ? keepalive_left_ms(c->keepalive) : 0;
+    pthread_mutex_lock(&c->mutex);
+    int64_t left_ms = session != 0 && session == c->session ? keepalive_left_ms(c->keepalive) : 0;
+    pthread_mutex_unlock(&c->mutex);
+    return left_ms;
 }
 
 /* The request with ONCE session serial ACK n before it. */
@@ -675,6 +723,7 @@ void client_close(struct client *c)
     client_end_session(c);
     leader_conn_release(&c->leader_conn);
     resp_buf_release(&c->out);
+    pthread_mutex_destroy(&c->mutex);
     free(c->session_name);
     free(c);
 }
@@ -687,7 +736,7 @@ int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc
     const struct client_request request = {argc, argv, lens};
     struct resp_value *reply = NULL;
     struct call call = {.is_write = is_write, .wait_ms = wait_ms, .n = 1, .replies = &reply};
-    call.deadline_ms = channel_now_ms() + c->timeout_ms + wait_ms;
+    call.deadline_ms = deadline_from_now(c) + wait_ms;
     check_process(c);
     int rc = is_write && c->session_ttl_ms != 0 ? call_once(c, &call, &request) : call_many(c, &call, &request);
     if (rc == 0)
@@ -706,7 +755,7 @@ int client_read_many(struct client *c, size_t n, const struct client_request *re
     if (n == 0)
         return 0;
     struct resp_value **replies = calloc(n, sizeof *replies);
-    struct call call = {.deadline_ms = channel_now_ms() + c->timeout_ms, .n = n, .replies = replies};
+    struct call call = {.deadline_ms = deadline_from_now(c), .n = n, .replies = replies};
     check_process(c);
     int rc = replies == NULL ? no_memory(c) : call_many(c, &call, requests);
     if (rc == 0)
@@ -731,7 +780,7 @@ static int call_channel(struct client *c, int node, struct channel *ch, int64_t 
 
 int client_dial(struct client *c, int node, struct channel *ret)
 {
-    int rc = leader_conn_dial(&c->leader_conn, node, channel_now_ms() + c->timeout_ms, ret);
+    int rc = leader_conn_dial(&c->leader_conn, node, deadline_from_now(c), ret);
     snprintf(c->message, sizeof c->message, "%s", rc != 0 ? c->leader_conn.message : "");
     c->cause = rc != 0 ? c->leader_conn.cause : CAUSE_OTHER;
     return rc;
@@ -741,7 +790,7 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
                      struct resp_value **ret)
 {
     assert(node >= 0 && node < c->leader_conn.n_nodes);
-    int64_t deadline_ms = channel_now_ms() + c->timeout_ms;
+    int64_t deadline_ms = deadline_from_now(c);
     struct client_request request = {argc, argv, lens};
     struct channel channel;
     check_process(c);

@@ -1,5 +1,5 @@
 /* client.h - a connection to a Holdfast cluster: finds the leader, follows it, retries what is safe.
- * Used by the command line and by Lua. Blocking, one thread at a time per client.
+ * Used by the command line and by Lua. Blocking, one thread at a time per client, except as client_share() says.
  *
  * Which retries are safe: a request that was certainly not executed (no connection, one that broke before the whole
  * request was handed over, CLUSTERDOWN, TRYAGAIN, OVERLOADED, LOADING) is sent again, to the next node, until the
@@ -51,6 +51,12 @@ void client_close(struct client *c); /* NULL is fine. */
 void client_set_name(struct client *c, const char *name);
 /* Replaces options->timeout_ms for the calls that follow. 0: the default. */
 void client_set_timeout(struct client *c, unsigned timeout_ms);
+/* The calls that follow have already spent this much of their timeout, for example in a queue. */
+void client_set_delay(struct client *c, unsigned delay_ms);
+/* Call this before another thread begins to make the calls. Meanwhile the caller may fork(), and may use client_node(),
+ * client_node_count(), client_node_name(), client_session(), client_sessions_lost(), client_replacements(),
+ * client_failures(), client_session_alive() and client_session_left_ms(). */
+void client_share(struct client *c);
 /* Closes the connection between two calls. The session and the pinned cluster stay, and the next call reconnects. */
 void client_disconnect(struct client *c);
 /* What went wrong last, for people; "" when nothing. Lives until the next call. */

@@ -63,10 +63,19 @@ static int run(const struct client_job *job, struct client *c, struct resp_value
 void client_job_run(const struct client_job *job, struct client *c, struct client_result *ret)
 {
     client_set_timeout(c, job->timeout_ms);
+    client_set_delay(c, job->delay_ms);
     ret->reply = NULL;
     ret->rc = run(job, c, &ret->reply);
     if (ret->rc != 0)
         client_result_fail(ret, ret->rc, client_message(c));
+}
+
+void client_job_time_out(const struct client_job *job, struct client_result *ret)
+{
+    *ret = (struct client_result){.rc = CLIENT_EUNAVAILABLE};
+    snprintf(ret->message, sizeof ret->message,
+             "the request was not executed within %u ms: earlier requests on its connection had not finished",
+             job->timeout_ms);
 }
 
 void client_result_fail(struct client_result *result, int rc, const char *message)

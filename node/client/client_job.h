@@ -14,8 +14,9 @@ enum client_job_kind {
 struct client_job {
     enum client_job_kind kind;
     struct client_request args; /* Borrowed. `lens` is not NULL. */
-    unsigned timeout_ms;
-    unsigned wait_ms; /* As for client_call_wait(). */
+    unsigned timeout_ms;        /* Not 0. */
+    unsigned delay_ms;          /* The part of the timeout that was spent in waiting for earlier jobs. */
+    unsigned wait_ms;           /* As for client_call_wait(). */
 };
 
 struct client_result {
@@ -25,5 +26,7 @@ struct client_result {
 };
 
 void client_job_run(const struct client_job *job, struct client *c, struct client_result *ret);
+/* The result of a job whose timeout expired while it waited for earlier jobs. */
+void client_job_time_out(const struct client_job *job, struct client_result *ret);
 /* Makes *result a failure. Does not free a previous reply. */
 void client_result_fail(struct client_result *result, int rc, const char *message);

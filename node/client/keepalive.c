@@ -109,9 +109,10 @@ int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned t
     snprintf(k->session, sizeof k->session, "%llu", (unsigned long long)session);
     k->ttl_ms = ttl_ms;
     k->renewed_ms = renewed_ms;
-    if (!leader_conn_init_like(&k->leader_conn, like) || !thread_start(&k->thread, keepalive_main, k)) {
+    bool is_copied = leader_conn_init_like(&k->leader_conn, like);
+    if (!is_copied || !thread_start(&k->thread, keepalive_main, k)) {
         keepalive_stop(k);
-        return CLIENT_ENOMEM;
+        return is_copied ? CLIENT_EUNAVAILABLE : CLIENT_ENOMEM;
     }
     *ret = k;
     return 0;
@@ -148,11 +149,6 @@ uint64_t keepalive_failures(struct keepalive *k)
     uint64_t n = k->n_failures;
     thread_unlock(&k->thread);
     return n;
-}
-
-bool keepalive_alive(struct keepalive *k)
-{
-    return keepalive_left_ms(k) > 0;
 }
 
 int64_t keepalive_left_ms(struct keepalive *k)

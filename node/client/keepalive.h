@@ -10,7 +10,7 @@ struct keepalive;
 void keepalive_renew_only_if(bool (*may_renew)(void));
 
 /* Keep `session` alive, which was renewed by something sent at renewed_ms. Nodes and credentials are copied from
- * `like`. Errors: CLIENT_ENOMEM. */
+ * `like`. Errors: CLIENT_ENOMEM; CLIENT_EUNAVAILABLE if no thread can be started. */
 int keepalive_start(const struct leader_conn *like, uint64_t session, unsigned ttl_ms, int64_t renewed_ms,
                     struct keepalive **ret);
 /* Ends the thread; waits for a renewal under way, a second at most. NULL is fine. */
@@ -20,10 +20,8 @@ void keepalive_stop(struct keepalive *k);
 void keepalive_abandon(struct keepalive *k);
 /* Something that names the session, sent at sent_ms, was answered well. */
 void keepalive_renewed(struct keepalive *k, int64_t sent_ms);
-/* Is the session alive for sure? Judged by this machine's clock from the moment the last renewal was sent, so it may
- * say no too early, and never yes too late. */
-bool keepalive_alive(struct keepalive *k);
-/* For how long it is alive for sure, if nothing renews it; 0 when keepalive_alive() would say no. */
+/* For how long the session is certain to live if nothing renews it; 0 if it may have ended. Measured on this machine's
+ * clock from when the last renewal was sent, so the result is never too high. Thread-safe, as is the next function. */
 int64_t keepalive_left_ms(struct keepalive *k);
 /* How many renewals have failed. 0 for NULL. */
 uint64_t keepalive_failures(struct keepalive *k);

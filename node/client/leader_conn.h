@@ -22,7 +22,7 @@ struct leader_conn {
     int64_t check_ms;                      /* When to ask again who leads. */
     char cluster[LEADER_CONN_CLUSTER_MAX]; /* Whose nodes these are, as nodes[cluster_at] said; "": none has. */
     int cluster_at;
-    uint64_t n_replacements;                /* How often another cluster has taken the place of the one in use. */
+    _Atomic uint64_t n_replacements;        /* How often another cluster has taken the place of the one in use. */
     char reported[LEADER_CONN_CLUSTER_MAX]; /* The cluster that nodes[at] reported last. */
     int64_t shun_ms[CLIENT_NODES_MAX];      /* A node that just failed is not followed as a leader before this. */
     char message[LEADER_CONN_MESSAGE_MAX];  /* Why the last call failed. */
