@@ -28,6 +28,9 @@ static const char script[] = "local address = ...\n"
                              "if not t then error(why) end\n"
                              "assert(t.list[3].x == 'y' and t.n == 1.5 and t.s == 'text', 'wrong table')\n"
                              "assert(#c:nodes() == 1 and c:node() == address, 'wrong node')\n"
+                             "local request = core.request()\n"
+                             "good(c:start(request, 'read', 'MGET', 1, args))\n"
+                             "assert(#good(request:finish()) == 41, 'wrong reply to a request')\n"
                              "c:close()\n"
                              "return 'done'\n";
 
