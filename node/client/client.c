@@ -229,6 +229,7 @@ struct call {
     char last[LEADER_CONN_MESSAGE_MAX]; /* The error to report if the time runs out. */
     enum error_rank last_rank;
     bool failed_without_timeout[CLIENT_NODES_MAX];
+    bool was_compacted[CLIENT_NODES_MAX];
 };
 
 static void record_error(struct call *call, enum error_rank rank, const char *message)
@@ -385,6 +386,14 @@ static bool needed_quorum(const struct client *c, const struct call *call)
     return true;
 }
 
+/* A node that has restarted has a shorter history than the others. COMPACTED is therefore the call's reply only when
+ * the attempts come back to a node that has already sent it. */
+static bool may_have_history_elsewhere(const struct client *c, const struct call *call)
+{
+    return call->n == 1 && !call->is_write && c->leader_conn.n_nodes > 1 && !call->was_compacted[c->leader_conn.at] &&
+           leader_conn_reply_is(call->replies[0], "COMPACTED");
+}
+
 static enum attempt attempt(struct client *c, struct call *call)
 {
     struct channel *channel = &c->leader_conn.channel;
@@ -399,6 +408,12 @@ static enum attempt attempt(struct client *c, struct call *call)
     if (rc != 0)
         return lost(c, call, rc);
     c->node = c->leader_conn.nodes[c->leader_conn.at].name;
+    if (may_have_history_elsewhere(c, call)) {
+        call->was_compacted[c->leader_conn.at] = true;
+        record_error(call, RANK_REPLY, call->replies[0]->bytes);
+        leader_conn_move_on(&c->leader_conn, true); /* Without `failed`, the next node would redirect to this one. */
+        return ATTEMPT_NEXT;
+    }
     enum attempt verdict = judge_all(c, call);
     if (verdict == ATTEMPT_DONE && needed_quorum(c, call))
         leader_conn_pin_identity(&c->leader_conn);
