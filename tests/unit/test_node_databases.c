@@ -1,56 +1,10 @@
 /* test_node_databases.c - sixteen databases with keys of their own, by the commands that users have: each against a
  * model, through flushes and a store opened anew. HOLDFAST_SEED replays a run. */
-#include "node/dispatch/table.h"
-#include "node/settings/config.h"
-#include "node/commands/scripts.h"
-#include "tests/support/store_coord.h"
-#include "node/commands/commands.h"
+#include "tests/support/store_words.h"
 #include <sqlite3.h>
 
-#define WORDS_MAX 16
 #define NAMES 6
 #define STEPS 4000
-#define WALL_MS 1700000000000
-
-static int setup(void **state)
-{
-    commands_init();
-    coord_setup(state);
-    struct coord *f = *state;
-    f->options.script_host = &scripts_host;
-    store_close(f->store);
-    f->store = fixture_open(&f->options);
-    coord_listen(f);
-    return 0;
-}
-
-/* Run a command, its words parted by blanks, as a client does that has chosen this database. */
-static const char *say(struct coord *f, unsigned database, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-static const char *say(struct coord *f, unsigned database, const char *format, ...)
-{
-    static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};
-    struct bytes words[WORDS_MAX];
-    struct encoding e = {.who = "test", .level = LEVEL_NEWEST, .database = database};
-    const struct command_row *row;
-    struct command_buf b = {0};
-    char line[512], *rest = line;
-    size_t n = 0;
-    va_list args;
-    va_start(args, format);
-    vsnprintf(line, sizeof line, format, args);
-    va_end(args);
-    for (char *word; (word = strsep(&rest, " ")) != NULL; n++)
-        words[n] = bytes_of_text(word);
-    if (commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, 1) != PREPARED_DATA) {
-        snprintf(f->text, sizeof f->text, "%s", e.error);
-        return f->text;
-    }
-    assert_true(encoding_add(&e, &b) >= 0);
-    coord_apply(f, &b, 1);
-    command_buf_release(&b);
-    return coord_text(f);
-}
 
 #define ASSERT_SAYS(f, database, command, answer) assert_string_equal(say(f, database, command), answer)
 
@@ -249,11 +203,11 @@ static void a_model_agrees(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_has_its_own_keys, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(keys_go_from_one_to_another, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_script_is_in_one, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(who_waits_is_served_by_its_own, setup, coord_teardown),
-        cmocka_unit_test_setup_teardown(a_model_agrees, setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(each_has_its_own_keys, words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(keys_go_from_one_to_another, words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(a_script_is_in_one, words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(who_waits_is_served_by_its_own, words_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(a_model_agrees, words_setup, coord_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

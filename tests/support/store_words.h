@@ -1,0 +1,50 @@
+/* store_words.h - store_coord.h with commands written as users type them, and with scripts. */
+#pragma once
+#include "node/commands/commands.h"
+#include "node/commands/scripts.h"
+#include "node/dispatch/table.h"
+#include "node/settings/config.h"
+#include "tests/support/store_coord.h"
+
+#define WORDS_MAX 16
+#define WALL_MS 1700000000000
+
+static inline int words_setup(void **state)
+{
+    commands_init();
+    coord_setup(state);
+    struct coord *f = *state;
+    f->options.script_host = &scripts_host;
+    store_close(f->store);
+    f->store = fixture_open(&f->options);
+    coord_listen(f);
+    return 0;
+}
+
+/* Run a command, its words parted by blanks, as a client does that has chosen this database. */
+static inline const char *say(struct coord *f, unsigned database, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+static inline const char *say(struct coord *f, unsigned database, const char *format, ...)
+{
+    static struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 100000};
+    struct bytes words[WORDS_MAX];
+    struct encoding e = {.who = "test", .level = LEVEL_NEWEST, .database = database};
+    const struct command_row *row;
+    struct command_buf b = {0};
+    char line[512], *rest = line;
+    size_t n = 0;
+    va_list args;
+    va_start(args, format);
+    vsnprintf(line, sizeof line, format, args);
+    va_end(args);
+    for (char *word; (word = strsep(&rest, " ")) != NULL; n++)
+        words[n] = bytes_of_text(word);
+    if (commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, 1) != PREPARED_DATA) {
+        snprintf(f->text, sizeof f->text, "%s", e.error);
+        return f->text;
+    }
+    assert_true(encoding_add(&e, &b) >= 0);
+    coord_apply(f, &b, 1);
+    command_buf_release(&b);
+    return coord_text(f);
+}
