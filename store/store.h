@@ -162,7 +162,7 @@ int store_session_version(struct store *s, uint64_t session, uint64_t *ret_versi
 /* Deadlines, for the leader. The earliest clock at which something is due, UINT64_MAX when nothing is known to be. */
 uint64_t store_next_due_ms(const struct store *s);
 /* Append commands naming up to max things due at clock_ms: one OP_EXPIRED, OP_SESSION_EXPIRED and OP_LOCK_DUE at most.
- * A large value, or a session with locks, counts as several things. Returns how many commands. */
+ * A large value, or a session with locks or keys, counts as several things. Returns how many commands. */
 uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct command_buf *ret);
 
 /* The flusher. store_poll() takes in finished flushes and starts the next when it is time: call it after
@@ -181,8 +181,8 @@ int store_flush_now(struct store *s);
 int store_install(struct store *s);
 
 /* Make it the first state of a new cluster, by entries of the next term that no log has: all sessions and waits end,
- * with their locks, the revision becomes this one, and the members these. From feature level 3 on, `identity` (not 0)
- * replaces the cluster identity. Errors as store_apply(). */
+ * with their locks and keys, the revision becomes this one, and the members these. From feature level 3 on, `identity`
+ * (not 0) replaces the cluster identity. Errors as store_apply(). */
 int store_refound(struct store *s, uint64_t revision, uint64_t identity, const uint8_t *conf, size_t len);
 /* Before that: only the default user is left, who needs no password. */
 void store_forget_users(struct store *s);

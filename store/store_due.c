@@ -3,7 +3,9 @@
  * proposal may be lost with the leadership. */
 #include "store/store_internal.h"
 #include "store/bytes/little.h"
+#include "store/language/number.h"
 #include "store/ops/session.h"
+#include "store/ops/session_keys.h"
 #include <stdlib.h>
 
 #define DUE_BYTES_A_ROW 16384
@@ -100,22 +102,30 @@ uint64_t store_next_due_ms(const struct store *s)
     return next == INT64_MAX ? UINT64_MAX : next < 0 ? 0 : (uint64_t)next;
 }
 
-/* The work of ending this row, as a number of small rows. */
-static size_t weight_of(enum space space, const struct row *row)
+/* The work of ending this row, as a number of small rows. Counting may stop at max. Invalidates the borrowed row. */
+static size_t weight_of(struct store *s, const struct row *row, size_t max)
 {
-    return 1 + row->value_len / DUE_BYTES_A_ROW + (space == SPACE_SESSIONS ? session_lock_count(row) : 0);
+    int64_t session;
+    size_t weight = 1 + row->value_len / DUE_BYTES_A_ROW;
+    if (row->space != SPACE_SESSIONS || !number_read_int(row->key, row->key_len, &session))
+        return weight;
+    weight += session_lock_count(row);
+    struct outcome_buf unused = {0};
+    struct family f = store_family(s, &unused, s->clock_ms);
+    f.work.observer.progress = NULL; /* No command is running. */
+    return weight + session_keys_weight(&f, (uint64_t)session, DUE_BYTES_A_ROW, max);
 }
 
 /* Take one hint. If the row is due, it is now named and its weight is returned; its key is kept by the list of named
  * rows. Otherwise returns 0. */
-static size_t take_due(struct store *s, uint64_t clock_ms, struct due_row *due, uint64_t *ret_version)
+static size_t take_due(struct store *s, uint64_t clock_ms, size_t max, struct due_row *due, uint64_t *ret_version)
 {
     void *key = (void *)due->key;
     const struct row *row = rows_get_in(s->rows, due->space, key, due->len);
     bool is_due = row != NULL && row_due(row, clock_ms);
     if (is_due && named_push(s, due, store_plus_ms(clock_ms, STORE_DUE_RETRY_MS))) {
         *ret_version = row->version;
-        return weight_of(due->space, row);
+        return weight_of(s, row, max);
     }
     if (row != NULL && row->expire_ms != ROW_NO_EXPIRY &&
         due_note(s->due, due->space, key, due->len, row->expire_ms) != 0)
@@ -154,14 +164,6 @@ static void due_names_add(struct due_names *d, const struct due_row *due, uint64
     struct due_name *name = &d->list[d->n++];
     *name = (struct due_name){.space = due->space, .key = {.base = due->key, .len = due->len}};
     little_put_u64(name->version, version);
-}
-
-static unsigned database_of_space(uint64_t places, enum space space)
-{
-    unsigned database = 0;
-    while (database < DATABASES - 1 && space_of_database(places, database) != space)
-        database++;
-    return database;
 }
 
 /* Those of one space in one command. Returns how many commands that makes. Rows whose naming finds no memory are named
@@ -208,7 +210,7 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct comman
         if (!due_take(s->due, store_plus_ms(clock_ms, 0), &due.space, &key, &due.len, &due.ms))
             break;
         due.key = key;
-        size_t weight = take_due(s, clock_ms, &due, &version);
+        size_t weight = take_due(s, clock_ms, max, &due, &version);
         total += weight;
         if (weight > 0)
             due_names_add(&names, &due, version);

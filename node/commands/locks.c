@@ -5,16 +5,6 @@
 #include "store/ops/op_table.h"
 #include <string.h>
 
-/* The session at argv[i] as the next number. */
-static int put_session(struct encoding *e, size_t i)
-{
-    int64_t n = e->session;
-    if (!(n > 0 && arg_is(&e->argv[i], "-")) && (!arg_int(&e->argv[i], &n) || n <= 0))
-        return encode_refuse(e, REPLY_SESSION_ID);
-    encode_num(e, n);
-    return 0;
-}
-
 /* The lock's name at argv[i] as the next argument. */
 static int put_name(struct encoding *e, size_t i)
 {
@@ -80,7 +70,7 @@ static int acquire_option(struct encoding *e, size_t *i, struct acquire *a)
 static int encode_lock_acquire(struct encoding *e)
 {
     struct acquire a = {0};
-    if (put_name(e, 2) != 0 || put_session(e, 3) != 0)
+    if (put_name(e, 2) != 0 || encode_session_id(e, &e->argv[3]) != 0)
         return -1;
     for (size_t i = 4; i < e->argc; i++)
         if (acquire_option(e, &i, &a) != 0)
@@ -105,7 +95,7 @@ static int encode_lock_release(struct encoding *e)
         return encode_refuse(e, REPLY_SYNTAX);
     if (e->argc == 6 && (!arg_int(&e->argv[5], &token) || token <= 0))
         return encode_refuse(e, REPLY_TOKEN);
-    if (put_name(e, 2) != 0 || put_session(e, 3) != 0)
+    if (put_name(e, 2) != 0 || encode_session_id(e, &e->argv[3]) != 0)
         return -1;
     encode_num(e, token);
     return encode_op(e, OP_LOCK_RELEASE);
@@ -121,7 +111,7 @@ static int encode_lock_extend(struct encoding *e)
         return encode_refuse(e, REPLY_SYNTAX);
     if (!arg_int(&e->argv[5], &token) || token <= 0)
         return encode_refuse(e, REPLY_TOKEN);
-    if (read_ms(e, 7, "TTL", 1, &ttl_ms) != 0 || put_name(e, 2) != 0 || put_session(e, 3) != 0)
+    if (read_ms(e, 7, "TTL", 1, &ttl_ms) != 0 || put_name(e, 2) != 0 || encode_session_id(e, &e->argv[3]) != 0)
         return -1;
     encode_num(e, token);
     encode_num(e, ttl_ms);

@@ -14,7 +14,7 @@ struct set_options {
     const struct bytes *expiry; /* The option's argument, or NULL. */
     enum time_unit unit;
     enum time_base base;
-    const struct bytes *ifeq, *type, *ifver;
+    const struct bytes *ifeq, *type, *ifver, *session;
 };
 
 /* SET, GETEX and their kin: a time must be positive. Puts left and wall. */

@@ -23,7 +23,7 @@ static int encode_vmget(struct encoding *e)
     return encode_args(e, OP_VMGET, 1, e->argc - 1);
 }
 
-/* TYPE and IFVER of VSET, at i. */
+/* TYPE, SESSION and IFVER of VSET, at i. */
 static bool vset_option(struct encoding *e, size_t i, struct set_options *o)
 {
     const struct bytes *arg = &e->argv[i];
@@ -31,6 +31,10 @@ static bool vset_option(struct encoding *e, size_t i, struct set_options *o)
         return false;
     if (arg_is(arg, "type") && o->type == NULL) {
         o->type = arg + 1;
+        return true;
+    }
+    if (arg_is(arg, "session") && o->session == NULL && encoding_has_level(e, LEVEL_THIRD)) {
+        o->session = arg + 1;
         return true;
     }
     if (!arg_is(arg, "ifver") || (e->flags & (CMD_NX | CMD_XX | CMD_IFEQ | CMD_IFVER)) != 0)
@@ -82,11 +86,13 @@ static int encode_vset(struct encoding *e)
     while (e->n_nums < 3)
         encode_num(e, 0);
     encode_num(e, version);
+    if (o.session != NULL && encode_session_id(e, o.session) != 0)
+        return -1;
     encode_arg(e, e->argv[1]);
     encode_arg(e, e->argv[2]);
     if (o.ifeq != NULL)
         encode_arg(e, *o.ifeq);
-    return encode_op(e, OP_VSET);
+    return encode_op(e, o.session != NULL ? OP_VSET_SESSION : OP_VSET);
 }
 
 static int encode_cas(struct encoding *e)
@@ -187,7 +193,8 @@ const struct command_row typed_commands[] = {
      "O(N) in the number of keys", "Return the value, type, version and TTL of several keys", "key..."},
     {"vset", -3, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_VARIABLE), DATA(encode_vset), "string", "7.2.0", "O(1)",
      "Set a typed value, optionally only if the key has a given version",
-     "key value [TYPE type] [IFVER version:int | IFEQ expected | NX | XX] [GET] [" EXPIRY_SYNTAX " | KEEPTTL]"},
+     "key value [TYPE type] [IFVER version:int | IFEQ expected | NX | XX] [GET] [" EXPIRY_SYNTAX
+     " | KEEPTTL] [SESSION session]"},
     {"cas", -4, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_cas), "string", "7.2.0",
      "O(1)", "Replace a value if it equals the expected value (compare-and-swap)",
      "key expected new [TYPES expected-type new-type] [" EXPIRY_SYNTAX "]"},

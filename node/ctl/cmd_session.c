@@ -55,7 +55,7 @@ const struct ctl_verb session_verbs[] = {
          .details = "'holdfast session list' and 'holdfast lock info' show session IDs. Times are in milliseconds.",
          .examples = "holdfast session info 42"}},
     {"close", "ID", 1, 1, session_close, .help = {
-         .summary = "Close a session and release its locks",
+         .summary = "Close a session, release its locks and delete its keys",
          .examples = "holdfast session close 42"}},
     {NULL},
 };

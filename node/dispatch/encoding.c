@@ -76,6 +76,15 @@ int encode_int(struct encoding *e, size_t i)
     return 0;
 }
 
+int encode_session_id(struct encoding *e, const struct bytes *arg)
+{
+    int64_t n = e->session;
+    if (!(n > 0 && arg_is(arg, "-")) && (!arg_int(arg, &n) || n <= 0))
+        return encode_refuse(e, REPLY_SESSION_ID);
+    encode_num(e, n);
+    return 0;
+}
+
 int encode_op(struct encoding *e, enum command_op op)
 {
     e->op = op;

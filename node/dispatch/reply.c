@@ -92,6 +92,8 @@ static const char *refusal_format(const struct outcome *o)
         return REPLY_SERIAL_PAST;
     case REFUSAL_STALE_TOKEN:
         return REPLY_STALE_TOKEN;
+    case REFUSAL_TOO_MANY_SESSION_KEYS:
+        return REPLY_TOO_MANY_SESSION_KEYS;
     case REFUSAL_LOCK_PERMITS:
         return REPLY_LOCK_PERMITS;
     case REFUSAL_USER_RULE:

@@ -188,6 +188,8 @@
     "not run again"
 #define REPLY_ANSWER_NOT_KEPT                                                                                          \
     "ANSWERNOTKEPT the command was applied earlier, but its reply was too large to keep (limit: 1 MiB)"
+#define REPLY_TOO_MANY_SESSION_KEYS                                                                                    \
+    "ERR the session owns too many keys (limit: %.*s); delete some, or use another session"
 #define REPLY_TOO_MANY_SESSIONS "OVERLOADED the cluster has too many sessions (limit: 200000); nothing was done"
 #define REPLY_STALE_TOKEN "STALETOKEN %.*s"
 #define REPLY_OPTION_RANGE "ERR %s must be an integer from %lld to %lld"

@@ -237,7 +237,7 @@ static void put_stats(struct facts *f)
     say(f, "sync_full:%" PRIu64, f->node.snapshots_sent);
     constant(f, "sync_partial_ok:0");
     constant(f, "sync_partial_err:0");
-    /** Keys that were removed because their TTL expired. */
+    /** Keys that were removed because their TTL expired or their session ended. */
     say(f, "expired_keys:%" PRIu64, f->node.expired_total - s->expired_before);
     constant(f, "evicted_keys:0");
     /** Reads that found what they looked up. */

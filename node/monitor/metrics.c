@@ -153,7 +153,8 @@ static void put_data(struct resp_buf *text, const struct node_status *s)
     gauge(text, "holdfast_keys", "Keys in all databases.", s->keys);
     gauge(text, "holdfast_sessions", "Open sessions in the cluster.", s->sessions);
     gauge(text, "holdfast_locks", "Locks that have a holder or a waiter.", s->locks);
-    counter(text, "holdfast_expired_keys_total", "Keys that were removed because their TTL expired.", s->expired_total);
+    counter(text, "holdfast_expired_keys_total",
+            "Keys that were removed because their TTL expired or their session ended.", s->expired_total);
     gauge(text, "holdfast_states_split", "1 if the nodes' states differ and no majority agrees, otherwise 0.",
           s->split);
     gauge(text, "holdfast_healing", "1 while this node's state is corrupt or is being resynced, otherwise 0.",

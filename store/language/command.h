@@ -77,6 +77,8 @@ enum command_op {
     OP_ONCE_LEAVE = 35, /* args: the name of a lock, or none for a list; nums: session token version; who asked for it
                            through ONCE has hung up: unless the session has been renewed since it had that version, the
                            request leaves the queue and what it got there, and is forgotten; answers 1/0 */
+    /* OP_VSET with a session as its fifth number. The key then belongs to that session. Feature level 3. */
+    OP_VSET_SESSION = 36,
 
     /* Locks. A request's token is the revision at which it arrived. */
     OP_LOCK_ACQUIRE = 40, /* args: name; nums: session lease wait longest (ms, 0: none) permits of (0 0: a plain lock);

@@ -8,7 +8,8 @@ enum feature_level {
     /* Version 0.2: other databases than 0, users; ops 22 to 26, 35 and 145, CMD_STAMPED, CMD_NX of EVAL and VINCR. */
     LEVEL_DATABASES = 2,
     /* Version 0.3: the cluster identity, work limits and cut batches, long queues in many rows, full names of session
-     * owners, permission checks for waiters and listings, and reworded errors in scripts. */
+     * owners, permission checks for waiters and listings, reworded errors in scripts, LOCK EXTEND and ephemeral
+     * keys. */
     LEVEL_THIRD = 3,
     LEVEL_NEWEST = LEVEL_THIRD,
 };

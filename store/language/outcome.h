@@ -86,6 +86,7 @@ enum refusal {
     REFUSAL_LCS_TOO_LARGE,         /* Detail: the limit. */
     REFUSAL_NOT_JSON_ITEM = 140,   /* VPUSH. Detail: the limit for the item's nesting. */
     REFUSAL_ITEM_TOO_LARGE,        /* VPOP inside ONCE. Detail: the limit in bytes. */
+    REFUSAL_TOO_MANY_SESSION_KEYS, /* VSET with SESSION. Detail: the limit. */
     REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 

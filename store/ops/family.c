@@ -7,6 +7,7 @@
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
+#include "store/ops/session_keys.h"
 #include "store/rows/due.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -163,19 +164,23 @@ static void family_forget(struct family *f, enum space space, struct bytes key, 
         due_forget(f->due, space, key.base, key.len);
 }
 
-static void family_take_row(struct family *f, enum space space, struct bytes key, const struct row *old)
+static void family_take_row(struct family *f, enum space space, struct bytes key, const struct row *old, bool expired)
 {
+    bool was_ephemeral = old != NULL && old->ephemeral;
     family_forget(f, space, key, old);
     work_add(&f->work, WORK_ROW_CHANGED);
     ++*f->revision;
     rows_delete_in(f->rows, space, key.base, key.len);
+    if (space_has_keys(space))
+        notify_delete(f, key, expired);
+    if (was_ephemeral)
+        session_keys_detach(f, space, key);
 }
 
-static void family_remove_due(struct family *f, struct bytes key, const struct row *row)
+void family_expire(struct family *f, struct bytes key, const struct row *old)
 {
-    struct parts gone = parts_of(row);
-    family_take_row(f, f->keys, key, row);
-    notify_delete(f, key, true);
+    struct parts gone = parts_of(old);
+    family_take_row(f, f->keys, key, old, true);
     parts_discard(f, &gone);
     ++*f->expired_total;
 }
@@ -185,7 +190,7 @@ const struct row *family_live_for_write(struct family *f, struct bytes key)
     const struct row *row = look_up(f, key);
     if (row == NULL || !family_row_due(f, row))
         return row;
-    family_remove_due(f, key, row);
+    family_expire(f, key, row);
     return NULL;
 }
 
@@ -201,7 +206,7 @@ bool family_drop_due(struct family *f, struct bytes key)
     if (row == NULL)
         return false;
     if (family_row_due(f, row)) {
-        family_remove_due(f, key, row);
+        family_expire(f, key, row);
         return true;
     }
     family_note_in(f, f->keys, key, row->expire_ms); /* Put off since it was named. */
@@ -240,19 +245,27 @@ static void family_change_due(struct family *f, enum space space, struct bytes k
         family_note_in(f, space, key, ms);
 }
 
-void family_put_in(struct family *f, enum space space, struct bytes key, const struct row *old, enum value_type type,
-                   struct bytes value, struct expiry expiry)
+static void family_put_row(struct family *f, enum space space, struct bytes key, const struct row *old,
+                           enum value_type type, struct bytes value, struct expiry expiry, bool is_ephemeral)
 {
+    uint8_t stored_type = (uint8_t)(type | (is_ephemeral ? ROW_EPHEMERAL : 0));
     assert(expiry.ms != ROW_NO_EXPIRY || expiry.wall_ms == 0);
     family_change_due(f, space, key, old, expiry.ms);
     work_add(&f->work, WORK_ROW_CHANGED + (key.len + value.len) / WORK_BYTES_A_UNIT);
     ++*f->revision;
     if (space_has_keys(space))
         notify_value(f, type, value);
-    rows_put_in(f->rows, space, key.base, key.len, (uint8_t)type, value.base, value.len, *f->revision, expiry.ms,
+    rows_put_in(f->rows, space, key.base, key.len, stored_type, value.base, value.len, *f->revision, expiry.ms,
                 expiry.wall_ms);
     if (space_has_keys(space))
         notify_put(f, key, expiry.ms != ROW_NO_EXPIRY);
+}
+
+void family_put_in(struct family *f, enum space space, struct bytes key, const struct row *old, enum value_type type,
+                   struct bytes value, struct expiry expiry)
+{
+    assert(old == NULL || !old->ephemeral);
+    family_put_row(f, space, key, old, type, value, expiry, false);
 }
 
 void family_set_expiry_in(struct family *f, enum space space, struct bytes key, const struct row *old,
@@ -271,19 +284,35 @@ void family_set_expiry_in(struct family *f, enum space space, struct bytes key, 
 
 void family_delete_in(struct family *f, enum space space, struct bytes key, const struct row *old)
 {
-    family_take_row(f, space, key, old);
-    if (space_has_keys(space))
-        notify_delete(f, key, false);
+    family_take_row(f, space, key, old, false);
+}
+
+static void family_put_key(struct family *f, struct bytes key, const struct row *old, enum value_type type,
+                           struct bytes value, struct expiry expiry, bool is_ephemeral)
+{
+    struct parts gone = parts_of(old);
+    bool kept = value_has_parts(type) && parts_id(value) == gone.id;
+    family_put_row(f, f->keys, key, old, type, value, expiry, is_ephemeral);
+    if (!kept)
+        parts_discard(f, &gone);
 }
 
 void family_put(struct family *f, struct bytes key, const struct row *old, enum value_type type, struct bytes value,
                 struct expiry expiry)
 {
-    struct parts gone = parts_of(old);
-    bool kept = value_has_parts(type) && parts_id(value) == gone.id;
-    family_put_in(f, f->keys, key, old, type, value, expiry);
-    if (!kept)
-        parts_discard(f, &gone);
+    family_put_key(f, key, old, type, value, expiry, old != NULL && old->ephemeral);
+}
+
+/* The key is written before the index, so that its version is the next revision, which VSET has already replied. */
+void family_overwrite(struct family *f, struct bytes key, const struct row *old, enum value_type type,
+                      struct bytes value, struct expiry expiry, uint64_t owner)
+{
+    bool was_ephemeral = old != NULL && old->ephemeral;
+    family_put_key(f, key, old, type, value, expiry, owner != 0);
+    if (owner != 0)
+        session_keys_attach(f, owner, key);
+    else if (was_ephemeral)
+        session_keys_detach(f, f->keys, key);
 }
 
 void family_set_expiry(struct family *f, struct bytes key, const struct row *old, struct expiry expiry)

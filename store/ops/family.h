@@ -26,6 +26,8 @@ enum family_keep {
     KEEP_QUEUE_NAME,
     KEEP_QUEUE_ROW,
     KEEP_RIGHTS,
+    KEEP_OWNER_ROW,
+    KEEP_OWNED_KEY,
     KEEP_N
 };
 struct family_keeps {
@@ -154,15 +156,21 @@ struct expiry family_expiry_of(const struct row *row);
 int64_t family_left_ms(const struct family *f, const struct row *row);
 
 /* Changes, each with a revision of its own. `old` is the live row of that key, or NULL when there is none; value may
- * point into it. The parts of a list or hash that is replaced or deleted go with it. */
+ * point into it. The parts of a list or hash that is replaced or deleted go with it. An ephemeral key keeps its
+ * session until it is overwritten or deleted. */
 void family_put(struct family *f, struct bytes key, const struct row *old, enum value_type type, struct bytes value,
                 struct expiry expiry);
+/* family_put() that also replaces the key's owner: with this session, or with none if it is 0 (session_keys.h). */
+void family_overwrite(struct family *f, struct bytes key, const struct row *old, enum value_type type,
+                      struct bytes value, struct expiry expiry, uint64_t owner);
 void family_set_expiry(struct family *f, struct bytes key, const struct row *old, struct expiry expiry);
 void family_delete(struct family *f, struct bytes key, const struct row *old);
+/* family_delete() that is reported and counted as an expiry. */
+void family_expire(struct family *f, struct bytes key, const struct row *old);
 /* The row goes, its parts stay: they are another row's by now. */
 void family_delete_moved(struct family *f, struct bytes key, const struct row *old);
 
-/* The same in any space. */
+/* The same in any space. family_put_in() is not for ephemeral keys. */
 void family_put_in(struct family *f, enum space space, struct bytes key, const struct row *old, enum value_type type,
                    struct bytes value, struct expiry expiry);
 void family_set_expiry_in(struct family *f, enum space space, struct bytes key, const struct row *old,

@@ -4,6 +4,7 @@
 #include "store/language/number.h"
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
+#include "store/ops/session_keys.h"
 #include "store/ops/wait.h"
 #include "store/rows/due.h"
 #include <stdlib.h>
@@ -38,16 +39,20 @@ static const struct row *keys_live_in(struct family *f, unsigned database, struc
     return row;
 }
 
-/* Puts a row like that of `from`, which is live in its database, at `to`, whose old parts go. */
+/* Puts a row like that of `from`, which is live in its database, at `to`, whose old parts go. The new row belongs
+ * to the session `owner`, or to none if that is 0. */
 static void keys_put_like(struct family *f, unsigned database, struct bytes from, struct bytes to,
-                          const struct row *to_row)
+                          const struct row *to_row, uint64_t owner)
 {
     struct parts gone = parts_of(to_row);
+    bool loses_owner = to_row != NULL && to_row->ephemeral && owner == 0;
     if (to_row != NULL && to_row->expire_ms != ROW_NO_EXPIRY)
         due_forget(f->due, f->keys, to.base, to.len); /* Here, since the next look-up ends this row's loan. */
     const struct row *row = keys_live_in(f, database, from);
     if (row != NULL) /* NULL only when reading failed, which the store looks at after the batch. */
-        family_put(f, to, NULL, (enum value_type)row->type, family_value(row), family_expiry_of(row));
+        family_overwrite(f, to, NULL, (enum value_type)row->type, family_value(row), family_expiry_of(row), owner);
+    if (loses_owner)
+        session_keys_detach(f, f->keys, to);
     parts_discard(f, &gone);
 }
 
@@ -75,14 +80,16 @@ void keys_rename(struct family *f, const struct command *c)
 {
     struct bytes from = c->args[0], to = c->args[1];
     bool only_new = (c->flags & CMD_NX) != 0;
-    if (family_live_for_write(f, from) == NULL) {
+    const struct row *from_row = family_live_for_write(f, from);
+    if (from_row == NULL) {
         family_refuse(f, REFUSAL_NO_SUCH_KEY);
         return;
     }
+    uint64_t owner = session_keys_owner(f, from_row);
     const struct row *to_row = family_live_for_write(f, to);
     bool renamed = !only_new || to_row == NULL;
     if (renamed && !bytes_equal(from, to)) {
-        keys_put_like(f, f->database, from, to, to_row);
+        keys_put_like(f, f->database, from, to, to_row, owner);
         family_delete_moved(f, from, family_live(f, from));
         wait_note(f, to);
     }
@@ -108,7 +115,7 @@ void keys_copy(struct family *f, const struct command *c)
         if (row != NULL && !family_may_grow(f, row->value_len + parts_bytes(row)))
             return;
         const struct row *to_row = family_live(f, to);
-        keys_put_like(f, database, from, to, to_row);
+        keys_put_like(f, database, from, to, to_row, 0);
         keys_copy_parts(f, to);
         wait_note(f, to);
     }
@@ -119,11 +126,12 @@ void keys_move(struct family *f, const struct command *c)
 {
     struct bytes key = c->args[0];
     unsigned own = family_enter(f, (unsigned)c->nums[0] % DATABASES), from = f->database;
-    bool moved = own != from && family_live_for_write(f, key) != NULL;
+    const struct row *row = own != from ? family_live_for_write(f, key) : NULL;
+    uint64_t owner = session_keys_owner(f, row);
     family_enter(f, own);
-    moved = moved && family_live_for_write(f, key) == NULL;
+    bool moved = row != NULL && family_live_for_write(f, key) == NULL;
     if (moved) {
-        keys_put_like(f, from, key, key, NULL);
+        keys_put_like(f, from, key, key, NULL, owner);
         family_enter(f, from);
         family_delete_moved(f, key, family_live(f, key));
         family_enter(f, own);

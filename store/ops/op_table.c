@@ -93,6 +93,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_SESSION_EXPIRED] = {session_expired, 2, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
     [OP_ONCE] = {session_once, 1, 1, 3, ANY_KIND, TRAIT_ALONE | TRAIT_FRAME},
     [OP_ONCE_LEAVE] = {session_once_leave, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
+    [OP_VSET_SESSION] = {typed_vset_session, 2, 3, 5, ANY_KIND, 0},
     [OP_SESSION_INFO] = {session_info, 0, 0, 1, ANY_KIND, TRAIT_READS},
     [OP_SESSION_LIST] = {session_list, 0, 0, 0, ANY_KIND, TRAIT_READS},
 

@@ -89,6 +89,7 @@ void breaker_run(struct family *f, const struct command *c);
 
 /* typed.c */
 void typed_vset(struct family *f, const struct command *c);
+void typed_vset_session(struct family *f, const struct command *c);
 void typed_cas(struct family *f, const struct command *c);
 void typed_vappend(struct family *f, const struct command *c);
 void typed_vget(struct family *f, const struct command *c);

@@ -7,7 +7,7 @@
 #include "store/ops/family.h"
 
 /* The first byte of a row's key. wait.c uses 'k', 't' and 128 to 143 in the same space, lock_rows.c uses 'r',
- * and session_locks.c uses 'l' and 'n'. */
+ * session_locks.c uses 'l' and 'n', and session_keys.c uses 'a' and 'b'. */
 enum row_queue_kind {
     QUEUE_LOCK_HOLDERS = 'h',  /* name: the lock */
     QUEUE_LOCK_WAITERS = 'w',  /* name: the lock */
@@ -15,6 +15,7 @@ enum row_queue_kind {
     QUEUE_LIST_WAITERS = 'q',  /* name: the key; owner: its database */
     QUEUE_SESSION_WAITS = 's', /* owner: a session. That session's waits for lists. */
     QUEUE_SESSION_LOCKS = 'e', /* owner: a session. The numbers of that session's lock names. */
+    QUEUE_SESSION_KEYS = 'c',  /* owner: a session. The numbers of that session's ephemeral keys. */
 };
 
 struct row_queue {

@@ -21,6 +21,7 @@
 #include "store/language/number.h"
 #include "store/ops/lock.h"
 #include "store/ops/ops.h"
+#include "store/ops/session_keys.h"
 #include "store/ops/session_locks.h"
 #include "store/ops/users.h"
 #include "store/ops/wait.h"
@@ -297,6 +298,7 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
     for (const uint8_t *at = locks; n > 0; n--, at += LOCK_HEAD_BYTES + lock_at(at).len)
         lock_drop_session(f, lock_at(at), (uint64_t)id);
     wait_drop_session(f, (uint64_t)id);
+    session_keys_expire(f, (uint64_t)id);
     free(locks);
 }
 
@@ -731,28 +733,37 @@ static void put_summary(struct family *f, const struct row *row, const struct se
     put_number(f->out, "age", f->now_ms > s->opened_ms ? f->now_ms - s->opened_ms : 0);
 }
 
+static void put_lock_names(struct family *f, uint64_t id, const struct session *s)
+{
+    outcome_array(f->out, s->n_locks);
+    if (is_spread(s)) {
+        for (struct session_lock lock = {0}; session_locks_next(f, id, &lock);)
+            outcome_bulk(f->out, lock.name, lock.len);
+        return;
+    }
+    const uint8_t *at = s->locks.base;
+    for (uint32_t i = 0; i < s->n_locks; i++, at += LOCK_HEAD_BYTES + lock_at(at).len)
+        outcome_bulk(f->out, lock_at(at).base, lock_at(at).len);
+}
+
 void session_info(struct family *f, const struct command *c)
 {
     struct session_key key;
-    const struct row *row = session_demand(f, (uint64_t)c->nums[0], &key);
+    uint64_t id = (uint64_t)c->nums[0];
+    const struct row *row = session_demand(f, id, &key);
     if (row == NULL)
         return;
     struct session s = session_parse(row);
-    outcome_map(f->out, 9);
+    bool shows_keys = f->level >= LEVEL_THIRD;
+    outcome_map(f->out, shows_keys ? 10 : 9);
     put_summary(f, row, &s);
     put_number(f->out, "acknowledged", s.acknowledged);
     put_number(f->out, "last-serial", s.last_serial);
     put_number(f->out, "answers", s.n_answers);
     outcome_bulk(f->out, "locks", 5);
-    outcome_array(f->out, s.n_locks);
-    if (is_spread(&s)) {
-        for (struct session_lock lock = {0}; session_locks_next(f, (uint64_t)c->nums[0], &lock);)
-            outcome_bulk(f->out, lock.name, lock.len);
-        return;
-    }
-    const uint8_t *at = s.locks.base;
-    for (uint32_t i = 0; i < s.n_locks; i++, at += LOCK_HEAD_BYTES + lock_at(at).len)
-        outcome_bulk(f->out, lock_at(at).base, lock_at(at).len);
+    put_lock_names(f, id, &s);
+    if (shows_keys)
+        put_number(f->out, "keys", session_keys_count(f, id));
 }
 
 struct listing {

@@ -42,8 +42,10 @@ void strings_set(struct family *f, const struct command *c)
     if (!wanted)
         return;
     bool at_once_gone = (c->flags & CMD_EXPIRE) != 0 && c->nums[0] <= 0;
-    if (!at_once_gone)
+    if (!at_once_gone && (c->flags & CMD_KEEPTTL) != 0)
         family_put(f, key, row, VALUE_RAW, c->args[1], strings_set_expiry(f, row, c));
+    else if (!at_once_gone)
+        family_overwrite(f, key, row, VALUE_RAW, c->args[1], strings_set_expiry(f, row, c), 0);
     else if (row != NULL)
         family_delete(f, key, row);
     if (at_once_gone)
@@ -71,7 +73,7 @@ void strings_mset(struct family *f, const struct command *c)
     }
     for (uint32_t i = 0; i < c->n_args; i += 2) {
         const struct row *row = family_live_for_write(f, c->args[i]);
-        family_put(f, c->args[i], row, VALUE_RAW, c->args[i + 1], EXPIRY_NEVER);
+        family_overwrite(f, c->args[i], row, VALUE_RAW, c->args[i + 1], EXPIRY_NEVER, 0);
     }
     if (only_new)
         outcome_int(f->out, 1);

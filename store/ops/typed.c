@@ -4,12 +4,14 @@
  * plain SET stored. */
 #include "store/language/number.h"
 #include "store/ops/ops.h"
+#include "store/ops/session.h"
+#include "store/ops/session_keys.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* nums of VSET and CAS. */
-enum { VSET_TYPE = 0, VSET_LEFT = 1, VSET_WALL = 2, VSET_IFVER = 3 };
+enum { VSET_TYPE = 0, VSET_LEFT = 1, VSET_WALL = 2, VSET_IFVER = 3, VSET_SESSION = 4 };
 enum { CAS_TOLD = 0, CAS_TNEW = 1, CAS_LEFT = 2, CAS_WALL = 3 };
 
 /* NX XX IFEQ IFVER. */
@@ -36,15 +38,19 @@ static enum typed_change typed_vset_change(const struct row *row, const struct c
     return row == NULL ? TYPED_NOTHING : TYPED_DELETE;
 }
 
-static void typed_vset_do(struct family *f, const struct row *row, const struct command *c, enum typed_change change)
+static void typed_vset_do(struct family *f, const struct row *row, const struct command *c, enum typed_change change,
+                          uint64_t owner)
 {
+    enum value_type type = (enum value_type)c->nums[VSET_TYPE];
     struct expiry expiry = EXPIRY_NEVER;
     if ((c->flags & CMD_EXPIRE) != 0)
         expiry = family_expiry(f, c->nums[VSET_LEFT], c->nums[VSET_WALL]);
     else if ((c->flags & CMD_KEEPTTL) != 0 && row != NULL)
         expiry = family_expiry_of(row);
-    if (change == TYPED_PUT)
-        family_put(f, c->args[0], row, (enum value_type)c->nums[VSET_TYPE], c->args[1], expiry);
+    if (change == TYPED_PUT && owner == 0 && (c->flags & CMD_KEEPTTL) != 0)
+        family_put(f, c->args[0], row, type, c->args[1], expiry);
+    else if (change == TYPED_PUT)
+        family_overwrite(f, c->args[0], row, type, c->args[1], expiry, owner);
     else if (change == TYPED_DELETE)
         family_delete(f, c->args[0], row);
 }
@@ -54,7 +60,8 @@ static bool typed_is_stored(int64_t type)
     return type >= VALUE_RAW && type <= VALUE_STR;
 }
 
-void typed_vset(struct family *f, const struct command *c)
+/* owner: the session that is to own the key, or 0. */
+static void typed_vset_for(struct family *f, const struct command *c, uint64_t owner)
 {
     if (!typed_is_stored(c->nums[VSET_TYPE]) || ((c->flags & CMD_IFEQ) != 0 && c->n_args < 3)) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
@@ -67,6 +74,11 @@ void typed_vset(struct family *f, const struct command *c)
     }
     bool wanted = typed_vset_wanted(row, c);
     enum typed_change change = wanted ? typed_vset_change(row, c) : TYPED_NOTHING;
+    if (owner != 0 && change == TYPED_PUT) {
+        if (!session_keys_make_room(f, owner, c->args[0]))
+            return;
+        row = family_live(f, c->args[0]); /* Other rows were looked up meanwhile. */
+    }
     if ((c->flags & CMD_GET) != 0)
         outcome_array(f->out, 2);
     if (wanted)
@@ -75,7 +87,21 @@ void typed_vset(struct family *f, const struct command *c)
         outcome_nil(f->out);
     if ((c->flags & CMD_GET) != 0)
         family_answer_typed(f, row);
-    typed_vset_do(f, row, c, change);
+    typed_vset_do(f, row, c, change, owner);
+}
+
+void typed_vset(struct family *f, const struct command *c)
+{
+    typed_vset_for(f, c, 0);
+}
+
+void typed_vset_session(struct family *f, const struct command *c)
+{
+    uint64_t session = (uint64_t)c->nums[VSET_SESSION];
+    if (f->level < LEVEL_THIRD)
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    else if (session_touch(f, session))
+        typed_vset_for(f, c, session);
 }
 
 /* A canonical float: what number_write_double() writes for the number that the text is. */

@@ -649,6 +649,7 @@ void wait_leave(struct family *f, const struct command *c)
 
 /* Whom to drop. */
 struct dropping {
+    struct work *work;
     uint64_t node, start, session; /* Earlier starts of a node, or all of a session. */
     bool all_sessions;
     uint64_t *tokens;
@@ -660,6 +661,7 @@ static bool drop_look(void *ctx, const struct row *row)
 {
     struct dropping *d = ctx;
     struct waiter w;
+    work_note_row(d->work, row->value_len); /* The space may hold many rows that are not waiters. */
     if (row->key_len != WAITER_KEY_BYTES || row->key[0] != 't')
         return true;
     waiter_parse(family_value(row), little_u64(row->key + 1), &w);
@@ -690,6 +692,7 @@ static int latest_first(const void *a, const void *b)
 /* Fills in the tokens, the latest first. */
 static void find_tokens(struct family *f, struct dropping *d)
 {
+    d->work = &f->work;
     if (rows_total(f->rows, SPACE_WAITS).count > 0)
         rows_walk_in(f->rows, SPACE_WAITS, 0, drop_look, d);
     f->out->failed = f->out->failed || d->failed;

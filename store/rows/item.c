@@ -18,7 +18,7 @@ static uint64_t digest_with(const struct row *row, uint64_t value_hash)
 {
     uint64_t parts[6] = {htole64(row->key_hash),
                          htole64(value_hash),
-                         htole64(row->type),
+                         htole64(row_stored_type(row)),
                          htole64(row->version),
                          htole64((uint64_t)row->expire_ms),
                          htole64((uint64_t)row->wall_ms)};
@@ -106,7 +106,7 @@ struct item *item_of(const struct row *row)
     struct item *it = item_with(&at, row->value, row->value_len);
     if (it == NULL)
         return NULL;
-    it->change.row.type = row->type;
+    row_set_stored_type(&it->change.row, row_stored_type(row));
     it->change.row.version = row->version;
     it->change.row.expire_ms = row->expire_ms;
     it->change.row.wall_ms = row->wall_ms;
@@ -128,7 +128,7 @@ struct item *item_copy(const struct item *old)
         it->change.row.value = row->value;
         it->change.row.value_len = row->value_len;
     }
-    it->change.row.type = row->type;
+    row_set_stored_type(&it->change.row, row_stored_type(row));
     return it;
 }
 

@@ -456,7 +456,7 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
         fail(r, STORE_ENOMEM);
         return;
     }
-    it->change.row.type = type;
+    row_set_stored_type(&it->change.row, type);
     settle(r, it, version, expire_ms, wall_ms);
     evict(r, NULL, ROWS_EVICT_STEP);
 }

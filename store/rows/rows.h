@@ -23,7 +23,7 @@ enum space {
     SPACE_SCRIPTS = 3,
     SPACE_PARTS = 4,     /* What large lists and hashes consist of. */
     SPACE_TRASH = 5,     /* Large ones that were deleted, and still have parts. */
-    SPACE_WAITS = 6,     /* Waiters for lists, and the records of large locks. */
+    SPACE_WAITS = 6,     /* Waiters for lists, the records of large locks, and the index of ephemeral keys. */
     SPACE_MORE_KEYS = 7, /* The first of those that hold the keys of databases beside SPACE_KEYS. */
     SPACE_USERS = SPACE_MORE_KEYS + DATABASES - 1,
     SPACE_N
@@ -43,6 +43,14 @@ static inline enum space space_of_database(uint64_t places, unsigned database)
     return place == 0 ? SPACE_KEYS : (enum space)(SPACE_MORE_KEYS + place - 1);
 }
 
+static inline unsigned database_of_space(uint64_t places, enum space space)
+{
+    unsigned database = 0;
+    while (database < DATABASES - 1 && space_of_database(places, database) != space)
+        database++;
+    return database;
+}
+
 #define ROW_NO_EXPIRY INT64_MAX
 
 /* A row as its readers see it; borrowed until the next change or lookup of any row. */
@@ -52,12 +60,27 @@ struct row {
     size_t key_len;
     uint64_t key_hash; /* rows_hash_in(), 63 bits: the order of SCAN */
     uint8_t type;      /* enum value_type; 0 in other spaces than that of keys */
+    bool ephemeral;    /* The key belongs to a session. */
     const uint8_t *value;
     size_t value_len;
     uint64_t version;  /* Revision of the last change. */
     int64_t expire_ms; /* On the replicated clock; ROW_NO_EXPIRY: none. */
     int64_t wall_ms;   /* Keys: the unix time asked for, told back by EXPIRETIME; meaningless without expiry. */
 };
+
+/* In files and digests, the type and the flag `ephemeral` share one byte: the stored type. */
+#define ROW_EPHEMERAL 0x80
+
+static inline uint8_t row_stored_type(const struct row *row)
+{
+    return (uint8_t)(row->type | (row->ephemeral ? ROW_EPHEMERAL : 0));
+}
+
+static inline void row_set_stored_type(struct row *row, uint8_t stored_type)
+{
+    row->type = stored_type & (ROW_EPHEMERAL - 1);
+    row->ephemeral = (stored_type & ROW_EPHEMERAL) != 0;
+}
 
 static inline bool row_is_due(const struct row *row, uint64_t clock_ms)
 {
@@ -73,8 +96,8 @@ const struct row *rows_get_in(struct rows *r, enum space space, const void *key,
 /* These keys are about to be looked up: have the processor fetch their rows side by side, not one after another. */
 #define ROWS_PREFETCH_MAX 16
 void rows_prefetch(const struct rows *r, enum space space, const struct bytes *keys, size_t n);
-/* Insert or replace. The bytes are copied; value may point into a borrowed row. Sets rows_error() when out of
- * memory. */
+/* Insert or replace. The bytes are copied; value may point into a borrowed row. `type` is the stored type. Sets
+ * rows_error() when out of memory. */
 void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, uint8_t type, const void *value,
                  size_t value_len, uint64_t version, int64_t expire_ms, int64_t wall_ms);
 /* Change expiry and version only, value kept (no copy of the value). */

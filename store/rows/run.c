@@ -132,7 +132,7 @@ static void put_row(struct writer *w, const struct change *c)
     little_put_u64(head + 32, (uint64_t)row->wall_ms);
     little_put_u32(head + 40, (uint32_t)row->key_len);
     little_put_u32(head + 44, (uint32_t)value_len);
-    head[48] = row->type;
+    head[48] = row_stored_type(row);
     head[49] = c->deleted;
     put(w, head, sizeof head);
     put(w, row->key, row->key_len);
@@ -557,7 +557,7 @@ static void take_row(const uint8_t *head, struct change *c)
     row->wall_ms = (int64_t)little_u64(head + 32);
     row->key_len = little_u32(head + 40);
     row->value_len = little_u32(head + 44);
-    row->type = head[48];
+    row_set_stored_type(row, head[48]);
     c->deleted = head[49] != 0;
 }
 

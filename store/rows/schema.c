@@ -45,8 +45,8 @@ static const struct {
 };
 
 /* Columns: hash: xxh3 of the space and the key, upper 63 bits. type: 0 raw 1 int 2 float 3 bool 4 json 5 str 7 list 8
- * hash 9 limit 10 breaker; 0 in other tables than keys. expire_ms: on the replicated clock (meta: clock_ms); NULL:
- * never. */
+ * hash 9 limit 10 breaker, plus 128 for an ephemeral key; 0 in other tables than keys. expire_ms: on the replicated
+ * clock (meta: clock_ms); NULL: never. */
 #define SCHEMA_ROW_TABLE                                                                                               \
     "CREATE TABLE %s ("                                                                                                \
     " hash INTEGER NOT NULL,"                                                                                          \
@@ -554,7 +554,7 @@ int schema_row_read(sqlite3_stmt *stmt, enum space space, struct row *ret)
     ret->space = (uint8_t)space;
     ret->key_hash = (uint64_t)sqlite3_column_int64(stmt, 0);
     ret->key = schema_column_bytes(stmt, 1, &ret->key_len);
-    ret->type = (uint8_t)type;
+    row_set_stored_type(ret, (uint8_t)type);
     ret->value = schema_column_bytes(stmt, 3, &ret->value_len);
     ret->version = (uint64_t)sqlite3_column_int64(stmt, 4);
     bool expires = sqlite3_column_type(stmt, 5) != SQLITE_NULL;
@@ -574,7 +574,7 @@ int schema_row_bind(sqlite3_stmt *stmt, const struct row *row, uint64_t digest)
     if (rc == 0)
         rc = schema_bind_bytes(stmt, 2, row->key, row->key_len);
     if (rc == 0)
-        rc = schema_err(sqlite3_bind_int64(stmt, 3, row->type));
+        rc = schema_err(sqlite3_bind_int64(stmt, 3, row_stored_type(row)));
     if (rc == 0)
         rc = schema_bind_bytes(stmt, 4, row->value, row->value_len);
     if (rc == 0)

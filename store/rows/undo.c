@@ -72,7 +72,7 @@ static int put_back(struct rows *r, struct due *d, const uint8_t *at)
         rows_delete_in(r, space, key, row->key_len);
         return 0;
     }
-    rows_put_in(r, space, key, row->key_len, row->type, value, row->value_len, row->version, row->expire_ms,
+    rows_put_in(r, space, key, row->key_len, row_stored_type(row), value, row->value_len, row->version, row->expire_ms,
                 row->wall_ms);
     return row->expire_ms == ROW_NO_EXPIRY ? 0 : due_note(d, space, key, row->key_len, row->expire_ms);
 }

@@ -255,6 +255,8 @@ def cases(size, session, token):
     yield from ((name, [("WATCH", *many[:transaction]), ("UNWATCH",)]) for name in ("watch", "unwatch"))
 
     yield from (one("ONCE", session, 1, "EVAL", endless, 0), one("GUARD", "a" * 512, token, "LREM", "list", 0, "none"))
+    owned = ["%04d%s" % (i, long_key[4:]) for i in range(min(size.args, 1024))]
+    yield "vset", [("VSET", key, 1, "SESSION", session) for key in owned] + [("SESSION", "INFO", session)] * 5 + [("DEL", key) for key in owned]
     yield from (one("LOCK", "LIST", "MATCH", slow_glob), one("SESSION", "LIST"))
     yield "limit", [("LIMIT", "limit", "ALGO", "window", "RATE", 1000000, "PER", 1000)] * size.args
     yield "breaker", [("BREAKER", "breaker", "FAILURE", "FAILURES", 1000)] * 2000

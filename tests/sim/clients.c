@@ -19,6 +19,7 @@
 #define WORKLOADS_FIRST 9 /* So many of them are drawn with everything else. */
 #define LATER_PERCENT 40
 #define MOVE_PERCENT 60
+#define EPHEMERAL_PERCENT 25
 #define ANY_PERCENT 4 /* They take three times as long as others. */
 
 enum queue { QUEUE_WRITES, QUEUE_READS };
@@ -48,10 +49,10 @@ static struct {
 } calm_writes[NODES_MAX];
 static struct outcome_buf state_out;
 
-const struct workload *const workloads[] = {&work_counter,  &work_register, &work_set,   &work_pair,  &work_ttl,
-                                            &work_pipeline, &work_once,     &work_lock,  &work_bank,  &work_list,
-                                            &work_limit,    &work_breaker,  &work_watch, &work_await, &work_any,
-                                            &work_move,     &work_revoke,   NULL};
+const struct workload *const workloads[] = {&work_counter,  &work_register, &work_set,       &work_pair,  &work_ttl,
+                                            &work_pipeline, &work_once,     &work_lock,      &work_bank,  &work_list,
+                                            &work_limit,    &work_breaker,  &work_watch,     &work_await, &work_any,
+                                            &work_move,     &work_revoke,   &work_ephemeral, NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -426,6 +427,8 @@ static void draw_workloads(void)
         n = percent(CHANCE_WORKLOADS, 50) ? 0 : n;
         n = draw_some(list, n, WORKLOADS_FIRST, n_all, CHANCE_WORKLOADS, 30);
     }
+    if (percent(CHANCE_EPHEMERAL, EPHEMERAL_PERCENT))
+        list[n++] = &work_ephemeral;
     if (profile.crowd) { /* Only then do queues grow long enough to take more than one row. */
         list[0] = world.seed % 2 == 0 ? &work_lock : &work_list;
         n = 1;

@@ -49,7 +49,8 @@ struct workload {
     void (*describe)(char *text, size_t bytes);
 };
 extern const struct workload work_counter, work_register, work_set, work_pair, work_ttl, work_pipeline, work_once,
-    work_lock, work_bank, work_list, work_limit, work_breaker, work_watch, work_await, work_move, work_any, work_revoke;
+    work_lock, work_bank, work_list, work_limit, work_breaker, work_watch, work_await, work_move, work_any, work_revoke,
+    work_ephemeral;
 extern const struct workload *const workloads[];
 /* Does it take part in this run? */
 bool workload_runs(const struct workload *w);

@@ -30,11 +30,13 @@ static const char *const writes[] = {
     "CAS $s $n $i", "VINCR $s $i", "VAPPEND $s $v ,", "DEL $k", "DEL $l $h", "RENAME $k $k", "RENAMENX $k $k",
     "COPY $s $l", "COPY $l $h REPLACE", "COPY $h $s REPLACE", "PEXPIRE $k $t", "PEXPIRE $k $t GT", "PEXPIRE $k 0",
     "PERSIST $k",
+    /* Ephemeral keys. */
+    "VSET $s $n SESSION $S", "VSET $k $v SESSION $S PX $t GET", "VSET $s $v KEEPTTL XX SESSION $S",
     /* Lists. */
     "RPUSH $l $v $n $v", "LPUSH $l $v $v", "RPUSHX $l $v", "LPOP $l", "RPOP $l 3", "LSET $l $i $v", "LREM $l $i $n",
     "LTRIM $l 1 -2", "LTRIM $l $i -1", "LINSERT $l BEFORE $n $v", "LINSERT $l AFTER $n $v", "LMOVE $l $l LEFT RIGHT",
-    "RPOPLPUSH $l $l", "LMPOP 2 $l $l RIGHT COUNT 2", "BLPOP $l $l 0.$n", "BLMOVE $l $l LEFT LEFT 0.$n",
-    "VPUSH $l $v", "VPUSH $k $n TYPE int", "VPOP $l LEFT", "VPOP $k", "VINCR $s $i TTLNX $t",
+    "RPOPLPUSH $l $l", "LMPOP 2 $l $l RIGHT COUNT 2", "BLPOP $l $l 0.$n", "BLMOVE $l $l LEFT LEFT 0.$n", "VPUSH $l $v",
+    "VPUSH $k $n TYPE int", "VPOP $l LEFT", "VPOP $k", "VINCR $s $i TTLNX $t",
     /* Hashes. */
     "HSET $h $f $v $f $n", "HSETNX $h $f $v", "HMSET $h $f $n $f $v", "HDEL $h $f $f", "HINCRBY $h $f $i",
     "HINCRBYFLOAT $h $f 0.25",

@@ -27,6 +27,7 @@ enum stream {
     CHANCE_GATHER,
     CHANCE_TRANSFERS,
     CHANCE_BUDGETS,
+    CHANCE_EPHEMERAL,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);

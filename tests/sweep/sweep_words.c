@@ -11,9 +11,10 @@
 
 #define WORDS_MAX 300
 #define FLUSH_EVERY 5
-#define SESSION "<session>" /* The id that SESSION OPEN answered. */
-#define TOKEN "<token>"     /* The token that LOCK ACQUIRE answered. */
-#define MANY "<many>"       /* Ninety words, w0 to w89, and every other one a hundred bytes longer. */
+#define SESSION "<session>"        /* The id that SESSION OPEN answered. */
+#define TOKEN "<token>"            /* The token that LOCK ACQUIRE answered. */
+#define MANY "<many>"              /* Ninety words, w0 to w89, and every other one a hundred bytes longer. */
+#define RAISES_LEVEL "SET level 3" /* Its batch raises the feature level. */
 
 static const char *const writes[] = {
     "SESSION OPEN TTL 60000",
@@ -49,6 +50,13 @@ static const char *const writes[] = {
     "RENAME large renamed",
     "COPY hash copied",
     "DEL renamed copied",
+    RAISES_LEVEL,
+    "VSET mine 1 SESSION " SESSION,
+    "VSET moved 1 SESSION " SESSION,
+    "VSET freed 1 SESSION " SESSION,
+    "RENAME moved mine",
+    "SET freed 2",
+    "LOCK EXTEND l " SESSION " TOKEN " TOKEN " TTL 55000",
     "LOCK BREAK p REASON sweep",
     "LOCK RELEASE l " SESSION " TOKEN " TOKEN,
     "SESSION CLOSE " SESSION,
@@ -147,6 +155,8 @@ static int apply(struct store *s, size_t i, struct outcome_buf *out)
     batch_begin(&b, 1, 1, i + 1);
     encode(&b, writes[i]);
     batch_set_count(b.base, 1);
+    if (strcmp(writes[i], RAISES_LEVEL) == 0)
+        batch_set_level(b.base, LEVEL_THIRD);
     batch_stamp(b.base, (i + 1) * 20);
     failing_resume();
     int rc = store_apply(s, i + 1, 1, b.base, b.len, out, &became);
