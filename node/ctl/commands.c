@@ -347,6 +347,20 @@ const struct command commands[] = {
                   "7\tThe new data directory could not be written.\n"
                   "8\tA COPY is unusable, or the copies do not contain a recoverable state."}},
 
+    {.name = "bridge", .usage = "PROTOCOL PID", .group = GROUP_OTHER, .run = cmd_bridge, .args_min = 2, .args_max = 2,
+     .is_local = true,
+     .help = {
+         .summary = "Serve the Lua module in a host without C modules",
+         .details = "The Lua module runs this command by itself. The command starts a background process that talks "
+                    "to the cluster for process PID, unless one is running, and prints the paths of two pipes to it. "
+                    "The background process exits when process PID does. PROTOCOL is the version of the protocol on "
+                    "the pipes.",
+         .is_offline = true,
+         .examples = "holdfast bridge 1 $$",
+         .exits = "0\tThe paths were printed.\n"
+                  "2\tThis program does not speak PROTOCOL.\n"
+                  "3\tThe background process could not be started or reached."}},
+
     {.name = "completion", .usage = "bash|zsh", .group = GROUP_OTHER, .run = cmd_completion,
      .args_min = 1, .args_max = 1, .is_local = true, .choices = "bash zsh",
      .help = {

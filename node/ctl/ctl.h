@@ -105,4 +105,5 @@ enum ctl_exit cmd_session(struct ctl *ctl);
 enum ctl_exit cmd_limit(struct ctl *ctl);
 enum ctl_exit cmd_wait(struct ctl *ctl);
 enum ctl_exit cmd_watch(struct ctl *ctl);
+enum ctl_exit cmd_bridge(struct ctl *ctl);
 enum ctl_exit cmd_completion(struct ctl *ctl);

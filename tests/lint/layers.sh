@@ -38,7 +38,8 @@ node/client    | OpenSSL sockets               | store/thread node/resp node/set
 node/recover   | libuv                         | store store/files raft node/commands node/member
 node/transfer  | sockets                       | store/files node/client
 node/records   | jansson OpenSSL sockets       | store store/files store/language node/client node/commands node/resp node/settings node/transfer
-node/ctl       | jansson OpenSSL sockets       | store/files store/language store/thread node/client node/records node/recover node/resp node/transfer raft/tls
+node/bridge    | sockets                       | node/client node/resp
+node/ctl       | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/records node/recover node/resp node/transfer raft/tls
 lua            | Lua jansson                   | node/client node/resp
 '
 
