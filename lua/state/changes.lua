@@ -1,11 +1,12 @@
 --- state/changes.lua - changes that depend on what is there.
-local core = require "state.core"
+local core = require "state.transport"
 local check = require "state.check"
+local compat = require "state.compat"
+local integers = require "state.integers"
 local link = require "state.link"
 
 local select, type = select, type
-local format = string.format
-local unpack = table.unpack
+local unpack = compat.unpack
 local bad_argument, expected, check_key = check.bad_argument, check.expected, check.key
 local check_value, milliseconds, check_fields = check.value, check.milliseconds, check.fields
 local check_fence, fenced = check.fence, check.fenced
@@ -40,19 +41,32 @@ local function encode_or_absent(value)
   return core.encode(value)
 end
 
+--- Does this reply of VGET count as the expected value, although CAS found a difference?
+---@param answer table
+---@param bytes string
+---@param kind string
+---@return boolean
+local function counts_as_equal(answer, bytes, kind)
+  if answer[2] == "raw" or integers.ARE_NATIVE then
+    return answer[2] == "raw" and answer[1] == bytes
+  end
+  local value = core.decode(answer[1], answer[2]) -- This Lua reads the float 5.0 as 5.
+  return value ~= nil and holds(value, answer, bytes, kind)
+end
+
 -- CAS takes text that another program wrote for a number where it looks like one: "2.1" is not found then.
 -- -> true, 1 or 0; or false, message, code
-local function swap_untyped(conn, full, old_bytes, new_bytes, new_kind, words)
+local function swap_untyped(conn, full, old_bytes, old_kind, new_bytes, new_kind, words)
   local ok, answer, code = read(conn, "VGET", full)
   if not ok then
     return false, answer, code
-  elseif not answer or answer[2] ~= "raw" or answer[1] ~= old_bytes then
+  elseif not answer or not counts_as_equal(answer, old_bytes, old_kind) then
     return true, 0
   elseif new_kind == "nil" then
-    return write(conn, "CAS", full, old_bytes, "", "TYPES", "raw", "nil")
+    return write(conn, "CAS", full, answer[1], "", "TYPES", answer[2], "nil")
   end
   local version
-  ok, version, code = write(conn, "VSET", full, new_bytes, "TYPE", new_kind, "IFVER", format("%d", answer[3]),
+  ok, version, code = write(conn, "VSET", full, new_bytes, "TYPE", new_kind, "IFVER", integers.text(answer[3]),
     unpack(words[1] and words or { "KEEPTTL" }))
   return ok, ok and (version and 1 or 0) or version, code
 end
@@ -115,7 +129,7 @@ local function bind_changes(state, conn)
         unpack(words))
     end
     if ok and swapped == 0 and old ~= nil then
-      ok, swapped, code = swap_untyped(through, full, old_bytes, new_bytes, new_kind, words)
+      ok, swapped, code = swap_untyped(through, full, old_bytes, old_kind, new_bytes, new_kind, words)
     end
     if not ok then
       return false, swapped, code

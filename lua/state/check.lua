@@ -1,31 +1,21 @@
 --- state/check.lua - what callers pass: checked before anything is sent.
-local core = require "state.core"
+local core = require "state.transport"
+local compat = require "state.compat"
+local integers = require "state.integers"
+local raising = require "state.raising"
 
-local error, next, setmetatable, tonumber, tostring, type = error, next, setmetatable, tonumber, tostring, type
+local next, setmetatable, tostring, type = next, setmetatable, tostring, type
 local getmetatable = getmetatable
 local concat, sort = table.concat, table.sort
 local format, gsub, sub = string.format, string.gsub, string.sub
-local getinfo = debug.getinfo
-local floor, huge, math_type = math.floor, math.huge, math.type
+local abs, floor = math.abs, math.floor
+local raise = raising.mistake
 
 local KEY_BYTES_MAX = 64 * 1024
 local TTL_MAX = 100 * 365 * 86400
 local LOCK_NAME_BYTES_MAX = 512
 local WAIT_MAX = 24 * 3600 -- Seconds.
 local SHOWN_BYTES_MAX = 40 -- Of a string in an error message.
-
-local HERE = sub(getinfo(1, "S").source, 1, -#"/check.lua" - 1) -- ".../state": its pages, and state.lua itself.
-
--- Raise in the line that called this library: the first one that is not of it.
-local function raise(message)
-  local level = 2
-  local at = getinfo(level, "S")
-  while at and (at.what == "C" or at.source == HERE .. ".lua" or sub(at.source, 1, #HERE + 1) == HERE .. "/") do
-    level = level + 1
-    at = getinfo(level, "S")
-  end
-  error(message, level)
-end
 
 local function bad_argument(n, name, why)
   raise(format("bad argument #%d to '%s' (%s)", n, name, why))
@@ -37,7 +27,16 @@ end
 
 -- As `..` does it, with a decimal point whatever the program's locale: others look for the same key.
 local function text_of(number)
-  return (gsub(number .. "", "[^%w+-]+", "."))
+  if integers.is_integer(number) then
+    return integers.text(number)
+  end
+  return (gsub(integers.ARE_NATIVE and number .. "" or format("%.14g", number), "[^%w+-]+", "."))
+end
+
+---@param value any
+---@return boolean
+local function is_number(value)
+  return type(value) == "number" or integers.is_big(value)
 end
 
 -- Describes an argument that has an invalid value. Unlike `expected`, the message shows the value itself.
@@ -46,7 +45,7 @@ end
 ---@return string
 local function invalid(what, value)
   local shown = type(value)
-  if shown == "number" then
+  if is_number(value) then
     shown = value ~= value and "NaN" or text_of(value)
   elseif shown == "string" then
     shown = format("'%s%s'", sub(value, 1, SHOWN_BYTES_MAX), #value > SHOWN_BYTES_MAX and "..." or "")
@@ -70,7 +69,7 @@ end
 ---@return string
 local function unknown_option(field, known)
   local names = {}
-  for name in next, known do
+  for name in next, known, nil do
     names[#names + 1] = name
   end
   sort(names)
@@ -79,7 +78,7 @@ end
 
 -- The key as the cluster knows it.
 local function check_key(conn, name, key, n)
-  if type(key) == "number" then
+  if is_number(key) then
     key = text_of(key)
   elseif type(key) ~= "string" then
     bad_argument(n or 1, name, expected("key (string or number)", key))
@@ -102,7 +101,7 @@ local function check_value(name, value, n)
 end
 
 local function check_string(name, value, n)
-  if type(value) == "number" then
+  if is_number(value) then
     return text_of(value)
   elseif type(value) ~= "string" then
     bad_argument(n, name, expected("string", value))
@@ -117,10 +116,10 @@ local function milliseconds(seconds)
   elseif seconds <= 0 or seconds ~= seconds then
     return nil, invalid("more than 0 seconds", seconds)
   elseif seconds > TTL_MAX then
-    return nil, invalid(format("at most %d seconds (100 years)", TTL_MAX), seconds)
+    return nil, invalid(format("at most %.0f seconds (100 years)", TTL_MAX), seconds)
   end
   local ms = floor(seconds * 1000 + 0.5)
-  return format("%d", ms < 1 and 1 or ms)
+  return integers.text(ms < 1 and 1 or ms)
 end
 
 local function check_ttl(name, seconds, n)
@@ -133,7 +132,7 @@ end
 
 -- Only these fields may be in an options table: a misspelt one must not be ignored.
 local function check_fields(name, options, n, known)
-  for field in next, options do
+  for field in next, options, nil do
     if not known[field] then
       local meta = getmetatable(options)
       if known.lock and type(meta) == "table" and meta.__name == "holdfast.Lock" then
@@ -150,11 +149,12 @@ local function fenced(conn, name, lock, n)
   if lock == nil then
     return conn
   end
-  local entry = conn.entries[lock]
-  if not entry then
+  local meta = getmetatable(lock)
+  local hold = type(meta) == "table" and meta.__name == "holdfast.Lock" and meta.hold
+  if not hold or hold.owner.conn.main ~= conn.main then
     bad_argument(n, name, "lock: " .. expected("a lock object acquired by this client", lock))
   end
-  local fence = { name = entry.full, token = format("%d", lock.token) }
+  local fence = { name = hold.full, token = integers.text(hold.token) }
   return setmetatable({ fence = fence }, { __index = conn, __newindex = conn })
 end
 
@@ -171,7 +171,31 @@ local function check_fence(conn, name, options, n)
   return fenced(conn, name, options.lock, n)
 end
 
-local SET_OPTIONS = { ttl = true, if_absent = true, if_present = true, if_version = true, lock = true }
+local SET_OPTIONS = { ttl = true, if_absent = true, if_present = true, if_version = true, ephemeral = true, lock = true }
+
+--- Accepts a version as any kind of integer, or as a float without a fraction.
+---@param value any
+---@return holdfast.Integer? version nil if the value is not a version
+local function version_of(value)
+  local version = integers.is_big(value) and value or integers.whole(value)
+  return version and not integers.less(version, 0) and version or nil
+end
+
+--- Accepts an integer or a float without a fraction, such as 600 / 60.
+---@param name string the function
+---@param value any
+---@param n integer the argument's position
+---@param least integer
+---@param most integer
+---@param what? string begins the message, such as "permits: "
+---@return integer
+local function check_integer(name, value, n, least, most, what)
+  local integer = integers.whole(value)
+  if not integer or integer < least or integer > most then
+    bad_argument(n, name, invalid(format("%sinteger from %d to %d", what or "", least, most), value))
+  end
+  return integer --[[@as integer]]
+end
 
 -- The words of VSET that make a write conditional.
 local function set_condition(options)
@@ -183,10 +207,10 @@ local function set_condition(options)
     return { "XX" }
   elseif options.if_version == nil then
     return {}
-  elseif math_type(options.if_version) ~= "integer" or options.if_version < 0 then
+  elseif not version_of(options.if_version) then
     return nil, invalid("if_version: non-negative integer", options.if_version)
   end
-  return { "IFVER", format("%d", options.if_version) }
+  return { "IFVER", integers.text(version_of(options.if_version)) }
 end
 
 -- The third argument of set -> the words of VSET that follow the type.
@@ -206,6 +230,9 @@ local function check_set_options(name, options, n)
   end
   if why then
     bad_argument(n, name, why)
+  elseif options.ephemeral then
+    words[#words + 1] = "SESSION"
+    words[#words + 1] = "-"
   end
   return words
 end
@@ -214,11 +241,18 @@ local function check_delta(name, delta, n)
   if delta == nil then
     return 1
   end
-  local number = type(delta) == "string" and tonumber(delta) or delta
-  if type(number) ~= "number" then
+  local number = delta
+  if type(delta) == "string" then
+    number = integers.from_text(delta) or compat.number(delta)
+  end
+  if integers.is_big(number) then
+    return number
+  elseif type(number) ~= "number" then
     bad_argument(n, name, expected("number", delta))
-  elseif number ~= number or number == huge or number == -huge then
+  elseif number - number ~= 0 then
     bad_argument(n, name, invalid("finite number", number))
+  elseif not integers.ARE_NATIVE and name ~= "average" and abs(number) > integers.EXACT_MAX then
+    bad_argument(n, name, "this Lua may have rounded a number beyond 2^53; pass it as a string of digits")
   end
   return number
 end
@@ -232,7 +266,7 @@ end
 
 -- The name as the cluster knows it.
 local function check_lock_name(conn, name, lock_name, n)
-  if type(lock_name) == "number" then
+  if is_number(lock_name) then
     lock_name = text_of(lock_name)
   elseif type(lock_name) ~= "string" then
     bad_argument(n or 1, name, expected("lock name (string or number)", lock_name))
@@ -272,6 +306,8 @@ return {
   fence = check_fence,
   set_options = check_set_options,
   delta = check_delta,
+  integer = check_integer,
+  version = version_of,
   glob = check_glob,
   lock_name = check_lock_name,
   wait_milliseconds = wait_milliseconds,

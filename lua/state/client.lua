@@ -1,9 +1,11 @@
 --- state/client.lua - the client itself: what the cluster says of itself, and the end.
+local check = require "state.check"
+local integers = require "state.integers"
 local link = require "state.link"
+local client_options = require "state.options"
+local owners = require "state.owners"
 
-local tonumber = tonumber
 local gmatch = string.gmatch
-local floor = math.floor
 local read = link.read
 
 ---@class holdfast.Stats
@@ -27,7 +29,7 @@ local function parse_info(text)
 end
 
 local function info_integer(info, name)
-  return floor(tonumber(info[name]) or 0)
+  return integers.from_text(info[name] or "") or 0
 end
 
 local function bind_client(state, conn)
@@ -40,7 +42,7 @@ local function bind_client(state, conn)
   ---
   --- ```lua
   --- local stats = assert(state.stats())
-  --- print(stats.backend, math.type(stats.revision)) --> holdfast integer
+  --- print(stats.backend, type(stats.revision)) --> holdfast number
   --- ```
   ---@return holdfast.Stats? stats
   ---@return string? message
@@ -65,13 +67,49 @@ local function bind_client(state, conn)
       total_size = size,
       backend = "holdfast",
       leader = info.leader_client_address or "",
-      nodes = conn.handle:nodes(),
+      nodes = conn.main.handle and conn.main.handle:nodes() or {},
       revision = info_integer(info, "revision"),
     }
   end
 
-  --- Closes the connection and the session, which releases all locks of the client. A client from `state.connect`
-  --- raises an error if you use it afterwards. The default client reconnects at its next call.
+  --- Changes the options of the client. Options that you omit keep their values. `raise` and `timeout` can change at any
+  --- time. A change of another option closes the client's session, so it raises an error while the client has locks or
+  --- ephemeral keys. Call this function at the start of a program.
+  ---
+  --- Returns nothing. Invalid options raise an error.
+  ---
+  --- ```lua
+  --- state.configure({ raise = true, timeout = 30, name = "deploy-web1" })
+  --- state.set("color", "red")
+  --- local _, err = pcall(state.increment, "color")
+  --- print(err.code) --> wrong_type
+  --- ```
+  ---@param options holdfast.Options
+  function s.configure(options)
+    client_options.change(conn, client_options.check("configure", options))
+  end
+
+  --- Converts decimal text to an integer without rounding. Use this function for integers beyond 2^53 in a Lua that has
+  --- [no integer type](#integers).
+  ---
+  --- Returns a number or a big integer. Text that is not an integer of 64 bits raises an error.
+  ---
+  --- ```lua
+  --- assert(state.set("id", state.integer("9007199254740993")))
+  --- print(tostring(state.increment("id"))) --> 9007199254740994
+  --- ```
+  ---@param text string
+  ---@return integer
+  function s.integer(text)
+    local n = type(text) == "string" and integers.from_text(text)
+    if not n then
+      check.bad_argument(1, "integer", check.invalid("decimal text of a 64-bit integer", text))
+    end
+    return n
+  end
+
+  --- Closes the connection and the session, which releases all locks of the client and deletes its ephemeral keys. A
+  --- client from `state.connect` raises an error if you use it afterwards. The default client reconnects at its next call.
   ---
   --- Returns nothing.
   ---
@@ -82,10 +120,7 @@ local function bind_client(state, conn)
   --- print(state.is_locked("deploy")) --> false
   --- ```
   function s.close()
-    if conn.handle then
-      conn.handle:close()
-      conn.handle = nil
-    end
+    owners.close(conn)
     conn.closed = conn.closed or not conn.reopens
   end
 end

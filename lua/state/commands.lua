@@ -11,6 +11,13 @@ local EXIT_INTERRUPTED = 128 + SIGINT -- The status of a shell, or of a command 
 local watches = setmetatable({}, { __mode = "k" }) -- Weak, because a suspended coroutine may be abandoned.
 local original, wrapper
 
+-- Is this the wait status of such a command? Lua 5.1 and LuaJIT return only that number.
+---@param status any
+---@return boolean
+local function is_interrupt_status(status)
+  return status == SIGINT or status == EXIT_INTERRUPTED * 256
+end
+
 -- Are these the results of a command that Ctrl-C has ended?
 local function was_interrupted(ok, how, number)
   return ok == nil and (how == "signal" and number == SIGINT or how == "exit" and number == EXIT_INTERRUPTED)
@@ -19,7 +26,7 @@ end
 -- Marks the watched functions that are on the call stack. A suspended coroutine is left alone. -> true if there is one
 local function mark_interrupted()
   local is_watched = false
-  for watch in next, watches do
+  for watch in next, watches, nil do
     local state = watch.thread and coroutine.status(watch.thread) or "running"
     if state == "running" or state == "normal" then
       watch.interrupted, is_watched = true, true
@@ -29,7 +36,7 @@ local function mark_interrupted()
 end
 
 local function check_results(...)
-  if was_interrupted(...) and mark_interrupted() then
+  if (was_interrupted(...) or is_interrupt_status((...))) and mark_interrupted() then
     error("interrupted!", 0)
   end
   return ...
@@ -45,22 +52,20 @@ local function install()
   end
 end
 
-local watch_meta = {
-  __close = function(watch)
-    watches[watch] = nil
-    if wrapper and next(watches) == nil and rawget(os, "execute") == wrapper then -- The program may have replaced it.
-      rawset(os, "execute", original)
-    end
-  end,
-}
+---@param watch table
+local function unwatch(watch)
+  watches[watch] = nil
+  if wrapper and next(watches) == nil and rawget(os, "execute") == wrapper then -- The program may have replaced it.
+    rawset(os, "execute", original)
+  end
+end
 
--- `local watch <close> = commands.watch()`: until the block ends, an interrupted command raises "interrupted!" and sets
--- watch.interrupted.
+-- Until `unwatch(watch)`, an interrupted command raises "interrupted!" and sets watch.interrupted.
 local function watch_new()
-  local watch = setmetatable({ thread = coroutine and coroutine.running() }, watch_meta)
+  local watch = { thread = coroutine and coroutine.running() }
   watches[watch] = true
   install()
   return watch
 end
 
-return { watch = watch_new, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted }
+return { watch = watch_new, unwatch = unwatch, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted }

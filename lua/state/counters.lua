@@ -1,10 +1,10 @@
 --- state/counters.lua - numbers and strings that grow in one step.
-local core = require "state.core"
+local core = require "state.transport"
 local check = require "state.check"
+local compat = require "state.compat"
+local integers = require "state.integers"
 local link = require "state.link"
 
-local tonumber = tonumber
-local math_type, mininteger, tointeger = math.type, math.mininteger, math.tointeger
 local bad_argument, check_key, check_string, check_delta = check.bad_argument, check.key, check.string, check.delta
 local check_fence = check.fence
 local read, write, decode = link.read, link.write, link.decode
@@ -76,7 +76,7 @@ local function bind_counters(state, conn)
   function s.decrement(key, delta, fence)
     local full = check_key(conn, "decrement", key)
     local number = check_delta("decrement", delta, 2)
-    if math_type(number) == "integer" and number == mininteger then
+    if integers.is_integer(number) and integers.text(number) == "-9223372036854775808" then
       bad_argument(2, "decrement", "math.mininteger cannot be negated; use a larger number")
     end
     return add(check_fence(conn, "decrement", fence, 3), key, full, -number)
@@ -140,11 +140,11 @@ local function bind_counters(state, conn)
     if not ok then
       return nil, answer, code
     end
-    local count = tointeger(tonumber(answer[1] or 0))
+    local count = integers.whole(compat.number(answer[1] or "0"))
     if count == 0 then
       return nil, 0
     end
-    return tonumber(answer[2]) / count, count
+    return compat.number(answer[2]) / count, count
   end
 end
 

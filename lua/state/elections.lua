@@ -1,14 +1,16 @@
 --- state/elections.lua - one of many leads, until it resigns or its session ends.
 -- An election is a lock; who campaigns waits for it, in the order of arrival. Its token is the epoch. Who has won
 -- writes its id beside the name, guarded by the token, so that an id is never that of an older leader.
-local core = require "state.core"
+local core = require "state.transport"
+local api = require "state.api"
 local check = require "state.check"
 local errors = require "state.errors"
+local integers = require "state.integers"
 local link = require "state.link"
 local locks = require "state.locks"
 
 local type = type
-local format, sub = string.format, string.sub
+local sub = string.sub
 local bad_argument, check_lock_name, check_string = check.bad_argument, check.lock_name, check.string
 local wait_milliseconds = check.wait_milliseconds
 local read_version, write = link.read_version, link.write
@@ -22,7 +24,7 @@ end
 -- -> true; or false, message, code
 local function write_id(conn, full, lock, id)
   local bytes, kind = core.encode({ id = id, epoch = lock.token })
-  return write(conn, "GUARD", full, format("%d", lock.token), "VSET", id_key(full), bytes, "TYPE", kind)
+  return write(conn, "GUARD", full, integers.text(lock.token), "VSET", id_key(full), bytes, "TYPE", kind)
 end
 
 local function bind_elections(state, conn)
@@ -76,16 +78,19 @@ local function bind_elections(state, conn)
       if not ok then
         return false, lock, code
       end
-      local _ <close> = errors.on_error(lock.release)
       local message
       if id then
-        ok, message, code = write_id(conn, full, lock, id)
+        ok, message, code = errors.protect(function()
+          return write_id(conn, full, lock, id)
+        end, function()
+          locks.release(lock)
+        end)
       end
       if ok and not lock.alive() then
         ok, message, code = false, locks.EXPIRED .. lock.name, "lost"
       end
       if not ok then
-        lock.release()
+        locks.release(lock)
         return false, message, code
       end
       mine = lock
@@ -110,7 +115,7 @@ local function bind_elections(state, conn)
       end
       local lock = mine
       mine = nil
-      return lock.release()
+      return locks.release(lock)
     end
 
     --- Reads the current leader from the cluster. A client can call this function without campaigning. Until a new
@@ -170,7 +175,7 @@ local function bind_elections(state, conn)
       return election.is_leader() and mine.token or nil
     end
 
-    return election
+    return api.expose(conn, "election", election)
   end
 end
 

@@ -3,10 +3,13 @@
 -- On Ctrl-C the Lua interpreter raises "interrupted!" at the next instruction, in the caller's code or in ours. Every
 -- pcall in this library must therefore raise that error again, and code that holds a lock must expect an error anywhere.
 local commands = require "state.commands"
+local compat = require "state.compat"
+local raising = require "state.raising"
+local threads = require "state.threads"
 
-local error, pcall, setmetatable, type = error, pcall, setmetatable, type
+local error, tostring, type = error, tostring, type
 local find = string.find
-local pack, unpack = table.pack, table.unpack
+local pack, unpack = compat.pack, compat.unpack
 local running = coroutine and coroutine.running
 local gethook = debug and debug.gethook
 local main_thread = running and gethook and debug.getregistry and debug.getregistry()[1]
@@ -19,7 +22,7 @@ end
 -- The interpreter raises its error from a hook on the main thread, so a coroutine runs on after Ctrl-C. This function
 -- raises the error in the coroutine if that hook is set.
 local function raise_pending_interrupt()
-  if main_thread and running() ~= main_thread then
+  if type(main_thread) == "thread" and running() ~= main_thread then
     local hook, mask, count = gethook(main_thread)
     if hook == "external hook" and count == 1 and find(mask, "^cr") then
       error("interrupted!", 0)
@@ -27,51 +30,83 @@ local function raise_pending_interrupt()
   end
 end
 
--- Returns table.pack(pcall(fn, ...)), but raises an interrupt again. An interrupted os.execute() counts even if fn
--- caught the error. The results of fn are checked too, because fn may have called a saved copy of os.execute.
+--- Calls `body`. If it raises an error, calls `cleanup(err)` and raises the error again. If `coroutine.close` ends the
+--- coroutine inside `body`, calls `cleanup()`.
+---@param body fun(): ...
+---@param cleanup fun(err: any)
+---@return any ... the results of body
+local function protect(body, cleanup)
+  local outcome = threads.call(body, cleanup)
+  if not outcome[1] then
+    cleanup(outcome[2])
+    raising.throw(outcome[2])
+  end
+  return unpack(outcome, 2, outcome.n)
+end
+
+--- As `protect`, but also calls `cleanup()` after `body` has returned.
+---@param body fun(): ...
+---@param cleanup fun(err: any)
+---@return any ... the results of body
+local function finally(body, cleanup)
+  local results = pack(protect(body, cleanup))
+  cleanup()
+  return unpack(results, 1, results.n)
+end
+
+-- Calls a user's function and returns a holdfast.Outcome, but raises an interrupt again. An interrupted os.execute()
+-- counts even if fn caught the error. The results of fn are checked too, because fn may have called a saved copy of
+-- os.execute.
 local function try(fn, ...)
-  local watch <close> = commands.watch()
-  local results = pack(pcall(fn, ...))
-  if not results[1] and is_interrupt(results[2]) then
+  local arguments, watch = pack(...), commands.watch()
+  local function unwatch()
+    commands.unwatch(watch)
+  end
+  local outcome = threads.call(function()
+    return fn(unpack(arguments, 1, arguments.n))
+  end, unwatch)
+  unwatch()
+  if not outcome[1] and is_interrupt(outcome[2]) then
     commands.mark_interrupted()
-    error(results[2], 0)
-  elseif watch.interrupted or results.n == 4 and commands.was_interrupted(unpack(results, 2, 4)) then
+    error(outcome[2], 0)
+  elseif watch.interrupted or outcome.n == 4 and commands.was_interrupted(unpack(outcome, 2, 4)) then
     commands.mark_interrupted()
     error("interrupted!", 0)
   end
   raise_pending_interrupt()
-  return results
+  return outcome
 end
 
-local function pass_on(ok, ...)
-  if not ok then
-    error((...), 0)
+--- The message for the error of a user's function.
+---@param outcome holdfast.Outcome
+---@return string
+local function describe(outcome)
+  local err = outcome[2]
+  return "Function execution failed: " .. (raising.is_error(err) and err.message or tostring(err))
+end
+
+--- Returns that message. With `raise = true`, raises an error object instead, which has the function's traceback. An
+--- error object that the function raised keeps its code.
+---@param conn table
+---@param outcome holdfast.Outcome
+---@return string message
+local function failed(conn, outcome)
+  if conn.raises and raising.is_error(outcome[2]) then
+    raising.throw(outcome[2])
+  elseif conn.raises then
+    local err = raising.new("failed", describe(outcome), outcome.traceback)
+    err.cause = outcome[2]
+    raising.throw(err)
   end
-  return ...
-end
-
--- Calls fn. If fn raises an error, its to-be-closed variables are closed even in a coroutine that dies of the error.
-local function unwinding(fn, ...)
-  return pass_on(pcall(fn, ...))
-end
-
-local on_error_meta = {
-  __close = function(guard, err)
-    if err ~= nil then
-      guard.cleanup(err)
-    end
-  end,
-}
-
--- `local _ <close> = on_error(cleanup)` calls cleanup(err) if an error leaves the block.
-local function on_error(cleanup)
-  return setmetatable({ cleanup = cleanup }, on_error_meta)
+  return describe(outcome)
 end
 
 return {
   is_interrupt = is_interrupt,
+  protect = protect,
+  finally = finally,
   try = try,
-  unwinding = unwinding,
-  on_error = on_error,
+  describe = describe,
+  failed = failed,
   raise_pending_interrupt = raise_pending_interrupt,
 }

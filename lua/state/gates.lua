@@ -2,10 +2,12 @@
 -- What opens is a list with elements in it, and who waits, waits for an element: the cluster wakes waiters of a list in
 -- the order of arrival, at whatever node. A latch's list keeps its one element, which goes round; a barrier's has one
 -- for each who waits.
+local api = require "state.api"
 local check = require "state.check"
+local integers = require "state.integers"
 local link = require "state.link"
 
-local floor, format, math_type = math.floor, string.format, math.type
+local floor, format = math.floor, string.format
 local bad_argument, check_key, wait_milliseconds = check.bad_argument, check.key, check.wait_milliseconds
 local check_fence = check.fence
 local read, write, wait = link.read, link.write, link.wait
@@ -66,15 +68,12 @@ end
 return 0]]
 
 local function check_count(name, count, n, max)
-  if math_type(count) ~= "integer" or count < 1 or count > max then
-    bad_argument(n, name, check.invalid(format("integer from 1 to %d", max), count))
-  end
-  return count
+  return check.integer(name, count, n, 1, max)
 end
 
 -- Seconds, as blocking commands take them, in whatever locale: 0 would be for ever.
 local function seconds(ms)
-  return format("%d.%03d", ms // 1000, ms % 1000)
+  return format("%d.%03d", floor(ms / 1000), ms % 1000)
 end
 
 -- -> true; or false, message, code
@@ -85,6 +84,45 @@ local function pass(ok, answer, code)
     return false, "timeout", "timeout"
   end
   return true
+end
+
+-- The round's gate has an element for each of them.
+local function pass_gate(conn, full, round, ms)
+  return pass(wait(conn, ms, "BLPOP", full .. ":" .. format("%d", round), seconds(ms)))
+end
+
+--- A place at a barrier belongs to a session, so all requests must use the same one.
+---@param conn table a view from link.with_own_session
+---@param full string
+---@param n integer
+---@param ms integer
+---@return boolean ok
+---@return boolean|string|nil was_last or message
+---@return holdfast.Code? code
+local function arrive_and_wait(conn, full, n, ms)
+  local ok, arrived, code = write(conn, "HINCRBY", full, "n", "0") -- There is a session then.
+  local session = integers.text(conn.owner.handle and conn.owner.handle:session() or 0)
+  if ok then
+    ok, arrived, code = write(conn, "EVAL", ARRIVE, "1", full, format("%d", n), GATE_TTL_S, session)
+  end
+  if not ok then
+    return false, arrived, code
+  elseif arrived[2] == 1 then
+    return true, true
+  end
+  local message
+  ok, message, code = pass_gate(conn, full, arrived[1], ms)
+  if ok then
+    return true, false
+  end
+  local sent, gone = write(conn, "EVAL", WITHDRAW, "1", full, format("%d", arrived[1]), session)
+  if sent and gone == 1 then -- It went off between the two.
+    ok, message, code = pass_gate(conn, full, arrived[1], conn.timeout_ms)
+  end
+  if ok then
+    return true, false
+  end
+  return false, message, code
 end
 
 local function bind_gates(state, conn)
@@ -107,7 +145,7 @@ local function bind_gates(state, conn)
   ---@return holdfast.Latch
   function s.latch(name, n)
     local full = check_key(conn, "latch", name)
-    check_count("latch", n, 2, LATCH_MAX)
+    n = check_count("latch", n, 2, LATCH_MAX)
     local gate, first = full .. ":gate", format("%d", n)
     ---@class holdfast.Latch
     local latch = {}
@@ -174,7 +212,7 @@ local function bind_gates(state, conn)
       if not ok then
         return nil, left, code
       end
-      return left and floor(left) or n
+      return left and floor(tonumber(left)) or n
     end
 
     --- Deletes the keys of the latch, which restores the initial count. Clients that are waiting continue to wait.
@@ -198,7 +236,7 @@ local function bind_gates(state, conn)
       return true
     end
 
-    return latch
+    return api.expose(conn, "latch", latch)
   end
 
   --- Creates a handle for a reusable barrier. The barrier blocks clients until `n` of them are waiting, releases them
@@ -216,14 +254,9 @@ local function bind_gates(state, conn)
   ---@return holdfast.Barrier
   function s.barrier(name, n)
     local full = check_key(conn, "barrier", name)
-    check_count("barrier", n, 2, BARRIER_MAX)
+    n = check_count("barrier", n, 2, BARRIER_MAX)
     ---@class holdfast.Barrier
     local barrier = {}
-
-    -- The round's gate has an element for each of them.
-    local function pass_gate(round, ms)
-      return pass(wait(conn, ms, "BLPOP", full .. ":" .. format("%d", round), seconds(ms)))
-    end
 
     --- Waits until `n` clients are waiting. A client that times out no longer counts. A client that dies while it waits
     --- counts until its session expires.
@@ -245,32 +278,12 @@ local function bind_gates(state, conn)
         bad_argument(1, "await", why)
       end
       ms = ms > 0 and ms or 1
-      local ok, arrived, code = write(conn, "HINCRBY", full, "n", "0") -- There is a session then.
-      local session = ok and format("%d", conn.handle:session())
-      if ok then
-        ok, arrived, code = write(conn, "EVAL", ARRIVE, "1", full, format("%d", n), GATE_TTL_S, session)
-      end
-      if not ok then
-        return false, arrived, code
-      elseif arrived[2] == 1 then
-        return true, true
-      end
-      local message
-      ok, message, code = pass_gate(arrived[1], ms)
-      if ok then
-        return true, false
-      end
-      local sent, gone = write(conn, "EVAL", WITHDRAW, "1", full, format("%d", arrived[1]), session)
-      if sent and gone == 1 then -- It went off between the two.
-        ok, message, code = pass_gate(arrived[1], conn.timeout_ms)
-      end
-      if ok then
-        return true, false
-      end
-      return false, message, code
+      return link.with_own_session(conn, function(own)
+        return arrive_and_wait(own, full, n, ms)
+      end)
     end
 
-    return barrier
+    return api.expose(conn, "barrier", barrier)
   end
 end
 

@@ -6,14 +6,17 @@
 -- REENTRANT, which restarts the lease and renews the session, and releases the extra entry. If the grant has expired,
 -- the same request joins the queue again for the rest of the wait.
 --
--- Requests go straight to the handle. Through link.lua they could run on_lost callbacks, or give back the very grant
--- that is being renewed, because it is not in conn.held yet.
-local core = require "state.core"
-local errors = require "state.errors"
+-- Requests go straight to the owner. Through link.lua they could run on_lost callbacks, or give back the very grant
+-- that is being renewed, because it is not in owner.held yet.
+local core = require "state.transport"
+local compat = require "state.compat"
+local integers = require "state.integers"
+local loop = require "state.loop"
+local owners = require "state.owners"
 
 local format, sub = string.format, string.sub
-local insert, unpack = table.insert, table.unpack
-local max, min = math.max, math.min
+local insert, unpack = table.insert, compat.unpack
+local floor, max, min = math.floor, math.max, math.min
 
 local ROUNDS_MAX = 6 -- Requests for one lock. Only a lease shorter than a few commits needs them all.
 local LATE_MS = 50 -- A grant is renewed when this much of its lease, or a tenth, may have passed.
@@ -22,7 +25,7 @@ local REJECTIONS_MAX = 10 -- Requests that end in an unexplained ERR before that
 local REJECTION_PAUSE_MS = 10 -- Upper bound of the random pause after such a request.
 
 -- -> true, token or nil; or false, message, code
-local function request(conn, full, ask, wait_ms, is_renewal)
+local function request(owner, full, ask, wait_ms, is_renewal)
   local words = { unpack(ask.words) }
   if is_renewal and not ask.reentrant then
     insert(words, "REENTRANT")
@@ -34,40 +37,39 @@ local function request(conn, full, ask, wait_ms, is_renewal)
   if wait_ms > 0 then
     insert(words, "WAIT")
     insert(words, format("%d", wait_ms))
-    if not conn.held[full] then
-      conn.handle:on_interrupt("LOCK", "RELEASE", full, "-")
+    if owner.handle and not owner.held[full] and not loop.yields(owner.conn) then
+      owner.handle:on_interrupt("LOCK", "RELEASE", full, "-")
     end
   end
-  return conn.handle:wait(wait_ms, "LOCK", "ACQUIRE", full, "-", unpack(words))
+  return owners.send(owner, "wait", wait_ms, "LOCK", "ACQUIRE", full, "-", unpack(words))
 end
 
 -- As request, until `deadline`. A session that has ended holds nothing and has left the queue, so the request is
 -- repeated with a new session. -> when the last request was sent, and its results
-local function request_until(conn, full, ask, deadline, is_renewal)
-  local sessions_lost = conn.handle:sessions_lost()
+local function request_until(owner, full, ask, deadline, is_renewal)
+  local sessions_lost = owner.handle and owner.handle:sessions_lost()
   while true do
     local sent_ms = core.now_ms()
     local wait_ms = max(deadline - sent_ms, 0)
-    local ok, token, code = request(conn, full, ask, wait_ms, is_renewal)
-    local has_ended = conn.handle:session() == 0 and conn.handle:sessions_lost() > sessions_lost
+    local ok, token, code = request(owner, full, ask, wait_ms, is_renewal)
+    local has_ended = owner.handle and owner.handle:session() == 0 and owner.handle:sessions_lost() > sessions_lost
     if wait_ms == 0 or not has_ended or code ~= "unknown" and code ~= "unavailable" then
       return sent_ms, ok, token, code
     end
-    errors.raise_pending_interrupt()
-    core.pause(REQUEUE_PAUSE_MS)
+    loop.pause(owner.conn, REQUEUE_PAUSE_MS)
   end
 end
 
 -- LOCK ACQUIRE reports a different number of permits with the generic code ERR. This function asks LOCK INFO whether
 -- that was the cause of `reply`. A plain lock has 0 permits.
----@param conn table
+---@param owner holdfast.Owner
 ---@param full string
 ---@param ask table
 ---@param reply string
 ---@return string? message nil if the lock is now free or has the requested number of permits
 ---@return holdfast.Code? code
-local function explain_rejection(conn, full, ask, reply)
-  local ok, info, code = conn.handle:read("LOCK", "INFO", full)
+local function explain_rejection(owner, full, ask, reply)
+  local ok, info, code = owners.send(owner, "read", "LOCK", "INFO", full)
   if code == "denied" then
     return reply, "refused" -- This user cannot check, so assume the usual cause.
   elseif not ok then
@@ -77,14 +79,14 @@ local function explain_rejection(conn, full, ask, reply)
   for i = 1, info and #info or 0, 2 do
     if info[i] == "permits" and info[i + 1] ~= wanted then
       return format("lock '%s' is in use with another number of permits: %d (requested: %d; a plain lock has 0)",
-        sub(full, #conn.prefix + 1), info[i + 1], wanted), "refused"
+        sub(full, #owner.conn.prefix + 1), info[i + 1], wanted), "refused"
     end
   end
 end
 
 -- As request_until, but a different number of permits is "refused". The lock may be freed between the ERR and LOCK
 -- INFO, so an unexplained ERR is retried. The random pause keeps the retries out of step with the other holder.
----@param conn table
+---@param owner holdfast.Owner
 ---@param full string
 ---@param ask table
 ---@param deadline integer
@@ -93,54 +95,53 @@ end
 ---@return boolean ok
 ---@return integer|string|nil token or message
 ---@return holdfast.Code? code
-local function request_explained(conn, full, ask, deadline, is_renewal)
+local function request_explained(owner, full, ask, deadline, is_renewal)
   local rejections = 0
   while true do
-    local sent_ms, ok, reply, code = request_until(conn, full, ask, deadline, is_renewal)
+    local sent_ms, ok, reply, code = request_until(owner, full, ask, deadline, is_renewal)
     if code ~= "protocol" or sub(reply, 1, 4) ~= "ERR " then
       return sent_ms, ok, reply, code
     end
-    local message, cause = explain_rejection(conn, full, ask, reply)
+    local message, cause = explain_rejection(owner, full, ask, reply)
     rejections = rejections + 1
     if message or rejections == REJECTIONS_MAX then
       return sent_ms, false, message or reply, cause or code
     end
-    errors.raise_pending_interrupt()
-    core.pause(REJECTION_PAUSE_MS)
+    loop.pause(owner.conn, REJECTION_PAUSE_MS)
   end
 end
 
 -- Releases one entry of a hold. -> false if the cluster reports that the hold is gone
-local function leave(conn, full, token, outcome)
-  local ok, released = conn.handle:write("LOCK", "RELEASE", full, "-", "TOKEN", format("%d", token))
+local function leave(owner, full, token, outcome)
+  local ok, released = owners.send(owner, "write", "LOCK", "RELEASE", full, "-", "TOKEN", integers.text(token))
   outcome.in_doubt = outcome.in_doubt or not ok
   return not ok or released > 0
 end
 
 -- A renewal takes two commits itself, so it may use more of the lease than a first grant.
-local function is_late(conn, grant)
-  if not conn.handle:alive(grant.session, conn.options.session_ttl_ms // 2) then
+local function is_late(owner, grant)
+  if not owner.handle or not owner.handle:alive(grant.session, floor(owner.conn.options.session_ttl_ms / 2)) then
     return true
   elseif not grant.lease_ms then
     return false
   end
-  local allowed_ms = grant.is_renewed and grant.lease_ms // 4 or min(grant.lease_ms // 10, LATE_MS)
+  local allowed_ms = grant.is_renewed and floor(grant.lease_ms / 4) or min(floor(grant.lease_ms / 10), LATE_MS)
   return core.now_ms() - grant.sent_ms > allowed_ms
 end
 
 -- `new` is the reply to the renewal of `old`. -> the grant that the session now has, or nil
-local function after_renewal(conn, full, old, new, outcome)
-  if new.session ~= old.session or new.token > old.token then
+local function after_renewal(owner, full, old, new, outcome)
+  if new.session ~= old.session or integers.less(old.token, new.token) then
     return new -- The old grant had expired.
   end
-  local is_held = leave(conn, full, new.token, outcome)
+  local is_held = leave(owner, full, new.token, outcome)
   if new.token == old.token then
     new.is_renewed = true
     return is_held and new or nil
   elseif not old.lease_ms then
     return old -- The request entered an older shared hold or permit, but it renewed the session all the same.
   end
-  leave(conn, full, old.token, outcome) -- REENTRANT cannot reach a second shared hold, so request a new one.
+  leave(owner, full, old.token, outcome) -- REENTRANT cannot reach a second shared hold, so request a new one.
   return nil
 end
 
@@ -154,11 +155,11 @@ end
 --   grant          the holdfast.Grant; it may have expired already if the lease is very short
 --   message, code  instead of a grant if a request failed; neither if the lock was not free in time
 --   in_doubt       true if the session may have a hold or a place in the queue besides the grant
-local function obtain(conn, full, ask, lease_of)
+local function obtain(owner, full, ask, lease_of)
   local deadline = core.now_ms() + ask.wait_ms
   local outcome, grant = {}, nil
   for _ = 1, ROUNDS_MAX do
-    local sent_ms, ok, token, code = request_explained(conn, full, ask, deadline, grant ~= nil)
+    local sent_ms, ok, token, code = request_explained(owner, full, ask, deadline, grant ~= nil)
     if not ok then
       outcome.message, outcome.code = token, code
       outcome.in_doubt = outcome.in_doubt or grant ~= nil or code == "unknown"
@@ -166,12 +167,13 @@ local function obtain(conn, full, ask, lease_of)
     elseif not token then
       return outcome
     end
-    local new = { token = token, session = conn.handle:session(), sent_ms = sent_ms, lease_ms = lease_of(token) }
+    local session = owner.handle and owner.handle:session() or 0
+    local new = { token = token, session = session, sent_ms = sent_ms, lease_ms = lease_of(token) }
     if grant then
-      new = after_renewal(conn, full, grant, new, outcome)
+      new = after_renewal(owner, full, grant, new, outcome)
     end
     grant = new
-    if grant and not is_late(conn, grant) then
+    if grant and not is_late(owner, grant) then
       break
     end
   end

@@ -1,9 +1,10 @@
 --- state/keys.lua - many keys at once.
 local check = require "state.check"
+local compat = require "state.compat"
 local link = require "state.link"
 
 local ipairs = ipairs
-local move, sort, unpack = table.move, table.sort, table.unpack
+local move, sort, unpack = compat.move, table.sort, compat.unpack
 local gsub, sub = string.gsub, string.sub
 local check_string, check_glob, check_fence = check.string, check.glob, check.fence
 local read, write, decode = link.read, link.write, link.decode
@@ -63,7 +64,7 @@ end
 -- Read the keys of one piece into `map`, in as many requests as their values need.
 -- -> true; or false, message, code
 local function read_piece(conn, piece, map)
-  local ok, lengths, code = conn.handle:lengths(unpack(piece))
+  local ok, lengths, code = link.lengths(conn, piece)
   if not ok then
     return false, lengths, code
   end

@@ -1,10 +1,13 @@
 --- state/limits.lua - rate limits and circuit breakers that all workers share; each call is one step of the cluster.
+local api = require "state.api"
 local check = require "state.check"
+local compat = require "state.compat"
+local integers = require "state.integers"
 local link = require "state.link"
 
 local ipairs, type = ipairs, type
-local format, math_type = string.format, math.type
-local unpack = table.unpack
+local format = string.format
+local unpack = compat.unpack
 local bad_argument, expected, milliseconds = check.bad_argument, check.expected, check.milliseconds
 local check_key, check_fields, check_fence = check.key, check.fields, check.fence
 local write = link.write
@@ -17,7 +20,7 @@ local CIRCUIT_OPTIONS = { failures = true, window = true, cooldown = true, probe
 local CIRCUIT_MAX = { failures = 1000, probes = 100 }
 
 local function check_count(name, value, n, least, what, most)
-  if math_type(value) ~= "integer" or value < least or value > RATE_MAX then
+  if not integers.whole(value) or value < least or value > RATE_MAX then
     bad_argument(n, name, check.invalid(format("%sinteger from %d to %d", what or "", least, most or RATE_MAX), value))
   end
   return format("%d", value)
@@ -270,7 +273,7 @@ local function bind_limits(state, conn)
       return state_after("RESET", fence)
     end
 
-    return circuit
+    return api.expose(conn, "circuit", circuit)
   end
 end
 

@@ -1,44 +1,77 @@
 --- state/link.lua - the connection under a client: one request and its answer, and writes that depend on a version.
-local core = require "state.core"
-local raise = require("state.check").raise
+local core = require "state.transport"
+local compat = require "state.compat"
+local lock_holds = require "state.holds"
+local integers = require "state.integers"
+local loop = require "state.loop"
+local owners = require "state.owners"
 
-local next, tonumber = next, tonumber
+local next, setmetatable, tonumber, type = next, setmetatable, tonumber, type
 local format, sub = string.format, string.sub
 
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two tries.
 
--- A conn: `options` for core.open, `prefix` before every key, `handle` once open; `closed` for good, if ever.
-local function conn_open(conn)
-  if conn.closed then
-    raise("the client is closed; create a new client with state.connect")
-  end
-  local handle, message = core.open(conn.options)
-  if not handle then
-    return false, message, "unavailable"
-  end
-  conn.handle = handle
-  return true
+-- A conn is the state of a client: see options.lua and owners.lua. `prefix` comes before every key. A conn can also be a
+-- view of a client that adds a `fence` (check.fenced) or an `owner` (through).
+-- In every request, the last argument can be an array of further arguments.
+
+--- A view whose requests use this owner's session.
+---@param conn table
+---@param owner holdfast.Owner
+---@return table conn
+local function through(conn, owner)
+  return setmetatable({ owner = owner }, { __index = conn, __newindex = conn })
 end
 
--- Before each request: open the connection, and see whether locks were lost since the last one (locks.lua).
+-- Before each request: open the connection, and see whether locks were lost since the last one.
 -- -> true; or false, message, code
 local function ready(conn)
-  if not conn.handle then
-    local ok, message, code = conn_open(conn)
+  if not conn.main.handle then
+    local ok, message, code = owners.open_main(conn)
     if not ok then
       return false, message, code
     end
   end
-  conn.notice_losses()
+  local own = conn.main
+  if conn.event_loop then
+    owners.sweep_if_due(conn)
+    own = owners.find(conn)
+  end
+  if own and own.n_held > 0 then
+    lock_holds.notice_losses(own)
+  end
   return true
 end
 
--- What an answer shows: the cluster can be told now what it could not be before (locks.lua).
+-- A reply shows that the cluster is reachable, so the locks in doubt can be released now.
 local function answered(conn, ok, ...)
-  if ok then
-    conn.settle_doubts()
+  if ok and next(conn.main.doubts) then
+    lock_holds.settle_doubts(conn.main)
+  end
+  local own = ok and conn.event_loop and owners.find(conn)
+  if own and own ~= conn.main and next(own.doubts) then
+    owners.using(own, lock_holds.settle_doubts)
   end
   return ok, ...
+end
+
+--- Sends a request that does not wait on purpose.
+---@param conn table
+---@param method string
+---@param ... any
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function send(conn, method, ...)
+  local handle = conn.main.handle
+  if handle and not conn.event_loop then
+    return handle[method](handle, ...)
+  end
+  local arguments = compat.pack(...)
+  local owner = conn.owner or handle and loop.yields(conn) and owners.shared(conn) or conn.main
+  return owners.using(owner, function()
+    return owners.send(owner, method, compat.unpack(arguments, 1, arguments.n))
+  end)
 end
 
 -- -> true, reply; or false, message, code
@@ -47,7 +80,21 @@ local function read(conn, ...)
   if not ok then
     return false, message, code
   end
-  return answered(conn, conn.handle:read(...))
+  return answered(conn, send(conn, "read", ...))
+end
+
+--- Reads the lengths of values in one round trip.
+---@param conn table
+---@param keys string[]
+---@return boolean ok
+---@return integer[]|string lengths or message
+---@return holdfast.Code? code
+local function lengths(conn, keys)
+  local ok, message, code = ready(conn)
+  if not ok then
+    return false, message, code
+  end
+  return send(conn, "lengths", keys)
 end
 
 -- Who lost a lock is told by its name: the node's words are about tokens.
@@ -73,6 +120,10 @@ end
 -- conn.running maps the key of each running `once` step to its job. Notes in the job when that key is written.
 local function note_own_writes(running, command, ...)
   local args = { ... }
+  local more = type(args[#args]) == "table" and table.remove(args)
+  if more then
+    compat.move(more, 1, #more, #args + 1, args)
+  end
   local first, last = key_positions(command, args)
   for i = first, last do
     if running[args[i]] then
@@ -92,28 +143,38 @@ local function write(conn, ...)
   end
   local fence = conn.fence
   if fence then
-    return fence_words(conn, answered(conn, conn.handle:write("GUARD", fence.name, fence.token, ...)))
+    return fence_words(conn, answered(conn, send(conn, "write", "GUARD", fence.name, fence.token, ...)))
   end
-  return answered(conn, conn.handle:write(...))
+  return answered(conn, send(conn, "write", ...))
 end
 
--- As write, for what the cluster may answer only after `ms` milliseconds.
-local function wait(conn, ms, ...)
+--- Calls `body` with a view whose requests use the caller's own session and connection, which no other coroutine needs.
+---@param conn table
+---@param body fun(conn: table): ...
+---@return any ... the results of body; or false, message, code
+local function with_own_session(conn, body)
   local ok, message, code = ready(conn)
   if not ok then
     return false, message, code
   end
-  return conn.handle:wait(ms, ...)
+  return owners.using_own(conn, function(owner)
+    return body(through(conn, owner))
+  end)
 end
 
--- As wait, for what changes nothing.
-local function wait_read(conn, ms, ...)
-  local ok, message, code = ready(conn)
-  if not ok then
-    return false, message, code
+---@param method "wait"|"wait_read"
+---@return fun(conn: table, ms: integer, ...: any): boolean, any, holdfast.Code?
+local function waiting(method)
+  return function(conn, ms, ...)
+    local arguments = compat.pack(...)
+    return with_own_session(conn, function(own)
+      return owners.send(own.owner, method, ms, compat.unpack(arguments, 1, arguments.n))
+    end)
   end
-  return conn.handle:wait_read(ms, ...)
 end
+
+-- As write and read, for a request that the cluster may answer only after `ms` milliseconds.
+local wait, wait_read = waiting("wait"), waiting("wait_read")
 
 -- An answer of VGET -> value; or nil, message, code
 local function decode(answer, key)
@@ -162,7 +223,7 @@ local function write_version(conn, key, version, bytes, kind)
   if version == 0 then
     ok, written, code = write(conn, "VSET", key, bytes, "TYPE", kind, "NX")
   else
-    ok, written, code = write(conn, "VSET", key, bytes, "TYPE", kind, "IFVER", format("%d", version), "KEEPTTL")
+    ok, written, code = write(conn, "VSET", key, bytes, "TYPE", kind, "IFVER", integers.text(version), "KEEPTTL")
   end
   if not ok then
     return false, written, code
@@ -191,7 +252,7 @@ local function change(conn, key, step)
     elseif written then
       return true
     end
-    core.pause(pause)
+    loop.pause(conn, pause)
     pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
   until core.now_ms() >= deadline
   return false, format("update of key '%s' timed out after %d ms: other clients kept changing the key",
@@ -200,7 +261,10 @@ end
 
 return {
   ready = ready,
+  through = through,
+  with_own_session = with_own_session,
   read = read,
+  lengths = lengths,
   write = write,
   wait = wait,
   wait_read = wait_read,

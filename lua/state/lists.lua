@@ -1,5 +1,5 @@
 --- state/lists.lua - JSON arrays, changed at their ends.
-local core = require "state.core"
+local core = require "state.transport"
 local check = require "state.check"
 local link = require "state.link"
 

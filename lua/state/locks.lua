@@ -1,24 +1,30 @@
---- state/locks.lua - locks: taken, held, lost and released.
-local core = require "state.core"
+--- state/locks.lua - acquires and describes locks.
+local core = require "state.transport"
 local check = require "state.check"
+local compat = require "state.compat"
 local errors = require "state.errors"
 local grants = require "state.grants"
+local holds = require "state.holds"
+local integers = require "state.integers"
 local link = require "state.link"
+local lock_objects = require "state.lock_objects"
+local owners = require "state.owners"
+local self_wait = require "state.self_wait"
 
-local ipairs, next, setmetatable, tonumber, tostring, type = ipairs, next, setmetatable, tonumber, tostring, type
-local insert, remove, unpack = table.insert, table.remove, table.unpack
-local huge, min = math.huge, math.min
+local getmetatable, ipairs, tonumber, type = getmetatable, ipairs, tonumber, type
+local unpack, INFINITY = compat.unpack, compat.INFINITY
+local min = math.min
 local format, sub = string.format, string.sub
 local bad_argument, expected, milliseconds = check.bad_argument, check.expected, check.milliseconds
 local check_ttl, check_fields = check.ttl, check.fields
 local check_lock_name, wait_milliseconds = check.lock_name, check.wait_milliseconds
 local fenced = check.fenced
-local on_error = errors.on_error
 local read, read_version, write = link.read, link.read_version, link.write
+local holder_key, release, release_after_error = lock_objects.holder_key, lock_objects.release, lock_objects.release_after_error
 
 local LOCK_TIMEOUT_DEFAULT = 30 -- Seconds.
 local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true }
-local NOT_HELD = "lock not held by this session"
+local NOT_HELD = holds.NOT_HELD
 local EXPIRED = "the lease or the session expired before the lock could be used: "
 
 -- The second argument of lock and try_lock -> what to ask for: { wait_ms =, ttl_ms =, words = }. A number alone means
@@ -32,7 +38,7 @@ local function check_lock_options(name, options, n, alone, wait_default)
     bad_argument(n, name, expected(alone .. " (number) or options (table)", options))
   end
   check_fields(name, options, n, LOCK_OPTIONS)
-  local ask = { words = {}, reentrant = options.reentrant }
+  local ask = { words = {}, reentrant = options.reentrant, shared = options.shared }
   local why
   ask.wait_ms, why = wait_milliseconds(options.wait or options.timeout or wait_default)
   if ask.wait_ms and options.ttl ~= nil then
@@ -49,208 +55,26 @@ local function check_lock_options(name, options, n, alone, wait_default)
   return ask
 end
 
--- conn.doubts lists the names under which the session may hold more than conn.held shows: a request has an unknown
--- outcome, a release failed, or a lock expired by our clock first. The value is the shortest lease of those holds.
-local function add_doubt(conn, full, lease_ms)
-  conn.doubts[full] = min(conn.doubts[full] or huge, lease_ms or huge)
-end
-
--- Releases the holds in doubt, but only while conn.held has no lock of this name: the release names no token. For the
--- same reason it bypasses link.lua, where an on_lost callback could take the lock just before the request is sent.
--- -> true when there was something; or false, message, code
-local function give_back(conn, full)
-  local given = false
-  while conn.handle and conn.doubts[full] and not conn.held[full] do
-    local ok, released, code = conn.handle:write("LOCK", "RELEASE", full, "-")
-    if not ok then
-      return false, released, code
-    elseif released > 0 then
-      given = true
-    else
-      conn.doubts[full] = nil
-    end
-  end
-  if not given then
-    return false, NOT_HELD, "lost"
-  end
-  return true
-end
-
--- Before each lock that is taken, and after each request that the cluster has answered. What one name cannot be rid of,
--- the others need not try.
-local function settle_doubts(conn)
-  for full in next, conn.doubts do
-    local _, _, code = give_back(conn, full)
-    if code and code ~= "lost" then
-      return
-    end
-  end
-end
-
--- Forget a lock of this client.
-local function drop_lock(conn, lock, entry)
-  entry.over, entry.dropped = true, true
-  local held = conn.held[entry.full]
-  for i = #(held or {}), 1, -1 do
-    if held[i] == lock then
-      remove(held, i)
-    end
-  end
-  if held and #held == 0 then
-    conn.held[entry.full] = nil
-  end
-end
-
--- A session that could not be renewed in time may still exist: a renewal may have arrived although its reply did not.
-local function session_may_exist(conn, entry)
-  return conn.handle ~= nil and conn.handle:session() == entry.session
-end
-
--- Forgets a lock that the cluster may still hold for us. It is given back later.
-local function abandon_lock(conn, lock, entry)
-  if session_may_exist(conn, entry) then
-    add_doubt(conn, entry.full, entry.lease_ms)
-  end
-  drop_lock(conn, lock, entry)
-end
-
-local function call_on_lost(lock, entry)
-  for _, fn in ipairs(entry.on_lost) do
-    fn(lock)
-  end
-end
-
--- From here on the lock is not alive. A pinned lock stays in conn.held until it is released, because its function is
--- still running: giving it back would let in another worker that the cluster might have kept out.
-local function lose_lock(conn, lock, entry)
-  if entry.over then
-    return
-  end
-  entry.over = true
-  if not entry.pinned then
-    abandon_lock(conn, lock, entry)
-  end
-  call_on_lost(lock, entry)
-end
-
-local function lease_has_expired(entry)
-  return entry.until_ms ~= nil and core.now_ms() >= entry.until_ms
-end
-
-local function lock_is_alive(conn, entry)
-  return not entry.over and conn.handle ~= nil and conn.handle:alive(entry.session) and not lease_has_expired(entry)
-end
-
--- The keepalive thread cannot run Lua, so each request checks for lost locks. A lock whose session may still exist is
--- given up only if the program learns of it through on_lost. Otherwise the program would carry on without the lock.
-local function notice_losses(conn)
-  local lost = {}
-  for _, held in next, conn.held do
-    for _, lock in ipairs(held) do
-      local entry = conn.entries[lock]
-      if not lock_is_alive(conn, entry)
-        and (entry.on_lost[1] or lease_has_expired(entry) or not session_may_exist(conn, entry)) then
-        insert(lost, lock)
-      end
-    end
-  end
-  for _, lock in ipairs(lost) do
-    lose_lock(conn, lock, conn.entries[lock])
-  end
-end
-
--- Where the name stands that a holder was given (the tool's dialect), as long as it may hold the lock.
-local function holder_key(full)
-  return full .. ":holder"
-end
-
 -- For people: without it they are told of the session.
 local function write_holder(conn, full, lock, ask)
   local bytes, kind = core.encode({ id = ask.holder, token = lock.token })
   write(fenced(conn, "lock", lock), "VSET", holder_key(full), bytes, "TYPE", kind, "PX", ask.ttl_ms)
 end
 
--- Whatever comes of it, the lock is not alive any more. -> true; or false, message, code
-local function release_lock(conn, lock, entry)
-  if not conn.handle then -- The client was closed, and its session with it.
-    lose_lock(conn, lock, entry)
-    drop_lock(conn, lock, entry)
-  end
-  if entry.dropped or entry.releasing then
-    return give_back(conn, entry.full)
-  end
-  local _ <close> = on_error(function()
-    abandon_lock(conn, lock, entry)
-  end)
-  entry.releasing, entry.pinned = true, true
-  if entry.holder then
-    write(fenced(conn, "unlock", lock), "DEL", holder_key(entry.full))
-  end
-  local ok, released, code = write(conn, "LOCK", "RELEASE", entry.full, "-", "TOKEN", format("%d", lock.token))
-  if not ok then
-    abandon_lock(conn, lock, entry)
-    return false, released, code
-  end
-  local was_over = entry.over
-  drop_lock(conn, lock, entry)
-  give_back(conn, entry.full)
-  if released > 0 then
-    return true
-  elseif not was_over then
-    call_on_lost(lock, entry)
-  end
-  return false, NOT_HELD, "lost"
-end
-
 -- The lease of the hold that has this token. A re-entered hold keeps the lease of its first entry, and that entry may be
 -- one in doubt. -> ms; nil without a lease
-local function lease_of(conn, full, token, ask)
-  local ms, is_known = tonumber(ask.ttl_ms) or huge, false
-  for _, lock in ipairs(conn.held[full] or {}) do
-    if lock.token == token then
-      ms, is_known = min(ms, conn.entries[lock].lease_ms or huge), true
+local function lease_of(owner, full, token, ask)
+  local ms, is_known = tonumber(ask.ttl_ms or "") or INFINITY, false
+  for _, hold in ipairs(owner.held[full] or {}) do
+    if hold.token == token then
+      ms, is_known = min(ms, hold.lease_ms or INFINITY), true
     end
   end
   if ask.reentrant and not is_known then
-    ms = min(ms, conn.doubts[full] or huge)
+    ms = min(ms, owner.doubts[full] or INFINITY)
   end
-  return ms ~= huge and ms or nil
+  return ms ~= INFINITY and ms or nil
 end
-
--- Re-entering a hold restarts its lease, for the earlier entries too.
-local function restart_leases(conn, full, grant)
-  for _, lock in ipairs(conn.held[full]) do
-    local entry = conn.entries[lock]
-    if lock.token == grant.token and entry.lease_ms then
-      entry.until_ms = grant.sent_ms + entry.lease_ms
-    end
-  end
-end
-
--- After Ctrl-C the release gets little time. If it fails, the next request or the end of the session frees the lock.
-local function release_after_error(conn, lock, err)
-  local handle = conn.handle
-  if not handle or not errors.is_interrupt(err) then
-    lock.release()
-    return
-  end
-  local _ <close> = on_error(function()
-    handle:set_cleanup(false)
-  end)
-  handle:set_cleanup(true)
-  lock.release()
-  handle:set_cleanup(false)
-end
-
-local conn_of = setmetatable({}, { __mode = "k" }) -- By lock.
-
--- `local lock <close> = state.hold(...)`: it ends with its block, whatever ends that.
-local lock_meta = {
-  __name = "holdfast.Lock",
-  __close = function(lock, err)
-    release_after_error(conn_of[lock], lock, err)
-  end,
-}
 
 ---@class holdfast.LockOptions
 ---@field wait? number seconds to wait for the lock (default: 30, or 0 in `try_lock`)
@@ -266,151 +90,105 @@ local lock_meta = {
 ---@field ttl number seconds until the lease expires, or -1 without a lease
 ---@field waiters integer the number of queued requests
 
-local function lock_new(conn, full, grant, ask)
-  local entry = { full = full, session = grant.session, lease_ms = grant.lease_ms, on_lost = {}, holder = ask.holder }
-  ---@class holdfast.Lock
-  ---@field name string the name of the lock, without the namespace
-  ---@field token integer the fencing token, which is higher than that of every earlier grant of this lock
-  local lock = setmetatable({ name = sub(full, #conn.prefix + 1), token = grant.token }, lock_meta)
-
-  --- Checks whether the lock is certainly still held. The call sends no request, and returns false no later than the
-  --- server's deadline. It does not detect `LOCK BREAK`, and detects `SESSION CLOSE` only at the next renewal of the
-  --- session. Your process can be paused just after the check, so protect writes with `{ lock = lock }` as well.
-  ---
-  --- Returns `true` or `false`.
-  ---
-  --- ```lua
-  --- local lock = assert(state.hold("deploy"))
-  --- print(lock.alive()) --> true
-  --- assert(lock.release())
-  --- print(lock.alive()) --> false
-  --- ```
-  ---@return boolean alive
-  function lock.alive()
-    local alive = lock_is_alive(conn, entry)
-    if not alive then
-      lose_lock(conn, lock, entry)
-    end
-    return alive
-  end
-
-  --- Releases the lock. Treat the lock as released even if the call fails: the client repeats the release after a later
-  --- request, and the lock ends with the session at the latest.
-  ---
-  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
-  ---
-  --- ```lua
-  --- local lock = assert(state.hold("deploy"))
-  --- print(lock.release()) --> true
-  --- print(lock.release()) --> false lock not held by this session lost
-  --- ```
-  ---@return boolean ok
-  ---@return string? message
-  ---@return holdfast.Code? code
-  function lock.release()
-    return release_lock(conn, lock, entry)
-  end
-
-  --- Registers a function to call once if the lock is lost. The function does not interrupt your code. It runs inside
-  --- the first request, `lock.alive()` or `lock.release()` of this client that notices the loss.
-  ---
-  --- Returns nothing.
-  ---
-  --- ```lua
-  --- local lock = assert(state.hold("deploy", { ttl = 600 }))
-  --- lock.on_lost(function(lost)
-  ---   io.stderr:write("lost the lock ", lost.name, "\n")
-  --- end)
-  --- assert(lock.release()) -- A successful release does not call the function.
-  --- ```
-  ---@param fn fun(lock: holdfast.Lock) receives the lock
-  function lock.on_lost(fn)
-    if type(fn) ~= "function" then
-      bad_argument(1, "on_lost", expected("function", fn))
-    end
-    entry.on_lost[#entry.on_lost + 1] = fn
-  end
-
-  conn.entries[lock], conn_of[lock] = entry, conn
-  conn.held[full] = conn.held[full] or {}
-  insert(conn.held[full], lock)
-  restart_leases(conn, full, grant)
-  return lock
-end
-
 -- -> false, message, code
-local function not_granted(conn, full, ask, outcome)
-  local ours = conn.held[full] and ask.words[1] ~= "PERMITS" and " (this client already holds the lock)" or ""
+local function not_granted(owner, full, ask, outcome)
+  local ours = owner.held[full] and not ask.permits and " (this client already holds the lock)" or ""
   if outcome.code then
     return false, outcome.message, outcome.code
   elseif ask.wait_ms > 0 then
     return false, "timeout" .. ours, "timeout"
   end
-  return false, format("lock '%s' is not free%s", sub(full, #conn.prefix + 1), ours), "refused"
+  return false, format("lock '%s' is not free%s", sub(full, #owner.conn.prefix + 1), ours), "refused"
 end
 
--- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
-local function acquire(conn, full, ask)
-  local ok, message, code = link.ready(conn)
-  if not ok then
-    return false, message, code
-  end
-  settle_doubts(conn)
-  local lock
-  local _ <close> = on_error(function(err)
-    add_doubt(conn, full, tonumber(ask.ttl_ms))
-    if lock then
-      release_after_error(conn, lock, err)
-    end
+--- Sets `attempt.lock` as soon as there is a lock, so that the caller can release it after an error.
+---@param owner holdfast.Owner
+---@param full string
+---@param ask table
+---@param attempt { lock: holdfast.Lock? }
+---@return boolean ok
+---@return holdfast.Lock|string lock or message
+---@return holdfast.Code? code
+local function request_lock(owner, full, ask, attempt)
+  local outcome = grants.obtain(owner, full, ask, function(token)
+    return lease_of(owner, full, token, ask)
   end)
-  local outcome = grants.obtain(conn, full, ask, function(token)
-    return lease_of(conn, full, token, ask)
-  end)
-  lock = outcome.grant and lock_new(conn, full, outcome.grant, ask)
+  attempt.lock = outcome.grant and lock_objects.new(owner, full, outcome.grant, ask)
+  local lock = attempt.lock
   if outcome.in_doubt then
-    add_doubt(conn, full, tonumber(ask.ttl_ms))
+    holds.add_doubt(owner, full, tonumber(ask.ttl_ms or ""))
   end
   if not lock then
-    return not_granted(conn, full, ask, outcome)
+    return not_granted(owner, full, ask, outcome)
   elseif ask.holder then
-    write_holder(conn, full, lock, ask)
+    write_holder(owner.conn, full, lock, ask)
   end
   if not lock.alive() then
-    lock.release()
+    release(lock)
     return false, EXPIRED .. lock.name, "lost"
   end
   return true, lock
 end
 
-local function acquire_and_call(conn, full, ask, body)
-  local ok, lock, code
-  local _ <close> = on_error(function(err)
-    if ok then
-      release_after_error(conn, lock, err)
+---@param owner holdfast.Owner
+---@param full string
+---@param ask table
+---@param attempt { lock: holdfast.Lock? }
+---@return boolean ok
+---@return holdfast.Lock|string lock or message
+---@return holdfast.Code? code
+local function acquire_for(owner, full, ask, attempt)
+  holds.settle_doubts(owner)
+  local deadlock = self_wait.explain(owner, full, ask)
+  if deadlock then
+    return false, deadlock, "timeout" -- The result that the wait would have had.
+  end
+  return errors.protect(function()
+    return request_lock(owner, full, ask, attempt)
+  end, function(err)
+    holds.add_doubt(owner, full, tonumber(ask.ttl_ms or ""))
+    if attempt.lock then
+      release_after_error(attempt.lock, err)
+    elseif owner.thread and not errors.is_interrupt(err) then -- The event loop has canceled the wait.
+      holds.give_back(owner, full)
     end
   end)
-  ok, lock, code = acquire(conn, full, ask)
-  if not ok then
-    return nil, lock, code
-  end
-  conn.entries[lock].pinned = true
-  return body(lock)
 end
 
--- Acquires a lock and calls body(lock), which must release it before it returns. If body raises an error, the lock is
--- released and the error goes on. -> what body returns; or nil, message, code
+-- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
+local function acquire(conn, full, ask, attempt)
+  owners.sweep(conn)
+  return link.with_own_session(conn, function(own)
+    return acquire_for(own.owner, full, ask, attempt or {})
+  end)
+end
+
+-- Acquires a lock and calls body(lock), which must call locks.release(lock) before it returns. The lock is also released
+-- if body raises an error, which goes on, or if the coroutine is closed. -> what body returns; or nil, message, code
 local function while_held(conn, full, ask, body)
-  return errors.unwinding(acquire_and_call, conn, full, ask, body)
+  local attempt = {}
+  return errors.protect(function()
+    local ok, lock, code = acquire(conn, full, ask, attempt)
+    if not ok then
+      return nil, lock, code
+    end
+    getmetatable(lock).hold.pinned = true
+    return body(lock)
+  end, function(err)
+    if attempt.lock then
+      release_after_error(attempt.lock, err)
+    end
+  end)
 end
 
 -- What `fn` returns when called with a lock that is released afterwards; or nil, message, code.
 local function run_locked(conn, lock, fn)
   local results = errors.try(fn, lock)
-  local entry = conn.entries[lock]
-  local may_be_lost = not entry.dropped and not lock_is_alive(conn, entry)
-  local released, _, code = lock.release()
+  local hold = getmetatable(lock).hold
+  local may_be_lost = not hold.dropped and not holds.is_alive(hold)
+  local released, _, code = release(lock)
   if not results[1] then
-    return nil, "Function execution failed: " .. tostring(results[2])
+    return nil, errors.failed(conn, results)
   elseif code == "lost" or may_be_lost and not released then
     return nil, format("lock '%s' was lost before the function returned", lock.name), "lost"
   end
@@ -440,7 +218,7 @@ local function lock_state(conn, full)
 end
 
 local function holder_name(holder)
-  return holder.name ~= "" and holder.name or format("session %d", holder.session)
+  return holder.name ~= "" and holder.name or "session " .. integers.text(holder.session)
 end
 
 -- The name it was given, else that of its session.
@@ -470,16 +248,6 @@ end
 local function bind_locks(state, conn)
   ---@class holdfast.State
   local s = state
-  conn.held, conn.doubts = {}, {}
-  conn.entries = setmetatable({}, { __mode = "k" })
-  conn.notice_losses = function()
-    if next(conn.held) then
-      notice_losses(conn)
-    end
-  end
-  conn.settle_doubts = function()
-    settle_doubts(conn)
-  end
 
   --- Acquires a lock if it is free. The call does not wait unless you pass the option `wait`.
   ---
@@ -509,7 +277,8 @@ local function bind_locks(state, conn)
   --- Waits for a lock and acquires it. Waiters receive the lock in the order in which they requested it.
   ---
   --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `timeout` if the wait
-  --- timed out, and `refused` if `wait` is 0 and the lock is not free.
+  --- timed out, and `refused` if `wait` is 0 and the lock is not free. A wait for a lock that the caller itself holds
+  --- fails at once with `timeout`.
   ---
   --- ```text
   --- state.lock(name [, options])
@@ -538,8 +307,8 @@ local function bind_locks(state, conn)
     return acquire(conn, full, ask)
   end
 
-  --- Acquires a lock like `state.lock`, but returns the lock object first. Assign the object to a `<close>` variable
-  --- to release the lock at the end of the block, even after an error.
+  --- Acquires a lock like `state.lock`, but returns the lock object first. In Lua 5.4, assign the object to a `<close>`
+  --- variable to release the lock at the end of the block, even after an error.
   ---
   --- Returns a lock object. On failure, returns `nil, message, code`.
   ---
@@ -565,7 +334,8 @@ local function bind_locks(state, conn)
     return lock
   end
 
-  --- Releases the lock that this client most recently acquired under a name.
+  --- Releases the lock that this client most recently acquired under a name. With an event loop, the call considers only
+  --- the locks of the calling coroutine.
   ---
   --- Returns `true`. If the client holds no such lock, returns `false, "lock not held by this session"` without a
   --- code. On failure, returns `false, message, code`, as `lock.release` does.
@@ -588,14 +358,17 @@ local function bind_locks(state, conn)
     if holder ~= nil and type(holder) ~= "string" then
       bad_argument(2, "unlock", expected("holder (string)", holder))
     end
-    local held = conn.held[full]
-    local lock = held and held[#held]
-    if not lock and conn.doubts[full] then
-      return give_back(conn, full)
-    elseif not lock or holder and conn.entries[lock].holder ~= holder then
+    local owner = owners.find(conn)
+    local held = owner and owner.held[full]
+    local hold = held and held[#held]
+    if owner and not hold and owner.doubts[full] then
+      return owners.using(owner, function()
+        return holds.give_back(owner, full)
+      end)
+    elseif not hold or holder and hold.ask.holder ~= holder then
       return false, NOT_HELD
     end
-    return lock.release()
+    return release(hold.lock)
   end
 
   --- Waits for a lock, calls a function, and releases the lock. The lock provides mutual exclusion among all clients
@@ -634,12 +407,12 @@ local function bind_locks(state, conn)
   --- Checks whether any client holds a lock. If the lock has several holders, the call reports the first.
   ---
   --- Returns `true`, the holder's name and the fencing token, or `false` if the lock is free. The holder's name is
-  --- that of its session, which consists of the host name and the process ID. On failure, returns
+  --- the option `name` of its client, or the host name and the process ID. On failure, returns
   --- `false, message, code`.
   ---
   --- ```lua
   --- print(state.is_locked("deploy")) --> false
-  --- local lock <close> = assert(state.hold("deploy"))
+  --- local lock = assert(state.hold("deploy"))
   --- local locked, _, token = state.is_locked("deploy")
   --- print(locked, token == lock.token) --> true true
   --- ```
@@ -664,7 +437,7 @@ local function bind_locks(state, conn)
   --- `nil, message, code`.
   ---
   --- ```lua
-  --- local lock <close> = assert(state.hold("deploy"))
+  --- local lock = assert(state.hold("deploy"))
   --- local info = assert(state.lock_info("deploy"))
   --- print(info.token == lock.token, info.ttl, info.waiters) --> true -1 0
   --- ```
@@ -696,6 +469,7 @@ return {
   NOT_HELD = NOT_HELD,
   EXPIRED = EXPIRED,
   acquire = acquire,
+  release = release,
   while_held = while_held,
   lock_state = lock_state,
   holder_name = holder_name,

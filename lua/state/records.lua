@@ -4,13 +4,14 @@
 -- JSON cannot express is wrapped: { ["holdfast.result"] = its serialization }. Further results are in a second key,
 -- together with a copy of the first key's bytes. They count only while that copy matches, because any client may
 -- overwrite or delete the first key without knowing of the second.
-local core = require "state.core"
+local core = require "state.transport"
+local compat = require "state.compat"
 local link = require "state.link"
 local serial = require "state.serial"
 
 local next, rawget, type = next, rawget, type
 local char, gsub, sub = string.char, string.gsub, string.sub
-local move, pack, unpack = table.move, table.pack, table.unpack
+local move, pack, unpack = compat.move, compat.pack, compat.unpack
 local read, write = link.read, link.write
 
 local WRAPPER = "holdfast.result"
@@ -19,7 +20,8 @@ local REST_SUFFIX = ":holdfast.results"
 -- JSON strings are UTF-8, so the wrapper holds each byte as the code point of the same number.
 local TO_UTF8, FROM_UTF8 = {}, {}
 for byte = 128, 255 do
-  TO_UTF8[char(byte)], FROM_UTF8[utf8.char(byte)] = utf8.char(byte), char(byte)
+  local encoded = char(192 + math.floor(byte / 64), 128 + byte % 64)
+  TO_UTF8[char(byte)], FROM_UTF8[encoded] = encoded, char(byte)
 end
 
 -- KEYS: the key, the second key. ARGV: the second key's bytes or "", "NX" or "", then the arguments of the key's VSET.

@@ -4,15 +4,18 @@
 -- find its record. If the first holder dies, its session expires and the next holder runs the function. The record is
 -- written under the lock's fencing token, so a worker that lost the lock cannot overwrite a newer record. For `once`
 -- the first record wins: a worker that lost the lock still writes its record, but no worker replaces one.
-local core = require "state.core"
+local core = require "state.transport"
 local check = require "state.check"
+local compat = require "state.compat"
 local errors = require "state.errors"
 local link = require "state.link"
 local locks = require "state.locks"
+local loop = require "state.loop"
+local owners = require "state.owners"
 local records = require "state.records"
 
-local setmetatable, tonumber, tostring, type = setmetatable, tonumber, tostring, type
-local pack, unpack = table.pack, table.unpack
+local tonumber, tostring, type = tonumber, tostring, type
+local pack, unpack = compat.pack, compat.unpack
 local format = string.format
 local max = math.max
 local bad_argument, expected, check_key, check_ttl = check.bad_argument, check.expected, check.key, check.ttl
@@ -57,10 +60,10 @@ end
 
 -- Calls the function. An error, or a first result of nil or false, is a failure.
 -- -> packed results; or nil, reason, code
-local function run(job, lock)
+local function run(conn, job, lock)
   local got = errors.try(job.fn, lock)
   if not got[1] then
-    return nil, "Function execution failed: " .. tostring(got[2])
+    return nil, errors.failed(conn, got)
   elseif got.n == 1 and job.is_once then
     return pack(true)
   elseif got[2] then
@@ -119,8 +122,7 @@ local function store(conn, job, lock, how)
           job.record_ms, written)
         return false, message, maybe_written and "unknown" or code
       end
-      errors.raise_pending_interrupt()
-      core.pause(RETRY_PAUSE_MS)
+      loop.pause(conn, RETRY_PAUSE_MS)
     elseif not fall_back(job, how, code) then
       return false, written, code
     end
@@ -139,10 +141,11 @@ local function compute(conn, job, lock, replaces_rest)
   local ok, message, code
   if not results then
     conn.running[job.full] = job.is_once and job or nil
-    local _ <close> = setmetatable({}, { __close = function()
+    results, message, code = errors.finally(function()
+      return run(conn, job, lock)
+    end, function()
       conn.running[job.full] = nil
-    end })
-    results, message, code = run(job, lock)
+    end)
     if not results then
       return nil, message, code
     elseif job.is_once then
@@ -162,7 +165,7 @@ local function compute(conn, job, lock, replaces_rest)
 end
 
 local function failures_of(conn)
-  return conn.handle and conn.handle:failures() or 0
+  return owners.count(conn, "failures")
 end
 
 -- As records.load, for the holder of the lock. An outage may have cost the former holder its lock while its step went
@@ -176,8 +179,7 @@ local function load_after_grace(conn, job)
     if not ok or results or core.now_ms() >= deadline then
       return ok, results, detail
     end
-    errors.raise_pending_interrupt()
-    core.pause(RETRY_PAUSE_MS)
+    loop.pause(conn, RETRY_PAUSE_MS)
   end
 end
 
@@ -212,7 +214,7 @@ local function results_of(conn, job)
   while not results do
     results, ran, code = locks.while_held(conn, job.full, { wait_ms = wait_ms, words = {} }, function(lock)
       local got = pack(load_or_compute(conn, job, lock))
-      lock.release()
+      locks.release(lock)
       return unpack(got, 1, 3)
     end)
     wait_ms = max(deadline - core.now_ms(), 0)

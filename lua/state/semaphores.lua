@@ -1,10 +1,11 @@
 --- state/semaphores.lua - locks that several may hold.
-local core = require "state.core"
+local core = require "state.transport"
+local api = require "state.api"
 local check = require "state.check"
 local locks = require "state.locks"
+local loop = require "state.loop"
 
 local format = string.format
-local math_type = math.type
 local bad_argument, check_lock_name, wait_milliseconds = check.bad_argument, check.lock_name, check.wait_milliseconds
 
 local acquire, LOCK_TIMEOUT_DEFAULT = locks.acquire, locks.LOCK_TIMEOUT_DEFAULT
@@ -13,10 +14,7 @@ local PERMITS_MAX = 1000000
 local OTHER_PERMITS_MS = 200 -- Longest pause before a lock with another number is asked for again.
 
 local function check_permits(name, permits, n, max)
-  if math_type(permits) ~= "integer" or permits < 1 or permits > max then
-    bad_argument(n, name, check.invalid(format("permits: integer from 1 to %d", max), permits))
-  end
-  return permits
+  return check.integer(name, permits, n, 1, max, "permits: ")
 end
 
 local function bind_semaphores(state, conn)
@@ -41,7 +39,7 @@ local function bind_semaphores(state, conn)
   ---@return holdfast.Semaphore
   function s.semaphore(name, permits)
     local full = check_lock_name(conn, "semaphore", name)
-    check_permits("semaphore", permits, 2, PERMITS_MAX)
+    permits = check_permits("semaphore", permits, 2, PERMITS_MAX)
     ---@class holdfast.Semaphore
     local semaphore = {}
 
@@ -53,10 +51,11 @@ local function bind_semaphores(state, conn)
       local ok, lock, code
       repeat
         local left = deadline - core.now_ms()
-        ok, lock, code = acquire(conn, full, { wait_ms = left > 0 and left or 0, words = words, permits = permits })
+        local ask = { wait_ms = left > 0 and left or 0, words = words, permits = permits, count = n }
+        ok, lock, code = acquire(conn, full, ask)
         local other = code == "refused" and left > 0
         if other then
-          core.pause(left < OTHER_PERMITS_MS and left or OTHER_PERMITS_MS)
+          loop.pause(conn, left < OTHER_PERMITS_MS and left or OTHER_PERMITS_MS)
         end
       until not other
       return ok, lock, code
@@ -119,7 +118,7 @@ local function bind_semaphores(state, conn)
       return s.unlock(name)
     end
 
-    return semaphore
+    return api.expose(conn, "semaphore", semaphore)
   end
 end
 

@@ -7,12 +7,13 @@
 ---     sN;BYTES             a string of N bytes
 ---     { KEY VALUE ... }    a table; it opens with [ if it is marked as a JSON array
 ---     rN;                  the Nth table of this text again
-local core = require "state.core"
+local core = require "state.transport"
+local float_bits = require "state.float_bits"
+local integers = require "state.integers"
 
-local getmetatable, next, tonumber, type = getmetatable, next, tonumber, type
+local getmetatable, next, type = getmetatable, next, type
 local concat = table.concat
-local format, match, pack, sub, unpack = string.format, string.match, string.pack, string.sub, string.unpack
-local math_type = math.type
+local format, match, sub = string.format, string.match, string.sub
 
 local DEPTH_MAX = 1000 -- Tables inside tables.
 local TOO_DEEP = format("tables nested more than %d levels deep", DEPTH_MAX)
@@ -28,10 +29,10 @@ end
 local function scalar_text(value)
   if type(value) == "string" then
     return format("s%d;", #value) .. value
-  elseif math_type(value) == "integer" then
-    return format("i%d;", value)
-  elseif math_type(value) == "float" then
-    return format("d%d;", (unpack("<i8", pack("<d", value))))
+  elseif integers.is_integer(value) then
+    return "i" .. integers.text(value) .. ";"
+  elseif type(value) == "number" then
+    return "d" .. integers.text(float_bits.to_integer(value)) .. ";"
   end
   return value == nil and "n" or value == true and "t" or value == false and "f" or "z"
 end
@@ -41,7 +42,7 @@ local function put(out, value, depth)
   if not is_storable(value, depth) then
     out.left_out = out.left_out or type(value) == "table" and TOO_DEEP or "a " .. type(value)
     out[#out + 1] = "n"
-  elseif type(value) ~= "table" then
+  elseif type(value) ~= "table" or value == core.null or integers.is_big(value) then
     out[#out + 1] = scalar_text(value)
   elseif out.ids[value] then
     out[#out + 1] = format("r%d;", out.ids[value])
@@ -49,7 +50,7 @@ local function put(out, value, depth)
     out.n_tables = out.n_tables + 1
     out.ids[value] = out.n_tables
     out[#out + 1] = getmetatable(value) == LIST_META and "[" or "{"
-    for key, item in next, value do
+    for key, item in next, value, nil do
       put(out, key, depth + 1)
       put(out, item, depth + 1)
     end
@@ -95,14 +96,14 @@ function take(input, at, depth)
     return take_table(input, at + 1, tag == "[" and core.list({}) or {}, depth)
   end
   local digits, after = match(input.text, "^(%-?%d+);()", at + 1)
-  local n = digits and tonumber(digits)
-  if not n or math_type(n) ~= "integer" then
+  local n = digits and integers.from_text(digits)
+  if not n then
     return nil
   elseif tag == "i" then
     return after, n
   elseif tag == "d" then
-    return after, (unpack("<d", pack("<i8", n)))
-  elseif tag == "s" and n >= 0 and n <= #input.text - after + 1 then
+    return after, float_bits.to_float(n)
+  elseif tag == "s" and type(n) == "number" and n >= 0 and n <= #input.text - after + 1 then
     return after + n, sub(input.text, after, after + n - 1)
   elseif tag == "r" and input.tables[n] then
     return after, input.tables[n]
@@ -114,8 +115,10 @@ end
 local function decode(text)
   local input, values, at = { text = text, tables = {} }, { n = 0 }, 1
   while at and at <= #text do
+    local after, value = take(input, at, 0)
     values.n = values.n + 1
-    at, values[values.n] = take(input, at, 0)
+    values[values.n] = value
+    at = after
   end
   return at and values
 end

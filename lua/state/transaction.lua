@@ -6,15 +6,19 @@
 --
 -- The reads of one run happen at different times, so together they may show a state that never existed. No outcome of a
 -- run reaches the caller before its reads are validated: not a result, not an abort and not an error.
-local core = require "state.core"
+local core = require "state.transport"
+local api = require "state.api"
 local check = require "state.check"
+local compat = require "state.compat"
 local errors = require "state.errors"
+local integers = require "state.integers"
 local link = require "state.link"
+local loop = require "state.loop"
+local raising = require "state.raising"
 
-local error, ipairs, next, tonumber, tostring, type = error, ipairs, next, tonumber, tostring, type
-local insert, move, sort, unpack = table.insert, table.move, table.sort, table.unpack
+local error, ipairs, next, tostring, type = error, ipairs, next, tostring, type
+local insert, move, sort, unpack = table.insert, compat.move, table.sort, compat.unpack
 local find, format = string.find, string.format
-local math_type = math.type
 local bad_argument, expected, check_key, check_value = check.bad_argument, check.expected, check.key, check.value
 local check_ttl, check_delta = check.ttl, check.delta
 local read, write, read_version = link.read, link.write, link.read_version
@@ -43,10 +47,31 @@ return 1]]
 -- What VINCR takes a value for: decimal text counts, as an integer only where it is written as one. nil: no number
 local function number_of(value)
   if type(value) ~= "string" then
-    return value == nil and 0 or math_type(value) and value
+    return value == nil and 0 or (type(value) == "number" or integers.is_big(value)) and value
   end
-  local number = find(value, "^[%d.eE+-]+$") and tonumber(value)
-  return number and (tostring(number) == value and number or number + 0.0)
+  local integer = integers.from_text(value)
+  if integer and integers.text(integer) == value then
+    return integer
+  end
+  local number = find(value, "^[%d.eE+-]+$") and compat.number(value)
+  return number and number + 0.0
+end
+
+---@param n number|holdfast.BigInteger
+---@return number
+local function to_float(n)
+  return type(n) == "table" and compat.number(n.text) or n --[[@as number]]
+end
+
+---@param a number|holdfast.BigInteger
+---@param b number|holdfast.BigInteger
+---@return number|holdfast.BigInteger|nil sum nil on overflow
+local function sum_of(a, b)
+  if integers.is_integer(a) and integers.is_integer(b) then
+    return integers.add(a, b)
+  end
+  local sum = to_float(a) + to_float(b)
+  return sum - sum == 0 and sum or nil
 end
 
 -- A run of the function. `seen`: full key -> { version =, value = }; `queued`: full key -> { bytes =, words =, value =
@@ -92,7 +117,6 @@ local function tx_new(conn)
 
   ---@class holdfast.Transaction
   local tx = {}
-  t.tx = tx
 
   --- Reads a key. The result reflects the earlier writes of this transaction.
   ---
@@ -187,14 +211,14 @@ local function tx_new(conn)
       give_up(format("key '%s' does not contain a number", key), "wrong_type")
     end
     local text = value_of(full)
-    if type(text) == "string" and find(text, "^-?%d+$") and math_type(tonumber(text)) == "float" then
+    if type(text) == "string" and find(text, "^-?%d+$") and not integers.from_text(text) then
       give_up(format("the integer in key '%s' does not fit in 64 bits", key), "refused")
     end
-    local new = old + by
-    local bytes, kind = core.encode(new)
-    if by ~= 0 and (by > 0) ~= (new > old) and math_type(new) == "integer" or new ~= new or new - new ~= 0 then
-      give_up(format("adding %s to key '%s' would overflow", by, key), "refused")
+    local new = sum_of(old, by)
+    if not new then
+      give_up(format("adding %s to key '%s' would overflow", tostring(by), key), "refused")
     end
+    local bytes, kind = core.encode(new)
     local before = t.queued[full]
     queue(full, new, bytes, kind, unpack(before and before.options or { "KEEPTTL" }))
     return new
@@ -214,6 +238,7 @@ local function tx_new(conn)
     give_up(message == nil and "the transaction was aborted" or tostring(message), "refused")
   end
 
+  t.tx = api.expose(conn, "tx", tx)
   return t
 end
 
@@ -232,12 +257,12 @@ end
 -- -> the words of EVAL after the script
 local function commit_words(t)
   local keys, args, writes = {}, {}, {}
-  for full, seen in next, t.seen do
+  for full, seen in next, t.seen, nil do
     args[#args + 1] = full -- Not among KEYS, which a user must be allowed to write.
-    args[#args + 1] = format("%d", seen.version)
+    args[#args + 1] = integers.text(seen.version)
   end
-  insert(args, 1, format("%d", #args // 2))
-  for _, queued in next, t.queued do
+  insert(args, 1, format("%d", #args / 2))
+  for _, queued in next, t.queued, nil do
     writes[#writes + 1] = queued
   end
   sort(writes, function(a, b)
@@ -257,9 +282,9 @@ local function commit(conn, t)
   end
   local ok, done, code
   if next(t.queued) then
-    ok, done, code = write(conn, "EVAL", SCRIPT, unpack(commit_words(t)))
+    ok, done, code = write(conn, "EVAL", SCRIPT, commit_words(t))
   else
-    ok, done, code = read(conn, "EVAL_RO", SCRIPT, unpack(commit_words(t)))
+    ok, done, code = read(conn, "EVAL_RO", SCRIPT, commit_words(t))
   end
   if not ok then
     return false, done, code
@@ -285,7 +310,8 @@ local function run(conn, through, fn)
   elseif t.failure then
     return { false, t.failure[1], t.failure[2], n = 3 }
   elseif not results[1] then
-    error(results[2], 0)
+    errors.failed(conn, results)
+    raising.throw(results[2])
   end
   return results
 end
@@ -330,7 +356,7 @@ local function bind_transaction(state, conn)
       if results then
         return unpack(results, 1, results.n)
       end
-      core.pause(pause)
+      loop.pause(conn, pause)
       pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
     until core.now_ms() >= deadline
     return false, "transaction timed out: other clients kept changing the keys that it read", "timeout"

@@ -1,8 +1,9 @@
 --- state/values.lua - values by their keys: set, get, delete, exists.
 local check = require "state.check"
+local compat = require "state.compat"
 local link = require "state.link"
 
-local format, unpack = string.format, table.unpack
+local format, unpack = string.format, compat.unpack
 local tostring, type = tostring, type
 local check_key, check_value, check_ttl, check_set_options = check.key, check.value, check.ttl, check.set_options
 local check_fence, fenced = check.fence, check.fenced
@@ -27,6 +28,7 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---@field if_absent? boolean write only if the key does not exist
 ---@field if_present? boolean write only if the key exists
 ---@field if_version? integer write only if the key has this version; 0 means that the key must not exist
+---@field ephemeral? boolean delete the key when the client's session ends; needs feature level 3
 ---@field lock? holdfast.Lock write only while this lock is held
 
 ---@class holdfast.Fence
@@ -81,6 +83,9 @@ local function bind_values(state, conn)
 
   --- Stores a value under a key. The key loses its previous TTL unless you give a new one.
   ---
+  --- An ephemeral key is deleted when the client closes or its session expires, for example after a crash. The client
+  --- does not write the key again in a new session.
+  ---
   --- Returns `true`. On failure, returns `false, message, code`. The code is `refused` if a condition is not met.
   ---
   --- ```lua
@@ -103,6 +108,10 @@ local function bind_values(state, conn)
     local through = conn
     if type(options) == "table" then
       through = fenced(conn, "set", options.lock, 3)
+      if options.ephemeral then
+        conn.has_session_keys = true
+        through = link.through(through, conn.main) -- The key belongs to the client, even in a coroutine.
+      end
     end
     return store(through, full, bytes, kind, words)
   end

@@ -2,9 +2,11 @@
 -- A look reads the key, with its type; when that is not what is waited for, WAITFOR answers as soon as the key has a
 -- newer version, and the next look follows. A node that is cut off from the others hears of no change: so one WAITFOR
 -- lasts WAITFOR_MS_MAX at most, and the look behind it finds a node that hears.
-local core = require "state.core"
+local core = require "state.transport"
 local check = require "state.check"
+local integers = require "state.integers"
 local link = require "state.link"
+local loop = require "state.loop"
 
 local type = type
 local format = string.format
@@ -26,14 +28,14 @@ local function wanted(value)
     return nil, value == nil and "value or function expected, got nil" or kind
   end
   return function(found, answer)
-    return holds(found, answer, bytes, kind)
+    return type(value) == "number" and found == value or holds(found, answer, bytes, kind)
   end
 end
 
 -- -> true when it is time for another look; or false, message, code
 local function sleep_until_newer(conn, full, version, ms)
   ms = ms < WAITFOR_MS_MAX and ms or WAITFOR_MS_MAX
-  local ok, message, code = wait_read(conn, ms, "WAITFOR", full, "VERSION", format("%d", version), "TIMEOUT",
+  local ok, message, code = wait_read(conn, ms, "WAITFOR", full, "VERSION", integers.text(version), "TIMEOUT",
     format("%d", ms))
   if not ok and code ~= "unavailable" then -- Whether the cluster is there at all, the look finds out.
     return false, message, code
@@ -49,7 +51,8 @@ local function bind_waiting(state, conn)
   --- the key changes. If the key changes twice in quick succession, the client may see only the second value. Use
   --- `state.watch` to receive every change.
   ---
-  --- Values are compared as in `state.compare_swap`. A predicate runs in your process, once for each version that the
+  --- Values are compared as in `state.compare_swap`, except that the integer 5 equals the float 5.0. A predicate
+  --- runs in your process, once for each version that the
   --- client reads. It is never called for a missing key.
   ---
   --- Returns the value. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out.
@@ -94,6 +97,22 @@ local function bind_waiting(state, conn)
         return nil, message, code
       end
     end
+  end
+
+  --- Pauses the caller. With an event loop, other coroutines run meanwhile.
+  ---
+  --- Returns nothing. The call sends no request.
+  ---
+  --- ```lua
+  --- state.sleep(0.01)
+  --- ```
+  ---@param seconds number from 0 to 86,400
+  function s.sleep(seconds)
+    local ms, why = wait_milliseconds(seconds)
+    if not ms then
+      bad_argument(1, "sleep", why)
+    end
+    loop.sleep(conn, ms)
   end
 end
 

@@ -1,13 +1,14 @@
 --- state/watching.lua - every change of keys below a prefix, in order.
 -- HISTORY answers from the node that is asked. One that is cut off from the others hears of nothing: so a question lasts
 -- BLOCK_MS_MAX at most, and after an empty answer a read finds a node that hears.
-local core = require "state.core"
+local core = require "state.transport"
 local check = require "state.check"
+local integers = require "state.integers"
 local link = require "state.link"
+local owners = require "state.owners"
 
 local ipairs, type = ipairs, type
 local format, sub = string.format, string.sub
-local math_type = math.type
 local bad_argument, expected, check_fields, check_string = check.bad_argument, check.expected, check.fields, check.string
 local wait_milliseconds = check.wait_milliseconds
 local read, wait_read = link.read, link.wait_read
@@ -28,7 +29,7 @@ local WATCH_OPTIONS = { from = true, timeout = true }
 local function watch_options(options)
   local from = options.from
   local ms, why
-  if from ~= nil and (math_type(from) ~= "integer" or from < 0) then
+  if from ~= nil and not check.version(from) then
     return nil, nil, check.invalid("from: non-negative integer", from)
   end
   if options.timeout ~= nil then
@@ -37,7 +38,7 @@ local function watch_options(options)
       return nil, nil, "timeout: " .. why
     end
   end
-  return from, ms
+  return check.version(from), ms
 end
 
 -- The changes from version `next` on, waiting for them up to `ms`. -> true, changes, next; or false, message, code
@@ -45,17 +46,17 @@ local function changes_from(conn, prefix, next, ms)
   local ok, answer, code
   if ms > 0 then
     ms = ms < BLOCK_MS_MAX and ms or BLOCK_MS_MAX
-    ok, answer, code = wait_read(conn, ms, "HISTORY", prefix, "FROM", format("%d", next), "BLOCK", format("%d", ms))
+    ok, answer, code = wait_read(conn, ms, "HISTORY", prefix, "FROM", integers.text(next), "BLOCK", format("%d", ms))
   else
-    ok, answer, code = read(conn, "HISTORY", prefix, "FROM", format("%d", next))
+    ok, answer, code = read(conn, "HISTORY", prefix, "FROM", integers.text(next))
   end
   if not ok then
     return false, answer, code
   end
   local before = conn.watched_replacements
-  conn.watched_replacements = conn.handle:replacements()
-  if next > 0 and before and before ~= conn.watched_replacements then
-    return false, format("version %d is from a cluster that was replaced; read the keys again", next - 1), "refused"
+  conn.watched_replacements = owners.count(conn, "replacements")
+  if next ~= 0 and before and before ~= conn.watched_replacements then
+    return false, format("version %s is from a cluster that was replaced; read the keys again", integers.text(next - 1)), "refused"
   end
   return true, answer[1], answer[2]
 end
@@ -126,7 +127,7 @@ local function bind_watching(state, conn)
         end
       end
       if not ok then
-        return nil, changes, after, next > 0 and next - 1 or nil
+        return nil, changes, after, next ~= 0 and next - 1 or nil
       end
       local last = hand_out(conn, changes, fn)
       if last then

@@ -90,6 +90,6 @@ def read_file(path: Path, module: Module) -> None:
 
 def read_module(directory: Path) -> Module:
     module = Module()
-    for path in [directory / "state.lua", *sorted(directory.glob("state/*.lua"))]:
+    for path in [directory / "holdfast.lua", *sorted(directory.glob("state/*.lua"))]:
         read_file(path, module)
     return module

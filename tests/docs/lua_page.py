@@ -2,7 +2,7 @@
 
 lua_annotations.py describes the annotations. A line of the template can be one of these directives:
 
-    {{conventions}}      the Markdown sections at the top of lua/state.lua
+    {{conventions}}      the Markdown sections at the top of lua/holdfast.lua
     {{codes}}            the table of error codes
     {{calls NAME...}}    these functions
     {{files FILE...}}    the current functions of these files that no {{calls}} names
@@ -127,7 +127,7 @@ class Page:
 
 
 def conventions() -> str:
-    header = (TOP / "lua" / "state.lua").read_text(encoding="utf-8").partition("\n\n")[0]
+    header = (TOP / "lua" / "holdfast.lua").read_text(encoding="utf-8").partition("\n\n")[0]
     text = re.sub(r"^-- ?", "", header, flags=re.MULTILINE)
     return reflow(text[text.index("## "):])
 

@@ -1,0 +1,179 @@
+--- holdfast.lua - `require "holdfast"`, or `require "state"`: the Lua client of a Holdfast cluster.
+--
+--     local state = require "state"
+--     assert(state.set("last_version", "v1.2.3"))
+--     local n = assert(state.increment("workers_completed"))
+--
+-- Each function is documented where it is defined, in state/. tests/docs/lua_page.py generates docs/reference/lua.md
+-- from those annotations and from the sections below.
+--
+-- ## Conventions
+--
+-- ### Errors
+--
+-- Invalid arguments raise an error such as `bad argument #1 to 'get' (...)`, and nothing is written.
+--
+-- Network and cluster errors are returned as three values: a failure value, a message and an error code. The failure
+-- value is `nil` or `false`, so `assert` works, except in `append`, `list_push`, `list_length`, `get_ttl` and `flag`.
+-- Some functions also return `nil` or `false` as an ordinary result. Check the code to distinguish the two cases. A
+-- missing key, for example, has a message but no code. Decide by the code, because messages can change.
+--
+-- If your own function raises an error, `transaction`, `atomic_update`, `wait` and `watch` propagate the error.
+-- `with_lock`, `once` and `cached` release their lock and return `nil, "Function execution failed: ..."` without a
+-- code. Ctrl-C is never turned into a result: these three functions release the lock and raise the interrupt again.
+--
+-- ### Raising failures
+--
+-- With `state.configure({ raise = true })` or `HOLDFAST_RAISE=1`, a call raises every failure that it would have
+-- returned with a code. A script that checks no results then stops at its first failure. Results without a code, such
+-- as a missing key, are still returned. So is `refused` from `try_lock`, `try_acquire` and a conditional `set`.
+--
+-- The error is an object with the fields `code`, `message` and `traceback`, and `tostring` describes it. If your function
+-- raises an error in `with_lock`, `once`, `cached` or `transaction`, the code is `failed`, `cause` is the value that
+-- you raised, and `traceback` shows where. An error object passes through these functions unchanged. An error from
+-- `watch` has the field `resume_version`. Invalid arguments still raise a string.
+--
+-- ### Sessions and retries
+--
+-- A client opens a session at its first write, and a background thread renews the session. Locks belong to the session.
+-- The client closes the session, and so releases its locks, when the program ends or calls `os.exit()`. After a crash,
+-- the locks are released when the session expires. A forked child opens its own session.
+--
+-- The client finds the leader and retries each request until its `timeout` expires. Every write carries a sequence
+-- number, so a retried write is applied only once. Reads and writes are linearizable.
+--
+-- `atomic_update`, `changed`, `list_push` and `list_pop` read a key and write it only if it is unchanged. After a
+-- conflict they retry until `timeout` expires.
+--
+-- ### Keys and durations
+--
+-- A key is a non-empty string of up to 64 KiB. The name of a lock, a semaphore or an election can have up to 512 bytes.
+-- Both limits include the namespace. A number is converted to a string, as by the `..` operator. Lock names are
+-- separate from keys, so a lock and a key can have the same name.
+--
+-- Durations are in seconds. They may have a fraction, and are rounded to milliseconds. A wait can last up to 86,400
+-- seconds, and a TTL up to 100 years.
+--
+-- ### Fenced writes
+--
+-- A parameter named `fence` accepts the table `{ lock = lock }`, where `lock` is a lock object of the same client.
+-- `set` and `compare_swap` accept `lock` among their options. The cluster applies a fenced write only while the lock is
+-- held. Otherwise the call fails with the code `lost`, however long the worker was paused.
+--
+-- ## Value types
+--
+-- A value keeps its Lua type.
+--
+-- | Lua type | What other clients read with `GET` |
+-- | --- | --- |
+-- | string | the same bytes, which need not be UTF-8 |
+-- | integer | decimal text |
+-- | float | decimal text that converts back to the same float |
+-- | boolean | `true` or `false` |
+-- | table | JSON: an object with sorted keys, or an array |
+--
+-- A table must have either string keys or consecutive integer keys from 1, and can be nested 128 levels deep. Its
+-- strings must be valid UTF-8. Metatables are not stored. Storing nil, a function, a thread or a userdata raises an
+-- error. So does a table that contains a function, a thread, a userdata, NaN, infinity or a cycle. A JSON `null` inside
+-- a table is read and written as `state.null`.
+--
+-- A value that another client wrote with `SET` has no type. It is read as a number if the text is exactly how this
+-- client would store that number, and as a string otherwise: `2.1` is a float, but `1.10` and `true` are strings.
+-- `wait`, `changed` and `compare_swap` treat such a value as equal to any value with the same text. A string that was
+-- stored from Lua always remains a string.
+--
+-- ### Integers
+--
+-- Lua 5.3 and 5.4 have 64-bit integers, as the cluster does. Lua 5.1, LuaJIT and gopher-lua have only floats. There:
+--
+-- - A whole number from -2^53 to 2^53 is stored as an integer, and any other number as a float. The float `5.0` that
+--   Lua 5.4 stored is read as `5`, and is stored back as an integer.
+-- - An integer beyond that range is never rounded. A value, a counter, a version or a fencing token is then a **big
+--   integer**: an object that supports `tostring`, `..`, `+`, `-`, and comparison with another big integer. Other
+--   arithmetic raises an error. You can store a big integer, also inside a table, and pass it as a key, a version or an
+--   increment. `state.integer` makes one from text.
+-- - `increment` and `decrement` raise an error for a plain number beyond that range.
+
+local core = require "state.transport"
+local api = require "state.api"
+local client_options = require "state.options"
+
+local ipairs, setmetatable = ipairs, setmetatable
+
+-- Each page adds its calls to a client.
+local PAGES = {
+  "values",
+  "changes",
+  "counters",
+  "lists",
+  "ttl",
+  "waiting",
+  "watching",
+  "keys",
+  "transaction",
+  "locks",
+  "semaphores",
+  "elections",
+  "gates",
+  "limits",
+  "results",
+  "client",
+}
+
+local binds = {}
+for i, page in ipairs(PAGES) do
+  binds[i] = require("state." .. page).bind
+end
+
+---@param state table
+---@param conn table
+---@return holdfast.State
+local function bind(state, conn)
+  for _, bind_page in ipairs(binds) do
+    bind_page(state, conn)
+  end
+  state.null = core.null
+  return api.expose(conn, "state", state)
+end
+
+-- `local s <close> = state.connect{}` works too.
+local client_meta = {
+  __name = "holdfast.State",
+  __close = function(client)
+    client.close()
+  end,
+}
+
+---@class holdfast.State
+local module = {}
+
+---@type string
+module._VERSION = require "state.version"
+
+---@type "native"|"bridge"
+module._TRANSPORT = core.name
+
+--- Creates a client with its own options, connection and session. The client has the same functions as the module,
+--- except `connect`. It connects at its first call. Close it with `client.close()`, or in Lua 5.4 assign it to a
+--- `<close>` variable. The client does not inherit options from `state.configure`.
+---
+--- Returns the client. Invalid options raise an error.
+---
+--- ```lua
+--- local client = state.connect({ namespace = "billing", timeout = 30 })
+--- assert(client.set("currency", "EUR")) -- Writes the key billing:currency.
+--- print(client.get("currency")) --> EUR
+--- client.close()
+--- ```
+---@param options? holdfast.Options
+---@return holdfast.State client
+function module.connect(options)
+  local conn = client_options.conn_new(client_options.check("connect", options))
+  conn.main.handle = client_options.open("connect", conn.settings)
+  return setmetatable(bind({}, conn), client_meta)
+end
+
+local module_conn = client_options.conn_new({})
+module_conn.reopens = true
+
+return bind(module, module_conn)

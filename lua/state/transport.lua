@@ -1,0 +1,25 @@
+--- state/transport.lua - chooses how the client reaches the cluster: through the C module `state.core` if it loads, and
+--- otherwise through a `holdfast bridge` process. Both have the same interface.
+local integers = require "state.integers"
+
+---@return table core
+local function choose()
+  local wanted = os.getenv("HOLDFAST_TRANSPORT") or ""
+  if wanted == "native" then
+    return (require "state.core")
+  elseif wanted == "" then
+    local is_loaded, native = pcall(require, "state.core")
+    if is_loaded then
+      return native
+    end
+  elseif wanted ~= "bridge" then
+    error(string.format("HOLDFAST_TRANSPORT: 'native' or 'bridge' expected, got '%s'", wanted), 0)
+  end
+  return (require "state.transport.bridge")
+end
+
+local core = choose()
+if not integers.ARE_NATIVE then
+  core.use_big_integers(integers.meta)
+end
+return core
