@@ -43,6 +43,11 @@ install(DIRECTORY ../docs/ TYPE DOC)
 # The annotations stand in the Lua files themselves.
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME lua-holdfast)
 install(TARGETS state_core DESTINATION ${CMAKE_INSTALL_LIBDIR}/lua/5.4/state)
-install(FILES ../lua/state.lua DESTINATION ${CMAKE_INSTALL_DATADIR}/lua/5.4)
-install(DIRECTORY ../lua/state DESTINATION ${CMAKE_INSTALL_DATADIR}/lua/5.4)
+foreach(lua 5.1 5.3 5.4) # A version without the C module uses the bridge.
+  if(TARGET state_core_${lua})
+    install(TARGETS state_core_${lua} DESTINATION ${CMAKE_INSTALL_LIBDIR}/lua/${lua}/state)
+  endif()
+  install(FILES ../lua/holdfast.lua ../lua/state.lua DESTINATION ${CMAKE_INSTALL_DATADIR}/lua/${lua})
+  install(DIRECTORY ../lua/state DESTINATION ${CMAKE_INSTALL_DATADIR}/lua/${lua})
+endforeach()
 install(DIRECTORY ../lua/examples DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/lua-holdfast)

@@ -1,4 +1,4 @@
--- luarocks --lua-version 5.4 make lua/holdfast-state-scm-1.rockspec, at the root of the tree.
+-- luarocks --lua-version 5.4 make lua/holdfast-state-scm-1.rockspec, at the root of the tree. Also for 5.1 and 5.3.
 -- deploy/rockspec makes that of a release of it, with a source and a tag, for luarocks install.
 rockspec_format = "3.0"
 package = "holdfast-state"
@@ -9,13 +9,13 @@ source = {
 description = {
   summary = "Keys and values that workers on many machines share: the Lua client of a Holdfast cluster",
   detailed = [[
-    require "state" gives values that keep their Lua type, counters, lists, compare-and-swap and time to live,
+    require "holdfast" gives values that keep their Lua type, counters, lists, compare-and-swap and time to live,
     linearizable across machines. Needs libjansson and OpenSSL 3 (Debian: libjansson-dev, libssl-dev).
   ]],
   license = "MIT",
 }
 dependencies = {
-  "lua ~> 5.4",
+  "lua >= 5.1, ~= 5.2, < 5.5",
 }
 external_dependencies = {
   JANSSON = { header = "jansson.h", library = "jansson" },

@@ -9,6 +9,8 @@ from cluster import BUILD, HOLDFAST, TOP, Cluster, expect
 from help_pages import command_pages, read_page
 from stock import read, write
 
+INTERPRETERS = {"5.1": ("lua5.1", "luajit"), "5.3": ("lua5.3",), "5.4": ("lua5.4",)}
+
 
 def run(c: Cluster, *line: str, cwd: str = "", **variables: str) -> str:
     done = subprocess.run(line, cwd=cwd or c.dir, env=dict(os.environ, HOME=c.dir, HOLDFAST_NODES=c.addresses(), **variables),
@@ -23,10 +25,22 @@ def find(root: str, end: str) -> str:
     return found[0]
 
 
-def check_client(c: Cluster, root: str) -> None:
-    said = run(c, "lua5.4", "-e", 'local s = require "state"; print(s._VERSION, s.connect{timeout = 60}.set("k", {1}))',
-               LUA_PATH=find(root, "share/lua/5.4") + "/?.lua", LUA_CPATH=find(root, "5.4/state/core.so").replace("state/core", "?"))
-    expect(said.split() == [c.nodes[0].info()["holdfast_version"], "true"], "the client said %s", said)
+def sources(directory: str, extension: str) -> set[str]:
+    """The client's files in a directory, by their relative paths."""
+    return {path for path in glob.glob("**/*" + extension, root_dir=directory, recursive=True) if not path.startswith("examples/")}
+
+
+def check_client(c: Cluster, root: str, version: str) -> None:
+    """The installation has every Lua file, and works in each interpreter of that Lua version with both transports."""
+    shared = find(root, "share/lua/" + version)
+    difference = sources(shared, ".lua") ^ sources(TOP + "/lua", ".lua")
+    expect(not difference, "%s differs from lua/ in %s", shared, difference)
+    program = """local s = require "holdfast"
+        print(s._VERSION, s == require "state", require("state.transport").name, s.connect{timeout = 60}.set("k", {1}))"""
+    for interpreter in INTERPRETERS[version]:
+        for transport, cpath in (("native", find(root, version + "/state/core.so").replace("state/core", "?")), ("bridge", root + "/?.so")):
+            said = run(c, interpreter, "-e", program, LUA_PATH=shared + "/?.lua", LUA_CPATH=cpath, HOLDFAST_PROGRAM=HOLDFAST, HOLDFAST_TRANSPORT="")
+            expect(said.split() == [c.nodes[0].info()["holdfast_version"], "true", transport, "true"], "%s printed %s", interpreter, said)
 
 
 def check_manual(c: Cluster, page: str, helps: str) -> None:
@@ -44,7 +58,8 @@ def test_cmake_install() -> None:
     with Cluster(1) as c:
         root = c.dir + "/root"
         run(c, "cmake", "--install", BUILD, DESTDIR=root)
-        check_client(c, root)
+        for version in INTERPRETERS:
+            check_client(c, root, version)
         daemon, settings = re.search(r"ExecStart=(\S+) --config (\S+)", read(find(root, "holdfast.service")).decode()).groups()
         run(c, root + daemon, "--config", root + settings, "--check")
         expect(b"holdfast-%i.conf" in read(find(root, "holdfast@.service")), "the settings of an instance")
@@ -58,6 +73,14 @@ def test_cmake_install() -> None:
         write(root + settings, b"node_id = 7\n")
         run(c, "cmake", "--install", BUILD, DESTDIR=root)
         expect(read(root + settings) == b"node_id = 7\n", "the settings were overwritten")
+
+
+def test_the_rockspec_lists_every_file() -> None:
+    rockspec = read(TOP + "/lua/holdfast-state-scm-1.rockspec").decode()
+    expected = ['"lua/%s"' % path for path in sources(TOP + "/lua", ".c")]
+    expected += ['["%s"] = "lua/%s"' % (path[:-4].replace("/", "."), path) for path in sources(TOP + "/lua", ".lua")]
+    missing = sorted(entry for entry in expected if entry not in rockspec)
+    expect(not missing, "the rockspec lacks %s", ", ".join(missing))
 
 
 def test_luarocks() -> None:
@@ -74,7 +97,9 @@ def test_luarocks() -> None:
         run(c, "git", "tag", tag, cwd=source)
         spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).strip()
         run(c, *luarocks, c.dir + "/installed", "install", spec, "CFLAGS=-fPIC")
-        run(c, *luarocks, c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CFLAGS=-fPIC", cwd=source)
+        for version in INTERPRETERS:
+            run(c, "luarocks", "--lua-version", version, "--tree", c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CFLAGS=-fPIC", cwd=source)
         shutil.rmtree(source)
-        check_client(c, c.dir + "/installed")
-        check_client(c, c.dir + "/made")
+        check_client(c, c.dir + "/installed", "5.4")
+        for version in INTERPRETERS:
+            check_client(c, c.dir + "/made", version)

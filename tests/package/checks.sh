@@ -3,6 +3,9 @@
 set -Eeuo pipefail
 trap 'echo "FAIL line $LINENO: $BASH_COMMAND"' ERR
 
+# shellcheck disable=SC2034
+LUAS=(lua5.1 lua5.3 lua5.4 luajit)
+
 fails() { ! "$@"; }
 says() { grep -E -- "$1" < <("${@:2}" 2>&1 || true); }
 ask() { holdfast --timeout 2m "$@"; }

@@ -10,10 +10,12 @@ if grep -q bookworm /etc/os-release; then
     apt-get update
     get libraft0/bookworm-backports
 fi
-get /new/*.deb lua5.4
+get /new/*.deb "${LUAS[@]}"
 version=$(dpkg-query -W -f '${source:Upstream-Version}' holdfast)
 [ "$(holdfastd --version), $(holdfast --version)" = "holdfastd $version, holdfast $version" ]
-[ "$(lua5.4 -e 'print(require("state")._VERSION)')" = "$version" ]
+for lua in "${LUAS[@]}"; do
+    [ "$(HOLDFAST_TRANSPORT=native "$lua" -e 'print(require("holdfast")._VERSION)')" = "$version" ]
+done
 fails command -v cc
 # The package has the entire manual, including subdirectories and images, and the unit refers to a page that exists.
 diff -r --exclude=copyright /src/docs /usr/share/doc/holdfast

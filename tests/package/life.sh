@@ -9,7 +9,7 @@ start() {
     pids[$1]=$!
 }
 stop() { kill "${pids[$1]}" && wait "${pids[$1]}"; }
-count() { lua5.4 -e 'print(require("state").connect{timeout = 120}.increment("n"))'; }
+count() { "${1:-lua5.4}" -e 'print(require("state").connect{timeout = 120}.increment("n"))'; }
 
 for n in 1 2 3; do
     settings $n >/tmp/$n.conf
@@ -29,11 +29,18 @@ for n in 1 2 3; do
 done
 eventually says "ok +versions +$(holdfast --version | cut -d ' ' -f 2)$" holdfast check
 eventually holdfast check
+expected=4
+for lua in "${LUAS[@]}"; do
+    for transport in native bridge; do
+        expected=$((expected + 1))
+        [ "$(HOLDFAST_TRANSPORT=$transport count "$lua")" = $expected ]
+    done
+done
 for n in 1 2 3; do stop $n; done
 
 dpkg --remove holdfast lua-holdfast
 [ ! -e /usr/bin/holdfastd ]
 [ -e /etc/holdfast/holdfast.conf ]
 dpkg --purge holdfast lua-holdfast
-fails says . find /etc /usr -name '*holdfast*' -o -path '*/lua/5.4/state*'
+fails says . find /etc /usr -name '*holdfast*' -o -path '*/lua/5.?/state*'
 [ -s /var/lib/holdfast-1/state.db ]
