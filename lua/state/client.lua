@@ -98,7 +98,7 @@ local function bind_client(state, conn)
   --- assert(state.set("id", state.integer("9007199254740993")))
   --- print(tostring(state.increment("id"))) --> 9007199254740994
   --- ```
-  ---@param text string
+  ---@param text string decimal digits, with an optional minus sign
   ---@return integer
   function s.integer(text)
     local n = type(text) == "string" and integers.from_text(text)

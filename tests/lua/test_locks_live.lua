@@ -43,7 +43,8 @@ return {
     check.returns({ nil, "Function execution failed: no luck", n = 2 }, got, message)
     check.returns({ false }, a.is_locked("with"))
     a.lock("with")
-    local itself = "timeout (this client already holds the lock)"
+    local itself = "this client already holds the lock 'with', so waiting for it would deadlock; release it first, "
+      .. "or configure event_loop if another coroutine holds it"
     check.returns({ nil, itself, "timeout", n = 3 }, a.with_lock("with", error, 0.05))
     a.unlock("with")
     check.returns({ nil, "lock 'with' was lost before the function returned", "lost", n = 3 }, a.with_lock("with", "me", 0.2, function(lock)
