@@ -10,9 +10,10 @@
 local core = require "state.transport"
 local float_bits = require "state.float_bits"
 local integers = require "state.integers"
+local pieces = require "state.transport.pieces"
 
 local getmetatable, next, type = getmetatable, next, type
-local concat = table.concat
+local remove = table.remove
 local format, match, sub = string.format, string.match, string.sub
 
 local DEPTH_MAX = 1000 -- Tables inside tables.
@@ -37,9 +38,11 @@ local function scalar_text(value)
   return value == nil and "n" or value == true and "t" or value == false and "f" or "z"
 end
 
--- `out` collects the pieces of text. `out.ids` numbers the tables written so far, from 1.
-local function put(out, value, depth)
-  if not is_storable(value, depth) then
+--- Writes a value. Of a new table it writes only the opening, and adds the table's keys and values to `out.open`.
+---@param out table the pieces of text; `out.ids` numbers the tables written so far, from 1
+---@param value any
+local function put(out, value)
+  if not is_storable(value, #out.open) then
     out.left_out = out.left_out or type(value) == "table" and TOO_DEEP or "a " .. type(value)
     out[#out + 1] = "n"
   elseif type(value) ~= "table" or value == core.null or integers.is_big(value) then
@@ -50,50 +53,55 @@ local function put(out, value, depth)
     out.n_tables = out.n_tables + 1
     out.ids[value] = out.n_tables
     out[#out + 1] = getmetatable(value) == LIST_META and "[" or "{"
+    local contents = { n_written = 0 }
     for key, item in next, value, nil do
-      put(out, key, depth + 1)
-      put(out, item, depth + 1)
+      contents[#contents + 1] = key
+      contents[#contents + 1] = item
     end
-    out[#out + 1] = "}"
+    out.open[#out.open + 1] = contents
+  end
+end
+
+--- Writes the rest of the open tables. Nothing here recurses, because gopher-lua allows only 256 nested calls.
+---@param out table
+local function finish_tables(out)
+  while out.open[1] do
+    local contents = out.open[#out.open]
+    if contents.n_written < #contents then
+      contents.n_written = contents.n_written + 1
+      put(out, contents[contents.n_written])
+    else
+      out[#out + 1] = "}"
+      remove(out.open)
+    end
   end
 end
 
 -- Serializes values[1] to values[values.n]. Functions, threads and userdata become nil.
 -- -> text, and a phrase for the first thing that was left out, if any
 local function encode(values)
-  local out = { ids = {}, n_tables = 0 }
+  local out = { ids = {}, n_tables = 0, open = {} }
   for i = 1, values.n do
-    put(out, values[i], 0)
+    put(out, values[i])
+    finish_tables(out)
   end
-  return concat(out), out.left_out
+  return pieces.join(out, #out), out.left_out
 end
 
-local take
-
-local function take_table(input, at, into, depth)
-  input.tables[#input.tables + 1] = into
-  while sub(input.text, at, at) ~= "}" do
-    local key, item
-    at, key = take(input, at, depth + 1)
-    if at then
-      at, item = take(input, at, depth + 1)
-    end
-    if not at then
-      return nil
-    elseif key ~= nil and key == key then
-      into[key] = item
-    end
-  end
-  return at + 1, into
-end
-
--- -> the position after the value at `at`, the value; nil if the text is malformed
-function take(input, at, depth)
+--- Reads the value at `at`. Of a new table it reads only the opening, and adds the table to `input.open`.
+---@param input table
+---@param at integer
+---@return integer? after the position after what was read; nil if the text is malformed
+---@return any value
+local function take(input, at)
   local tag = sub(input.text, at, at)
   if tag == "n" or CONSTANTS[tag] ~= nil then
     return at + 1, CONSTANTS[tag]
-  elseif (tag == "{" or tag == "[") and depth < DEPTH_MAX then
-    return take_table(input, at + 1, tag == "[" and core.list({}) or {}, depth)
+  elseif (tag == "{" or tag == "[") and #input.open < DEPTH_MAX then
+    local into = tag == "[" and core.list({}) or {}
+    input.tables[#input.tables + 1] = into
+    input.open[#input.open + 1] = { into = into, has_key = false }
+    return at + 1, into
   end
   local digits, after = match(input.text, "^(%-?%d+);()", at + 1)
   local n = digits and integers.from_text(digits)
@@ -111,16 +119,40 @@ function take(input, at, depth)
   return nil
 end
 
+--- Adds the next key or value to an open table.
+---@param parent table an item of `input.open`
+---@param value any
+local function add_to(parent, value)
+  if not parent.has_key then
+    parent.key = value
+  elseif parent.key ~= nil and parent.key == parent.key then
+    parent.into[parent.key] = value
+  end
+  parent.has_key = not parent.has_key
+end
+
 -- -> the values, with their count in `n`; nil if the text is malformed
 local function decode(text)
-  local input, values, at = { text = text, tables = {} }, { n = 0 }, 1
-  while at and at <= #text do
-    local after, value = take(input, at, 0)
-    values.n = values.n + 1
-    values[values.n] = value
-    at = after
+  local input, values, at = { text = text, tables = {}, open = {} }, { n = 0 }, 1
+  while at <= #text do
+    local parent = input.open[#input.open]
+    if parent and not parent.has_key and sub(text, at, at) == "}" then
+      remove(input.open)
+      at = at + 1
+    else
+      local after, value = take(input, at)
+      if not after then
+        return nil
+      elseif parent then
+        add_to(parent, value)
+      else
+        values.n = values.n + 1
+        values[values.n] = value
+      end
+      at = after
+    end
   end
-  return at and values
+  return not input.open[1] and values or nil
 end
 
 return { encode = encode, decode = decode }

@@ -22,7 +22,19 @@ local function all_bytes()
 end
 
 local function nested(depth)
-  return depth == 0 and "bottom" or { nested(depth - 1) }
+  local value = "bottom"
+  for _ = 1, depth do
+    value = { value }
+  end
+  return value
+end
+
+local function many_binary_strings()
+  local strings = {}
+  for i = 1, 3000 do
+    strings[i] = "\255" .. i
+  end
+  return strings
 end
 
 local RESULTS = {
@@ -30,8 +42,9 @@ local RESULTS = {
   pack(all_bytes()),
   pack({ [all_bytes()] = all_bytes() }),
   pack({ 1, 2, nil, 4, name = "mixed", [0] = 0, [1.5] = true, [false] = false }),
-  pack({ runtime.INFINITY, -runtime.INFINITY, 0 / 0, runtime.NEGATIVE_ZERO, 0.1, context.MIN_INTEGER, require("state").null }),
+  pack({ runtime.INFINITY, -runtime.INFINITY, 0 / 0, runtime.STORED_ZERO, 0.1, context.MIN_INTEGER, require("state").null }),
   pack(nested(150)),
+  pack(many_binary_strings()),
   pack({ ["holdfast.result"] = "i1;" }),
   pack(1, 2, 3),
   pack(true, nil, false, "caf\233", nil),
@@ -65,7 +78,7 @@ return {
     local cases = { -- What the step returns, and what later callers get.
       { pack(print), pack(true, false) },
       { pack({ file = io.stdout, [print] = 1, n = 1 }), pack({ n = 1 }, false) },
-      { pack(1, coroutine.create(print), 3), pack(1, false, nil, 3) },
+      { pack(1, runtime.new_thread(), 3), pack(1, false, nil, 3) },
       { pack(large), pack(true, false) },
       { pack(1, large), pack(1, false) },
     }
