@@ -1,2 +1,3 @@
 --- state.lua - `require "state"` is another name for `require "holdfast"`.
-return (require "holdfast")
+local holdfast = require "holdfast"
+return holdfast

@@ -40,6 +40,14 @@ local function raise_failure(label, ...)
   return ...
 end
 
+--- In gopher-lua, a caller that expects more results than a function returns gets the function's variables instead of
+--- nil. `return ...` does not have this fault.
+---@param ... any
+---@return any ...
+local function all(...)
+  return ...
+end
+
 ---@param conn table
 ---@param public table
 ---@param kind string
@@ -55,7 +63,7 @@ local function wrap(conn, public, kind, name, fn)
     elseif conn.raises then
       return raise_failure(label, fn(...))
     end
-    return fn(...)
+    return all(fn(...))
   end
 end
 

@@ -29,8 +29,11 @@ end
 local function text_of(number)
   if integers.is_integer(number) then
     return integers.text(number)
+  elseif number - number ~= 0 and number == number then
+    return number > 0 and "inf" or "-inf" -- gopher-lua writes "+Inf".
   end
-  return (gsub(integers.ARE_NATIVE and number .. "" or format("%.14g", number), "[^%w+-]+", "."))
+  local text = gsub(integers.ARE_NATIVE and number .. "" or format("%.14g", number), "[^%w+-]+", ".")
+  return text
 end
 
 ---@param value any
@@ -119,7 +122,7 @@ local function milliseconds(seconds)
     return nil, invalid(format("at most %.0f seconds (100 years)", TTL_MAX), seconds)
   end
   local ms = floor(seconds * 1000 + 0.5)
-  return integers.text(ms < 1 and 1 or ms)
+  return integers.text(ms < 1 and 1 or ms), nil
 end
 
 local function check_ttl(name, seconds, n)
@@ -202,15 +205,15 @@ local function set_condition(options)
   if options.if_absent and options.if_present or options.if_version and (options.if_absent or options.if_present) then
     return nil, "use only one of if_absent, if_present and if_version"
   elseif options.if_absent then
-    return { "NX" }
+    return { "NX" }, nil
   elseif options.if_present then
-    return { "XX" }
+    return { "XX" }, nil
   elseif options.if_version == nil then
-    return {}
+    return {}, nil
   elseif not version_of(options.if_version) then
     return nil, invalid("if_version: non-negative integer", options.if_version)
   end
-  return { "IFVER", integers.text(version_of(options.if_version)) }
+  return { "IFVER", integers.text(version_of(options.if_version)) }, nil
 end
 
 -- The third argument of set -> the words of VSET that follow the type.

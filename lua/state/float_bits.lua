@@ -32,7 +32,8 @@ end
 ---@return holdfast.Integer
 local function to_integer(x)
   if integers.ARE_NATIVE then
-    return (unpack("<i8", pack("<d", x)))
+    local bits = unpack("<i8", pack("<d", x))
+    return bits
   end
   local exponent, fraction = fields_of(math.abs(x))
   local high = exponent * HIGH_FRACTION + floor(fraction / WORD)
@@ -46,7 +47,8 @@ end
 ---@return number
 local function to_float(bits)
   if integers.ARE_NATIVE then
-    return (unpack("<d", pack("<i8", bits)))
+    local x = unpack("<d", pack("<i8", bits))
+    return x
   end
   local is_negative = integers.less(bits, 0)
   local digits = "0000000" .. integers.text(is_negative and bits - SIGN_BIT or bits)

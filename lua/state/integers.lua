@@ -164,7 +164,8 @@ end
 ---@param b holdfast.Integer
 ---@return holdfast.Integer
 function meta.__add(a, b)
-  return (in_range(integers.add(a, b)))
+  local sum = in_range(integers.add(a, b))
+  return sum
 end
 
 ---@param a holdfast.Integer
@@ -173,7 +174,8 @@ end
 function meta.__sub(a, b)
   local a_high, a_low = split(a)
   local b_high, b_low = split(b)
-  return (in_range(join(a_high - b_high, a_low - b_low)))
+  local difference = in_range(join(a_high - b_high, a_low - b_low))
+  return difference
 end
 
 ---@param a holdfast.BigInteger

@@ -15,7 +15,8 @@ local KEY_BYTES_PER_PIECE = 4 * 1024 * 1024
 local BYTES_PER_PIECE = 32 * 1024 * 1024 -- What list and get_all ask for in one: nodes and client stop at 64 MiB.
 
 local function glob_escape(text)
-  return (gsub(text, "[*?%[%]\\]", "\\%0"))
+  local escaped = gsub(text, "[*?%[%]\\]", "\\%0")
+  return escaped
 end
 
 -- The keys that match, as the cluster knows them. -> array; or nil, message, code

@@ -67,7 +67,8 @@ local function lease_of(owner, full, token, ask)
   local ms, is_known = tonumber(ask.ttl_ms or "") or INFINITY, false
   for _, hold in ipairs(owner.held[full] or {}) do
     if hold.token == token then
-      ms, is_known = min(ms, hold.lease_ms or INFINITY), true
+      ms = min(ms, hold.lease_ms or INFINITY)
+      is_known = true
     end
   end
   if ask.reentrant and not is_known then

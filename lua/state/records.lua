@@ -44,7 +44,7 @@ end
 local function encode_first(value)
   local bytes, kind = core.encode(value)
   if bytes and not is_wrapper(value) then
-    return bytes, kind
+    return bytes, kind, nil
   end
   local text, left_out = serial.encode(pack(value))
   bytes, kind = core.encode({ [WRAPPER] = gsub(text, "[\128-\255]", TO_UTF8) })
@@ -99,7 +99,9 @@ local function load(conn, full)
   local ok, rows, code = read(conn, "VMGET", full, full .. REST_SUFFIX)
   if code == "denied" then -- The user's permissions may cover the first key only.
     ok, rows, code = read(conn, "VGET", full)
-    rows = ok and { rows } or rows
+    if ok then
+      rows = { rows }
+    end
   end
   if not ok then
     return false, rows, code

@@ -6,7 +6,7 @@ local integers = require "state.integers"
 local function choose()
   local wanted = os.getenv("HOLDFAST_TRANSPORT") or ""
   if wanted == "native" then
-    return (require "state.core")
+    return require "state.core"
   elseif wanted == "" then
     local is_loaded, native = pcall(require, "state.core")
     if is_loaded then
@@ -15,7 +15,7 @@ local function choose()
   elseif wanted ~= "bridge" then
     error(string.format("HOLDFAST_TRANSPORT: 'native' or 'bridge' expected, got '%s'", wanted), 0)
   end
-  return (require "state.transport.bridge")
+  return require "state.transport.bridge"
 end
 
 local core = choose()

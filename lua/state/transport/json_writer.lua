@@ -95,7 +95,7 @@ end
 ---@return string? fault
 local function frame_new(t)
   local names, n_names, n_items, last = {}, 0, 0, 0
-  for key in next, t do
+  for key in next, t, nil do
     if type(key) == "string" then
       n_names = n_names + 1
       names[n_names] = key

@@ -60,7 +60,8 @@ end
 ---@return string
 local function rounded(x, digits)
   if ROUNDS_TIES_UP and match(format("%.60e", x), "^%-?%d%." .. ("%d"):rep(digits - 2) .. "[02468]50*e") then
-    return (gsub(format("%." .. digits + 1 .. "g", x), "5%f[e%z]", ""))
+    local even = gsub(format("%." .. digits + 1 .. "g", x), "5%f[e%z]", "")
+    return even
   end
   local text = format("%." .. digits .. "g", x)
   return find(text, "^[%d.e+%-]*$") and text or (gsub(text, "[^%de+%-]+", "."))

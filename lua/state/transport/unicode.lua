@@ -49,7 +49,9 @@ function unicode.char(code)
   end
   local tail, room = "", 0x40 -- `room` counts the values that fit in the first byte.
   repeat
-    tail, code, room = char(0x80 + code % 0x40) .. tail, floor(code / 0x40), floor(room / 2)
+    tail = char(0x80 + code % 0x40) .. tail
+    code = floor(code / 0x40)
+    room = floor(room / 2)
   until code < room
   return char(0x100 - 2 * room + code) .. tail
 end
