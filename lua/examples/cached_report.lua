@@ -1,9 +1,9 @@
 -- Caches an expensive report for an hour. If several workers need the report at once, one computes
 -- it and the others wait for the result.
 --
--- Usage: lua5.4 cached_report.lua
+-- Usage: lua cached_report.lua
 
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 
 -- Replace this function with your computation. To report a failure, return nil and a reason.
 local function build_report()

@@ -1,10 +1,10 @@
 -- Counts a build and records its duration. Any number of workers can run this program at once
 -- without losing an update.
 --
--- Usage: lua5.4 counters.lua [SECONDS]
+-- Usage: lua counters.lua [SECONDS]
 
 -- The client retries for up to 30 seconds during a failover, and applies each write only once.
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 local seconds = assert(tonumber(arg[1] or 42), "SECONDS must be a number")
 
 local total = assert(state.increment("builds:total"))

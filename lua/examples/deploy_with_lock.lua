@@ -1,15 +1,15 @@
 -- Deploys a version under a fenced lock. Workers take turns, and a worker skips a version that is
 -- already deployed.
 --
--- Usage: lua5.4 deploy_with_lock.lua [VERSION]
+-- Usage: lua deploy_with_lock.lua [VERSION]
 
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 local version = arg[1] or "v1.0.0"
 
 -- Replace this function with your deployment. Send the fencing token to the target system, which
 -- should reject a token that is lower than the highest one it has seen.
 local function roll_out(token)
-  print(string.format("rolling out %s with fencing token %d", version, token))
+  print("rolling out " .. version .. " with fencing token " .. token)
 end
 
 local function deploy(lock)

@@ -1,11 +1,11 @@
 -- Reads, changes and follows feature flags.
 --
--- Usage: lua5.4 feature_flags.lua [show | enable | follow]
+-- Usage: lua feature_flags.lua [show | enable | follow]
 --   show     prints the current settings (default)
 --   enable   turns on the new layout for all workers
 --   follow   prints the settings after each change, until the new layout is on or a minute passes
 
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 
 -- state.flag returns the default if the read fails. A service could log the message and continue.
 local function flag(name, default)
@@ -31,7 +31,7 @@ function commands.enable()
 end
 
 function commands.follow()
-  io.stdout:setvbuf("line")
+  io.stdout:setvbuf("no")
   -- Read the revision before the flags, so that the watch cannot miss a change in between.
   local revision = assert(state.stats()).revision
   if not commands.show() then

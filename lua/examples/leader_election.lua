@@ -1,9 +1,9 @@
 -- Elects one scheduler among several workers. Each worker waits until it is the leader, schedules
 -- one round of work and resigns. If a leader dies, the next candidate takes over.
 --
--- Usage: lua5.4 leader_election.lua [NAME]
+-- Usage: lua leader_election.lua [NAME]
 
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 local name = arg[1] or "worker-1"
 
 local election = state.election("scheduler", name)
@@ -13,7 +13,7 @@ leadership.on_lost(function()
 end)
 
 local leader, epoch = assert(election.leader())
-print(string.format("%s is the leader in epoch %d", leader, epoch))
+print(leader .. " is the leader in epoch " .. epoch)
 
 -- A real scheduler would loop while election.is_leader() is true. The fence makes the cluster
 -- reject the writes of a former leader that has not yet noticed its loss.

@@ -1,8 +1,8 @@
 -- Uses a semaphore to allow at most three downloads at once, across all workers.
 --
--- Usage: lua5.4 limited_downloads.lua [FILE]
+-- Usage: lua limited_downloads.lua [FILE]
 
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 local file = arg[1] or "image.tar"
 
 local slots = state.semaphore("downloads", 3)

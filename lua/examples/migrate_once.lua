@@ -1,9 +1,9 @@
 -- Applies each database migration once, however many workers start at the same time. No worker
 -- continues past a migration until that migration has finished.
 --
--- Usage: lua5.4 migrate_once.lua
+-- Usage: lua migrate_once.lua
 
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 
 -- Replace this function with your migration. It runs again if its worker dies before the result is
 -- recorded, so it should be idempotent.

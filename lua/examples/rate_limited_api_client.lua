@@ -1,11 +1,11 @@
 -- Calls an API under a rate limit and a circuit breaker that all workers share. Together, the
 -- workers make at most 10 calls an hour. After 3 failures, they make no calls for 5 minutes.
 --
--- Usage: lua5.4 rate_limited_api_client.lua [CALLS]
+-- Usage: lua rate_limited_api_client.lua [CALLS]
 -- Set API_FAILS=1 to simulate an outage of the API. The exit status is 1 if a call failed.
 
-local state <close> = require("state").connect({ timeout = 30 })
-local calls = assert(math.tointeger(tonumber(arg[1] or 4)), "CALLS must be an integer")
+local state = require("holdfast").connect({ timeout = 30 })
+local calls = tonumber((assert((arg[1] or "4"):match("^%d+$"), "CALLS must be an integer")))
 local circuit = state.circuit("api:circuit", { failures = 3, window = 300, cooldown = 300 })
 
 -- Replace this function with your request.
@@ -42,4 +42,4 @@ for i = 1, calls do
     all_succeeded = false
   end
 end
-os.exit(all_succeeded)
+os.exit(all_succeeded and 0 or 1)

@@ -4,11 +4,11 @@
 -- A worker holds a job's lock while it works. If the worker dies, its lock is released and another
 -- worker repeats the job. The result of each job is recorded exactly once.
 --
--- Usage: lua5.4 worker_pool.lua [BATCH [JOBS]]
+-- Usage: lua worker_pool.lua [BATCH [JOBS]]
 
-local state <close> = require("state").connect({ timeout = 30 })
+local state = require("holdfast").connect({ timeout = 30 })
 local batch = arg[1] or "batch-1"
-local job_count = assert(math.tointeger(tonumber(arg[2] or 20)), "JOBS must be an integer")
+local job_count = tonumber((assert((arg[2] or "20"):match("^%d+$"), "JOBS must be an integer")))
 
 local PENDING = "jobs:pending" -- A table that maps job IDs to their input.
 
@@ -29,14 +29,8 @@ local function process(input)
   return input * input
 end
 
--- Returns true if this worker completed the job. Waits up to `wait` seconds for the job's lock.
-local function try_job(id, wait)
-  local lock <close>, message, code = state.hold("jobs:" .. id, { wait = wait })
-  if code == "refused" or code == "timeout" then
-    return false -- Another worker is processing the job.
-  end
-  assert(lock, message)
-
+-- Returns true if this worker completed the job.
+local function run_job(id, lock)
   local input = assert(state.get(PENDING, {}))[id]
   if not input then
     return false -- Another worker has completed the job.
@@ -52,6 +46,18 @@ local function try_job(id, wait)
     tx.increment("jobs:done")
   end, { lock = lock }))
   return true
+end
+
+-- Runs the job under its lock. Waits up to `wait` seconds for the lock.
+local function try_job(id, wait)
+  local lock, message, code = state.hold("jobs:" .. id, { wait = wait })
+  if code == "refused" or code == "timeout" then
+    return false -- Another worker is processing the job.
+  end
+  assert(lock, message)
+  local is_completed = run_job(id, lock) -- An error ends the program, which releases the lock.
+  assert(lock.release())
+  return is_completed
 end
 
 assert(state.transaction(submit_batch))
