@@ -54,7 +54,7 @@ end
 
 function commands.KEYS(data)
   local keys = {}
-  for key in next, data.rows do
+  for key in next, data.rows, nil do
     keys[#keys + 1] = key
   end
   return keys

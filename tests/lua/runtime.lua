@@ -26,7 +26,12 @@ runtime.has = {
 }
 
 runtime.INFINITY = 1 / 0 -- In gopher-lua, math.huge is finite.
-runtime.NEGATIVE_ZERO = -1 / runtime.INFINITY -- Lua 5.1 merges the constants 0 and -0.0 of a function.
+runtime.NEGATIVE_ZERO = tonumber("-0.0") -- Lua 5.1 merges the constants 0 and -0.0 of a function.
+runtime.STORED_ZERO = math_type and runtime.NEGATIVE_ZERO or 0 -- Without integers, -0.0 is stored as the integer 0.
+
+function runtime.new_thread()
+  return coroutine.create(function() end) -- Lua 5.1 accepts no C function.
+end
 
 runtime.unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
@@ -59,8 +64,9 @@ end
 
 -- The 64-bit integer with this decimal text. Where Lua has no integers, a large one is a big integer.
 function runtime.integer(text)
-  return (assert(math_type and math_type(tonumber(text)) == "integer" and tonumber(text)
-    or require("state.integers").from_text(text), text))
+  local n = math_type and math_type(tonumber(text)) == "integer" and tonumber(text) or require("state.integers").from_text(text)
+  assert(n, text)
+  return n
 end
 
 -- Is the value an integer? Where Lua has no integers, any whole number is one.

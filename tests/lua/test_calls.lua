@@ -312,6 +312,15 @@ add("missing keys", function()
   check.returns({ nil, n = 1 }, state.atomic_update("k", function() end))
 end)
 
+add("results that a call does not return are nil", function()
+  local state = fake.new()
+  state.set("k", "v")
+  for name, argument in pairs({ get = "k", flag = "missing", exists = "k", keys = "*", list_length = "missing" }) do
+    local _, message, code = state[name](argument)
+    check.equal({ message, code }, {}, name)
+  end
+end)
+
 add("a stored false is a value", function()
   local state = fake.new()
   state.set("k", false)
@@ -377,7 +386,7 @@ add("an error in the function of atomic_update comes out and stores nothing", fu
   local state, wire = fake.new()
   check.raises("mine", state.atomic_update, "k", function() error("mine") end)
   check.raises("bad argument #2 to 'atomic_update' (invalid result of the function: a thread cannot be stored)",
-    state.atomic_update, "k", function() return coroutine.create(print) end)
+    state.atomic_update, "k", function() return runtime.new_thread() end)
   check.equal(wire.calls, { "r VGET k", "r VGET k" })
 end)
 

@@ -22,7 +22,7 @@ local function add(name, fn, needs)
 end
 
 add("values keep their type", function()
-  for _, value in ipairs({ "", "text", "\0\r\n\255", "12", 0, -5, context.MAX_INTEGER, context.MIN_INTEGER, 0.1, 3.0, runtime.NEGATIVE_ZERO,
+  for _, value in ipairs({ "", "text", "\0\r\n\255", "12", 0, -5, context.MAX_INTEGER, context.MIN_INTEGER, 0.1, 3.0, runtime.STORED_ZERO,
     1e22, runtime.INFINITY, true, false, {}, { 1, 2.5, "x", { a = {} } }, { b = 1, a = { true, false } } }) do
     check.returns({ true }, s.set("k", value))
     check.returns({ value }, s.get("k"))
@@ -64,7 +64,7 @@ add("a value past the limit is too large", function()
     check.equal({ ok, code }, { false, "too_large" }, tostring(message))
   end
   check.returns({ false }, s.exists("k"))
-end)
+end, "slow")
 
 add("numbers are keys as their text", function()
   s.set(1, "int")
@@ -175,9 +175,11 @@ add("counters refuse what is no number, and overflow", function()
   check.returns({ context.MAX_INTEGER }, s.get("k"))
   s.set("k", context.MIN_INTEGER)
   check.equal(select(3, s.decrement("k")), "refused")
-  s.set("k", 1.7e308)
-  check.equal(select(3, s.increment("k", 1.7e308)), "refused")
-  check.returns({ 1.7e308 }, s.get("k"))
+  if runtime.has.integers then -- Elsewhere, such an increment is an invalid argument.
+    s.set("k", 1.7e308)
+    check.equal(select(3, s.increment("k", 1.7e308)), "refused")
+    check.returns({ 1.7e308 }, s.get("k"))
+  end
 end)
 
 add("append", function()
@@ -289,7 +291,7 @@ add("more bytes than one reply may have", function()
     check.truthy(map["k" .. i] == large)
   end
   check.equal(map.k11, "small")
-end)
+end, "slow")
 
 add("values of plain clients read as numbers where they are ones", function()
   local namespace = run .. "-plain"

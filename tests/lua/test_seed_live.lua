@@ -50,7 +50,8 @@ add("03 rate limit: ten calls a minute", function(client, namespace)
   local minute, texts
   repeat -- Once more where the minute ended under way.
     client.clear()
-    minute, texts = os.date("%Y%m%d%H%M"), {}
+    minute = os.date("%Y%m%d%H%M")
+    texts = {}
     for i = 1, 12 do
       texts[i] = finish(start(namespace, "", "03_circuit_breaker"))
     end

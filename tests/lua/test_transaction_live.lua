@@ -35,11 +35,11 @@ return {
       for end_name, finish in pairs(ENDS) do
         a.set("a", 1)
         a.delete("b")
-        local runs = 0
+        local count = { runs = 0 } -- In gopher-lua, a caught error can detach a closure from a local variable.
         local ok, result = a.transaction(function(tx)
-          runs = runs + 1
+          count.runs = count.runs + 1
           local first = tx.get("a")
-          if runs == 1 then
+          if count.runs == 1 then
             mover.transaction(function(move)
               move.set("a", 0)
               move.set("b", 1)
@@ -50,7 +50,7 @@ return {
           end
           return "right sum"
         end)
-        check.equal({ ok, result, runs }, { true, "right sum", 2 }, read_name .. ", " .. end_name)
+        check.equal({ ok, result, count.runs }, { true, "right sum", 2 }, read_name .. ", " .. end_name)
       end
     end
   end },

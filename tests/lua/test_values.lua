@@ -105,7 +105,8 @@ return {
   { "floats stay floats, in the shortest text", function()
     stored_as(0.1, "0.1", "float")
     stored_as(3.0, "3", has.integers and "float" or "int")
-    stored_as(runtime.NEGATIVE_ZERO, "-0", "float")
+    check.returns(has.integers and { "-0", "float" } or { "0", "int" }, core.encode(runtime.NEGATIVE_ZERO))
+    check.equal(core.decode("-0", "float"), runtime.NEGATIVE_ZERO)
     stored_as(1e22, "1e+22", "float")
     stored_as(1 / 3, "0.3333333333333333", "float")
     stored_as(0.1 + 0.2, "0.30000000000000004", "float")
@@ -126,7 +127,7 @@ return {
     stored_as({ b = 1, a = { c = {} }, ["a\001"] = 2 }, "{\"a\":{\"c\":{}},\"a\\u0001\":2,\"b\":1}", "json")
     stored_as({ [""] = 1, ["1"] = 2 }, "{\"\":1,\"1\":2}", "json")
     stored_as({ { { 1e100 } } }, "[[[1e+100]]]", "json")
-    stored_as({ runtime.NEGATIVE_ZERO, context.MIN_INTEGER }, "[-0.0,-9223372036854775808]", "json")
+    stored_as({ runtime.STORED_ZERO, context.MIN_INTEGER }, (has.integers and "[-0.0" or "[0") .. ",-9223372036854775808]", "json")
     stored_as({ "a\0b\"\\/\226\128\168\240\159\152\128" }, "[\"a\\u0000b\\\"\\\\/\226\128\168\240\159\152\128\"]", "json")
   end },
   { "equal tables encode alike, however they were made", function()
@@ -152,10 +153,10 @@ return {
   { "what cannot be stored is refused with the reason", function()
     refused(nil, "nil cannot be stored; use delete to remove a key")
     refused(print, "a function cannot be stored")
-    refused(coroutine.create(print), "a thread cannot be stored")
+    refused(runtime.new_thread(), "a thread cannot be stored")
     refused(io.stdout, "a userdata cannot be stored")
     refused({ print }, "the table contains a function, which cannot be stored")
-    refused({ a = { coroutine.create(print) } }, "the table contains a thread, which cannot be stored")
+    refused({ a = { runtime.new_thread() } }, "the table contains a thread, which cannot be stored")
     refused({ io.stdout }, "the table contains a userdata, which cannot be stored")
     refused({ 0 / 0 }, "the table contains NaN, which cannot be stored")
     refused({ x = -runtime.INFINITY }, "the table contains infinity, which cannot be stored")
@@ -192,7 +193,7 @@ return {
       value = { value, value }
     end
     refused(value, "the table is too large as JSON (limit: 64 MiB)")
-  end },
+  end, needs = "slow" },
   { "metamethods are not called", function()
     local value = setmetatable({ a = 1 }, {
       __index = function() error("called") end,
