@@ -45,7 +45,11 @@ local function send(hold, verb, ...)
   else
     conn = link.through(conn, hold.owner)
   end
-  return link.write(conn, "LOCK", verb, hold.full, session, "TOKEN", integers.text(hold.token), ...)
+  local ok, reply, code = link.write(conn, "LOCK", verb, hold.full, session, "TOKEN", integers.text(hold.token), ...)
+  if code == "session_expired" then
+    return true, 0, nil -- The other coroutine's session has ended, and the lock with it.
+  end
+  return ok, reply, code
 end
 
 ---@param hold holdfast.Hold
@@ -226,7 +230,7 @@ local function functions_of(hold)
   ---@return string? message
   ---@return holdfast.Code? code
   function lock.extend(seconds)
-    return extend(hold, check.ttl("extend", seconds, 1))
+    return extend(hold, check.ttl("extend", seconds, 1) --[[@as string]])
   end
 
   --- Registers a function to call once if the lock is lost. The function does not interrupt your code. It runs inside

@@ -190,7 +190,7 @@ local function attach(conn)
   if not handle then
     return nil, message
   end
-  local owner, thread = owner_new(conn.main.conn, handle), threads.current()
+  local owner, thread = owner_new(conn.main.conn, handle), assert(threads.current())
   owner.thread = setmetatable({ thread }, WEAK_VALUES)
   conn.active[owner], conn.owner_of[thread] = true, owner
   return owner
@@ -216,7 +216,9 @@ end
 --- As `using`, with the caller's own owner.
 ---@param conn table
 ---@param body fun(owner: holdfast.Owner): ...
----@return any ... the results of body; or false, message, code
+---@return any result the first result of body, or false
+---@return any result or message
+---@return any ... further results, or code
 function owners.using_own(conn, body)
   local owner, message = owners.find(conn), nil
   if not owner then

@@ -693,6 +693,20 @@ static int session_ended(struct client *c, struct call *call)
     return channel_now_ms() < call->deadline_ms ? 0 : CLIENT_EUNAVAILABLE;
 }
 
+/* A command can name another session, as LOCK RELEASE does, so SESSIONEXPIRED need not be about the client's own. */
+static bool own_session_lives(struct client *c, int64_t deadline_ms)
+{
+    char session[24];
+    const char *const argv[] = {"SESSION", "KEEPALIVE", session};
+    const struct client_request request = {3, argv, NULL};
+    struct resp_value *reply = NULL;
+    struct call call = {.deadline_ms = deadline_ms, .n = 1, .replies = &reply};
+    snprintf(session, sizeof session, "%llu", (unsigned long long)c->session);
+    bool lives = call_many(c, &call, &request) == 0 && reply->type != RESP_ERROR;
+    resp_value_free(reply);
+    return lives;
+}
+
 static int call_once(struct client *c, struct call *call, const struct client_request *request)
 {
     call->is_once = true;
@@ -702,6 +716,8 @@ static int call_once(struct client *c, struct call *call, const struct client_re
             rc = run_once(c, call, request);
         if (rc != 0 || !leader_conn_reply_is(call->replies[0], "SESSIONEXPIRED"))
             return rc;
+        if (own_session_lives(c, call->deadline_ms))
+            return 0;
         rc = session_ended(c, call);
         if (rc != 0)
             return rc;
