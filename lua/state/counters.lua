@@ -5,6 +5,7 @@ local compat = require "state.compat"
 local integers = require "state.integers"
 local link = require "state.link"
 
+local type = type
 local bad_argument, check_key, check_string, check_delta = check.bad_argument, check.key, check.string, check.delta
 local check_fence = check.fence
 local read, write, decode = link.read, link.write, link.decode
@@ -15,23 +16,56 @@ redis.call('HINCRBY', KEYS[1], 'count', 1)
 redis.call('HINCRBYFLOAT', KEYS[1], 'sum', ARGV[1])
 return redis.call('HMGET', KEYS[1], 'count', 'sum')]]
 
+local INCREMENT_OPTIONS = { ttl = true, lock = true }
+
+---@class holdfast.IncrementOptions
+---@field ttl? number seconds until the key expires, if the key has no TTL yet; needs feature level 3
+---@field lock? holdfast.Lock write only while this lock is held
+
+--- Checks the options of increment or decrement, and sends the request.
+---@param conn table
+---@param name string the function
+---@param key holdfast.Key
+---@param full string the key with its namespace
+---@param delta number|holdfast.BigInteger
+---@param options? holdfast.IncrementOptions
+---@return any new
+---@return string? message
+---@return holdfast.Code? code
+local function add(conn, name, key, full, delta, options)
+  local text, kind = core.encode(delta)
+  local words = { "TYPE", kind }
+  if options ~= nil then
+    if type(options) ~= "table" then
+      bad_argument(3, name, check.expected("options (table)", options))
+    end
+    check.fields(name, options, 3, INCREMENT_OPTIONS)
+    conn = check.fenced(conn, name, options.lock, 3)
+    if options.ttl ~= nil then
+      words[3], words[4] = "TTLNX", check.ttl(name, options.ttl, 3)
+    end
+  end
+  local ok, answer, code = write(conn, "VINCR", full, text, words)
+  if code == "wrong_type" then
+    return nil, "key '" .. key .. "' does not contain a number", code
+  elseif code == "protocol" and words[3] then
+    return nil, answer .. " (the option ttl needs a cluster at feature level 3)", code
+  elseif not ok then
+    return nil, answer, code
+  end
+  return decode(answer, key)
+end
+
 local function bind_counters(state, conn)
   ---@class holdfast.State
   local s = state
 
-  local function add(through, key, full, delta)
-    local text, kind = core.encode(delta)
-    local ok, answer, code = write(through, "VINCR", full, text, "TYPE", kind)
-    if code == "wrong_type" then
-      return nil, "key '" .. key .. "' does not contain a number", code
-    elseif not ok then
-      return nil, answer, code
-    end
-    return decode(answer, key)
-  end
-
   --- Atomically adds to a number. A missing key counts as 0, and a numeric string counts as its number. The key keeps
-  --- its TTL.
+  --- its TTL. If the key has none, the option `ttl` sets one in the same step, so a counter for a time window expires
+  --- that long after its first increment.
+  ---
+  --- Where Lua has no integers, a number beyond 2^53 raises an error, because it may have been rounded. Pass such a
+  --- `delta` as a big integer or as a string of digits.
   ---
   --- Returns the new number. On failure, returns `nil, message, code`. The code is `wrong_type` if the value is not a
   --- number, and `refused` if the result would overflow.
@@ -39,17 +73,18 @@ local function bind_counters(state, conn)
   --- ```lua
   --- print(state.increment("builds")) --> 1
   --- print(state.increment("builds", 10)) --> 11
+  --- print(state.increment("logins:ada", 1, { ttl = 60 })) --> 1
   --- ```
   ---@param key holdfast.Key
   ---@param delta? number the amount to add; a float makes the result a float (default: 1)
-  ---@param fence? holdfast.Fence
+  ---@param options? holdfast.IncrementOptions
   ---@return number? new
   ---@return string? message
   ---@return holdfast.Code? code
-  function s.increment(key, delta, fence)
+  function s.increment(key, delta, options)
     local full = check_key(conn, "increment", key)
     local number = check_delta("increment", delta, 2)
-    return add(check_fence(conn, "increment", fence, 3), key, full, number)
+    return add(conn, "increment", key, full, number, options)
   end
 
   --- Older name: use `state.increment`.
@@ -69,17 +104,17 @@ local function bind_counters(state, conn)
   --- ```
   ---@param key holdfast.Key
   ---@param delta? number the amount to subtract (default: 1)
-  ---@param fence? holdfast.Fence
+  ---@param options? holdfast.IncrementOptions
   ---@return number? new
   ---@return string? message
   ---@return holdfast.Code? code
-  function s.decrement(key, delta, fence)
+  function s.decrement(key, delta, options)
     local full = check_key(conn, "decrement", key)
     local number = check_delta("decrement", delta, 2)
     if integers.is_integer(number) and integers.text(number) == "-9223372036854775808" then
       bad_argument(2, "decrement", "math.mininteger cannot be negated; use a larger number")
     end
-    return add(check_fence(conn, "decrement", fence, 3), key, full, -number)
+    return add(conn, "decrement", key, full, -number, options)
   end
 
   --- Atomically appends text to a value. A missing key counts as an empty string. The result is always a string, and
