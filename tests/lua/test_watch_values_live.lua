@@ -1,0 +1,75 @@
+--- test_watch_values_live.lua - watch with values, resuming within a version, and long outages.
+local context = ...
+local check = context.check
+local fake = require "fake"
+local programs = require "programs"
+
+local tests, add = programs.tests(context, "watch-values")
+
+local function now(client)
+  return assert(client.watch("", function() end, { timeout = 0 }))
+end
+
+-- -> the first n changes after a version, and the version to resume from
+local function take(client, n, from, values)
+  local changes = {}
+  local last = assert(client.watch("", function(change)
+    changes[#changes + 1] = { change.event, value = change.value, omitted = change.omitted, more = change.more }
+    return #changes < n
+  end, { from = from, values = values, timeout = 60 }))
+  return changes, last
+end
+
+add("each change has the value of its version, or a reason", function(client, namespace)
+  local start, large = now(client), string.rep("x", 70000)
+  client.set("k", { a = 1 })
+  client.set("k", false)
+  client.delete("k")
+  client.increment("k", 2)
+  context.call("RPUSH", namespace .. ":l", "x")
+  client.set("large", large .. "old")
+  client.set("large", large)
+  check.equal(take(client, 7, start, true), {
+    { "set", value = { a = 1 } }, { "set", value = false }, { "del" }, { "incrby", value = 2 },
+    { "rpush", omitted = "wrong_type" }, { "set", omitted = "too_large" }, { "set", value = large },
+  })
+  check.equal(take(client, 1, start), { { "set" } })
+end)
+
+add("a watch that ends within a version resumes with the rest of it", function(client, namespace)
+  client.set("a", 1)
+  local start = now(client)
+  context.call("RENAME", namespace .. ":a", namespace .. ":b")
+  client.delete("b")
+  local changes, renamed = take(client, 1, start)
+  check.equal(changes, { { "rename_from", more = true } })
+  check.equal({ take(client, 1, renamed, true) }, { { { "rename_to", value = 1 } }, renamed })
+  check.equal(take(client, 1, renamed), { { "del" } })
+end)
+
+-- A client whose cluster is unavailable from the second request until a time of the fake clock.
+local function with_outage(until_ms)
+  local state, wire = fake.new()
+  wire.answer = function()
+    if #wire.calls == 1 then
+      return true, { {}, 8 }
+    elseif wire.now_ms < until_ms then
+      wire.now_ms = wire.now_ms + 5000
+      return false, "no leader", "unavailable"
+    end
+    return true, { { { 9, "set", "k" } }, 10 }
+  end
+  return state, wire
+end
+
+add("a watch that has started outlasts an outage until its timeout", function()
+  local function stop() return false end
+  local state, wire = with_outage(600000)
+  check.returns({ 9 }, state.watch("k", stop))
+  check.equal(wire.calls[#wire.calls], "r HISTORY k FROM 8 BLOCK 10000")
+  state = with_outage(600000)
+  check.returns({ nil, "no leader", "unavailable", 7, n = 4 }, state.watch("k", stop, { timeout = 60 }))
+  check.returns({ nil, "no leader", "unavailable", 7, n = 4 }, state.watch("k", stop, { from = 7 }))
+end)
+
+return tests
