@@ -48,7 +48,7 @@ local function watch_options(options)
       return nil, nil, "timeout: " .. why
     end
   end
-  return check.version(from), ms
+  return check.version(from), ms, nil
 end
 
 -- A watch is a table of:
@@ -272,7 +272,8 @@ local function bind_watching(state, conn)
       bad_argument(3, "watch", why)
     end
     local watch = { conn = conn, prefix = full, with_values = options and options.values, delivered = 0 }
-    watch.next, watch.deadline = from and from + 1 or 0, ms and core.now_ms() + ms
+    watch.next = from and (integers.add(from, 1) or from) or 0
+    watch.deadline = ms and core.now_ms() + ms
     resume_partial(watch, from)
     return run(watch, fn)
   end
