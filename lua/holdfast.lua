@@ -110,6 +110,7 @@ local PAGES = {
   "waiting",
   "watching",
   "keys",
+  "command",
   "transaction",
   "locks",
   "semaphores",

@@ -15,7 +15,7 @@ local function set_of(names)
   return set
 end
 
-local CODES = set_of "unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol"
+local CODES = set_of "unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol command_error"
 
 -- The failure value of these functions is not nil or false.
 local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length state.get_ttl state.ttl state.flag"
