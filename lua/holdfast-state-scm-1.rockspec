@@ -27,6 +27,7 @@ build = {
     ["holdfast"] = "lua/holdfast.lua",
     ["state"] = "lua/state.lua",
     ["state.api"] = "lua/state/api.lua",
+    ["state.batches"] = "lua/state/batches.lua",
     ["state.changes"] = "lua/state/changes.lua",
     ["state.check"] = "lua/state/check.lua",
     ["state.client"] = "lua/state/client.lua",

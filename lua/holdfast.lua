@@ -110,6 +110,7 @@ local PAGES = {
   "waiting",
   "watching",
   "keys",
+  "batches",
   "command",
   "transaction",
   "locks",

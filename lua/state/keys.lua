@@ -2,6 +2,7 @@
 local check = require "state.check"
 local compat = require "state.compat"
 local link = require "state.link"
+local raising = require "state.raising"
 
 local ipairs = ipairs
 local move, sort, unpack = compat.move, table.sort, compat.unpack
@@ -13,6 +14,8 @@ local read, write, decode = link.read, link.write, link.decode
 local KEYS_PER_PIECE = 512
 local KEY_BYTES_PER_PIECE = 4 * 1024 * 1024
 local BYTES_PER_PIECE = 32 * 1024 * 1024 -- What list and get_all ask for in one: nodes and client stop at 64 MiB.
+local SCAN_COUNT = "512" -- Keys of the database that one SCAN examines.
+local SCAN_BYTES_MAX = 4 * 1024 * 1024 -- Values that an iterator holds at once, unless a single value is larger.
 
 local function glob_escape(text)
   local escaped = gsub(text, "[*?%[%]\\]", "\\%0")
@@ -84,6 +87,72 @@ local function read_piece(conn, piece, map)
   return true
 end
 
+---@class holdfast.Scan
+---@field glob string
+---@field cursor? string nil after the last page
+---@field keys string[] the current page
+---@field lengths integer[] of the page's values
+---@field at integer the number of keys of the page that the iterator has passed
+---@field rows table<integer, table|false> replies of VGET, by position in the page; false for a key that is gone
+
+---@param ok boolean
+---@param reply any
+---@param code? holdfast.Code
+---@return any reply
+local function reply_or_raise(ok, reply, code)
+  if not ok then
+    raising.failure(code --[[@as string]], reply)
+  end
+  return reply
+end
+
+--- Leaves the scan unchanged if it raises an error.
+---@param conn table
+---@param scan holdfast.Scan
+local function scan_page(conn, scan)
+  local page = reply_or_raise(read(conn, "SCAN", scan.cursor, "MATCH", scan.glob, "COUNT", SCAN_COUNT, "TYPE", "string"))
+  scan.lengths = page[2][1] and reply_or_raise(link.lengths(conn, page[2])) or {}
+  scan.cursor, scan.keys, scan.at, scan.rows = page[1] ~= "0" and page[1] or nil, page[2], 0, {}
+end
+
+--- Reads the values of the page's next keys. Leaves the scan unchanged if it raises an error.
+---@param conn table
+---@param scan holdfast.Scan
+local function scan_rows(conn, scan)
+  local first = scan.at + 1
+  local last, bytes = first, scan.lengths[first]
+  while last < #scan.keys and bytes + scan.lengths[last + 1] <= SCAN_BYTES_MAX do
+    last = last + 1
+    bytes = bytes + scan.lengths[last]
+  end
+  local rows = reply_or_raise(read(conn, "VMGET", move(scan.keys, first, last, 1, {})))
+  scan.rows = move(rows, 1, last - first + 1, first, {})
+end
+
+---@param conn table
+---@param scan holdfast.Scan
+---@return string? key nil at the end
+---@return any value
+local function scan_next(conn, scan)
+  while scan.at < #scan.keys or scan.cursor do
+    local row = scan.rows[scan.at + 1]
+    if scan.at == #scan.keys then
+      scan_page(conn, scan)
+    elseif row == nil then
+      scan_rows(conn, scan)
+    else
+      scan.at = scan.at + 1
+    end
+    if row then
+      local key = sub(scan.keys[scan.at], #conn.prefix + 1)
+      local value, message, code = decode(row, key)
+      reply_or_raise(value ~= nil, message, code)
+      return key, value
+    end
+  end
+  return nil, nil
+end
+
 local function bind_keys(state, conn)
   ---@class holdfast.State
   local s = state
@@ -144,6 +213,36 @@ local function bind_keys(state, conn)
       end
     end
     return map
+  end
+
+  --- Iterates over the keys that start with a prefix, with their values. The iterator holds about 512 keys and 4 MiB of
+  --- values at a time. It skips Redis lists, hashes, rate limits and circuit breakers.
+  ---
+  --- - Keys come in no useful order. A key that exists during the whole loop appears exactly once, even across a
+  ---   failover. A key that is created or deleted meanwhile appears at most once.
+  --- - The loop is not a snapshot. Values are read ahead in batches, so a value may predate a write of the loop itself.
+  --- - The cluster examines every key of the database, so a narrow prefix does not make the loop short.
+  --- - Lua 5.1 cannot yield inside an iterator, so the requests of a `for` loop block an event loop there.
+  ---
+  --- Returns an iterator. **The iterator raises an error object on failure**, even without `raise = true`, because a
+  --- `for` loop would take `nil` for the end. After a failed request, calling the iterator again continues the scan.
+  ---
+  --- ```lua
+  --- assert(state.set_many({ ["load:web1"] = 3, ["load:web2"] = 4, other = 100 }))
+  --- local total = 0
+  --- for _, load in state.scan("load:") do
+  ---   total = total + load
+  --- end
+  --- print(total) --> 7
+  --- ```
+  ---@param prefix? string the start of the keys, which is not a pattern (default: all keys)
+  ---@return fun(): string?, any iterator
+  function s.scan(prefix)
+    local glob = glob_escape(conn.prefix .. (prefix == nil and "" or check_string("scan", prefix, 1))) .. "*"
+    local scan = { glob = glob, cursor = "0", keys = {}, lengths = {}, at = 0, rows = {} }
+    return function()
+      return scan_next(conn, scan)
+    end
   end
 
   --- Older name: use `state.list()`.
