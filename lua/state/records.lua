@@ -93,22 +93,51 @@ local function decode(key, first, rest)
   return true, results
 end
 
--- Reads both keys atomically. VMGET reports a list or a hash as missing.
--- -> true, packed results or nil, whether the second key exists; or false, message, code
-local function load(conn, full)
-  local ok, rows, code = read(conn, "VMGET", full, full .. REST_SUFFIX)
-  if code == "denied" then -- The user's permissions may cover the first key only.
-    ok, rows, code = read(conn, "VGET", full)
-    if ok then
-      rows = { rows }
+--- Reads keys atomically. The user's permissions may cover the first key only, so denied keys at the end count as
+--- missing.
+---@param conn table
+---@param keys string[]
+---@return boolean ok
+---@return any rows the replies of VGET; or message
+---@return holdfast.Code? code
+local function read_permitted(conn, keys)
+  for last = #keys, 2, -1 do
+    local ok, rows, code = read(conn, "VMGET", unpack(keys, 1, last))
+    if ok or code ~= "denied" then
+      return ok, rows, code
     end
   end
+  local ok, row, code = read(conn, "VGET", keys[1])
+  return ok, ok and { row } or row, code
+end
+
+---@class holdfast.Entry
+---@field results? table packed; nil if the key is missing
+---@field ttl_ms? integer the time that the key has left, or -1 without a TTL
+---@field has_rest boolean the second key exists
+---@field extra? table the reply of VGET for the extra key
+
+--- Reads a record atomically. VMGET reports a list or a hash as missing.
+---@param conn table
+---@param full string
+---@param extra_key? string another key to read in the same request
+---@return holdfast.Entry? entry
+---@return string? message
+---@return holdfast.Code? code
+local function load(conn, full, extra_key)
+  local ok, rows, code = read_permitted(conn, { full, full .. REST_SUFFIX, extra_key })
   if not ok then
-    return false, rows, code
-  elseif not rows[1] then
-    return true, nil, rows[2] and true
+    return nil, rows, code
   end
-  return decode(sub(full, #conn.prefix + 1), rows[1], rows[2])
+  local entry = { has_rest = rows[2] and true or false, extra = rows[3] or nil }
+  if rows[1] then
+    local is_valid, results, why = decode(sub(full, #conn.prefix + 1), rows[1], rows[2])
+    if not is_valid then
+      return nil, results, why
+    end
+    entry.results, entry.ttl_ms = results, rows[1][4]
+  end
+  return entry
 end
 
 -- Writes the record atomically. `ttl_ms` is text or nil. `how.if_absent`: only if the key does not exist.

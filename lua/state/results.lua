@@ -4,15 +4,21 @@
 -- find its record. If the first holder dies, its session expires and the next holder runs the function. The record is
 -- written under the lock's fencing token, so a worker that lost the lock cannot overwrite a newer record. For `once`
 -- the first record wins: a worker that lost the lock still writes its record, but no worker replaces one.
+--
+-- With the option `stale`, the key's TTL is `ttl + stale`, and the value is stale once no more than `stale` is left.
+-- The stored data therefore has no new format, and only the cluster's clock decides.
 local core = require "state.transport"
 local check = require "state.check"
 local compat = require "state.compat"
 local errors = require "state.errors"
+local flights = require "state.flights"
 local link = require "state.link"
 local locks = require "state.locks"
 local loop = require "state.loop"
 local owners = require "state.owners"
+local raising = require "state.raising"
 local records = require "state.records"
+local shared_failures = require "state.shared_failures"
 
 local tonumber, tostring, type = tonumber, tostring, type
 local pack, unpack = compat.pack, compat.unpack
@@ -23,7 +29,10 @@ local check_lock_name = check.lock_name
 local fenced = check.fenced
 local check_fields, wait_milliseconds = check.fields, check.wait_milliseconds
 
-local RESULT_OPTIONS = { timeout = true, record_timeout = true }
+local OPTIONS = {
+  once = { timeout = true, record_timeout = true },
+  cached = { timeout = true, record_timeout = true, stale = true, share_failure = true, on_refresh_error = true },
+}
 local RECORD_TIMEOUT_DEFAULT = { once = 300, cached = 30 } -- Seconds.
 local RETRY_PAUSE_MS = 200 -- Upper bound of the random pause between two attempts to write a record.
 local OUTAGE_MS_MIN = 1000 -- A call that got its lock sooner has met a dead node at most, not an outage.
@@ -48,7 +57,7 @@ local function job_new(conn, name, key, fn, fn_n, options)
     bad_argument(4, name, expected("options (table)", options))
   end
   options = options or {}
-  check_fields(name, options, 4, RESULT_OPTIONS)
+  check_fields(name, options, 4, OPTIONS[name])
   return {
     full = full,
     fn = fn,
@@ -58,12 +67,34 @@ local function job_new(conn, name, key, fn, fn_n, options)
   }
 end
 
+--- Adds the TTL and the options that only `cached` has.
+---@param job table
+---@param ttl number
+---@param options holdfast.CachedOptions
+local function add_cached_options(job, ttl, options)
+  local stale, shares, callback = options.stale, options.share_failure, options.on_refresh_error
+  if shares ~= nil and type(shares) ~= "boolean" then
+    bad_argument(4, "cached", "share_failure: " .. expected("boolean", shares))
+  elseif callback ~= nil and type(callback) ~= "function" then
+    bad_argument(4, "cached", "on_refresh_error: " .. expected("function", callback))
+  elseif stale ~= nil and not (type(stale) == "number" and stale >= 0) then
+    bad_argument(4, "cached", check.invalid("stale: 0 or more seconds", stale))
+  end
+  job.ttl_ms = check_ttl("cached", ttl + (stale or 0), 4)
+  job.stale_ms = stale and stale > 0 and tonumber(job.ttl_ms) - tonumber(check_ttl("cached", ttl, 2))
+  job.on_refresh_error = callback
+  if shares or shares == nil and stale then
+    job.failure_key = job.full .. shared_failures.SUFFIX
+  end
+end
+
 -- Calls the function. An error, or a first result of nil or false, is a failure.
 -- -> packed results; or nil, reason, code
-local function run(conn, job, lock)
+local function run(job, lock)
   local got = errors.try(job.fn, lock)
   if not got[1] then
-    return nil, errors.failed(conn, got)
+    job.raised = got -- With `raise = true`, `fail` raises it once the failure is shared and the lock is released.
+    return nil, errors.describe(got)
   elseif got.n == 1 and job.is_once then
     return pack(true)
   elseif got[2] then
@@ -140,11 +171,13 @@ local function compute(conn, job, lock, replaces_rest)
   local results = unrecorded_results(conn, job)
   local ok, message, code
   if not results then
-    conn.running[job.full] = job.is_once and job or nil
+    conn.running[job.full] = job.is_once and job or conn.running[job.full]
     results, message, code = errors.finally(function()
-      return run(conn, job, lock)
+      return run(job, lock)
     end, function()
-      conn.running[job.full] = nil
+      if conn.running[job.full] == job then -- After a lost lock, another coroutine may be running the same step.
+        conn.running[job.full] = nil
+      end
     end)
     if not results then
       return nil, message, code
@@ -164,84 +197,243 @@ local function compute(conn, job, lock, replaces_rest)
   return ok and results or nil, message, code
 end
 
-local function failures_of(conn)
-  return owners.count(conn, "failures")
-end
-
--- As records.load, for the holder of the lock. An outage may have cost the former holder its lock while its step went
--- on, so a call that has seen an outage waits for that holder's record.
+--- Reads the record for the holder of the lock. An outage may have cost the former holder its lock while its step went
+--- on, so a call of `once` that has seen an outage waits for that holder's record.
+---@param conn table
+---@param job table
+---@return holdfast.Entry? entry
+---@return string? message
+---@return holdfast.Code? code
 local function load_after_grace(conn, job)
   local now = core.now_ms()
-  local saw_outage = failures_of(conn) > job.failures and now - job.started_ms >= OUTAGE_MS_MIN
-  local deadline = job.is_once and saw_outage and not unrecorded_results(conn, job) and now + GRACE_MS or now
+  local saw_outage = job.is_once and now - job.started_ms >= OUTAGE_MS_MIN
+    and owners.count(conn, "failures") > job.failures
+  local deadline = saw_outage and not unrecorded_results(conn, job) and now + GRACE_MS or now
   while true do
-    local ok, results, detail = records.load(conn, job.full)
-    if not ok or results or core.now_ms() >= deadline then
-      return ok, results, detail
+    local entry, message, code = records.load(conn, job.full, job.failure_key)
+    if not entry or entry.results or core.now_ms() >= deadline then
+      return entry, message, code
     end
     loop.pause(conn, RETRY_PAUSE_MS)
   end
 end
 
--- -> packed results, whether the function ran; or nil, message, code; nothing if the lock was lost before the function
--- could start
-local function load_or_compute(conn, job, lock)
-  local ok, results, detail = load_after_grace(conn, job)
-  if not ok then
-    return nil, results, detail
-  elseif results then
-    return results, false
+---@param job table
+---@param entry holdfast.Entry with results
+---@return boolean
+local function is_stale(job, entry)
+  return job.stale_ms and entry.ttl_ms >= 0 and entry.ttl_ms <= job.stale_ms
+end
+
+-- The following functions return one of these:
+--   packed results, whether the function ran
+--   nil, message, code
+--   nil, nil             there is no outcome yet, so the caller may try again
+
+--- The outcome that another caller has produced since this call began.
+---@param job table
+---@param entry holdfast.Entry
+---@return table? results
+---@return any ran or message
+---@return holdfast.Code? code
+local function outcome_of(job, entry)
+  if entry.results and not (job.is_refresh and is_stale(job, entry)) then
+    return entry.results, false
   end
-  local message, code
-  ok, message, code = link.read_version(conn, job.full) -- Reports a list or a hash, which must not be overwritten.
-  if not ok then
+  return nil, shared_failures.between(job.first_failure, entry.extra)
+end
+
+---@param conn table
+---@param job table
+---@param lock holdfast.Lock
+---@param flight holdfast.Flight
+---@return table? results
+---@return any ran or message
+---@return holdfast.Code? code
+local function load_or_compute(conn, job, lock, flight)
+  local entry, message, code = load_after_grace(conn, job)
+  if not entry then
     return nil, message, code
-  elseif not lock.alive() then
-    return
   end
-  results, message, code = compute(conn, job, lock, detail)
+  job.is_gone = not entry.results
+  local results, detail, why = outcome_of(job, entry)
+  if results or detail ~= nil then
+    return results, detail, why
+  end
+  local ok, problem, cause = link.read_version(conn, job.full) -- Reports a list or a hash, which must not be overwritten.
+  if not ok then
+    return nil, problem, cause
+  elseif not lock.alive() then
+    return nil, nil
+  end
+  results, message, code = compute(conn, job, lock, entry.has_rest)
+  flight.function_failed = not results and (code == nil or code == "refused" or code == "too_large")
+  if flight.function_failed and job.failure_key then
+    shared_failures.publish(conn, job.full, lock, message, code)
+  end
   return results, results and true or message, code
 end
 
--- -> packed results, whether the function ran; or nil, message, code
-local function results_of(conn, job)
-  job.started_ms, job.failures = core.now_ms(), failures_of(conn)
-  local ok, results, code = records.load(conn, job.full)
-  if not ok then
-    return nil, results, code
-  end
-  local deadline, wait_ms, ran = core.now_ms() + job.wait_ms, job.wait_ms, false
-  while not results do
-    results, ran, code = locks.while_held(conn, job.full, { wait_ms = wait_ms, words = {} }, function(lock)
-      local got = pack(load_or_compute(conn, job, lock))
+--- Waits for the lock, and runs the function unless a former holder has produced an outcome.
+---@param conn table
+---@param job table
+---@param wait_ms integer
+---@return table? results
+---@return any ran or message
+---@return holdfast.Code? code
+local function attempt(conn, job, wait_ms)
+  return flights.lead(conn, job.full, function(flight)
+    return locks.while_held(conn, job.full, { wait_ms = wait_ms, words = {} }, function(lock)
+      job.had_lock = true
+      local results, detail, code = load_or_compute(conn, job, lock, flight)
       locks.release(lock)
-      return unpack(got, 1, 3)
+      return results, detail, code
     end)
+  end)
+end
+
+--- Waits for the attempt of another coroutine, and reads its outcome. Timeouts look like those of the lock.
+---@param conn table
+---@param job table
+---@param flight holdfast.Flight
+---@param deadline integer
+---@return table? results
+---@return any ran or message
+---@return holdfast.Code? code
+local function follow(conn, job, flight, deadline)
+  if job.wait_ms == 0 then
+    return nil, format("lock '%s' is not free", job.full:sub(#conn.prefix + 1)), "refused"
+  elseif not flights.await(conn, flight, job.started_ms, deadline) then
+    return nil, "timeout", "timeout"
+  elseif flight.function_failed and not job.failure_key then
+    return nil, nil
+  end
+  local entry, message, code = records.load(conn, job.full, job.failure_key)
+  if not entry then
+    return nil, message, code
+  end
+  return outcome_of(job, entry)
+end
+
+--- Handles a missing key. Always has an outcome.
+---@param conn table
+---@param job table
+---@return table? results
+---@return any ran or message
+---@return holdfast.Code? code
+local function await_outcome(conn, job)
+  local deadline, wait_ms = core.now_ms() + job.wait_ms, job.wait_ms
+  while true do
+    local flight = flights.ahead(conn, job.full)
+    local results, detail, code
+    if flight then
+      results, detail, code = follow(conn, job, flight, deadline)
+    else
+      results, detail, code = attempt(conn, job, wait_ms)
+    end
     wait_ms = max(deadline - core.now_ms(), 0)
-    if not results and ran ~= nil then
-      return nil, ran, code
-    elseif not results and wait_ms == 0 then
+    if results or detail ~= nil then
+      return results, detail, code
+    elseif wait_ms == 0 and flight then
+      return nil, "timeout", "timeout"
+    elseif wait_ms == 0 then
       return nil, locks.EXPIRED .. job.full:sub(#conn.prefix + 1), "lost"
     end
   end
-  conn.unrecorded[job.full] = nil
-  return results, ran
 end
 
----@class holdfast.ResultOptions
+--- Handles a stale value: recomputes it unless another caller is doing so. Always has an outcome.
+---@param conn table
+---@param job table
+---@param stale holdfast.Entry
+---@return table? results
+---@return any ran or message
+---@return holdfast.Code? code
+local function refresh(conn, job, stale)
+  if flights.ahead(conn, job.full) then
+    return stale.results, false
+  end
+  job.is_refresh = true
+  local results, detail, code = attempt(conn, job, 0)
+  if results then
+    return results, detail
+  elseif detail == nil or code == "refused" and not job.had_lock then
+    return stale.results, false
+  elseif job.is_gone or core.now_ms() >= job.started_ms + stale.ttl_ms then
+    return nil, detail, code
+  elseif job.on_refresh_error then
+    job.on_refresh_error(detail, code)
+  end
+  return stale.results, false
+end
+
+---@param conn table
+---@param job table
+---@return table? results
+---@return any ran or message
+---@return holdfast.Code? code
+local function results_of(conn, job)
+  job.started_ms, job.failures = core.now_ms(), job.is_once and owners.count(conn, "failures")
+  local entry, message, code = records.load(conn, job.full, job.failure_key)
+  if not entry then
+    return nil, message, code
+  end
+  job.first_failure = entry.extra
+  local results, ran = entry.results, false
+  if not results then
+    results, ran, code = await_outcome(conn, job)
+  elseif is_stale(job, entry) then
+    results, ran, code = refresh(conn, job, entry)
+  end
+  if results then
+    conn.unrecorded[job.full] = nil
+  end
+  return results, ran, code
+end
+
+--- Returns a failure. An error of the function has no code, so api.lua cannot raise it for `raise = true`.
+---@param conn table
+---@param job table
+---@param message any
+---@param code? holdfast.Code
+---@return nil
+---@return any message
+---@return holdfast.Code? code
+local function fail(conn, job, message, code)
+  if job.raised then
+    return nil, errors.failed(conn, job.raised), nil
+  elseif conn.raises and not code then -- The function raised the error in another caller.
+    raising.failure("failed", message)
+  end
+  return nil, message, code
+end
+
+---@class holdfast.OnceOptions
+---@field timeout? number seconds to wait while another client runs the step (default: 30)
+---@field record_timeout? number seconds to retry storing the result in an outage (default: 300)
+
+---@class holdfast.CachedOptions
 ---@field timeout? number seconds to wait while another client runs the function (default: 30)
----@field record_timeout? number seconds to retry storing the result in an outage (default: `once` 300, `cached` 30)
+---@field record_timeout? number seconds to retry storing the result in an outage (default: 30)
+---@field stale? number seconds after `ttl` for which the old result is served while one caller refreshes it (default: 0)
+---@field share_failure? boolean waiters return the failure of the caller that ran the function (default: true if `stale` is given)
+---@field on_refresh_error? fun(message: any, code: holdfast.Code?) called when a refresh fails and the stale result is returned
 
 local function bind_results(state, conn)
   ---@class holdfast.State
   local s = state
-  conn.unrecorded, conn.running = {}, {}
+  conn.unrecorded, conn.running, conn.flights = {}, {}, {}
 
   --- Returns a cached result, and computes it first if the key is missing. Only one client runs `fn`, under a lock with
   --- the key's name. Other clients wait for its result. Delete the key to invalidate the result.
   ---
   --- Nothing is stored if `fn` raises an error, if its first result is nil or false, if a result contains a function,
-  --- a thread or a userdata, or if the lock is lost.
+  --- a thread or a userdata, or if the lock is lost. The next waiter then runs `fn`, unless the waiters use
+  --- `share_failure`.
+  ---
+  --- With the option `stale`, the key lives for `ttl + stale` seconds. After `ttl`, one caller runs `fn` again while
+  --- the other callers get the old result at once. If that refresh fails, its caller gets the old result too. See
+  --- [Caching](../guides/caching.md).
   ---
   --- Returns all results of `fn`. On failure, returns `nil, message, code`. If `fn` returns `nil, reason` or
   --- `false, reason`, the message is that reason and the code is `refused`. If `fn` raises an error, returns
@@ -261,16 +453,16 @@ local function bind_results(state, conn)
   ---@param key holdfast.Key also the name of the lock, so at most 512 bytes including the namespace
   ---@param ttl number seconds to keep the result
   ---@param fn fun(lock: holdfast.Lock): ... computes the result; receives the lock object for fenced writes
-  ---@param options? holdfast.ResultOptions
+  ---@param options? holdfast.CachedOptions
   ---@return any ... the results of fn; or nil, message, code
   function s.cached(key, ttl, fn, options)
     check_key(conn, "cached", key)
-    local ttl_ms = check_ttl("cached", ttl, 2)
+    check_ttl("cached", ttl, 2)
     local job = job_new(conn, "cached", key, fn, 3, options)
-    job.ttl_ms = ttl_ms
+    add_cached_options(job, ttl, options or {})
     local results, message, code = results_of(conn, job)
     if not results then
-      return nil, message, code
+      return fail(conn, job, message, code)
     end
     return unpack(results, 1, results.n)
   end
@@ -298,7 +490,7 @@ local function bind_results(state, conn)
   ---@param key holdfast.Key also the name of the lock, so at most 512 bytes including the namespace
   ---@param fn fun(lock: holdfast.Lock): ... the step; receives the lock object for fenced writes
   ---@param ttl? number seconds to keep the record (default: forever)
-  ---@param options? holdfast.ResultOptions
+  ---@param options? holdfast.OnceOptions
   ---@return any value
   ---@return boolean|string|nil ran or message
   ---@return any ... the further results of fn; or code
@@ -307,7 +499,7 @@ local function bind_results(state, conn)
     job.ttl_ms = ttl ~= nil and check_ttl("once", ttl, 3) or nil
     local results, ran, code = results_of(conn, job)
     if not results then
-      return nil, ran, code
+      return fail(conn, job, ran, code)
     end
     return results[1], ran, unpack(results, 2, results.n)
   end
