@@ -71,9 +71,8 @@ function clock.sleep(ms)
     return
   end
   local left_ms = ceil(until_ms - clock.now_ms())
-  local process = left_ms > 0 and io and io.popen and io.popen(format("exec sleep %de-3 2>&1", left_ms))
+  local process = left_ms > 0 and io and io.popen and io.popen(format("exec sleep %de-3 2>/dev/null", left_ms))
   if process then
-    process:read("*a")
     process:close()
   end
 end

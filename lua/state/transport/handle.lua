@@ -325,8 +325,9 @@ local function open(settings)
   if not ok then
     return false, message, code
   end
-  add_guard(self)
-  return setmetatable(self, meta) -- Finalizers run in reverse order, so this one runs before those of the pipes.
+  add_guard(self) -- Finalizers run in reverse order, so the handle's runs before those of the pipes.
+  setmetatable(self, meta)
+  return self
 end
 
 return { open = open }

@@ -128,7 +128,8 @@ function pipes.resync(p)
   repeat
     local line, _, errno = p.replies:read("*l")
     if not line and errno ~= EINTR then
-      return lose(p)
+      lose(p)
+      return
     end
   until line == marker
   p.is_busy = false
