@@ -1,0 +1,421 @@
+"""The Lua client through `holdfast bridge`, mostly in a Go host that embeds gopher-lua: what becomes of locks, sessions and
+processes when the host blocks, stops or dies, opens many Lua states, or loses its bridge."""
+import contextlib
+import glob
+import os
+import re
+import signal
+import subprocess
+
+import lua_programs as lua
+from certs import TlsCluster
+from cluster import HOLDFAST, TOP, Cluster, expect, wait_for
+from logins import PASSWORD, LockedCluster
+from lua_runtimes import GOPHER, Runtime
+
+ADOPT = 'package.loaded.state = require "holdfast"'
+PATIENT = dict(HOLDFAST_TIMEOUT="60")
+
+
+def start(c, *arguments, runtime=GOPHER, **variables):
+    return subprocess.Popen([runtime.interpreter(), *arguments], env={**runtime.environment(c.addresses()), **PATIENT, **variables},
+                            cwd=c.dir, text=True, errors="replace", stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT, preexec_fn=lua.prepare_process)
+
+
+def start_program(c, program, *options, **how):
+    """The program finds the module in `state`."""
+    return start(c, *options, "-e", "io.stdout:setvbuf('no') state = require 'holdfast' " + program, **how)
+
+
+def run(c, program, **how):
+    return lua.finish(start_program(c, program, **how))
+
+
+def proceed(host):
+    host.stdin.write("\n")
+    host.stdin.flush()
+
+
+def read_each(pattern):
+    """Yields the pid and the contents of each of these files in /proc."""
+    for path in glob.glob(pattern):
+        with contextlib.suppress(OSError), open(path, "rb") as f:
+            yield int(path.split("/")[2]), f.read()
+
+
+def bridges(host):
+    return [pid for pid, line in read_each("/proc/[0-9]*/cmdline") if line.split(b"\0")[1:] == [b"bridge", b"1", b"%d" % host.pid, b""]]
+
+
+def children(host):
+    """Zombies too."""
+    return [pid for pid, stat in read_each("/proc/[0-9]*/stat") if int(stat.rpartition(b")")[2].split()[1]) == host.pid]
+
+
+def kill_bridge(host):
+    [pid] = bridges(host)
+    os.kill(pid, signal.SIGKILL)
+    wait_for(lambda: not bridges(host), 5, "the bridge to die")
+
+
+def fields(reply):
+    return dict(zip(reply[::2], reply[1::2]))
+
+
+def sessions(c):
+    return [fields(session) for session in c.nodes[0].call("SESSION", "LIST")]
+
+
+def holders(c, name):
+    return fields(c.nodes[0].call("LOCK", "INFO", name) or []).get(b"holders", [])
+
+
+def waiters(c, name):
+    return c.nodes[0].call("LOCK", "INFO", name)[-1]
+
+
+def hold(c, name):
+    c.nodes[0].call("LOCK", "ACQUIRE", name, c.nodes[0].call("SESSION", "OPEN", "TTL", 600000, "NAME", "test"))
+
+
+# ---- Sloth Runner's scripts ----
+
+WORKERS = 5
+SCRIPTS = ("01_deploy", "02_workers_original", "03_circuit_breaker", "04_metrics", "05_lock_original", "06_cache", "07_feature_flags")
+# Every worker has a session and a connection to the leader before the leader is killed.
+RUNS_THE_SCRIPTS = """
+assert(require("state").provider == "host")
+%s
+assert(require("state").increment("started"))
+print("ready") io.read()
+for path in os.getenv("SCRIPTS"):gmatch("%%S+") do
+  arg = { [0] = path, path:find("02_") and "worker_process" or nil }
+  dofile(path)
+end
+""" % ADOPT
+
+
+def seed(name):
+    return "%s/tests/lua/seed/%s.lua" % (TOP, name)
+
+
+def test_the_seven_scripts_survive_a_killed_leader():
+    with Cluster(3) as c:
+        leader = c.wait_leader()
+        leader.call("VSET", "feature_new_algorithm", "true", "TYPE", "str")
+        workers = [start(c, "-e", RUNS_THE_SCRIPTS, SCRIPTS=" ".join(map(seed, SCRIPTS)), WORKER_ID=str(i), HOSTNAME="host%d" % i)
+                   for i in range(WORKERS)]
+        for worker in workers:
+            lua.expect_line(worker, "ready")
+        leader.pause()  # The workers' first requests go to a leader that dies without replying.
+        for worker in workers:
+            proceed(worker)
+        leader.kill()
+        for output in map(lua.finish, workers):
+            results = dict(re.findall(r"^(\w+): (true|false, Critical operation already running)", output, re.MULTILINE))
+            expect(len(results) == len(SCRIPTS) and "with the new algorithm" in output and "mean=2.5" in output, "%s", output)
+        master = lua.finish(start(c, "-e", ADOPT, seed("02_workers_original"), "master_coordinator"))
+        expect("true, All workers completed" in master, "%s", master)
+        node = c.wait_leader(not_node=leader)
+        got = node.call("MGET", "workers_completed", "total_deployments", "last_deployed_version", "critical_operation_lock")
+        calls = sum(int(node.call("GET", key)) for key in node.call("KEYS", "api_calls_*"))
+        expect(got == [b"5", b"5", b"v1.2.3", None] and calls == WORKERS, "the cluster has %s and %d API calls", got, calls)
+
+
+# ---- The host blocks, stops or dies ----
+
+BLOCKS = """
+local _, lock = assert(state.lock("a"))
+print("locked")
+os.execute("until [ -e go ]; do sleep 0.02; done")
+print(lock.alive(), (state.lock("b")), lock.release())
+"""
+
+
+def test_a_lock_outlives_a_blocking_step():
+    with Cluster(1) as c:
+        host = start_program(c, BLOCKS, HOLDFAST_SESSION_TTL="1.5")
+        lua.expect_line(host, "locked")
+        expect(sessions(c)[0][b"name"].endswith(b":%d" % host.pid), "the session is not named after the host: %s", sessions(c))
+        wait_for(lambda: any(s[b"age"] > 4500 for s in sessions(c)), 10, "three TTLs, which is longer than an idle client lasts")
+        open(c.dir + "/go", "w", encoding="utf-8").close()
+        output = lua.finish(host)
+        expect(output == "true\ttrue\ttrue\n", "%r", output)
+
+
+# The child of a stock interpreter inherits the pipes, so that the bridge sees no end of file.
+HOLDS_AND_WAITS = """
+assert(state.lock("mine"))
+os.execute("(while [ -d /proc/%d ] && [ -d \\"$PWD\\" ]; do sleep 0.1; done) >/dev/null 2>&1 &")
+state.lock("taken", { wait = 600 })
+""" % os.getpid()
+
+
+def test_a_killed_host_frees_its_locks_at_once():
+    with Cluster(1) as c:
+        hold(c, "taken")
+        for runtime in (GOPHER, Runtime("lua5.4", "bridge")):
+            host = start_program(c, HOLDS_AND_WAITS, runtime=runtime, HOLDFAST_SESSION_TTL="600")
+            wait_for(lambda: waiters(c, "taken"), 10, "the host to wait")
+            os.kill(bridges(host)[0], signal.SIGTERM)  # As a service manager does. The bridge waits for the host.
+            host.kill()
+            wait_for(lambda: len(sessions(c)) == 1 and not bridges(host), 5, "the session and the bridge to end")
+            expect(not holders(c, "mine") and not waiters(c, "taken"), "the host's locks remain")
+            host.wait()
+
+
+def test_a_stopped_host_loses_its_lock():
+    with Cluster(1) as c:
+        host = start_program(c, "local _, lock = assert(state.lock('a')) print('locked') io.read() print(lock.alive(), (state.lock('a')))",
+                             HOLDFAST_SESSION_TTL="1")
+        lua.expect_line(host, "locked")
+        host.send_signal(signal.SIGSTOP)
+        wait_for(lambda: not holders(c, "a"), 5, "the lock to expire")
+        host.send_signal(signal.SIGCONT)
+        output = lua.finish(host)
+        expect(output == "false\ttrue\n", "%r", output)
+
+
+CATCHES_CTRL_C = """
+assert(state.set("k", "v"))
+print((pcall(%s)))
+io.read()
+print(state.get("k"))
+"""
+
+
+def test_ctrl_c_ends_a_wait_and_leaves_the_queue():
+    """Lua 5.1 restarts an interrupted read, and Lua 5.4 does not. A coroutine gets no error from the interpreter."""
+    waits = "function() state.lock('taken', { wait = 600 }) end"
+    in_coroutine = "function() coroutine.resume(coroutine.create(%s)) end" % waits
+    undoes = """function()
+      handle = require("state.transport").open({ session_ttl_ms = 600000 })
+      handle:on_interrupt("SET", "undone", "yes", "NX")
+      handle:wait_read(600000, "LOCK", "ACQUIRE", "taken", "%d", "WAIT", "600000")
+    end"""
+    with Cluster(1) as c:
+        hold(c, "taken")
+        undoes %= c.nodes[0].call("SESSION", "OPEN", "TTL", 600000)
+        for language, call in (("lua5.1", waits), ("lua5.4", in_coroutine), ("lua5.4", undoes)):
+            host = start_program(c, CATCHES_CTRL_C % call, runtime=Runtime(language, "bridge"))
+            wait_for(lambda: waiters(c, "taken"), 10, "the program to wait")
+            host.send_signal(signal.SIGINT)
+            lua.expect_line(host, "false")
+            wait_for(lambda: not waiters(c, "taken"), 5, "the program to leave the queue")
+            output = lua.finish(host)
+            expect(output == "v\n", "%s: %r", language, output)
+        wait_for(lambda: c.nodes[0].call("GET", "undone") == b"yes", 5, "the command of on_interrupt")
+
+
+# The hook raises an error at each point of a call in turn. Values span lines and pipe buffers.
+ERRORS_ANYWHERE = """
+local handle = require("state.transport").open({ timeout_ms = 60000 })
+local large = ("x\\n\\0\\n"):rep(20000)
+assert(handle:write("MSET", "large", large, "small", "s"))
+for steps = 1, math.huge do
+  local has_finished = pcall(function()
+    debug.sethook(function() debug.sethook() error("stop") end, "", steps * 3)
+    handle:read("MGET", "large", large)
+    debug.sethook()
+  end)
+  assert(select(2, handle:read("GET", "small")) == "s")
+  if has_finished then
+    print(steps > 50)
+    break
+  end
+end
+"""
+
+
+def test_an_error_during_a_call_leaves_later_replies_in_step():
+    with Cluster(1) as c:
+        for language in ("lua5.1", "lua5.4"):
+            output = run(c, ERRORS_ANYWHERE, runtime=Runtime(language, "bridge"))
+            expect(output == "true\n", "%s: %r", language, output)
+
+
+# ---- Many states ----
+
+# gopher-lua compiles slowly, so most states load only the transport.
+COUNTS = "handle = require('state.transport.bridge').open({ timeout_ms = 60000, session_ttl_ms = 600000 }) assert(handle:write('INCR', 'n'))"
+STATES = 200
+
+
+def test_many_states_share_one_bridge_and_leave_nothing():
+    with Cluster(1) as c:
+        hosts = [start(c, "-stay", "-states", str(STATES // 2), *how, "-e", COUNTS) for how in ([], ["-parallel"])]
+        for host in hosts:
+            lua.expect_line(host, "closed")
+            expect(len(bridges(host)) == 1 and not children(host), "bridges %s, children %s", bridges(host), children(host))
+        expect(c.nodes[0].call("GET", "n") == b"%d" % STATES, "not every state has counted")
+        wait_for(lambda: not sessions(c) and int(c.nodes[0].info("clients")["connected_clients"]) == 1, 10,
+                 "the abandoned states to give up their sessions and connections")
+        for host in hosts:
+            lua.finish(host)
+            wait_for(lambda: not bridges(host), 5, "the bridge to exit")
+
+
+IDLES = """
+local plain, locking, present = state.connect({ name = "plain" }), state.connect({ name = "locking" }), state.connect({ name = "present" })
+assert(plain.set("k", 1))
+local _, lock = assert(locking.lock("a"))
+assert(present.set("worker", "up", { ephemeral = true }))
+local last = state.connect({ name = "last" }) -- The bridge looks at the clients in this order.
+assert(last.set("k", 2))
+print("idle") io.read()
+print(plain.increment("k"), (plain.lock("b")), lock.alive(), (present.get("worker")))
+"""
+
+
+def test_an_idle_client_keeps_its_session_only_if_that_owns_something():
+    with Cluster(1) as c:
+        host = start_program(c, IDLES, HOLDFAST_SESSION_TTL="600")
+        lua.expect_line(host, "idle")
+        wait_for(lambda: sorted(s[b"name"] for s in sessions(c)) == [b"locking", b"present"], 10, "two sessions to remain")
+        output = lua.finish(host)
+        expect(output == "3\ttrue\ttrue\tup\n", "%r", output)
+
+
+DROPS_CLIENTS = """
+assert(state.lock("kept"))
+coroutine.wrap(function() assert(state.connect().lock("dropped")) end)()
+for _ = 1, 4 do collectgarbage() end
+print((state.is_locked("dropped")), (state.is_locked("kept")))
+"""
+
+
+def test_a_collected_client_is_closed():
+    with Cluster(1) as c:
+        for language in ("lua5.1", "lua5.4"):
+            output = run(c, DROPS_CLIENTS, runtime=Runtime(language, "bridge"), HOLDFAST_SESSION_TTL="600")
+            expect(output == "false\ttrue\n" and not sessions(c), "%s: %r, %s", language, output, sessions(c))
+
+
+# Go's garbage collector closes the pipes of the first state.
+FORGETS_A_LOCK = """
+if STATE_NUMBER == 1 then
+  assert(state.lock("a"))
+else
+  repeat collectgarbage() until state.lock("a", { wait = 0.05 })
+  print("locked")
+end
+"""
+
+
+def test_the_locks_of_a_collected_state_are_released():
+    with Cluster(1) as c:
+        output = lua.finish(start_program(c, FORGETS_A_LOCK, "-states", "2", HOLDFAST_SESSION_TTL="600"))
+        expect(output == "locked\n", "%r", output)
+
+
+# ---- Without a bridge ----
+
+LOSES_ITS_BRIDGE = """
+local _, lock = assert(state.lock("mine"))
+print("locked") io.read()
+print((select(3, state.set("k", ("x"):rep(1000000)))), lock.alive(), state.set("k", "v"))
+local handle = require("state.transport").open({ session_ttl_ms = 600000, timeout_ms = 60000 })
+assert(handle:write("DEL", "none"))
+print((select(3, handle:wait(600000, "BLPOP", "jobs", "600"))), handle:session(), handle:sessions_lost(), handle:failures())
+print((select(2, handle:read("GET", "k"))), handle:sessions_lost(), handle:failures())
+"""
+
+
+def test_a_killed_bridge_fails_one_call():
+    with Cluster(1) as c:
+        for runtime in (GOPHER, Runtime("lua5.4", "bridge")):
+            host = start_program(c, LOSES_ITS_BRIDGE, runtime=runtime)
+            lua.expect_line(host, "locked")
+            kill_bridge(host)
+            proceed(host)
+            lua.expect_line(host, "unknown\tfalse\ttrue")
+            wait_for(lambda: c.nodes[0].info("clients")["blocked_clients"] == "1", 10, "the host to wait")
+            [pid] = bridges(host)
+            os.kill(pid, signal.SIGKILL)
+            output = lua.finish(host)
+            expect(output == "unknown\t0\t1\t1\nv\t1\t1\n", "%s: %r", runtime.name, output)
+            for session in sessions(c):
+                c.nodes[0].call("SESSION", "CLOSE", session[b"id"])
+
+
+HAS_NO_PROGRAM = """
+local core = require "state.transport"
+local before = core.now_ms()
+core.sleep(30)
+assert(core.now_ms() >= before + 20)
+assert(select(3, state.connect().lock("a", { wait = 0.05 })) == "unavailable")
+print(select(2, state.get("k")))
+io.read()
+print(state.set("k", 1))
+"""
+
+
+def test_a_missing_program_is_unavailable_until_it_appears():
+    with Cluster(1) as c:
+        path = c.dir + "/it's $here"
+        host = start_program(c, HAS_NO_PROGRAM, HOLDFAST_PROGRAM=path)
+        line = host.stdout.readline()
+        expect(re.match(r"cannot start '.*it's \$here bridge' .*not found.*HOLDFAST_PROGRAM\tunavailable", line), "%r", line)
+        os.symlink(os.path.abspath(HOLDFAST), path)
+        expect(lua.finish(host) == "true\n", "the program was not found later")
+
+
+def test_another_protocol_is_refused():
+    done = subprocess.run([HOLDFAST, "bridge", "2", str(os.getpid())], capture_output=True, text=True, check=False)
+    expect(done.returncode == 2 and "speaks bridge protocol 1, not '2'" in done.stderr, "%s", done)
+
+
+def test_require_starts_no_process():
+    with Cluster(1) as c:
+        host = start_program(c, "print(state._TRANSPORT) io.read()")
+        lua.expect_line(host, "bridge")
+        expect(not bridges(host) and not children(host), "a process is running")
+        lua.finish(host)
+
+
+# ---- Settings and values ----
+
+# The second client must not get the password from the environment that the bridge has inherited.
+LOGS_IN = """
+print(state.set("k", 1))
+function os.getenv(name) return name == "HOLDFAST_NODES" and "%s" or nil end
+print((select(3, state.connect().get("k"))), (state.connect({ password = "%s" }).get("k")))
+"""
+
+
+def test_tls_and_passwords():
+    with LockedCluster(1) as c:
+        with open(os.open(c.dir + "/secret", os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as f:
+            f.write(PASSWORD + "\n")
+        for variables in (dict(HOLDFAST_PASSWORD=PASSWORD), dict(HOLDFAST_PASSWORD_FILE="secret")):
+            output = run(c, LOGS_IN % (c.addresses(), PASSWORD), **variables)
+            expect(output == "true\ndenied\t1\n", "with %s: %r", variables, output)
+    with TlsCluster(1, tls_only="yes", tls_client_certs="yes") as c:
+        output = run(c, "print((state.lock('a')), state.increment('n'))", **c.client_environment())
+        expect(output == "true\t1\n", "%r", output)
+        output = run(c, "print(pcall(state.connect))", HOLDFAST_CA="")
+        expect(output.startswith("false") and "cannot read ''" in output, "an empty HOLDFAST_CA turned TLS off: %r", output)
+
+
+STORES_LARGE_VALUES = """
+local bytes = ""
+for i = 0, 255 do bytes = bytes .. string.char(i) end
+for _, value in ipairs({ "", "\\r\\n", bytes, bytes:rep(4000) }) do
+  assert(state.set("k", value))
+  assert(state.get("k") == value)
+end
+local handle = require("state.transport").open({ timeout_ms = 60000 })
+local words = {}
+for i = 1, 6000 do words[i] = "item" .. i end
+assert(handle:write("RPUSH", "list", words))
+local _, items = handle:read("LRANGE", "list", "0", "-1")
+print(#items, items[6000], (select(3, state.set("k", ("x"):rep(9 * 2 ^ 20)))), tostring(select(2, handle:write("INCRBY", "n", "9007199254740993"))))
+"""
+
+
+def test_large_and_binary_values():
+    with Cluster(1) as c:
+        output = run(c, STORES_LARGE_VALUES)
+        expect(output == "6000\titem6000\ttoo_large\t9007199254740993\n", "%r", output)
+        expect(c.nodes[0].call("GET", "k") == bytes(range(256)) * 4000, "the cluster has other bytes")
