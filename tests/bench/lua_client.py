@@ -4,7 +4,8 @@
 The first table compares get and set with Debian's lua-redis, which is connected to the same leader. gopher-lua cannot
 load lua-redis, so its row is compared with lua-redis in Lua 5.4. The second table compares a get of a client that holds
 300 locks with a get of a client that holds none. All cases take turns in short rounds. A time is the median of the
-rounds, and a ratio is the median of the ratios within each round. HOLDFAST_BUILD names another build."""
+rounds, and a ratio is the median of the ratios within each round. HOLDFAST_BUILD names another build.
+`deploy/install bench` installs the packages."""
 import argparse
 import collections
 import contextlib
@@ -86,7 +87,7 @@ def report(times: Times) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("--rounds", type=sides.count, default=41)
+    parser.add_argument("--rounds", type=sides.count, default=51)
     parser.add_argument("--calls", type=sides.count, default=100)
     parser.add_argument("--read-lease", action="store_true", help="reads are faster, so the client's share is larger")
     given = parser.parse_args()

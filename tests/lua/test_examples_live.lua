@@ -34,7 +34,7 @@ add("counters: every build counts", function(client, namespace)
     daily = daily + count
   end
   check.equal(daily, WORKERS)
-end)
+end, "slow")
 
 add("deploy_with_lock: a version is deployed once", function(client, namespace)
   local texts = parallel(namespace, "", "deploy_with_lock", "v3")
@@ -42,7 +42,7 @@ add("deploy_with_lock: a version is deployed once", function(client, namespace)
   check.equal(count_in(texts, "v3 is already deployed"), WORKERS - 1)
   check.returns({ 1 }, client.get("deploy:count"))
   check.returns({ false }, client.is_locked("deploy"))
-end)
+end, "slow")
 
 add("worker_pool: each job counts once, including an abandoned one", function(client, namespace)
   check.equal(count_in(parallel(namespace, "", "worker_pool", "b", "20"), "no jobs are left"), WORKERS)
@@ -59,7 +59,7 @@ add("worker_pool: each job counts once, including an abandoned one", function(cl
   says(finish(other), "this worker completed 1")
   check.returns({ 2870 + 49 }, client.get("jobs:sum"))
   check.returns({ {} }, client.get("jobs:pending"))
-end)
+end, "slow")
 
 add("leader_election: all lead in turn, in growing epochs", function(client, namespace)
   local epochs = {}
@@ -71,7 +71,7 @@ add("leader_election: all lead in turn, in growing epochs", function(client, nam
     check.truthy(epochs[round] > epochs[round - 1], check.show(epochs))
   end
   check.returns({ WORKERS }, client.get("scheduler:rounds"))
-end)
+end, "slow")
 
 add("rate_limited_api_client: ten calls in total, and a breaker that opens", function(client, namespace)
   local texts = parallel(namespace, "", "rate_limited_api_client", "4")
@@ -81,20 +81,20 @@ add("rate_limited_api_client: ten calls in total, and a breaker that opens", fun
   texts = { finish(start(namespace, "API_FAILS=1", "rate_limited_api_client", "4"), 1) }
   check.equal(count_in(texts, "failed"), 3)
   check.equal(count_in({ finish(start(namespace, "", "rate_limited_api_client", "4")) }, "circuit is open"), 4)
-end)
+end, "slow")
 
 add("cached_report: one worker computes", function(_, namespace)
   local texts = parallel(namespace, "", "cached_report")
   check.equal(count_in(texts, "computing the report"), 1)
   check.equal(count_in(texts, "the report has 3 rows and 2 columns"), WORKERS)
-end)
+end, "slow")
 
 add("migrate_once: each migration runs once", function(_, namespace)
   local texts = parallel(namespace, "", "migrate_once")
   check.equal(count_in(texts, "applying"), 2)
   check.equal(count_in(texts, "by this worker"), 2)
   check.equal(count_in(texts, "was applied"), 2 * WORKERS)
-end)
+end, "slow")
 
 add("limited_downloads: a fourth download waits", function(client, namespace)
   local _, permits = client.semaphore("downloads", 3).acquire(60, 3)
@@ -104,7 +104,7 @@ add("limited_downloads: a fourth download waits", function(client, namespace)
   says(finish(fourth), "downloading")
   check.equal(count_in(parallel(namespace, "", "limited_downloads"), "downloading"), WORKERS)
   check.returns({ false }, client.is_locked("downloads"))
-end)
+end, "slow")
 
 add("feature_flags: all workers see a change", function(_, namespace)
   check.equal(count_in(parallel(namespace, "", "feature_flags"), "old layout, 20 rows"), WORKERS)
@@ -113,6 +113,6 @@ add("feature_flags: all workers see a change", function(_, namespace)
   finish(start(namespace, "", "feature_flags", "enable"))
   says(finish(follower), "new layout, 50 rows")
   check.equal(count_in(parallel(namespace, "", "feature_flags"), "new layout, 50 rows"), WORKERS)
-end)
+end, "slow")
 
 return tests

@@ -79,7 +79,7 @@ return {
     check.returns({ true, 201 }, client.clear())
     collectgarbage("setpause", 200)
     collectgarbage("setstepmul", 100)
-  end, needs = "collector" },
+  end, needs = "collector slow" },
   { "a fork()ed child opens its own connection", function()
     local fork = context.fork_module()
     local client = connect("fork")

@@ -254,7 +254,7 @@ return {
     end
     collectgarbage("setpause", 200)
     collectgarbage("setstepmul", 100)
-  end, needs = "collector" },
+  end, needs = "collector slow" },
   { "a locale with a decimal comma changes nothing", function()
     runtime.in_each_locale(function()
       stored_as(0.5, "0.5", "float")
