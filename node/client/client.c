@@ -448,6 +448,15 @@ static int unavailable(struct client *c, const struct call *call)
     return CLIENT_EUNAVAILABLE;
 }
 
+/* A denied retry does not show whether an earlier attempt was applied. */
+static int failure(struct client *c, struct call *call)
+{
+    if (call->rc != CLIENT_EDENIED || !call->is_write || !call->maybe)
+        return call->rc;
+    record_error(call, RANK_REPLY, c->message);
+    return unavailable(c, call);
+}
+
 /* Cut off by our deadline, a write that would have been refused once more becomes one of unknown outcome: better to
  * stop while it is known not to be done. */
 static bool is_time_for_another(const struct client *c, const struct call *call)
@@ -466,7 +475,7 @@ static int run(struct client *c, struct call *call)
             return 0;
         drop_replies(call);
         if (outcome == ATTEMPT_FAILED)
-            return call->rc;
+            return failure(c, call);
         int64_t took_ms = channel_now_ms() - start_ms;
         if (outcome == ATTEMPT_LATER && took_ms >= call->refusal_ms)
             call->refusal_ms = took_ms + 1; /* Rounded up, so that 0 stays "none". */

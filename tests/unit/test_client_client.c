@@ -669,17 +669,28 @@ static void silence_leaves_a_once_unknown(void **state)
     expect_failure(f, true, CLIENT_EUNKNOWN, "no node confirmed it");
 }
 
+static void denied_retry_leaves_a_once_unknown(void **state)
+{
+    struct fixture *f = *state;
+    fake_says(&f->a, ":7\r\n");
+    fake_says(&f->a, CUT);
+    fake_says(&f->a, "-NOPERM not you\r\n");
+    open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
+    expect_failure(f, true, CLIENT_EUNKNOWN, "NOPERM not you");
+}
+
 static void ended_session_is_replaced(void **state)
 {
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
+    fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
     fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
     fake_says(&f->a, ":8\r\n");
     open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
     expect_text(f, true, "OK");
     assert_true(client_session(f->client) == 8);
     assert_false(client_session_alive(f->client, 7));
-    expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|" OPENED "ONCE 8 1 ACK 0 SET x 1|");
+    expect_seen(&f->a, OPENED "ONCE 7 1 ACK 0 SET x 1|SESSION KEEPALIVE 7|" OPENED "ONCE 8 1 ACK 0 SET x 1|");
 }
 
 static void session_that_ends_under_a_write_leaves_it_unknown(void **state)
@@ -687,6 +698,7 @@ static void session_that_ends_under_a_write_leaves_it_unknown(void **state)
     struct fixture *f = *state;
     fake_says(&f->a, ":7\r\n");
     fake_says(&f->a, CUT);
+    fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
     fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
     open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
     expect_failure(f, true, CLIENT_EUNKNOWN, "session expired or was closed");
@@ -696,8 +708,9 @@ static void session_that_ends_under_a_write_leaves_it_unknown(void **state)
 static void sessions_that_end_at_once_end_the_call(void **state)
 {
     struct fixture *f = *state;
-    for (int i = 0; i < FAKE_SCRIPT_MAX / 2; i++) {
+    for (int i = 0; i < FAKE_SCRIPT_MAX / 3; i++) {
         fake_says(&f->a, ":7\r\n");
+        fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
         fake_says(&f->a, "-SESSIONEXPIRED gone\r\n");
     }
     open_with_session(f, PATIENT_MS, LONG_TTL_MS, f->a.name);
@@ -865,6 +878,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(cut_once_goes_to_the_next_node, setup, teardown),
         cmocka_unit_test_setup_teardown(unknown_once_is_asked_about, setup, teardown),
         cmocka_unit_test_setup_teardown(silence_leaves_a_once_unknown, setup, teardown),
+        cmocka_unit_test_setup_teardown(denied_retry_leaves_a_once_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(ended_session_is_replaced, setup, teardown),
         cmocka_unit_test_setup_teardown(session_that_ends_under_a_write_leaves_it_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(sessions_that_end_at_once_end_the_call, setup, teardown),

@@ -176,8 +176,9 @@ static void status_is_readable_while_the_thread_replaces_sessions(void **state)
 {
     struct fixture *f = *state;
     uint64_t failures = 0;
-    for (int i = 0; i < 20; i++) {
+    for (int i = 0; i < 15; i++) {
         fake_says(&f->node, ":7\r\n");
+        fake_says(&f->node, "-SESSIONEXPIRED gone\r\n");
         fake_says(&f->node, "-SESSIONEXPIRED gone\r\n");
     }
     fake_says(&f->node, ":8\r\n");
@@ -186,12 +187,12 @@ static void status_is_readable_while_the_thread_replaces_sessions(void **state)
     while (!client_future_wait(&f->futures[0], 0)) {
         uint64_t before = failures;
         failures = client_failures(f->client);
-        assert_true(failures >= before && client_sessions_lost(f->client) <= 20 && client_replacements(f->client) == 0);
+        assert_true(failures >= before && client_sessions_lost(f->client) <= 15 && client_replacements(f->client) == 0);
         assert_true(client_session_left_ms(f->client, client_session(f->client)) <= PATIENT_MS);
         assert_non_null(client_node(f->client));
     }
     expect(f, 0, 0, "OK");
-    assert_int_equal(client_sessions_lost(f->client), 20);
+    assert_int_equal(client_sessions_lost(f->client), 15);
     assert_true(client_session_alive(f->client, 8));
 }
 
