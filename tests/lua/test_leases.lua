@@ -60,7 +60,11 @@ local function modelled(delays)
       return true, acquire({ ... })
     end
     local hold = server.hold(option({ ... }, "TOKEN"))
-    if hold then
+    if hold and verb == "EXTEND" then
+      hold.lease_ms = option({ ... }, "TTL")
+      hold.until_ms = math.max(hold.until_ms, wire.now_ms + hold.lease_ms)
+      wire.now_ms = wire.now_ms + 500 -- The reply is late.
+    elseif hold then
       hold.depth = hold.depth - 1
     end
     return true, hold and 1 or 0
@@ -157,6 +161,22 @@ add("re-entering a lock restarts the lease of the outer entry", function()
   wire.now_ms = 1500
   state.lock("l", { reentrant = true })
   lasts(wire, server, outer, 2000)
+end)
+
+add("an extended lease is counted from the request, for every entry", function()
+  local state, wire, server = modelled()
+  local _, outer = state.lock("l", { ttl = 2 })
+  local _, inner = state.lock("l", { reentrant = true })
+  check.returns({ true }, inner.extend(10))
+  lasts(wire, server, outer, 9500)
+end)
+
+add("a lease keeps its old end if the extension fails", function()
+  local state, wire, server = modelled()
+  local _, lock = state.lock("l", { ttl = 2 })
+  server.down = true
+  check.returns({ false, "no leader", "unavailable" }, lock.extend(10))
+  lasts(wire, server, lock, 2000)
 end)
 
 add("re-entering a hold that could not be released keeps its shorter lease", function()

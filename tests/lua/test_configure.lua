@@ -1,0 +1,194 @@
+--- test_configure.lua - options, their environment variables, raised failures and the colon hint; needs no cluster.
+local context = ...
+local check, runtime = context.check, context.runtime
+local fake = require "fake"
+
+local tests = {}
+local function add(name, fn, needs)
+  tests[#tests + 1] = { name, fn, needs = needs }
+end
+
+local function caught(fn, ...)
+  local ok, err = runtime.pcall(fn, ...)
+  check.equal(ok, false, "the call raised")
+  return err
+end
+
+-- A client whose cluster grants every lock.
+local function granting(environment)
+  local state, wire = fake.new(environment)
+  function wire.answer(name)
+    if wire.is_down then
+      return false, "no leader", "unavailable"
+    elseif name == "LOCK" or name == "GUARD" then
+      return true, 1, nil
+    end
+  end
+  return state, wire
+end
+
+local function nothing() end
+
+add("with raise, every call raises when the cluster is away", function()
+  local state, wire = granting({ HOLDFAST_RAISE = "1" })
+  local lock = state.hold("held")
+  wire.is_down = true
+  local calls = {
+    { state.get, "k", "default" }, { state.set, "k", 1 }, { state.delete, "k" }, { state.exists, "k" }, { state.has, "k" },
+    { state.flag, "k", true }, { state.increment, "k" }, { state.append, "k", "x" }, { state.list_push, "k", 1 },
+    { state.list_pop, "k" }, { state.list_length, "k" }, { state.get_ttl, "k" }, { state.ttl, "k" }, { state.keys },
+    { state.get_all }, { state.clear }, { state.stats }, { state.compare_swap, "k", 1, 2 }, { state.changed, "k", 1 },
+    { state.atomic_update, "k", nothing }, { state.wait, "k", 1, 0 }, { state.watch, "k", nothing, { timeout = 0 } },
+    { state.try_lock, "l" }, { state.lock, "l" }, { state.hold, "l" }, { state.with_lock, "l", nothing },
+    { state.is_locked, "l" }, { state.once, "l", nothing }, { state.cached, "l", 1, nothing }, { state.rate_limit, "k", 1, 1 },
+    { state.transaction, function(tx) tx.get("k") end }, { state.circuit("c").allow }, { state.semaphore("s", 1).acquire },
+    { state.election("e").campaign }, { state.latch("l", 1).await }, { state.barrier("b", 1).await }, { lock.extend, 1 },
+    { lock.release },
+  }
+  for i, call in ipairs(calls) do
+    local err = caught(runtime.unpack(call))
+    check.equal({ err.code, err.message }, { "unavailable", "no leader" }, "call " .. i)
+  end
+end)
+
+add("with raise, answers are still returned", function()
+  local state, wire = fake.new()
+  state.configure({ raise = true })
+  check.returns({ nil, "key not found: k", n = 2 }, state.get("k"))
+  check.returns({ true }, state.set("k", 1))
+  check.returns({ false, "key 'k' already exists (if_absent)", "refused" }, state.set("k", 1, { if_absent = true }))
+  function wire.answer()
+    return true, nil, nil
+  end
+  check.returns({ false, "lock 'l' is not free", "refused" }, state.try_lock("l"))
+  check.equal(caught(state.lock, "l", 0).code, "refused")
+  state.configure({ raise = false })
+  check.returns({ false, "timeout", "timeout" }, state.lock("l"))
+end)
+
+add("an error object names the caller's line", function()
+  local state, wire = granting({ HOLDFAST_RAISE = "yes" })
+  wire.is_down = true
+  local line = debug.getinfo(1, "l").currentline + 2
+  local err = caught(function()
+    state.get("k")
+  end)
+  check.truthy(tostring(err):find("test_configure.lua:" .. line .. ": no leader (unavailable)", 1, true), tostring(err))
+  check.equal("failed: " .. err, "failed: " .. tostring(err))
+end)
+
+add("the error of a callback keeps its value and traceback, and releases the lock", function()
+  local cause, line = {}, debug.getinfo(1, "l").currentline + 2
+  local function step()
+    error(cause)
+  end
+  local ways = {
+    function(state) state.with_lock("l", step) end,
+    function(state) state.once("l", step) end,
+    function(state) state.cached("l", 1, step) end,
+    function(state) state.with_lock("outer", function() state.once("l", step) end) end,
+    function(state) state.transaction(step) end,
+  }
+  for i, way in ipairs(ways) do
+    local state = granting({ HOLDFAST_RAISE = "true" })
+    local err = caught(way, state)
+    check.equal(err.code, "failed", "way " .. i)
+    check.truthy(err.cause == cause, "the cause")
+    check.truthy(err.traceback:find("test_configure.lua:" .. line .. ":", 1, true), err.traceback)
+    check.returns({ false, "lock not held by this session" }, state.unlock("l"))
+  end
+end)
+
+add("an uncaught error object is printed as text", function()
+  local program = [[local s = require "state" s.configure({ raise = true }) s.transaction(function(tx) tx.abort("sold out") end)]]
+  local pipe = assert(io.popen(context.lua .. " -e '" .. program .. "' 2>&1; echo status $?"))
+  local output = pipe:read("*a")
+  pipe:close()
+  check.truthy(output:find("sold out (refused)", 1, true) and output:find("status 1"), output)
+end)
+
+add("the environment sets defaults, and options override them", function()
+  local state, wire = fake.new({ HOLDFAST_TIMEOUT = "1500ms", HOLDFAST_SESSION_TTL = " 60\r", HOLDFAST_NAME = "web 1", HOLDFAST_RAISE = "" })
+  local function last_opened()
+    local options = wire.opened[#wire.opened]
+    return { options.timeout_ms, options.session_ttl_ms, options.session_name }
+  end
+  state.get("k")
+  check.equal(last_opened(), { 1500, 60000, "web 1" })
+  state.connect({ timeout = 2, name = "other" })
+  check.equal(last_opened(), { 2000, 60000, "other" })
+  state.configure({ session_ttl = 3 })
+  check.equal(last_opened(), { 1500, 3000, "web 1" })
+end)
+
+add("an invalid variable or option is named", function()
+  check.raises("HOLDFAST_RAISE: true or false expected, got 'maybe'", fake.new, { HOLDFAST_RAISE = "maybe" })
+  check.raises("HOLDFAST_TIMEOUT: seconds, or a duration such as 500ms or 2m expected, got 'soon'", fake.new, { HOLDFAST_TIMEOUT = "soon" })
+  check.raises("HOLDFAST_SESSION_TTL: 0.1 to 86400 seconds expected, got 0", fake.new, { HOLDFAST_SESSION_TTL = "0" })
+  local state = fake.new()
+  check.raises("bad argument #1 to 'configure' (unknown option 'rais'", state.configure, { rais = true })
+  check.raises("raise: boolean expected, got string", state.configure, { raise = "yes" })
+  check.raises("name: at most 255 bytes expected, got 256", state.configure, { name = ("n"):rep(256) })
+  check.raises("event_loop: 'cqueues', 'luv' or a function expected, got 'uv'", state.configure, { event_loop = "uv" })
+  check.raises("nodes: a list of host:port expected", state.configure, { nodes = "bad" })
+end)
+
+add("configure never closes a session that holds a lock", function()
+  local state, wire = granting()
+  local lock = state.hold("l")
+  state.configure({ raise = true, timeout = 1 })
+  check.raises("name cannot change while the client has locks", state.configure, { name = "other" })
+  check.equal({ lock.alive(), wire.closed }, { true, 0 })
+  lock.release()
+  state.configure({ name = "other" })
+  check.equal(wire.closed, 1)
+end)
+
+add("a colon gets a hint, unless it has always worked", function()
+  local state = granting()
+  local circuit, lock = state.circuit("c"), state.hold("l")
+  check.raises("use a dot, not a colon: circuit.allow(...) instead of circuit:allow(...)", circuit.allow, circuit)
+  check.raises("use a dot", state.get, state, "k")
+  check.raises("use a dot", lock.on_lost, lock, nothing)
+  check.returns({ true }, lock:alive())
+  check.returns({ true }, lock:release())
+end)
+
+add("a whole float counts as an integer", function()
+  local state, wire = fake.new()
+  function wire.answer()
+    return false, "no leader", "unavailable"
+  end
+  state.rate_limit("k", 600 / 60, 1)
+  state.semaphore("s", 6 / 2).try_acquire(4 / 2)
+  state.set("k", 1, { if_version = 14 / 2 })
+  check.equal(wire.calls, { "w LIMIT k ALGO window RATE 10 PER 1000", "w LOCK ACQUIRE s - PERMITS 2 OF 3", "w VSET k 1 TYPE int IFVER 7" })
+  check.raises("expected, got 2.5", state.rate_limit, "k", 2.5, 1)
+end)
+
+add("wait takes 5 and 5.0 for the same number", function()
+  local state = fake.new()
+  state.set("float", 5.0)
+  state.set("integer", 5)
+  check.equal(state.wait("float", 5, 0), 5.0)
+  check.equal(state.wait("integer", 5.0, 0), 5)
+end)
+
+add("a request runs as many instructions with 300 locks as with one", function()
+  local function instructions(n_locks)
+    local state = granting()
+    for i = 1, n_locks do
+      state.hold("l" .. i, { ttl = 60 }).on_lost(nothing)
+    end
+    local count = 0
+    debug.sethook(function()
+      count = count + 1
+    end, "", 1)
+    state.get("k")
+    debug.sethook()
+    return count
+  end
+  check.equal(instructions(300), instructions(1))
+end, "integers")
+
+return tests

@@ -1,0 +1,354 @@
+--- test_event_loops_live.lua - calls from the coroutines of cqueues and of luv; against a cluster.
+local context = ...
+local check, runtime = context.check, context.runtime
+
+local tests = {}
+
+-- Each loop runs functions as coroutines until all have ended, and has a sleep of its own.
+local LOOPS = { cqueues = {}, luv = {} }
+
+function LOOPS.cqueues.run(tasks)
+  local queue = require("cqueues").new()
+  for _, task in ipairs(tasks) do
+    queue:wrap(task)
+  end
+  assert(queue:loop())
+end
+
+function LOOPS.cqueues.pass()
+  require("cqueues").sleep(0.002)
+end
+
+function LOOPS.luv.run(tasks)
+  local threads = {}
+  for i, task in ipairs(tasks) do
+    threads[i] = coroutine.create(task)
+    assert(coroutine.resume(threads[i]))
+  end
+  require("luv").run()
+  for _, thread in ipairs(threads) do
+    check.equal(coroutine.status(thread), "dead")
+  end
+end
+
+function LOOPS.luv.pass()
+  local thread, timer = coroutine.running(), require("luv").new_timer()
+  timer:start(2, 0, function()
+    timer:close()
+    assert(coroutine.resume(thread))
+  end)
+  coroutine.yield()
+end
+
+-- Adds a test for each loop. fn gets a client that uses the loop, the loop, and a blocking client.
+local function add(name, fn, needs)
+  for _, loop_name in ipairs({ "cqueues", "luv" }) do
+    local connect = context.connect_in(context.unique("loops" .. #tests .. "-"))
+    tests[#tests + 1] = { loop_name .. ": " .. name, needs = "native " .. (needs or ""), function()
+      fn(connect({ event_loop = loop_name }), LOOPS[loop_name], connect())
+    end }
+  end
+end
+
+local function pass_until(loop, condition)
+  local stop = os.time() + 60
+  while not condition() do
+    check.truthy(os.time() < stop, "the condition")
+    loop.pass()
+  end
+end
+
+local function times(n, fn)
+  local tasks = {}
+  for i = 1, n do
+    tasks[i] = function()
+      fn(i)
+    end
+  end
+  return tasks
+end
+
+local function has_waiter(client, name)
+  local info = client.lock_info(name)
+  return info and info.waiters == 1
+end
+
+add("a waiting call lets other coroutines run", function(client, loop)
+  local got = {}
+  loop.run({
+    function() got.value = client.wait("k", 5, 60) end,
+    function() got.latch = client.latch("l", 1).await(60) end,
+    function()
+      client.sleep(0.01)
+      assert(client.set("k", 5))
+      assert(client.latch("l", 1).count_down())
+    end,
+  })
+  check.equal(got, { value = 5, latch = true })
+end)
+
+add("each of many coroutines gets its own replies", function(client, loop)
+  loop.run(times(100, function(i)
+    assert(client.set("k" .. i, { i }))
+    assert(client.increment("n"))
+    check.equal(client.get("k" .. i), { i })
+  end))
+  check.equal(client.get("n"), 100)
+end)
+
+add("a lock excludes the other coroutines of the client, even if it is reentrant", function(client, loop)
+  local seen = { inside = 0, most = 0, turns = 0 }
+  loop.run(times(20, function()
+    assert(client.with_lock("l", function(lock)
+      seen.inside = seen.inside + 1
+      loop.pass()
+      assert(client.with_lock("l", client.stats, { reentrant = true }))
+      seen.most, seen.turns = math.max(seen.most, seen.inside), seen.turns + 1
+      seen.inside = seen.inside - 1
+      return client.set("k", 1, { lock = lock })
+    end, { reentrant = true, wait = 60 }))
+  end))
+  check.equal(seen, { inside = 0, most = 1, turns = 20 })
+end)
+
+add("coroutines that miss one cached key compute it once", function(client, loop)
+  local runs = {}
+  loop.run(times(2, function()
+    check.returns({ "report" }, client.cached("k", 60, function()
+      runs[#runs + 1] = true
+      client.sleep(0.02)
+      return "report"
+    end))
+  end))
+  check.equal(#runs, 1)
+end)
+
+add("coroutines count separately at a barrier", function(client, loop)
+  local last = {}
+  loop.run(times(3, function()
+    local _, was_last = assert(client.barrier("b", 3).await(60))
+    last[#last + 1] = was_last or nil
+  end))
+  check.equal(#last, 1)
+end)
+
+add("unlock does not release the lock of another coroutine", function(client, loop)
+  local step = {}
+  loop.run({
+    function()
+      assert(client.lock("l"))
+      step.held = true
+      pass_until(loop, function() return step.tried end)
+      check.returns({ true }, client.unlock("l"))
+    end,
+    function()
+      pass_until(loop, function() return step.held end)
+      check.returns({ false, "lock not held by this session" }, client.unlock("l"))
+      step.tried = true
+    end,
+  })
+end)
+
+add("a lock object works in another coroutine while its owner waits", function(client, loop)
+  local shared = {}
+  loop.run({
+    function()
+      shared.lock = assert(client.hold("l", { ttl = 60 }))
+      assert(client.wait("released", true, 60))
+      check.equal(shared.lock.alive(), false)
+    end,
+    function()
+      pass_until(loop, function() return shared.lock end)
+      check.returns({ true }, shared.lock.extend(600))
+      check.returns({ true }, shared.lock.release())
+      assert(client.set("released", true))
+    end,
+  })
+end)
+
+add("releasing a lock of an ended session leaves the caller's session alone", function(client, loop)
+  local shared = {}
+  loop.run({
+    function()
+      shared.lock = assert(client.hold("l"))
+      pass_until(loop, function() return shared.done end)
+    end,
+    function()
+      pass_until(loop, function() return shared.lock end)
+      context.call("SESSION", "CLOSE", context.session_of(client.key("l")))
+      check.returns({ false, "lock not held by this session", "lost" }, shared.lock.release())
+      shared.done = true
+    end,
+  })
+end)
+
+add("a coroutine that waits for its own lock fails at once", function(client, loop)
+  loop.run({ function()
+    assert(client.lock("l"))
+    local _, message, code = client.lock("l", 86400)
+    check.returns({ "this coroutine already holds the lock 'l', so waiting for it would deadlock; release it first", "timeout" },
+      message, code)
+  end })
+end)
+
+add("a lock ends with its coroutine, and an ephemeral key does not", function(client, loop, other)
+  local shared = {}
+  loop.run({
+    function()
+      assert(client.set("alive", true, { ephemeral = true }))
+      shared.lock = assert(client.hold("l"))
+      pass_until(loop, function() return has_waiter(client, "l") end)
+    end,
+    function()
+      pass_until(loop, function() return shared.lock end)
+      assert(client.with_lock("l", client.stats, 60))
+    end,
+  })
+  check.equal(shared.lock.alive(), false)
+  check.equal(other.exists("alive"), true)
+end)
+
+add("a call that cannot yield blocks", function(client, loop)
+  assert(client.set("k", "v"))
+  loop.run({ function()
+    check.equal((("k"):gsub("k", client.get)), "v")
+    check.returns({ true, "v" }, pcall(client.get, "k"))
+  end })
+end)
+
+add("a failure is raised in the coroutine that made the call", function(client, loop)
+  client.configure({ raise = true })
+  client.set("k", "text")
+  local errors = {}
+  loop.run({ function()
+    errors[1] = select(2, pcall(client.with_lock, "l", function()
+      return client.increment("k")
+    end))
+    check.returns({ false }, client.is_locked("l"))
+  end })
+  check.equal(errors[1].code, "wrong_type")
+end)
+
+-- The remaining tests resume their coroutines by hand.
+local function add_by_hand(name, needs, fn)
+  local connect = context.connect_in(context.unique("loops" .. #tests .. "-"))
+  tests[#tests + 1] = { name, needs = needs, function()
+    fn(connect, connect())
+  end }
+end
+
+local function yield_to_test()
+  coroutine.yield("waiting")
+end
+
+-- Resumes the coroutine until the condition is true or, without one, until it yields anything but "waiting".
+local function drive(thread, condition)
+  context.until_true(function()
+    local _, why = assert(coroutine.resume(thread))
+    return condition and condition() or why ~= "waiting"
+  end, "the coroutine")
+  return thread
+end
+
+local close = function(thread)
+  return rawget(coroutine, "close")(thread)
+end
+
+add_by_hand("coroutine.close releases every lock of the coroutine", "native close", function(connect, other)
+  local client = connect({ event_loop = yield_to_test })
+  local thread = drive(coroutine.create(function()
+    assert(client.lock("plain"))
+    assert(client.semaphore("permit", 1).acquire())
+    client.once("step", coroutine.yield)
+  end))
+  check.equal({ (other.is_locked("plain")), (other.is_locked("permit")), (other.is_locked("step")) }, { true, true, true })
+  check.returns({ true }, close(thread))
+  check.equal({ (other.is_locked("plain")), (other.is_locked("permit")), (other.is_locked("step")) }, { false, false, false })
+  check.returns({ 1, true }, client.once("step", function() return 1 end))
+end)
+
+add_by_hand("coroutine.close takes a waiter out of the queue", "native close", function(connect, other)
+  local client = connect({ event_loop = yield_to_test })
+  assert(other.lock("l"))
+  close(drive(coroutine.create(function()
+    client.with_lock("l", error, 600)
+  end), function() return has_waiter(other, "l") end))
+  check.equal(other.lock_info("l").waiters, 0)
+end)
+
+add_by_hand("a collected coroutine loses its locks", "native collector", function(connect, other)
+  local client = connect({ event_loop = yield_to_test })
+  drive(coroutine.create(function()
+    client.with_lock("l", function() coroutine.yield() end)
+  end))
+  check.equal((other.is_locked("l")), true)
+  context.until_true(function()
+    collectgarbage()
+    return not client.is_locked("l")
+  end, "the lock to be free")
+end)
+
+add_by_hand("an error from the event loop cancels the wait", "native", function(connect, other)
+  local client = connect({ event_loop = function()
+    assert(not has_waiter(other, "l"), "canceled")
+    yield_to_test()
+  end })
+  assert(other.lock("l"))
+  local thread = coroutine.create(function()
+    assert(client.lock("mine"))
+    client.lock("l", 600)
+  end)
+  check.raises("canceled", drive, thread)
+  check.equal(other.lock_info("l").waiters, 0)
+end)
+
+add_by_hand("closing the client ends the calls in progress", "native", function(connect, other)
+  local client, got = connect({ event_loop = yield_to_test }), {}
+  assert(other.lock("l"))
+  local thread = drive(coroutine.create(function()
+    got.results = runtime.pack(client.lock("l", 600))
+  end), function() return has_waiter(other, "l") end)
+  client.close()
+  drive(thread)
+  check.equal(got.results[1], false)
+  check.equal(other.lock_info("l").waiters, 0)
+end)
+
+add_by_hand("the main thread does not block on a lock that a coroutine holds", "native", function(connect)
+  local client = connect({ event_loop = yield_to_test })
+  local thread = drive(coroutine.create(function()
+    client.with_lock("l", function() coroutine.yield() end)
+  end))
+  check.truthy(select(2, client.lock("l", 86400)):find("wait in a coroutine that can yield"))
+  drive(thread)
+end)
+
+add_by_hand("without an event loop, a second coroutine fails at once", "", function(connect)
+  local client = connect()
+  local thread = drive(coroutine.create(function()
+    check.returns({ "value" }, client.cached("k", 60, function()
+      coroutine.yield()
+      return "value"
+    end))
+  end))
+  local value, message, code = client.cached("k", 60, error, { timeout = 86400 })
+  check.equal({ value, message:match("would deadlock"), code }, { nil, "would deadlock", "timeout" })
+  drive(thread)
+end)
+
+add_by_hand("without an event loop, coroutine.close releases the lock of with_lock", "close", function(connect, other)
+  local client, execute = connect(), os.execute
+  local thread = drive(coroutine.create(function()
+    client.with_lock("l", coroutine.yield)
+  end))
+  check.equal((other.is_locked("l")), true)
+  close(thread)
+  check.equal((other.is_locked("l")), false)
+  check.truthy(os.execute == execute, "os.execute")
+end)
+
+add_by_hand("an event loop needs the C module", "bridge", function(connect)
+  check.raises("an event loop needs the C module", connect, { event_loop = yield_to_test })
+end)
+
+return tests
