@@ -3,6 +3,7 @@
 local integers = require "state.integers"
 
 ---@return table core
+---@return any? path Lua 5.4 also returns where it found the module
 local function choose()
   local wanted = os.getenv("HOLDFAST_TRANSPORT") or ""
   if wanted == "native" then

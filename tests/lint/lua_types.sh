@@ -22,7 +22,7 @@ skip() {
 if ! command -v lua-language-server >/dev/null; then
     command -v micromamba >/dev/null || skip "neither is micromamba"
     rm -rf "$prefix"
-    timeout 300 micromamba create -y -p "$prefix" -c conda-forge lua-language-server ||
+    timeout 300 micromamba create -y -p "$prefix" -c conda-forge lua-language-server=3.17.1 ||
         { rm -rf "$prefix" && skip "micromamba could not install it"; }
 fi
 
