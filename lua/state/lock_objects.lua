@@ -140,6 +140,19 @@ local function update_leases(hold, update)
   end
 end
 
+--- Re-entering a hold restarts its lease, but never shortens it.
+---@param hold holdfast.Hold
+---@param sent_ms integer
+local function restart_leases(hold, sent_ms)
+  local latest = { until_ms = 0 }
+  update_leases(hold, function(entry)
+    latest.until_ms = max(latest.until_ms, entry.until_ms or 0)
+  end)
+  update_leases(hold, function(entry, lease_ms)
+    entry.until_ms = max(latest.until_ms, sent_ms + lease_ms)
+  end)
+end
+
 ---@param hold holdfast.Hold
 ---@param ms string
 ---@return boolean ok
@@ -189,6 +202,9 @@ local function functions_of(hold)
   --- ```
   ---@return boolean alive
   function lock.alive()
+    if hold.releasing then -- Another coroutine may have the lock before the reply to the release is read.
+      return false
+    end
     local alive = holds.is_alive(hold)
     if not alive then
       holds.lose(hold)
@@ -277,9 +293,7 @@ function lock_objects.new(owner, full, grant, ask)
   local meta = { __name = "holdfast.Lock", __close = lock_objects.release_after_error, hold = hold }
   hold.lock = setmetatable(api.expose(owner.conn, "lock", functions_of(hold)), meta)
   holds.add(hold)
-  update_leases(hold, function(entry, lease_ms) -- Re-entering a hold restarts its lease.
-    entry.until_ms = grant.sent_ms + lease_ms
-  end)
+  restart_leases(hold, grant.sent_ms)
   return hold.lock
 end
 

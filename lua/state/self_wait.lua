@@ -15,7 +15,7 @@ local function lasting_holds(owner, full, ask)
   local lasting = {}
   for _, other in ipairs(loop.yields(owner.conn) and { owner } or owners.all(owner.conn)) do
     for _, hold in ipairs(other.held[full] or {}) do
-      if not hold.until_ms or hold.until_ms > core.now_ms() + ask.wait_ms then
+      if not hold.releasing and (not hold.until_ms or hold.until_ms > core.now_ms() + ask.wait_ms) then
         lasting[#lasting + 1] = hold
       end
     end

@@ -23,6 +23,14 @@ add("extend lengthens a lease and never shortens it", function(client)
   check.equal(client.lock_info("l").token, lock.token)
 end)
 
+add("re-entering a lock after a short extension does not shorten its lease", function(client)
+  local outer = assert(client.hold("l", { ttl = 600, reentrant = true }))
+  assert(outer.extend(0.001))
+  local inner = assert(client.hold("l", { reentrant = true }))
+  check.truthy(client.lock_info("l").ttl > 60, "the longer lease")
+  check.equal({ outer.alive(), inner.alive() }, { true, true })
+end)
+
 add("extend reports a lock that was broken", function(client, _, prefix)
   local lock, lost = assert(client.hold("l")), {}
   lock.on_lost(function()
@@ -82,6 +90,7 @@ add("an ephemeral key ends with its client", function(client, connect)
   check.raises("cannot change while the client has locks, ephemeral keys", worker.configure, { name = "other" })
   check.equal(client.keys(), { "result", "workers:1", "workers:2" })
   worker.close()
+  context.until_true(function() return #client.keys() < 3 end, "the session to end")
   check.equal(client.keys(), { "result" })
 end)
 
