@@ -195,17 +195,6 @@ function options.open(call, settings)
   return handle or nil
 end
 
----@param conn table
----@return boolean
-local function is_in_use(conn)
-  for _, owner in ipairs(owners.all(conn)) do
-    if owner.handle and (owner.n_held > 0 or owner.n_users > 0) then
-      return true
-    end
-  end
-  return conn.has_session_keys == true
-end
-
 --- Changes the options of a client. Changes nothing if it raises an error.
 ---@param conn table
 ---@param given table
@@ -218,7 +207,7 @@ function options.change(conn, given)
       needs_new_session = needs_new_session or not CHANGES_ANY_TIME[name] and name
     end
   end
-  if needs_new_session and is_in_use(conn) then
+  if needs_new_session and owners.is_in_use(conn) then
     check.bad_argument(1, "configure", format("%s cannot change while the client has locks, ephemeral keys or calls in "
       .. "progress; configure the client first, or call close()", needs_new_session))
   elseif needs_new_session and not conn.closed then

@@ -29,6 +29,7 @@ local WEAK_KEYS, WEAK_VALUES = { __mode = "k" }, { __mode = "v" }
 ---@field doubts table<string, number> see holds.lua
 ---@field n_held integer
 ---@field n_users integer calls that are using the owner
+---@field was_aborted boolean? an error or coroutine.close has ended a call, so the session must not be reused
 ---@field watch table see holds.lua
 ---@field thread thread[]? a weak reference to the coroutine
 
@@ -131,13 +132,20 @@ local function retire(owner, may_yield)
   close_handle(conn, handle)
 end
 
+--- Has the owner's coroutine ended, or was it collected?
+---@param owner holdfast.Owner
+---@return boolean
+local function has_ended(owner)
+  local thread = owner.thread and owner.thread[1]
+  return owner.thread ~= nil and (not thread or coroutine.status(thread) == "dead")
+end
+
 --- Retires the owners whose coroutine has ended or was collected.
 ---@param conn table
 function owners.sweep(conn)
   local ended = {}
   for owner in next, conn.active, nil do
-    local thread = owner.thread[1]
-    if not thread or coroutine.status(thread) == "dead" then
+    if has_ended(owner) then
       ended[#ended + 1] = owner
     end
   end
@@ -172,7 +180,7 @@ local function tidy(owner)
   local conn = owner.conn
   if not conn.active[owner] or owner.n_held > 0 or owner.n_users > 0 then
     return
-  elseif next(owner.doubts) or #conn.idle >= IDLE_MAX then
+  elseif owner.was_aborted or next(owner.doubts) or #conn.idle >= IDLE_MAX then
     retire(owner, true)
   else
     conn.idle[#conn.idle + 1] = detach(owner)
@@ -204,11 +212,15 @@ function owners.using(owner, body)
   if owner == owner.conn.main then
     return body(owner)
   end
+  local call = {}
   owner.n_users = owner.n_users + 1
   return errors.finally(function()
-    return body(owner)
+    local results = compat.pack(body(owner))
+    call.has_returned = true
+    return compat.unpack(results, 1, results.n)
   end, function()
     owner.n_users = owner.n_users - 1
+    owner.was_aborted = owner.was_aborted or not call.has_returned -- The session may have a place at a barrier.
     tidy(owner)
   end)
 end
@@ -280,6 +292,30 @@ function owners.count(conn, name)
     count = count + handle[name](handle)
   end
   return count
+end
+
+---@param owner holdfast.Owner
+---@return boolean
+local function has_locks(owner)
+  local session = owner.handle and owner.handle:session()
+  for _, held in next, owner.held, nil do
+    if held[#held].session == session then
+      return true
+    end
+  end
+  return false
+end
+
+--- Would closing the client end a lock, an ephemeral key or a call?
+---@param conn table
+---@return boolean
+function owners.is_in_use(conn)
+  for _, owner in ipairs(owners.all(conn)) do
+    if not has_ended(owner) and (owner.n_users > 0 or has_locks(owner)) then
+      return true
+    end
+  end
+  return conn.has_session_keys == true
 end
 
 --- Closes all sessions and connections of the client.
