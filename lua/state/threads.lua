@@ -25,7 +25,7 @@ function threads.current()
   return not is_main and thread and (outer_of[thread] or thread) or nil
 end
 
---- Makes `coroutine.running` hide the nested coroutines too, because an event loop resumes what that function returns.
+--- Makes `coroutine.running` hide the nested coroutines too, because a scheduler resumes what that function returns.
 function threads.hide_nested()
   if not threads.PCALL_CAN_YIELD then
     rawset(coroutine, "running", threads.current)
@@ -58,6 +58,7 @@ end
 ---@param fn function
 ---@return holdfast.Outcome
 local function call_nested(fn)
+  threads.hide_nested()
   local nested = coroutine.create(fn)
   outer_of[nested] = threads.current()
   local outcome = pack(coroutine.resume(nested))
