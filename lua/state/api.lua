@@ -2,7 +2,7 @@
 --- `raise = true` it raises a failure instead of returning it. The library itself calls the unwrapped functions.
 local raising = require "state.raising"
 
-local next, select, type = next, select, type
+local next, rawequal, select, type = next, rawequal, select, type
 local format = string.format
 
 ---@param names string separated by spaces
@@ -56,9 +56,9 @@ end
 ---@return function
 local function wrap(conn, public, kind, name, fn)
   local label = kind .. "." .. name
-  local misplaced = not COLON_WORKS[label] and public or {}
+  local needs_dot = not COLON_WORKS[label]
   return function(...)
-    if ... == misplaced then
+    if needs_dot and rawequal((...), public) then
       raising.mistake(format("use a dot, not a colon: %s(...) instead of %s:%s(...)", label, kind, name))
     elseif conn.raises then
       return raise_failure(label, fn(...))
