@@ -97,7 +97,7 @@ local function lengths(conn, keys)
   return send(conn, "lengths", keys)
 end
 
--- Who lost a lock is told by its name: the node's words are about tokens.
+-- Replaces the server's message about a stale token with a message that names the lock.
 local function fence_words(conn, ok, message, code)
   if not ok and code == "lost" then
     message = format("lock '%s' is no longer held, so the write was rejected", sub(conn.fence.name, #conn.prefix + 1))

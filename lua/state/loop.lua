@@ -19,6 +19,14 @@ function loop.yields(conn)
   return conn.event_loop ~= nil and threads.can_yield()
 end
 
+---@param request table
+---@param ... any
+---@return any ... the further arguments
+local function recycle(request, ...)
+  idle_requests[#idle_requests + 1] = request
+  return ...
+end
+
 ---@param conn table
 ---@param request table
 ---@return any ... the results of the request
@@ -32,10 +40,9 @@ local function await(conn, request)
     end
   end, function()
     request:cancel()
-    idle_requests[#idle_requests + 1] = request
+    recycle(request)
   end)
-  idle_requests[#idle_requests + 1] = request
-  return request:finish()
+  return recycle(request, request:finish())
 end
 
 --- Calls a method of a transport's handle that sends a request.
@@ -54,15 +61,15 @@ function loop.send(conn, handle, method, ...)
   if not request then
     request, message, code = core.request()
   end
-  local is_started = false
-  if request then
-    is_started, message, code = handle:start(request, method, ...)
+  if not request then
+    return false, message, code
   end
-  if is_started then
-    return await(conn, request)
+  local is_started
+  is_started, message, code = handle:start(request, method, ...)
+  if not is_started then
+    return recycle(request, false, message, code)
   end
-  idle_requests[#idle_requests + 1] = request or nil
-  return false, message, code
+  return await(conn, request)
 end
 
 ---@param conn table
