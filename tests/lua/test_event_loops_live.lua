@@ -263,7 +263,9 @@ add_by_hand("coroutine.close releases every lock of the coroutine", "native clos
   end))
   check.equal({ (other.is_locked("plain")), (other.is_locked("permit")), (other.is_locked("step")) }, { true, true, true })
   check.returns({ true }, close(thread))
-  check.equal({ (other.is_locked("plain")), (other.is_locked("permit")), (other.is_locked("step")) }, { false, false, false })
+  context.until_true(function()
+    return not (other.is_locked("plain") or other.is_locked("permit") or other.is_locked("step"))
+  end, "the locks to be free")
   check.returns({ 1, true }, client.once("step", function() return 1 end))
 end)
 
@@ -274,6 +276,52 @@ add_by_hand("coroutine.close takes a waiter out of the queue", "native close", f
     client.with_lock("l", error, 600)
   end), function() return has_waiter(other, "l") end))
   check.equal(other.lock_info("l").waiters, 0)
+end)
+
+add_by_hand("a closed coroutine gives up its place at a barrier", "native close", function(connect, other)
+  local client = connect({ event_loop = yield_to_test })
+  close(drive(coroutine.create(function()
+    client.barrier("b", 2).await(600)
+  end), function() return other.command("HGET", other.key("b"), "n") == "1" end))
+  for _, field in ipairs(other.command("HKEYS", other.key("b"))) do
+    local session = field:match("^s:(%d+)$")
+    context.until_true(function() return not session or not other.command("SESSION", "INFO", session) end, "the session to end")
+  end
+  check.returns({ false, "timeout", "timeout" }, other.barrier("b", 2).await(0))
+end)
+
+add_by_hand("a lock that is being released is not alive, and waiting for it is no deadlock", "native", function(connect)
+  local client, shared = connect({ event_loop = yield_to_test }), {}
+  local holder = drive(coroutine.create(function()
+    shared.lock = assert(client.hold("l"))
+    shared.lock.on_lost(error)
+    coroutine.yield()
+    shared.lock.release()
+  end))
+  assert(coroutine.resume(holder))
+  check.equal(shared.lock.alive(), false)
+  assert(client.lock("l", 60))
+  drive(holder)
+end)
+
+add_by_hand("configure ignores the locks of a coroutine that has ended", "native", function(connect, other)
+  local client = connect({ event_loop = yield_to_test })
+  drive(coroutine.create(function()
+    assert(client.lock("l"))
+  end))
+  client.configure({ name = "other" })
+  context.until_true(function() return not other.is_locked("l") end, "the lock to be free")
+end)
+
+add_by_hand("without an event loop, a function under a lock sees its own coroutine", "", function(connect)
+  local program = [[local s, seen = require("holdfast").connect({ namespace = "%s", timeout = 60 }), {}
+    local thread = coroutine.create(function() s.with_lock("l", function() seen[1] = coroutine.running() end) end)
+    assert(coroutine.resume(thread))
+    print(seen[1] == thread)]]
+  local pipe = assert(io.popen(context.lua .. " -e '" .. program:format(connect().key("own")) .. "' 2>&1"))
+  local output = pipe:read("*a")
+  pipe:close()
+  check.equal(output, "true\n")
 end)
 
 add_by_hand("a collected coroutine loses its locks", "native collector", function(connect, other)
@@ -289,8 +337,12 @@ add_by_hand("a collected coroutine loses its locks", "native collector", functio
 end)
 
 add_by_hand("an error from the event loop cancels the wait", "native", function(connect, other)
+  local seen = {}
   local client = connect({ event_loop = function()
-    assert(not has_waiter(other, "l"), "canceled")
+    if not seen.waiter and has_waiter(other, "l") then
+      seen.waiter = true
+      error("canceled")
+    end
     yield_to_test()
   end })
   assert(other.lock("l"))
@@ -302,16 +354,59 @@ add_by_hand("an error from the event loop cancels the wait", "native", function(
   check.equal(other.lock_info("l").waiters, 0)
 end)
 
+add_by_hand("a canceled release is repeated after the coroutine's next request", "native", function(connect, other)
+  local plan = {}
+  local client = connect({ event_loop = function()
+    assert(not table.remove(plan), "canceled")
+    yield_to_test()
+  end })
+  local thread = drive(coroutine.create(function()
+    assert(client.lock("mine"))
+    assert(client.lock("l", "holder", 600)) -- The release of this form begins with another request.
+    check.truthy(select(2, client.with_lock("catcher", function()
+      plan[1] = "cancel"
+      client.unlock("l")
+    end)):find("canceled"))
+    coroutine.yield()
+  end))
+  check.equal({ (other.is_locked("mine")), (other.is_locked("l")) }, { true, false })
+  drive(thread)
+end)
+
+add_by_hand("a request of the coroutine notices that its lock is lost", "native", function(connect)
+  local client, lost = connect({ event_loop = yield_to_test }), {}
+  drive(coroutine.create(function()
+    local lock
+    repeat
+      lock = client.hold("l", { ttl = 0.2 })
+    until lock
+    lock.on_lost(function() lost[1] = true end)
+    repeat
+      client.get("k")
+    until lost[1]
+  end))
+end)
+
+add_by_hand("the main thread gets the lock of a coroutine that has just ended", "native", function(connect)
+  local client = connect({ event_loop = yield_to_test })
+  drive(coroutine.create(function()
+    assert(client.lock("l"))
+    client.get("k")
+  end))
+  assert(client.lock("l", 60))
+end)
+
 add_by_hand("closing the client ends the calls in progress", "native", function(connect, other)
   local client, got = connect({ event_loop = yield_to_test }), {}
   assert(other.lock("l"))
   local thread = drive(coroutine.create(function()
     got.results = runtime.pack(client.lock("l", 600))
   end), function() return has_waiter(other, "l") end)
+  check.raises("calls in progress", client.configure, { name = "other" })
   client.close()
   drive(thread)
   check.equal(got.results[1], false)
-  check.equal(other.lock_info("l").waiters, 0)
+  context.until_true(function() return not has_waiter(other, "l") end, "the waiter to leave")
 end)
 
 add_by_hand("the main thread does not block on a lock that a coroutine holds", "native", function(connect)
