@@ -202,13 +202,14 @@ local function bind_changes(state, conn)
       bad_argument(2, "atomic_update", expected("function", fn))
     end
     local through = check_fence(conn, "atomic_update", fence, 3)
-    local result
+    local last = {} -- In gopher-lua, an error that fn catches would detach a shared local variable.
     local ok, message, code = change(through, full, function(value)
-      result = fn(value)
+      local result = fn(value)
       if result == nil then
-        result = value
+        last.value = value
         return nil
       end
+      last.value = result
       local bytes, kind = core.encode(result)
       if not bytes then
         bad_argument(2, "atomic_update", "invalid result of the function: " .. kind)
@@ -218,7 +219,7 @@ local function bind_changes(state, conn)
     if not ok then
       return nil, message, code
     end
-    return result
+    return last.value
   end
 end
 

@@ -9,7 +9,10 @@ local function choose()
   if wanted == "native" then
     return require "state.core"
   elseif wanted == "" then
-    local is_loaded, native = pcall(require, "state.core")
+    -- In gopher-lua, an error under pcall would detach the program's closures from its local variables.
+    local is_loaded, native = xpcall(function()
+      return (require "state.core")
+    end, tostring)
     if is_loaded then
       return native
     end
