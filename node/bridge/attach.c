@@ -111,8 +111,21 @@ static enum outcome ask_bridge(const struct name *name, char line[BRIDGE_LINE_MA
     return outcome;
 }
 
+/* In the /proc of another PID namespace, the pids of the host and the bridge would name unrelated processes. */
+static bool proc_shows_own_pids(void)
+{
+    char shown[24] = "", own[24];
+    snprintf(own, sizeof own, "%ld", (long)getpid());
+    return readlink("/proc/self", shown, sizeof shown - 1) > 0 && strcmp(shown, own) == 0;
+}
+
 bool bridge_attach(pid_t host_pid, char ret_line[BRIDGE_LINE_MAX])
 {
+    if (!proc_shows_own_pids()) {
+        snprintf(ret_line, BRIDGE_LINE_MAX,
+                 "/proc is missing or belongs to another PID namespace; mount a new /proc for the host");
+        return false;
+    }
     struct host host;
     if (!host_open(&host, host_pid)) {
         snprintf(ret_line, BRIDGE_LINE_MAX, "cannot read /proc/%ld/stat: %s", (long)host_pid, strerror(errno));
