@@ -62,6 +62,7 @@ build = {
     ["state.semaphores"] = "lua/state/semaphores.lua",
     ["state.serial"] = "lua/state/serial.lua",
     ["state.shared_failures"] = "lua/state/shared_failures.lua",
+    ["state.task_states"] = "lua/state/task_states.lua",
     ["state.threads"] = "lua/state/threads.lua",
     ["state.transaction"] = "lua/state/transaction.lua",
     ["state.transport"] = "lua/state/transport.lua",

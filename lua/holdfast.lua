@@ -97,6 +97,7 @@
 local core = require "state.transport"
 local api = require "state.api"
 local client_options = require "state.options"
+local compat = require "state.compat"
 
 local ipairs, setmetatable = ipairs, setmetatable
 
@@ -177,5 +178,8 @@ end
 
 local module_conn = client_options.conn_new({})
 module_conn.reopens = true
+if compat.IS_GOPHER_LUA then
+  require("state.task_states").follow(module_conn)
+end
 
 return bind(module, module_conn)

@@ -3,6 +3,7 @@ local rawget, select, table = rawget, select, table
 
 local compat = {}
 
+compat.IS_GOPHER_LUA = debug.getinfo(1, "S").short_src == nil
 compat.INFINITY = 1 / 0 -- In gopher-lua, math.huge is the largest finite number.
 
 ---@type fun(list: table, first?: integer, last?: integer): ...

@@ -77,13 +77,20 @@ function raising.new(code, message, stack)
   return setmetatable(fields, error_meta)
 end
 
+--- A task that runs in another gopher-lua state than its workflow calls the workflow's pcall, so names count too.
+---@param frame table
+---@return boolean
+local function is_protected_call(frame)
+  return frame.func == pcall or frame.func == xpcall or frame.what == "G" and (frame.name == "pcall" or frame.name == "xpcall")
+end
+
 ---@return boolean
 local function can_be_caught()
   local level = 2
-  local frame = getinfo(level, "f")
-  while frame and frame.func ~= pcall and frame.func ~= xpcall do
+  local frame = getinfo(level, "fnS")
+  while frame and not is_protected_call(frame) do
     level = level + 1
-    frame = getinfo(level, "f")
+    frame = getinfo(level, "fnS")
   end
   return frame ~= nil or threads.current() ~= nil
 end

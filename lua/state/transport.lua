@@ -11,7 +11,8 @@ local function choose()
   elseif wanted == "" then
     -- In gopher-lua, an error under pcall would detach the program's closures from its local variables.
     local is_loaded, native = xpcall(function()
-      return (require "state.core")
+      local core = require "state.core"
+      return core
     end, tostring)
     if is_loaded then
       return native

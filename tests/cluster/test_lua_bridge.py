@@ -9,7 +9,7 @@ import subprocess
 
 import lua_programs as lua
 from certs import TlsCluster
-from cluster import HOLDFAST, TOP, Cluster, expect, wait_for
+from cluster import HOLDFAST, TOP, Cluster, Unavailable, expect, wait_for
 from logins import PASSWORD, LockedCluster
 from lua_runtimes import GOPHER, Runtime
 
@@ -121,6 +121,46 @@ def test_the_seven_scripts_survive_a_killed_leader():
         got = node.call("MGET", "workers_completed", "total_deployments", "last_deployed_version", "critical_operation_lock")
         calls = sum(int(node.call("GET", key)) for key in node.call("KEYS", "api_calls_*"))
         expect(got == [b"5", b"5", b"v1.2.3", None] and calls == WORKERS, "the cluster has %s and %d API calls", got, calls)
+
+
+RUNS_TASKS_IN_NEW_STATES = """
+package.path = %r
+local workflow = require "holdfast"
+workflow.configure({ namespace = "flow", raise = true })
+run_task(function() print(require("state").provider, require("holdfast").key("k")) end)
+package.loaded.state = workflow
+run_task(function()
+  local state = require "state"
+  state.set("k", "text")
+  print(state ~= workflow, state == require "holdfast", select(2, pcall(state.increment, "k")).code)
+end)
+run_task(function() print((require("library").get("k"))) end)
+"""
+
+
+def test_a_task_in_a_new_state_uses_the_cluster_with_the_workflows_options():
+    with Cluster(1) as c:
+        with open(c.dir + "/library.lua", "w", encoding="utf-8") as f:
+            f.write('return { get = require("state").get }')
+        output = lua.finish(start(c, "-e", RUNS_TASKS_IN_NEW_STATES % GOPHER.environment("")["LUA_PATH"].replace(";;", ";./?.lua"), LUA_PATH=""))
+        expect(output == "host\tflow:k\ntrue\ttrue\twrong_type\ntext\n", "%r", output)
+        expect(c.nodes[0].call("GET", "flow:k") == b"text", "the task did not write to the cluster")
+
+
+# In gopher-lua, an error under pcall detaches closures from the local variables of all running functions.
+SHARES_LOCAL_VARIABLES = """
+local calls = 0
+local function count() calls = calls + 1 end
+local state = require "holdfast"
+count()
+print(calls, state.atomic_update("k", function() pcall(error, "caught") return 7 end))
+"""
+
+
+def test_caught_errors_do_not_change_results():
+    with Cluster(1) as c:
+        output = lua.finish(start(c, "-e", SHARES_LOCAL_VARIABLES))
+        expect(output == "1\t7\n", "%r", output)
 
 
 # ---- The host blocks, stops or dies ----
@@ -364,6 +404,17 @@ def test_a_missing_program_is_unavailable_until_it_appears():
 def test_another_protocol_is_refused():
     done = subprocess.run([HOLDFAST, "bridge", "2", str(os.getpid())], capture_output=True, text=True, check=False)
     expect(done.returncode == 2 and "speaks bridge protocol 1, not '2'" in done.stderr, "%s", done)
+
+
+def test_a_host_with_pid_1_needs_its_own_proc():
+    unshare = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child"]
+    if subprocess.run([*unshare, "--mount-proc", "true"], capture_output=True, check=False).returncode != 0:
+        raise Unavailable("cannot create a PID namespace")
+    with Cluster(1) as c:
+        for options, expected in ((["--mount-proc"], "true\n"), ([], "belongs to another PID namespace")):
+            done = subprocess.run([*unshare, *options, GOPHER.interpreter(), "-e", "print(require('holdfast').set('k', 1))"],
+                                  env={**GOPHER.environment(c.addresses()), **PATIENT}, capture_output=True, text=True, check=False)
+            expect(expected in done.stdout, "%s", done)
 
 
 def test_require_starts_no_process():

@@ -5,6 +5,8 @@
 //
 // Each -e, and then the script, runs in every one of N fresh Lua states. The global STATE_NUMBER counts the
 // states from 1. The exit status is 1 if any of them raised an error.
+//
+// The global run_task(fn) calls a function in a new Lua state, as Sloth Runner calls the function of a task.
 package main
 
 import (
@@ -58,10 +60,24 @@ func runScript(L *lua.LState, words []string) error {
 	return L.PCall(len(words)-1, 0, nil)
 }
 
+func runTask(workflow *lua.LState) int {
+	L := lua.NewState()
+	defer L.Close()
+	err := L.DoString(ownState)
+	if err == nil {
+		err = L.CallByParam(lua.P{Fn: workflow.CheckFunction(1), Protect: true})
+	}
+	if err != nil {
+		workflow.RaiseError("%s", err)
+	}
+	return 0
+}
+
 func runState(number int, code chunks, words []string) error {
 	L := lua.NewState()
 	defer L.Close()
 	L.SetGlobal("STATE_NUMBER", lua.LNumber(number))
+	L.SetGlobal("run_task", L.NewFunction(runTask))
 	for _, chunk := range append(chunks{ownState}, code...) {
 		if err := L.DoString(chunk); err != nil {
 			return err
