@@ -30,6 +30,20 @@ local function no_list(key)
   return format("key '%s' does not contain a list", key), "wrong_type"
 end
 
+--- Raises an error if an item that `state.set` would accept cannot be part of a JSON array.
+---@param item holdfast.Value
+local function check_array_item(item)
+  local bytes, why = core.encode({ item })
+  if bytes then
+    return
+  elseif type(item) == "number" then
+    why = "a JSON array cannot hold NaN or infinity; use the option redis_list"
+  elseif type(item) == "string" and why:find("UTF-8", 1, true) then
+    why = "a JSON array cannot hold a string that is not valid UTF-8; use the option redis_list"
+  end
+  bad_argument(2, "list_push", why)
+end
+
 --- Did the server reply with its code ERR? It does so for a command that it does not have.
 ---@param message string
 ---@param code holdfast.Code?
@@ -168,6 +182,10 @@ local function length_by_reading(conn, key, full)
   return #list
 end
 
+---@class holdfast.PushOptions
+---@field redis_list? boolean push to a Redis list, and create one if the key is missing (default: false)
+---@field lock? holdfast.Lock write only while this lock is held
+
 local function bind_lists(state, conn)
   ---@class holdfast.State
   local s = state
@@ -205,7 +223,7 @@ local function bind_lists(state, conn)
   --- ```
   ---@param key holdfast.Key
   ---@param item holdfast.Value
-  ---@param options? { lock: holdfast.Lock?, redis_list: boolean? } `lock` is as in `state.set`
+  ---@param options? holdfast.PushOptions
   ---@return integer length
   ---@return string? message
   ---@return holdfast.Code? code
@@ -221,8 +239,11 @@ local function bind_lists(state, conn)
     local ok, length, code
     if options.redis_list then
       ok, length, code = write(through, "RPUSH", full, bytes)
+      if code == "wrong_type" then
+        length = format("key '%s' does not contain a Redis list, which the option redis_list requires", key)
+      end
     else
-      check_value("list_push", { item }, 2) -- JSON cannot hold every value: NaN, or a string that is not UTF-8.
+      check_array_item(item)
       ok, length, code = write_in_one_step(through, "VPUSH", full, bytes, "TYPE", kind)
     end
     if ok == nil then

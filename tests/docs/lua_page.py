@@ -23,7 +23,8 @@ CLASS = re.compile(r"holdfast\.\w+")
 # The conventions describe these types, so a parameter of such a type needs no description.
 CONVENTIONAL = {"holdfast.Key", "holdfast.Value", "holdfast.Fence"}
 TYPE_NAMES = {"holdfast.Key": "string", "holdfast.Value": "any value", "holdfast.Lock": "lock object",
-              "string[]": "array of strings"}
+              "string[]": "array of strings", "holdfast.Key[]": "array of strings",
+              "table<holdfast.Key, holdfast.Value>": "table"}
 
 
 def exported_functions() -> set[str]:

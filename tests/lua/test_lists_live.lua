@@ -61,7 +61,8 @@ add("the same calls work on a Redis list", function(client, namespace)
   check.returns({ 1 }, client.list_push("l", "\255", { redis_list = true }))
   check.equal(context.call("LRANGE", namespace .. ":l", "0", "-1"), { "\255" })
   assert(client.set("array", { 1 }))
-  check.equal(select(3, client.list_push("array", 2, { redis_list = true })), "wrong_type")
+  check.returns({ -1, "key 'array' does not contain a Redis list, which the option redis_list requires", "wrong_type" },
+    client.list_push("array", 2, { redis_list = true }))
 end)
 
 add("a window counter gets its TTL once", function(client)
