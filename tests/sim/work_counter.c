@@ -110,7 +110,8 @@ static void finish(void)
                 continue; /* No member any more. */
             struct outcome o = state_answer(i, key == ARRAY_LENGTH ? OP_VLEN : OP_GET, name);
             char text[32] = "";
-            memcpy(text, o.bytes, o.tag == OUTCOME_BULK && o.len < sizeof text ? o.len : 0);
+            if (o.tag == OUTCOME_BULK && o.len < sizeof text)
+                memcpy(text, o.bytes, o.len);
             uint64_t v = o.tag == OUTCOME_INT ? (uint64_t)o.n : strtoull(text, NULL, 10);
             if (v < counters[key].acked || v < counters[key].highest || v > counters[key].begun)
                 fail("n%d has %llu for counter %llu: %llu were acknowledged, up to %llu; %llu were begun", i + 1,
