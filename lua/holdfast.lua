@@ -21,12 +21,14 @@
 -- If your own function raises an error, `transaction`, `atomic_update`, `wait` and `watch` propagate the error.
 -- `with_lock`, `once` and `cached` release their lock and return `nil, "Function execution failed: ..."` without a
 -- code. Ctrl-C is never turned into a result: these three functions release the lock and raise the interrupt again.
+-- Lua's limit on nested protected calls lets them nest about 60 levels deep.
 --
 -- ### Raising failures
 --
 -- With `state.configure({ raise = true })` or `HOLDFAST_RAISE=1`, a call raises every failure that it would have
 -- returned with a code. A script that checks no results then stops at its first failure. Results without a code, such
--- as a missing key, are still returned. So is `refused` from `try_lock`, `try_acquire` and a conditional `set`.
+-- as a missing key, are still returned. So is `refused` from `try_lock`, `try_acquire` and a conditional `set`, unless your
+-- function returns all three results to `with_lock`, which then raises them.
 --
 -- The error is an object with the fields `code`, `message` and `traceback`, and `tostring` describes it. If your function
 -- raises an error in `with_lock`, `once`, `cached` or `transaction`, the code is `failed`, `cause` is the value that
@@ -42,8 +44,8 @@
 -- The client finds the leader and retries each request until its `timeout` expires. Every write carries a sequence
 -- number, so a retried write is applied only once. Reads and writes are linearizable.
 --
--- `atomic_update`, `changed`, `list_push` and `list_pop` read a key and write it only if it is unchanged. After a
--- conflict they retry until `timeout` expires.
+-- `atomic_update` and `changed` read a key and write it only if it is unchanged. After a conflict they retry until
+-- `timeout` expires.
 --
 -- ### Keys and durations
 --
@@ -87,7 +89,9 @@
 -- Lua 5.3 and 5.4 have 64-bit integers, as the cluster does. Lua 5.1, LuaJIT and gopher-lua have only floats. There:
 --
 -- - A whole number from -2^53 to 2^53 is stored as an integer, and any other number as a float. The float `5.0` that
---   Lua 5.4 stored is read as `5`, and is stored back as an integer.
+--   Lua 5.4 stored is read as `5`, and is stored back as an integer. `-0.0` is stored as 0.
+-- - In Lua 5.1 and LuaJIT, `tostring` and `..` show only 14 digits of a plain number. Use `string.format("%.0f", n)` for
+--   a longer one. Pass a big integer to `string.format` only through `tostring`.
 -- - An integer beyond that range is never rounded. A value, a counter, a version or a fencing token is then a **big
 --   integer**: an object that supports `tostring`, `..`, `+`, `-`, and comparison with another big integer. Other
 --   arithmetic raises an error. You can store a big integer, also inside a table, and pass it as a key, a version or an
