@@ -73,6 +73,13 @@ void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX])
 
 /* ---- Commands ---- */
 
+/* A command that works on both lists and strings is not granted by the category of only one of them. */
+static bool exceeds_category(size_t category, const struct command_row *row)
+{
+    const uint32_t both = ROW_LIST | ROW_STRING;
+    return (row->flags & both) == both && (categories[category].flag & both) != 0;
+}
+
 /* Running the cluster is a right of its own, which does not come with +@slow or +@write. */
 static bool names_row(struct bytes word, const struct command_row *row)
 {
@@ -85,7 +92,9 @@ static bool names_row(struct bytes word, const struct command_row *row)
         return true;
     if (word.base[0] == '+' && (row->flags & ROW_ADMIN) != 0)
         return arg_is(&name, "admin");
-    return category_find(name, &category) && category_has(category, row);
+    if (!category_find(name, &category) || !category_has(category, row))
+        return false;
+    return word.base[0] == '-' || !exceeds_category(category, row);
 }
 
 static bool allows_command(struct bytes rights, const struct command_row *row)

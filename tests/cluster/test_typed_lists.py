@@ -86,10 +86,18 @@ def test_sessions_guards_and_permissions_apply():
             expect(w.call("ONCE", session, 3, "VPOP", "a")[0].startswith(b'"y'), "the repeated VPOP returned another item")
         returns(w, "VLEN a", 1)
 
-        with new_user(c, c.nodes[0], "producer", "%W~a +@list") as producer:
+        with new_user(c, c.nodes[0], "producer", "%W~a +@write +@read") as producer:
             returns(producer, "VPUSH a y", 2)
             for command in ("VPOP a", "VPUSH b x", "VLEN b"):
                 says(producer, command, "NOPERM")
+
+
+def test_a_rule_for_one_type_gives_no_access_to_the_other():
+    with LockedCluster(1) as c:
+        for rules in ("+@list", "+@string", "+@all -@list", "+@all -@string"):
+            with new_user(c, c.nodes[0], "user", "~* " + rules) as w:
+                for command in ("VPUSH a x", "VPOP a", "VLEN a"):
+                    says(w, command, "NOPERM")
 
 
 def test_ttlnx_sets_only_a_missing_ttl():
