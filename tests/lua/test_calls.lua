@@ -453,7 +453,7 @@ add("an item that no list can hold raises", function()
   local state = fake.new()
   check.raises("bad argument #2 to 'list_push' (a JSON array cannot hold a string that is not valid UTF-8; use the "
     .. "option redis_list)", state.list_push, "l", "\255")
-  check.raises("(a JSON array cannot hold NaN or infinity; use the option redis_list)", state.list_push, "l", math.huge)
+  check.raises("(a JSON array cannot hold NaN or infinity; use the option redis_list)", state.list_push, "l", context.runtime.INFINITY)
 end)
 
 add("what this client cannot read is told with its key", function()
