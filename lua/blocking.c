@@ -35,7 +35,7 @@ static bool wait_for_turn(struct client_thread *thread, struct client_job *job, 
     for (unsigned step_ms = 0; !client_thread_wait_idle(thread, step_ms);) {
         int64_t left_ms = began_ms + job->timeout_ms - channel_now_ms();
         if (left_ms <= 0) {
-            client_job_time_out(job, ret);
+            client_job_time_out(job, "", ret);
             return false;
         }
         if (is_cut_short()) {

@@ -228,7 +228,7 @@ struct call {
     int64_t refusal_ms;                 /* How long the slowest refusal took; 0: there was none. */
     char last[LEADER_CONN_MESSAGE_MAX]; /* The error to report if the time runs out. */
     enum error_rank last_rank;
-    bool failed_without_timeout[CLIENT_NODES_MAX];
+    bool has_failed[CLIENT_NODES_MAX];
     bool was_compacted[CLIENT_NODES_MAX];
 };
 
@@ -244,9 +244,9 @@ static void record_error(struct call *call, enum error_rank rank, const char *me
  * error that the node gave when it had enough time. */
 static void record_conn_error(struct call *call, const struct leader_conn *conn)
 {
-    if (conn->timed_out && call->failed_without_timeout[conn->at])
+    if (conn->timed_out && call->has_failed[conn->at])
         return;
-    call->failed_without_timeout[conn->at] = !conn->timed_out;
+    call->has_failed[conn->at] = true;
     bool replied = conn->cause != CAUSE_OTHER && conn->cause != CAUSE_TLS_UNANSWERED;
     record_error(call, replied ? RANK_HANDSHAKE : RANK_CONNECTION, conn->message);
 }

@@ -70,12 +70,12 @@ void client_job_run(const struct client_job *job, struct client *c, struct clien
         client_result_fail(ret, ret->rc, client_message(c));
 }
 
-void client_job_time_out(const struct client_job *job, struct client_result *ret)
+void client_job_time_out(const struct client_job *job, const char *last_error, struct client_result *ret)
 {
     *ret = (struct client_result){.rc = CLIENT_EUNAVAILABLE};
     snprintf(ret->message, sizeof ret->message,
-             "the request was not executed within %u ms: earlier requests on its connection had not finished",
-             job->timeout_ms);
+             "the request was not executed within %u ms: earlier requests on its connection had not finished%s%.400s",
+             job->timeout_ms, last_error[0] != '\0' ? "; their last error: " : "", last_error);
 }
 
 void client_result_fail(struct client_result *result, int rc, const char *message)

@@ -26,7 +26,7 @@ struct client_result {
 };
 
 void client_job_run(const struct client_job *job, struct client *c, struct client_result *ret);
-/* The result of a job whose timeout expired while it waited for earlier jobs. */
-void client_job_time_out(const struct client_job *job, struct client_result *ret);
+/* The result of a job whose timeout expired while it waited for earlier jobs. last_error is theirs, or "". */
+void client_job_time_out(const struct client_job *job, const char *last_error, struct client_result *ret);
 /* Makes *result a failure. Does not free a previous reply. */
 void client_result_fail(struct client_result *result, int rc, const char *message);

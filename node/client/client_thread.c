@@ -98,7 +98,7 @@ static void expire_queued(struct client_thread *t)
         next = TAILQ_NEXT(task, link);
         if (task_expiry_ms(task) <= now_ms) {
             TAILQ_REMOVE(&t->queue, task, link);
-            client_job_time_out(&task->job, &task->result);
+            client_job_time_out(&task->job, client_message(t->client), &task->result);
             task_complete(task);
         } else if (task_expiry_ms(task) < t->expiry_ms) {
             t->expiry_ms = task_expiry_ms(task);

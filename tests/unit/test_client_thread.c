@@ -129,6 +129,18 @@ static void queued_task_times_out_behind_a_running_one(void **state)
     expect_seen(&f->node, "ECHO stuck|");
 }
 
+static void queued_task_reports_why_the_running_one_is_late(void **state)
+{
+    struct fixture *f = *state;
+    open_client(f, 0);
+    fake_says(&f->node, "-CLUSTERDOWN no leader\r\n");
+    fake_says(&f->node, SILENT);
+    start(f, 0, CLIENT_JOB_READ, PATIENT_MS, "stuck");
+    fake_await(&f->node, &f->node.n_seen, 2);
+    start(f, 1, CLIENT_JOB_READ, 1, "hasty");
+    expect(f, 1, CLIENT_EUNAVAILABLE, "CLUSTERDOWN no leader");
+}
+
 static void delay_counts_toward_the_timeout(void **state)
 {
     struct fixture *f = *state;
@@ -237,6 +249,7 @@ int main(void)
         T(tasks_run_in_order_with_copied_arguments),
         T(cancel_frees_the_thread_and_skips_a_queued_task),
         T(queued_task_times_out_behind_a_running_one),
+        T(queued_task_reports_why_the_running_one_is_late),
         T(delay_counts_toward_the_timeout),
         T(stop_ends_all_tasks_and_the_thread_can_start_again),
         T(cancel_races_with_completion),
