@@ -35,9 +35,14 @@ int request_push_error(lua_State *L, int error)
 
 int request_open(lua_State *L)
 {
+    bool is_polled = lua_toboolean(L, 1);
     struct client_future *f = compat_new_userdata(L, sizeof *f);
     *f = (struct client_future){.fd = -1};
     luaL_setmetatable(L, REQUEST_METATABLE);
+    if (is_polled) {
+        client_future_init_polled(f);
+        return 1;
+    }
     int error = client_future_init(f);
     return error == 0 ? 1 : request_push_error(L, error);
 }

@@ -5,7 +5,7 @@
 
 /* Once per Lua state. */
 void request_init(lua_State *L);
-/* core.request() -> request; or false, message, code. */
+/* core.request([is_polled]) -> request; or false, message, code. The descriptor of a polled request is -1. */
 int request_open(lua_State *L);
 /* Raises an error unless the argument is a request that can be started. */
 struct client_future *request_check_idle(lua_State *L, int arg);

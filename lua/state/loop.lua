@@ -1,15 +1,21 @@
 --- state/loop.lua - waits for a reply or for time to pass: by yielding to the client's event loop if there is one and the
 --- caller can yield, and by blocking otherwise.
 local core = require "state.transport"
+local compat = require "state.compat"
 local errors = require "state.errors"
 local threads = require "state.threads"
 
 local remove = table.remove
 
 local WAKE_SECONDS = 0.25 -- A waiting call wakes this often to run `conn.on_wake`.
+local POLL_FIRST_SECONDS, POLL_MAX_SECONDS = 0.001, 0.05 -- Between two checks of a request without a descriptor.
+local SHORT_DESCRIPTORS_MAX = 64
 
--- Requests are reused and never closed, because an event loop may remember their descriptors.
-local idle_requests = {}
+-- Requests are reused and never closed, because an event loop may remember their descriptors. A burst must not keep all
+-- descriptors of the process, so short requests beyond `n_left` have none and are polled.
+local short_requests = { n_left = SHORT_DESCRIPTORS_MAX }
+local waiting_requests = { n_left = compat.INFINITY }
+local POOLS = { wait = waiting_requests, wait_read = waiting_requests }
 
 local loop = {}
 
@@ -19,30 +25,53 @@ function loop.yields(conn)
   return conn.event_loop ~= nil and threads.can_yield()
 end
 
+---@param pool table
+---@return table|false request
+---@return string? message
+---@return holdfast.Code? code
+local function take(pool)
+  if pool[1] then
+    return remove(pool), nil, nil
+  end
+  local request, message, code = core.request(pool.n_left == 0)
+  if request and pool.n_left > 0 then
+    pool.n_left = pool.n_left - 1
+  end
+  return request, message, code
+end
+
+---@param pool table
 ---@param request table
 ---@param ... any
 ---@return any ... the further arguments
-local function recycle(request, ...)
-  idle_requests[#idle_requests + 1] = request
+local function recycle(pool, request, ...)
+  if request:fd() >= 0 then
+    pool[#pool + 1] = request
+  end
   return ...
 end
 
 ---@param conn table
+---@param pool table
 ---@param request table
 ---@return any ... the results of the request
-local function await(conn, request)
-  local wait = conn.event_loop
+local function await(conn, pool, request)
+  local wait, fd = conn.event_loop, request:fd() >= 0 and request:fd() or nil
   errors.protect(function()
-    wait(request:fd(), WAKE_SECONDS)
+    local seconds = fd and WAKE_SECONDS or POLL_FIRST_SECONDS
+    wait(fd, seconds)
     while not request:is_done() do
       conn.on_wake()
-      wait(request:fd(), WAKE_SECONDS)
+      if not fd then
+        seconds = math.min(2 * seconds, POLL_MAX_SECONDS)
+      end
+      wait(fd, seconds)
     end
   end, function()
     request:cancel()
-    recycle(request)
+    recycle(pool, request)
   end)
-  return recycle(request, request:finish())
+  return recycle(pool, request, request:finish())
 end
 
 --- Calls a method of a transport's handle that sends a request.
@@ -57,19 +86,17 @@ function loop.send(conn, handle, method, ...)
   if not loop.yields(conn) then
     return handle[method](handle, ...)
   end
-  local request, message, code = remove(idle_requests), nil, nil
-  if not request then
-    request, message, code = core.request()
-  end
+  local pool = POOLS[method] or short_requests
+  local request, message, code = take(pool)
   if not request then
     return false, message, code
   end
   local is_started
   is_started, message, code = handle:start(request, method, ...)
   if not is_started then
-    return recycle(request, false, message, code)
+    return recycle(pool, request, false, message, code)
   end
-  return await(conn, request)
+  return await(conn, pool, request)
 end
 
 ---@param conn table

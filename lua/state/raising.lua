@@ -39,7 +39,7 @@ function raising.mistake(message)
 end
 
 ---@class holdfast.Error
----@field code holdfast.Code|"failed" the error code, or `"failed"` if your function raised an error
+---@field code holdfast.Code the error code, or `"failed"` if your function raised an error
 ---@field message string the message that the call would have returned
 ---@field traceback string the call stack at the failed call, or at the error in your function
 ---@field cause? any the value that your function raised

@@ -21,6 +21,7 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---| "denied" # Authentication failed, or the user lacks a permission.
 ---| "wrong_type" # The key contains a value that the function cannot use.
 ---| "too_large" # A key, a value, a request or a reply exceeds a limit.
+---| "failed" # Only with `raise = true`: your function raised an error.
 ---| "command_error" # The server rejected a `state.command`, or its script failed. A script keeps its earlier writes.
 ---| "protocol" # A node sent an invalid reply, or an error that has no other code.
 

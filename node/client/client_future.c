@@ -23,10 +23,10 @@ static int reopen(int fd)
 /* A forked child shares the eventfd with its parent, so each would receive the other's wakeups. */
 static void check_process(struct client_future *f)
 {
-    if (f->fd < 0 || f->pid == getpid())
+    if ((f->fd < 0 && !f->is_polled) || f->pid == getpid())
         return;
     f->pid = getpid();
-    f->fd = reopen(f->fd);
+    f->fd = f->is_polled ? -1 : reopen(f->fd);
     if (f->state == CLIENT_FUTURE_IDLE)
         return;
     f->state = CLIENT_FUTURE_FORKED;
@@ -46,12 +46,18 @@ int client_future_init(struct client_future *f)
     return f->fd >= 0 ? 0 : errno;
 }
 
+void client_future_init_polled(struct client_future *f)
+{
+    *f = (struct client_future){.pid = getpid(), .fd = -1, .is_polled = true};
+}
+
 void client_future_release(struct client_future *f)
 {
     client_future_cancel(f);
     if (f->fd >= 0)
         close(f->fd);
     f->fd = -1;
+    f->is_polled = false;
 }
 
 int client_future_fd(struct client_future *f)
@@ -69,7 +75,7 @@ int client_future_start(struct client_future *f, struct client_thread *t, const 
 {
     assert(f->state == CLIENT_FUTURE_IDLE);
     check_process(f);
-    int error = f->fd >= 0 ? client_thread_submit(t, job, f->fd, &f->task) : EBADF;
+    int error = f->fd >= 0 || f->is_polled ? client_thread_submit(t, job, f->fd, &f->task) : EBADF;
     if (error == 0)
         f->state = CLIENT_FUTURE_STARTED;
     return error;

@@ -7,7 +7,8 @@
 #include <sys/types.h>
 
 struct client_future {
-    int fd; /* -1 once released. */
+    int fd;         /* -1 once released. */
+    bool is_polled; /* Has no descriptor: the owner asks client_future_wait() from time to time. */
     pid_t pid;
     enum { CLIENT_FUTURE_IDLE, CLIENT_FUTURE_STARTED, CLIENT_FUTURE_FORKED } state;
     struct client_task *task; /* While started. */
@@ -15,9 +16,11 @@ struct client_future {
 
 /* Returns 0 or an errno value. The future can be released in either case. */
 int client_future_init(struct client_future *f);
+/* For a future without a descriptor. */
+void client_future_init_polled(struct client_future *f);
 /* Cancels the task and closes the descriptor. Releasing twice is fine. */
 void client_future_release(struct client_future *f);
-/* -1 once released. */
+/* -1 if polled or released. */
 int client_future_fd(struct client_future *f);
 
 /* Has a task been started, and not yet finished or cancelled? */

@@ -24,8 +24,8 @@ bool client_thread_is_running(const struct client_thread *t);
  * submits the next task. */
 bool client_thread_wait_idle(struct client_thread *t, unsigned ms);
 
-/* Copies the job and queues it. Its timeout counts from now. When the task is done, 1 is added to the eventfd done_fd.
- * Each pending task has its own descriptor, so the process's limit on descriptors bounds the queue.
+/* Copies the job and queues it. Its timeout counts from now. When the task is done, 1 is added to the eventfd done_fd,
+ * unless that is -1. Each pending task has a waiting caller, and leaves the queue at its timeout.
  * Returns 0, or the errno value that explains why memory, a descriptor or a thread is not available. */
 int client_thread_submit(struct client_thread *t, const struct client_job *job, int done_fd, struct client_task **ret);
 

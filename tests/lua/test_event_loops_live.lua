@@ -96,6 +96,21 @@ add("each of many coroutines gets its own replies", function(client, loop)
   check.equal(client.get("n"), 100)
 end)
 
+add("a burst of short calls keeps few descriptors", function(client, loop)
+  local function descriptors()
+    local pipe = assert(io.popen("ls /proc/" .. runtime.pid() .. "/fd | wc -l"))
+    local count = pipe:read("*n")
+    pipe:close()
+    return count
+  end
+  local before = descriptors()
+  loop.run(times(400, function()
+    assert(client.increment("n"))
+  end))
+  check.equal(client.get("n"), 400)
+  check.truthy(descriptors() - before < 128, "fewer than 128 new descriptors")
+end)
+
 add("a lock excludes the other coroutines of the client, even if it is reentrant", function(client, loop)
   local seen = { inside = 0, most = 0, turns = 0 }
   loop.run(times(20, function()
