@@ -19,7 +19,7 @@ end
 """
 
 
-def test_workers_lose_and_double_no_item_through_a_failover():
+def test_workers_lose_and_double_no_item_when_the_leader_dies():
     with Cluster(**IMPATIENT) as c:
         leader = c.wait_leader()
         leader.call("VSET", "l", json.dumps(list(range(ITEMS)), separators=(",", ":")), "TYPE", "json")
