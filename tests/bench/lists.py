@@ -3,6 +3,7 @@
 
 Each BUILD supplies the Lua client (default: the current build). The client of version 0.2 uses compare-and-swap."""
 import json
+import os
 import sys
 import time
 
@@ -33,4 +34,4 @@ def measure(build: str) -> None:
 
 if __name__ == "__main__":
     for name in sys.argv[1:] or [BUILD]:
-        measure(name)
+        measure(os.path.abspath(name))
