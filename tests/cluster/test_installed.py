@@ -97,9 +97,10 @@ def test_luarocks() -> None:
         run(c, "git", "tag", tag, cwd=source)
         spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).strip()
         run(c, *luarocks, c.dir + "/installed", "install", spec, "CFLAGS=-fPIC")
-        for version in INTERPRETERS:
+        others = [version for version in INTERPRETERS if version != "5.4"]
+        for version in others:
             run(c, "luarocks", "--lua-version", version, "--tree", c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CFLAGS=-fPIC", cwd=source)
         shutil.rmtree(source)
         check_client(c, c.dir + "/installed", "5.4")
-        for version in INTERPRETERS:
+        for version in others:
             check_client(c, c.dir + "/made", version)

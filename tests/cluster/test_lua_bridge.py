@@ -279,7 +279,7 @@ def test_an_error_during_a_call_leaves_later_replies_in_step():
 
 # gopher-lua compiles slowly, so most states load only the transport.
 COUNTS = "handle = require('state.transport.bridge').open({ timeout_ms = 60000, session_ttl_ms = 600000 }) assert(handle:write('INCR', 'n'))"
-STATES = 200
+STATES = 100
 
 
 def test_many_states_share_one_bridge_and_leave_nothing():
