@@ -160,7 +160,11 @@ end
 ---@return holdfast.Code? code
 local function extend(hold, ms)
   local sent_ms, lease_ms = core.now_ms(), tonumber(ms)
+  local owner = hold.owner
   if hold.lock.alive() then
+    if owner ~= owners.find(owner.conn) then
+      owner.is_extended_by_others = true
+    end
     update_leases(hold, function(entry, old_ms) -- If the outcome is unknown, a later reentry may get either length.
       entry.lease_ms = math.min(old_ms, lease_ms --[[@as number]])
     end)
@@ -171,7 +175,10 @@ local function extend(hold, ms)
       holds.lose(hold)
     end
     update_leases(hold, function(entry)
-      entry.lease_ms, entry.until_ms = lease_ms, extended == 0 and 0 or max(entry.until_ms, sent_ms + lease_ms)
+      entry.until_ms = extended == 0 and 0 or max(entry.until_ms, sent_ms + lease_ms)
+      if not owner.is_extended_by_others then -- Otherwise the client cannot know which extension was applied last.
+        entry.lease_ms = lease_ms
+      end
     end)
   end
   if not hold.lock.alive() then

@@ -30,6 +30,7 @@ local WEAK_KEYS, WEAK_VALUES = { __mode = "k" }, { __mode = "v" }
 ---@field n_held integer
 ---@field n_users integer calls that are using the owner
 ---@field was_aborted boolean? an error or coroutine.close has ended a call, so the session must not be reused
+---@field is_extended_by_others? boolean another coroutine has extended one of the leases
 ---@field watch table see holds.lua
 ---@field thread thread[]? a weak reference to the coroutine
 

@@ -171,6 +171,28 @@ add("an extended lease is counted from the request, for every entry", function()
   lasts(wire, server, outer, 9500)
 end)
 
+add("after overlapping extensions, a re-entry counts the shorter length", function()
+  local state, wire, server = modelled()
+  state.configure({ event_loop = error })
+  local _, lock = state.lock("l", { ttl = 2 })
+  local answer = wire.answer
+  function wire.answer(...)
+    local ok, reply = answer(...)
+    wire.answer = answer
+    coroutine.wrap(function()
+      string.gsub("1", ".", function(seconds) -- Inside gsub, the coroutine's call blocks.
+        assert(lock.extend(tonumber(seconds)))
+      end)
+    end)()
+    return ok, reply
+  end
+  check.returns({ true }, lock.extend(10))
+  wire.now_ms = 9500
+  state.lock("l", { reentrant = true })
+  lasts(wire, server, lock, 1000)
+end)
+tests[#tests].needs = "native"
+
 add("a lease keeps its old end if the extension fails", function()
   local state, wire, server = modelled()
   local _, lock = state.lock("l", { ttl = 2 })
