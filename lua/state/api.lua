@@ -1,19 +1,10 @@
 --- state/api.lua - wraps the functions that programs call. The wrapper reports a colon that should be a dot, and with
 --- `raise = true` it raises a failure instead of returning it. The library itself calls the unwrapped functions.
+local check = require "state.check"
 local raising = require "state.raising"
 
 local next, rawequal, select, type = next, rawequal, select, type
-local format = string.format
-
----@param names string separated by spaces
----@return table<string, boolean>
-local function set_of(names)
-  local set = {}
-  for name in names:gmatch("%S+") do
-    set[name] = true
-  end
-  return set
-end
+local format, set_of = string.format, check.set_of
 
 local CODES = set_of "unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol command_error"
 

@@ -133,6 +133,16 @@ local function check_ttl(name, seconds, n)
   return ms
 end
 
+---@param names string separated by spaces
+---@return table<string, boolean>
+local function set_of(names)
+  local set = {}
+  for name in names:gmatch("%S+") do
+    set[name] = true
+  end
+  return set
+end
+
 -- Only these fields may be in an options table: a misspelt one must not be ignored.
 local function check_fields(name, options, n, known)
   for field in next, options, nil do
@@ -304,6 +314,7 @@ return {
   string = check_string,
   milliseconds = milliseconds,
   ttl = check_ttl,
+  set_of = set_of,
   fields = check_fields,
   fenced = fenced,
   fence = check_fence,

@@ -12,15 +12,7 @@ local ceil, min = math.ceil, math.min
 
 local WAIT_MS_MAX = 24 * 3600 * 1000
 
----@param names string separated by spaces
----@return table<string, boolean>
-local function set_of(names)
-  local set = {}
-  for name in names:gmatch("%S+") do
-    set[name] = true
-  end
-  return set
-end
+local set_of = check.set_of
 
 -- The client shares its connections among calls and replaces them after a failure, so they must not have a state.
 local ALTERNATIVES = {
