@@ -23,7 +23,7 @@ enum feed_kind {
 struct feed_item {
     enum feed_kind kind;
     uint8_t database;  /* But for MESSAGE: whose keys; CLEARED also FEED_ALL_DATABASES. */
-    bool quiet;        /* CHANGE: subscribers are told by items of their own. */
+    bool quiet;        /* CHANGE: separate items notify the subscribers. */
     uint8_t type;      /* VALUE: enum value_type. */
     bool is_too_large; /* VALUE: the message is left out. */
     uint64_t revision;
