@@ -40,7 +40,8 @@ int value_type_from_name(const void *name, size_t len)
 
 static const char *const value_kind_names[] = {
     [KIND_STRING] = "string", [KIND_OTHER] = "none",  [KIND_LIST] = "list",
-    [KIND_HASH] = "hash",     [KIND_LIMIT] = "limit", [KIND_BREAKER] = "breaker"};
+    [KIND_HASH] = "hash",     [KIND_LIMIT] = "limit", [KIND_BREAKER] = "breaker",
+    [KIND_SET] = "set",       [KIND_ZSET] = "zset",   [KIND_STREAM] = "stream"};
 
 enum value_kind value_kind(int type)
 {
@@ -53,14 +54,25 @@ enum value_kind value_kind(int type)
         return KIND_LIMIT;
     case VALUE_BREAKER:
         return KIND_BREAKER;
+    case VALUE_SET:
+        return KIND_SET;
+    case VALUE_ZSET:
+        return KIND_ZSET;
+    case VALUE_STREAM:
+        return KIND_STREAM;
     default:
         return KIND_STRING;
     }
 }
 
+bool value_has_trees(int type)
+{
+    return type == VALUE_SET || type == VALUE_ZSET || type == VALUE_STREAM;
+}
+
 int value_has_parts(int type)
 {
-    return type == VALUE_LIST || type == VALUE_HASH;
+    return type == VALUE_LIST || type == VALUE_HASH || value_has_trees(type);
 }
 
 const char *value_kind_name(enum value_kind kind)

@@ -223,14 +223,30 @@ enum value_type {
     /* Nor these: what limits and breakers remember, packed. */
     VALUE_LIMIT = 9,
     VALUE_BREAKER = 10,
+    /* Values with parts that are B+ trees. Feature level 3. */
+    VALUE_SET = 11,
+    VALUE_ZSET = 12,
+    VALUE_STREAM = 13,
 };
 /* What a client takes a value for. The numbers stand in encoded SCANs. */
-enum value_kind { KIND_STRING = 0, KIND_OTHER = 1, KIND_LIST = 2, KIND_HASH = 3, KIND_LIMIT = 4, KIND_BREAKER = 5 };
-#define KIND_N 6
+enum value_kind {
+    KIND_STRING = 0,
+    KIND_OTHER = 1,
+    KIND_LIST = 2,
+    KIND_HASH = 3,
+    KIND_LIMIT = 4,
+    KIND_BREAKER = 5,
+    KIND_SET = 6,
+    KIND_ZSET = 7,
+    KIND_STREAM = 8,
+};
+#define KIND_N 9
 enum value_kind value_kind(int type);
 /* Does such a value have parts (parts.h)? */
 int value_has_parts(int type);
-/* "string", "list", "hash", "limit", "breaker"; for KIND_OTHER "none". */
+/* Is it a set, a sorted set or a stream (tree_value.h)? */
+bool value_has_trees(int type);
+/* The name that TYPE returns; for KIND_OTHER "none". */
 const char *value_kind_name(enum value_kind kind);
 /* The kind of that name (case-insensitive); KIND_OTHER when there is none. */
 enum value_kind value_kind_from_name(const void *name, size_t len);

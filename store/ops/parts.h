@@ -14,6 +14,7 @@
 #define PARTS_TURNS_MAX 4     /* ... and so many turns in one entry. */
 #define PARTS_LIST_BYTES 4096 /* A list's part holds so much, unless one element alone is larger. */
 #define PARTS_HASH_BYTES 2048 /* What a hash's part holds on average, if the values are not longer. */
+#define PARTS_TREES_MAX 2     /* In one value. Their roots are the parts with the lowest numbers, from 1. */
 
 /* The head of a list's or a hash's value. */
 struct parts_head {
