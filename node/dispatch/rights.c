@@ -9,20 +9,20 @@
 /* Redis's, in its order; some have no commands here. */
 static const struct {
     const char *name;
-    uint32_t flag, unless; /* Without the first: all but those. */
+    uint64_t flag, unless; /* Without the first: all but those. */
 } categories[] = {
     {"@keyspace", ROW_KEYSPACE},
     {"@read", ROW_READONLY, ROW_SCRIPTING},
     {"@write", ROW_WRITE},
-    {"@set", 0},
-    {"@sortedset", 0},
+    {"@set", ROW_SET},
+    {"@sortedset", ROW_SORTEDSET},
     {"@list", ROW_LIST},
     {"@hash", ROW_HASH},
     {"@string", ROW_STRING},
     {"@bitmap", ROW_BITMAP},
-    {"@hyperloglog", 0},
+    {"@hyperloglog", ROW_HYPERLOGLOG},
     {"@geo", 0},
-    {"@stream", 0},
+    {"@stream", ROW_STREAM},
     {"@pubsub", ROW_PUBSUB},
     {"@admin", ROW_ADMIN},
     {"@fast", ROW_FAST},
@@ -49,7 +49,7 @@ bool category_find(struct bytes name, size_t *ret)
 
 bool category_has(size_t category, const struct command_row *row)
 {
-    uint32_t flag = categories[category].flag, unless = categories[category].unless;
+    uint64_t flag = categories[category].flag, unless = categories[category].unless;
     return (flag != 0 ? (row->flags & flag) != 0 : unless != 0) && (row->flags & unless) == 0;
 }
 

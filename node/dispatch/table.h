@@ -39,6 +39,11 @@ enum command_row_flag {
     ROW_NO_MULTI = 1 << 29,    /* Not allowed inside MULTI. */
     ROW_SECRET = 1 << 30,      /* Its arguments may be passwords. */
 };
+/* More ACL categories. An enum constant must fit an int. */
+#define ROW_SET (UINT64_C(1) << 32)
+#define ROW_SORTEDSET (UINT64_C(1) << 33)
+#define ROW_STREAM (UINT64_C(1) << 34)
+#define ROW_HYPERLOGLOG (UINT64_C(1) << 35)
 
 /* How a command uses its keys, as the key specifications of COMMAND INFO tell. */
 enum command_key_use {
@@ -73,7 +78,7 @@ struct call; /* node/conn/call.h */
 struct command_row {
     const char *name; /* lower case; "parent|sub" for a subcommand */
     int arity;        /* The name counted; negative: at least so many. */
-    uint32_t flags;
+    uint64_t flags;
     int first_key, last_key, key_step;
     enum command_key_use key_use;
     /* One of the two; a container has neither. */
