@@ -22,6 +22,7 @@ enum family_keep {
     KEEP_CHUNK,
     KEEP_OFFSETS,
     KEEP_ELEMENT,
+    KEEP_TREE_KEY,
     KEEP_WAITER,
     KEEP_QUEUE_NAME,
     KEEP_QUEUE_ROW,

@@ -26,7 +26,10 @@ struct parts_head {
     uint64_t next;  /* List: the number of the next part made. Hash: the seed of its fields' places. */
     uint64_t flags; /* enum parts_flag */
 };
-enum parts_flag { PARTS_LARGE = 1 }; /* Hash: Redis would have turned it into a hash table by now. */
+enum parts_flag {
+    PARTS_LARGE = 1,        /* Redis would have left its compact encoding by now. */
+    PARTS_NOT_INTEGERS = 2, /* A set has had a member that is not an integer. */
+};
 
 struct parts_head parts_head_read(const uint8_t *value);
 void parts_head_write(uint8_t *value, const struct parts_head *h);
