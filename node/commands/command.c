@@ -49,6 +49,7 @@ static void put_key_flags(struct call *call, enum command_key_use use)
         [KEYS_RO] = {"RO"},
         [KEYS_RW_ACCESS_UPDATE] = {"RW", "access", "update"},
         [KEYS_RW_ACCESS_DELETE] = {"RW", "access", "delete"},
+        [KEYS_RW_ACCESS_INSERT] = {"RW", "access", "insert"},
         [KEYS_RW_UPDATE] = {"RW", "update"},
         [KEYS_RW_INSERT] = {"RW", "insert"},
         [KEYS_RW_DELETE] = {"RW", "delete"},
@@ -74,13 +75,13 @@ static void put_spec_number(struct call *call, const char *name, int n)
     resp_int(call->out, n);
 }
 
-static void put_key_range(struct call *call, const struct command_row *row)
+static void put_key_range(struct call *call, int first, int last, int step)
 {
     resp_text(call->out, "range");
     resp_text(call->out, "spec");
     resp_map(call->out, call->proto, 3);
-    put_spec_number(call, "lastkey", row->last_key < 0 ? row->last_key : row->last_key - row->first_key);
-    put_spec_number(call, "keystep", row->key_step);
+    put_spec_number(call, "lastkey", last < 0 ? last : last - first);
+    put_spec_number(call, "keystep", step);
     put_spec_number(call, "limit", 0);
 }
 
@@ -94,31 +95,41 @@ static void put_key_count(struct call *call)
     put_spec_number(call, "keystep", 1);
 }
 
-static void put_key_specs(struct call *call, const struct command_row *row)
+/* A key specification, up to the type of its "find_keys". */
+static void begin_key_spec(struct call *call, enum command_key_use use, int index)
 {
     struct resp_buf *out = call->out;
     int proto = call->proto;
-    bool counted = row->key_count_at > 0, has = counted || row->first_key != 0;
-    resp_set(out, proto, has);
-    if (!has)
-        return;
     resp_map(out, proto, 3);
     resp_text(out, "flags");
-    put_key_flags(call, row->key_use);
+    put_key_flags(call, use);
     resp_text(out, "begin_search");
     resp_map(out, proto, 2);
     resp_text(out, "type");
     resp_text(out, "index");
     resp_text(out, "spec");
     resp_map(out, proto, 1);
-    put_spec_number(call, "index", counted ? row->key_count_at : row->first_key);
+    put_spec_number(call, "index", index);
     resp_text(out, "find_keys");
     resp_map(out, proto, 2);
     resp_text(out, "type");
-    if (counted)
+}
+
+static void put_key_specs(struct call *call, const struct command_row *row)
+{
+    bool stores = row->reach == REACH_STORE, has_range = row->first_key != 0, counted = row->key_count_at > 0;
+    resp_set(call->out, call->proto, stores ? 2 : has_range || counted);
+    if (has_range) {
+        begin_key_spec(call, row->key_use, row->first_key);
+        put_key_range(call, row->first_key, stores ? row->first_key : row->last_key, row->key_step);
+    }
+    if (counted) {
+        begin_key_spec(call, stores ? KEYS_RO_ACCESS : row->key_use, row->key_count_at);
         put_key_count(call);
-    else
-        put_key_range(call, row);
+    } else if (stores) {
+        begin_key_spec(call, KEYS_RO_ACCESS, row->first_key + 1);
+        put_key_range(call, row->first_key + 1, row->last_key, row->key_step);
+    }
 }
 
 static void put_row_info(struct call *call, const struct command_row *row)
@@ -252,7 +263,10 @@ static void put_counted_keys(struct call *call, const struct command_row *row, c
         resp_error(call->out, REPLY_GETKEYS_ARGS);
         return;
     }
-    resp_array(call->out, ok ? (size_t)keys : 0);
+    bool stores = row->reach == REACH_STORE;
+    resp_array(call->out, ok ? (size_t)keys + stores : 0);
+    if (stores)
+        resp_bulk(call->out, args[row->first_key].base, args[row->first_key].len);
     for (size_t i = 1; ok && i <= (size_t)keys; i++)
         resp_bulk(call->out, args[at + i].base, args[at + i].len);
 }

@@ -143,6 +143,7 @@ static unsigned needs_of(const struct command_row *row, const struct bytes *args
         return MAY_READ;
     case KEYS_RW_ACCESS_UPDATE:
     case KEYS_RW_ACCESS_DELETE:
+    case KEYS_RW_ACCESS_INSERT:
         return MAY_READ | MAY_WRITE;
     case KEYS_RW_VARIABLE:
         for (size_t i = 3; i < n; i++)
@@ -154,20 +155,24 @@ static unsigned needs_of(const struct command_row *row, const struct bytes *args
     }
 }
 
-/* A count of keys that is none the encoder refuses. */
+static unsigned needs_of_later_keys(const struct command_row *row, unsigned needs_of_first)
+{
+    return row->reach == REACH_TARGET ? MAY_WRITE : row->reach == REACH_STORE ? MAY_READ : needs_of_first;
+}
+
+/* The encoder rejects an invalid count of keys. */
 static struct denial judge_keys(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
 {
     struct denial d = {DENIED_NOTHING};
-    size_t first = (size_t)row->first_key, last = command_row_last_key(row, n), step = (size_t)row->key_step;
-    unsigned needs = needs_of(row, args, n);
+    size_t first = (size_t)row->first_key, last = command_row_last_key(row, n), count_at = (size_t)row->key_count_at;
+    unsigned needs = needs_of(row, args, n), later = needs_of_later_keys(row, needs);
     int64_t count;
-    if (row->key_count_at > 0 && arg_int(&args[row->key_count_at], &count) && count > 0) {
-        first = (size_t)row->key_count_at + 1;
-        last = first + (size_t)count - 1;
-        step = 1;
-    }
-    for (size_t i = first; i > 0 && i <= last && i < n && d.reason == DENIED_NOTHING; i += step)
-        d = judge_key(rights, args[i], row->reach == REACH_TARGET && i > first ? MAY_WRITE : needs);
+    for (size_t i = first; i > 0 && i <= last && i < n && d.reason == DENIED_NOTHING; i += (size_t)row->key_step)
+        d = judge_key(rights, args[i], i > first ? later : needs);
+    if (count_at == 0 || !arg_int(&args[count_at], &count) || count <= 0)
+        return d;
+    for (size_t i = count_at + 1; i <= count_at + (size_t)count && i < n && d.reason == DENIED_NOTHING; i++)
+        d = judge_key(rights, args[i], later);
     return d;
 }
 

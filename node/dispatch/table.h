@@ -52,6 +52,7 @@ enum command_key_use {
     KEYS_RO,
     KEYS_RW_ACCESS_UPDATE,
     KEYS_RW_ACCESS_DELETE,
+    KEYS_RW_ACCESS_INSERT,
     KEYS_RW_UPDATE,
     KEYS_RW_INSERT,
     KEYS_RW_VARIABLE, /* SET: access when GET is given */
@@ -65,6 +66,7 @@ enum command_key_use {
 enum command_reach {
     REACH_KEYS,
     REACH_TARGET, /* Its second key is written, whatever it does with the first. */
+    REACH_STORE,  /* `key_use` is about its first key. The others, in the range or counted, are only read. */
     REACH_ALL_KEYS,
     REACH_PREFIX,   /* All keys that begin with args[1]. */
     REACH_LOCK,     /* args[2] names a lock, which counts as a key. */
@@ -86,7 +88,7 @@ struct command_row {
     int (*encode)(struct encoding *e); /* 0, or -1 with e->error set */
     const char *group, *since, *complexity, *summary;
     const char *syntax; /* The arguments, in the notation of node/commands/syntax.h; NULL if there are none. */
-    int key_count_at;   /* Where it says how many keys follow; 0: first_key tells. */
+    int key_count_at;   /* Where it says how many keys follow; 0: nowhere. They come after those of first_key. */
     unsigned level;     /* The feature level that brought it; 0: it always was there. */
     enum command_reach reach;
 };

@@ -134,14 +134,14 @@ static void make_request(const struct command_row *row, struct request *r)
     for (const struct syntax_arg *arg = syntax.args; arg != NULL; arg = arg->next)
         add_arg(r, arg);
     if (row->key_count_at > 0)
-        r->words[row->key_count_at] = bytes_of_text(counts[r->n_keys]);
+        r->words[row->key_count_at] = bytes_of_text(counts[r->n_keys - (row->first_key > 0)]);
 }
 
 static bool row_has_key_at(const struct command_row *row, const struct request *r, size_t i)
 {
     size_t first = (size_t)row->first_key, count_at = (size_t)row->key_count_at;
-    if (count_at > 0)
-        return i > count_at && i <= count_at + r->n_keys;
+    if (count_at > 0 && i > count_at)
+        return i <= count_at + r->n_keys - (first > 0);
     return first > 0 && i >= first && i <= command_row_last_key(row, r->n) && (i - first) % (size_t)row->key_step == 0;
 }
 
