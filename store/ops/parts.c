@@ -4,6 +4,7 @@
  * So deleting a list of any length holds up nobody. Only ids that no key has any more are there. */
 #include "store/ops/parts.h"
 #include "store/bytes/little.h"
+#include "store/ops/btree_parts.h"
 #include "store/ops/ops.h"
 
 #define KEY_BYTES 16
@@ -49,6 +50,8 @@ struct parts parts_of(const struct row *row)
     if (row == NULL || !value_has_parts(row->type))
         return (struct parts){.id = 0};
     struct parts_head h = parts_head_read(row->value);
+    if (value_has_trees(row->type))
+        return (struct parts){.id = h.id, .is_trees = true};
     bool chained = row->type == VALUE_LIST;
     return (struct parts){.id = h.id, .at = chained ? h.first : 0, .end = h.end, .chained = chained};
 }
@@ -107,6 +110,8 @@ uint64_t parts_copy(struct family *f, const struct parts *p)
 {
     struct parts walk = *p;
     uint64_t id = parts_new_id(f), number;
+    if (p->is_trees)
+        btree_parts_copy(f, p->id, id);
     for (const struct row *row; (row = parts_next(f, &walk, &number)) != NULL;)
         parts_put(f, id, number, family_value(row));
     return id;
@@ -140,6 +145,10 @@ void parts_discard(struct family *f, const struct parts *p)
 {
     uint8_t key[8];
     struct parts rest = *p;
+    if (p->id != 0 && p->is_trees) {
+        btree_parts_discard(f, p->id);
+        return;
+    }
     if (p->id == 0 || discard_some(f, &rest, PARTS_AT_ONCE))
         return;
     little_put_u64(key, p->id);
@@ -151,6 +160,10 @@ static bool trash_one(struct family *f, struct bytes key)
     const struct row *row = key.len == 8 ? rows_get_in(f->rows, SPACE_TRASH, key.base, key.len) : NULL;
     if (row == NULL)
         return false;
+    if (btree_parts_is_trash(family_value(row))) {
+        btree_parts_collect(f, key, family_value(row));
+        return true;
+    }
     struct parts p = {.id = little_u64(key.base),
                       .at = little_u64(row->value),
                       .end = little_u64(row->value + 8),

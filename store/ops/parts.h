@@ -1,4 +1,4 @@
-/* parts.h - what large lists and hashes consist of.
+/* parts.h - what large lists, hashes, sets, sorted sets and streams consist of.
  *
  * Each is one row of the space of keys, whose value begins with a head (struct parts_head); a small one is in that row
  * altogether. A large one has an id, and its content is in rows of their own, its parts: named by the id, not by the
@@ -42,6 +42,7 @@ struct parts {
     uint64_t id;      /* 0: it has none. */
     uint64_t at, end; /* The next to be looked at; where they end, when they are not chained. */
     bool chained;
+    bool is_trees; /* They are the nodes of B+ trees, which parts_next() does not walk: see btree_parts.h. */
 };
 /* row NULL, or a string's: none. */
 struct parts parts_of(const struct row *row);
