@@ -1,5 +1,6 @@
 /* driver DIALECT WORK CLIENTS PIPELINE KEYS SECONDS PORT... - load on ports of this machine; prints a line of JSON.
- * Taking a lock and giving it back are two operations. "fill" writes each key once, and ends then. */
+ * Taking a lock and giving it back are two operations. "fill" writes each key once, and ends then.
+ * With the dialect "template", WORK describes the commands: see driver_template.c. */
 #include "tests/bench/driver.h"
 #include "tests/support/chance.h"
 #include <arpa/inet.h>
@@ -36,6 +37,11 @@ void driver_key(const struct client *c, char ret[KEY_BYTES + 1])
     for (int i = KEY_BYTES - 1; i >= 4; i--, n /= 10)
         ret[i] = (char)('0' + n % 10);
     ret[KEY_BYTES] = '\0';
+}
+
+uint64_t driver_number(void)
+{
+    return chance_draw(&chance) % keys;
 }
 
 unsigned driver_ttl(void)
@@ -115,7 +121,8 @@ static double quantile_ms(double share)
 
 int main(int argc, char **argv)
 {
-    static const struct dialect *const dialects[] = {&dialect_resp, &dialect_waitaof, &dialect_etcd, NULL};
+    static const struct dialect *const dialects[] = {&dialect_resp, &dialect_waitaof, &dialect_etcd, &dialect_template,
+                                                     NULL};
     static const char *const works[WORK_N] = {"set", "fill", "ttl", "incr", "lock", "get"};
     if (argc < 8)
         errx(2, "usage: driver resp|waitaof|etcd set|fill|ttl|incr|lock|get CLIENTS PIPELINE KEYS SECONDS PORT...");
@@ -123,7 +130,9 @@ int main(int argc, char **argv)
     enum work work = WORK_SET;
     while (*d != NULL && strcmp((*d)->name, argv[1]) != 0)
         d++;
-    while (work < WORK_N && strcmp(works[work], argv[2]) != 0)
+    if (*d == &dialect_template)
+        driver_set_template(argv[2]);
+    while (*d != &dialect_template && work < WORK_N && strcmp(works[work], argv[2]) != 0)
         work++;
     int n = atoi(argv[3]), pipeline = atoi(argv[4]), poll = epoll_create1(0);
     keys = strtoull(argv[5], NULL, 10);

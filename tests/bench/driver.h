@@ -26,10 +26,14 @@ struct dialect {
     void (*ask)(struct client *c); /* Sets awaited. */
     void (*hear)(struct client *c, const char *bytes, size_t len);
 };
-extern const struct dialect dialect_resp, dialect_waitaof, dialect_etcd;
+extern const struct dialect dialect_resp, dialect_waitaof, dialect_etcd, dialect_template;
 extern char driver_value[VALUE_BYTES + 1];
 
 void driver_key(const struct client *c, char ret[KEY_BYTES + 1]);
+/* A random number below the number of keys. */
+uint64_t driver_number(void);
+/* The commands of dialect_template. The text is changed, and must stay valid. */
+void driver_set_template(char *text);
 /* Seconds: spread over an hour. */
 unsigned driver_ttl(void);
 void driver_send(const struct client *c, const void *bytes, size_t len);
