@@ -1,9 +1,9 @@
 /* json.c - cjson for scripts: encode, decode, null. Objects are written with their keys in order, so that all
  * nodes write the same. A table is an array when its keys are 1 to n, give or take holes; an empty one is an object, as
- * in cjson. Text is gathered outside of Lua, where an error that leaps out of here does not lose it: the run frees
- * it. */
+ * in cjson. */
 #include "store/script/script_internal.h"
 #include "store/script/rates.h"
+#include "store/script/scratch.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,26 +14,9 @@
 
 /* ---- encode ---- */
 
-static void put(lua_State *L, const char *bytes, size_t len)
-{
-    struct command_buf *b = &script_of(L)->json;
-    if (b->len + len > SCRIPT_MEMORY_BYTES_MAX)
-        script_stop(L, SCRIPT_STOP_MEMORY);
-    if (b->cap - b->len < len) {
-        size_t cap = 2 * b->cap + len + 256;
-        uint8_t *grown = realloc(b->base, cap);
-        if (grown == NULL)
-            script_stop(L, SCRIPT_STOP_SYSTEM);
-        b->base = grown;
-        b->cap = cap;
-    }
-    memcpy(b->base + b->len, bytes, len);
-    b->len += len;
-}
-
 static void put_char(lua_State *L, char c)
 {
-    put(L, &c, 1);
+    scratch_put(L, &c, 1);
 }
 
 static void put_escaped(lua_State *L, unsigned char c)
@@ -49,7 +32,7 @@ static void put_escaped(lua_State *L, unsigned char c)
     }
     if (c < 0x20 || c == 0x7f) {
         rates_charge(L, RATE_PRINTF / 2);
-        put(L, text, (size_t)snprintf(text, sizeof text, "\\u%04x", c));
+        scratch_put(L, text, (size_t)snprintf(text, sizeof text, "\\u%04x", c));
     } else {
         put_char(L, (char)c);
     }
@@ -74,7 +57,7 @@ static void put_number(lua_State *L, int at)
     double d = lua_tonumber(L, at);
     if (!isfinite(d))
         luaL_error(L, "Cannot serialise number: must not be NaN or Infinity");
-    put(L, text, script_number(L, text, d));
+    scratch_put(L, text, script_number(L, text, d));
 }
 
 /* The length of the array at `at`, or -1 when it is an object. */
@@ -158,10 +141,10 @@ static void put_value(lua_State *L, int at, int depth)
         put_number(L, at);
         break;
     case LUA_TBOOLEAN:
-        lua_toboolean(L, at) ? put(L, "true", 4) : put(L, "false", 5);
+        lua_toboolean(L, at) ? scratch_put(L, "true", 4) : scratch_put(L, "false", 5);
         break;
     case LUA_TNIL:
-        put(L, "null", 4);
+        scratch_put(L, "null", 4);
         break;
     case LUA_TTABLE: {
         if (depth > JSON_DEPTH_MAX)
@@ -172,7 +155,7 @@ static void put_value(lua_State *L, int at, int depth)
     }
     default:
         if (lua_islightuserdata(L, at) && lua_touserdata(L, at) == NULL)
-            put(L, "null", 4);
+            scratch_put(L, "null", 4);
         else
             luaL_error(L, "Cannot serialise %s: type not supported", luaL_typename(L, at));
     }
@@ -180,11 +163,10 @@ static void put_value(lua_State *L, int at, int depth)
 
 static int json_encode(lua_State *L)
 {
-    struct script_run *run = script_of(L);
     luaL_argcheck(L, lua_gettop(L) == 1, 1, "expected 1 argument");
-    run->json.len = 0;
+    scratch_clear(L);
     put_value(L, 1, 1);
-    lua_pushlstring(L, (const char *)run->json.base, run->json.len);
+    scratch_push(L);
     return 1;
 }
 
@@ -251,7 +233,7 @@ static void put_utf8(lua_State *L, uint32_t code)
     for (size_t i = n; i-- > 1; code >>= 6)
         text[i] = (char)(0x80 | (code & 0x3f));
     text[0] = (char)(heads[n] | code);
-    put(L, text, n);
+    scratch_put(L, text, n);
 }
 
 static void take_escape(lua_State *L, struct reader *r)
@@ -279,14 +261,13 @@ static void take_escape(lua_State *L, struct reader *r)
 /* Behind its opening quote. */
 static void take_string(lua_State *L, struct reader *r)
 {
-    struct script_run *run = script_of(L);
-    run->json.len = 0;
+    scratch_clear(L);
     for (;;) {
         if (r->at == r->end)
             luaL_error(L, "Expected value but found unexpected end of string at character %d",
                        (int)(r->at - r->start) + 1);
         if ((r->at - r->start) % JSON_REPORT_BYTES < 2)
-            work_report(&run->f->work);
+            work_report(&script_of(L)->f->work);
         char c = *r->at++;
         if (c == '"')
             break;
@@ -295,7 +276,7 @@ static void take_string(lua_State *L, struct reader *r)
         else
             put_char(L, c);
     }
-    lua_pushlstring(L, (const char *)run->json.base, run->json.len);
+    scratch_push(L);
 }
 
 static void take_number(lua_State *L, struct reader *r)

@@ -24,10 +24,11 @@
 #define PCALL_COST 300 /* An error that is caught takes its time. */
 #define LOAD_COST 8    /* For each byte of a source: its translation may have 13 for it. */
 #define MOVES_A_STEP 4 /* Elements of a table. */
+#define WHITE_SPACE " \f\n\r\t\v"
 
 size_t script_number_digits(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d, int digits)
 {
-    if (fabs(d) < 1e14 && d == trunc(d) && (d != 0 || !signbit(d))) {
+    if (fabs(d) < (digits >= 17 ? 1e17 : 1e14) && d == trunc(d) && (d != 0 || !signbit(d))) {
         rates_charge(L, RATE_INTEGER_TEXT);
         return number_write_int(text, (int64_t)d);
     }
@@ -78,6 +79,19 @@ lua_Integer lib_check_integer(lua_State *L, int at, lua_Integer missing)
     }
     lib_fix_integer(L, at);
     return luaL_checkinteger(L, at);
+}
+
+bool lib_to_number(lua_State *L, int at, double *ret)
+{
+    int is_number;
+    *ret = lua_tonumberx(L, at, &is_number);
+    if (is_number || lua_type(L, at) != LUA_TSTRING || script_of(L)->level < LEVEL_THIRD)
+        return is_number != 0;
+    size_t len;
+    const char *text = lua_tolstring(L, at, &len);
+    char *end;
+    *ret = strtod(text, &end);
+    return end != text && end + strspn(end, WHITE_SPACE) == text + len;
 }
 
 /* ---- Text of values ---- */
@@ -447,8 +461,9 @@ static int lib_tonumber(lua_State *L)
         script_charge(L, lua_rawlen(L, 1));
     rates_charge(L, lua_type(L, 1) == LUA_TSTRING ? RATE_NUMERAL : RATE_CALL);
     if (base == 10) {
-        if (lua_isnumber(L, 1))
-            lua_pushnumber(L, lua_tonumber(L, 1));
+        double d;
+        if (lib_to_number(L, 1, &d))
+            lua_pushnumber(L, d);
         else
             lua_pushnil(L);
         return 1;
@@ -458,7 +473,7 @@ static int lib_tonumber(lua_State *L)
     luaL_argcheck(L, base >= 2 && base <= 36, 2, "base out of range");
     char *end;
     unsigned long long n = strtoull(text, &end, (int)base);
-    if (end != text && end[strspn(end, " \f\n\r\t\v")] == '\0')
+    if (end != text && end[strspn(end, WHITE_SPACE)] == '\0')
         lua_pushnumber(L, (double)n);
     else
         lua_pushnil(L);

@@ -11,6 +11,8 @@ void lib_fix_number(lua_State *L, int at);
 void lib_fix_integer(lua_State *L, int at);
 /* The integer at `at`, or `missing` where there is none or nil. Raises for anything else. */
 lua_Integer lib_check_integer(lua_State *L, int at, lua_Integer missing);
+/* Reads a number or a numeral. From feature level 3 on, "inf" and "nan" are numerals, as in Lua 5.1. */
+bool lib_to_number(lua_State *L, int at, double *ret);
 
 /* Where the table at `at` ends, for `#` and all that goes by it: an n with [n] but no [n + 1], or 0 without [1]. */
 lua_Integer lib_end_of(lua_State *L, int at);

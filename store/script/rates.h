@@ -20,8 +20,10 @@
 #define RATE_MATCH_TRY 2 /* A pattern is tried at one position. */
 #define RATE_CAPTURE 8
 #define RATE_JSON_VALUE 12
+#define RATE_PACKED_VALUE 8 /* Of cmsgpack or struct. */
 #define RATE_COMPILE 300
 #define RATE_COMMAND 50
+#define RATE_ERROR 100 /* The error message of a command is formatted. */
 
 /* Adds to the work meter only. Raises at the work limit. */
 static inline void rates_charge(lua_State *L, uint64_t units)

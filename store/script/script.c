@@ -321,6 +321,12 @@ static void push_environment(lua_State *L, const struct command *c, uint32_t n_k
     lua_setfield(L, -2, "server");
     script_json_open(L);
     lua_setfield(L, -2, "cjson");
+    if (script_of(L)->level >= LEVEL_THIRD) {
+        script_msgpack_open(L);
+        lua_setfield(L, -2, "cmsgpack");
+        script_struct_open(L);
+        lua_setfield(L, -2, "struct");
+    }
     push_arguments(L, c, n_keys);
     lua_createtable(L, 0, 1);
     lua_pushcfunction(L, no_such_global);
@@ -431,7 +437,7 @@ static void run_close(struct script_run *run)
     }
     undo_release(&run->undo);
     command_buf_release(&run->encoded);
-    command_buf_release(&run->json);
+    command_buf_release(&run->scratch);
     command_release(&run->command);
     outcome_buf_release(&run->out);
 }

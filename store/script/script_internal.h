@@ -52,8 +52,8 @@ struct script_run {
     struct undo undo;
     struct command_buf encoded;
     struct command command;
-    struct outcome_buf out;  /* Of one command. */
-    struct command_buf json; /* What is being encoded; only its bytes are of use. */
+    struct outcome_buf out;     /* Of one command. */
+    struct command_buf scratch; /* See scratch.h. */
 };
 
 static inline struct script_run *script_of(lua_State *L)
@@ -78,9 +78,11 @@ uint64_t script_chance(uint64_t *state);
 bool script_sha1(const void *bytes, size_t len, char hex[41]);
 
 /* Each fills the table on top of the stack, or pushes one. */
-void script_lib_open(lua_State *L);  /* The globals of 5.1, into the table on top. */
-void script_call_open(lua_State *L); /* Pushes `redis`. */
-void script_json_open(lua_State *L); /* Pushes `cjson`. */
+void script_lib_open(lua_State *L);     /* The globals of 5.1, into the table on top. */
+void script_call_open(lua_State *L);    /* Pushes `redis`. */
+void script_json_open(lua_State *L);    /* Pushes `cjson`. */
+void script_msgpack_open(lua_State *L); /* Pushes `cmsgpack`. */
+void script_struct_open(lua_State *L);  /* Pushes `struct`. */
 /* The keys of the table at `at` in an order that is the same everywhere, pushed as an array. Raises when a key is
  * neither number, string nor boolean. */
 void script_push_keys(lua_State *L, int at);

@@ -68,9 +68,10 @@ static int lib_arithmetic(lua_State *L)
             script_charge(L, lua_rawlen(L, i));
     rates_charge(L, RATE_NUMERAL + RATE_CALL);
     lua_settop(L, 2);
-    if (lua_isnumber(L, 1) && lua_isnumber(L, 2)) {
-        lua_pushnumber(L, lua_tonumber(L, 1));
-        lua_pushnumber(L, lua_tonumber(L, 2));
+    double left, right;
+    if (lib_to_number(L, 1, &left) && lib_to_number(L, 2, &right)) {
+        lua_pushnumber(L, left);
+        lua_pushnumber(L, right);
         lua_arith(L, (int)lua_tointeger(L, lua_upvalueindex(1)));
         return 1;
     }
