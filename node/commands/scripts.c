@@ -12,6 +12,7 @@
 #include <string.h>
 
 #define SCRIPT_KEY_BYTES_MAX (64u << 10) /* A command's in a script, whatever this node is set to. */
+#define SCRIPT_SHOWN_NAME_BYTES 128
 
 /* ---- EVAL ---- */
 
@@ -142,6 +143,23 @@ static const struct command_row *find(const struct script_request *r)
     return commands_find_sub(row, r->args[1].base, r->args[1].len);
 }
 
+static int shown_len(struct bytes name)
+{
+    return name.len < SCRIPT_SHOWN_NAME_BYTES ? (int)name.len : SCRIPT_SHOWN_NAME_BYTES;
+}
+
+/* Redis's message, followed by the name of the command or subcommand. */
+static enum script_verdict refuse_unknown(const struct script_request *r, char error[SCRIPT_ERROR_MAX])
+{
+    const struct command_row *row = commands_find(r->args[0].base, r->args[0].len);
+    bool is_sub = row != NULL && row->level <= r->level && (row->flags & ROW_CONTAINER) != 0 && r->n > 1;
+    struct bytes sub = is_sub ? r->args[1] : bytes_of_text("");
+    snprintf(error, SCRIPT_ERROR_MAX, "ERR Unknown Redis command called from script: '%.*s%s%.*s'",
+             shown_len(r->args[0]), (const char *)r->args[0].base, is_sub ? " " : "", shown_len(sub),
+             (const char *)sub.base);
+    return SCRIPT_REFUSED;
+}
+
 static enum script_verdict put(const struct encoding *e, struct command_buf *ret)
 {
     encoding_add(e, ret); /* Failure shows in ret->failed. */
@@ -156,7 +174,7 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
     commands_init();
     const struct command_row *row = find(r);
     if (row == NULL || row->level > r->level)
-        return SCRIPT_UNKNOWN;
+        return r->level >= LEVEL_THIRD ? refuse_unknown(r, error) : SCRIPT_UNKNOWN;
     if (row->encode == NULL || (row->flags & (ROW_NOSCRIPT | ROW_BLOCKING)) != 0)
         return SCRIPT_NOT_ALLOWED;
     if (row->arity >= 0 ? r->n != (size_t)row->arity : r->n < (size_t)-row->arity)

@@ -51,6 +51,8 @@ uint64_t cost_elements(struct family *f, const struct command *c)
 uint64_t cost_of(struct family *f, const struct command *c)
 {
     const struct op_row *op = &op_table[c->op];
+    if (f->level >= LEVEL_THIRD)
+        return 0;
     if (op->cost == NULL || c->n_args == 0)
         return COST_COMMAND;
     unsigned database = family_enter(f, c->database);

@@ -7,7 +7,8 @@
  * node and again at each start that finds it in the log. */
 #define COST_MAX 50000000u
 
-/* Asked for before the command runs, as it may change what it looks at. */
+/* An estimate from the sizes of the values, taken before the command runs. It is 0 from feature level 3 on, where the
+ * work meter charges each command for what it actually touches (store/language/work.h). */
 uint64_t cost_of(struct family *f, const struct command *c);
 
 /* For the table of operations: what a command with at least one arg costs beyond any other. */

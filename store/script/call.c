@@ -4,7 +4,7 @@
  *     Lua -> outcome    number: its integer part   string   true: 1   false, nil: nil   {ok=}, {err=}, {double=},
  *                       {map=}, {set=}, {big_number=}: what they say   table: array up to its first nil
  *
- * redis.setresp(3) makes nil and maps come as RESP3 has them. A command's error is a table with err, which call raises
+ * redis.setresp(3) makes nil, maps, sets and doubles come as RESP3 has them. A command's error is a table with err, which call raises
  * and pcall returns. */
 #include "store/script/script_internal.h"
 #include "store/language/number.h"
@@ -18,6 +18,7 @@
 #include <strings.h>
 
 #define CALL_ARGS_MAX 8000
+#define CALL_ARGS_FEW 32
 #define CALL_COST 200       /* Instructions that a call counts for, besides its command ... */
 #define CALL_BYTES_A_STEP 8 /* ... and so many bytes for one more. */
 
@@ -34,6 +35,7 @@ static int push_error_table(lua_State *L, const char *text)
 /* What went wrong in redis.call or redis.pcall. */
 static int command_failed(lua_State *L, bool raise, const char *text)
 {
+    rates_charge(L, RATE_ERROR);
     push_error_table(L, text);
     return raise ? lua_error(L) : 1;
 }
@@ -66,6 +68,31 @@ static const uint8_t *push_map(lua_State *L, const uint8_t *at, const uint8_t *e
     return at;
 }
 
+static const uint8_t *push_set(lua_State *L, const uint8_t *at, const uint8_t *end, int64_t n)
+{
+    luaL_checkstack(L, 5, "answer nested too deeply");
+    lua_createtable(L, 0, 1);
+    lua_newtable(L);
+    for (int64_t i = 0; i < n; i++) {
+        at = push_outcome(L, at, end);
+        rates_charge(L, RATE_STRING_CALL);
+        lua_pushboolean(L, true);
+        lua_rawset(L, -3);
+    }
+    lua_setfield(L, -2, "set");
+    return at;
+}
+
+static void push_double(lua_State *L, const struct outcome *o)
+{
+    double d = NAN;
+    rates_charge(L, RATE_NUMERAL);
+    number_read_double(o->bytes, o->len, &d);
+    lua_createtable(L, 0, 1);
+    lua_pushnumber(L, d);
+    lua_setfield(L, -2, "double");
+}
+
 static void push_status(lua_State *L, const char *bytes, size_t len)
 {
     lua_createtable(L, 0, 1);
@@ -85,8 +112,14 @@ static void push_refusal(lua_State *L, const struct outcome *o)
 {
     char text[SCRIPT_ERROR_MAX];
     const struct family *f = script_of(L)->f;
+    rates_charge(L, RATE_ERROR);
     f->host->words(o, f->level, text);
     push_error_table(L, text);
+}
+
+static bool has_resp3_types(lua_State *L)
+{
+    return script_of(L)->resp == 3 && script_of(L)->level >= LEVEL_THIRD;
 }
 
 /* The store's own outcomes are whole. */
@@ -114,13 +147,19 @@ static const uint8_t *push_outcome(lua_State *L, const uint8_t *at, const uint8_
         lua_pushboolean(L, o.n != 0);
         break;
     case OUTCOME_BULK:
-    case OUTCOME_DOUBLE:
     case OUTCOME_BIG_NUMBER:
         lua_pushlstring(L, o.bytes, o.len);
         break;
+    case OUTCOME_DOUBLE:
+        if (has_resp3_types(L))
+            push_double(L, &o);
+        else
+            lua_pushlstring(L, o.bytes, o.len);
+        break;
     case OUTCOME_ARRAY:
-    case OUTCOME_SET:
         return push_parts(L, at, end, o.n);
+    case OUTCOME_SET:
+        return has_resp3_types(L) ? push_set(L, at, end, o.n) : push_parts(L, at, end, o.n);
     case OUTCOME_MAP:
         return script_of(L)->resp == 3 ? push_map(L, at, end, o.n) : push_parts(L, at, end, 2 * o.n);
     case OUTCOME_REFUSAL:
@@ -217,7 +256,6 @@ static void run_encoded(lua_State *L, struct script_run *run)
 {
     struct outcome_buf *out = run->f->out;
     uint64_t cost = cost_of(run->f, &run->command), written = run->undo.written;
-    rates_charge(L, RATE_COMMAND);
     run->out.len = 0;
     run->f->out = &run->out;
     family_run(run->f, &run->command);
@@ -227,7 +265,8 @@ static void run_encoded(lua_State *L, struct script_run *run)
     if (run->undo.len > SCRIPT_UNDO_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_UNDO);
     run->cost += cost; /* An estimate. The command has charged the work meter itself. */
-    script_charge(L, (run->out.len + run->undo.written - written) / CALL_BYTES_A_STEP);
+    written = run->level >= LEVEL_THIRD ? 0 : run->undo.written - written;
+    script_charge(L, (run->out.len + written) / CALL_BYTES_A_STEP);
 }
 
 /* Encode and decode; NULL, or the words why not. */
@@ -287,11 +326,15 @@ static int call(lua_State *L, bool raise)
         return command_failed(L, raise, "ERR Please specify at least one argument for this redis lib call");
     if (n > CALL_ARGS_MAX)
         return command_failed(L, raise, "ERR Too many arguments for this redis lib call");
-    struct bytes *args = lua_newuserdatauv(L, (size_t)n * sizeof *args, 0);
+    /* Below level 3, the allocation is part of the script's cost. */
+    bool is_metered = run->level >= LEVEL_THIRD;
+    struct bytes few[CALL_ARGS_FEW];
+    struct bytes *args = is_metered && n <= CALL_ARGS_FEW ? few : lua_newuserdatauv(L, (size_t)n * sizeof *args, 0);
     for (int i = 1; i <= n; i++)
         if (!take_arg(L, i, &args[i - 1]))
             return command_failed(L, raise, "ERR Lua redis lib command arguments must be strings or integers");
-    script_charge(L, CALL_COST + args_bytes(args, (size_t)n) / CALL_BYTES_A_STEP);
+    script_charge(L, (is_metered ? 0 : CALL_COST) + args_bytes(args, (size_t)n) / CALL_BYTES_A_STEP);
+    rates_charge(L, RATE_COMMAND);
     const char *why = forbids(L, args, (size_t)n);
     if (why == NULL && run_own(L, args, (size_t)n))
         return 1;

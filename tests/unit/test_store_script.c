@@ -159,6 +159,16 @@ static const char *apply(struct fixture *f, enum command_op op, uint16_t flags, 
     return outcome_text(f);
 }
 
+static void raise_level(struct fixture *f)
+{
+    struct command_buf b = {0};
+    enum store_applied what;
+    batch_begin(&b, 0, 0, 0);
+    batch_set_level(b.base, LEVEL_THIRD);
+    assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
+    command_buf_release(&b);
+}
+
 static const char *eval(struct fixture *f, const char *source)
 {
     struct bytes args[] = {bytes_of_text(source), bytes_of_text("1"), bytes_of_text("key"), bytes_of_text("arg")};
@@ -423,6 +433,9 @@ static void commands_count_for_what_they_may_look_at(void **state)
     EXPECT("for i = 1, 20000 do redis.call('set', i, i) end", "nil");
     EXPECT("for i = 1, 5000 do redis.call('first', '*') end return 1", "1");
     EXPECT("for i = 1, 5000 do redis.call('keys', 'none') end", "!ERR script stopped: ");
+    raise_level(f); /* From here on, commands are charged for what they touch. */
+    EXPECT("local e for i = 1, 2000 do e = redis.call('tenth', 'long') end return e", "'element'");
+    EXPECT("for i = 1, 150000 do redis.call('get', 'none') end", "nil");
 }
 
 /* What was put back is due again, and is in the file. */
@@ -656,6 +669,27 @@ static void json_goes_both_ways(void **state)
     EXPECT("return cjson.decode(string.rep('[', 5000))", "!ERR user_script:1: Found too many nested data structures");
 }
 
+/* tests/reference/pack.7.0.15.txt compares these libraries with Redis's. */
+static void the_newer_library_needs_level_3(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT("return cmsgpack", "!ERR user_script:1: Script attempted to access nonexistent global");
+    EXPECT("return struct", "!ERR user_script:1: Script attempted to access nonexistent global");
+    EXPECT("return tostring(tonumber('inf'))", "'nil'");
+    raise_level(f);
+    EXPECT("return tostring(tonumber('inf'))", "'inf'");
+    EXPECT("return cmsgpack.pack({c = 51, a = 49, b = 50})", "'\x83\xa1"
+                                                             "a1\xa1"
+                                                             "b2\xa1"
+                                                             "c3'");
+    EXPECT("return cmsgpack.unpack(string.char(0x91):rep(2000))", "!ERR user_script:1: MessagePack input is nested");
+    EXPECT("return cmsgpack.unpack(('a'):rep(9000))", "!ERR user_script:1: too many values to unpack");
+    EXPECT("return struct.unpack(('b'):rep(9000), ('a'):rep(9000))", "!ERR user_script:1: too many values to unpack");
+    EXPECT("return struct.unpack('bc0', string.char(255, 1))", "!ERR user_script:1: bad argument #2");
+    EXPECT("return struct.unpack('!i', 'abcd', 2 ^ 63)", "!ERR user_script:1: bad argument #2");
+    EXPECT("local s = ('a'):rep(3e7) return cmsgpack.pack(s, s, s)", "!ERR script stopped: ");
+}
+
 /* Any bytes make an answer, the same twice. */
 static void any_source_is_answered(void **state)
 {
@@ -722,6 +756,7 @@ int main(void)
         TEST(it_is_lua_5_1),
         TEST(patterns_match_as_luas),
         TEST(json_goes_both_ways),
+        TEST(the_newer_library_needs_level_3),
         TEST(any_source_is_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
