@@ -51,7 +51,8 @@ static void note_slow(struct conn *c, const struct timed *timed, struct bytes ar
 
 static void count_found(struct server_stats *s, const struct outcome *o)
 {
-    bool is_counted = o->tag == OUTCOME_INT || o->tag == OUTCOME_ARRAY || o->tag == OUTCOME_MAP;
+    bool is_counted =
+        o->tag == OUTCOME_INT || o->tag == OUTCOME_ARRAY || o->tag == OUTCOME_MAP || o->tag == OUTCOME_SET;
     bool found = is_counted ? o->n > 0 : o->tag != OUTCOME_NIL;
     s->hits += found;
     s->misses += !found;

@@ -54,6 +54,10 @@ static const char *refusal_format(const struct outcome *o)
         return REPLY_TOO_MANY_WAIT_KEYS;
     case REFUSAL_TOO_MANY_DRAWS:
         return REPLY_TOO_MANY_DRAWS;
+    case REFUSAL_TOO_MANY_MEMBERS_DRAWN:
+        return REPLY_TOO_MANY_MEMBERS_DRAWN;
+    case REFUSAL_RESULT_TOO_LARGE:
+        return REPLY_RESULT_TOO_LARGE;
     case REFUSAL_LCS_TOO_LARGE:
         return REPLY_LCS_TOO_LARGE;
     case REFUSAL_NOT_JSON_ITEM:

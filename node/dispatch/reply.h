@@ -28,6 +28,7 @@
     "from the end of the list"
 #define REPLY_LONG_RANGE "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
 #define REPLY_LPOS_COUNT "ERR COUNT can't be negative"
+#define REPLY_LIMIT_NEGATIVE "ERR LIMIT can't be negative"
 #define REPLY_LPOS_MAXLEN "ERR MAXLEN can't be negative"
 #define REPLY_TIMEOUT_NOT_FLOAT "ERR timeout is not a float or out of range"
 #define REPLY_TIMEOUT_RANGE "ERR timeout is out of range"
@@ -132,8 +133,10 @@
 #define REPLY_COMMAND_TOO_LARGE "TOOLARGE the command is larger than a log entry (limit: 63 MiB); split it up"
 #define REPLY_REPLY_TOO_LARGE "TOOLARGE the reply would be too large (limit: %.*s bytes); request less at a time"
 #define REPLY_TOO_MANY_DRAWS "TOOLARGE the negative count of HRANDFIELD is too large (limit: %.*s fields)"
+#define REPLY_TOO_MANY_MEMBERS_DRAWN "TOOLARGE the negative count is too large (limit: %.*s members)"
+#define REPLY_RESULT_TOO_LARGE "TOOLARGE the result is too large to store in one command (limit: %.*s bytes)"
 #define REPLY_GROWN_TOO_LARGE                                                                                          \
-    "TOOLARGE COPY and SETRANGE have written too much in this transaction or script (limit: %.*s bytes); this "        \
+    "TOOLARGE earlier commands have created too much data in this transaction or script (limit: %.*s bytes); this "    \
     "command was not run"
 #define REPLY_TOO_COSTLY                                                                                               \
     "TOOLARGE the transaction has reached the work limit of about half a second; this command was not run"

@@ -156,6 +156,21 @@ enum command_op {
     OP_HINCRBY = 77, /* args: key field; nums: delta; answers the new number */
     OP_HINCRBYFLOAT = 78, /* args: key field delta-text; answers BULK text */
 
+    /* Sets. Feature level 3. */
+    OP_SADD = 96,            /* args: key members; returns how many are new */
+    OP_SREM = 97,            /* args: key members; returns how many existed */
+    OP_SMOVE = 98,           /* args: from to member; returns 1/0 */
+    OP_SPOP = 99,            /* args: key; nums: seed; returns a member or nil */
+    OP_SPOP_MANY = 100,      /* args: key; nums: seed count; returns a SET */
+    OP_SCOMBINE_STORE = 101, /* args: destination keys; nums: enum set_operation; returns the size of the result */
+    OP_SCARD = 192,          /* args: key */
+    OP_SISMEMBER = 193,      /* args: key members; nums: 0 returns 1/0 for the first member, 1 an ARRAY for all */
+    OP_SMEMBERS = 194,       /* args: key */
+    OP_SSCAN = 195,          /* args: key glob (empty: all); nums: cursor count */
+    OP_SRANDMEMBER = 196,    /* args: key; nums: seed [count] */
+    OP_SCOMBINE = 197,       /* args: keys; nums: enum set_operation; returns a SET */
+    OP_SINTERCARD = 198,     /* args: keys; nums: limit (0: none) */
+
     /* Limits and breakers: keys of kinds of their own. */
     OP_LIMIT = 90, /* args: key; nums: enum limit_algo, rate, per ms, burst, cost; ARRAY of allowed (1/0), what is left,
                       ms until the same may be asked again (0 when allowed), ms until nothing is used any more */
@@ -186,6 +201,9 @@ enum command_op {
     OP_HSCAN = 190,      /* args: key glob (empty: all); nums: cursor count */
     OP_HRANDFIELD = 191, /* args: key; nums: how (0 one field, 1 fields, 2 with values, 3 in pairs) count seed */
 };
+
+/* In encoded commands. */
+enum set_operation { SET_INTERSECTION, SET_UNION, SET_DIFFERENCE };
 
 /* What WAITFOR waits for: a newer version, a value, no key, a key. In encoded commands. */
 enum await_mode { AWAIT_VERSION, AWAIT_EQ, AWAIT_ABSENT, AWAIT_EXISTS };

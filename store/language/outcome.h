@@ -81,13 +81,15 @@ enum refusal {
     REFUSAL_BATCH_CUT, /* Follows the outcome of the last command that was run. Detail: u64, its work or 0. */
     REFUSAL_LONG_READ, /* The leader leaves this read to the sender. Detail: u64, the index to apply first. */
     /* Feature level 3 has these in place of less exact refusals. */
-    REFUSAL_TOO_MANY_WAIT_KEYS,    /* Detail: the number of keys given. */
-    REFUSAL_TOO_MANY_DRAWS,        /* HRANDFIELD. Detail: the limit. */
-    REFUSAL_LCS_TOO_LARGE,         /* Detail: the limit. */
-    REFUSAL_NOT_JSON_ITEM = 140,   /* VPUSH. Detail: the limit for the item's nesting. */
-    REFUSAL_ITEM_TOO_LARGE,        /* VPOP inside ONCE. Detail: the limit in bytes. */
-    REFUSAL_TOO_MANY_SESSION_KEYS, /* VSET with SESSION. Detail: the limit. */
-    REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
+    REFUSAL_TOO_MANY_WAIT_KEYS,           /* Detail: the number of keys given. */
+    REFUSAL_TOO_MANY_DRAWS,               /* HRANDFIELD. Detail: the limit. */
+    REFUSAL_LCS_TOO_LARGE,                /* Detail: the limit. */
+    REFUSAL_TOO_MANY_MEMBERS_DRAWN = 160, /* SRANDMEMBER. Detail: the limit. */
+    REFUSAL_RESULT_TOO_LARGE,             /* A command that stores its result. Detail: the limit in bytes. */
+    REFUSAL_NOT_JSON_ITEM = 140,          /* VPUSH. Detail: the limit for the item's nesting. */
+    REFUSAL_ITEM_TOO_LARGE,               /* VPOP inside ONCE. Detail: the limit in bytes. */
+    REFUSAL_TOO_MANY_SESSION_KEYS,        /* VSET with SESSION. Detail: the limit. */
+    REFUSAL_ANSWER_TOO_LARGE = 50,        /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 
 /* A growing buffer of outcomes. Zero-initialise; release with outcome_buf_release().

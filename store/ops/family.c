@@ -39,7 +39,7 @@ bool family_matches(struct family *f, struct bytes glob, struct bytes text)
     return glob_match_metered(glob, text, &(struct glob_meter){charge_glob, &f->work});
 }
 
-void family_reject_incomplete(struct family *f, size_t at)
+bool family_reject_incomplete(struct family *f, size_t at)
 {
     bool too_large = f->out->full, too_costly = f->work.stopped;
     f->out->bound = 0;
@@ -50,13 +50,31 @@ void family_reject_incomplete(struct family *f, size_t at)
         family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, FAMILY_REPLY_BYTES_MAX);
     else if (too_costly)
         family_refuse(f, REFUSAL_WORK_LIMIT);
+    return too_large || too_costly;
+}
+
+size_t family_begin_bounded(struct family *f)
+{
+    f->out->bound = f->out->len + FAMILY_REPLY_BYTES_MAX;
+    return f->out->len;
+}
+
+bool family_may_store(struct family *f, const struct outcome_buf *result, uint64_t work)
+{
+    f->out->failed = f->out->failed || result->failed;
+    if (result->full) {
+        f->work.stopped = false;
+        family_refuse_past(f, REFUSAL_RESULT_TOO_LARGE, result->bound);
+        return false;
+    }
+    family_expect_work(f, work);
+    return !family_reject_incomplete(f, f->out->len) && !f->out->failed && family_may_grow(f, result->len);
 }
 
 static void family_run_bounded(struct family *f, const struct command *c,
                                void (*run)(struct family *f, const struct command *c))
 {
-    size_t at = f->out->len;
-    f->out->bound = at + FAMILY_REPLY_BYTES_MAX;
+    size_t at = family_begin_bounded(f);
     if (work_step(&f->work, 0)) /* Its arguments alone may exceed the limit. */
         run(f, c);
     family_reject_incomplete(f, at);

@@ -108,8 +108,19 @@ static inline bool family_page_is_full(const struct family *f)
 {
     return f->work.limit != 0 && f->work.done > WORK_COMMAND_MAX / 2;
 }
-/* If a read has ended early, replaces its outcome, which begins at offset `at`, by the reason. */
-void family_reject_incomplete(struct family *f, size_t at);
+/* If a read has ended early, replaces its outcome, which begins at offset `at`, by the reason, and returns true. */
+bool family_reject_incomplete(struct family *f, size_t at);
+/* For a write that builds its reply before it changes anything: bounds the reply like that of a read. Returns the offset
+ * for family_reject_incomplete(), which must follow. */
+size_t family_begin_bounded(struct family *f);
+/* Has family_reject_incomplete() reject the command if so many more units would exceed the limit. Charges nothing. */
+static inline void family_expect_work(struct family *f, uint64_t units)
+{
+    f->work.stopped = f->work.stopped || (f->work.limit != 0 && f->work.done + units > f->work.limit);
+}
+/* For a write that has computed `result` in a bounded buffer, and needs about `work` units to store it. False: the
+ * result is incomplete or a limit would be exceeded, and the error has been replied. */
+bool family_may_store(struct family *f, const struct outcome_buf *result, uint64_t work);
 
 /* Be about the keys of this database from now on. Returns which it was before. A command enters its own before it runs,
  * and leaves it after. */

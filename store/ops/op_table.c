@@ -160,6 +160,23 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_WAIT_LEAVE] = {wait_leave, 0, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
     [OP_WAIT_DUE] = {wait_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
 
+    /* Sets. */
+    [OP_SADD] = {set_op_add, 2, ARGS_ANY, 0, KIND_SET, TRAIT_ELEMENTS, .event = "sadd"},
+    [OP_SREM] = {set_op_remove, 2, ARGS_ANY, 0, KIND_SET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "srem"},
+    [OP_SMOVE] = {set_op_move, 3, 3, 0, KIND_SET, TRAIT_ELEMENTS, .event_of = set_op_move_event},
+    [OP_SPOP] = {set_op_pop, 1, 1, 1, KIND_SET, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+                 .event = "spop"},
+    [OP_SPOP_MANY] = {set_op_pop_many, 1, 1, 2, KIND_SET,
+                      TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event = "spop"},
+    [OP_SCOMBINE_STORE] = {set_algebra_store, 2, ARGS_ANY, 1, ANY_KIND, TRAIT_HEAVY, .event_of = set_algebra_event},
+    [OP_SCARD] = {set_op_count, 1, 1, 0, KIND_SET, TRAIT_READS},
+    [OP_SISMEMBER] = {set_op_contains, 2, ARGS_ANY, 1, KIND_SET, TRAIT_READS},
+    [OP_SMEMBERS] = {set_op_members, 1, 1, 0, KIND_SET, TRAIT_READS},
+    [OP_SSCAN] = {set_op_scan, 2, 2, 2, KIND_SET, TRAIT_READS},
+    [OP_SRANDMEMBER] = {set_op_random, 1, 1, 1, KIND_SET, TRAIT_READS},
+    [OP_SCOMBINE] = {set_algebra_reply, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
+    [OP_SINTERCARD] = {set_algebra_count, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
+
     /* JSON arrays and lists. */
     [OP_VPUSH] = {typed_lists_push, 2, 2, 1, ANY_KIND, TRAIT_REBUILDS, .cost = cost_rewrite},
     [OP_VPOP] = {typed_lists_pop, 1, 1, 1, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_REBUILDS,
@@ -191,7 +208,7 @@ uint8_t op_inside(const uint8_t *command, size_t len)
 
 bool op_may_be_heavy(uint8_t op)
 {
-    if (op_table[op].cost != NULL || op_is(op, TRAIT_PROGRAM | TRAIT_REBUILDS | TRAIT_NO_SCRIPT))
+    if (op_table[op].cost != NULL || op_is(op, TRAIT_PROGRAM | TRAIT_REBUILDS | TRAIT_HEAVY | TRAIT_NO_SCRIPT))
         return true;
     return op_is(op, TRAIT_READS) && op_table[op].kind != KIND_STRING;
 }

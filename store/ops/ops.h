@@ -45,6 +45,25 @@ void databases_flush(struct family *f, const struct command *c);
 void databases_swap(struct family *f, const struct command *c);
 void databases_staged(struct family *f, const struct command *c);
 
+/* set_ops.c */
+void set_op_add(struct family *f, const struct command *c);
+void set_op_remove(struct family *f, const struct command *c);
+void set_op_move(struct family *f, const struct command *c);
+const char *set_op_move_event(const struct command *c, struct bytes key);
+void set_op_pop(struct family *f, const struct command *c);
+void set_op_pop_many(struct family *f, const struct command *c);
+void set_op_count(struct family *f, const struct command *c);
+void set_op_contains(struct family *f, const struct command *c);
+void set_op_members(struct family *f, const struct command *c);
+void set_op_scan(struct family *f, const struct command *c);
+void set_op_random(struct family *f, const struct command *c);
+
+/* set_algebra.c */
+void set_algebra_reply(struct family *f, const struct command *c);
+void set_algebra_count(struct family *f, const struct command *c);
+void set_algebra_store(struct family *f, const struct command *c);
+const char *set_algebra_event(const struct command *c, struct bytes key);
+
 /* list_ops.c */
 void list_op_push(struct family *f, const struct command *c);
 void list_op_pop(struct family *f, const struct command *c);

@@ -158,6 +158,10 @@ def fields(name, n):
     return [["HSET", name] + [word for i in chunk for word in (i, i)] for chunk in chunks(n)]
 
 
+def members(name, n):
+    return [["SADD", name] + list(chunk) for chunk in chunks(n)]
+
+
 def cases(size, session, token):
     """(command, pipeline) pairs, in the order in which they run. Destructive cases come after the others of their data."""
     big, n = "v" * size.value, size.n
@@ -237,6 +241,15 @@ def cases(size, session, token):
     yield from ((name.lower(), [(name, "hash", "count", 1)] * 1000) for name in ("HINCRBY", "HINCRBYFLOAT"))
     yield "hscan", [("HSET", "odd", long_key, 1), ("HSCAN", "odd", 0, "MATCH", slow_glob)]
 
+    yield from (one(name, "set") for name in "SMEMBERS SCARD SPOP".split())
+    yield from (one("SSCAN", "set", 0, "COUNT", n), one("SRANDMEMBER", "set", n // 2), one("SRANDMEMBER", "set", -min(n, 262144)))
+    yield from (one(name, "set", *many) for name in "SADD SMISMEMBER SREM".split())
+    yield from (one("SADD", "set", big), one("SISMEMBER", "set", big), one("SMOVE", "set", "moved", big))
+    yield from (one(name, *["set"] * k) for name in "SINTER SUNION SDIFF".split() for k in (2, size.args // 100))
+    yield from (one("SINTERCARD", 2, "set", "set"), one("SINTERSTORE", "stored", "set", "set"), one("SUNIONSTORE", "stored", "part", "part"))
+    yield one("SDIFFSTORE", "stored", "part", "none")
+    yield from (("spop", [("COPY", "set", "stored", "REPLACE"), ("SPOP", "stored", count)]) for count in (n // 5, n - 10, n))
+
     yield from (script(endless), one("EVAL_RO", endless, 0), one("EVALSHA", sha, 0), one("EVALSHA_RO", sha, 0))
     yield one("SCRIPT", "LOAD", "local x " + "x=1 " * min(size.value // 5, 250000))
     yield script("local x " + "x=1 " * (size.value // 5))
@@ -288,6 +301,7 @@ def run_cases(c, size, wanted, report):
     """Calls report(text, failure) after each case that is wanted(command, pipeline); failure is None if it passed."""
     leader = c.wait_leader()
     load(leader, keys(size.n) + elements("list", size.n) + fields("hash", size.n) + [("SET", "big", "v" * (size.value - 1000))])
+    load(leader, members("set", size.n) + members("part", size.n // 3))
     leader.call("SCRIPT", "LOAD", size.loop + " end")
     session = leader.call("SESSION", "OPEN", "TTL", 3600000)
     token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)

@@ -21,8 +21,12 @@
 #define WAIT_MS_MAX 500
 #define SOME 3 /* Keys, locks and fields of a name. */
 
-/* $k: any key, $s $l $h: one that is mostly a string, a list, a hash; $f: a field; $v: a value; $b: a long one; $n: a
- * number; $i: an index; $t: ms; $c: a lock; $S: the client's session; $d: the database. */
+static const char kinds[] = "slhe"; /* The first letters of keys. */
+#define KINDS (sizeof kinds - 1)
+
+/* $k: any key, $s $l $h $e: one that is mostly a string, a list, a hash, a set;
+ * $f: a field; $v: a value; $b: a long one; $n: a number;
+ * $i: an index; $t: ms; $c: a lock; $S: the client's session; $d: the database. */
 static const char *const writes[] = {
     "SET $s $v", "SET $k $v PX $t GET", "SET $s $n KEEPTTL", "SET $s $v NX", "SET $s $v XX", "GETDEL $s",
     "GETEX $s PX $t", "GETEX $s PERSIST", "MSET $s $v $s $n", "MSETNX $s $v $s $n", "APPEND $s $v", "SETRANGE $s $n $v",
@@ -40,6 +44,9 @@ static const char *const writes[] = {
     /* Hashes. */
     "HSET $h $f $v $f $n", "HSETNX $h $f $v", "HMSET $h $f $n $f $v", "HDEL $h $f $f", "HINCRBY $h $f $i",
     "HINCRBYFLOAT $h $f 0.25",
+    /* Sets. */
+    "SADD $e $v $n $f", "SADD $e $n", "SREM $e $n $f", "SPOP $e", "SPOP $e $n", "SMOVE $e $e $n",
+    "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k", "COPY $e $k REPLACE",
     /* The rest. */
     "LIMIT $k ALGO window RATE 5 PER $t", "LIMIT $k ALGO gcra RATE 5 PER $t BURST 3",
     "BREAKER $k FAILURE FAILURES 2 WINDOW $t COOLDOWN $t", "BREAKER $k ALLOW FAILURES 2 WINDOW $t COOLDOWN $t",
@@ -90,6 +97,12 @@ static const char *const reads[] = {"GET $s",
                                     "HSCAN $h 0",
                                     "HRANDFIELD $h 2",
                                     "HRANDFIELD $h -3 WITHVALUES",
+                                    "SMEMBERS $e",
+                                    "SMISMEMBER $e $n $f",
+                                    "SRANDMEMBER $e $i",
+                                    "SSCAN $e 0 COUNT $n",
+                                    "SINTERCARD 2 $e $e",
+                                    "SUNION $e $e",
                                     "LOCK INFO $c",
                                     "SESSION INFO $S",
                                     "MEMORY USAGE $k"};
@@ -111,6 +124,7 @@ static const char *const scripts[] = {
 static const char *const large_scripts[] = {
     "for i=1,700 do redis.pcall('HSET',KEYS[1],i*7,i) end;return redis.pcall(unpack(ARGV))",
     "for i=1,90 do redis.pcall('RPUSH',KEYS[1],string.rep('z',4000)..i) end;return redis.pcall(unpack(ARGV))",
+    "for i=1,400 do redis.pcall('SADD','e0',i*7) end;return redis.pcall(unpack(ARGV))",
     "for i=1,700 do redis.pcall('HDEL',KEYS[1],i*7) end;return redis.pcall(unpack(ARGV))"};
 
 static struct asker {
@@ -143,11 +157,10 @@ static size_t put_value(char *at)
 
 static size_t put_blank(const struct asker *a, char *at, char what)
 {
-    static const char kinds[] = "slh";
     unsigned long long some = below(CHANCE_CLIENTS, SOME);
     switch (what) {
     case 'k':
-        return (size_t)sprintf(at, "%c%llu", kinds[below(CHANCE_CLIENTS, 3)], some);
+        return (size_t)sprintf(at, "%c%llu", kinds[below(CHANCE_CLIENTS, KINDS)], some);
     case 'v':
         return put_value(at);
     case 'b':
@@ -308,12 +321,13 @@ static uint64_t look_at_all(int node)
 {
     uint64_t digest = look(node, 0, WORDS("KEYS", "*"));
     digest = look(node, digest, WORDS("LOCK", "LIST"));
-    for (int i = 0; i < 3 * SOME; i++) {
+    for (size_t i = 0; i < KINDS * SOME; i++) {
         char key[8];
-        snprintf(key, sizeof key, "%c%d", "slh"[i % 3], i / 3);
+        snprintf(key, sizeof key, "%c%d", kinds[i % KINDS], (int)(i / KINDS));
         digest = look(node, digest, WORDS("VGET", key));
         digest = look(node, digest, WORDS("LRANGE", key, "0", "-1"));
         digest = look(node, digest, WORDS("HGETALL", key));
+        digest = look(node, digest, WORDS("SMEMBERS", key));
         digest = look(node, digest, WORDS("MEMORY", "USAGE", key));
     }
     return digest;

@@ -436,6 +436,7 @@ int main(void)
         {"multi", replay, NULL, NULL, "multi"},     {"lua", replay, NULL, NULL, "lua"},
         {"pack", replay, NULL, NULL, "pack"},       {"list", replay, NULL, NULL, "list"},
         {"hash", replay, NULL, NULL, "hash"},       {"block", replay, NULL, NULL, "block"},
+        {"set", replay, NULL, NULL, "set"},
     };
     load_differences();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -75,7 +75,7 @@ static void each_refusal_has_words(void **state)
         {REFUSAL_BATCH_TOO_LARGE, "-OVERLOADED the replies to earlier commands in the same log entry are too large "
                                   "(limit: 64 MiB); nothing was done, "
                                   "try again later\r\n"},
-        {REFUSAL_GROWN_TOO_LARGE, "-TOOLARGE COPY and SETRANGE have written too much in this transaction or script "
+        {REFUSAL_GROWN_TOO_LARGE, "-TOOLARGE earlier commands have created too much data in this transaction or script "
                                   "(limit: because bytes); this command was not run\r\n"},
         {REFUSAL_TOO_COSTLY,
          "-TOOLARGE the transaction has reached the work limit of about half a second; this command was not run\r\n"},

@@ -1,0 +1,198 @@
+/* set_ops.c - commands on the members of one set, and SMOVE. The key of a set is deleted with its last member. */
+#include "store/ops/draws.h"
+#include "store/ops/ops.h"
+#include "store/ops/set.h"
+#include <stdlib.h>
+
+/* Estimates, so that SPOP can be rejected before it changes anything. */
+#define WORK_MEMBER_POPPED 150
+#define WORK_LEAF_REWRITTEN 500
+
+/* ---- Writing ---- */
+
+static void change_members(struct family *f, const struct command *c,
+                           bool (*change)(struct set *s, struct bytes member))
+{
+    struct set s;
+    set_open(f, c->args[0], family_live_for_write(f, c->args[0]), &s);
+    uint64_t n = set_change_many(&s, change, c->args + 1, c->n_args - 1);
+    set_close(&s);
+    outcome_int(f->out, (int64_t)n);
+}
+
+void set_op_add(struct family *f, const struct command *c)
+{
+    change_members(f, c, set_add);
+}
+
+void set_op_remove(struct family *f, const struct command *c)
+{
+    change_members(f, c, set_remove);
+}
+
+static bool change_member(struct family *f, struct bytes key, bool (*change)(struct set *s, struct bytes member),
+                          struct bytes member)
+{
+    struct set s;
+    set_open(f, key, family_live_for_write(f, key), &s);
+    bool changed = change(&s, member);
+    set_close(&s);
+    return changed;
+}
+
+void set_op_move(struct family *f, const struct command *c)
+{
+    struct bytes from = c->args[0], to = c->args[1], member = c->args[2];
+    const struct row *row;
+    if (family_live_for_write(f, from) != NULL && !family_of_kind(f, to, KIND_SET, &row))
+        return;
+    bool is_move = !bytes_equal(from, to);
+    bool found = change_member(f, from, is_move ? set_remove : set_contains, member);
+    if (found && is_move)
+        change_member(f, to, set_add, member);
+    outcome_int(f->out, found);
+}
+
+const char *set_op_move_event(const struct command *c, struct bytes key)
+{
+    return bytes_equal(key, c->args[0]) ? "srem" : "sadd";
+}
+
+/* ---- Reading ---- */
+
+static void open_for_reading(struct family *f, const struct command *c, struct set *ret)
+{
+    set_open(f, c->args[0], family_live(f, c->args[0]), ret);
+}
+
+void set_op_count(struct family *f, const struct command *c)
+{
+    const struct row *row = family_live(f, c->args[0]);
+    outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
+}
+
+void set_op_contains(struct family *f, const struct command *c)
+{
+    struct set s;
+    open_for_reading(f, c, &s);
+    if (c->nums[0] == 0) {
+        outcome_int(f->out, set_contains(&s, c->args[1]));
+        return;
+    }
+    outcome_array(f->out, c->n_args - 1);
+    for (uint32_t i = 1; i < c->n_args && family_step(f, 0); i++)
+        outcome_int(f->out, set_contains(&s, c->args[i]));
+}
+
+void set_op_members(struct family *f, const struct command *c)
+{
+    struct set s;
+    open_for_reading(f, c, &s);
+    outcome_set(f->out, (uint32_t)set_count(&s));
+    set_write_members(&s, f->out);
+}
+
+void set_op_scan(struct family *f, const struct command *c)
+{
+    struct set s;
+    open_for_reading(f, c, &s);
+    set_scan(&s, (uint64_t)c->nums[0], (uint64_t)c->nums[1], c->args[1]);
+}
+
+/* ---- Random members ---- */
+
+static void reply_member(struct family *f, struct set *s, uint64_t rank)
+{
+    struct bytes member = set_at(s, rank);
+    outcome_bulk(f->out, member.base, member.len);
+}
+
+/* Appends k different members. Returns their ranks, which the caller frees, or NULL as draws_distinct() does. */
+static uint64_t *reply_distinct(struct family *f, struct set *s, struct draws *d, uint64_t k)
+{
+    uint64_t *ranks = draws_distinct(f, d, set_count(s), k);
+    for (uint64_t i = 0; ranks != NULL && i < k && family_step(f, WORK_ELEMENT); i++)
+        reply_member(f, s, ranks[i]);
+    return ranks;
+}
+
+static void reply_repeated(struct family *f, struct set *s, struct draws *d, uint64_t k)
+{
+    if (k > DRAWS_REPEATED_MAX) {
+        family_refuse_past(f, REFUSAL_TOO_MANY_MEMBERS_DRAWN, DRAWS_REPEATED_MAX);
+        return;
+    }
+    outcome_array(f->out, (uint32_t)k);
+    for (uint64_t i = 0; i < k && family_step(f, WORK_ELEMENT); i++)
+        reply_member(f, s, draws_next(d, set_count(s)));
+}
+
+void set_op_random(struct family *f, const struct command *c)
+{
+    struct set s;
+    struct draws d = {(uint64_t)c->nums[0]};
+    open_for_reading(f, c, &s);
+    uint64_t n = set_count(&s);
+    if (c->n_nums == 1 && n == 0) {
+        outcome_nil(f->out);
+    } else if (c->n_nums == 1) {
+        reply_member(f, &s, draws_next(&d, n));
+    } else if (n > 0 && c->nums[1] < 0) {
+        reply_repeated(f, &s, &d, 0 - (uint64_t)c->nums[1]);
+    } else if ((uint64_t)c->nums[1] >= n) {
+        outcome_array(f->out, (uint32_t)n);
+        set_write_members(&s, f->out);
+    } else {
+        outcome_array(f->out, (uint32_t)c->nums[1]);
+        free(reply_distinct(f, &s, &d, (uint64_t)c->nums[1]));
+    }
+}
+
+void set_op_pop(struct family *f, const struct command *c)
+{
+    struct set s;
+    set_open(f, c->args[0], family_live_for_write(f, c->args[0]), &s);
+    if (set_count(&s) == 0) {
+        outcome_nil(f->out);
+        return;
+    }
+    uint64_t rank = draws_next(&(struct draws){(uint64_t)c->nums[0]}, set_count(&s));
+    reply_member(f, &s, rank);
+    set_remove_at(&s, rank, 1);
+    set_close(&s);
+}
+
+/* The whole reply is built first. If it is too large, or removing the members would take too long, nothing changes. */
+static void pop_some(struct family *f, struct set *s, struct draws *d, uint64_t k)
+{
+    size_t at = family_begin_bounded(f);
+    uint64_t leaves = s->value.head.bytes / (BTREE_LEAF_BYTES_MAX / 2) + 1;
+    outcome_set(f->out, (uint32_t)k);
+    uint64_t *ranks = reply_distinct(f, s, d, k);
+    family_expect_work(f, k * WORK_MEMBER_POPPED + (k < leaves ? k : leaves) * WORK_LEAF_REWRITTEN);
+    if (!family_reject_incomplete(f, at) && ranks != NULL) {
+        while (k > 0)
+            set_remove_at(s, ranks[--k], 1);
+        set_close(s);
+    }
+    free(ranks);
+}
+
+static void pop_all(struct family *f, struct set *s)
+{
+    size_t at = family_begin_bounded(f);
+    outcome_set(f->out, (uint32_t)set_count(s));
+    set_write_members(s, f->out);
+    if (!family_reject_incomplete(f, at))
+        tree_value_delete(&s->value);
+}
+
+void set_op_pop_many(struct family *f, const struct command *c)
+{
+    struct set s;
+    set_open(f, c->args[0], family_live_for_write(f, c->args[0]), &s);
+    if ((uint64_t)c->nums[1] >= set_count(&s))
+        pop_all(f, &s);
+    else
+        pop_some(f, &s, &(struct draws){(uint64_t)c->nums[0]}, (uint64_t)c->nums[1]);
+}
