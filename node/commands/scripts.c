@@ -170,7 +170,7 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
                                              char error[SCRIPT_ERROR_MAX])
 {
     static struct config limits; /* Only its limits are looked at. */
-    struct encoding e = {.who = "a script", .database = r->database, .level = r->level};
+    struct encoding e = {.who = "a script", .proto = r->proto, .database = r->database, .level = r->level};
     commands_init();
     const struct command_row *row = find(r);
     if (row == NULL || row->level > r->level)

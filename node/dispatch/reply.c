@@ -58,6 +58,8 @@ static const char *refusal_format(const struct outcome *o)
         return REPLY_TOO_MANY_MEMBERS_DRAWN;
     case REFUSAL_RESULT_TOO_LARGE:
         return REPLY_RESULT_TOO_LARGE;
+    case REFUSAL_SCORE_NAN:
+        return REPLY_SCORE_NAN;
     case REFUSAL_LCS_TOO_LARGE:
         return REPLY_LCS_TOO_LARGE;
     case REFUSAL_NOT_JSON_ITEM:

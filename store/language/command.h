@@ -171,6 +171,25 @@ enum command_op {
     OP_SCOMBINE = 197,       /* args: keys; nums: enum set_operation; returns a SET */
     OP_SINTERCARD = 198,     /* args: keys; nums: limit (0: none) */
 
+    /* Sorted sets. store/ops/zset_ops.h defines the enums and the longer lists of nums. Feature level 3. */
+    OP_ZADD = 110,           /* args: key, options as written, (score member)...; nums: ZADD_*; CMD_NX XX GT LT */
+    OP_ZREM = 111,           /* args: key members; returns how many existed */
+    OP_ZPOP = 112,           /* args: key; nums: enum zset_end, count, enum zset_shape */
+    OP_ZMPOP = 113,          /* args: keys; nums: enum zset_end, count; returns [key, pairs] or NIL_ARRAY */
+    OP_ZREMRANGE = 114,      /* args: key [low high]; nums: ZRANGE_*; returns how many were removed */
+    OP_ZRANGESTORE = 115,    /* args: destination key [low high]; nums: ZRANGE_*; returns the size of the result */
+    OP_ZCOMBINE_STORE = 116, /* args: destination, the rest as written; nums: ZCOMBINE_*; returns the same */
+    OP_ZCARD = 206,          /* args: key */
+    OP_ZSCORE = 207,         /* args: key member */
+    OP_ZMSCORE = 208,        /* args: key members */
+    OP_ZRANK = 209,          /* args: key member; nums: the enum zset_end to count from, 1 with the score */
+    OP_ZCOUNT = 210,         /* args: key [low high]; nums: ZRANGE_* */
+    OP_ZRANGE = 211,         /* args: key [low high]; nums: ZRANGE_* */
+    OP_ZCOMBINE = 212,       /* args: as written; nums: ZCOMBINE_* */
+    OP_ZINTERCARD = 213,     /* args: as written; nums: ZCOMBINE_* */
+    OP_ZRANDMEMBER = 214,    /* args: key; nums: seed [count, enum zset_shape] */
+    OP_ZSCAN = 215,          /* args: key glob (empty: all); nums: cursor count */
+
     /* Limits and breakers: keys of kinds of their own. */
     OP_LIMIT = 90, /* args: key; nums: enum limit_algo, rate, per ms, burst, cost; ARRAY of allowed (1/0), what is left,
                       ms until the same may be asked again (0 when allowed), ms until nothing is used any more */

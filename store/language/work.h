@@ -17,6 +17,7 @@
 #define WORK_ROW_CHANGED 60 /* Beside its bytes. */
 #define WORK_PART_READ 60   /* Beside its bytes. */
 #define WORK_ELEMENT 6      /* An element of a list or hash is compared or returned. */
+#define WORK_SCORE_TEXT 16  /* The score of a sorted set's member is written as text. */
 #define WORK_SCRIPT 10000   /* To set up a Lua state. */
 #define WORK_SOURCE_BYTE 8  /* To compile a script. */
 #define WORK_BYTES_A_UNIT 16

@@ -6,6 +6,7 @@
 #include "store/ops/op_table.h"
 #include "store/ops/cost.h"
 #include "store/ops/ops.h"
+#include "store/ops/zset_ops.h"
 
 #define ARGS_ANY UINT32_MAX
 
@@ -176,6 +177,29 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_SRANDMEMBER] = {set_op_random, 1, 1, 1, KIND_SET, TRAIT_READS},
     [OP_SCOMBINE] = {set_algebra_reply, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
     [OP_SINTERCARD] = {set_algebra_count, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
+
+    /* Sorted sets. */
+    [OP_ZADD] = {zset_op_add, 3, ARGS_ANY, ZADD_NUMS, KIND_ZSET, TRAIT_ELEMENTS, .event_of = zset_event_add},
+    [OP_ZREM] = {zset_op_rem, 2, ARGS_ANY, 0, KIND_ZSET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "zrem"},
+    [OP_ZPOP] = {zset_op_pop, 1, 1, 3, KIND_ZSET,
+                 TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event_of = zset_event_pop},
+    [OP_ZMPOP] = {zset_op_mpop, 1, ARGS_ANY, 2, ANY_KIND,
+                  TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event_of = zset_event_pop},
+    [OP_ZREMRANGE] = {zset_op_remrange, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY,
+                      .event_of = zset_event_remrange},
+    [OP_ZRANGESTORE] = {zset_op_rangestore, 2, 4, ZRANGE_NUMS, ANY_KIND, TRAIT_HEAVY, .event = "zrangestore"},
+    [OP_ZCOMBINE_STORE] = {zset_op_combine_store, 3, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_HEAVY,
+                           .event_of = zset_event_combine},
+    [OP_ZCARD] = {zset_op_card, 1, 1, 0, KIND_ZSET, TRAIT_READS},
+    [OP_ZSCORE] = {zset_op_score, 2, 2, 0, KIND_ZSET, TRAIT_READS},
+    [OP_ZMSCORE] = {zset_op_mscore, 2, ARGS_ANY, 0, KIND_ZSET, TRAIT_READS},
+    [OP_ZRANK] = {zset_op_rank, 2, 2, 2, KIND_ZSET, TRAIT_READS},
+    [OP_ZCOUNT] = {zset_op_count, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_READS},
+    [OP_ZRANGE] = {zset_op_range, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_READS},
+    [OP_ZCOMBINE] = {zset_op_combine, 2, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_READS},
+    [OP_ZINTERCARD] = {zset_op_intercard, 2, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_READS},
+    [OP_ZRANDMEMBER] = {zset_op_randmember, 1, 1, 1, KIND_ZSET, TRAIT_READS},
+    [OP_ZSCAN] = {zset_op_scan, 2, 2, 2, KIND_ZSET, TRAIT_READS},
 
     /* JSON arrays and lists. */
     [OP_VPUSH] = {typed_lists_push, 2, 2, 1, ANY_KIND, TRAIT_REBUILDS, .cost = cost_rewrite},

@@ -8,6 +8,7 @@
  * and pcall returns. */
 #include "store/script/script_internal.h"
 #include "store/language/number.h"
+#include "store/language/score.h"
 #include "store/ops/cost.h"
 #include "store/ops/op_table.h"
 #include "store/script/rates.h"
@@ -277,6 +278,7 @@ static const char *prepare(lua_State *L, struct script_run *run, const struct by
                                .n = n,
                                .database = run->f->database,
                                .level = run->level,
+                               .proto = has_resp3_types(L) ? 3 : 2,
                                .value_bytes_max = run->f->value_bytes_max,
                                .wall_ms = run->wall_ms,
                                .chance = script_chance(&run->chance)};
@@ -541,14 +543,11 @@ static void answer_error(lua_State *L, struct outcome_buf *out)
 static void answer_double(lua_State *L, struct outcome_buf *out)
 {
     char text[NUMBER_DOUBLE_BYTES_MAX];
+    _Static_assert(sizeof text >= SCORE_TEXT_BYTES_MAX, "either function may write it");
     double d = lua_tonumber(L, -1);
     rates_charge_float(L, d, sizeof text);
-    size_t len = isfinite(d) ? number_write_double(text, d)
-                             : (size_t)snprintf(text, sizeof text,
-                                                isnan(d) ? "nan"
-                                                : d > 0  ? "inf"
-                                                         : "-inf");
-    outcome_double(out, text, len);
+    bool is_old_form = isfinite(d) && script_of(L)->level < LEVEL_THIRD;
+    outcome_double(out, text, is_old_form ? number_write_double(text, d) : score_write(text, d));
     lua_pop(L, 1);
 }
 

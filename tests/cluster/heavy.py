@@ -162,6 +162,30 @@ def members(name, n):
     return [["SADD", name] + list(chunk) for chunk in chunks(n)]
 
 
+def scored(name, n):
+    return [["ZADD", name] + [word for i in chunk for word in (i, i)] for chunk in chunks(n)]
+
+
+def sorted_set_cases(size):
+    n, big = size.n, "v" * size.value
+    many = [i * 7919 % n for i in range(size.args // 2)]
+    copy = ("COPY", "zset", "stored", "REPLACE")
+    alone = [
+        ("ZCARD", "zset"), ("ZCOUNT", "zset", 1, n), ("ZLEXCOUNT", "zset", "[1", "[9"), ("ZMSCORE", "zset", *many), ("ZSCAN", "zset", 0, "COUNT", n),
+        ("ZRANGE", "zset", 0, -1, "WITHSCORES"), ("ZREVRANGE", "zset", 0, -1), ("ZRANGEBYSCORE", "zset", 0, n), ("ZREVRANGEBYSCORE", "zset", n, 0),
+        ("ZRANGEBYLEX", "zset", "-", "+"), ("ZREVRANGEBYLEX", "zset", "+", "-"), ("ZRANDMEMBER", "zset", n // 2), ("ZRANDMEMBER", "zset", -min(n, 262144)),
+        ("ZINCRBY", "long", 1, big), ("ZSCORE", "long", big), ("ZRANK", "long", big), ("ZREVRANK", "long", big),
+        ("ZRANGESTORE", "stored", "zset", 0, n // 3), ("ZINTERCARD", 2, "zset", "set"), ("ZUNION", 1, "zset"), ("ZINTER", 2, "zset", "part"),
+        ("ZDIFF", size.args // 100, *["zset"] * (size.args // 100)), ("ZUNIONSTORE", "stored", 1, "part"), ("ZINTERSTORE", "stored", 2, "zset", "zset"),
+        ("ZDIFFSTORE", "stored", 2, "part", "none")]
+    on_a_copy = [
+        ("ZADD", "stored", "CH", *(word for i in many for word in (i * 31 % n + 0.5, i))), ("ZREM", "stored", *many),
+        ("ZPOPMIN", "stored", n // 70), ("ZPOPMAX", "stored", n), ("ZMPOP", 1, "stored", "MIN", "COUNT", n // 2),
+        ("ZREMRANGEBYRANK", "stored", 1, -2), ("ZREMRANGEBYSCORE", "stored", 0, n // 2), ("ZREMRANGEBYLEX", "stored", "-", "+")]
+    yield from ((words[0].lower(), [words]) for words in alone)
+    yield from ((words[0].lower(), [copy, words]) for words in on_a_copy)
+
+
 def cases(size, session, token):
     """(command, pipeline) pairs, in the order in which they run. Destructive cases come after the others of their data."""
     big, n = "v" * size.value, size.n
@@ -250,6 +274,8 @@ def cases(size, session, token):
     yield one("SDIFFSTORE", "stored", "part", "none")
     yield from (("spop", [("COPY", "set", "stored", "REPLACE"), ("SPOP", "stored", count)]) for count in (n // 5, n - 10, n))
 
+    yield from sorted_set_cases(size)
+
     yield from (script(endless), one("EVAL_RO", endless, 0), one("EVALSHA", sha, 0), one("EVALSHA_RO", sha, 0))
     yield one("SCRIPT", "LOAD", "local x " + "x=1 " * min(size.value // 5, 250000))
     yield script("local x " + "x=1 " * (size.value // 5))
@@ -301,7 +327,7 @@ def run_cases(c, size, wanted, report):
     """Calls report(text, failure) after each case that is wanted(command, pipeline); failure is None if it passed."""
     leader = c.wait_leader()
     load(leader, keys(size.n) + elements("list", size.n) + fields("hash", size.n) + [("SET", "big", "v" * (size.value - 1000))])
-    load(leader, members("set", size.n) + members("part", size.n // 3))
+    load(leader, members("set", size.n) + members("part", size.n // 3) + scored("zset", size.n))
     leader.call("SCRIPT", "LOAD", size.loop + " end")
     session = leader.call("SESSION", "OPEN", "TTL", 3600000)
     token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)

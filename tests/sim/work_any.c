@@ -21,10 +21,10 @@
 #define WAIT_MS_MAX 500
 #define SOME 3 /* Keys, locks and fields of a name. */
 
-static const char kinds[] = "slhe"; /* The first letters of keys. */
+static const char kinds[] = "slhez"; /* The first letters of keys. */
 #define KINDS (sizeof kinds - 1)
 
-/* $k: any key, $s $l $h $e: one that is mostly a string, a list, a hash, a set;
+/* $k: any key, $s $l $h $e $z: one that is mostly a string, a list, a hash, a set, a sorted set;
  * $f: a field; $v: a value; $b: a long one; $n: a number;
  * $i: an index; $t: ms; $c: a lock; $S: the client's session; $d: the database. */
 static const char *const writes[] = {
@@ -47,6 +47,11 @@ static const char *const writes[] = {
     /* Sets. */
     "SADD $e $v $n $f", "SADD $e $n", "SREM $e $n $f", "SPOP $e", "SPOP $e $n", "SMOVE $e $e $n",
     "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k", "COPY $e $k REPLACE",
+    /* Sorted sets. */
+    "ZADD $z $i $v $n $f $t $n", "ZADD $z GT CH 0.$t $f", "ZINCRBY $z 0.1 $n", "ZREM $z $n $f", "ZPOPMIN $z",
+    "ZPOPMAX $z $n", "ZMPOP 2 $z $z MIN COUNT 2", "ZREMRANGEBYSCORE $z ($i $t", "ZREMRANGEBYRANK $z $n $i",
+    "ZREMRANGEBYLEX $z [$n ($f", "ZRANGESTORE $k $z $i $t BYSCORE", "ZUNIONSTORE $z 2 $z $e WEIGHTS 0.1 $i",
+    "ZINTERSTORE $k 2 $z $z AGGREGATE MAX", "ZDIFFSTORE $z 2 $z $e",
     /* The rest. */
     "LIMIT $k ALGO window RATE 5 PER $t", "LIMIT $k ALGO gcra RATE 5 PER $t BURST 3",
     "BREAKER $k FAILURE FAILURES 2 WINDOW $t COOLDOWN $t", "BREAKER $k ALLOW FAILURES 2 WINDOW $t COOLDOWN $t",
@@ -103,6 +108,15 @@ static const char *const reads[] = {"GET $s",
                                     "SSCAN $e 0 COUNT $n",
                                     "SINTERCARD 2 $e $e",
                                     "SUNION $e $e",
+                                    "ZRANGE $z $i -1 WITHSCORES",
+                                    "ZREVRANGEBYSCORE $z $t $i LIMIT 1 $n",
+                                    "ZMSCORE $z $n $f",
+                                    "ZRANK $z $f WITHSCORE",
+                                    "ZLEXCOUNT $z [$n +",
+                                    "ZRANDMEMBER $z $i WITHSCORES",
+                                    "ZSCAN $z 0 COUNT $n",
+                                    "ZUNION 2 $z $e WITHSCORES",
+                                    "ZINTERCARD 2 $z $e",
                                     "LOCK INFO $c",
                                     "SESSION INFO $S",
                                     "MEMORY USAGE $k"};
@@ -124,6 +138,7 @@ static const char *const scripts[] = {
 static const char *const large_scripts[] = {
     "for i=1,700 do redis.pcall('HSET',KEYS[1],i*7,i) end;return redis.pcall(unpack(ARGV))",
     "for i=1,90 do redis.pcall('RPUSH',KEYS[1],string.rep('z',4000)..i) end;return redis.pcall(unpack(ARGV))",
+    "for i=1,300 do redis.pcall('ZADD','z0',i%50,i*7) end;return redis.pcall(unpack(ARGV))",
     "for i=1,400 do redis.pcall('SADD','e0',i*7) end;return redis.pcall(unpack(ARGV))",
     "for i=1,700 do redis.pcall('HDEL',KEYS[1],i*7) end;return redis.pcall(unpack(ARGV))"};
 
@@ -328,6 +343,7 @@ static uint64_t look_at_all(int node)
         digest = look(node, digest, WORDS("LRANGE", key, "0", "-1"));
         digest = look(node, digest, WORDS("HGETALL", key));
         digest = look(node, digest, WORDS("SMEMBERS", key));
+        digest = look(node, digest, WORDS("ZRANGE", key, "0", "-1", "WITHSCORES"));
         digest = look(node, digest, WORDS("MEMORY", "USAGE", key));
     }
     return digest;

@@ -437,6 +437,7 @@ int main(void)
         {"pack", replay, NULL, NULL, "pack"},       {"list", replay, NULL, NULL, "list"},
         {"hash", replay, NULL, NULL, "hash"},       {"block", replay, NULL, NULL, "block"},
         {"set", replay, NULL, NULL, "set"},
+        {"zset", replay, NULL, NULL, "zset"},
     };
     load_differences();
     return cmocka_run_group_tests(tests, NULL, NULL);

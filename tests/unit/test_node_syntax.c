@@ -156,7 +156,9 @@ static void check_request(const struct command_row *row, const struct request *r
     for (size_t i = 0; i < r->n; i++)
         if (r->is_key[i] != row_has_key_at(row, r, i))
             fail_msg("the syntax and the key positions of %s differ at argument %zu", row->name, i);
-    bool is_free_form = strncmp(row->name, "sort", 4) == 0;
+    bool has_dependent_options =
+        row->syntax != NULL && (strstr(row->syntax, "WEIGHTS") || strstr(row->syntax, "BYLEX"));
+    bool is_free_form = strncmp(row->name, "sort", 4) == 0 || has_dependent_options;
     if (!is_free_form && commands_prepare(&limits, r->words, r->n, &e, &found) == PREPARED_REFUSED &&
         (strstr(e.error, "ERR syntax error") != NULL || strstr(e.error, "wrong number of arguments") != NULL))
         fail_msg("%s rejects a request that its syntax allows: %s", row->name, e.error);

@@ -1,0 +1,113 @@
+/* zset_result.c - entries refer to their members by offset, because the buffer moves as it grows. */
+#include "store/ops/zset_result.h"
+#include "store/language/pulse.h"
+#include "store/ops/wait.h"
+#include <math.h>
+#include <stdlib.h>
+
+#define WORK_ITEM_ADDED 40   /* To copy an item and sort it later, beside its bytes. */
+#define WORK_ITEM_STORED 200 /* An estimate, beside its bytes. */
+
+void zset_result_release(struct zset_result *r)
+{
+    outcome_buf_release(&r->members);
+    free(r->entries);
+}
+
+void zset_result_clear(struct zset_result *r)
+{
+    r->n = r->members.len = 0;
+}
+
+bool zset_result_step(struct zset_result *r, uint64_t units)
+{
+    return family_step(r->f, units) && !r->members.full;
+}
+
+static bool grow(struct zset_result *r)
+{
+    size_t cap = 2 * r->cap + 16;
+    struct zset_result_entry *entries = realloc(r->entries, cap * sizeof *entries);
+    if (entries == NULL)
+        return false;
+    r->entries = entries;
+    r->cap = cap;
+    return true;
+}
+
+bool zset_result_add(struct zset_result *r, struct zset_item item)
+{
+    size_t at = r->members.len;
+    r->members.bound = FAMILY_REPLY_BYTES_MAX;
+    if (item.member.len > 0)
+        outcome_append(&r->members, item.member.base, item.member.len);
+    if (r->members.failed || (r->n == r->cap && !grow(r)))
+        r->f->out->failed = true;
+    if (!zset_result_step(r, WORK_ITEM_ADDED + item.member.len / 4))
+        return false;
+    r->entries[r->n++] = (struct zset_result_entry){item.score, (uint32_t)at, (uint32_t)item.member.len};
+    return true;
+}
+
+struct bytes zset_result_member(const struct zset_result *r, size_t i)
+{
+    const struct zset_result_entry *entry = &r->entries[i];
+    return entry->len == 0 ? bytes_at("", 0) : bytes_at(r->members.base + entry->at, entry->len);
+}
+
+void zset_result_compact(struct zset_result *r)
+{
+    size_t kept = 0;
+    work_add(&r->f->work, r->n);
+    for (size_t i = 0; i < r->n; i++)
+        if (!isnan(r->entries[i].score))
+            r->entries[kept++] = r->entries[i];
+    r->n = kept;
+}
+
+/* The number of comparisons depends on the C library, so they are reported rather than charged. */
+static int compare_items(const void *a, const void *b)
+{
+    const struct zset_item *left = a;
+    pulse_add(2 + left->member.len / WORK_PART_BYTES_A_UNIT);
+    return zset_compare(a, b);
+}
+
+/* The caller frees them. NULL: memory ran out. */
+static struct zset_item *sorted_items(const struct zset_result *r)
+{
+    struct zset_item *items = family_scratch(r->f, r->n * sizeof *items);
+    if (items == NULL)
+        return NULL;
+    for (size_t i = 0; i < r->n; i++)
+        items[i] = (struct zset_item){r->entries[i].score, zset_result_member(r, i)};
+    qsort(items, r->n, sizeof *items, compare_items);
+    return items;
+}
+
+void zset_result_reply(struct zset_result *r, enum zset_shape shape)
+{
+    struct family *f = r->f;
+    f->out->full = f->out->full || r->members.full;
+    struct zset_item *items = family_step(f, 0) ? sorted_items(r) : NULL;
+    zset_reply_array(f, r->n, shape);
+    for (size_t i = 0; items != NULL && i < r->n && family_step(f, WORK_ELEMENT); i++)
+        zset_reply_item(f, items[i], shape);
+    free(items);
+}
+
+void zset_result_store(struct zset_result *r, struct bytes key)
+{
+    struct zset z;
+    if (!family_may_store(r->f, &r->members, r->n * WORK_ITEM_STORED + r->members.len / 2))
+        return;
+    struct zset_item *items = sorted_items(r);
+    if (items == NULL)
+        return;
+    zset_open(r->f, key, NULL, &z);
+    zset_fill(&z, items, r->n);
+    zset_close(&z);
+    free(items);
+    wait_note(r->f, key);
+    outcome_int(r->f->out, (int64_t)r->n);
+}
