@@ -25,7 +25,7 @@ static void put_flags(struct call *call, const struct command_row *row)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if ((row->flags & names[i].flag) != 0)
             words[n++] = names[i].word;
-    if (row->key_count_at > 0)
+    if (row->key_count_at > 0 || row->streams_from > 0)
         words[n++] = "movablekeys";
     put_words(call, words, n);
 }
@@ -115,10 +115,39 @@ static void begin_key_spec(struct call *call, enum command_key_use use, int inde
     resp_text(out, "type");
 }
 
+static void begin_spec_step(struct call *call, const char *step, const char *type, size_t n_fields)
+{
+    resp_text(call->out, step);
+    resp_map(call->out, call->proto, 2);
+    resp_text(call->out, "type");
+    resp_text(call->out, type);
+    resp_text(call->out, "spec");
+    resp_map(call->out, call->proto, n_fields);
+}
+
+/* The keys are the first half of what follows STREAMS. */
+static void put_stream_key_spec(struct call *call, const struct command_row *row)
+{
+    struct resp_buf *out = call->out;
+    resp_map(out, call->proto, 3);
+    resp_text(out, "flags");
+    put_key_flags(call, row->key_use);
+    begin_spec_step(call, "begin_search", "keyword", 2);
+    resp_text(out, "keyword");
+    resp_text(out, "STREAMS");
+    put_spec_number(call, "startfrom", row->streams_from);
+    begin_spec_step(call, "find_keys", "range", 3);
+    put_spec_number(call, "lastkey", -1);
+    put_spec_number(call, "keystep", 1);
+    put_spec_number(call, "limit", 2);
+}
+
 static void put_key_specs(struct call *call, const struct command_row *row)
 {
     bool stores = row->reach == REACH_STORE, has_range = row->first_key != 0, counted = row->key_count_at > 0;
-    resp_set(call->out, call->proto, stores ? 2 : has_range || counted);
+    resp_set(call->out, call->proto, stores ? 2 : row->key_use != KEYS_NONE);
+    if (row->streams_from > 0)
+        put_stream_key_spec(call, row);
     if (has_range) {
         begin_key_spec(call, row->key_use, row->first_key);
         put_key_range(call, row->first_key, stores ? row->first_key : row->last_key, row->key_step);
@@ -271,6 +300,18 @@ static void put_counted_keys(struct call *call, const struct command_row *row, c
         resp_bulk(call->out, args[at + i].base, args[at + i].len);
 }
 
+static void put_stream_keys(struct call *call, const struct bytes *args, size_t n)
+{
+    size_t first, count = command_stream_keys(args, n, &first);
+    if (count == 0) {
+        resp_error(call->out, REPLY_GETKEYS_ARGS);
+        return;
+    }
+    resp_array(call->out, count);
+    for (size_t i = first; i < first + count; i++)
+        resp_bulk(call->out, args[i].base, args[i].len);
+}
+
 static void run_command_getkeys(struct call *call)
 {
     const struct bytes *args = call->args + 2;
@@ -282,12 +323,16 @@ static void run_command_getkeys(struct call *call)
         resp_error(call->out, REPLY_GETKEYS_COMMAND);
         return;
     }
-    if (row->first_key == 0 && row->key_count_at == 0) {
+    if (row->key_use == KEYS_NONE) {
         resp_error(call->out, REPLY_GETKEYS_NONE);
         return;
     }
     if (row->arity >= 0 ? n != (size_t)row->arity : n < (size_t)-row->arity) {
         resp_error(call->out, REPLY_GETKEYS_ARITY);
+        return;
+    }
+    if (row->streams_from > 0) {
+        put_stream_keys(call, args, n);
         return;
     }
     if (row->key_count_at > 0) {

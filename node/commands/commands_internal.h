@@ -38,6 +38,7 @@
 #define KEYSPACE ROW_KEYSPACE
 #define NO_KEYS 0, 0, 0, KEYS_NONE
 #define COUNTED_KEYS(use) 0, 0, 0, use /* The row also sets key_count_at. */
+#define STREAMS_KEYS(use) 0, 0, 0, use /* The row also sets streams_from. */
 #define ONE_KEY(use) 1, 1, 1, use
 #define ALL_KEYS(use) 1, -1, 1, use
 #define DATA(f) NULL, f
@@ -53,6 +54,7 @@ extern const struct command_row strings_commands[], typed_commands[], lists_comm
     backup_commands[], server_commands[], memory_commands[], slow_commands[], module_commands[], cluster_commands[],
     sentinel_commands[], member_commands[], acl_commands[];
 extern const struct command_row sets_commands[], zsets_commands[];
+extern const struct command_row streams_commands[], stream_groups_commands[];
 
 /* CLUSTER MYID, which is SENTINEL MYID, too. */
 void run_cluster_myid(struct call *call);

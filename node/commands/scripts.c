@@ -175,7 +175,7 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
     const struct command_row *row = find(r);
     if (row == NULL || row->level > r->level)
         return r->level >= LEVEL_THIRD ? refuse_unknown(r, error) : SCRIPT_UNKNOWN;
-    if (row->encode == NULL || (row->flags & (ROW_NOSCRIPT | ROW_BLOCKING)) != 0)
+    if (row->encode == NULL || (row->flags & ROW_NOSCRIPT) != 0)
         return SCRIPT_NOT_ALLOWED;
     if (row->arity >= 0 ? r->n != (size_t)row->arity : r->n < (size_t)-row->arity)
         return SCRIPT_ARITY;

@@ -2,7 +2,7 @@
 #include "node/commands/syntax.h"
 #include <string.h>
 
-#define TOKEN_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZ-"
+#define TOKEN_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZ-=~*$"
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyz0123456789-"
 
 static const struct {

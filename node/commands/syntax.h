@@ -1,6 +1,6 @@
 /* syntax.h - parses the argument syntax of a command row into the tree that COMMAND DOCS returns.
  *
- *     WORD         a literal token. It belongs to the value or the parentheses that follow it, if any
+ *     WORD         a literal token, also = ~ * $. It belongs to the value or the parentheses that follow it, if any
  *     name         a value. Its type is string, except that `key` is a key and `pattern` is a pattern
  *     name:type    a value of type key, int, float, pattern or time (a Unix time)
  *     [a b]        optional

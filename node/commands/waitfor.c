@@ -67,7 +67,7 @@ static int encode_waitfor(struct encoding *e)
 }
 
 const struct command_row waitfor_commands[] = {
-    {"waitfor", -4, READ | ROW_BLOCKING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_waitfor), "generic", "7.2.0", "O(1)",
+    {"waitfor", -4, READ | BLOCK, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_waitfor), "generic", "7.2.0", "O(1)",
      "Wait until a key changes, has a value, exists or is absent",
      "key [VERSION version:int | EQ value | ABSENT | EXISTS] TIMEOUT milliseconds:int"},
     {NULL},

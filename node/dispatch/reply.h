@@ -261,6 +261,55 @@ void reply_unknown_command(char *text, size_t cap, const struct bytes *args, siz
 /* A HELP array: the usual head and tail around lines, which ends with NULL. */
 void reply_help(struct resp_buf *b, const char *command, const char *const *lines);
 
+/* ---- Streams ---- */
+
+/* Redis's words. */
+#define REPLY_STREAM_INVALID_ID "ERR Invalid stream ID specified as stream command argument"
+#define REPLY_STREAM_ID_TOO_SMALL "ERR The ID specified in XADD is equal or smaller than the target stream top item"
+#define REPLY_STREAM_EXHAUSTED "ERR The stream has exhausted the last possible ID, unable to add more items"
+#define REPLY_STREAM_SETID_BELOW_DELETED "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"
+#define REPLY_STREAM_SETID_BELOW_TOP "ERR The ID specified in XSETID is smaller than the target stream top item"
+#define REPLY_STREAM_SETID_FEW_ADDED                                                                                   \
+    "ERR The entries_added specified in XSETID is smaller than the target stream length"
+#define REPLY_STREAM_ID_NEEDS_GROUP                                                                                    \
+    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+#define REPLY_STREAM_ID_NOT_FOR_GROUP                                                                                  \
+    "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "      \
+    "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
+#define REPLY_STREAM_KEY_REQUIRED                                                                                      \
+    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM "      \
+    "option to create an empty stream automatically."
+#define REPLY_STREAM_NO_GROUP "NOGROUP %.*s"
+#define REPLY_STREAM_BUSY_GROUP "BUSYGROUP Consumer Group name already exists"
+#define REPLY_STREAM_CLAIM_ARGUMENT "ERR Invalid %.*s argument for XCLAIM"
+#define REPLY_STREAM_CLAIM_OPTION "ERR Unrecognized XCLAIM option '%.*s'"
+#define REPLY_STREAM_ID_ZERO "ERR The ID specified in XADD must be greater than 0-0"
+#define REPLY_STREAM_INTERVAL "ERR invalid %s ID for the interval"
+#define REPLY_STREAM_NEGATIVE "ERR The %s argument must be >= 0."
+#define REPLY_STREAM_TWO_STRATEGIES "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+#define REPLY_STREAM_NO_STRATEGY "ERR syntax error, XTRIM must be called with a trimming strategy"
+#define REPLY_STREAM_LIMIT_ALONE "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
+#define REPLY_STREAM_LIMIT_EXACT "ERR syntax error, LIMIT cannot be used without the special ~ option"
+#define REPLY_STREAM_ADDED_NEGATIVE "ERR entries_added must be positive"
+#define REPLY_STREAM_SETID_BELOW_GIVEN                                                                                 \
+    "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
+#define REPLY_STREAM_GROUP_OPTION "ERR The %s option is only supported by XREADGROUP. You called XREAD instead."
+#define REPLY_STREAM_UNBALANCED                                                                                        \
+    "ERR Unbalanced '%s' list of streams: for each stream key an ID or '%c' must be specified."
+#define REPLY_STREAM_MISSING_GROUP "ERR Missing GROUP option for XREADGROUP"
+#define REPLY_STREAM_SUBCOMMAND "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP."
+#define REPLY_STREAM_ENTRIES_READ "ERR value for ENTRIESREAD must be positive or -1"
+#define REPLY_STREAM_AUTOCLAIM_IDLE "ERR Invalid min-idle-time argument for XAUTOCLAIM"
+#define REPLY_STREAM_AUTOCLAIM_COUNT "ERR COUNT must be > 0"
+/* Holdfast's limits. */
+#define REPLY_STREAM_ENTRY_TOO_LARGE                                                                                   \
+    "TOOLARGE the fields and values of the stream entry are too large together (limit: %.*s bytes)"
+#define REPLY_STREAM_NAME_TOO_LONG "TOOLARGE the name of the group or consumer is too long (limit: %.*s bytes)"
+#define REPLY_STREAM_TOO_MANY_IDS "TOOLARGE the command has too many stream IDs (limit: %.*s); split it up"
+#define REPLY_STREAM_TOO_MANY_KEYS "TOOLARGE XREADGROUP has too many streams (limit: %.*s); split it up"
+#define REPLY_STREAM_TOO_MANY_PENDING                                                                                  \
+    "TOOLARGE the consumer has too many pending entries to be deleted (limit: %.*s); acknowledge or claim some first"
+
 /* ---- Users ---- */
 
 #define REPLY_NOAUTH "NOAUTH Authentication required."

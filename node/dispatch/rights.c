@@ -176,6 +176,17 @@ static struct denial judge_keys(struct bytes rights, const struct command_row *r
     return d;
 }
 
+/* XREADGROUP changes the group, so it needs the permission to write, although its key specification is read-only. */
+static struct denial judge_stream_keys(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                       size_t n)
+{
+    struct denial d = {DENIED_NOTHING};
+    size_t first, count = command_stream_keys(args, n, &first);
+    for (size_t i = 0; i < count && d.reason == DENIED_NOTHING; i++)
+        d = judge_key(rights, args[first + i], (row->flags & ROW_WRITE) != 0 ? MAY_READ | MAY_WRITE : MAY_READ);
+    return d;
+}
+
 /* ---- Channels ---- */
 
 static bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
@@ -217,7 +228,7 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
     case REACH_PATTERNS:
         return judge_channels(rights, args + 1, n - 1, row->reach == REACH_PATTERNS);
     default:
-        return judge_keys(rights, row, args, n);
+        return row->streams_from > 0 ? judge_stream_keys(rights, row, args, n) : judge_keys(rights, row, args, n);
     }
 }
 
@@ -225,7 +236,7 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
 static struct denial judge_value_test(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                       size_t n)
 {
-    static const char *const names[] = {"delifeq", "lrem", "linsert", "limit", "breaker"};
+    static const char *const names[] = {"delifeq", "lrem", "linsert", "xclaim", "xautoclaim", "limit", "breaker"};
     bool tests_value = n > 2 && strcmp(row->name, "delex") == 0;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         tests_value |= strcmp(row->name, names[i]) == 0;

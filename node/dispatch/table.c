@@ -131,6 +131,25 @@ size_t command_row_last_key(const struct command_row *row, size_t argc)
     return row->last_key >= 0 ? (size_t)row->last_key : argc + (size_t)(ptrdiff_t)row->last_key;
 }
 
+size_t command_stream_option_words(const struct bytes *args, size_t n)
+{
+    if (n >= 2 && (arg_is(args, "count") || arg_is(args, "block")))
+        return 2;
+    if (n >= 3 && arg_is(args, "group"))
+        return 3;
+    return n >= 1 && arg_is(args, "noack");
+}
+
+/* The options are skipped one by one, because a group or a consumer may be named STREAMS. */
+size_t command_stream_keys(const struct bytes *args, size_t n, size_t *ret_first)
+{
+    size_t at = 1;
+    for (size_t words; (words = command_stream_option_words(args + at, n - at)) > 0;)
+        at += words;
+    *ret_first = at + 1;
+    return at < n && arg_is(&args[at], "streams") && (n - at) % 2 == 1 ? (n - at) / 2 : 0;
+}
+
 /* ---- From a request to what is to be done ---- */
 
 static bool has_arity(const struct command_row *row, size_t n)

@@ -89,6 +89,7 @@ struct command_row {
     const char *group, *since, *complexity, *summary;
     const char *syntax; /* The arguments, in the notation of node/commands/syntax.h; NULL if there are none. */
     int key_count_at;   /* Where it says how many keys follow; 0: nowhere. They come after those of first_key. */
+    int streams_from;   /* Its keys follow the word STREAMS, which is at this position or later; 0: they do not. */
     unsigned level;     /* The feature level that brought it; 0: it always was there. */
     enum command_reach reach;
 };
@@ -121,6 +122,11 @@ size_t command_row_count_subs(const struct command_row *row);
 
 /* The position of the last key in a request of argc arguments, 0 without keys. */
 size_t command_row_last_key(const struct command_row *row, size_t argc);
+
+/* The number of words in the option of XREAD or XREADGROUP that args begins with. 0: there is no such option. */
+size_t command_stream_option_words(const struct bytes *args, size_t n);
+/* In a request of a row with streams_from: the number of keys, and where they begin. 0: the request is malformed. */
+size_t command_stream_keys(const struct bytes *args, size_t n, size_t *ret_first);
 
 /* What is to be done with a request (n >= 1). */
 enum prepared {

@@ -190,6 +190,31 @@ enum command_op {
     OP_ZRANDMEMBER = 214,    /* args: key; nums: seed [count, enum zset_shape] */
     OP_ZSCAN = 215,          /* args: key glob (empty: all); nums: cursor count */
 
+    /* Streams. Feature level 3. store/ops/stream_ops.h names the numbers of the first four. Among nums, an ID takes
+     * two, and wall is the Unix time in ms. The replies are those of the commands. */
+    OP_XADD = 120,           /* args: those of the command; CMD_XX: only to a stream that exists */
+    OP_XTRIM = 121,          /* args: key */
+    OP_XREAD = 222,          /* args: those of the command */
+    OP_XREADGROUP = 80,      /* args: those of the command */
+    OP_XDEL = 122,           /* args: key IDs */
+    OP_XSETID = 123,         /* args: key; nums: last ID, entries added (-1: keep), greatest deleted ID (0-0: keep) */
+    OP_XLEN = 220,           /* args: key */
+    OP_XRANGE = 221,         /* args: key; nums: start ID, end ID, count (-1: all), reversed (1/0) */
+    OP_XACK = 81,            /* args: key group IDs */
+    OP_XCLAIM = 82,          /* args: those of the command; nums: wall */
+    OP_XAUTOCLAIM = 83,      /* args: key group consumer; nums: idle ms, start ID, count, only IDs (1/0), wall */
+    OP_XGROUP_CREATE = 124,  /* args: key group ID; nums: entries read (-1: unknown), create the stream (1/0) */
+    OP_XGROUP_SETID = 125,   /* args: key group ID; nums: entries read */
+    OP_XGROUP_DESTROY = 126, /* args: key group */
+    OP_XGROUP_CREATECONSUMER = 127, /* args: key group consumer; nums: wall */
+    OP_XGROUP_DELCONSUMER = 79,     /* args: key group consumer */
+    OP_XPENDING_SUMMARY = 223,      /* args: key group */
+    OP_XPENDING_RANGE = 224,        /* args: key group [consumer]; nums: start ID, end ID, count, idle ms */
+    OP_XINFO_STREAM = 225,          /* args: key */
+    OP_XINFO_FULL = 226,            /* args: key; nums: count (0: all) */
+    OP_XINFO_GROUPS = 227,          /* args: key */
+    OP_XINFO_CONSUMERS = 228,       /* args: key group */
+
     /* Limits and breakers: keys of kinds of their own. */
     OP_LIMIT = 90, /* args: key; nums: enum limit_algo, rate, per ms, burst, cost; ARRAY of allowed (1/0), what is left,
                       ms until the same may be asked again (0 when allowed), ms until nothing is used any more */

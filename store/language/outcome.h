@@ -90,7 +90,27 @@ enum refusal {
     REFUSAL_NOT_JSON_ITEM = 140,          /* VPUSH. Detail: the limit for the item's nesting. */
     REFUSAL_ITEM_TOO_LARGE,               /* VPOP inside ONCE. Detail: the limit in bytes. */
     REFUSAL_TOO_MANY_SESSION_KEYS,        /* VSET with SESSION. Detail: the limit. */
-    REFUSAL_ANSWER_TOO_LARGE = 50,        /* Done, but its answer would be too long: detail is the limit in bytes. */
+    /* Streams. */
+    REFUSAL_STREAM_INVALID_ID = 300,
+    REFUSAL_STREAM_ID_TOO_SMALL,
+    REFUSAL_STREAM_EXHAUSTED,
+    REFUSAL_STREAM_SETID_BELOW_DELETED,
+    REFUSAL_STREAM_SETID_BELOW_TOP,
+    REFUSAL_STREAM_SETID_FEW_ADDED,
+    REFUSAL_STREAM_ID_NEEDS_GROUP,   /* ">" in XREAD. */
+    REFUSAL_STREAM_ID_NOT_FOR_GROUP, /* "$" in XREADGROUP. */
+    REFUSAL_STREAM_KEY_REQUIRED,
+    REFUSAL_STREAM_NO_GROUP, /* Detail: the text after NOGROUP. */
+    REFUSAL_STREAM_BUSY_GROUP,
+    REFUSAL_STREAM_CLAIM_ARGUMENT,  /* Detail: which argument is not an integer. */
+    REFUSAL_STREAM_CLAIM_OPTION,    /* Detail: the unknown option. */
+    REFUSAL_STREAM_ENTRY_TOO_LARGE, /* The detail of this and the next four is the limit. */
+    REFUSAL_STREAM_NAME_TOO_LONG,
+    REFUSAL_STREAM_TOO_MANY_IDS,
+    REFUSAL_STREAM_TOO_MANY_KEYS,
+    REFUSAL_STREAM_TOO_MANY_PENDING,
+    /* Transactions. */
+    REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };
 
 /* A growing buffer of outcomes. Zero-initialise; release with outcome_buf_release().

@@ -55,7 +55,7 @@ static bool is_told_apart(const struct command *c)
 
 static void note(struct family *f, const char *event, struct bytes key)
 {
-    put(f, FEED_CHANGE, f->database, event, key, is_told_apart(f->command));
+    put(f, FEED_CHANGE, f->database, event, key, is_told_apart(f->command) || op_is(f->command->op, TRAIT_QUIET));
 }
 
 void notify_told(struct family *f, const char *event, struct bytes key)

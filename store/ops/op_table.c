@@ -7,6 +7,7 @@
 #include "store/ops/cost.h"
 #include "store/ops/ops.h"
 #include "store/ops/zset_ops.h"
+#include "store/ops/stream_ops.h"
 
 #define ARGS_ANY UINT32_MAX
 
@@ -206,6 +207,35 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_VPOP] = {typed_lists_pop, 1, 1, 1, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_REBUILDS,
                  .cost = cost_rewrite},
     [OP_VLEN] = {typed_lists_length, 1, 1, 0, ANY_KIND, TRAIT_READS, .cost = cost_rewrite},
+
+    /* Streams. Consumers go on with a full disk, because they must finish entries before these can be trimmed. */
+    [OP_XADD] = {stream_op_add, 4, ARGS_ANY, XADD_NUMS, KIND_STREAM, 0, .event = "xadd"},
+    [OP_XTRIM] = {stream_op_trim, 1, 1, XTRIM_NUMS, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xtrim"},
+    [OP_XDEL] = {stream_op_delete, 2, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xdel"},
+    [OP_XSETID] = {stream_op_set_id, 1, 1, 5, KIND_STREAM, 0, .event = "xsetid"},
+    [OP_XLEN] = {stream_op_length, 1, 1, 0, KIND_STREAM, TRAIT_READS},
+    [OP_XRANGE] = {stream_op_range, 1, 1, 6, KIND_STREAM, TRAIT_READS},
+    [OP_XREAD] = {stream_op_read, 2, ARGS_ANY, XREAD_NUMS, ANY_KIND, TRAIT_READS},
+    [OP_XGROUP_CREATE] = {stream_op_create_group, 3, 3, 2, KIND_STREAM, 0, .event = "xgroup-create"},
+    [OP_XGROUP_SETID] = {stream_op_set_group_id, 3, 3, 1, KIND_STREAM, 0, .event = "xgroup-setid"},
+    [OP_XGROUP_DESTROY] = {stream_op_destroy_group, 2, 2, 0, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xgroup-destroy"},
+    [OP_XGROUP_CREATECONSUMER] = {stream_op_create_consumer, 3, 3, 1, KIND_STREAM, TRAIT_QUIET,
+                                  .event = "xgroup-createconsumer"},
+    [OP_XGROUP_DELCONSUMER] = {stream_op_delete_consumer, 3, 3, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_HEAVY,
+                               .event = "xgroup-delconsumer"},
+    [OP_XREADGROUP] = {stream_op_read_group, 4, ARGS_ANY, XREADGROUP_NUMS, ANY_KIND,
+                       TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xreadgroup"},
+    [OP_XACK] = {stream_op_acknowledge, 3, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_QUIET, .event = "xack"},
+    [OP_XCLAIM] = {stream_op_claim, 5, ARGS_ANY, 1, KIND_STREAM,
+                   TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xclaim"},
+    [OP_XAUTOCLAIM] = {stream_op_autoclaim, 3, 3, 6, KIND_STREAM,
+                       TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xautoclaim"},
+    [OP_XPENDING_SUMMARY] = {stream_op_pending_summary, 2, 2, 0, KIND_STREAM, TRAIT_READS},
+    [OP_XPENDING_RANGE] = {stream_op_pending_range, 2, 3, 6, KIND_STREAM, TRAIT_READS},
+    [OP_XINFO_STREAM] = {stream_op_info, 1, 1, 0, KIND_STREAM, TRAIT_READS},
+    [OP_XINFO_FULL] = {stream_op_info_full, 1, 1, 1, KIND_STREAM, TRAIT_READS},
+    [OP_XINFO_GROUPS] = {stream_op_info_groups, 1, 1, 0, KIND_STREAM, TRAIT_READS},
+    [OP_XINFO_CONSUMERS] = {stream_op_info_consumers, 2, 2, 0, KIND_STREAM, TRAIT_READS},
 
     /* Hashes. */
     [OP_HSET] = {hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hset"},

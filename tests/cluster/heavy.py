@@ -186,6 +186,36 @@ def sorted_set_cases(size):
     yield from ((words[0].lower(), [copy, words]) for words in on_a_copy)
 
 
+def entries(name, n):
+    """A stream with the IDs 1 to n. The consumer "half" of the group "g" owns the first half, and "rest" the others."""
+    add = "for i = ARGV[1], ARGV[2] do redis.call('XADD', KEYS[1], i, 'n', i) end"
+    commands = [("EVAL", add, 1, name, chunk[0] + 1, chunk[-1] + 1) for chunk in chunks(n)] + [("XGROUP", "CREATE", name, "g", 0)]
+    return commands + [("XREADGROUP", "GROUP", "g", "half" if chunk[0] < n // 2 else "rest", "COUNT", 1000, "STREAMS", name, ">") for chunk in chunks(n)]
+
+
+def stream_cases(size):
+    def one(*words):
+        return words[0].lower(), [words]
+
+    def on_copy(*words):
+        return words[0].lower(), [("COPY", "stream", "copy", "REPLACE"), words]
+
+    big, n = "v" * size.value, size.n
+    scattered = [1 + i * 7919 % n for i in range(size.args - 10)]
+    yield from (one("XLEN", "stream"), one("XRANGE", "stream", "-", "+"), one("XREVRANGE", "stream", "+", "-", "COUNT", n // 2))
+    yield one("XREAD", "STREAMS", *["stream"] * (size.args // 2), *[0] * (size.args // 2))
+    yield from (one("XPENDING", "stream", "g", *words) for words in ((), ("-", "+", n), ("IDLE", 10 ** 9, "-", "+", 1, "half")))
+    yield from (one("XINFO", *words) for words in (("STREAM", "stream", "FULL", "COUNT", 0), ("GROUPS", "stream"), ("CONSUMERS", "stream", "g")))
+    yield from (one("XADD", "wide", "*", "f", big), one("XADD", "wide", "*", *range(size.args // 2 * 2)), one("XSETID", "stream", n))
+    yield "xreadgroup", [("XGROUP", "CREATE", "wide", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "wide", ">"), ("XGROUP", "DESTROY", "wide", "g")]
+    yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", "stream", 0)
+    yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", *["stream"] * min(size.args, 10000), *[">"] * min(size.args, 10000))
+    yield "xreadgroup", [("XGROUP", "CREATE", "stream", "new", 0), ("XREADGROUP", "GROUP", "new", "c", "STREAMS", "stream", ">"), ("XGROUP", "DESTROY", "stream", "new")]
+    yield from (on_copy("XDEL", "copy", *scattered), on_copy("XACK", "copy", "g", *scattered), on_copy("XTRIM", "copy", "MAXLEN", 1))
+    yield from (on_copy("XCLAIM", "copy", "g", "c", 0, *scattered), on_copy("XAUTOCLAIM", "copy", "g", "c", 0, 0, "COUNT", n))
+    yield from (on_copy("XGROUP", "DELCONSUMER", "copy", "g", "half"), on_copy("XGROUP", "DESTROY", "copy", "g"))
+
+
 def cases(size, session, token):
     """(command, pipeline) pairs, in the order in which they run. Destructive cases come after the others of their data."""
     big, n = "v" * size.value, size.n
@@ -276,6 +306,8 @@ def cases(size, session, token):
 
     yield from sorted_set_cases(size)
 
+    yield from stream_cases(size)
+
     yield from (script(endless), one("EVAL_RO", endless, 0), one("EVALSHA", sha, 0), one("EVALSHA_RO", sha, 0))
     yield one("SCRIPT", "LOAD", "local x " + "x=1 " * min(size.value // 5, 250000))
     yield script("local x " + "x=1 " * (size.value // 5))
@@ -328,6 +360,7 @@ def run_cases(c, size, wanted, report):
     leader = c.wait_leader()
     load(leader, keys(size.n) + elements("list", size.n) + fields("hash", size.n) + [("SET", "big", "v" * (size.value - 1000))])
     load(leader, members("set", size.n) + members("part", size.n // 3) + scored("zset", size.n))
+    load(leader, entries("stream", size.n))
     leader.call("SCRIPT", "LOAD", size.loop + " end")
     session = leader.call("SESSION", "OPEN", "TTL", 3600000)
     token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)

@@ -21,10 +21,11 @@
 #define WAIT_MS_MAX 500
 #define SOME 3 /* Keys, locks and fields of a name. */
 
-static const char kinds[] = "slhez"; /* The first letters of keys. */
+static const char kinds[] = "slhezx"; /* The first letters of keys. */
 #define KINDS (sizeof kinds - 1)
 
 /* $k: any key, $s $l $h $e $z: one that is mostly a string, a list, a hash, a set, a sorted set;
+ * $x: a stream; $g: a group;
  * $f: a field; $v: a value; $b: a long one; $n: a number;
  * $i: an index; $t: ms; $c: a lock; $S: the client's session; $d: the database. */
 static const char *const writes[] = {
@@ -52,6 +53,12 @@ static const char *const writes[] = {
     "ZPOPMAX $z $n", "ZMPOP 2 $z $z MIN COUNT 2", "ZREMRANGEBYSCORE $z ($i $t", "ZREMRANGEBYRANK $z $n $i",
     "ZREMRANGEBYLEX $z [$n ($f", "ZRANGESTORE $k $z $i $t BYSCORE", "ZUNIONSTORE $z 2 $z $e WEIGHTS 0.1 $i",
     "ZINTERSTORE $k 2 $z $z AGGREGATE MAX", "ZDIFFSTORE $z 2 $z $e",
+    /* Streams. */
+    "XADD $x 1-* $f $v", "XADD $x MAXLEN $n 1-* $f $n $v $v", "XADD $x NOMKSTREAM MINID ~ 1-$n $n-* $f $n",
+    "XDEL $x 1-$n", "XTRIM $x MAXLEN $n", "XSETID $x 3-$t", "XGROUP CREATE $x $g 0 MKSTREAM", "XGROUP SETID $x $g 1-$n",
+    "XGROUP DESTROY $x $g", "XGROUP CREATECONSUMER $x $g $f", "XGROUP DELCONSUMER $x $g $f",
+    "XREADGROUP GROUP $g $f COUNT $n STREAMS $x >", "XREADGROUP GROUP $g $f STREAMS $x $x 0 >", "XACK $x $g 1-0 1-$n",
+    "XCLAIM $x $g $f $t 1-$n FORCE", "XAUTOCLAIM $x $g $f $t - COUNT $n", "COPY $x $k REPLACE",
     /* The rest. */
     "LIMIT $k ALGO window RATE 5 PER $t", "LIMIT $k ALGO gcra RATE 5 PER $t BURST 3",
     "BREAKER $k FAILURE FAILURES 2 WINDOW $t COOLDOWN $t", "BREAKER $k ALLOW FAILURES 2 WINDOW $t COOLDOWN $t",
@@ -75,7 +82,8 @@ static const char *const seldom[] = {"FLUSHALL",
                                      "SETRANGE $s 9999 $v",
                                      "SET $s $b",
                                      "RPUSH $l $b $v $b",
-                                     "HSET $h $f $b"};
+                                     "HSET $h $f $b",
+                                     "XADD $x * $f $b"};
 static const char *const reads[] = {"GET $s",
                                     "MGET $k $k $k",
                                     "GETRANGE $s 1 $i",
@@ -117,6 +125,15 @@ static const char *const reads[] = {"GET $s",
                                     "ZSCAN $z 0 COUNT $n",
                                     "ZUNION 2 $z $e WITHSCORES",
                                     "ZINTERCARD 2 $z $e",
+                                    "XLEN $x",
+                                    "XRANGE $x - +",
+                                    "XREVRANGE $x + 1-$n COUNT $n",
+                                    "XREAD STREAMS $x $x 0 1-$n",
+                                    "XPENDING $x $g",
+                                    "XPENDING $x $g IDLE $t - + 5",
+                                    "XINFO STREAM $x",
+                                    "XINFO GROUPS $x",
+                                    "XINFO CONSUMERS $x $g",
                                     "LOCK INFO $c",
                                     "SESSION INFO $S",
                                     "MEMORY USAGE $k"};
@@ -140,6 +157,8 @@ static const char *const large_scripts[] = {
     "for i=1,90 do redis.pcall('RPUSH',KEYS[1],string.rep('z',4000)..i) end;return redis.pcall(unpack(ARGV))",
     "for i=1,300 do redis.pcall('ZADD','z0',i%50,i*7) end;return redis.pcall(unpack(ARGV))",
     "for i=1,400 do redis.pcall('SADD','e0',i*7) end;return redis.pcall(unpack(ARGV))",
+    "for i=1,200 do redis.pcall('XADD','x0','3-*','n',i) "
+    "end;redis.pcall('XREADGROUP','GROUP','g0','f0','STREAMS','x0','>');return redis.pcall(unpack(ARGV))",
     "for i=1,700 do redis.pcall('HDEL',KEYS[1],i*7) end;return redis.pcall(unpack(ARGV))"};
 
 static struct asker {
@@ -344,6 +363,7 @@ static uint64_t look_at_all(int node)
         digest = look(node, digest, WORDS("HGETALL", key));
         digest = look(node, digest, WORDS("SMEMBERS", key));
         digest = look(node, digest, WORDS("ZRANGE", key, "0", "-1", "WITHSCORES"));
+        digest = look(node, digest, WORDS("XINFO", "STREAM", key, "FULL", "COUNT", "0"));
         digest = look(node, digest, WORDS("MEMORY", "USAGE", key));
     }
     return digest;

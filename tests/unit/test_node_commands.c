@@ -22,7 +22,8 @@ static void the_table_is_consistent(void **state)
         assert_ptr_equal(commands_find(row->name, strlen(row->name)), row);
         assert_true(is_container ? row->encode == NULL : (row->encode == NULL) != (row->run == NULL));
         assert_true(row->arity != 0);
-        assert_true((row->first_key == 0 && row->key_count_at == 0) == (row->key_use == KEYS_NONE));
+        assert_true((row->first_key == 0 && row->key_count_at == 0 && row->streams_from == 0) ==
+                    (row->key_use == KEYS_NONE));
         assert_false((row->flags & ROW_WRITE) != 0 && (row->flags & ROW_READONLY) != 0);
         if (command_row_is_sub(row)) {
             const char *bar = strchr(row->name, '|');
@@ -89,7 +90,8 @@ static void any_arguments_are_prepared(void **state)
 /* The row's name, and arguments by chance: how many words these are. */
 static size_t make_request(const struct command_row *row, uint64_t *seed, struct bytes ret[2 + ARGS_MAX])
 {
-    static const char *const words[] = {"0", "1", "k", "count", "match", "timeout", "exists", "store", "len", "+"};
+    static const char *const words[] = {"0",      "1",     "k",   "count", "match",  "timeout",
+                                        "exists", "store", "len", "+",     "streams"};
     const char *bar = strchr(row->name, '|');
     size_t n = 0;
     ret[n++] = bytes_at(row->name, strcspn(row->name, "|"));

@@ -140,6 +140,10 @@ static void make_request(const struct command_row *row, struct request *r)
 static bool row_has_key_at(const struct command_row *row, const struct request *r, size_t i)
 {
     size_t first = (size_t)row->first_key, count_at = (size_t)row->key_count_at;
+    if (row->streams_from > 0) {
+        size_t n = command_stream_keys(r->words, r->n, &first);
+        return n == r->n_keys ? i >= first && i < first + n : r->is_key[i]; /* The notation cannot pair keys and IDs. */
+    }
     if (count_at > 0 && i > count_at)
         return i <= count_at + r->n_keys - (first > 0);
     return first > 0 && i >= first && i <= command_row_last_key(row, r->n) && (i - first) % (size_t)row->key_step == 0;

@@ -1,0 +1,169 @@
+/* stream_group_ops.c - XGROUP and XACK, and what all commands of a consumer do. */
+#include "store/ops/ops.h"
+#include "store/ops/stream_ops.h"
+
+/* ---- Consumers ---- */
+
+bool stream_check_name(struct family *f, struct bytes name)
+{
+    if (name.len > STREAM_NAME_BYTES_MAX)
+        family_refuse_past(f, REFUSAL_STREAM_NAME_TOO_LONG, STREAM_NAME_BYTES_MAX);
+    return name.len <= STREAM_NAME_BYTES_MAX;
+}
+
+void stream_visit_begin(struct stream_visit *v, struct bytes consumer, int64_t wall_ms)
+{
+    v->now = (struct stream_time){.clock_ms = (int64_t)v->stream.value.f->clock_ms, .wall_ms = wall_ms};
+    v->is_new_consumer = !stream_consumer_find(&v->group, consumer, &v->consumer);
+    if (v->is_new_consumer)
+        stream_consumer_create(&v->group, consumer, &v->consumer);
+    v->consumer.seen = v->now;
+}
+
+void stream_visit_take(struct stream_visit *v, struct stream_id id, struct stream_time delivered, uint64_t deliveries)
+{
+    const struct stream_pending pending = {id, v->consumer.number, delivered, deliveries};
+    stream_pending_put(&v->group, &pending);
+    v->consumer.was_active = true;
+    v->consumer.active = v->now;
+}
+
+void stream_visit_end(struct stream_visit *v)
+{
+    stream_consumer_save(&v->group, &v->consumer);
+    stream_group_save(&v->group);
+    stream_close(&v->stream);
+    if (v->is_new_consumer)
+        notify_told(v->stream.value.f, "xgroup-createconsumer", v->stream.value.key);
+}
+
+/* ---- XGROUP ---- */
+
+/* These three refuse the command when they return false. */
+static bool open_stream(struct family *f, const struct command *c, struct stream *ret)
+{
+    bool exists = stream_open_existing(f, c->args[0], ret);
+    if (!exists)
+        family_refuse(f, REFUSAL_STREAM_KEY_REQUIRED);
+    return exists;
+}
+
+static bool open_group(struct family *f, const struct command *c, struct stream *ret, struct stream_group *ret_group)
+{
+    if (!open_stream(f, c, ret))
+        return false;
+    bool exists = stream_group_find(ret, c->args[1], ret_group);
+    if (!exists)
+        stream_refuse_no_group(f, NO_GROUP_IN_KEY, c->args[0], c->args[1]);
+    return exists;
+}
+
+static bool read_position(struct stream *s, struct bytes text, bool allows_bounds, struct stream_id *ret)
+{
+    *ret = s->last_id;
+    bool is_valid = bytes_equal(text, bytes_of_text("$")) ||
+                    (allows_bounds ? stream_id_read_bound(text, 0, ret) : stream_id_read(text, ret));
+    if (!is_valid)
+        family_refuse(s->value.f, REFUSAL_STREAM_INVALID_ID);
+    return is_valid;
+}
+
+static void set_position(struct stream_group *g, struct stream_id id, int64_t entries_read)
+{
+    g->last_id = id;
+    g->entries_read = entries_read < 0 ? STREAM_COUNT_UNKNOWN : entries_read;
+    g->stream->value.changed = true; /* The event is sent even if the position is the same. */
+    stream_group_save(g);
+    stream_close(g->stream);
+    outcome_ok(g->stream->value.f->out);
+}
+
+void stream_op_create_group(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    struct stream_id id;
+    if (c->nums[1] != 0)
+        stream_open(f, c->args[0], family_live_for_write(f, c->args[0]), &s);
+    else if (!open_stream(f, c, &s))
+        return;
+    if (!read_position(&s, c->args[2], false, &id) || !stream_check_name(f, c->args[1]))
+        return;
+    if (stream_group_find(&s, c->args[1], &g)) {
+        family_refuse(f, REFUSAL_STREAM_BUSY_GROUP);
+        return;
+    }
+    stream_group_create(&s, c->args[1], &g);
+    set_position(&g, id, c->nums[0]);
+}
+
+void stream_op_set_group_id(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    struct stream_id id;
+    if (open_group(f, c, &s, &g) && read_position(&s, c->args[2], true, &id))
+        set_position(&g, id, c->nums[0]);
+}
+
+void stream_op_destroy_group(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    if (!open_stream(f, c, &s))
+        return;
+    bool exists = stream_group_find(&s, c->args[1], &g);
+    if (exists)
+        stream_group_destroy(&g);
+    stream_close(&s);
+    outcome_int(f->out, exists);
+}
+
+void stream_op_create_consumer(struct family *f, const struct command *c)
+{
+    struct stream_visit v;
+    if (!open_group(f, c, &v.stream, &v.group) || !stream_check_name(f, c->args[2]))
+        return;
+    stream_visit_begin(&v, c->args[2], c->nums[0]);
+    if (v.is_new_consumer)
+        stream_visit_end(&v);
+    outcome_int(f->out, v.is_new_consumer);
+}
+
+void stream_op_delete_consumer(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    struct stream_consumer consumer;
+    if (!open_group(f, c, &s, &g))
+        return;
+    bool exists = stream_consumer_find(&g, c->args[2], &consumer);
+    uint64_t n_pending = exists ? stream_pending_count(&g, consumer.number) : 0;
+    if (n_pending > STREAM_DELETE_CONSUMER_PENDING_MAX) {
+        family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_PENDING, STREAM_DELETE_CONSUMER_PENDING_MAX);
+        return;
+    }
+    if (exists)
+        stream_consumer_delete(&g, &consumer);
+    stream_close(&s);
+    outcome_int(f->out, (int64_t)n_pending);
+}
+
+/* ---- XACK ---- */
+
+void stream_op_acknowledge(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    struct stream_id id;
+    int64_t n = 0;
+    if (stream_open_existing(f, c->args[0], &s) && stream_group_find(&s, c->args[1], &g)) {
+        if (!stream_check_ids(f, c, 2))
+            return;
+        for (uint32_t i = 2; i < c->n_args; i++)
+            n += stream_id_read(c->args[i], &id) && stream_pending_delete(&g, id);
+        stream_group_save(&g);
+        stream_close(&s);
+    }
+    outcome_int(f->out, n);
+}

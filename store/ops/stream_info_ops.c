@@ -1,0 +1,342 @@
+/* stream_info_ops.c - XPENDING and XINFO. */
+#include "store/language/number.h"
+#include "store/ops/stream_ops.h"
+
+#define ENTRIES_A_REDIS_NODE 100
+#define WORK_RECORD 60 /* A group, a consumer or a pending entry is decoded and returned. */
+
+/* ---- Fields of a MAP ---- */
+
+static void put_label(struct family *f, const char *label)
+{
+    outcome_bulk(f->out, label, strlen(label));
+}
+
+static void put_int(struct family *f, const char *label, int64_t n)
+{
+    put_label(f, label);
+    outcome_int(f->out, n);
+}
+
+static void put_int_if_known(struct family *f, const char *label, bool is_known, int64_t n)
+{
+    put_label(f, label);
+    if (is_known)
+        outcome_int(f->out, n);
+    else
+        outcome_nil(f->out);
+}
+
+static void put_id(struct family *f, const char *label, struct stream_id id)
+{
+    put_label(f, label);
+    stream_reply_id(f->out, id);
+}
+
+static void put_name(struct family *f, const struct stream_name *name)
+{
+    put_label(f, "name");
+    outcome_bulk(f->out, name->data, name->len);
+}
+
+static int64_t span_length(struct stream_span span)
+{
+    return (int64_t)(span.end - span.first);
+}
+
+/* ---- Lists of pending entries ---- */
+
+enum pending_form {
+    AS_XPENDING, /* ID, consumer, idle time, deliveries */
+    AS_GROUP,    /* ID, consumer, Unix time, deliveries */
+    AS_CONSUMER, /* ID, Unix time, deliveries */
+};
+
+struct pending_query {
+    uint64_t consumer; /* 0: any. */
+    struct stream_id start, end;
+    int64_t min_idle_ms;
+    uint64_t count;
+    enum pending_form form;
+};
+
+static void put_pending(struct stream_group *g, const struct stream_pending *pending, enum pending_form form)
+{
+    struct family *f = g->stream->value.f;
+    struct stream_name owner;
+    outcome_array(f->out, form == AS_CONSUMER ? 3 : 4);
+    stream_reply_id(f->out, pending->id);
+    if (form != AS_CONSUMER) {
+        stream_consumer_name(g, pending->consumer, &owner);
+        outcome_bulk(f->out, owner.data, owner.len);
+    }
+    outcome_int(f->out, form == AS_XPENDING ? stream_idle_ms(f, pending->delivered) : pending->delivered.wall_ms);
+    outcome_int(f->out, (int64_t)pending->deliveries);
+}
+
+static void put_pending_list(struct stream_group *g, const struct pending_query *q)
+{
+    struct family *f = g->stream->value.f;
+    struct stream_pending batch[STREAM_PENDING_BATCH];
+    struct stream_span span = stream_pending_span(g, q->consumer, q->start, q->end);
+    size_t at = f->out->len, got = 0;
+    uint32_t n = 0;
+    if (q->min_idle_ms <= 0)
+        stream_span_limit(&span, q->count);
+    outcome_array(f->out, 0);
+    while (n < q->count && family_step(f, got * WORK_RECORD) &&
+           (got = stream_pending_read(g, q->consumer, &span, STREAM_PENDING_BATCH, batch)) > 0) {
+        for (size_t i = 0; i < got && n < q->count; i++) {
+            if (stream_idle_ms(f, batch[i].delivered) < q->min_idle_ms)
+                continue;
+            put_pending(g, &batch[i], q->form);
+            n++;
+        }
+    }
+    outcome_array_recount(f->out, at, n);
+}
+
+/* ---- XPENDING ---- */
+
+static bool open_group(struct family *f, const struct command *c, struct stream *ret, struct stream_group *ret_group)
+{
+    if (stream_open_existing(f, c->args[0], ret) && stream_group_find(ret, c->args[1], ret_group))
+        return true;
+    stream_refuse_no_group(f, NO_KEY_OR_GROUP, c->args[0], c->args[1]);
+    return false;
+}
+
+static void put_pending_id_at(struct stream_group *g, uint64_t rank)
+{
+    struct stream_pending pending = {.id = STREAM_ID_MIN};
+    stream_pending_read(g, 0, &(struct stream_span){rank, rank + 1}, 1, &pending);
+    stream_reply_id(g->stream->value.f->out, pending.id);
+}
+
+static void put_owners(struct family *f, struct stream_group *g)
+{
+    struct stream_consumer consumer;
+    struct stream_span span = stream_consumers(g);
+    char text[NUMBER_INT_BYTES_MAX];
+    size_t at = f->out->len;
+    uint32_t n = 0;
+    outcome_array(f->out, 0);
+    for (uint64_t i = span.first; i < span.end && family_step(f, WORK_RECORD) && stream_consumer_at(g, i, &consumer);
+         i++) {
+        uint64_t n_pending = stream_pending_count(g, consumer.number);
+        if (n_pending == 0)
+            continue;
+        outcome_array(f->out, 2);
+        outcome_bulk(f->out, consumer.name.data, consumer.name.len);
+        outcome_bulk(f->out, text, number_write_int(text, (int64_t)n_pending));
+        n++;
+    }
+    outcome_array_recount(f->out, at, n);
+}
+
+void stream_op_pending_summary(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    if (!open_group(f, c, &s, &g))
+        return;
+    struct stream_span span = stream_pending_span(&g, 0, STREAM_ID_MIN, STREAM_ID_MAX);
+    outcome_array(f->out, 4);
+    outcome_int(f->out, span_length(span));
+    if (span_length(span) == 0) {
+        outcome_nil(f->out);
+        outcome_nil(f->out);
+        outcome_nil_array(f->out);
+        return;
+    }
+    put_pending_id_at(&g, span.first);
+    put_pending_id_at(&g, span.end - 1);
+    put_owners(f, &g);
+}
+
+void stream_op_pending_range(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    struct stream_consumer consumer = {.number = 0};
+    if (!open_group(f, c, &s, &g))
+        return;
+    if (c->n_args > 2 && !stream_consumer_find(&g, c->args[2], &consumer)) {
+        outcome_array(f->out, 0);
+        return;
+    }
+    put_pending_list(&g, &(struct pending_query){.consumer = consumer.number,
+                                                 .start = stream_id_of_nums(&c->nums[0]),
+                                                 .end = stream_id_of_nums(&c->nums[2]),
+                                                 .count = (uint64_t)c->nums[4],
+                                                 .min_idle_ms = c->nums[5],
+                                                 .form = AS_XPENDING});
+}
+
+/* ---- XINFO. `count` limits each list of entries. ---- */
+
+static bool open_stream(struct family *f, const struct command *c, struct stream *ret)
+{
+    bool exists = stream_open_existing(f, c->args[0], ret);
+    if (!exists)
+        family_refuse(f, REFUSAL_NO_SUCH_KEY);
+    return exists;
+}
+
+/* Seven fields. There is no radix tree, but clients expect its sizes, so they are estimates of what Redis would have. */
+static void put_totals(struct family *f, struct stream *s)
+{
+    int64_t nodes = (int64_t)((stream_length(s) + ENTRIES_A_REDIS_NODE - 1) / ENTRIES_A_REDIS_NODE);
+    put_int(f, "length", (int64_t)stream_length(s));
+    put_int(f, "radix-tree-keys", nodes);
+    put_int(f, "radix-tree-nodes", nodes + 1);
+    put_id(f, "last-generated-id", s->last_id);
+    put_id(f, "max-deleted-entry-id", s->max_deleted_id);
+    put_int(f, "entries-added", (int64_t)s->entries_added);
+    put_id(f, "recorded-first-entry-id", stream_id_at(s, 0));
+}
+
+static void put_entry_at(struct family *f, const char *label, struct stream *s, uint64_t rank)
+{
+    struct stream_entry entry;
+    put_label(f, label);
+    if (stream_length(s) > 0 && stream_at(s, rank, &entry))
+        stream_reply_entry(f->out, s, entry);
+    else
+        outcome_nil(f->out);
+}
+
+void stream_op_info(struct family *f, const struct command *c)
+{
+    struct stream s;
+    if (!open_stream(f, c, &s))
+        return;
+    outcome_map(f->out, 10);
+    put_totals(f, &s);
+    put_int(f, "groups", span_length(stream_groups(&s)));
+    put_entry_at(f, "first-entry", &s, 0);
+    put_entry_at(f, "last-entry", &s, stream_length(&s) > 0 ? stream_length(&s) - 1 : 0);
+}
+
+/* Three fields. */
+static void put_position(struct family *f, struct stream_group *g)
+{
+    int64_t lag = 0;
+    bool has_lag = stream_group_lag(g, &lag);
+    put_id(f, "last-delivered-id", g->last_id);
+    put_int_if_known(f, "entries-read", g->entries_read != STREAM_COUNT_UNKNOWN, g->entries_read);
+    put_int_if_known(f, "lag", has_lag, lag);
+}
+
+/* Two fields. */
+static void put_pending_in_full(struct family *f, struct stream_group *g, uint64_t consumer, uint64_t count)
+{
+    enum pending_form form = consumer == 0 ? AS_GROUP : AS_CONSUMER;
+    put_int(f, "pel-count", (int64_t)stream_pending_count(g, consumer));
+    put_label(f, "pending");
+    put_pending_list(g,
+                     &(struct pending_query){.consumer = consumer, .end = STREAM_ID_MAX, .count = count, .form = form});
+}
+
+static void put_consumer(struct family *f, struct stream_group *g, const struct stream_consumer *consumer)
+{
+    outcome_map(f->out, 4);
+    put_name(f, &consumer->name);
+    put_int(f, "pending", (int64_t)stream_pending_count(g, consumer->number));
+    put_int(f, "idle", stream_idle_ms(f, consumer->seen));
+    put_int(f, "inactive", consumer->was_active ? stream_idle_ms(f, consumer->active) : -1);
+}
+
+static void put_consumer_in_full(struct family *f, struct stream_group *g, const struct stream_consumer *consumer,
+                                 uint64_t count)
+{
+    outcome_map(f->out, 5);
+    put_name(f, &consumer->name);
+    put_int(f, "seen-time", consumer->seen.wall_ms);
+    put_int(f, "active-time", consumer->was_active ? consumer->active.wall_ms : -1);
+    put_pending_in_full(f, g, consumer->number, count);
+}
+
+/* count 0: not in full. */
+static void put_consumers(struct family *f, struct stream_group *g, uint64_t count)
+{
+    struct stream_consumer consumer;
+    struct stream_span span = stream_consumers(g);
+    outcome_array(f->out, (uint32_t)span_length(span));
+    for (uint64_t i = span.first; i < span.end && family_step(f, WORK_RECORD); i++) {
+        if (!stream_consumer_at(g, i, &consumer))
+            outcome_nil(f->out);
+        else if (count > 0)
+            put_consumer_in_full(f, g, &consumer, count);
+        else
+            put_consumer(f, g, &consumer);
+    }
+}
+
+static void put_group(struct family *f, struct stream_group *g)
+{
+    outcome_map(f->out, 6);
+    put_name(f, &g->name);
+    put_int(f, "consumers", span_length(stream_consumers(g)));
+    put_int(f, "pending", (int64_t)stream_pending_count(g, 0));
+    put_position(f, g);
+}
+
+static void put_group_in_full(struct family *f, struct stream_group *g, uint64_t count)
+{
+    outcome_map(f->out, 7);
+    put_name(f, &g->name);
+    put_position(f, g);
+    put_pending_in_full(f, g, 0, count);
+    put_label(f, "consumers");
+    put_consumers(f, g, count);
+}
+
+/* count 0: not in full. */
+static void put_groups(struct family *f, struct stream *s, uint64_t count)
+{
+    struct stream_group g;
+    struct stream_span span = stream_groups(s);
+    outcome_array(f->out, (uint32_t)span_length(span));
+    for (uint64_t i = span.first; i < span.end && family_step(f, WORK_RECORD); i++) {
+        if (!stream_group_at(s, i, &g))
+            outcome_nil(f->out);
+        else if (count > 0)
+            put_group_in_full(f, &g, count);
+        else
+            put_group(f, &g);
+    }
+}
+
+void stream_op_info_full(struct family *f, const struct command *c)
+{
+    struct stream s;
+    uint64_t count = c->nums[0] > 0 ? (uint64_t)c->nums[0] : UINT64_MAX;
+    if (!open_stream(f, c, &s))
+        return;
+    outcome_map(f->out, 9);
+    put_totals(f, &s);
+    put_label(f, "entries");
+    stream_reply_span(&s, (struct stream_span){0, stream_length(&s)}, count, false);
+    put_label(f, "groups");
+    put_groups(f, &s, count);
+}
+
+void stream_op_info_groups(struct family *f, const struct command *c)
+{
+    struct stream s;
+    if (open_stream(f, c, &s))
+        put_groups(f, &s, 0);
+}
+
+void stream_op_info_consumers(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_group g;
+    if (!open_stream(f, c, &s))
+        return;
+    if (stream_group_find(&s, c->args[1], &g))
+        put_consumers(f, &g, 0);
+    else
+        stream_refuse_no_group(f, NO_GROUP_IN_KEY, c->args[0], c->args[1]);
+}

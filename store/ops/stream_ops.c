@@ -1,0 +1,245 @@
+/* stream_ops.c - the commands that add, remove and read the entries of a stream. */
+#include "store/ops/stream_ops.h"
+#include "store/ops/ops.h"
+
+/* Approximate trimming removes whole blocks, which are as large as Redis's nodes with its default settings. */
+#define TRIM_BLOCK_ENTRIES 100
+#define TRIM_BLOCK_BYTES 4096
+
+bool stream_open_existing(struct family *f, struct bytes key, struct stream *ret)
+{
+    const struct row *row = family_live(f, key);
+    if (row != NULL)
+        stream_open(f, key, row, ret);
+    return row != NULL;
+}
+
+bool stream_check_ids(struct family *f, const struct command *c, uint32_t first)
+{
+    struct stream_id id;
+    if (c->n_args - first > STREAM_BATCH_MAX) {
+        family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_BATCH_MAX);
+        return false;
+    }
+    for (uint32_t i = first; i < c->n_args; i++) {
+        if (!stream_id_read(c->args[i], &id)) {
+            family_refuse(f, REFUSAL_STREAM_INVALID_ID);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- Trimming ---- */
+
+static uint64_t count_excess(struct stream *s, const int64_t *nums)
+{
+    uint64_t keep = (uint64_t)nums[XTRIM_MS];
+    if (nums[XTRIM_BY] == STREAM_TRIM_MINID)
+        return stream_count_before(s, stream_id_of_nums(&nums[XTRIM_MS]));
+    return stream_length(s) > keep ? stream_length(s) - keep : 0;
+}
+
+static uint64_t round_to_blocks(const struct stream *s, uint64_t excess, uint64_t limit)
+{
+    uint64_t n = limit > 0 && limit < excess ? limit : excess;
+    if (n == stream_length(s))
+        return n;
+    uint64_t block = TRIM_BLOCK_BYTES / (s->value.head.bytes / stream_length(s) + 1) + 1;
+    return n - n % (block < TRIM_BLOCK_ENTRIES ? block : TRIM_BLOCK_ENTRIES);
+}
+
+/* nums: those of OP_XTRIM. Returns how many entries were removed. */
+static uint64_t trim(struct stream *s, const int64_t *nums)
+{
+    uint64_t n = count_excess(s, nums);
+    if (nums[XTRIM_LIMIT] >= 0)
+        n = round_to_blocks(s, n, (uint64_t)nums[XTRIM_LIMIT]);
+    stream_trim(s, n);
+    return n;
+}
+
+void stream_op_trim(struct family *f, const struct command *c)
+{
+    struct stream s;
+    uint64_t n = 0;
+    if (stream_open_existing(f, c->args[0], &s)) {
+        n = trim(&s, c->nums);
+        stream_close(&s);
+    }
+    outcome_int(f->out, (int64_t)n);
+}
+
+/* ---- XADD, XDEL and XSETID ---- */
+
+/* False: the ID would not be greater than the last one. */
+static bool choose_id(const struct command *c, struct stream_id last, struct stream_id *ret)
+{
+    int64_t mode = c->nums[XADD_ID_MODE];
+    *ret = stream_id_of_nums(&c->nums[XADD_MS]);
+    if (mode == STREAM_ID_GIVEN || ret->ms > last.ms)
+        return stream_id_less(last, *ret);
+    if (mode == STREAM_ID_NEXT_SEQ && (ret->ms < last.ms || last.seq == UINT64_MAX))
+        return false;
+    *ret = last;
+    return stream_id_increment(ret);
+}
+
+static void add_entry(struct stream *s, const struct command *c, const struct bytes *strings, size_t n)
+{
+    struct family *f = s->value.f;
+    struct stream_id id;
+    if (!choose_id(c, s->last_id, &id)) {
+        bool is_exhausted = stream_id_equal(s->last_id, STREAM_ID_MAX);
+        family_refuse(f, is_exhausted ? REFUSAL_STREAM_EXHAUSTED : REFUSAL_STREAM_ID_TOO_SMALL);
+        return;
+    }
+    stream_append(s, id, strings, n);
+    bool was_trimmed = c->n_nums >= XADD_NUMS + XTRIM_NUMS && trim(s, c->nums + XADD_NUMS) > 0;
+    stream_close(s);
+    if (was_trimmed)
+        notify_told(f, "xtrim", c->args[0]);
+    stream_reply_id(f->out, id);
+}
+
+void stream_op_add(struct family *f, const struct command *c)
+{
+    struct stream s;
+    uint64_t at = (uint64_t)c->nums[XADD_FIELDS_AT];
+    if (at == 0 || at >= c->n_args || (c->n_args - at) % 2 != 0) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
+    if (stream_entry_bytes(c->args + at, c->n_args - at) > STREAM_ENTRY_BYTES_MAX) {
+        family_refuse_past(f, REFUSAL_STREAM_ENTRY_TOO_LARGE, STREAM_ENTRY_BYTES_MAX);
+        return;
+    }
+    const struct row *row = family_live_for_write(f, c->args[0]);
+    if (row == NULL && (c->flags & CMD_XX) != 0) {
+        outcome_nil(f->out);
+        return;
+    }
+    stream_open(f, c->args[0], row, &s);
+    add_entry(&s, c, c->args + at, c->n_args - at);
+}
+
+void stream_op_delete(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_id id;
+    int64_t n = 0;
+    if (stream_open_existing(f, c->args[0], &s)) {
+        if (!stream_check_ids(f, c, 1))
+            return;
+        for (uint32_t i = 1; i < c->n_args; i++)
+            n += stream_id_read(c->args[i], &id) && stream_delete(&s, id);
+        stream_close(&s);
+    }
+    outcome_int(f->out, n);
+}
+
+/* 0: it may be set. */
+static int why_id_cannot_be_set(struct stream *s, struct stream_id id, int64_t entries_added)
+{
+    if (stream_id_less(id, s->max_deleted_id))
+        return REFUSAL_STREAM_SETID_BELOW_DELETED;
+    if (stream_count_through(s, id) < stream_length(s))
+        return REFUSAL_STREAM_SETID_BELOW_TOP;
+    return entries_added >= 0 && (uint64_t)entries_added < stream_length(s) ? REFUSAL_STREAM_SETID_FEW_ADDED : 0;
+}
+
+void stream_op_set_id(struct family *f, const struct command *c)
+{
+    struct stream s;
+    struct stream_id id = stream_id_of_nums(&c->nums[0]), max_deleted_id = stream_id_of_nums(&c->nums[3]);
+    int64_t entries_added = c->nums[2];
+    bool exists = stream_open_existing(f, c->args[0], &s);
+    int refusal = exists ? why_id_cannot_be_set(&s, id, entries_added) : REFUSAL_NO_SUCH_KEY;
+    if (refusal != 0) {
+        family_refuse(f, (enum refusal)refusal);
+        return;
+    }
+    s.last_id = id;
+    if (entries_added >= 0)
+        s.entries_added = (uint64_t)entries_added;
+    if (!stream_id_equal(max_deleted_id, STREAM_ID_MIN))
+        s.max_deleted_id = max_deleted_id;
+    s.value.changed = true;
+    stream_close(&s);
+    outcome_ok(f->out);
+}
+
+/* ---- Reading ---- */
+
+void stream_op_length(struct family *f, const struct command *c)
+{
+    const struct row *row = family_live(f, c->args[0]);
+    outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
+}
+
+void stream_op_range(struct family *f, const struct command *c)
+{
+    struct stream s;
+    int64_t count = c->nums[4];
+    if (!stream_open_existing(f, c->args[0], &s)) {
+        outcome_array(f->out, 0);
+    } else if (count == 0) {
+        outcome_nil_array(f->out);
+    } else {
+        struct stream_span span = {.end = stream_count_through(&s, stream_id_of_nums(&c->nums[2]))};
+        span.first = stream_count_before(&s, stream_id_of_nums(&c->nums[0]));
+        stream_reply_span(&s, span, count > 0 ? (uint64_t)count : 0, c->nums[5] != 0);
+    }
+}
+
+uint32_t stream_read_count_keys(struct family *f, const struct command *c)
+{
+    uint64_t at = (uint64_t)c->nums[XREAD_KEYS_AT];
+    if (at < c->n_args && (c->n_args - at) % 2 == 0)
+        return (uint32_t)(c->n_args - at) / 2;
+    family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    return 0;
+}
+
+static bool check_read(struct family *f, struct bytes key, struct bytes after)
+{
+    const struct row *row;
+    struct stream_id id;
+    if (!family_of_kind(f, key, KIND_STREAM, &row))
+        return false;
+    if (bytes_equal(after, bytes_of_text("$")) || stream_id_read(after, &id))
+        return true;
+    family_refuse(f,
+                  bytes_equal(after, bytes_of_text(">")) ? REFUSAL_STREAM_ID_NEEDS_GROUP : REFUSAL_STREAM_INVALID_ID);
+    return false;
+}
+
+/* "$" is not an ID, and nothing follows it yet. */
+static void read_stream(struct family *f, struct stream_read_reply *reply, struct bytes key, struct bytes after,
+                        uint64_t count)
+{
+    struct stream s;
+    struct stream_id id;
+    if (!stream_id_read(after, &id) || !stream_open_existing(f, key, &s))
+        return;
+    struct stream_span span = {stream_count_through(&s, id), stream_length(&s)};
+    if (span.first == span.end)
+        return;
+    stream_read_reply_add(reply, key);
+    stream_reply_span(&s, span, count, false);
+}
+
+void stream_op_read(struct family *f, const struct command *c)
+{
+    uint32_t n = stream_read_count_keys(f, c);
+    if (n == 0)
+        return;
+    const struct bytes *keys = c->args + c->nums[XREAD_KEYS_AT], *ids = keys + n;
+    for (uint32_t i = 0; i < n; i++)
+        if (!check_read(f, keys[i], ids[i]))
+            return;
+    struct stream_read_reply reply = stream_read_reply_begin(f, c);
+    for (uint32_t i = 0; i < n && family_step(f, WORK_ARGUMENT); i++)
+        read_stream(f, &reply, keys[i], ids[i], (uint64_t)c->nums[XREAD_COUNT]);
+    stream_read_reply_end(&reply);
+}
