@@ -325,6 +325,7 @@ struct family store_family(struct store *s, struct outcome_buf *out, uint64_t no
                            .work = {.observer = s->work_observer},
                            .keeps = &s->keeps,
                            .scripts = &script_ops,
+                           .script_cache = &s->script_cache,
                            .host = s->script_host,
                            .out = out};
 }

@@ -11,6 +11,7 @@
 #include "store/rows/due.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/schema.h"
+#include "store/script/script_cache.h"
 #include "store/store.h"
 
 #define STORE_DUE_WINDOW_MS 60000 /* How far ahead the due keys are in memory. */
@@ -51,6 +52,7 @@ struct store {
     uint64_t piece_revision, piece_ms; /* When it began. */
     struct command command;            /* The decoder's scratch. */
     struct family_keeps keeps;
+    struct script_cache script_cache;
     struct wait_ready ready; /* Empty between commands. */
 
     uint64_t applied, applied_term, clock_ms, revision;

@@ -12,15 +12,18 @@
 #define WORK_COMMAND_MAX 100000000u /* The limit for one command, script or transaction. */
 
 #define WORK_A_US 200
-#define WORK_ARGUMENT 40    /* Most arguments are looked up. */
-#define WORK_ROW_WALKED 60  /* By KEYS, SCAN and other walks. */
-#define WORK_ROW_CHANGED 60 /* Beside its bytes. */
-#define WORK_PART_READ 60   /* Beside its bytes. */
-#define WORK_ELEMENT 6      /* An element of a list or hash is compared or returned. */
-#define WORK_SCORE_TEXT 16  /* The score of a sorted set's member is written as text. */
-#define WORK_SCRIPT 10000   /* To set up a Lua state. */
-#define WORK_SOURCE_BYTE 8  /* To compile a script. */
+#define WORK_ARGUMENT 40     /* Most arguments are looked up. */
+#define WORK_ROW_WALKED 60   /* By KEYS, SCAN and other walks. */
+#define WORK_ROW_CHANGED 60  /* Beside its bytes. */
+#define WORK_PART_READ 60    /* Beside its bytes. */
+#define WORK_ELEMENT 6       /* An element of a list or hash is compared or returned. */
+#define WORK_SCORE_TEXT 16   /* The score of a sorted set's member is written as text. */
+#define WORK_SCRIPT 10000    /* To set up a Lua state. */
+#define WORK_SCRIPT_CALL 500 /* To restore a Lua state from its image. */
+#define WORK_SOURCE_BYTE 8   /* To compile a script. */
 #define WORK_BYTES_A_UNIT 16
+#define WORK_SHA_BYTES_A_UNIT 4
+#define WORK_IMAGE_BYTES_A_UNIT 64 /* Of the source of the script whose image is restored. */
 #define WORK_JSON_BYTES_A_UNIT 2   /* JSON text is scanned. */
 #define WORK_PART_BYTES_A_UNIT 128 /* A part is read in place. Bytes that are copied are charged there. */
 

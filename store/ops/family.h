@@ -10,6 +10,7 @@
 
 struct due; /* due.h: what is due when */
 struct feed;
+struct script_cache;
 struct script_host;
 struct script_ops;
 struct wait_ready; /* wait.h: lists that have got elements */
@@ -76,6 +77,7 @@ struct family {
     struct feed *feed;             /* NULL: nobody listens */
     const struct command *command; /* The one that runs, of those nested the innermost. */
     const struct script_ops *scripts;
+    struct script_cache *script_cache;
     const struct script_host *host; /* What scripts need to be told; NULL: there are no scripts */
     struct outcome_buf *out; /* `failed` after a command: memory ran out in it, the state may be half changed: stop */
 };

@@ -25,10 +25,19 @@
 
 /* ---- Errors ---- */
 
+/* Whether lua_pushstring() allocates a long string again depends on the address of the text. */
+static void push_text(lua_State *L, const char *text)
+{
+    if (script_of(L)->level >= LEVEL_THIRD)
+        lua_pushlstring(L, text, strlen(text));
+    else
+        lua_pushstring(L, text);
+}
+
 static int push_error_table(lua_State *L, const char *text)
 {
     lua_createtable(L, 0, 1);
-    lua_pushstring(L, text);
+    push_text(L, text);
     lua_setfield(L, -2, "err");
     return 1;
 }
@@ -390,7 +399,7 @@ static int redis_error_reply(lua_State *L)
         if (strchr(text, ' ') == NULL)
             lua_pushfstring(L, "ERR %s", text);
         else
-            lua_pushstring(L, text);
+            push_text(L, text);
         lua_replace(L, 1);
     }
     return reply_table(L, "err");

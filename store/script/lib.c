@@ -16,6 +16,7 @@
 #include "store/language/number.h"
 #include "store/script/dialect.h"
 #include "store/script/rates.h"
+#include "store/script/source.h"
 #include <lualib.h>
 #include <math.h>
 #include <stdlib.h>
@@ -493,7 +494,7 @@ static int lib_loadstring(lua_State *L)
     const char *name = luaL_optstring(L, 2, source);
     script_charge(L, LOAD_COST * len);
     rates_charge(L, RATE_COMPILE);
-    if (script_load(L, source, len, name) == LUA_OK)
+    if (source_load(L, source, len, name) == LUA_OK)
         return 1;
     raise_stop(L, LUA_ERRRUN);
     lua_pushnil(L);

@@ -3,6 +3,7 @@
 #pragma once
 #include "store/ops/family.h"
 #include "store/rows/undo.h"
+#include "store/script/heap.h"
 #include "store/script/script.h"
 #include <lauxlib.h>
 #include <lua.h>
@@ -28,6 +29,7 @@ enum script_strings { STRINGS_FREE, STRINGS_WATCHED, STRINGS_CHARGED };
 struct script_run {
     struct family *f;
     lua_State *L;
+    struct heap heap;
     char sha[41];
     bool read_only;
     int resp; /* redis.setresp() */
@@ -40,6 +42,7 @@ struct script_run {
     uint64_t cost;
     uint64_t work_before; /* The work meter when the script began. */
     uint64_t instructions;
+    uint64_t jump_work; /* The quadratic part of the charge for the last compilation. */
     enum script_strings strings;
     size_t longest_string;
     lua_Integer concats; /* Left sides of ".." that wait for their right ones. */
@@ -70,8 +73,6 @@ int script_stop(lua_State *L, enum script_stop why);
 size_t script_number(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d);
 /* Likewise with this many significant digits, which must be at least 14. */
 size_t script_number_digits(lua_State *L, char text[SCRIPT_NUMBER_MAX], double d, int digits);
-/* Load a chunk of 5.1; LUA_OK, or an error with its message pushed. */
-int script_load(lua_State *L, const char *source, size_t len, const char *name);
 /* The next random number of the generator with this state. */
 uint64_t script_chance(uint64_t *state);
 /* 40 hex digits and a zero. False: no memory. */

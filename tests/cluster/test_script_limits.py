@@ -1,15 +1,28 @@
 """All nodes stop a script at the same point."""
 from cluster import Cluster, expect
+from releases import release_prefix
+from test_upgrade import wait_level
 from wire import ReplyError
 
-# How often Lua resizes the table depends on its hashes. LTRIM then uses up most of the limit quickly.
+# How often Lua resizes the table depends on its hashes. tonumber then uses up most of the limit quickly.
 NEAR_THE_LIMIT = """
 local t = {}
 for i = 1, 1020 do t['k' .. i] = 1 end
 for i = 1021, 2000 do t['k' .. i] = 1 t['k' .. (i - 1020)] = nil end
-for i = 1, 4500 do redis.call('LTRIM', 'list', 0, -1) end
+local s = ('x'):rep(2e4)
+for i = 1, 2250 do tonumber(s) end
 for i = 1, tonumber(ARGV[1]) do end
 return redis.call('INCR', 'done')
+"""
+# Each byte of ARGV[1] costs one instruction, so the script finds the exact cost of everything else.
+EXACT_COST = """
+local function name(i) return 'key:' .. i end
+redis.call('RPUSH', 'list', 1, 2, 3, cjson.encode({1 / 3, name(2 ^ 55)}))
+redis.call('LINDEX', 'list', 0)
+redis.call('DEL', 'list', 2 ^ 55)
+local s = ('x'):rep(2e4)
+for i = 1, 2490 do tonumber(s) end
+tonumber(ARGV[1])
 """
 
 
@@ -25,7 +38,6 @@ def succeeds(node, *args):
 def test_a_script_near_its_limit_ends_alike_on_all_nodes():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
-        leader.call("RPUSH", "list", *range(20000))
         steps, change, outcomes = 1 << 22, 1 << 21, []
         for _ in range(24):
             outcomes.append(succeeds(leader, NEAR_THE_LIMIT, 0, steps))
@@ -33,6 +45,23 @@ def test_a_script_near_its_limit_ends_alike_on_all_nodes():
             change = max(1024, change // 2)
         expect(len(set(outcomes)) == 2, "the limit was not found")
         c.wait_same_state()
+
+
+def longest_argument(cluster):
+    wait_level(cluster, 2)
+    passes, fails = 0, 1 << 18
+    while fails - passes > 1:
+        middle = (passes + fails) // 2
+        passes, fails = (middle, fails) if succeeds(cluster.nodes[0], EXACT_COST, 0, "x" * middle) else (passes, middle)
+    return passes
+
+
+def test_a_script_stops_where_0_2_stops_it_at_its_feature_level():
+    old = Cluster(1)
+    old.nodes[0].prefix = release_prefix("0.2")
+    with old, Cluster(1, feature_level_max=2) as new:
+        expected, found = longest_argument(old), longest_argument(new)
+    expect(0 < expected == found < (1 << 18) - 1, "0.2 stops after %d bytes, this version after %d", expected, found)
 
 
 def test_pairs_over_a_table_with_holes():

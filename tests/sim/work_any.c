@@ -148,6 +148,8 @@ static const char *const scripts[] = {
     "for k,v in pairs(t)do s=s..k..v end;redis.call('SET',KEYS[1],s..math.random(99));return s",
     "local t,x={},#ARGV[1];for i=1,90 do x=x*75%65537;t['k'..x%12]=x%5>2 and i or nil;t[x%25]=x%7>1 and i or nil end;"
     "redis.pcall('APPEND',KEYS[1],#t);return #t",
+    "string.n=(string.n or 0)+1;rawset(_G,'m',(rawget(_G,'m')or 0)+1);" /* No call may see an earlier one. */
+    "redis.pcall('APPEND',KEYS[1],cmsgpack.pack(string.n,m)..struct.pack('d',tonumber('inf')));return m",
     "local r=redis.pcall(unpack(ARGV));redis.call('DEL',KEYS[1]);redis.call('LSET',KEYS[1],0,r);return r",
     "local r=redis.pcall(unpack(ARGV));redis.pcall('RENAME',KEYS[1],KEYS[2]);redis.pcall('RPUSH',KEYS[1],1);"
     "for i=1,30 do r={r} end;return r"};
@@ -247,7 +249,7 @@ static const char *choose_template(void)
 
 enum { OPEN, PLAIN, KEPT, SCRIPT, TRANSACTION };
 
-/* Scripts are few: each node compiles them anew, and they would take most of the time. */
+/* Scripts are few, because they would take most of the time. */
 static int choose_kind(void)
 {
     unsigned at = (unsigned)below(CHANCE_CLIENTS, 100);

@@ -3,6 +3,7 @@
 #include "tests/support/store_fixture.h"
 #include "store/script/dialect.h"
 #include "store/script/script.h"
+#include "store/store_internal.h"
 #include <strings.h>
 
 /* ---- A host ---- */
@@ -552,6 +553,159 @@ static void malformed_is_refused(void **state)
     EXPECT("#!lua", "!ERR Invalid script shebang");
 }
 
+/* ---- Compiled scripts ---- */
+
+static void load(struct fixture *f, const char *source, char sha[SCRIPT_SHA_LEN + 1])
+{
+    struct bytes arg = bytes_of_text(source);
+    assert_int_equal(sscanf(apply(f, OP_SCRIPT_LOAD, 0, &arg, 1), "'%40[0-9a-f]'", sha), 1);
+}
+
+/* Runs a stored script as a read with ARGV[1] = n. Returns its work, and leaves its reply in f->text. */
+static uint64_t call_stored(struct fixture *f, const char *sha, int n)
+{
+    char digits[16];
+    struct command_buf b = {0};
+    struct store_read_result result;
+    snprintf(digits, sizeof digits, "%d", n);
+    struct bytes args[] = {bytes_of_text(sha), bytes_of_text("0"), bytes_of_text(digits)};
+    command_add(&b, OP_EVAL_RO, CMD_BY_SHA | CMD_NX, (int64_t[]){0, 7}, 2, args, 3);
+    f->out.len = 0;
+    assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, WORK_COMMAND_MAX, &f->out, &result), 0);
+    command_buf_release(&b);
+    outcome_text(f);
+    return result.work;
+}
+
+/* Each script reaches its limit at some n between `low` and `high`, and n moves it by at most one unit. */
+static void warm_and_cold_twins_stop_at_the_same_point(void **state)
+{
+    static const struct {
+        const char *source, *stop;
+        int low, high;
+    } limits[] = {
+        {"local s = ('x'):rep(2e4) for i = 1, 2490 do tonumber(s) end tonumber(('x'):rep(ARGV[1])) return 1",
+         "instructions", 0, 1 << 18},
+        {"local s = ('x'):rep(2e5) for i = 1, 990 do pcall(bit.bor, s) end pcall(bit.bor, ('x'):rep(ARGV[1])) return 1",
+         "work limit", 0, 1 << 21},
+        {"local s = ('x'):rep(ARGV[1]) return 1", "memory", (32 << 20) - (1 << 15), 32 << 20},
+    };
+    struct fixture *warm = *state, *cold = fixture_new();
+    char sha[SCRIPT_SHA_LEN + 1];
+    raise_level(warm);
+    raise_level(cold);
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+        int passes = limits[i].low, fails = limits[i].high;
+        load(warm, limits[i].source, sha);
+        load(cold, limits[i].source, sha);
+        while (fails - passes > 1) {
+            int middle = passes + (fails - passes) / 2;
+            call_stored(warm, sha, middle);
+            *(strcmp(warm->text, "1") == 0 ? &passes : &fails) = middle;
+        }
+        for (int n = passes; n <= fails; n++) {
+            script_cache_release(&cold->store->script_cache);
+            assert_int_equal(call_stored(cold, sha, n), call_stored(warm, sha, n));
+            assert_string_equal(cold->text, warm->text);
+            if (n == passes ? strcmp(cold->text, "1") != 0 : strstr(cold->text, limits[i].stop) == NULL)
+                fail_msg("%s\n gives %s for %d", limits[i].source, cold->text, n);
+        }
+    }
+    fixture_free(cold);
+}
+
+static void no_script_observes_an_earlier_one(void **state)
+{
+    static const char vandal[] =
+        "local seen = {rawget(_G, 'x') or 0, string.x or 0, redis.x or 0, KEYS.x or 0, cjson.x or 0, ('a'):upper(), "
+        "              redis.call('get', 'none') == false and 1 or 0} "
+        "rawset(_G, 'x', 1) string.x, redis.x, KEYS.x, cjson.x, string.upper = 1, 1, 1, 1, string.lower "
+        "redis.setresp(3) "
+        "local garbage = {} for i = 1, ARGV[1] do garbage[i] = {'k' .. i} end "
+        "if ARGV[1] == '2' then error('x' .. (1 .. error())) end "
+        "while ARGV[1] == '3' do seen = {seen} if pcall(cjson.encode, seen) == false then return seen end end "
+        "return seen";
+    struct fixture *f = *state;
+    char sha[SCRIPT_SHA_LEN + 1];
+    raise_level(f);
+    load(f, vandal, sha);
+    uint64_t work = call_stored(f, sha, 0);
+    for (int i = 0; i < 5; i++) {
+        call_stored(f, sha, i < 4 ? i : 20000); /* It returns, fails, is stopped, or outgrows the arena. */
+        assert_int_equal(f->text[0] == '!', i == 2 || i == 3);
+        assert_int_equal(call_stored(f, sha, 0), work);
+        assert_string_equal(f->text, "[0 0 0 0 0 'A' 1]");
+    }
+    assert_int_equal(f->store->script_cache.misses, 1);
+}
+
+/* "return N", followed by a comment. The caller frees it. */
+static char *padded_script(size_t len, int n)
+{
+    char *source = calloc(1, len + 1);
+    memset(source, '-', len);
+    source[sprintf(source, "return %d", n)] = ' ';
+    return source;
+}
+
+static void calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_fit(void **state)
+{
+    struct fixture *f = *state;
+    char sha[SCRIPT_SHA_LEN + 1];
+    raise_level(f);
+    for (size_t stored = SCRIPT_RESIDENT_SOURCE_BYTES_MAX; stored <= SCRIPT_RESIDENT_BYTES_MAX;
+         stored += SCRIPT_RESIDENT_SOURCE_BYTES_MAX) {
+        char *source = padded_script(SCRIPT_RESIDENT_SOURCE_BYTES_MAX, (int)stored);
+        load(f, source, sha);
+        free(source);
+        assert_in_range(call_stored(f, sha, 0), 1, WORK_SCRIPT);
+    }
+    char other[SCRIPT_SHA_LEN + 1];
+    load(f, "return 1", other);
+    uint64_t work = call_stored(f, sha, 0);
+    assert_true(work > (uint64_t)SCRIPT_RESIDENT_SOURCE_BYTES_MAX * WORK_SOURCE_BYTE);
+    store_close(f->store);
+    open_one(f);
+    assert_int_equal(call_stored(f, sha, 0), work);
+}
+
+static void a_script_with_a_long_constant_is_compiled_once_for_each_translation(void **state)
+{
+    struct fixture *f = *state;
+    char sha[SCRIPT_SHA_LEN + 1], *source = padded_script(200000, 0);
+    memcpy(source, "return #'", 9);
+    source[199999] = '\'';
+    raise_level(f);
+    load(f, source, sha);
+    free(source);
+    for (int i = 0; i < 3; i++) {
+        call_stored(f, sha, 0);
+        assert_string_equal(f->text, "199990");
+    }
+    assert_int_equal(f->store->script_cache.misses, 2);
+}
+
+static void the_cache_is_bounded_and_distinguishes_texts_with_one_sha(void **state)
+{
+    (void)state;
+    static struct script_cache cache;
+    static uint8_t memory[1 << 20];
+    struct script_image image = {.memory = bytes_at(memory, sizeof memory)};
+    struct script_source used = {.text = bytes_of_text("return 1"), .version = 5}, other = used;
+    script_cache_add(&cache, &used, &image);
+    for (other.variant = 1; other.variant < 70; other.variant++) {
+        assert_null(script_cache_find(&cache, &other));
+        script_cache_add(&cache, &other, &image);
+        assert_non_null(script_cache_find(&cache, &used));
+        assert_in_range(cache.bytes, 1, SCRIPT_CACHE_BYTES_MAX);
+    }
+    other.variant = 1;
+    assert_null(script_cache_find(&cache, &other));
+    other = (struct script_source){.text = bytes_of_text("return 2"), .version = 6};
+    assert_null(script_cache_find(&cache, &other));
+    script_cache_release(&cache);
+}
+
 /* ---- The language ---- */
 
 static void it_is_lua_5_1(void **state)
@@ -753,6 +907,11 @@ int main(void)
         TEST(eval_keeps_no_more_than_some),
         TEST(reading_scripts_change_nothing),
         TEST(malformed_is_refused),
+        TEST(warm_and_cold_twins_stop_at_the_same_point),
+        TEST(no_script_observes_an_earlier_one),
+        TEST(calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_fit),
+        TEST(a_script_with_a_long_constant_is_compiled_once_for_each_translation),
+        TEST(the_cache_is_bounded_and_distinguishes_texts_with_one_sha),
         TEST(it_is_lua_5_1),
         TEST(patterns_match_as_luas),
         TEST(json_goes_both_ways),

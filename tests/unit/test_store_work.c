@@ -172,7 +172,7 @@ static void the_work_of_a_script_does_not_depend_on_the_layout_of_its_tables(voi
         f->clock_ms += 1000;
         assert_string_equal(apply(f, 1, 1 + i * (BATCH_CUT_SKIP + 1)), "n cut ");
         uint64_t work = little_u64(f->out.base + f->out.len - 8);
-        first = i == 0 ? work : first;
+        first = i <= 1 ? work : first; /* The call that stores the script is charged for compiling it. */
         assert_int_equal(work, first);
     }
     for (size_t i = 0; i < 40; i++)
@@ -303,6 +303,8 @@ static uint64_t work_of(struct fixture *f, const char *setup_source, const char 
 {
     char source[512];
     snprintf(source, sizeof source, COSTLY_CALLS " %s for i = 1, %d do %s end", setup_source, times, body);
+    add(f, OP_SCRIPT_LOAD, source, NULL);
+    apply(f, 0, 0);
     add(f, OP_EVAL, source, "0");
     f->clock_ms += 10000;
     assert_string_equal(apply(f, 1, 1 + f->cuts++ * (BATCH_CUT_SKIP + 1)), "n cut ");

@@ -1,0 +1,16 @@
+/* source.h - the text of a script: its first line, and its compilation. */
+#pragma once
+#include "store/script/script_internal.h"
+
+#define SOURCE_CHUNK_NAME "@user_script"
+
+/* What a first line "#!lua flags=..." says. */
+struct shebang {
+    bool no_writes;
+    size_t len; /* Of the line, without its end. 0: there is none. */
+};
+
+/* False: the line is invalid, and `error` has the reply. */
+bool source_read_shebang(struct bytes text, struct shebang *ret, char error[SCRIPT_ERROR_MAX]);
+/* Translates and compiles a chunk of Lua 5.1. Pushes the function and returns LUA_OK, or pushes an error message. */
+int source_load(lua_State *L, const char *source, size_t len, const char *name);

@@ -1,0 +1,366 @@
+/* state.c - two ways to a Lua state.
+ *
+ * Below feature level 3, each call creates a state, opens the libraries and compiles the script. Every allocation on
+ * that way counts toward the script's limits, so its steps and their order must never change.
+ *
+ * From level 3 on, those steps run once, in an arena, and a copy of the arena is cached as an image. Each call copies
+ * the image back. Lua keeps all its data in memory from the allocator, so the copy restores everything: globals,
+ * libraries, interned strings and the garbage collector's position. A call that has just built the image starts from
+ * the same bytes and is charged the same. */
+#include "store/script/state.h"
+#include "store/script/hash_seed.h"
+#include "store/script/long_strings.h"
+#include "store/script/rates.h"
+#include "store/script/source.h"
+#include <string.h>
+
+#define BYTES_AN_INSTRUCTION 32 /* Memory asked for that counts as one. */
+
+/* The space after the image that a running script uses before malloc(). AddressSanitizer checks only the latter. */
+#ifdef HOLDFAST_SANITIZE
+#define RUN_ARENA_BYTES 0u
+#else
+#define RUN_ARENA_BYTES (256u << 10)
+#endif
+
+/* ---- Limits ---- */
+
+static void on_instructions(lua_State *L, lua_Debug *ar)
+{
+    (void)ar;
+    struct script_run *run = script_of(L);
+    uint64_t step = (uint64_t)lua_gethookcount(L);
+    run->instructions += step;
+    work_report(&run->f->work); /* Some instructions are much slower than what they are charged. */
+    if (long_strings_need_charging(run))
+        script_stop(L, SCRIPT_STOP_RERUN);
+    if (run->f->work.limit != 0)
+        rates_charge_passed_values(L, step);
+    script_charge(L, step);
+}
+
+/* Without room Lua gets a refusal, collects all garbage, and asks for the same once more. Another request than that
+ * means that it has given up, and that the script has caught the error. */
+static bool may_grow(struct script_run *run, size_t size, size_t more)
+{
+    bool fits = more <= SCRIPT_MEMORY_BYTES_MAX && run->bytes <= SCRIPT_MEMORY_BYTES_MAX - more;
+    bool again = run->short_of == size, first = run->short_of == 0;
+    run->cost += more / BYTES_AN_INSTRUCTION;
+    run->short_of = 0;
+    if (!fits && first && run->collects) {
+        run->short_of = size;
+        run->cost += run->bytes / BYTES_AN_INSTRUCTION; /* The collection's. */
+    } else if (run->stop == SCRIPT_RUNS && (!fits || !(first || again))) {
+        run->stop = SCRIPT_STOP_MEMORY;
+    }
+    return fits && run->stop == SCRIPT_RUNS;
+}
+
+static void *allocate(void *ctx, void *ptr, size_t old_size, size_t size)
+{
+    struct script_run *run = ctx;
+    size_t old = ptr != NULL ? old_size : 0; /* Without ptr it is the kind of object. */
+    if (size == 0) {
+        heap_free(&run->heap, ptr);
+        run->bytes -= old;
+        return NULL;
+    }
+    if (ptr == NULL && old_size == LUA_TSTRING && run->stop == SCRIPT_RUNS)
+        long_strings_note(run, size);
+    if (size > old && !may_grow(run, size, size - old))
+        return NULL;
+    if (run->allocations == 1) /* run->bytes is the size of the first block. */
+        hash_seed_set(run->first_block, run->bytes, allocate, run, run->hash_seed);
+    void *grown = heap_resize(&run->heap, ptr, old, size);
+    if (grown == NULL) {
+        run->stop = SCRIPT_STOP_SYSTEM;
+        return size <= old ? ptr : NULL; /* Lua takes it that making smaller works. */
+    }
+    if (run->allocations == 0)
+        run->first_block = memset(grown, 0, size);
+    if (ptr == NULL && (old_size == LUA_TTABLE || old_size == LUA_TFUNCTION || old_size == LUA_TUSERDATA))
+        work_add(&run->f->work, RATE_OBJECT);
+    run->allocations++;
+    run->bytes = run->bytes - old + size;
+    return grown;
+}
+
+/* ---- Globals ---- */
+
+static int no_such_global(lua_State *L)
+{
+    const char *name = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : luaL_typename(L, 2); /* No address. */
+    return luaL_error(L, "Script attempted to access nonexistent global variable '%s'", name);
+}
+
+static int no_new_global(lua_State *L)
+{
+    return luaL_error(L, "Attempt to modify a readonly table");
+}
+
+static void push_words(lua_State *L, const struct bytes *words, uint32_t n)
+{
+    lua_createtable(L, (int)n, 0);
+    for (uint32_t i = 0; i < n; i++) {
+        lua_pushlstring(L, (const char *)words[i].base, words[i].len);
+        lua_rawseti(L, -2, (lua_Integer)i + 1);
+    }
+}
+
+/* The table of globals is on top. */
+static void set_arguments(lua_State *L, const struct state_request *request)
+{
+    push_words(L, request->keys, request->n_keys);
+    lua_setfield(L, -2, "KEYS");
+    push_words(L, request->args, request->n_args);
+    lua_setfield(L, -2, "ARGV");
+}
+
+static void push_globals(lua_State *L)
+{
+    lua_createtable(L, 0, 48);
+    script_lib_open(L);
+    if (script_of(L)->f->work.limit != 0)
+        rates_open(L);
+    if (script_of(L)->strings == STRINGS_CHARGED)
+        long_strings_open(L);
+    script_call_open(L);
+    lua_pushvalue(L, -1);
+    lua_setfield(L, -3, "redis");
+    lua_setfield(L, -2, "server");
+    script_json_open(L);
+    lua_setfield(L, -2, "cjson");
+    if (script_of(L)->level >= LEVEL_THIRD) {
+        script_msgpack_open(L);
+        lua_setfield(L, -2, "cmsgpack");
+        script_struct_open(L);
+        lua_setfield(L, -2, "struct");
+    }
+}
+
+/* Scripts see the table of globals, which is on top and stays, through an empty table that rejects assignments. */
+static void set_environment(lua_State *L)
+{
+    lua_createtable(L, 0, 1);
+    lua_pushcfunction(L, no_such_global);
+    lua_setfield(L, -2, "__index");
+    lua_setmetatable(L, -2);
+    lua_newtable(L); /* The environment. */
+    lua_pushvalue(L, -1);
+    lua_setfield(L, -3, "_G");
+    lua_createtable(L, 0, 3);
+    lua_pushvalue(L, -3);
+    lua_setfield(L, -2, "__index");
+    lua_pushcfunction(L, no_new_global);
+    lua_setfield(L, -2, "__newindex");
+    lua_pushboolean(L, 0);
+    lua_setfield(L, -2, "__metatable");
+    lua_setmetatable(L, -2);
+    lua_rawseti(L, LUA_REGISTRYINDEX, LUA_RIDX_GLOBALS);
+}
+
+/* ---- A new state ---- */
+
+/* Tells the state which run it belongs to, and starts to count instructions. */
+static void attach(struct script_run *run, lua_State *L)
+{
+    int step = run->f->work.limit != 0 ? SCRIPT_SAMPLE_INSTRUCTIONS : SCRIPT_HOOK_INSTRUCTIONS;
+    run->L = L;
+    *(struct script_run **)lua_getextraspace(L) = run;
+    lua_setallocf(L, allocate, run);
+    lua_sethook(L, on_instructions, LUA_MASKCOUNT, step);
+}
+
+static bool create(struct script_run *run, uint8_t *arena)
+{
+    run->heap = (struct heap){.arena = arena, .limit = arena != NULL ? SCRIPT_ARENA_BYTES : 0};
+    run->allocations = run->bytes = 0;
+    lua_State *L = lua_newstate(allocate, run);
+    if (L == NULL)
+        run->stop = SCRIPT_STOP_SYSTEM;
+    else
+        attach(run, L);
+    return L != NULL;
+}
+
+void state_close(struct script_run *run)
+{
+    if (run->L != NULL && run->heap.n_outside > 0)
+        lua_close(run->L);
+    run->L = NULL;
+}
+
+/* The argument of the functions that run in protected mode. */
+struct opening {
+    const struct state_request *request;
+    struct bytes code; /* The text after the shebang. */
+    struct state_error *error;
+};
+
+/* Calls step(o, ...) with the top `n_values` values as further arguments. */
+static bool protect(struct script_run *run, lua_CFunction step, struct opening *o, int n_values, int n_results)
+{
+    lua_State *L = run->L;
+    lua_pushcfunction(L, step);
+    lua_pushlightuserdata(L, o);
+    lua_rotate(L, -n_values - 2, 2);
+    int rc = lua_pcall(L, n_values + 1, n_results, 0);
+    if (rc == LUA_ERRMEM && run->stop == SCRIPT_RUNS)
+        run->stop = SCRIPT_STOP_MEMORY;
+    if (rc != LUA_OK && run->stop == SCRIPT_RUNS)
+        o->error->text.base = (const uint8_t *)lua_tolstring(L, -1, &o->error->text.len);
+    return rc == LUA_OK && run->stop == SCRIPT_RUNS;
+}
+
+static int compile(lua_State *L)
+{
+    const struct opening *o = lua_touserdata(L, 1);
+    if (source_load(L, (const char *)o->code.base, o->code.len, SOURCE_CHUNK_NAME) == LUA_OK)
+        return 1;
+    lua_pushfstring(L, "ERR Error compiling script (new function): %s", lua_tostring(L, -1));
+    return lua_error(L);
+}
+
+static int fill_and_compile(lua_State *L)
+{
+    const struct opening *o = lua_touserdata(L, 1);
+    push_globals(L);
+    set_arguments(L, o->request);
+    set_environment(L);
+    return compile(L);
+}
+
+/* ---- Images ---- */
+
+static int put_bytecode(lua_State *L, const void *bytes, size_t len, void *ctx)
+{
+    (void)L;
+    return len > 0 && command_append(ctx, bytes_at(bytes, len)) < 0;
+}
+
+/* Compiling leaves much garbage, so it has a state of its own. The bytecode is left in run->scratch. */
+static bool compile_to_bytecode(struct script_run *run, struct opening *o)
+{
+    if (!create(run, NULL) || !protect(run, compile, o, 0, 1))
+        return false;
+    if (lua_dump(run->L, put_bytecode, &run->scratch, false) != 0)
+        run->stop = SCRIPT_STOP_SYSTEM;
+    state_close(run);
+    return run->stop == SCRIPT_RUNS;
+}
+
+/* Returns the script and the table of globals. */
+static int fill_and_load(lua_State *L)
+{
+    const struct command_buf *bytecode = &script_of(L)->scratch;
+    push_globals(L);
+    set_environment(L);
+    if (luaL_loadbufferx(L, (const char *)bytecode->base, bytecode->len, SOURCE_CHUNK_NAME, "b") != LUA_OK)
+        return lua_error(L);
+    lua_insert(L, -2);
+    lua_gc(L, LUA_GCCOLLECT); /* Most scripts then finish before the next collection begins. */
+    return 2;
+}
+
+/* The result must not depend on the call that happens to need the image, so the work has a meter of its own. */
+static bool build_image(struct script_run *run, struct opening *o, struct script_image *ret)
+{
+    struct work *work = &run->f->work, of_call = *work;
+    enum script_strings strings = run->strings;
+    bool collects = run->collects;
+    run->collects = true;
+    *work = (struct work){.done = WORK_SCRIPT, .limit = WORK_COMMAND_MAX, .observer = of_call.observer};
+    run->strings = strings == STRINGS_WATCHED ? STRINGS_FREE : strings;
+    bool ok = compile_to_bytecode(run, o) && create(run, script_cache_arena(run->f->script_cache)) &&
+              protect(run, fill_and_load, o, 0, 2);
+    *ret = (struct script_image){.memory = bytes_at(run->heap.arena, run->heap.used),
+                                 .state = run->L,
+                                 .counted_bytes = run->bytes,
+                                 .longest_string = run->longest_string,
+                                 .compile_work = work->done,
+                                 .jump_work = run->jump_work};
+    *work = of_call;
+    run->strings = strings;
+    run->collects = collects;
+    run->cost = 0;
+    return ok;
+}
+
+static void restore_image(struct script_run *run, const struct script_image *image)
+{
+    uint8_t *arena = memcpy(script_cache_arena(run->f->script_cache), image->memory.base, image->memory.len);
+    run->heap = (struct heap){.arena = arena, .used = image->memory.len, .limit = SCRIPT_ARENA_BYTES};
+    run->allocations = 2; /* The hash seed has been set. */
+    run->bytes = image->counted_bytes;
+    run->longest_string = image->longest_string;
+}
+
+/* Takes the table of globals. */
+static int add_arguments(lua_State *L)
+{
+    const struct opening *o = lua_touserdata(L, 1);
+    set_arguments(L, o->request);
+    return 0;
+}
+
+/* Whether this node had to compile must not show. A call is charged for compiling if nodes may have to do that again
+ * and again. Otherwise each node compiles once. */
+static bool start_image(struct script_run *run, struct opening *o, const struct script_image *image)
+{
+    struct work *work = &run->f->work;
+    work_add(work, WORK_SCRIPT_CALL + o->code.len / WORK_IMAGE_BYTES_A_UNIT);
+    work_add(work, o->request->is_resident ? image->jump_work : image->compile_work);
+    if (run->heap.limit - run->heap.used > RUN_ARENA_BYTES)
+        run->heap.limit = run->heap.used + RUN_ARENA_BYTES;
+    attach(run, image->state);
+    if (work_is_over_limit(work))
+        run->stop = SCRIPT_STOP_WORK;
+    else if (long_strings_need_charging(run))
+        run->stop = SCRIPT_STOP_RERUN;
+    return run->stop == SCRIPT_RUNS && protect(run, add_arguments, o, 1, 0);
+}
+
+static bool open_image(struct script_run *run, struct opening *o)
+{
+    struct script_cache *cache = run->f->script_cache;
+    struct script_source source = o->request->source;
+    source.variant = (uint64_t)run->hash_seed << 32 | run->level << 1 | (run->strings == STRINGS_CHARGED);
+    const struct script_image *cached = script_cache_find(cache, &source);
+    if (cached != NULL) {
+        restore_image(run, cached);
+        return start_image(run, o, cached);
+    }
+    struct script_image built;
+    if (!build_image(run, o, &built)) {
+        work_add(&run->f->work, built.compile_work);
+        return false;
+    }
+    if (run->heap.n_outside == 0)
+        script_cache_add(cache, &source, &built);
+    return start_image(run, o, &built);
+}
+
+/* ---- Either way ---- */
+
+static bool read_shebang(struct script_run *run, struct opening *o)
+{
+    struct bytes text = o->request->source.text;
+    struct shebang shebang;
+    if (!source_read_shebang(text, &shebang, o->error->buffer)) {
+        o->error->text = bytes_of_text(o->error->buffer);
+        return false;
+    }
+    run->read_only |= shebang.no_writes;
+    o->code = bytes_at(text.base + shebang.len, text.len - shebang.len);
+    return true;
+}
+
+bool state_open(struct script_run *run, const struct state_request *request, struct state_error *error)
+{
+    struct opening o = {.request = request, .error = error};
+    error->text = bytes_of_text("");
+    if (run->level >= LEVEL_THIRD)
+        return read_shebang(run, &o) && open_image(run, &o);
+    work_add(&run->f->work, WORK_SCRIPT);
+    return create(run, NULL) && read_shebang(run, &o) && protect(run, fill_and_compile, &o, 0, 1);
+}
