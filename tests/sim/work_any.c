@@ -47,7 +47,7 @@ static const char *const writes[] = {
     "HINCRBYFLOAT $h $f 0.25",
     /* Sets. */
     "SADD $e $v $n $f", "SADD $e $n", "SREM $e $n $f", "SPOP $e", "SPOP $e $n", "SMOVE $e $e $n",
-    "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k", "COPY $e $k REPLACE",
+    "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k", "COPY $e $l REPLACE",
     /* Sorted sets. */
     "ZADD $z $i $v $n $f $t $n", "ZADD $z GT CH 0.$t $f", "ZINCRBY $z 0.1 $n", "ZREM $z $n $f", "ZPOPMIN $z",
     "ZPOPMAX $z $n", "ZMPOP 2 $z $z MIN COUNT 2", "ZREMRANGEBYSCORE $z ($i $t", "ZREMRANGEBYRANK $z $n $i",
