@@ -1,7 +1,6 @@
 /* script_cache.h - this node's compiled scripts. The cache is not replicated, so nothing that a script or the work meter
  * can observe may depend on its contents. Loop thread only. */
 #pragma once
-#include "store/bytes/bytes.h"
 #include "store/rows/rows.h"
 
 #define SCRIPT_SHA_LEN 40
