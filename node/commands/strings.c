@@ -132,15 +132,6 @@ static int encode_getrange(struct encoding *e)
     return encode_key(e, OP_GETRANGE);
 }
 
-static int encode_getbit(struct encoding *e)
-{
-    int64_t offset;
-    if (!arg_int(&e->argv[2], &offset) || offset < 0 || offset > UINT32_MAX)
-        return encode_refuse(e, REPLY_BIT_OFFSET);
-    encode_num(e, offset);
-    return encode_key(e, OP_GETBIT);
-}
-
 #define REDIS_STRING_BYTES_MAX (512u << 20)
 
 /* Redis's exact reply where Redis would refuse too. Otherwise the reply goes on to name our lower limit. */
@@ -281,8 +272,6 @@ const struct command_row strings_commands[] = {
     {"substr", 4, READ | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getrange), "string", "1.0.0",
      "O(N) in the length returned", "Return a range of bytes from a string (older name of GETRANGE)",
      "key start:int end:int"},
-    {"getbit", 3, READ | FAST | ROW_BITMAP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getbit), "bitmap", "2.2.0", "O(1)",
-     "Return one bit of a string", "key offset:int", .level = LEVEL_DATABASES},
     {"setrange", 4, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_setrange), "string", "2.2.0",
      "O(N) in the length of the new value", "Overwrite bytes of a string, starting at an offset",
      "key offset:int value"},

@@ -6,7 +6,7 @@
 
 bool arg_is(const struct bytes *arg, const char *word)
 {
-    return strlen(word) == arg->len && strncasecmp((const char *)arg->base, word, arg->len) == 0;
+    return bytes_is_word(*arg, word);
 }
 
 bool arg_int(const struct bytes *arg, int64_t *ret)

@@ -45,6 +45,13 @@
 #define REPLY_NO_INPUT_KEY "ERR at least 1 input key is needed for '%s' command"
 #define REPLY_STRING_TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 #define REPLY_BIT_OFFSET "ERR bit offset is not an integer or out of range"
+#define REPLY_BIT_VALUE "ERR bit is not an integer or out of range"
+#define REPLY_BITPOS_BIT "ERR The bit argument must be 1 or 0."
+#define REPLY_BITOP_NOT "ERR BITOP NOT must be called with a single source key."
+#define REPLY_BITFIELD_OVERFLOW "ERR Invalid OVERFLOW type specified"
+#define REPLY_BITFIELD_TYPE                                                                                            \
+    "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
+#define REPLY_BITFIELD_RO "ERR BITFIELD_RO only supports the GET subcommand"
 #define REPLY_OFFSET "ERR offset is out of range"
 #define REPLY_INVALID_CURSOR "ERR invalid cursor"
 #define REPLY_INVALID_EXPIRE "ERR invalid expire time in '%s' command"

@@ -1,6 +1,7 @@
 /* rights.c - of the words about commands the last that fits decides; of those about keys and channels any. */
 #include "node/dispatch/rights.h"
 #include "node/dispatch/reply.h"
+#include "store/language/bitfield.h"
 #include "store/language/glob.h"
 #include <stdio.h>
 
@@ -134,6 +135,13 @@ static struct denial judge_key(struct bytes rights, struct bytes key, unsigned n
     return (struct denial){DENIED_KEY, of_all ? bytes_of_text("*") : key, of_all};
 }
 
+static unsigned needs_of_bitfield(const struct bytes *args, size_t n)
+{
+    struct bitfield_summary summary;
+    bool only_reads = bitfield_check(args + 2, n - 2, &summary) == BITFIELD_END && summary.written_len == 0;
+    return only_reads ? MAY_READ : MAY_READ | MAY_WRITE;
+}
+
 static unsigned needs_of(const struct command_row *row, const struct bytes *args, size_t n)
 {
     switch (row->key_use) {
@@ -146,6 +154,8 @@ static unsigned needs_of(const struct command_row *row, const struct bytes *args
     case KEYS_RW_ACCESS_INSERT:
         return MAY_READ | MAY_WRITE;
     case KEYS_RW_VARIABLE:
+        if ((row->flags & ROW_BITMAP) != 0)
+            return needs_of_bitfield(args, n);
         for (size_t i = 3; i < n; i++)
             if (arg_is(&args[i], "get") || arg_is(&args[i], "ifeq") || arg_is(&args[i], "ifne"))
                 return MAY_READ | MAY_WRITE;

@@ -55,7 +55,7 @@ enum command_key_use {
     KEYS_RW_ACCESS_INSERT,
     KEYS_RW_UPDATE,
     KEYS_RW_INSERT,
-    KEYS_RW_VARIABLE, /* SET: access when GET is given */
+    KEYS_RW_VARIABLE, /* SET: access when GET is given. BITFIELD: update unless it has only GET. */
     KEYS_OW_UPDATE,
     KEYS_OW_INSERT,
     KEYS_RM_DELETE,

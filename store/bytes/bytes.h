@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <strings.h>
 
 struct bytes {
     const uint8_t *base;
@@ -24,6 +25,12 @@ static inline struct bytes bytes_of_text(const char *text)
 static inline bool bytes_equal(struct bytes a, struct bytes b)
 {
     return a.len == b.len && (a.len == 0 || memcmp(a.base, b.base, a.len) == 0);
+}
+
+/* Ignores the case of ASCII letters. */
+static inline bool bytes_is_word(struct bytes b, const char *word)
+{
+    return b.len == strlen(word) && strncasecmp((const char *)b.base, word, b.len) == 0;
 }
 
 static inline bool bytes_begin(struct bytes b, const char *with)

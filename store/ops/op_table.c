@@ -83,10 +83,18 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_MGET] = {strings_mget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
     [OP_STRLEN] = {strings_strlen, 1, 1, 0, KIND_STRING, TRAIT_READS},
     [OP_GETRANGE] = {strings_getrange, 1, 1, 2, KIND_STRING, TRAIT_READS},
-    [OP_GETBIT] = {strings_getbit, 1, 1, 1, KIND_STRING, TRAIT_READS},
     [OP_VGET] = {typed_vget, 1, 1, 0, KIND_STRING, TRAIT_READS},
     [OP_VMGET] = {typed_vmget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
     [OP_LCS] = {strings_lcs, 2, 2, 1, ANY_KIND, TRAIT_READS, .cost = cost_compare},
+
+    /* Bitmaps. */
+    [OP_GETBIT] = {bitmaps_get, 1, 1, 1, KIND_STRING, TRAIT_READS},
+    [OP_SETBIT] = {bitmaps_set, 1, 1, 2, KIND_STRING, TRAIT_HEAVY, .event = "setbit"},
+    [OP_BITOP] = {bitmaps_combine, 2, ARGS_ANY, 1, ANY_KIND, TRAIT_HEAVY},
+    [OP_BITFIELD] = {bitmaps_fields, 1, ARGS_ANY, 0, KIND_STRING, TRAIT_HEAVY, .event = "setbit"},
+    [OP_BITCOUNT] = {bitmaps_count, 1, 1, 3, KIND_STRING, TRAIT_READS | TRAIT_HEAVY},
+    [OP_BITPOS] = {bitmaps_position, 1, 1, 5, KIND_STRING, TRAIT_READS | TRAIT_HEAVY},
+    [OP_BITFIELD_RO] = {bitmaps_fields, 1, ARGS_ANY, 0, KIND_STRING, TRAIT_READS},
 
     /* Sessions. */
     [OP_SESSION_OPEN] = {session_open, 1, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},

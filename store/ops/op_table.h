@@ -19,7 +19,7 @@ enum op_trait {
     TRAIT_ELEMENTS = 1 << 9,    /* Changes elements: its event is told even when the key goes with the last. */
     TRAIT_NO_USER = 1 << 10,    /* A node's own sequel to a request that was admitted before. */
     TRAIT_USERS = 1 << 11,      /* Changes who may do what. */
-    TRAIT_HEAVY = 1 << 12,      /* A write that may touch many elements, however short the command. */
+    TRAIT_HEAVY = 1 << 12,      /* May touch many elements or bytes, however short the command. */
     TRAIT_QUIET = 1 << 13,      /* Redis has no keyspace notification for its change. Only HISTORY shows its event. */
 };
 

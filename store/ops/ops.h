@@ -15,9 +15,21 @@ void strings_get(struct family *f, const struct command *c);
 void strings_mget(struct family *f, const struct command *c);
 void strings_strlen(struct family *f, const struct command *c);
 void strings_getrange(struct family *f, const struct command *c);
-void strings_getbit(struct family *f, const struct command *c);
 #define STRINGS_LCS_CELLS_MAX ((size_t)16 << 20) /* Of the table of LCS; past that it is refused. */
 void strings_lcs(struct family *f, const struct command *c);
+/* A copy of `old`, extended with zeros to len >= old.len bytes. The caller frees it. NULL: memory ran out, or a limit
+ * would be exceeded and the error has been replied. */
+uint8_t *strings_copy_extended(struct family *f, struct bytes old, size_t len);
+/* Stores raw bytes and keeps the key's TTL. row: the key's live row, or NULL. */
+void strings_update(struct family *f, struct bytes key, const struct row *row, struct bytes value);
+
+/* bitmaps.c */
+void bitmaps_get(struct family *f, const struct command *c);
+void bitmaps_set(struct family *f, const struct command *c);
+void bitmaps_count(struct family *f, const struct command *c);
+void bitmaps_position(struct family *f, const struct command *c);
+void bitmaps_combine(struct family *f, const struct command *c);
+void bitmaps_fields(struct family *f, const struct command *c);
 
 /* counters.c */
 void counters_incrby(struct family *f, const struct command *c);

@@ -81,6 +81,26 @@ void strings_mset(struct family *f, const struct command *c)
         outcome_ok(f->out);
 }
 
+uint8_t *strings_copy_extended(struct family *f, struct bytes old, size_t len)
+{
+    if (len > old.len && len > f->value_bytes_max) {
+        family_refuse_too_long(f, f->value_bytes_max);
+        return NULL;
+    }
+    uint8_t *copy = family_may_grow(f, len - old.len) ? family_scratch(f, len) : NULL;
+    if (copy == NULL)
+        return NULL;
+    work_add(&f->work, len / WORK_BYTES_A_UNIT);
+    memcpy(copy, old.base, old.len);
+    memset(copy + old.len, 0, len - old.len);
+    return copy;
+}
+
+void strings_update(struct family *f, struct bytes key, const struct row *row, struct bytes value)
+{
+    family_put(f, key, row, VALUE_RAW, value, row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
+}
+
 void strings_append(struct family *f, const struct command *c)
 {
     struct bytes key = c->args[0], tail = c->args[1];
@@ -100,7 +120,7 @@ void strings_append(struct family *f, const struct command *c)
         memcpy(scratch, old.base, old.len);
         memcpy(scratch + old.len, tail.base, tail.len);
     }
-    family_put(f, key, row, VALUE_RAW, grown, row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
+    strings_update(f, key, row, grown);
     outcome_int(f->out, (int64_t)grown.len);
     free(scratch);
 }
@@ -139,8 +159,7 @@ void strings_setrange(struct family *f, const struct command *c)
     if (scratch == NULL)
         return;
     strings_overlay(scratch, len, old, piece, offset);
-    family_put(f, key, row, VALUE_RAW, (struct bytes){.base = scratch, .len = len},
-               row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
+    strings_update(f, key, row, bytes_at(scratch, len));
     outcome_int(f->out, (int64_t)len);
     free(scratch);
 }
@@ -229,14 +248,6 @@ void strings_getrange(struct family *f, const struct command *c)
     struct bytes value = row == NULL ? (struct bytes){0} : family_value(row);
     struct bytes part = strings_part(value, c->nums[0], c->nums[1]);
     outcome_bulk(f->out, part.base, part.len);
-}
-
-void strings_getbit(struct family *f, const struct command *c)
-{
-    const struct row *row = family_live(f, c->args[0]);
-    uint64_t offset = (uint64_t)c->nums[0];
-    bool inside = row != NULL && offset / 8 < row->value_len;
-    outcome_int(f->out, inside && (row->value[offset / 8] & 0x80 >> offset % 8) != 0);
 }
 
 /* cells[i * (b.len + 1) + j] is the length of the longest common subsequence of a's first i and b's first j bytes. */

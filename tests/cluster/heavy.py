@@ -254,6 +254,12 @@ def cases(size, session, token):
     yield "vpush", [array] + [("VPUSH", "new", "x")] * 40
     yield from ((name.lower(), [array] + [(name, "new")] * 40) for name in ("VPOP", "VLEN"))
     yield "setrange", [("SETRANGE", "big", size.value - 1, "x")] * 40
+    yield "setbit", [("SETBIT", "big", 8 * size.value - 1, i % 2) for i in range(40)]
+    yield "bitcount", [("BITCOUNT", "big")] * 40
+    yield "bitpos", [("SETBIT", "zeros", 8 * size.value - 1, 0)] + [("BITPOS", "zeros", 1)] * 40
+    yield from (one("BITOP", "XOR", "new", *["big"] * k) for k in (50, size.args))
+    yield one("BITFIELD", "big", *["INCRBY", "i64", 1, 1] * (size.args // 4))
+    yield one("BITFIELD_RO", "big", *["GET", "i64", 1] * (size.args // 3))
     yield "expire", [("EXPIRE", "big", 10 ** 6)] * 200
     yield "lcs", [("MSET", "a", "a" * min(4000, size.key), "b", "ab" * min(2000, size.key)), ("LCS", "a", "b")]
     yield from ((name.lower(), [(name, "count")] * size.args) for name in ("INCR", "DECR"))

@@ -1,0 +1,263 @@
+/* bitmaps.c - strings as arrays of bits. Bit 0 is the most significant bit of the first byte, and the bits past the end
+ * of a string are 0. A write stores the whole string again, as SETRANGE does. */
+#include "store/bytes/little.h"
+#include "store/language/bitfield.h"
+#include "store/ops/ops.h"
+#include <stdlib.h>
+
+#define SCANNED_BYTES_A_UNIT 8
+
+__extension__ typedef __int128 wide_int; /* Holds the sum of any field and any increment. */
+
+static struct bytes value_or_empty(const struct row *row)
+{
+    return row == NULL ? bytes_at("", 0) : family_value(row);
+}
+
+static bool bit_at(struct bytes value, uint64_t offset)
+{
+    return offset / 8 < value.len && (value.base[offset / 8] & 0x80 >> offset % 8) != 0;
+}
+
+static void put_bit(uint8_t *value, uint64_t offset, bool bit)
+{
+    unsigned mask = 0x80u >> offset % 8;
+    value[offset / 8] = (uint8_t)(bit ? value[offset / 8] | mask : value[offset / 8] & ~mask);
+}
+
+/* ---- Single bits ---- */
+
+void bitmaps_get(struct family *f, const struct command *c)
+{
+    outcome_int(f->out, bit_at(value_or_empty(family_live(f, c->args[0])), (uint64_t)c->nums[0]));
+}
+
+void bitmaps_set(struct family *f, const struct command *c)
+{
+    const struct row *row = family_live_for_write(f, c->args[0]);
+    struct bytes old = value_or_empty(row);
+    uint64_t offset = (uint64_t)c->nums[0];
+    bool was = bit_at(old, offset), bit = c->nums[1] != 0;
+    if (was != bit || offset / 8 >= old.len) {
+        size_t len = offset / 8 < old.len ? old.len : offset / 8 + 1;
+        uint8_t *value = strings_copy_extended(f, old, len);
+        if (value == NULL)
+            return;
+        put_bit(value, offset, bit);
+        strings_update(f, c->args[0], row, bytes_at(value, len));
+        free(value);
+    }
+    outcome_int(f->out, was);
+}
+
+/* ---- Ranges ---- */
+
+/* Offsets of bits; `end` is excluded. */
+struct range {
+    uint64_t begin, end;
+};
+
+/* nums: start, inclusive end, and 1 if they count bits rather than bytes. Negative ones count from the end. */
+static struct range range_of(struct bytes value, const int64_t *nums)
+{
+    int64_t unit = nums[2] != 0 ? 1 : 8, n = (int64_t)value.len * 8 / unit, start = nums[0], last = nums[1];
+    if (start < 0)
+        start = start < -n ? 0 : n + start;
+    if (last < 0)
+        last = last < -n ? 0 : n + last;
+    if (last >= n)
+        last = n - 1;
+    return start > last ? (struct range){0, 0}
+                        : (struct range){(uint64_t)(start * unit), (uint64_t)((last + 1) * unit)};
+}
+
+static bool has_whole_word(struct range r)
+{
+    return r.begin % 8 == 0 && r.end - r.begin >= 64;
+}
+
+void bitmaps_count(struct family *f, const struct command *c)
+{
+    struct bytes value = value_or_empty(family_live(f, c->args[0]));
+    bool is_crossed = c->nums[0] < 0 && c->nums[1] < c->nums[0]; /* Clamping could hide it. */
+    struct range r = is_crossed ? (struct range){0, 0} : range_of(value, c->nums);
+    int64_t n = 0;
+    if (!family_step(f, (r.end - r.begin) / 8 / SCANNED_BYTES_A_UNIT))
+        return;
+    while (r.begin < r.end) {
+        for (; has_whole_word(r); r.begin += 64)
+            n += __builtin_popcountll(little_u64(value.base + r.begin / 8));
+        if (r.begin < r.end)
+            n += bit_at(value, r.begin++);
+    }
+    outcome_int(f->out, n);
+}
+
+/* Returns r.end if there is no such bit. */
+static uint64_t find_bit(struct bytes value, struct range r, bool bit)
+{
+    for (; r.begin < r.end; r.begin++) {
+        while (has_whole_word(r) && little_u64(value.base + r.begin / 8) == (bit ? 0 : UINT64_MAX))
+            r.begin += 64;
+        if (r.begin == r.end || bit_at(value, r.begin) == bit)
+            break;
+    }
+    return r.begin;
+}
+
+void bitmaps_position(struct family *f, const struct command *c)
+{
+    const struct row *row = family_live(f, c->args[0]);
+    bool bit = c->nums[3] != 0, has_end = c->nums[4] != 0;
+    if (row == NULL) {
+        outcome_int(f->out, bit ? -1 : 0);
+        return;
+    }
+    struct range r = range_of(family_value(row), c->nums);
+    uint64_t found = find_bit(family_value(row), r, bit);
+    work_add(&f->work, (found - r.begin) / 8 / SCANNED_BYTES_A_UNIT);
+    bool is_in_padding = !bit && !has_end && r.begin < r.end;
+    outcome_int(f->out, found < r.end || is_in_padding ? (int64_t)found : -1);
+}
+
+/* ---- BITOP ---- */
+
+static uint64_t combine_words(enum bit_operation operation, uint64_t a, uint64_t b)
+{
+    return operation == BITS_AND ? a & b : operation == BITS_OR ? a | b : a ^ b;
+}
+
+static void combine(enum bit_operation operation, uint8_t *result, size_t len, struct bytes source)
+{
+    size_t i = 0;
+    for (; i + 8 <= source.len; i += 8)
+        little_put_u64(result + i, combine_words(operation, little_u64(result + i), little_u64(source.base + i)));
+    for (; i < source.len; i++)
+        result[i] = (uint8_t)combine_words(operation, result[i], source.base[i]);
+    if (operation == BITS_AND)
+        memset(result + source.len, 0, len - source.len);
+}
+
+/* NOT is computed as XOR with ones. False: the work limit was reached. */
+static bool combine_sources(struct family *f, const struct command *c, uint8_t *result, size_t len)
+{
+    enum bit_operation operation = (enum bit_operation)c->nums[0];
+    memset(result, operation == BITS_AND || operation == BITS_NOT ? 0xff : 0, len);
+    for (uint32_t i = 1; i < c->n_args; i++) {
+        struct bytes source = value_or_empty(family_live(f, c->args[i]));
+        if (!family_step(f, (operation == BITS_AND ? len : source.len) / SCANNED_BYTES_A_UNIT))
+            break;
+        combine(operation, result, len, source);
+    }
+    return !family_reject_incomplete(f, f->out->len);
+}
+
+void bitmaps_combine(struct family *f, const struct command *c)
+{
+    const struct row *row;
+    size_t len = 0;
+    for (uint32_t i = 1; i < c->n_args; i++) {
+        if (!family_of_kind(f, c->args[i], KIND_STRING, &row))
+            return;
+        len = row != NULL && row->value_len > len ? row->value_len : len;
+    }
+    uint8_t *result = family_may_grow(f, len) ? family_scratch(f, len) : NULL;
+    if (result != NULL && combine_sources(f, c, result, len)) {
+        row = family_live_for_write(f, c->args[0]);
+        if (len > 0)
+            family_overwrite(f, c->args[0], row, VALUE_RAW, bytes_at(result, len), EXPIRY_NEVER, 0);
+        else if (row != NULL)
+            family_delete(f, c->args[0], row);
+        outcome_int(f->out, (int64_t)len);
+    }
+    free(result);
+}
+
+/* ---- BITFIELD ---- */
+
+/* The number that the field would hold if it were given the low bits of `raw`. */
+static int64_t wrap(const struct bitfield *field, uint64_t raw)
+{
+    uint64_t sign = UINT64_C(1) << (field->bits - 1), low = raw & (sign | (sign - 1));
+    return (int64_t)(field->is_signed ? (low ^ sign) - sign : low);
+}
+
+static int64_t read_field(struct bytes value, const struct bitfield *field)
+{
+    uint64_t raw = 0;
+    for (unsigned i = 0; i < field->bits; i++)
+        raw = raw << 1 | bit_at(value, field->offset + i);
+    return wrap(field, raw);
+}
+
+static void write_field(uint8_t *value, const struct bitfield *field, int64_t n)
+{
+    for (unsigned i = 0; i < field->bits; i++)
+        put_bit(value, field->offset + i, ((uint64_t)n >> (field->bits - 1 - i) & 1) != 0);
+}
+
+/* False: the new number does not fit, and the mode is FAIL. Like Redis, SET takes -1 for 2^64 - 1 if the field is
+ * unsigned. */
+static bool new_number(const struct bitfield *field, int64_t old, int64_t *ret)
+{
+    wide_int max = ((wide_int)1 << (field->bits - field->is_signed)) - 1, min = field->is_signed ? -max - 1 : 0;
+    wide_int wanted = field->value;
+    if (field->verb == BITFIELD_INCRBY)
+        wanted += old;
+    else if (!field->is_signed)
+        wanted = (uint64_t)field->value;
+    if (field->overflow == BITFIELD_SAT)
+        wanted = wanted > max ? max : wanted < min ? min : wanted;
+    *ret = wrap(field, (uint64_t)wanted);
+    return *ret == wanted || field->overflow == BITFIELD_WRAP;
+}
+
+/* `writable` is the same as value.base, or NULL if no subcommand writes. Returns whether a field has changed. */
+static bool run_fields(struct family *f, const struct command *c, struct bytes value, uint8_t *writable)
+{
+    struct bitfield_parser p = {c->args + 1, c->n_args - 1};
+    struct bitfield field;
+    bool changed = false;
+    while (bitfield_next(&p, &field) == BITFIELD_FOUND) {
+        int64_t old = read_field(value, &field), n;
+        work_add(&f->work, field.bits);
+        if (field.verb == BITFIELD_GET || writable == NULL) {
+            outcome_int(f->out, old);
+        } else if (new_number(&field, old, &n)) {
+            write_field(writable, &field, n);
+            changed = changed || n != old;
+            outcome_int(f->out, field.verb == BITFIELD_SET ? old : n);
+        } else {
+            outcome_nil(f->out);
+        }
+    }
+    return changed;
+}
+
+static void write_fields(struct family *f, const struct command *c, const struct bitfield_summary *summary)
+{
+    const struct row *row = family_live_for_write(f, c->args[0]);
+    struct bytes old = value_or_empty(row);
+    size_t len = summary->written_len > old.len ? summary->written_len : old.len;
+    uint8_t *value = strings_copy_extended(f, old, len);
+    if (value == NULL)
+        return;
+    outcome_array(f->out, summary->n);
+    if (run_fields(f, c, bytes_at(value, len), value) || len > old.len)
+        strings_update(f, c->args[0], row, bytes_at(value, len));
+    free(value);
+}
+
+void bitmaps_fields(struct family *f, const struct command *c)
+{
+    struct bitfield_summary summary;
+    bool is_valid = bitfield_check(c->args + 1, c->n_args - 1, &summary) == BITFIELD_END;
+    if (!is_valid || (summary.written_len > 0 && c->op == OP_BITFIELD_RO)) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+    } else if (summary.written_len > 0) {
+        write_fields(f, c, &summary);
+    } else {
+        outcome_array(f->out, summary.n);
+        run_fields(f, c, value_or_empty(family_live(f, c->args[0])), NULL);
+    }
+}
