@@ -48,9 +48,9 @@ int set_options_encode_expiry(struct encoding *e, const struct set_options *o)
 bool set_options_take_flag(struct encoding *e, const struct bytes *arg, const struct set_options *o)
 {
     uint16_t flag;
-    if (arg_is(arg, "nx") && (e->flags & (CMD_XX | CMD_IFEQ)) == 0)
+    if (arg_is(arg, "nx") && (e->flags & (CMD_XX | CMD_IFEQ | CMD_IFNE)) == 0)
         flag = CMD_NX;
-    else if (arg_is(arg, "xx") && (e->flags & (CMD_NX | CMD_IFEQ)) == 0)
+    else if (arg_is(arg, "xx") && (e->flags & (CMD_NX | CMD_IFEQ | CMD_IFNE)) == 0)
         flag = CMD_XX;
     else if (arg_is(arg, "get"))
         flag = CMD_GET;
@@ -73,9 +73,9 @@ bool set_options_take(struct encoding *e, size_t i, struct set_options *o)
         o->expiry = arg + 1;
         return true;
     }
-    if (!arg_is(arg, "ifeq") || (e->flags & (CMD_NX | CMD_XX | CMD_IFEQ)) != 0)
+    if (!arg_is(arg, "ifeq") || (e->flags & SET_CONDITIONS) != 0)
         return false;
     e->flags |= CMD_IFEQ;
-    o->ifeq = arg + 1;
+    o->expected = arg + 1;
     return true;
 }

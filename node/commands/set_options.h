@@ -6,6 +6,8 @@
 #pragma once
 #include "node/dispatch/encoding.h"
 
+#define SET_CONDITIONS (CMD_NX | CMD_XX | CMD_IFEQ | CMD_IFNE) /* They exclude each other. */
+
 enum time_unit { IN_SECONDS, IN_MS };
 enum time_base { FROM_NOW, FROM_EPOCH };
 
@@ -14,7 +16,8 @@ struct set_options {
     const struct bytes *expiry; /* The option's argument, or NULL. */
     enum time_unit unit;
     enum time_base base;
-    const struct bytes *ifeq, *type, *ifver, *session;
+    const struct bytes *expected; /* Of IFEQ or IFNE. */
+    const struct bytes *type, *ifver, *session;
 };
 
 /* SET, GETEX and their kin: a time must be positive. Puts left and wall. */

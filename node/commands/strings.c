@@ -6,23 +6,33 @@
 
 /* ---- SET and its kin ---- */
 
+static bool take_ifne(struct encoding *e, size_t i, struct set_options *o)
+{
+    if (!arg_is(&e->argv[i], "ifne") || !encoding_has_next(e, i) || (e->flags & SET_CONDITIONS) != 0 ||
+        !encoding_has_level(e, LEVEL_THIRD))
+        return false;
+    e->flags |= CMD_IFNE;
+    o->expected = &e->argv[i + 1];
+    return true;
+}
+
 static int encode_set(struct encoding *e)
 {
     struct set_options o = {0};
     for (size_t i = 3; i < e->argc; i++) {
         if (set_options_take_flag(e, &e->argv[i], &o))
             continue;
-        if (!set_options_take(e, i, &o))
+        if (!set_options_take(e, i, &o) && !take_ifne(e, i, &o))
             return encode_refuse(e, REPLY_SYNTAX);
         i++;
     }
     if (set_options_encode_expiry(e, &o) != 0)
         return -1;
-    if (o.ifeq == NULL)
+    if (o.expected == NULL)
         return encode_args(e, OP_SET, 1, 2);
     encode_arg(e, e->argv[1]);
     encode_arg(e, e->argv[2]);
-    encode_arg(e, *o.ifeq);
+    encode_arg(e, *o.expected);
     return encode_op(e, OP_SET);
 }
 
@@ -244,7 +254,7 @@ const struct command_row strings_commands[] = {
      "O(1)", "Get the value of a key", "key"},
     {"set", -3, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_VARIABLE), DATA(encode_set), "string", "1.0.0", "O(1)",
      "Set the value of a key, optionally with a condition or an expiry",
-     "key value [NX | XX | IFEQ expected] [GET] [" EXPIRY_SYNTAX " | KEEPTTL]"},
+     "key value [NX | XX | IFEQ expected | IFNE unwanted] [GET] [" EXPIRY_SYNTAX " | KEEPTTL]"},
     {"setnx", 3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_OW_INSERT), DATA(encode_setnx), "string", "1.0.0", "O(1)",
      "Set a key only if it does not exist", "key value"},
     {"setex", 4, WRITE | OOM | STRING, ONE_KEY(KEYS_OW_UPDATE), DATA(encode_setex), "string", "2.0.0", "O(1)",

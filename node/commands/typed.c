@@ -90,8 +90,8 @@ static int encode_vset(struct encoding *e)
         return -1;
     encode_arg(e, e->argv[1]);
     encode_arg(e, e->argv[2]);
-    if (o.ifeq != NULL)
-        encode_arg(e, *o.ifeq);
+    if (o.expected != NULL)
+        encode_arg(e, *o.expected);
     return encode_op(e, o.session != NULL ? OP_VSET_SESSION : OP_VSET);
 }
 

@@ -36,7 +36,7 @@ enum command_op {
 
     /* Writes. "left" is milliseconds from now on the replicated clock (<= 0: at once gone), "wall" is
      * the wall clock time in unix ms for which the user asked, kept only to be told back. */
-    OP_SET = 1,         /* args: key value [ifeq]; nums: [left wall] with CMD_EXPIRE */
+    OP_SET = 1,         /* args: key value [for CMD_IFEQ or CMD_IFNE]; nums: [left wall] with CMD_EXPIRE */
     OP_MSET = 2,        /* args: key value ...; CMD_NX: only if none exists, answers 1/0, else OK */
     OP_APPEND = 3,      /* args: key tail; answers length */
     OP_SETRANGE = 4,    /* args: key piece; nums: offset (>= 0) */

@@ -3,13 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* NX XX IFEQ of SET. */
+/* NX XX IFEQ IFNE of SET. */
 static bool strings_set_wanted(const struct row *row, const struct command *c)
 {
     if ((c->flags & CMD_NX) != 0 && row != NULL)
         return false;
     if ((c->flags & CMD_XX) != 0 && row == NULL)
         return false;
+    if ((c->flags & CMD_IFNE) != 0)
+        return row == NULL || !bytes_equal(family_value(row), c->args[2]);
     return (c->flags & CMD_IFEQ) == 0 || (row != NULL && bytes_equal(family_value(row), c->args[2]));
 }
 
@@ -22,13 +24,13 @@ static struct expiry strings_set_expiry(const struct family *f, const struct row
 
 void strings_set(struct family *f, const struct command *c)
 {
-    if ((c->flags & CMD_IFEQ) != 0 && c->n_args < 3) {
+    if ((c->flags & (CMD_IFEQ | CMD_IFNE)) != 0 && c->n_args < 3) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
     struct bytes key = c->args[0];
     const struct row *row = family_live_for_write(f, key);
-    if ((c->flags & (CMD_GET | CMD_IFEQ)) != 0 && row != NULL && value_kind(row->type) != KIND_STRING) {
+    if ((c->flags & (CMD_GET | CMD_IFEQ | CMD_IFNE)) != 0 && row != NULL && value_kind(row->type) != KIND_STRING) {
         family_refuse(f, REFUSAL_WRONGTYPE);
         return;
     }

@@ -29,12 +29,12 @@ static const char kinds[] = "slhezx"; /* The first letters of keys. */
  * $f: a field; $v: a value; $b: a long one; $n: a number;
  * $i: an index; $t: ms; $c: a lock; $S: the client's session; $d: the database. */
 static const char *const writes[] = {
-    "SET $s $v", "SET $k $v PX $t GET", "SET $s $n KEEPTTL", "SET $s $v NX", "SET $s $v XX", "GETDEL $s",
-    "GETEX $s PX $t", "GETEX $s PERSIST", "MSET $s $v $s $n", "MSETNX $s $v $s $n", "APPEND $s $v", "SETRANGE $s $n $v",
-    "INCRBY $s $i", "INCRBYFLOAT $s 0.1", "DELIFEQ $s $n", "VSET $s $n TYPE int PX $t", "VSET $s $v IFVER $n",
-    "CAS $s $n $i", "VINCR $s $i", "VAPPEND $s $v ,", "DEL $k", "DEL $l $h", "RENAME $k $k", "RENAMENX $k $k",
-    "COPY $s $l", "COPY $l $h REPLACE", "COPY $h $s REPLACE", "PEXPIRE $k $t", "PEXPIRE $k $t GT", "PEXPIRE $k 0",
-    "PERSIST $k",
+    "SET $s $v", "SET $k $v PX $t GET", "SET $s $n KEEPTTL", "SET $s $v NX", "SET $s $v XX", "SET $s $n IFNE $n",
+    "GETDEL $s", "GETEX $s PX $t", "GETEX $s PERSIST", "MSET $s $v $s $n", "MSETNX $s $v $s $n", "APPEND $s $v",
+    "SETRANGE $s $n $v", "INCRBY $s $i", "INCRBYFLOAT $s 0.1", "DELIFEQ $s $n", "VSET $s $n TYPE int PX $t",
+    "VSET $s $v IFVER $n", "CAS $s $n $i", "VINCR $s $i", "VAPPEND $s $v ,", "DEL $k", "DEL $l $h", "RENAME $k $k",
+    "RENAMENX $k $k", "COPY $s $l", "COPY $l $h REPLACE", "COPY $h $s REPLACE", "PEXPIRE $k $t", "PEXPIRE $k $t GT",
+    "PEXPIRE $k 0", "PERSIST $k",
     /* Ephemeral keys. */
     "VSET $s $n SESSION $S", "VSET $k $v SESSION $S PX $t GET", "VSET $s $v KEEPTTL XX SESSION $S",
     /* Lists. */
