@@ -60,6 +60,10 @@ static const char *refusal_format(const struct outcome *o)
         return REPLY_RESULT_TOO_LARGE;
     case REFUSAL_SCORE_NAN:
         return REPLY_SCORE_NAN;
+    case REFUSAL_NOT_HLL:
+        return REPLY_NOT_HLL;
+    case REFUSAL_CORRUPT_HLL:
+        return REPLY_CORRUPT_HLL;
     case REFUSAL_LCS_TOO_LARGE:
         return REPLY_LCS_TOO_LARGE;
     case REFUSAL_NOT_JSON_ITEM:

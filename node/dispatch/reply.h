@@ -52,6 +52,8 @@
 #define REPLY_BITFIELD_TYPE                                                                                            \
     "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
 #define REPLY_BITFIELD_RO "ERR BITFIELD_RO only supports the GET subcommand"
+#define REPLY_NOT_HLL "WRONGTYPE Key is not a valid HyperLogLog string value."
+#define REPLY_CORRUPT_HLL "INVALIDOBJ Corrupted HLL object detected"
 #define REPLY_OFFSET "ERR offset is out of range"
 #define REPLY_INVALID_CURSOR "ERR invalid cursor"
 #define REPLY_INVALID_EXPIRE "ERR invalid expire time in '%s' command"

@@ -217,11 +217,16 @@ enum command_op {
 
     /* Bitmaps. Feature level 3. A range is: start, end, 1 if they count bits and 0 if bytes. */
     OP_SETBIT = 104,      /* args: key; nums: offset bit; returns the previous bit */
-    OP_BITOP = 105,       /* args: destination keys; nums: enum bit_operation; returns the length */
+    OP_BITOP = 105,       /* args: destination keys; nums: enum bitop; returns the length */
     OP_BITFIELD = 106,    /* args: key subcommands (bitfield.h); returns an ARRAY */
     OP_BITCOUNT = 200,    /* args: key; nums: a range */
     OP_BITPOS = 201,      /* args: key; nums: a range, the bit, 1 if the client gave the end */
     OP_BITFIELD_RO = 202, /* as OP_BITFIELD, with GET only */
+
+    /* HyperLogLog. Feature level 3. */
+    OP_PFADD = 107,   /* args: key elements; returns 1 if the value has changed, else 0 */
+    OP_PFMERGE = 108, /* args: destination keys; returns OK */
+    OP_PFCOUNT = 203, /* args: keys */
 
     /* Limits and breakers: keys of kinds of their own. */
     OP_LIMIT = 90, /* args: key; nums: enum limit_algo, rate, per ms, burst, cost; ARRAY of allowed (1/0), what is left,
@@ -256,7 +261,7 @@ enum command_op {
 
 /* In encoded commands. */
 enum set_operation { SET_INTERSECTION, SET_UNION, SET_DIFFERENCE };
-enum bit_operation { BITS_AND, BITS_OR, BITS_XOR, BITS_NOT };
+enum bitop { BITS_AND, BITS_OR, BITS_XOR, BITS_NOT };
 
 /* What WAITFOR waits for: a newer version, a value, no key, a key. In encoded commands. */
 enum await_mode { AWAIT_VERSION, AWAIT_EQ, AWAIT_ABSENT, AWAIT_EXISTS };

@@ -122,12 +122,12 @@ void bitmaps_position(struct family *f, const struct command *c)
 
 /* ---- BITOP ---- */
 
-static uint64_t combine_words(enum bit_operation operation, uint64_t a, uint64_t b)
+static uint64_t combine_words(enum bitop operation, uint64_t a, uint64_t b)
 {
     return operation == BITS_AND ? a & b : operation == BITS_OR ? a | b : a ^ b;
 }
 
-static void combine(enum bit_operation operation, uint8_t *result, size_t len, struct bytes source)
+static void combine(enum bitop operation, uint8_t *result, size_t len, struct bytes source)
 {
     size_t i = 0;
     for (; i + 8 <= source.len; i += 8)
@@ -141,7 +141,7 @@ static void combine(enum bit_operation operation, uint8_t *result, size_t len, s
 /* NOT is computed as XOR with ones. False: the work limit was reached. */
 static bool combine_sources(struct family *f, const struct command *c, uint8_t *result, size_t len)
 {
-    enum bit_operation operation = (enum bit_operation)c->nums[0];
+    enum bitop operation = (enum bitop)c->nums[0];
     memset(result, operation == BITS_AND || operation == BITS_NOT ? 0xff : 0, len);
     for (uint32_t i = 1; i < c->n_args; i++) {
         struct bytes source = value_or_empty(family_live(f, c->args[i]));

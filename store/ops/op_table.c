@@ -96,6 +96,11 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_BITPOS] = {bitmaps_position, 1, 1, 5, KIND_STRING, TRAIT_READS | TRAIT_HEAVY},
     [OP_BITFIELD_RO] = {bitmaps_fields, 1, ARGS_ANY, 0, KIND_STRING, TRAIT_READS},
 
+    /* HyperLogLog. */
+    [OP_PFADD] = {hll_op_add, 1, ARGS_ANY, 0, ANY_KIND, 0, .event = "pfadd"},
+    [OP_PFMERGE] = {hll_op_merge, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_HEAVY, .event = "pfadd"},
+    [OP_PFCOUNT] = {hll_op_count, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+
     /* Sessions. */
     [OP_SESSION_OPEN] = {session_open, 1, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
     [OP_SESSION_KEEPALIVE] = {session_keepalive, 0, 0, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},

@@ -31,6 +31,11 @@ void bitmaps_position(struct family *f, const struct command *c);
 void bitmaps_combine(struct family *f, const struct command *c);
 void bitmaps_fields(struct family *f, const struct command *c);
 
+/* hll_ops.c */
+void hll_op_add(struct family *f, const struct command *c);
+void hll_op_count(struct family *f, const struct command *c);
+void hll_op_merge(struct family *f, const struct command *c);
+
 /* counters.c */
 void counters_incrby(struct family *f, const struct command *c);
 void counters_incrbyfloat(struct family *f, const struct command *c);

@@ -260,6 +260,8 @@ def cases(size, session, token):
     yield from (one("BITOP", "XOR", "new", *["big"] * k) for k in (50, size.args))
     yield one("BITFIELD", "big", *["INCRBY", "i64", 1, 1] * (size.args // 4))
     yield one("BITFIELD_RO", "big", *["GET", "i64", 1] * (size.args // 3))
+    yield from (one("PFADD", "sketch", *many), one("PFADD", "sketch", big))
+    yield from ((name.lower(), [("PFADD", "sketch", *many), (name, *["sketch"] * size.args)]) for name in ("PFCOUNT", "PFMERGE"))
     yield "expire", [("EXPIRE", "big", 10 ** 6)] * 200
     yield "lcs", [("MSET", "a", "a" * min(4000, size.key), "b", "ab" * min(2000, size.key)), ("LCS", "a", "b")]
     yield from ((name.lower(), [(name, "count")] * size.args) for name in ("INCR", "DECR"))

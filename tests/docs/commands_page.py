@@ -12,8 +12,8 @@ from layout import GLUE, WIDTH, fenced, list_item, wrap
 
 # The files of node/commands/docs, in the order of the page.
 OWN_SECTIONS = ["sessions", "locks", "typed", "watching", "limits", "members", "maintenance"]
-REDIS_SECTIONS = ["strings", "bitmaps", "lists", "hashes", "sets", "zsets", "streams", "keys", "expiry", "transactions",
-                  "scripting", "pubsub", "connection", "acl", "server", "sentinel", "cluster"]
+REDIS_SECTIONS = ["strings", "bitmaps", "hyperloglog", "lists", "hashes", "sets", "zsets", "streams", "keys", "expiry",
+                  "transactions", "scripting", "pubsub", "connection", "acl", "server", "sentinel", "cluster"]
 
 
 @dataclass

@@ -45,8 +45,9 @@ static const char *const writes[] = {
     /* Hashes. */
     "HSET $h $f $v $f $n", "HSETNX $h $f $v", "HMSET $h $f $n $f $v", "HDEL $h $f $f", "HINCRBY $h $f $i",
     "HINCRBYFLOAT $h $f 0.25",
-    /* Bitmaps. */
-    "SETBIT $s $t 1", "BITOP XOR $k $s $s", "BITFIELD $s INCRBY i5 $t $i OVERFLOW FAIL SET u2 #$n $i",
+    /* Bitmaps and HyperLogLog. */
+    "PFADD $s $v $t", "PFMERGE $s $s", "SETBIT $s $t 1", "BITOP XOR $k $s $s",
+    "BITFIELD $s INCRBY i5 $t $i OVERFLOW FAIL SET u2 #$n $i",
     /* Sets. */
     "SADD $e $v $n $f", "SADD $e $n", "SREM $e $n $f", "SPOP $e", "SPOP $e $n", "SMOVE $e $e $n",
     "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k", "COPY $e $l REPLACE",
@@ -92,6 +93,7 @@ static const char *const reads[] = {"GET $s",
                                     "GETBIT $s 9",
                                     "BITCOUNT $s $i $i",
                                     "BITPOS $s 0 $i",
+                                    "PFCOUNT $s",
                                     "TYPE $k",
                                     "PTTL $k",
                                     "PEXPIRETIME $k",

@@ -436,7 +436,7 @@ int main(void)
         {"multi", replay, NULL, NULL, "multi"},     {"lua", replay, NULL, NULL, "lua"},
         {"pack", replay, NULL, NULL, "pack"},       {"list", replay, NULL, NULL, "list"},
         {"hash", replay, NULL, NULL, "hash"},       {"block", replay, NULL, NULL, "block"},
-        {"set", replay, NULL, NULL, "set"},
+        {"set", replay, NULL, NULL, "set"},         {"bits", replay, NULL, NULL, "bits"},
         {"zset", replay, NULL, NULL, "zset"},
     };
     load_differences();

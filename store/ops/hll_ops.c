@@ -1,0 +1,132 @@
+/* hll_ops.c - PFADD, PFCOUNT and PFMERGE. PFCOUNT is a read, so unlike in Redis it never updates the cached count. */
+#include "store/ops/hll.h"
+#include "store/ops/ops.h"
+
+#define WORK_REGISTERS 4000 /* One pass that handles every register. */
+#define WORK_SPARSE 400     /* One pass that skips empty registers, beside one unit for each encoded byte. */
+
+/* *ret is the key's live row, or NULL. False: the key holds something else, and the error has been replied. */
+static bool look_up(struct family *f, struct bytes key, const struct row **ret)
+{
+    if (!family_of_kind(f, key, KIND_STRING, ret))
+        return false;
+    if (*ret == NULL || hll_is_valid(family_value(*ret)))
+        return true;
+    family_refuse(f, REFUSAL_NOT_HLL);
+    return false;
+}
+
+static uint64_t work_of_pass(struct bytes encoded)
+{
+    return hll_is_dense(encoded) || encoded.len > WORK_REGISTERS ? WORK_REGISTERS : WORK_SPARSE + encoded.len;
+}
+
+/* False: the error has been replied. */
+static bool merge_row(struct family *f, struct hll *h, const struct row *row)
+{
+    if (row == NULL)
+        return true;
+    family_step(f, work_of_pass(family_value(row)));
+    if (f->work.stopped)
+        return !family_reject_incomplete(f, f->out->len);
+    if (hll_merge(h, family_value(row)))
+        return true;
+    family_refuse(f, REFUSAL_CORRUPT_HLL);
+    return false;
+}
+
+static bool merge_keys(struct family *f, struct hll *h, const struct command *c)
+{
+    const struct row *row;
+    for (uint32_t i = 0; i < c->n_args; i++)
+        if (!look_up(f, c->args[i], &row) || !merge_row(f, h, row))
+            return false;
+    return true;
+}
+
+/* False: the error has been replied. */
+static bool store(struct family *f, struct bytes key, const struct hll *h)
+{
+    uint8_t value[HLL_DENSE_BYTES];
+    struct bytes encoded = bytes_at(value, hll_encode(h, value));
+    work_add(&f->work, work_of_pass(encoded));
+    if (encoded.len > f->value_bytes_max) {
+        family_refuse_too_long(f, f->value_bytes_max);
+        return false;
+    }
+    strings_update(f, key, family_live_for_write(f, key), encoded);
+    return true;
+}
+
+static struct hll_update update_of(struct family *f, struct bytes element)
+{
+    work_add(&f->work, element.len / WORK_BYTES_A_UNIT);
+    return hll_update_of(element);
+}
+
+/* Most elements change nothing in a dense value, so it is neither unpacked nor copied for them. */
+static void add_to_dense(struct family *f, const struct command *c, const struct row *row)
+{
+    uint8_t value[HLL_DENSE_BYTES];
+    uint32_t i = 1;
+    while (i < c->n_args && !hll_dense_is_raised_by(row->value, update_of(f, c->args[i])))
+        i++;
+    outcome_int(f->out, i < c->n_args);
+    if (i == c->n_args)
+        return;
+    memcpy(value, row->value, sizeof value);
+    for (; i < c->n_args; i++)
+        hll_dense_raise(value, update_of(f, c->args[i]));
+    strings_update(f, c->args[0], row, bytes_at(value, sizeof value));
+}
+
+static void add_to_sparse(struct family *f, const struct command *c, const struct row *row)
+{
+    struct hll h = {0};
+    bool changed = row == NULL;
+    if (c->n_args > 1 && !merge_row(f, &h, row))
+        return;
+    for (uint32_t i = 1; i < c->n_args; i++) {
+        struct hll_update update = update_of(f, c->args[i]);
+        if (update.value > h.registers[update.index]) {
+            h.registers[update.index] = update.value;
+            changed = true;
+        }
+    }
+    if (!changed || store(f, c->args[0], &h))
+        outcome_int(f->out, changed);
+}
+
+void hll_op_add(struct family *f, const struct command *c)
+{
+    const struct row *row;
+    if (!look_up(f, c->args[0], &row))
+        return;
+    if (row != NULL && hll_is_dense(family_value(row)))
+        add_to_dense(f, c, row);
+    else
+        add_to_sparse(f, c, row);
+}
+
+void hll_op_count(struct family *f, const struct command *c)
+{
+    struct hll h = {0};
+    const struct row *row;
+    int64_t n = 0;
+    if (!look_up(f, c->args[0], &row))
+        return;
+    if (c->n_args > 1 || (row != NULL && !hll_cached_count(family_value(row), &n))) {
+        if (!merge_keys(f, &h, c))
+            return;
+        work_add(&f->work, WORK_REGISTERS);
+        n = hll_estimate(&h);
+    }
+    outcome_int(f->out, n);
+}
+
+void hll_op_merge(struct family *f, const struct command *c)
+{
+    struct hll h = {0};
+    if (merge_keys(f, &h, c) && store(f, c->args[0], &h))
+        outcome_ok(f->out);
+}
