@@ -147,7 +147,7 @@ size_t command_stream_keys(const struct bytes *args, size_t n, size_t *ret_first
     for (size_t words; (words = command_stream_option_words(args + at, n - at)) > 0;)
         at += words;
     *ret_first = at + 1;
-    return at < n && arg_is(&args[at], "streams") && (n - at) % 2 == 1 ? (n - at) / 2 : 0;
+    return at < n && arg_is(&args[at], "streams") ? (n - at - 1) / 2 : 0;
 }
 
 /* ---- From a request to what is to be done ---- */

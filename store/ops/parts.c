@@ -196,6 +196,8 @@ const char *parts_encoding(const struct row *row)
     struct parts_head h = parts_head_read(row->value);
     if (row->type == VALUE_SET && h.flags == 0)
         return "intset";
+    if (row->type == VALUE_STREAM)
+        return "stream";
     if (row->type == VALUE_ZSET)
         return (h.flags & PARTS_LARGE) != 0 ? "skiplist" : "listpack";
     if (row->type == VALUE_HASH || row->type == VALUE_SET)
