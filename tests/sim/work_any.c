@@ -61,7 +61,7 @@ static const char *const writes[] = {
     "XDEL $x 1-$n", "XTRIM $x MAXLEN $n", "XSETID $x 3-$t", "XGROUP CREATE $x $g 0 MKSTREAM", "XGROUP SETID $x $g 1-$n",
     "XGROUP DESTROY $x $g", "XGROUP CREATECONSUMER $x $g $f", "XGROUP DELCONSUMER $x $g $f",
     "XREADGROUP GROUP $g $f COUNT $n STREAMS $x >", "XREADGROUP GROUP $g $f STREAMS $x $x 0 >", "XACK $x $g 1-0 1-$n",
-    "XCLAIM $x $g $f $t 1-$n FORCE", "XAUTOCLAIM $x $g $f $t - COUNT $n", "COPY $x $k REPLACE",
+    "XCLAIM $x $g $f $t 1-$n FORCE", "XAUTOCLAIM $x $g $f $t - COUNT $n", "COPY $x $l REPLACE",
     /* The rest. */
     "LIMIT $k ALGO window RATE 5 PER $t", "LIMIT $k ALGO gcra RATE 5 PER $t BURST 3",
     "BREAKER $k FAILURE FAILURES 2 WINDOW $t COOLDOWN $t", "BREAKER $k ALLOW FAILURES 2 WINDOW $t COOLDOWN $t",
