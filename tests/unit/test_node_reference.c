@@ -437,7 +437,7 @@ int main(void)
         {"pack", replay, NULL, NULL, "pack"},       {"list", replay, NULL, NULL, "list"},
         {"hash", replay, NULL, NULL, "hash"},       {"block", replay, NULL, NULL, "block"},
         {"set", replay, NULL, NULL, "set"},         {"bits", replay, NULL, NULL, "bits"},
-        {"zset", replay, NULL, NULL, "zset"},
+        {"zset", replay, NULL, NULL, "zset"},       {"stream", replay, NULL, NULL, "stream"},
     };
     load_differences();
     return cmocka_run_group_tests(tests, NULL, NULL);
