@@ -18,7 +18,7 @@ local set_of = check.set_of
 local ALTERNATIVES = {
   ["use state.transaction, state.set_many or EVAL"] = set_of "multi exec discard watch unwatch",
   ["use state.watch, or a Redis client"] = set_of [[subscribe psubscribe unsubscribe punsubscribe monitor client|tracking
-    client|caching]],
+    client|caching ssubscribe sunsubscribe]],
   ["use the option database of state.connect"] = set_of "select",
   ["use the options user and password of state.connect"] = set_of "auth hello",
   ["use the option name of state.connect"] = set_of "client|setname",
@@ -28,7 +28,7 @@ local ALTERNATIVES = {
     client|no-touch]],
 }
 
-local UNFLAGGED_WRITES = set_of "eval evalsha publish script|load script|flush"
+local UNFLAGGED_WRITES = set_of "eval evalsha publish spublish script|load script|flush"
 local UNWRAPPED_WRITES = set_of "sort once session" -- They have the flag `write`, but ONCE rejects them.
 
 -- For a user who may not run COMMAND INFO. Any other command is sent as a write, which never runs it twice.

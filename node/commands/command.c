@@ -16,9 +16,9 @@ static void put_flags(struct call *call, const struct command_row *row)
         uint32_t flag;
         const char *word;
     } names[] = {
-        {ROW_WRITE, "write"},       {ROW_READONLY, "readonly"}, {ROW_DENYOOM, "denyoom"}, {ROW_ADMIN, "admin"},
-        {ROW_NOSCRIPT, "noscript"}, {ROW_BLOCKING, "blocking"}, {ROW_LOADING, "loading"}, {ROW_STALE, "stale"},
-        {ROW_FAST, "fast"},         {ROW_NO_AUTH, "no_auth"},
+        {ROW_WRITE, "write"},   {ROW_READONLY, "readonly"}, {ROW_DENYOOM, "denyoom"},   {ROW_ADMIN, "admin"},
+        {ROW_PUBSUB, "pubsub"}, {ROW_NOSCRIPT, "noscript"}, {ROW_BLOCKING, "blocking"}, {ROW_LOADING, "loading"},
+        {ROW_STALE, "stale"},   {ROW_FAST, "fast"},         {ROW_NO_AUTH, "no_auth"},
     };
     const char *words[sizeof names / sizeof *names + 1];
     size_t n = 0;

@@ -134,13 +134,13 @@ int conn_describe(struct conn *c, char *line, size_t cap)
            in_cap = conn_input_cap(c);
     return snprintf(
         line, cap,
-        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=0 multi=%ld "
+        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=%zu multi=%ld "
         "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=0 omem=0 tot-mem=%zu events=r "
         "cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu",
         (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
         (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
-        *flags != '\0' ? flags : "N", f->database, subs->n_channels, subs->n_patterns, conn_multi_commands(c), in,
-        in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
+        *flags != '\0' ? flags : "N", f->database, subs->n[TOPIC_CHANNEL], subs->n[TOPIC_PATTERN], subs->n[TOPIC_SHARD],
+        conn_multi_commands(c), in, in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
         f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), f->proto, f->lib_name, f->lib_version,
         (unsigned long long)f->commands);
 }

@@ -147,7 +147,7 @@ void conn_seal(struct conn *c, size_t mark);
 /* Send what there is. */
 void conn_write_out(struct conn *c);
 /* For conn_calls. */
-void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message);
+void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel, struct bytes message);
 
 /* wait.c */
 /* For so long it is neither sent anything nor are its requests run. */

@@ -202,12 +202,13 @@ void login_answered(struct conn *c, bool is_done)
 
 /* ---- Between requests ---- */
 
-bool login_hears(struct conn *c, struct bytes name, bool is_pattern)
+bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name)
 {
+    static const char *const commands[TOPIC_KINDS] = {"subscribe", "psubscribe", "ssubscribe"};
     struct user u;
     if (!find(c, &u) || !opens(c->server, &c->login, &u))
         return false;
-    const struct bytes args[] = {bytes_of_text(is_pattern ? "psubscribe" : "subscribe"), name};
+    const struct bytes args[] = {bytes_of_text(commands[kind]), name};
     return user_may_all(&u) || rights_judge(u.rights, commands_match(args, 2), args, 2).reason == DENIED_NOTHING;
 }
 

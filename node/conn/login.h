@@ -36,7 +36,7 @@ void login_changes_users(struct conn *c, const struct encoding *e);
 /* It has its answer. */
 void login_answered(struct conn *c, bool is_done);
 /* May it still hear this channel, or pattern? */
-bool login_hears(struct conn *c, struct bytes name, bool is_pattern);
+bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name);
 /* False for a keyspace notification about a key that the user may not read. */
 bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
 bool login_reads_all_keys(struct conn *c);

@@ -56,21 +56,22 @@ void conn_seal(struct conn *c, size_t mark)
     bound_output(c);
 }
 
-void conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
+void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel, struct bytes message)
 {
+    static const char *const types[TOPIC_KINDS] = {"message", "pmessage", "smessage"};
     pulse_add(PULSE_CONNECTION + (channel.len + message.len) / WORK_BYTES_A_UNIT);
     if (c->life != CONN_OPEN)
         return;
-    if (!login_hears(c, pattern != NULL ? *pattern : channel, pattern != NULL)) {
+    if (!login_hears(c, kind, topic)) {
         conn_cut_off(c, "its user lost permission for a subscribed channel");
         return;
     }
     if (!login_sees_message(c, channel, message))
         return;
-    resp_push(&c->out, c->facts.proto, pattern != NULL ? 4 : 3);
-    resp_text(&c->out, pattern != NULL ? "pmessage" : "message");
-    if (pattern != NULL)
-        resp_bulk(&c->out, pattern->base, pattern->len);
+    resp_push(&c->out, c->facts.proto, kind == TOPIC_PATTERN ? 4 : 3);
+    resp_text(&c->out, types[kind]);
+    if (kind == TOPIC_PATTERN)
+        resp_bulk(&c->out, topic.base, topic.len);
     resp_bulk(&c->out, channel.base, channel.len);
     resp_bulk(&c->out, message.base, message.len);
     server_mark_dirty(c->server, c);

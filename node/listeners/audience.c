@@ -11,11 +11,13 @@
 #define TOPIC_BYTES 8
 #define FRAME_BYTES ((size_t)256 << 10) /* Of one, unless a name alone is longer. */
 #define PATTERN_BIT 0x80000000u
+#define SHARD_BIT 0x40000000u /* Only from feature level 3, so no older version receives it. */
+#define COUNT_MAX (SHARD_BIT - 1)
 
 struct topic {
     struct pattern_link indexed; /* Only for patterns. The first member, so that it converts to its topic. */
     struct hashtable_link by_name;
-    bool pattern;
+    enum topic_kind kind;
     uint32_t n;
     size_t len;
     uint8_t name[];
@@ -31,12 +33,12 @@ static struct bytes name_of(const struct topic *t)
     return (struct bytes){.base = t->name, .len = t->len};
 }
 
-static struct topic *find(const struct hashtable *topics, bool pattern, struct bytes name)
+static struct topic *find(const struct hashtable *topics, enum topic_kind kind, struct bytes name)
 {
     struct hashtable_link *x = hashtable_first(topics, hash_of(name));
     for (; x != NULL; x = hashtable_next(x)) {
         const struct topic *t = topic_of(x);
-        if (t->pattern == pattern && t->len == name.len && (name.len == 0 || memcmp(t->name, name.base, name.len) == 0))
+        if (t->kind == kind && t->len == name.len && (name.len == 0 || memcmp(t->name, name.base, name.len) == 0))
             break;
     }
     return topic_of(x);
@@ -65,16 +67,17 @@ void audience_release(struct audience *a)
 
 /* ---- Telling ---- */
 
-static size_t put_topic(uint8_t *at, bool pattern, struct bytes name, uint32_t n)
+static size_t put_topic(uint8_t *at, enum topic_kind kind, struct bytes name, uint32_t n)
 {
-    little_put_u32(at, (n < PATTERN_BIT ? n : PATTERN_BIT - 1) | (pattern ? PATTERN_BIT : 0));
+    static const uint32_t bits[TOPIC_KINDS] = {[TOPIC_PATTERN] = PATTERN_BIT, [TOPIC_SHARD] = SHARD_BIT};
+    little_put_u32(at, (n < COUNT_MAX ? n : COUNT_MAX) | bits[kind]);
     little_put_u32(at + 4, (uint32_t)name.len);
     if (name.len > 0)
         memcpy(at + TOPIC_BYTES, name.base, name.len);
     return TOPIC_BYTES + name.len;
 }
 
-void audience_note(struct audience *a, bool pattern, struct bytes name, uint32_t n)
+void audience_note(struct audience *a, enum topic_kind kind, struct bytes name, uint32_t n)
 {
     size_t used = a->news_len == 0 ? HEAD_BYTES : a->news_len, need = used + TOPIC_BYTES + name.len;
     a->news_overflowed |= need > PUBSUB_ANNOUNCED_BYTES_MAX;
@@ -88,7 +91,7 @@ void audience_note(struct audience *a, bool pattern, struct bytes name, uint32_t
         a->news_cap = 2 * need;
     }
     memset(a->news, 0, HEAD_BYTES);
-    a->news_len = used + put_topic(a->news + used, pattern, name, n);
+    a->news_len = used + put_topic(a->news + used, kind, name, n);
 }
 
 void audience_tell(struct audience *a, const struct pubsub *p, audience_send send, void *ctx)
@@ -117,10 +120,10 @@ static void send_part(struct introduction *i)
     i->flags = 0;
 }
 
-static void introduce_one(void *ctx, bool pattern, struct bytes name, uint32_t n)
+static void introduce_one(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n)
 {
     struct introduction *i = ctx;
-    audience_note(&i->frame, pattern, name, n);
+    audience_note(&i->frame, kind, name, n);
     if (i->frame.news_len >= FRAME_BYTES)
         send_part(i);
 }
@@ -159,15 +162,15 @@ void audience_forget(struct audience *a, uint64_t node)
 }
 
 /* NULL: out of memory. */
-static struct topic *add_topic(struct audience_node *node, bool pattern, struct bytes name)
+static struct topic *add_topic(struct audience_node *node, enum topic_kind kind, struct bytes name)
 {
     struct topic *t = hashtable_reserve(&node->topics) ? malloc(sizeof *t + name.len) : NULL;
     if (t == NULL)
         return NULL;
-    *t = (struct topic){.pattern = pattern, .len = name.len};
+    *t = (struct topic){.kind = kind, .len = name.len};
     if (name.len > 0)
         memcpy(t->name, name.base, name.len);
-    if (pattern && !pattern_index_add(&node->patterns, &t->indexed, name_of(t))) {
+    if (kind == TOPIC_PATTERN && !pattern_index_add(&node->patterns, &t->indexed, name_of(t))) {
         free(t);
         return NULL;
     }
@@ -175,18 +178,18 @@ static struct topic *add_topic(struct audience_node *node, bool pattern, struct 
     return t;
 }
 
-static void take_topic(struct audience_node *node, bool pattern, struct bytes name, uint32_t n)
+static void take_topic(struct audience_node *node, enum topic_kind kind, struct bytes name, uint32_t n)
 {
-    struct topic *t = find(&node->topics, pattern, name);
+    struct topic *t = find(&node->topics, kind, name);
     if (t != NULL && n == 0) {
-        if (pattern)
+        if (kind == TOPIC_PATTERN)
             pattern_index_remove(&node->patterns, &t->indexed);
         hashtable_remove(&node->topics, &t->by_name);
         free(t);
         return;
     }
     if (t == NULL && n > 0)
-        t = add_topic(node, pattern, name);
+        t = add_topic(node, kind, name);
     if (t != NULL)
         t->n = n;
 }
@@ -204,7 +207,10 @@ bool audience_hear(struct audience *a, uint64_t from, const uint8_t *payload, si
         at += TOPIC_BYTES;
         if (name_len > len - at)
             break;
-        take_topic(node, (n & PATTERN_BIT) != 0, (struct bytes){payload + at, name_len}, n & ~PATTERN_BIT);
+        enum topic_kind kind = (n & PATTERN_BIT) != 0 ? TOPIC_PATTERN
+                               : (n & SHARD_BIT) != 0 ? TOPIC_SHARD
+                                                      : TOPIC_CHANNEL;
+        take_topic(node, kind, (struct bytes){payload + at, name_len}, n & COUNT_MAX);
         at += name_len;
     }
     return (flags & AUDIENCE_ASKS) != 0;
@@ -220,11 +226,11 @@ bool audience_is_there(const struct audience *a)
     return n > 0;
 }
 
-uint32_t audience_listeners(const struct audience *a, struct bytes channel)
+uint32_t audience_listeners(const struct audience *a, enum topic_kind kind, struct bytes channel)
 {
     uint32_t n = 0;
     for (size_t i = 0; i < a->n; i++) {
-        const struct topic *t = find(&a->nodes[i].topics, false, channel);
+        const struct topic *t = find(&a->nodes[i].topics, kind, channel);
         n += t != NULL ? t->n : 0;
     }
     return n;
@@ -244,17 +250,17 @@ static void count_listeners(void *ctx, const struct pattern_link *pattern)
     *(uint32_t *)ctx += ((const struct topic *)pattern)->n;
 }
 
-uint32_t audience_receivers(const struct audience *a, struct bytes channel)
+uint32_t audience_receivers(const struct audience *a, enum topic_kind kind, struct bytes channel)
 {
-    uint32_t n = audience_listeners(a, channel);
-    for (size_t i = 0; i < a->n; i++)
+    uint32_t n = audience_listeners(a, kind, channel);
+    for (size_t i = 0; kind == TOPIC_CHANNEL && i < a->n; i++)
         pattern_index_match(&a->nodes[i].patterns, channel, count_listeners, &n);
     return n;
 }
 
 struct once {
     const struct audience *a;
-    bool pattern;
+    enum topic_kind kind;
     void (*each)(void *ctx, struct bytes name);
     void *ctx;
 };
@@ -262,15 +268,16 @@ struct once {
 static void name_once(void *ctx, size_t node, const struct topic *t)
 {
     struct once *o = ctx;
-    if (t->pattern != o->pattern)
+    if (t->kind != o->kind)
         return;
     while (node-- > 0)
-        if (find(&o->a->nodes[node].topics, t->pattern, name_of(t)) != NULL)
+        if (find(&o->a->nodes[node].topics, t->kind, name_of(t)) != NULL)
             return;
     o->each(o->ctx, name_of(t));
 }
 
-void audience_each(const struct audience *a, bool pattern, void (*each)(void *ctx, struct bytes name), void *ctx)
+void audience_each(const struct audience *a, enum topic_kind kind, void (*each)(void *ctx, struct bytes name),
+                   void *ctx)
 {
-    each_topic(a, name_once, &(struct once){a, pattern, each, ctx});
+    each_topic(a, name_once, &(struct once){a, kind, each, ctx});
 }

@@ -2,7 +2,7 @@
  * it when a link comes up. So PUBLISH and PUBSUB answer for the whole cluster. Loop thread.
  *
  * A frame (PEER_LISTENS): u32 enum audience_flag, u32 0, then for each channel or pattern u32 how many listen to it,
- * 2^31 more for a pattern, u32 length and bytes of its name. */
+ * 2^31 more for a pattern or 2^30 more for a shard channel, u32 length and bytes of its name. */
 #pragma once
 #include "node/listeners/pubsub.h"
 
@@ -29,7 +29,7 @@ typedef void (*audience_send)(void *ctx, const uint8_t *frame, size_t len);
 
 void audience_release(struct audience *a);
 /* So many clients of this node listen to it now. */
-void audience_note(struct audience *a, bool pattern, struct bytes name, uint32_t n);
+void audience_note(struct audience *a, enum topic_kind kind, struct bytes name, uint32_t n);
 /* Tell what was noted since the last call, if anything was. */
 void audience_tell(struct audience *a, const struct pubsub *p, audience_send send, void *ctx);
 /* Tell one node all there is; asks: and have it do the same. */
@@ -39,8 +39,9 @@ bool audience_hear(struct audience *a, uint64_t from, const uint8_t *payload, si
 void audience_forget(struct audience *a, uint64_t node);
 
 bool audience_is_there(const struct audience *a);
-uint32_t audience_listeners(const struct audience *a, struct bytes channel);
+uint32_t audience_listeners(const struct audience *a, enum topic_kind kind, struct bytes channel);
 /* With those who hear it by a pattern. */
-uint32_t audience_receivers(const struct audience *a, struct bytes channel);
-/* Each channel, or pattern, once. */
-void audience_each(const struct audience *a, bool pattern, void (*each)(void *ctx, struct bytes name), void *ctx);
+uint32_t audience_receivers(const struct audience *a, enum topic_kind kind, struct bytes channel);
+/* Each topic of this kind, once. */
+void audience_each(const struct audience *a, enum topic_kind kind, void (*each)(void *ctx, struct bytes name),
+                   void *ctx);

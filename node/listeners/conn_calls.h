@@ -19,6 +19,9 @@ enum request_failure {
     REQUEST_OVERLOADED,          /* OVERLOADED: it never left, for there was too much before it. */
 };
 
+/* What a client can subscribe to. Shard channels (SSUBSCRIBE) are a namespace of their own, which no pattern matches. */
+enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARD, TOPIC_KINDS };
+
 struct conn_calls {
     /* One of these two ends each request. outcome: one whole value (checked), borrowed for the call. */
     void (*answer)(struct conn *c, const uint8_t *outcome, size_t len);
@@ -26,8 +29,9 @@ struct conn_calls {
     /* When the first of its unanswered requests is to be failed, reckoned from the answer before it. 0: there was
      * none. */
     uint64_t (*turn_ends_ms)(const struct conn *c);
-    /* What the connection is subscribed to says something; pattern: the one by which it hears it, or NULL. */
-    void (*message)(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message);
+    /* Deliver a message. `topic` is the name that the connection subscribed to: the channel, or a pattern. */
+    void (*message)(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel,
+                    struct bytes message);
     /* The answer to its last request comes later. False: there is nobody any more who would read it. */
     bool (*waits)(struct conn *c);
     struct conn *(*ref)(struct conn *c);

@@ -2,16 +2,17 @@
 #include "node/listeners/listeners.h"
 #include "store/language/pulse.h"
 
-static uint32_t receivers(void *ctx, struct bytes channel)
+static uint32_t receivers(void *ctx, struct bytes channel, bool is_shard)
 {
     struct listeners *l = ctx;
-    return pubsub_receivers(&l->pubsub, channel) + audience_receivers(&l->audience, channel);
+    enum topic_kind kind = is_shard ? TOPIC_SHARD : TOPIC_CHANNEL;
+    return pubsub_receivers(&l->pubsub, kind, channel) + audience_receivers(&l->audience, kind, channel);
 }
 
-static void audience_changed(void *ctx, bool pattern, struct bytes name, uint32_t n)
+static void audience_changed(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n)
 {
     struct listeners *l = ctx;
-    audience_note(&l->audience, pattern, name, n);
+    audience_note(&l->audience, kind, name, n);
 }
 
 void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns)
@@ -54,7 +55,7 @@ static void hand_out(struct listeners *l, const struct feed_item *item)
         return;
     }
     if (item->kind == FEED_MESSAGE)
-        pubsub_message(&l->pubsub, item->key, item->message);
+        pubsub_message(&l->pubsub, item->is_shard ? TOPIC_SHARD : TOPIC_CHANNEL, item->key, item->message);
     else if (item->kind == FEED_TOLD || (item->kind == FEED_CHANGE && !item->quiet))
         pubsub_change(&l->pubsub, item);
     if (item->kind == FEED_MESSAGE || item->kind == FEED_TOLD)

@@ -1,7 +1,7 @@
-/* pubsub.c - two hash tables of topics (channels, patterns), each with a list of its subscriptions; a connection has a
- * list of its channels and one of its patterns. Invariants: a connection is in a topic's list once; a topic without listeners is gone, but for
- * the time in which a message is handed out, when a listener that reads too slowly may be cut off and take its
- * subscriptions with it. */
+/* pubsub.c - a hash table for each kind of topic. Each topic has a list of its subscriptions, and each connection has
+ * one list for each kind.
+ * Invariants: a connection is in a topic's list once. A topic without subscribers is freed, except during a delivery,
+ * when a slow subscriber may be disconnected and lose its subscriptions. */
 #include "node/listeners/pubsub.h"
 #include "node/listeners/hashtable.h"
 #include "store/language/pulse.h"
@@ -19,7 +19,8 @@ struct topic {
     struct hashtable_link by_name;
     struct subscription *first;
     uint32_t n;
-    bool pattern, is_announced;
+    enum topic_kind kind;
+    bool is_announced;
     size_t len;
     uint8_t name[];
 };
@@ -56,26 +57,21 @@ static struct topic *find(const struct hashtable *t, struct bytes name)
     return topic_of(x);
 }
 
-static struct hashtable *table_of(struct pubsub *p, bool pattern)
+static struct topic *topic_new(struct pubsub *p, enum topic_kind kind, struct bytes name)
 {
-    return pattern ? &p->patterns : &p->channels;
-}
-
-static struct topic *topic_new(struct pubsub *p, bool pattern, struct bytes name)
-{
-    if (!hashtable_reserve(table_of(p, pattern)))
+    if (!hashtable_reserve(&p->topics[kind]))
         return NULL;
     struct topic *x = malloc(sizeof *x + name.len);
     if (x == NULL)
         return NULL;
-    *x = (struct topic){.pattern = pattern, .len = name.len};
+    *x = (struct topic){.kind = kind, .len = name.len};
     if (name.len > 0)
         memcpy(x->name, name.base, name.len);
-    if (pattern && !pattern_index_add(&p->pattern_index, &x->indexed, name_of(x))) {
+    if (kind == TOPIC_PATTERN && !pattern_index_add(&p->pattern_index, &x->indexed, name_of(x))) {
         free(x);
         return NULL;
     }
-    hashtable_add(table_of(p, pattern), &x->by_name, hash_of(name));
+    hashtable_add(&p->topics[kind], &x->by_name, hash_of(name));
     x->is_announced = p->announced_bytes + ANNOUNCED_HEAD_BYTES + name.len <= PUBSUB_ANNOUNCED_BYTES_MAX;
     if (x->is_announced)
         p->announced_bytes += ANNOUNCED_HEAD_BYTES + name.len;
@@ -86,13 +82,13 @@ static void topic_free(struct pubsub *p, struct topic *x)
 {
     if (x->is_announced)
         p->announced_bytes -= ANNOUNCED_HEAD_BYTES + x->len;
-    if (x->pattern)
+    if (x->kind == TOPIC_PATTERN)
         pattern_index_remove(&p->pattern_index, &x->indexed);
-    hashtable_remove(table_of(p, x->pattern), &x->by_name);
+    hashtable_remove(&p->topics[x->kind], &x->by_name);
     free(x);
 }
 
-static void sweep(struct pubsub *p, const struct hashtable *t)
+static void sweep_table(struct pubsub *p, const struct hashtable *t)
 {
     for (size_t i = 0; i < t->cap; i++)
         for (struct hashtable_link *x = t->list[i], *next; x != NULL; x = next) {
@@ -100,6 +96,12 @@ static void sweep(struct pubsub *p, const struct hashtable *t)
             if (topic_of(x)->first == NULL)
                 topic_free(p, topic_of(x));
         }
+}
+
+static void sweep(struct pubsub *p)
+{
+    for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
+        sweep_table(p, &p->topics[kind]);
 }
 
 /* ---- Subscriptions ---- */
@@ -112,12 +114,12 @@ static bool begins_with(struct bytes name, const char *with)
 
 static bool is_key_channel(const struct topic *x)
 {
-    return !x->pattern && (begins_with(name_of(x), KEYSPACE) || begins_with(name_of(x), KEYEVENT));
+    return x->kind == TOPIC_CHANNEL && (begins_with(name_of(x), KEYSPACE) || begins_with(name_of(x), KEYEVENT));
 }
 
 static struct subscription **list_of(struct subscriptions *of, const struct topic *topic)
 {
-    return topic->pattern ? &of->patterns : &of->channels;
+    return &of->first[topic->kind];
 }
 
 /* The subscription is in both lists, so the end of the shorter one ends the search. */
@@ -145,20 +147,15 @@ static void link_subscription(struct subscriptions *of, struct topic *topic, str
     topic->first = *own = s;
 }
 
-static size_t *count_of(struct subscriptions *of, const struct topic *topic)
-{
-    return topic->pattern ? &of->n_patterns : &of->n_channels;
-}
-
 static void count(struct pubsub *p, struct subscriptions *of, struct topic *topic, int more)
 {
-    *count_of(of, topic) += (size_t)more;
+    of->n[topic->kind] += (size_t)more;
     topic->n += (uint32_t)more;
     if (is_key_channel(topic))
         p->n_key_channels += (size_t)more;
     pulse_add(PULSE_LOOKUP);
     if (p->changed != NULL && topic->is_announced)
-        p->changed(p->ctx, topic->pattern, name_of(topic), topic->n);
+        p->changed(p->ctx, topic->kind, name_of(topic), topic->n);
 }
 
 static void end_subscription(struct pubsub *p, struct subscriptions *of, struct subscription *s)
@@ -180,15 +177,15 @@ static void end_subscription(struct pubsub *p, struct subscriptions *of, struct 
         topic_free(p, topic);
 }
 
-int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, bool pattern, struct bytes name,
-                     struct log_place since)
+int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, enum topic_kind kind,
+                     struct bytes name, struct log_place since)
 {
-    struct topic *topic = find(table_of(p, pattern), name);
+    struct topic *topic = find(&p->topics[kind], name);
     if (topic != NULL && find_own(of, topic) != NULL)
         return 0;
     struct subscription *s = calloc(1, sizeof *s);
     if (topic == NULL && s != NULL)
-        topic = topic_new(p, pattern, name);
+        topic = topic_new(p, kind, name);
     if (topic == NULL || s == NULL) {
         free(s);
         return -1;
@@ -201,17 +198,17 @@ int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c,
     return 0;
 }
 
-void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, bool pattern, struct bytes name)
+void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, enum topic_kind kind, struct bytes name)
 {
-    struct topic *topic = find(table_of(p, pattern), name);
+    struct topic *topic = find(&p->topics[kind], name);
     struct subscription *s = topic == NULL ? NULL : find_own(of, topic);
     if (s != NULL)
         end_subscription(p, of, s);
 }
 
-bool pubsub_any(const struct subscriptions *of, bool pattern, struct bytes *ret)
+bool pubsub_any(const struct subscriptions *of, enum topic_kind kind, struct bytes *ret)
 {
-    const struct subscription *s = pattern ? of->patterns : of->channels;
+    const struct subscription *s = of->first[kind];
     if (s == NULL)
         return false;
     *ret = name_of(s->topic);
@@ -228,17 +225,16 @@ static void end_subscriptions(struct pubsub *p, struct subscriptions *of, struct
 
 void pubsub_drop(struct pubsub *p, struct subscriptions *of)
 {
-    end_subscriptions(p, of, of->channels);
-    end_subscriptions(p, of, of->patterns);
+    for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
+        end_subscriptions(p, of, of->first[kind]);
 }
 
 void pubsub_release(struct pubsub *p)
 {
-    sweep(p, &p->channels);
-    sweep(p, &p->patterns);
-    assert(p->channels.n == 0 && p->patterns.n == 0);
-    hashtable_release(&p->channels);
-    hashtable_release(&p->patterns);
+    sweep(p);
+    assert(!pubsub_listens(p));
+    for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
+        hashtable_release(&p->topics[kind]);
     pattern_index_release(&p->pattern_index);
     *p = (struct pubsub){0};
 }
@@ -247,7 +243,7 @@ void pubsub_release(struct pubsub *p)
 
 bool pubsub_listens(const struct pubsub *p)
 {
-    return p->channels.n > 0 || p->patterns.n > 0;
+    return p->topics[TOPIC_CHANNEL].n + p->topics[TOPIC_PATTERN].n + p->topics[TOPIC_SHARD].n > 0;
 }
 
 static uint32_t listeners_of(const struct topic *x)
@@ -255,9 +251,9 @@ static uint32_t listeners_of(const struct topic *x)
     return x == NULL ? 0 : x->n;
 }
 
-uint32_t pubsub_n_listeners(const struct pubsub *p, bool pattern, struct bytes name)
+uint32_t pubsub_n_listeners(const struct pubsub *p, enum topic_kind kind, struct bytes name)
 {
-    return listeners_of(find(pattern ? &p->patterns : &p->channels, name));
+    return listeners_of(find(&p->topics[kind], name));
 }
 
 static void count_listeners(void *ctx, const struct pattern_link *pattern)
@@ -265,23 +261,23 @@ static void count_listeners(void *ctx, const struct pattern_link *pattern)
     *(uint32_t *)ctx += ((const struct topic *)pattern)->n;
 }
 
-uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel)
+uint32_t pubsub_receivers(const struct pubsub *p, enum topic_kind kind, struct bytes channel)
 {
-    uint32_t n = pubsub_n_listeners(p, false, channel);
-    pattern_index_match(&p->pattern_index, channel, count_listeners, &n);
+    uint32_t n = pubsub_n_listeners(p, kind, channel);
+    if (kind == TOPIC_CHANNEL)
+        pattern_index_match(&p->pattern_index, channel, count_listeners, &n);
     return n;
 }
 
 void pubsub_each_topic(const struct pubsub *p, bool only_announced,
-                       void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n), void *ctx)
+                       void (*each)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n), void *ctx)
 {
-    const struct hashtable *const both[] = {&p->channels, &p->patterns};
-    for (size_t k = 0; k < 2; k++)
-        for (size_t i = 0; i < both[k]->cap; i++)
-            for (struct hashtable_link *x = both[k]->list[i]; x != NULL; x = x->next) {
+    for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
+        for (size_t i = 0; i < p->topics[kind].cap; i++)
+            for (struct hashtable_link *x = p->topics[kind].list[i]; x != NULL; x = x->next) {
                 pulse_add(PULSE_LOOKUP);
                 if (topic_of(x)->n > 0 && (topic_of(x)->is_announced || !only_announced))
-                    each(ctx, k == 1, name_of(topic_of(x)), topic_of(x)->n);
+                    each(ctx, topic_of(x)->kind, name_of(topic_of(x)), topic_of(x)->n);
             }
 }
 
@@ -296,11 +292,10 @@ static bool was_said_before(const struct pubsub *p, const struct subscription *s
 /* A listener that is cut off meanwhile takes only subscriptions of its own out of the list. */
 static void tell(const struct pubsub *p, const struct topic *x, struct bytes channel, struct bytes message)
 {
-    const struct bytes pattern = name_of(x);
     for (const struct subscription *s = x->first, *next; s != NULL; s = next) {
         next = s->next_of_topic;
         if (!was_said_before(p, s))
-            p->conns->message(s->conn, x->pattern ? &pattern : NULL, channel, message);
+            p->conns->message(s->conn, x->kind, name_of(x), channel, message);
     }
 }
 
@@ -315,17 +310,17 @@ static void deliver_by_pattern(void *ctx, const struct pattern_link *pattern)
     tell(d->p, (const struct topic *)pattern, d->channel, d->message);
 }
 
-void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message)
+void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel, struct bytes message)
 {
-    const struct topic *topic = find(&p->channels, channel);
+    const struct topic *topic = find(&p->topics[kind], channel);
     p->is_telling = true;
     if (topic != NULL)
         tell(p, topic, channel, message);
-    pattern_index_match(&p->pattern_index, channel, deliver_by_pattern, &(struct delivery){p, channel, message});
+    if (kind == TOPIC_CHANNEL)
+        pattern_index_match(&p->pattern_index, channel, deliver_by_pattern, &(struct delivery){p, channel, message});
     p->is_telling = false;
     if (p->has_empty) {
-        sweep(p, &p->channels);
-        sweep(p, &p->patterns);
+        sweep(p);
         p->has_empty = false;
     }
 }
@@ -340,14 +335,14 @@ static void tell_about(struct pubsub *p, const char *kind, unsigned database, st
     memcpy(channel, prefix, prefix_len);
     if (about.len > 0)
         memcpy(channel + prefix_len, about.base, about.len);
-    pubsub_message(p, (struct bytes){.base = channel, .len = prefix_len + about.len}, what);
+    pubsub_message(p, TOPIC_CHANNEL, (struct bytes){.base = channel, .len = prefix_len + about.len}, what);
     free(channel);
 }
 
 void pubsub_change(struct pubsub *p, const struct feed_item *item)
 {
     const struct bytes event = {.base = (const uint8_t *)item->event, .len = strlen(item->event)};
-    if (p->n_key_channels == 0 && p->patterns.n == 0)
+    if (p->n_key_channels == 0 && p->topics[TOPIC_PATTERN].n == 0)
         return;
     tell_about(p, KEYSPACE, item->database, item->key, event);
     tell_about(p, KEYEVENT, item->database, event, item->key);

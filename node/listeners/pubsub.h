@@ -19,11 +19,11 @@ struct log_place {
 
 struct pubsub {
     const struct conn_calls *conns;
-    struct hashtable channels, patterns; /* By name. */
+    struct hashtable topics[TOPIC_KINDS]; /* By name. */
     struct pattern_index pattern_index;
     struct log_place at; /* Of the entry whose messages are told; 0: they are of the node itself. */
     /* So many listen to this announced name now; NULL: nobody wants to know. */
-    void (*changed)(void *ctx, bool pattern, struct bytes name, uint32_t n);
+    void (*changed)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n);
     void *ctx;
     size_t announced_bytes;
     size_t n_key_channels;      /* Channels that may name keyspace notifications. */
@@ -32,32 +32,33 @@ struct pubsub {
 
 /* A connection's side; zero-initialise. */
 struct subscriptions {
-    struct subscription *channels, *patterns;
-    size_t n_channels, n_patterns;
+    struct subscription *first[TOPIC_KINDS];
+    size_t n[TOPIC_KINDS];
 };
 
 static inline bool pubsub_is_subscribed(const struct subscriptions *of)
 {
-    return of->channels != NULL || of->patterns != NULL;
+    return of->n[TOPIC_CHANNEL] + of->n[TOPIC_PATTERN] + of->n[TOPIC_SHARD] > 0;
 }
 
 void pubsub_release(struct pubsub *p); /* No connection may be subscribed any more. */
 /* since: where this node's log ends. What stands there was said before, though it may be applied here only later, and
  * is not for the new listener. 0 (also when it was subscribed already), or -1 without memory. */
-int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, bool pattern, struct bytes name,
-                     struct log_place since);
-void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, bool pattern, struct bytes name);
+int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, enum topic_kind kind,
+                     struct bytes name, struct log_place since);
+void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, enum topic_kind kind, struct bytes name);
 /* Any name it is subscribed to, valid until it is not; false when there is none of that kind. */
-bool pubsub_any(const struct subscriptions *of, bool pattern, struct bytes *ret);
+bool pubsub_any(const struct subscriptions *of, enum topic_kind kind, struct bytes *ret);
 void pubsub_drop(struct pubsub *p, struct subscriptions *of);
 /* Does anybody listen to anything? */
 bool pubsub_listens(const struct pubsub *p);
-uint32_t pubsub_receivers(const struct pubsub *p, struct bytes channel);
+/* The subscriptions that a message to this channel or shard channel would reach. */
+uint32_t pubsub_receivers(const struct pubsub *p, enum topic_kind kind, struct bytes channel);
 /* Each channel and pattern somebody listens to. */
 void pubsub_each_topic(const struct pubsub *p, bool only_announced,
-                       void (*each)(void *ctx, bool pattern, struct bytes name, uint32_t n), void *ctx);
-uint32_t pubsub_n_listeners(const struct pubsub *p, bool pattern, struct bytes name);
-/* Hand out a message. */
-void pubsub_message(struct pubsub *p, struct bytes channel, struct bytes message);
+                       void (*each)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n), void *ctx);
+uint32_t pubsub_n_listeners(const struct pubsub *p, enum topic_kind kind, struct bytes name);
+/* Deliver a message to the subscribers of a channel or shard channel. */
+void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel, struct bytes message);
 /* The notifications of one change. */
 void pubsub_change(struct pubsub *p, const struct feed_item *item);

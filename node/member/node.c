@@ -261,7 +261,7 @@ static void tell_switch(struct node *n, const char *message)
 {
     struct bytes channel = {(const uint8_t *)FACADE_SWITCH_CHANNEL, strlen(FACADE_SWITCH_CHANNEL)};
     struct bytes text = {(const uint8_t *)message, strlen(message)};
-    pubsub_message(&n->cluster.listeners.pubsub, channel, text);
+    pubsub_message(&n->cluster.listeners.pubsub, TOPIC_CHANNEL, channel, text);
 }
 
 /* Takes note of who leads, for clients that look for the leader. */

@@ -246,9 +246,11 @@ static void put_stats(struct facts *f)
     say(f, "keyspace_misses:%" PRIu64, s->misses);
     constant(f, "evicted_clients:0");
     /** Channels that have a subscriber on this node. */
-    say(f, "pubsub_channels:%zu", node_listeners(server_node(f->server))->pubsub.channels.n);
+    say(f, "pubsub_channels:%zu", node_listeners(server_node(f->server))->pubsub.topics[TOPIC_CHANNEL].n);
     /** Patterns that have a subscriber on this node. */
-    say(f, "pubsub_patterns:%zu", node_listeners(server_node(f->server))->pubsub.patterns.n);
+    say(f, "pubsub_patterns:%zu", node_listeners(server_node(f->server))->pubsub.topics[TOPIC_PATTERN].n);
+    /** Shard channels that have a subscriber on this node. */
+    say(f, "pubsubshard_channels:%zu", node_listeners(server_node(f->server))->pubsub.topics[TOPIC_SHARD].n);
     constant(f, "latest_fork_usec:0");
     /** Error replies that this node has sent. */
     say(f, "total_error_replies:%" PRIu64, s->errors);

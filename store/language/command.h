@@ -95,7 +95,8 @@ enum command_op {
     OP_USER_DEL = 26, /* args: names; answers how many there were */
 
     /* Messages. */
-    OP_PUBLISH = 95, /* args: channel message; answers how many hear it where it is answered */
+    OP_SPUBLISH = 94, /* As OP_PUBLISH, to a shard channel. Feature level 3 */
+    OP_PUBLISH = 95,  /* args: channel message; answers how many hear it where it is answered */
 
     /* Reads. */
     OP_GET = 128,       /* args: key */

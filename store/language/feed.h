@@ -26,6 +26,7 @@ struct feed_item {
     bool quiet;        /* CHANGE: separate items notify the subscribers. */
     uint8_t type;      /* VALUE: enum value_type. */
     bool is_too_large; /* VALUE: the message is left out. */
+    bool is_shard;     /* MESSAGE: it is for a shard channel. */
     uint64_t revision;
     const char *event; /* CHANGE, TOLD; lives for ever. */
     struct bytes key, message;
@@ -38,7 +39,7 @@ struct feed {
     bool wants_values; /* Only then are there items of FEED_VALUE. */
     bool failed;       /* Memory ran out: some of it is missing. */
     /* How many would hear a message here now; NULL: nobody does. */
-    uint32_t (*receivers)(void *ctx, struct bytes channel);
+    uint32_t (*receivers)(void *ctx, struct bytes channel, bool is_shard);
     void *ctx;
 };
 

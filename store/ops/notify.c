@@ -138,10 +138,13 @@ void notify_cleared(struct family *f, bool all)
 /* How many hear it is no part of the state: where the answer could become one, inside ONCE or a script, it is 0. */
 void notify_publish(struct family *f, const struct command *c)
 {
-    const struct feed_item item = {
-        .kind = FEED_MESSAGE, .revision = *f->revision, .key = c->args[0], .message = c->args[1]};
+    const struct feed_item item = {.kind = FEED_MESSAGE,
+                                   .is_shard = c->op == OP_SPUBLISH,
+                                   .revision = *f->revision,
+                                   .key = c->args[0],
+                                   .message = c->args[1]};
     bool counts = f->feed != NULL && f->feed->receivers != NULL && f->depth == 0;
     if (f->feed != NULL)
         feed_put(f->feed, &item);
-    outcome_int(f->out, counts ? f->feed->receivers(f->feed->ctx, c->args[0]) : 0);
+    outcome_int(f->out, counts ? f->feed->receivers(f->feed->ctx, c->args[0], item.is_shard) : 0);
 }

@@ -144,6 +144,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
 
     /* Messages and waiting. */
     [OP_PUBLISH] = {notify_publish, 2, 2, 0, ANY_KIND, 0},
+    [OP_SPUBLISH] = {notify_publish, 2, 2, 0, ANY_KIND, 0},
     [OP_AWAIT] = {await_look, 1, 2, 3, ANY_KIND, TRAIT_READS},
 
     /* Lists. */

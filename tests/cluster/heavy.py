@@ -344,6 +344,8 @@ def cases(size, session, token):
     yield from ((name, [("PSUBSCRIBE", *many[:1000]), ("PUNSUBSCRIBE",)]) for name in ("psubscribe", "punsubscribe"))
     yield "publish", [("HELLO", 3), ("PSUBSCRIBE", *(slow_glob + str(i) for i in range(10))), ("PUBLISH", long_key, 1), ("RESET",)]
     yield "pubsub", [("HELLO", 3), ("SUBSCRIBE", long_key), ("PUBSUB", "CHANNELS", slow_glob), ("RESET",)]
+    yield from (one("SPUBLISH", long_key, big), one("PUBSUB", "SHARDNUMSUB", *many))
+    yield from ((name, [("SSUBSCRIBE", *many[:1000]), ("SUNSUBSCRIBE",)]) for name in ("ssubscribe", "sunsubscribe"))
     yield "history", [("HISTORY", "nothing", "FROM", 0)] * 1000
 
     yield from (one("ECHO", big), one("PING", big), one("SCRUB", "START"), one("BACKUP", "START"), one("BGSAVE"), one("SAVE"))

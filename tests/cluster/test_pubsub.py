@@ -2,6 +2,7 @@
 import signal
 
 from cluster import Cluster, expect, wait_for
+from logins import new_user, says, set_user
 from wire import Wire
 
 
@@ -34,3 +35,33 @@ def test_all_nodes_count_together():
             wait_for(lambda: counts(c, "news") == [2, 2, 2], 10, "they come to a node that was restarted")
         for ear in ears:
             ear.close()
+
+
+def test_shard_channels_are_a_namespace_across_nodes():
+    with Cluster(3) as c:
+        a, b, other = c.nodes
+        with a.wire() as plain, new_user(c, b, "ann", "&orders* +@pubsub") as shard:
+            plain.call("SUBSCRIBE", "orders")
+            plain.call("PSUBSCRIBE", "*")
+            says(shard, "SSUBSCRIBE orders wages", "NOPERM")
+            says(shard, "SPUBLISH wages 1", "NOPERM")
+            got = shard.pipeline([("SUBSCRIBE", "orders:all"), ("SSUBSCRIBE", "orders"), ("SSUBSCRIBE", "orders:eu"), ("SUNSUBSCRIBE", "orders:eu")])
+            expect(got[1:] == [[b"ssubscribe", b"orders", 1], [b"ssubscribe", b"orders:eu", 2], [b"sunsubscribe", b"orders:eu", 1]], "%s", got)
+            for node in c.nodes:
+                wait_for(lambda: node.call("PUBSUB", "SHARDCHANNELS") == [b"orders"], 10, "%s lists the shard channel" % node)
+                expect(node.call("PUBSUB", "SHARDNUMSUB", "orders", "orders:all") == [b"orders", 1, b"orders:all", 0], "counts at %s", node)
+            expect(other.call("SPUBLISH", "orders", "first") == 1, "only the shard subscriber is counted")
+            other.call("PUBLISH", "orders", "second")
+            expect(other.call("EVAL", "return redis.call('SPUBLISH', 'orders', 'third')", 0) == 0, "a script gets no count")
+            expect([shard.reply(), shard.reply()] == [[b"smessage", b"orders", text] for text in (b"first", b"third")], "shard messages")
+            expect(plain.reply() == [b"message", b"orders", b"second"], "a shard message reached a channel or a pattern")
+            set_user(c, "ann", "resetchannels")
+            other.call("SPUBLISH", "orders", "fourth")
+            expect(shard.at_eof(10), "the subscriber has lost its permission, and is still connected")
+            wait_for(lambda: other.call("PUBSUB", "SHARDCHANNELS") == [], 10, "its subscription ends with it")
+
+
+def test_shard_channels_wait_for_their_feature_level():
+    with Cluster(1, feature_level_max=2) as c, c.nodes[0].wire() as w:
+        for command in ("SPUBLISH a b", "SSUBSCRIBE a", "PUBSUB SHARDNUMSUB a", "PUBSUB SHARDCHANNELS"):
+            expect("feature level 3" in str(says(w, command, "ERR")), "%s names the level", command)

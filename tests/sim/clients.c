@@ -67,10 +67,12 @@ static void sim_conn_unref(struct conn *c)
 }
 
 /* Nobody is subscribed. */
-static void sim_conn_message(struct conn *c, const struct bytes *pattern, struct bytes channel, struct bytes message)
+static void sim_conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel,
+                             struct bytes message)
 {
     (void)c;
-    (void)pattern;
+    (void)kind;
+    (void)topic;
     (void)channel;
     (void)message;
     assert(false);

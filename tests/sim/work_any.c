@@ -65,9 +65,9 @@ static const char *const writes[] = {
     /* The rest. */
     "LIMIT $k ALGO window RATE 5 PER $t", "LIMIT $k ALGO gcra RATE 5 PER $t BURST 3",
     "BREAKER $k FAILURE FAILURES 2 WINDOW $t COOLDOWN $t", "BREAKER $k ALLOW FAILURES 2 WINDOW $t COOLDOWN $t",
-    "MOVE $k 14", "COPY $s $l DB 15", "COPY $l $h DB 14 REPLACE", "PUBLISH $k $v", "LOCK ACQUIRE $c $S TTL $t",
-    "LOCK ACQUIRE $c $S SHARED WAIT $t", "LOCK RELEASE $c $S", "LOCK EXTEND $c $S TOKEN $t TTL $t",
-    "LOCK ACQUIRE $c $S PERMITS 1 OF 2 WAIT $t"};
+    "MOVE $k 14", "COPY $s $l DB 15", "COPY $l $h DB 14 REPLACE", "PUBLISH $k $v", "SPUBLISH $k $v",
+    "LOCK ACQUIRE $c $S TTL $t", "LOCK ACQUIRE $c $S SHARED WAIT $t", "LOCK RELEASE $c $S",
+    "LOCK EXTEND $c $S TOKEN $t TTL $t", "LOCK ACQUIRE $c $S PERMITS 1 OF 2 WAIT $t"};
 static const char *const seldom[] = {"FLUSHALL",
                                      "FLUSHDB",
                                      "SWAPDB $d 14",
