@@ -144,6 +144,10 @@ bool conn_waits(struct conn *c);
 /* output.c */
 /* The reply that began at mark is complete. */
 void conn_seal(struct conn *c, size_t mark);
+/* Instead of conn_seal(), for a request that was answered with push messages. */
+void conn_seal_pushes(struct conn *c);
+/* Call after adding a message to `out` between replies. It may close the connection. */
+void conn_pushed(struct conn *c);
 /* Send what there is. */
 void conn_write_out(struct conn *c);
 /* For conn_calls. */

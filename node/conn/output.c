@@ -56,6 +56,22 @@ void conn_seal(struct conn *c, size_t mark)
     bound_output(c);
 }
 
+void conn_pushed(struct conn *c)
+{
+    server_mark_dirty(c->server, c);
+    if (c->out.failed)
+        conn_cut_off(c, "out of memory for the output buffer");
+    else
+        bound_output(c);
+}
+
+void conn_seal_pushes(struct conn *c)
+{
+    if (c->facts.reply_mode == CONN_REPLY_SKIP)
+        c->facts.reply_mode = CONN_REPLY_ON;
+    conn_pushed(c);
+}
+
 void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel, struct bytes message)
 {
     static const char *const types[TOPIC_KINDS] = {"message", "pmessage", "smessage"};
@@ -74,11 +90,7 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
         resp_bulk(&c->out, topic.base, topic.len);
     resp_bulk(&c->out, channel.base, channel.len);
     resp_bulk(&c->out, message.base, message.len);
-    server_mark_dirty(c->server, c);
-    if (c->out.failed)
-        conn_cut_off(c, "out of memory for Pub/Sub messages");
-    else
-        bound_output(c);
+    conn_pushed(c);
 }
 
 /* ---- Writing ---- */

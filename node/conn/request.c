@@ -274,13 +274,23 @@ int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale)
 
 /* ---- One request ---- */
 
+/* Subscribe and unsubscribe commands are confirmed by push messages, which CLIENT REPLY does not suppress. */
+static bool replies_with_pushes(const struct command_row *row)
+{
+    return (row->flags & (ROW_PUBSUB | ROW_SUBSCRIBER)) == (ROW_PUBSUB | ROW_SUBSCRIBER);
+}
+
 static void run_local(struct conn *c, const struct command_row *row, void (*run)(struct call *call))
 {
     struct call call = call_of(c, row);
     size_t mark = c->out.len;
     c->now_us = 0; /* It may take its time. */
     run(&call);
-    if (c->life != CONN_CLOSED)
+    if (c->life == CONN_CLOSED)
+        return;
+    if (run == row->run && replies_with_pushes(row))
+        conn_seal_pushes(c);
+    else
         conn_seal(c, mark);
 }
 

@@ -65,3 +65,13 @@ def test_shard_channels_wait_for_their_feature_level():
     with Cluster(1, feature_level_max=2) as c, c.nodes[0].wire() as w:
         for command in ("SPUBLISH a b", "SSUBSCRIBE a", "PUBSUB SHARDNUMSUB a", "PUBSUB SHARDCHANNELS"):
             expect("feature level 3" in str(says(w, command, "ERR")), "%s names the level", command)
+
+
+def test_confirmations_pass_client_reply():
+    with Cluster(1) as c:
+        for mode, after in (("OFF", []), ("SKIP", [[b"pong", b""]])):
+            with c.nodes[0].wire() as w:
+                for command in (("CLIENT", "REPLY", mode), ("SUBSCRIBE", "a"), ("PING",), ("UNSUBSCRIBE",)):
+                    w.send(*command)
+                want = [[b"subscribe", b"a", 1], *after, [b"unsubscribe", b"a", 0]]
+                expect([w.reply() for _ in want] == want, "after CLIENT REPLY %s", mode)
