@@ -12,9 +12,11 @@
 
 /* ---- SAVE ---- */
 
+/* Like Redis, a node that has never saved reports its startup. redis-py would turn 0 into None. */
 static void run_lastsave(struct call *call)
 {
-    resp_int(call->out, node_saver(call->node)->saved_s);
+    int64_t saved_s = node_saver(call->node)->saved_s;
+    resp_int(call->out, saved_s != 0 ? saved_s : server_started_wall_s(call->server));
 }
 
 static bool begin_save(struct call *call)

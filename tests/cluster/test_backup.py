@@ -42,7 +42,8 @@ def test_save_saves():
     with Cluster(1) as c:
         node = c.nodes[0]
         path = os.path.join(node.dir, node.call("CONFIG", "GET", "dbfilename")[1].decode())
-        expect(node.call("LASTSAVE") == 0, "nothing was saved yet")
+        expect(node.info("persistence")["rdb_last_save_time"] == "0", "nothing was saved yet")
+        expect(0 <= int(node.call("TIME")[0]) - node.call("LASTSAVE") < 600, "until then LASTSAVE is the time of the startup")
         node.call("INCR", "counter")
         expect(node.call("SAVE", timeout=60) == "OK" and counter_in(path) == 1, "SAVE")
         with node.wire() as w:
