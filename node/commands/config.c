@@ -20,7 +20,6 @@ enum parameter_source {
     FROM_PORT,
     FROM_BIND,
     FROM_MEMORY, /* Always this, and what is given must be a memory value. */
-    FROM_EVENTS, /* Always these letters, in any order. */
 };
 
 struct parameter {
@@ -51,7 +50,7 @@ static const struct parameter parameters[] = {
     {"maxmemory-policy", FROM_FIXED, "noeviction"},
     {"maxmemory-samples", FROM_FIXED, "5"},
     {"min-replicas-to-write", FROM_FIXED, "0"},
-    {"notify-keyspace-events", FROM_EVENTS, "AKE"},
+    {"notify-keyspace-events", FROM_SETTING, "notify_keyspace_events"},
     {"port", FROM_PORT, NULL},
     {"proto-max-bulk-len", FROM_SETTING, "max_value_bytes"},
     {"protected-mode", FROM_FIXED, "no"},
@@ -92,7 +91,6 @@ static void parameter_value(struct server *s, const struct parameter *p, char *t
     switch (p->source) {
     case FROM_FIXED:
     case FROM_MEMORY:
-    case FROM_EVENTS:
         snprintf(text, cap, "%s", p->value);
         return;
     case FROM_SETTING:
@@ -168,14 +166,6 @@ static bool is_value(const struct config *config, const struct config_setting *s
     return strcmp(now, text) == 0 || (config_bytes_from_text(now, &a) && config_bytes_from_text(text, &b) && a == b);
 }
 
-/* All events are told always: so are those that somebody asks for, unless they are of a kind that Redis alone has. Who
- * asks for none hears none that he does not subscribe to. */
-static bool has_events(const char *letters)
-{
-    return letters[strspn(letters, "AKEg$lshzxetd")] == '\0' &&
-           (letters[0] == '\0' || strchr(letters, 'K') != NULL || strchr(letters, 'E') != NULL);
-}
-
 /* A setting of ours into the changed copy. False: the reason is in why. */
 static bool change_setting(struct config *changed, const struct config_setting *setting, const char *value,
                            char why[CONFIG_ERROR_MAX])
@@ -216,8 +206,7 @@ static bool change_parameter(struct call *call, struct config *changed, const st
         snprintf(why, CONFIG_ERROR_MAX, "argument must be a memory value");
         return false;
     }
-    if (strcasecmp(now, value) == 0 || (p->source == FROM_MEMORY && bytes == 0) ||
-        (p->source == FROM_EVENTS && has_events(value)))
+    if (strcasecmp(now, value) == 0 || (p->source == FROM_MEMORY && bytes == 0))
         return true;
     if (p->source == FROM_SETTING)
         return change_setting(changed, setting_named(p->value), value, why);

@@ -13,6 +13,7 @@
 #include "node/conn/slow.h"
 #include "node/dispatch/rules.h"
 #include "node/dispatch/table.h"
+#include "node/listeners/listeners.h"
 #include "node/logging/exit.h"
 #include "node/logging/log.h"
 #include "node/member/node.h"
@@ -184,6 +185,7 @@ void server_apply_limits(struct server *s)
         .request_bytes_max = request,
     };
     slow_set(&s->slow, config->slowlog_log_slower_than, config->slowlog_max_len, config->latency_monitor_threshold);
+    snprintf(node_listeners(s->node)->pubsub.key_events, KEY_EVENTS_LETTERS_MAX, "%s", config->notify_keyspace_events);
     s->password_hash[0] = '\0';
     if (config->requirepass[0] != '\0' && !password_hash(bytes_of_text(config->requirepass), s->password_hash))
         s->password_hash[0] = '?'; /* Nobody's. */

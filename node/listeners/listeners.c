@@ -17,9 +17,10 @@ static void audience_changed(void *ctx, enum topic_kind kind, struct bytes name,
 
 void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns)
 {
-    *l = (struct listeners){.store = store,
-                            .feed = {.receivers = receivers, .ctx = l},
-                            .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l}};
+    *l = (struct listeners){
+        .store = store,
+        .feed = {.receivers = receivers, .ctx = l},
+        .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l, .key_events = KEY_EVENTS_ALL}};
     key_waiters_init(&l->key_waiters, store, conns);
 }
 

@@ -344,6 +344,10 @@ void pubsub_change(struct pubsub *p, const struct feed_item *item)
     const struct bytes event = {.base = (const uint8_t *)item->event, .len = strlen(item->event)};
     if (p->n_key_channels == 0 && p->topics[TOPIC_PATTERN].n == 0)
         return;
-    tell_about(p, KEYSPACE, item->database, item->key, event);
-    tell_about(p, KEYEVENT, item->database, event, item->key);
+    if (!key_events_select(p->key_events, item->event))
+        return;
+    if (strchr(p->key_events, 'K') != NULL)
+        tell_about(p, KEYSPACE, item->database, item->key, event);
+    if (strchr(p->key_events, 'E') != NULL)
+        tell_about(p, KEYEVENT, item->database, event, item->key);
 }

@@ -3,6 +3,7 @@
 #pragma once
 #include "node/listeners/conn_calls.h"
 #include "node/listeners/hashtable.h"
+#include "node/listeners/key_events.h"
 #include "node/listeners/pattern_index.h"
 #include "store/language/feed.h"
 #include <stddef.h>
@@ -25,6 +26,7 @@ struct pubsub {
     /* So many listen to this announced name now; NULL: nobody wants to know. */
     void (*changed)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n);
     void *ctx;
+    char key_events[KEY_EVENTS_LETTERS_MAX]; /* The keyspace notifications to send. */
     size_t announced_bytes;
     size_t n_key_channels;      /* Channels that may name keyspace notifications. */
     bool is_telling, has_empty; /* Topics without listeners stay until the telling is over. */

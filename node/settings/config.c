@@ -202,6 +202,11 @@ static const struct config_setting settings[] = {
      "the other nodes appear as its replicas. Use the same value on all nodes."},
     {"sentinel_name", GROUP_REDIS, SETTING_TEXT, false, FIELD(sentinel_name), 1, 63, "mymaster",
      "The master name that Redis Sentinel clients ask for. It resolves to the leader."},
+    {"notify_keyspace_events", GROUP_REDIS, SETTING_EVENTS, true, FIELD(notify_keyspace_events), 0, 0, "AKE",
+     "The keyspace notifications that this node sends to its subscribers, in the letters of Redis. 'K' and 'E' select "
+     "the keyspace and keyevent channels. The event classes are 'g' (generic), '$' (string), 'l' (list), 's' (set), "
+     "'h' (hash), 'z' (sorted set), 't' (stream), 'x' (expired) and 'A' (all). An empty value turns notifications off. "
+     "WATCH, WAITFOR and HISTORY do not depend on this setting."},
 };
 #define SETTINGS_N (sizeof settings / sizeof *settings)
 _Static_assert(SETTINGS_N <= CONFIG_SETTINGS_MAX, "raise CONFIG_SETTINGS_MAX");

@@ -87,6 +87,7 @@ struct config {
 
     bool cluster_facade;    /* CLUSTER as in Redis Cluster: the leader has all slots */
     char sentinel_name[64]; /* mymaster */
+    char notify_keyspace_events[16];
 };
 
 #define CONFIG_ERROR_MAX 512

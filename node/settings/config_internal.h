@@ -11,6 +11,7 @@ enum setting_type {
     SETTING_PATH,
     SETTING_ADDRESS,
     SETTING_LEVEL,
+    SETTING_EVENTS, /* Redis's letters for keyspace notifications. */
     SETTING_MEMBERS,
     SETTING_ID,        /* uint64_t */
     SETTING_COUNT,     /* unsigned */

@@ -32,6 +32,7 @@ static const struct {
     [SETTING_ADDRESSES] = {"HOST:PORT,..."},
     [SETTING_MEMBERS] = {"ID=HOST:PORT,..."},
     [SETTING_LEVEL] = {"LEVEL"},
+    [SETTING_EVENTS] = {"LETTERS"},
     [SETTING_SWITCH] = {"[yes|no]"},
     [SETTING_ID] = {"ID", true},
     [SETTING_COUNT] = {"NUMBER", true},

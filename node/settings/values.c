@@ -241,6 +241,28 @@ static int set_text(struct config *config, const struct config_setting *setting,
     return 0;
 }
 
+#define EVENT_CLASSES "g$lshzxetd"
+
+/* The value is stored as Redis reports it: each letter once, in a fixed order, and 'A' in place of all classes. */
+static int set_events(struct config *config, const struct config_setting *setting, const char *value,
+                      char error[CONFIG_ERROR_MAX])
+{
+    char letters[sizeof EVENT_CLASSES] = "", other = value[strspn(value, "AKE" EVENT_CLASSES)];
+    size_t len = 0;
+    if (other == 'm' || other == 'n')
+        return config_fail(error, "the event class '%c' is not supported: use letters of 'AKE" EVENT_CLASSES "'",
+                           other);
+    if (other != '\0')
+        return config_fail(error, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."); /* Redis's text. */
+    for (const char *letter = EVENT_CLASSES; *letter != '\0'; letter++)
+        if (strchr(value, *letter) != NULL)
+            letters[len++] = *letter;
+    bool has_all = strchr(value, 'A') != NULL || len == strlen(EVENT_CLASSES);
+    snprintf(field(config, setting), setting->size, "%s%s%s", has_all ? "A" : letters,
+             strchr(value, 'K') != NULL ? "K" : "", strchr(value, 'E') != NULL ? "E" : "");
+    return 0;
+}
+
 static int set_switch(struct config *config, const struct config_setting *setting, const char *value,
                       char error[CONFIG_ERROR_MAX])
 {
@@ -298,6 +320,8 @@ int config_set(struct config *config, const struct config_setting *setting, cons
     case SETTING_ADDRESSES:
     case SETTING_LEVEL:
         return set_text(config, setting, value, error);
+    case SETTING_EVENTS:
+        return set_events(config, setting, value, error);
     case SETTING_SWITCH:
         return set_switch(config, setting, value, error);
     default:
@@ -358,6 +382,7 @@ int config_format(const struct config *config, const struct config_setting *sett
     case SETTING_ADDRESS:
     case SETTING_ADDRESSES:
     case SETTING_LEVEL:
+    case SETTING_EVENTS:
         return snprintf(text, cap, "%s", (const char *)config + setting->offset);
     case SETTING_SWITCH:
         return snprintf(text, cap, "%s", *(const bool *)((const char *)config + setting->offset) ? "yes" : "no");

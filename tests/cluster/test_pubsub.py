@@ -3,7 +3,7 @@ import signal
 
 from cluster import Cluster, expect, wait_for
 from logins import new_user, says, set_user
-from wire import Wire
+from wire import ReplyError, Wire
 
 
 def counts(c, channel):
@@ -75,3 +75,53 @@ def test_confirmations_pass_client_reply():
                     w.send(*command)
                 want = [[b"subscribe", b"a", 1], *after, [b"unsubscribe", b"a", 0]]
                 expect([w.reply() for _ in want] == want, "after CLIENT REPLY %s", mode)
+
+
+def notifications(node, letters, commands):
+    """The channels on which the node reports the commands while its filter is `letters`."""
+    with node.wire() as ear, node.wire() as w:
+        w.call("FLUSHALL")
+        w.call("CONFIG", "SET", "notify-keyspace-events", letters)
+        ear.call("PSUBSCRIBE", "*")
+        for command in commands:
+            w.call(*command.split())
+        w.call("PUBLISH", "end", "")
+        return [channel.decode() for channel in iter(lambda: ear.reply()[2], b"end")]
+
+
+# Each class, with commands and the events of that class that they cause.
+CLASSES = {
+    "$": (["SET s 1", "APPEND s 1", "INCR s", "SETRANGE s 0 1"], "set append incrby setrange"),
+    "l": (["RPUSH l a b", "LSET l 0 c", "RPOP l"], "rpush lset rpop"),
+    "h": (["HSET h a 1", "HINCRBY h a 1"], "hset hincrby"),
+    "g": (["EXPIRE s 100", "PERSIST s", "RENAME s t", "COPY t u", "DEL t", "SET x 1 PXAT 1"], "expire persist rename_from rename_to copy_to del expire"),
+    "x": ([], "expired"),
+}
+
+
+def test_notify_keyspace_events_filters_by_class():
+    commands = [command for own, _ in CLASSES.values() for command in own]
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        expect(node.call("CONFIG", "GET", "notify-keyspace-events")[1] == b"AKE", "the default")
+        for letter, (_, events) in CLASSES.items():
+            got = [channel.removeprefix("__keyevent@0__:") for channel in notifications(node, "E" + letter, commands)]
+            expect(got == (events + " set" * (letter == "$")).split(), "class %s: %s", letter, got)
+        expect(notifications(node, "KA", ["SET k 1"]) == ["__keyspace@0__:k"], "only the keyspace channel")
+        expect(notifications(node, "A", commands) == [] and notifications(node, "", commands) == [], "no channel is selected")
+        for given, shown in (("Ex", b"xE"), ("EKg$lshzxetd", b"AKE"), ("", b"")):
+            node.call("CONFIG", "SET", "notify-keyspace-events", given)
+            expect(node.call("CONFIG", "GET", "notify-keyspace-events")[1] == shown, "%r is reported as in Redis", given)
+
+
+def test_notify_keyspace_events_does_not_affect_watching():
+    with Cluster(1, notify_keyspace_events="Ex") as c, c.nodes[0].wire() as waits, c.nodes[0].wire() as w:
+        node = c.nodes[0]
+        revision = node.info()["revision"]
+        w.call("WATCH", "k")
+        waits.send("WAITFOR", "k", "EQ", "1")
+        wait_for(lambda: b"flags=b" in node.call("CLIENT", "LIST"), 10, "the client waits")
+        node.call("SET", "k", "1")
+        expect(not isinstance(waits.reply(), (ReplyError, type(None))), "WAITFOR")
+        expect(w.pipeline([("MULTI",), ("GET", "k"), ("EXEC",)])[2] is None, "WATCH")
+        expect("b'set'" in str(w.call("HISTORY", "k", "FROM", revision)), "HISTORY")
