@@ -2,6 +2,7 @@
  * unanswered, so a change (of protocol, of name, of mode) takes effect between two requests. */
 #include "node/commands/commands_internal.h"
 #include "node/conn/login.h"
+#include "node/conn/monitors.h"
 #include "node/conn/refused_state.h"
 #include "node/conn/tx.h"
 #include "node/listeners/listeners.h"
@@ -63,6 +64,7 @@ static void run_reset(struct call *call)
     facts->deadline_ms = 0;
     facts->name[0] = '\0';
     login_reset(call->conn);
+    monitors_remove(call->conn);
     tx_reset(call->tx);
     pubsub_drop(&node_listeners(call->node)->pubsub, conn_subscriptions(call->conn));
     resp_simple(call->out, "RESET");

@@ -1,6 +1,7 @@
-/* server.c - the process: SHUTDOWN, AUDIT, DEBUG, LOLWUT. All are local. */
+/* server.c - the process: SHUTDOWN, AUDIT, MONITOR, DEBUG, LOLWUT. All are local. */
 #include "node/commands/commands_internal.h"
 #include "node/conn/conn.h"
+#include "node/conn/monitors.h"
 #include "node/member/node.h"
 #include "node/monitor/info.h"
 #include <fcntl.h>
@@ -39,6 +40,14 @@ static void run_audit(struct call *call)
     resp_ok(call->out);
 }
 
+static void run_monitor(struct call *call)
+{
+    if (monitors_add(call->conn))
+        resp_ok(call->out);
+    else
+        resp_errorf(call->out, REPLY_MONITORS_FULL, MONITORS_MAX);
+}
+
 static void run_debug(struct call *call)
 {
     resp_error(call->out, REPLY_DEBUG);
@@ -62,6 +71,8 @@ const struct command_row server_commands[] = {
      "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]"},
     {"audit", -2, ADMIN | ANYTIME | ROW_AUDITED, NO_KEYS, LOCAL(run_audit), "server", "7.2.0", "O(1)",
      "Write a note to this node's audit log", "word..."},
+    {"monitor", 1, ADMIN | ANYTIME | ROW_NO_MULTI | ROW_AUDITED, NO_KEYS, LOCAL(run_monitor), "server", "1.0.0", "O(1)",
+     "Stream the commands that the clients of this node send", .level = LEVEL_THIRD},
     {"debug", -2, ADMIN | ANYTIME, NO_KEYS, LOCAL(run_debug), "server", "1.0.0", "O(1)",
      "Not supported: always returns an error", "subcommand [argument...]"},
     {"lolwut", -1, READ | FAST, NO_KEYS, LOCAL(run_lolwut), "server", "5.0.0", "O(1)",

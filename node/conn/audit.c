@@ -16,18 +16,10 @@
 
 static uint64_t denials_this_second;
 
-/* What stands in its frames, if it has any. NULL: no command. */
-static const struct command_row *innermost(const struct command_row *row, const struct bytes *args, size_t n)
-{
-    for (size_t at = 0; row != NULL && (row->flags & ROW_FRAMED) != 0; row = commands_match(args + at, n - at))
-        at += command_row_frame_words(row, args + at, n - at);
-    return row;
-}
-
 bool audit_wants(struct conn *c, const struct command_row *row)
 {
     c->audit.in_transaction &= c->tx.queueing;
-    row = innermost(row, c->parser.args, c->parser.n_args);
+    row = command_row_innermost(row, c->parser.args, c->parser.n_args, &(size_t){0});
     return row != NULL && (row->flags & (ROW_AUDITED | (c->audit.in_transaction ? ROW_TX_NOW : 0))) != 0;
 }
 
@@ -94,7 +86,7 @@ void audit_request(struct conn *c, const struct command_row *row, bool is_doubtf
     struct node_status status;
     if (c->audit.awaits_answer)
         return; /* It was held back, and comes again. */
-    row = innermost(row, c->parser.args, c->parser.n_args);
+    row = command_row_innermost(row, c->parser.args, c->parser.n_args, &(size_t){0});
     c->audit = (struct audit){.awaits_answer = strcmp(row->name, "audit") != 0,
                               .is_secret = (row->flags & ROW_SECRET) != 0,
                               .in_transaction = c->tx.queueing};

@@ -22,6 +22,7 @@
  * protocol error) is closed only when everything it asked for has been answered: a client that sees a closed
  * connection may send its commands again elsewhere. */
 #include "node/conn/conn_internal.h"
+#include "node/conn/monitors.h"
 #include "node/dispatch/reply.h"
 #include "node/listeners/listeners.h"
 #include "node/logging/log.h"
@@ -128,8 +129,8 @@ int conn_describe(struct conn *c, char *line, size_t cap)
     char flags[8];
     pulse_add(PULSE_CONNECTION + cap / WORK_BYTES_A_UNIT);
     const struct subscriptions *subs = conn_subscriptions(c);
-    snprintf(flags, sizeof flags, "%s%s%s%s", pubsub_is_subscribed(subs) ? "P" : "", conn_is_waiting(c) ? "b" : "",
-             f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");
+    snprintf(flags, sizeof flags, "%s%s%s%s%s", f->is_monitor ? "O" : "", pubsub_is_subscribed(subs) ? "P" : "",
+             conn_is_waiting(c) ? "b" : "", f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");
     size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = conn_input_bytes(c),
            in_cap = conn_input_cap(c);
     return snprintf(
@@ -193,6 +194,7 @@ void conn_close_because(struct conn *c, const char *why)
     if (c->is_blocked)
         requests_gone(c->requests, c);
     pubsub_drop(&node_listeners(c->node)->pubsub, &c->subscriptions);
+    monitors_remove(c);
     server_remove_conn(c->server, c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
 }
@@ -428,7 +430,7 @@ void conn_cron(struct conn *c, uint64_t now_ms)
     login_enforce(c); /* login_watch() skips a connection that is delayed. */
     if (c->life == CONN_CLOSED)
         return;
-    if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting &&
+    if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting && !c->facts.is_monitor &&
         !pubsub_is_subscribed(&c->subscriptions)) {
         log_info("client %s disconnected: idle for more than %u s (client_idle_s)", c->facts.address, limit_s);
         conn_close_because(c, "idle timeout");

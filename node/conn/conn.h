@@ -49,6 +49,7 @@ struct conn_facts {
     bool readonly; /* READONLY: reads from this node's own state. */
     unsigned database;
     bool no_evict, no_touch, capa_redirect;
+    bool is_monitor; /* Set by monitors.h. */
     enum conn_reply_mode reply_mode;
     unsigned deadline_ms;         /* CLIENT DEADLINE; 0: the setting. */
     uint64_t created_ms, last_ms; /* loop clock */

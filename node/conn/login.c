@@ -212,6 +212,14 @@ bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name)
     return user_may_all(&u) || rights_judge(u.rights, commands_match(args, 2), args, 2).reason == DENIED_NOTHING;
 }
 
+bool login_may_monitor(struct conn *c, struct user *ret)
+{
+    const struct bytes name = bytes_of_text("monitor");
+    if (!find(c, ret) || !opens(c->server, &c->login, ret))
+        return false;
+    return user_may_all(ret) || rights_judge(ret->rights, commands_match(&name, 1), &name, 1).reason == DENIED_NOTHING;
+}
+
 static bool begins_with(struct bytes text, const char *prefix)
 {
     return text.len >= strlen(prefix) && memcmp(text.base, prefix, strlen(prefix)) == 0;

@@ -37,6 +37,8 @@ void login_changes_users(struct conn *c, const struct encoding *e);
 void login_answered(struct conn *c, bool is_done);
 /* May it still hear this channel, or pattern? */
 bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name);
+/* Is it still logged in as a user who may run MONITOR? If so, *ret is that user. */
+bool login_may_monitor(struct conn *c, struct user *ret);
 /* False for a keyspace notification about a key that the user may not read. */
 bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
 bool login_reads_all_keys(struct conn *c);

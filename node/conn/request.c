@@ -1,6 +1,7 @@
 /* request.c - one request, from its words to its answer: run here, sent to the cluster, or held back behind those
  * that are unanswered; and what is counted and timed of it. */
 #include "node/conn/conn_internal.h"
+#include "node/conn/monitors.h"
 #include "node/conn/slow.h"
 #include "node/conn/tx_run.h"
 #include "node/dispatch/reply.h"
@@ -456,8 +457,10 @@ bool conn_run_request(struct conn *c)
         refuse(c, e.error);
     } else if (is_queued(c, row, prepared)) {
         run_local(c, row, tx_run_queue);
-    } else if (prepared == PREPARED_LOCAL) {
-        run_local(c, row, row->run);
+    } else {
+        if (prepared == PREPARED_LOCAL)
+            run_local(c, row, row->run);
+        monitors_report(c, c->facts.database, row, c->parser.args, c->parser.n_args);
     }
     return true;
 }

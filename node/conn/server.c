@@ -10,6 +10,7 @@
 #include "node/conn/conn.h"
 #include "node/conn/denials.h"
 #include "node/conn/login.h"
+#include "node/conn/monitors.h"
 #include "node/conn/slow.h"
 #include "node/dispatch/rules.h"
 #include "node/dispatch/table.h"
@@ -67,6 +68,7 @@ struct server {
     size_t n_words;
     struct slow slow;
     struct denials denials;
+    struct monitors monitors;
     struct login_watch logins;
     char password_hash[USER_HASH_CHARS + 1];
     bool is_reachable; /* From other machines. */
@@ -201,6 +203,11 @@ const char *server_password_hash(const struct server *s)
 struct denials *server_denials(struct server *s)
 {
     return &s->denials;
+}
+
+struct monitors *server_monitors(struct server *s)
+{
+    return &s->monitors;
 }
 
 bool server_is_unprotected(struct server *s)

@@ -125,6 +125,7 @@ void server_apply_limits(struct server *s);
 struct slow;
 struct slow *server_slow(struct server *s);
 struct denials *server_denials(struct server *s);
+struct monitors *server_monitors(struct server *s);
 /* Of the setting requirepass; "": there is none. */
 const char *server_password_hash(const struct server *s);
 void server_count_error(struct server *s, const char *reply, size_t len);

@@ -6,6 +6,7 @@
  * A transaction of reads only needs no log entry; one of local commands without watched keys needs no cluster. */
 #include "node/conn/tx_run.h"
 #include "node/conn/login.h"
+#include "node/conn/monitors.h"
 #include "node/conn/refused_state.h"
 #include "node/conn/tx.h"
 #include "node/dispatch/reply.h"
@@ -160,6 +161,8 @@ static bool encode_all(struct call *call, bool *ret_writes)
                 return false;
             break;
         }
+        if (c->kind != TX_REFUSED)
+            monitors_report(call->conn, database, c->row, c->args, c->n);
     }
     return true;
 }

@@ -92,6 +92,7 @@
 #define REPLY_CLIENT_INVALID_ID "ERR Invalid client ID"
 #define REPLY_CLIENT_TYPE "ERR Unknown client type '%.*s'"
 #define REPLY_CLIENT_USER "ERR No such user '%.*s'"
+#define REPLY_MONITORS_FULL "ERR too many MONITOR connections on this node (limit: %d): close one first"
 #define REPLY_CLIENT_SETINFO "ERR Unrecognized option '%.*s'"
 #define REPLY_UNBLOCK_REASON "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
 #define REPLY_PAUSE_MODE "ERR CLIENT PAUSE mode must be WRITE or ALL"

@@ -301,3 +301,22 @@ struct denial rights_judge_script(struct bytes rights, const struct command_row 
 {
     return judge(rights, row, args, n, level >= LEVEL_THIRD);
 }
+
+/* The request is judged as if the user could run every command, and write exactly the keys that the user may read. */
+bool rights_may_observe(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    static const char all_commands[] = "+@all";
+    uint8_t derived[USER_BYTES_MAX + sizeof all_commands];
+    size_t len = 0;
+    for (struct bytes word; user_next_word(&rights, &word);) {
+        if (bytes_begin(word, "%R~"))
+            word = bytes_at(word.base + 2, word.len - 2);
+        if (word.base[0] != '~' && word.base[0] != '&')
+            continue;
+        memcpy(derived + len, word.base, word.len);
+        len += word.len;
+        derived[len++] = ' ';
+    }
+    memcpy(derived + len, all_commands, sizeof all_commands);
+    return rights_judge(bytes_at(derived, len + strlen(all_commands)), row, args, n).reason == DENIED_NOTHING;
+}

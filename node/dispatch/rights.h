@@ -25,3 +25,5 @@ struct denial rights_judge(struct bytes rights, const struct command_row *row, c
 /* The same inside a script, where the result must be that of the versions at this feature level. */
 struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                   size_t n, unsigned level);
+/* May the user read all keys, locks and channels that another client's request names? For MONITOR. */
+bool rights_may_observe(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);

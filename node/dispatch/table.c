@@ -173,6 +173,16 @@ size_t command_row_frame_words(const struct command_row *row, const struct bytes
     return (row->flags & ROW_IN_SESSION) != 0 && n > 5 && arg_is(&args[3], "ack") ? 5 : 3;
 }
 
+const struct command_row *command_row_innermost(const struct command_row *row, const struct bytes *args, size_t n,
+                                                size_t *ret_at)
+{
+    size_t at = 0;
+    for (; row != NULL && (row->flags & ROW_FRAMED) != 0; row = commands_match(args + at, n - at))
+        at += command_row_frame_words(row, args + at, n - at);
+    *ret_at = at;
+    return row;
+}
+
 /* Redis shows a container in the upper case of the table, not as the client wrote it. */
 static void put_unknown_subcommand(struct encoding *e, const struct command_row *row, const struct bytes *sub)
 {

@@ -116,6 +116,9 @@ const struct command_row *commands_find_sub(const struct command_row *container,
 const struct command_row *commands_match(const struct bytes *args, size_t n);
 /* In a request of a row with ROW_FRAMED: where the command begins that it holds; n at most. */
 size_t command_row_frame_words(const struct command_row *row, const struct bytes *args, size_t n);
+/* The row of the command inside any frames, and the position of its name. NULL: the frames hold no valid command. */
+const struct command_row *command_row_innermost(const struct command_row *row, const struct bytes *args, size_t n,
+                                                size_t *ret_at);
 bool command_row_is_sub(const struct command_row *row);
 /* The number of subcommands of a row. Their rows follow it in the table. */
 size_t command_row_count_subs(const struct command_row *row);
