@@ -38,6 +38,8 @@ enum peer_kind {
 
     PEER_ACCOUNT_WANTED = 52, /* empty: how are you? (onlooker.h) */
     PEER_ACCOUNT = 53,        /* figures and slow requests (node/page/account.h) */
+    PEER_CLIENTS_QUERY = 54,  /* list, close or unblock your clients (node/conn/peer_clients.h) */
+    PEER_CLIENTS = 55,        /* the result */
 
     PEER_PROTECTION = 60, /* u32 own, u32 required, u64 as in PEER_USERS, the password's hash (protection.h) */
 };

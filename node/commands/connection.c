@@ -1,5 +1,6 @@
 /* connection.c - commands about the connection itself. All are local: they run when nothing of the connection is
  * unanswered, so a change (of protocol, of name, of mode) takes effect between two requests. */
+#include "node/commands/clients.h"
 #include "node/commands/commands_internal.h"
 #include "node/conn/login.h"
 #include "node/conn/monitors.h"
@@ -10,7 +11,6 @@
 #include "node/member/node.h"
 #include "node/monitor/info.h"
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define DEADLINE_MS_MAX 600000u
@@ -256,218 +256,6 @@ static void run_client_setinfo(struct call *call)
     resp_ok(call->out);
 }
 
-#define CLIENT_LINE_MAX 2048
-
-static void run_client_info(struct call *call)
-{
-    char line[CLIENT_LINE_MAX];
-    int len = conn_describe(call->conn, line, sizeof line - 1);
-    len = len < (int)sizeof line - 1 ? len : (int)sizeof line - 2;
-    line[len++] = '\n';
-    resp_verbatim(call->out, call->proto, line, (size_t)len);
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
-
-/* The ids after CLIENT LIST ID, sorted. The caller frees them. NULL: the error is written. */
-static int64_t *read_ids(struct call *call)
-{
-    int64_t *ids = calloc(call->n, sizeof *ids);
-    if (ids == NULL) {
-        resp_error(call->out, REPLY_NO_MEMORY);
-        return NULL;
-    }
-    for (size_t i = 3; i < call->n; i++) {
-        if (arg_int(&call->args[i], &ids[i - 3]) && ids[i - 3] >= 1)
-            continue;
-        resp_error(call->out, REPLY_CLIENT_INVALID_ID);
-        free(ids);
-        return NULL;
-    }
-    qsort(ids, call->n - 3, sizeof *ids, compare_ids);
-    return ids;
-}
-
-/* Nobody replicates by this port. */
-static bool has_type(struct conn *c, const struct bytes *type)
-{
-    return arg_is(type, pubsub_is_subscribed(conn_subscriptions(c)) ? "pubsub" : "normal");
-}
-
-static bool is_listed(struct call *call, struct conn *c, const int64_t *ids)
-{
-    int64_t id = (int64_t)conn_facts(c)->id;
-    if (ids != NULL)
-        return bsearch(&id, ids, call->n - 3, sizeof id, compare_ids) != NULL;
-    return call->n < 4 || has_type(c, &call->args[3]);
-}
-
-static bool is_client_type(const struct bytes *type)
-{
-    return arg_is(type, "normal") || arg_is(type, "master") || arg_is(type, "replica") || arg_is(type, "slave") ||
-           arg_is(type, "pubsub");
-}
-
-static void run_client_list(struct call *call)
-{
-    bool by_type = call->n == 4 && arg_is(&call->args[2], "type");
-    bool by_id = call->n >= 4 && arg_is(&call->args[2], "id");
-    if (call->n > 2 && !by_type && !by_id) {
-        resp_error(call->out, REPLY_SYNTAX);
-        return;
-    }
-    if (by_type && !is_client_type(&call->args[3])) {
-        const struct bytes *type = &call->args[3];
-        resp_errorf(call->out, REPLY_CLIENT_TYPE, (int)(type->len < 128 ? type->len : 128), type->base);
-        return;
-    }
-    int64_t *ids = by_id ? read_ids(call) : NULL;
-    if (by_id && ids == NULL)
-        return;
-    struct resp_buf lines = {0};
-    for (struct conn *c = server_first_conn(call->server); c != NULL; c = server_next_conn(c)) {
-        char line[CLIENT_LINE_MAX];
-        if (!is_listed(call, c, ids))
-            continue;
-        int len = conn_describe(c, line, sizeof line);
-        resp_raw(&lines, line, (size_t)(len < (int)sizeof line ? len : (int)sizeof line - 1));
-        resp_raw(&lines, "\n", 1);
-    }
-    if (lines.failed)
-        resp_error(call->out, REPLY_NO_MEMORY);
-    else
-        resp_verbatim(call->out, call->proto, lines.base, lines.len);
-    resp_buf_release(&lines);
-    free(ids);
-}
-
-/* ---- CLIENT KILL ---- */
-
-struct kill_filter {
-    uint64_t id;
-    const struct bytes *address, *local_address, *type, *user;
-    bool skip_me;
-    int64_t max_age_s;
-};
-
-static bool same_text(const struct bytes *arg, const char *text)
-{
-    return strlen(text) == arg->len && memcmp(arg->base, text, arg->len) == 0;
-}
-
-static bool kill_matches(struct call *call, const struct kill_filter *f, struct conn *c)
-{
-    const struct conn_facts *facts = conn_facts(c);
-    uint64_t age_s = (uv_now(server_loop(call->server)) - facts->created_ms) / 1000;
-    return (f->id == 0 || f->id == facts->id) && (f->address == NULL || same_text(f->address, facts->address)) &&
-           (f->local_address == NULL || same_text(f->local_address, facts->local_address)) &&
-           (f->user == NULL || same_text(f->user, login_user(c))) && (f->type == NULL || has_type(c, f->type)) &&
-           !(f->skip_me && c == call->conn) && (f->max_age_s == 0 || age_s >= (uint64_t)f->max_age_s);
-}
-
-static int64_t kill_all(struct call *call, const struct kill_filter *f)
-{
-    int64_t n = 0;
-    for (struct conn *c = server_first_conn(call->server), *next; c != NULL; c = next) {
-        next = server_next_conn(c);
-        if (!kill_matches(call, f, c))
-            continue;
-        n++;
-        if (c == call->conn)
-            conn_close_after_output(c);
-        else
-            conn_close(c);
-    }
-    return n;
-}
-
-/* One "FILTER value" pair. False: the error is written. */
-static bool kill_option(struct call *call, const struct bytes *option, struct kill_filter *f)
-{
-    const struct bytes *value = option + 1;
-    int shown = (int)(value->len < 128 ? value->len : 128);
-    int64_t n;
-    if (arg_is(option, "id") || arg_is(option, "maxage")) {
-        if (!arg_int(value, &n) || n < 1) {
-            resp_error(call->out, arg_is(option, "id") ? REPLY_CLIENT_ID : REPLY_NOT_INTEGER);
-            return false;
-        }
-        if (arg_is(option, "id"))
-            f->id = (uint64_t)n;
-        else
-            f->max_age_s = n;
-    } else if (arg_is(option, "addr")) {
-        f->address = value;
-    } else if (arg_is(option, "laddr")) {
-        f->local_address = value;
-    } else if (arg_is(option, "type")) {
-        if (!is_client_type(value)) {
-            resp_errorf(call->out, REPLY_CLIENT_TYPE, shown, value->base);
-            return false;
-        }
-        f->type = value;
-    } else if (arg_is(option, "user")) {
-        f->user = value;
-        if (!node_user(call->node, *value, &(struct user){0})) {
-            resp_errorf(call->out, REPLY_CLIENT_USER, shown, value->base);
-            return false;
-        }
-    } else if (arg_is(option, "skipme") && (arg_is(value, "yes") || arg_is(value, "no"))) {
-        f->skip_me = arg_is(value, "yes");
-    } else {
-        resp_error(call->out, REPLY_SYNTAX);
-        return false;
-    }
-    return true;
-}
-
-static void run_client_kill(struct call *call)
-{
-    struct kill_filter f = {.skip_me = true};
-    if (call->n == 3) { /* The old form: CLIENT KILL address. */
-        f.address = &call->args[2];
-        f.skip_me = false;
-        if (kill_all(call, &f) == 0)
-            resp_error(call->out, REPLY_NO_SUCH_CLIENT);
-        else
-            resp_ok(call->out);
-        return;
-    }
-    if (call->n % 2 != 0) {
-        resp_error(call->out, REPLY_SYNTAX);
-        return;
-    }
-    for (size_t i = 2; i < call->n; i += 2)
-        if (!kill_option(call, &call->args[i], &f))
-            return;
-    resp_int(call->out, kill_all(call, &f));
-}
-
-static void run_client_unblock(struct call *call)
-{
-    bool with_error = call->n == 4 && arg_is(&call->args[3], "error");
-    int64_t id;
-    if (call->n > 4 || (call->n == 4 && !with_error && !arg_is(&call->args[3], "timeout"))) {
-        resp_error(call->out, REPLY_UNBLOCK_REASON);
-        return;
-    }
-    if (!arg_int(&call->args[2], &id)) {
-        resp_error(call->out, REPLY_NOT_INTEGER);
-        return;
-    }
-    bool unblocked = false;
-    for (struct conn *c = server_first_conn(call->server), *next; c != NULL; c = next) {
-        next = server_next_conn(c);
-        if (conn_facts(c)->id == (uint64_t)id)
-            unblocked = conn_unblock(c, with_error);
-    }
-    resp_int(call->out, unblocked);
-}
-
 static void run_client_pause(struct call *call)
 {
     int64_t ms;
@@ -614,7 +402,7 @@ const struct command_row connection_commands[] = {
     {"asking", 1, FAST | ROW_CONNECTION, NO_KEYS, LOCAL(run_asking), "cluster", "3.0.0", "O(1)",
      "Do nothing, because hash slots never migrate"},
     {"client", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "connection", "2.4.0", "depends on the subcommand",
-     "Inspect and manage this node's client connections"},
+     "Inspect and manage client connections"},
     {"client|caching", 3, CONN, NO_KEYS, LOCAL(run_client_caching), "connection", "6.0.0", "O(1)",
      "Not supported: requires client tracking", "(YES | NO)"},
     {"client|capa", -3, CONN, NO_KEYS, LOCAL(run_client_capa), "connection", "7.2.0", "O(1)",
@@ -632,11 +420,12 @@ const struct command_row connection_commands[] = {
     {"client|info", 2, CONN, NO_KEYS, LOCAL(run_client_info), "connection", "6.2.0", "O(1)",
      "Describe this connection"},
     {"client|kill", -3, ADMIN_CONN | ROW_AUDITED, NO_KEYS, LOCAL(run_client_kill), "connection", "2.4.0",
-     "O(N) in the number of connections", "Close the connections on this node that match all given filters",
+     "O(N) in the number of connections", "Close the connections that match all given filters",
      "(address | (ID id:int | ADDR address | LADDR address | TYPE type | USER username | MAXAGE seconds:int | SKIPME "
      "(YES | NO))...)"},
     {"client|list", -2, ADMIN_CONN, NO_KEYS, LOCAL(run_client_list), "connection", "2.4.0",
-     "O(N) in the number of connections", "Describe the connections on this node", "[TYPE type | ID id:int...]"},
+     "O(N) in the number of connections", "Describe the connections of all nodes",
+     "[LOCAL] [TYPE type | ID id:int...]"},
     {"client|no-evict", 3, ADMIN_CONN, NO_KEYS, LOCAL(run_client_no_evict), "connection", "7.0.0", "O(1)",
      "Set a flag that has no effect, because clients are never evicted", "(ON | OFF)"},
     {"client|no-touch", 3, CONN, NO_KEYS, LOCAL(run_client_no_touch), "connection", "7.2.0", "O(1)",

@@ -40,6 +40,7 @@
 #define CONN_ENDING_MS 30000          /* How long a client that is done may take to read its last replies. */
 #define CONN_LINGER_MS 1000           /* How long the client may take to read the reason for which it is closed. */
 #define CONN_REFUSED_MAX 64           /* Past max_clients, who are told so; more could take the log's descriptors. */
+#define CONN_DESCRIPTION_MAX 2048
 
 /* ---- What others may ask ---- */
 
@@ -137,13 +138,21 @@ int conn_describe(struct conn *c, char *line, size_t cap)
         line, cap,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=%zu multi=%ld "
         "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=0 omem=0 tot-mem=%zu events=r "
-        "cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu",
+        "cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu node=%llu",
         (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
         (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
         *flags != '\0' ? flags : "N", f->database, subs->n[TOPIC_CHANNEL], subs->n[TOPIC_PATTERN], subs->n[TOPIC_SHARD],
         conn_multi_commands(c), in, in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
         f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), f->proto, f->lib_name, f->lib_version,
-        (unsigned long long)f->commands);
+        (unsigned long long)f->commands, (unsigned long long)server_node_id(s));
+}
+
+void conn_put_description(struct conn *c, struct resp_buf *out)
+{
+    char line[CONN_DESCRIPTION_MAX];
+    conn_describe(c, line, sizeof line);
+    resp_raw(out, line, strlen(line));
+    resp_raw(out, "\n", 1);
 }
 
 /* ---- Its life ---- */
@@ -389,7 +398,7 @@ static void end_quietly(struct conn *c)
 
 static void advance_end(struct conn *c)
 {
-    if (c->unanswered > 0)
+    if (c->unanswered > 0 || c->awaits_peers)
         return;
     if (c->life == CONN_OPEN && c->broken != RESP_REQUEST)
         end_broken(c);

@@ -67,6 +67,8 @@ struct server_link *conn_link(struct conn *c);
 struct server *conn_server(const struct conn *c);
 /* Its line of CLIENT LIST, as snprintf() writes. */
 int conn_describe(struct conn *c, char *line, size_t cap);
+/* The same, appended with its newline. */
+void conn_put_description(struct conn *c, struct resp_buf *out);
 int conn_fd(const struct conn *c);
 size_t conn_input_bytes(const struct conn *c);
 size_t conn_input_cap(const struct conn *c);
@@ -116,6 +118,9 @@ void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer,
  * release() frees ctx. */
 void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx),
                     void *ctx);
+/* Like conn_sleep_for(), until the request timeout, for a command that does not block in Redis. The connection is not
+ * reported as blocked, cannot be unblocked, and gets its reply even if the client has finished sending. */
+void conn_await_peers(struct conn *c, conn_wait_answer answer, void (*release)(void *ctx), void *ctx);
 void conn_wake(struct conn *c);
 bool conn_is_waiting(const struct conn *c);        /* Or for a lock. */
 uint64_t conn_wait_until_ms(const struct conn *c); /* UINT64_MAX: for ever */

@@ -51,7 +51,8 @@ struct conn {
     uint64_t handshake_until_ms;
     struct conn *handshake_prev, *handshake_next; /* In struct server_handshakes. */
     bool is_reading, is_writing, at_eof, is_waiting, stalled, held_is_write, lingers;
-    bool is_blocked; /* The last of the unanswered requests may take its time; no other is run before its answer. */
+    bool is_blocked;   /* The last of the unanswered requests may take its time; no other is run before its answer. */
+    bool awaits_peers; /* is_waiting was set by conn_await_peers(). */
     enum conn_hold hold;
     enum conn_queue queue; /* Which one the unanswered requests are in. */
     size_t unanswered;
@@ -135,6 +136,8 @@ void conn_secure_end(struct conn *c);
 /* request.c */
 /* Run the request that the parser has found. False: it is held back and must be parsed again later. */
 bool conn_run_request(struct conn *c);
+/* CLIENT DEADLINE, or else the setting. */
+uint64_t conn_timeout_ms(const struct conn *c);
 /* For conn_calls. */
 void conn_answer(struct conn *c, const uint8_t *outcome, size_t len);
 void conn_fail(struct conn *c, enum request_failure why);

@@ -193,7 +193,7 @@ void conn_input_ended(struct conn *c, ssize_t status)
         return;
     }
     /* Nothing to be read any more; who waits is not there to be answered. */
-    if (status != UV_EOF || c->is_waiting || c->is_blocked || c->life == CONN_LINGERING) {
+    if (status != UV_EOF || conn_is_waiting(c) || c->life == CONN_LINGERING) {
         conn_close_because(c, status == UV_EOF ? "the client closed the connection" : uv_strerror((int)status));
         return;
     }

@@ -155,7 +155,7 @@ static void reply_error_text(struct conn *c, const char *text)
 
 /* ---- To the cluster ---- */
 
-static uint64_t patience_ms(const struct conn *c)
+uint64_t conn_timeout_ms(const struct conn *c)
 {
     unsigned own = c->facts.deadline_ms;
     return own != 0 ? own : server_config(c->server)->request_timeout_ms;
@@ -163,14 +163,14 @@ static uint64_t patience_ms(const struct conn *c)
 
 static uint64_t request_deadline_ms(const struct conn *c)
 {
-    uint64_t full = patience_ms(c);
+    uint64_t full = conn_timeout_ms(c);
     return node_now_ms(c->node) + (c->was_held && requests_stuck(c->requests) ? full / CONN_HELD_PART : full);
 }
 
 /* Of one that has closed nobody waits for the answers. */
 uint64_t conn_turn_ends_ms(const struct conn *c)
 {
-    return c->answered_ms == 0 || c->life == CONN_CLOSED ? 0 : c->answered_ms + patience_ms(c);
+    return c->answered_ms == 0 || c->life == CONN_CLOSED ? 0 : c->answered_ms + conn_timeout_ms(c);
 }
 
 static bool hold(struct conn *c, enum conn_hold why, bool is_write)
@@ -237,7 +237,7 @@ static bool waits_for_room(struct conn *c, int err)
         return false;
     }
     if (c->flood_until_ms == 0)
-        c->flood_until_ms = conn_now_ms(c) + patience_ms(c);
+        c->flood_until_ms = conn_now_ms(c) + conn_timeout_ms(c);
     return conn_now_ms(c) < c->flood_until_ms;
 }
 
@@ -360,7 +360,7 @@ static bool waits_for_level(struct conn *c, const struct command_row *row, const
     if ((e->lacks_level == 0 && !selects && !locks) || node_level_holder(c->node) != 0)
         return false;
     if (c->level_until_ms == 0)
-        c->level_until_ms = conn_now_ms(c) + patience_ms(c);
+        c->level_until_ms = conn_now_ms(c) + conn_timeout_ms(c);
     return conn_now_ms(c) < c->level_until_ms;
 }
 

@@ -11,6 +11,7 @@
 #include "node/conn/denials.h"
 #include "node/conn/login.h"
 #include "node/conn/monitors.h"
+#include "node/conn/peer_clients.h"
 #include "node/conn/slow.h"
 #include "node/dispatch/rules.h"
 #include "node/dispatch/table.h"
@@ -56,7 +57,7 @@ struct server {
     struct conn *unchecked;   /* All connections before this one have authenticated or are closing. */
     struct min_heap sleepers; /* Blocked connections that are not in `blocked`, by the time to wake them. */
     size_t n_conns, n_blocked;
-    uint64_t next_id, started_ms, wakeup_ms;
+    uint64_t node_id, next_id, started_ms, wakeup_ms;
     int64_t started_wall_s;
     uint64_t room_look_ms;   /* When those who wait for the state file are tried again; 0: nobody does. */
     uint64_t pause_until_ms; /* 0: not paused */
@@ -69,6 +70,7 @@ struct server {
     struct slow slow;
     struct denials denials;
     struct monitors monitors;
+    struct peer_clients peer_clients;
     struct login_watch logins;
     char password_hash[USER_HASH_CHARS + 1];
     bool is_reachable; /* From other machines. */
@@ -137,6 +139,24 @@ uint64_t server_started_ms(const struct server *s)
 int64_t server_started_wall_s(const struct server *s)
 {
     return s->started_wall_s;
+}
+
+uint64_t server_node_id(const struct server *s)
+{
+    return s->node_id;
+}
+
+/* Each node has its own range of 10^12 connection ids. They stay below 2^53, so a JavaScript number holds them. Nodes
+ * with unusually high ids get smaller ranges after those, which still fit a RESP integer. */
+static uint64_t first_id(uint64_t node_id)
+{
+    const uint64_t n_wide = 9000, wide = 1000000000000, narrow = 2000000000;
+    return 1 + (node_id < n_wide ? node_id * wide : n_wide * wide + node_id * narrow);
+}
+
+bool server_gave_id(const struct server *s, uint64_t id)
+{
+    return id >= first_id(s->node_id) && id < s->next_id;
 }
 
 size_t server_n_clients(const struct server *s)
@@ -208,6 +228,11 @@ struct denials *server_denials(struct server *s)
 struct monitors *server_monitors(struct server *s)
 {
     return &s->monitors;
+}
+
+struct peer_clients *server_peer_clients(struct server *s)
+{
+    return &s->peer_clients;
 }
 
 bool server_is_unprotected(struct server *s)
@@ -693,13 +718,17 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
     s->loop = loop;
     s->node = node;
     s->config = *config;
-    s->next_id = 1;
+    struct node_status status;
+    node_status(node, &status);
+    s->node_id = status.id;
+    s->next_id = first_id(status.id);
     s->wakeup_ms = UINT64_MAX;
     s->started_ms = uv_now(loop);
     s->started_wall_s = wall_now_ms() / 1000;
     limit_clients(s);
     server_apply_limits(s);
     init_handles(s);
+    peer_clients_init(&s->peer_clients, s);
     if (start_listening(s, error) != 0) {
         server_close(s, nobody_waits, NULL);
         return NODE_EXIT_LISTEN;
@@ -762,6 +791,7 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx)
         next = server_next_conn(c);
         conn_finish(c, "the node is shutting down");
     }
+    peer_clients_release(&s->peer_clients);
     drop_dirty(s);
     uv_close((uv_handle_t *)&s->prepare, on_handle_closed);
     uv_close((uv_handle_t *)&s->spin, on_handle_closed);

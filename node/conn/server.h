@@ -65,6 +65,9 @@ bool server_is_unprotected(struct server *s);
 #define SERVER_UNPROTECTED "accepts connections from other machines without a password"
 uint64_t server_started_ms(const struct server *s); /* loop clock */
 int64_t server_started_wall_s(const struct server *s);
+uint64_t server_node_id(const struct server *s);
+/* Has this node given the id to a connection? No two nodes give out the same id. */
+bool server_gave_id(const struct server *s, uint64_t id);
 size_t server_n_clients(const struct server *s);
 size_t server_n_blocked(const struct server *s);
 
@@ -126,6 +129,7 @@ struct slow;
 struct slow *server_slow(struct server *s);
 struct denials *server_denials(struct server *s);
 struct monitors *server_monitors(struct server *s);
+struct peer_clients *server_peer_clients(struct server *s);
 /* Of the setting requirepass; "": there is none. */
 const char *server_password_hash(const struct server *s);
 void server_count_error(struct server *s, const char *reply, size_t len);

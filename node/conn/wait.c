@@ -12,7 +12,7 @@
 
 bool conn_is_waiting(const struct conn *c)
 {
-    return c->is_waiting || c->is_blocked;
+    return (c->is_waiting && !c->awaits_peers) || c->is_blocked;
 }
 
 uint64_t conn_wait_until_ms(const struct conn *c)
@@ -36,6 +36,7 @@ static void forget_answer(struct conn *c)
     c->wait_release = NULL;
     c->wait_ctx = NULL;
     c->wait_answer = NULL;
+    c->awaits_peers = false;
 }
 
 void conn_forget_wait(struct conn *c)
@@ -110,6 +111,12 @@ void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer
     server_sleep_blocked(c->server, c, c->wait_until_ms);
 }
 
+void conn_await_peers(struct conn *c, conn_wait_answer answer, void (*release)(void *ctx), void *ctx)
+{
+    conn_sleep_for(c, conn_timeout_ms(c), answer, release, ctx);
+    c->awaits_peers = true;
+}
+
 void conn_wake(struct conn *c)
 {
     server_wake_blocked(c->server, c);
@@ -175,7 +182,7 @@ bool conn_unblock(struct conn *c, bool with_error)
 {
     if (c->is_blocked)
         return requests_unblock(c->requests, c, with_error);
-    if (!c->is_waiting || c->change != 0)
+    if (!conn_is_waiting(c) || c->change != 0)
         return false;
     if (c->wait_answer != NULL && !with_error) {
         check_wait(c, true);

@@ -366,6 +366,8 @@ static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payl
         round_trips_hear(n, peer, kind, payload, len);
     else if (kind == PEER_ACCOUNT_WANTED || kind == PEER_ACCOUNT)
         node_hear_account(n, peer, kind, bytes_at(payload, len));
+    else if (kind == PEER_CLIENTS_QUERY || kind == PEER_CLIENTS)
+        node_receive_client_frame(n, peer, kind, bytes_at(payload, len));
     else if (kind == PEER_PROTECTION)
         node_hear_protection(n, peer, bytes_at(payload, len));
     else
@@ -391,6 +393,8 @@ static void on_down(void *ctx, uint64_t peer, const char *why)
     struct node *n = ctx;
     (void)why; /* The links have logged it, with the peer's address. */
     protection_forget(&n->access.protection, peer);
+    if (n->client_frames.down != NULL)
+        n->client_frames.down(n->client_frames.ctx, peer);
     replica_link(n->cluster.replica, peer, false);
 }
 

@@ -7,6 +7,7 @@
 #include "node/member/join.h"
 #include "node/member/leaders.h"
 #include "node/member/node.h"
+#include "node/member/client_frames.h"
 #include "node/member/onlooker.h"
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
@@ -57,6 +58,7 @@ struct node {
     struct leaders leaders;
     struct round_trips round_trips;
     struct node_accounts accounts;
+    struct node_client_frames client_frames;
     bool closing, links_closed;
 
     struct diskwatch *diskwatch; /* NULL: none was asked for. */
@@ -127,3 +129,6 @@ bool node_knows_protection(const struct node *n);
 /* users_mark.c */
 void node_read_users_mark(struct node *n);
 void node_keep_users_mark(struct node *n);
+
+/* client_frames.c: PEER_CLIENTS_QUERY or PEER_CLIENTS has arrived. */
+void node_receive_client_frame(struct node *n, uint64_t peer, uint8_t kind, struct bytes frame);

@@ -8,6 +8,7 @@
 #include "node/listeners/listeners.h"
 #include "node/listeners/lock_waiters.h"
 #include "node/commands/scripts.h"
+#include "node/member/client_frames.h"
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
 #include "node/member/scrubber.h"
@@ -592,6 +593,31 @@ unsigned node_replicas_at(const struct node *n, uint64_t index)
 struct listeners *node_listeners(struct node *n)
 {
     return &n->listeners;
+}
+
+/* It has no peers. */
+void node_on_client_frames(struct node *n, struct node_client_frames listener)
+{
+    (void)n, (void)listener;
+}
+
+size_t node_client_peers(const struct node *n, uint64_t ret[NODE_MEMBERS_MAX])
+{
+    (void)n;
+    memset(ret, 0, NODE_MEMBERS_MAX * sizeof *ret);
+    return 0;
+}
+
+void node_query_clients(struct node *n, uint64_t peer, struct bytes frame)
+{
+    (void)n, (void)peer, (void)frame;
+    abort();
+}
+
+void node_answer_clients(struct node *n, uint64_t peer, struct bytes frame)
+{
+    (void)n, (void)peer, (void)frame;
+    abort();
 }
 
 /* Without a log, a barrier never passes. */
