@@ -47,6 +47,7 @@ local WAITS = {
   brpoplpush = POP,
   blmpop = { at = 2, unit_ms = 1000 },
   wait = { at = 3, unit_ms = 1 },
+  waitaof = { at = 4, unit_ms = 1 },
   history = { after = "block", from = 3, unit_ms = 1 },
   waitfor = { after = "timeout", from = 3, unit_ms = 1, allows_zero = true },
   ["lock|acquire"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },

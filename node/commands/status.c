@@ -1,4 +1,4 @@
-/* status.c - where this node stands: TIME, ROLE, WAIT. */
+/* status.c - where this node stands: TIME, ROLE, WAIT, WAITAOF. */
 #include "node/commands/commands_internal.h"
 #include "node/member/node.h"
 #include <inttypes.h>
@@ -80,14 +80,11 @@ static void run_role(struct call *call)
         put_slave_role(call, &s);
 }
 
-static void run_wait(struct call *call)
+/* The timeout is the last argument. */
+static void wait_for_replicas(struct call *call, int64_t n, bool is_aof)
 {
-    int64_t n, timeout_ms;
-    if (!arg_int(&call->args[1], &n)) {
-        resp_error(call->out, REPLY_NOT_INTEGER);
-        return;
-    }
-    if (!arg_int(&call->args[2], &timeout_ms)) {
+    int64_t timeout_ms;
+    if (!arg_int(&call->args[call->n - 1], &timeout_ms)) {
         resp_error(call->out, REPLY_TIMEOUT_NOT_INTEGER);
         return;
     }
@@ -96,7 +93,29 @@ static void run_wait(struct call *call)
         return;
     }
     unsigned wanted = n <= 0 || call->in_exec ? 0 : n > UINT16_MAX ? UINT16_MAX : (unsigned)n;
-    conn_wait_replicas(call->conn, wanted, (uint64_t)timeout_ms);
+    conn_wait_replicas(call->conn, wanted, (uint64_t)timeout_ms, is_aof);
+}
+
+static void run_wait(struct call *call)
+{
+    int64_t n;
+    if (arg_int(&call->args[1], &n))
+        wait_for_replicas(call, n, false);
+    else
+        resp_error(call->out, REPLY_NOT_INTEGER);
+}
+
+static void run_waitaof(struct call *call)
+{
+    int64_t local, n;
+    if (!arg_int(&call->args[1], &local))
+        resp_error(call->out, REPLY_NOT_INTEGER);
+    else if (local != 0 && local != 1)
+        resp_error(call->out, REPLY_WAITAOF_LOCAL);
+    else if (!arg_int(&call->args[2], &n) || n < 0)
+        resp_error(call->out, REPLY_NOT_IN_RANGE);
+    else
+        wait_for_replicas(call, n, true);
 }
 
 const struct command_row status_commands[] = {
@@ -106,5 +125,8 @@ const struct command_row status_commands[] = {
      "O(1)", "Report whether this node is the leader"},
     {"wait", 3, ROW_BLOCKING | ROW_CONNECTION, NO_KEYS, LOCAL(run_wait), "generic", "3.0.0", "O(1)",
      "Wait until other nodes have stored this connection's writes", "nodes:int milliseconds:int"},
+    {"waitaof", 4, ROW_BLOCKING | ROW_CONNECTION, NO_KEYS, LOCAL(run_waitaof), "generic", "7.2.0", "O(1)",
+     "Wait until other nodes have fsynced this connection's writes", "local:int nodes:int milliseconds:int",
+     .level = LEVEL_THIRD},
     {NULL},
 };

@@ -102,8 +102,8 @@ void conn_close(struct conn *c);
 void conn_close_after_output(struct conn *c);
 
 /* WAIT: the connection takes no requests until at least n replicas hold what is applied now, or timeout_ms have passed
- * (0: never), and then answers how many do. */
-void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms);
+ * (0: never), and then answers how many do. is_aof: in the form of WAITAOF. */
+void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms, bool is_aof);
 /* A change of membership (member_changes.h): the connection takes no requests until its answer is there, which reply()
  * puts into words. */
 struct change_answer;

@@ -78,6 +78,7 @@ struct conn {
     struct tx tx;
     struct subscriptions subscriptions;
     unsigned wait_replicas;
+    bool wait_is_aof;
     uint64_t wait_index, wait_since_ms, wait_until_ms, closing_since_ms;
     uint64_t change; /* Waited for rather than replicas: its ticket, or 0. */
     conn_change_reply change_reply;

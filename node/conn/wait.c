@@ -68,15 +68,26 @@ static void end_wait(struct conn *c)
     server_mark_dirty(c->server, c);
 }
 
-void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms)
+/* WAITAOF first reports whether the writes are on the master's disk. Acknowledged writes are on a quorum's disks. */
+static void put_replicas(struct conn *c, unsigned n)
+{
+    if (c->wait_is_aof) {
+        resp_array(&c->out, 2);
+        resp_int(&c->out, 1);
+    }
+    resp_int(&c->out, n);
+}
+
+void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms, bool is_aof)
 {
     struct node_status status;
     node_status(c->node, &status);
     /* Everything applied by now includes the connection's own writes, since WAIT runs when all are answered. */
     c->wait_index = status.applied_index;
+    c->wait_is_aof = is_aof;
     unsigned have = node_replicas_at(c->node, c->wait_index);
     if (have >= n) {
-        resp_int(&c->out, have);
+        put_replicas(c, have);
         return;
     }
     c->wait_replicas = n;
@@ -174,7 +185,7 @@ void conn_check_blocked(struct conn *c, uint64_t now_ms)
     }
     end_wait(c);
     size_t mark = c->out.len;
-    resp_int(&c->out, have);
+    put_replicas(c, have);
     conn_seal(c, mark);
 }
 
@@ -194,7 +205,7 @@ bool conn_unblock(struct conn *c, bool with_error)
     if (with_error)
         resp_error(&c->out, REPLY_UNBLOCKED);
     else
-        resp_int(&c->out, node_replicas_at(c->node, c->wait_index));
+        put_replicas(c, node_replicas_at(c->node, c->wait_index));
     conn_seal(c, mark);
     return true;
 }

@@ -80,6 +80,7 @@
 #define REPLY_ARITY "ERR wrong number of arguments for '%s' command"
 #define REPLY_UNKNOWN_SUBCOMMAND "ERR unknown subcommand '%.128s'. Try %s HELP."
 #define REPLY_NOT_IN_RANGE "ERR value is out of range, must be positive"
+#define REPLY_WAITAOF_LOCAL "ERR value is out of range, value must between 0 and 1"
 #define REPLY_TIMEOUT_NEGATIVE "ERR timeout is negative"
 #define REPLY_TIMEOUT_NOT_INTEGER "ERR timeout is not an integer or out of range"
 #define REPLY_NOPROTO "NOPROTO unsupported protocol version"
