@@ -93,8 +93,7 @@ static size_t count_public_login_args(const struct report *r)
 /* The arguments of a script, and of a command such as KEYS, can contain keys and values that no permission check sees. */
 static bool names_its_targets(const struct command_row *row)
 {
-    return (row->flags & ROW_SCRIPTING) == 0 &&
-           (row->first_key != 0 || row->key_count_at != 0 || row->reach != REACH_KEYS);
+    return (row->flags & ROW_SCRIPTING) == 0 && (row->key_use != KEYS_NONE || row->reach != REACH_KEYS);
 }
 
 /* How many of the first arguments the user may see. 0: the command is not reported. */

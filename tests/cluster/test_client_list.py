@@ -88,14 +88,16 @@ def test_a_node_that_is_down_is_left_out():
         with c.nodes[0].wire() as leaves:
             leaves.send("CLIENT", "LIST")
         first.send("CLIENT", "LIST")
-        c.nodes[2].kill()
-        expect(sorted(parse(first.reply())) == ["w1", "w2"], "the wait ends when the link is lost")
+        c.nodes[2].process.kill()  # Node.kill() would resume it first.
+        c.nodes[2].wait_exit()
+        listed = sorted(parse(first.reply()))
+        expect(listed == ["w1", "w2"], "the wait ends when the link is lost: %s", listed)
         c.nodes[1].kill()
         expect(names(first) == ["w1"], "without a quorum")
 
 
 def test_a_node_of_an_older_version_is_not_waited_for():
-    c = Cluster(3, request_timeout_ms=60000)
+    c = Cluster(3, request_timeout_ms=60000, feature_level_max=2)
     c.nodes[2].prefix = release_prefix("0.2")
     with c, ExitStack() as stack:
         first, _, old = connect_workers(c, stack)

@@ -29,7 +29,7 @@ def test_shows_accepted_commands_of_its_node_without_secrets():
             got = monitored(monitor, w, [("SET", "k", b'a"\\\r\n\0\xff'), "NOPE x", "GET", "MULTI", "SET lost 1", "DISCARD",
                                          "MULTI", "SELECT 2", "GET k", "EXEC", ("EVAL", "return redis.call('GET', 'k')", 0)])
             expect(got == [r'0 "SET" "k" "a\"\\\r\n\x00\xff"', '0 "MULTI"', '0 "DISCARD"', '0 "MULTI"', '2 "SELECT" "2"', '2 "GET" "k"',
-                           '2 "EXEC"', """2 "EVAL" "return redis.call('GET', 'k')" "0\""""], "%s", got)
+                           '0 "EXEC"', """2 "EVAL" "return redis.call('GET', 'k')" "0\""""], "%s", got)
             got = monitored(monitor, w, ["SELECT 0", "AUTH hush", "HELLO 2 AUTH default hush", "HELLO hush", "ACL SETUSER ann >hush",
                                          "CONFIG SET join_token hush", "MEMBER JOIN hush x", "MULTI", "AUTH a hush", "CONFIG SET x hush", "EXEC"])
             expect(got[1:] == ['0 "AUTH" "(redacted)"', '0 "HELLO" "2" "AUTH" "(redacted)" "(redacted)"', '0 "HELLO" "(redacted)"',
@@ -48,7 +48,8 @@ def test_shows_only_what_its_user_may_read():
             session = w.call("SESSION", "OPEN")
             monitor.call("MONITOR")
             hidden = ["SET w 1", "GET b", "STRLEN w", "MSET a 1 b 2", "RENAME a b", "PUBLISH wages 1", "LMPOP 2 a b LEFT", "EVAL return 1 b",
-                      "ONCE %d 1 SET b 1" % session, "LOCK ACQUIRE b %d" % session, "GUARD b 1 SET a 1", "HISTORY b FROM 0"]
+                      "ONCE %d 1 SET b 1" % session, "LOCK ACQUIRE b %d" % session, "GUARD b 1 SET a 1", "HISTORY b FROM 0",
+                      "XREAD STREAMS a b 0 0", "ZUNIONSTORE a 2 a b", "ZUNIONSTORE b 1 a", "XINFO STREAM b"]
             expect((got := monitored(monitor, w, hidden + ["MULTI", "SET b 1", "EXEC"])) == ['0 "MULTI"', '0 "EXEC"'], "%s", got)
             got = monitored(monitor, w, ["SET a 1", "PUBLISH news 1", "KEYS b*", "SCRIPT LOAD return", "ONCE %d 2 EVAL return 1 a b" % session])
             expect(got == ['0 "SET" "a" "1"', '0 "PUBLISH" "news" "1"', '0 "KEYS" "(redacted)"', '0 "SCRIPT" "LOAD" "(redacted)"',

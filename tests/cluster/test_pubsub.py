@@ -94,6 +94,9 @@ CLASSES = {
     "$": (["SET s 1", "APPEND s 1", "INCR s", "SETRANGE s 0 1"], "set append incrby setrange"),
     "l": (["RPUSH l a b", "LSET l 0 c", "RPOP l"], "rpush lset rpop"),
     "h": (["HSET h a 1", "HINCRBY h a 1"], "hset hincrby"),
+    "s": (["SADD m a b", "SREM m a", "SUNIONSTORE n m"], "sadd srem sunionstore"),
+    "z": (["ZADD z 1 a 2 b", "ZINCRBY z 1 a", "ZPOPMIN z"], "zadd zincr zpopmin"),
+    "t": (["XADD e * a 1", "XGROUP CREATE e g 0", "XTRIM e MAXLEN 0"], "xadd xgroup-create xtrim"),
     "g": (["EXPIRE s 100", "PERSIST s", "RENAME s t", "COPY t u", "DEL t", "SET x 1 PXAT 1"], "expire persist rename_from rename_to copy_to del expire"),
     "x": ([], "expired"),
 }
@@ -117,9 +120,9 @@ def test_notify_keyspace_events_filters_by_class():
 def test_notify_keyspace_events_does_not_affect_watching():
     with Cluster(1, notify_keyspace_events="Ex") as c, c.nodes[0].wire() as waits, c.nodes[0].wire() as w:
         node = c.nodes[0]
-        revision = node.info()["revision"]
+        revision = w.call("HISTORY", "k", "FROM", 0)[1]
         w.call("WATCH", "k")
-        waits.send("WAITFOR", "k", "EQ", "1")
+        waits.send("WAITFOR", "k", "EQ", "1", "TIMEOUT", 60000)
         wait_for(lambda: b"flags=b" in node.call("CLIENT", "LIST"), 10, "the client waits")
         node.call("SET", "k", "1")
         expect(not isinstance(waits.reply(), (ReplyError, type(None))), "WAITFOR")

@@ -13,7 +13,8 @@ ENTRY = re.compile(r"^  --([a-z0-9-]+) (\S+)\n((?: {8}.*\n)*)", re.M)
 FACTS = re.compile(r"(.+\.) \(default: (.+?)(?:; range: (.+?))?(; live)?\)")
 TYPES = {
     "TEXT": "text", "SECRET": "secret", "PATH": "path", "HOST:PORT": "address", "HOST:PORT,...": "list of addresses",
-    "ID=HOST:PORT,...": "list of `id=host:port`", "LEVEL": "text", "[yes|no]": "boolean", "ID": "number",
+    "ID=HOST:PORT,...": "list of `id=host:port`", "LEVEL": "text", "LETTERS": "text",
+    "[yes|no]": "boolean", "ID": "number",
     "NUMBER": "number", "SIZE": "size", "DURATION": "duration", "SECONDS": "seconds", "MICROSECONDS": "microseconds",
 }
 # The Redis parameters that are derived from a setting in another way than by copying its value.

@@ -670,15 +670,25 @@ static void wait_counts_replicas(void **state)
     client_free(c);
 }
 
+static void waitaof_waits_like_wait(void **state)
+{
+    struct client *c = harness_start_one(*state);
+    client_talk(c, "WAITAOF 1 0 0\r\nWAITAOF 0 5 1\r\nWAIT 5 1\r\n", "*2\r\n:1\r\n:0\r\n*2\r\n:1\r\n:0\r\n:0\r\n");
+    client_talk(c, "WAITAOF 2 0 0\r\n", "-ERR value is out of range, value must between 0 and 1\r\n");
+    client_talk(c, "WAITAOF 0 -1 0\r\n", "-ERR value is out of range, must be positive\r\n");
+    client_talk(c, "WAITAOF 0 0 -1\r\n", "-ERR timeout is negative\r\n");
+    client_free(c);
+}
+
 static void wait_can_be_ended_by_another_client(void **state)
 {
     struct harness *h = *state;
     struct client *a = harness_start_one(h), *b = client_new(h);
     client_send_text(a, "CLIENT ID\r\n");
-    client_expect(a, ":1\r\n");
+    client_expect(a, ":1000000000001\r\n");
     client_send_text(a, "WAIT 2 0\r\n");
     client_expect_silence(a);
-    client_send_text(b, "CLIENT UNBLOCK 1 ERROR\r\nCLIENT UNBLOCK 1\r\n");
+    client_send_text(b, "CLIENT UNBLOCK 1000000000001 ERROR\r\nCLIENT UNBLOCK 1000000000001\r\n");
     client_expect(b, ":1\r\n:0\r\n");
     client_expect(a, "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
     client_free(b);
@@ -1015,6 +1025,7 @@ int main(void)
         TEST(readonly_reads_are_answered_here),
         TEST(pause_holds_back_and_lets_go),
         TEST(wait_counts_replicas),
+        TEST(waitaof_waits_like_wait),
         TEST(wait_can_be_ended_by_another_client),
         TEST(who_waits_is_answered_when_it_is_granted),
         TEST(a_wait_that_is_over_answers_nil),

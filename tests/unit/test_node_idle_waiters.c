@@ -94,7 +94,7 @@ static void an_idle_watcher_outlives_compaction(void **state)
     harness_settle(*state);
     for (int i = 0; i < 2000; i++)
         client_talk(writer, set, "+OK\r\n");
-    client_talk(writer, "SET a 1\r\nCLIENT UNBLOCK 3\r\nHISTORY a FROM 1\r\n", "+OK\r\n:1\r\n-COMPACTED");
+    client_talk(writer, "SET a 1\r\nCLIENT UNBLOCK 1000000000003\r\nHISTORY a FROM 1\r\n", "+OK\r\n:1\r\n-COMPACTED");
     client_expect(woken, "*2\r\n*1\r\n*3\r\n:2001\r\n$3\r\nset\r\n$1\r\na\r\n:2002\r\n");
     client_expect(unblocked, "*2\r\n*0\r\n:2002\r\n");
     client_free(writer);
