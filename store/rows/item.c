@@ -30,6 +30,14 @@ uint64_t row_digest(const struct row *row)
     return digest_with(row, XXH3_64bits(row->value, row->value_len));
 }
 
+/* XXH3_64bits() with the widest vector instructions of this processor. Not every build of libxxhash exports it. */
+extern uint64_t XXH3_64bits_dispatch(const void *input, size_t len) __attribute__((weak));
+
+static uint64_t blob_hash(const void *value, size_t len)
+{
+    return XXH3_64bits_dispatch != NULL ? XXH3_64bits_dispatch(value, len) : XXH3_64bits(value, len);
+}
+
 static struct blob *blob_new(const void *value, size_t len, size_t cap)
 {
     struct blob *b = malloc(sizeof *b + cap);
@@ -37,7 +45,7 @@ static struct blob *blob_new(const void *value, size_t len, size_t cap)
         return NULL;
     atomic_init(&b->refs, 1);
     b->cap = cap;
-    b->hash = XXH3_64bits(value, len);
+    b->hash = blob_hash(value, len);
     memcpy(b->bytes, value, len);
     return b;
 }
@@ -138,7 +146,7 @@ static bool item_blob(struct item *it, const void *value, size_t len)
     struct blob *old = it->blob;
     if (old != NULL && old->cap >= len && atomic_load_explicit(&old->refs, memory_order_acquire) == 1) {
         memmove(old->bytes, value, len);
-        old->hash = XXH3_64bits(old->bytes, len);
+        old->hash = blob_hash(old->bytes, len);
         return true;
     }
     struct blob *b = blob_new(value, len, old == NULL ? len : len + len / 8);
