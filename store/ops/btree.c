@@ -140,6 +140,7 @@ static unsigned search(struct btree *t, const struct btree_node *node, unsigned 
 {
     unsigned high = btree_node_n(node);
     *ret_found = false;
+    btree_node_narrow(node, target->key, &low, &high);
     while (low < high) {
         unsigned middle = low + (high - low) / 2;
         int order = compare(t, node, middle, target);
@@ -187,7 +188,7 @@ static uint64_t rank_of(struct btree *t, const struct target *target, bool *ret_
         return 0;
     t->leaf_rank = 0;
     for (unsigned h = t->height; h > 0; h--)
-        t->leaf_rank += btree_node_total(&t->levels[h].node, 0, t->levels[h].at).count;
+        t->leaf_rank += btree_node_count_before(&t->levels[h].node, t->levels[h].at);
     t->has_leaf_rank = true;
     return t->leaf_rank + t->levels[0].at;
 }
@@ -209,7 +210,7 @@ uint64_t btree_rank_after_prefix(struct btree *t, struct bytes prefix)
 uint64_t btree_count(struct btree *t)
 {
     const struct btree_node *root = btree_root(t);
-    return t->height == 0 ? btree_node_n(root) : btree_node_total(root, 0, btree_node_n(root)).count;
+    return t->height == 0 ? btree_node_n(root) : btree_node_count_before(root, btree_node_n(root));
 }
 
 static bool leaf_has_rank(const struct btree *t, uint64_t rank)
@@ -219,18 +220,13 @@ static bool leaf_has_rank(const struct btree *t, uint64_t rank)
 
 static void seek_rank(struct btree *t, uint64_t rank)
 {
-    uint64_t before = 0;
+    uint64_t in_child = rank;
     btree_root(t);
     t->has_leaf_rank = false;
-    for (unsigned h = t->height; h > 0; h--) {
-        const struct btree_node *node = &t->levels[h].node;
-        unsigned at = 0;
-        for (; at + 1 < btree_node_n(node) && btree_node_link(node, at).count <= rank - before; at++)
-            before += btree_node_link(node, at).count;
-        if (!btree_enter(t, h, at))
+    for (unsigned h = t->height; h > 0; h--)
+        if (!btree_enter(t, h, btree_node_find_rank(&t->levels[h].node, &in_child)))
             return;
-    }
-    t->leaf_rank = before;
+    t->leaf_rank = rank - in_child;
     t->has_leaf_rank = true;
 }
 

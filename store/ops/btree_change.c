@@ -289,13 +289,10 @@ static uint64_t remove_below(struct btree *t, unsigned height, uint64_t skip, ui
 {
     struct btree_node *node = &t->levels[height].node;
     uint64_t bytes = 0;
-    unsigned at = 0;
     t->levels[height].changed = true;
     if (height == 0)
         return remove_cells(t, 0, (unsigned)skip, (unsigned)n);
-    for (; btree_node_link(node, at).count <= skip; at++)
-        skip -= btree_node_link(node, at).count;
-    unsigned first = at;
+    unsigned first = btree_node_find_rank(node, &skip), at = first;
     for (; n > 0; skip = 0) {
         unsigned whole = 0;
         for (; skip == 0 && n > 0 && btree_node_link(node, at + whole).count <= n; whole++)
@@ -330,11 +327,21 @@ void btree_delete_range(struct btree *t, uint64_t rank, uint64_t n)
     shrink(t);
 }
 
+/* If the leaf does not become small, no node is merged or dropped, and only the path changes. */
 bool btree_delete(struct btree *t, struct bytes key)
 {
+    struct btree_level *leaf = &t->levels[0];
     bool found;
-    uint64_t rank = btree_rank(t, key, &found);
-    if (found)
-        btree_delete_range(t, rank, 1);
-    return found;
+    if (!btree_seek(t, key, &found) || !found)
+        return false;
+    if (leaf->node.len < BTREE_LEAF_BYTES_MAX / 4 + BTREE_CELL_BYTES_MAX) {
+        btree_delete_range(t, btree_rank(t, key, NULL), 1);
+        return true;
+    }
+    begin_change(t);
+    uint64_t bytes = btree_node_total(&leaf->node, leaf->at, 1).bytes;
+    free_overflow(t, &leaf->node, leaf->at);
+    btree_node_remove(&leaf->node, leaf->at, 1);
+    add_to_path(t, 0 - (uint64_t)1, 0 - bytes);
+    return true;
 }

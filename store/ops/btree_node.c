@@ -77,6 +77,55 @@ void btree_node_set_link(struct btree_node *node, unsigned at, struct btree_link
     little_put_u64(p + 16, link.bytes);
 }
 
+static uint64_t count_of(const struct btree_node *node, unsigned at)
+{
+    return little_u64(node->data + offset_of(node, at) + 8);
+}
+
+uint64_t btree_node_count_before(const struct btree_node *node, unsigned at)
+{
+    uint64_t count = 0;
+    for (unsigned i = 0; i < at; i++)
+        count += count_of(node, i);
+    return count;
+}
+
+unsigned btree_node_find_rank(const struct btree_node *node, uint64_t *rank)
+{
+    unsigned at = 0;
+    uint64_t rest = *rank;
+    for (; at + 1 < btree_node_n(node) && count_of(node, at) <= rest; at++)
+        rest -= count_of(node, at);
+    *rank = rest;
+    return at;
+}
+
+/* Keys often differ in their first 8 bytes: a hash or a score. */
+void btree_node_narrow(const struct btree_node *node, struct bytes key, unsigned *low, unsigned *high)
+{
+    const uint8_t *entries = node->data + offset_of(node, 0) + (btree_node_height(node) > 0 ? LINK_BYTES : 0);
+    if (key.len < 8)
+        return;
+    uint64_t wanted = __builtin_bswap64(little_u64(key.base));
+    unsigned from = *low, to = *high;
+    while (from < to) {
+        unsigned middle = from + (to - from) / 2;
+        const uint8_t *p = entries + start_of(node, middle);
+        if (p[0] == 0 || p[0] == BTREE_OVERFLOW)
+            break;
+        unsigned unused_bits = p[0] < 8 ? 64 - 8 * p[0] : 0; /* A separator may be shorter. */
+        uint64_t here = __builtin_bswap64(little_u64(p + 1)) >> unused_bits;
+        if (here == wanted >> unused_bits && p[0] >= 8)
+            break;
+        if (here <= wanted >> unused_bits)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    *low = from;
+    *high = to;
+}
+
 struct btree_link btree_node_total(const struct btree_node *node, unsigned at, unsigned n)
 {
     struct btree_link total = {.child = 0};

@@ -64,6 +64,14 @@ struct btree_link btree_node_link(const struct btree_node *node, unsigned at);
 void btree_node_set_link(struct btree_node *node, unsigned at, struct btree_link link);
 /* The entries in or below n cells, and their bytes. `child` is 0. */
 struct btree_link btree_node_total(const struct btree_node *node, unsigned at, unsigned n);
+/* The entries below the cells before `at` of an inner node. */
+uint64_t btree_node_count_before(const struct btree_node *node, unsigned at);
+/* The cell of an inner node that the entry with this rank is below, or the last cell. Changes the rank to the one
+ * within that cell's child. */
+unsigned btree_node_find_rank(const struct btree_node *node, uint64_t *rank);
+/* The fast beginning of a binary search for `key` in the cells from *low up to *high. Excludes cells that are less or
+ * greater than the key for as long as their first 8 bytes decide. */
+void btree_node_narrow(const struct btree_node *node, struct bytes key, unsigned *low, unsigned *high);
 /* The first cell that begins in the second half of the node's bytes; never the first cell. */
 unsigned btree_node_middle(const struct btree_node *node);
 

@@ -306,14 +306,7 @@ void zset_fill(struct zset *z, const struct zset_item *items, size_t n)
 
 /* ---- Removing ---- */
 
-/* Removes the index entry that belongs to this entry of the order. */
-static void remove_from_index(struct zset *z, const struct btree_entry *entry)
-{
-    struct bytes member = rest_of(entry->key);
-    btree_delete(index_of(z), index_key(z, hash_of(z, member), member, entry->overflow));
-}
-
-static void remove_from_order(struct zset *z, uint64_t rank, uint64_t n)
+static void remove_ranks_from_order(struct zset *z, uint64_t rank, uint64_t n)
 {
     btree_delete_range(order_of(z), rank, n);
     z->value.head.n -= n;
@@ -322,14 +315,25 @@ static void remove_from_order(struct zset *z, uint64_t rank, uint64_t n)
 static void remove_each(struct zset *z, uint64_t rank, uint64_t n)
 {
     struct btree_entry entry;
-    for (uint64_t i = 0; i < n && btree_at(order_of(z), rank + i, &entry); i++)
-        remove_from_index(z, &entry);
-    remove_from_order(z, rank, n);
+    for (uint64_t i = 0; i < n && btree_at(order_of(z), rank + i, &entry); i++) {
+        struct bytes member = rest_of(entry.key);
+        btree_delete(index_of(z), index_key(z, hash_of(z, member), member, entry.overflow));
+    }
+    remove_ranks_from_order(z, rank, n);
+}
+
+static void remove_item_from_order(struct zset *z, struct zset_item item)
+{
+    z->value.head.n -= btree_delete(order_of(z), order_key(z, item));
 }
 
 void zset_remove(struct zset *z, struct zset_item item)
 {
-    remove_each(z, zset_rank(z, item), 1);
+    struct btree_entry entry = {.overflow = 0};
+    if (is_long(item.member))
+        btree_get(order_of(z), order_key(z, item), &entry);
+    btree_delete(index_of(z), index_key(z, hash_of(z, item.member), item.member, entry.overflow));
+    remove_item_from_order(z, item);
 }
 
 /* The index entry of a short member keeps its key, so zset_add() replaces it. */
@@ -338,7 +342,7 @@ void zset_rescore(struct zset *z, struct zset_item item, double new_score)
     if (is_long(item.member))
         zset_remove(z, item);
     else
-        remove_from_order(z, zset_rank(z, item), 1);
+        remove_item_from_order(z, item);
     zset_add(z, (struct zset_item){new_score, item.member});
 }
 
@@ -377,7 +381,7 @@ static void remove_by_sweep(struct zset *z, uint64_t rank, uint64_t n)
         kept++;
     }
     btree_delete_range(index_of(z), kept, run);
-    remove_from_order(z, rank, n);
+    remove_ranks_from_order(z, rank, n);
 }
 
 void zset_remove_range(struct zset *z, uint64_t rank, uint64_t n)
