@@ -7,7 +7,7 @@
 #include "store/ops/stream_group.h"
 
 /* The IDs of one command; the entries that one command delivers or claims, or the pending entries that it inspects. */
-#define STREAM_BATCH_MAX 100000
+#define STREAM_BATCH_MAX 50000
 /* A command delivers or claims no more entries once its reply has this size. */
 #define STREAM_DELIVERY_BYTES_MAX ((size_t)16 << 20)
 #define STREAM_READ_GROUP_KEYS_MAX 10000

@@ -201,7 +201,7 @@ def stream_cases(size):
         return words[0].lower(), [("COPY", "stream", "copy", "REPLACE"), words]
 
     big, n = "v" * size.value, size.n
-    scattered = [1 + i * 7919 % n for i in range(size.args - 10)]
+    scattered = [1 + i * 7919 % n for i in range(min(size.args, 50000))]
     yield from (one("XLEN", "stream"), one("XRANGE", "stream", "-", "+"), one("XREVRANGE", "stream", "+", "-", "COUNT", n // 2))
     yield one("XREAD", "STREAMS", *["stream"] * (size.args // 2), *[0] * (size.args // 2))
     yield from (one("XPENDING", "stream", "g", *words) for words in ((), ("-", "+", n), ("IDLE", 10 ** 9, "-", "+", 1, "half")))

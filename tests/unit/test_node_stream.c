@@ -459,6 +459,22 @@ static void deliveries_stop_at_the_limit_and_lose_nothing(void **state)
     free((void *)value.base);
 }
 
+static void one_command_delivers_a_limited_number_of_entries(void **state)
+{
+    struct coord *f = *state;
+    for (int n = 0; n <= STREAM_BATCH_MAX; n += 5000)
+        fill(f, 5000);
+    run(f, "XGROUP CREATE s g 0");
+    apply_filled(f, "XREADGROUP GROUP g a STREAMS s >", text(""), 0);
+    assert_non_null(strstr(run(f, "XINFO GROUPS s"), "entries-read: 50000, lag: 5000"));
+    apply_filled(f, "XREADGROUP GROUP g a STREAMS s >", text(""), 0);
+    apply_filled(f, "XAUTOCLAIM s g b 0 - COUNT 1000000 JUSTID", text(""), 0);
+    assert_non_null(strstr(run(f, "XPENDING s g"), "[['a' '5000'] ['b' '50000']]"));
+    assert_string_equal(run(f, "XGROUP DELCONSUMER s g b"), "50000");
+    assert_string_equal(run(f, "DEL s"), "1");
+    assert_no_parts(f);
+}
+
 static void requests_beyond_a_limit_change_nothing(void **state)
 {
     struct coord *f = *state;
@@ -494,6 +510,7 @@ int main(void)
         TEST(random_commands_agree_with_the_model),      TEST(generated_ids_increase_when_the_wall_clock_goes_back),
         TEST(idle_times_ignore_the_wall_clock),          TEST(field_names_are_stored_once),
         TEST(approximate_trimming_removes_whole_blocks), TEST(deliveries_stop_at_the_limit_and_lose_nothing),
+        TEST(one_command_delivers_a_limited_number_of_entries),
         TEST(requests_beyond_a_limit_change_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
