@@ -1,6 +1,7 @@
 /* command.c - COMMAND: what commands there are, told from their table. */
 #include "node/commands/commands_internal.h"
 #include "node/dispatch/rights.h"
+#include "store/language/sort_options.h"
 #include <string.h>
 
 static void put_words(struct call *call, const char *const *words, size_t n)
@@ -25,7 +26,7 @@ static void put_flags(struct call *call, const struct command_row *row)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if ((row->flags & names[i].flag) != 0)
             words[n++] = names[i].word;
-    if (row->key_count_at > 0 || row->streams_from > 0)
+    if (row->key_count_at > 0 || row->streams_from > 0 || row->reach == REACH_SORT)
         words[n++] = "movablekeys";
     put_words(call, words, n);
 }
@@ -142,6 +143,28 @@ static void put_stream_key_spec(struct call *call, const struct command_row *row
     put_spec_number(call, "limit", 2);
 }
 
+/* For keys that only a parser of the command can find. */
+static void put_unknown_key_spec(struct call *call, enum command_key_use use)
+{
+    resp_map(call->out, call->proto, 3);
+    resp_text(call->out, "flags");
+    put_key_flags(call, use);
+    begin_spec_step(call, "begin_search", "unknown", 0);
+    begin_spec_step(call, "find_keys", "unknown", 0);
+}
+
+/* The key, the keys that BY and GET name, and the destination. */
+static void put_sort_key_specs(struct call *call, const struct command_row *row)
+{
+    bool may_store = (row->flags & ROW_WRITE) != 0;
+    resp_set(call->out, call->proto, may_store ? 3 : 2);
+    begin_key_spec(call, row->key_use, row->first_key);
+    put_key_range(call, row->first_key, row->last_key, row->key_step);
+    put_unknown_key_spec(call, KEYS_RO_ACCESS);
+    if (may_store)
+        put_unknown_key_spec(call, KEYS_OW_UPDATE);
+}
+
 static void put_key_specs(struct call *call, const struct command_row *row)
 {
     bool stores = row->reach == REACH_STORE, has_range = row->first_key != 0, counted = row->key_count_at > 0;
@@ -175,7 +198,10 @@ static void put_row_info(struct call *call, const struct command_row *row)
     size_t n = categories_of(row, categories);
     put_words(call, categories, n);
     resp_set(call->out, call->proto, 0); /* tips */
-    put_key_specs(call, row);
+    if (row->reach == REACH_SORT)
+        put_sort_key_specs(call, row);
+    else
+        put_key_specs(call, row);
     resp_set(call->out, call->proto, subs);
     for (size_t i = 1; i <= subs; i++)
         put_row_info(call, &row[i]);
@@ -312,6 +338,16 @@ static void put_stream_keys(struct call *call, const struct bytes *args, size_t 
         resp_bulk(call->out, args[i].base, args[i].len);
 }
 
+static void put_sort_keys(struct call *call, const struct bytes *args, size_t n)
+{
+    struct sort_options o;
+    sort_options_parse(args + 2, n - 2, &o);
+    resp_array(call->out, o.store != NULL ? 2 : 1);
+    resp_bulk(call->out, args[1].base, args[1].len);
+    if (o.store != NULL)
+        resp_bulk(call->out, o.store->base, o.store->len);
+}
+
 static void run_command_getkeys(struct call *call)
 {
     const struct bytes *args = call->args + 2;
@@ -329,6 +365,10 @@ static void run_command_getkeys(struct call *call)
     }
     if (row->arity >= 0 ? n != (size_t)row->arity : n < (size_t)-row->arity) {
         resp_error(call->out, REPLY_GETKEYS_ARITY);
+        return;
+    }
+    if (row->reach == REACH_SORT && (row->flags & ROW_WRITE) != 0) {
+        put_sort_keys(call, args, n);
         return;
     }
     if (row->streams_from > 0) {

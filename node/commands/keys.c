@@ -127,29 +127,6 @@ static int encode_flush(struct encoding *e)
     return encode_op(e, OP_FLUSHALL);
 }
 
-/* Every option that Redis has is read, though nothing is sorted. */
-static int encode_sort(struct encoding *e)
-{
-    for (size_t i = 2; i < e->argc; i++) {
-        const struct bytes *arg = &e->argv[i];
-        int64_t ignored;
-        if (arg_is(arg, "asc") || arg_is(arg, "desc") || arg_is(arg, "alpha"))
-            continue;
-        if (arg_is(arg, "limit") && i + 2 < e->argc) {
-            if (!arg_int(&e->argv[i + 1], &ignored) || !arg_int(&e->argv[i + 2], &ignored))
-                return encode_refuse(e, REPLY_NOT_INTEGER);
-            i += 2;
-        } else if ((arg_is(arg, "by") || arg_is(arg, "get")) && encoding_has_next(e, i)) {
-            i++;
-        } else if (arg_is(arg, "store") && encoding_has_next(e, i) && (e->row->flags & ROW_WRITE) != 0) {
-            return encode_refuse(e, REPLY_SORT_STORE);
-        } else {
-            return encode_refuse(e, REPLY_SYNTAX);
-        }
-    }
-    return encode_key(e, OP_SORT);
-}
-
 static int object(struct encoding *e, int64_t what)
 {
     encode_num(e, what);
@@ -233,10 +210,6 @@ const struct command_row keys_commands[] = {
     {"swapdb", 3, WRITE | FAST | KEYSPACE | ROW_DANGEROUS | ROW_AUDITED, NO_KEYS, DATA(encode_swapdb), "server",
      "4.0.0", "O(1)", "Exchange the contents of two databases atomically", "database1:int database2:int",
      .level = LEVEL_DATABASES, .reach = REACH_ALL_KEYS},
-    {"sort", -2, WRITE | OOM | ROW_DANGEROUS, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sort), "generic", "1.0.0", "O(1)",
-     "Not supported: succeeds only for a key that does not exist", "key [option...]"},
-    {"sort_ro", -2, READ | ROW_DANGEROUS, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sort), "generic", "7.0.0", "O(1)",
-     "Not supported: succeeds only for a key that does not exist", "key [option...]"},
     {"object", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "generic", "2.2.3", "depends on the subcommand",
      "Inspect how a value is stored"},
     {"object|encoding", 3, READ | KEYSPACE, 2, 2, 1, KEYS_RO, DATA(encode_object_encoding), "generic", "2.2.3", "O(1)",

@@ -60,6 +60,10 @@ static const char *refusal_format(const struct outcome *o)
         return REPLY_RESULT_TOO_LARGE;
     case REFUSAL_SCORE_NAN:
         return REPLY_SCORE_NAN;
+    case REFUSAL_SORT_NOT_NUMBERS:
+        return REPLY_SORT_NOT_NUMBERS;
+    case REFUSAL_SORT_TOO_LARGE:
+        return REPLY_SORT_TOO_LARGE;
     case REFUSAL_NOT_HLL:
         return REPLY_NOT_HLL;
     case REFUSAL_CORRUPT_HLL:

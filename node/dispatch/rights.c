@@ -3,6 +3,7 @@
 #include "node/dispatch/reply.h"
 #include "store/language/bitfield.h"
 #include "store/language/glob.h"
+#include "store/language/sort_options.h"
 #include <stdio.h>
 
 /* ---- Categories ---- */
@@ -69,7 +70,7 @@ void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX])
     else if (d->reason == DENIED_CHANNEL)
         snprintf(error, ENCODING_ERROR_MAX, REPLY_NOPERM_CHANNEL);
     else
-        snprintf(error, ENCODING_ERROR_MAX, "%s", d->of_all_keys ? REPLY_NOPERM_ALL_KEYS : REPLY_NOPERM_KEY);
+        snprintf(error, ENCODING_ERROR_MAX, "%s", d->error != NULL ? d->error : REPLY_NOPERM_KEY);
 }
 
 /* ---- Commands ---- */
@@ -132,7 +133,7 @@ static struct denial judge_key(struct bytes rights, struct bytes key, unsigned n
             return (struct denial){DENIED_NOTHING};
     }
     bool of_all = (needs & OF_PREFIX) != 0 && key.len == 0;
-    return (struct denial){DENIED_KEY, of_all ? bytes_of_text("*") : key, of_all};
+    return (struct denial){DENIED_KEY, of_all ? bytes_of_text("*") : key, of_all ? REPLY_NOPERM_ALL_KEYS : NULL};
 }
 
 static unsigned needs_of_bitfield(const struct bytes *args, size_t n)
@@ -253,6 +254,22 @@ static struct denial judge_value_test(struct bytes rights, const struct command_
     return tests_value && n > 1 ? judge_key(rights, args[1], MAY_READ) : (struct denial){DENIED_NOTHING};
 }
 
+/* As in Redis, a pattern needs the permission to read all keys, because the elements decide which keys it names. */
+static struct denial judge_sort_options(struct bytes rights, const struct bytes *args, size_t n)
+{
+    struct sort_options o;
+    struct denial d = {DENIED_NOTHING};
+    if (sort_options_parse(args + 2, n - 2, &o) != SORT_OPTIONS_OK)
+        return d; /* The encoder rejects it. */
+    if (o.store != NULL)
+        d = judge_key(rights, *o.store, MAY_WRITE);
+    if (d.reason != DENIED_NOTHING || (!o.by_reads_keys && o.n_gets == 0))
+        return d;
+    d = judge_key(rights, bytes_of_text(""), MAY_READ | OF_PREFIX);
+    d.error = o.by_reads_keys ? REPLY_SORT_BY_DENIED : REPLY_SORT_GET_DENIED;
+    return d;
+}
+
 /* A user who may follow changes, but may not run VGET, must not get values from HISTORY either. */
 static struct denial judge_history_values(struct bytes rights, const struct bytes *args, size_t n)
 {
@@ -279,7 +296,10 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
             struct denial d = judge_reach(rights, row, args, n);
             if (d.reason == DENIED_NOTHING && strcmp(row->name, "history") == 0)
                 return judge_history_values(rights, args, n);
-            return has_level_3_checks && d.reason == DENIED_NOTHING ? judge_value_test(rights, row, args, n) : d;
+            if (!has_level_3_checks || d.reason != DENIED_NOTHING)
+                return d;
+            return row->reach == REACH_SORT ? judge_sort_options(rights, args, n)
+                                            : judge_value_test(rights, row, args, n);
         }
         struct denial d = judge_guard(rights, row, args);
         if (has_level_3_checks && d.reason != DENIED_NOTHING)

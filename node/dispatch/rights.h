@@ -14,7 +14,7 @@ enum denial_reason { DENIED_NOTHING, DENIED_AUTH, DENIED_COMMAND, DENIED_KEY, DE
 struct denial {
     enum denial_reason reason;
     struct bytes object; /* The command's name, the key or the channel. */
-    bool of_all_keys;
+    const char *error;   /* For DENIED_KEY: the reply, if it is not the usual one. */
 };
 const char *denial_reason_name(enum denial_reason reason);
 /* The error that a client gets. */

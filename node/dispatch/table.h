@@ -67,6 +67,7 @@ enum command_reach {
     REACH_KEYS,
     REACH_TARGET, /* Its second key is written, whatever it does with the first. */
     REACH_STORE,  /* `key_use` is about its first key. The others, in the range or counted, are only read. */
+    REACH_SORT,   /* The key after STORE is written, and the patterns of BY and GET may read any key. */
     REACH_ALL_KEYS,
     REACH_PREFIX,   /* All keys that begin with args[1]. */
     REACH_LOCK,     /* args[2] names a lock, which counts as a key. */

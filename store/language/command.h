@@ -224,6 +224,10 @@ enum command_op {
     OP_BITPOS = 201,      /* args: key; nums: a range, the bit, 1 if the client gave the end */
     OP_BITFIELD_RO = 202, /* as OP_BITFIELD, with GET only */
 
+    /* SORT from feature level 3 on. args: key options (sort_options.h); nums: 1 if a script calls it */
+    OP_SORT_STORE = 109, /* with STORE; returns the length of the list */
+    OP_SORT_READ = 204,  /* without STORE */
+
     /* HyperLogLog. Feature level 3. */
     OP_PFADD = 107,   /* args: key elements; returns 1 if the value has changed, else 0 */
     OP_PFMERGE = 108, /* args: destination keys; returns OK */
@@ -323,6 +327,10 @@ enum value_kind value_kind(int type);
 int value_has_parts(int type);
 /* Is it a set, a sorted set or a stream (tree_value.h)? */
 bool value_has_trees(int type);
+static inline bool value_is_sortable(int type)
+{
+    return type == VALUE_LIST || type == VALUE_SET || type == VALUE_ZSET;
+}
 /* The name that TYPE returns; for KIND_OTHER "none". */
 const char *value_kind_name(enum value_kind kind);
 /* The kind of that name (case-insensitive); KIND_OTHER when there is none. */

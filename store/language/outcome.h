@@ -88,6 +88,8 @@ enum refusal {
     REFUSAL_RESULT_TOO_LARGE,             /* A command that stores its result. Detail: the limit in bytes. */
     REFUSAL_NOT_HLL,                      /* The string has no HyperLogLog header. */
     REFUSAL_CORRUPT_HLL,                  /* Its registers cannot be decoded. */
+    REFUSAL_SORT_NOT_NUMBERS,             /* SORT without ALPHA. */
+    REFUSAL_SORT_TOO_LARGE,               /* Detail: the limit in bytes. */
     REFUSAL_SCORE_NAN = 170,              /* ZINCRBY would add inf and -inf. */
     REFUSAL_NOT_JSON_ITEM = 140,          /* VPUSH. Detail: the limit for the item's nesting. */
     REFUSAL_ITEM_TOO_LARGE,               /* VPOP inside ONCE. Detail: the limit in bytes. */

@@ -24,6 +24,7 @@ enum family_keep {
     KEEP_OFFSETS,
     KEEP_ELEMENT,
     KEEP_TREE_KEY,
+    KEEP_SORT_TEXT,
     KEEP_WAITER,
     KEEP_QUEUE_NAME,
     KEEP_QUEUE_ROW,

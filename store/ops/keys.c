@@ -359,12 +359,12 @@ void keys_memory_usage(struct family *f, const struct command *c)
         outcome_int(f->out, (int64_t)(KEYS_ROW_BYTES + row->key_len + row->value_len + parts_bytes(row)));
 }
 
-/* Lists could be sorted, but are not: to call them the wrong type would have people look for the mistake elsewhere. */
+/* SORT as it is encoded below feature level 3, and by a node that has not yet applied the rise to that level. */
 void keys_sort(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     if (row == NULL)
         outcome_array(f->out, 0);
     else
-        family_refuse(f, value_kind(row->type) == KIND_LIST ? REFUSAL_NO_SORT : REFUSAL_WRONGTYPE);
+        family_refuse(f, value_is_sortable(row->type) ? REFUSAL_NO_SORT : REFUSAL_WRONGTYPE);
 }

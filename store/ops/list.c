@@ -347,10 +347,17 @@ void list_open(struct family *f, struct bytes key, const struct row *row, struct
         part_fill(ret, row->value + PARTS_HEAD_BYTES, row->value_len - PARTS_HEAD_BYTES, (uint32_t)ret->head.n);
 }
 
+/* What the list's row holds. `head` is space for it. */
+static struct bytes row_value(struct list *l, uint8_t head[PARTS_HEAD_BYTES])
+{
+    uint8_t *value = l->head.id == 0 ? l->part.room : head;
+    parts_head_write(value, &l->head);
+    return bytes_at(value, PARTS_HEAD_BYTES + (l->head.id == 0 ? l->part.len : 0));
+}
+
 void list_close(struct list *l)
 {
     uint8_t head[PARTS_HEAD_BYTES];
-    struct bytes value = {.base = head, .len = sizeof head};
     part_write(l);
     if (!l->changed || !ok(l))
         return;
@@ -360,10 +367,21 @@ void list_close(struct list *l)
             family_delete(l->f, l->key, old);
         return;
     }
-    if (l->head.id == 0)
-        value = (struct bytes){.base = l->part.room, .len = PARTS_HEAD_BYTES + l->part.len};
-    parts_head_write((uint8_t *)value.base, &l->head);
-    family_put(l->f, l->key, old, VALUE_LIST, value, l->expiry);
+    family_put(l->f, l->key, old, VALUE_LIST, row_value(l, head), l->expiry);
+}
+
+void list_close_replacing(struct list *l)
+{
+    uint8_t head[PARTS_HEAD_BYTES];
+    assert(!l->exists);
+    part_write(l);
+    if (!ok(l))
+        return;
+    const struct row *old = family_live_for_write(l->f, l->key);
+    if (l->head.n > 0)
+        family_overwrite(l->f, l->key, old, VALUE_LIST, row_value(l, head), EXPIRY_NEVER, 0);
+    else if (old != NULL)
+        family_delete(l->f, l->key, old);
 }
 
 void list_push(struct list *l, enum list_where where, struct bytes element)

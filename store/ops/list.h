@@ -32,6 +32,8 @@ struct list {
 void list_open(struct family *f, struct bytes key, const struct row *row, struct list *ret);
 /* Write what has changed; an empty list is no more. */
 void list_close(struct list *l);
+/* Instead of closing a new list: it replaces whatever the key holds, with its TTL. An empty list deletes the key. */
+void list_close_replacing(struct list *l);
 
 uint64_t list_n(const struct list *l);
 /* index < n. Empty when memory ran out. */

@@ -63,6 +63,8 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_OBJECT] = {keys_object, 1, 1, 1, ANY_KIND, TRAIT_READS},
     [OP_MEMORY_USAGE] = {keys_memory_usage, 1, 1, 0, ANY_KIND, TRAIT_READS},
     [OP_SORT] = {keys_sort, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    [OP_SORT_READ] = {sort_run, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
+    [OP_SORT_STORE] = {sort_run, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_HEAVY, .event = "sortstore"},
     [OP_TRASH_DUE] = {parts_trash_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
 
     /* Strings and numbers. */

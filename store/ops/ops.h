@@ -57,6 +57,9 @@ void keys_object(struct family *f, const struct command *c);
 void keys_memory_usage(struct family *f, const struct command *c);
 void keys_sort(struct family *f, const struct command *c);
 
+/* sort.c */
+void sort_run(struct family *f, const struct command *c);
+
 /* databases.c */
 void databases_flush(struct family *f, const struct command *c);
 void databases_swap(struct family *f, const struct command *c);

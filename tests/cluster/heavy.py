@@ -278,7 +278,9 @@ def cases(size, session, token):
     yield "keys", [("SET", long_key, 1), ("KEYS", slow_glob)]
     yield "scan", [("SCAN", 0, "MATCH", slow_glob, "COUNT", 10 * n), ("DEL", long_key)]
 
-    yield from (one("LRANGE", "list", 0, -1), one("LLEN", "list"), one("LPOS", "list", "none"), one("SORT", "none"), one("SORT_RO", "none"))
+    yield from (one("LRANGE", "list", 0, -1), one("LLEN", "list"), one("LPOS", "list", "none"))
+    yield from (one("SORT_RO", "list"), one("SORT_RO", "set", "ALPHA", "BY", "key:*"), one("SORT", "part", "DESC", "STORE", "stored"))
+    yield one("SORT", "list", "BY", "nosort", *["GET", "key:*"] * (size.args // 20))
     yield "lindex", [("LINDEX", "list", n // 2)] * 500
     yield "lset", [("LSET", "list", n // 2, "x")] * 500
     yield "lrem", [("LREM", "list", 0, "none")] * 20

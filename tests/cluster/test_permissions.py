@@ -138,6 +138,24 @@ def test_a_subscriber_that_loses_the_command():
         expect(w.at_eof(20), "it got the message")
 
 
+def test_sources_destinations_and_sort_patterns():
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        user, reader = new_user(c, node, "user", "%R~r* %W~w* +@all"), new_user(c, node, "reader", "%R~* +@all")
+        for allowed, denied in [("SUNIONSTORE w r r2", "SUNIONSTORE w r w"), ("SDIFFSTORE w r", "SDIFFSTORE r r"),
+                                ("SINTERCARD 2 r r2", "SINTERCARD 2 r w"), ("BITOP OR w r", "BITOP OR w r x"),
+                                ("SORT r BY nosort STORE w", "SORT r STORE w STORE r")]:
+            says(user, allowed, "0")
+            says(user, denied, "NOPERM")
+        says(user, "BITFIELD r GET u8 0", "[0]")
+        for command in ("BITFIELD r SET u8 0 1", "BITFIELD w SET u8 0 1", "PFMERGE w r", "SETBIT w 0 1", "SMOVE w w2 a", "SET w 1 IFNE 2"):
+            says(user, command, "NOPERM")
+        for option in ("BY", "GET"):
+            says(user, "SORT_RO r %s r*" % option, "ERR %s option of SORT denied" % option)
+            says(user, ("EVAL", "return redis.call('SORT', 'r', ARGV[1], 'r*')", 0, option), "ERR The user executing the script can't")
+            says(reader, "SORT_RO r %s r*" % option, "[]")
+
+
 def test_a_write_only_user_cannot_test_values():
     tests = ("DELIFEQ k 1", "DELEX k IFEQ 1", "DELEX k IFNE 1", "SET k 2 IFEQ 1", "VSET k 2 IFEQ 1", "LREM l 0 a", "LINSERT l BEFORE a b",
              "LIMIT r a b c d e f", "BREAKER b STATE")

@@ -50,7 +50,8 @@ static const char *const writes[] = {
     "BITFIELD $s INCRBY i5 $t $i OVERFLOW FAIL SET u2 #$n $i",
     /* Sets. */
     "SADD $e $v $n $f", "SADD $e $n", "SREM $e $n $f", "SPOP $e", "SPOP $e $n", "SMOVE $e $e $n",
-    "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k", "COPY $e $l REPLACE",
+    "SUNIONSTORE $k $e $e", "SINTERSTORE $e $e $e", "SDIFFSTORE $e $e $k",
+    "SORT $k ALPHA BY h*->$f GET # GET s* STORE $l", "COPY $e $l REPLACE",
     /* Sorted sets. */
     "ZADD $z $i $v $n $f $t $n", "ZADD $z GT CH 0.$t $f", "ZINCRBY $z 0.1 $n", "ZREM $z $n $f", "ZPOPMIN $z",
     "ZPOPMAX $z $n", "ZMPOP 2 $z $z MIN COUNT 2", "ZREMRANGEBYSCORE $z ($i $t", "ZREMRANGEBYRANK $z $n $i",
@@ -122,6 +123,7 @@ static const char *const reads[] = {"GET $s",
                                     "SSCAN $e 0 COUNT $n",
                                     "SINTERCARD 2 $e $e",
                                     "SUNION $e $e",
+                                    "SORT $k ALPHA DESC LIMIT $i $i",
                                     "ZRANGE $z $i -1 WITHSCORES",
                                     "ZREVRANGEBYSCORE $z $t $i LIMIT 1 $n",
                                     "ZMSCORE $z $n $f",

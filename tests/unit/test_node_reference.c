@@ -436,8 +436,9 @@ int main(void)
         {"multi", replay, NULL, NULL, "multi"},     {"lua", replay, NULL, NULL, "lua"},
         {"pack", replay, NULL, NULL, "pack"},       {"list", replay, NULL, NULL, "list"},
         {"hash", replay, NULL, NULL, "hash"},       {"block", replay, NULL, NULL, "block"},
-        {"set", replay, NULL, NULL, "set"},         {"bits", replay, NULL, NULL, "bits"},
-        {"zset", replay, NULL, NULL, "zset"},       {"stream", replay, NULL, NULL, "stream"},
+        {"set", replay, NULL, NULL, "set"},         {"sort", replay, NULL, NULL, "sort"},
+        {"bits", replay, NULL, NULL, "bits"},       {"zset", replay, NULL, NULL, "zset"},
+        {"stream", replay, NULL, NULL, "stream"},
     };
     load_differences();
     return cmocka_run_group_tests(tests, NULL, NULL);

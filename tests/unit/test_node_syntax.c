@@ -162,8 +162,7 @@ static void check_request(const struct command_row *row, const struct request *r
             fail_msg("the syntax and the key positions of %s differ at argument %zu", row->name, i);
     bool has_dependent_options =
         row->syntax != NULL && (strstr(row->syntax, "WEIGHTS") || strstr(row->syntax, "BYLEX"));
-    bool is_free_form = strncmp(row->name, "sort", 4) == 0 || has_dependent_options;
-    if (!is_free_form && commands_prepare(&limits, r->words, r->n, &e, &found) == PREPARED_REFUSED &&
+    if (!has_dependent_options && commands_prepare(&limits, r->words, r->n, &e, &found) == PREPARED_REFUSED &&
         (strstr(e.error, "ERR syntax error") != NULL || strstr(e.error, "wrong number of arguments") != NULL))
         fail_msg("%s rejects a request that its syntax allows: %s", row->name, e.error);
 }
