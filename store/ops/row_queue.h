@@ -6,8 +6,8 @@
 #pragma once
 #include "store/ops/family.h"
 
-/* The first byte of a row's key. wait.c uses 'k', 't' and 128 to 143 in the same space, lock_rows.c uses 'r',
- * session_locks.c uses 'l' and 'n', and session_keys.c uses 'a' and 'b'. */
+/* The first byte of a row's key. In the same space, waiter.c uses 't', list_waiters.c uses 'k' and 128 to 143,
+ * lock_rows.c uses 'r', session_locks.c uses 'l' and 'n', and session_keys.c uses 'a' and 'b'. */
 enum row_queue_kind {
     QUEUE_LOCK_HOLDERS = 'h',  /* name: the lock */
     QUEUE_LOCK_WAITERS = 'w',  /* name: the lock */
