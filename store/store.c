@@ -404,7 +404,7 @@ static uint64_t run_command(struct store *s, struct family *f)
         family_run(f, &s->command);
     if (op_is(s->command.op, TRAIT_USERS))
         store_checkpoint_calmly(s); /* A node that starts goes by its file until it has heard from a leader. */
-    if (s->ready.len > 0)
+    if (wait_has_ready(&s->ready))
         wait_serve(f);
     work_add(&f->work, (f->out->len - at) / WORK_BYTES_A_UNIT);
     return f->work.done - before;

@@ -38,20 +38,29 @@ local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bi
   ping echo time info pubsub memory acl|whoami]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
--- among the options, which begin at `from`.
+-- among the options, which begin at `from`, or after BLOCK among the options before STREAMS.
 local POP = { at = -1, unit_ms = 1000 }
+local STREAM_READ = { unit_ms = 1 }
 local WAITS = {
   blpop = POP,
   brpop = POP,
   blmove = POP,
   brpoplpush = POP,
   blmpop = { at = 2, unit_ms = 1000 },
+  bzpopmin = POP,
+  bzpopmax = POP,
+  bzmpop = { at = 2, unit_ms = 1000 },
+  xread = STREAM_READ,
+  xreadgroup = STREAM_READ,
   wait = { at = 3, unit_ms = 1 },
   waitaof = { at = 4, unit_ms = 1 },
   history = { after = "block", from = 3, unit_ms = 1 },
   waitfor = { after = "timeout", from = 3, unit_ms = 1, allows_zero = true },
   ["lock|acquire"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
 }
+
+-- The number of words of each option of XREAD and XREADGROUP.
+local STREAM_OPTION_WORDS = { count = 2, block = 2, group = 3, noack = 1 }
 
 -- Positions of lock names and key prefixes. The namespace applies to them as it does to keys.
 local NAMES_AT = { history = 2, ["lock|acquire"] = 3, ["lock|release"] = 3, ["lock|extend"] = 3, ["lock|break"] = 3,
@@ -123,12 +132,27 @@ function routes.fault(request)
   return session_fault(request)
 end
 
+--- A group, a consumer or a key may be named like an option, so the options are read in order.
+---@param request holdfast.Request an XREAD or XREADGROUP
+---@return integer streams the position of STREAMS, which follows the options
+---@return integer? timeout the position of the value of BLOCK
+local function stream_options(request)
+  local words, at, timeout = request.words, request.base + 2, nil
+  while STREAM_OPTION_WORDS[lower(words[at] or "")] do
+    timeout = lower(words[at]) == "block" and at + 1 or timeout
+    at = at + STREAM_OPTION_WORDS[lower(words[at])]
+  end
+  return at, timeout
+end
+
 ---@param request holdfast.Request
 ---@param rule table a value of WAITS
 ---@return integer? position of the timeout among the words
 local function timeout_position(request, rule)
   local words = request.words
-  if rule.at then
+  if rule == STREAM_READ then
+    return (select(2, stream_options(request)))
+  elseif rule.at then
     return rule.at < 0 and #words + 1 + rule.at or request.base + rule.at
   end
   for i = #words - 1, request.base + rule.from, -1 do
@@ -204,7 +228,10 @@ end
 ---@return integer step the positions of the keys among the words
 local function key_positions(entry, request)
   local words, base, spec = request.words, request.base + 1, entry[9][1]
-  if spec and spec[6][2] == "keynum" then
+  if WAITS[request.name] == STREAM_READ then
+    local streams = stream_options(request)
+    return streams + 1, streams + ceil((#words - streams) / 2), 1
+  elseif spec and spec[6][2] == "keynum" then
     local at = base + spec[4][4][2]
     return at + 1, at + tonumber(match(words[at] or "", "^%d+$") or 0), 1
   elseif entry[4] == 0 then

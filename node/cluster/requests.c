@@ -724,7 +724,7 @@ bool requests_unblock(struct requests *q, struct conn *c, bool with_error)
 
 size_t requests_n_waiting(const struct requests *q)
 {
-    return q->lock_waiters.by_token.n + q->listeners->key_waiters.by_key.n;
+    return q->lock_waiters.by_token.n + q->listeners->key_waiters.by_conn.n;
 }
 
 bool requests_idle(const struct requests *q)

@@ -1,8 +1,6 @@
 /* lists.c - lists: arguments in, the log's language out. The order of the checks is Redis's. */
 #include "node/commands/commands_internal.h"
-#include "store/language/number.h"
 #include "store/ops/list.h"
-#include <math.h>
 
 /* LEFT or RIGHT. */
 static int put_where(struct encoding *e, size_t i)
@@ -205,26 +203,10 @@ static int encode_lmpop(struct encoding *e)
 
 /* ---- Those that wait ---- */
 
-/* Seconds, with a fraction; 0 for ever. In ms, rounded up. */
-static int put_timeout(struct encoding *e, size_t i)
-{
-    long double seconds;
-    const struct bytes *arg = &e->argv[i];
-    if (!number_read_long_double(arg->base, arg->len, &seconds))
-        return encode_refuse(e, REPLY_TIMEOUT_NOT_FLOAT);
-    if (seconds < 0)
-        return encode_refuse(e, REPLY_TIMEOUT_NEGATIVE);
-    if (seconds > (long double)(INT64_MAX / 1000))
-        return encode_refuse(e, REPLY_TIMEOUT_RANGE);
-    encode_num(e, (int64_t)ceill(seconds * 1000));
-    e->blocks = true;
-    return 0;
-}
-
 static int bpop(struct encoding *e, enum list_where where)
 {
     encode_num(e, where);
-    if (put_timeout(e, e->argc - 1) != 0)
+    if (encode_timeout(e, e->argc - 1) != 0)
         return -1;
     encode_num(e, -1);
     return encode_args(e, OP_BPOP, 1, e->argc - 2);
@@ -242,7 +224,7 @@ static int encode_brpop(struct encoding *e)
 
 static int encode_blmove(struct encoding *e)
 {
-    if (put_where(e, 3) != 0 || put_where(e, 4) != 0 || put_timeout(e, 5) != 0)
+    if (put_where(e, 3) != 0 || put_where(e, 4) != 0 || encode_timeout(e, 5) != 0)
         return -1;
     return encode_args(e, OP_BMOVE, 1, 2);
 }
@@ -251,13 +233,13 @@ static int encode_brpoplpush(struct encoding *e)
 {
     encode_num(e, LIST_TAIL);
     encode_num(e, LIST_HEAD);
-    return put_timeout(e, 3) != 0 ? -1 : encode_args(e, OP_BMOVE, 1, 2);
+    return encode_timeout(e, 3) != 0 ? -1 : encode_args(e, OP_BMOVE, 1, 2);
 }
 
 static int encode_blmpop(struct encoding *e)
 {
     int64_t keys, count, timeout_ms;
-    if (put_timeout(e, 1) != 0)
+    if (encode_timeout(e, 1) != 0)
         return -1;
     timeout_ms = e->nums[--e->n_nums]; /* It goes behind where. */
     if (mpop(e, 2, &keys, &count) != 0)

@@ -278,6 +278,7 @@ static int encode_read(struct encoding *e, bool has_group, struct read_options *
     encode_num(e, o->count > 0 ? o->count : 0);
     encode_num(e, o->block_ms);
     encode_num(e, e->proto == 3);
+    e->blocks = o->block_ms >= 0;
     return 0;
 }
 

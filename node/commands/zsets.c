@@ -173,15 +173,16 @@ static int encode_zpopmax(struct encoding *e)
     return pop(e, ZSET_MAX);
 }
 
-static int encode_zmpop(struct encoding *e)
+/* numkeys key... MIN|MAX [COUNT n], from argument i on. */
+static int mpop(struct encoding *e, enum command_op op, size_t i)
 {
     int64_t n_keys, count = 1;
-    if (!arg_int(&e->argv[1], &n_keys) || n_keys <= 0)
+    if (!arg_int(&e->argv[i], &n_keys) || n_keys <= 0)
         return encode_refuse(e, REPLY_NUMKEYS);
-    if (n_keys >= (int64_t)e->argc - 2)
+    if (n_keys >= (int64_t)(e->argc - i - 1))
         return encode_refuse(e, REPLY_SYNTAX);
-    const struct bytes *rest = &e->argv[2 + n_keys];
-    size_t n_rest = e->argc - 2 - (size_t)n_keys;
+    const struct bytes *rest = &e->argv[i + 1 + (size_t)n_keys];
+    size_t n_rest = e->argc - i - 1 - (size_t)n_keys;
     bool has_count = n_rest >= 3 && arg_is(&rest[1], "count");
     if (!arg_is(rest, "min") && !arg_is(rest, "max"))
         return encode_refuse(e, REPLY_SYNTAX);
@@ -191,7 +192,34 @@ static int encode_zmpop(struct encoding *e)
         return encode_refuse(e, REPLY_SYNTAX);
     encode_num(e, arg_is(rest, "min") ? ZSET_MIN : ZSET_MAX);
     encode_num(e, count);
-    return encode_args(e, OP_ZMPOP, 2, (size_t)n_keys);
+    return encode_args(e, op, i + 1, (size_t)n_keys);
+}
+
+static int encode_zmpop(struct encoding *e)
+{
+    return mpop(e, OP_ZMPOP, 1);
+}
+
+static int encode_bzmpop(struct encoding *e)
+{
+    return mpop(e, OP_BZMPOP, 2) != 0 ? -1 : encode_timeout(e, 1);
+}
+
+static int blocking_pop(struct encoding *e, enum zset_end end)
+{
+    encode_num(e, end);
+    encode_num(e, 1);
+    return encode_timeout(e, e->argc - 1) != 0 ? -1 : encode_args(e, OP_BZPOP, 1, e->argc - 2);
+}
+
+static int encode_bzpopmin(struct encoding *e)
+{
+    return blocking_pop(e, ZSET_MIN);
+}
+
+static int encode_bzpopmax(struct encoding *e)
+{
+    return blocking_pop(e, ZSET_MAX);
 }
 
 /* ---- Ranges ---- */
@@ -493,6 +521,16 @@ const struct command_row zsets_commands[] = {
      "O(1) for each key, and O(log N) for each member popped",
      "Pop members from the first of several sorted sets that is not empty",
      "numkeys:int key... (MIN | MAX) [COUNT count:int]", .key_count_at = 1, .level = LEVEL_THIRD},
+    {"bzpopmin", -3, WRITE | FAST | SORTEDSET | ROW_BLOCKING, 1, -2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_bzpopmin),
+     "sorted-set", "5.0.0", "O(1) for each key, and O(log N) for the pop",
+     "Pop the member with the lowest score, or wait for one", "key... timeout:float", .level = LEVEL_THIRD},
+    {"bzpopmax", -3, WRITE | FAST | SORTEDSET | ROW_BLOCKING, 1, -2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_bzpopmax),
+     "sorted-set", "5.0.0", "O(1) for each key, and O(log N) for the pop",
+     "Pop the member with the highest score, or wait for one", "key... timeout:float", .level = LEVEL_THIRD},
+    {"bzmpop", -5, WRITE | SORTEDSET | ROW_BLOCKING, COUNTED_KEYS(KEYS_RW_ACCESS_DELETE), DATA(encode_bzmpop),
+     "sorted-set", "7.0.0", "O(1) for each key, and O(log N) for each member popped",
+     "Pop members from the first of several sorted sets that is not empty, or wait for some",
+     "timeout:float numkeys:int key... (MIN | MAX) [COUNT count:int]", .key_count_at = 2, .level = LEVEL_THIRD},
     {"zremrangebyrank", 4, WRITE | SORTEDSET, ONE_KEY(KEYS_RW_DELETE), DATA(encode_zremrangebyrank), "sorted-set",
      "2.0.0", "O(M log N) for M members removed, and at most O(N)", "Remove the members in a range of ranks",
      "key start:int stop:int", .level = LEVEL_THIRD},

@@ -2,8 +2,10 @@
 #include "node/dispatch/encoding.h"
 #include "node/dispatch/old_wording.h"
 #include "node/dispatch/reply.h"
+#include "store/language/number.h"
 #include <assert.h>
 #include <errno.h>
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,6 +75,21 @@ int encode_int(struct encoding *e, size_t i)
     if (!arg_int(&e->argv[i], &n))
         return encode_refuse(e, REPLY_NOT_INTEGER);
     encode_num(e, n);
+    return 0;
+}
+
+int encode_timeout(struct encoding *e, size_t i)
+{
+    long double seconds;
+    const struct bytes *arg = &e->argv[i];
+    if (!number_read_long_double(arg->base, arg->len, &seconds))
+        return encode_refuse(e, REPLY_TIMEOUT_NOT_FLOAT);
+    if (seconds < 0)
+        return encode_refuse(e, REPLY_TIMEOUT_NEGATIVE);
+    if (seconds > (long double)(INT64_MAX / 1000))
+        return encode_refuse(e, REPLY_TIMEOUT_RANGE);
+    encode_num(e, (int64_t)ceill(seconds * 1000));
+    e->blocks = true;
     return 0;
 }
 

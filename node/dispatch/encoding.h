@@ -57,6 +57,8 @@ void encode_num(struct encoding *e, int64_t n);
 void encode_arg(struct encoding *e, struct bytes arg);
 /* Argument i, an integer, as the next number. */
 int encode_int(struct encoding *e, size_t i);
+/* Argument i, the timeout of a blocking command in seconds, as the next number: in ms, rounded up. */
+int encode_timeout(struct encoding *e, size_t i);
 /* A session id as the next number. Inside ONCE, "-" stands for the session of ONCE. */
 int encode_session_id(struct encoding *e, const struct bytes *arg);
 /* The cursor at argument i as a number, then COUNT as another, and MATCH; TYPE unless ret_type is NULL. */

@@ -1,7 +1,7 @@
 /* key_waiters.c - a change of a key costs one read of the key, plus one for each waiter whose condition it meets.
  * Waiters for a value or for the key's absence are found by a hash of the key and the condition. Waiters for a version
  * or for the key's existence (a version above 0) are in the key's heap, by the version that must be exceeded. The
- * question is kept as the encoded read it came as.
+ * waiters of XREAD are in stream_watches.h instead. The question is kept as the encoded read it came as.
  * Right because: the leader's look was linearizable and told its revision. Only a state after that one is asked again,
  * so no answer is older than the question. */
 #include "node/listeners/key_waiters.h"
@@ -24,7 +24,10 @@ struct key_waiter {
     struct min_heap_link by_deadline, by_version;
     bool awaits_version;
     struct key_waiter *next_met; /* While a change is handled. */
-    struct awaited_key *key;
+    bool is_met;                 /* XREAD: it is in that list. */
+    struct awaited_key *key;     /* NULL for XREAD, which has watches. */
+    struct stream_watch *watches;
+    uint32_t n_watches;
     struct conn *conn;
     uint64_t since; /* The revision of the last look. */
     size_t len;
@@ -78,11 +81,22 @@ static uint64_t hash_of_condition(const struct awaited_key *key, int64_t mode, s
     return key->link.hash + hash_of_number(hash_of(value) + (uint64_t)mode);
 }
 
+static void unwatch_streams(struct key_waiters *k, struct key_waiter *x)
+{
+    while (x->n_watches > 0)
+        stream_watches_remove(&k->streams, &x->watches[--x->n_watches]);
+    free(x->watches);
+}
+
 static void unlink_wait(struct key_waiters *k, struct key_waiter *x)
 {
-    hashtable_remove(&k->by_key, &x->by_key);
     hashtable_remove(&k->by_conn, &x->by_conn);
     min_heap_remove(&k->by_deadline, &x->by_deadline);
+    if (x->key == NULL) {
+        unwatch_streams(k, x);
+        return;
+    }
+    hashtable_remove(&k->by_key, &x->by_key);
     if (x->awaits_version)
         min_heap_remove(&x->key->by_version, &x->by_version);
     unref_key(k, x->key);
@@ -117,7 +131,10 @@ static void answer(struct key_waiters *k, struct key_waiter *x)
 static void answer_nil(struct key_waiters *k, struct key_waiter *x)
 {
     k->out.len = 0;
-    outcome_nil(&k->out);
+    if (x->key == NULL)
+        outcome_nil_array(&k->out);
+    else
+        outcome_nil(&k->out);
     if (k->out.failed)
         fail(k, x, REQUEST_UNKNOWN);
     else
@@ -139,7 +156,25 @@ static void look(struct key_waiters *k, struct key_waiter *x)
         answer(k, x);
 }
 
+static void look_if_newer(struct key_waiters *k, struct key_waiter *x)
+{
+    if (store_revision(k->store) > x->since)
+        look(k, x);
+}
+
 /* ---- Changes ---- */
+
+/* Runs a read of one key, and leaves its outcome in k->out. False: the state cannot be read. */
+static bool probe(struct key_waiters *k, enum command_op op, unsigned database, struct bytes name)
+{
+    const int64_t nums[] = {AWAIT_EXISTS, 0, 0};
+    k->probe.len = k->out.len = 0;
+    k->probe.failed = k->out.failed = false;
+    if (command_add(&k->probe, op, 0, nums, op == OP_AWAIT ? 3 : 0, &name, 1) < 0)
+        return false;
+    command_set_database(k->probe.base, database);
+    return store_read_again(k->store, k->probe.base, k->probe.len, &k->out) == 0 && !k->out.failed;
+}
 
 /* A key as the state has it now. */
 struct key_state {
@@ -151,15 +186,8 @@ struct key_state {
 /* False: the state cannot be read. */
 static bool read_key(struct key_waiters *k, const struct awaited_key *key, struct key_state *ret)
 {
-    const int64_t nums[] = {AWAIT_EXISTS, 0, 0};
-    const struct bytes name = bytes_at(key->name, key->len);
     struct outcome reply, value, version;
-    k->probe.len = k->out.len = 0;
-    k->probe.failed = k->out.failed = false;
-    if (command_add(&k->probe, OP_AWAIT, 0, nums, 3, &name, 1) < 0)
-        return false;
-    command_set_database(k->probe.base, key->database);
-    if (store_read_again(k->store, k->probe.base, k->probe.len, &k->out) != 0 || k->out.failed)
+    if (!probe(k, OP_AWAIT, key->database, bytes_at(key->name, key->len)))
         return false;
     size_t at = outcome_next(k->out.base, k->out.len, &reply);
     *ret = (struct key_state){0};
@@ -210,37 +238,63 @@ static void wake_met(struct key_waiters *k, struct awaited_key *key, const struc
     unref_key(k, key);
 }
 
-void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
+static bool wake_for_key(struct key_waiters *k, const struct feed_item *item)
 {
-    if (k->by_key.n == 0)
-        return;
-    if (item->kind == FEED_CLEARED) {
-        key_waiters_recheck(k);
-        return;
-    }
     struct key_state now;
     struct awaited_key *key = find_key(k, item->database, item->key);
     if (key == NULL)
+        return true;
+    if (!read_key(k, key, &now))
+        return false;
+    wake_met(k, key, &now, item->revision);
+    return true;
+}
+
+static void collect_met(void *ctx, void *owner)
+{
+    struct key_waiter **met = ctx, *x = owner;
+    if (x->is_met)
+        return; /* It has named the stream twice. */
+    x->is_met = true;
+    x->next_met = *met;
+    *met = x;
+}
+
+static bool wake_for_stream(struct key_waiters *k, const struct feed_item *item)
+{
+    struct outcome o;
+    struct stream_id newest;
+    struct key_waiter *met = NULL;
+    struct watched_stream *stream = stream_watches_find(&k->streams, item->database, item->key);
+    if (stream == NULL)
+        return true;
+    if (!probe(k, OP_XNEWEST, item->database, item->key) || outcome_next(k->out.base, k->out.len, &o) == 0)
+        return false;
+    if (o.tag == OUTCOME_BULK && stream_id_read(bytes_at(o.bytes, o.len), &newest))
+        stream_watches_each_met(stream, newest, collect_met, &met);
+    for (struct key_waiter *x = met, *next; x != NULL; x = next) {
+        next = x->next_met;
+        x->is_met = false;
+        look_if_newer(k, x);
+    }
+    return true;
+}
+
+void key_waiters_changed(struct key_waiters *k, const struct feed_item *item)
+{
+    if (k->by_conn.n == 0)
         return;
-    if (read_key(k, key, &now))
-        wake_met(k, key, &now, item->revision);
-    else
+    if (item->kind == FEED_CLEARED || !wake_for_key(k, item) || !wake_for_stream(k, item))
         key_waiters_recheck(k);
 }
 
 static void each(struct key_waiters *k, void (*visit)(struct key_waiters *k, struct key_waiter *x))
 {
-    for (size_t i = 0; i < k->by_key.cap; i++)
-        for (struct hashtable_link *x = k->by_key.list[i], *next; x != NULL; x = next) {
+    for (size_t i = 0; i < k->by_conn.cap; i++)
+        for (struct hashtable_link *x = k->by_conn.list[i], *next; x != NULL; x = next) {
             next = x->next;
-            visit(k, of_key(x));
+            visit(k, hashtable_entry(x, struct key_waiter, by_conn));
         }
-}
-
-static void look_if_newer(struct key_waiters *k, struct key_waiter *x)
-{
-    if (store_revision(k->store) > x->since)
-        look(k, x);
 }
 
 void key_waiters_recheck(struct key_waiters *k)
@@ -250,23 +304,46 @@ void key_waiters_recheck(struct key_waiters *k)
 
 /* ---- Beginning ---- */
 
-/* Files a waiter under the key and the condition of its question. False: out of memory, or not an OP_AWAIT. */
-static bool file_by_condition(struct key_waiters *k, struct key_waiter *x)
+static bool file_by_condition(struct key_waiters *k, struct key_waiter *x, const struct command *c)
+{
+    if (c->n_args == 0 || c->n_nums < 2 || (x->key = ref_key(k, c->database, c->args[0])) == NULL)
+        return false;
+    int64_t mode = c->nums[0];
+    struct bytes value = mode == AWAIT_EQ && c->n_args > 1 ? c->args[1] : (struct bytes){0};
+    hashtable_add(&k->by_key, &x->by_key, hash_of_condition(x->key, mode, value));
+    x->awaits_version = mode == AWAIT_VERSION || mode == AWAIT_EXISTS;
+    if (x->awaits_version)
+        min_heap_add(&x->key->by_version, &x->by_version, mode == AWAIT_VERSION ? (uint64_t)c->nums[1] : 0);
+    return true;
+}
+
+static bool file_by_streams(struct key_waiters *k, struct key_waiter *x, const struct command *c)
+{
+    uint32_t n = c->n_args / 2;
+    if (n == 0 || (x->watches = calloc(n, sizeof *x->watches)) == NULL)
+        return false;
+    for (; x->n_watches < n; x->n_watches++) {
+        struct stream_watch *watch = &x->watches[x->n_watches];
+        watch->owner = x;
+        if (!stream_id_read(c->args[n + x->n_watches], &watch->after) ||
+            !stream_watches_add(&k->streams, watch, c->database, c->args[x->n_watches])) {
+            unwatch_streams(k, x);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Indexes a waiter by its question. False: out of memory, or not a question that waits. */
+static bool file(struct key_waiters *k, struct key_waiter *x)
 {
     struct command c = {0};
     size_t used;
-    if (command_decode(x->question, x->len, &c, &used) == 0 && c.op == OP_AWAIT && c.n_args > 0 && c.n_nums > 1)
-        x->key = ref_key(k, c.database, c.args[0]);
-    if (x->key != NULL) {
-        int64_t mode = c.nums[0];
-        struct bytes value = mode == AWAIT_EQ && c.n_args > 1 ? c.args[1] : (struct bytes){0};
-        hashtable_add(&k->by_key, &x->by_key, hash_of_condition(x->key, mode, value));
-        x->awaits_version = mode == AWAIT_VERSION || mode == AWAIT_EXISTS;
-        if (x->awaits_version)
-            min_heap_add(&x->key->by_version, &x->by_version, mode == AWAIT_VERSION ? (uint64_t)c.nums[1] : 0);
-    }
+    bool is_filed = false;
+    if (command_decode(x->question, x->len, &c, &used) == 0)
+        is_filed = c.op == OP_AWAIT ? file_by_condition(k, x, &c) : c.op == OP_XREAD_AGAIN && file_by_streams(k, x, &c);
     command_release(&c);
-    return x->key != NULL;
+    return is_filed;
 }
 
 static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, const struct outcome *later)
@@ -278,7 +355,7 @@ static struct key_waiter *wait_new(struct key_waiters *k, struct conn *conn, con
         return NULL;
     *x = (struct key_waiter){.conn = conn, .since = (uint64_t)later->n, .len = later->len};
     memcpy(x->question, later->bytes, later->len);
-    if (file_by_condition(k, x))
+    if (file(k, x))
         return x;
     free(x);
     return NULL;
@@ -355,6 +432,7 @@ void key_waiters_release(struct key_waiters *k)
     hashtable_release(&k->by_key);
     hashtable_release(&k->by_conn);
     hashtable_release(&k->keys);
+    hashtable_release(&k->streams.streams);
     outcome_buf_release(&k->out);
     command_buf_release(&k->probe);
     *k = (struct key_waiters){0};

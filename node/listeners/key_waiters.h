@@ -1,18 +1,20 @@
-/* key_waiters.h - WAITFOR's waits at this node: each has asked the leader once, in vain, and asks this node's own state
- * again whenever an entry after that changes its key. They are woken, and never look by themselves; ten thousand cost
- * memory. Loop thread. */
+/* key_waiters.h - the blocked reads of this node: WAITFOR and XREAD. Each has asked the leader once, in vain. It is run
+ * again on this node's own state when a later entry changes one of its keys. Waiting costs only memory. Loop thread. */
 #pragma once
 #include "node/listeners/conn_calls.h"
 #include "node/listeners/hashtable.h"
 #include "node/listeners/min_heap.h"
+#include "node/listeners/stream_watches.h"
 #include "store/language/feed.h"
 #include "store/store.h"
 
 struct key_waiters {
     struct store *store;
     const struct conn_calls *conns;
-    struct hashtable by_key, by_conn; /* Every waiter is in both. by_key hashes its key and its condition. */
-    struct hashtable keys;            /* The keys that have waiters. */
+    struct hashtable by_conn;      /* All waiters. */
+    struct hashtable by_key;       /* Those of WAITFOR, by a hash of the key and the condition, */
+    struct hashtable keys;         /* and their keys. */
+    struct stream_watches streams; /* Those of XREAD. */
     struct min_heap by_deadline;
     bool ended;
     struct outcome_buf out;   /* Scratch. */

@@ -42,7 +42,7 @@ void listeners_release(struct listeners *l)
 
 void listeners_begin(struct listeners *l)
 {
-    bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_key.n > 0 || history_on(&l->history) ||
+    bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_conn.n > 0 || history_on(&l->history) ||
                    audience_is_there(&l->audience);
     feed_clear(&l->feed);
     store_feed(l->store, listens ? &l->feed : NULL);

@@ -147,6 +147,12 @@ enum command_op {
     OP_WAIT_LEAVE = 71, /* nums: token; nobody waits any more: what was offered goes back; answers 1/0 */
     OP_WAIT_DUE = 72,  /* args: tokens (8 bytes); the leader names who has waited long enough; answers how many ended */
     OP_TRASH_DUE = 73, /* args: ids (8 bytes) of deleted large values; takes away some of the rest; answers how many */
+    /* Blocking on sorted sets and streams (blocking_ops.h). Feature level 3. */
+    OP_BZPOP = 54,  /* args: keys; nums: BZPOP_*; returns [key, member, score], NIL_ARRAY or LATER */
+    OP_BZMPOP = 55, /* The same, but returns what OP_ZMPOP does. */
+    /* Only a node runs these two, on its own state, for a blocked XREAD. */
+    OP_XREAD_AGAIN = 236, /* args: keys, IDs; nums: XREAD_*; returns what OP_XREAD does, or LATER */
+    OP_XNEWEST = 237,     /* args: key; returns the ID of the stream's newest entry, or 0-0 */
     /* A JSON array or a Redis list, whichever the key holds. Feature level 3. */
     OP_VPUSH = 85, /* args: key value; nums: the value's type; answers the length */
     OP_VPOP = 86,  /* args: key; nums: where; answers ARRAY item, type word; or nil */

@@ -2,7 +2,7 @@
 #include "store/language/number.h"
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
-#include "store/ops/wait.h"
+#include "store/ops/wakeup.h"
 #include "store/rows/due.h"
 #include <stdlib.h>
 
@@ -79,6 +79,7 @@ void databases_flush(struct family *f, const struct command *c)
         else
             clear_all(f);
         notify_cleared(f, !one);
+        wakeup_note_all(f, one ? f->database : DATABASES);
     }
     outcome_ok(f->out);
 }
@@ -153,6 +154,7 @@ static void settle(struct family *f, unsigned database, unsigned target, bool ad
     ++*f->revision;
     clear_one(f);
     notify_cleared(f, false);
+    wakeup_note_all(f, database);
 }
 
 void databases_staged(struct family *f, const struct command *c)

@@ -8,6 +8,7 @@
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
 #include "store/ops/session_keys.h"
+#include "store/ops/wakeup.h"
 #include "store/rows/due.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -185,6 +186,7 @@ static void family_forget(struct family *f, enum space space, struct bytes key, 
 static void family_take_row(struct family *f, enum space space, struct bytes key, const struct row *old, bool expired)
 {
     bool was_ephemeral = old != NULL && old->ephemeral;
+    bool was_stream = old != NULL && old->type == VALUE_STREAM;
     family_forget(f, space, key, old);
     work_add(&f->work, WORK_ROW_CHANGED);
     ++*f->revision;
@@ -193,6 +195,8 @@ static void family_take_row(struct family *f, enum space space, struct bytes key
         notify_delete(f, key, expired);
     if (was_ephemeral)
         session_keys_detach(f, space, key);
+    if (was_stream && space_has_keys(space))
+        wakeup_note(f, key);
 }
 
 void family_expire(struct family *f, struct bytes key, const struct row *old)
@@ -305,12 +309,22 @@ void family_delete_in(struct family *f, enum space space, struct bytes key, cons
     family_take_row(f, space, key, old, false);
 }
 
+/* Quiet changes, such as XACK, add nothing. A stream may have thousands of groups whose waiters would be checked. */
+static bool may_wake(const struct family *f, const struct row *old, enum value_type type)
+{
+    bool is_stream = type == VALUE_STREAM || (old != NULL && old->type == VALUE_STREAM);
+    return type == VALUE_ZSET || (is_stream && (f->command == NULL || !op_is(f->command->op, TRAIT_QUIET)));
+}
+
 static void family_put_key(struct family *f, struct bytes key, const struct row *old, enum value_type type,
                            struct bytes value, struct expiry expiry, bool is_ephemeral)
 {
     struct parts gone = parts_of(old);
     bool kept = value_has_parts(type) && parts_id(value) == gone.id;
+    bool wakes = may_wake(f, old, type);
     family_put_row(f, f->keys, key, old, type, value, expiry, is_ephemeral);
+    if (wakes)
+        wakeup_note(f, key);
     if (!kept)
         parts_discard(f, &gone);
 }

@@ -73,10 +73,12 @@ struct family {
     uint64_t cost;                      /* What the commands and scripts of this one have taken so far: see cost.h. */
     struct work work;                   /* What the command has actually done so far. */
     bool at_once; /* Inside a transaction or a script nothing waits: what would is answered as if its time were over. */
+    uint64_t waited_ms; /* How long the command has been blocked, if it is being run again. */
     void (*changed)(void *ctx, const struct store_event *event); /* NULL: nobody listens */
     void *changed_ctx;
     struct feed *feed;             /* NULL: nobody listens */
     const struct command *command; /* The one that runs, of those nested the innermost. */
+    const struct command *guard;   /* The GUARD that it is nested in, or NULL. */
     const struct script_ops *scripts;
     struct script_cache *script_cache;
     const struct script_host *host; /* What scripts need to be told; NULL: there are no scripts */

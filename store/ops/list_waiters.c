@@ -146,32 +146,10 @@ static void name_end(struct family *f, const struct naming *n)
 
 /* ---- Offering ---- */
 
-void wait_ready_release(struct wait_ready *r)
-{
-    free(r->base);
-    *r = (struct wait_ready){0};
-}
-
-static void ready_add(struct family *f, unsigned database, struct bytes key)
-{
-    struct wait_ready *r = f->ready;
-    size_t more = 1 + WAITER_LENGTH_BYTES + key.len;
-    if (r->cap - r->len < more) {
-        uint8_t *base = realloc(r->base, r->cap + 2 * more);
-        f->out->failed = f->out->failed || base == NULL;
-        if (base == NULL)
-            return;
-        r->base = base;
-        r->cap += 2 * more;
-    }
-    r->base[r->len++] = (uint8_t)database;
-    r->len += waiter_put_key(r->base + r->len, key);
-}
-
 void wait_note(struct family *f, struct bytes key)
 {
     if (rows_total(f->rows, SPACE_WAITS).count > 0 && queue_row(f, key) != NULL)
-        ready_add(f, f->database, key);
+        noted_keys_add(f, &f->ready->lists, f->database, key);
 }
 
 struct noting {
@@ -184,11 +162,11 @@ static bool note_queue(void *ctx, const struct row *row)
     struct noting *n = ctx;
     work_add(&n->f->work, WORK_ROW_WALKED);
     if (row->key[0] == queue_mark(n->database))
-        ready_add(n->f, n->database, (struct bytes){.base = row->key + 1, .len = row->key_len - 1});
+        noted_keys_add(n->f, &n->f->ready->lists, n->database, bytes_at(row->key + 1, row->key_len - 1));
     return !n->f->out->failed;
 }
 
-void wait_note_all(struct family *f, unsigned database)
+void list_waiters_note_all(struct family *f, unsigned database)
 {
     if (rows_total(f->rows, SPACE_WAITS).count > 0)
         rows_walk_in(f->rows, SPACE_WAITS, 0, note_queue, &(struct noting){f, database});
@@ -282,18 +260,17 @@ static void serve_key(struct family *f, struct bytes key)
         continue;
 }
 
-void wait_serve(struct family *f)
+void list_waiters_serve(struct family *f)
 {
-    struct wait_ready *r = f->ready;
-    struct bytes all = {.base = r->base, .len = r->len};
+    struct noted_key note;
     unsigned database = f->database;
-    for (size_t at = 0; at < all.len && !f->out->failed;) {
+    for (size_t at = 0; !f->out->failed && noted_keys_next(&f->ready->lists, &at, &note);) {
         work_add(&f->work, 2 * WORK_ARGUMENT);
-        family_enter(f, all.base[at++]);
-        serve_key(f, waiter_next_key(all, &at));
+        family_enter(f, note.database);
+        serve_key(f, note.key);
     }
     family_enter(f, database);
-    r->len = 0;
+    f->ready->lists.len = 0;
 }
 
 /* ---- Taking ---- */

@@ -412,8 +412,10 @@ void lock_guard(struct family *f, const struct command *c)
     if (!current)
         refuse_stale(f, &l);
     lock_save(f, &l);
+    f->guard = c;
     if (current)
         family_run_nested(f, c->args[0]);
+    f->guard = NULL;
 }
 
 /* ---- Telling ---- */

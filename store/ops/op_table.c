@@ -4,6 +4,7 @@
  * meaning is a new op, or a new flag of the command. That holds for its row, too: traits and cost decide what a
  * transaction or a script is refused. */
 #include "store/ops/op_table.h"
+#include "store/ops/blocking_ops.h"
 #include "store/ops/cost.h"
 #include "store/ops/ops.h"
 #include "store/ops/zset_ops.h"
@@ -218,6 +219,14 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_ZRANDMEMBER] = {zset_op_randmember, 1, 1, 1, KIND_ZSET, TRAIT_READS},
     [OP_ZSCAN] = {zset_op_scan, 2, 2, 2, KIND_ZSET, TRAIT_READS},
 
+    /* Blocking on sorted sets and streams. */
+    [OP_BZPOP] = {blocking_op_zpop, 1, ARGS_ANY, BZPOP_NUMS, ANY_KIND,
+                  TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event_of = zset_event_pop},
+    [OP_BZMPOP] = {blocking_op_zpop, 1, ARGS_ANY, BZPOP_NUMS, ANY_KIND,
+                   TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event_of = zset_event_pop},
+    [OP_XREAD_AGAIN] = {blocking_op_read_again, 2, ARGS_ANY, XREAD_NUMS, ANY_KIND, TRAIT_READS | TRAIT_ALONE},
+    [OP_XNEWEST] = {blocking_op_newest, 1, 1, 0, ANY_KIND, TRAIT_READS | TRAIT_ALONE},
+
     /* JSON arrays and lists. */
     [OP_VPUSH] = {typed_lists_push, 2, 2, 1, ANY_KIND, TRAIT_REBUILDS, .cost = cost_rewrite},
     [OP_VPOP] = {typed_lists_pop, 1, 1, 1, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_REBUILDS,
@@ -231,7 +240,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_XSETID] = {stream_op_set_id, 1, 1, 5, KIND_STREAM, 0, .event = "xsetid"},
     [OP_XLEN] = {stream_op_length, 1, 1, 0, KIND_STREAM, TRAIT_READS},
     [OP_XRANGE] = {stream_op_range, 1, 1, 6, KIND_STREAM, TRAIT_READS},
-    [OP_XREAD] = {stream_op_read, 2, ARGS_ANY, XREAD_NUMS, ANY_KIND, TRAIT_READS},
+    [OP_XREAD] = {blocking_op_read, 2, ARGS_ANY, XREAD_NUMS, ANY_KIND, TRAIT_READS},
     [OP_XGROUP_CREATE] = {stream_op_create_group, 3, 3, 2, KIND_STREAM, 0, .event = "xgroup-create"},
     [OP_XGROUP_SETID] = {stream_op_set_group_id, 3, 3, 1, KIND_STREAM, 0, .event = "xgroup-setid"},
     [OP_XGROUP_DESTROY] = {stream_op_destroy_group, 2, 2, 0, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xgroup-destroy"},
@@ -239,7 +248,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
                                   .event = "xgroup-createconsumer"},
     [OP_XGROUP_DELCONSUMER] = {stream_op_delete_consumer, 3, 3, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_HEAVY,
                                .event = "xgroup-delconsumer"},
-    [OP_XREADGROUP] = {stream_op_read_group, 4, ARGS_ANY, XREADGROUP_NUMS, ANY_KIND,
+    [OP_XREADGROUP] = {blocking_op_read_group, 4, ARGS_ANY, XREADGROUP_NUMS, ANY_KIND,
                        TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xreadgroup"},
     [OP_XACK] = {stream_op_acknowledge, 3, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_QUIET, .event = "xack"},
     [OP_XCLAIM] = {stream_op_claim, 5, ARGS_ANY, 1, KIND_STREAM,

@@ -91,6 +91,16 @@ uint64_t row_queue_next(struct family *f, struct row_queue q, uint64_t token)
     return get_links(f, q, token).next;
 }
 
+bool row_queue_is_head(const struct row *row, enum row_queue_kind kind, struct row_queue *ret)
+{
+    if (row->key_len < KEY_HEAD_BYTES || row->key[0] != kind || little_u64(row->key + 9) != HEAD)
+        return false;
+    *ret = (struct row_queue){.kind = kind,
+                              .owner = little_u64(row->key + 1),
+                              .name = bytes_at(row->key + KEY_HEAD_BYTES, row->key_len - KEY_HEAD_BYTES)};
+    return true;
+}
+
 void row_queue_push(struct family *f, struct row_queue q, uint64_t token)
 {
     struct links head = get_links(f, q, HEAD);

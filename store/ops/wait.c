@@ -8,9 +8,15 @@
 #include "store/ops/lock_rows.h"
 #include "store/ops/ops.h"
 #include "store/ops/session.h"
+#include "store/ops/wakeup.h"
 #include <stdlib.h>
 
 /* ---- Beginning to wait ---- */
+
+static bool is_full(struct family *f, const struct wait *want, struct bytes key)
+{
+    return want->kind == WAIT_FOR_LIST ? list_waiters_full(f, key) : wakeup_queue_full(f, want, key);
+}
 
 /* Return true, after writing the refusal, if a new waiter would exceed a limit. */
 static bool refuse_past_limits(struct family *f, const struct wait *want)
@@ -23,11 +29,21 @@ static bool refuse_past_limits(struct family *f, const struct wait *want)
         return true;
     }
     for (uint32_t i = 0; i < want->n_keys; i++)
-        if (list_waiters_full(f, want->keys[i])) {
+        if (is_full(f, want, want->keys[i])) {
             family_refuse_queue_full(f, want->keys[i]);
             return true;
         }
     return false;
+}
+
+static void join_lists(struct family *f, const struct wait *want, uint64_t token, int64_t until_ms)
+{
+    struct bytes value = waiter_build(f, want, 0);
+    if (f->out->failed)
+        return;
+    waiter_put(f, token, value, until_ms);
+    for (uint32_t i = 0; i < want->n_keys; i++)
+        list_waiters_join(f, want->keys[i], token);
 }
 
 void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms)
@@ -35,15 +51,35 @@ void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms)
     if (refuse_past_limits(f, want))
         return;
     uint64_t token = ++*f->revision;
-    struct bytes value = waiter_build(f, want);
-    if (f->out->failed)
-        return;
-    waiter_put(f, token, value, waiter_deadline_ms(f, timeout_ms));
-    for (uint32_t i = 0; i < want->n_keys; i++)
-        list_waiters_join(f, want->keys[i], token);
+    int64_t until_ms = waiter_deadline_ms(f, timeout_ms);
+    if (want->kind == WAIT_FOR_LIST)
+        join_lists(f, want, token, until_ms);
+    else
+        wakeup_join(f, want, token, until_ms);
     if (f->once_session != 0 && f->level >= LEVEL_THIRD)
         row_queue_push(f, waiter_queue_of_session(f->once_session), token);
     outcome_later(f->out, token, f->once_session, "", 0);
+}
+
+/* ---- Offering ---- */
+
+void wait_ready_release(struct wait_ready *r)
+{
+    free(r->lists.base);
+    free(r->wakeups.base);
+    *r = (struct wait_ready){0};
+}
+
+void wait_note_all(struct family *f, unsigned database)
+{
+    list_waiters_note_all(f, database);
+    wakeup_note_all(f, database);
+}
+
+void wait_serve(struct family *f)
+{
+    list_waiters_serve(f);
+    wakeup_serve(f);
 }
 
 /* ---- Taking ---- */
@@ -52,14 +88,18 @@ void wait_take(struct family *f, const struct command *c)
 {
     struct waiter w;
     uint64_t token = (uint64_t)c->nums[0];
-    if (!waiter_load(f, token, &w) || !w.offered) {
+    if (!waiter_load(f, token, &w) || (w.kind == WAIT_FOR_LIST && !w.offered)) {
         family_refuse(f, REFUSAL_UNBLOCKED);
         return;
     }
     size_t mark = f->out->len;
     family_enter(f, w.database); /* Until the command is over. */
-    waiter_delete(f, token);
-    list_waiters_take(f, &w);
+    if (w.kind == WAIT_FOR_LIST) {
+        waiter_delete(f, token);
+        list_waiters_take(f, &w);
+    } else if (!wakeup_take(f, &w)) {
+        return;
+    }
     if (w.session != 0 && !f->out->failed)
         session_settle(f, w.session, w.serial, (struct bytes){.base = f->out->base + mark, .len = f->out->len - mark});
 }
@@ -69,7 +109,10 @@ void wait_take(struct family *f, const struct command *c)
 static void leave(struct family *f, const struct waiter *w)
 {
     unsigned database = family_enter(f, w->database);
-    list_waiters_leave(f, w);
+    if (w->kind == WAIT_FOR_LIST)
+        list_waiters_leave(f, w);
+    else
+        wakeup_leave(f, w);
     family_enter(f, database);
 }
 
@@ -206,7 +249,11 @@ static bool due_one(struct family *f, struct bytes key)
     }
     if (key.len != WAITER_KEY_BYTES || !waiter_load(f, little_u64(key.base + 1), &w))
         return false;
-    if (w.offered) {
+    if (w.offered && w.session != 0) { /* The offer of a list to a session never lapses. */
+        unsigned database = family_enter(f, w.database);
+        wakeup_pass_over(f, &w);
+        family_enter(f, database);
+    } else if (w.offered) {
         void_offer(f, &w);
     } else {
         leave(f, &w);

@@ -1,11 +1,13 @@
-/* wait.h - who waits for a list to have something: in what order, and what becomes of it.
+/* wait.h - requests that are blocked until a list, a sorted set or a consumer group has something for them.
  *
- * A request that finds nothing joins the queue of each of its keys, in the order of the log. The command that makes a
- * list non-empty offers its elements, before the next command is run, to those who wait, the first first: an element
- * offered is in no list any more. It is given only when the node of that waiter takes it, which it does as a command of
- * its own; so one whose client, or node, has gone away takes nothing, and what it was offered goes back to where it
- * was, or to the next in the queue. An offer that is not taken in time is void, and since a node takes at once, the
- * node counts as gone with all who wait there. One that began with ONCE belongs to its session, not to a node. */
+ * A request that finds nothing joins the queue of each of its keys, in the order of the log. After a command that
+ * supplies a key, its first waiters get an offer. For a list, the offer holds the elements, which are in no list
+ * meanwhile (list_waiters.h). For the other types, the offer only wakes the waiter (wakeup.h).
+ *
+ * The waiter's node takes the offer with a command of its own, whose outcome is the client's reply. A waiter whose
+ * client or node is gone takes nothing, and the elements remain for the next waiter. A node takes an offer at once. So
+ * if an offer lapses, its node counts as gone, with all of its waiters. A request that began with ONCE belongs to its
+ * session rather than to a node. */
 #pragma once
 #include "store/language/outcome.h"
 #include "store/ops/list.h"
@@ -15,12 +17,16 @@
 #define WAIT_OFFER_MS 5000   /* An offer stands so long. */
 #define WAIT_MS_MAX (100ll * 365 * 86400 * 1000)
 
+enum wait_kind { WAIT_FOR_LIST, WAIT_FOR_ZSET, WAIT_FOR_GROUP }; /* Stored in rows. */
+
 /* What a waiter wants. */
 struct wait {
-    bool moves; /* To another list; else it pops. */
+    enum wait_kind kind;
+    struct bytes group; /* For WAIT_FOR_GROUP. */
+    bool moves;         /* To another list; else it pops. */
     enum list_where where, to_where;
-    int64_t count;            /* Popping: how many at most; -1: one, answered alone. */
-    const struct bytes *keys; /* Whose lists it waits for. */
+    int64_t count;            /* Popping: how many at most. For a list, -1: one, answered alone. */
+    const struct bytes *keys; /* That it waits for. */
     uint32_t n_keys;
     struct bytes to; /* Moving: where to. */
 };
@@ -28,10 +34,17 @@ struct wait {
 void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms);
 
 /* Keys that have got elements in a command, noted until it is done. */
-struct wait_ready {
+struct noted_keys {
     uint8_t *base; /* Of each its database (u8), u32 length and bytes. */
     size_t len, cap;
 };
+struct wait_ready {
+    struct noted_keys lists, wakeups;
+};
+static inline bool wait_has_ready(const struct wait_ready *r)
+{
+    return r->lists.len > 0 || r->wakeups.len > 0;
+}
 void wait_ready_release(struct wait_ready *r);
 /* A list has got elements. */
 void wait_note(struct family *f, struct bytes key);

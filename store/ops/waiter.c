@@ -2,6 +2,7 @@
 #include "store/ops/waiter.h"
 #include "store/bytes/little.h"
 #include "store/ops/users.h"
+#include <stdlib.h>
 
 static struct bytes waiter_key(uint64_t token, uint8_t key[WAITER_KEY_BYTES])
 {
@@ -38,6 +39,7 @@ void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret)
     const uint8_t *v = value.base;
     *ret = (struct waiter){.token = token,
                            .value = value,
+                           .kind = (enum wait_kind)(v[AT_FLAGS] >> WAITER_KIND_SHIFT),
                            .moves = (v[AT_FLAGS] & WAITER_MOVES) != 0,
                            .is_stamped = (v[AT_FLAGS] & WAITER_STAMPED) != 0,
                            .offered = v[AT_OFFERED] != 0,
@@ -109,9 +111,9 @@ size_t waiter_put_key(uint8_t *at, struct bytes key)
     return WAITER_LENGTH_BYTES + key.len;
 }
 
-struct bytes waiter_build(struct family *f, const struct wait *want)
+struct bytes waiter_build(struct family *f, const struct wait *want, size_t tail_len)
 {
-    size_t len = WAITER_HEAD_BYTES + (want->moves ? WAITER_LENGTH_BYTES + want->to.len : 0);
+    size_t len = WAITER_HEAD_BYTES + tail_len + (want->moves ? WAITER_LENGTH_BYTES + want->to.len : 0);
     bool is_stamped = f->level >= LEVEL_THIRD;
     len += is_stamped ? WAITER_LENGTH_BYTES + f->caller.stamp.len : 0;
     for (uint32_t i = 0; i < want->n_keys; i++)
@@ -119,7 +121,8 @@ struct bytes waiter_build(struct family *f, const struct wait *want)
     uint8_t *v = family_kept(f, KEEP_WAITER, len);
     if (v == NULL)
         return (struct bytes){.len = 0};
-    v[AT_FLAGS] = (want->moves ? WAITER_MOVES : 0) | (is_stamped ? WAITER_STAMPED : 0);
+    v[AT_FLAGS] =
+        (want->moves ? WAITER_MOVES : 0) | (is_stamped ? WAITER_STAMPED : 0) | want->kind << WAITER_KIND_SHIFT;
     v[AT_WHERE] = (uint8_t)want->where;
     v[AT_TO_WHERE] = (uint8_t)(want->to_where | f->database << 4);
     v[AT_OFFERED] = 0;
@@ -137,6 +140,31 @@ struct bytes waiter_build(struct family *f, const struct wait *want)
     if (is_stamped)
         waiter_put_key(at, f->caller.stamp);
     return (struct bytes){.base = v, .len = len};
+}
+
+void noted_keys_add(struct family *f, struct noted_keys *noted, unsigned database, struct bytes key)
+{
+    size_t more = 1 + WAITER_LENGTH_BYTES + key.len;
+    if (noted->cap - noted->len < more) {
+        size_t cap = 2 * (noted->len + more);
+        uint8_t *base = realloc(noted->base, cap);
+        f->out->failed = f->out->failed || base == NULL;
+        if (base == NULL)
+            return;
+        noted->base = base;
+        noted->cap = cap;
+    }
+    noted->base[noted->len++] = (uint8_t)database;
+    noted->len += waiter_put_key(noted->base + noted->len, key);
+}
+
+bool noted_keys_next(const struct noted_keys *noted, size_t *at, struct noted_key *ret)
+{
+    if (*at >= noted->len)
+        return false;
+    ret->database = noted->base[(*at)++];
+    ret->key = waiter_next_key(bytes_at(noted->base, noted->len), at);
+    return true;
 }
 
 int64_t waiter_deadline_ms(const struct family *f, int64_t ms)

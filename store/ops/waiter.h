@@ -5,7 +5,7 @@
  *     u64 node, u64 start, u64 session, u64 serial;
  *     each key that it waits for, and the key that it moves to: u32 length and bytes;
  *     from level 3, with WAITER_STAMPED: the stamp of its request (user.h), in the same form;
- *     a tail, which list_waiters.c defines */
+ *     a tail, which list_waiters.c or wakeup.c defines */
 #pragma once
 #include "store/ops/row_queue.h"
 #include "store/ops/wait.h"
@@ -14,7 +14,7 @@
 #define WAITER_HEAD_BYTES 48
 #define WAITER_LENGTH_BYTES 4
 
-enum { WAITER_MOVES = 1, WAITER_STAMPED = 2 }; /* At AT_FLAGS. */
+enum { WAITER_MOVES = 1, WAITER_STAMPED = 2, WAITER_KIND_SHIFT = 2 }; /* At AT_FLAGS, below the enum wait_kind. */
 
 enum {
     AT_FLAGS = 0,
@@ -33,7 +33,9 @@ enum {
 struct waiter {
     uint64_t token;
     struct bytes value;
-    bool moves, offered, is_stamped;
+    enum wait_kind kind;
+    bool moves, is_stamped;
+    bool offered; /* Or woken. */
     struct bytes stamp;
     enum list_where where, to_where;
     unsigned database;
@@ -49,8 +51,8 @@ const struct row *waiter_row(struct rows *rows, uint64_t token);
 void waiter_parse(struct bytes value, uint64_t token, struct waiter *ret);
 /* False: there is no such waiter. */
 bool waiter_load(struct family *f, uint64_t token, struct waiter *ret);
-/* The value for a new waiter, in the memory that waiter_load() uses. */
-struct bytes waiter_build(struct family *f, const struct wait *want);
+/* The value for a new waiter, in the memory that waiter_load() uses. The caller fills in the tail. */
+struct bytes waiter_build(struct family *f, const struct wait *want, size_t tail_len);
 void waiter_put(struct family *f, uint64_t token, struct bytes value, int64_t until_ms);
 /* Also removes it from the queue of its session. */
 void waiter_delete(struct family *f, uint64_t token);
@@ -62,6 +64,14 @@ struct bytes waiter_nth(const struct waiter *w, uint32_t i);
 struct bytes waiter_next_key(struct bytes value, size_t *at);
 /* Writes the same form, and returns its size. */
 size_t waiter_put_key(uint8_t *at, struct bytes key);
+
+struct noted_key {
+    unsigned database;
+    struct bytes key;
+};
+void noted_keys_add(struct family *f, struct noted_keys *noted, unsigned database, struct bytes key);
+/* Reads the note at *at, and advances *at. False at the end. */
+bool noted_keys_next(const struct noted_keys *noted, size_t *at, struct noted_key *ret);
 
 /* The time on the replicated clock after so many ms; ROW_NO_EXPIRY for 0. */
 int64_t waiter_deadline_ms(const struct family *f, int64_t ms);

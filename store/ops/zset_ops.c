@@ -2,7 +2,6 @@
 #include "store/ops/zset_ops.h"
 #include "store/language/score.h"
 #include "store/ops/draws.h"
-#include "store/ops/wait.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -95,8 +94,6 @@ void zset_op_add(struct family *f, const struct command *c)
         results[add_item(&z, c, &item)]++;
     }
     zset_close(&z);
-    if (results[ADD_ADDED] > 0)
-        wait_note(f, c->args[0]);
     if (c->nums[ZADD_INCR] == 0)
         outcome_int(f->out, results[ADD_ADDED] + (c->nums[ZADD_CH] != 0 ? results[ADD_UPDATED] : 0));
     else if (results[ADD_NAN] > 0)

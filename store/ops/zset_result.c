@@ -1,7 +1,6 @@
 /* zset_result.c - entries refer to their members by offset, because the buffer moves as it grows. */
 #include "store/ops/zset_result.h"
 #include "store/language/pulse.h"
-#include "store/ops/wait.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -108,6 +107,5 @@ void zset_result_store(struct zset_result *r, struct bytes key)
     zset_fill(&z, items, r->n);
     zset_close(&z);
     free(items);
-    wait_note(r->f, key);
     outcome_int(r->f->out, (int64_t)r->n);
 }

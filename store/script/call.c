@@ -267,8 +267,11 @@ static void run_encoded(lua_State *L, struct script_run *run)
     struct outcome_buf *out = run->f->out;
     uint64_t cost = cost_of(run->f, &run->command), written = run->undo.written;
     run->out.len = 0;
+    bool at_once = run->f->at_once;
     run->f->out = &run->out;
+    run->f->at_once = true;
     family_run(run->f, &run->command);
+    run->f->at_once = at_once;
     run->f->out = out;
     if (run->out.failed || run->undo.failed)
         script_stop(L, SCRIPT_STOP_SYSTEM);

@@ -181,6 +181,7 @@ def sorted_set_cases(size):
     on_a_copy = [
         ("ZADD", "stored", "CH", *(word for i in many for word in (i * 31 % n + 0.5, i))), ("ZREM", "stored", *many),
         ("ZPOPMIN", "stored", n // 70), ("ZPOPMAX", "stored", n), ("ZMPOP", 1, "stored", "MIN", "COUNT", n // 2),
+        ("BZPOPMIN", "stored", 0.01), ("BZPOPMAX", "stored", 0.01), ("BZMPOP", 0.01, 1, "stored", "MAX", "COUNT", n),
         ("ZREMRANGEBYRANK", "stored", 1, -2), ("ZREMRANGEBYSCORE", "stored", 0, n // 2), ("ZREMRANGEBYLEX", "stored", "-", "+")]
     yield from ((words[0].lower(), [words]) for words in alone)
     yield from ((words[0].lower(), [copy, words]) for words in on_a_copy)

@@ -63,6 +63,9 @@ static const char *const writes[] = {
     "XGROUP DESTROY $x $g", "XGROUP CREATECONSUMER $x $g $f", "XGROUP DELCONSUMER $x $g $f",
     "XREADGROUP GROUP $g $f COUNT $n STREAMS $x >", "XREADGROUP GROUP $g $f STREAMS $x $x 0 >", "XACK $x $g 1-0 1-$n",
     "XCLAIM $x $g $f $t 1-$n FORCE", "XAUTOCLAIM $x $g $f $t - COUNT $n", "COPY $x $l REPLACE",
+    /* Blocking on both. */
+    "BZPOPMIN $z $z 0.$n", "BZPOPMAX $z 0.$n", "BZMPOP 0.$n 2 $z $z MIN COUNT 3",
+    "XREADGROUP GROUP $g $f BLOCK 1$n STREAMS $x $x > >",
     /* The rest. */
     "LIMIT $k ALGO window RATE 5 PER $t", "LIMIT $k ALGO gcra RATE 5 PER $t BURST 3",
     "BREAKER $k FAILURE FAILURES 2 WINDOW $t COOLDOWN $t", "BREAKER $k ALLOW FAILURES 2 WINDOW $t COOLDOWN $t",

@@ -221,7 +221,7 @@ bool requests_unblock(struct requests *q, struct conn *c, bool with_error)
 size_t requests_n_waiting(const struct requests *q)
 {
     const struct node *n = node_of(q);
-    return n->lock_waiters.by_token.n + n->listeners.key_waiters.by_key.n;
+    return n->lock_waiters.by_token.n + n->listeners.key_waiters.by_conn.n;
 }
 
 /* ---- requests.h ---- */

@@ -1,0 +1,174 @@
+/* blocking_ops.c - the commands of sorted sets and streams that can block. Each first runs like its non-blocking form. If
+ * that finds nothing, a pop or a group read joins the replicated queues of its keys (wakeup.h). XREAD changes nothing,
+ * so it waits at its node instead (node/listeners/key_waiters.h). */
+#include "store/ops/blocking_ops.h"
+#include "store/ops/stream_ops.h"
+#include "store/ops/wakeup.h"
+#include "store/ops/zset_ops.h"
+#include <stdlib.h>
+
+/* If the command may wait, and its reply from `mark` on is the null array, removes that reply. */
+static bool begins_to_wait(struct family *f, size_t mark)
+{
+    if (f->at_once || f->out->failed || f->out->len == mark || f->out->base[mark] != OUTCOME_NIL_ARRAY)
+        return false;
+    f->out->len = mark;
+    return true;
+}
+
+/* ---- Sorted sets ---- */
+
+uint64_t wakeup_zset_supply(struct family *f, struct bytes key)
+{
+    const struct row *row = family_live(f, key);
+    return row != NULL && row->type == VALUE_ZSET ? parts_head_read(row->value).n : 0;
+}
+
+static void pop_one(struct family *f, const struct command *c)
+{
+    for (uint32_t i = 0; i < c->n_args; i++) {
+        const struct row *row;
+        struct zset z;
+        if (!family_of_kind(f, c->args[i], KIND_ZSET, &row))
+            return;
+        if (row == NULL)
+            continue;
+        zset_open(f, c->args[i], row, &z);
+        uint64_t rank = c->nums[BZPOP_END] == ZSET_MIN ? 0 : zset_count(&z) - 1;
+        outcome_array(f->out, 3);
+        outcome_bulk(f->out, c->args[i].base, c->args[i].len);
+        zset_reply_item(f, zset_at(&z, rank), ZSET_FLAT);
+        zset_remove_range(&z, rank, 1);
+        zset_close(&z);
+        return;
+    }
+    outcome_nil_array(f->out);
+}
+
+void blocking_op_zpop(struct family *f, const struct command *c)
+{
+    size_t mark = f->out->len;
+    if (c->op == OP_BZMPOP)
+        zset_op_mpop(f, c);
+    else
+        pop_one(f, c);
+    const struct wait want = {
+        .kind = WAIT_FOR_ZSET, .count = c->nums[BZPOP_COUNT], .keys = c->args, .n_keys = c->n_args};
+    if (begins_to_wait(f, mark))
+        wait_begin(f, &want, c->nums[BZPOP_TIMEOUT]);
+}
+
+/* ---- XREADGROUP ---- */
+
+static bool open_stream(struct family *f, struct bytes key, struct stream *ret)
+{
+    const struct row *row = family_live(f, key);
+    if (row == NULL || row->type != VALUE_STREAM)
+        return false;
+    stream_open(f, key, row, ret);
+    return true;
+}
+
+uint64_t wakeup_group_supply(struct family *f, struct bytes key, struct bytes group)
+{
+    struct stream s;
+    struct stream_group g;
+    if (!open_stream(f, key, &s) || !stream_group_find(&s, group, &g))
+        return WAKEUP_EVERYBODY;
+    return stream_length(&s) - stream_count_through(&s, g.last_id);
+}
+
+void blocking_op_read_group(struct family *f, const struct command *c)
+{
+    size_t mark = f->out->len;
+    struct command now = *c;
+    now.nums[XREADGROUP_WALL] = (int64_t)((uint64_t)c->nums[XREADGROUP_WALL] + f->waited_ms);
+    stream_op_read_group(f, &now);
+    if (c->nums[XREAD_BLOCK] < 0 || !begins_to_wait(f, mark))
+        return;
+    const struct wait want = {.kind = WAIT_FOR_GROUP,
+                              .group = c->args[c->nums[XREADGROUP_GROUP_AT]],
+                              .count = c->nums[XREAD_COUNT] > 0 ? c->nums[XREAD_COUNT] : INT64_MAX,
+                              .keys = c->args + c->nums[XREAD_KEYS_AT],
+                              .n_keys = stream_read_count_keys(f, c)};
+    wait_begin(f, &want, c->nums[XREAD_BLOCK]);
+}
+
+/* ---- XREAD ---- */
+
+/* LATER, with the OP_XREAD_AGAIN that the node is to run whenever one of the streams has a newer entry. */
+static void reply_question(struct family *f, const struct command *c, const struct bytes *args, uint32_t n_args)
+{
+    struct command_buf question = {0};
+    int64_t nums[XREAD_NUMS];
+    memcpy(nums, c->nums, sizeof nums);
+    nums[XREAD_KEYS_AT] = 0;
+    if (command_add(&question, OP_XREAD_AGAIN, 0, nums, XREAD_NUMS, args, n_args) < 0) {
+        f->out->failed = true;
+    } else {
+        uint64_t timeout_ms = nums[XREAD_BLOCK] == 0 ? UINT64_MAX : (uint64_t)nums[XREAD_BLOCK];
+        command_set_database(question.base, f->database);
+        outcome_later(f->out, *f->revision, timeout_ms, question.base, question.len);
+    }
+    command_buf_release(&question);
+}
+
+/* "$" becomes the ID that it stands for now. */
+static void reply_first_question(struct family *f, const struct command *c, uint32_t n)
+{
+    const struct bytes *given = c->args + c->nums[XREAD_KEYS_AT];
+    struct bytes *args = family_scratch(f, n * (2 * sizeof *args + STREAM_ID_TEXT_BYTES_MAX));
+    if (args == NULL)
+        return;
+    char *text = (char *)(args + 2 * (size_t)n);
+    for (uint32_t i = 0; i < n; i++, text += STREAM_ID_TEXT_BYTES_MAX) {
+        struct stream s;
+        struct stream_id id;
+        if (!stream_id_read(given[n + i], &id))
+            id = open_stream(f, given[i], &s) ? s.last_id : STREAM_ID_MIN;
+        args[i] = given[i];
+        args[n + i] = bytes_at(text, stream_id_write(text, id));
+    }
+    reply_question(f, c, args, 2 * n);
+    free(args);
+}
+
+/* Inside ONCE or GUARD the command is in the log, from where a read cannot wait. */
+void blocking_op_read(struct family *f, const struct command *c)
+{
+    size_t mark = f->out->len;
+    stream_op_read(f, c);
+    if (c->nums[XREAD_BLOCK] < 0 || f->depth > 0 || !begins_to_wait(f, mark))
+        return;
+    uint32_t n = stream_read_count_keys(f, c);
+    if (n > WAIT_KEYS_MAX)
+        family_refuse_past(f, REFUSAL_TOO_MANY_WAIT_KEYS, n);
+    else
+        reply_first_question(f, c, n);
+}
+
+/* 0-0 if the key has no entries, or is not a stream. */
+static struct stream_id newest_id(struct family *f, struct bytes key)
+{
+    struct stream s;
+    return open_stream(f, key, &s) && stream_length(&s) > 0 ? stream_id_at(&s, stream_length(&s) - 1) : STREAM_ID_MIN;
+}
+
+/* A key that was deleted or holds another type does not end the wait, as in Redis. */
+void blocking_op_read_again(struct family *f, const struct command *c)
+{
+    uint32_t n = c->n_args / 2;
+    for (uint32_t i = 0; i < n && family_step(f, WORK_ARGUMENT); i++) {
+        struct stream_id after;
+        if (stream_id_read(c->args[n + i], &after) && stream_id_less(after, newest_id(f, c->args[i]))) {
+            stream_op_read(f, c);
+            return;
+        }
+    }
+    reply_question(f, c, c->args, c->n_args);
+}
+
+void blocking_op_newest(struct family *f, const struct command *c)
+{
+    stream_reply_id(f->out, newest_id(f, c->args[0]));
+}

@@ -1,0 +1,17 @@
+/* blocking_ops.h - the ops of sorted sets and streams that can block. */
+#pragma once
+#include "store/ops/family.h"
+
+/* The nums of OP_BZPOP and OP_BZMPOP. The first two are those of OP_ZMPOP. */
+enum {
+    BZPOP_END, /* enum zset_end */
+    BZPOP_COUNT,
+    BZPOP_TIMEOUT, /* Milliseconds. 0: none. */
+    BZPOP_NUMS,
+};
+
+void blocking_op_zpop(struct family *f, const struct command *c);
+void blocking_op_read_group(struct family *f, const struct command *c);
+void blocking_op_read(struct family *f, const struct command *c);
+void blocking_op_read_again(struct family *f, const struct command *c);
+void blocking_op_newest(struct family *f, const struct command *c);
