@@ -49,10 +49,11 @@ static struct {
 } calm_writes[NODES_MAX];
 static struct outcome_buf state_out;
 
-const struct workload *const workloads[] = {&work_counter,  &work_register, &work_set,       &work_pair,  &work_ttl,
-                                            &work_pipeline, &work_once,     &work_lock,      &work_bank,  &work_list,
-                                            &work_limit,    &work_breaker,  &work_watch,     &work_await, &work_any,
-                                            &work_move,     &work_revoke,   &work_ephemeral, NULL};
+const struct workload *const workloads[] = {
+    &work_counter, &work_register, &work_set,    &work_pair, &work_ttl,    &work_pipeline,
+    &work_once,    &work_lock,     &work_bank,   &work_list, &work_limit,  &work_breaker,
+    &work_watch,   &work_await,    &work_any,    &work_move, &work_revoke, &work_ephemeral,
+    &work_members, &work_zset,     &work_stream, NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -442,6 +443,9 @@ static void draw_workloads(void)
         n = 1;
     } else if (profile.revoke) { /* Its users would change the revisions that others count. */
         list[0] = &work_revoke;
+        n = 1;
+    } else if (profile.types) { /* They share their records, and need many clients on few keys. */
+        list[0] = (const struct workload *[]){&work_members, &work_zset, &work_stream}[world.seed % 3];
         n = 1;
     }
     for (size_t k = 0; k < CLIENTS; k++)

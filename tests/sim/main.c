@@ -34,6 +34,7 @@ static const char usage[] =
     "  --lose-pages  pages of state files turn into zeros, and nodes heal\n"
     "  --revoke      in every run users are revoked while they wait\n"
     "  --crowd       in every run all clients queue for one lock, or all use lists\n"
+    "  --types       in every run all clients use sets, sorted sets or streams\n"
     "  --anything    in every run clients ask for all there is, not only in some\n"
     "  --strangers   machines that are no members speak to the nodes, and were let in\n"
     "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
@@ -128,18 +129,26 @@ enum {
     OPT_ANYTHING,
     OPT_CROWD,
     OPT_REVOKE,
+    OPT_TYPES,
     OPT_SHRINK,
     OPT_PLANT
 };
 
-static const struct option long_options[] = {
-    {"seeds", required_argument, NULL, OPT_SEEDS},     {"fault-ms", required_argument, NULL, OPT_FAULT_MS},
-    {"skip", required_argument, NULL, OPT_SKIP},       {"print", no_argument, NULL, OPT_PRINT},
-    {"twice", no_argument, NULL, OPT_TWICE},           {"operators", no_argument, NULL, OPT_OPERATORS},
-    {"lose-pages", no_argument, NULL, OPT_LOSE_PAGES}, {"strangers", no_argument, NULL, OPT_STRANGERS},
-    {"anything", no_argument, NULL, OPT_ANYTHING},     {"shrink", no_argument, NULL, OPT_SHRINK},
-    {"plant", required_argument, NULL, OPT_PLANT},     {"crowd", no_argument, NULL, OPT_CROWD},
-    {"revoke", no_argument, NULL, OPT_REVOKE},         {0}};
+static const struct option long_options[] = {{"seeds", required_argument, NULL, OPT_SEEDS},
+                                             {"fault-ms", required_argument, NULL, OPT_FAULT_MS},
+                                             {"skip", required_argument, NULL, OPT_SKIP},
+                                             {"print", no_argument, NULL, OPT_PRINT},
+                                             {"twice", no_argument, NULL, OPT_TWICE},
+                                             {"operators", no_argument, NULL, OPT_OPERATORS},
+                                             {"lose-pages", no_argument, NULL, OPT_LOSE_PAGES},
+                                             {"strangers", no_argument, NULL, OPT_STRANGERS},
+                                             {"anything", no_argument, NULL, OPT_ANYTHING},
+                                             {"shrink", no_argument, NULL, OPT_SHRINK},
+                                             {"plant", required_argument, NULL, OPT_PLANT},
+                                             {"crowd", no_argument, NULL, OPT_CROWD},
+                                             {"revoke", no_argument, NULL, OPT_REVOKE},
+                                             {"types", no_argument, NULL, OPT_TYPES},
+                                             {0}};
 
 struct wishes {
     const char *seeds;
@@ -188,6 +197,10 @@ static void take_option(int opt, struct wishes *w)
     case OPT_REVOKE:
         options.revoke = true;
         remember("--revoke", "");
+        break;
+    case OPT_TYPES:
+        options.types = true;
+        remember("--types", "");
         break;
     case OPT_CROWD:
         options.crowd = true;

@@ -85,8 +85,9 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     profile_begin(o->operators);
     profile.pages_lost = o->lose_pages;
     profile.anything = o->anything;
-    profile.revoke = o->revoke || (!o->crowd && world.seed % 37 == 21);
+    profile.revoke = o->revoke || (!o->crowd && !o->types && world.seed % 37 == 21);
     profile.crowd = o->crowd || world.seed % 19 == 12;
+    profile.types = o->types || (!o->crowd && world.seed % 11 == 7);
     if (o->lose_pages) /* What one node has lost may be with one that stays down or loses all, and with nobody else. */
         profile.minority_stays_down = profile.disks_lost = false;
     checks_begin();

@@ -1,0 +1,364 @@
+/* items.c - a request claims as many items of each of its keys as it may take. Its reply releases what it did not take. A
+ * request without a reply never releases its claim, because its waiter may still be in the queue. */
+#include "tests/sim/items.h"
+#include "tests/sim/nodes.h"
+#include "tests/sim/profile.h"
+#include "tests/sim/words.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define GENERATION_US 2000000
+#define ITEMS_MAX 4000 /* Later requests add one item each, which keeps busy runs short. */
+#define ITEM_BYTES_MAX 2600
+#define RECENT_ITEMS 60
+#define WAIT_MS_MAX 1200
+#define SESSION_TTL_MS 1500
+#define CLOCK_SLACK_US 2000
+#define WORDS_ONCE 3
+
+enum { OP_OPEN, OP_IDLE, OP_REQUEST }; /* The kinds of struct op. */
+
+struct item *items;
+size_t n_items;
+static size_t cap;
+
+static struct key {
+    uint64_t added;
+    struct {
+        uint64_t claimed, released, unknown;
+    } groups[ITEM_GROUPS];
+} keys[ITEM_KEYS];
+
+static struct asker {
+    bool is_busy, uses_once;
+    uint64_t session, serial;
+    uint64_t taken[2]; /* From each key, by the reply that is being judged. */
+    struct request request;
+} askers[CLIENTS];
+
+static const struct item_workload *workload;
+static uint64_t n_added, n_delivered, n_woken, n_empty, n_unanswered;
+
+void items_begin(void)
+{
+    memset(keys, 0, sizeof keys);
+    memset(askers, 0, sizeof askers);
+    for (int k = 0; k < CLIENTS; k++)
+        askers[k].uses_once = k % 2 == 1;
+    n_items = n_added = n_delivered = n_woken = n_empty = n_unanswered = 0;
+}
+
+/* ---- Items and keys ---- */
+
+size_t item_number(const struct item *item)
+{
+    return (size_t)(item - items);
+}
+
+const char *item_text(size_t number)
+{
+    static char texts[ITEMS_AT_ONCE][ITEM_BYTES_MAX + 32];
+    static unsigned next;
+    char *text = texts[next++ % ITEMS_AT_ONCE];
+    size_t len = (size_t)snprintf(text, 32, "#%zu ", number);
+    size_t padding = number * 7919 % (number % 37 == 0 ? ITEM_BYTES_MAX : 300);
+    memset(text + len, 'a' + (int)(number % 26), padding);
+    text[len + padding] = '\0';
+    return text;
+}
+
+const char *item_key_name(unsigned key)
+{
+    static char names[ITEMS_AT_ONCE][16];
+    static unsigned next;
+    char *name = names[next++ % ITEMS_AT_ONCE];
+    snprintf(name, sizeof names[0], "items%u", key);
+    return name;
+}
+
+bool reply_next(struct reply *reply, struct outcome *ret)
+{
+    size_t used = reply->len == 0 ? 0 : outcome_next(reply->at, reply->len, ret);
+    reply->at += used;
+    reply->len -= used;
+    return used > 0;
+}
+
+struct item *item_in(const struct outcome *o)
+{
+    size_t number = 0;
+    if (o->tag != OUTCOME_BULK || o->len == 0 || o->bytes[0] != '#')
+        return NULL;
+    for (size_t i = 1; i < o->len && o->bytes[i] != ' '; i++)
+        number = number * 10 + (size_t)(o->bytes[i] - '0');
+    if (number >= n_items || !bytes_equal(bytes_at(o->bytes, o->len), text_of(item_text(number))))
+        fail("%s: nobody has added these %zu bytes: %.20s", workload->name, o->len, o->bytes);
+    return &items[number];
+}
+
+/* ---- Planning ---- */
+
+unsigned items_some_key(void)
+{
+    unsigned generation = (unsigned)(world.now_us / GENERATION_US % (ITEM_KEYS / ITEM_KEYS_AT_ONCE));
+    return 1 + generation * ITEM_KEYS_AT_ONCE + (unsigned)below(CHANCE_CLIENTS, ITEM_KEYS_AT_ONCE);
+}
+
+unsigned items_next_key(unsigned key)
+{
+    return key % ITEM_KEYS_AT_ONCE == 0 ? key + 1 - ITEM_KEYS_AT_ONCE : key + 1;
+}
+
+uint64_t items_some_wait_ms(void)
+{
+    return between(CHANCE_CLIENTS, 1, percent(CHANCE_CLIENTS, 30) ? 10 : WAIT_MS_MAX);
+}
+
+void items_add(struct request *r, size_t n)
+{
+    r->first = n_items;
+    r->n_added = n_items < ITEMS_MAX ? n : 1;
+    if (n_items + n > cap) {
+        cap = 2 * cap + ITEMS_MAX;
+        items = must(realloc(items, cap * sizeof *items));
+    }
+    for (size_t i = 0; i < r->n_added; i++) {
+        struct item *item = &items[n_items++];
+        *item = (struct item){.key = r->keys[0], .add_asked = r->asked, .added = ITEM_NEVER};
+        for (int g = 0; g < ITEM_GROUPS; g++)
+            item->deliveries[g] = (struct delivery){.asked = ITEM_NEVER, .told = ITEM_NEVER};
+    }
+}
+
+struct item *items_some_recent(void)
+{
+    size_t back = below(CHANCE_CLIENTS, RECENT_ITEMS);
+    return back < n_items ? &items[n_items - 1 - back] : NULL;
+}
+
+static void begin_request(struct asker *a, const struct op *op)
+{
+    struct request *r = &a->request;
+    *r = (struct request){.client = op->client, .asked = op->ask_order, .began_us = world.now_us, .n_keys = 1};
+    workload->plan(r);
+    a->is_busy = true;
+    a->serial++;
+    for (unsigned i = 0; i < r->n_keys; i++) {
+        struct key *key = &keys[r->keys[i]];
+        r->supply[i] = key->added;
+        r->released[i] = key->groups[r->group].released;
+        key->groups[r->group].claimed += r->demand;
+    }
+}
+
+static bool is_in_once(const struct asker *a)
+{
+    return a->uses_once && !a->request.is_read;
+}
+
+void items_choose(const struct item_workload *w, struct op *op)
+{
+    struct asker *a = &askers[op->client];
+    workload = w;
+    op->kind = store_level(nodes[op->node].cluster.store) < LEVEL_THIRD ? OP_IDLE
+               : a->uses_once && a->session == 0                        ? OP_OPEN
+                                                                        : OP_REQUEST;
+    op->is_write = op->kind == OP_OPEN;
+    if (op->kind != OP_REQUEST)
+        return;
+    if (!a->is_busy)
+        begin_request(a, op);
+    op->is_write = !a->request.is_read;
+    op->key = a->request.keys[0];
+    if (a->request.wait_ms == 0)
+        return;
+    op->wait_ms = a->request.wait_ms + 3 * (uint64_t)LOCK_WAITERS_TAKE_MS; /* It may be woken more than once. */
+    op->remembered = is_in_once(a);
+    if (percent(CHANCE_CLIENTS, 20))
+        op->patience_us = 1000 + below(CHANCE_CLIENTS, 300000);
+}
+
+long items_encode(const struct op *op, struct command_buf *buf)
+{
+    const struct asker *a = &askers[op->client];
+    char session[24], serial[24];
+    if (op->kind == OP_IDLE)
+        return words_encode(buf, WORDS("DBSIZE"));
+    if (op->kind == OP_OPEN)
+        return words_encode(buf, WORDS("SESSION", "OPEN", "TTL", digits(SESSION_TTL_MS)));
+    snprintf(session, sizeof session, "%s", digits(a->session));
+    snprintf(serial, sizeof serial, "%s", digits(a->serial));
+    const char *words[WORDS_ONCE + 20] = {"ONCE", session, serial};
+    size_t before = is_in_once(a) ? WORDS_ONCE : 0;
+    return words_encode(buf, before + workload->words(&a->request, words + before), words);
+}
+
+/* ---- Replies ---- */
+
+static uint64_t earliest_timeout_us(const struct request *r)
+{
+    return r->began_us + r->wait_ms * 1000 * 1000 / profile.clock_fastest;
+}
+
+static void note_added(const struct request *added)
+{
+    struct key *key = &keys[added->keys[0]];
+    uint64_t now = clients_order();
+    for (size_t i = 0; i < added->n_added; i++) {
+        items[added->first + i].added = now;
+        items[added->first + i].added_us = world.now_us;
+    }
+    key->added += added->n_added;
+    n_added += added->n_added;
+    for (int k = 0; k < CLIENTS; k++) {
+        struct request *r = &askers[k].request;
+        for (unsigned i = 0; i < r->n_keys && world.now_us + CLOCK_SLACK_US < earliest_timeout_us(r); i++)
+            r->supply[i] = keys[r->keys[i]].added;
+    }
+}
+
+void items_deliver(struct request *r, struct item *item)
+{
+    struct delivery *d = &item->deliveries[r->group];
+    unsigned i = r->n_keys == 2 && item->key == r->keys[1];
+    if (item->key != r->keys[i] || ++askers[r->client].taken[i] > r->demand)
+        fail("%s: client %d got item %zu, which it has not asked for", workload->name, r->client, item_number(item));
+    if (d->told != ITEM_NEVER)
+        fail("%s: item %zu is delivered a second time, to client %d", workload->name, item_number(item), r->client);
+    *d = (struct delivery){.asked = r->asked, .told = clients_order(), .kind = r->kind};
+    n_delivered++;
+}
+
+void items_expect(const struct request *r, struct reply reply, int64_t expected)
+{
+    struct outcome o;
+    if (!reply_next(&reply, &o) || o.tag != OUTCOME_INT || o.n != expected)
+        fail("%s: request %d of client %d on key %u returned '%c' %lld, not %lld", workload->name, r->kind, r->client,
+             r->keys[0], (int)o.tag, (long long)o.n, (long long)expected);
+}
+
+/* Even if all other requests that overlapped it came first, the key had enough for this one. */
+static void check_empty_reply(const struct request *r)
+{
+    n_empty++;
+    if (world.now_us + CLOCK_SLACK_US < earliest_timeout_us(r))
+        fail("%s: client %d has timed out after %llu us, not %llu ms", workload->name, r->client,
+             (unsigned long long)(world.now_us - r->began_us), (unsigned long long)r->wait_ms);
+    for (unsigned i = 0; i < r->n_keys; i++) {
+        uint64_t claimed = keys[r->keys[i]].groups[r->group].claimed - r->released[i];
+        if (r->supply[i] >= claimed)
+            fail("%s: client %d got nothing from key %u in %llu ms, which had %llu items for claims of %llu",
+                 workload->name, r->client, r->keys[i], (unsigned long long)r->wait_ms,
+                 (unsigned long long)r->supply[i], (unsigned long long)claimed);
+    }
+}
+
+static void judge(struct asker *a, struct reply reply)
+{
+    struct request *r = &a->request;
+    a->is_busy = false;
+    a->taken[0] = a->taken[1] = 0;
+    workload->judge(r, reply);
+    if (r->n_added > 0)
+        note_added(r);
+    if (r->demand > 0 && a->taken[0] + a->taken[1] == 0)
+        check_empty_reply(r);
+    n_woken += r->queued != 0 && a->taken[0] + a->taken[1] > 0;
+    for (unsigned i = 0; i < r->n_keys; i++)
+        keys[r->keys[i]].groups[r->group].released += r->demand - a->taken[i];
+}
+
+static void give_up(struct asker *a, bool may_have_taken)
+{
+    const struct request *r = &a->request;
+    a->is_busy = false;
+    n_unanswered++;
+    for (unsigned i = 0; i < r->n_keys && may_have_taken; i++)
+        keys[r->keys[i]].groups[r->group].unknown += r->demand;
+}
+
+void items_answered(struct op *op, const uint8_t *outcome, size_t len)
+{
+    struct asker *a = &askers[op->client];
+    struct outcome o;
+    outcome_next(outcome, len, &o);
+    if (op->kind == OP_OPEN)
+        a->session = o.tag == OUTCOME_INT ? (uint64_t)o.n : 0;
+    if (op->kind != OP_REQUEST)
+        return;
+    a->request.queued = op->queued_order;
+    if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SESSION_EXPIRED && is_in_once(a)) {
+        give_up(a, true);
+        a->session = a->serial = 0;
+    } else if (o.tag != OUTCOME_REFUSAL || o.n != REFUSAL_UNBLOCKED) {
+        judge(a, (struct reply){outcome, len});
+    } else if (!is_in_once(a)) {
+        give_up(a, false);
+    }
+}
+
+void items_ended(struct op *op, enum op_end how)
+{
+    struct asker *a = &askers[op->client];
+    if (op->kind != OP_REQUEST || !a->is_busy || is_in_once(a))
+        return;
+    for (size_t i = 0; how == OP_REFUSED && i < a->request.n_added; i++)
+        items[a->request.first + i].is_rejected = true;
+    give_up(a, how == OP_UNKNOWN && !op->left_queue && !op->unblocked);
+}
+
+/* ---- The end ---- */
+
+uint64_t items_unknown(unsigned key, unsigned group)
+{
+    return keys[key].groups[group].unknown;
+}
+
+void items_finish(void)
+{
+    for (int k = 0; k < CLIENTS; k++)
+        if (askers[k].is_busy)
+            give_up(&askers[k], true);
+    for (struct item *item = items; item < items + n_items; item++)
+        for (int g = 0; g < ITEM_GROUPS; g++)
+            if (item->is_rejected && item->deliveries[g].told != ITEM_NEVER)
+                fail("%s: item %zu was rejected, and delivered", workload->name, item_number(item));
+}
+
+struct reply items_read(int node, size_t n, const char *const *words)
+{
+    struct reply reply;
+    reply.at = state_outcomes(node, n, words, &reply.len);
+    return reply;
+}
+
+void items_found(int node, unsigned key, struct item *item)
+{
+    if (item->key != key || item->is_rejected || item->is_found)
+        fail("%s: n%d has item %zu in key %u, where nobody has put it", workload->name, node + 1, item_number(item),
+             key);
+    item->is_found = true;
+}
+
+void items_check_found(int node, bool takes_remove)
+{
+    uint64_t missing[ITEM_KEYS] = {0};
+    for (struct item *item = items; item < items + n_items; item++) {
+        bool is_taken = takes_remove && item->deliveries[0].told != ITEM_NEVER;
+        if (is_taken && item->is_found)
+            fail("%s: n%d still has item %zu, which was taken", workload->name, node + 1, item_number(item));
+        if (item->added != ITEM_NEVER && !is_taken && !item->is_found &&
+            ++missing[item->key] > (takes_remove ? items_unknown(item->key, 0) : 0))
+            fail("%s: n%d has lost item %zu of key %u", workload->name, node + 1, item_number(item), item->key);
+        item->is_found = false;
+    }
+}
+
+void items_describe(char *text, size_t bytes)
+{
+    snprintf(text, bytes,
+             "%llu added (%llu to key 0), %llu delivered, %llu waiters served, %llu empty, %llu unanswered",
+             (unsigned long long)n_added, (unsigned long long)keys[0].added, (unsigned long long)n_delivered,
+             (unsigned long long)n_woken, (unsigned long long)n_empty, (unsigned long long)n_unanswered);
+}
