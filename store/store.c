@@ -162,6 +162,11 @@ size_t store_cache_bytes(const struct store *s)
     return s->rows == NULL ? 0 : rows_cache_bytes(s->rows);
 }
 
+struct key_index_status store_key_index(const struct store *s)
+{
+    return s->rows == NULL ? (struct key_index_status){.state = KEY_INDEX_BUILDING} : rows_key_index_status(s->rows);
+}
+
 size_t store_dirty_bytes(const struct store *s)
 {
     return s->rows == NULL ? 0 : rows_dirty_bytes(s->rows);

@@ -6,6 +6,7 @@
 #include "store/files/snapshot.h"
 #include "store/language/command.h"
 #include "store/language/event.h"
+#include "store/language/key_index_status.h"
 #include "store/language/outcome.h"
 #include "store/language/user.h"
 #include "store/rows/disk.h"
@@ -59,6 +60,7 @@ uint64_t store_sessions(const struct store *s);
 uint64_t store_locks(const struct store *s);     /* Held or waited for. */
 bool store_has_deadlines(const struct store *s); /* Is there anything, of any kind, that will be due? */
 size_t store_cache_bytes(const struct store *s);
+struct key_index_status store_key_index(const struct store *s);
 size_t store_dirty_bytes(const struct store *s);   /* The daemon stops taking writes when this runs away. */
 size_t store_unsaved_bytes(const struct store *s); /* With members and origins; 0: the state file has everything. */
 /* Is the disk too full to take what changed? */

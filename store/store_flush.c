@@ -185,7 +185,7 @@ static int take_merge(struct store *s, bool wait)
 static void hand_over_trash(struct store *s)
 {
     struct trash trash = rows_take_trash(s->rows);
-    if (trash.items != NULL || trash.tables != NULL || trash.recall != NULL)
+    if (!trash_is_empty(&trash))
         flusher_discard(s->flusher, trash);
 }
 
@@ -349,6 +349,7 @@ int store_poll(struct store *s, uint64_t now_ms)
     rows_trim(s->rows);
     store_extend_horizon(s);
     store_read_ahead(s, now_ms);
+    store_build_key_index(s);
     rc = write_if_time(s, now_ms);
     if (rc == 0)
         rc = store_note_window(s, s->flush_interval_ms == 0);

@@ -101,6 +101,8 @@ struct store {
 /* Take in what was read ahead, and read on. */
 void store_read_ahead(struct store *s, uint64_t now_ms);
 void store_stop_reading_ahead(struct store *s);
+/* Does one short step, if a key index is not ready. */
+void store_build_key_index(struct store *s);
 
 /* The context in which a command runs against the current state. */
 struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms);

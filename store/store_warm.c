@@ -1,8 +1,11 @@
-/* store_warm.c - after a start, rows come into memory one space after the other, for as long as there is room. */
+/* store_warm.c - after a start, rows come into memory one space after the other, for as long as there is room.
+ * The key indexes are built at the same time. */
 #include "store/store_internal.h"
 
 #define BUSY_CHANGES 100 /* Since the piece before: the loop thread and the disk have other work, */
 #define BUSY_REST_MS 100 /* and the next one comes so much later. */
+#define INDEX_STEP_KEYS 500
+#define INDEX_STEP_KEYS_UNTHREADED 5 /* So that entries are applied between the steps of a small simulated state. */
 
 static bool has_room(const struct store *s)
 {
@@ -71,4 +74,13 @@ void store_stop_reading_ahead(struct store *s)
     s->warmer = NULL;
     s->reading_ahead = false;
     s->piece = (struct piece){0};
+}
+
+/* The notification brings the next step in the next iteration of the loop. */
+void store_build_key_index(struct store *s)
+{
+    bool threaded = s->flush_interval_ms > 0;
+    bool has_built = rows_build_key_index(s->rows, threaded ? INDEX_STEP_KEYS : INDEX_STEP_KEYS_UNTHREADED);
+    if (has_built && threaded && s->notify != NULL)
+        s->notify(s->notify_ctx);
 }

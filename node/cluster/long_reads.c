@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define LONG_READS_RUN_US 5000
-#define LONG_READS_SCANS_MAX 4        /* KEYS commands in progress. Each may hold a reply of the maximum size. */
+#define LONG_READS_SCANS_MAX 4        /* Reads in slices at once. Each may hold a reply of the maximum size. */
 #define LONG_READS_SLOW_STEP_US 20000 /* A longer step is followed by an equally long pause. */
 
 enum long_read_state { READ_UNTRIED, READ_HEAVY, READ_SCANNING };
@@ -29,9 +29,9 @@ void long_reads_init(struct long_reads *l)
     TAILQ_INIT(&l->list);
 }
 
-static bool is_keys(const struct long_read *r)
+static bool runs_in_slices(const struct long_read *r)
 {
-    return r->request->command[0] == OP_KEYS;
+    return key_scan_runs(r->request->command[0]);
 }
 
 /* ---- Adding and removing ---- */
@@ -57,7 +57,7 @@ void long_reads_add(struct requests *q, struct held *h, uint64_t index)
         return;
     }
     *r = (struct long_read){.request = h, .index = index};
-    r->state = is_keys(r) ? READ_HEAVY : READ_UNTRIED;
+    r->state = runs_in_slices(r) ? READ_HEAVY : READ_UNTRIED;
     STAILQ_INIT(&r->later);
     hashtable_add(&l->by_conn, &r->by_conn, hash_of_pointer(h->waiter.conn));
     TAILQ_INSERT_TAIL(&l->list, r, link);
@@ -123,7 +123,7 @@ static void run_slice(struct requests *q, struct long_read *r)
         r->state = READ_SCANNING;
         q->long_reads.n_scans++;
     }
-    int rc = key_scan_step(r->scan, q->budgets.reads / 2, &outcome);
+    int rc = key_scan_step(r->scan, q->budgets.reads / 2, q->clock_ms(q->ctx), &outcome);
     if (rc != 0)
         store_failed(q, r, rc);
     else if (outcome != NULL)
@@ -156,7 +156,7 @@ static bool is_ready(const struct requests *q, const struct long_read *r, uint64
     if (r->state == READ_UNTRIED)
         return true;
     return now_us >= l->pause_until_us &&
-           (!is_keys(r) || r->state == READ_SCANNING || l->n_scans < LONG_READS_SCANS_MAX);
+           (!runs_in_slices(r) || r->state == READ_SCANNING || l->n_scans < LONG_READS_SCANS_MAX);
 }
 
 bool long_reads_are_ready(const struct requests *q)
@@ -183,7 +183,7 @@ void long_reads_run(struct requests *q)
         if (!is_ready(q, r, now_us))
             continue;
         uint64_t begun_us = now_us;
-        if (is_keys(r))
+        if (runs_in_slices(r))
             run_slice(q, r);
         else
             run_whole(q, r);

@@ -4,7 +4,7 @@
  * client is connected to then runs the read on its own state, once it has applied that index. So long reads never
  * queue up at the leader, and a change of leader does not restart them.
  *
- * KEYS runs in slices (store/key_scan.h). Any other long read runs in one step, followed by a pause for other work.
+ * KEYS and VLIST run in slices (store/key_scan.h). Any other long read runs in one step, followed by a pause.
  * The later reads of the same connection are held back meanwhile, and are then sent to the leader again. */
 #pragma once
 #include "node/cluster/held.h"

@@ -194,7 +194,7 @@ const struct command_row keys_commands[] = {
     {"move", 3, WRITE | FAST | KEYSPACE, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_move), "generic", "1.0.0", "O(1)",
      "Move a key to another database", "key database:int", .level = LEVEL_DATABASES},
     {"keys", 2, READ | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_keys), "generic", "1.0.0",
-     "O(N) in the total number of keys", "List the keys that match a pattern", "pattern"},
+     "O(N) in the number of keys with the pattern's literal prefix", "List the keys that match a pattern", "pattern"},
     {"scan", -2, READ | KEYSPACE, NO_KEYS, DATA(encode_scan), "generic", "2.8.0", "O(1) per call",
      "Iterate over the keys of the database with a cursor", "cursor:int [MATCH pattern] [COUNT count:int] [TYPE type]"},
     {"randomkey", 1, READ | KEYSPACE, NO_KEYS, DATA(encode_randomkey), "generic", "1.0.0", "O(1)",

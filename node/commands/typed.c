@@ -4,6 +4,8 @@
 #include "node/commands/value_text.h"
 #include "store/ops/list.h"
 
+#define VLIST_COUNT_DEFAULT 1000
+
 static int refuse_type(struct encoding *e, const struct bytes *arg)
 {
     char name[33];
@@ -184,6 +186,31 @@ static int encode_vlen(struct encoding *e)
     return encode_key(e, OP_VLEN);
 }
 
+static int encode_vlist(struct encoding *e)
+{
+    struct bytes from = bytes_of_text("");
+    int64_t count = VLIST_COUNT_DEFAULT;
+    bool keys_only = false;
+    for (size_t i = 2; i < e->argc; i++) {
+        const struct bytes *option = &e->argv[i];
+        if (arg_is(option, "keysonly"))
+            keys_only = true;
+        else if (arg_is(option, "from") && encoding_has_next(e, i))
+            from = e->argv[++i];
+        else if (!arg_is(option, "count") || !encoding_has_next(e, i))
+            return encode_refuse(e, REPLY_SYNTAX);
+        else if (!arg_int(&e->argv[++i], &count))
+            return encode_refuse(e, REPLY_NOT_INTEGER);
+    }
+    if (count < 1 || count > VLIST_COUNT_MAX)
+        return encode_refuse(e, REPLY_VLIST_COUNT, (long long)count, VLIST_COUNT_MAX);
+    encode_num(e, count);
+    encode_num(e, keys_only);
+    encode_arg(e, e->argv[1]);
+    encode_arg(e, from);
+    return encode_op(e, OP_VLIST);
+}
+
 #define ARRAY_COMPLEXITY "O(N) in the bytes of a JSON array; O(1) for a list"
 
 const struct command_row typed_commands[] = {
@@ -191,6 +218,9 @@ const struct command_row typed_commands[] = {
      "Return the value, type, version and TTL of a key", "key"},
     {"vmget", -2, READ | FAST | STRING, ALL_KEYS(KEYS_RO_ACCESS), DATA(encode_vmget), "string", "7.2.0",
      "O(N) in the number of keys", "Return the value, type, version and TTL of several keys", "key..."},
+    {"vlist", -2, READ | KEYSPACE, NO_KEYS, DATA(encode_vlist), "string", "7.2.0",
+     "O(log N + M) for M returned keys out of N", "Return a page of the keys with a prefix and their values, in order",
+     "prefix [FROM key] [COUNT count:int] [KEYSONLY]", .level = LEVEL_THIRD, .reach = REACH_PREFIX},
     {"vset", -3, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_VARIABLE), DATA(encode_vset), "string", "7.2.0", "O(1)",
      "Set a typed value, optionally only if the key has a given version",
      "key value [TYPE type] [IFVER version:int | IFEQ expected | NX | XX] [GET] [" EXPIRY_SYNTAX

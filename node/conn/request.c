@@ -7,6 +7,7 @@
 #include "node/dispatch/reply.h"
 #include "node/dispatch/table.h"
 #include "node/member/node.h"
+#include "store/language/glob.h"
 #include "store/language/outcome.h"
 #include "store/language/pulse.h"
 #include "store/ops/op_table.h"
@@ -215,6 +216,12 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
     return err;
 }
 
+/* In the log, a listing can neither run in slices nor use the key index. */
+static bool is_slow_in_log(const struct encoding *e)
+{
+    return e->op == OP_KEYS || e->op == OP_VLIST || (e->op == OP_SCAN && glob_has_prefix(e->args[0]));
+}
+
 /* Must the request wait for the answers before it? One that answers a value also when those may be many bytes: a
  * pipeline of large values is answered in portions, so that nobody has to hold it all at once. */
 static bool must_wait(const struct conn *c, const struct encoding *e, bool is_write, bool local)
@@ -223,7 +230,7 @@ static bool must_wait(const struct conn *c, const struct encoding *e, bool is_wr
         return false;
     if (local || (is_write && c->queue == QUEUE_READS) || (e->blocks && !is_write))
         return true;
-    if (e->op == OP_KEYS && c->queue == QUEUE_WRITES) /* In the log it could not run in slices. */
+    if (c->queue == QUEUE_WRITES && is_slow_in_log(e))
         return true;
     return op_answers_values((uint8_t)e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
 }

@@ -146,6 +146,7 @@
 #define REPLY_FUTURE_REVISION                                                                                          \
     "FUTUREREV revision %llu is ahead of this cluster, which is at revision %llu. It may be from another cluster: "    \
     "read the keys again, and watch from 0"
+#define REPLY_VLIST_COUNT "ERR invalid COUNT %lld: expected 1 to %d"
 #define REPLY_HISTORY_OFF "ERR history is disabled on this node; set history_bytes to enable it"
 #define REPLY_HISTORY_FROM "ERR FROM must be a revision, or 0 to start at the present"
 #define REPLY_HISTORY_OPTION                                                                                           \

@@ -279,6 +279,19 @@ static struct denial judge_history_values(struct bytes rights, const struct byte
     return (struct denial){DENIED_NOTHING};
 }
 
+/* VLIST must not show names to a user who may not run SCAN, nor values to one who may not run VGET. */
+static struct denial judge_listing(struct bytes rights, const struct bytes *args, size_t n)
+{
+    bool keys_only = false;
+    for (size_t i = 2; i < n && !keys_only; i += 2) /* The other options have a value. */
+        keys_only = arg_is(&args[i], "keysonly");
+    if (!allows_command(rights, commands_find("scan", 4)))
+        return (struct denial){DENIED_COMMAND, bytes_of_text("scan")};
+    if (!keys_only && !allows_command(rights, commands_find("vget", 4)))
+        return (struct denial){DENIED_COMMAND, bytes_of_text("vget")};
+    return (struct denial){DENIED_NOTHING};
+}
+
 /* The result of GUARD reveals whether a token is current, so it needs some permission on its lock. */
 static struct denial judge_guard(struct bytes rights, const struct command_row *row, const struct bytes *args)
 {
@@ -296,6 +309,8 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
             struct denial d = judge_reach(rights, row, args, n);
             if (d.reason == DENIED_NOTHING && strcmp(row->name, "history") == 0)
                 return judge_history_values(rights, args, n);
+            if (d.reason == DENIED_NOTHING && strcmp(row->name, "vlist") == 0)
+                return judge_listing(rights, args, n);
             if (!has_level_3_checks || d.reason != DENIED_NOTHING)
                 return d;
             return row->reach == REACH_SORT ? judge_sort_options(rights, args, n)

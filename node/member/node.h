@@ -4,6 +4,7 @@
 #include "node/cluster/requests.h"
 #include "node/member/damage.h"
 #include "node/settings/config.h"
+#include "store/language/key_index_status.h"
 #include "store/language/user.h"
 #include <uv.h>
 
@@ -86,6 +87,7 @@ struct node_status {
         uint64_t keys, keys_with_ttl;
     } databases[DATABASES];
     uint64_t cache_bytes, dirty_bytes, file_bytes, log_bytes, checkpoint_index;
+    struct key_index_status key_index;
     uint64_t syncs, sync_us_median;
     uint64_t read_rounds_saved;
     uint64_t batches_proposed, batches_forwarded, batches_resent, batches_duplicate, reads_rounds, snapshots_sent,

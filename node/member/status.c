@@ -85,6 +85,7 @@ static void fill_from_store(const struct node *n, struct node_status *ret)
     ret->locks = store_locks(store);
     ret->expired_total = store_expired_total(store);
     ret->cache_bytes = store_cache_bytes(store);
+    ret->key_index = store_key_index(store);
     ret->dirty_bytes = store_unsaved_bytes(store);
     ret->file_bytes = store_file_bytes(store);
     uint64_t durable = store_durable(store); /* After a crash 0, until the first checkpoint. */

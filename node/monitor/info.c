@@ -615,6 +615,10 @@ static void put_storage(struct facts *f)
     const struct node_status *n = &f->node;
     /** Memory that the cache of the state file uses. */
     say(f, "cache_bytes:%" PRIu64, n->cache_bytes);
+    /** `ready`, `building` or `dropped`. Listing by prefix reads every key unless the key index is ready. */
+    say(f, "key_index_state:%s", key_index_state_name(n->key_index.state));
+    /** Memory that the key index uses, in addition to the cache. */
+    say(f, "key_index_bytes:%zu", n->key_index.bytes);
     /** Size of the applied changes that are not in the state file yet. */
     say(f, "dirty_bytes:%" PRIu64, n->dirty_bytes);
     /** Size of the state file and its write-ahead log, as of the last flush. */

@@ -167,6 +167,10 @@ static void put_data(struct resp_buf *text, const struct node_status *s)
 static void put_storage(struct resp_buf *text, struct node *n, const struct node_status *s)
 {
     gauge(text, "holdfast_cache_bytes", "Memory that the cache of the state file uses.", s->cache_bytes);
+    gauge(text, "holdfast_key_index_bytes", "Memory that the key index uses, in addition to the cache.",
+          s->key_index.bytes);
+    gauge(text, "holdfast_key_index_ready", "1 if listings by prefix use the key index, 0 if they read every key.",
+          s->key_index.state == KEY_INDEX_READY);
     gauge(text, "holdfast_dirty_bytes", "Size of the applied changes that are not in the state file yet.",
           s->dirty_bytes);
     gauge(text, "holdfast_state_file_bytes", "Size of the state file and its write-ahead log, as of the last flush.",

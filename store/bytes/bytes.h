@@ -37,3 +37,28 @@ static inline bool bytes_begin(struct bytes b, const char *with)
 {
     return b.len >= strlen(with) && memcmp(b.base, with, strlen(with)) == 0;
 }
+
+static inline bool bytes_have_prefix(struct bytes b, struct bytes prefix)
+{
+    return b.len >= prefix.len && bytes_equal(bytes_at(b.base, prefix.len), prefix);
+}
+
+/* By unsigned bytes; a prefix comes before the longer string. */
+static inline int bytes_compare(struct bytes a, struct bytes b)
+{
+    size_t len = a.len < b.len ? a.len : b.len;
+    int order = len == 0 ? 0 : memcmp(a.base, b.base, len);
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+/* The length of the longest common prefix. */
+static inline size_t bytes_common(struct bytes a, struct bytes b)
+{
+    enum { WORD = 8 };
+    size_t len = a.len < b.len ? a.len : b.len, at = 0;
+    while (at + WORD <= len && memcmp(a.base + at, b.base + at, WORD) == 0)
+        at += WORD;
+    while (at < len && a.base[at] == b.base[at])
+        at++;
+    return at;
+}

@@ -22,7 +22,7 @@ struct worker {
 
 static bool has_trash(const struct worker *w)
 {
-    return w->trash.items != NULL || w->trash.tables != NULL || w->trash.recall != NULL;
+    return !trash_is_empty(&w->trash);
 }
 
 static void empty_trash(struct worker *w)

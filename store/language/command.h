@@ -117,6 +117,9 @@ enum command_op {
     OP_VMGET = 143,        /* args: keys; ARRAY of VGET answers */
     OP_LCS = 144,          /* args: key key; nums: 0 the string, 1 LEN */
     OP_GETBIT = 145,       /* args: key; nums: offset, from the highest bit of the first byte; answers 1/0 */
+    /* args: prefix from; nums: count (1 to VLIST_COUNT_MAX), keys only (1/0); ARRAY of the entries, the next `from` or
+     * nil, and the revision. An entry is a key, or ARRAY key, value, type word, version, ttl ms. Feature level 3. */
+    OP_VLIST = 146,
 
     OP_SESSION_INFO = 160, /* nums: session; a MAP, or a refusal when there is none */
     OP_SESSION_LIST = 161, /* ARRAY of MAPs, in no order that means anything */
@@ -350,6 +353,7 @@ int value_type_from_name(const void *name, size_t len);
 #define STAGED_REVISION_MAX (1ll << 52)
 #define COMMAND_NUMS_MAX 8
 #define EXEC_COMMANDS_MAX 10000 /* In one OP_EXEC. */
+#define VLIST_COUNT_MAX 10000
 #define EXEC_VERSION_BYTES 8
 #define DATABASES 16 /* Each has keys of its own; all else there is once. Four bits: for ever. */
 #define BATCH_HEADER_BYTES 48

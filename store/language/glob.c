@@ -93,3 +93,23 @@ bool glob_match(const uint8_t *pattern, size_t pattern_len, const uint8_t *text,
 {
     return glob_match_metered(bytes_at(pattern, pattern_len), bytes_at(text, text_len), NULL);
 }
+
+static bool is_wildcard(uint8_t c)
+{
+    return c == '*' || c == '?' || c == '[';
+}
+
+bool glob_has_prefix(struct bytes pattern)
+{
+    return pattern.len > 0 && !is_wildcard(pattern.base[0]);
+}
+
+size_t glob_prefix(struct bytes pattern, uint8_t *ret)
+{
+    size_t len = 0;
+    for (size_t i = 0; i < pattern.len && !is_wildcard(pattern.base[i]); i++) {
+        i += pattern.base[i] == '\\' && i + 1 < pattern.len;
+        ret[len++] = pattern.base[i];
+    }
+    return len;
+}

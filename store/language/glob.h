@@ -15,3 +15,8 @@ struct glob_meter {
 };
 /* As glob_match(), but also false if the meter ended the match. meter may be NULL. */
 bool glob_match_metered(struct bytes pattern, struct bytes text, const struct glob_meter *meter);
+
+/* Does the pattern start with a byte that matches only itself? */
+bool glob_has_prefix(struct bytes pattern);
+/* Writes the bytes with which every match starts, at most pattern.len. Returns their number. */
+size_t glob_prefix(struct bytes pattern, uint8_t *ret);

@@ -107,6 +107,12 @@ static inline bool family_step_row(struct family *f, const struct row *row)
     work_note_row(&f->work, row->value_len);
     return family_step(f, WORK_ROW_WALKED);
 }
+/* False: a walk over n rows could not finish within the work limit. The command is then rejected without it. */
+static inline bool family_can_walk(struct family *f, uint64_t n)
+{
+    uint64_t least_work = n * WORK_ROW_WALKED;
+    return f->work.limit == 0 || f->work.done + least_work <= f->work.limit || family_step(f, least_work);
+}
 /* glob_match() for such loops. It returns false when the work limit is reached. */
 bool family_matches(struct family *f, struct bytes glob, struct bytes text);
 /* For commands with a cursor: return what has been found so far, well before the work limit would reject it. */

@@ -2,6 +2,7 @@
  * Walks see rows in the order of their keys' hashes, which is the same on all nodes and does not change when rows come
  * and go: so a SCAN cursor is a hash, good on any node, and what was there throughout is met. */
 #include "store/language/number.h"
+#include "store/ops/key_prefix.h"
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
 #include "store/ops/session_keys.h"
@@ -205,11 +206,8 @@ void keys_keys(struct family *f, const struct command *c)
 {
     struct keys_walk w = {.f = f, .glob = c->args[0]};
     size_t at = f->out->len;
-    uint64_t least_work = rows_total(f->rows, f->keys).count * WORK_ROW_WALKED;
-    if (f->work.limit != 0 && f->work.done + least_work > f->work.limit) {
-        family_step(f, least_work); /* Rejected without a walk that could not finish. */
+    if (key_prefix_keys(f, c) || !family_can_walk(f, rows_total(f->rows, f->keys).count))
         return;
-    }
     outcome_array(f->out, 0);
     rows_walk_in(f->rows, f->keys, 0, keys_keys_each, &w);
     outcome_array_recount(f->out, at, w.n);
@@ -264,6 +262,8 @@ static void keys_scan_answer(struct family *f, const struct keys_scan *s)
 
 void keys_scan(struct family *f, const struct command *c)
 {
+    if (key_prefix_scan(f, c))
+        return;
     uint64_t from = family_place_of(
         f, (uint64_t)c->nums[0]); /* Clients may send any 64 bits; past the last hash there is nothing. */
     uint64_t count = c->nums[1] > 0 ? (uint64_t)c->nums[1] : 1;

@@ -6,6 +6,7 @@
 #include "store/ops/op_table.h"
 #include "store/ops/blocking_ops.h"
 #include "store/ops/cost.h"
+#include "store/ops/listing.h"
 #include "store/ops/ops.h"
 #include "store/ops/zset_ops.h"
 #include "store/ops/stream_ops.h"
@@ -58,6 +59,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_TYPE] = {keys_type, 1, 1, 0, ANY_KIND, TRAIT_READS},
     [OP_TTL] = {keys_ttl, 1, 1, 1, ANY_KIND, TRAIT_READS},
     [OP_KEYS] = {keys_keys, 1, 1, 0, ANY_KIND, TRAIT_READS, .cost = cost_all_keys},
+    [OP_VLIST] = {listing_run, 2, 2, 2, ANY_KIND, TRAIT_READS, .cost = cost_all_keys},
     [OP_SCAN] = {keys_scan, 1, 1, 3, ANY_KIND, TRAIT_READS, .cost = cost_scan},
     [OP_RANDOMKEY] = {keys_randomkey, 0, 0, 0, ANY_KIND, TRAIT_READS},
     [OP_DBSIZE] = {keys_dbsize, 0, 0, 0, ANY_KIND, TRAIT_READS},

@@ -2,6 +2,7 @@
  * The table doubles a few buckets at a time: bucket i of the older table becomes 2i and 2i+1 of the newer one, in
  * order, so that buckets stand in the order of the hashes, as SQLite's rows do. */
 #include "store/rows/area.h"
+#include "store/rows/name_tree.h"
 #include "store/rows/recall.h"
 #include "store/rows/schema.h"
 #include "store/rows/state_file.h"
@@ -147,6 +148,7 @@ void trash_join(struct trash *to, struct trash *from)
         assert(to->recall == NULL);
         to->recall = from->recall;
     }
+    to->names = name_tree_join(to->names, from->names);
     *from = (struct trash){0};
 }
 
@@ -163,6 +165,8 @@ void trash_free(struct trash *t)
 {
     recall_free(t->recall);
     t->recall = NULL;
+    name_tree_free(t->names);
+    t->names = NULL;
     while (t->items != NULL) {
         struct item *it = t->items;
         t->items = it->next;

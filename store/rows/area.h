@@ -82,5 +82,8 @@ struct walk_fetch {
 };
 int area_walk(struct area *a, uint64_t from, const struct walk_fetch *fetch,
               bool (*each)(void *ctx, const struct row *row), void *ctx);
+/* As area_walk(), but reads no values. Only the space, the key and its hash are valid in each row. */
+int area_walk_keys(struct area *a, uint64_t from, const struct walk_fetch *fetch,
+                   bool (*each)(void *ctx, const struct row *row), void *ctx);
 int area_walk_some(struct area *a, struct rows_filter filter, const struct walk_fetch *fetch,
                    bool (*each)(void *ctx, const struct row *row), void *ctx);

@@ -16,6 +16,7 @@
  * committed. Failure: the first error is kept for rows_error(); totals then no longer mean anything and the store must
  * stop. */
 #include "store/rows/area.h"
+#include "store/rows/key_index.h"
 #include "store/rows/recall.h"
 #include "store/rows/schema.h"
 #include "store/rows/state_file.h"
@@ -44,6 +45,7 @@ struct rows {
     struct undo *undo; /* Borrowed; NULL: nobody wants to take changes back. */
     uint64_t view;     /* Of SQLite: how often it has changed. */
     struct rows_observer *observers;
+    struct key_indexes key_indexes;
     int error;
 };
 
@@ -436,8 +438,16 @@ static void note_change(struct rows *r, const struct place *at, const struct ite
     if (r->undo != NULL)
         undo_note(r->undo, at->space, at->key, at->len, lives ? &old->change.row : NULL);
     for (const struct rows_observer *o = r->observers; lives && o != NULL; o = o->next)
-        if (o->space == at->space)
+        if (o->space == at->space && o->changing != NULL)
             o->changing(o->ctx, &old->change.row);
+}
+
+static void note_creation(struct rows *r, const struct place *at)
+{
+    key_indexes_add(&r->key_indexes, at);
+    for (const struct rows_observer *o = r->observers; o != NULL; o = o->next)
+        if (o->space == at->space && o->created != NULL)
+            o->created(o->ctx, bytes_at(at->key, at->len));
 }
 
 void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, uint8_t type, const void *value,
@@ -448,6 +458,8 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
     if (r->error != 0)
         return; /* Nobody knows what the row was: the totals would go wrong. */
     note_change(r, &at, old);
+    if (old == NULL || old->change.deleted)
+        note_creation(r, &at);
     if (r->undo != NULL)
         r->undo->written += value_len;
     total_out(r, old);
@@ -496,6 +508,7 @@ bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t le
     if (r->error != 0 || it == NULL || it->change.deleted)
         return false;
     note_change(r, &at, it);
+    key_indexes_remove(&r->key_indexes, &at);
     total_out(r, it);
     it = item_to_write(r, it, &at, "", 0);
     if (it == NULL) {
@@ -519,6 +532,7 @@ void rows_clear_in(struct rows *r, enum space space)
     }
     if (r->recall != NULL)
         recall_forget(r->recall, space);
+    key_indexes_reset(&r->key_indexes, space);
     for (struct rows_observer *o = r->observers; o != NULL; o = o->next)
         if (o->space == space)
             rows_unobserve(o);
@@ -544,6 +558,11 @@ void rows_walk_some(struct rows *r, enum space space, struct rows_filter filter,
     int rc = area_walk_some(&r->areas[space], filter, r->recall == NULL ? NULL : &fetch, each, ctx);
     if (rc != 0)
         fail(r, rc);
+}
+
+struct name_tree *rows_key_index(struct rows *r, enum space space)
+{
+    return key_indexes_names(&r->key_indexes, space);
 }
 
 bool rows_failed(const struct rows *r)
@@ -605,6 +624,9 @@ int rows_open(sqlite3 *db, size_t cache_bytes, const struct rows_total totals[SP
         rows_close(r);
         return rc;
     }
+    r->key_indexes = (struct key_indexes){.bytes_max = cache_bytes, .areas = r->areas, .trash = &r->trash};
+    for (size_t i = 0; i < SPACE_N; i++)
+        key_indexes_reset(&r->key_indexes, (enum space)i);
     *ret = r;
     return 0;
 }
@@ -618,6 +640,7 @@ void rows_close(struct rows *r)
     rows_end_reads(r);
     sqlite3_finalize(r->begin);
     sqlite3_finalize(r->end);
+    key_indexes_release(&r->key_indexes);
     for (size_t i = 0; i < SPACE_N; i++)
         area_close(&r->areas[i], &r->trash);
     trash_free(&r->trash);
@@ -695,6 +718,7 @@ int rows_recall(struct rows *r, struct recall *k, const struct rows_total totals
     for (size_t i = 0; i < SPACE_N; i++) {
         r->areas[i].total = totals[i];
         r->areas[i].dirty = (struct changes){0};
+        key_indexes_reset(&r->key_indexes, (enum space)i);
     }
     r->recall = k;
     return rc;
@@ -738,6 +762,21 @@ void rows_add_read(struct rows *r, struct item *items, bool sound, struct trash 
         it->next = NULL;
         trash_join(unused, &one);
     }
+}
+
+bool rows_build_key_index(struct rows *r, size_t n)
+{
+    const struct walk_fetch fetch = {recall_range, r};
+    return key_indexes_build(&r->key_indexes, r->recall == NULL ? NULL : &fetch, n);
+}
+
+struct key_index_status rows_key_index_status(const struct rows *r)
+{
+    struct key_index_status status = {.bytes = r->key_indexes.bytes};
+    for (size_t i = 0; i < SPACE_N; i++)
+        if (r->key_indexes.of[i].state > status.state)
+            status.state = r->key_indexes.of[i].state;
+    return status;
 }
 
 struct trash rows_take_trash(struct rows *r)

@@ -111,10 +111,12 @@ void rows_clear_in(struct rows *r, enum space space);
 struct undo;
 void rows_set_undo(struct rows *r, struct undo *u);
 
-/* Is called with each existing row of a space before that row is changed or deleted. It must not use the rows. */
+/* `changing` is called with each existing row of a space before that row is changed or deleted, and `created` with the
+ * key of each new row. Either may be NULL. They must not use the rows. */
 struct rows_observer {
     enum space space;
     void (*changing)(void *ctx, const struct row *old);
+    void (*created)(void *ctx, struct bytes key);
     void *ctx;
     struct rows *rows; /* NULL: not registered. Clearing the space or closing the rows unregisters the observer. */
     struct rows_observer *next;
@@ -143,6 +145,11 @@ struct rows_filter {
  * skips depends on the cache. */
 void rows_walk_some(struct rows *r, enum space space, struct rows_filter filter,
                     bool (*each)(void *ctx, const struct row *row), void *ctx);
+
+/* The names of all rows of a space with keys, including those that have expired. NULL while this node's index is not
+ * ready. Borrowed until the next change of any row; lookups do not affect it. */
+struct name_tree;
+struct name_tree *rows_key_index(struct rows *r, enum space space);
 
 /* What a space holds, in memory or not. */
 struct rows_total {

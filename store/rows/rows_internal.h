@@ -2,6 +2,7 @@
  * changes to SQLite. The families of commands see rows.h only. */
 #pragma once
 #include "store/rows/rows.h"
+#include "store/language/key_index_status.h"
 #include <sqlite3.h>
 #include <string.h>
 
@@ -74,12 +75,23 @@ struct trash {
     struct item *items, *items_last;
     struct table *tables;
     struct recall *recall;
+    struct name_tree *names;
 };
+
+static inline bool trash_is_empty(const struct trash *t)
+{
+    return t->items == NULL && t->tables == NULL && t->recall == NULL && t->names == NULL;
+}
+
 struct trash rows_take_trash(struct rows *r);
 /* Move what is in `from` into `to`. */
 void trash_join(struct trash *to, struct trash *from);
 /* Any thread, after the generation that was frozen when it was taken has been committed or given up. */
 void trash_free(struct trash *t);
+
+/* Adds about n keys to a key index that is not ready. False: there was nothing to do. */
+bool rows_build_key_index(struct rows *r, size_t n);
+struct key_index_status rows_key_index_status(const struct rows *r);
 
 /* Evict clean rows while the cache is over its bound: a bounded bit of work. */
 void rows_trim(struct rows *r);

@@ -2,7 +2,7 @@
  * Where both have a row, memory's counts. */
 #include "store/language/pulse.h"
 #include "store/rows/area.h"
-#include "store/rows/schema.h"
+#include "store/rows/schema_internal.h"
 #include "store/rows/state_file.h"
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +19,7 @@ struct walk {
     size_t i, n, cap;
     struct row file;
     bool file_left; /* `file` is the row SQLite stands at. */
+    bool keys_only;
     int error;
 };
 
@@ -73,12 +74,21 @@ static const struct item *walk_memory(struct walk *w)
     return w->i < w->n ? w->bucket[w->i] : NULL;
 }
 
+static int read_key(struct walk *w)
+{
+    struct row *row = &w->file;
+    row->space = (uint8_t)w->area->space;
+    row->key_hash = (uint64_t)sqlite3_column_int64(w->rows, 0);
+    row->key = schema_column_bytes(w->rows, 1, &row->key_len);
+    return row->key_hash == rows_hash_in(w->area->space, row->key, row->key_len) ? 0 : STORE_ECORRUPT;
+}
+
 static void walk_file(struct walk *w)
 {
     int rc = sqlite3_step(w->rows);
     w->file_left = rc == SQLITE_ROW;
     if (rc == SQLITE_ROW)
-        w->error = schema_row_read(w->rows, w->area->space, &w->file);
+        w->error = w->keys_only ? read_key(w) : schema_row_read(w->rows, w->area->space, &w->file);
     else if (rc != SQLITE_DONE)
         w->error = schema_err(rc);
 }
@@ -129,6 +139,21 @@ int area_walk(struct area *a, uint64_t from, const struct walk_fetch *fetch,
     }
     int rc = walk_to_end(&w, each, ctx);
     sqlite3_reset(w.rows);
+    return rc;
+}
+
+int area_walk_keys(struct area *a, uint64_t from, const struct walk_fetch *fetch,
+                   bool (*each)(void *ctx, const struct row *row), void *ctx)
+{
+    if (from >> ROWS_HASH_BITS != 0)
+        return 0;
+    struct walk w = {.area = a, .fetch = fetch, .from = from, .next = from, .keys_only = true};
+    if (!all_resident(a))
+        w.error = schema_prepare_in(a->db, "SELECT hash, key FROM", a->space, "hash >= ? ORDER BY hash, key", &w.rows);
+    if (w.rows != NULL)
+        sqlite3_bind_int64(w.rows, 1, (int64_t)from);
+    int rc = walk_to_end(&w, each, ctx);
+    sqlite3_finalize(w.rows);
     return rc;
 }
 

@@ -272,9 +272,11 @@ def cases(size, session, token):
     yield "move", [("COPY", "big", "new"), ("MOVE", "new", 1)]
 
     yield from (one("KEYS", "*"), one("KEYS", "key:1*"), one("SCAN", 0, "COUNT", 10 * n), one("RANDOMKEY"), one("DBSIZE"))
-    yield "keys", [("KEYS", "nothing*")] * 5
-    yield "keys", [("SET", "new", 1), ("KEYS", "nothing*")]
-    yield "readonly", [("READONLY",), ("KEYS", "nothing*"), ("HGETALL", "hash"), ("READWRITE",)]
+    yield "keys", [("KEYS", "*nothing")] * 5
+    yield from (one("VLIST", "", "COUNT", 10000), one("VLIST", "big"), one("SCAN", 0, "MATCH", "key:1*", "COUNT", 10 * n))
+    yield multi(("SET", "new", 1), *[("VLIST", "key:", "COUNT", 10000)] * 5)
+    yield "keys", [("SET", "new", 1), ("KEYS", "*nothing")]
+    yield "readonly", [("READONLY",), ("KEYS", "*nothing"), ("HGETALL", "hash"), ("READWRITE",)]
     yield "readwrite", [("READONLY",)] + [("LPOS", "list", "none")] * 20 + [("READWRITE",)]
     yield "keys", [("SET", long_key, 1), ("KEYS", slow_glob)]
     yield "scan", [("SCAN", 0, "MATCH", slow_glob, "COUNT", 10 * n), ("DEL", long_key)]
@@ -323,12 +325,12 @@ def cases(size, session, token):
     yield one("SCRIPT", "LOAD", "local x " + "x=1 " * min(size.value // 5, 250000))
     yield script("local x " + "x=1 " * (size.value // 5))
     yield from (script(size.loop + " redis.call(unpack(ARGV)) end", *words) for words in (
-        ("KEYS", "nothing*"), ("HGETALL", "hash"), ("LPOS", "list", "none"), ("APPEND", "big", ""), ("EXPIRE", "big", 10 ** 6)))
+        ("KEYS", "*nothing"), ("HGETALL", "hash"), ("LPOS", "list", "none"), ("APPEND", "big", ""), ("EXPIRE", "big", 10 ** 6)))
     strings = "local a = string.rep('1', %d) local b = a:sub(2) .. '1' local t = {[a] = 1}" % size.value
     yield from (script("%s %s %s end" % (strings, size.loop, step)) for step in (
         "local x = a < b", "local x = a == b", "local x = t[b]", "rawequal(a, b)", "table.sort({a, b, a})", "tonumber(a)", "math.abs(a)"))
     yield script("local a = 1 return " + "a or " * (size.value // 64) + "a")
-    yield multi(*[("KEYS", "nothing*")] * transaction)
+    yield multi(*[("KEYS", "*nothing")] * transaction)
     yield multi(("SET", "new", 1), *[("HGETALL", "hash")] * (transaction - 1))
     yield multi(*[("EXPIRE", "big", 10 ** 6)] * transaction)
     yield multi(*[("EVAL", endless, 0)] * transaction)

@@ -56,7 +56,7 @@ def test_long_reads_keep_the_order_of_their_connection_and_let_others_pass():
                 readers = [node.wire(60) for _ in range(40)]
                 node.pause()  # So that all requests arrive together.
                 for reader in readers:
-                    reader.send("KEYS", "new")
+                    reader.send("KEYS", "?ew")
                 bystander.send_raw(b"GET key:1\r\nSET new 1\r\n")  # The SET waits for the reply to the GET.
                 node.resume()
                 expect([b"new"] in [reader.reply() for reader in readers], "the bystander's GET waited for every KEYS")

@@ -432,7 +432,7 @@ static int64_t scan_while(struct fixture *f, void (*change)(struct fixture *f, i
     command_add(&command, OP_KEYS, 0, NULL, 0, &glob, 1);
     assert_int_equal(key_scan_open(f->store, command.base, command.len, &scan), 0);
     for (int i = 0; out == NULL; i++) {
-        assert_int_equal(key_scan_step(scan, 1, &out), 0);
+        assert_int_equal(key_scan_step(scan, 1, 0, &out), 0);
         change(f, i);
         apply(f, 0, 0);
     }
