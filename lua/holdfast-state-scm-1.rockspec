@@ -46,6 +46,7 @@ build = {
     ["state.keys"] = "lua/state/keys.lua",
     ["state.limits"] = "lua/state/limits.lua",
     ["state.link"] = "lua/state/link.lua",
+    ["state.listing"] = "lua/state/listing.lua",
     ["state.lists"] = "lua/state/lists.lua",
     ["state.lock_objects"] = "lua/state/lock_objects.lua",
     ["state.locks"] = "lua/state/locks.lua",

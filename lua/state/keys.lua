@@ -2,6 +2,7 @@
 local check = require "state.check"
 local compat = require "state.compat"
 local link = require "state.link"
+local listing = require "state.listing"
 local raising = require "state.raising"
 
 local ipairs = ipairs
@@ -14,7 +15,7 @@ local read, write, decode = link.read, link.write, link.decode
 local KEYS_PER_PIECE = 512
 local KEY_BYTES_PER_PIECE = 4 * 1024 * 1024
 local BYTES_PER_PIECE = 32 * 1024 * 1024 -- What list and get_all ask for in one: nodes and client stop at 64 MiB.
-local SCAN_COUNT = "512" -- Keys of the database that one SCAN examines.
+local SCAN_COUNT = "512" -- About the most keys that one SCAN returns.
 local SCAN_BYTES_MAX = 4 * 1024 * 1024 -- Values that an iterator holds at once, unless a single value is larger.
 
 local function glob_escape(text)
@@ -85,6 +86,47 @@ local function read_piece(conn, piece, map)
     end
   end
   return true
+end
+
+--- `state.list` for a cluster below feature level 3, and for a user who may not run VLIST.
+---@param conn table
+---@param prefix string
+---@return table<string, any>? map
+---@return string? message
+---@return holdfast.Code? code
+local function list_by_names(conn, prefix)
+  local keys, message, code = matching(conn, glob_escape(prefix) .. "*")
+  if not keys then
+    return nil, message, code
+  end
+  local map = {}
+  for piece in pieces(keys) do
+    local ok
+    ok, message, code = read_piece(conn, piece, map)
+    if not ok then
+      return nil, message, code
+    end
+  end
+  return map
+end
+
+---@param conn table
+---@param prefix string
+---@return table<string, any>? map
+---@return string? message
+---@return holdfast.Code? code
+local function list_by_pages(conn, prefix)
+  local map, failure = {}, {}
+  local revision, message, code = listing.each(conn, conn.prefix .. prefix, true, function(listed)
+    if listed.bytes then
+      map[listed.key], failure.message, failure.code = decode({ listed.bytes, listed.kind }, listed.key)
+    end
+    return not failure.code
+  end)
+  if not revision or failure.code then
+    return nil, message or failure.message, code or failure.code
+  end
+  return map
 end
 
 ---@class holdfast.Scan
@@ -182,9 +224,9 @@ local function bind_keys(state, conn)
     return keys
   end
 
-  --- Reads all keys that start with a prefix, with their values. The client reads in batches of up to 512 keys. Each
-  --- batch is atomic, but the call as a whole is not. Redis lists, hashes, rate limits and circuit breakers are
-  --- skipped.
+  --- Reads all keys that start with a prefix, with their values. The client reads in batches of up to 10,000 keys
+  --- or about 4 MiB (512 keys below feature level 3). Each batch is atomic, but the call as a whole is not. Redis
+  --- lists, hashes, rate limits and circuit breakers are skipped.
   ---
   --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.
   ---
@@ -199,18 +241,12 @@ local function bind_keys(state, conn)
   ---@return string? message
   ---@return holdfast.Code? code
   function s.list(prefix)
-    local glob = glob_escape(prefix == nil and "" or check_string("list", prefix, 1)) .. "*"
-    local keys, message, code = matching(conn, glob)
-    if not keys then
+    local start = prefix == nil and "" or check_string("list", prefix, 1)
+    local map, message, code = list_by_pages(conn, start)
+    if code == "denied" or link.is_err_reply(message --[[@as string]], code) then
+      return list_by_names(conn, start)
+    elseif not map then
       return nil, message, code
-    end
-    local map = {}
-    for piece in pieces(keys) do
-      local ok
-      ok, message, code = read_piece(conn, piece, map)
-      if not ok then
-        return nil, message, code
-      end
     end
     return map
   end
@@ -221,7 +257,6 @@ local function bind_keys(state, conn)
   --- - Keys come in no useful order. A key that exists during the whole loop appears exactly once, even across a
   ---   failover. A key that is created or deleted meanwhile appears at most once.
   --- - The loop is not a snapshot. Values are read ahead in batches, so a value may predate a write of the loop itself.
-  --- - The cluster examines every key of the database, so a narrow prefix does not make the loop short.
   --- - Lua 5.1 cannot yield inside an iterator, so the requests of a `for` loop block an event loop there.
   ---
   --- Returns an iterator. **The iterator raises an error object on failure**, even without `raise = true`, because a

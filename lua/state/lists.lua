@@ -13,6 +13,7 @@ local format, sub = string.format, string.sub
 local bad_argument, expected, check_key, check_value = check.bad_argument, check.expected, check.key, check.value
 local check_fence = check.fence
 local read, write, decode, change = link.read, link.write, link.decode, link.change
+local is_err_reply = link.is_err_reply
 
 local PUSH_OPTIONS = { lock = true, redis_list = true }
 
@@ -42,14 +43,6 @@ local function check_array_item(item)
     why = "a JSON array cannot hold a string that is not valid UTF-8; use the option redis_list"
   end
   bad_argument(2, "list_push", why)
-end
-
---- Did the server reply with its code ERR? It does so for a command that it does not have.
----@param message string
----@param code holdfast.Code?
----@return boolean
-local function is_err_reply(message, code)
-  return code == "protocol" and sub(message, 1, 4) == "ERR "
 end
 
 --- Sends VPUSH or VPOP. A read first finds out whether the cluster has these commands. The write cannot show that

@@ -5,6 +5,7 @@ local core = require "state.transport"
 local check = require "state.check"
 local integers = require "state.integers"
 local link = require "state.link"
+local listing = require "state.listing"
 local loop = require "state.loop"
 local owners = require "state.owners"
 
@@ -19,12 +20,12 @@ local read, wait_read = link.read, link.wait_read
 local BLOCK_MS_MAX = 10000
 local RETRY_PAUSE_MS = 200
 local PARTIAL_MAX = 64 -- A client remembers so many watches that ended between two changes of one version.
-local WATCH_OPTIONS = { from = true, timeout = true, values = true }
+local WATCH_OPTIONS = { from = true, initial = true, timeout = true, values = true }
 local OMITTED = { notstring = "wrong_type", toolarge = "too_large", compacted = "compacted" } -- By HISTORY's reason.
 
 ---@class holdfast.Change
----@field key? string the key, or nil for the event `"flushall"`
----@field event string the name of the Redis keyspace event, such as `"set"`, `"del"` or `"expired"`; or `"flushall"`
+---@field key? string the key, or nil for the events `"flushall"` and `"listed"`
+---@field event string a Redis keyspace event, such as `"set"` or `"del"`; or `"flushall"`, `"existing"` or `"listed"`
 ---@field version integer the version of the change
 ---@field more? boolean true if the next change has the same version, as `"rename_to"` has after `"rename_from"`
 ---@field value? any with `values`: the key's value at that version; nil if the key was removed or the value is omitted
@@ -32,6 +33,7 @@ local OMITTED = { notstring = "wrong_type", toolarge = "too_large", compacted = 
 
 ---@class holdfast.WatchOptions
 ---@field from? integer deliver the changes after this version (default: the changes from now on)
+---@field initial? boolean first deliver the existing keys; not with `from`; needs feature level 3 (default: false)
 ---@field timeout? number seconds until the watch ends (default: no limit)
 ---@field values? boolean include the value in each change (default: false)
 
@@ -41,6 +43,8 @@ local function watch_options(options)
   local ms, why
   if from ~= nil and not check.version(from) then
     return nil, nil, check.invalid("from: non-negative integer", from)
+  elseif from ~= nil and options.initial then
+    return nil, nil, "the options from and initial cannot be combined"
   end
   if options.timeout ~= nil then
     ms, why = wait_milliseconds(options.timeout)
@@ -222,6 +226,38 @@ local function run(watch, fn)
   return watch.partial and watch.next or watch.next - 1
 end
 
+--- Delivers the existing keys, and then the changes since they were listed.
+---@param watch table
+---@param fn fun(change: holdfast.Change): boolean?
+---@return any version
+---@return string? message
+---@return holdfast.Code? code
+---@return any resume_version
+local function list_and_run(watch, fn)
+  local conn = watch.conn
+  local revision, message, code = listing.each(conn, watch.prefix, watch.with_values, function(listed, first_revision)
+    watch.replacements = watch.replacements or owners.count(conn, "replacements")
+    local change = { key = listed.key, event = "existing", version = first_revision }
+    if watch.with_values then
+      if listed.bytes then
+        change.value = core.decode(listed.bytes, listed.kind)
+      end
+      change.omitted = change.value == nil and "wrong_type" or nil
+    end
+    watch.has_ended = fn(change) == false
+    return not watch.has_ended
+  end)
+  if not revision then
+    return nil, message, code
+  end
+  conn.watched_replacements = watch.replacements or owners.count(conn, "replacements")
+  if watch.has_ended or fn({ event = "listed", version = revision }) == false then
+    return revision
+  end
+  watch.next, watch.has_started = integers.add(revision, 1), true
+  return run(watch, fn)
+end
+
 local function bind_watching(state, conn)
   ---@class holdfast.State
   local s = state
@@ -231,6 +267,11 @@ local function bind_watching(state, conn)
   ---
   --- With `values = true`, each change has the value that the key had at that version. If that value is no longer
   --- available, is too large, or is not one that `state.get` can read, the change has the field `omitted` instead.
+  ---
+  --- With `initial = true`, `fn` first receives the event `"existing"` for each key, in order, and then the event
+  --- `"listed"`. These events have the version after which the changes begin, so no change is missed. A long listing
+  --- takes several requests, and the first changes may then repeat what it has shown. Resume such a watch with `from`
+  --- only if it has reached `"listed"`.
   ---
   --- If the cluster is unreachable when the call begins, the call fails. Later outages only delay the changes. The
   --- code is `unavailable` if the timeout expires during an outage.
@@ -274,6 +315,9 @@ local function bind_watching(state, conn)
     local watch = { conn = conn, prefix = full, with_values = options and options.values, delivered = 0 }
     watch.next = from and (integers.add(from, 1) or from) or 0
     watch.deadline = ms and core.now_ms() + ms
+    if options and options.initial then
+      return list_and_run(watch, fn)
+    end
     resume_partial(watch, from)
     return run(watch, fn)
   end

@@ -11,6 +11,7 @@
 #define PIECE_MS_MAX 10000
 
 enum { REVISION, EVENT, KEY, N_FIELDS };
+enum { PAGE_KEYS, PAGE_NEXT, PAGE_REVISION, N_PAGE_FIELDS };
 
 static bool is_change(const struct resp_value *v)
 {
@@ -28,19 +29,76 @@ static bool is_answer(const struct resp_value *v)
     return true;
 }
 
+static void print_event(const struct ctl *ctl, int64_t revision, const char *event, const char *key, size_t key_len)
+{
+    if (ctl->options->json) {
+        ctl_print_json(json_pack("{s:I, s:s, s:o}", "revision", (json_int_t)revision, "event", event, "key",
+                                 ctl_json_bytes(key, key_len)));
+        return;
+    }
+    printf("%" PRId64 " %s ", revision, event);
+    show_key(key, key_len);
+    putchar('\n');
+}
+
 static void print_changes(const struct ctl *ctl, const struct resp_value *changes)
 {
     for (int64_t i = 0; i < changes->n; i++) {
         const struct resp_value *p = changes->parts[i].parts;
-        if (ctl->options->json) {
-            ctl_print_json(json_pack("{s:I, s:s, s:o}", "revision", (json_int_t)p[REVISION].n, "event", p[EVENT].bytes,
-                                     "key", ctl_json_bytes(p[KEY].bytes, p[KEY].len)));
-            continue;
-        }
-        printf("%" PRId64 " %s ", p[REVISION].n, p[EVENT].bytes);
-        show_key(p[KEY].bytes, p[KEY].len);
-        putchar('\n');
+        print_event(ctl, p[REVISION].n, p[EVENT].bytes, p[KEY].bytes, p[KEY].len);
     }
+}
+
+static bool is_page(const struct resp_value *v)
+{
+    if (v->type != RESP_ARRAY || v->n != N_PAGE_FIELDS || v->parts[PAGE_KEYS].type != RESP_ARRAY ||
+        v->parts[PAGE_REVISION].type != RESP_INT)
+        return false;
+    for (int64_t i = 0; i < v->parts[PAGE_KEYS].n; i++)
+        if (v->parts[PAGE_KEYS].parts[i].type != RESP_BULK)
+            return false;
+    return true;
+}
+
+/* Replaces *page, which is NULL at first, by the next page of VLIST. */
+static enum ctl_exit next_page(const struct ctl *ctl, struct resp_value **page)
+{
+    enum { ARGC = 7 };
+    const char *argv[ARGC] = {"VLIST", ctl->argv[0], "KEYSONLY", "COUNT", "10000", "FROM", ""};
+    size_t lens[ARGC];
+    for (size_t i = 0; i < ARGC; i++)
+        lens[i] = strlen(argv[i]);
+    if (*page != NULL) {
+        argv[ARGC - 1] = (*page)->parts[PAGE_NEXT].bytes;
+        lens[ARGC - 1] = (*page)->parts[PAGE_NEXT].len;
+    }
+    struct resp_value *next = NULL;
+    enum ctl_exit status = ctl_ask(ctl, false, ARGC, argv, lens, &next);
+    resp_value_free(*page);
+    *page = next;
+    return status != CTL_OK || is_page(next) ? status : ctl_surprised();
+}
+
+/* Prints the existing keys. The watch continues after the revision of the first page. */
+static enum ctl_exit list_keys(const struct ctl *ctl, int64_t *ret_from, uint64_t *ret_replacements)
+{
+    struct resp_value *page = NULL;
+    enum ctl_exit status = next_page(ctl, &page);
+    int64_t revision = status == CTL_OK ? page->parts[PAGE_REVISION].n : 0;
+    *ret_from = revision + 1;
+    *ret_replacements = client_replacements(ctl->client);
+    for (; status == CTL_OK; status = next_page(ctl, &page)) {
+        const struct resp_value *keys = &page->parts[PAGE_KEYS];
+        for (int64_t i = 0; i < keys->n; i++)
+            print_event(ctl, revision, "existing", keys->parts[i].bytes, keys->parts[i].len);
+        if (page->parts[PAGE_NEXT].type != RESP_BULK || ferror(stdout))
+            break;
+    }
+    resp_value_free(page);
+    if (status != CTL_OK)
+        return status;
+    print_event(ctl, revision, "listed", "", 0);
+    return fflush(stdout) == 0 ? CTL_OK : CTL_OUTPUT;
 }
 
 /* One question; *from is moved on. ms 0: without waiting. CTL_NO: nothing has happened.
@@ -94,7 +152,12 @@ enum ctl_exit cmd_watch(struct ctl *ctl)
     int64_t ends_ms = (o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX, left_ms;
     unsigned wait_ms = 0;
     uint64_t replacements = UINT64_MAX;
-    enum ctl_exit status;
+    bool lists = (o->given & OPTION_INITIAL) != 0;
+    if (lists && from != 0)
+        return ctl_say(CTL_USAGE, "--initial and --from cannot be combined");
+    enum ctl_exit status = lists ? list_keys(ctl, &from, &replacements) : CTL_OK;
+    if (status != CTL_OK)
+        return status;
     do {
         status = ask(ctl, wait_ms, &from, &replacements);
         if (status == CTL_NO)

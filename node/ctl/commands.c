@@ -141,13 +141,16 @@ const struct command commands[] = {
                   "1\tThe timeout expired."}},
 
     {.name = "watch", .usage = "PREFIX", .group = GROUP_COORDINATION, .run = cmd_watch, .args_min = 1, .args_max = 1,
-     .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_FROM,
+     .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_FROM | OPTION_INITIAL,
      .help = {
          .summary = "Print changes to the keys with a prefix as they happen",
          .details = "Prints one line for each change: the revision, the event and the key. An empty PREFIX selects all "
-                    "keys. To resume an earlier watch, set --from to the last printed revision plus one.",
+                    "keys. To resume an earlier watch, set --from to the last printed revision plus one. With "
+                    "--initial, each key first appears with the event 'existing', in order. A line with the event "
+                    "'listed' and an empty key ends that listing; resume only a watch that has printed it.",
          .notes = {{OPTION_TIMEOUT, "Exit after TIME (default: run until interrupted)."}},
-         .examples = "holdfast watch config --timeout 1s",
+         .examples = "holdfast watch config --timeout 1s\n"
+                     "holdfast watch config --initial --timeout 1s",
          .exits = "0\tThe timeout expired.\n"
                   "5\tThe history no longer includes the revision, the cluster has not reached the revision, or the "
                   "cluster was replaced. Read the keys again and start a new watch."}},

@@ -32,6 +32,7 @@ static const struct option_row rows[] = {
     {OPTION_RATE, "rate", 0, "N", "Allow N requests per window (required)."},
     {OPTION_PER, "per", 0, "TIME", "Set the length of the window (default: 1 s)."},
     {OPTION_FROM, "from", 0, "REVISION", "Start at REVISION (default: the next change)."},
+    {OPTION_INITIAL, "initial", 0, NULL, "First print the existing keys, and then every change since that listing."},
     {OPTION_WATCH, "watch", 0, "[TIME]", "Refresh every TIME until interrupted (default: 2 s)."},
     {OPTION_QUICK, "quick", 0, NULL, "Skip the state files, which take the longest to verify."},
     {OPTION_PREFIX, "prefix", 0, "TEXT", "Select the keys that start with TEXT."},

@@ -84,8 +84,8 @@ local function handle_new(wire)
         return ok, reply, code
       end
     end
-    if words[1] == "VLEN" then -- As below feature level 3, so lists use compare-and-swap.
-      return false, "ERR unknown command 'VLEN'", "protocol"
+    if words[1] == "VLEN" or words[1] == "VLIST" then -- As below feature level 3, so the client falls back.
+      return false, "ERR unknown command '" .. words[1] .. "'", "protocol"
     end
     return true, assert(commands[words[1]], words[1])(data, runtime.unpack(words, 2))
   end

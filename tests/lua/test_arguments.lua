@@ -57,7 +57,7 @@ local MISTAKES = {
   { "bad argument #1 to 'watch' (string expected, got nil)", "watch" },
   { "bad argument #2 to 'watch' (function expected, got nil)", "watch", "k" },
   { "bad argument #3 to 'watch' (options (table) expected, got number)", "watch", "k", print, 1 },
-  { "bad argument #3 to 'watch' (unknown option 'since'; valid options: from, timeout", "watch", "k", print, { since = 1 } },
+  { "bad argument #3 to 'watch' (unknown option 'since'; valid options: from, initial", "watch", "k", print, { since = 1 } },
   { "bad argument #3 to 'watch' (from: non-negative integer expected, got 1.5)", "watch", "k", print, { from = 1.5 } },
   { "bad argument #3 to 'watch' (timeout: 0 to 86400 seconds expected, got -1)", "watch", "k", print, { timeout = -1 } },
   { "bad argument #1 to 'connect' (options (table) expected, got string)", "connect", "host:1" },

@@ -97,6 +97,39 @@ add("scan reads large values in batches, and skips keys that are gone", function
   check.equal(count, 1)
 end)
 
+add("list reads several pages, and skips other types", function(s)
+  local large = ("x"):rep(2 * 1024 * 1024 + 1)
+  local map = { ["*a"] = large, ["*b"] = large, ["*c"] = large, ["*false"] = false }
+  s.set_many(map)
+  s.set("other", 1)
+  s.command("HSET", s.key("*hash"), "f", "v")
+  check.returns({ map }, s.list("*"))
+end)
+
+add("a watch with initial lists the keys, and then misses no change", function(s)
+  s.set_many({ ["c:b"] = false, ["c:a"] = 1, other = 3 })
+  s.command("HSET", s.key("c:hash"), "f", "v")
+  local seen = {}
+  local version = s.watch("c:", function(change)
+    seen[#seen + 1] = change.event .. " " .. tostring(change.key) .. " " .. tostring(change.omitted or change.value)
+    if #seen == 1 then
+      s.set("c:0", 2)
+      s.delete("c:b")
+    end
+    return change.event ~= "del"
+  end, { initial = true, values = true, timeout = 60 })
+  check.truthy(version)
+  check.equal(seen, { "existing c:a 1", "existing c:b false", "existing c:hash wrong_type", "listed nil nil",
+    "set c:0 2", "del c:b nil" })
+  seen = {}
+  s.watch("c:", function(change)
+    seen[#seen + 1] = change.key
+    return #seen < 2
+  end, { initial = true })
+  check.equal(seen, { "c:0", "c:a" })
+  check.raises("cannot be combined", s.watch, "c:", print, { initial = true, from = 1 })
+end)
+
 add("a failure of scan is raised, even without the option raise", function()
   local state, wire = require("fake").new()
   state.set("k", 1)

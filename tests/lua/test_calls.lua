@@ -242,8 +242,8 @@ add("one call is one command", function()
   sends("r EXISTS k", 0, "has", "k")
   sends("r KEYS *", {}, "keys")
   sends("r KEYS a[1-3]?\\*", {}, "keys", "a[1-3]?\\*")
-  sends("r KEYS a\\*b\\[\\]\\?\\\\*", {}, "list", "a*b[]?\\")
-  sends("r KEYS *", {}, "get_all")
+  sends("r VLIST a*b[]?\\ FROM a*b[]?\\ COUNT 10000", { {}, false, 1 }, "list", "a*b[]?\\")
+  sends("r VLIST  FROM  COUNT 10000", { {}, false, 1 }, "get_all")
   sends("r KEYS *", {}, "clear")
   sends("w VINCR k 1 TYPE int", { "1", "int" }, "increment", "k")
   sends("w VINCR k 0.5 TYPE float", { "1", "float" }, "atomic_increment", "k", 0.5)
@@ -487,7 +487,7 @@ add("many keys go in pieces of 512", function()
   end
   wire.calls = {}
   local map = state.get_all()
-  check.equal(#wire.calls, 4)
+  check.equal(#wire.calls, 5)
   check.equal({ map.k0001, map.k0512, map.k0513, map.k1030 }, { 1, 512, 513, 1030 })
   check.equal(#state.keys(), 1030)
   wire.calls = {}
@@ -503,7 +503,7 @@ add("large values go in requests of at most 32 MiB", function()
   end
   wire.calls = {}
   check.truthy(state.get_all().k9 == large)
-  check.equal(wire.calls, { "r KEYS *", "r VMGET k1 k2 k3 k4", "r VMGET k5 k6 k7 k8", "r VMGET k9" })
+  check.equal(wire.calls, { "r VLIST  FROM  COUNT 10000", "r KEYS *", "r VMGET k1 k2 k3 k4", "r VMGET k5 k6 k7 k8", "r VMGET k9" })
 end)
 
 add("keys that are gone when their piece is read are left out", function()
@@ -515,6 +515,9 @@ add("keys that are gone when their piece is read are left out", function()
     end
   end
   check.returns({ { a = 1 } }, state.list(""))
+  wire.calls = {}
+  state.list("a*b[]?\\")
+  check.equal(wire.calls[2], "r KEYS a\\*b\\[\\]\\?\\\\*")
 end)
 
 add("time to live", function()
