@@ -1,5 +1,6 @@
 /* monitors.c - a command is formatted and checked for each monitor, with the permissions that its user has then.
- * The lines go to the monitor's output buffer, so max_output_bytes bounds a slow monitor. */
+ * All monitors share one max_output_bytes. That bounds their memory, and also the time that one large transaction can
+ * spend on them. */
 #include "node/conn/monitors.h"
 #include "node/conn/conn_internal.h"
 #include "node/member/node.h"
@@ -14,6 +15,7 @@ struct report {
     size_t n;
     const struct command_row *inner; /* The command inside ONCE or GUARD; otherwise `row`. */
     size_t inner_at;                 /* The position of its name. */
+    size_t backlog_max;              /* The unread bytes that each monitor may have. */
     char head[128];                  /* The time, the database and the client's address. */
 };
 
@@ -122,6 +124,11 @@ static void report_to(struct conn *c, const struct report *r)
     if (n_shown == 0)
         return;
     put_line(&c->out, r, n_shown);
+    if (conn_output_bytes(c) > r->backlog_max) {
+        server_stats(c->server)->output_cut_off++;
+        conn_cut_off(c, "the monitor reads too slowly, and has used up its share of max_output_bytes");
+        return;
+    }
     conn_pushed(c);
 }
 
@@ -131,7 +138,8 @@ void monitors_report(struct conn *from, unsigned database, const struct command_
     struct monitors *m = server_monitors(from->server);
     if (m->n == 0)
         return;
-    struct report r = {.row = row, .args = args, .n = n};
+    struct report r = {
+        .row = row, .args = args, .n = n, .backlog_max = server_config(from->server)->max_output_bytes / m->n};
     uv_timeval64_t now = {0};
     r.inner = command_row_innermost(row, args, n, &r.inner_at);
     if (r.inner == NULL || (r.inner->flags & (ROW_ADMIN | ROW_SECRET)) != 0)

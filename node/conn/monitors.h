@@ -3,7 +3,7 @@
 #pragma once
 #include "node/conn/conn.h"
 
-#define MONITORS_MAX 64
+#define MONITORS_MAX 16
 #define MONITOR_LINE_BYTES_MAX (64u << 10) /* Arguments past this are cut off. */
 
 /* Zero-initialise. */

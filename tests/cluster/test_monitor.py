@@ -62,15 +62,15 @@ def test_shows_only_what_its_user_may_read():
 def test_lines_monitors_and_backlog_are_limited():
     with Cluster(1, max_output_bytes="1m") as c, ExitStack() as stack:
         node = c.nodes[0]
-        w, monitor, *others = [stack.enter_context(node.wire()) for _ in range(66)]
+        w, monitor, *others = [stack.enter_context(node.wire()) for _ in range(18)]
         monitor.call("MONITOR")
         line, = monitored(monitor, w, [("MSET", "a", "x" * 100000, "b", 1)])
         expect(len(line) < 66000 and re.search(r'x\.\.\. \(\d+ more bytes\)" "\.\.\. \(2 more arguments\)"$', line), "%s", line[-80:])
         replies = [other.pipeline([("MONITOR",)])[0] for other in others]
-        expect(replies[:-1] == ["OK"] * 63 and isinstance(replies[-1], ReplyError) and "limit: 64" in str(replies[-1]), "%s", replies[-2:])
-        for other in others:
-            other.close()
-        wait_for(lambda: w.call("CLIENT", "LIST").count(b"flags=O") == 1, 10, "the other monitors are gone")
+        expect(replies[:-1] == ["OK"] * 15 and isinstance(replies[-1], ReplyError) and "limit: 16" in str(replies[-1]), "%s", replies[-2:])
+        w.pipeline([("MULTI",), *[("EXISTS", "k" * 50000)] * 3, ("EXEC",)])
+        expect(b"flags=O" not in w.call("CLIENT", "LIST"), "16 monitors may each have a sixteenth of max_output_bytes")
+        others[-1].call("MONITOR")
         wait_for(lambda: w.pipeline([("EXISTS", "k" * 60000)] * 50) and b"flags=O" not in w.call("CLIENT", "LIST"), 30,
                  "the monitor that does not read is disconnected")
         expect("max_output_bytes" in node.log_text(), "the log names the limit")
