@@ -50,16 +50,21 @@ def test_every_node_lists_all_clients():
 
 def test_a_shared_listing_is_never_older_than_the_command():
     with Cluster(3, request_timeout_ms=20000) as c, ExitStack() as stack:
-        worker = connect_workers(c, stack)[1]
-        askers = [stack.enter_context(c.nodes[0].wire()) for _ in range(20)]
-        c.nodes[2].pause()
-        for i, w in enumerate(askers):
-            worker.call("CLIENT", "SETNAME", "step%02d" % i)
-            w.send("CLIENT", "LIST")
-        c.nodes[2].resume()
-        for i, w in enumerate(askers):
-            step, *rest = sorted(parse(w.reply()))
-            expect(step >= "step%02d" % i and rest == ["w1", "w3"], "listing %d has %s and %s", i, step, rest)
+        early, worker, _ = connect_workers(c, stack)
+        asking, answering, _ = c.nodes
+        late = stack.enter_context(asking.wire())
+        answering.pause()
+        early.send("CLIENT", "LIST")
+        wait_for(lambda: parse(late.call("CLIENT", "LIST", "LOCAL"))["w1"]["cmd"] == "client|list", 10, "the first query is sent")
+        asking.pause()
+        late.send_raw(b"CLIENT ")  # The node will read this connection before the answer to the first query.
+        answering.resume()
+        worker.call("PING")
+        worker.call("CLIENT", "SETNAME", "renamed")
+        late.send_raw(b"LIST\r\n")
+        asking.resume()
+        expect(len(parse(early.reply())) == 3, "the first list")
+        expect(sorted(parse(late.reply())) == ["renamed", "w1", "w3"], "the second command got the first command's list")
 
 
 def test_kill_and_unblock_find_a_client_on_any_node():
