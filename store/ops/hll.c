@@ -125,9 +125,12 @@ void hll_dense_raise(uint8_t *dense, struct hll_update update)
 static size_t encode_dense(const struct hll *h, uint8_t *out)
 {
     write_header(out, DENSE);
-    memset(out + HLL_HEADER_BYTES, 0, HLL_DENSE_BYTES - HLL_HEADER_BYTES);
-    for (unsigned i = 0; i < HLL_REGISTERS; i++)
-        dense_put(out, i, h->registers[i]);
+    out += HLL_HEADER_BYTES;
+    for (const uint8_t *r = h->registers; r < h->registers + HLL_REGISTERS; r += 4) {
+        *out++ = (uint8_t)(r[0] | r[1] << 6);
+        *out++ = (uint8_t)(r[1] >> 2 | r[2] << 4);
+        *out++ = (uint8_t)(r[2] >> 4 | r[3] << 2);
+    }
     return HLL_DENSE_BYTES;
 }
 
