@@ -33,6 +33,8 @@ static int read_database(struct encoding *e, const struct bytes *arg, const char
     *ret = 0;
     if (!arg_int(arg, &database))
         return encode_refuse(e, "%s", no_number);
+    if (database != (int32_t)database && e->level >= LEVEL_THIRD)
+        return encode_refuse(e, "%s", strcmp(no_number, REPLY_NOT_INTEGER) == 0 ? REPLY_INT_RANGE : no_number);
     if (database < 0 || database >= DATABASES || (database != 0 && !encoding_has_level(e, LEVEL_DATABASES)))
         return encode_refuse(e, REPLY_DB_INDEX);
     *ret = (unsigned)database;

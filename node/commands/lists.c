@@ -238,13 +238,9 @@ static int encode_brpoplpush(struct encoding *e)
 
 static int encode_blmpop(struct encoding *e)
 {
-    int64_t keys, count, timeout_ms;
-    if (encode_timeout(e, 1) != 0)
+    int64_t keys, count;
+    if (mpop(e, 2, &keys, &count) != 0 || encode_timeout(e, 1) != 0)
         return -1;
-    timeout_ms = e->nums[--e->n_nums]; /* It goes behind where. */
-    if (mpop(e, 2, &keys, &count) != 0)
-        return -1;
-    encode_num(e, timeout_ms);
     encode_num(e, count);
     return encode_args(e, OP_BPOP, 3, (size_t)keys);
 }

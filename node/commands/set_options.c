@@ -2,6 +2,7 @@
 #include "node/commands/set_options.h"
 #include "node/dispatch/reply.h"
 #include "node/dispatch/table.h"
+#include "store/language/level.h"
 
 int set_options_encode_time(struct encoding *e, const struct bytes *arg, enum time_unit unit, enum time_base base)
 {
@@ -62,17 +63,27 @@ bool set_options_take_flag(struct encoding *e, const struct bytes *arg, const st
     return true;
 }
 
+bool set_options_take_expiry(struct encoding *e, size_t i, struct set_options *o)
+{
+    enum time_unit unit;
+    enum time_base base;
+    if (!encoding_has_next(e, i) || !set_options_is_expiry(&e->argv[i], &unit, &base))
+        return false;
+    if (o->expiry != NULL && (unit != o->unit || base != o->base || e->level < LEVEL_THIRD))
+        return false;
+    o->expiry = &e->argv[i + 1];
+    o->unit = unit;
+    o->base = base;
+    return true;
+}
+
 bool set_options_take(struct encoding *e, size_t i, struct set_options *o)
 {
     const struct bytes *arg = &e->argv[i];
     if (!encoding_has_next(e, i))
         return false;
-    if (set_options_is_expiry(arg, &o->unit, &o->base)) {
-        if (o->expiry != NULL || (e->flags & CMD_KEEPTTL) != 0)
-            return false;
-        o->expiry = arg + 1;
+    if ((e->flags & CMD_KEEPTTL) == 0 && set_options_take_expiry(e, i, o))
         return true;
-    }
     if (!arg_is(arg, "ifeq") || (e->flags & SET_CONDITIONS) != 0)
         return false;
     e->flags |= CMD_IFEQ;

@@ -28,5 +28,7 @@ bool set_options_is_expiry(const struct bytes *arg, enum time_unit *ret_unit, en
 int set_options_encode_expiry(struct encoding *e, const struct set_options *o);
 /* A flag-like option of SET. False when it is none, or excluded by one before it. */
 bool set_options_take_flag(struct encoding *e, const struct bytes *arg, const struct set_options *o);
+/* EX, PX, EXAT or PXAT with its argument, at i. A repeated option overrides the first; another of them is excluded. */
+bool set_options_take_expiry(struct encoding *e, size_t i, struct set_options *o);
 /* An option of SET with an argument, at i. False when it is none, or excluded. */
 bool set_options_take(struct encoding *e, size_t i, struct set_options *o);

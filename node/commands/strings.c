@@ -111,14 +111,12 @@ static int encode_getex(struct encoding *e)
 {
     struct set_options o = {0};
     for (size_t i = 2; i < e->argc; i++) {
-        bool taken = o.expiry != NULL || e->flags != 0;
-        if (!taken && arg_is(&e->argv[i], "persist")) {
+        if (arg_is(&e->argv[i], "persist") && o.expiry == NULL && (e->flags == 0 || e->level >= LEVEL_THIRD))
             e->flags = CMD_PERSIST;
-        } else if (!taken && encoding_has_next(e, i) && set_options_is_expiry(&e->argv[i], &o.unit, &o.base)) {
-            o.expiry = &e->argv[++i];
-        } else {
+        else if (e->flags == 0 && set_options_take_expiry(e, i, &o))
+            i++;
+        else
             return encode_refuse(e, REPLY_SYNTAX);
-        }
     }
     if (e->argc == 2)
         return encode_key(e, OP_GET); /* Changes nothing: a read. */

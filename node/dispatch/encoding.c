@@ -3,6 +3,7 @@
 #include "node/dispatch/old_wording.h"
 #include "node/dispatch/reply.h"
 #include "store/language/number.h"
+#include "store/language/level.h"
 #include <assert.h>
 #include <errno.h>
 #include <math.h>
@@ -157,7 +158,8 @@ static int scan_options(struct encoding *e, size_t i, struct bytes *ret_glob, in
             if (*ret_count < 1)
                 return encode_refuse(e, REPLY_SYNTAX);
         } else if (arg_is(option, "match")) {
-            *ret_glob = *value;
+            /* To the ops, an empty pattern means that there is none. "[]" matches nothing. */
+            *ret_glob = value->len == 0 && e->level >= LEVEL_THIRD ? bytes_of_text("[]") : *value;
         } else if (ret_type != NULL && arg_is(option, "type")) {
             *ret_type = value_kind_from_name(value->base, value->len);
         } else {

@@ -27,6 +27,7 @@
     "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start "     \
     "from the end of the list"
 #define REPLY_LONG_RANGE "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
+#define REPLY_INT_RANGE "ERR value is out of range, value must between -2147483648 and 2147483647"
 #define REPLY_LPOS_COUNT "ERR COUNT can't be negative"
 #define REPLY_LIMIT_NEGATIVE "ERR LIMIT can't be negative"
 #define REPLY_LPOS_MAXLEN "ERR MAXLEN can't be negative"
