@@ -279,8 +279,6 @@ static bool has_category(const struct command_row *row, const struct bytes *name
 
 static bool is_command_listed(struct call *call, const struct command_row *row)
 {
-    if (command_row_is_sub(row))
-        return false;
     if (call->n == 2)
         return true;
     if (arg_is(&call->args[3], "module"))
