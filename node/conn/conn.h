@@ -123,6 +123,7 @@ void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer
 void conn_await_peers(struct conn *c, conn_wait_answer answer, void (*release)(void *ctx), void *ctx);
 void conn_wake(struct conn *c);
 bool conn_is_waiting(const struct conn *c);        /* Or for a lock. */
+bool conn_is_paused(const struct conn *c);         /* Its next request waits for the end of CLIENT PAUSE. */
 uint64_t conn_wait_until_ms(const struct conn *c); /* UINT64_MAX: for ever */
 /* CLIENT UNBLOCK: answer a WAIT, or a wait for a lock, now, with an error or as if it timed out. False when it was not
  * waiting. */

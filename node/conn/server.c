@@ -166,7 +166,11 @@ size_t server_n_clients(const struct server *s)
 
 size_t server_n_blocked(const struct server *s)
 {
-    return s->n_blocked;
+    size_t n = s->n_blocked;
+    if (s->pause_until_ms != 0)
+        for (const struct conn *c = s->first; c != NULL; c = server_next_conn(c))
+            n += conn_is_paused(c);
+    return n;
 }
 
 struct conn *server_first_conn(const struct server *s)

@@ -69,7 +69,7 @@ uint64_t server_node_id(const struct server *s);
 /* Has this node given the id to a connection? No two nodes give out the same id. */
 bool server_gave_id(const struct server *s, uint64_t id);
 size_t server_n_clients(const struct server *s);
-size_t server_n_blocked(const struct server *s);
+size_t server_n_blocked(const struct server *s); /* Includes the clients that CLIENT PAUSE delays. */
 
 /* The connections in order of arrival; NULL at the end. The one at hand may be closed meanwhile. */
 struct conn *server_first_conn(const struct server *s);

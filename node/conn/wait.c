@@ -10,6 +10,11 @@
 #define WAIT_EAGER_MS 100
 #define WAIT_INTERVAL_MS_MAX 250
 
+bool conn_is_paused(const struct conn *c)
+{
+    return c->hold == HOLD_PAUSE;
+}
+
 bool conn_is_waiting(const struct conn *c)
 {
     return (c->is_waiting && !c->awaits_peers) || c->is_blocked;
