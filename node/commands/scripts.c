@@ -200,6 +200,13 @@ static const char *forbids_script(struct bytes rights, const struct bytes *args,
     return row == NULL || row->level > level ? NULL : errors[rights_judge_script(rights, row, args, n, level).reason];
 }
 
+static bool has_command(struct bytes name, unsigned level)
+{
+    commands_init();
+    const struct command_row *row = commands_find(name.base, name.len);
+    return row != NULL && row->level <= level;
+}
+
 static void words_for_script(const struct outcome *refusal, unsigned level, char text[SCRIPT_ERROR_MAX])
 {
     struct resp_buf b = {0};
@@ -210,7 +217,7 @@ static void words_for_script(const struct outcome *refusal, unsigned level, char
 }
 
 const struct script_host scripts_host = {
-    .encode = encode_for_script, .forbids = forbids_script, .words = words_for_script};
+    .encode = encode_for_script, .forbids = forbids_script, .has_command = has_command, .words = words_for_script};
 
 const struct command_row scripts_commands[] = {
     {"eval", -3, SCRIPT, COUNTED_KEYS(KEYS_RW_ACCESS_UPDATE), DATA(encode_eval), "scripting", "2.6.0",

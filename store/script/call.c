@@ -18,7 +18,8 @@
 #include <string.h>
 #include <strings.h>
 
-#define CALL_ARGS_MAX 8000
+#define CALL_ARGS_MAX 8500     /* All that unpack() can return, after other arguments. */
+#define CALL_ARGS_OLD_MAX 8000 /* Below level 3. */
 #define CALL_ARGS_FEW 32
 #define CALL_COST 200       /* Instructions that a call counts for, besides its command ... */
 #define CALL_BYTES_A_STEP 8 /* ... and so many bytes for one more. */
@@ -323,11 +324,15 @@ static const char *forbids(lua_State *L, const struct bytes *args, size_t n)
 
 static int redis_acl_check_cmd(lua_State *L)
 {
-    int n = script_of(L)->f->caller.rights.len == 0 ? 0 : lua_gettop(L);
+    const struct script_run *run = script_of(L);
+    bool is_restricted = run->f->caller.rights.len > 0, checks_name = run->level >= LEVEL_THIRD;
+    int n = is_restricted || checks_name ? lua_gettop(L) : 0;
     struct bytes *args = n > 0 ? lua_newuserdatauv(L, (size_t)n * sizeof *args, 0) : NULL;
     for (int i = 1; i <= n; i++)
         luaL_argcheck(L, take_arg(L, i, &args[i - 1]), i, "a string or a number is expected");
-    lua_pushboolean(L, n == 0 || forbids(L, args, (size_t)n) == NULL);
+    if (checks_name && (n == 0 || !run->f->host->has_command(args[0], run->level)))
+        return command_failed(L, true, "ERR Invalid command passed to redis.acl_check_cmd()");
+    lua_pushboolean(L, n == 0 || !is_restricted || forbids(L, args, (size_t)n) == NULL);
     return 1;
 }
 
@@ -338,7 +343,7 @@ static int call(lua_State *L, bool raise)
     int n = lua_gettop(L);
     if (n == 0)
         return command_failed(L, raise, "ERR Please specify at least one argument for this redis lib call");
-    if (n > CALL_ARGS_MAX)
+    if (n > (run->level >= LEVEL_THIRD ? CALL_ARGS_MAX : CALL_ARGS_OLD_MAX))
         return command_failed(L, raise, "ERR Too many arguments for this redis lib call");
     /* Below level 3, the allocation is part of the script's cost. */
     bool is_metered = run->level >= LEVEL_THIRD;

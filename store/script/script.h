@@ -41,6 +41,8 @@ struct script_host {
                                   char error[SCRIPT_ERROR_MAX]);
     /* NULL when these rights (user.h) allow it, or it is no command; else the error. The same on every node, too. */
     const char *(*forbids)(struct bytes rights, const struct bytes *args, size_t n, unsigned level);
+    /* Whether a command of this name exists at this feature level. */
+    bool (*has_command)(struct bytes name, unsigned level);
     /* The message of a refusal at this feature level, without '-'. */
     void (*words)(const struct outcome *refusal, unsigned level, char text[SCRIPT_ERROR_MAX]);
 };
