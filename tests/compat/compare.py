@@ -118,7 +118,8 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
     parser.add_argument("--cases", type=int, default=1, help="the number of seeds (default: 1)")
     parser.add_argument("--group", action="append", choices=list(GROUPS), help="use only these command groups")
-    parser.add_argument("--server", choices=REFERENCES, help="test this server instead of Holdfast, to check the test")
+    parser.add_argument("--server", choices=("valkey-server",),
+                        help="test this server instead of Holdfast, to check the test")
     options = parser.parse_args()
     print(", ".join(f"{program} {servers.version_of(program)}" for program in REFERENCES))
     with comparison(servers.reference(options.server) if options.server else servers.holdfast()) as run:

@@ -137,7 +137,7 @@ def make_calls(line: list[Template], source: Arguments) -> list[Call]:
         if words[0] != "EVAL" and (len(line) == 1 or "drawn" in template.view) and rng.random() < MISTAKE_SHARE:
             make_mistake(words, arguments, source)
         flat = [argument for some in arguments for argument in some]
-        is_for_scripts = words[0] != "EVAL" and "$timeout" not in words  # Scripts cannot call blocking pops.
+        is_for_scripts = words[0] != "EVAL" and not words[0].startswith(("BL", "BR"))  # Not BLPOP and the like.
         calls.append(Call(flat, template.view, script if is_for_scripts else b""))
     return calls
 
