@@ -529,7 +529,7 @@ const struct command_row zsets_commands[] = {
      "Pop the member with the highest score, or wait for one", "key... timeout:float", .level = LEVEL_THIRD},
     {"bzmpop", -5, WRITE | SORTEDSET | ROW_BLOCKING, COUNTED_KEYS(KEYS_RW_ACCESS_DELETE), DATA(encode_bzmpop),
      "sorted-set", "7.0.0", "O(1) for each key, and O(log N) for each member popped",
-     "Pop members from the first of several sorted sets that is not empty, or wait for some",
+     "Pop members from one of several sorted sets, or wait for a member",
      "timeout:float numkeys:int key... (MIN | MAX) [COUNT count:int]", .key_count_at = 2, .level = LEVEL_THIRD},
     {"zremrangebyrank", 4, WRITE | SORTEDSET, ONE_KEY(KEYS_RW_DELETE), DATA(encode_zremrangebyrank), "sorted-set",
      "2.0.0", "O(M log N) for M members removed, and at most O(N)", "Remove the members in a range of ranks",

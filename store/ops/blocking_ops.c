@@ -7,6 +7,11 @@
 #include "store/ops/zset_ops.h"
 #include <stdlib.h>
 
+/* Of each stream, for a blocked XREAD. One RENAME can wake thousands of readers on a large stream, and their node
+ * serves them all before it does anything else. */
+#define WOKEN_READ_ENTRIES_MAX 1000
+#define WOKEN_READ_BYTES_MAX ((size_t)1 << 20)
+
 /* If the command may wait, and its reply from `mark` on is the null array, removes that reply. */
 static bool begins_to_wait(struct family *f, size_t mark)
 {
@@ -147,28 +152,48 @@ void blocking_op_read(struct family *f, const struct command *c)
         reply_first_question(f, c, n);
 }
 
-/* 0-0 if the key has no entries, or is not a stream. */
-static struct stream_id newest_id(struct family *f, struct bytes key)
+/* The COUNT, at most `max`, with which a read after that ID stays within WOKEN_READ_BYTES_MAX and one entry. 0: there is
+ * nothing to read. */
+static uint64_t count_portion(struct family *f, struct bytes key, struct bytes after, uint64_t max)
 {
     struct stream s;
-    return open_stream(f, key, &s) && stream_length(&s) > 0 ? stream_id_at(&s, stream_length(&s) - 1) : STREAM_ID_MIN;
+    struct stream_entry entry;
+    struct stream_id id;
+    if (!stream_id_read(after, &id) || !open_stream(f, key, &s))
+        return 0;
+    uint64_t first = stream_count_through(&s, id), n = 0;
+    for (size_t bytes = 0; n < max && family_step(f, WORK_ELEMENT) && stream_at(&s, first + n, &entry); n++) {
+        bytes += entry.fields.len;
+        if (bytes >= WOKEN_READ_BYTES_MAX)
+            return n + 1;
+    }
+    return n == 0 ? 0 : max;
 }
 
 /* A key that was deleted or holds another type does not end the wait, as in Redis. */
 void blocking_op_read_again(struct family *f, const struct command *c)
 {
+    struct command portion = *c;
+    uint64_t count = (uint64_t)c->nums[XREAD_COUNT];
     uint32_t n = c->n_args / 2;
+    bool has_entries = false;
+    if (count == 0 || count > WOKEN_READ_ENTRIES_MAX)
+        count = WOKEN_READ_ENTRIES_MAX;
     for (uint32_t i = 0; i < n && family_step(f, WORK_ARGUMENT); i++) {
-        struct stream_id after;
-        if (stream_id_read(c->args[n + i], &after) && stream_id_less(after, newest_id(f, c->args[i]))) {
-            stream_op_read(f, c);
-            return;
-        }
+        uint64_t fits = count_portion(f, c->args[i], c->args[n + i], count);
+        has_entries = has_entries || fits > 0;
+        count = fits > 0 ? fits : count;
     }
-    reply_question(f, c, c->args, c->n_args);
+    portion.nums[XREAD_COUNT] = (int64_t)count;
+    if (has_entries)
+        stream_op_read(f, &portion);
+    else
+        reply_question(f, c, c->args, c->n_args);
 }
 
 void blocking_op_newest(struct family *f, const struct command *c)
 {
-    stream_reply_id(f->out, newest_id(f, c->args[0]));
+    struct stream s;
+    bool has_entries = open_stream(f, c->args[0], &s) && stream_length(&s) > 0;
+    stream_reply_id(f->out, has_entries ? stream_id_at(&s, stream_length(&s) - 1) : STREAM_ID_MIN);
 }

@@ -24,8 +24,11 @@ IDLE_COMMANDS = {
     "WAITFOR": "WAITFOR k EQ value{} TIMEOUT 3600000",
     "PSUBSCRIBE": "PSUBSCRIBE __keyspace@*__:user:{}:*",
     "BLPOP": "BLPOP list{} 0",
+    "BZPOPMIN": "BZPOPMIN zset{} 0",
+    "XREAD": "XREAD BLOCK 0 STREAMS stream{} $",
     "WAIT": "WAIT 9 0",
 }
+SUPPLIES = {"BLPOP": ("RPUSH", "l"), "BZPOPMIN": ("ZADD", "l", 0), "XREADGROUP": ("XADD", "s", "*", "f"), "WAITFOR": ("SET", "l")}
 LOCK_OPTIONS = {"lock": (), "shared": ("SHARED",), "semaphore": ("PERMITS", 1, "OF", 100)}
 
 
@@ -67,11 +70,15 @@ def queue_cost(kind, ending, n):
     with node_with_clients(n) as (node, wire, clients):
         holder, *sessions = [wire.call("SESSION", "OPEN", "TTL", HOUR_MS) for _ in range(n + 1)]
         wire.call("LOCK", "ACQUIRE", "l", holder, *(("PERMITS", 100, "OF", 100) if kind == "semaphore" else ()))
+        if kind == "XREADGROUP":
+            wire.call("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
         wait_ms = TIMEOUT_MS if ending == "time out" else HOUR_MS
         errors, began = 0, cpu_s(node)
         for i, (client, session) in enumerate(zip(clients, sessions)):
-            if kind == "BLPOP":
-                client.send("BLPOP", "l", wait_ms / 1000)
+            if kind in ("BLPOP", "BZPOPMIN"):
+                client.send(kind, "l", wait_ms / 1000)
+            elif kind == "XREADGROUP":
+                client.send(kind, "GROUP", "g", i, "COUNT", 1, "BLOCK", wait_ms, "STREAMS", "s", ">")
             elif kind == "WAITFOR":
                 client.send("WAITFOR", "l", "EQ", i, "TIMEOUT", wait_ms)
             else:
@@ -102,7 +109,7 @@ def serve(kind, wire, holder, clients, sessions):
             wire.call("LOCK", "RELEASE", "l", session)
     else:
         for i in range(len(clients)):
-            wire.call("RPUSH" if kind == "BLPOP" else "SET", "l", i)
+            wire.call(*SUPPLIES[kind], i)
     return sum(isinstance(client.reply(), ReplyError) for client in clients)
 
 
@@ -118,7 +125,7 @@ def main(names):
             alone, crowded = medians(idle_cost, command)
             print("| `%s` | %.0f us | %.0f us | %.1f |" % (name, alone, crowded, crowded / alone), flush=True)
     print("\n| waiters | ending | 1,000 | 10,000 | ratio | errors |\n| --- | --- | --- | --- | --- | --- |")
-    for kind in [*LOCK_OPTIONS, "BLPOP", "WAITFOR"]:
+    for kind in [*LOCK_OPTIONS, *SUPPLIES]:
         for ending in ("queue", "serve", "time out", "disconnect") if not names or kind in names else ():
             (few, _), (many, errors) = medians(queue_cost, kind, ending, FEW), medians(queue_cost, kind, ending, MANY)
             print("| %s | %s | %.0f ms | %.0f ms | %.1f | %d |" % (kind, ending, few, many, many / few, errors), flush=True)

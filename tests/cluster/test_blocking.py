@@ -103,6 +103,16 @@ def check_changes_that_do_not_wake(t):
     expect_reply(read, entries("s", "6-0"))
 
 
+def check_a_woken_read_is_limited(t):
+    for n, value, wanted in (1100, "v", 1000), (5, "v" * 400000, 3):
+        t.main.pipeline([("XADD", "full", "*", "f", value)] * n)
+        wire = t.block("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        t.call("RENAME", "full", "s")
+        got = len(wire.reply()[0][1])
+        expect(got == wanted, "the reply has %d entries, not %d", got, wanted)
+        t.call("DEL", "s")
+
+
 def read_group(group, consumer="c", timeout=0):
     return "XREADGROUP", "GROUP", group, consumer, "BLOCK", timeout, "STREAMS", "s", ">"
 
@@ -194,7 +204,7 @@ def check_a_crowd(t):
 def test_commands_block_and_wake_through_any_node():
     with Cluster() as c:
         for check in (check_arrival_order, check_every_way_to_supply_a_key, check_changes_that_do_not_wake, check_groups,
-                      check_waits_that_end_without_a_result, check_once_and_guard, check_a_crowd):
+                      check_a_woken_read_is_limited, check_waits_that_end_without_a_result, check_once_and_guard, check_a_crowd):
             with Clients(c) as t:
                 check(t)
                 t.call("FLUSHALL")

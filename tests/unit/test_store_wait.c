@@ -1,7 +1,9 @@
 /* test_store_wait.c - who waits for a list is offered what comes, in the order of arrival, and takes it or leaves it:
- * whatever becomes of the waiter, its node or its session, no element is lost and none is given twice. */
+ * whatever becomes of the waiter, its node or its session, no element is lost and none is given twice. Waiters for
+ * sorted sets are only woken. */
 #include "tests/support/store_coord.h"
-#include "store/ops/wait.h"
+#include "store/ops/wakeup.h"
+#include "store/ops/zset_ops.h"
 
 #define NODE 7
 
@@ -286,6 +288,110 @@ static void what_is_offered_is_in_no_list(void **state)
     assert_string_equal(range(f, "from"), "['2']");
 }
 
+/* ---- Sorted sets ---- */
+
+static int third_setup(void **state)
+{
+    coord_setup(state);
+    coord_raise_level(*state, LEVEL_THIRD);
+    return 0;
+}
+
+static struct coord_command bzpop_command(int64_t timeout_ms)
+{
+    return (struct coord_command){OP_BZPOP, 0, 3, {ZSET_MIN, 1, timeout_ms}, {text("z")}, 1};
+}
+
+static uint64_t bzpop(struct coord *f, int64_t timeout_ms)
+{
+    const struct coord_command c = bzpop_command(timeout_ms);
+    return token_in(run_at(f, 1, &c));
+}
+
+static void zadd(struct coord *f, const char *member)
+{
+    const struct coord_command c = {OP_ZADD, 0, ZADD_NUMS, {1}, {text("z"), text("1"), text(member)}, 3};
+    assert_string_equal(coord_run(f, &c), "1");
+}
+
+static void steal(struct coord *f)
+{
+    assert_string_equal(coord_run(f, &(struct coord_command){OP_DEL, .args = {text("z")}, .n_args = 1}), "1");
+}
+
+static void a_waiter_that_comes_too_late_keeps_its_place_and_deadline(void **state)
+{
+    struct coord *f = *state;
+    uint64_t a = bzpop(f, 1000), b = bzpop(f, 0);
+    assert_int_equal(token_in(take(f, a)), a); /* It was not woken. */
+    for (int i = 0; i < 2; i++) {
+        zadd(f, "m");
+        assert_events(f, OFFERED, a);
+        steal(f);
+        coord_pass(f, 400);
+        coord_reopen(f);
+        assert_int_equal(token_in(take(f, a)), a);
+    }
+    coord_pass(f, 200);
+    assert_events(f, "wait-over %" PRIu64 ";", a);
+    zadd(f, "m");
+    assert_events(f, OFFERED, b);
+}
+
+static void a_long_queue_is_woken_in_portions(void **state)
+{
+    struct coord *f = *state;
+    uint64_t tokens[WAKEUP_WOKEN_MAX + 2];
+    char member[16];
+    for (size_t i = 0; i < WAKEUP_WOKEN_MAX + 2; i++)
+        tokens[i] = bzpop(f, 0);
+    for (size_t i = 0; i < WAKEUP_WOKEN_MAX + 2; i++) {
+        snprintf(member, sizeof member, "m%zu", i);
+        zadd(f, member);
+        assert_events(f, i < WAKEUP_WOKEN_MAX ? OFFERED : "", tokens[i]);
+    }
+    assert_string_equal(take(f, tokens[5]), "['z' 'm0' #1]");
+    assert_events(f, OFFERED, tokens[WAKEUP_WOKEN_MAX]);
+    assert_string_equal(leave(f, tokens[0]), "1");
+    assert_events(f, OFFERED, tokens[WAKEUP_WOKEN_MAX + 1]);
+}
+
+static void an_absent_session_loses_its_place_but_not_its_request(void **state)
+{
+    struct coord *f = *state;
+    struct command_buf nested = {0};
+    const struct coord_command pop = bzpop_command(0);
+    coord_encode(&nested, &pop);
+    const struct coord_command c = {
+        OP_ONCE, 0, 3, {(int64_t)coord_open(f, "s", 600000), 1, 0}, {{nested.base, nested.len}}, 1};
+    uint64_t a = token_in(run_at(f, 1, &c)), b = bzpop(f, 0), d = bzpop(f, 0);
+    zadd(f, "first");
+    coord_pass(f, WAIT_OFFER_MS);
+    assert_events(f, OFFERED OFFERED, a, b);
+    assert_string_equal(take(f, b), "['z' 'first' #1]");
+    assert_int_equal(token_in(take(f, a)), a);
+    zadd(f, "second");
+    zadd(f, "third");
+    assert_events(f, OFFERED OFFERED, d, a);
+    coord_pass(f, WAIT_OFFER_MS);
+    assert_events(f, ENDED, d); /* Its node counts as gone. */
+    assert_string_equal(take(f, a), "['z' 'second' #1]");
+    assert_string_equal(run_at(f, 1, &c), "['z' 'second' #1]");
+    command_buf_release(&nested);
+}
+
+static void a_revoked_waiter_leaves_the_member_to_the_next(void **state)
+{
+    struct coord *f = *state;
+    const struct coord_command off = {OP_USER_SET, .args = {text("default"), text("off")}, .n_args = 2};
+    uint64_t a = bzpop(f, 0), b = bzpop(f, 0);
+    zadd(f, "m");
+    assert_string_equal(coord_run(f, &off), "OK");
+    assert_int_equal(take(f, a)[0], '!');
+    assert_events(f, OFFERED OFFERED, a, b);
+    assert_string_equal(coord_run(f, &(struct coord_command){OP_ZCARD, .args = {text("z")}, .n_args = 1}), "1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -299,6 +405,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_lost_clients_wait_ends, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(what_was_taken_elsewhere_was_not_in_vain, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(what_is_offered_is_in_no_list, coord_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(a_waiter_that_comes_too_late_keeps_its_place_and_deadline, third_setup,
+                                        coord_teardown),
+        cmocka_unit_test_setup_teardown(a_long_queue_is_woken_in_portions, third_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(an_absent_session_loses_its_place_but_not_its_request, third_setup,
+                                        coord_teardown),
+        cmocka_unit_test_setup_teardown(a_revoked_waiter_leaves_the_member_to_the_next, third_setup, coord_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
