@@ -1,5 +1,4 @@
-/* items.c - a request claims as many items of each of its keys as it may take. Its reply releases what it did not take. A
- * request without a reply never releases its claim, because its waiter may still be in the queue. */
+/* items.c - a request without a reply never settles its claim, because its waiter may still be in the queue. */
 #include "tests/sim/items.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
@@ -23,12 +22,7 @@ struct item *items;
 size_t n_items;
 static size_t cap;
 
-static struct key {
-    uint64_t added;
-    struct {
-        uint64_t claimed, released, unknown;
-    } groups[ITEM_GROUPS];
-} keys[ITEM_KEYS];
+static struct ledger ledgers[ITEM_KEYS][ITEM_GROUPS];
 
 static struct asker {
     bool is_busy, uses_once;
@@ -42,7 +36,7 @@ static uint64_t n_added, n_delivered, n_woken, n_empty, n_unanswered;
 
 void items_begin(void)
 {
-    memset(keys, 0, sizeof keys);
+    memset(ledgers, 0, sizeof ledgers);
     memset(askers, 0, sizeof askers);
     for (int k = 0; k < CLIENTS; k++)
         askers[k].uses_once = k % 2 == 1;
@@ -145,10 +139,8 @@ static void begin_request(struct asker *a, const struct op *op)
     a->is_busy = true;
     a->serial++;
     for (unsigned i = 0; i < r->n_keys; i++) {
-        struct key *key = &keys[r->keys[i]];
-        r->supply[i] = key->added;
-        r->released[i] = key->groups[r->group].released;
-        key->groups[r->group].claimed += r->demand;
+        ledgers[r->keys[i]][r->group].claimed += r->demand;
+        r->ledgers[i] = ledgers[r->keys[i]][r->group];
     }
 }
 
@@ -203,18 +195,22 @@ static uint64_t earliest_timeout_us(const struct request *r)
 
 static void note_added(const struct request *added)
 {
-    struct key *key = &keys[added->keys[0]];
     uint64_t now = clients_order();
     for (size_t i = 0; i < added->n_added; i++) {
         items[added->first + i].added = now;
         items[added->first + i].added_us = world.now_us;
     }
-    key->added += added->n_added;
+    for (int g = 0; g < ITEM_GROUPS; g++)
+        ledgers[added->keys[0]][g].added += added->n_added;
     n_added += added->n_added;
+}
+
+static void update_waiters(void)
+{
     for (int k = 0; k < CLIENTS; k++) {
         struct request *r = &askers[k].request;
         for (unsigned i = 0; i < r->n_keys && world.now_us + CLOCK_SLACK_US < earliest_timeout_us(r); i++)
-            r->supply[i] = keys[r->keys[i]].added;
+            r->ledgers[i] = ledgers[r->keys[i]][r->group];
     }
 }
 
@@ -238,7 +234,7 @@ void items_expect(const struct request *r, struct reply reply, int64_t expected)
              r->keys[0], (int)o.tag, (long long)o.n, (long long)expected);
 }
 
-/* Even if all other requests that overlapped it came first, the key had enough for this one. */
+/* A request without rivals must get whatever is left. With rivals, it must be served if there is enough for all. */
 static void check_empty_reply(const struct request *r)
 {
     n_empty++;
@@ -246,11 +242,12 @@ static void check_empty_reply(const struct request *r)
         fail("%s: client %d has timed out after %llu us, not %llu ms", workload->name, r->client,
              (unsigned long long)(world.now_us - r->began_us), (unsigned long long)r->wait_ms);
     for (unsigned i = 0; i < r->n_keys; i++) {
-        uint64_t claimed = keys[r->keys[i]].groups[r->group].claimed - r->released[i];
-        if (r->supply[i] >= claimed)
-            fail("%s: client %d got nothing from key %u in %llu ms, which had %llu items for claims of %llu",
+        const struct ledger *then = &r->ledgers[i];
+        uint64_t rivals = ledgers[r->keys[i]][r->group].claimed - then->settled - r->demand;
+        if (then->added >= then->taken + (rivals == 0 ? 1 : rivals + r->demand))
+            fail("%s: client %d got nothing from key %u in %llu ms, which had %llu items; others claimed %llu",
                  workload->name, r->client, r->keys[i], (unsigned long long)r->wait_ms,
-                 (unsigned long long)r->supply[i], (unsigned long long)claimed);
+                 (unsigned long long)(then->added - then->taken), (unsigned long long)rivals);
     }
 }
 
@@ -265,8 +262,11 @@ static void judge(struct asker *a, struct reply reply)
     if (r->demand > 0 && a->taken[0] + a->taken[1] == 0)
         check_empty_reply(r);
     n_woken += r->queued != 0 && a->taken[0] + a->taken[1] > 0;
-    for (unsigned i = 0; i < r->n_keys; i++)
-        keys[r->keys[i]].groups[r->group].released += r->demand - a->taken[i];
+    for (unsigned i = 0; i < r->n_keys; i++) {
+        ledgers[r->keys[i]][r->group].settled += r->demand;
+        ledgers[r->keys[i]][r->group].taken += a->taken[i];
+    }
+    update_waiters();
 }
 
 static void give_up(struct asker *a, bool may_have_taken)
@@ -275,7 +275,7 @@ static void give_up(struct asker *a, bool may_have_taken)
     a->is_busy = false;
     n_unanswered++;
     for (unsigned i = 0; i < r->n_keys && may_have_taken; i++)
-        keys[r->keys[i]].groups[r->group].unknown += r->demand;
+        ledgers[r->keys[i]][r->group].unknown += r->demand;
 }
 
 void items_answered(struct op *op, const uint8_t *outcome, size_t len)
@@ -312,7 +312,7 @@ void items_ended(struct op *op, enum op_end how)
 
 uint64_t items_unknown(unsigned key, unsigned group)
 {
-    return keys[key].groups[group].unknown;
+    return ledgers[key][group].unknown;
 }
 
 void items_finish(void)
@@ -359,6 +359,6 @@ void items_describe(char *text, size_t bytes)
 {
     snprintf(text, bytes,
              "%llu added (%llu to key 0), %llu delivered, %llu waiters served, %llu empty, %llu unanswered",
-             (unsigned long long)n_added, (unsigned long long)keys[0].added, (unsigned long long)n_delivered,
+             (unsigned long long)n_added, (unsigned long long)ledgers[0][0].added, (unsigned long long)n_delivered,
              (unsigned long long)n_woken, (unsigned long long)n_empty, (unsigned long long)n_unanswered);
 }

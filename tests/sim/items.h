@@ -34,6 +34,13 @@ struct item {
 extern struct item *items;
 extern size_t n_items;
 
+/* The totals of one key and group. A request claims as many items of each of its keys as it may take. */
+struct ledger {
+    uint64_t added, taken;
+    uint64_t claimed, settled; /* A claim is settled by its reply. */
+    uint64_t unknown;          /* Claims of requests that may have taken something without a reply. */
+};
+
 /* One at a time for each client. A retry is the same request. */
 struct request {
     int client;
@@ -46,8 +53,7 @@ struct request {
     uint64_t wait_ms;      /* 0: it does not block. */
     size_t first, n_added; /* See items_add(). `first` may also name an item that the request is about. */
     struct stream_id after;
-    /* For each key: the items acknowledged before its timeout, and the claims released before it began. */
-    uint64_t supply[2], released[2];
+    struct ledger ledgers[2]; /* Of its keys, as they were when it could time out at the earliest. */
 };
 
 /* The values of a reply, with arrays and maps flattened. */

@@ -408,11 +408,12 @@ static void fill_members(struct replica_member members[NODES_MAX])
     }
 }
 
-/* Of three clusters one is new, one is upgraded as its nodes start again, and one never is. */
+/* Of three clusters one is new, one is upgraded as its nodes start again, and one never is. The workloads
+ * of profile.types need the newest level. */
 static unsigned level_max_of(const struct sim_node *n)
 {
     bool is_old = world.seed % 3 == 2 || (world.seed % 3 == 1 && n->level_max == 0 && n->join == NULL);
-    return is_old ? LEVEL_FIRST : LEVEL_NEWEST;
+    return is_old && !profile.types ? LEVEL_FIRST : LEVEL_NEWEST;
 }
 
 bool nodes_have_small_budgets(void)
