@@ -198,9 +198,6 @@ def stream_cases(size):
     def one(*words):
         return words[0].lower(), [words]
 
-    def on_copy(*words):
-        return words[0].lower(), [("COPY", "stream", "copy", "REPLACE"), words]
-
     big, n = "v" * size.value, size.n
     scattered = [1 + i * 7919 % n for i in range(min(size.args, 50000))]
     yield from (one("XLEN", "stream"), one("XRANGE", "stream", "-", "+"), one("XREVRANGE", "stream", "+", "-", "COUNT", n // 2))
@@ -212,9 +209,9 @@ def stream_cases(size):
     yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", "stream", 0)
     yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", *["stream"] * min(size.args, 10000), *[">"] * min(size.args, 10000))
     yield "xreadgroup", [("XGROUP", "CREATE", "stream", "new", 0), ("XREADGROUP", "GROUP", "new", "c", "STREAMS", "stream", ">"), ("XGROUP", "DESTROY", "stream", "new")]
-    yield from (on_copy("XDEL", "copy", *scattered), on_copy("XACK", "copy", "g", *scattered), on_copy("XTRIM", "copy", "MAXLEN", 1))
-    yield from (on_copy("XCLAIM", "copy", "g", "c", 0, *scattered), on_copy("XAUTOCLAIM", "copy", "g", "c", 0, 0, "COUNT", n))
-    yield from (on_copy("XGROUP", "DELCONSUMER", "copy", "g", "half"), on_copy("XGROUP", "DESTROY", "copy", "g"))
+    yield from (one("XCLAIM", "stream", "g", "rest", 0, *scattered), one("XAUTOCLAIM", "stream", "g", "c", 0, n // 2, "COUNT", n))
+    yield from (one("COPY", "stream", "copy", "REPLACE"), one("XACK", "stream", "g", *scattered), one("XDEL", "stream", *scattered))
+    yield from (one("XGROUP", "DELCONSUMER", "stream", "g", "half"), one("XGROUP", "DESTROY", "stream", "g"), one("XTRIM", "stream", "MAXLEN", 1))
 
 
 def cases(size, session, token):
