@@ -31,7 +31,7 @@ enum family_keep {
     KEEP_RIGHTS,
     KEEP_OWNER_ROW,
     KEEP_OWNED_KEY,
-    KEEP_STREAM_ENTRY,
+    KEEP_STREAM,
     KEEP_N
 };
 struct family_keeps {

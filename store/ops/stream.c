@@ -192,7 +192,7 @@ void stream_append(struct stream *s, struct stream_id id, const struct bytes *st
     assert(n % 2 == 0);
     assert(bytes <= STREAM_ENTRY_BYTES_MAX); /* So no packed length takes more than STREAM_STRING_BYTES. */
     load_names(s);
-    uint8_t *fields = family_kept(s->value.f, KEEP_STREAM_ENTRY, bytes);
+    uint8_t *fields = family_kept(s->value.f, KEEP_STREAM, bytes);
     if (fields == NULL)
         return;
     unsigned n_names = s->names.n;

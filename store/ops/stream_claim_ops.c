@@ -113,9 +113,9 @@ static uint32_t read_claim(struct family *f, const struct command *c, struct cla
     for (uint32_t i = end, taken; i < c->n_args; i += taken)
         if ((taken = read_option(f, c->args + i, c->n_args - i, claim, o)) == 0)
             return 0;
-    if (end - XCLAIM_IDS_AT <= STREAM_BATCH_MAX)
+    if (end - XCLAIM_IDS_AT <= STREAM_CLAIM_IDS_MAX)
         return end;
-    family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_BATCH_MAX);
+    family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_CLAIM_IDS_MAX);
     return 0;
 }
 

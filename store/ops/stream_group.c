@@ -12,6 +12,7 @@
 #include "store/ops/stream_group.h"
 #include "store/ops/stream_pack.h"
 #include <assert.h>
+#include <stdlib.h>
 
 #define GROUPS_PREFIX bytes_at("g", 1)
 #define RECORD_BYTES_MAX (5 * STREAM_PACKED_BYTES_MAX)
@@ -137,9 +138,18 @@ static struct stream_time unpack_time(struct bytes *rest)
 
 /* ---- The consumers' index ---- */
 
+static int by_consumer(const void *a, const void *b)
+{
+    const struct stream_index_change *left = a, *right = b;
+    if (left->consumer != right->consumer)
+        return left->consumer < right->consumer ? -1 : 1;
+    return left->order - right->order;
+}
+
 static void apply_index_changes(struct stream_group *g)
 {
     struct key k;
+    qsort(g->changes, g->n_changes, sizeof *g->changes, by_consumer);
     for (size_t i = 0; i < g->n_changes; i++) {
         const struct stream_index_change *change = &g->changes[i];
         struct bytes key = pending_key(&k, g, change->consumer, change->id);
@@ -155,7 +165,8 @@ static void change_index(struct stream_group *g, uint64_t consumer, struct strea
 {
     if (g->n_changes == STREAM_INDEX_CHANGES_MAX)
         apply_index_changes(g);
-    g->changes[g->n_changes++] = (struct stream_index_change){consumer, id, is_added};
+    uint16_t order = (uint16_t)g->n_changes++;
+    g->changes[order] = (struct stream_index_change){consumer, id, is_added, order};
 }
 
 /* ---- Groups ---- */

@@ -29,6 +29,7 @@ struct stream_index_change {
     uint64_t consumer;
     struct stream_id id;
     bool is_added;
+    uint16_t order; /* Its position among the changes. */
 };
 
 struct stream_group {

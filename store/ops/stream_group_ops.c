@@ -155,13 +155,13 @@ void stream_op_acknowledge(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
-    struct stream_id id;
     int64_t n = 0;
     if (stream_open_existing(f, c->args[0], &s) && stream_group_find(&s, c->args[1], &g)) {
-        if (!stream_check_ids(f, c, 2))
+        const struct stream_id *ids = stream_sorted_ids(f, c->args + 2, c->n_args - 2);
+        if (ids == NULL)
             return;
-        for (uint32_t i = 2; i < c->n_args; i++)
-            n += stream_id_read(c->args[i], &id) && stream_pending_delete(&g, id);
+        for (uint32_t i = 0; i < c->n_args - 2; i++)
+            n += stream_pending_delete(&g, ids[i]);
         stream_group_save(&g);
         stream_close(&s);
     }

@@ -1,6 +1,7 @@
 /* stream_ops.c - the commands that add, remove and read the entries of a stream. */
 #include "store/ops/stream_ops.h"
 #include "store/ops/ops.h"
+#include <stdlib.h>
 
 /* Approximate trimming removes whole blocks, which are as large as Redis's nodes with its default settings. */
 #define TRIM_BLOCK_ENTRIES 100
@@ -14,20 +15,29 @@ bool stream_open_existing(struct family *f, struct bytes key, struct stream *ret
     return row != NULL;
 }
 
-bool stream_check_ids(struct family *f, const struct command *c, uint32_t first)
+static int compare_ids(const void *a, const void *b)
 {
-    struct stream_id id;
-    if (c->n_args - first > STREAM_BATCH_MAX) {
+    const struct stream_id *left = a, *right = b;
+    return stream_id_less(*left, *right) ? -1 : stream_id_less(*right, *left);
+}
+
+struct stream_id *stream_sorted_ids(struct family *f, const struct bytes *args, size_t n)
+{
+    if (n > STREAM_BATCH_MAX) {
         family_refuse_past(f, REFUSAL_STREAM_TOO_MANY_IDS, STREAM_BATCH_MAX);
-        return false;
+        return NULL;
     }
-    for (uint32_t i = first; i < c->n_args; i++) {
-        if (!stream_id_read(c->args[i], &id)) {
+    struct stream_id *ids = family_kept(f, KEEP_STREAM, n * sizeof *ids);
+    if (ids == NULL)
+        return NULL;
+    for (size_t i = 0; i < n; i++) {
+        if (!stream_id_read(args[i], &ids[i])) {
             family_refuse(f, REFUSAL_STREAM_INVALID_ID);
-            return false;
+            return NULL;
         }
     }
-    return true;
+    qsort(ids, n, sizeof *ids, compare_ids);
+    return ids;
 }
 
 /* ---- Trimming ---- */
@@ -126,13 +136,13 @@ void stream_op_add(struct family *f, const struct command *c)
 void stream_op_delete(struct family *f, const struct command *c)
 {
     struct stream s;
-    struct stream_id id;
     int64_t n = 0;
     if (stream_open_existing(f, c->args[0], &s)) {
-        if (!stream_check_ids(f, c, 1))
+        const struct stream_id *ids = stream_sorted_ids(f, c->args + 1, c->n_args - 1);
+        if (ids == NULL)
             return;
-        for (uint32_t i = 1; i < c->n_args; i++)
-            n += stream_id_read(c->args[i], &id) && stream_delete(&s, id);
+        for (uint32_t i = 0; i < c->n_args - 1; i++)
+            n += stream_delete(&s, ids[i]);
         stream_close(&s);
     }
     outcome_int(f->out, n);

@@ -6,8 +6,10 @@
 #pragma once
 #include "store/ops/stream_group.h"
 
-/* The IDs of one command; the entries that one command delivers or claims, or the pending entries that it inspects. */
+/* The IDs of XDEL or XACK, the entries that XREADGROUP delivers, and the pending entries that XAUTOCLAIM inspects. */
 #define STREAM_BATCH_MAX 50000
+/* XCLAIM takes its IDs in the order given, which may write several nodes for each. */
+#define STREAM_CLAIM_IDS_MAX 10000
 /* A command delivers or claims no more entries once its reply has this size. */
 #define STREAM_DELIVERY_BYTES_MAX ((size_t)16 << 20)
 #define STREAM_READ_GROUP_KEYS_MAX 10000
@@ -66,8 +68,9 @@ static inline struct stream_id stream_id_of_nums(const int64_t *nums)
 
 /* Opens the key if it exists. It must not hold another kind of value. */
 bool stream_open_existing(struct family *f, struct bytes key, struct stream *ret);
-/* Are the args from `first` on valid IDs, and not too many? If not, the command is refused. */
-bool stream_check_ids(struct family *f, const struct command *c, uint32_t first);
+/* The IDs in n args, in kept memory. They are sorted, so that each node of a tree is written once. NULL: they are
+ * invalid or too many, and the command is refused; or there is no memory. */
+struct stream_id *stream_sorted_ids(struct family *f, const struct bytes *args, size_t n);
 /* The number of keys of OP_XREAD or OP_XREADGROUP. 0: the command is malformed, and refused. */
 uint32_t stream_read_count_keys(struct family *f, const struct command *c);
 

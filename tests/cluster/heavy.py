@@ -209,7 +209,7 @@ def stream_cases(size):
     yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", "stream", 0)
     yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", *["stream"] * min(size.args, 10000), *[">"] * min(size.args, 10000))
     yield "xreadgroup", [("XGROUP", "CREATE", "stream", "new", 0), ("XREADGROUP", "GROUP", "new", "c", "STREAMS", "stream", ">"), ("XGROUP", "DESTROY", "stream", "new")]
-    yield from (one("XCLAIM", "stream", "g", "rest", 0, *scattered), one("XAUTOCLAIM", "stream", "g", "c", 0, n // 2, "COUNT", n))
+    yield from (one("XCLAIM", "stream", "g", "rest", 0, *scattered[:10000]), one("XAUTOCLAIM", "stream", "g", "c", 0, n // 2, "COUNT", n))
     yield from (one("COPY", "stream", "copy", "REPLACE"), one("XACK", "stream", "g", *scattered), one("XDEL", "stream", *scattered))
     yield from (one("XGROUP", "DELCONSUMER", "stream", "g", "half"), one("XGROUP", "DESTROY", "stream", "g"), one("XTRIM", "stream", "MAXLEN", 1))
 

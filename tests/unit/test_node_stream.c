@@ -489,7 +489,8 @@ static void requests_beyond_a_limit_change_nothing(void **state)
     assert_refused(apply_filled(f, "XCLAIM s g @ 0 1", name, 1), REFUSAL_STREAM_NAME_TOO_LONG);
     assert_refused(apply_filled(f, "XPENDING s @", zeros, 1), REFUSAL_STREAM_NO_GROUP);
     assert_refused(apply_filled(f, "XDEL s @", text("1"), STREAM_BATCH_MAX + 1), REFUSAL_STREAM_TOO_MANY_IDS);
-    assert_refused(apply_filled(f, "XCLAIM s g c 0 @", text("1"), STREAM_BATCH_MAX + 1), REFUSAL_STREAM_TOO_MANY_IDS);
+    assert_refused(apply_filled(f, "XCLAIM s g c 0 @", text("1"), STREAM_CLAIM_IDS_MAX + 1),
+                   REFUSAL_STREAM_TOO_MANY_IDS);
     assert_refused(apply_filled(f, "XREADGROUP GROUP g c STREAMS @", text("s"), 2 * STREAM_READ_GROUP_KEYS_MAX + 2),
                    REFUSAL_STREAM_TOO_MANY_KEYS);
     assert_refused(apply_filled(f, "XREADGROUP GROUP g c STREAMS s s > x", name, 0), REFUSAL_STREAM_INVALID_ID);
@@ -507,9 +508,12 @@ static void requests_beyond_a_limit_change_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(random_commands_agree_with_the_model),      TEST(generated_ids_increase_when_the_wall_clock_goes_back),
-        TEST(idle_times_ignore_the_wall_clock),          TEST(field_names_are_stored_once),
-        TEST(approximate_trimming_removes_whole_blocks), TEST(deliveries_stop_at_the_limit_and_lose_nothing),
+        TEST(random_commands_agree_with_the_model),
+        TEST(generated_ids_increase_when_the_wall_clock_goes_back),
+        TEST(idle_times_ignore_the_wall_clock),
+        TEST(field_names_are_stored_once),
+        TEST(approximate_trimming_removes_whole_blocks),
+        TEST(deliveries_stop_at_the_limit_and_lose_nothing),
         TEST(one_command_delivers_a_limited_number_of_entries),
         TEST(requests_beyond_a_limit_change_nothing),
     };
