@@ -205,10 +205,11 @@ def stream_cases(size):
     yield from (one("XPENDING", "stream", "g", *words) for words in ((), ("-", "+", n), ("IDLE", 10 ** 9, "-", "+", 1, "half")))
     yield from (one("XINFO", *words) for words in (("STREAM", "stream", "FULL", "COUNT", 0), ("GROUPS", "stream"), ("CONSUMERS", "stream", "g")))
     yield from (one("XADD", "wide", "*", "f", big), one("XADD", "wide", "*", *range(size.args // 2 * 2)), one("XSETID", "stream", n))
-    yield "xreadgroup", [("XGROUP", "CREATE", "wide", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "wide", ">"), ("XGROUP", "DESTROY", "wide", "g")]
     yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", "stream", 0)
     yield one("XREADGROUP", "GROUP", "g", "half", "STREAMS", *["stream"] * min(size.args, 10000), *[">"] * min(size.args, 10000))
-    yield "xreadgroup", [("XGROUP", "CREATE", "stream", "new", 0), ("XREADGROUP", "GROUP", "new", "c", "STREAMS", "stream", ">"), ("XGROUP", "DESTROY", "stream", "new")]
+    for key in ("wide", "stream"):  # A transaction, because several clients may run the case at once.
+        read = ("XREADGROUP", "GROUP", "new", "c", "STREAMS", key, ">")
+        yield "xreadgroup", [("MULTI",), ("XGROUP", "CREATE", key, "new", 0), read, ("XGROUP", "DESTROY", key, "new"), ("EXEC",)]
     yield from (one("XCLAIM", "stream", "g", "rest", 0, *scattered[:10000]), one("XAUTOCLAIM", "stream", "g", "c", 0, n // 2, "COUNT", n))
     yield from (one("COPY", "stream", "copy", "REPLACE"), one("XACK", "stream", "g", *scattered), one("XDEL", "stream", *scattered))
     yield from (one("XGROUP", "DELCONSUMER", "stream", "g", "half"), one("XGROUP", "DESTROY", "stream", "g"), one("XTRIM", "stream", "MAXLEN", 1))
