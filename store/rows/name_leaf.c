@@ -103,7 +103,8 @@ struct name_position name_leaf_find(const struct name_leaf *leaf, struct bytes n
             p.shared_at = e.shared;
             break;
         }
-        if (e.shared == p.shared_before) {
+        bool starts_less = e.len > 0 && e.shared < name.len && e.suffix[0] < name.base[e.shared];
+        if (e.shared == p.shared_before && !starts_less) {
             struct bytes rest = bytes_at(name.base + e.shared, name.len - e.shared);
             uint32_t same = (uint32_t)bytes_common(rest, bytes_at(e.suffix, e.len));
             if (same == rest.len || (same < e.len && rest.base[same] < e.suffix[same])) {

@@ -12,8 +12,9 @@
 #include <stdlib.h>
 
 #define BRANCH_SLOTS 32 /* A branch is split when it has so many. */
+#define BRANCH_PREFIX_BYTES 48
 #define MALLOC_BYTES 16 /* What an allocation costs beside its size. */
-#define LEAF_PREFETCH_BYTES 640
+#define LEAF_PREFETCH_BYTES 512
 #define CACHE_LINE_BYTES 64
 
 struct separator {
@@ -22,7 +23,6 @@ struct separator {
 };
 
 struct slot {
-    uint64_t head; /* head_of() its separator. */
     uint64_t n_names;
     union {
         struct name_leaf *leaf;
@@ -34,7 +34,9 @@ struct slot {
 struct branch {
     uint32_t n;
     bool has_leaves;
-    size_t shared; /* Bytes that all separators have in common. */
+    size_t shared;                       /* Bytes that all separators have in common. */
+    uint8_t prefix[BRANCH_PREFIX_BYTES]; /* A copy of those bytes, if they fit. */
+    uint64_t heads[BRANCH_SLOTS];        /* head_of() each separator; 0 in the first slot. */
     struct slot slots[BRANCH_SLOTS];
 };
 
@@ -78,8 +80,11 @@ static void refresh_heads(struct branch *b)
 {
     size_t shared = b->n < 2 ? 0 : bytes_common(low_of(&b->slots[1]), low_of(&b->slots[b->n - 1]));
     for (uint32_t i = 1; i < b->n && shared != b->shared; i++)
-        b->slots[i].head = head_of(low_of(&b->slots[i]), shared);
+        b->heads[i] = head_of(low_of(&b->slots[i]), shared);
+    b->heads[0] = 0;
     b->shared = shared;
+    if (shared > 0 && shared <= BRANCH_PREFIX_BYTES)
+        memcpy(b->prefix, b->slots[1].low->bytes, shared);
 }
 
 /* The child that has the name, or would get it. */
@@ -87,15 +92,16 @@ static uint32_t find_slot(const struct branch *b, struct bytes name)
 {
     if (b->shared > 0) {
         struct bytes start = bytes_at(name.base, name.len < b->shared ? name.len : b->shared);
-        int order = bytes_compare(start, bytes_at(b->slots[1].low->bytes, b->shared));
+        const uint8_t *prefix = b->shared <= BRANCH_PREFIX_BYTES ? b->prefix : b->slots[1].low->bytes;
+        int order = bytes_compare(start, bytes_at(prefix, b->shared));
         if (order != 0)
             return order < 0 ? 0 : b->n - 1;
     }
     uint64_t head = head_of(name, b->shared);
-    uint32_t i = b->n - 1;
-    while (i > 0 && b->slots[i].head > head)
-        i--;
-    while (i > 0 && b->slots[i].head == head && bytes_compare(low_of(&b->slots[i]), name) > 0)
+    uint32_t i = 0;
+    for (uint32_t n = b->n; n > 1; n -= n / 2) /* A binary search without unpredictable jumps. */
+        i += b->heads[i + n / 2] <= head ? n / 2 : 0;
+    while (i > 0 && b->heads[i] == head && bytes_compare(low_of(&b->slots[i]), name) > 0)
         i--;
     return i;
 }
@@ -146,7 +152,8 @@ static void insert_slot(struct branch *b, uint32_t i, struct slot right)
 {
     b->slots[i].n_names -= right.n_names;
     memmove(&b->slots[i + 2], &b->slots[i + 1], (b->n - i - 1) * sizeof right);
-    right.head = right.low->len < b->shared ? 0 : head_of(low_of(&right), b->shared);
+    memmove(&b->heads[i + 2], &b->heads[i + 1], (b->n - i - 1) * sizeof *b->heads);
+    b->heads[i + 1] = right.low->len < b->shared ? 0 : head_of(low_of(&right), b->shared);
     b->slots[i + 1] = right;
     b->n++;
     if (i == 0 || i + 2 == b->n)
@@ -180,6 +187,7 @@ static bool split_branch(struct name_tree *t, struct branch *b, uint32_t i)
     left->n = right->n = BRANCH_SLOTS / 2;
     right->shared = left->shared;
     memcpy(right->slots, &left->slots[left->n], right->n * sizeof *right->slots);
+    memcpy(right->heads, &left->heads[left->n], right->n * sizeof *right->heads);
     struct slot slot = {.branch = right, .low = right->slots[0].low};
     right->slots[0].low = NULL;
     for (uint32_t k = 0; k < right->n; k++)
@@ -262,6 +270,7 @@ static void remove_slot(struct name_tree *t, struct branch *b, uint32_t i)
     slot_release(t, &b->slots[i], b->has_leaves);
     b->n--;
     memmove(&b->slots[i], &b->slots[i + 1], (b->n - i) * sizeof *b->slots);
+    memmove(&b->heads[i], &b->heads[i + 1], (b->n - i) * sizeof *b->heads);
     drop_separator(t, &b->slots[0]);
     refresh_heads(b);
 }
@@ -308,23 +317,32 @@ static void prefetch(const void *base, size_t len)
         __builtin_prefetch((const char *)base + at);
 }
 
-/* All names descend one level at a time. The upper levels are in the processor's cache anyway. */
+static const struct branch *lowest_branch(const struct name_tree *t, struct bytes name)
+{
+    const struct branch *b = t->root;
+    for (unsigned level = 0; level < t->height; level++)
+        b = b->slots[find_slot(b, name)].branch;
+    return b;
+}
+
+/* The upper levels are in the processor's cache anyway. So are all nodes if the names lie close together. */
 void name_tree_prefetch(const struct name_tree *t, const struct bytes *names, size_t n)
 {
-    const struct branch *lowest[NAME_TREE_PREFETCH_MAX];
+    const struct branch *branches[NAME_TREE_PREFETCH_MAX];
+    const struct slot *slots[NAME_TREE_PREFETCH_MAX];
     assert(n <= NAME_TREE_PREFETCH_MAX);
+    if (n < 2 || lowest_branch(t, names[0]) == lowest_branch(t, names[n - 1]))
+        return;
     for (size_t i = 0; i < n; i++) {
-        const struct branch *b = t->root;
-        for (unsigned level = 0; level < t->height; level++)
-            b = b->slots[find_slot(b, names[i])].branch;
-        prefetch(b, sizeof *b);
-        lowest[i] = b;
+        branches[i] = lowest_branch(t, names[i]);
+        prefetch(branches[i], offsetof(struct branch, slots));
+    }
+    for (size_t i = 0; i < n; i++) {
+        slots[i] = &branches[i]->slots[find_slot(branches[i], names[i])];
+        __builtin_prefetch(slots[i]);
     }
     for (size_t i = 0; i < n; i++)
-        if (lowest[i]->shared > 0)
-            __builtin_prefetch(lowest[i]->slots[1].low);
-    for (size_t i = 0; i < n; i++)
-        prefetch(lowest[i]->slots[find_slot(lowest[i], names[i])].leaf, LEAF_PREFETCH_BYTES);
+        prefetch(slots[i]->leaf, LEAF_PREFETCH_BYTES);
 }
 
 static uint64_t count_less(const struct branch *b, struct bytes name)
