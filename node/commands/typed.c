@@ -220,7 +220,7 @@ const struct command_row typed_commands[] = {
      "O(N) in the number of keys", "Return the value, type, version and TTL of several keys", "key..."},
     {"vlist", -2, READ | KEYSPACE, NO_KEYS, DATA(encode_vlist), "string", "7.2.0",
      "O(log N + M) for M returned keys out of N", "Return a page of the keys with a prefix and their values, in order",
-     "prefix [FROM key] [COUNT count:int] [KEYSONLY]", .level = LEVEL_THIRD, .reach = REACH_PREFIX},
+     "prefix [FROM start] [COUNT count:int] [KEYSONLY]", .level = LEVEL_THIRD, .reach = REACH_PREFIX},
     {"vset", -3, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_VARIABLE), DATA(encode_vset), "string", "7.2.0", "O(1)",
      "Set a typed value, optionally only if the key has a given version",
      "key value [TYPE type] [IFVER version:int | IFEQ expected | NX | XX] [GET] [" EXPIRY_SYNTAX
