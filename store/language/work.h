@@ -22,6 +22,7 @@
 #define WORK_SCRIPT_CALL 500 /* To restore a Lua state from its image. */
 #define WORK_SOURCE_BYTE 8   /* To compile a script. */
 #define WORK_BYTES_A_UNIT 16
+#define WORK_SCRIPT_ARGUMENT 20 /* The lookup alone: the script pays for passing the argument. */
 #define WORK_SHA_BYTES_A_UNIT 4
 #define WORK_IMAGE_BYTES_A_UNIT 64 /* Of the source of the script whose image is restored. */
 #define WORK_JSON_BYTES_A_UNIT 2   /* JSON text is scanned. */

@@ -29,19 +29,26 @@ LOOPS = {
         table.sort(t); math.floor(1.5); math.max(1, 2); math.random(9); math.fmod(1e308, 3); math.sin(1e300)
         math.tan(2); math.exp(1.5); math.log10(7); math.acos(0.7); math.atan2(1, 3); math.ldexp(1, 3)
         bit.band(1e308, 5); bit.tohex(5); cjson.encode(t); cjson.decode('{"a":[1.5]}'); redis.sha1hex(s)
-        redis.call('get', s); redis.call('set', s, 0.1); redis.pcall('no'); redis.error_reply(s); redis.log(1, s)""",
+        redis.call('get', s); redis.call('set', s, 0.1); redis.pcall('no'); redis.error_reply(s); redis.log(1, s)
+        redis.pcall('incr', 1, 2); redis.call('ping'); cmsgpack.pack(t); cmsgpack.pack({a = 0.1, b = s}); cmsgpack.unpack(s)
+        struct.pack('>I4dc0', 1, 2, s); struct.unpack('>I4c2', s); struct.size('!bdi3')""",
     TEXT: """
         s:find('.-.-b'); s:find('ab', 1, true); s:find('xyz', 1, true); s:find('[' .. s .. ']*b'); s:find('%d')
         s:match('%a*'); s:gsub('.', '%0%0'); s:gsub('.', type); for _ in s:gmatch('.') do end; s:upper(); s:reverse()
         s:byte(1, 7000); ('a'):rep(1e5); s.format('%q', s); s.format(s); cjson.encode(s); redis.sha1hex(s)
-        s:find(s:sub(-99) .. 'b' .. s:sub(-99), 1, true); pcall(error, s); redis.error_reply(s)""",
+        s:find(s:sub(-99) .. 'b' .. s:sub(-99), 1, true); pcall(error, s); redis.error_reply(s); cmsgpack.pack(s)
+        pcall(cmsgpack.unpack, s); struct.pack('s', s); pcall(struct.unpack, 's', s); struct.unpack('c99999', s)""",
     "local s = ('1'):rep(1e5)": "tonumber(s); bit.bor(s); pcall(s.sub, 'a', s); math.sin(s); loadstring(s)",
+    "local s = ('x'):rep(1e5)": "struct.size(s); struct.pack(s); struct.unpack(s, s)",
+    "local s = cmsgpack.pack({('a'):rep(7000):byte(1, -1)})": "cmsgpack.unpack(s)",
+    "local s = string.char(0xdc, 255, 255) .. string.char(0x81, 0xa1, 97, 0x90):rep(65535)": "cmsgpack.unpack(s)",
     "local s = ('\\1'):rep(1e5)": "cjson.encode(s)",
     "local s = '[' .. ('1,{},\"a\",'):rep(1e4) .. '1]'": "cjson.decode(s)",
     table(7000, "t[i] = i % 200"): """
         unpack(t); math.max(unpack(t)); string.char(unpack(t)); table.concat(t); table.sort(t); table.maxn(t); next(t)
         table.sort(t, function(a, b) return a < b end); for _ in pairs(t) do end; for _ in ipairs(t) do end
-        table.insert(t, 1, table.remove(t, 1)); cjson.encode(t); local n = #t""",
+        table.insert(t, 1, table.remove(t, 1)); cjson.encode(t); local n = #t
+        cmsgpack.pack(t); redis.call('exists', unpack(t))""",
     table(2e4, "t['k' .. i] = 1"): "next(t); pairs(t); table.maxn(t); cjson.encode(t)",
     table(2e5, "t['k' .. i] = 1"): "next(t) t[math.random()] = 1; pairs(t)",
     table(2e5, "t[i] = tostring(-i)"): "table.sort(t)",
