@@ -1,7 +1,9 @@
 /* fuzz_script.c - any text as a script, run by two states that know the real commands: it ends within its bounds, it
  * answers one whole value, both states come out the same, and what is on disk adds up. Where a bound stops it nothing
- * has changed. Input: the script. */
+ * has changed. Input: the script. If its length is even, it runs at the newest feature level, and one of the two states
+ * has lost its compiled scripts. Otherwise it runs at the first level. */
 #include "node/commands/scripts.h"
+#include "store/store_internal.h"
 #include "tests/fuzz/fuzz_reply.h"
 #include "tests/fuzz/fuzz_store.h"
 #include <sys/stat.h>
@@ -55,6 +57,8 @@ static struct store *open_twin(void)
     return open_at(twin_dir());
 }
 
+static unsigned level;
+
 static void apply(struct store *s, uint64_t index, enum command_op op, const int64_t *nums, uint8_t n_nums,
                   const struct bytes *args, uint32_t n_args, struct outcome_buf *out)
 {
@@ -63,6 +67,8 @@ static void apply(struct store *s, uint64_t index, enum command_op op, const int
     batch_begin(&b, 1, 1, index);
     fuzz_must(command_add(&b, op, 0, nums, n_nums, args, n_args) >= 0, "it can be encoded");
     batch_set_count(b.base, 1);
+    if (level > LEVEL_FIRST)
+        batch_set_level(b.base, level);
     batch_set_value_max(b.base, 4096);
     batch_stamp(b.base, 1000 * index);
     fuzz_must(store_apply(s, index, 1, b.base, b.len, out, &became) == 0 && became == STORE_APPLIED, "it is applied");
@@ -96,7 +102,7 @@ static bool was_stopped(const struct outcome_buf *out)
     return o.tag == OUTCOME_REFUSAL && o.len >= sizeof words - 1 && memcmp(o.bytes, words, sizeof words - 1) == 0;
 }
 
-static void run(struct store *s, struct bytes source, struct outcome_buf *out)
+static void run(struct store *s, struct bytes source, bool is_cold, struct outcome_buf *out)
 {
     static const int64_t nums[] = {WALL_MS, CHANCE};
     const struct bytes args[] = {
@@ -104,6 +110,8 @@ static void run(struct store *s, struct bytes source, struct outcome_buf *out)
     fill(s);
     apply(s, 4, OP_SCRIPT_LOAD, NULL, 0, args, 1, out); /* Or EVAL would keep it, which is a change. */
     out->len = 0;
+    if (is_cold)
+        script_cache_release(&s->script_cache);
     uint64_t before = store_revision(s);
     apply(s, 5, OP_EVAL, nums, 2, args, 6, out);
     check_answer(out);
@@ -116,8 +124,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     uint8_t *copy = fuzz_copy(bytes, len);
     struct bytes source = {.base = copy, .len = len};
     struct store *s = open_at(fuzz_dir()), *twin = open_twin();
-    run(s, source, &one);
-    run(twin, source, &two);
+    level = len % 2 == 0 ? LEVEL_NEWEST : LEVEL_FIRST;
+    run(s, source, false, &one);
+    run(twin, source, true, &two);
     fuzz_must(one.len == two.len && memcmp(one.base, two.base, one.len) == 0, "both states answer the same");
     fuzz_must(store_hash(s) == store_hash(twin), "and are the same");
     fuzz_store_check(s);

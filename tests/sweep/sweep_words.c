@@ -56,6 +56,8 @@ static const char *const writes[] = {
     "VSET freed 1 SESSION " SESSION,
     "RENAME moved mine",
     "SET freed 2",
+    "EVAL return(redis.call('APPEND',KEYS[1],cmsgpack.pack(ARGV))) 1 packed compiled",
+    "EVAL return(redis.call('APPEND',KEYS[1],cmsgpack.pack(ARGV))) 1 packed cached",
     "LOCK EXTEND l " SESSION " TOKEN " TOKEN " TTL 55000",
     "LOCK BREAK p REASON sweep",
     "LOCK RELEASE l " SESSION " TOKEN " TOKEN,
