@@ -4,8 +4,8 @@
  *     Lua -> outcome    number: its integer part   string   true: 1   false, nil: nil   {ok=}, {err=}, {double=},
  *                       {map=}, {set=}, {big_number=}: what they say   table: array up to its first nil
  *
- * redis.setresp(3) makes nil, maps, sets and doubles come as RESP3 has them. A command's error is a table with err, which call raises
- * and pcall returns. */
+ * redis.setresp(3) makes nil, maps, sets and doubles come as RESP3 has them. A command's error is a table with err,
+ * which call raises and pcall returns. */
 #include "store/script/script_internal.h"
 #include "store/language/number.h"
 #include "store/language/score.h"

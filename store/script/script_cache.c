@@ -1,6 +1,6 @@
-/* script_cache.c - a hash table by SHA-1. Two texts can have the same SHA-1, and a node that confused them would diverge
- * from a node with an empty cache. So an entry keeps its text, and a lookup compares the text unless the entry has
- * already been compared with the same version of the stored script. */
+/* script_cache.c - a hash table by SHA-1. Two texts can have the same SHA-1, and a node that confused them would
+ * diverge from a node with an empty cache. So an entry keeps its text, and a lookup compares the text unless the entry
+ * has already been compared with the same version of the stored script. */
 #include "store/script/script_cache.h"
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
-/* script_cache.h - this node's compiled scripts. The cache is not replicated, so nothing that a script or the work meter
- * can observe may depend on its contents. Loop thread only. */
+/* script_cache.h - this node's compiled scripts. The cache is not replicated, so nothing that a script or the work
+ * meter can observe may depend on its contents. Loop thread only. */
 #pragma once
 #include "store/rows/rows.h"
 

@@ -1,5 +1,6 @@
-/* script_internal.h - what the parts of a script's world share: script.c runs it, call.c is redis.*,
- * lib.c and the files it names are the library of Lua 5.1, json.c is cjson. Only these know Lua. */
+/* script_internal.h - what the parts of a script's world share: script.c runs it, state.c makes its Lua state,
+ * call.c is redis.*, lib.c and the files it names are the library of Lua 5.1, and json.c, msgpack.c and struct.c are
+ * the libraries that Redis adds. Only these know Lua. */
 #pragma once
 #include "store/ops/family.h"
 #include "store/rows/undo.h"

@@ -16,7 +16,7 @@ struct state_error {
     char buffer[SCRIPT_ERROR_MAX];
 };
 
-/* Creates run->L, with the compiled script as the only value on its stack, and sets run->read_only if the script has the
- * flag no-writes. False: either run->stop is set, or `error` has the reply. Call state_close() in either case. */
+/* Creates run->L, with the compiled script as the only value on its stack, and sets run->read_only if the script has
+ * the flag no-writes. False: either run->stop is set, or `error` has the reply. Call state_close() in either case. */
 bool state_open(struct script_run *run, const struct state_request *request, struct state_error *error);
 void state_close(struct script_run *run);
