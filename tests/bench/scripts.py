@@ -1,0 +1,97 @@
+#!/usr/bin/python3
+"""scripts.py [calls] [bullmq] [drain] - the CPU time of scripts on the leader of three nodes, and on one Redis that
+fsyncs every write.
+
+calls   SET, and EVALSHA of scripts of several sizes that return at once
+bullmq  adding and processing a BullMQ job
+drain   BullMQ's drain() and obliterate() on 100,000 jobs
+
+The last two need Node.js, and install BullMQ from npm into the build directory."""
+import glob
+import os
+import subprocess
+import sys
+from collections.abc import Callable
+
+import sides
+from cluster import BUILD, wait_for
+from wire import Wire
+
+BULLMQ = ["bullmq@6.9.0", "ioredis@5"]
+MODULES = os.path.join(BUILD, "bench_npm")
+CALLS, JOBS, DRAINED_JOBS = 10000, 10000, 100000
+ROUNDS = 3  # The best one counts.
+STATEMENT = "if redis.call('HGET', KEYS[1], 'field %d') == ARGV[1] then return ARGV[2] end\n"
+
+
+def cpu_us(side: sides.Side) -> float:
+    """Of all threads of the leader."""
+    pid = side.cluster.wait_leader().process.pid if side.cluster else side.pids()[0]
+    return sum(int(sides.words_of(path)[0]) for path in glob.glob("/proc/%d/task/*/schedstat" % pid)) / 1000
+
+
+def cpu_us_of(side: sides.Side, action: Callable[[], object]) -> float:
+    before = cpu_us(side)
+    action()
+    return cpu_us(side) - before
+
+
+def script_of(kib: int) -> str:
+    """The script is all code, and runs none of it."""
+    return "if ARGV[1] then\n%s end return 1" % "".join(STATEMENT % i for i in range(kib * 1024 // len(STATEMENT)))
+
+
+def call_us(side: sides.Side, command: tuple[object, ...], depth: int) -> float:
+    rounds = CALLS // depth if depth > 1 else CALLS // 10
+    with Wire(side.ports()[0]) as wire:
+        def send() -> None:
+            for _ in range(rounds):
+                assert wire.pipeline([command] * depth)[-1] in (1, "OK")
+        return min(cpu_us_of(side, send) for _ in range(ROUNDS)) / (rounds * depth)
+
+
+def calls(side: sides.Side) -> dict[str, float]:
+    commands: dict[str, tuple[object, ...]] = {"SET": ("SET", "key", "x" * 64)}
+    with Wire(side.ports()[0]) as wire:
+        commands["return 1"] = ("EVALSHA", wire.call("SCRIPT", "LOAD", "return 1"), 0)
+        for kib in (4, 40, 250):
+            commands["script of %d KiB" % kib] = ("EVALSHA", wire.call("SCRIPT", "LOAD", script_of(kib)), 0)
+    return {"%s, pipeline %d" % (name, depth): call_us(side, command, depth)
+            for depth in (1, 16, 100) for name, command in commands.items()}
+
+
+def node(side: sides.Side, action: str, jobs: int) -> None:
+    if not os.path.isdir(MODULES + "/node_modules/bullmq"):
+        subprocess.run(["npm", "install", "--silent", "--omit=optional", "--prefix", MODULES, *BULLMQ], check=True)
+    subprocess.run(["node", sides.HERE + "/scripts_bullmq.js", str(side.ports()[0]), action, str(jobs)],
+                   env=dict(os.environ, NODE_PATH=MODULES + "/node_modules"), check=True)
+
+
+def bullmq(side: sides.Side) -> dict[str, float]:
+    return {"BullMQ job": min(cpu_us_of(side, lambda: node(side, "process", JOBS)) for _ in range(ROUNDS)) / JOBS}
+
+
+def drain(side: sides.Side) -> dict[str, float]:
+    found = {}
+    for action in ("drain", "obliterate"):
+        node(side, "fill", DRAINED_JOBS)
+        found["BullMQ %s, per job" % action] = cpu_us_of(side, lambda: node(side, action, 0)) / DRAINED_JOBS
+    return found
+
+
+def main() -> None:
+    known = {"calls": calls, "bullmq": bullmq, "drain": drain}
+    if not set(sys.argv[1:]) <= set(known):
+        sys.exit(__doc__)
+    sides.prepare()
+    print("%-34s %12s %12s" % ("CPU time in us", "Holdfast", "Redis"))
+    with sides.holdfast() as holdfast, sides.redis() as redis:
+        wait_for(lambda: int(holdfast.cluster.wait_leader().info()["feature_level"]) >= 3, 20, "feature level 3")
+        for name in sys.argv[1:] or known:
+            ours, theirs = known[name](holdfast), known[name](redis)
+            for row in ours:
+                print("%-34s %12.1f %12.1f" % (row, ours[row], theirs[row]), flush=True)
+
+
+if __name__ == "__main__":
+    main()
