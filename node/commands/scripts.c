@@ -175,10 +175,12 @@ static enum script_verdict encode_for_script(const struct script_request *r, str
     const struct command_row *row = find(r);
     if (row == NULL || row->level > r->level)
         return r->level >= LEVEL_THIRD ? refuse_unknown(r, error) : SCRIPT_UNKNOWN;
-    if (row->encode == NULL || (row->flags & ROW_NOSCRIPT) != 0)
-        return SCRIPT_NOT_ALLOWED;
-    if (row->arity >= 0 ? r->n != (size_t)row->arity : r->n < (size_t)-row->arity)
+    bool is_allowed = row->encode != NULL && (row->flags & ROW_NOSCRIPT) == 0;
+    bool has_arity = row->arity >= 0 ? r->n == (size_t)row->arity : r->n >= (size_t)-row->arity;
+    if (!has_arity && (is_allowed || r->level >= LEVEL_THIRD))
         return SCRIPT_ARITY;
+    if (!is_allowed)
+        return SCRIPT_NOT_ALLOWED;
     *ret_writes = (row->flags & ROW_WRITE) != 0;
     limits.max_key_bytes = SCRIPT_KEY_BYTES_MAX;
     limits.max_value_bytes = r->value_bytes_max;

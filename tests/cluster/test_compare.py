@@ -22,6 +22,7 @@ SWAPDB 0 2147483648
 BLMPOP nan 1 list LEFT COUNT 0
 EVAL 'local t = {} for i = 1, 7999 do t[i] = i end return redis.call("RPUSH", "list", unpack(t))' 0
 EVAL 'return (pcall(redis.acl_check_cmd, "bogus"))' 0
+EVAL 'return redis.pcall("XINFO")' 0
 COMMAND LIST FILTERBY PATTERN config|get
 """
 
