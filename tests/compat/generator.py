@@ -51,6 +51,10 @@ class Case(NamedTuple):
     steps: list[Step]
 
 
+# SORT fails in Redis and Valkey if an earlier command has left ERANGE in errno. Parsing a score clears it.
+CLEAR_ERRNO = Call(b"ZADD scratch XX 0 member".split())
+
+
 def parse_alternatives(tokens: Iterator[str], closing: str) -> list[list[Term]]:
     alternatives: list[list[Term]] = [[]]
     for token in tokens:
@@ -136,6 +140,8 @@ def make_calls(line: list[Template], source: Arguments) -> list[Call]:
         # In a line of several commands, the others prepare and clean up for the one with a random reply.
         if words[0] != "EVAL" and (len(line) == 1 or "drawn" in template.view) and rng.random() < MISTAKE_SHARE:
             make_mistake(words, arguments, source)
+        if words[0].startswith("SORT"):
+            calls.append(CLEAR_ERRNO)
         flat = [argument for some in arguments for argument in some]
         is_for_scripts = words[0] != "EVAL" and not words[0].startswith(("BL", "BR"))  # Not BLPOP and the like.
         calls.append(Call(flat, template.view, script if is_for_scripts else b""))
