@@ -76,7 +76,9 @@ add("a key outside the namespace raises an error", function(s, namespace)
   check.equal({ inside, s.key(""), s.key(7) }, { namespace .. ":k", namespace .. ":", namespace .. ":7" })
   for _, words in ipairs({ { "GET", "out" }, { "MSET", inside, 1, "out", 2 }, { "RENAME", inside, "out" }, { "BLPOP", inside, "out", 1 },
     { "EVAL", "return 1", 2, inside, "out" }, { "LMPOP", 1, "out", "LEFT" }, { "OBJECT", "ENCODING", "out" }, { "LOCK", "INFO", "out" },
-    { "GUARD", "out", 1, "GET", inside }, { "GUARD", inside, 1, "DEL", "out" }, { "HISTORY", "out", "FROM", 0 } }) do
+    { "GUARD", "out", 1, "GET", inside }, { "GUARD", inside, 1, "DEL", "out" }, { "HISTORY", "out", "FROM", 0 },
+    { "BZMPOP", 1, 1, "out", "MIN" }, { "XREAD", "STREAMS", inside, "out", 0, 0 },
+    { "XREADGROUP", "GROUP", "streams", "c", "STREAMS", "out", ">" } }) do
     check.raises("a key in the namespace expected, got 'out'; pass state.key(name)", s.command, runtime.unpack(words))
   end
   check.returns({ "OK" }, s.command("MSET", inside, "out"))
@@ -122,6 +124,8 @@ add("every blocking command of the server gets its wait", function(s)
     check.equal(routes.wait_ms(routes.parse({ "GUARD", key, "1", runtime.unpack(words) })), 1500, name)
   end
   check.returns({ n = 1 }, s.command("BLPOP", key, 0.01))
+  check.returns({ n = 1 }, s.command("BZPOPMIN", key, 0.01))
+  check.returns({ n = 1 }, s.command("XREAD", "BLOCK", 10, "STREAMS", key, "$"))
   check.returns({ n = 1 }, s.command("WAITFOR", key, "TIMEOUT", 0))
   check.raises("#3 to 'command' (a timeout of more than 0 and at most 86400 seconds expected, got 0", s.command, "BLPOP", key, 0)
   check.raises("at most 86400 seconds expected, got 86401", s.command, "BLPOP", key, 86401)

@@ -42,7 +42,7 @@ static void plan(struct request *r)
     r->group = (unsigned)below(CHANCE_CLIENTS, ITEM_GROUPS);
     if (at < 40) {
         r->kind = ADD;
-        items_add(r, 1);
+        items_add(r, percent(CHANCE_CLIENTS, 75) ? 1 : between(CHANCE_CLIENTS, 2, 4));
     } else if (at < 55) {
         r->kind = at < 45 ? FOLLOW_NEW : FOLLOW;
         r->is_read = true;
@@ -72,12 +72,24 @@ static size_t copy_words(const char *to[], size_t n, const char *const *words)
     return n;
 }
 
+/* Only a script or a transaction adds several entries at once. */
+static size_t words_to_add(const struct request *r, const char *key, const char *words[])
+{
+    static const char script[] = "local ids = {} for i, item in ipairs(ARGV) do "
+                                 "ids[i] = redis.call('XADD', KEYS[1], '*', 'item', item) end return ids";
+    size_t n = r->n_added == 1 ? copy_words(words, WORDS("XADD", key, "*", "item"))
+                               : copy_words(words, WORDS("EVAL", script, "1", key));
+    for (size_t i = 0; i < r->n_added; i++)
+        words[n++] = item_text(r->first + i);
+    return n;
+}
+
 static size_t words_of(const struct request *r, const char *words[])
 {
     const char *key = item_key_name(r->keys[0]), *group = group_names[r->group];
     switch (r->kind) {
     case ADD:
-        return copy_words(words, WORDS("XADD", key, "*", "item", item_text(r->first)));
+        return words_to_add(r, key, words);
     case CREATE:
         return copy_words(words, WORDS("XGROUP", "CREATE", key, group, "0", "MKSTREAM"));
     case ACKNOWLEDGE:
@@ -131,6 +143,18 @@ static struct item *next_entry(struct reply *reply)
     return NULL;
 }
 
+static void judge_add(const struct request *r, struct reply reply)
+{
+    struct outcome o;
+    struct stream_id id;
+    size_t n = 0;
+    while (n < r->n_added && reply_next(&reply, &o))
+        if (is_id(&o, &id))
+            note_id(&items[r->first + n++], id);
+    if (n < r->n_added)
+        fail("stream: client %d has added %zu items, and got %zu IDs", r->client, r->n_added, n);
+}
+
 static void judge_timeout(const struct request *r)
 {
     for (const struct item *item = items; item < items + n_items; item++) {
@@ -164,14 +188,13 @@ static void judge_follow(const struct request *r, struct reply reply)
 static void judge(struct request *r, struct reply reply)
 {
     struct outcome o;
-    struct stream_id id;
     outcome_next(reply.at, reply.len, &o);
     if (r->kind == CREATE) {
         has_group[r->keys[0]][r->group] = true; /* By this request or an earlier one. */
-    } else if (o.tag == OUTCOME_REFUSAL || (r->kind == ADD && !is_id(&o, &id))) {
+    } else if (o.tag == OUTCOME_REFUSAL) {
         fail("stream: request %d of client %d returned '%c' %lld", r->kind, r->client, (int)o.tag, (long long)o.n);
     } else if (r->kind == ADD) {
-        note_id(&items[r->first], id);
+        judge_add(r, reply);
     } else if (r->kind == ACKNOWLEDGE) {
         items_expect(r, reply, 1);
         items[r->first].states[r->group] = ACKNOWLEDGED;
