@@ -1,5 +1,5 @@
-/* stream_watches.h - the streams that blocked XREAD commands wait for at this node, indexed by database and key. A change
- * that adds no entry for any of them, such as XACK, costs one comparison. Loop thread. */
+/* stream_watches.h - the streams that blocked XREAD commands wait for at this node, indexed by database and key. A
+ * change that adds no entry for any of them, such as XACK, costs one comparison. Loop thread. */
 #pragma once
 #include "node/listeners/hashtable.h"
 #include "store/language/stream_id.h"

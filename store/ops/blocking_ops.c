@@ -1,6 +1,6 @@
-/* blocking_ops.c - the commands of sorted sets and streams that can block. Each first runs like its non-blocking form. If
- * that finds nothing, a pop or a group read joins the replicated queues of its keys (wakeup.h). XREAD changes nothing,
- * so it waits at its node instead (node/listeners/key_waiters.h). */
+/* blocking_ops.c - the commands of sorted sets and streams that can block. Each first runs like its non-blocking form.
+ * If that finds nothing, a pop or a group read joins the replicated queues of its keys (wakeup.h). XREAD changes
+ * nothing, so it waits at its node instead (node/listeners/key_waiters.h). */
 #include "store/ops/blocking_ops.h"
 #include "store/ops/stream_ops.h"
 #include "store/ops/wakeup.h"
@@ -152,8 +152,8 @@ void blocking_op_read(struct family *f, const struct command *c)
         reply_first_question(f, c, n);
 }
 
-/* The COUNT, at most `max`, with which a read after that ID stays within WOKEN_READ_BYTES_MAX and one entry. 0: there is
- * nothing to read. */
+/* The COUNT, at most `max`, with which a read after that ID stays within WOKEN_READ_BYTES_MAX and one entry. 0: there
+ * is nothing to read. */
 static uint64_t count_portion(struct family *f, struct bytes key, struct bytes after, uint64_t max)
 {
     struct stream s;

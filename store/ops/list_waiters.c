@@ -1,8 +1,8 @@
 /* list_waiters.c - the queue of a key is a row in SPACE_WAITS: u64 tokens in the order of their arrival. The row's key
  * is 'k' and the key. In databases other than 0, 128 plus the database's number replaces the 'k'.
  *
- * From feature level 3 on, a key's queue row takes at most QUEUE_ROW_TOKENS tokens. Later ones wait in an overflow queue
- * (row_queue.h), from which the row is refilled when it runs empty.
+ * From feature level 3 on, a key's queue row takes at most QUEUE_ROW_TOKENS tokens. Later ones wait in an overflow
+ * queue (row_queue.h), from which the row is refilled when it runs empty.
  *
  * The tail of a waiter with an offer is: u32 position of the key, u32 elements, the elements as outcomes.
  *

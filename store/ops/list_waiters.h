@@ -1,5 +1,5 @@
-/* list_waiters.h - the queues of requests that are blocked on lists, and the elements that are offered to them. Only for
- * wait.c; wait.h describes the protocol. The current database is that of the waiter. */
+/* list_waiters.h - the queues of requests that are blocked on lists, and the elements that are offered to them. Only
+ * for wait.c; wait.h describes the protocol. The current database is that of the waiter. */
 #pragma once
 #include "store/ops/waiter.h"
 

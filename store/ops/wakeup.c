@@ -1,7 +1,8 @@
 /* wakeup.c - a key has one row_queue of waiters for its sorted set, and one for each consumer group. Another row_queue
  * lists the ids of those that are not empty.
  *
- * The tail of a waiter's row is: u64 time of arrival, i64 deadline, u32 length and name of the group, the encoded command.
+ * The tail of a waiter's row is: u64 time of arrival, i64 deadline, u32 length and name of the group, the encoded
+ * command.
  *
  *     ASLEEP --its turn--> WOKEN --taken--> deleted, or ASLEEP if there was nothing
  *                            `--not taken in WAIT_OFFER_MS--> dropped with its node, or PASSED_OVER if it has a session

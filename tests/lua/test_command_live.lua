@@ -111,6 +111,7 @@ add("every blocking command of the server gets its wait", function(s)
     blpop = { key, "1.5" }, brpop = { key, key, "1.5" }, blmove = { key, key, "LEFT", "LEFT", "1.5" },
     brpoplpush = { key, key, "1.5" }, blmpop = { "1.5", "1", key, "LEFT" }, wait = { "1", "1500" },
     waitfor = { key, "EQ", "timeout", "TIMEOUT", "1500" }, history = { "block", "FROM", "1", "BLOCK", "1500", "COUNT", "9" },
+    waitaof = { "1", "1", "1500" },
     bzpopmin = { key, "1.5" }, bzpopmax = { key, key, "1.5" }, bzmpop = { "1.5", "1", key, "MIN" },
     xread = { "BLOCK", "1500", "COUNT", "9", "STREAMS", "block", "7" },
     xreadgroup = { "GROUP", "block", "7", "NOACK", "BLOCK", "1500", "STREAMS", key, ">" },

@@ -1,5 +1,6 @@
-/* items.h - what the workloads for sets, sorted sets and streams share: numbered items that clients add to keys and take
- * from them. Half of the clients use ONCE, and retry until they have a reply. Only one of these workloads runs at a time.
+/* items.h - what the workloads for sets, sorted sets and streams share: numbered items that clients add to keys and
+ * take from them. Half of the clients use ONCE, and retry until they have a reply. Only one of these workloads runs at
+ * a time.
  *
  *   - An item is delivered at most once, with its bytes intact, and never if its addition was rejected.
  *   - An acknowledged item is delivered or remains in its key, unless a request with an unknown result took it.

@@ -1,5 +1,5 @@
-/* work_members.c - sets. Items are popped at random from the short-lived keys. In key 0 they are removed by name, or moved
- * to another set, so their state is known exactly. Beside the checks of items.h:
+/* work_members.c - sets. Items are popped at random from the short-lived keys. In key 0 they are removed by name, or
+ * moved to another set, so their state is known exactly. Beside the checks of items.h:
  *   - SREM and SMOVE find each acknowledged item exactly once;
  *   - SISMEMBER is never stale;
  *   - an item that was moved is in exactly one of the two sets. */

@@ -1,5 +1,5 @@
-/* work_stream.c - streams with two consumer groups. Clients add items, read and acknowledge them in a group, or follow a
- * stream with XREAD. Most reads block, and some clients hang up meanwhile. Beside the checks of items.h:
+/* work_stream.c - streams with two consumer groups. Clients add items, read and acknowledge them in a group, or follow
+ * a stream with XREAD. Most reads block, and some clients hang up meanwhile. Beside the checks of items.h:
  *   - an item keeps its ID, and the IDs of a stream follow the order of the acknowledged additions;
  *   - a delivered item is pending until it is acknowledged, and no other item is, unless its reply was lost;
  *   - XREAD skips no item, and `$` returns no item that was acknowledged before the request;

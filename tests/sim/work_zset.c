@@ -1,5 +1,5 @@
-/* work_zset.c - sorted sets as priority queues. Clients add items, pop them from both ends, and block on one or two keys.
- * Some hang up while they wait. Beside the checks of items.h:
+/* work_zset.c - sorted sets as priority queues. Clients add items, pop them from both ends, and block on one or two
+ * keys. Some hang up while they wait. Beside the checks of items.h:
  *   - every item keeps its score, and every node lists its keys in order;
  *   - a pop never skips an item that was certainly there. */
 #include "tests/sim/items.h"
