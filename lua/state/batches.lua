@@ -89,8 +89,8 @@ local function bind_batches(state, conn)
   ---@class holdfast.State
   local s = state
 
-  --- Atomically reads up to 1,000 keys, with up to 48 MiB of values. Redis lists, hashes, rate limits and circuit
-  --- breakers count as missing.
+  --- Atomically reads up to 1,000 keys, with up to 48 MiB of values. Redis lists, hashes, sets, sorted sets,
+  --- streams, rate limits and circuit breakers count as missing.
   ---
   --- Returns a table that maps each existing key to its value. On failure, returns `nil, message, code`. The code is
   --- `too_large` beyond a limit.

@@ -174,6 +174,10 @@ local function bind_command(state, conn)
   --- of alternating names and values. On failure, returns `nil, message, code`. The code is `command_error` for an
   --- error reply that has no other code.
   ---
+  --- Use this function for sets, sorted sets and streams, for which `state.get` fails with `wrong_type`. Replies have
+  --- the form of RESP2. A set is an array of members. A score is a string with all its digits, or `"inf"` or `"-inf"`.
+  --- `WITHSCORES` alternates between members and scores. A stream entry is `{ id, { field, value, ... } }`.
+  ---
   --- ```text
   --- state.command(name, ... [, fence])
   --- ```
@@ -183,6 +187,8 @@ local function bind_command(state, conn)
   --- print(state.command("HSET", host, "cores", 8, "load", 0.25)) --> 2
   --- print(state.command("HGET", host, "load")) --> 0.25
   --- print((select(3, state.command("HGET", host)))) --> command_error
+  --- assert(state.command("ZADD", state.key("due"), 1.5, "job:7", 9, "job:2"))
+  --- print(table.concat(state.command("ZPOPMIN", state.key("due")), " ")) --> job:7 1.5
   --- ```
   ---@param name string the name of the command; a subcommand is the next argument
   ---@param ... string|number|holdfast.Fence the arguments

@@ -226,7 +226,7 @@ local function bind_keys(state, conn)
 
   --- Reads all keys that start with a prefix, with their values. The client reads in batches of up to 10,000 keys
   --- or about 4 MiB (512 keys below feature level 3). Each batch is atomic, but the call as a whole is not. Redis
-  --- lists, hashes, rate limits and circuit breakers are skipped.
+  --- lists, hashes, sets, sorted sets, streams, rate limits and circuit breakers are skipped.
   ---
   --- Returns a table that maps each key to its value. On failure, returns `nil, message, code`.
   ---
@@ -252,7 +252,7 @@ local function bind_keys(state, conn)
   end
 
   --- Iterates over the keys that start with a prefix, with their values. The iterator holds about 512 keys and 4 MiB of
-  --- values at a time. It skips Redis lists, hashes, rate limits and circuit breakers.
+  --- values at a time. It skips Redis lists, hashes, sets, sorted sets, streams, rate limits and circuit breakers.
   ---
   --- - Keys come in no useful order. A key that exists during the whole loop appears exactly once, even across a
   ---   failover. A key that is created or deleted meanwhile appears at most once.

@@ -29,13 +29,14 @@ local ALTERNATIVES = {
 }
 
 local UNFLAGGED_WRITES = set_of "eval evalsha publish spublish script|load script|flush"
-local UNWRAPPED_WRITES = set_of "sort once session" -- They have the flag `write`, but ONCE rejects them.
+local UNWRAPPED_WRITES = set_of "once session" -- They have the flag `write`, but ONCE rejects them.
 
 -- For a user who may not run COMMAND INFO. Any other command is sent as a write, which never runs it twice.
 local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bitpos lcs vget vmget exists touch type ttl
   pttl expiretime pexpiretime keys scan randomkey dbsize sort_ro object llen lindex lrange lpos hget hmget hgetall hkeys
   hvals hlen hexists hstrlen hscan hrandfield waitfor history wait eval_ro evalsha_ro script|exists lock|info lock|list
-  ping echo time info pubsub memory acl|whoami]]
+  ping echo time info pubsub memory acl|whoami scard smembers sismember smismember srandmember sscan zcard zcount zscore
+  zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
 -- among the options, which begin at `from`, or after BLOCK among the options before STREAMS.
@@ -61,6 +62,7 @@ local WAITS = {
 
 -- The number of words of each option of XREAD and XREADGROUP.
 local STREAM_OPTION_WORDS = { count = 2, block = 2, group = 3, noack = 1 }
+local SORT_OPTION_WORDS = { by = 2, get = 2, limit = 3, store = 2 }
 
 -- Positions of lock names and key prefixes. The namespace applies to them as it does to keys.
 local NAMES_AT = { history = 2, ["lock|acquire"] = 3, ["lock|release"] = 3, ["lock|extend"] = 3, ["lock|break"] = 3,
@@ -204,14 +206,27 @@ local function entry_of(conn, request)
   return true, entry
 end
 
+--- The value of BY or GET may be the word STORE, so the options are read in order. The last STORE counts.
+---@param request holdfast.Request a SORT
+---@return string? key
+local function sort_destination(request)
+  local words, at, key = request.words, request.base + 3, nil
+  while words[at] do
+    key = lower(words[at]) == "store" and words[at + 1] or key
+    at = at + (SORT_OPTION_WORDS[lower(words[at])] or 1)
+  end
+  return key
+end
+
 ---@param request holdfast.Request
 ---@param flags table<string, boolean>? nil if the command is unknown
 ---@return "read"|"write"|"admin"
 local function kind_of(request, flags)
   local is_plain_getex = request.name == "getex" and #request.words == 2
+  local is_plain_sort = request.name == "sort" and not sort_destination(request)
   if request.base > 0 then
     return lower(request.words[1]) == "once" and "read" or "write"
-  elseif look_up(UNWRAPPED_WRITES, request) or is_plain_getex then
+  elseif look_up(UNWRAPPED_WRITES, request) or is_plain_getex or is_plain_sort then
     return "read"
   elseif not flags then
     return look_up(COMMON_READS, request) and "read" or "write"
@@ -221,23 +236,36 @@ local function kind_of(request, flags)
   return flags.admin and "admin" or "read"
 end
 
+---@param names string[]
+---@param words string[]
+---@param first integer
+---@param last integer
+---@param step integer
+local function add_range(names, words, first, last, step)
+  for i = first, min(last, #words), step do
+    names[#names + 1] = words[i]
+  end
+end
+
+--- A command such as ZUNIONSTORE has both a key at a fixed position and counted keys.
+---@param names string[]
 ---@param entry table of COMMAND INFO
 ---@param request holdfast.Request
----@return integer first
----@return integer last
----@return integer step the positions of the keys among the words
-local function key_positions(entry, request)
-  local words, base, spec = request.words, request.base + 1, entry[9][1]
+local function add_keys(names, entry, request)
+  local words, base = request.words, request.base + 1
   if WAITS[request.name] == STREAM_READ then
     local streams = stream_options(request)
-    return streams + 1, streams + ceil((#words - streams) / 2), 1
-  elseif spec and spec[6][2] == "keynum" then
-    local at = base + spec[4][4][2]
-    return at + 1, at + tonumber(match(words[at] or "", "^%d+$") or 0), 1
-  elseif entry[4] == 0 then
-    return 1, 0, 1
+    add_range(names, words, streams + 1, streams + ceil((#words - streams) / 2), 1)
+  elseif entry[4] ~= 0 then
+    add_range(names, words, base + entry[4], entry[5] < 0 and #words + 1 + entry[5] or base + entry[5], entry[6])
   end
-  return base + entry[4], entry[5] < 0 and #words + 1 + entry[5] or base + entry[5], entry[6]
+  for _, spec in ipairs(entry[9]) do
+    if spec[6][2] == "keynum" then
+      local at = base + spec[4][4][2]
+      add_range(names, words, at + 1, at + tonumber(match(words[at] or "", "^%d+$") or 0), 1)
+    end
+  end
+  names[#names + 1] = request.name == "sort" and sort_destination(request) or nil
 end
 
 ---@param entry table? of COMMAND INFO
@@ -247,10 +275,7 @@ local function names_of(entry, request)
   local words, names, at = request.words, { request.names[1] }, look_up(NAMES_AT, request)
   names[#names + 1] = at and words[request.base + at] or nil
   if entry then
-    local first, last, step = key_positions(entry, request)
-    for i = first, min(last, #words), step do
-      names[#names + 1] = words[i]
-    end
+    add_keys(names, entry, request)
   end
   return names
 end

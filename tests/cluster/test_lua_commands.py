@@ -41,15 +41,17 @@ state.configure({ timeout = 60 })
 print(state.command("INCR", "counter"))
 print(state.command("EVAL", "return redis.call('INCR', KEYS[1])", 1, "scripted"))
 print(state.command("STRLEN", "counter"))
+state.command("RPUSH", "numbers", 1, 2, 3)
+print(state.command("SORT", "numbers", "LIMIT", 1, 9, "STORE", "numbers"))
 print((select(3, state.command("CONFIG", "SET", "max_args", 5000))))
 """
 
 
 def test_a_lost_reply_never_runs_a_command_twice():
     with Cluster(1) as c:
-        relay = ReplyDropper(c.nodes[0], [b"counter", b"scripted", b"STRLEN", b"max_args"])
+        relay = ReplyDropper(c.nodes[0], [b"counter", b"scripted", b"STRLEN", b"STORE", b"max_args"])
         output = lua.run(c, LOSES_REPLIES, HOLDFAST_NODES=relay.address)
-        expect(output == "1\n1\n1\nunknown\n" and not relay.markers, "printed %r, without losing %s", output, relay.markers)
+        expect(output == "1\n1\n1\n2\nunknown\n" and not relay.markers, "printed %r, without losing %s", output, relay.markers)
 
 
 SCANS = """

@@ -42,6 +42,30 @@ add("numbers keep all their digits", function(s)
   check.returns({ "-inf" }, s.command("ECHO", -runtime.INFINITY))
 end)
 
+add("sets, sorted sets and streams are arrays in replies, and no values", function(s)
+  local set, zset, stream = s.key("t:set"), s.key("t:zset"), s.key("t:stream")
+  check.returns({ 2 }, s.command("SADD", set, 2, 1))
+  check.returns({ { "1", "2" } }, s.command("SMEMBERS", set))
+  check.returns({ 2 }, s.command("ZADD", zset, 0.1 + 0.2, "a", runtime.INFINITY, "b"))
+  check.returns({ { "a", "0.30000000000000004", "b", "inf" } }, s.command("ZRANGE", zset, 0, -1, "WITHSCORES"))
+  check.returns({ { "inf", false } }, s.command("ZMSCORE", zset, "b", "c"))
+  check.returns({ "1-1" }, s.command("XADD", stream, "1-1", "f", "\0\255"))
+  check.returns({ { { stream, { { "1-1", { "f", "\0\255" } } } } } }, s.command("XREAD", "STREAMS", stream, 0))
+  check.returns({ 2 }, s.command("SORT", set, "BY", "store", "LIMIT", 0, 9, "STORE", s.key("sorted")))
+  assert(s.set("t:text", "v"))
+  for _, key in ipairs({ "t:set", "t:zset", "t:stream" }) do
+    check.equal(code_of(s.get(key)), "wrong_type", key)
+    check.equal(code_of(s.increment(key)), "wrong_type", key)
+    check.equal(code_of(s.append(key, "x")), "wrong_type", key)
+    check.returns({ { ["t:text"] = "v" } }, s.get_many({ key, "t:text" }))
+  end
+  check.returns({ { ["t:text"] = "v" } }, s.list("t:"))
+  check.equal(#s.keys("t:*"), 4)
+  for key in s.scan("t:") do
+    check.equal(key, "t:text")
+  end
+end)
+
 add("mistakes raise an error and name the alternative", function(s)
   check.raises("#1 to 'command' (the name of a command expected, got nil)", s.command)
   check.raises("#2 to 'command' (string or number expected, got nil)", s.command, "ECHO", nil)
@@ -78,7 +102,9 @@ add("a key outside the namespace raises an error", function(s, namespace)
     { "EVAL", "return 1", 2, inside, "out" }, { "LMPOP", 1, "out", "LEFT" }, { "OBJECT", "ENCODING", "out" }, { "LOCK", "INFO", "out" },
     { "GUARD", "out", 1, "GET", inside }, { "GUARD", inside, 1, "DEL", "out" }, { "HISTORY", "out", "FROM", 0 },
     { "BZMPOP", 1, 1, "out", "MIN" }, { "XREAD", "STREAMS", inside, "out", 0, 0 },
-    { "XREADGROUP", "GROUP", "streams", "c", "STREAMS", "out", ">" } }) do
+    { "XREADGROUP", "GROUP", "streams", "c", "STREAMS", "out", ">" },
+    { "ZUNIONSTORE", inside, 2, inside, "out" }, { "ZUNIONSTORE", "out", 1, inside }, { "XGROUP", "DESTROY", "out", "g" },
+    { "SORT", inside, "STORE", "out" } }) do
     check.raises("a key in the namespace expected, got 'out'; pass state.key(name)", s.command, runtime.unpack(words))
   end
   check.returns({ "OK" }, s.command("MSET", inside, "out"))

@@ -27,11 +27,15 @@ add("each change has the value of its version, or a reason", function(client, na
   client.delete("k")
   client.increment("k", 2)
   context.call("RPUSH", namespace .. ":l", "x")
+  context.call("SADD", namespace .. ":s", "x")
+  context.call("ZADD", namespace .. ":z", "1", "x")
+  context.call("XADD", namespace .. ":x", "*", "f", "x")
   client.set("large", large .. "old")
   client.set("large", large)
-  check.equal(take(client, 7, start, true), {
+  check.equal(take(client, 10, start, true), {
     { "set", value = { a = 1 } }, { "set", value = false }, { "del" }, { "incrby", value = 2 },
-    { "rpush", omitted = "wrong_type" }, { "set", omitted = "too_large" }, { "set", value = large },
+    { "rpush", omitted = "wrong_type" }, { "sadd", omitted = "wrong_type" }, { "zadd", omitted = "wrong_type" },
+    { "xadd", omitted = "wrong_type" }, { "set", omitted = "too_large" }, { "set", value = large },
   })
   check.equal(take(client, 1, start), { { "set" } })
 end)
