@@ -1,9 +1,14 @@
-/* dump.c - keys come straight from SQLite; lists and hashes are read by the code that serves them, through a small
+/* dump.c - keys come straight from SQLite; values with parts are read by the code that serves them, through a small
  * cache of its own. */
 #include "store/dump.h"
 #include "store/files/copy.h"
+#include "store/language/number.h"
+#include "store/language/score.h"
 #include "store/ops/hash.h"
 #include "store/ops/list.h"
+#include "store/ops/set.h"
+#include "store/ops/stream_ops.h"
+#include "store/ops/zset.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/schema.h"
 #include <stdlib.h>
@@ -41,6 +46,110 @@ static void dump_hash(struct dump *d, struct bytes key, const struct row *row)
     }
 }
 
+static void dump_set(struct dump *d, struct bytes key, const struct row *row)
+{
+    struct set s;
+    set_open(&d->family, key, row, &s);
+    for (uint64_t i = 0; i < set_count(&s); i++)
+        d->calls->part(d->calls->ctx, set_at(&s, i));
+}
+
+static void dump_zset(struct dump *d, struct bytes key, const struct row *row)
+{
+    struct zset z;
+    char score[SCORE_TEXT_BYTES_MAX];
+    zset_open(&d->family, key, row, &z);
+    for (uint64_t i = 0; i < zset_count(&z); i++) {
+        struct zset_item item = zset_at(&z, i);
+        d->calls->part(d->calls->ctx, item.member);
+        d->calls->part(d->calls->ctx, bytes_at(score, score_write(score, item.score)));
+    }
+}
+
+/* ---- Streams ---- */
+
+static void dump_int(struct dump *d, int64_t n)
+{
+    char text[NUMBER_INT_BYTES_MAX];
+    d->calls->part(d->calls->ctx, bytes_at(text, number_write_int(text, n)));
+}
+
+static void dump_id(struct dump *d, struct stream_id id)
+{
+    char text[STREAM_ID_TEXT_BYTES_MAX];
+    d->calls->part(d->calls->ctx, bytes_at(text, stream_id_write(text, id)));
+}
+
+static void dump_name(struct dump *d, const struct stream_name *name)
+{
+    d->calls->part(d->calls->ctx, stream_name_bytes(name));
+}
+
+static void dump_pending(struct dump *d, struct stream_group *g)
+{
+    struct stream_span span = stream_pending_span(g, 0, STREAM_ID_MIN, STREAM_ID_MAX);
+    struct stream_pending pending;
+    struct stream_name consumer;
+    while (stream_pending_read(g, 0, &span, 1, &pending) > 0) {
+        stream_consumer_name(g, pending.consumer, &consumer);
+        d->calls->item(d->calls->ctx, STREAM_ITEM_PENDING, 5);
+        dump_name(d, &g->name);
+        dump_name(d, &consumer);
+        dump_id(d, pending.id);
+        dump_int(d, stream_idle_ms(&d->family, pending.delivered));
+        dump_int(d, (int64_t)pending.deliveries);
+    }
+}
+
+static void dump_group(struct dump *d, struct stream_group *g)
+{
+    struct stream_consumer consumer;
+    d->calls->item(d->calls->ctx, STREAM_ITEM_GROUP, 3);
+    dump_name(d, &g->name);
+    dump_id(d, g->last_id);
+    dump_int(d, g->entries_read);
+    struct stream_span span = stream_consumers(g);
+    for (uint64_t i = span.first; i < span.end && stream_consumer_at(g, i, &consumer); i++) {
+        d->calls->item(d->calls->ctx, STREAM_ITEM_CONSUMER, 2);
+        dump_name(d, &g->name);
+        dump_name(d, &consumer.name);
+    }
+    dump_pending(d, g);
+}
+
+static void dump_entry(struct dump *d, const struct stream *s, struct stream_entry entry)
+{
+    struct bytes name, value;
+    size_t n_parts = 1;
+    for (struct stream_entry rest = entry; stream_next_field(s, &rest, &name, &value);)
+        n_parts += 2;
+    d->calls->item(d->calls->ctx, STREAM_ITEM_ENTRY, n_parts);
+    dump_id(d, entry.id);
+    while (stream_next_field(s, &entry, &name, &value)) {
+        d->calls->part(d->calls->ctx, name);
+        d->calls->part(d->calls->ctx, value);
+    }
+}
+
+static void dump_stream(struct dump *d, struct bytes key, const struct row *row)
+{
+    struct stream s;
+    struct stream_group group;
+    struct stream_entry entry;
+    stream_open(&d->family, key, row, &s);
+    struct stream_span groups = stream_groups(&s);
+    for (uint64_t i = groups.first; i < groups.end && stream_group_at(&s, i, &group); i++)
+        dump_group(d, &group);
+    for (uint64_t i = 0; i < stream_length(&s) && stream_at(&s, i, &entry); i++)
+        dump_entry(d, &s, entry);
+    d->calls->item(d->calls->ctx, STREAM_ITEM_COUNTERS, 3);
+    dump_id(d, s.last_id);
+    dump_int(d, s.entries_added < INT64_MAX ? (int64_t)s.entries_added : INT64_MAX);
+    dump_id(d, s.max_deleted_id);
+}
+
+/* ---- Keys ---- */
+
 static int dump_key(struct dump *d, const struct row *row)
 {
     struct family *f = &d->family;
@@ -54,6 +163,12 @@ static int dump_key(struct dump *d, const struct row *row)
         dump_list(d, key, row);
     else if (row->type == VALUE_HASH)
         dump_hash(d, key, row);
+    else if (row->type == VALUE_SET)
+        dump_set(d, key, row);
+    else if (row->type == VALUE_ZSET)
+        dump_zset(d, key, row);
+    else if (row->type == VALUE_STREAM)
+        dump_stream(d, key, row);
     else
         d->calls->part(d->calls->ctx, family_value(row));
     int rc = d->out.failed ? STORE_ENOMEM : rows_error(f->rows);

@@ -2,13 +2,25 @@
 #pragma once
 #include "store/language/command.h"
 
+/* A stream is a sequence of items, each with the parts listed here. Every group is followed by its consumers and its
+ * pending entries. The entries follow the last group, and the counters come last. Numbers and IDs are text. */
+enum stream_item {
+    STREAM_ITEM_GROUP = 'g',    /* name, last delivered ID, entries read or -1 */
+    STREAM_ITEM_CONSUMER = 'c', /* group, name */
+    STREAM_ITEM_PENDING = 'p',  /* group, consumer, ID, idle time in milliseconds, deliveries */
+    STREAM_ITEM_ENTRY = 'e',    /* ID, then alternating fields and values */
+    STREAM_ITEM_COUNTERS = 'n', /* last ID, entries added, greatest deleted ID */
+};
+
 /* Bytes are borrowed for the call. `end` and `script` answer whether to go on. */
 struct dump_calls {
     void *ctx;
     /* ttl_ms: what was left when the copy was made; 0: it stays. True: its parts and its end are wanted. */
     bool (*key)(void *ctx, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms);
-    /* A value, an element, or in turn a field and its value. */
+    /* A value, an element, a member, alternating fields and values, or alternating members and scores. */
     void (*part)(void *ctx, struct bytes part);
+    /* The next n_parts parts form one item of a stream. */
+    void (*item)(void *ctx, enum stream_item item, size_t n_parts);
     bool (*end)(void *ctx);
     bool (*script)(void *ctx, struct bytes source);
 };

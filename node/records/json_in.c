@@ -2,6 +2,7 @@
  * too: numbers, booleans, arrays and objects without a type. */
 #include "node/commands/value_text.h"
 #include "node/records/sources.h"
+#include "store/language/score.h"
 #include <ctype.h>
 #include <jansson.h>
 #include <openssl/crypto.h>
@@ -81,13 +82,15 @@ static bool add(struct reading *r, const json_t *json)
     return true;
 }
 
-static bool add_parts(struct reading *r, int type, json_t *value)
+static bool are_pairs(const json_t *json)
 {
-    bool ok = json_is_array(value) ? type == VALUE_LIST || json_array_size(value) % 2 == 0
-                                   : type == VALUE_HASH && json_is_object(value);
-    if (!ok)
-        return refuse(
-            r, "a list must be an array; a hash must be an object, or an array of alternating fields and values");
+    return json_is_object(json) || (json_is_array(json) && json_array_size(json) % 2 == 0);
+}
+
+/* The elements of an array, or the names and values of an object. */
+static bool add_all(struct reading *r, json_t *value)
+{
+    bool ok = true;
     for (size_t i = 0; ok && i < json_array_size(value); i++)
         ok = add(r, json_array_get(value, i));
     for (void *it = json_object_iter(value); ok && it != NULL; it = json_object_iter_next(value, it)) {
@@ -96,6 +99,189 @@ static bool add_parts(struct reading *r, int type, json_t *value)
     }
     return ok;
 }
+
+static bool check_scores(const struct reading *r)
+{
+    const struct resp_buf *pieces = &r->sink->record.pieces;
+    struct bytes member, score;
+    size_t at = 0;
+    char why[300];
+    pieces_next(pieces, &at, &member); /* The key. */
+    while (pieces_next(pieces, &at, &member) && pieces_next(pieces, &at, &score)) {
+        if (!score_read(score, &(double){0})) {
+            snprintf(why, sizeof why, "invalid score '%.*s' of member '%.*s': expected a number, \"inf\" or \"-inf\"",
+                     RECORD_SHOWN(score), RECORD_SHOWN(member));
+            return refuse(r, why);
+        }
+    }
+    return true;
+}
+
+static bool add_parts(struct reading *r, enum value_type type, json_t *value)
+{
+    if (!record_has_pairs(type))
+        return json_is_array(value) ? add_all(r, value) : refuse(r, "a list or a set must be an array");
+    if (!are_pairs(value))
+        return refuse(r, type == VALUE_HASH
+                             ? "a hash must be an object, or an array of alternating fields and values"
+                             : "a sorted set must be an object, or an array of alternating members and scores");
+    return add_all(r, value) && (type != VALUE_ZSET || check_scores(r));
+}
+
+/* ---- Streams ---- */
+
+/* Reports the result of json_unpack_ex(). */
+static bool check_fields(const struct reading *r, int rc, const json_error_t *error, const char *what)
+{
+    char why[sizeof error->text + 40];
+    if (rc == 0)
+        return true;
+    snprintf(why, sizeof why, "invalid %s: %s", what, error->text);
+    return refuse(r, why);
+}
+
+/* text NULL: *ret keeps its default. */
+static bool read_id(const struct reading *r, const char *text, struct stream_id *ret)
+{
+    char why[160];
+    if (text == NULL || stream_id_read(bytes_of_text(text), ret))
+        return true;
+    snprintf(why, sizeof why, "invalid stream ID '%.60s': expected MILLISECONDS-SEQUENCE", text);
+    return refuse(r, why);
+}
+
+static bool add_pending(struct reading *r, const json_t *group_name, json_t *json)
+{
+    struct record *record = &r->sink->record;
+    json_t *consumer;
+    const char *id_text;
+    json_int_t idle_ms = 0, deliveries = 1;
+    json_error_t error;
+    struct stream_id id = STREAM_ID_MIN;
+    int rc = json_unpack_ex(json, &error, JSON_STRICT, "{s:o, s:s, s?I, s?I}", "consumer", &consumer, "id", &id_text,
+                            "idle_ms", &idle_ms, "deliveries", &deliveries);
+    if (!check_fields(r, rc, &error, "pending entry") || !read_id(r, id_text, &id))
+        return false;
+    if (stream_id_equal(id, STREAM_ID_MIN) || idle_ms < 0 || deliveries < 0)
+        return refuse(r, "a pending entry must have an ID above 0-0, and idle_ms and deliveries of at least 0");
+    record_add_item(record, STREAM_ITEM_PENDING, 5);
+    if (!add(r, group_name) || !add(r, consumer))
+        return false;
+    record_add_id(record, id);
+    record_add_int(record, idle_ms);
+    record_add_int(record, deliveries);
+    return true;
+}
+
+static bool is_array_or_absent(const json_t *json)
+{
+    return json == NULL || json_is_array(json);
+}
+
+/* names: an object whose keys are the names of the stream's earlier groups. */
+static bool add_group_name(struct reading *r, const json_t *json, json_t *names)
+{
+    struct bytes name;
+    if (!bytes_of(r, json, &name))
+        return false;
+    if (json_object_getn(names, (const char *)name.base, name.len) != NULL)
+        return refuse(r, "two groups of a stream have the same name");
+    pieces_add(&r->sink->record.pieces, name);
+    return json_object_setn_new_nocheck(names, (const char *)name.base, name.len, json_true()) == 0 ||
+           refuse(r, "out of memory");
+}
+
+static bool add_group(struct reading *r, json_t *json, json_t *names)
+{
+    struct record *record = &r->sink->record;
+    json_t *name, *n_read = json_null(), *consumers = NULL, *pending = NULL;
+    const char *id_text;
+    json_error_t error;
+    struct stream_id last_id = STREAM_ID_MIN;
+    int rc = json_unpack_ex(json, &error, JSON_STRICT, "{s:o, s:s, s?o, s?o, s?o}", "name", &name, "last_id", &id_text,
+                            "entries_read", &n_read, "consumers", &consumers, "pending", &pending);
+    if (!check_fields(r, rc, &error, "group") || !read_id(r, id_text, &last_id))
+        return false;
+    if (!json_is_null(n_read) && (!json_is_integer(n_read) || json_integer_value(n_read) < 0))
+        return refuse(r, "entries_read must be null or an integer of at least 0");
+    if (!is_array_or_absent(consumers) || !is_array_or_absent(pending))
+        return refuse(r, "consumers and pending must be arrays");
+    record_add_item(record, STREAM_ITEM_GROUP, 3);
+    bool ok = add_group_name(r, name, names);
+    record_add_id(record, last_id);
+    record_add_int(record, json_is_null(n_read) ? -1 : json_integer_value(n_read));
+    for (size_t i = 0; ok && i < json_array_size(consumers); i++) {
+        record_add_item(record, STREAM_ITEM_CONSUMER, 2);
+        ok = add(r, name) && add(r, json_array_get(consumers, i));
+    }
+    for (size_t i = 0; ok && i < json_array_size(pending); i++)
+        ok = add_pending(r, name, json_array_get(pending, i));
+    return ok;
+}
+
+/* *top: the ID of the previous entry, and afterwards of this one. */
+static bool add_entry(struct reading *r, json_t *json, struct stream_id *top)
+{
+    json_t *fields;
+    const char *id_text;
+    json_error_t error;
+    struct stream_id before = *top;
+    int rc = json_unpack_ex(json, &error, JSON_STRICT, "{s:s, s:o}", "id", &id_text, "fields", &fields);
+    if (!check_fields(r, rc, &error, "stream entry") || !read_id(r, id_text, top))
+        return false;
+    if (!stream_id_less(before, *top))
+        return refuse(r, "the IDs of a stream's entries must be above 0-0 and in ascending order");
+    size_t n = json_array_size(fields) + 2 * json_object_size(fields);
+    if (n == 0 || !are_pairs(fields))
+        return refuse(r, "fields must be an object, or an array of alternating fields and values, and not empty");
+    record_add_item(&r->sink->record, STREAM_ITEM_ENTRY, 1 + n);
+    record_add_id(&r->sink->record, *top);
+    return add_all(r, fields);
+}
+
+static bool add_counters(struct reading *r, json_t *stream, struct stream_id top)
+{
+    struct record *record = &r->sink->record;
+    struct stream_id last_id = top, max_deleted_id = STREAM_ID_MIN;
+    const json_t *added = json_object_get(stream, "entries_added");
+    json_int_t length = (json_int_t)json_array_size(json_object_get(stream, "entries"));
+    if (!read_id(r, json_string_value(json_object_get(stream, "last_id")), &last_id) ||
+        !read_id(r, json_string_value(json_object_get(stream, "max_deleted_id")), &max_deleted_id))
+        return false;
+    if (stream_id_less(last_id, top) || stream_id_less(last_id, max_deleted_id))
+        return refuse(r, "last_id must not be below the ID of the last entry or below max_deleted_id");
+    if (added != NULL && json_integer_value(added) < length)
+        return refuse(r, "entries_added must not be below the number of entries");
+    record_add_item(record, STREAM_ITEM_COUNTERS, 3);
+    record_add_id(record, last_id);
+    record_add_int(record, added != NULL ? json_integer_value(added) : length);
+    record_add_id(record, max_deleted_id);
+    return true;
+}
+
+static bool add_stream(struct reading *r, json_t *json)
+{
+    json_t *entries, *groups = NULL;
+    json_error_t error;
+    struct stream_id top = STREAM_ID_MIN;
+    int rc = json_unpack_ex(json, &error, JSON_STRICT, "{s:o, s?o, s?s, s?I, s?s}", "entries", &entries, "groups",
+                            &groups, "last_id", &(const char *){NULL}, "entries_added", &(json_int_t){0},
+                            "max_deleted_id", &(const char *){NULL});
+    if (!check_fields(r, rc, &error, "stream"))
+        return false;
+    if (!json_is_array(entries) || !is_array_or_absent(groups))
+        return refuse(r, "entries and groups must be arrays");
+    json_t *names = json_object();
+    bool ok = true;
+    for (size_t i = 0; ok && i < json_array_size(groups); i++)
+        ok = add_group(r, json_array_get(groups, i), names);
+    json_decref(names);
+    for (size_t i = 0; ok && i < json_array_size(entries); i++)
+        ok = add_entry(r, json_array_get(entries, i), &top);
+    return ok && add_counters(r, json, top);
+}
+
+/* ---- Records ---- */
 
 static bool add_value(struct reading *r, int type, const json_t *value)
 {
@@ -133,7 +319,7 @@ static bool read_record(struct reading *r, json_t *json)
     }
     int type = name != NULL ? record_type_from_name(name) : type_by_looks(value);
     if (type < 0)
-        return refuse(r, "type must be string, list, hash, str, int, float, bool or json");
+        return refuse(r, "type must be string, list, hash, set, zset, stream, str, int, float, bool or json");
     if (!json_is_null(ttl) && json_integer_value(ttl) <= 0)
         return refuse(r, "ttl_ms must be a positive integer");
     if (database < 0 || database >= DATABASES)
@@ -141,7 +327,10 @@ static bool read_record(struct reading *r, json_t *json)
     if (!bytes_of(r, key, &key_bytes))
         return false;
     record_begin(&r->sink->record, (unsigned)database, key_bytes, (enum value_type)type, json_integer_value(ttl));
-    return (value_has_parts(type) ? add_parts(r, type, value) : add_value(r, type, value)) && sink_put(r->sink);
+    bool ok = type == VALUE_STREAM    ? add_stream(r, value)
+              : value_has_parts(type) ? add_parts(r, (enum value_type)type, value)
+                                      : add_value(r, type, value);
+    return ok && sink_put(r->sink);
 }
 
 /* ---- etcd's ---- */

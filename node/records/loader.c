@@ -1,7 +1,8 @@
 /* loader.c - records wait in a file without a name, and go to the cluster as the arguments of one script, a few hundred
- * at a time, under a lock's token. A list or hash too large for one request grows under another name and is renamed.
+ * at a time, under a lock's token. A value too large for one request grows under another name and is renamed.
  * To fill a cluster they go to databases that are not in use, which then take their places (OP_STAGED). */
 #include "node/records/loader.h"
+#include "node/client/leader_conn.h"
 #include "node/settings/config.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,25 +12,51 @@
 #define LOCK_WAIT "15000"              /* Longer than the session of a loader that was killed. */
 #define REQUEST_ARGS 4000
 #define REQUEST_BYTES (256 << 10)
-#define SLACK_ARGS 16    /* For ONCE, and the head of one more record with two pieces; */
+#define SLACK_ARGS 16    /* For ONCE, and the head of one more record; */
 #define SLACK_BYTES 4096 /* and for the script. */
 #define SCRIPT_KEY_BYTES (64 << 10)
 #define TTL_MS_MAX (INT64_MAX / 2)
 
-/* ARGV: replaces; then for each: database, key, type, ttl, is it the first and the last stretch, n, n pieces. */
+/* ARGV: replaces; then for each: database, key, type, ttl, is it the first and the last stretch, n, n pieces.
+ * XCLAIM creates a pending entry only if the stream has the entry, but a pending entry may have outlived its entry. So
+ * groups are written while the stream is empty, each pending entry with a placeholder that is trimmed at once. */
 static const char write_script[] =
     "local at, written, call = 2, 0, redis.call\n"
+    "local function empty(to) call('XTRIM', to, 'MAXLEN', 0) call('XSETID', to, '0-0') end\n"
+    "local function add_items(to, i, last)\n"
+    "  if call('EXISTS', to) == 0 then call('XADD', to, '0-1', '', '') empty(to) end\n"
+    "  while i <= last do\n"
+    "    local item, n, a, b, c, d, e = unpack(ARGV, i, i + 6)\n"
+    "    if item == 'e' then call('XADD', to, unpack(ARGV, i + 2, i + 1 + n))\n"
+    "    elseif item == 'g' then call('XGROUP', 'CREATE', to, a, b, 'ENTRIESREAD', c)\n"
+    "    elseif item == 'c' then call('XGROUP', 'CREATECONSUMER', to, a, b)\n"
+    "    elseif item == 'n' then call('XSETID', to, a, 'ENTRIESADDED', b, 'MAXDELETEDID', c)\n"
+    "    else\n"
+    "      call('XADD', to, c, '', '')\n"
+    "      call('XCLAIM', to, a, b, 0, c, 'IDLE', d, 'RETRYCOUNT', e, 'FORCE', 'JUSTID')\n"
+    "      empty(to)\n"
+    "    end\n"
+    "    i = i + 2 + n\n"
+    "  end\n"
+    "end\n"
+    "local adds = {list = 'RPUSH', hash = 'HSET', set = 'SADD', zset = 'ZADD'}\n"
+    "local function add(kind, to, first, last)\n"
+    "  if kind == 'stream' then return add_items(to, first, last) end\n"
+    "  local parts = {unpack(ARGV, first, last)}\n"
+    "  for i = 1, kind == 'zset' and #parts or 0, 2 do parts[i], parts[i + 1] = parts[i + 1], parts[i] end\n"
+    "  call(adds[kind], to, unpack(parts))\n"
+    "end\n"
     "while ARGV[at] do\n"
     "  local database, key, kind, ttl, ends, n = unpack(ARGV, at, at + 5)\n"
     "  call('SELECT', database)\n"
     "  local to = ends == '[]' and key or KEYS[1]\n"
     "  local wanted = ARGV[1] == '1' or call('EXISTS', key) == 0\n"
-    "  if kind ~= 'list' and kind ~= 'hash' then\n"
+    "  if kind ~= 'stream' and not adds[kind] then\n"
     "    if wanted then call('VSET', key, ARGV[at + 6], 'TYPE', kind) end\n"
     "  elseif wanted or ends ~= '[]' then\n"
     "    if ends == '[]' or ends == '[-' then call('DEL', to)\n"
     "    elseif call('EXISTS', to) == 0 then error(to .. ' was deleted during the load') end\n"
-    "    call(kind == 'list' and 'RPUSH' or 'HSET', to, unpack(ARGV, at + 6, at + 5 + n))\n"
+    "    add(kind, to, at + 6, at + 5 + n)\n"
     "    if ends == '-]' and wanted then call('PERSIST', to) call('RENAME', to, key)\n"
     "    elseif ends == '-]' then call('DEL', to)\n"
     "    elseif ends ~= '[]' then call('EXPIRE', to, 600) wanted = false end\n"
@@ -118,19 +145,60 @@ static bool is_past(int64_t n, int64_t most, const char *what, const char *limit
     return n > most;
 }
 
+/* The n pieces at `at` must go into one request. */
+static bool is_unit_too_large(const struct loader *l, const struct record *r, size_t at, size_t n, char why[160])
+{
+    int64_t args_max = (l->args_max < REQUEST_ARGS ? l->args_max : REQUEST_ARGS) - 2 * SLACK_ARGS;
+    size_t len = record_key(r).len;
+    struct bytes piece;
+    for (size_t i = 0; i < n && pieces_next(&r->pieces, &at, &piece); i++) {
+        len += piece.len;
+        if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "max_value_bytes", why))
+            return true;
+    }
+    return is_past((int64_t)len, l->bytes_max - SLACK_BYTES, "needs a request of length", "max_request_bytes", why) ||
+           (r->type == VALUE_STREAM && is_past((int64_t)n, args_max, "has an entry that needs an argument count of",
+                                               "max_args, at most 4000, minus 32", why));
+}
+
+static bool is_name_too_long(const struct record *r, size_t at, char why[160])
+{
+    enum stream_item item;
+    size_t n_parts;
+    struct bytes name;
+    if (!record_next_item(r, &at, &item, &n_parts) || item == STREAM_ITEM_ENTRY)
+        return false;
+    for (size_t i = 0; i < n_parts && pieces_next(&r->pieces, &at, &name); i++)
+        if (is_past((int64_t)name.len, STREAM_NAME_BYTES_MAX, "has a group or consumer name of length",
+                    "the limit for names", why))
+            return true;
+    return false;
+}
+
 static bool is_too_large(const struct loader *l, const struct record *r, char why[160])
 {
-    struct bytes key, piece;
-    size_t at = 0, before = 0;
+    struct bytes key;
+    size_t at = 0;
     pieces_next(&r->pieces, &at, &key);
-    for (; pieces_next(&r->pieces, &at, &piece); before = r->type == VALUE_HASH ? piece.len : 0)
-        if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "max_value_bytes", why) ||
-            is_past((int64_t)(key.len + before + piece.len), l->bytes_max - SLACK_BYTES, "needs a request of length",
-                    "max_request_bytes", why))
+    for (size_t unit = at, n; (n = record_next_unit(r, &at)) > 0; unit = at)
+        if (is_unit_too_large(l, r, unit, n, why) || (r->type == VALUE_STREAM && is_name_too_long(r, unit, why)))
             return true;
     return is_past((int64_t)key.len, l->key_max < SCRIPT_KEY_BYTES ? l->key_max : SCRIPT_KEY_BYTES,
                    "has a key length of", "max_key_bytes, at most 64 KiB", why) ||
            is_past(r->database, DATABASES - 1, "is in database", "the highest database number", why);
+}
+
+/* Sets l->tree_support by sending a command of their feature level. False: the job has failed. */
+static bool probe_trees(struct loader *l)
+{
+    if (l->tree_support != TREES_UNKNOWN)
+        return true;
+    ADD(l, "SCARD", LOADER_NAME);
+    if (!ask(l, false, 0) && (l->reply == NULL || leader_conn_reply_is(l->reply, "NOPERM")))
+        return false;
+    l->job->fault = JOB_FINE;
+    l->tree_support = leader_conn_reply_is(l->reply, "ERR") ? TREES_MISSING : TREES_SUPPORTED;
+    return true;
 }
 
 static bool take_record(void *ctx, const struct record *r)
@@ -141,6 +209,13 @@ static bool take_record(void *ctx, const struct record *r)
         return true;
     if (is_too_large(l, r, why))
         return sink_skip(l->sink, record_key(r), why);
+    if (value_has_trees(r->type) && !probe_trees(l))
+        return false;
+    if (value_has_trees(r->type) && l->tree_support == TREES_MISSING) {
+        snprintf(why, sizeof why, "is a %s, which requires feature level %d: finish the upgrade",
+                 record_type_name(r->type), LEVEL_THIRD);
+        return sink_skip(l->sink, record_key(r), why);
+    }
     const int64_t head[] = {r->database, r->type, r->ttl_ms < TTL_MS_MAX ? r->ttl_ms : TTL_MS_MAX,
                             (int64_t)r->pieces.len};
     l->n++;
@@ -209,19 +284,15 @@ static bool has_room(const struct loader *l, int args, size_t bytes)
     return args <= REQUEST_ARGS && args <= l->args_max && bytes <= REQUEST_BYTES && (int64_t)bytes <= l->bytes_max / 2;
 }
 
-/* How many pieces from there on go into the request: an element, or a field with its value, at least. */
+/* How many pieces from there on go into the request: at least one unit. */
 static int measure(const struct loader *l, const struct record *r, size_t from, size_t *ret_end)
 {
-    const int unit = r->type == VALUE_HASH ? 2 : 1;
-    struct bytes piece;
     size_t at = from;
     int fit = 0;
-    for (int n = 1;
-         pieces_next(&r->pieces, &at, &piece) && (n <= unit || has_room(l, n, record_key(r).len + at - from)); n++) {
-        if (n % unit == 0 || at == r->pieces.len) {
-            fit = n;
-            *ret_end = at;
-        }
+    for (int n; (n = (int)record_next_unit(r, &at)) > 0; fit += n) {
+        if (fit > 0 && !has_room(l, fit + n, record_key(r).len + at - from))
+            break;
+        *ret_end = at;
     }
     return fit;
 }

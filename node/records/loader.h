@@ -17,6 +17,7 @@ struct loader {
     bool uses[DATABASES];
     unsigned places[DATABASES]; /* Where the keys of each database are written. */
     int64_t key_max, value_max, args_max, bytes_max;
+    enum { TREES_UNKNOWN, TREES_MISSING, TREES_SUPPORTED } tree_support; /* Sets, sorted sets and streams. */
     char token[24];
     struct resp_buf request; /* Pieces: */
     int n_args;              /* so many. */

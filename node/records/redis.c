@@ -1,5 +1,5 @@
 /* redis.c - the keys of a Redis that runs, by SCAN: only reads. It is not of one instant, so its writers are best
- * stopped. Strings come in one pipeline for each page of keys, lists and hashes in pieces after it. */
+ * stopped. Strings come in one pipeline for each page of keys, other values in pieces after it. */
 #include "node/records/sources.h"
 #include "node/client/leader_conn.h"
 #include <ctype.h>
@@ -28,28 +28,22 @@ static bool take_cursor(struct dialog *d, char cursor[CURSOR_BYTES])
     return true;
 }
 
-static void add_all(struct sink *s, const struct resp_value *array)
-{
-    for (int64_t i = 0; i < array->n; i++)
-        pieces_add(&s->record.pieces, bytes_of(&array->parts[i]));
-}
-
 static bool read_list(struct dialog *d, struct bytes key, struct sink *s)
 {
     for (int64_t at = 0; dialog_ask(d, RESP_ARRAY, key, "LRANGE ? %" PRId64 " %" PRId64, at, at + PAGE - 1);
          at += PAGE) {
-        add_all(s, d->reply);
+        record_add_strings(&s->record, d->reply);
         if (d->reply->n < PAGE)
             return sink_put(s);
     }
     return false;
 }
 
-static bool read_hash(struct dialog *d, struct bytes key, struct sink *s)
+static bool read_by_scan(struct dialog *d, const char *command, struct bytes key, struct sink *s)
 {
     char cursor[CURSOR_BYTES] = "0";
-    while (dialog_ask(d, RESP_ARRAY, key, "HSCAN ? %s COUNT %d", cursor, PAGE) && take_cursor(d, cursor)) {
-        add_all(s, &d->reply->parts[1]);
+    while (dialog_ask(d, RESP_ARRAY, key, "%s ? %s COUNT %d", command, cursor, PAGE) && take_cursor(d, cursor)) {
+        record_add_strings(&s->record, &d->reply->parts[1]);
         if (strcmp(cursor, "0") == 0)
             return sink_put(s);
     }
@@ -74,7 +68,11 @@ static bool read_other(struct dialog *d, unsigned database, struct bytes key, st
     if (!dialog_ask(d, RESP_INT, key, "PTTL ?"))
         return false;
     record_begin(&s->record, database, key, (enum value_type)type, ttl_of(d->reply));
-    return type == VALUE_LIST ? read_list(d, key, s) : read_hash(d, key, s);
+    if (type == VALUE_LIST)
+        return read_list(d, key, s);
+    if (type == VALUE_STREAM)
+        return source_read_redis_stream(d, key, &s->record) && sink_put(s);
+    return read_by_scan(d, type == VALUE_HASH ? "HSCAN" : type == VALUE_SET ? "SSCAN" : "ZSCAN", key, s);
 }
 
 /* The answers to PTTL and GET. A key of another type goes to `others`. */

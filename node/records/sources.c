@@ -1,6 +1,5 @@
 /* sources.c - a file is known by its first bytes, never by its name. */
 #include "node/records/sources.h"
-#include "store/dump.h"
 #include <iconv.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -12,7 +11,7 @@
 static bool on_key(void *ctx, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms)
 {
     struct sink *s = ctx;
-    bool is_held = type <= VALUE_HASH;
+    bool is_held = record_can_hold(type);
     if (!sink_wants(s, database, key))
         return false;
     s->n_skipped += !is_held;
@@ -24,6 +23,12 @@ static void on_part(void *ctx, struct bytes part)
 {
     struct sink *s = ctx;
     pieces_add(&s->record.pieces, part);
+}
+
+static void on_item(void *ctx, enum stream_item item, size_t n_parts)
+{
+    struct sink *s = ctx;
+    record_add_item(&s->record, item, n_parts);
 }
 
 static bool on_end(void *ctx)
@@ -40,7 +45,7 @@ static bool on_script(void *ctx, struct bytes source)
 bool source_read_backup(const char *path, struct sink *s)
 {
     char error[256];
-    if (dump_file(path, &(struct dump_calls){s, on_key, on_part, on_end, on_script}, error) != 0)
+    if (dump_file(path, &(struct dump_calls){s, on_key, on_part, on_item, on_end, on_script}, error) != 0)
         job_fail(s->job, JOB_INPUT, "%s: %s", path, error);
     return s->job->fault == JOB_FINE;
 }

@@ -22,3 +22,6 @@ bool source_read_redis(const struct source *source, struct sink *s);
 bool source_scan_redis(struct dialog *d, struct sink *s);
 /* or that is started on a copy of an RDB file, an AOF, or the folder or manifest of one. */
 bool source_read_redis_files(const struct source *source, struct sink *s);
+
+/* For source_scan_redis(): adds the items of a stream to a record that has been begun. */
+bool source_read_redis_stream(struct dialog *d, struct bytes key, struct record *r);

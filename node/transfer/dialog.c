@@ -4,18 +4,23 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-void dialog_add(struct dialog *d, const char *words, struct bytes arg)
+void dialog_add_args(struct dialog *d, const char *words, const struct bytes *args, size_t n_args)
 {
-    size_t n = 1;
+    size_t n = 1, n_used = 0;
     for (const char *c = words; *c != '\0'; c++)
         n += *c == ' ';
     resp_array(&d->out, n);
     for (; n > 0; n--) {
         size_t len = strcspn(words, " ");
-        struct bytes word = len == 1 && words[0] == '?' ? arg : bytes_at(words, len);
+        struct bytes word = len == 1 && words[0] == '?' ? args[n_used++ % n_args] : bytes_at(words, len);
         resp_bulk(&d->out, word.base, word.len);
         words += len + 1;
     }
+}
+
+void dialog_add(struct dialog *d, const char *words, struct bytes arg)
+{
+    dialog_add_args(d, words, &arg, 1);
 }
 
 bool dialog_next(struct dialog *d)

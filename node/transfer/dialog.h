@@ -15,6 +15,8 @@ struct dialog {
 
 /* Queue a request: words parted by blanks, of which "?" stands for arg. */
 void dialog_add(struct dialog *d, const char *words, struct bytes arg);
+/* The same, where the "?"s stand for the arguments in turn. */
+void dialog_add_args(struct dialog *d, const char *words, const struct bytes *args, size_t n_args);
 /* Send what is queued, and take the next reply, whatever it is. */
 bool dialog_next(struct dialog *d);
 /* Is the last reply of that type? */

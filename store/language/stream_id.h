@@ -3,6 +3,7 @@
 #include "store/bytes/bytes.h"
 
 #define STREAM_ID_TEXT_BYTES_MAX 41
+#define STREAM_NAME_BYTES_MAX 1024 /* Of a group or a consumer. */
 
 struct stream_id {
     uint64_t ms, seq;

@@ -6,7 +6,6 @@
 #pragma once
 #include "store/ops/stream.h"
 
-#define STREAM_NAME_BYTES_MAX 1024 /* Of a group or a consumer. */
 #define STREAM_COUNT_UNKNOWN (-1)
 #define STREAM_INDEX_CHANGES_MAX 256
 
