@@ -1,6 +1,8 @@
 /* cmd_keys.c - get, set, incr, del, keys, ping: one request each, and what of its reply goes where.
  * Results go to stdout, everything said to people to stderr, so that a script can use one and show the other. */
+#include "node/client/leader_conn.h"
 #include "node/ctl/ask.h"
+#include "node/ctl/collection.h"
 #include "node/ctl/json.h"
 #include "node/ctl/scan.h"
 #include "node/ctl/show.h"
@@ -58,8 +60,15 @@ enum ctl_exit cmd_get(struct ctl *ctl)
 {
     const char *const argv[] = {"GET", ctl->argv[0]};
     struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, false, 2, argv, NULL, &reply);
+    enum ctl_exit status = ctl_call(ctl, false, 2, argv, NULL, &reply);
     if (status != CTL_OK)
+        return status;
+    if (leader_conn_reply_is(reply, "WRONGTYPE") && (ctl->options->given & OPTION_RAW) == 0) {
+        resp_value_free(reply);
+        status = collection_print(ctl, ctl->argv[0]);
+        return status == CTL_NO ? no("no such key", ctl->argv[0]) : status;
+    }
+    if ((status = ctl_reply(&reply)) != CTL_OK)
         return status;
     if (reply->type == RESP_NIL)
         status = no("no such key", ctl->argv[0]);

@@ -41,7 +41,13 @@ const struct command commands[] = {
      .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_RAW,
      .help = {
          .summary = "Print the value of a key",
-         .notes = {{OPTION_RAW, "Do not print a newline after the value."}},
+         .details = "A string is printed as it is. Other types are printed with one line for each element of a list, "
+                    "member of a set, field and value of a hash, member and score of a sorted set, or ID, fields and "
+                    "values of a stream entry. Tabs separate the strings of a line, and control characters appear as "
+                    "\\xNN.\n"
+                    "For these types, the JSON output has 'key', 'type' and 'value' as in 'holdfast export'; a stream "
+                    "has only its entries. Use 'holdfast export' for a value that is too large for one reply.",
+         .notes = {{OPTION_RAW, "Do not print a newline after the value, which must be a string."}},
          .examples = "holdfast get greeting\n"
                      "holdfast get config --raw > config.json",
          .exits = "0\tThe value was printed.\n"
@@ -319,7 +325,8 @@ const struct command commands[] = {
          .summary = "Import keys from JSON Lines, Redis or etcd",
          .details = "The entire source is read and validated before any key is written. Each key is written "
                     "atomically, to the same database number as in the source. Existing keys are kept unless you use "
-                    "--replace. A set, sorted set or stream stops the import unless you use --skip. SOURCE is one of:\n"
+                    "--replace. A key that Holdfast cannot store stops the import unless you use --skip. SOURCE is one "
+                    "of:\n"
                     "FILE, -\tJSON Lines in the format of 'holdfast export', in which only 'key' and 'value' are "
                     "required, or the output of 'etcdctl get --prefix \"\" -w json'. A '-' reads standard input.\n"
                     "dump.rdb, FILE.aof, appendonlydir\tRedis data files. Requires redis-server or valkey-server in "

@@ -37,6 +37,9 @@ struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned
 enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* A client's error as an exit status, told on stderr. */
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc);
+/* One request, whose reply may be an error. A failure has been reported on stderr. */
+enum ctl_exit ctl_call(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
+                       struct resp_value **ret);
 /* One request whose reply must be no error; anything but CTL_OK has been told on stderr. lens NULL: C strings. */
 enum ctl_exit ctl_ask(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
                       struct resp_value **ret);

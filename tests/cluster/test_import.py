@@ -21,16 +21,44 @@ def test_there_and_back():
         holdfast(c, "export", "all.jsonl", says="skipped: 1")
         line = holdfast(c, "export", "--prefix", "text", "-d", 15, stderr=subprocess.DEVNULL)
         expect(json.loads(line) == dict(key="text", type="string", value="other", database=15), "%s", line)
+        for key, kind, value in (("scores", "zset", {"low": "-inf", "": "5e-324", "hex": "0.1", "stamp": "1798248000000001", "high": "inf"}),
+                                 ("drained", "stream", dict(entries=[], last_id="7-7", entries_added=1, max_deleted_id="0-0"))):
+            line = holdfast(c, "export", "--match", key)
+            expect(json.loads(line) == dict(key=key, type=kind, value=value), "%s", line)
         node.call("FLUSHALL")
         with open(os.path.join(c.dir, "all.jsonl")) as lines:
             holdfast(c, "import", "-", stdin=lines)
         expect(holdings(node) == before, "it differs")
+        node.call("XADD", "events", "*", "new", 1)
+        expect(answer(c, "import", "all.jsonl", "--match", "events")["kept"] == 1, "an existing stream was overwritten")
+        holdfast(c, "import", "all.jsonl", "--replace")
+        expect(holdings(node) == before, "it differs after --replace")
+
+
+def test_get_prints_every_type():
+    with Cluster(1) as c:
+        for command, kind, text, value in (
+                (("RPUSH", "k", "a", "b\tc\n"), "list", "a\nb\\x09c\\x0a\n", ["a", "b\tc\n"]),
+                (("HSET", "k", "f", "v"), "hash", "f\tv\n", dict(f="v")),
+                (("SADD", "k", 2, 1), "set", "1\n2\n", ["1", "2"]),
+                (("ZADD", "k", "inf", "a", 0.5, "b"), "zset", "b\t0.5\na\tinf\n", dict(a="inf", b="0.5")),
+                (("XADD", "k", "1-2", "f", "\0"), "stream", "1-2\tf\t\\x00\n", dict(entries=[dict(id="1-2", fields=["f", "\0"])])),
+                (("XGROUP", "CREATE", "k", "g", 0, "MKSTREAM"), "stream", "", dict(entries=[]))):
+            c.nodes[0].call(*command)
+            expect(holdfast(c, "get", "k") == text and answer(c, "get", "k") == dict(key="k", type=kind, value=value), "after %s", command)
+            holdfast(c, "get", "k", "--raw", status=5, says="WRONGTYPE")
+            c.nodes[0].call("DEL", "k")
+        c.nodes[0].call("LIMIT", "k", "ALGO", "window", "RATE", 5, "PER", 10000000)
+        holdfast(c, "get", "k", status=5, says="WRONGTYPE")
 
 
 def test_files_as_people_save_them():
     rows = [dict(key="n", value=5), dict(key="f", value=0.1), dict(key="\u00e9", value=True), dict(key="l", value=["a", 1]),
-            dict(key="h", value=dict(a="b")), dict(key="j", type="json", value=dict(a=[1]))]
-    held = [[b"5", "int"], [b"0.1", "float"], [b"true", "bool"], [b"a", b"1"], {b"a": b"b"}, [b'{"a":[1]}', "json"]]
+            dict(key="h", value=dict(a="b")), dict(key="j", type="json", value=dict(a=[1])),
+            dict(key="s", type="set", value=[1, 1]), dict(key="z", type="zset", value=dict(a=1.5)),
+            dict(key="x", type="stream", value=dict(entries=[dict(id="5", fields=dict(a=1))]))]
+    held = [[b"5", "int"], [b"0.1", "float"], [b"true", "bool"], [b"a", b"1"], {b"a": b"b"}, [b'{"a":[1]}', "json"],
+            {b"1"}, ("zset", [b"a", b"1.5"]), ([[b"5-0", [b"a", b"1"]]], [], [b"5-0", 1, b"0-0"])]
     lines = [json.dumps(row, ensure_ascii=False) for row in rows]
     with Cluster(1) as c:
         for content in ("\n".join(lines).encode(), "\r\n\r\n".join(lines + [""]).encode("utf-8-sig"),
@@ -46,6 +74,16 @@ def test_a_bad_line_writes_nothing():
            '{"key":"b","value":1,"database":16}': "0 to 15", '{"key":"b","value":1,"ttl_ms":0}': "ttl_ms",
            '{"key":"b","value":["f"],"type":"hash"}': "alternating", '{"key":"b","value":%s}' % ("9" * 30): "too big",
            '{"key":"b","value":"%s"}' % ("x" * 5000): "max_value_bytes"}
+    entry, group = dict(id="2-0", fields=["a", "b"]), dict(name="g", last_id="0")
+    for kind, value, says in [("zset", dict(a="nan"), "invalid score 'nan' of member 'a'"), ("set", dict(a=1), "must be an array")] + [
+            ("stream", dict(dict(entries=[entry]), **fields), says) for fields, says in (
+                (dict(entries=[entry, entry]), "ascending"), (dict(entries=[dict(entry, id="*")]), "invalid stream ID '*'"),
+                (dict(entries=[dict(entry, fields=[])]), "not empty"), (dict(entries=[dict(entry, fields=["a"] * 4000)]), "argument count"),
+                (dict(last_id="1"), "last_id"), (dict(max_deleted_id="3"), "last_id"), (dict(entries_added=0), "entries_added"),
+                (dict(length=1), "length"), (dict(groups=[group, group]), "same name"),
+                (dict(groups=[dict(group, consumers=["c" * 1025])]), "name of length 1025"),
+                (dict(groups=[dict(group, pending=[dict(id="0", consumer="c")])]), "above 0-0"))]:
+        bad[json.dumps(dict(key="b", type=kind, value=value))] = says
     with Cluster(1, max_value_bytes="4k") as c:
         for line, says in bad.items():
             holdfast(c, "import", write(os.path.join(c.dir, "in"), b'{"key":"a","value":1}\n' + line.encode()), status=8, says=says)
@@ -72,7 +110,8 @@ def redis(folder):
     if shutil.which("redis-server") is None:
         raise Unavailable("redis-server is not here")
     port, = free_ports(1)
-    line = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--appendonly", "yes", "--appendfsync", "always", "--requirepass", "p@ss"]
+    line = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--appendonly", "yes", "--appendfsync", "always", "--requirepass", "p@ss",
+            "--databases", "17"]
     process = subprocess.Popen(line, cwd=folder, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
     try:
         with wait_for(lambda: Wire(port, 60), 10, "Redis") as wire:
@@ -88,15 +127,21 @@ def test_from_redis():
         for w in (wire, ours):
             stock(w, typed=False)
         want = holdings(c.nodes[0])
-        wire.pipeline([("SADD", "tags", "a"), ("SAVE",)])
+        wire.pipeline([("PFADD", "sparse", *range(50)), ("PFADD", "dense", *range(9000))])
+        counts = [wire.call("PFCOUNT", key) for key in ("sparse", "dense")]
+        wire.pipeline([("SELECT", 16), ("SET", "far", "a"), ("SAVE",)])
         holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="NOAUTH")
-        holdfast(c, "import", "dump.rdb", status=8, says="'tags' is a set")
+        holdfast(c, "import", "dump.rdb", status=8, says="'far' is in database 16")
         aof = "appendonlydir/appendonly.aof.1.incr.aof"
         holdfast(c, "import", aof, status=8, says="import its directory")
         aof = shutil.copy(os.path.join(c.dir, aof), os.path.join(c.dir, "whole.aof"))
         for source in ("redis://:p%%40ss@127.0.0.1:%d" % port, "dump.rdb", "appendonlydir", aof):
             ours.call("FLUSHALL")
-            expect(answer(c, "import", source, "--skip")["skipped"] == 1 and holdings(c.nodes[0]) == want, "from %s", source)
+            expect(answer(c, "import", source, "--skip")["skipped"] == 1, "from %s", source)
+            expect([ours.call("PFCOUNT", key) for key in ("sparse", "dense")] == counts, "HyperLogLogs from %s", source)
+            ours.call("DEL", "sparse", "dense")
+            got = holdings(c.nodes[0])
+            expect(got == want, "from %s, these differ: %s", source, [key for key in want if got.get(key) != want[key]])
         expect("40ss" not in c.nodes[0].log_text(), "the password is in the log")
         for name in ("dump.rdb", aof):
             holdfast(c, "import", write(os.path.join(c.dir, "cut"), read(os.path.join(c.dir, name))[:-20]), status=8, says="Redis cannot read")
