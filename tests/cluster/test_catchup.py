@@ -1,8 +1,10 @@
 """A node that was away comes back and is made whole, from the log or by a snapshot, while the others go on."""
 import time
 
+from cli import holdfast
 from cluster import Cluster, expect, wait_for
 from load import GOING_ON_WITHIN_S, Load
+from stock import stock_trees, trees_of
 
 SMALL = dict(segment_bytes="64k", log_keep_entries=50, log_keep_bytes="64k", checkpoint_bytes="1m", flush_interval_ms=20)
 BATCH = 200
@@ -42,6 +44,8 @@ def test_catches_up_by_snapshot():
         away.kill()
         leader = c.wait_leader()
         write_keys(leader, 0, 20000)
+        with leader.wire(30) as w:
+            stock_trees(w)
         cut_log(leader)
         leader.call("DEL", *["key:%d" % i for i in range(100)])
         with Load(others, per_node=1) as load:
@@ -60,6 +64,8 @@ def test_catches_up_by_snapshot():
         c.wait_ready()
         expect(c.wait_same_state() is not None, "state after another restart")
         expect(away.call("EXISTS", "key:5") == 0 and away.call("EXISTS", "key:15000") == 1, "keys after the snapshot")
+        expect(trees_of(away) == trees_of(leader), "sets, sorted sets and streams after the snapshot")
+        holdfast(c, "check", status=None, says="identical on 3 nodes")
     return "longest pause of the others %.3f s, state %s" % (gap, hash_now)
 
 

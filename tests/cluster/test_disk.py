@@ -4,11 +4,16 @@ import signal
 import subprocess
 
 from cluster import Cluster, Unavailable, expect, wait_for
+from stock import stock_trees
 from wire import Lost, ReplyError
 
 EXIT_DISK = 4
 SIZE_MIB = 160
 SETTINGS = dict(segment_bytes="1m", checkpoint_bytes="1m", log_keep_entries=100, log_keep_bytes="1m", flush_interval_ms=20, disk_reserve_bytes="32m")
+# With their replies, for the values of stock_trees().
+REMOVALS = [("SREM crowd 1", 1), ("SREM tags a", 1), ("ZREM ranks 7", 1), ("ZPOPMIN scores", [b"low", b"-inf"]),
+            ("BZPOPMAX scores 1", [b"scores", b"high", b"inf"]), ("ZREMRANGEBYRANK ranks 0 999", 1000), ("XACK events workers 20-1", 1),
+            ("XDEL events 20-1", 1), ("XTRIM events MINID 121", 116), ("XGROUP DESTROY events workers", 1), ("DEL crowd ranks events", 3)]
 
 
 class SmallDisks(Cluster):
@@ -166,11 +171,18 @@ def test_all_disks_are_filled_by_others():
         leader = c.wait_leader()
         with leader.wire(20) as w:
             w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(20000)])
+            stock_trees(w)
         paths = [fill(n) for n in c.nodes]
         for n in c.nodes:
             write_until_refused(n, {"MISCONF"})
         session = leader.call("SESSION", "OPEN")
         expect(leader.call("LOCK", "ACQUIRE", "tidy up", session) > 0, "a lock on a full disk")
+        with leader.wire(20) as w:
+            for command in ("SADD crowd new", "ZADD ranks 1 new", "XADD events * a b"):
+                expect("MISCONF" in str(w.pipeline([command.split()])), "%s on a full disk", command)
+            for command, reply in REMOVALS:
+                expect(w.call(*command.split()) == reply, "%s on a full disk", command)
+            expect(len(w.call("SPOP", "tags", 2)) == 2, "SPOP on a full disk")
         for start in range(0, 10000, 1000):
             expect(delete(c, ["row:%d" % i for i in range(start, start + 1000)]) == 1000, "rows were not there")
         for signum in (signal.SIGKILL, signal.SIGTERM):

@@ -5,6 +5,7 @@ import urllib.request
 from cluster import expect, free_ports, wait_for
 from logins import LockedCluster, new_user, says, set_user
 from members import pairs
+from stock import stock_trees, trees_of
 
 OWN = "~own:* &* +@all -@admin"
 
@@ -154,6 +155,28 @@ def test_sources_destinations_and_sort_patterns():
             says(user, "SORT_RO r %s r*" % option, "ERR %s option of SORT denied" % option)
             says(user, ("EVAL", "return redis.call('SORT', 'r', ARGV[1], 'r*')", 0, option), "ERR The user executing the script can't")
             says(reader, "SORT_RO r %s r*" % option, "[]")
+
+
+def test_sets_sorted_sets_and_streams_are_protected():
+    reads = ("SMEMBERS crowd", "SSCAN crowd 0", "SRANDMEMBER crowd", "ZRANGE ranks 0 -1", "ZSCORE ranks 1", "ZUNION 2 own ranks",
+             "XRANGE events - +", "XREAD STREAMS own events 0 0", "XINFO STREAM events FULL", "XPENDING events workers")
+    writes = ("SADD crowd a", "SREM crowd 1", "ZADD ranks 1 a", "ZREMRANGEBYRANK ranks 0 -1", "ZUNIONSTORE ranks 1 own",
+              "XADD events * a b", "XTRIM events MAXLEN 0", "XACK events workers 9-1", "XGROUP DESTROY events workers", "XSETID events 999")
+    both = ("SPOP crowd", "ZPOPMIN ranks", "BZPOPMAX own ranks 1", "ZMPOP 2 own ranks MIN", "ZINCRBY ranks 1 1",
+            "XREADGROUP GROUP workers c STREAMS events >", "XCLAIM events workers c 0 9-1", "XAUTOCLAIM events workers c 0 0")
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        with node.wire(30) as w:
+            stock_trees(w)
+        before = trees_of(node)
+        reader, writer = new_user(c, node, "reader", "~own %R~* +@all"), new_user(c, node, "writer", "~own %W~* +@all")
+        for user, commands in ((reader, writes + both), (writer, reads + both)):
+            for command in commands:
+                says(user, command, "NOPERM")
+                says(user, ("EVAL", "return redis.call(unpack(ARGV))", 0, *command.split()), "ERR The user executing the script can't")
+        for command in reads:
+            expect(isinstance(reader.call(*command.split()), (list, bytes)), "%s as a user who may read", command)
+        expect(trees_of(node) == before, "a rejected command changed a value")
 
 
 def test_a_write_only_user_cannot_test_values():

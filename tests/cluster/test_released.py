@@ -3,9 +3,10 @@ import os
 import signal
 import tarfile
 
-from cluster import expect, free_ports
+from cluster import expect, free_ports, wait_for
 from released import HERE, alone, check_rows, words_of, write_rows
 from releases import LEVELS
+from stock import stock_trees, trees_of
 
 
 def opened(version, name):
@@ -22,10 +23,15 @@ def test_data_after_a_stop():
     for version in LEVELS:
         with opened(version, "stopped") as c:
             check_rows(c.nodes[0])
+            wait_for(lambda: c.nodes[0].info()["feature_level"] == "3", 15, "feature level 3")
+            with c.nodes[0].wire(30) as w:
+                stock_trees(w)
+            trees = trees_of(c.nodes[0])
             expect(c.nodes[0].kill(signal.SIGTERM) == 0, "its end")
             c.nodes[0].start()
             c.wait_ready()
             expect(c.nodes[0].call("GET", "guarded") == b"1", "what was written since")
+            expect(trees_of(c.nodes[0]) == trees, "sets, sorted sets and streams in the migrated data")
 
 
 def test_data_after_a_kill():

@@ -5,15 +5,19 @@ import sqlite3
 import time
 from contextlib import closing
 
+from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from load import Load, counter
 from released import check_rows, write_rows
 from releases import LEVELS, release_prefix
+from stock import stock_trees, trees_of, write
 from wire import ReplyError
 
 EXIT_DATA_DIR = 2
 NEW = [("SELECT", 1), ("MOVE", "k", 1), ("SWAPDB", 0, 1), ("COPY", "k", "l", "DB", 2), ("GETBIT", "k", 1),
        ("GUARD", "l", 1, "GETBIT", "k", 1), ("GUARD", "l", 1, "MOVE", "k", 1)]
+THIRD = ["SADD s a", "SCARD s", "ZADD z 1 a", "BZPOPMIN z 1", "XADD x * a b", "XREAD STREAMS x 0", "XGROUP CREATE x g $ MKSTREAM",
+         "SETBIT b 1 1", "PFADD p a"]
 NOTED = "return redis.call('RPUSH', 'answers', cjson.encode(redis.pcall(unpack(ARGV))))"
 
 
@@ -69,6 +73,19 @@ def wait_level_of(c, version):
         wait_level(c, LEVELS[version])
 
 
+def check_new_types_wait(c, new):
+    """`new` runs beside nodes of version 0.2."""
+    wait_held(new, c.nodes, 2)
+    for command in THIRD:
+        expect("needs feature level 3" in refusal(new, *command.split()), "%s: %s", command, refusal(new, *command.split()))
+        new.call("EVAL", NOTED, 0, *command.split())
+    path = write(os.path.join(c.dir, "in"), b'{"key":"imported","value":["a"]}\n{"key":"s","type":"set","value":["a"]}')
+    for node in c.nodes[:2]:
+        holdfast(c, "--nodes", node.address(), "import", path, status=8, says="'s' is a set, which requires feature level 3")
+    expect(answer(c, "import", path, "--skip") == dict(read=1, written=1, kept=0, skipped=1), "an import without the set")
+    expect(new.call("EXISTS", "s", "z", "x", "b", "p") == 0, "a key was created")
+
+
 def upgrade(version, leader_first):
     with old_cluster(version) as c:
         wait_level_of(c, version)
@@ -78,9 +95,14 @@ def upgrade(version, leader_first):
                 expect(c.nodes[0].info().get("feature_level", "1") == str(LEVELS[version]), "it has risen beside an old node")
                 lead(c, node if leader_first else c.nodes[-1])
                 swap(c, load, node, [])
+                if version == "0.2" and node is c.nodes[0]:
+                    check_new_types_wait(c, node)
             wait_level(c, 3)
+        with c.nodes[0].wire(30) as w:
+            stock_trees(w)
         c.wait_same_state()
         check_rows(c.nodes[0])
+        expect(trees_of(c.nodes[0]) == trees_of(c.nodes[2]), "the new types differ between nodes")
         expect(c.nodes[1].call("MOVE", "text", 1) == 1, "what is new works")
         expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
         return "%d acknowledged, %d unknown" % load.check(counter(c))
