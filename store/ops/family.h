@@ -120,7 +120,8 @@ static inline bool family_page_is_full(const struct family *f)
 {
     return f->work.limit != 0 && f->work.done > WORK_COMMAND_MAX / 2;
 }
-/* If a read has ended early, replaces its outcome, which begins at offset `at`, by the reason, and returns true. */
+/* If a read has ended early, replaces its outcome, which begins at offset `at`, by the reason, and returns true. Either
+ * way it lifts the bound on the reply, so a read must append nothing after it. */
 bool family_reject_incomplete(struct family *f, size_t at);
 /* For a write that builds its reply before it changes anything: bounds the reply like that of a read. Returns the offset
  * for family_reject_incomplete(), which must follow. */

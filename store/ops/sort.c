@@ -193,10 +193,8 @@ static int compare_values(struct sort *s, size_t a_at, size_t b_at)
     struct bytes a = value_at(s, a_at), b = value_at(s, b_at);
     if (a.base == NULL || b.base == NULL)
         return (a.base != NULL) - (b.base != NULL);
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = memcmp(a.base, b.base, len);
-    work_add(&s->f->work, WORK_ELEMENT + len / WORK_PART_BYTES_A_UNIT);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+    work_add(&s->f->work, WORK_ELEMENT + (a.len < b.len ? a.len : b.len) / WORK_PART_BYTES_A_UNIT);
+    return bytes_compare(a, b);
 }
 
 static bool comes_before(struct sort *s, const struct item *a, const struct item *b)
@@ -302,9 +300,9 @@ static void prepare(struct sort *s, const struct command *c, const struct row *r
 
 static void finish(struct sort *s, const struct command *c)
 {
-    if (family_reject_incomplete(s->f, s->f->out->len))
-        return;
-    if (s->values.full)
+    if (s->f->work.stopped)
+        family_reject_incomplete(s->f, s->f->out->len);
+    else if (s->values.full)
         family_refuse_past(s->f, REFUSAL_SORT_TOO_LARGE, s->values.bound);
     else if (s->has_bad_number)
         family_refuse(s->f, REFUSAL_SORT_NOT_NUMBERS);

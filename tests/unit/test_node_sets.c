@@ -313,6 +313,16 @@ static void a_result_that_is_too_large_changes_nothing(void **state)
     say(f, 0, "DEL a");
 }
 
+static void the_reply_of_sort_is_bounded(void **state)
+{
+    struct coord *f = *state;
+    say(f, 0, "SETBIT v1 %zu 1", 8 * MIB);
+    for (int i = 0; i < 50; i++)
+        say(f, 0, "RPUSH l 1");
+    begin("SORT l GET v*");
+    assert_refused_without_change(f, REFUSAL_REPLY_TOO_LARGE);
+}
+
 static void too_much_work_changes_nothing(void **state)
 {
     struct coord *f = *state;
@@ -474,6 +484,7 @@ int main(void)
         TEST(every_member_is_drawn_equally_often),
         TEST(the_encoding_is_named_as_in_redis_7_2),
         TEST(a_result_that_is_too_large_changes_nothing),
+        TEST(the_reply_of_sort_is_bounded),
         TEST(too_much_work_changes_nothing),
         TEST(new_forms_of_old_commands_wait_for_level_3),
         TEST(sort_orders_by_weight_and_keeps_ties_in_place),
