@@ -2,7 +2,6 @@
  * reply has STREAM_DELIVERY_BYTES_MAX, because a write cannot be rejected halfway. */
 #include "store/language/number.h"
 #include "store/ops/stream_ops.h"
-#include <strings.h>
 
 #define XCLAIM_IDS_AT 4
 #define XAUTOCLAIM_ATTEMPTS_A_CLAIM 10
@@ -58,11 +57,6 @@ struct claim_options {
     struct stream_id last_id;
 };
 
-static bool is_word(struct bytes arg, const char *word)
-{
-    return arg.len == strlen(word) && strncasecmp((const char *)arg.base, word, arg.len) == 0;
-}
-
 static bool read_int(struct family *f, struct bytes arg, const char *what, int64_t *ret)
 {
     bool is_valid = number_read_int(arg.base, arg.len, ret);
@@ -76,21 +70,21 @@ static uint32_t read_option(struct family *f, const struct bytes *args, uint32_t
                             struct claim_options *o)
 {
     int64_t time_ms;
-    if (is_word(args[0], "force") || is_word(args[0], "justid")) {
-        *(is_word(args[0], "force") ? &claim->force : &claim->just_id) = true;
+    if (bytes_is_word(args[0], "force") || bytes_is_word(args[0], "justid")) {
+        *(bytes_is_word(args[0], "force") ? &claim->force : &claim->just_id) = true;
         return 1;
     }
-    if (n > 1 && is_word(args[0], "idle"))
+    if (n > 1 && bytes_is_word(args[0], "idle"))
         return read_int(f, args[1], "IDLE option", &o->idle_ms) ? 2 : 0;
-    if (n > 1 && is_word(args[0], "retrycount"))
+    if (n > 1 && bytes_is_word(args[0], "retrycount"))
         return read_int(f, args[1], "RETRYCOUNT option", &claim->deliveries) ? 2 : 0;
-    if (n > 1 && is_word(args[0], "time")) {
+    if (n > 1 && bytes_is_word(args[0], "time")) {
         if (!read_int(f, args[1], "TIME option", &time_ms))
             return 0;
         o->idle_ms = time_ms >= 0 && time_ms < o->wall_ms ? o->wall_ms - time_ms : 0;
         return 2;
     }
-    if (n > 1 && is_word(args[0], "lastid")) {
+    if (n > 1 && bytes_is_word(args[0], "lastid")) {
         if (stream_id_read(args[1], &o->last_id))
             return 2;
         family_refuse(f, REFUSAL_STREAM_INVALID_ID);

@@ -120,18 +120,11 @@ static struct zset_item item_in_index(struct zset *z, const struct btree_entry *
     return found ? item_in_order(&whole) : unreadable;
 }
 
-static int compare_members(struct bytes a, struct bytes b)
-{
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = len == 0 ? 0 : memcmp(a.base, b.base, len);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 int zset_compare(const struct zset_item *a, const struct zset_item *b)
 {
     if (a->score != b->score)
         return a->score < b->score ? -1 : 1;
-    return compare_members(a->member, b->member);
+    return bytes_compare(a->member, b->member);
 }
 
 /* ---- Reading ---- */
@@ -195,7 +188,7 @@ uint64_t zset_count_below_member(struct zset *z, struct bytes member, bool or_eq
     }
     while (low < high) {
         uint64_t middle = low + (high - low) / 2;
-        if (compare_members(zset_at(z, middle).member, member) < (or_equal ? 1 : 0))
+        if (bytes_compare(zset_at(z, middle).member, member) < (or_equal ? 1 : 0))
             low = middle + 1;
         else
             high = middle;
