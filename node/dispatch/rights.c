@@ -243,12 +243,24 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
     }
 }
 
+/* With INCR, ZADD returns the score, as ZINCRBY does. The options end at the first score. */
+static bool is_zadd_incr(const struct command_row *row, const struct bytes *args, size_t n)
+{
+    if (strcmp(row->name, "zadd") != 0)
+        return false;
+    size_t i = 2;
+    while (i < n && (arg_is(&args[i], "nx") || arg_is(&args[i], "xx") || arg_is(&args[i], "gt") ||
+                     arg_is(&args[i], "lt") || arg_is(&args[i], "ch")))
+        i++;
+    return i < n && arg_is(&args[i], "incr");
+}
+
 /* These writes compare or report a stored value, so they need the permission to read, like SET with IFEQ. */
 static struct denial judge_value_test(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                       size_t n)
 {
     static const char *const names[] = {"delifeq", "lrem", "linsert", "xclaim", "xautoclaim", "limit", "breaker"};
-    bool tests_value = n > 2 && strcmp(row->name, "delex") == 0;
+    bool tests_value = (n > 2 && strcmp(row->name, "delex") == 0) || is_zadd_incr(row, args, n);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         tests_value |= strcmp(row->name, names[i]) == 0;
     return tests_value && n > 1 ? judge_key(rights, args[1], MAY_READ) : (struct denial){DENIED_NOTHING};

@@ -151,6 +151,9 @@ def test_sources_destinations_and_sort_patterns():
         says(user, "BITFIELD r GET u8 0", "[0]")
         for command in ("BITFIELD r SET u8 0 1", "BITFIELD w SET u8 0 1", "PFMERGE w r", "SETBIT w 0 1", "SMOVE w w2 a", "SET w 1 IFNE 2"):
             says(user, command, "NOPERM")
+        says(user, "ZADD w CH 1 incr", "1")
+        for command in ("ZINCRBY w 0 incr", "ZADD w INCR 0 incr", "ZADD w XX CH incr 0 incr"):
+            says(user, command, "NOPERM")
         for option in ("BY", "GET"):
             says(user, "SORT_RO r %s r*" % option, "ERR %s option of SORT denied" % option)
             says(user, ("EVAL", "return redis.call('SORT', 'r', ARGV[1], 'r*')", 0, option), "ERR The user executing the script can't")
