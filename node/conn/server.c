@@ -146,12 +146,13 @@ uint64_t server_node_id(const struct server *s)
     return s->node_id;
 }
 
-/* Each node has its own range of 10^12 connection ids. They stay below 2^53, so a JavaScript number holds them. Nodes
- * with unusually high ids get smaller ranges after those, which still fit a RESP integer. */
+/* Each node has a range of 10^12 connection ids. All ranges lie below 2^53, because a client that keeps an id in a
+ * double would round a larger one to the id of another connection. The number of ranges is prime, so that node ids
+ * such as 10001 and 20001 do not share a range. */
 static uint64_t first_id(uint64_t node_id)
 {
-    const uint64_t n_wide = 9000, wide = 1000000000000, narrow = 2000000000;
-    return 1 + (node_id < n_wide ? node_id * wide : n_wide * wide + node_id * narrow);
+    const uint64_t n_ranges = 8999, range = 1000000000000;
+    return ((node_id - 1) % n_ranges + 1) * range + 1;
 }
 
 bool server_gave_id(const struct server *s, uint64_t id)

@@ -28,6 +28,13 @@ def connect_workers(c, stack):
     return workers
 
 
+def test_a_connection_id_fits_a_double_whatever_the_node_id():
+    c = Cluster(1)
+    c.nodes[0].id = 2**32 - 1
+    with c:
+        expect(10**12 < (given := c.nodes[0].call("CLIENT", "ID")) < 2**53, "the ID is %d", given)
+
+
 def test_every_node_lists_all_clients():
     with Cluster(3, request_timeout_ms=20000) as c, ExitStack() as stack:
         first, second, third = connect_workers(c, stack)
