@@ -2,6 +2,7 @@
 #include "node/commands/commands_internal.h"
 #include "node/dispatch/rights.h"
 #include "store/language/sort_options.h"
+#include "store/language/pulse.h"
 #include <string.h>
 
 static void put_words(struct call *call, const char *const *words, size_t n)
@@ -232,6 +233,22 @@ static void run_command(struct call *call)
     put_each_command(call, put_row_info);
 }
 
+/* Names may repeat, so the reply could have any size. One that exceeds max_output_bytes is never sent. */
+static void put_named_commands(struct call *call, void (*put)(struct call *call, const struct command_row *row),
+                               bool has_nil_for_unknown)
+{
+    size_t end = call->out->len + server_config(call->server)->max_output_bytes;
+    for (size_t i = 2; i < call->n && call->out->len <= end; i++) {
+        const struct command_row *row = commands_find(call->args[i].base, call->args[i].len);
+        size_t before = call->out->len;
+        if (row != NULL)
+            put(call, row);
+        else if (has_nil_for_unknown)
+            resp_nil(call->out, call->proto);
+        pulse_add(PULSE_LOOKUP + (call->out->len - before));
+    }
+}
+
 static void run_command_info(struct call *call)
 {
     if (call->n == 2) {
@@ -239,13 +256,7 @@ static void run_command_info(struct call *call)
         return;
     }
     resp_array(call->out, call->n - 2);
-    for (size_t i = 2; i < call->n; i++) {
-        const struct command_row *row = commands_find(call->args[i].base, call->args[i].len);
-        if (row != NULL)
-            put_row_info(call, row);
-        else
-            resp_nil(call->out, call->proto);
-    }
+    put_named_commands(call, put_row_info, true);
 }
 
 static void run_command_count(struct call *call)
@@ -264,11 +275,7 @@ static void run_command_docs(struct call *call)
     for (size_t i = 2; i < call->n; i++)
         known += commands_find(call->args[i].base, call->args[i].len) != NULL;
     resp_map(call->out, call->proto, known);
-    for (size_t i = 2; i < call->n; i++) {
-        const struct command_row *row = commands_find(call->args[i].base, call->args[i].len);
-        if (row != NULL)
-            help_put_docs(call, row);
-    }
+    put_named_commands(call, help_put_docs, false);
 }
 
 static bool has_category(const struct command_row *row, const struct bytes *name)

@@ -167,19 +167,28 @@ static bool encode_all(struct call *call, bool *ret_writes)
     return true;
 }
 
+/* COMMAND and its subcommands have long replies and no effects. */
+static bool only_describes_commands(const struct command_row *row)
+{
+    return bytes_begin(bytes_of_text(row->name), "command");
+}
+
 static void run_part(struct call *call, const struct tx_command *c)
 {
+    size_t mark = call->out->len;
+    bool is_dropped = mark > server_config(call->server)->max_output_bytes; /* The client is going to be cut off. */
+    if (is_dropped && only_describes_commands(c->row))
+        return;
     struct call part = *call;
     part.row = c->row;
     part.args = c->args;
     part.n = c->n;
     part.proto = call->facts->proto; /* HELLO may just have changed it. */
     part.in_exec = true;
-    size_t mark = call->out->len;
     c->row->run(&part);
-    pulse_add(PULSE_SYSTEM_CALL);
-    if (mark > server_config(call->server)->max_output_bytes)
-        call->out->len = mark; /* The client is going to be cut off, so it would never read this reply. */
+    pulse_add(PULSE_SYSTEM_CALL + (call->out->len - mark));
+    if (is_dropped)
+        call->out->len = mark;
 }
 
 /* The replies of all commands in their order; outcomes are those of the TX_DATA ones. */

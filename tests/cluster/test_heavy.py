@@ -186,6 +186,14 @@ def test_a_transaction_of_local_commands_with_long_replies():
         expect(heavy.terms(c) == before, "there was an election: terms %s became %s", before, heavy.terms(c))
 
 
+def test_command_docs_stops_at_the_output_limit():
+    with Cluster(1, max_output_bytes=1 << 20, max_request_bytes=1 << 20, max_value_bytes=1 << 16) as c, c.nodes[0].wire(60) as w:
+        w.send("COMMAND", "DOCS", *["client"] * 20000)
+        wait_for(lambda: "replies are queued" in c.nodes[0].log_text(), 60, "the client to be cut off")
+        queued = int(c.nodes[0].log_text().split(" bytes of replies are queued")[0].split()[-1])
+        expect(queued < 2 << 20, "the node built a reply of %d bytes", queued)
+
+
 def test_swapdb_is_charged_for_blocked_clients():
     with Cluster(1, request_timeout_ms=20000) as c:
         node = c.nodes[0]
