@@ -39,7 +39,10 @@ from manual_blocks import Block, matches, parse, transcript
 from manual_shell import Shell
 
 PAGES = ("README.md", "docs/start.md", "docs/concepts/*.md", "docs/guides/*.md")
-NOT_RUN = ("docs/guides/migrating.md",)  # Its examples need a Redis server and an etcd cluster.
+NOT_RUN = (
+    "docs/guides/migrating.md",  # Its examples need a Redis server and an etcd cluster.
+    "docs/guides/queue-libraries.md",  # tests/libraries/run.py runs its examples.
+)
 FIRST_PORT = 7401
 BUILD_DIR = os.path.abspath(BUILD)
 PYTHON = os.environ.get("HOLDFAST_MANUAL_PYTHON", sys.executable)
