@@ -57,6 +57,14 @@ proc storage_parameter {id verb name value} {
     list $name [dict get [dict merge [list $name 128] $::storage_values] $name]
 }
 
+# Some tests of streams assume that a client blocks before the next command of another client runs. In a cluster,
+# the second command can overtake the first. The wait is limited, because the command may have no reason to block.
+proc let_client_block {} {
+    for {set i 0} {$i < 200 && [s blocked_clients] == 0} {incr i} {
+        after 10
+    }
+}
+
 rename ::redis::__dispatch__raw__ ::redis::send_to_server
 proc ::redis::__dispatch__raw__ {id method argv} {
     set command [string tolower "$method [lindex $argv 0]"]
@@ -70,7 +78,11 @@ proc ::redis::__dispatch__raw__ {id method argv} {
     if {[regexp {^config (get|set)$} $command -> verb] && [regexp $::storage_parameters [lindex $argv 1]]} {
         return [storage_parameter $id $verb [lindex $argv 1] [lindex $argv 2]]
     }
-    uplevel 1 [list ::redis::send_to_server $id $method $argv]
+    set reply [uplevel 1 [list ::redis::send_to_server $id $method $argv]]
+    if {[regexp -nocase {^xread(group)? .*block 0 } "$method $argv"] && $::redis::deferred($id)} {
+        let_client_block
+    }
+    return $reply
 }
 
 # The suite omits this unit on an external server, although only its last test needs a second server.
