@@ -156,12 +156,12 @@ bool family_row_due(const struct family *f, const struct row *row);
 bool family_drop_due(struct family *f, struct bytes key);
 
 /* Many clients keep a number in a double. So a cursor is a place in 63 bits without the last ten, and whole places are
- * taken, too, as older nodes gave them. In entries of the log it stays a whole place: those that are there are
- * replayed, and nodes of two versions must come to the same. */
+ * taken, too, as older nodes gave them. Below feature level 3, entries of the log use whole places only,
+ * because old entries are replayed, and nodes of two versions must compute the same. */
 #define FAMILY_CURSOR_SHIFT 10
 static inline unsigned family_cursor_shift(const struct family *f)
 {
-    return f->ready == NULL ? FAMILY_CURSOR_SHIFT : 0;
+    return f->ready == NULL || f->level >= LEVEL_THIRD ? FAMILY_CURSOR_SHIFT : 0;
 }
 static inline uint64_t family_place_of(const struct family *f, uint64_t cursor)
 {

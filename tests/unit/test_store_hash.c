@@ -255,6 +255,28 @@ static void the_last_of_many_is_found_by_chance(void **state)
     }
 }
 
+/* A scan that follows a write in a pipeline runs in the log, and the next call may be a plain read. */
+static void reads_and_log_entries_use_the_same_cursors(void **state)
+{
+    struct coord *f = *state;
+    struct coord_command scans[] = {{OP_SCAN, .n_nums = 3, .nums = {0, 10, -1}, .args = {text("")}, .n_args = 1},
+                                    {OP_HSCAN, .n_nums = 2, .nums = {0, 10}, .args = {KEY, text("")}, .n_args = 2}};
+    coord_raise_level(f, LEVEL_THIRD);
+    for (unsigned i = 0; i < FIELDS; i++) {
+        apply(f, OP_HSET, NUMS(0), 1, ARGS(KEY, field_of(i), text("v")), 3);
+        apply(f, OP_SET, NULL, 0, ARGS(field_of(i % 100), text("v")), 2);
+    }
+    for (size_t i = 0; i < sizeof scans / sizeof *scans; i++) {
+        for (int page = 0; page < 3; page++) {
+            char *read = strdup(coord_read(f, &scans[i]));
+            assert_string_equal(coord_run(f, &scans[i]), read);
+            scans[i].nums[0] = strtoll(read + strlen("['"), NULL, 10);
+            assert_true(scans[i].nums[0] > 0);
+            free(read);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +284,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_scan_meets_what_was_there_throughout, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(every_field_has_its_chance, coord_setup, coord_teardown),
         cmocka_unit_test_setup_teardown(the_last_of_many_is_found_by_chance, coord_setup, coord_teardown),
+        cmocka_unit_test_setup_teardown(reads_and_log_entries_use_the_same_cursors, coord_setup, coord_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
