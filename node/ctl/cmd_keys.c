@@ -63,8 +63,11 @@ enum ctl_exit cmd_get(struct ctl *ctl)
     enum ctl_exit status = ctl_call(ctl, false, 2, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
-    if (leader_conn_reply_is(reply, "WRONGTYPE") && (ctl->options->given & OPTION_RAW) == 0) {
+    if (leader_conn_reply_is(reply, "WRONGTYPE")) {
         resp_value_free(reply);
+        if (ctl->options->given & OPTION_RAW)
+            return ctl_say(CTL_REFUSED, "WRONGTYPE --raw requires a string, but key '%s' has another type: omit --raw",
+                           ctl->argv[0]);
         status = collection_print(ctl, ctl->argv[0]);
         return status == CTL_NO ? no("no such key", ctl->argv[0]) : status;
     }

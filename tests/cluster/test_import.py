@@ -46,7 +46,7 @@ def test_get_prints_every_type():
                 (("XGROUP", "CREATE", "k", "g", 0, "MKSTREAM"), "stream", "", dict(entries=[]))):
             c.nodes[0].call(*command)
             expect(holdfast(c, "get", "k") == text and answer(c, "get", "k") == dict(key="k", type=kind, value=value), "after %s", command)
-            holdfast(c, "get", "k", "--raw", status=5, says="WRONGTYPE")
+            holdfast(c, "get", "k", "--raw", status=5, says="WRONGTYPE --raw requires a string, but key 'k'")
             c.nodes[0].call("DEL", "k")
         c.nodes[0].call("LIMIT", "k", "ALGO", "window", "RATE", 5, "PER", 10000000)
         holdfast(c, "get", "k", status=5, says="WRONGTYPE")
