@@ -18,6 +18,8 @@ option(HOLDFAST_STRICT "Warnings are errors, as in the project's own checks" ${H
 option(HOLDFAST_FUZZ "Build the fuzzers of tests/fuzz (needs clang)" OFF)
 add_compile_options(-Wall -Wextra -Wshadow -Wvla -Wstrict-prototypes -Wmissing-prototypes -Wformat=2
   -Wno-missing-field-initializers -fno-strict-aliasing)
+# A fused multiply-add rounds differently, and all nodes must compute the same scores.
+add_compile_options(-ffp-contract=off)
 if(HOLDFAST_STRICT)
   add_compile_options(-Werror)
 endif()
