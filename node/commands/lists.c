@@ -185,11 +185,12 @@ static int mpop(struct encoding *e, size_t i, int64_t *ret_keys, int64_t *ret_co
     *ret_count = 1;
     if (e->argc == at + 1)
         return 0;
-    if (e->argc != at + 3 || !arg_is(&e->argv[at + 1], "count"))
+    bool has_more = e->argc > at + 3;
+    if (e->argc < at + 3 || !arg_is(&e->argv[at + 1], "count") || (has_more && e->level < LEVEL_THIRD))
         return encode_refuse(e, REPLY_SYNTAX);
     if (!arg_int(&e->argv[at + 2], ret_count) || *ret_count <= 0)
         return encode_refuse(e, REPLY_COUNT);
-    return 0;
+    return has_more ? encode_refuse(e, REPLY_SYNTAX) : 0;
 }
 
 static int encode_lmpop(struct encoding *e)

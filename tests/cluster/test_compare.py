@@ -19,6 +19,7 @@ GETEX key PX 50000000 PX 90000000
 SCAN 0 MATCH ''
 MOVE key 2147483648
 SWAPDB 0 2147483648
+LMPOP 1 list LEFT COUNT 0 bogus
 BLMPOP nan 1 list LEFT COUNT 0
 EVAL 'local t = {} for i = 1, 7999 do t[i] = i end return redis.call("RPUSH", "list", unpack(t))' 0
 EVAL 'return (pcall(redis.acl_check_cmd, "bogus"))' 0
