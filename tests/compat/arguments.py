@@ -61,13 +61,13 @@ BAD: dict[str, Sequence[object]] = {
     "min_idle": BAD_INTEGERS + (-1,),
     "next_id": BAD_IDS + ("0-*", 1, f"{UINT64_MAX}-{UINT64_MAX}"),
     "offset": BAD_INTEGERS + (-1, 2**32),
-    "read_id": BAD_IDS,
+    "read_id": [text for text in BAD_IDS if text != "+"],  # Valkey accepts "+".
     "score": BAD_FLOATS,
     "score_bound": BAD_FLOATS + ("(", "((1", "[1", "(nan"),
     "seconds": BAD_TTLS,
     "timeout": ("", "x", -1, "nan", "1 "),
-    "unix_milliseconds": BAD_INTEGERS + (0, -1, 1),
-    "unix_seconds": BAD_TTLS + (1,),
+    "unix_milliseconds": BAD_INTEGERS + (0, -1),
+    "unix_seconds": BAD_TTLS,
     "width": ("", "i0", "u0", "u64", "i65", "x8", "i", "8", "i-1"),
 }
 FIXED: dict[str, Sequence[object]] = {

@@ -124,7 +124,7 @@ def make_mistake(words: list[str], arguments: list[list[bytes]], source: Argumen
         arguments[i] = [source.bad(words[i][1:])]
     elif kind < 0.8 and keywords:
         arguments[rng.choice(keywords)] = [b"bogus"]
-    elif kind < 0.9 and len(words) > 1:
+    elif kind < 0.9 and len(words) > 1 and not words[0].endswith("SCAN"):  # Without COUNT, a page is undefined.
         del arguments[rng.randrange(1, len(words)):]
     else:
         arguments.append([b"bogus"])
