@@ -262,6 +262,15 @@ static int fill_and_load(lua_State *L)
     return 2;
 }
 
+/* A call that is charged for compiling would be stopped afterwards anyway, so it stops at its own limit. A read is first
+ * tried with a small limit, and must not compile a large script then. */
+static uint64_t build_limit(const struct work *of_call, const struct state_request *request)
+{
+    if (request->is_resident || of_call->limit == 0)
+        return WORK_COMMAND_MAX;
+    return of_call->limit > of_call->done ? of_call->limit - of_call->done : 1;
+}
+
 /* The result must not depend on the call that happens to need the image, so the work has a meter of its own. */
 static bool build_image(struct script_run *run, struct opening *o, struct script_image *ret)
 {
@@ -269,7 +278,8 @@ static bool build_image(struct script_run *run, struct opening *o, struct script
     enum script_strings strings = run->strings;
     bool collects = run->collects;
     run->collects = true;
-    *work = (struct work){.done = WORK_SCRIPT, .limit = WORK_COMMAND_MAX, .observer = of_call.observer};
+    *work =
+        (struct work){.done = WORK_SCRIPT, .limit = build_limit(&of_call, o->request), .observer = of_call.observer};
     run->strings = strings == STRINGS_WATCHED ? STRINGS_FREE : strings;
     bool ok = compile_to_bytecode(run, o) && create(run, script_cache_arena(run->f->script_cache)) &&
               protect(run, fill_and_load, o, 0, 2);

@@ -669,6 +669,26 @@ static void calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_f
     assert_int_equal(call_stored(f, sha, 0), work);
 }
 
+static void a_read_does_not_compile_beyond_its_work_limit(void **state)
+{
+    struct fixture *f = *state;
+    struct command_buf b = {0};
+    struct store_read_result cold, warm;
+    char *source = padded_script(100000, 1);
+    raise_level(f);
+    struct bytes args[] = {bytes_of_text(source), bytes_of_text("0")};
+    command_add(&b, OP_EVAL_RO, CMD_NX, (int64_t[]){0, 7}, 2, args, 2);
+    assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, 100000, &f->out, &cold), 0);
+    assert_int_equal(f->store->script_cache.bytes, 0);
+    assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, WORK_COMMAND_MAX, &f->out, &warm), 0);
+    assert_true(f->store->script_cache.bytes > 0);
+    assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, 100000, &f->out, &warm), 0);
+    assert_true(cold.work > 100000);
+    assert_int_equal(cold.work, warm.work);
+    command_buf_release(&b);
+    free(source);
+}
+
 static void a_script_with_a_long_constant_is_compiled_once_for_each_translation(void **state)
 {
     struct fixture *f = *state;
@@ -910,6 +930,7 @@ int main(void)
         TEST(warm_and_cold_twins_stop_at_the_same_point),
         TEST(no_script_observes_an_earlier_one),
         TEST(calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_fit),
+        TEST(a_read_does_not_compile_beyond_its_work_limit),
         TEST(a_script_with_a_long_constant_is_compiled_once_for_each_translation),
         TEST(the_cache_is_bounded_and_distinguishes_texts_with_one_sha),
         TEST(it_is_lua_5_1),
