@@ -83,20 +83,37 @@ uint64_t wakeup_group_supply(struct family *f, struct bytes key, struct bytes gr
     return stream_length(&s) - stream_count_through(&s, g.last_id);
 }
 
+/* The ID arguments follow the keys. */
+static bool finds_nothing(struct family *f, const struct wait *want)
+{
+    struct stream_id first;
+    for (uint32_t i = 0; i < want->n_keys; i++)
+        if (stream_read_group_wants_pending(want->keys[want->n_keys + i], &first) ||
+            wakeup_group_supply(f, want->keys[i], want->group) > 0)
+            return false;
+    return true;
+}
+
+/* Even an empty read creates its consumer, so the limits of waiting are checked before it. */
 void blocking_op_read_group(struct family *f, const struct command *c)
 {
-    size_t mark = f->out->len;
-    struct command now = *c;
-    now.nums[XREADGROUP_WALL] = (int64_t)((uint64_t)c->nums[XREADGROUP_WALL] + f->waited_ms);
-    stream_op_read_group(f, &now);
-    if (c->nums[XREAD_BLOCK] < 0 || !begins_to_wait(f, mark))
+    uint32_t n_keys = stream_read_group_check(f, c);
+    if (n_keys == 0)
         return;
     const struct wait want = {.kind = WAIT_FOR_GROUP,
                               .group = c->args[c->nums[XREADGROUP_GROUP_AT]],
                               .count = c->nums[XREAD_COUNT] > 0 ? c->nums[XREAD_COUNT] : INT64_MAX,
                               .keys = c->args + c->nums[XREAD_KEYS_AT],
-                              .n_keys = stream_read_count_keys(f, c)};
-    wait_begin(f, &want, c->nums[XREAD_BLOCK]);
+                              .n_keys = n_keys};
+    bool may_wait = c->nums[XREAD_BLOCK] >= 0 && !f->at_once;
+    if (may_wait && finds_nothing(f, &want) && wait_refuse_past_limits(f, &want))
+        return;
+    size_t mark = f->out->len;
+    struct command now = *c;
+    now.nums[XREADGROUP_WALL] = (int64_t)((uint64_t)c->nums[XREADGROUP_WALL] + f->waited_ms);
+    stream_read_group_deliver(f, &now, n_keys);
+    if (may_wait && begins_to_wait(f, mark))
+        wait_begin(f, &want, c->nums[XREAD_BLOCK]);
 }
 
 /* ---- XREAD ---- */

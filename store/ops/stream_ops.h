@@ -136,7 +136,12 @@ static inline int64_t stream_idle_ms(const struct family *f, struct stream_time 
 
 /* ---- stream_read_group_ops.c ---- */
 
-void stream_op_read_group(struct family *f, const struct command *c);
+/* Returns the number of keys of OP_XREADGROUP, and changes nothing. 0: the command is refused. */
+uint32_t stream_read_group_check(struct family *f, const struct command *c);
+/* Runs a command that has passed the check, without waiting. */
+void stream_read_group_deliver(struct family *f, const struct command *c, uint32_t n_keys);
+/* Does this ID argument select the consumer's pending entries, rather than new ones? */
+bool stream_read_group_wants_pending(struct bytes after, struct stream_id *ret_first);
 /* The number of entries that were added after the group's last ID. False: it is not known. */
 bool stream_group_lag(struct stream_group *g, int64_t *ret);
 

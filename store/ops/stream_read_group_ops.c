@@ -137,6 +137,11 @@ static bool check_read(struct family *f, struct bytes key, struct bytes group, s
 }
 
 /* The greatest ID means the same as ">", as in Redis. */
+bool stream_read_group_wants_pending(struct bytes after, struct stream_id *ret_first)
+{
+    return stream_id_read(after, ret_first) && stream_id_increment(ret_first);
+}
+
 static void read_stream(struct family *f, const struct command *c, struct delivery *d, struct bytes key,
                         struct bytes after)
 {
@@ -146,7 +151,7 @@ static void read_stream(struct family *f, const struct command *c, struct delive
     if (!stream_open_existing(f, key, &v.stream) || !stream_group_find(&v.stream, names[0], &v.group))
         return;
     stream_visit_begin(&v, names[1], c->nums[XREADGROUP_WALL]);
-    if (stream_id_read(after, &id) && stream_id_increment(&id))
+    if (stream_read_group_wants_pending(after, &id))
         deliver_pending(d, &v, id);
     else
         deliver_new(d, &v);
@@ -170,14 +175,15 @@ static bool check_command(struct family *f, const struct command *c, const struc
     return stream_check_name(f, c->args[at + 1]);
 }
 
-void stream_op_read_group(struct family *f, const struct command *c)
+uint32_t stream_read_group_check(struct family *f, const struct command *c)
 {
     uint32_t n = stream_read_count_keys(f, c);
-    if (n == 0)
-        return;
+    return n > 0 && check_command(f, c, c->args + c->nums[XREAD_KEYS_AT], n) ? n : 0;
+}
+
+void stream_read_group_deliver(struct family *f, const struct command *c, uint32_t n)
+{
     const struct bytes *keys = c->args + c->nums[XREAD_KEYS_AT];
-    if (!check_command(f, c, keys, n))
-        return;
     struct delivery d = {.reply = stream_read_reply_begin(f, c),
                          .count = c->nums[XREAD_COUNT] > 0 ? (uint64_t)c->nums[XREAD_COUNT] : UINT64_MAX,
                          .left = STREAM_BATCH_MAX,

@@ -18,8 +18,7 @@ static bool is_full(struct family *f, const struct wait *want, struct bytes key)
     return want->kind == WAIT_FOR_LIST ? list_waiters_full(f, key) : wakeup_queue_full(f, want, key);
 }
 
-/* Return true, after writing the refusal, if a new waiter would exceed a limit. */
-static bool refuse_past_limits(struct family *f, const struct wait *want)
+bool wait_refuse_past_limits(struct family *f, const struct wait *want)
 {
     if (want->n_keys > WAIT_KEYS_MAX) {
         if (f->level >= LEVEL_THIRD)
@@ -48,7 +47,7 @@ static void join_lists(struct family *f, const struct wait *want, uint64_t token
 
 void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms)
 {
-    if (refuse_past_limits(f, want))
+    if (wait_refuse_past_limits(f, want))
         return;
     uint64_t token = ++*f->revision;
     int64_t until_ms = waiter_deadline_ms(f, timeout_ms);

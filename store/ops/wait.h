@@ -30,6 +30,8 @@ struct wait {
     uint32_t n_keys;
     struct bytes to; /* Moving: where to. */
 };
+/* Returns true, after writing the refusal, if a new waiter would exceed a limit. */
+bool wait_refuse_past_limits(struct family *f, const struct wait *want);
 /* Join the queues, and answer LATER, or a refusal. timeout_ms 0: for ever. */
 void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms);
 

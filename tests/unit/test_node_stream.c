@@ -2,6 +2,7 @@
  * depend on wall clocks, and keep to their limits. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
 #include "store/ops/stream_ops.h"
+#include "store/ops/wait.h"
 #include "store/store_internal.h"
 
 #define IDS 2500 /* Entry i has the ID "i-0". */
@@ -475,6 +476,20 @@ static void one_command_delivers_a_limited_number_of_entries(void **state)
     assert_no_parts(f);
 }
 
+static void a_group_read_that_may_not_wait_creates_no_consumer(void **state)
+{
+    struct coord *f = *state;
+    run(f, "XGROUP CREATE s g 0 MKSTREAM");
+    for (int i = 0; i < WAIT_QUEUE_MAX; i++)
+        assert_int_equal(apply_filled(f, "XREADGROUP GROUP g a BLOCK 0 STREAMS s >", text(""), 0).tag, OUTCOME_LATER);
+    uint64_t revision = store_revision(f->store);
+    assert_int_equal(run(f, "XREADGROUP GROUP g b BLOCK 0 STREAMS s >")[0], '!');
+    assert_int_equal(store_revision(f->store), revision);
+    assert_string_equal(run(f, "XREADGROUP GROUP g b BLOCK 0 STREAMS s 0"), "[['s' []]]");
+    run(f, "XADD s 1 f v");
+    assert_string_equal(run(f, "XREADGROUP GROUP g b BLOCK 0 STREAMS s >"), "[['s' [['1-0' ['f' 'v']]]]]");
+}
+
 static void requests_beyond_a_limit_change_nothing(void **state)
 {
     struct coord *f = *state;
@@ -515,6 +530,7 @@ int main(void)
         TEST(approximate_trimming_removes_whole_blocks),
         TEST(deliveries_stop_at_the_limit_and_lose_nothing),
         TEST(one_command_delivers_a_limited_number_of_entries),
+        TEST(a_group_read_that_may_not_wait_creates_no_consumer),
         TEST(requests_beyond_a_limit_change_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
