@@ -140,6 +140,21 @@ static uint64_t supply_for(struct family *f, const struct waiter *w, struct byte
     return wakeup_group_supply(f, key, tail_of(w).group);
 }
 
+/* The waiter is not loaded: one with many long keys would be copied once for each of them. */
+static uint64_t supply_for_queue(struct family *f, struct bytes key, uint64_t id, uint64_t first_token)
+{
+    struct waiter first;
+    if ((id & ID_GROUP) == 0)
+        return wakeup_zset_supply(f, key);
+    const struct row *row = waiter_row(f->rows, first_token);
+    if (row == NULL)
+        return 0; /* A read has failed, and the store stops. */
+    waiter_parse(family_value(row), first_token, &first);
+    work_add(&f->work, (uint64_t)first.n_keys * WORK_ELEMENT);
+    struct bytes group = family_kept_copy(f, KEEP_WAITER, tail_of(&first).group);
+    return f->out->failed ? 0 : wakeup_group_supply(f, key, group);
+}
+
 static void wake(struct family *f, uint64_t token)
 {
     struct waiter w;
@@ -153,12 +168,11 @@ static void wake(struct family *f, uint64_t token)
  * before it, so it sleeps until they are gone. Overwrites the loaded waiter. */
 static void wake_queue(struct family *f, struct bytes key, uint64_t id)
 {
-    struct waiter first;
     uint64_t token = row_queue_first(f, waiters_of(key, id));
-    if (token == 0 || !waiter_load(f, token, &first))
+    if (token == 0)
         return;
-    work_add(&f->work, 2 * WORK_ROW_WALKED + first.value.len / WORK_BYTES_A_UNIT);
-    uint64_t supply = supply_for(f, &first, key);
+    work_add(&f->work, 2 * WORK_ROW_WALKED + key.len / WORK_BYTES_A_UNIT);
+    uint64_t supply = supply_for_queue(f, key, id, token);
     for (unsigned n = 0; n < WAKEUP_WOKEN_MAX && token != 0 && supply > 0; n++) {
         const struct row *row = waiter_row(f->rows, token);
         if (row == NULL)

@@ -10,20 +10,22 @@ fewer, HOLDFAST_PATIENCE stretches the deadline, but not the election timeout.""
 import collections
 import hashlib
 import re
+import resource
 import selectors
 import socket
 import sys
 import threading
 import time
 
-from cluster import PATIENCE, Cluster, Failed, expect
+from cluster import PATIENCE, Cluster, Failed, expect, wait_for
 from wire import Lost, ReplyError, encode
 
 # n: keys, and elements of the list and of the hash. value, key: bytes. args: of one command. loop: in scripts.
 # connections: to each node; 0: only one, to the leader. depth: how often each connection sends the case.
-Size = collections.namedtuple("Size", "n value key args loop connections depth")
-FULL = Size(n=1000000, value=8 << 20, key=64 << 10, args=65000, loop="while true do", connections=2, depth=2)
-SMALL = Size(n=20000, value=64 << 10, key=1 << 10, args=200, loop="for i = 1, 3 do", connections=1, depth=1)
+# crowd: blocked clients at each node. Together they nearly fill a queue of 20,000.
+Size = collections.namedtuple("Size", "n value key args loop connections depth crowd")
+FULL = Size(n=1000000, value=8 << 20, key=64 << 10, args=65000, loop="while true do", connections=2, depth=2, crowd=6600)
+SMALL = Size(n=20000, value=64 << 10, key=1 << 10, args=200, loop="for i = 1, 3 do", connections=1, depth=1, crowd=30)
 
 DEADLINE_MS = 1500  # The default of request_timeout_ms.
 END = b"end of the pipeline"
@@ -124,13 +126,28 @@ def terms(c):
     return [n.call("INFO", "holdfast", timeout=60).split(b"\r\nterm:")[1].split()[0] for n in c.nodes]
 
 
-def undisturbed(c, nodes, commands):
-    """Runs a flood beside bystanders. Returns the flood's errors and the slowest bystander request in seconds."""
+def block(c, nodes, command):
+    """Returns a flood of one blocking command, once all its clients are blocked."""
+    crowd = Flood(nodes, [command])
+
+    def all_blocked():
+        crowd.step(0)
+        return sum(int(n.info("clients")["blocked_clients"]) for n in c.nodes) == len(nodes)
+
+    wait_for(all_blocked, 120, "%d blocked clients" % len(nodes))
+    for node in c.nodes:
+        node.call("PUBLISH", "barrier", "", timeout=60)  # It follows the node's blocking commands in the log.
+    return crowd
+
+
+def undisturbed(c, nodes, commands, crowd=None):
+    """Runs a flood beside bystanders, and then reads the replies of the crowd of blocked clients that it wakes.
+    Returns the errors of both and the slowest bystander request in seconds."""
     before = terms(c)
     deadline_s = c.settings["request-timeout-ms"] / 1000
     flood = Flood(nodes, commands)
     with Bystanders(c.nodes) as bystanders:
-        errors = flood.run()
+        errors = flood.run() + (crowd.run() if crowd else collections.Counter())
     expect(terms(c) == before, "there was an election: terms %s became %s", before, terms(c))
     expect(not bystanders.failures, "bystanders got errors: %s", bystanders.failures[:3])
     expect(bystanders.slowest < deadline_s, "a bystander waited %.2f s", bystanders.slowest)
@@ -364,6 +381,17 @@ def cases(size, session, token):
     yield one("FLUSHALL")
 
 
+def crowd_cases(size):
+    """(clients at each node, their blocking command, the pipeline that wakes them all)."""
+    n = 3 * size.crowd
+    fill = ("EVAL", "for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'n', i) end", 1, "crowd:stream", n)
+    yield size.crowd, ("BZPOPMIN", "crowd:zset", 0), [("ZADD", "crowd:zset", *(word for i in range(n) for word in (i, i)))]
+    yield size.crowd, ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "BLOCK", 0, "STREAMS", "crowd:stream", ">"), [fill]
+    yield size.crowd, ("XREAD", "BLOCK", 0, "STREAMS", "crowd:new", 0), [("XADD", "crowd:new", "*", "n", 1)]
+    long_keys = ["%04d%s" % (i, "a" * (size.key // 16)) for i in range(1024)]
+    yield 1, ("BZPOPMIN", *long_keys, 0), [("ZADD", long_keys[0], 1, "a", 2, "b", 3, "c")]
+
+
 def check_all_commands_have_a_case(node, covered):
     names = {name.decode().split("|")[0] for name in node.call("COMMAND", "LIST")}
     expect(not names - covered - set(EXEMPT), "commands without a case in heavy.py: %s", sorted(names - covered - set(EXEMPT)))
@@ -381,13 +409,18 @@ def run_cases(c, size, wanted, report):
     token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)
     all_cases = list(cases(size, session, token))
     check_all_commands_have_a_case(leader, {name for name, _ in all_cases})
-    for name, pipeline in all_cases:
+    leader.call("XGROUP", "CREATE", "crowd:stream", "g", "$", "MKSTREAM")
+    crowds = [(command[0].lower(), pipeline, (c.nodes * n, command)) for n, command, pipeline in crowd_cases(size)]
+    for name, pipeline, waiters in crowds + [(name, pipeline, None) for name, pipeline in all_cases]:
         if not wanted(name, pipeline):
             continue
         shown = pipeline[-2] if pipeline[-1] == ("EXEC",) else pipeline[-1]
         text, began = "%-12s %-40s" % (name, " ".join(str(word)[-28:] for word in shown[:5])[:40]), time.monotonic()
         try:
-            errors, slowest = undisturbed(c, c.nodes * size.connections or [leader], pipeline * size.depth)
+            if waiters:
+                errors, slowest = undisturbed(c, [leader], pipeline, block(c, *waiters))
+            else:
+                errors, slowest = undisturbed(c, c.nodes * size.connections or [leader], pipeline * size.depth)
             odd = [e for e in errors if not LIMIT_ERRORS.match(e)]
             expect(not odd, "unexpected replies: %s", odd)
             codes = " ".join(sorted({e.split()[0].decode() for e in errors}))
@@ -398,6 +431,7 @@ def run_cases(c, size, wanted, report):
 
 def main():
     failures = []
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)  # For the crowds.
     names = [word for word in sys.argv[1:] if word != "--flood"]
     size = FULL if "--flood" in sys.argv else FULL._replace(connections=0)
 
