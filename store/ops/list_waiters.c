@@ -168,7 +168,7 @@ static bool note_queue(void *ctx, const struct row *row)
 
 void list_waiters_note_all(struct family *f, unsigned database)
 {
-    if (rows_total(f->rows, SPACE_WAITS).count > 0)
+    if (noted_keys_begin_database(f, &f->ready->lists, database))
         rows_walk_in(f->rows, SPACE_WAITS, 0, note_queue, &(struct noting){f, database});
 }
 

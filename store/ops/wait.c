@@ -79,6 +79,7 @@ void wait_serve(struct family *f)
 {
     list_waiters_serve(f);
     wakeup_serve(f);
+    f->ready->lists.whole_databases = f->ready->wakeups.whole_databases = 0;
 }
 
 /* ---- Taking ---- */

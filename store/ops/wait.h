@@ -39,13 +39,14 @@ void wait_begin(struct family *f, const struct wait *want, int64_t timeout_ms);
 struct noted_keys {
     uint8_t *base; /* Of each its database (u8), u32 length and bytes. */
     size_t len, cap;
+    uint32_t whole_databases; /* A bit for each database of which all keys with waiters have been noted. */
 };
 struct wait_ready {
     struct noted_keys lists, wakeups;
 };
 static inline bool wait_has_ready(const struct wait_ready *r)
 {
-    return r->lists.len > 0 || r->wakeups.len > 0;
+    return r->lists.len > 0 || r->wakeups.len > 0 || (r->lists.whole_databases | r->wakeups.whole_databases) != 0;
 }
 void wait_ready_release(struct wait_ready *r);
 /* A list has got elements. */

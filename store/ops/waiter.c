@@ -158,6 +158,15 @@ void noted_keys_add(struct family *f, struct noted_keys *noted, unsigned databas
     noted->len += waiter_put_key(noted->base + noted->len, key);
 }
 
+bool noted_keys_begin_database(struct family *f, struct noted_keys *noted, unsigned database)
+{
+    uint32_t bits = database == DATABASES ? UINT32_MAX : UINT32_C(1) << database;
+    if (rows_total(f->rows, SPACE_WAITS).count == 0 || (noted->whole_databases & bits) == bits)
+        return false;
+    noted->whole_databases |= bits;
+    return true;
+}
+
 bool noted_keys_next(const struct noted_keys *noted, size_t *at, struct noted_key *ret)
 {
     if (*at >= noted->len)

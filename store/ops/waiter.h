@@ -70,6 +70,9 @@ struct noted_key {
     struct bytes key;
 };
 void noted_keys_add(struct family *f, struct noted_keys *noted, unsigned database, struct bytes key);
+/* Call it before noting all keys of a database, or of all databases if it is DATABASES. False: there is nothing to
+ * note, or the command has done so already. No waiter can arrive during a transaction. */
+bool noted_keys_begin_database(struct family *f, struct noted_keys *noted, unsigned database);
 /* Reads the note at *at, and advances *at. False at the end. */
 bool noted_keys_next(const struct noted_keys *noted, size_t *at, struct noted_key *ret);
 

@@ -223,7 +223,7 @@ static bool note_row(void *ctx, const struct row *row)
 
 void wakeup_note_all(struct family *f, unsigned database)
 {
-    if (f->level >= LEVEL_THIRD && rows_total(f->rows, SPACE_WAITS).count > 0)
+    if (f->level >= LEVEL_THIRD && noted_keys_begin_database(f, &f->ready->wakeups, database))
         rows_walk_in(f->rows, SPACE_WAITS, 0, note_row, &(struct noting){f, database});
 }
 

@@ -194,15 +194,20 @@ def test_command_docs_stops_at_the_output_limit():
         expect(queued < 2 << 20, "the node built a reply of %d bytes", queued)
 
 
-def test_swapdb_is_charged_for_blocked_clients():
+def test_repeated_swapdb_visits_blocked_clients_once():
+    keys = ["%d:%s" % (i, "x" * 500) for i in range(1000)]
     with Cluster(1, request_timeout_ms=20000) as c:
         node = c.nodes[0]
         wait_for(lambda: node.info()["feature_level"] == "3", 10, "feature level 3")
-        with node.wire(60) as waiter, node.wire(60) as w:
-            waiter.send("BLPOP", *("queue:%d" % i for i in range(1000)), 0)
-            wait_for(lambda: node.info("clients")["blocked_clients"] == "1", 10, "the waiter")
+        with node.wire(60) as of_list, node.wire(60) as of_zset, node.wire(60) as w:
+            of_list.send("BLPOP", *keys, 0)
+            of_zset.send("BZPOPMIN", *keys, 0)
+            wait_for(lambda: node.info("clients")["blocked_clients"] == "2", 10, "the waiters")
+            w.pipeline([("SELECT", 1), ("RPUSH", keys[1], "element"), ("ZADD", keys[0], 1, "member")])
             replies = w.pipeline([("MULTI",)] + [("SWAPDB", 0, 1)] * 2000 + [("EXEC",)])[-1]
-        expect(replies[0] == "OK" and "TOOLARGE" in str(replies[-1]), "replies: %s ... %s", replies[0], replies[-1])
+            expect(replies == ["OK"] * 2000, "the last reply is %s", replies[-1])
+            w.call("SWAPDB", 0, 1)
+            expect(of_list.reply()[1] == b"element" and of_zset.reply()[1] == b"member", "a waiter got something else")
 
 
 def test_sessions_with_many_locks_expire_in_separate_entries():
