@@ -29,8 +29,10 @@ LIBRARIES = [
     node_library("bullmq", "bullmq_app.js"),
     node_library("bull", "bull_app.js"),
     node_library("bee-queue", "bee_app.js"),
+    # RQ 1.13 schedules an ID before it saves the job. A failed enqueue can leave that ID in the set of scheduled jobs
+    # forever, so the set is not among the keys.
     Library("rq", [PYTHON, "rq_app.py", "produce"], 2 * [[PYTHON, "rq_app.py", "work"]] + [[PYTHON, "scheduler.py"]],
-            unsafe_pops=2, job_keys=("rq:queue:default", "rq:scheduled:default")),
+            unsafe_pops=2, job_keys=("rq:queue:default",)),
     Library("celery", [PYTHON, "celery_app.py"], [[*CELERY_WORKER, f"--hostname=worker{i}"] for i in range(2)],
             unsafe_pops=2, job_keys=("celery", "unacked")),
     # Each Sidekiq process has two threads that run jobs, and one that moves scheduled jobs.

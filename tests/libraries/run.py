@@ -25,7 +25,7 @@ JOBS = 1000
 DEADLINE_S = 100
 DRAIN_DEADLINE_S = 400
 LOCAL_REQUEST_TIMEOUT_MS = 8000  # As the guide recommends.
-QUIET_S = 10  # A job is lost if the library's keys have held no job for this long.
+QUIET_S = 10  # The remaining jobs are lost if none has run, and the library's keys have held none, for this long.
 
 
 def install_npm_packages() -> None:
@@ -83,13 +83,14 @@ def holds_jobs(node: Node, keys: tuple[str, ...]) -> bool:
 
 
 def wait_until_finished(app: Application, node: Node, library: Library) -> None:
-    last_held = time.monotonic()
+    ran, last_active = 0, time.monotonic()
 
     def finished() -> bool:
-        nonlocal last_held
-        if not library.job_keys or holds_jobs(node, library.job_keys):
-            last_held = time.monotonic()
-        return len(app.events("ran")) == JOBS or time.monotonic() - last_held > QUIET_S
+        nonlocal ran, last_active
+        ran_before, ran = ran, len(app.events("ran"))
+        if ran > ran_before or not library.job_keys or holds_jobs(node, library.job_keys):
+            last_active = time.monotonic()
+        return ran == JOBS or time.monotonic() - last_active > QUIET_S
 
     wait_supervised(app, finished, "all jobs have run")
 
