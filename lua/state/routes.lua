@@ -153,7 +153,8 @@ end
 local function timeout_position(request, rule)
   local words = request.words
   if rule == STREAM_READ then
-    return (select(2, stream_options(request)))
+    local _, position = stream_options(request)
+    return position
   elseif rule.at then
     return rule.at < 0 and #words + 1 + rule.at or request.base + rule.at
   end
