@@ -22,7 +22,8 @@ from cluster import BUILD, PATIENCE, Failed, die_with_parent
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 EXCLUSIONS = os.path.join(HERE, "redis_suite_exclusions.txt")
-SILENCE_MAX_S = 300 * PATIENCE
+# Some tests make 100,000 requests one after another, which takes minutes on a busy machine.
+SILENCE_MAX_S = 900 * PATIENCE
 
 
 class Exclusion(NamedTuple):
