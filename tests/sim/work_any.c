@@ -173,8 +173,8 @@ static const char *const large_scripts[] = {
     "for i=1,90 do redis.pcall('RPUSH',KEYS[1],string.rep('z',4000)..i) end;return redis.pcall(unpack(ARGV))",
     "for i=1,300 do redis.pcall('ZADD','z0',i%50,i*7) end;return redis.pcall(unpack(ARGV))",
     "for i=1,400 do redis.pcall('SADD','e0',i*7) end;return redis.pcall(unpack(ARGV))",
-    "for i=1,200 do redis.pcall('XADD','x0','3-*','n',i) "
-    "end;redis.pcall('XREADGROUP','GROUP','g0','f0','STREAMS','x0','>');return redis.pcall(unpack(ARGV))",
+    ("for i=1,200 do redis.pcall('XADD','x0','3-*','n',i) "
+     "end;redis.pcall('XREADGROUP','GROUP','g0','f0','STREAMS','x0','>');return redis.pcall(unpack(ARGV))"),
     "for i=1,700 do redis.pcall('HDEL',KEYS[1],i*7) end;return redis.pcall(unpack(ARGV))"};
 
 static struct asker {

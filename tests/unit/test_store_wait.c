@@ -348,7 +348,10 @@ static void a_long_queue_is_woken_in_portions(void **state)
     for (size_t i = 0; i < WAKEUP_WOKEN_MAX + 2; i++) {
         snprintf(member, sizeof member, "m%zu", i);
         zadd(f, member);
-        assert_events(f, i < WAKEUP_WOKEN_MAX ? OFFERED : "", tokens[i]);
+        if (i < WAKEUP_WOKEN_MAX)
+            assert_events(f, OFFERED, tokens[i]);
+        else
+            assert_events(f, "%s", "");
     }
     assert_string_equal(take(f, tokens[5]), "['z' 'm0' #1]");
     assert_events(f, OFFERED, tokens[WAKEUP_WOKEN_MAX]);
