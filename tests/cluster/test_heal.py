@@ -32,6 +32,7 @@ def fill(c):
         for start in range(0, ROWS, 50):
             w.pipeline([("SET", "row:%d" % i, VALUE) for i in range(start, start + 50)])
     wait_for(lambda: all(int(n.info()["first_index"]) > before + 1 for n in c.up()), 30, "all logs cut")
+    wait_for(lambda: not any(os.path.exists(n.dir + "/log-%016x" % 1) for n in c.up()), 30, "the first segments to be deleted")
     c.wait_same_state()
 
 

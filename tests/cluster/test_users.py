@@ -16,6 +16,9 @@ from wire import Wire
 CALL = "return redis.call(unpack(ARGV))"
 # Refused here alone (False): they reach all keys, or have other categories. Allowed here alone: who the members are.
 OTHER_THAN_REDIS = {("linsert", False), ("lrem", False),  # They compare elements, so they need the permission to read.
+                    ("xclaim", False), ("xautoclaim", False),  # They return entries and change the group.
+                    # With an invalid number of keys, Redis checks no key at all.
+                    ("zdiffstore", False), ("zinterstore", False), ("zunionstore", False),
                     ("flushall", False), ("flushdb", False), ("swapdb", False), ("function|flush", False), ("wait", False),
                     ("cluster|replicas", True), ("cluster|slaves", True)}
 LUA = {"worker": """assert(s.lock("jobs:l", 10) and s.transaction(function(tx) tx.set("jobs:k", tx.get("flags:f", 1)) end))
