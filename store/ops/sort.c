@@ -17,7 +17,7 @@
 #define WORK_ITEM 20        /* Also bounds the memory of the items. */
 #define WORK_COMPARISON 2   /* Of numbers. */
 #define WORK_NUMBER 20      /* To parse one, beside its bytes. */
-#define WORK_LOOKUP 60      /* Of a key by a pattern. */
+#define WORK_LOOKUP 200     /* Of a key by a pattern. Such keys are scattered, and often not cached. */
 #define WORK_ITEM_STORED 20 /* An estimate, beside its bytes. */
 
 struct item {
