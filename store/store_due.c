@@ -4,11 +4,13 @@
 #include "store/store_internal.h"
 #include "store/bytes/little.h"
 #include "store/language/number.h"
+#include "store/ops/job_holds.h"
 #include "store/ops/session.h"
 #include "store/ops/session_keys.h"
 #include <stdlib.h>
 
 #define DUE_BYTES_A_ROW 16384
+#define DUE_ROWS_A_JOB 8 /* That change when a job returns to its queue. */
 #define STORE_DUE_RETRY_MS 2000   /* A due key that was named and is still there is named again. */
 #define STORE_DUE_RETRY_STEP 1024 /* Named keys looked at in one call. */
 #define STORE_DUE_NOTE_STEP 8192  /* Due keys of a new window taken in by one poll. */
@@ -113,6 +115,7 @@ static size_t weight_of(struct store *s, const struct row *row, size_t max)
     struct outcome_buf unused = {0};
     struct family f = store_family(s, &unused, s->clock_ms);
     f.work.observer.progress = NULL; /* No command is running. */
+    weight += DUE_ROWS_A_JOB * job_holds_count(&f, (uint64_t)session);
     return weight + session_keys_weight(&f, (uint64_t)session, DUE_BYTES_A_ROW, max);
 }
 
@@ -174,7 +177,8 @@ static uint32_t due_names_encode(const struct due_names *d, enum space space, ui
     static const enum command_op ops[SPACE_N] = {[SPACE_SESSIONS] = OP_SESSION_EXPIRED,
                                                  [SPACE_LOCKS] = OP_LOCK_DUE,
                                                  [SPACE_TRASH] = OP_TRASH_DUE,
-                                                 [SPACE_WAITS] = OP_WAIT_DUE};
+                                                 [SPACE_WAITS] = OP_WAIT_DUE,
+[SPACE_JOBS] = OP_JOBS_DUE};
     bool keys = space_has_keys(space);
     uint32_t n = 0;
     for (size_t i = 0; i < d->n; i++) {

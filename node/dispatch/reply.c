@@ -149,6 +149,7 @@ static const char *refusal_format(const struct outcome *o)
     case REFUSAL_USER_RULE:
         return REPLY_USER_RULE;
     case REFUSAL_SCRIPT:
+    case REFUSAL_JOBS:
         return "%.*s";
     case REFUSAL_LOGGED_OUT:
         return REPLY_NOAUTH;

@@ -70,7 +70,7 @@ enum command_reach {
     REACH_SORT,   /* The key after STORE is written, and the patterns of BY and GET may read any key. */
     REACH_ALL_KEYS,
     REACH_PREFIX,   /* All keys that begin with args[1]. */
-    REACH_LOCK,     /* args[2] names a lock, which counts as a key. */
+    REACH_LOCK,     /* args[2] names a lock, queue, workflow or schedule, which counts as a key. */
     REACH_CHANNEL,  /* args[1] */
     REACH_CHANNELS, /* All arguments. */
     REACH_PATTERNS, /* All arguments are patterns of channels. */
@@ -93,6 +93,7 @@ struct command_row {
     int streams_from;   /* Its keys follow the word STREAMS, which is at this position or later; 0: they do not. */
     unsigned level;     /* The feature level that brought it; 0: it always was there. */
     enum command_reach reach;
+    enum command_op op; /* For an encoder that serves several rows. */
 };
 
 /* Per row, in the table's order. */

@@ -242,6 +242,35 @@ enum command_op {
     OP_PFMERGE = 108, /* args: destination keys; returns OK */
     OP_PFCOUNT = 203, /* args: keys */
 
+    /* Queues, workflows and schedules. Feature level 3. args: those after the subcommand, as written; nums: JOB_NUM_*
+     * (job_args.h). The replies are those of the commands. */
+    OP_JOBS_DUE = 74, /* args: keys of rows; the leader names expired timers; returns how many were handled */
+    OP_QUEUE_PUT = 239,
+    OP_QUEUE_PUTMANY = 240,
+    OP_QUEUE_TAKE = 241,
+    OP_QUEUE_COMPLETE = 242,
+    OP_QUEUE_FAIL = 243,
+    OP_QUEUE_RELEASE = 244,
+    OP_QUEUE_PROGRESS = 245,
+    OP_QUEUE_CANCEL = 246,
+    OP_QUEUE_RETRY = 247,
+    OP_QUEUE_REMOVE = 248,
+    OP_QUEUE_PAUSE = 249,
+    OP_QUEUE_RESUME = 250,
+    OP_QUEUE_CONFIG = 251,
+    OP_QUEUE_DELETE = 252,
+    OP_QUEUE_WAIT = 253,
+    OP_QUEUE_WAITBATCH = 254,
+    OP_QUEUE_GET = 229,
+    OP_QUEUE_BATCH = 230,
+    OP_QUEUE_JOBS = 231,
+    OP_QUEUE_INFO = 232,
+    OP_QUEUE_LIST = 233,
+
+    /* WORKFLOW */
+
+    /* SCHEDULE */
+
     /* Limits and breakers: keys of kinds of their own. */
     OP_LIMIT = 90, /* args: key; nums: enum limit_algo, rate, per ms, burst, cost; ARRAY of allowed (1/0), what is left,
                       ms until the same may be asked again (0 when allowed), ms until nothing is used any more */

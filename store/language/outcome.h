@@ -113,6 +113,7 @@ enum refusal {
     REFUSAL_STREAM_TOO_MANY_IDS,
     REFUSAL_STREAM_TOO_MANY_KEYS,
     REFUSAL_STREAM_TOO_MANY_PENDING,
+    REFUSAL_JOBS = 330, /* QUEUE, WORKFLOW and SCHEDULE. Detail: the whole reply, without '-'. */
     /* Transactions. */
     REFUSAL_ANSWER_TOO_LARGE = 50, /* Done, but its answer would be too long: detail is the limit in bytes. */
 };

@@ -92,7 +92,8 @@ static void save(struct walk *w, struct bytes key)
     little_put_u64(w->base, 0);
     little_put_u64(w->base + 8, w->id);
     little_put_u64(w->base + 16, TRASH_OF_TREE);
-    family_put_in(w->f, SPACE_TRASH, key, NULL, VALUE_RAW, bytes_at(w->base, w->len), family_expiry(w->f, 1, 0));
+    family_put_in(w->f, parts_space(w->id, SPACE_TRASH), key, NULL, VALUE_RAW, bytes_at(w->base, w->len),
+                  family_expiry(w->f, 1, 0));
 }
 
 static void discard(struct walk *w)
@@ -129,8 +130,9 @@ void btree_parts_collect(struct family *f, struct bytes key, struct bytes value)
     struct walk w = walk_of(f, little_u64(value.base + 8));
     for (size_t at = TRASH_HEAD_BYTES; at < value.len; at += 8)
         push(&w, little_u64(value.base + at));
+    enum space space = parts_space(w.id, SPACE_TRASH);
     if (delete_some(&w, PARTS_A_TURN))
-        family_delete_in(f, SPACE_TRASH, key, rows_get_in(f->rows, SPACE_TRASH, key.base, key.len));
+        family_delete_in(f, space, key, rows_get_in(f->rows, space, key.base, key.len));
     else
         save(&w, key);
     free(w.base);

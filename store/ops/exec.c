@@ -3,14 +3,21 @@
  * so a key that was changed and changed back has another version. (One that was absent and is absent again holds.)
  * The nested commands run one after another with nothing between them; a refusal keeps its place and the rest runs.
  * So do those that are left when it has taken as long as a script may. Nothing of a transaction that is not well-formed
- * is run. */
+ * is run.
+ *
+ * A transaction that changes a queue, workflow or schedule is all or nothing: the first refusal undoes it, and becomes
+ * its reply. The effects of a job therefore commit only together with its completion. */
 #include "store/bytes/little.h"
+#include "store/language/feed.h"
 #include "store/language/number.h"
 #include "store/ops/cost.h"
+#include "store/ops/jobs.h"
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
+#include "store/rows/undo.h"
 
 #define EXEC_OUTCOME_BYTES_MAX ((size_t)32 << 20) /* Of one transaction; half of what a frame between nodes holds. */
+#define EXEC_UNDO_BYTES_MAX (128 << 20)
 
 static uint64_t exec_version(struct family *f, struct bytes key)
 {
@@ -97,6 +104,74 @@ static void exec_commands(struct family *f, const struct command *c, uint32_t n,
     f->at_once = false;
 }
 
+/* ---- All or nothing ---- */
+
+static bool exec_is_all_or_nothing(const struct command *c, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (op_is(op_inside(c->args[i].base, c->args[i].len), TRAIT_ALL_OR_NOTHING))
+            return true;
+    return false;
+}
+
+/* Changes of locks are reported to their waiters at once. */
+static bool exec_can_undo(uint8_t op)
+{
+    return !op_is(op, TRAIT_NO_SCRIPT) && op != OP_LOCK_ACQUIRE && op != OP_LOCK_RELEASE && op != OP_LOCK_EXTEND &&
+           op != OP_LOCK_BREAK;
+}
+
+/* Appends the outcome of the command. False: it is a refusal. */
+static bool exec_try(struct family *f, struct bytes encoded, const struct undo *undo, struct command *nested)
+{
+    size_t at = f->out->len;
+    if (!exec_decode(f, encoded, nested))
+        return false;
+    if (!exec_can_undo(op_inside(encoded.base, encoded.len))) {
+        jobs_refuse(f, "EXECABORT a transaction that changes jobs cannot contain scripts, changes of locks, or commands "
+                       "that empty or swap databases");
+    } else if (undo->len > EXEC_UNDO_BYTES_MAX) {
+        jobs_refuse(f, "EXECABORT a transaction that changes jobs replaces too much data (limit: %d bytes)",
+                    EXEC_UNDO_BYTES_MAX);
+    } else if (f->cost > COST_MAX || work_is_over_limit(&f->work)) {
+        family_refuse(f, REFUSAL_TOO_COSTLY);
+    } else {
+        f->cost += cost_of(f, nested);
+        family_run(f, nested);
+    }
+    return !f->out->failed && f->out->base[at] != OUTCOME_REFUSAL;
+}
+
+static void exec_all_or_nothing(struct family *f, const struct command *c, uint32_t n, struct command *nested)
+{
+    struct undo undo = {0};
+    size_t start = f->out->len, at = start, feed_len = f->feed != NULL ? f->feed->len : 0;
+    uint64_t expired_total = *f->expired_total;
+    bool succeeded = true;
+    undo_begin(&undo, *f->revision);
+    rows_set_undo(f->rows, &undo);
+    f->at_once = true;
+    outcome_array(f->out, n);
+    for (uint32_t i = 0; i < n && succeeded; i++) {
+        at = f->out->len;
+        succeeded = exec_try(f, c->args[i], &undo, nested);
+        if (succeeded)
+            exec_bound(f, start, at);
+    }
+    f->at_once = false;
+    rows_set_undo(f->rows, NULL);
+    if (!succeeded && !f->out->failed) {
+        f->out->failed = undo.failed || undo_apply(&undo, f->rows, f->due) != 0;
+        *f->revision = undo.since;
+        *f->expired_total = expired_total;
+        if (f->feed != NULL)
+            f->feed->len = feed_len;
+        memmove(f->out->base + start, f->out->base + at, f->out->len - at);
+        f->out->len -= at - start;
+    }
+    undo_release(&undo);
+}
+
 void exec_run(struct family *f, const struct command *c)
 {
     struct command nested = {0};
@@ -106,6 +181,8 @@ void exec_run(struct family *f, const struct command *c)
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
     else if (!exec_watches_hold(f, c, n))
         outcome_nil_array(f->out);
+    else if (exec_is_all_or_nothing(c, n))
+        exec_all_or_nothing(f, c, n, &nested);
     else
         exec_commands(f, c, n, &nested);
     command_release(&nested);

@@ -125,6 +125,7 @@ void family_run(struct family *f, const struct command *c)
     if (c->database != 0 && f->ready != NULL)
         family_use_databases(f);
     f->command = c;
+    f->all_or_nothing = f->all_or_nothing || op_is(c->op, TRAIT_ALL_OR_NOTHING);
     bool is_from_script = outer != NULL && (outer->op == OP_EVAL || outer->op == OP_EVAL_RO);
     work_add(&f->work, (uint64_t)c->n_args * (is_from_script ? WORK_SCRIPT_ARGUMENT : WORK_ARGUMENT));
     family_run_checked(f, c);

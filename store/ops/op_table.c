@@ -8,10 +8,12 @@
 #include "store/ops/cost.h"
 #include "store/ops/listing.h"
 #include "store/ops/ops.h"
+#include "store/ops/queue_ops.h"
 #include "store/ops/zset_ops.h"
 #include "store/ops/stream_ops.h"
 
 #define ARGS_ANY UINT32_MAX
+#define JOB_ARGS 0, ARGS_ANY, JOB_NUMS, ANY_KIND /* jobs_read_args() checks the args. */
 
 static void nop(struct family *f, const struct command *c)
 {
@@ -263,6 +265,34 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_XINFO_FULL] = {stream_op_info_full, 1, 1, 1, KIND_STREAM, TRAIT_READS},
     [OP_XINFO_GROUPS] = {stream_op_info_groups, 1, 1, 0, KIND_STREAM, TRAIT_READS},
     [OP_XINFO_CONSUMERS] = {stream_op_info_consumers, 2, 2, 0, KIND_STREAM, TRAIT_READS},
+
+    /* Queues, workflows and schedules. */
+    [OP_JOBS_DUE] = {jobs_op_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    [OP_QUEUE_PUT] = {queue_op_put, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_QUEUE_PUTMANY] = {queue_op_put_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
+    [OP_QUEUE_TAKE] = {queue_op_take, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    [OP_QUEUE_COMPLETE] = {queue_op_complete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_QUEUE_FAIL] = {queue_op_fail, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_QUEUE_RELEASE] = {queue_op_release, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_QUEUE_PROGRESS] = {queue_op_progress, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_QUEUE_CANCEL] = {queue_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_QUEUE_RETRY] = {queue_op_retry, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_QUEUE_REMOVE] = {queue_op_remove, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_QUEUE_PAUSE] = {queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_QUEUE_RESUME] = {queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_QUEUE_CONFIG] = {queue_op_config, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
+    [OP_QUEUE_DELETE] = {queue_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
+    [OP_QUEUE_WAIT] = {queue_op_wait, JOB_ARGS, TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    [OP_QUEUE_WAITBATCH] = {queue_op_batch, JOB_ARGS, TRAIT_FREES_SPACE},
+    [OP_QUEUE_GET] = {queue_op_get, JOB_ARGS, TRAIT_READS},
+    [OP_QUEUE_BATCH] = {queue_op_batch, JOB_ARGS, TRAIT_READS},
+    [OP_QUEUE_JOBS] = {queue_op_jobs, JOB_ARGS, TRAIT_READS},
+    [OP_QUEUE_INFO] = {queue_op_info, JOB_ARGS, TRAIT_READS},
+    [OP_QUEUE_LIST] = {queue_op_list, JOB_ARGS, TRAIT_READS},
+
+    /* WORKFLOW */
+
+    /* SCHEDULE */
 
     /* Hashes. */
     [OP_HSET] = {hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hset"},

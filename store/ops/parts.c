@@ -74,7 +74,7 @@ const struct row *parts_get(struct family *f, uint64_t id, uint64_t number)
 {
     uint8_t key[KEY_BYTES];
     struct bytes k = key_of(id, number, key);
-    const struct row *row = rows_get_in(f->rows, SPACE_PARTS, k.base, k.len);
+    const struct row *row = rows_get_in(f->rows, parts_space(id, SPACE_PARTS), k.base, k.len);
     work_add(&f->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
     return row;
 }
@@ -82,13 +82,13 @@ const struct row *parts_get(struct family *f, uint64_t id, uint64_t number)
 void parts_put(struct family *f, uint64_t id, uint64_t number, struct bytes value)
 {
     uint8_t key[KEY_BYTES];
-    family_put_in(f, SPACE_PARTS, key_of(id, number, key), NULL, VALUE_RAW, value, EXPIRY_NEVER);
+    family_put_in(f, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL, VALUE_RAW, value, EXPIRY_NEVER);
 }
 
 void parts_delete(struct family *f, uint64_t id, uint64_t number)
 {
     uint8_t key[KEY_BYTES];
-    family_delete_in(f, SPACE_PARTS, key_of(id, number, key), NULL);
+    family_delete_in(f, parts_space(id, SPACE_PARTS), key_of(id, number, key), NULL);
 }
 
 const struct row *parts_next(struct family *f, struct parts *p, uint64_t *ret_number)

@@ -16,6 +16,13 @@
 #define PARTS_HASH_BYTES 2048 /* What a hash's part holds on average, if the values are not longer. */
 #define PARTS_TREES_MAX 2     /* In one value. Their roots are the parts with the lowest numbers, from 1. */
 
+/* In the id of a tree that belongs to no key (job_tree.h). Its parts and its trash are in SPACE_JOBS. */
+#define PARTS_OF_JOBS (UINT64_C(1) << 63)
+static inline enum space parts_space(uint64_t id, enum space for_keys)
+{
+    return (id & PARTS_OF_JOBS) != 0 ? SPACE_JOBS : for_keys;
+}
+
 /* The head of a list's or a hash's value. */
 struct parts_head {
     uint64_t id;    /* 0: everything is in this row, behind the head. */

@@ -17,7 +17,7 @@
 #define WAIT_OFFER_MS 5000   /* An offer stands so long. */
 #define WAIT_MS_MAX (100ll * 365 * 86400 * 1000)
 
-enum wait_kind { WAIT_FOR_LIST, WAIT_FOR_ZSET, WAIT_FOR_GROUP }; /* Stored in rows. */
+enum wait_kind { WAIT_FOR_LIST, WAIT_FOR_ZSET, WAIT_FOR_GROUP, WAIT_FOR_JOBS }; /* Stored in rows. */
 
 /* What a waiter wants. */
 struct wait {

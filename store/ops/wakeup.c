@@ -12,6 +12,7 @@
  * departure wakes the next waiters of all of them. */
 #include "store/ops/wakeup.h"
 #include "store/bytes/little.h"
+#include "store/ops/jobs.h"
 #include "store/ops/users.h"
 #include <stdlib.h>
 #include <xxhash.h>
@@ -19,6 +20,7 @@
 #define TIMES_BYTES 16
 #define ID_ZSET 0x10u  /* The low four bits of a queue's id are the database. */
 #define ID_GROUP 0x20u /* The bits above this one are a hash of the group's name. */
+#define ID_JOBS 0x40u /* The whole id. The key is a topic. */
 #define ID_HASH_SHIFT 6
 
 enum sleep_state { ASLEEP, WOKEN, PASSED_OVER }; /* At AT_OFFERED. */
@@ -54,6 +56,8 @@ static void set_state(struct family *f, const struct waiter *w, enum sleep_state
 
 static uint64_t queue_id(const struct family *f, enum wait_kind kind, struct bytes group)
 {
+    if (kind == WAIT_FOR_JOBS)
+        return ID_JOBS;
     if (kind == WAIT_FOR_ZSET)
         return ID_ZSET | f->database;
     return XXH3_64bits_withSeed(group.base, group.len, f->identity) << ID_HASH_SHIFT | ID_GROUP | f->database;
@@ -135,6 +139,8 @@ void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int6
 
 static uint64_t supply_for(struct family *f, const struct waiter *w, struct bytes key)
 {
+    if (w->kind == WAIT_FOR_JOBS)
+        return jobs_supply(f, key);
     if (w->kind == WAIT_FOR_ZSET)
         return wakeup_zset_supply(f, key);
     return wakeup_group_supply(f, key, tail_of(w).group);
@@ -144,6 +150,8 @@ static uint64_t supply_for(struct family *f, const struct waiter *w, struct byte
 static uint64_t supply_for_queue(struct family *f, struct bytes key, uint64_t id, uint64_t first_token)
 {
     struct waiter first;
+    if (id == ID_JOBS)
+        return jobs_supply(f, key);
     if ((id & ID_GROUP) == 0)
         return wakeup_zset_supply(f, key);
     const struct row *row = waiter_row(f->rows, first_token);

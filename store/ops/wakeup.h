@@ -1,4 +1,5 @@
-/* wakeup.h - the queues of requests that are blocked on sorted sets or on consumer groups. Feature level 3.
+/* wakeup.h - the queues of requests that are blocked on sorted sets, on consumer groups, or on a topic of jobs.h.
+ * Feature level 3.
  *
  * Nothing is reserved for these waiters. When a key has elements, its first waiters are woken, as many as the elements
  * suffice for. The node of a woken waiter proposes OP_WAIT_TAKE, which runs the waiter's command again. Elements

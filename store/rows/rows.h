@@ -26,6 +26,7 @@ enum space {
     SPACE_WAITS = 6,     /* Waiters for lists, the records of large locks, and the index of ephemeral keys. */
     SPACE_MORE_KEYS = 7, /* The first of those that hold the keys of databases beside SPACE_KEYS. */
     SPACE_USERS = SPACE_MORE_KEYS + DATABASES - 1,
+    SPACE_JOBS, /* Queues, workflows and schedules. Feature level 3. */
     SPACE_N
 };
 

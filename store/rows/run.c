@@ -208,8 +208,8 @@ static void put_rows(struct writer *w, const struct changes *rows, struct run *r
 }
 
 /* The numbers of the index, which run_read() takes in again in the same order. Earlier formats lack the last ones. */
-#define RUN_AT_IDENTITY (12 + 6 * SPACE_N + 2)
-#define RUN_NUMBERS (RUN_AT_IDENTITY + 2)
+#define RUN_AT_IDENTITY (12 + 6 * SPACE_JOBS + 2)
+#define RUN_NUMBERS (12 + 6 * SPACE_N + 4)
 #define RUN_AT_LEVEL (12 + 6 * SPACE_USERS + 1)
 
 /* The oldest format that holds it. */
@@ -230,10 +230,10 @@ static size_t n_numbers(uint64_t magic)
     return magic == RUN_MAGIC_DATABASES ? RUN_AT_LEVEL : magic == RUN_MAGIC_LEVEL ? RUN_AT_IDENTITY : 0;
 }
 
-/* Those of the spaces that came with the feature level stand behind it. */
+/* The numbers of the users follow the feature level, and those of the jobs follow the identity. */
 static size_t place_of_space(size_t space)
 {
-    return 12 + 6 * space + (space >= SPACE_USERS ? 2 : 0);
+    return 12 + 6 * space + (space >= SPACE_JOBS ? 4 : space >= SPACE_USERS ? 2 : 0);
 }
 
 static void numbers_of(const struct run *r, uint64_t n[RUN_NUMBERS])

@@ -78,7 +78,7 @@ static uint64_t *meta_number_at(struct meta *m, size_t i)
 /* Over all numbers and the state hash: a damaged `applied` would replay entries or skip them. */
 static uint64_t meta_digest(struct meta *m, size_t n)
 {
-    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 5];
+    uint64_t parts[META_NUMBERS + 1 + META_DATABASES + 8];
     for (size_t i = 0; i < n; i++)
         parts[i] = htole64(*meta_number_at(m, i));
     parts[n++] = htole64(m->hash);
@@ -95,6 +95,11 @@ static uint64_t meta_digest(struct meta *m, size_t n)
     if (m->identity.value != 0) {
         parts[n++] = htole64(m->identity.value);
         parts[n++] = htole64(m->identity.index);
+    }
+    if (m->totals[SPACE_JOBS].count != 0) {
+        parts[n++] = htole64(m->totals[SPACE_JOBS].count);
+        parts[n++] = htole64(m->totals[SPACE_JOBS].expiring);
+        parts[n++] = htole64(m->totals[SPACE_JOBS].hash);
     }
     return XXH3_64bits(parts, n * sizeof parts[0]);
 }
@@ -142,6 +147,12 @@ static int load_name(sqlite3_stmt *stmt, struct meta *ret, uint64_t *digest, siz
         ret->totals[SPACE_USERS].count = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "users_hash") == 0)
         ret->totals[SPACE_USERS].hash = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "jobs") == 0)
+        ret->totals[SPACE_JOBS].count = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "jobs_with_ttl") == 0)
+        ret->totals[SPACE_JOBS].expiring = (uint64_t)sqlite3_column_int64(stmt, 1);
+    if (strcmp(name, "jobs_hash") == 0)
+        ret->totals[SPACE_JOBS].hash = (uint64_t)sqlite3_column_int64(stmt, 1);
     if (strcmp(name, "state_hash") == 0)
         *found += load_hex(stmt, &ret->hash);
     if (strcmp(name, "meta_digest") == 0)
@@ -252,6 +263,17 @@ static int save_users(struct schema_saver *s, const struct meta *m)
     return rc != 0 ? rc : save_number(s->meta, "users_hash", users->hash);
 }
 
+static int save_jobs(struct schema_saver *s, const struct meta *m)
+{
+    const struct rows_total *jobs = &m->totals[SPACE_JOBS];
+    if (m->level < LEVEL_THIRD || (s->known && s->saved.totals[SPACE_JOBS].hash == jobs->hash))
+        return 0;
+    int rc = save_number(s->meta, "jobs", jobs->count);
+    if (rc == 0)
+        rc = save_number(s->meta, "jobs_with_ttl", jobs->expiring);
+    return rc != 0 ? rc : save_number(s->meta, "jobs_hash", jobs->hash);
+}
+
 static int save_numbers(struct schema_saver *s, struct meta *m)
 {
     int rc = 0;
@@ -277,6 +299,8 @@ int schema_meta_save(struct schema_saver *s, const struct meta *m)
         rc = save_identity(s, m);
     if (rc == 0)
         rc = save_users(s, m);
+    if (rc == 0)
+        rc = save_jobs(s, m);
     if (rc == 0 && m->conf != NULL)
         rc = save_conf(s->meta, m);
     s->known = rc == 0;

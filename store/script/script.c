@@ -216,6 +216,7 @@ static void run_compiled(struct script_run *run)
     size_t told = f->feed != NULL ? f->feed->len : 0;
     undo_begin(&run->undo, *f->revision);
     rows_set_undo(f->rows, &run->undo);
+    f->all_or_nothing = false;
     int rc = execute(run->L, out);
     rows_set_undo(f->rows, NULL);
     f->out = out; /* An error may have leapt out of a command. */
@@ -231,6 +232,8 @@ static void run_compiled(struct script_run *run)
         undo(run, expired_total, told);
         refuse_stopped(run);
     } else {
+        if (f->all_or_nothing)
+            undo(run, expired_total, told);
         refuse_with_top(f, run->L);
     }
     out->failed |= run->stop == SCRIPT_STOP_SYSTEM || run->undo.failed;
