@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #define DUE_BYTES_A_ROW 16384
-#define DUE_ROWS_A_JOB 8 /* That change when a job returns to its queue. */
+#define DUE_ROWS_A_JOB 8          /* That change when a job returns to its queue. */
 #define STORE_DUE_RETRY_MS 2000   /* A due key that was named and is still there is named again. */
 #define STORE_DUE_RETRY_STEP 1024 /* Named keys looked at in one call. */
 #define STORE_DUE_NOTE_STEP 8192  /* Due keys of a new window taken in by one poll. */
@@ -178,7 +178,7 @@ static uint32_t due_names_encode(const struct due_names *d, enum space space, ui
                                                  [SPACE_LOCKS] = OP_LOCK_DUE,
                                                  [SPACE_TRASH] = OP_TRASH_DUE,
                                                  [SPACE_WAITS] = OP_WAIT_DUE,
-[SPACE_JOBS] = OP_JOBS_DUE};
+                                                 [SPACE_JOBS] = OP_JOBS_DUE};
     bool keys = space_has_keys(space);
     uint32_t n = 0;
     for (size_t i = 0; i < d->n; i++) {

@@ -1,6 +1,22 @@
 /* queues.c - QUEUE, and the encoder that it shares with WORKFLOW and SCHEDULE. */
 #include "node/commands/commands_internal.h"
+#include "node/commands/value_text.h"
 #include "store/language/job_args.h"
+
+static int check_type(struct encoding *e, int type, const struct bytes *value)
+{
+    return value_text_fits(type, value) ? 0 : encode_refuse(e, REPLY_NOT_OF_TYPE, value_type_name(type));
+}
+
+/* A worker could not decode a value that is not of its type. */
+static int check_types(struct encoding *e, const struct job_args *a)
+{
+    for (uint32_t i = 0; i < a->n_rest; i += 2)
+        if (check_type(e, value_type_from_name(a->rest[i].base, a->rest[i].len), &a->rest[i + 1]) != 0)
+            return -1;
+    enum job_arg value = a->has[ARG_RESULT] ? ARG_RESULT : ARG_PAYLOAD;
+    return a->has[value] && a->n_rest == 0 ? check_type(e, (int)a->number[ARG_TYPE], &a->text[value]) : 0;
+}
 
 int encode_job_command(struct encoding *e)
 {
@@ -8,6 +24,8 @@ int encode_job_command(struct encoding *e)
     char error[JOB_ERROR_TEXT_BYTES];
     if (!job_args_read(e->row->op, e->argv + 2, (uint32_t)(e->argc - 2), &a, error))
         return encode_refuse(e, "%s", error);
+    if (check_types(e, &a) != 0)
+        return -1;
     encode_num(e, encoding_wall_ms(e));
     if (!a.has[ARG_SESSION])
         encode_num(e, 0);
@@ -22,8 +40,8 @@ int encode_job_command(struct encoding *e)
     "milliseconds:int]"
 
 const struct command_row queues_commands[] = {
-    {"queue", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "jobs", "7.2.0", "depends on the subcommand",
-     "Manage job queues", .level = LEVEL_THIRD},
+    {"queue", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "jobs", "7.2.0", "depends on the subcommand", "Manage job queues",
+     .level = LEVEL_THIRD},
     {"queue|put", -4, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Add a job to a queue",
      "name payload [TYPE " JOB_TYPES "] [ID id] " PUT_OPTIONS, JOB_OP(OP_QUEUE_PUT)},
     {"queue|putmany", -6, WRITE | OOM, JOB_COMMAND, "O(log N) for each job", "Add several jobs atomically",
@@ -39,11 +57,11 @@ const struct command_row queues_commands[] = {
     {"queue|progress", 6, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Record the progress of a job",
      "name id token:int progress", JOB_OP(OP_QUEUE_PROGRESS)},
     {"queue|get", -4, READ | FAST, JOB_COMMAND, "O(log N)", "Return a job", "name id [BRIEF]", JOB_OP(OP_QUEUE_GET)},
-    {"queue|wait", -5, READ | BLOCK, JOB_COMMAND, "O(log N)", "Wait until a job or one of its attempts has ended",
+    {"queue|wait", -5, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Wait until a job or one of its attempts has ended",
      "name id milliseconds:int [TOKEN token:int]", JOB_OP(OP_QUEUE_WAIT)},
     {"queue|batch", 4, READ | FAST, JOB_COMMAND, "O(log N)", "Return the counts of a batch", "name batch",
      JOB_OP(OP_QUEUE_BATCH)},
-    {"queue|waitbatch", 5, READ | BLOCK, JOB_COMMAND, "O(log N)", "Wait until all jobs of a batch have finished",
+    {"queue|waitbatch", 5, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Wait until all jobs of a batch have finished",
      "name batch milliseconds:int", JOB_OP(OP_QUEUE_WAITBATCH)},
     {"queue|jobs", -5, READ, JOB_COMMAND, "O(log N) for each job", "List the jobs in one state, or those of a batch",
      "name (STATE (WAITING | DELAYED | ACTIVE | DONE | DEAD | CANCELED) | BATCH batch) [CURSOR cursor] [COUNT "

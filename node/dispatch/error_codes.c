@@ -2,10 +2,11 @@
 #include "node/dispatch/error_codes.h"
 
 static const char *const names[] = {
-    "CLUSTERDOWN", "TRYAGAIN",   "OVERLOADED", "MISCONF",        "LOADING",    "UNKNOWN",       "ERR",      "WRONGTYPE",
-    "NOSCRIPT",    "EXECABORT",  "STALETOKEN", "SESSIONEXPIRED", "SERIALPAST", "ANSWERNOTKEPT", "TOOLARGE", "COMPACTED",
-    "UNBLOCKED",   "INPROGRESS", "NOQUORUM",   "REFUSED",        "NOTBUSY",    "NOPROTO",       "NOPERM",   "WRONGPASS",
-    "NOAUTH",      "FUTUREREV",  "NOGROUP",    "BUSYGROUP",      "INVALIDOBJ", "NOTFOUND", "QUEUEFULL", "COMPLETED", "other",
+    "CLUSTERDOWN", "TRYAGAIN",  "OVERLOADED", "MISCONF",    "LOADING",        "UNKNOWN",    "ERR",
+    "WRONGTYPE",   "NOSCRIPT",  "EXECABORT",  "STALETOKEN", "SESSIONEXPIRED", "SERIALPAST", "ANSWERNOTKEPT",
+    "TOOLARGE",    "COMPACTED", "UNBLOCKED",  "INPROGRESS", "NOQUORUM",       "REFUSED",    "NOTBUSY",
+    "NOPROTO",     "NOPERM",    "WRONGPASS",  "NOAUTH",     "FUTUREREV",      "NOGROUP",    "BUSYGROUP",
+    "INVALIDOBJ",  "NOTFOUND",  "QUEUEFULL",  "COMPLETED",  "other",
 };
 _Static_assert(sizeof names / sizeof *names == ERROR_CODES_N, "one name a code");
 

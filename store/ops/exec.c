@@ -128,8 +128,9 @@ static bool exec_try(struct family *f, struct bytes encoded, const struct undo *
     if (!exec_decode(f, encoded, nested))
         return false;
     if (!exec_can_undo(op_inside(encoded.base, encoded.len))) {
-        jobs_refuse(f, "EXECABORT a transaction that changes jobs cannot contain scripts, changes of locks, or commands "
-                       "that empty or swap databases");
+        jobs_refuse(f,
+                    "EXECABORT a transaction that changes jobs cannot contain scripts, changes of locks, or commands "
+                    "that empty or swap databases");
     } else if (undo->len > EXEC_UNDO_BYTES_MAX) {
         jobs_refuse(f, "EXECABORT a transaction that changes jobs replaces too much data (limit: %d bytes)",
                     EXEC_UNDO_BYTES_MAX);

@@ -46,7 +46,7 @@ struct job {
     /* On the replicated clock. WAITING: since when. DELAYED: until when. ACTIVE: the deadline, or ROW_NO_EXPIRY.
      * Finished: when it finished. */
     int64_t at_ms;
-    uint64_t token, session;                      /* Of the latest attempt. */
+    uint64_t token, session;                     /* Of the latest attempt. */
     int64_t created_ms, started_ms, finished_ms; /* Unix times; 0: not yet. */
     struct job_name id, group, batch;
 };

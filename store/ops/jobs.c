@@ -50,7 +50,6 @@ void jobs_put_record(struct family *f, enum job_kind kind, struct bytes name, st
 {
     uint8_t buffer[RECORD_KEY_BYTES_MAX];
     struct bytes key = record_key(kind, name, buffer);
-    family_use_databases(f); /* The space shares a table with the keys of further databases. */
     family_put_in(f, SPACE_JOBS, key, row_of(f, key), VALUE_RAW, value, (struct expiry){.ms = due_ms});
 }
 

@@ -20,7 +20,7 @@
 #define TIMES_BYTES 16
 #define ID_ZSET 0x10u  /* The low four bits of a queue's id are the database. */
 #define ID_GROUP 0x20u /* The bits above this one are a hash of the group's name. */
-#define ID_JOBS 0x40u /* The whole id. The key is a topic. */
+#define ID_JOBS 0x40u  /* The whole id. The key is a topic. */
 #define ID_HASH_SHIFT 6
 
 enum sleep_state { ASLEEP, WOKEN, PASSED_OVER }; /* At AT_OFFERED. */

@@ -83,6 +83,7 @@ struct request {
     bool is_key[WORDS_MAX];
     size_t n, n_keys;
     uint64_t seed;
+    bool is_shortest; /* It has no optional argument. */
 };
 
 static void add_word(struct request *r, struct bytes word, bool is_key)
@@ -112,7 +113,7 @@ static void add_value(struct request *r, const struct syntax_arg *arg)
 
 static void add_arg(struct request *r, const struct syntax_arg *arg)
 {
-    if (arg->optional && chance_draw(&r->seed) % 2 == 0)
+    if (arg->optional && (r->is_shortest || chance_draw(&r->seed) % 2 == 0))
         return;
     for (size_t i = 0, times = arg->multiple ? 1 + chance_draw(&r->seed) % 2 : 1; i < times; i++) {
         if (arg->token.len > 0 && (i == 0 || arg->multiple_token))
@@ -179,6 +180,7 @@ static void each_syntax_agrees_with_its_row(void **state)
         if ((row->flags & ROW_CONTAINER) != 0)
             continue;
         for (int i = 0; i < SAMPLES; i++) {
+            r.is_shortest = i == 0;
             make_request(row, &r);
             check_request(row, &r);
             fewest = r.n < fewest ? r.n : fewest;
