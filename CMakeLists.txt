@@ -113,6 +113,9 @@ room(node/transfer hf_node_client hf_store)
 room(node/records hf_node_transfer hf_node_commands)
 room(node/bridge hf_node_client)
 room(node/ctl hf_node_bridge hf_node_recover hf_node_records lib_jansson m)
+# The table of commands points into these directories, and they call back into node/ctl, so all are one library.
+file(GLOB CTL_SOURCES CONFIGURE_DEPENDS node/ctl/*/*.c)
+target_sources(hf_node_ctl PRIVATE ${CTL_SOURCES})
 room(node/page hf_node_monitor lib_jansson)
 room(node hf_node_commands hf_node_page)
 

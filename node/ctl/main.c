@@ -1,7 +1,6 @@
 /* main.c - `holdfast`: dispatches a command line, and turns errors into exit statuses. */
 #include "node/client/leader_conn.h"
 #include "node/ctl/help.h"
-#include "node/ctl/patience.h"
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -76,30 +75,11 @@ enum ctl_exit ctl_reply(struct resp_value **reply)
     return status;
 }
 
-enum ctl_exit ctl_call(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
-                       struct resp_value **ret)
-{
-    struct patience patience;
-    patience_begin(&patience, ctl, ctl->timeout_ms);
-    int rc = client_call(ctl->client, is_write, argc, argv, lens, ret);
-    patience_end(&patience);
-    return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
-}
-
 enum ctl_exit ctl_ask(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
                       struct resp_value **ret)
 {
     enum ctl_exit status = ctl_call(ctl, is_write, argc, argv, lens, ret);
     return status == CTL_OK ? ctl_reply(ret) : status;
-}
-
-int ctl_call_node(const struct ctl *ctl, int node, int argc, const char *const *argv, struct resp_value **ret)
-{
-    struct patience patience;
-    patience_begin(&patience, ctl, ctl->timeout_ms);
-    int rc = client_call_node(ctl->client, node, argc, argv, NULL, ret);
-    patience_end(&patience);
-    return rc;
 }
 
 enum ctl_exit ctl_surprised(void)

@@ -1,5 +1,0 @@
-/* expiry.h - certificates of nodes that are near their end. */
-#pragma once
-#include "node/ctl/report.h"
-
-void expiry_judge(struct report *r);

@@ -1,0 +1,5 @@
+/* expiry.h - certificates of nodes that are near their end. */
+#pragma once
+#include "node/ctl/health/report.h"
+
+void expiry_judge(struct report *r);

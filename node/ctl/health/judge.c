@@ -1,0 +1,630 @@
+/* judge.c - what is wrong, from what the nodes say, in words an operator can act on. Each function looks for one kind
+ * of trouble; the order of the calls is that of the findings. */
+#include "node/client/fields.h"
+#include "node/ctl/health/expiry.h"
+#include "node/ctl/health/moves.h"
+#include "node/ctl/health/report.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SILENCE_MS 3000      /* Of a node that the leader talks to many times a second. */
+#define YOUNG_S 3            /* A process takes a moment to link up. */
+#define TURNED_AWAY_MS 60000 /* A refusal from longer ago may have been settled. */
+#define HEALED_MS (24 * 3600 * 1000)
+#define MIB (1024 * 1024)
+
+/* ---- Times and amounts, for people ---- */
+
+/* "4 s", "3 min", "2 h" */
+static const char *in_words(int64_t ms, char ret[32])
+{
+    int64_t s = (ms + 500) / 1000;
+    if (s < 120)
+        snprintf(ret, 32, "%" PRId64 " s", s);
+    else if (s < 7200)
+        snprintf(ret, 32, "%" PRId64 " min", s / 60);
+    else
+        snprintf(ret, 32, "%" PRId64 " h", s / 3600);
+    return ret;
+}
+
+/* "n1, the leader," or "n2" */
+static const char *titled(const struct report *r, const struct report_node *node, char ret[48])
+{
+    bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
+    snprintf(ret, 48, "%s%s", node->name, leads ? ", the leader," : "");
+    return ret;
+}
+
+/* It goes on until it hears of that. */
+static bool was_removed(const struct report *r, const struct report_node *node)
+{
+    const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
+    struct report_member seen;
+    return leader != NULL && report_same_cluster(leader, node) && !report_seen(leader, node->id, &seen);
+}
+
+/* ---- Who does not answer ---- */
+
+/* Something listens there. Silence in a handshake is a node that hangs, if others have shaken hands. */
+static bool differs_on_tls(const struct report *r, const struct report_node *node)
+{
+    return node->cause == CAUSE_TLS_FAILED || (r->n_up == 0 && node->cause == CAUSE_TLS_UNANSWERED);
+}
+
+static bool any_differs_on_tls(const struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++)
+        if (differs_on_tls(r, &r->nodes[i]))
+            return true;
+    return false;
+}
+
+/* If TLS works with another node, HOLDFAST_CA is not the cause. A node at max_clients replies in plaintext. */
+static void advise_on_tls(struct report *r, const struct report_node *node)
+{
+    if (r->n_up > 0)
+        report_advise(r, "check that the node at %s is below max_clients, and has a valid certificate for that host",
+                      node->address);
+    else
+        report_advise(r, "check that HOLDFAST_CA names the cluster's CA certificate (unset it if the nodes do not use "
+                         "TLS), and that the nodes' certificates are valid for the hosts in your node list");
+}
+
+static void judge_silent(struct report *r, const struct report_node *node)
+{
+    char since[96] = "", words[32];
+    if (node->heard_ms >= 0 && r->leader >= 0)
+        snprintf(since, sizeof since, "; its last contact with %s was %s ago", r->nodes[r->leader].name,
+                 in_words(node->heard_ms, words));
+    if (node->is_stray) {
+        report_find(r, FINDING_NOTE, "%s %s; no member uses this address, so remove it from your node list",
+                    node->address, node->why);
+    } else if (cause_is_denial(node->cause)) {
+        r->is_denied = true;
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        if (node->cause == CAUSE_TLS_REQUIRED)
+            report_advise(r, "set HOLDFAST_CA to the path of the cluster's CA certificate");
+        else if (node->cause == CAUSE_NO_PASSWORD_SET)
+            report_advise(r, "the node at %s has no password: set requirepass there, or unset HOLDFAST_PASSWORD",
+                          node->address);
+        else
+            report_advise(r, "log in as a user who may run INFO: set HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or "
+                             "HOLDFAST_PASSWORD");
+    } else if (differs_on_tls(r, node)) {
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        advise_on_tls(r, node);
+    } else if (node->cause == CAUSE_LOADING) {
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        report_advise(r,
+                      "wait until the node at %s has caught up; if it lacks the cluster's password, set requirepass or "
+                      "requirepass_file on it and restart it",
+                      node->address);
+    } else if (node->id != 0) {
+        report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
+        report_advise(r, "start %s, or read its log; if it is permanently lost, run: holdfast member replace %s",
+                      node->name, node->name);
+    } else {
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+        report_advise(r, "start the node at %s (with --join if its data directory is empty), or correct your node list",
+                      node->address);
+    }
+}
+
+/* A member that is reached by nobody, and that we cannot ask. A learner may be on its way. */
+static void judge_unasked(struct report *r)
+{
+    for (int m = 0; r->leader >= 0 && m < r->n_members; m++) {
+        const struct report_member *member = &r->members[m];
+        if (member->linked || report_node_by_id(r, member->id) != NULL)
+            continue;
+        if (!member->voter && member->heard_ms < 0)
+            report_find(r, FINDING_NOTE, "n%" PRId64 " was added as a learner and has not connected yet", member->id);
+        else {
+            report_find(r, FINDING_WRONG,
+                        "n%" PRId64 " is unreachable from the leader, and its client address is unknown", member->id);
+            report_advise(r, "start n%" PRId64 "; if it is permanently lost, run: holdfast member replace n%" PRId64,
+                          member->id, member->id);
+        }
+    }
+}
+
+/* ---- Does it serve? ---- */
+
+/* Two who have waited for the same node in vain know sooner. */
+static bool is_heard(const struct report *r, const struct report_member *m)
+{
+    const struct report_node *node = report_node_by_id(r, m->id);
+    int64_t silence_ms = node != NULL && !node->up ? SILENCE_MS / 3 : SILENCE_MS;
+    bool votes = node == NULL || !node->up || report_number(node, "disputed_by") == 0;
+    return votes && m->linked && m->heard_ms >= 0 && m->heard_ms < silence_ms;
+}
+
+static void count_voters(struct report *r)
+{
+    int n_heard = 0;
+    for (int m = 0; m < r->n_members; m++) {
+        r->n_voters += r->members[m].voter;
+        n_heard += r->members[m].voter && is_heard(r, &r->members[m]);
+    }
+    if (r->n_voters == 0)
+        r->n_voters = r->n_nodes;
+    for (int i = 0; r->leader < 0 && i < r->n_nodes; i++)
+        r->n_reachable += r->nodes[i].up && r->nodes[i].voter;
+    if (r->leader >= 0)
+        r->n_reachable = n_heard;
+}
+
+/* The longest that a node which answers has known no leader. */
+static int64_t leaderless_ms(const struct report *r)
+{
+    int64_t longest = 0;
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up && r->nodes[i].leaderless_ms > longest)
+            longest = r->nodes[i].leaderless_ms;
+    return longest;
+}
+
+static void judge_no_leader(struct report *r)
+{
+    char words[32];
+    if (r->n_up == 0)
+        return;
+    report_find(r, FINDING_STOPPED, "no leader for %s: reads and writes are unavailable until a leader is elected",
+                in_words(leaderless_ms(r), words));
+}
+
+static void judge_quorum(struct report *r)
+{
+    int spare = r->n_reachable - (r->n_voters / 2 + 1);
+    bool ready = r->leader >= 0 && r->nodes[r->leader].ready;
+    r->serves = r->followed_id != 0 || (ready && spare >= 0);
+    if (r->followed_id != 0) {
+        report_find(r, FINDING_WRONG,
+                    "n%" PRId64
+                    ", the leader, is unreachable from this machine, so the number of connected voters is unknown",
+                    r->followed_id);
+        report_advise(r, "run holdfast status on a machine that can reach the leader's client address");
+    } else if (r->is_denied && !r->serves) {
+        report_find(r, FINDING_WRONG, "the cluster's availability cannot be determined with this login");
+    } else if (r->n_up == 0) {
+        report_find(r, FINDING_STOPPED, "no node responds: reads and writes are unavailable from this machine");
+        if (!any_differs_on_tls(r))
+            report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are lost, run: "
+                             "holdfast recover plan BACKUP");
+    } else if (spare < 0) {
+        report_find(r, FINDING_STOPPED,
+                    "no quorum: only %d of %d voters are reachable, so reads and writes are unavailable",
+                    r->n_reachable, r->n_voters);
+        report_advise(r, "restart the missing voters, which loses no data; if they are permanently lost, stop the "
+                         "remaining nodes and run: holdfast recover plan DIR");
+    } else if (r->leader < 0)
+        judge_no_leader(r);
+    else if (!ready)
+        report_find(r, FINDING_STOPPED, "%s was just elected leader and is not ready yet", r->nodes[r->leader].name);
+    else if (spare == 0 && r->n_reachable < r->n_voters) {
+        report_find(r, FINDING_WRONG, "%d of %d voters are reachable: one more failure stops reads and writes",
+                    r->n_reachable, r->n_voters);
+        report_advise(r, "do not restart or upgrade another voter until the missing voters are back");
+    } else if (r->n_voters == 2)
+        report_find(r, FINDING_NOTE,
+                    "the cluster has only 2 voters: if either fails, reads and writes stop; add a third voter");
+    else if (r->n_voters == 1 && r->n_members > 1)
+        report_find(r, FINDING_NOTE,
+                    "the cluster has only 1 voter: if it fails, reads and writes stop; promote the learners");
+}
+
+/* ---- Who hears whom ---- */
+
+/* Why `by` cannot send to `id`, in its words; "" when it does not say. */
+static void copy_trouble(const struct report_node *by, int64_t id, char *ret, size_t size)
+{
+    char key[40];
+    snprintf(key, sizeof key, "unlinked_%" PRId64, id);
+    fields_copy(by->info->bytes, key, ret, size);
+}
+
+static void judge_link(struct report *r, const struct report_node *a, const struct report_node *b)
+{
+    struct report_member seen;
+    char why[200], title[48];
+    bool cut = (report_seen(a, b->id, &seen) && !seen.linked) || (report_seen(b, a->id, &seen) && !seen.linked);
+    if (!cut || !report_same_cluster(a, b))
+        return;
+    if (a->uptime_s < YOUNG_S || b->uptime_s < YOUNG_S) {
+        report_find(r, FINDING_NOTE, "%s and %s are not connected yet: %s has just started", a->name, b->name,
+                    a->uptime_s < YOUNG_S ? a->name : b->name);
+        return;
+    }
+    copy_trouble(a, b->id, why, sizeof why);
+    if (why[0] == '\0')
+        copy_trouble(b, a->id, why, sizeof why);
+    report_find(r, FINDING_WRONG, "%s and %s cannot reach each other%s%s", titled(r, a, title), b->name,
+                why[0] != '\0' ? ": " : "", why);
+    report_advise(r,
+                  "check the network and the firewalls between the peer addresses, which 'holdfast member list' shows");
+}
+
+/* A process that is stopped keeps its connections, and is silent all the same. */
+static void judge_silence(struct report *r, const struct report_node *node)
+{
+    struct report_member seen;
+    char words[32];
+    const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
+    if (leader == NULL || leader == node || !report_seen(leader, node->id, &seen) || !seen.linked)
+        return;
+    if (seen.heard_ms >= SILENCE_MS)
+        report_find(r, FINDING_WRONG, "%s, the leader, has received nothing from %s for %s", leader->name, node->name,
+                    in_words(seen.heard_ms, words));
+}
+
+static void judge_links(struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++) {
+        if (!r->nodes[i].up || was_removed(r, &r->nodes[i]))
+            continue;
+        judge_silence(r, &r->nodes[i]);
+        for (int j = i + 1; j < r->n_nodes; j++)
+            if (r->nodes[j].up && !was_removed(r, &r->nodes[j]))
+                judge_link(r, &r->nodes[i], &r->nodes[j]);
+    }
+}
+
+/* Of all who turned it away, one is enough. */
+static bool was_rejected(const struct report_node *by, const char *field, int64_t id, int64_t *ret_ms, char *why,
+                         size_t size)
+{
+    char key[48], text[320], *end;
+    snprintf(key, sizeof key, "%s_%" PRId64, field, id);
+    if (!by->up || !fields_copy(by->info->bytes, key, text, sizeof text))
+        return false;
+    *ret_ms = strtoll(text, &end, 10);
+    snprintf(why, size, "%s", *end == ',' ? end + 1 : "");
+    return *ret_ms < TURNED_AWAY_MS;
+}
+
+static void judge_turned_away(struct report *r)
+{
+    for (int m = 0; m < r->n_members; m++) {
+        char why[220], words[32];
+        int64_t ms;
+        for (int i = 0; i < r->n_nodes; i++) {
+            if (!was_rejected(&r->nodes[i], "turned_away", r->members[m].id, &ms, why, sizeof why))
+                continue;
+            report_find(r, FINDING_WRONG, "n%" PRId64 " was rejected by %s %s ago: %s", r->members[m].id,
+                        r->nodes[i].name, in_words(ms, words), why);
+            report_advise(
+                r,
+                "start n%" PRId64
+                " with its own data directory and a compatible version, or run: holdfast member replace n%" PRId64,
+                r->members[m].id, r->members[m].id);
+            break;
+        }
+    }
+}
+
+/* The handshake is tried every second, so an older report is about a node that has gone. */
+static void judge_other_clusters(struct report *r)
+{
+    for (const struct report_member *m = r->members; m < r->members + r->n_members; m++) {
+        char why[220];
+        int64_t ms;
+        for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
+            if ((r->leader >= 0 && !report_same_cluster(node, &r->nodes[r->leader])) ||
+                !was_rejected(node, "other_cluster", m->id, &ms, why, sizeof why) || ms >= SILENCE_MS)
+                continue;
+            report_find(r, FINDING_WRONG,
+                        "a node of another cluster uses the ID or the address of n%" PRId64 " (%s): %s", m->id,
+                        m->peer_address, why);
+            report_advise(r,
+                          "stop the node of the other cluster, or move that cluster to other addresses; the log of "
+                          "%s shows where the node is",
+                          node->name);
+            break;
+        }
+    }
+}
+
+static void judge_dispute(struct report *r, const struct report_node *node)
+{
+    int64_t by = report_number(node, "disputed_by");
+    if (by == 0)
+        return;
+    report_find(r, FINDING_WRONG,
+                "%s does not vote: n%" PRId64 " reports that its data directory was lost or rolled back", node->name,
+                by);
+    report_advise(r,
+                  "stop %s, then run: holdfast member replace %s; if its data directory is intact, see "
+                  "operating/membership.md in the manual",
+                  node->name, node->name);
+}
+
+/* ---- Addresses ---- */
+
+static void judge_addresses(struct report *r)
+{
+    for (int m = 0; m < r->n_members; m++)
+        if (report_is_wildcard(r->members[m].client_address)) {
+            report_find(r, FINDING_WRONG,
+                        "n%" PRId64 " advertises the wildcard address %s, which clients cannot connect to",
+                        r->members[m].id, r->members[m].client_address);
+            report_advise(r, "set advertise on n%" PRId64 " to an address that clients can reach, and restart it",
+                          r->members[m].id);
+        }
+}
+
+/* ---- One node ---- */
+
+static void judge_lag(struct report *r, const struct report_node *node)
+{
+    const char *how = node->installing ? " and is installing a snapshot" : "";
+    if (!node->voter && node->wants_vote)
+        report_find(r, FINDING_NOTE, "%s is a learner that is catching up: it has %" PRId64 " of %" PRId64 " entries%s",
+                    node->name, node->applied_index, node->applied_index + node->lag, how);
+    else if (node->healing == 0 && (node->lag > REPORT_LAG_WORTH_TELLING || node->installing)) {
+        report_find(r, FINDING_WRONG, "%s is %" PRId64 " entries behind%s", node->name, node->lag, how);
+        report_advise(r,
+                      "check that %s catches up (holdfast status --watch); if it does not, check its disk and network",
+                      node->name);
+    }
+}
+
+/* A state that was damaged is replaced by the node itself: how far it is with that. */
+static void judge_healing(struct report *r, const struct report_node *node)
+{
+    char why[200], waits_for[100];
+    int64_t of = report_number(node, "healing_of_bytes");
+    fields_copy(node->info->bytes, "damage_why", why, sizeof why);
+    fields_copy(node->info->bytes, "healing_waits_for", waits_for, sizeof waits_for);
+    if (node->healing == 2)
+        report_find(r, FINDING_WRONG, "the state of %s is corrupt, and the node is about to resync: %s", node->name,
+                    why);
+    else if (node->healing == 1 && of > 0)
+        report_find(r, FINDING_WRONG,
+                    "%s has no state and is resyncing from n%" PRId64 ": %" PRId64 " of %" PRId64 " MiB", node->name,
+                    report_number(node, "healing_from"), report_number(node, "healing_bytes") / MIB, of / MIB);
+    else if (node->healing == 1)
+        report_find(r, FINDING_WRONG, "%s has no state and is waiting to resync from another node%s%s", node->name,
+                    waits_for[0] != '\0' ? ": " : "", waits_for);
+    if (node->healing != 0)
+        report_advise(r, "wait until %s has resynced (holdfast status --watch), then test its disk", node->name);
+}
+
+static void judge_lost_file(struct report *r, const struct report_node *node)
+{
+    if (report_number(node, "state_file_lost") != 0) {
+        report_find(r, FINDING_WRONG, "the state file of %s was deleted while the node was running: %s", node->name,
+                    r->n_members > 1 ? "restart the node to resync it"
+                                     : "do not stop the node until another node has joined, or its data will be lost");
+        report_advise(r,
+                      r->n_members > 1 ? "run 'holdfast drain %s', then start the node again"
+                                       : "join another node to %s; 'holdfast member token' shows how",
+                      node->name);
+    }
+}
+
+/* For a day: somebody should look at the disk. */
+static void judge_healed(struct report *r, const struct report_node *node)
+{
+    char why[160], kept[70], reused[70];
+    int64_t ago_ms = report_number(node, "server_time_usec") / 1000 - report_number(node, "damage_healed_ms");
+    char words[32];
+    if (node->healing != 0 || report_number(node, "damage_healed_ms") == 0 || ago_ms > HEALED_MS)
+        return;
+    fields_copy(node->info->bytes, "damage_why", why, sizeof why);
+    fields_copy(node->info->bytes, "damage_kept", kept, sizeof kept);
+    fields_copy(node->info->bytes, "damage_reused", reused, sizeof reused);
+    if (reused[0] != '\0') {
+        report_find(r, FINDING_NOTE,
+                    "%s found its quarantined file %s intact %s ago and is using it again (quarantined for: %s)",
+                    node->name, reused, in_words(ago_ms, words), why);
+        return;
+    }
+    report_find(r, FINDING_NOTE, "%s resynced its state %s ago (%s)%s%s", node->name, in_words(ago_ms, words), why,
+                kept[0] != '\0' ? "; the old state file is kept as " : "", kept);
+}
+
+static void judge_disk(struct report *r, const struct report_node *node)
+{
+    bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
+    if (node->short_of_disk)
+        report_find(r, FINDING_WRONG, "%s is low on disk space%s", node->name, leads ? ": writes are rejected" : "");
+    else if (node->disk_free >= 0 && node->disk_free / 2 < node->disk_reserve)
+        report_find(r, FINDING_WRONG,
+                    "the disk of %s is nearly full: %" PRId64
+                    " MiB are free, and a leader rejects writes below %" PRId64 " MiB",
+                    node->name, node->disk_free / MIB, node->disk_reserve / MIB);
+    else
+        return;
+    report_advise(r, "free disk space on %s, or delete keys with: holdfast del --prefix TEXT", node->name);
+}
+
+static void judge_node(struct report *r, const struct report_node *node)
+{
+    if (was_removed(r, node)) {
+        report_find(r, FINDING_NOTE, "%s is no longer a member and will exit when it learns of its removal",
+                    node->name);
+        return;
+    }
+    judge_dispute(r, node);
+    judge_healing(r, node);
+    judge_healed(r, node);
+    judge_lost_file(r, node);
+    judge_lag(r, node);
+    judge_disk(r, node);
+    if (node->draining)
+        report_find(r, FINDING_NOTE, "%s is draining and is about to exit", node->name);
+}
+
+/* ---- Two nodes ---- */
+
+static void judge_two_leaders(struct report *r, const struct report_node *a, const struct report_node *b)
+{
+    if (strcmp(a->role, "leader") == 0 && strcmp(b->role, "leader") == 0 && a->term != b->term)
+        report_find(r, FINDING_WRONG,
+                    "%s and %s both report that they are the leader; the node in the lower term (%" PRId64
+                    ") is about to step down",
+                    a->name, b->name, a->term < b->term ? a->term : b->term);
+}
+
+static void judge_pair(struct report *r, const struct report_node *a, const struct report_node *b)
+{
+    if (!report_same_cluster(a, b)) {
+        report_find(r, FINDING_WRONG, "%s (%s) and %s (%s) belong to different clusters", a->name, a->address, b->name,
+                    b->address);
+        report_advise(
+            r, "first stop the node that does not belong to this cluster: %s has %" PRId64 " keys, %s has %" PRId64,
+            a->address, report_number(a, "keys"), b->address, report_number(b, "keys"));
+        return;
+    }
+    judge_two_leaders(r, a, b);
+    if (a->id == b->id && a->process_id != b->process_id) {
+        report_find(r, FINDING_WRONG, "%s and %s both run as node %" PRId64 ": stop the duplicate immediately",
+                    a->address, b->address, a->id);
+        report_advise(r, "find out whether %s or %s runs on a copied data directory, and stop that node", a->address,
+                      b->address);
+    } else if (a->applied_index == b->applied_index && strcmp(a->state_hash, b->state_hash) != 0) {
+        report_find(r, FINDING_WRONG, "the states of %s and %s differ at index %" PRId64, a->name, b->name,
+                    a->applied_index);
+        report_advise(r, "run 'holdfast check' to see which state the majority has");
+    }
+}
+
+/* ---- All nodes ---- */
+
+static void judge_versions(struct report *r)
+{
+    char all[200] = "";
+    bool differ = false;
+    const struct report_node *first = NULL;
+    for (int i = 0; i < r->n_nodes; i++) {
+        const struct report_node *node = &r->nodes[i];
+        size_t len = strlen(all);
+        if (!node->up)
+            continue;
+        first = first != NULL ? first : node;
+        differ = differ || strcmp(first->version, node->version) != 0;
+        snprintf(all + len, sizeof all - len, "%s%s %s", len > 0 ? ", " : "", node->name, node->version);
+    }
+    if (differ) {
+        report_find(r, FINDING_WRONG, "the nodes run different versions: %s", all);
+        report_advise(r,
+                      "finish the upgrade one node at a time: run 'holdfast drain NODE', then start the new version");
+    }
+}
+
+static void judge_level(struct report *r)
+{
+    const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
+    int64_t holder = leader != NULL ? report_number(leader, "feature_level_held_by") : 0;
+    if (holder != 0)
+        report_find(r, FINDING_NOTE,
+                    "the feature level stays at %" PRId64 " of %" PRId64 " while n%" PRId64
+                    " runs an older version, is down, or is limited by feature_level_max",
+                    report_number(leader, "feature_level"), report_number(leader, "feature_level_known"), holder);
+}
+
+static void judge_protection(struct report *r)
+{
+    char names[96] = "";
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up && report_number(&r->nodes[i], "unprotected") == 1)
+            snprintf(names + strlen(names), sizeof names - strlen(names), "%s%.12s", *names != '\0' ? ", " : "",
+                     r->nodes[i].name);
+    if (*names != '\0')
+        report_find(r, FINDING_NOTE, "open to other machines without a password: %s; set requirepass_file", names);
+}
+
+static int by_size(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+/* The clock in the middle is taken for right: of three, two must be wrong alike to accuse the third. */
+static int64_t middle_clock_us(const struct report *r)
+{
+    int64_t clocks[CLIENT_NODES_MAX];
+    size_t n = 0;
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up)
+            clocks[n++] = r->nodes[i].wall_us;
+    qsort(clocks, n, sizeof *clocks, by_size);
+    return n > 0 ? clocks[(n - 1) / 2] : 0;
+}
+
+static void judge_clocks(struct report *r)
+{
+    int64_t middle_us = middle_clock_us(r);
+    for (int i = 0; i < r->n_nodes; i++) {
+        const struct report_node *node = &r->nodes[i];
+        int64_t apart_ms = (node->wall_us - middle_us) / 1000;
+        char words[32];
+        if (!node->up || llabs(apart_ms) < REPORT_CLOCK_APART_MS + node->round_trip_us / 1000)
+            continue;
+        report_find(
+            r, FINDING_WRONG,
+            "the clock of %s is %s %s the other nodes, which affects EXPIREAT on that node and its log timestamps",
+            node->name, in_words(llabs(apart_ms), words), apart_ms < 0 ? "behind" : "ahead of");
+        report_advise(r, "correct the clock of %s, and synchronize it with NTP", node->name);
+    }
+}
+
+/* Each says so; once is enough. */
+static void judge_split(struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++) {
+        if (!r->nodes[i].up || report_number(&r->nodes[i], "states_split") == 0)
+            continue;
+        report_find(
+            r, FINDING_WRONG,
+            "the nodes have different states, and no majority agrees on one, so they cannot be repaired automatically");
+        report_advise(
+            r,
+            "stop all writes, copy every data directory, and find the correct copy with: holdfast recover plan DIR...");
+        return;
+    }
+}
+
+static void judge_change(struct report *r)
+{
+    if (r->leader >= 0 && r->nodes[r->leader].change_index != 0)
+        report_find(r, FINDING_NOTE, "a membership change is in progress at log index %" PRId64,
+                    r->nodes[r->leader].change_index);
+}
+
+static void judge_nodes(struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++) {
+        if (r->nodes[i].up)
+            judge_node(r, &r->nodes[i]);
+        for (int j = 0; j < i; j++)
+            if (r->nodes[i].up && r->nodes[j].up)
+                judge_pair(r, &r->nodes[j], &r->nodes[i]);
+    }
+}
+
+void report_judge(struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++)
+        if (!r->nodes[i].up)
+            judge_silent(r, &r->nodes[i]);
+    judge_unasked(r);
+    count_voters(r);
+    judge_quorum(r);
+    moves_judge(r);
+    judge_other_clusters(r);
+    judge_turned_away(r);
+    judge_links(r);
+    judge_addresses(r);
+    judge_nodes(r);
+    judge_versions(r);
+    judge_level(r);
+    judge_protection(r);
+    judge_clocks(r);
+    expiry_judge(r);
+    judge_split(r);
+    judge_change(r);
+}

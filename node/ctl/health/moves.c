@@ -1,0 +1,162 @@
+/* moves.c - when all have moved there is no leader to take a change. So each node is first told by its client port
+ * where the others are; they elect one, and then the list of members is changed, one address at a time. */
+#include "node/ctl/health/moves.h"
+#include "node/client/fields.h"
+#include "node/ctl/term/json.h"
+#include "node/ctl/health/members.h"
+#include "store/thread/thread.h"
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#define MOVE_WAIT_MS 30000 /* For links, whose old addresses may swallow packets, and an election. */
+#define MOVE_AGAIN_MS 200
+
+struct move {
+    char id[MEMBERS_ID_MAX], from[256], to[256];
+};
+
+/* Behind a name or a proxy a node listens at another address than it is known by, and has not moved. */
+static bool is_missed(const struct report *r, const struct report_node *node)
+{
+    char key[48];
+    bool missed = false;
+    snprintf(key, sizeof key, "found_elsewhere_%" PRId64, node->id);
+    for (int i = 0; i < r->n_nodes; i++) {
+        struct report_member seen;
+        if (r->nodes[i].id == node->id || !report_seen(&r->nodes[i], node->id, &seen))
+            continue;
+        if (!report_same_cluster(&r->nodes[i], node) || (seen.linked && report_number(&r->nodes[i], key) == 0))
+            return false;
+        missed = true;
+    }
+    return missed;
+}
+
+static size_t find_moves(const struct report *r, struct move ret[CLIENT_NODES_MAX])
+{
+    size_t n = 0;
+    for (int i = 0; i < r->n_nodes; i++) {
+        const struct report_node *node = &r->nodes[i];
+        struct report_member known;
+        struct move *m = &ret[n];
+        if (!node->up || !report_seen(r->leader >= 0 ? &r->nodes[r->leader] : node, node->id, &known) ||
+            !fields_copy(node->info->bytes, "peer_address", m->to, sizeof m->to) || strchr(m->to, ':') == NULL)
+            continue;
+        snprintf(m->id, sizeof m->id, "%" PRId64, node->id);
+        memcpy(m->from, known.peer_address, sizeof m->from);
+        n += strcmp(m->from, m->to) != 0 && !report_is_wildcard(m->to) && is_missed(r, node);
+    }
+    return n;
+}
+
+void moves_judge(struct report *r)
+{
+    struct move moves[CLIENT_NODES_MAX];
+    size_t n = find_moves(r, moves);
+    for (const struct move *m = moves; m < moves + n; m++) {
+        report_find(r, FINDING_WRONG, "n%s is configured with the peer address %s, but the cluster lists it at %s",
+                    m->id, m->to, m->from);
+        if (n == 1 && r->serves && r->n_reachable == r->n_voters)
+            report_advise(r, "if the node has moved, run: holdfast member update-address %s %s", m->id, m->to);
+        else
+            report_advise(r, "if nodes have moved, list all nodes in --nodes and run: holdfast member relocate");
+    }
+}
+
+/* ---- Settling ---- */
+
+/* Who does not hear it shows later, by not being linked. */
+static void tell_all(const struct ctl *ctl, const struct report *r, const struct move *m)
+{
+    const char *const argv[] = {"MEMBER", "SEEK", m->id, m->to};
+    struct ask asks[CLIENT_NODES_MAX] = {{0}};
+    size_t n = 0;
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up)
+            asks[n++] = (struct ask){.address = r->nodes[i].address, .is_signed = true};
+    ask_all(ctl, asks, n, 4, argv);
+    ask_release(asks, n);
+}
+
+/* Asking twice does no harm, so it is sent as a read is. */
+static enum ctl_exit update(const struct ctl *ctl, struct move *m, const char *address)
+{
+    const char *const argv[] = {"MEMBER", "UPDATE-ADDRESS", m->id, address};
+    struct resp_value *reply = NULL;
+    uint64_t until_ms = thread_now_ms() + MOVE_WAIT_MS;
+    int rc;
+    while (((rc = client_call(ctl->client, false, 4, argv, NULL, &reply)) != 0 || reply->type == RESP_ERROR) &&
+           thread_now_ms() < until_ms) {
+        resp_value_free(reply);
+        reply = NULL;
+        poll(NULL, 0, MOVE_AGAIN_MS);
+    }
+    enum ctl_exit status = rc != 0 ? ctl_failed(ctl, rc) : ctl_reply(&reply);
+    resp_value_free(reply);
+    memcpy(m->from, address, sizeof m->from);
+    return status;
+}
+
+/* No two members may be listed at one address. So where nodes have changed places, one is listed for a moment under
+ * another spelling of its new one: with a zero before the port. */
+static enum ctl_exit make_way(const struct ctl *ctl, struct move *m)
+{
+    char spelt[sizeof m->to];
+    const char *colon = strrchr(m->to, ':');
+    if (snprintf(spelt, sizeof spelt, "%.*s:0%s", (int)(colon - m->to), m->to, colon + 1) >= (int)sizeof spelt)
+        return ctl_surprised();
+    return update(ctl, m, spelt);
+}
+
+static enum ctl_exit update_all(const struct ctl *ctl, struct move *moves, size_t n)
+{
+    enum ctl_exit status = CTL_OK;
+    for (size_t i = 0; status == CTL_OK && i < n; i++) {
+        for (size_t k = i + 1; status == CTL_OK && k < n; k++)
+            if (strcmp(moves[k].from, moves[i].to) == 0)
+                status = make_way(ctl, &moves[k]);
+        if (status == CTL_OK)
+            status = update(ctl, &moves[i], moves[i].to);
+    }
+    return status;
+}
+
+static enum ctl_exit show(const struct ctl *ctl, const struct move *moves, size_t n)
+{
+    json_t *list = ctl->options->json ? json_array() : NULL;
+    for (const struct move *m = moves; m < moves + n; m++)
+        if (ctl->options->json)
+            json_array_append_new(list, json_pack("{s:I, s:s, s:s}", "id", (json_int_t)strtoll(m->id, NULL, 10), "from",
+                                                  m->from, "to", m->to));
+        else
+            printf("n%s: from %s to %s\n", m->id, m->from, m->to);
+    return ctl->options->json ? ctl_print_json(list) : CTL_OK;
+}
+
+static enum ctl_exit settle(const struct ctl *ctl, const struct report *r)
+{
+    struct move moves[CLIENT_NODES_MAX];
+    size_t n = find_moves(r, moves);
+    enum ctl_exit status = show(ctl, moves, n);
+    if (n == 0) {
+        fprintf(stderr, "holdfast: %d of %d members respond, and no moved member was found%s\n", r->n_up, r->n_members,
+                r->serves ? "" : "; list the new client addresses of all members in --nodes");
+        return r->serves ? status : CTL_UNAVAILABLE;
+    }
+    if (status != CTL_OK || (ctl->options->given & OPTION_DRY_RUN) != 0)
+        return status;
+    for (size_t i = 0; i < n; i++)
+        tell_all(ctl, r, &moves[i]);
+    return update_all(ctl, moves, n);
+}
+
+enum ctl_exit moves_settle(struct ctl *ctl)
+{
+    struct report report;
+    int rc = report_gather(ctl, &report);
+    enum ctl_exit status = rc != 0 ? ctl_failed(ctl, rc) : settle(ctl, &report);
+    report_release(&report);
+    return status;
+}
