@@ -161,6 +161,14 @@ const struct command commands[] = {
                   "5\tThe history no longer includes the revision, the cluster has not reached the revision, or the "
                   "cluster was replaced. Read the keys again and start a new watch."}},
 
+    {.name = "queue", .group = GROUP_JOBS, .run = cmd_queue, .args_min = 1, .args_max = ARGS_ANY,
+     .options = OPTION_OUTPUT, .verbs = queue_verbs,
+     .help = {
+         .summary = "Put jobs into queues, run them and inspect them",
+         .exits = "0\tSuccess.\n"
+                  "1\tThe queue or the job does not exist.\n"
+                  "5\tThe cluster rejected the request. The message gives the reason."}},
+
     {.name = "status", .usage = "[--watch [TIME]]", .group = GROUP_MONITORING, .run = cmd_status, .args_max = 1,
      .options = OPTION_OUTPUT | OPTION_WATCH, .timeout_ms = QUICK_TIMEOUT_MS,
      .help = {
@@ -409,4 +417,12 @@ const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name)
         if (strcmp(v->name, name) == 0)
             return v;
     return NULL;
+}
+
+uint64_t command_options(const struct command *command)
+{
+    uint64_t options = command->options;
+    for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
+        options |= v->options;
+    return options;
 }

@@ -8,6 +8,7 @@
 enum command_group {
     GROUP_KEYS,
     GROUP_COORDINATION,
+    GROUP_JOBS,
     GROUP_MONITORING,
     GROUP_ADMINISTRATION,
     GROUP_BACKUP,
@@ -34,5 +35,7 @@ extern const size_t n_commands;
 
 /* Returns NULL, after printing an error, if there is no such command. */
 const struct command *find_command(const char *name);
+/* The options that the command or any of its verbs accepts, besides the global options. */
+uint64_t command_options(const struct command *command);
 /* Returns NULL if there is no such verb. `verbs` may be NULL. */
 const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name);

@@ -7,7 +7,7 @@
 static void print_words_of(const struct command *command)
 {
     char names[512];
-    options_names(command->options | OPTION_EVERYWHERE, names, sizeof names);
+    options_names(command_options(command) | OPTION_EVERYWHERE, names, sizeof names);
     printf("    %s) words='%s'", command->name, names);
     if (command->verbs != NULL || command->choices != NULL) {
         fputs("; [ \"$COMP_CWORD\" -ne $((at + 1)) ] || words+='", stdout);

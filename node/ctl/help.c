@@ -16,6 +16,7 @@
 static const char *const group_titles[N_GROUPS] = {
     [GROUP_KEYS] = "Key commands",
     [GROUP_COORDINATION] = "Coordination commands",
+    [GROUP_JOBS] = "Job commands",
     [GROUP_MONITORING] = "Monitoring commands",
     [GROUP_ADMINISTRATION] = "Administration commands",
     [GROUP_BACKUP] = "Backup and migration commands",

@@ -92,7 +92,7 @@ enum ctl_exit ctl_surprised(void)
 
 static bool check_usage(const struct command *command, const struct options *o)
 {
-    uint64_t foreign = o->given & ~(command->options | OPTION_EVERYWHERE);
+    uint64_t foreign = o->given & ~(command_options(command) | OPTION_EVERYWHERE);
     int n = o->argc - 1;
     if (foreign != 0) {
         ctl_say(CTL_USAGE, "'%s' does not accept --%s; see 'holdfast help %s'", command->name, options_name(foreign),
