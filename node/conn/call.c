@@ -4,13 +4,17 @@
 #include "node/member/node.h"
 #include <stdio.h>
 
-static void explain_level(struct node *node, unsigned level, char error[ENCODING_ERROR_MAX])
+/* command: NULL if only an option or argument needs the level. */
+static void explain_level(struct node *node, const char *command, unsigned level, char error[ENCODING_ERROR_MAX])
 {
+    char subject[64] = "this command";
+    if (command != NULL)
+        snprintf(subject, sizeof subject, "the command '%s'", command);
     unsigned long long holder = node_level_holder(node);
     if (holder != 0)
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_HELD, level, node_level(node), holder);
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_HELD, subject, level, node_level(node), holder);
     else
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_UNKNOWN, level);
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_LEVEL_UNKNOWN, subject, level);
 }
 
 static bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX])
@@ -18,7 +22,7 @@ static bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX]
     if (node_config(node)->cluster_facade)
         snprintf(error, ENCODING_ERROR_MAX, REPLY_DB_CLUSTER);
     else if (node_level(node) < LEVEL_DATABASES)
-        explain_level(node, LEVEL_DATABASES, error);
+        explain_level(node, NULL, LEVEL_DATABASES, error);
     else
         return true;
     return false;
@@ -27,7 +31,7 @@ static bool databases_are_open(struct node *node, char error[ENCODING_ERROR_MAX]
 enum prepared call_admit(struct node *node, enum prepared prepared, struct encoding *e, unsigned database)
 {
     if (e->lacks_level != 0)
-        explain_level(node, e->lacks_level, e->error);
+        explain_level(node, e->new_command, e->lacks_level, e->error);
     bool leaves = prepared == PREPARED_DATA && e->database != database;
     return leaves && !databases_are_open(node, e->error) ? PREPARED_REFUSED : prepared;
 }

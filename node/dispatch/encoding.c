@@ -48,8 +48,10 @@ long encoding_add(const struct encoding *e, struct command_buf *buf)
 
 bool encoding_has_level(struct encoding *e, unsigned level)
 {
-    if (e->level < level)
+    if (e->level < level) {
         e->lacks_level = level;
+        e->new_command = NULL;
+    }
     return e->level >= level;
 }
 

@@ -21,8 +21,9 @@ struct encoding {
     unsigned database;    /* Whose keys it is about: set by the caller, too; MOVE and its kin turn to the other one. */
     unsigned level;       /* The cluster's feature level: set by the caller, too. */
     unsigned lacks_level; /* It was refused, as an older node would, for want of this level; else 0. */
-    bool blocks;          /* The answer may be OUTCOME_LATER. */
-    int64_t wall_ms;      /* 0: ask the clock. In a script it is the script's, and so is chance. */
+    const char *new_command; /* With lacks_level: the command's name, or NULL if only one of its options is new. */
+    bool blocks;             /* The answer may be OUTCOME_LATER. */
+    int64_t wall_ms;         /* 0: ask the clock. In a script it is the script's, and so is chance. */
     uint64_t chance;
     /* For ACL SETUSER, set by the caller: the hash of the node's requirepass, or NULL; and whether that password is in
      * use because the default user has none in the state. */

@@ -76,10 +76,9 @@
 #define REPLY_BACKUP_GONE "ERR no such backup: it was ended, or expired after %d s without a request"
 #define REPLY_BACKUP_OFFSET "ERR the backup is not ready or the offset is out of range; check BACKUP SIZE"
 #define REPLY_LEVEL_HELD                                                                                               \
-    "ERR this command needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version "   \
+    "ERR %s needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version "             \
     "and is not held back by feature_level_max"
-#define REPLY_LEVEL_UNKNOWN                                                                                            \
-    "LOADING this command needs feature level %u, which this node has not reached yet; nothing was done"
+#define REPLY_LEVEL_UNKNOWN "LOADING %s needs feature level %u, which this node has not reached yet; nothing was done"
 #define REPLY_LCS_BOTH "ERR If you want both the length and indexes, please just use IDX."
 #define REPLY_ARITY "ERR wrong number of arguments for '%s' command"
 #define REPLY_UNKNOWN_SUBCOMMAND "ERR unknown subcommand '%.128s'. Try %s HELP."

@@ -202,6 +202,7 @@ static const struct command_row *find_row(struct encoding *e, const struct bytes
 {
     const struct command_row *row = commands_find(args[0].base, args[0].len);
     if (row == NULL || command_row_is_sub(row) || !encoding_has_level(e, row->level)) {
+        e->new_command = row != NULL ? row->name : NULL;
         reply_unknown_command(e->error, sizeof e->error, args, n);
         return NULL;
     }
@@ -307,6 +308,7 @@ int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enu
     switch (commands_prepare_at(e->config, e->argv + first, e->argc - first, &nested, &row, e->wall_ms, e->chance)) {
     case PREPARED_REFUSED:
         e->lacks_level = nested.lacks_level;
+        e->new_command = nested.lacks_level != 0 ? nested.new_command : NULL;
         return encode_refuse(e, "%s", nested.error);
     case PREPARED_LOCAL:
         return encode_refuse(e, REPLY_NOT_NESTED, row->name, e->row->name);

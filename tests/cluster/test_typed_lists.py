@@ -120,5 +120,6 @@ def test_ttlnx_sets_only_a_missing_ttl():
 def test_the_commands_wait_for_feature_level_3():
     with Cluster(1, feature_level_max=2) as c, stranger(c.nodes[0]) as w:
         for command in ("VPUSH a x", "VPOP a", "VLEN a", "VINCR n 1 TTLNX 5"):
-            says(w, command, "ERR this command needs feature level 3")
+            subject = "this command" if "TTLNX" in command else "the command '%s'" % command.split()[0].lower()
+            says(w, command, "ERR %s needs feature level 3" % subject)
         says(w, ["EVAL", "return redis.pcall('VINCR', 'n', 1, 'TTLNX', 5)", 0], "ERR syntax error")
