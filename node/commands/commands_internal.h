@@ -58,7 +58,7 @@ extern const struct command_row strings_commands[], typed_commands[], lists_comm
 /* For the rows of QUEUE, WORKFLOW and SCHEDULE (store/language/job_args.h). */
 int encode_job_command(struct encoding *e);
 #define JOB_COMMAND NO_KEYS, DATA(encode_job_command), "jobs", "7.2.0"
-#define JOB_OP(name) .op = (name), .reach = REACH_LOCK, .level = LEVEL_THIRD
+#define JOB_OP(name) .op = (name), .reach = REACH_JOB, .level = LEVEL_THIRD
 #define JOB_TYPES "(RAW | INT | FLOAT | BOOL | JSON | STR)"
 
 /* CLUSTER MYID, which is SENTINEL MYID, too. */

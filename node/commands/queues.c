@@ -57,11 +57,11 @@ const struct command_row queues_commands[] = {
     {"queue|progress", 6, WRITE | OOM | FAST, JOB_COMMAND, "O(log N)", "Record the progress of a job",
      "name id token:int progress", JOB_OP(OP_QUEUE_PROGRESS)},
     {"queue|get", -4, READ | FAST, JOB_COMMAND, "O(log N)", "Return a job", "name id [BRIEF]", JOB_OP(OP_QUEUE_GET)},
-    {"queue|wait", -5, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Wait until a job or one of its attempts has ended",
+    {"queue|wait", -5, READ | BLOCK, JOB_COMMAND, "O(log N)", "Wait until a job or one of its attempts has ended",
      "name id milliseconds:int [TOKEN token:int]", JOB_OP(OP_QUEUE_WAIT)},
     {"queue|batch", 4, READ | FAST, JOB_COMMAND, "O(log N)", "Return the counts of a batch", "name batch",
      JOB_OP(OP_QUEUE_BATCH)},
-    {"queue|waitbatch", 5, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Wait until all jobs of a batch have finished",
+    {"queue|waitbatch", 5, READ | BLOCK, JOB_COMMAND, "O(log N)", "Wait until all jobs of a batch have finished",
      "name batch milliseconds:int", JOB_OP(OP_QUEUE_WAITBATCH)},
     {"queue|jobs", -5, READ, JOB_COMMAND, "O(log N) for each job", "List the jobs in one state, or those of a batch",
      "name (STATE (WAITING | DELAYED | ACTIVE | DONE | DEAD | CANCELED) | BATCH batch) [CURSOR cursor] [COUNT "

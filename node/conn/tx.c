@@ -6,6 +6,7 @@
 #include "node/listeners/hashtable.h"
 #include "store/bytes/little.h"
 #include "store/language/outcome.h"
+#include "store/ops/op_table.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +80,9 @@ int tx_queue(struct tx *t, const struct command_row *row, const struct bytes *ar
     t->last = c;
     t->n_commands++;
     t->bytes += bytes;
-    t->may_write |= (row->flags & ROW_READONLY) == 0 && row->encode != NULL;
+    /* QUEUE WAIT is a read for its user, but its op is a write, because it waits in the log. */
+    t->may_write |= row->reach == REACH_JOB ? op_is_write((uint8_t)row->op)
+                                            : (row->flags & ROW_READONLY) == 0 && row->encode != NULL;
     return 0;
 }
 

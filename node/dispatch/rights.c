@@ -8,10 +8,11 @@
 
 /* ---- Categories ---- */
 
-/* Redis's, in its order; some have no commands here. */
+/* Redis's, in its order, and then our own. Some have no commands here. */
 static const struct {
     const char *name;
     uint64_t flag, unless; /* Without the first: all but those. */
+    const char *group;     /* Instead of flags: the commands of this group. */
 } categories[] = {
     {"@keyspace", ROW_KEYSPACE},
     {"@read", ROW_READONLY, ROW_SCRIPTING},
@@ -34,6 +35,7 @@ static const struct {
     {"@connection", ROW_CONNECTION},
     {"@transaction", ROW_TRANSACTION},
     {"@scripting", ROW_SCRIPTING},
+    {"@jobs", .group = "jobs"},
 };
 
 const char *category_name(size_t category)
@@ -51,6 +53,8 @@ bool category_find(struct bytes name, size_t *ret)
 
 bool category_has(size_t category, const struct command_row *row)
 {
+    if (categories[category].group != NULL)
+        return strcmp(row->group, categories[category].group) == 0;
     uint64_t flag = categories[category].flag, unless = categories[category].unless;
     return (flag != 0 ? (row->flags & flag) != 0 : unless != 0) && (row->flags & unless) == 0;
 }
@@ -198,6 +202,17 @@ static struct denial judge_stream_keys(struct bytes rights, const struct command
     return d;
 }
 
+/* ---- Queues, workflows and schedules ---- */
+
+/* Only a command that adds something works without the permission to read. Other writes return or compare stored data,
+ * and a producer must not be able to complete or cancel the jobs of others. */
+static unsigned needs_of_job_command(const struct command_row *row)
+{
+    if ((row->flags & ROW_WRITE) == 0)
+        return MAY_READ;
+    return row->op == OP_QUEUE_PUT || row->op == OP_QUEUE_PUTMANY ? MAY_WRITE : MAY_READ | MAY_WRITE;
+}
+
 /* ---- Channels ---- */
 
 static bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
@@ -233,6 +248,8 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
         return judge_key(rights, args[1], needs | OF_PREFIX);
     case REACH_LOCK:
         return judge_key(rights, args[2], needs);
+    case REACH_JOB:
+        return judge_key(rights, args[2], needs_of_job_command(row));
     case REACH_CHANNEL:
         return judge_channels(rights, args + 1, 1, false);
     case REACH_CHANNELS:

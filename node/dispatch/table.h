@@ -70,7 +70,8 @@ enum command_reach {
     REACH_SORT,   /* The key after STORE is written, and the patterns of BY and GET may read any key. */
     REACH_ALL_KEYS,
     REACH_PREFIX,   /* All keys that begin with args[1]. */
-    REACH_LOCK,     /* args[2] names a lock, queue, workflow or schedule, which counts as a key. */
+    REACH_LOCK,     /* args[2] names a lock, which counts as a key. */
+    REACH_JOB,      /* args[2] names a queue, workflow or schedule, which counts as a key. */
     REACH_CHANNEL,  /* args[1] */
     REACH_CHANNELS, /* All arguments. */
     REACH_PATTERNS, /* All arguments are patterns of channels. */

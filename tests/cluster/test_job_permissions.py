@@ -1,0 +1,115 @@
+"""Permissions for queues, workflows and schedules, with the users that docs/operating/authentication.md shows."""
+import os
+import re
+
+from cluster import TOP, expect
+from logins import LockedCluster, new_user, says, set_user
+from members import pairs
+from test_permissions import at_level, wait_blocked
+from wire import ReplyError
+
+CALL = "return redis.call(unpack(ARGV))"
+EVERYTHING = "+@all -@admin"
+
+
+def documented_user(c, node, name):
+    with open(os.path.join(TOP, "docs/operating/authentication.md")) as page:
+        return new_user(c, node, name, re.search(r"^ACL SETUSER %s on >PASSWORD (.*)$" % name, page.read(), re.M)[1])
+
+
+def test_the_producer_the_worker_and_the_observer():
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        producer, worker, observer = (documented_user(c, node, name) for name in ("producer", "consumer", "observer"))
+        own, session = (w.call("SESSION", "OPEN", "TTL", 600000) for w in (producer, worker))
+        says(producer, "ONCE %d 1 QUEUE PUT mail:out text ID a BATCH b" % own, "")
+        says(producer, "QUEUE PUT other text", "NOPERM")
+        for command in ("TAKE mail:out %d" % own, "GET mail:out a", "WAIT mail:out a 0", "CANCEL mail:out a", "DELETE mail:out FORCE"):
+            says(producer, "QUEUE " + command, "NOPERM")
+        expect(producer.call("QUEUE", "LIST") == [None, []], "the producer sees a queue")
+
+        for command in ("PUT mail:out text", "TAKE mail:out %d" % session, "CANCEL mail:out a", "PAUSE mail:out"):
+            says(observer, "QUEUE " + command, "NOPERM")
+        expect(observer.pipeline([("MULTI",), ("QUEUE", "WAITBATCH", "mail:out", "b", 0), ("EXEC",)])[2] == [None], "a wait in MULTI")
+        observer.send("QUEUE", "WAIT", "mail:out", "a", 600000)
+        wait_blocked(node, 1)
+
+        token = pairs(worker.call("ONCE", session, 1, "QUEUE", "TAKE", "mail:out", session))["token"]
+        replies = worker.pipeline([("MULTI",), ("INCR", "mail:sent"), ("QUEUE", "COMPLETE", "mail:out", "a", token, "RESULT", "ok"), ("EXEC",)])
+        expect(replies[-1] == [1, "OK"], "%s", replies)
+        expect(pairs(observer.reply())["result"] == b"ok", "the observer's wait")
+
+
+def denied_ways(w, session, guard, words):
+    """Whether the command is denied alone, in ONCE, in GUARD, in MULTI and in a script."""
+    serial = pairs(w.call("SESSION", "INFO", session))["last-serial"] + 1
+    replies = w.pipeline([words, ["ONCE", session, serial] + words, ["GUARD", "own", guard] + words, ["MULTI"], words, ["DISCARD"],
+                          ["EVAL", CALL, 0] + words])
+    denied = [isinstance(r, ReplyError) and (str(r).startswith("NOPERM") or "can't access" in str(r)) for r in replies]
+    in_script = [] if "not allowed from script" in str(replies[6]) else [denied[6]]
+    return set(denied[:3] + [denied[4]] + in_script)
+
+
+def test_what_each_command_needs():
+    """NAME is tried with a name that the user may read, write, both and neither."""
+    needs = {
+        "r": ["QUEUE GET NAME a", "QUEUE WAIT NAME a 0", "QUEUE BATCH NAME b", "QUEUE WAITBATCH NAME b 0", "QUEUE JOBS NAME STATE dead",
+              "QUEUE INFO NAME"],
+        "w": ["QUEUE PUT NAME x", "QUEUE PUTMANY NAME JOBS raw x"],
+        "rw": ["QUEUE TAKE NAME SESSION", "QUEUE COMPLETE NAME a 1", "QUEUE FAIL NAME a 1 why", "QUEUE RELEASE NAME a 1",
+               "QUEUE PROGRESS NAME a 1 x", "QUEUE CANCEL NAME a", "QUEUE RETRY NAME a", "QUEUE REMOVE NAME a", "QUEUE PAUSE NAME",
+               "QUEUE RESUME NAME", "QUEUE CONFIG NAME", "QUEUE DELETE NAME"],
+    }
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        w = new_user(c, node, "app", "~own ~rw %R~r %W~w " + EVERYTHING)
+        session = w.call("SESSION", "OPEN", "TTL", 600000)
+        guard = w.call("LOCK", "ACQUIRE", "own", session)
+        for letters, commands in needs.items():
+            for command in commands:
+                for name in ("r", "w", "rw", "no"):
+                    words = [{"NAME": name, "SESSION": session}.get(word, word) for word in command.split()]
+                    denied = denied_ways(w, session, guard, words)
+                    expect(denied == {letters not in name}, "%s: denied: %s", words, denied)
+        tried = {"|".join(command.lower().split()[:2]) for commands in needs.values() for command in commands}
+        untried = {name.decode() for name in node.call("ACL", "CAT", "jobs") if b"|" in name} - tried
+        expect({name.split("|")[1] for name in untried} <= {"help", "list", "now"}, "not tested: %s", untried)
+
+
+def test_listings_hide_other_names():
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        w = new_user(c, node, "app", "%R~a* %R~z* %W~hush* " + EVERYTHING)
+        for name in ("a1", "hush1", "hush2", "z1", "~hush"):
+            node.call("QUEUE", "PUT", name, "x")
+        for command in ("QUEUE",):
+            following, first = w.call(command, "LIST", "COUNT", 1)
+            end, second = w.call("EVAL", CALL, 0, command, "LIST", "COUNT", 1, "FROM", following)
+            names = [pairs(item)["name"] for item in first + second]
+            expect((names, following, end) == ([b"a1", b"z1"], b"z1", None), "%s: %s, %s, %s", command, names, following, end)
+
+
+def test_categories_of_other_types_grant_nothing():
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        says(new_user(c, node, "old", "~* +@keyspace +@list +@stream +@string"), "QUEUE PUT q x", "NOPERM")
+        says(new_user(c, node, "most", "~* +@all -@jobs"), "QUEUE INFO q", "NOPERM")
+        says(new_user(c, node, "jobs", "~* +@jobs"), "SET q x", "NOPERM")
+
+
+def test_a_revoked_waiter_gets_no_job():
+    """A node disconnects its blocked clients. The last waiter is one that only its session remembers."""
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        node.call("QUEUE", "PUT", "q", "hush", "ID", "a", "DELAY", 600000)
+        wires = [new_user(c, node, "app", "~* " + EVERYTHING) for _ in range(4)]
+        session = wires[0].call("SESSION", "OPEN", "TTL", 600000)
+        take = ("QUEUE", "TAKE", "q", session, "WAIT", 600000)
+        for i, command in enumerate([take, ("QUEUE", "WAIT", "q", "a", 600000)] + 2 * [("ONCE", session, 1) + take]):
+            wires[i].send(*command)
+            wait_blocked(node, i + 1)
+        set_user(c, "app", "resetkeys %W~*")
+        node.call("QUEUE", "RETRY", "q", "a")
+        expect([w.at_eof(20) for w in wires] == [True] * 4, "a waiter got a reply")
+        job = pairs(node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN"), "WAIT", 20000, timeout=30))
+        expect(job["attempt"] == 1, "a revoked waiter took the job: %s", job)
