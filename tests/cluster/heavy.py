@@ -232,6 +232,36 @@ def stream_cases(size):
     yield from (one("XGROUP", "DELCONSUMER", "stream", "g", "half"), one("XGROUP", "DESTROY", "stream", "g"), one("XTRIM", "stream", "MAXLEN", 1))
 
 
+def jobs(name, n, *options):
+    return [("QUEUE", "PUTMANY", name, *options, "JOBS", *["raw", "x"] * len(chunk)) for chunk in chunks(n)]
+
+
+def load_jobs(leader, size):
+    """The queue "busy" has as many active jobs as a queue may, each in a group of its own."""
+    active = min(size.n // 20, 20000)
+    load(leader, [("QUEUE", "CONFIG", "queue", "MAXJOBS", 10 ** 8)] + jobs("queue", size.n, "BATCH", "all"))
+    load(leader, [("QUEUE", "PUTMANY", "busy", "GROUP", "%0255d" % i, "JOBS", "raw", "x", "raw", "x") for i in range(active)])
+    for chunk in chunks(active):
+        load(leader, [("QUEUE", "TAKE", "busy", leader.call("SESSION", "OPEN", "TTL", 3600000))] * len(chunk))
+
+
+def job_cases(size):
+    payload, n = "v" * min(size.value, 512 << 10), min(size.args // 2, 10000)
+    long_names = ("GROUP", "g" * 255, "BATCH", "b" * 255)
+    pipelines = [
+        [("QUEUE", "PUTMANY", "queue", *long_names, "JOBS", *["raw", "x" * 600] * n)],
+        [("QUEUE", "PUTMANY", "queue", "DELAY", 1, "JOBS", *["raw", "x"] * n)],
+        [("QUEUE", "PUTMANY", "large", "JOBS", *["raw", payload] * 15)],
+        [("QUEUE", "JOBS", "large", "STATE", "waiting", "COUNT", 1000)] * 10,
+        [("QUEUE", "JOBS", "queue", "BATCH", "all", "COUNT", 1000)] * 100,
+        [("MULTI",), *(("QUEUE", "PUT", "name:%d" % (i % 5000), "x") for i in range(n)), ("EXEC",)],
+        [("QUEUE", "LIST", "COUNT", 1000)] * 20,
+        [("QUEUE", "CONFIG", "busy", "PERGROUP", 2), ("QUEUE", "CONFIG", "busy", "PERGROUP", 1)],
+        [("QUEUE", "DELETE", "busy", "FORCE")],
+        [("QUEUE", "DELETE", "queue", "FORCE")]]
+    yield from (("queue", pipeline) for pipeline in pipelines)
+
+
 def cases(size, session, token):
     """(command, pipeline) pairs, in the order in which they run. Destructive cases come after the others of their data."""
     big, n = "v" * size.value, size.n
@@ -336,6 +366,8 @@ def cases(size, session, token):
 
     yield from stream_cases(size)
 
+    yield from job_cases(size)
+
     yield from (script(endless), one("EVAL_RO", endless, 0), one("EVALSHA", sha, 0), one("EVALSHA_RO", sha, 0))
     yield one("SCRIPT", "LOAD", "local x " + "x=1 " * min(size.value // 5, 250000))
     yield script("local x " + "x=1 " * (size.value // 5))
@@ -404,6 +436,7 @@ def run_cases(c, size, wanted, report):
     load(leader, keys(size.n) + elements("list", size.n) + fields("hash", size.n) + [("SET", "big", "v" * (size.value - 1000))])
     load(leader, members("set", size.n) + members("part", size.n // 3) + scored("zset", size.n))
     load(leader, entries("stream", size.n))
+    load_jobs(leader, size)
     leader.call("SCRIPT", "LOAD", size.loop + " end")
     session = leader.call("SESSION", "OPEN", "TTL", 3600000)
     token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)
