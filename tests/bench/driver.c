@@ -121,11 +121,12 @@ static double quantile_ms(double share)
 
 int main(int argc, char **argv)
 {
-    static const struct dialect *const dialects[] = {&dialect_resp, &dialect_waitaof, &dialect_etcd, &dialect_template,
-                                                     NULL};
+    static const struct dialect *const dialects[] = {&dialect_resp,     &dialect_waitaof, &dialect_etcd,
+                                                     &dialect_template, &dialect_jobs,    NULL};
     static const char *const works[WORK_N] = {"set", "fill", "ttl", "incr", "lock", "get"};
     if (argc < 8)
-        errx(2, "usage: driver resp|waitaof|etcd set|fill|ttl|incr|lock|get CLIENTS PIPELINE KEYS SECONDS PORT...");
+        errx(2,
+             "usage: driver resp|waitaof|etcd|jobs set|fill|ttl|incr|lock|get CLIENTS PIPELINE KEYS SECONDS PORT...");
     const struct dialect *const *d = dialects;
     enum work work = WORK_SET;
     while (*d != NULL && strcmp((*d)->name, argv[1]) != 0)

@@ -26,7 +26,7 @@ struct dialect {
     void (*ask)(struct client *c); /* Sets awaited. */
     void (*hear)(struct client *c, const char *bytes, size_t len);
 };
-extern const struct dialect dialect_resp, dialect_waitaof, dialect_etcd, dialect_template;
+extern const struct dialect dialect_resp, dialect_waitaof, dialect_etcd, dialect_template, dialect_jobs;
 extern char driver_value[VALUE_BYTES + 1];
 
 void driver_key(const struct client *c, char ret[KEY_BYTES + 1]);

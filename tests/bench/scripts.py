@@ -60,11 +60,16 @@ def calls(side: sides.Side) -> dict[str, float]:
             for depth in (1, 16, 100) for name, command in commands.items()}
 
 
-def node(side: sides.Side, action: str, jobs: int) -> None:
+def run_node(program: str, *arguments: object) -> bytes:
+    """Runs a program of this directory that uses BullMQ, and returns its output."""
     if not os.path.isdir(MODULES + "/node_modules/bullmq"):
         subprocess.run(["npm", "install", "--silent", "--omit=optional", "--prefix", MODULES, *BULLMQ], check=True)
-    subprocess.run(["node", sides.HERE + "/scripts_bullmq.js", str(side.ports()[0]), action, str(jobs)],
-                   env=dict(os.environ, NODE_PATH=MODULES + "/node_modules"), check=True)
+    return subprocess.check_output(["node", os.path.join(sides.HERE, program), *map(str, arguments)],
+                                   env=dict(os.environ, NODE_PATH=MODULES + "/node_modules"))
+
+
+def node(side: sides.Side, action: str, jobs: int) -> None:
+    run_node("scripts_bullmq.js", side.ports()[0], action, jobs)
 
 
 def bullmq(side: sides.Side) -> dict[str, float]:
