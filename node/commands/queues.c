@@ -49,7 +49,7 @@ const struct command_row queues_commands[] = {
     {"queue|take", -4, WRITE | BLOCK, JOB_COMMAND, "O(log N)", "Take the next job, or wait for one",
      "name session [WAIT milliseconds:int] [UNTILEMPTY]", JOB_OP(OP_QUEUE_TAKE)},
     {"queue|complete", -5, WRITE | FAST, JOB_COMMAND, "O(log N)", "Complete a job that the token holds",
-     "name id token:int [RESULT result] [TYPE " JOB_TYPES "]", JOB_OP(OP_QUEUE_COMPLETE)},
+     "name id token:int [RESULT result] [TYPE " JOB_TYPES "] [NEXT]", JOB_OP(OP_QUEUE_COMPLETE)},
     {"queue|fail", -6, WRITE | FAST, JOB_COMMAND, "O(log N)", "Report that an attempt has failed",
      "name id token:int reason [DELAY milliseconds:int] [DEAD]", JOB_OP(OP_QUEUE_FAIL)},
     {"queue|release", -5, WRITE | FAST, JOB_COMMAND, "O(log N)", "Return a job without counting the attempt",

@@ -44,6 +44,7 @@ static const struct arg_row arg_rows[ARG_N] = {
     [ARG_BATCH] = {"BATCH", "the name of the batch", TEXT, 1, JOB_ID_BYTES_MAX},
     [ARG_JOBS] = {"JOBS", "JOBS", REST},
     [ARG_UNTILEMPTY] = {"UNTILEMPTY", "UNTILEMPTY", FLAG},
+    [ARG_NEXT] = {"NEXT", "NEXT", FLAG},
     [ARG_DEAD] = {"DEAD", "DEAD", FLAG},
     [ARG_PROGRESS] = {"PROGRESS", "the progress", TEXT, 0, JOB_PROGRESS_BYTES_MAX},
     /* In the order of enum job_state. */
@@ -76,7 +77,7 @@ static const struct syntax syntaxes[UINT8_MAX + 1] = {
     [OP_QUEUE_PUTMANY] = {{ARG_NAME},
                           {ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT, ARG_JOBS}},
     [OP_QUEUE_TAKE] = {{ARG_NAME, ARG_SESSION}, {ARG_WAIT, ARG_UNTILEMPTY}},
-    [OP_QUEUE_COMPLETE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_RESULT, ARG_TYPE}},
+    [OP_QUEUE_COMPLETE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_RESULT, ARG_TYPE, ARG_NEXT}},
     [OP_QUEUE_FAIL] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_REASON}, {ARG_DELAY, ARG_DEAD}},
     [OP_QUEUE_RELEASE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_DELAY}},
     [OP_QUEUE_PROGRESS] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_PROGRESS}},

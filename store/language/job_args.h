@@ -50,6 +50,7 @@ enum job_arg {
     ARG_BATCH,
     ARG_JOBS,
     ARG_UNTILEMPTY,
+    ARG_NEXT,
     ARG_DEAD,
     ARG_PROGRESS,
     ARG_STATE,

@@ -7,6 +7,20 @@
 #define TIMER_JOBS_MAX 500 /* Of each state, for one expiry of the queue's timer. */
 #define UTF8_CONTINUES(byte) (((byte) & 0xc0) == 0x80)
 
+/* Replies with the job. */
+static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session)
+{
+    struct family *f = q->f;
+    int64_t timeout_ms = queue_timeout_ms_of(q, job);
+    job->attempt++;
+    job->session = session;
+    job->token = ++*f->revision;
+    job->started_ms = jobs_time_ms(f);
+    job_queue_clear_text(q, job, JOB_PROGRESS);
+    job_queue_move(q, job, JOB_ACTIVE, timeout_ms == 0 ? ROW_NO_EXPIRY : jobs_after_ms(f, timeout_ms));
+    queue_reply_taken(q, job);
+}
+
 void queue_op_take(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -25,14 +39,7 @@ void queue_op_take(struct family *f, const struct command *c)
         jobs_wait(f, (struct job_topic){.kind = kind, .name = q.name}, a.number[ARG_WAIT]);
         return;
     }
-    int64_t timeout_ms = queue_timeout_ms_of(&q, &job);
-    job.attempt++;
-    job.session = session;
-    job.token = ++*f->revision;
-    job.started_ms = jobs_time_ms(f);
-    job_queue_clear_text(&q, &job, JOB_PROGRESS);
-    job_queue_move(&q, &job, JOB_ACTIVE, timeout_ms == 0 ? ROW_NO_EXPIRY : jobs_after_ms(f, timeout_ms));
-    queue_reply_taken(&q, &job);
+    begin_attempt(&q, &job, session);
     job_queue_close(&q);
 }
 
@@ -65,14 +72,20 @@ void queue_op_complete(struct family *f, const struct command *c)
     struct job_args a;
     struct job_queue q;
     struct job job;
-    if (!demand_held(f, c, &a, &q, &job))
+    if (!demand_held(f, c, &a, &q, &job) || (a.has[ARG_NEXT] && !session_touch(f, job.session)))
         return;
+    uint64_t session = job.session;
     job.result_type = (enum value_type)a.number[ARG_TYPE];
     job_queue_finish(&q, &job, JOB_DONE);
     if (a.has[ARG_RESULT])
         job_queue_set_text(&q, &job, JOB_RESULT, a.text[ARG_RESULT]);
+    if (!a.has[ARG_NEXT])
+        outcome_ok(f->out);
+    else if (job_queue_next(&q, &job))
+        begin_attempt(&q, &job, session);
+    else
+        outcome_nil_array(f->out);
     job_queue_close(&q);
-    outcome_ok(f->out);
 }
 
 /* It doubles with each attempt. */

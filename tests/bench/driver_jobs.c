@@ -1,5 +1,5 @@
-/* driver_jobs.c - each client is a worker of the queue "bench". It opens a session, and then takes and completes jobs
- * through ONCE, one command at a time. A job is therefore two turns. */
+/* driver_jobs.c - each client is a worker of the queue "bench". It opens a session and takes a job. From then on,
+ * each turn completes a job and takes the next, through ONCE. */
 #include "tests/bench/driver.h"
 #include <err.h>
 #include <stdio.h>
@@ -27,7 +27,7 @@ static void ask(struct client *c)
     else if (w->token == 0)
         len += snprintf(line + len, sizeof line - (size_t)len, "TAKE bench - WAIT 1000\r\n");
     else
-        len += snprintf(line + len, sizeof line - (size_t)len, "COMPLETE bench %s %lld\r\n", w->id, w->token);
+        len += snprintf(line + len, sizeof line - (size_t)len, "COMPLETE bench %s %lld NEXT\r\n", w->id, w->token);
     w->serial++;
     w->reply_len = 0;
     c->awaited = 1;
@@ -57,8 +57,6 @@ static void hear(struct client *c, const char *bytes, size_t len)
     c->awaited = 0;
     if (w->reply[0] == ':')
         w->session = strtoll(w->reply + 1, NULL, 10);
-    else if (w->reply[0] == '+')
-        w->token = 0;
     else
         read_job(w);
 }

@@ -46,7 +46,7 @@ def driver_rate(side: sides.Side, wire: Wire) -> float:
     reset(wire)
     fill(wire, 4 * JOBS)
     line = [sides.DRIVER, "jobs", "set", *map(str, (WORKERS, 1, 1, SECONDS, side.ports()[0]))]
-    return json.loads(subprocess.check_output(line))["rate"] / 2
+    return json.loads(subprocess.check_output(line))["rate"]
 
 
 def lua_rate(side: sides.Side, wire: Wire) -> float:

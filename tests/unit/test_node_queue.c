@@ -263,6 +263,17 @@ static void a_queue_behaves_like_the_model(void **state)
     }
 }
 
+static void a_completion_can_take_the_next_job(void **state)
+{
+    struct coord *f = *state;
+    long long session = open_session(f);
+    run(f, "QUEUE PUTMANY q GROUP g JOBS raw a raw b");
+    assert_begins(run(f, "QUEUE COMPLETE q auto-1 %lld NEXT", take(f, session)), "{id: 'auto-2'");
+    run(f, "SESSION CLOSE %lld", session);
+    assert_string_equal(run(f, "QUEUE COMPLETE q auto-2 %lld NEXT", take(f, open_session(f))), "nil");
+    assert_int_equal(count(f, " done: "), 2);
+}
+
 /* ---- Time ---- */
 
 static void the_backoff_doubles_up_to_its_limit(void **state)
@@ -487,6 +498,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_queue_behaves_like_the_model),
+        TEST(a_completion_can_take_the_next_job),
         TEST(the_backoff_doubles_up_to_its_limit),
         TEST(retention_bounds_finished_jobs_and_frees_their_rows),
         TEST(deleting_a_queue_frees_its_rows_and_its_workers),
