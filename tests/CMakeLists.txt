@@ -45,9 +45,10 @@ add_test(NAME sim_lose_pages COMMAND sim --lose-pages 1 6)
 add_test(NAME sim_strangers COMMAND sim --strangers 1 6)
 add_test(NAME sim_revoke COMMAND sim --revoke 1 9)
 add_test(NAME sim_types COMMAND sim --types 1 6)
+add_test(NAME sim_jobs COMMAND sim --jobs 1 6)
 add_test(NAME sim_crowd COMMAND sim --crowd 1 12)
 add_test(NAME sim_anything COMMAND sim --twice --anything 1 4)
-set_tests_properties(sim sim_fresh sim_twice sim_operators sim_lose_pages sim_strangers sim_crowd sim_revoke sim_types sim_anything PROPERTIES TIMEOUT 1800)
+set_tests_properties(sim sim_fresh sim_twice sim_operators sim_lose_pages sim_strangers sim_crowd sim_revoke sim_types sim_jobs sim_anything PROPERTIES TIMEOUT 1800)
 
 # The same with bugs planted in it (sim/plants.txt), to see that it finds them: sim/planted.sh. Not part of `all`, but a test
 # sees that it can be built.

@@ -21,7 +21,8 @@ CALL_SEEDS = 50  # That one call of the simulator runs.
 TELL_S = 60
 # A call each, in turn. A quarter has --operators; what clients may ask with --anything takes three times as long.
 MIXTURE = ["--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "", "--operators", "",
-           "", "--anything", "--operators", "", "--lose-pages", "", "--operators", "", "--strangers", ""]
+           "", "--anything", "--operators", "", "--lose-pages", "", "--operators", "", "--strangers", "",
+           "--jobs", "--jobs --operators", "--jobs", "--jobs --lose-pages"]
 
 
 class Campaign:

@@ -50,10 +50,9 @@ static struct {
 static struct outcome_buf state_out;
 
 const struct workload *const workloads[] = {
-    &work_counter, &work_register, &work_set,    &work_pair, &work_ttl,    &work_pipeline,
-    &work_once,    &work_lock,     &work_bank,   &work_list, &work_limit,  &work_breaker,
-    &work_watch,   &work_await,    &work_any,    &work_move, &work_revoke, &work_ephemeral,
-    &work_members, &work_zset,     &work_stream, NULL};
+    &work_counter, &work_register,  &work_set,     &work_pair,    &work_ttl,    &work_pipeline, &work_once, &work_lock,
+    &work_bank,    &work_list,      &work_limit,   &work_breaker, &work_watch,  &work_await,    &work_any,  &work_move,
+    &work_revoke,  &work_ephemeral, &work_members, &work_zset,    &work_stream, &work_queue,    NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -438,7 +437,11 @@ static void draw_workloads(void)
     }
     if (nodes_have_small_budgets() && percent(CHANCE_BUDGETS, MOVE_PERCENT))
         list[n++] = &work_move;
-    if (percent(CHANCE_ANY, ANY_PERCENT) || profile.anything) { /* It leaves nothing alone that others count on. */
+    if (profile.jobs) {
+        list[0] = &work_queue;
+        n = 1;
+    } else if (percent(CHANCE_ANY, ANY_PERCENT) ||
+               profile.anything) { /* It leaves nothing alone that others count on. */
         list[0] = &work_any;
         n = 1;
     } else if (profile.revoke) { /* Its users would change the revisions that others count. */

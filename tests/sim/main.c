@@ -35,6 +35,7 @@ static const char usage[] =
     "  --revoke      in every run users are revoked while they wait\n"
     "  --crowd       in every run all clients queue for one lock, or all use lists\n"
     "  --types       in every run all clients use sets, sorted sets or streams\n"
+    "  --jobs        in every run all clients use queues, workflows or schedules\n"
     "  --anything    in every run clients ask for all there is, not only in some\n"
     "  --strangers   machines that are no members speak to the nodes, and were let in\n"
     "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
@@ -130,6 +131,7 @@ enum {
     OPT_CROWD,
     OPT_REVOKE,
     OPT_TYPES,
+    OPT_JOBS,
     OPT_SHRINK,
     OPT_PLANT
 };
@@ -148,6 +150,7 @@ static const struct option long_options[] = {{"seeds", required_argument, NULL, 
                                              {"crowd", no_argument, NULL, OPT_CROWD},
                                              {"revoke", no_argument, NULL, OPT_REVOKE},
                                              {"types", no_argument, NULL, OPT_TYPES},
+                                             {"jobs", no_argument, NULL, OPT_JOBS},
                                              {0}};
 
 struct wishes {
@@ -201,6 +204,10 @@ static void take_option(int opt, struct wishes *w)
     case OPT_TYPES:
         options.types = true;
         remember("--types", "");
+        break;
+    case OPT_JOBS:
+        options.jobs = true;
+        remember("--jobs", "");
         break;
     case OPT_CROWD:
         options.crowd = true;

@@ -408,11 +408,20 @@ static void fill_members(struct replica_member members[NODES_MAX])
     }
 }
 
+/* The workloads of profile.jobs begin when the level has risen. */
+static bool is_upgraded_for_jobs(void)
+{
+    return profile.jobs && world.seed % 5 == 1;
+}
+
 /* Of three clusters one is new, one is upgraded as its nodes start again, and one never is. The workloads
  * of profile.types need the newest level. */
 static unsigned level_max_of(const struct sim_node *n)
 {
-    bool is_old = world.seed % 3 == 2 || (world.seed % 3 == 1 && n->level_max == 0 && n->join == NULL);
+    bool is_first_start = n->level_max == 0 && n->join == NULL;
+    if (profile.jobs)
+        return is_upgraded_for_jobs() && is_first_start ? LEVEL_FIRST : LEVEL_NEWEST;
+    bool is_old = world.seed % 3 == 2 || (world.seed % 3 == 1 && is_first_start);
     return is_old && !profile.types ? LEVEL_FIRST : LEVEL_NEWEST;
 }
 
@@ -777,7 +786,7 @@ void nodes_begin(void)
         furnish(i);
     for (int i = 0; i < n_nodes; i++) {
         node_start(i);
-        if (profile.upgrades)
+        if (profile.upgrades || is_upgraded_for_jobs())
             world_in(1000000 + below(CHANCE_FILES, ROLL_US), -1, roll)->a = (uint64_t)i;
     }
 }

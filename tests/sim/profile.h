@@ -36,6 +36,7 @@ struct profile {
     bool crowd;                            /* All clients queue for one lock, or all use lists. Set by the run. */
     bool revoke;                           /* Users are revoked while they wait. Set by the run. */
     bool types;                            /* All clients use sets, sorted sets or streams. Set by the run. */
+    bool jobs;                             /* All clients use queues, workflows or schedules. Set by the run. */
     bool anything;                         /* Clients ask for all there is. Set by the run. */
     bool pages_lost;                       /* Pages of state files turn into zeros. Set by the run. */
     size_t voters_min;                     /* Operators leave so many, */

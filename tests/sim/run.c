@@ -8,6 +8,7 @@
 #include "tests/sim/operators.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/strangers.h"
+#include "tests/sim/workers.h"
 #include "tests/sim/world.h"
 #include <sqlite3.h>
 #include <stdio.h>
@@ -15,6 +16,8 @@
 #define HEAL_MS 4000
 #define HEAL_BUSY_MS 1000 /* The first of them with as many requests as before. */
 #define CALM_MS 5000
+#define DRAIN_MS_MAX 25000
+#define DRAIN_STEP_MS 100
 #define QUIET_MS 6000
 #define CALM_ANSWERS_MIN 40
 
@@ -30,6 +33,16 @@ static const struct world_hooks hooks = {nodes_gate, after, checks_describe};
 static void run_for(uint64_t ms)
 {
     world_run(world.now_us + ms * 1000, &hooks);
+}
+
+static void drain_jobs(void)
+{
+    const char *left;
+    for (uint64_t ms = 0; (left = workers_drain()) != NULL; ms += DRAIN_STEP_MS) {
+        if (ms >= DRAIN_MS_MAX)
+            fail("%d ms after the calm phase, %s", DRAIN_MS_MAX, left);
+        run_for(DRAIN_STEP_MS);
+    }
 }
 
 static void judge(void)
@@ -48,6 +61,8 @@ static void judge(void)
     if (got < CALM_ANSWERS_MIN)
         fail("no progress after healing: %llu answers in %d ms", (unsigned long long)got, CALM_MS);
     clients_check_nodes();
+    if (profile.jobs)
+        drain_jobs();
     faults_start_rest();
     clients_quiet();
     operators_settle();
@@ -88,6 +103,7 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     profile.revoke = o->revoke || (!o->crowd && !o->types && world.seed % 37 == 21);
     profile.crowd = o->crowd || world.seed % 19 == 12;
     profile.types = o->types || (!o->crowd && world.seed % 11 == 7);
+    profile.jobs = o->jobs;
     if (o->lose_pages) /* What one node has lost may be with one that stays down or loses all, and with nobody else. */
         profile.minority_stays_down = profile.disks_lost = false;
     checks_begin();

@@ -11,6 +11,7 @@ struct run_options {
     bool crowd;        /* In every run. */
     bool revoke;       /* In every run. */
     bool types;        /* In every run. */
+    bool jobs;         /* In every run. */
     const bool *skip;  /* Faults to leave out; NULL: none. */
 };
 #define RUN_FAULT_MS 15000

@@ -6,7 +6,6 @@
 #include "node/settings/config.h"
 #include <string.h>
 
-#define WORDS_MAX 24
 #define DIGITS_BYTES 24
 
 const char *digits(uint64_t n)
@@ -18,6 +17,16 @@ const char *digits(uint64_t n)
         *--at = (char)('0' + n % 10);
     while ((n /= 10) != 0);
     return at;
+}
+
+size_t words_split(char *line, const char *ret[WORDS_MAX])
+{
+    size_t n = 0;
+    while (line != NULL && n < WORDS_MAX)
+        ret[n++] = strsep(&line, " ");
+    if (line != NULL)
+        fail("a request has more than %d words", WORDS_MAX);
+    return n;
 }
 
 void words_prepare(struct encoding *e, const struct command_row **ret_row, size_t n, const char *const *words)

@@ -7,6 +7,7 @@
 #include "tests/sim/clients.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/response.h"
 #include "tests/sim/words.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +20,8 @@
 #define TEXT_BYTES (4 * LONG_BYTES)
 #define QUEUED_MAX 6
 #define WAIT_MS_MAX 500
+#define JOBS_PERCENT 40
+#define HOLD_NAME_BYTES 32
 #define SOME 3 /* Keys, locks and fields of a name. */
 
 static const char kinds[] = "slhezx"; /* The first letters of keys. */
@@ -72,6 +75,38 @@ static const char *const writes[] = {
     "MOVE $k 14", "COPY $s $l DB 15", "COPY $l $h DB 14 REPLACE", "PUBLISH $k $v", "SPUBLISH $k $v",
     "LOCK ACQUIRE $c $S TTL $t", "LOCK ACQUIRE $c $S SHARED WAIT $t", "LOCK RELEASE $c $S",
     "LOCK EXTEND $c $S TOKEN $t TTL $t", "LOCK ACQUIRE $c $S PERMITS 1 OF 2 WAIT $t"};
+/* $q: a queue; $j: a job's ID; $a: a batch; $Q $J $T: the queue, ID and token of the job that the client took last. */
+static const char *const job_writes[] = {"QUEUE PUT $q $v",
+                                         "QUEUE PUT $q $n TYPE int ID $j DELAY $t BATCH $a",
+                                         "QUEUE PUT $q $v GROUP $g PRIORITY $i TIMEOUT $t",
+                                         "QUEUE PUTMANY $q BATCH $a ATTEMPTS $n JOBS raw $v int $n",
+                                         "QUEUE TAKE $q $S",
+                                         "QUEUE TAKE $q $S WAIT $t",
+                                         "QUEUE TAKE $q $S WAIT $t UNTILEMPTY",
+                                         "QUEUE COMPLETE $Q $J $T RESULT $v",
+                                         "QUEUE COMPLETE $Q $J $T NEXT",
+                                         "QUEUE FAIL $Q $J $T $v",
+                                         "QUEUE FAIL $Q $J $T $v DEAD",
+                                         "QUEUE RELEASE $Q $J $T DELAY $t",
+                                         "QUEUE PROGRESS $Q $J $T $n",
+                                         "QUEUE WAIT $q $j $t",
+                                         "QUEUE WAIT $Q $J $t TOKEN $T",
+                                         "QUEUE WAITBATCH $q $a $t",
+                                         "QUEUE CANCEL $q $j",
+                                         "QUEUE RETRY $q $j",
+                                         "QUEUE REMOVE $q $j",
+                                         "QUEUE RESUME $q",
+                                         "QUEUE CONFIG $q PERGROUP $n BACKOFF $t TIMEOUT $t CONCURRENCY $n0",
+                                         "QUEUE CONFIG $q MAXJOBS $t KEEP $t KEEPDEADCOUNT $n"};
+static const char *const job_reads[] = {"QUEUE GET $q $j",
+                                        "QUEUE GET $Q $J BRIEF",
+                                        "QUEUE BATCH $q $a",
+                                        "QUEUE JOBS $q STATE waiting COUNT $n",
+                                        "QUEUE JOBS $q BATCH $a COUNT 9",
+                                        "QUEUE INFO $q",
+                                        "QUEUE LIST COUNT $n"};
+static const char *const job_seldom[] = {"QUEUE PAUSE $q", "QUEUE DELETE $q", "QUEUE DELETE $q FORCE",
+                                         "QUEUE PUT $q $b"};
 static const char *const seldom[] = {"FLUSHALL",
                                      "FLUSHDB",
                                      "SWAPDB $d 14",
@@ -177,22 +212,35 @@ static const char *const large_scripts[] = {
      "end;redis.pcall('XREADGROUP','GROUP','g0','f0','STREAMS','x0','>');return redis.pcall(unpack(ARGV))"),
     "for i=1,700 do redis.pcall('HDEL',KEYS[1],i*7) end;return redis.pcall(unpack(ARGV))"};
 
+struct hold {
+    char name[HOLD_NAME_BYTES], id[HOLD_NAME_BYTES];
+    uint64_t token;
+};
+
 static struct asker {
     uint64_t session, serial;
+    char chosen[HOLD_NAME_BYTES]; /* The latest $q. */
+    struct hold job;
     char text[TEXT_BYTES];
     size_t len;
     const char *words[WORDS_N + 4];
     size_t n;
 } askers[CLIENTS];
 static uint64_t asked, refused;
+static bool
+    has_jobs; /* The feature level has risen. Until then, a node rejects these commands before it encodes them. */
 
 #define ONE_OF(list) list[below(CHANCE_CLIENTS, sizeof(list) / sizeof *(list))]
 
 static void begin(void)
 {
-    for (size_t i = 0; i < CLIENTS; i++)
+    for (size_t i = 0; i < CLIENTS; i++) {
         askers[i].session = askers[i].serial = askers[i].len = askers[i].n = 0;
+        askers[i].job = (struct hold){"q0", "j0", 1};
+        strcpy(askers[i].chosen, "q0");
+    }
     asked = refused = 0;
+    has_jobs = false;
 }
 
 /* ---- Words ---- */
@@ -205,7 +253,7 @@ static size_t put_value(char *at)
     return b.len;
 }
 
-static size_t put_blank(const struct asker *a, char *at, char what)
+static size_t put_blank(struct asker *a, char *at, char what)
 {
     unsigned long long some = below(CHANCE_CLIENTS, SOME);
     switch (what) {
@@ -227,6 +275,15 @@ static size_t put_blank(const struct asker *a, char *at, char what)
         return (size_t)sprintf(at, "%u", profile.database);
     case 'S':
         return (size_t)sprintf(at, "%llu", (unsigned long long)a->session);
+    case 'q':
+        snprintf(a->chosen, sizeof a->chosen, "q%llu", some);
+        return (size_t)sprintf(at, "%s", a->chosen);
+    case 'Q':
+        return (size_t)sprintf(at, "%s", strcpy(a->chosen, a->job.name));
+    case 'J':
+        return (size_t)sprintf(at, "%s", a->job.id);
+    case 'T':
+        return (size_t)sprintf(at, "%llu", (unsigned long long)a->job.token);
     default:
         return (size_t)sprintf(at, "%c%llu", what, some);
     }
@@ -252,11 +309,27 @@ static void put_words(struct asker *a, const char *template)
         template = put_word(a, template);
 }
 
+/* Runs with an even seed have none of these commands. */
+static bool is_about_jobs(void)
+{
+    return world.seed % 2 == 1 && has_jobs && percent(CHANCE_ANY, JOBS_PERCENT);
+}
+
+static const char *some_write(void)
+{
+    return is_about_jobs() ? ONE_OF(job_writes) : ONE_OF(writes);
+}
+
+static const char *some_read(void)
+{
+    return is_about_jobs() ? ONE_OF(job_reads) : ONE_OF(reads);
+}
+
 static const char *choose_template(void)
 {
     if (percent(CHANCE_CLIENTS, 2))
-        return ONE_OF(seldom);
-    return percent(CHANCE_CLIENTS, 70) ? ONE_OF(writes) : ONE_OF(reads);
+        return is_about_jobs() ? ONE_OF(job_seldom) : ONE_OF(seldom);
+    return percent(CHANCE_CLIENTS, 70) ? some_write() : some_read();
 }
 
 /* ---- Asking ---- */
@@ -275,6 +348,7 @@ static void choose(struct op *op)
     struct asker *a = &askers[op->client];
     struct encoding e;
     const struct command_row *row;
+    has_jobs = has_jobs || store_level(nodes[op->node].cluster.store) >= LEVEL_THIRD;
     a->len = a->n = 0;
     op->kind = a->session == 0 ? OPEN : choose_kind();
     op->is_write = true;
@@ -313,7 +387,7 @@ static long encode_transaction(struct asker *a, struct command_buf *buf)
     int64_t n = 0;
     for (int64_t wanted = (int64_t)between(CHANCE_CLIENTS, 1, QUEUED_MAX); n < wanted; n++) {
         a->len = a->n = 0;
-        put_words(a, percent(CHANCE_CLIENTS, 60) ? ONE_OF(writes) : ONE_OF(reads));
+        put_words(a, percent(CHANCE_CLIENTS, 60) ? some_write() : some_read());
         words_encode(&inner, a->n, a->words);
         ends[n + 1] = inner.len;
     }
@@ -335,8 +409,24 @@ static long encode(const struct op *op, struct command_buf *buf)
     if (op->kind == KEPT && percent(CHANCE_CLIENTS, 10))
         return encode_script(a, buf);
     if (op->kind == KEPT)
-        put_words(a, ONE_OF(writes));
+        put_words(a, some_write());
     return words_encode(buf, a->n, a->words);
+}
+
+static void copy_field(struct response r, const char *field, char ret[HOLD_NAME_BYTES])
+{
+    struct outcome o = response_field(r, field).head;
+    snprintf(ret, HOLD_NAME_BYTES, "%.*s", (int)o.len, o.bytes);
+}
+
+/* Remembers the token of a job that the reply describes. */
+static void note_hold(struct asker *a, struct response r)
+{
+    if (!response_has_field(r, "token") || response_field_number(r, "token") == 0)
+        return;
+    strcpy(a->job.name, a->chosen);
+    copy_field(r, "id", a->job.id);
+    a->job.token = response_field_number(r, "token");
 }
 
 static void answered(struct op *op, const uint8_t *outcome, size_t len)
@@ -345,12 +435,16 @@ static void answered(struct op *op, const uint8_t *outcome, size_t len)
     struct outcome o;
     outcome_next(outcome, len, &o);
     refused += o.tag == OUTCOME_REFUSAL;
-    if (op->kind == OPEN && o.tag == OUTCOME_INT)
-        *a = (struct asker){.session = (uint64_t)o.n, .serial = 1};
-    else if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SESSION_EXPIRED)
+    if (op->kind == OPEN && o.tag == OUTCOME_INT) {
+        a->session = (uint64_t)o.n;
+        a->serial = 1;
+    } else if (o.tag == OUTCOME_REFUSAL && o.n == REFUSAL_SESSION_EXPIRED) {
         a->session = 0;
-    else if (op->kind == KEPT)
+    } else if (op->kind == KEPT) {
         a->serial++;
+    }
+    if (o.tag == OUTCOME_MAP && op->kind != SCRIPT)
+        note_hold(a, response_of(outcome, len));
 }
 
 static void ended(struct op *op, enum op_end how)
@@ -371,6 +465,13 @@ static uint64_t look_at_all(int node)
 {
     uint64_t digest = look(node, 0, WORDS("KEYS", "*"));
     digest = look(node, digest, WORDS("LOCK", "LIST"));
+    for (size_t i = 0; i < SOME; i++) {
+        char queue[8];
+        snprintf(queue, sizeof queue, "q%zu", i);
+        digest = look(node, digest, WORDS("QUEUE", "JOBS", queue, "STATE", "waiting"));
+        digest = look(node, digest, WORDS("QUEUE", "JOBS", queue, "STATE", "done"));
+        digest = look(node, digest, WORDS("QUEUE", "JOBS", queue, "STATE", "dead"));
+    }
     for (size_t i = 0; i < KINDS * SOME; i++) {
         char key[8];
         snprintf(key, sizeof key, "%c%d", kinds[i % KINDS], (int)(i / KINDS));
