@@ -327,6 +327,12 @@ static struct denial judge_guard(struct bytes rights, const struct command_row *
     return strcmp(row->name, "guard") == 0 ? judge_key(rights, args[1], MAY_SEE) : (struct denial){DENIED_NOTHING};
 }
 
+/* A schedule puts jobs with the permissions of the user who sets it. */
+static struct denial judge_schedule_queue(struct bytes rights, const struct bytes *args, size_t n)
+{
+    return n > 4 ? judge_key(rights, args[4], MAY_WRITE) : (struct denial){DENIED_NOTHING};
+}
+
 /* Scripts in the log must replay as before, so below level 3 they run without the checks that it added. */
 static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
                            bool has_level_3_checks)
@@ -340,6 +346,8 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
                 return judge_history_values(rights, args, n);
             if (d.reason == DENIED_NOTHING && strcmp(row->name, "vlist") == 0)
                 return judge_listing(rights, args, n);
+            if (d.reason == DENIED_NOTHING && strcmp(row->name, "schedule|set") == 0)
+                return judge_schedule_queue(rights, args, n);
             if (!has_level_3_checks || d.reason != DENIED_NOTHING)
                 return d;
             return row->reach == REACH_SORT ? judge_sort_options(rights, args, n)

@@ -270,6 +270,15 @@ enum command_op {
     /* WORKFLOW */
 
     /* SCHEDULE */
+    OP_JOBS_TIME = 37,     /* nums: the Unix time minus the replicated clock, in ms; proposed by the leader; OK */
+    OP_SCHEDULE_SET = 175, /* Two more nums hold the rule of the time zone (zone.h). */
+    OP_SCHEDULE_PAUSE = 176,
+    OP_SCHEDULE_RESUME = 177,
+    OP_SCHEDULE_DELETE = 178,
+    OP_SCHEDULE_DUE = 38,
+    OP_SCHEDULE_GET = 87,
+    OP_SCHEDULE_LIST = 88,
+    OP_SCHEDULE_NOW = 89,
 
     /* Limits and breakers: keys of kinds of their own. */
     OP_LIMIT = 90, /* args: key; nums: enum limit_algo, rate, per ms, burst, cost; ARRAY of allowed (1/0), what is left,

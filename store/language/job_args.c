@@ -1,5 +1,6 @@
 /* job_args.c - one table describes each argument, and another says which of them each op takes. */
 #include "store/language/job_args.h"
+#include "store/language/cron.h"
 #include "store/language/number.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -62,6 +63,13 @@ static const struct arg_row arg_rows[ARG_N] = {
     /* WORKFLOW */
 
     /* SCHEDULE */
+    [ARG_CRON] = {"CRON", "the cron expression", TEXT, 1, CRON_BYTES_MAX},
+    [ARG_TARGET_QUEUE] = {"QUEUE", "the name of the queue", TEXT, 1, JOB_NAME_BYTES_MAX},
+    [ARG_ZONE] = {"ZONE", "the name of the time zone", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_MISSED] = {"MISSED", "MISSED", CHOICE, .choices = "last, all, skip"}, /* As in enum schedule_missed. */
+    [ARG_NOOVERLAP] = {"NOOVERLAP", "NOOVERLAP", FLAG},
+    [ARG_PERIOD] = {"PERIOD", "the period in ms", INTEGER, 1, JOB_MS_MAX},
+    [ARG_EARLY] = {"EARLY", "EARLY", INTEGER, 0, JOB_MS_MAX},
 };
 
 /* Both lists end at ARG_END. */
@@ -101,6 +109,15 @@ static const struct syntax syntaxes[UINT8_MAX + 1] = {
     /* WORKFLOW */
 
     /* SCHEDULE */
+    [OP_SCHEDULE_SET] = {{ARG_NAME, ARG_CRON, ARG_TARGET_QUEUE},
+                         {ARG_PAYLOAD, ARG_TYPE, ARG_ZONE, ARG_MISSED, ARG_NOOVERLAP, ARG_DELAY, ARG_PRIORITY,
+                          ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT}},
+    [OP_SCHEDULE_PAUSE] = {{ARG_NAME}},
+    [OP_SCHEDULE_RESUME] = {{ARG_NAME}},
+    [OP_SCHEDULE_DELETE] = {{ARG_NAME}},
+    [OP_SCHEDULE_DUE] = {{ARG_NAME, ARG_PERIOD}, {ARG_EARLY}},
+    [OP_SCHEDULE_GET] = {{ARG_NAME}, {ARG_BRIEF}},
+    [OP_SCHEDULE_LIST] = {{ARG_END}, {ARG_PREFIX, ARG_FROM, ARG_COUNT}},
 };
 
 __attribute__((format(printf, 2, 3))) static bool reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...)

@@ -66,6 +66,13 @@ enum job_arg {
     /* WORKFLOW */
 
     /* SCHEDULE */
+    ARG_CRON,
+    ARG_TARGET_QUEUE,
+    ARG_ZONE,
+    ARG_MISSED,
+    ARG_NOOVERLAP,
+    ARG_PERIOD,
+    ARG_EARLY,
 
     ARG_N
 };

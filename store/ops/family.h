@@ -32,6 +32,7 @@ enum family_keep {
     KEEP_OWNER_ROW,
     KEEP_OWNED_KEY,
     KEEP_STREAM,
+    KEEP_SCHEDULE_PAYLOAD,
     KEEP_N
 };
 struct family_keeps {

@@ -153,6 +153,15 @@ static bool name_at(struct job_tree *t, uint64_t rank, struct bytes prefix, stru
     return true;
 }
 
+bool job_names_seek(struct family *f, enum job_kind kind, struct bytes from, struct job_key *ret)
+{
+    struct job_tree t;
+    struct job_key key;
+    const uint8_t first = (uint8_t)kind;
+    job_tree_open_shared(f, NAMES, false, &t);
+    return name_at(&t, btree_rank(&t.tree, name_key(kind, from, &key), NULL), bytes_at(&first, 1), ret);
+}
+
 /* A page ends only at a name that the caller may read, because the next FROM reveals that name. */
 void job_names_reply(struct family *f, enum job_kind kind, const struct job_args *a,
                      bool (*describe)(struct family *f, struct bytes name, const struct job_args *a))

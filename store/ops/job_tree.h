@@ -54,6 +54,8 @@ uint64_t job_key_take_number(const uint8_t **at, unsigned bytes);
 uint64_t job_names_count(struct family *f, enum job_kind kind);
 void job_names_add(struct family *f, enum job_kind kind, struct bytes name);
 void job_names_remove(struct family *f, enum job_kind kind, struct bytes name);
+/* Copies the first name that is not less than `from`, which may point into *ret. False: there is none. */
+bool job_names_seek(struct family *f, enum job_kind kind, struct bytes from, struct job_key *ret);
 /* Replies to LIST [PREFIX prefix] [FROM name] [COUNT count] with the next FROM or nil, and an array. `describe` appends
  * one value for a name, or nothing if it returns false. Names that the caller may not read are left out. */
 void job_names_reply(struct family *f, enum job_kind kind, const struct job_args *a,

@@ -8,7 +8,10 @@
 #include "store/ops/jobs.h"
 #include "store/bytes/little.h"
 #include "store/ops/btree_parts.h"
+#include "store/ops/job_time.h"
+#include "store/ops/period_claims.h"
 #include "store/ops/queue_ops.h"
+#include "store/ops/schedule.h"
 #include "store/ops/wakeup.h"
 #include <assert.h>
 #include <stdarg.h>
@@ -51,6 +54,8 @@ void jobs_put_record(struct family *f, enum job_kind kind, struct bytes name, st
     uint8_t buffer[RECORD_KEY_BYTES_MAX];
     struct bytes key = record_key(kind, name, buffer);
     family_put_in(f, SPACE_JOBS, key, row_of(f, key), VALUE_RAW, value, (struct expiry){.ms = due_ms});
+    if (kind != JOB_KIND_SHARED)
+        job_time_start(f);
 }
 
 void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name)
@@ -58,12 +63,6 @@ void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name)
     uint8_t buffer[RECORD_KEY_BYTES_MAX];
     struct bytes key = record_key(kind, name, buffer);
     family_delete_in(f, SPACE_JOBS, key, row_of(f, key));
-}
-
-int64_t jobs_time_ms(struct family *f)
-{
-    const struct command *c = f->command;
-    return c != NULL && c->op != OP_JOBS_DUE && c->n_nums == JOB_NUMS ? c->nums[JOB_NUM_WALL] : 0;
 }
 
 /* ---- Timers ---- */
@@ -80,8 +79,16 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
         queue_timer(f, name);
         break;
     case JOB_KIND_WORKFLOW:
+    case JOB_KIND_SCHEDULE_PAYLOAD:
+        break;
     case JOB_KIND_SCHEDULE:
-    case JOB_KIND_SHARED:
+        schedule_timer(f, name);
+        break;
+    case JOB_KIND_CLAIM:
+        period_claim_timer(f, name);
+        break;
+    case JOB_KIND_SHARED: /* No other shared record has a timer. */
+        job_time_timer(f);
         break;
     }
 }

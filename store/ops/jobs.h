@@ -13,7 +13,14 @@
 #define SHOW(bytes) (int)(bytes).len, (const char *)(bytes).base
 
 /* Stored in the keys of rows. */
-enum job_kind { JOB_KIND_QUEUE = 'q', JOB_KIND_WORKFLOW = 'w', JOB_KIND_SCHEDULE = 's', JOB_KIND_SHARED = 'x' };
+enum job_kind {
+    JOB_KIND_QUEUE = 'q',
+    JOB_KIND_WORKFLOW = 'w',
+    JOB_KIND_SCHEDULE = 's',
+    JOB_KIND_SCHEDULE_PAYLOAD = 'p',
+    JOB_KIND_CLAIM = 'c',
+    JOB_KIND_SHARED = 'x',
+};
 
 /* ---- Records ---- */
 
@@ -27,7 +34,8 @@ static inline int64_t jobs_after_ms(const struct family *f, int64_t ms)
 {
     return family_expiry(f, ms, 0).ms;
 }
-/* The cluster's Unix time in ms, for timestamps that people read. Durations use the replicated clock. */
+/* The cluster's Unix time in ms (job_time.h). It can step, so durations use the replicated clock. Invalidates borrowed
+ * rows. */
 int64_t jobs_time_ms(struct family *f);
 
 /* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */

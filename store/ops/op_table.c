@@ -6,9 +6,12 @@
 #include "store/ops/op_table.h"
 #include "store/ops/blocking_ops.h"
 #include "store/ops/cost.h"
+#include "store/ops/job_time.h"
 #include "store/ops/listing.h"
 #include "store/ops/ops.h"
+#include "store/ops/period_claims.h"
 #include "store/ops/queue_ops.h"
+#include "store/ops/schedule.h"
 #include "store/ops/zset_ops.h"
 #include "store/ops/stream_ops.h"
 
@@ -294,6 +297,15 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     /* WORKFLOW */
 
     /* SCHEDULE */
+    [OP_JOBS_TIME] = {job_time_op_set, 0, 0, 1, ANY_KIND, TRAIT_ALONE},
+    [OP_SCHEDULE_SET] = {schedule_op_set, 0, ARGS_ANY, JOB_NUMS + ZONE_NUMS, ANY_KIND, TRAIT_ALL_OR_NOTHING},
+    [OP_SCHEDULE_PAUSE] = {schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_SCHEDULE_RESUME] = {schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_SCHEDULE_DELETE] = {schedule_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_SCHEDULE_DUE] = {period_claim_op_due, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_SCHEDULE_GET] = {schedule_op_get, JOB_ARGS, TRAIT_READS},
+    [OP_SCHEDULE_LIST] = {schedule_op_list, JOB_ARGS, TRAIT_READS},
+    [OP_SCHEDULE_NOW] = {schedule_op_now, JOB_ARGS, TRAIT_READS},
 
     /* Hashes. */
     [OP_HSET] = {hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hset"},

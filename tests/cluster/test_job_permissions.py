@@ -54,11 +54,13 @@ def test_what_each_command_needs():
     """NAME is tried with a name that the user may read, write, both and neither."""
     needs = {
         "r": ["QUEUE GET NAME a", "QUEUE WAIT NAME a 0", "QUEUE BATCH NAME b", "QUEUE WAITBATCH NAME b 0", "QUEUE JOBS NAME STATE dead",
-              "QUEUE INFO NAME"],
-        "w": ["QUEUE PUT NAME x", "QUEUE PUTMANY NAME JOBS raw x"],
+              "QUEUE INFO NAME", "SCHEDULE GET NAME"],
+        "w": ["QUEUE PUT NAME x", "QUEUE PUTMANY NAME JOBS raw x", "SCHEDULE SET own @yearly NAME"],
         "rw": ["QUEUE TAKE NAME SESSION", "QUEUE COMPLETE NAME a 1", "QUEUE FAIL NAME a 1 why", "QUEUE RELEASE NAME a 1",
                "QUEUE PROGRESS NAME a 1 x", "QUEUE CANCEL NAME a", "QUEUE RETRY NAME a", "QUEUE REMOVE NAME a", "QUEUE PAUSE NAME",
-               "QUEUE RESUME NAME", "QUEUE CONFIG NAME", "QUEUE DELETE NAME"],
+               "QUEUE RESUME NAME", "QUEUE CONFIG NAME", "QUEUE DELETE NAME",
+               "SCHEDULE SET NAME @yearly own", "SCHEDULE PAUSE NAME", "SCHEDULE RESUME NAME", "SCHEDULE DELETE NAME",
+               "SCHEDULE DUE NAME 1000"],
     }
     with LockedCluster(1) as c:
         node = at_level(c, 3)
@@ -82,7 +84,8 @@ def test_listings_hide_other_names():
         w = new_user(c, node, "app", "%R~a* %R~z* %W~hush* " + EVERYTHING)
         for name in ("a1", "hush1", "hush2", "z1", "~hush"):
             node.call("QUEUE", "PUT", name, "x")
-        for command in ("QUEUE",):
+            node.call("SCHEDULE", "SET", name, "@yearly", "q")
+        for command in ("QUEUE", "SCHEDULE"):
             following, first = w.call(command, "LIST", "COUNT", 1)
             end, second = w.call("EVAL", CALL, 0, command, "LIST", "COUNT", 1, "FROM", following)
             names = [pairs(item)["name"] for item in first + second]
