@@ -11,11 +11,14 @@ static int check_type(struct encoding *e, int type, const struct bytes *value)
 /* A worker could not decode a value that is not of its type. */
 static int check_types(struct encoding *e, const struct job_args *a)
 {
+    static const enum job_arg typed[] = {ARG_PAYLOAD, ARG_RESULT, ARG_SIGNAL_PAYLOAD, ARG_CHECKPOINT};
     for (uint32_t i = 0; i < a->n_rest; i += 2)
         if (check_type(e, value_type_from_name(a->rest[i].base, a->rest[i].len), &a->rest[i + 1]) != 0)
             return -1;
-    enum job_arg value = a->has[ARG_RESULT] ? ARG_RESULT : ARG_PAYLOAD;
-    return a->has[value] && a->n_rest == 0 ? check_type(e, (int)a->number[ARG_TYPE], &a->text[value]) : 0;
+    for (size_t i = 0; i < sizeof typed / sizeof *typed && a->n_rest == 0; i++)
+        if (a->has[typed[i]])
+            return check_type(e, (int)a->number[ARG_TYPE], &a->text[typed[i]]);
+    return 0;
 }
 
 int encode_job_command(struct encoding *e)

@@ -210,7 +210,19 @@ static unsigned needs_of_job_command(const struct command_row *row)
 {
     if ((row->flags & ROW_WRITE) == 0)
         return MAY_READ;
-    return row->op == OP_QUEUE_PUT || row->op == OP_QUEUE_PUTMANY ? MAY_WRITE : MAY_READ | MAY_WRITE;
+    bool only_adds = row->op == OP_QUEUE_PUT || row->op == OP_QUEUE_PUTMANY || row->op == OP_WORKFLOW_SIGNAL;
+    return only_adds ? MAY_WRITE : MAY_READ | MAY_WRITE;
+}
+
+/* A run can release and retry the job that it is tied to. Each option of WORKFLOW START has one value. */
+static struct denial judge_job_command(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                       size_t n)
+{
+    struct denial d = judge_key(rights, args[2], needs_of_job_command(row));
+    for (size_t i = 4; row->op == OP_WORKFLOW_START && i + 1 < n && d.reason == DENIED_NOTHING; i += 2)
+        if (arg_is(&args[i], "queue"))
+            d = judge_key(rights, args[i + 1], MAY_READ | MAY_WRITE);
+    return d;
 }
 
 /* ---- Channels ---- */
@@ -249,7 +261,7 @@ static struct denial judge_reach(struct bytes rights, const struct command_row *
     case REACH_LOCK:
         return judge_key(rights, args[2], needs);
     case REACH_JOB:
-        return judge_key(rights, args[2], needs_of_job_command(row));
+        return judge_job_command(rights, row, args, n);
     case REACH_CHANNEL:
         return judge_channels(rights, args + 1, 1, false);
     case REACH_CHANNELS:

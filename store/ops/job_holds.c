@@ -3,6 +3,7 @@
 #include "store/ops/job_holds.h"
 #include "store/ops/job_tree.h"
 #include "store/ops/queue_ops.h"
+#include "store/ops/workflow_rules.h"
 
 #define HOLDS "holds"
 #define SESSION_BYTES 8
@@ -86,5 +87,7 @@ void job_holds_drop_session(struct family *f, uint64_t session)
         struct bytes name = bytes_at(id.base + id.len, hold.len - 2 - id.len);
         if (hold.base[0] == JOB_KIND_QUEUE)
             queue_worker_lost(f, name, id);
+        else
+            workflow_worker_lost(f, name);
     }
 }

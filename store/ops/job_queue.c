@@ -19,6 +19,7 @@
 #include "store/language/number.h"
 #include "store/ops/job_holds.h"
 #include "store/ops/job_record.h"
+#include "store/ops/workflow_rules.h"
 #include <assert.h>
 
 #define DAY_MS (24ll * 3600 * 1000)
@@ -96,6 +97,7 @@ void job_queue_delete(struct job_queue *q)
     struct job job;
     for (struct job_cursor at = {0}; job_queue_seek(q, JOB_ACTIVE, at, &job);) {
         job_holds_remove(q->f, job.session, job.token);
+        workflow_job_ended(q->f, job.token);
         at = (struct job_cursor){job.at_ms, job.sequence + 1};
     }
     for (size_t i = 0; i < QUEUE_TREES; i++)
@@ -387,6 +389,7 @@ static void leave_state(struct job_queue *q, const struct job *job)
     } else if (job->state == JOB_ACTIVE) {
         add_active(q, job_name_bytes(&job->group), -1);
         job_holds_remove(q->f, job->session, job->token);
+        workflow_job_ended(q->f, job->token);
         wake_job(q, job, job->token);
     }
 }

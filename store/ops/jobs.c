@@ -13,6 +13,8 @@
 #include "store/ops/queue_ops.h"
 #include "store/ops/schedule.h"
 #include "store/ops/wakeup.h"
+#include "store/ops/workflow_ops.h"
+#include "store/ops/workflow_rules.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -23,6 +25,7 @@
 #define TOPIC_HEAD_BYTES 11
 #define TOPIC_BYTES_MAX (TOPIC_HEAD_BYTES + JOB_NAME_BYTES_MAX + JOB_ID_BYTES_MAX)
 #define REFUSAL_BYTES_MAX 2048
+#define UTF8_CONTINUES(byte) (((byte) & 0xc0) == 0x80)
 #define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
 
 /* ---- Records ---- */
@@ -79,6 +82,8 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
         queue_timer(f, name);
         break;
     case JOB_KIND_WORKFLOW:
+        workflow_timer(f, name);
+        break;
     case JOB_KIND_SCHEDULE_PAYLOAD:
         break;
     case JOB_KIND_SCHEDULE:
@@ -129,6 +134,16 @@ void jobs_refuse(struct family *f, const char *format, ...)
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     outcome_refusal(f->out, REFUSAL_JOBS, text, strlen(text));
+}
+
+struct bytes jobs_truncate_reason(struct bytes reason)
+{
+    if (reason.len <= JOBS_ERROR_BYTES_MAX)
+        return reason;
+    size_t len = JOBS_ERROR_BYTES_MAX;
+    while (len > JOBS_ERROR_BYTES_MAX - 3 && UTF8_CONTINUES(reason.base[len]))
+        len--;
+    return bytes_at(reason.base, len);
 }
 
 void jobs_reply_name(struct family *f, const char *name)
@@ -229,6 +244,10 @@ uint64_t jobs_supply(struct family *f, struct bytes encoded)
     case TOPIC_JOB:
     case TOPIC_BATCH:
         return queue_supply(f, topic);
+    case TOPIC_WORKFLOW_START:
+    case TOPIC_WORKFLOW_STEP:
+    case TOPIC_WORKFLOW_END:
+        return workflow_supply(f, topic);
     }
     return WAKEUP_EVERYBODY;
 }

@@ -12,7 +12,7 @@
 /* For "%.*s". */
 #define SHOW(bytes) (int)(bytes).len, (const char *)(bytes).base
 
-/* Stored in the keys of rows. */
+/* Stored in the keys of rows. workflow.c uses capital letters in the tree of names. */
 enum job_kind {
     JOB_KIND_QUEUE = 'q',
     JOB_KIND_WORKFLOW = 'w',
@@ -47,6 +47,8 @@ void jobs_op_due(struct family *f, const struct command *c);
 bool jobs_read_args(struct family *f, const struct command *c, struct job_args *ret);
 /* Replies with an error. The text begins with the error code. */
 void jobs_refuse(struct family *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The first JOBS_ERROR_BYTES_MAX bytes. Does not split a UTF-8 character. */
+struct bytes jobs_truncate_reason(struct bytes reason);
 
 /* Each appends a name and a value to a MAP. */
 void jobs_reply_name(struct family *f, const char *name);
@@ -65,6 +67,9 @@ enum job_topic_kind { /* Stored in rows. */
                       TOPIC_TAKE_OR_EMPTY,
                       TOPIC_JOB,
                       TOPIC_BATCH,
+                      TOPIC_WORKFLOW_START,
+                      TOPIC_WORKFLOW_STEP,
+                      TOPIC_WORKFLOW_END,
 };
 
 struct job_topic {

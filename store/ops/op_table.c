@@ -12,6 +12,7 @@
 #include "store/ops/period_claims.h"
 #include "store/ops/queue_ops.h"
 #include "store/ops/schedule.h"
+#include "store/ops/workflow_ops.h"
 #include "store/ops/zset_ops.h"
 #include "store/ops/stream_ops.h"
 
@@ -295,6 +296,25 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_QUEUE_LIST] = {queue_op_list, JOB_ARGS, TRAIT_READS},
 
     /* WORKFLOW */
+    [OP_WORKFLOW_START] = {workflow_op_start, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    [OP_WORKFLOW_STEP] = {workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    [OP_WORKFLOW_CHECKPOINT] = {workflow_op_checkpoint, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_WORKFLOW_COMPLETE] = {workflow_op_complete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_WORKFLOW_FAIL] = {workflow_op_fail, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_WORKFLOW_SLEEP] = {workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    [OP_WORKFLOW_AWAIT] = {workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    [OP_WORKFLOW_SIGNAL] = {workflow_op_signal, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_WORKFLOW_FINISH] = {workflow_op_finish, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_WORKFLOW_ABORT] = {workflow_op_abort, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_WORKFLOW_RELEASE] = {workflow_op_release, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_WORKFLOW_CANCEL] = {workflow_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_WORKFLOW_RETRY] = {workflow_op_retry, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_WORKFLOW_SKIP] = {workflow_op_skip, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    [OP_WORKFLOW_DELETE] = {workflow_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    [OP_WORKFLOW_WAIT] = {workflow_op_wait, JOB_ARGS, TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    [OP_WORKFLOW_GET] = {workflow_op_get, JOB_ARGS, TRAIT_READS},
+    [OP_WORKFLOW_LIST] = {workflow_op_list, JOB_ARGS, TRAIT_READS},
+    [OP_WORKFLOW_COUNTS] = {workflow_op_counts, JOB_ARGS, TRAIT_READS},
 
     /* SCHEDULE */
     [OP_JOBS_TIME] = {job_time_op_set, 0, 0, 1, ANY_KIND, TRAIT_ALONE},

@@ -5,7 +5,6 @@
 #include "store/ops/session.h"
 
 #define TIMER_JOBS_MAX 500 /* Of each state, for one expiry of the queue's timer. */
-#define UTF8_CONTINUES(byte) (((byte) & 0xc0) == 0x80)
 
 /* Replies with the job. */
 static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session)
@@ -97,22 +96,11 @@ static int64_t backoff_ms(const struct job_queue *q, const struct job *job)
     return ms < max ? ms : max;
 }
 
-/* Does not split a UTF-8 character. */
-static struct bytes truncated(struct bytes reason)
-{
-    if (reason.len <= JOBS_ERROR_BYTES_MAX)
-        return reason;
-    size_t len = JOBS_ERROR_BYTES_MAX;
-    while (len > JOBS_ERROR_BYTES_MAX - 3 && UTF8_CONTINUES(reason.base[len]))
-        len--;
-    return bytes_at(reason.base, len);
-}
-
 /* A negative delay makes the job dead whatever its attempts. */
 static void fail_attempt(struct job_queue *q, struct job *job, struct bytes reason, int64_t delay_ms)
 {
     q->fields[QUEUE_TOTAL_FAILED]++;
-    job_queue_set_text(q, job, JOB_ERROR, truncated(reason));
+    job_queue_set_text(q, job, JOB_ERROR, jobs_truncate_reason(reason));
     if (delay_ms < 0 || job->attempt >= queue_attempts_of(q, job))
         job_queue_finish(q, job, JOB_DEAD);
     else

@@ -62,6 +62,12 @@ def test_what_each_command_needs():
                "SCHEDULE SET NAME @yearly own", "SCHEDULE PAUSE NAME", "SCHEDULE RESUME NAME", "SCHEDULE DELETE NAME",
                "SCHEDULE DUE NAME 1000"],
     }
+    needs["r"] += ["WORKFLOW GET NAME", "WORKFLOW WAIT NAME 0"]
+    needs["w"] += ["WORKFLOW SIGNAL NAME go"]
+    needs["rw"] += ["WORKFLOW " + rest for rest in (
+        "START NAME SESSION", "START own SESSION KEEP 1 QUEUE NAME ID a TOKEN 1", "STEP NAME 1 1 a", "CHECKPOINT NAME 1 1 x",
+        "COMPLETE NAME 1 1", "FAIL NAME 1 1 why", "SLEEP NAME 1 1 a 0", "AWAIT NAME 1 1 go", "FINISH NAME 1 0", "ABORT NAME 1 why",
+        "RELEASE NAME 1", "CANCEL NAME", "RETRY NAME", "SKIP NAME", "DELETE NAME")]
     with LockedCluster(1) as c:
         node = at_level(c, 3)
         w = new_user(c, node, "app", "~own ~rw %R~r %W~w " + EVERYTHING)
@@ -75,7 +81,7 @@ def test_what_each_command_needs():
                     expect(denied == {letters not in name}, "%s: denied: %s", words, denied)
         tried = {"|".join(command.lower().split()[:2]) for commands in needs.values() for command in commands}
         untried = {name.decode() for name in node.call("ACL", "CAT", "jobs") if b"|" in name} - tried
-        expect({name.split("|")[1] for name in untried} <= {"help", "list", "now"}, "not tested: %s", untried)
+        expect({name.split("|")[1] for name in untried} <= {"help", "list", "counts", "now"}, "not tested: %s", untried)
 
 
 def test_listings_hide_other_names():
@@ -85,7 +91,10 @@ def test_listings_hide_other_names():
         for name in ("a1", "hush1", "hush2", "z1", "~hush"):
             node.call("QUEUE", "PUT", name, "x")
             node.call("SCHEDULE", "SET", name, "@yearly", "q")
-        for command in ("QUEUE", "SCHEDULE"):
+            node.call("WORKFLOW", "SIGNAL", name, "go")
+        recent = [pairs(item)["name"] for item in w.call("WORKFLOW", "LIST", "RECENT")[1]]
+        expect(recent == [b"z1", b"a1"], "%s", recent)
+        for command in ("QUEUE", "WORKFLOW", "SCHEDULE"):
             following, first = w.call(command, "LIST", "COUNT", 1)
             end, second = w.call("EVAL", CALL, 0, command, "LIST", "COUNT", 1, "FROM", following)
             names = [pairs(item)["name"] for item in first + second]

@@ -11,7 +11,7 @@ from command_entries import SOURCES, VARIABLE, Entry, Section, read_sections
 from layout import GLUE, WIDTH, fenced, list_item, wrap
 
 # The files of node/commands/docs, in the order of the page.
-OWN_SECTIONS = ["sessions", "locks", "typed", "watching", "limits", "queues", "schedules",
+OWN_SECTIONS = ["sessions", "locks", "typed", "watching", "limits", "queues", "workflows", "schedules",
                 "members", "maintenance"]
 REDIS_SECTIONS = ["strings", "bitmaps", "hyperloglog", "lists", "hashes", "sets", "zsets", "streams", "keys", "expiry",
                   "transactions", "scripting", "pubsub", "connection", "acl", "server", "sentinel", "cluster"]
