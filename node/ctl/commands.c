@@ -162,7 +162,7 @@ const struct command commands[] = {
                   "cluster was replaced. Read the keys again and start a new watch."}},
 
     {.name = "queue", .group = GROUP_JOBS, .run = cmd_queue, .args_min = 1, .args_max = ARGS_ANY,
-     .options = OPTION_OUTPUT, .verbs = queue_verbs,
+     .options = OPTION_OUTPUT, .writes_once = true, .verbs = queue_verbs,
      .help = {
          .summary = "Put jobs into queues, run them and inspect them",
          .exits = "0\tSuccess.\n"

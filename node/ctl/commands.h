@@ -24,6 +24,7 @@ struct command {
     int args_min, args_max;
     unsigned timeout_ms; /* 0: the client's default */
     bool is_local;       /* It opens its own clients, if it needs any. */
+    bool writes_once;    /* Its client has a session, so that writes can be retried during a failover. */
     enum ctl_exit (*run)(struct ctl *ctl);
     const struct ctl_verb *verbs; /* NULL: none. */
     const char *choices;          /* Other words that completion offers as the first argument; NULL: none. */

@@ -13,6 +13,7 @@ enum ctl_exit {
     CTL_PROTOCOL = 6,    /* What answered does not speak RESP, or not as a Holdfast node does. */
     CTL_OUTPUT = 7,      /* Standard output, or a file, could not be written. */
     CTL_INPUT = 8,       /* A file, directory or source that was named cannot be used. */
+    CTL_TIMED_OUT = 9,   /* A job, batch or workflow did not finish within --timeout. */
     /* Of `holdfast lock`, which otherwise ends as its command does: */
     CTL_LOCK_TAKEN = 121,  /* Not got in time; the command was not run. */
     CTL_LOCK_LOST = 122,   /* The command was ended, for its lock was lost. */
@@ -45,6 +46,8 @@ enum ctl_exit ctl_ask(const struct ctl *ctl, bool is_write, int argc, const char
                       struct resp_value **ret);
 /* The same for a reply that is there: an error is told on stderr, and freed. */
 enum ctl_exit ctl_reply(struct resp_value **reply);
+/* The exit status for an error reply. */
+enum ctl_exit ctl_error_status(const struct resp_value *error);
 /* client_call_node(), and a word on the terminal when it takes long. */
 int ctl_call_node(const struct ctl *ctl, int node, int argc, const char *const *argv, struct resp_value **ret);
 /* A reply of a type the command cannot have. */
@@ -75,8 +78,8 @@ struct ctl_verb {
     uint64_t options;                      /* Beside --output and those of every command. */
     struct ctl_help help;
 };
-extern const struct ctl_verb backup_verbs[], cert_verbs[], leader_verbs[], lock_verbs[], member_verbs[],
-    queue_verbs[], recover_verbs[], session_verbs[];
+extern const struct ctl_verb backup_verbs[], cert_verbs[], leader_verbs[], lock_verbs[], member_verbs[], queue_verbs[],
+    recover_verbs[], session_verbs[];
 enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs);
 /* These print an error to stderr and return CTL_USAGE. `verb` is NULL for the usage of the whole command. */
 enum ctl_exit ctl_usage(const char *command, const struct ctl_verb *verb);

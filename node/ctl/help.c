@@ -38,7 +38,7 @@ static const char environment[] =
 
 static const char exit_statuses[] =
     "0\tSuccess.\n"
-    "1\tThe key does not exist, a condition was not met, or a health check found a problem.\n"
+    "1\tThe key, job or other object does not exist, a condition was not met, or a health check found a problem.\n"
     "2\tThe command line is invalid.\n"
     "3\tThe cluster is unavailable. The request was not executed.\n"
     "4\tThe outcome is unknown. The request may or may not have been executed.\n"
@@ -46,6 +46,7 @@ static const char exit_statuses[] =
     "6\tThe server is not a Holdfast node.\n"
     "7\tThe output or a file could not be written.\n"
     "8\tAn input file, directory or source is unusable. Nothing was changed.\n"
+    "9\tA job, batch or workflow did not finish within --timeout.\n"
     "121-127\tSee 'holdfast help lock'.";
 
 /* ---- Layout ---- */
@@ -118,16 +119,22 @@ static void print_form(FILE *to, bool is_first, const char *command, const char 
             len > 0 ? " " : "", len, arguments);
 }
 
+/* `forms` has one form on each line, and may be NULL. */
+static void print_forms(FILE *to, bool is_first, const char *command, const char *verb, const char *forms)
+{
+    for (const char *form = forms; form != NULL; form = next_line(form))
+        print_form(to, is_first && form == forms, command, verb, form);
+}
+
 static void print_usage(FILE *to, const struct command *command, const struct ctl_verb *verb)
 {
     if (verb != NULL) {
-        print_form(to, true, command->name, verb->name, verb->usage);
+        print_forms(to, true, command->name, verb->name, verb->usage);
         return;
     }
-    for (const char *form = command->usage; form != NULL; form = next_line(form))
-        print_form(to, form == command->usage, command->name, "", form);
+    print_forms(to, true, command->name, "", command->usage);
     for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
-        print_form(to, command->usage == NULL && v == command->verbs, command->name, v->name, v->usage);
+        print_forms(to, command->usage == NULL && v == command->verbs, command->name, v->name, v->usage);
 }
 
 enum ctl_exit ctl_usage(const char *name, const struct ctl_verb *verb)

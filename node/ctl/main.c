@@ -7,6 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
+#define WRITE_SESSION_TTL_MS 60000
+
 /* ---- What commands share ---- */
 
 enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
@@ -55,7 +58,7 @@ enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
     }
 }
 
-static enum ctl_exit status_from_error(const struct resp_value *error)
+enum ctl_exit ctl_error_status(const struct resp_value *error)
 {
     if (leader_conn_reply_is(error, "UNKNOWN"))
         return CTL_UNKNOWN;
@@ -68,7 +71,7 @@ enum ctl_exit ctl_reply(struct resp_value **reply)
 {
     if ((*reply)->type != RESP_ERROR)
         return CTL_OK;
-    enum ctl_exit status = status_from_error(*reply);
+    enum ctl_exit status = ctl_error_status(*reply);
     fprintf(stderr, "holdfast: %s\n", (*reply)->bytes);
     resp_value_free(*reply);
     *reply = NULL;
@@ -147,7 +150,8 @@ struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned
 
 static enum ctl_exit run_with_client(const struct command *command, struct ctl *ctl)
 {
-    int rc = open_client(ctl->options, command->timeout_ms, 0, &ctl->client);
+    unsigned session_ttl_ms = command->writes_once ? WRITE_SESSION_TTL_MS : 0;
+    int rc = open_client(ctl->options, command->timeout_ms, session_ttl_ms, &ctl->client);
     enum ctl_exit status = rc == 0 ? command->run(ctl) : ctl_failed(ctl, rc);
     client_close(ctl->client);
     return status;

@@ -1,8 +1,8 @@
 /* options.c - one table of options for all commands, read by getopt_long() and by help. */
 #include "node/ctl/options.h"
 #include "node/ctl/ctl.h"
+#include "store/language/job_args.h"
 #include <getopt.h>
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,6 +51,20 @@ static const struct option_row rows[] = {
     {OPTION_SKIP, "skip", 0, NULL, "Skip and count the keys that the cluster cannot store, instead of failing."},
     {OPTION_BACKUP, "backup", 0, "FILE", "Read the keys from a backup instead of the cluster."},
     {OPTION_DAYS, "days", 0, "N", "Make the certificate valid for N days, but not longer than its CA (default: 730)."},
+    {OPTION_LINES, "lines", 0, NULL, "Put one job for each nonempty line of standard input."},
+    {OPTION_ID, "id", 0, "ID",
+     "Set the job's ID. Nothing is added while the queue has a job with this ID (default: auto-N)."},
+    {OPTION_DELAY, "delay", 0, "TIME", "Keep the job from workers for TIME (default: 0)."},
+    {OPTION_PRIORITY, "priority", 0, "N",
+     "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."},
+    {OPTION_GROUP, "group", 0, "GROUP",
+     "Put the job into a group. The queue's setting per-group limits the active jobs of each group."},
+    {OPTION_BATCH, "batch", 0, "BATCH", "Select the jobs of BATCH."},
+    {OPTION_ATTEMPTS, "attempts", 0, "N", "Try the job at most N times (default: the queue's setting)."},
+    {OPTION_JOB_TIMEOUT, "job-timeout", 0, "TIME",
+     "Fail an attempt that takes longer than TIME (default: the queue's setting)."},
+    {OPTION_STATE, "state", 0, "STATE", "Select the jobs that are waiting, delayed, active, done, dead or canceled."},
+    {OPTION_DEAD, "dead", 0, NULL, "The same as '--state dead'."},
     {OPTION_DRY_RUN, "dry-run", 0, NULL, "Check the request, but change nothing."},
     {OPTION_FORCE, "force", 0, NULL, "Proceed even if a node is lagging or too few voters are reachable."},
     {OPTION_DATABASE, "database", 'd', "N", "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."},
@@ -108,6 +122,24 @@ bool options_duration(const char *text, int64_t *ret_ms)
     return false;
 }
 
+bool options_duration_or_zero(const char *text, int64_t *ret_ms)
+{
+    if (strcmp(text, "0") != 0)
+        return options_duration(text, ret_ms);
+    *ret_ms = 0;
+    return true;
+}
+
+bool options_integer(const char *text, int64_t min, int64_t max, int64_t *ret)
+{
+    const char *digits = text + (text[0] == '-');
+    size_t len = strlen(digits);
+    if (len == 0 || len > 18 || strspn(digits, "0123456789") != len)
+        return false;
+    *ret = strtoll(text, NULL, 10);
+    return *ret >= min && *ret <= max;
+}
+
 static bool bad_value(const struct option_row *row, const char *value, const char *want)
 {
     fprintf(stderr, "holdfast: invalid value '%s' for --%s: expected %s\n", value, row->name, want);
@@ -131,9 +163,44 @@ static bool rate_read(const char *text, struct options *o)
 
 static bool revision_read(const char *text, int64_t *ret)
 {
-    char end;
-    return text[0] != '\0' && strspn(text, "0123456789") == strlen(text) && strlen(text) <= 18 &&
-           sscanf(text, "%" SCNd64 "%c", ret, &end) == 1 && *ret >= 1;
+    return options_integer(text, 1, INT64_MAX, ret);
+}
+
+/* The options of the job commands. */
+static bool job_option_take(struct options *o, const struct option_row *row, const char *value)
+{
+    switch (row->bit) {
+    case OPTION_ID:
+        o->id = value;
+        return true;
+    case OPTION_GROUP:
+        o->group = value;
+        return true;
+    case OPTION_BATCH:
+        o->batch = value;
+        return true;
+    case OPTION_STATE:
+    case OPTION_DEAD:
+        if (o->state != NULL) {
+            ctl_say(CTL_USAGE, "use only one --state or --dead");
+            return false;
+        }
+        o->state = value != NULL ? value : "dead";
+        return true;
+    case OPTION_DELAY:
+        return options_duration_or_zero(value, &o->delay_ms) ||
+               bad_value(row, value, "0 or a duration such as 30 or 2h");
+    case OPTION_JOB_TIMEOUT:
+        return options_duration(value, &o->job_timeout_ms) || bad_value(row, value, "a duration such as 30 or 2h");
+    case OPTION_PRIORITY:
+        return options_integer(value, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX, &o->priority) ||
+               bad_value(row, value, "an integer from -1000000 to 1000000");
+    case OPTION_ATTEMPTS:
+        return options_integer(value, 1, JOB_ATTEMPTS_MAX, &o->attempts) ||
+               bad_value(row, value, "an integer from 1 to 1000000");
+    default:
+        return true;
+    }
 }
 
 static bool option_take(struct options *o, const struct option_row *row, const char *value)
@@ -154,8 +221,7 @@ static bool option_take(struct options *o, const struct option_row *row, const c
     case OPTION_TTL:
         return options_duration(value, &o->ttl_ms) || bad_value(row, value, "a duration such as 30, 500ms or 2h");
     case OPTION_WAIT:
-        o->wait_ms = 0;
-        return strcmp(value, "0") == 0 || options_duration(value, &o->wait_ms) ||
+        return options_duration_or_zero(value, &o->wait_ms) ||
                bad_value(row, value, "0 or a duration such as 30 or 500ms");
     case OPTION_DAYS:
         return (revision_read(value, &o->days) && o->days <= DAYS_MAX) ||
@@ -204,7 +270,7 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         o->json = strcmp(value, "json") == 0;
         return o->json || strcmp(value, "table") == 0 || bad_value(row, value, "table or json");
     default:
-        return true;
+        return job_option_take(o, row, value);
     }
 }
 

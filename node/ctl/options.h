@@ -44,8 +44,22 @@ enum option_bit {
     OPTION_DAYS = 1ull << 34,
     OPTION_FORGET_USERS = 1ull << 35,
     OPTION_INITIAL = 1ull << 36,
+    OPTION_ID = 1ull << 37,
+    OPTION_DELAY = 1ull << 38,
+    OPTION_PRIORITY = 1ull << 39,
+    OPTION_GROUP = 1ull << 40,
+    OPTION_BATCH = 1ull << 41,
+    OPTION_ATTEMPTS = 1ull << 42,
+    OPTION_JOB_TIMEOUT = 1ull << 43,
+    OPTION_LINES = 1ull << 44,
+    OPTION_STATE = 1ull << 45,
+    OPTION_DEAD = 1ull << 46,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
+/* The options of a job that both `queue put` and `schedule set` accept. */
+#define OPTION_OF_JOBS                                                                                                 \
+    (OPTION_TYPE | OPTION_JSON | OPTION_DELAY | OPTION_PRIORITY | OPTION_GROUP | OPTION_BATCH | OPTION_ATTEMPTS |      \
+     OPTION_JOB_TIMEOUT)
 
 struct option_row {
     uint64_t bit;
@@ -60,6 +74,8 @@ struct options {
     const char *reason, *type, *prefix, *match, *into, *members, *backup;
     int64_t timeout_ms, ttl_ms, wait_ms;
     int64_t per_ms, from, watch_ms, until, keep, days;
+    const char *id, *group, *batch, *state;
+    int64_t delay_ms, priority, attempts, job_timeout_ms;
     unsigned permits, permits_of, rate;
     bool json;
     int argc;     /* What is no option: the command's name and its arguments. */
@@ -71,6 +87,10 @@ struct options {
 bool options_parse(int argc, char **argv, struct options *ret);
 /* "30", "1.5s", "500ms", "10m", "2h", "7d"; more than nothing. */
 bool options_duration(const char *text, int64_t *ret_ms);
+/* The same, or "0". */
+bool options_duration_or_zero(const char *text, int64_t *ret_ms);
+/* A decimal integer from min to max. */
+bool options_integer(const char *text, int64_t min, int64_t max, int64_t *ret);
 /* Returns row i of the table of options, in the order of the help, or NULL after the last row. */
 const struct option_row *options_row(size_t i);
 /* "--nodes --timeout ...": those of `mask`. */

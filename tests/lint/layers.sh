@@ -39,11 +39,11 @@ node/recover   | libuv                         | store store/files raft node/com
 node/transfer  | sockets                       | store/files node/client
 node/records   | jansson OpenSSL sockets       | store store/files store/language node/client node/commands node/resp node/settings node/transfer
 node/bridge    | sockets                       | node/client node/resp
-node/ctl       |                               | node/client
+node/ctl       |                               | store/language node/client
 node/ctl/term  | jansson sockets               | store/files store/thread node/client node/records node/ctl
 node/ctl/process | sockets                     | store/thread node/client node/ctl node/ctl/term
 node/ctl/health | jansson OpenSSL sockets      | store/files store/language store/thread node/client node/resp node/ctl node/ctl/term raft/tls
-node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/records node/recover node/resp node/transfer raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term
+node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/commands node/records node/recover node/resp node/transfer raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term
 lua            | Lua jansson                   | node/client node/resp
 '
 

@@ -4,6 +4,7 @@
 #include "node/ctl/health/ask.h"
 #include "node/ctl/cmd/collection.h"
 #include "node/ctl/term/json.h"
+#include "node/ctl/cmd/payload.h"
 #include "node/ctl/cmd/scan.h"
 #include "node/ctl/term/show.h"
 #include "node/resp/resp.h"
@@ -12,8 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-#define VALUE_BYTES_MAX (512u << 20) /* Of standard input; the cluster's own limit is lower. */
 
 /* ---- Output ---- */
 
@@ -85,23 +84,6 @@ enum ctl_exit cmd_get(struct ctl *ctl)
 
 /* ---- set ---- */
 
-static enum ctl_exit read_input(struct resp_buf *ret)
-{
-    size_t n;
-    do {
-        if (ret->len > VALUE_BYTES_MAX || !resp_reserve(ret, BUFSIZ)) {
-            return ctl_say(CTL_USAGE, "the value on standard input is too long to buffer (limit: %u MiB)",
-                           VALUE_BYTES_MAX >> 20);
-        }
-        n = fread(ret->base + ret->len, 1, BUFSIZ, stdin);
-        ret->len += n;
-    } while (n > 0);
-    if (!ferror(stdin))
-        return CTL_OK;
-    perror("holdfast: standard input");
-    return CTL_USAGE;
-}
-
 static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *reply)
 {
     bool done = reply->type == RESP_SIMPLE || reply->type == RESP_INT; /* VSET answers the version. */
@@ -149,15 +131,12 @@ static enum ctl_exit set_value(const struct ctl *ctl, const char *value, size_t 
 
 enum ctl_exit cmd_set(struct ctl *ctl)
 {
-    const char *value = ctl->argv[1];
     if ((ctl->options->given & OPTION_NX) != 0 && (ctl->options->given & OPTION_XX) != 0) {
         fputs("holdfast: --nx and --xx cannot be used together\n", stderr);
         return CTL_USAGE;
     }
-    if (strcmp(value, "-") != 0)
-        return set_value(ctl, value, strlen(value));
     struct resp_buf input = {0};
-    enum ctl_exit status = read_input(&input);
+    enum ctl_exit status = payload_read(ctl->argv[1], &input);
     if (status == CTL_OK)
         status = set_value(ctl, input.base, input.len);
     resp_buf_release(&input);

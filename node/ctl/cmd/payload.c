@@ -1,0 +1,33 @@
+/* payload.c - reads a value from an argument or from standard input. */
+#include "node/ctl/cmd/payload.h"
+#include <stdio.h>
+#include <string.h>
+
+#define INPUT_BYTES_MAX (512u << 20) /* The cluster's own limits are lower. */
+
+static enum ctl_exit read_input(struct resp_buf *ret)
+{
+    size_t n;
+    do {
+        if (ret->len > INPUT_BYTES_MAX || !resp_reserve(ret, BUFSIZ)) {
+            return ctl_say(CTL_USAGE, "the value on standard input is too long to buffer (limit: %u MiB)",
+                           INPUT_BYTES_MAX >> 20);
+        }
+        n = fread(ret->base + ret->len, 1, BUFSIZ, stdin);
+        ret->len += n;
+    } while (n > 0);
+    if (!ferror(stdin))
+        return CTL_OK;
+    perror("holdfast: standard input");
+    return CTL_USAGE;
+}
+
+enum ctl_exit payload_read(const char *argument, struct resp_buf *ret)
+{
+    if (strcmp(argument, "-") == 0)
+        return read_input(ret);
+    if (!resp_reserve(ret, strlen(argument) + 1))
+        return ctl_say(CTL_UNAVAILABLE, "out of memory");
+    resp_raw(ret, argument, strlen(argument));
+    return CTL_OK;
+}

@@ -1,0 +1,18 @@
+/* text.h - users' text and durations in a form for people. */
+#pragma once
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#define TEXT_UNLIMITED SIZE_MAX
+#define TEXT_DURATION_BYTES 48
+
+/* Prints bytes on one line. Control characters and bytes that are not UTF-8 appear as \xNN, so that a terminal cannot
+ * interpret them. Text of more than `width_max` characters is cut and ends in "...". Returns the number of characters
+ * printed. If `to` is NULL, it only counts them. */
+size_t text_print(FILE *to, const char *bytes, size_t len, size_t width_max);
+/* Prints a value to stdout, with a newline unless it ends in one. A file or pipe gets the bytes unchanged. On a
+ * terminal, each line is escaped as by text_print(). */
+void text_print_value(const char *bytes, size_t len);
+/* "350ms", "1.5s", "3m12s", "2h", "1d6h". Returns ret. */
+const char *text_duration(int64_t ms, char ret[TEXT_DURATION_BYTES]);
