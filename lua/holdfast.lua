@@ -124,6 +124,7 @@ local PAGES = {
   "gates",
   "limits",
   "results",
+  "queues",
   "client",
 }
 

@@ -63,7 +63,7 @@ end
 ---@return any reply or message
 ---@return holdfast.Code? code
 local function send(conn, method, ...)
-  local handle = conn.main.handle
+  local handle = (conn.owner or conn.main).handle
   if handle and not conn.event_loop then
     return handle[method](handle, ...)
   end
@@ -107,7 +107,7 @@ end
 
 -- Which arguments of a write are keys? -> the first and the last position, after the command's name
 local function key_positions(command, args)
-  if command == "LOCK" then
+  if command == "LOCK" or command == "QUEUE" or command == "WORKFLOW" or command == "SCHEDULE" then
     return 1, 0
   elseif command == "GUARD" then
     return 4, 4

@@ -6,6 +6,8 @@
 --   - A coroutine has its own owner while it holds a lock or waits. The cluster therefore treats coroutines as separate
 --     clients, and closing one session releases everything that a coroutine held.
 --   - Other requests of coroutines go through a few shared owners, which hold no locks.
+--
+-- Jobs have separate owners, with or without an event loop: see attempts.lua.
 local core = require "state.transport"
 local compat = require "state.compat"
 local errors = require "state.errors"
@@ -203,6 +205,31 @@ local function attach(conn)
   owner.thread = setmetatable({ thread }, WEAK_VALUES)
   conn.active[owner], conn.owner_of[thread] = true, owner
   return owner
+end
+
+--- An owner that belongs to no coroutine and holds no locks. The caller counts as its first user.
+---@param conn table
+---@return holdfast.Owner? owner
+---@return string? message
+---@return holdfast.Code? code
+function owners.open_separate(conn)
+  local handle, message = remove(conn.idle), nil
+  if not handle then
+    handle, message = open(conn)
+  end
+  if not handle then
+    return nil, message, "unavailable"
+  end
+  local owner = owner_new(conn.main.conn, handle)
+  owner.n_users, conn.active[owner] = 1, true
+  return owner, nil, nil
+end
+
+--- Ends one use of such an owner. After the last one, its session is closed if `was_aborted` is set, and reused otherwise.
+---@param owner holdfast.Owner
+function owners.leave(owner)
+  owner.n_users = owner.n_users - 1
+  tidy(owner)
 end
 
 --- Calls `body(owner)`, and keeps the owner for that long.

@@ -1,48 +1,32 @@
 --- state/transaction.lua - several keys at one instant: all of it, or nothing.
--- Reads remember the version they saw, writes are kept here. At the end one script on the cluster compares the versions
--- and writes; when one has changed, everything runs again. The script is sent as a write with a serial number, so a
--- transaction that is sent again after a lost connection is done once. It holds one write a key and only such as cannot
--- fail, but for a value past the size that the nodes take: the largest comes first, so that nothing was done before.
+-- Reads remember the version they saw, and writes are kept here until commit.lua sends them. When a key that was read has
+-- changed, everything runs again.
 --
 -- The reads of one run happen at different times, so together they may show a state that never existed. No outcome of a
 -- run reaches the caller before its reads are validated: not a result, not an abort and not an error.
 local core = require "state.transport"
 local api = require "state.api"
 local check = require "state.check"
+local commit = require "state.commit"
 local compat = require "state.compat"
 local errors = require "state.errors"
 local integers = require "state.integers"
+local job_link = require "state.job_link"
+local job_options = require "state.job_options"
 local link = require "state.link"
 local loop = require "state.loop"
 local raising = require "state.raising"
 
-local error, ipairs, next, tostring, type = error, ipairs, next, tostring, type
-local insert, move, sort, unpack = table.insert, compat.move, table.sort, compat.unpack
+local error, next, tostring, type = error, next, tostring, type
+local unpack = compat.unpack
 local find, format = string.find, string.format
 local bad_argument, expected, check_key, check_value = check.bad_argument, check.expected, check.key, check.value
 local check_ttl, check_delta = check.ttl, check.delta
-local read, write, read_version = link.read, link.write, link.read_version
+local read_version = link.read_version
 
 local KEYS_MAX = 1000 -- In one transaction, read or written.
+local PUTS_MAX = 1000
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two runs.
-
--- KEYS: what is written. ARGV: how many were read; each of those and its version; then for each write the number of
--- its words after the key, "VSET" or "DEL", and those words.
-local SCRIPT = [[
-local n = tonumber(ARGV[1])
-for i = 1, n do
-  local row = redis.pcall('VGET', ARGV[2 * i])
-  if row and row.err or tostring(row and row[3] or 0) ~= ARGV[2 * i + 1] then
-    return 0
-  end
-end
-local at = 2 * n + 2
-for i = 1, #KEYS do
-  local words = tonumber(ARGV[at])
-  redis.call(ARGV[at + 1], KEYS[i], unpack(ARGV, at + 2, at + 1 + words))
-  at = at + 2 + words
-end
-return 1]]
 
 -- What VINCR takes a value for: decimal text counts, as an integer only where it is written as one. nil: no number
 local function number_of(value)
@@ -74,10 +58,9 @@ local function sum_of(a, b)
   return sum - sum == 0 and sum or nil
 end
 
--- A run of the function. `seen`: full key -> { version =, value = }; `queued`: full key -> { bytes =, words =, value =
--- }.
-local function tx_new(conn)
-  local t = { seen = {}, queued = {}, n = 0 }
+-- A holdfast.Run. With a fenced command, `deltas` maps each key that was only incremented to the sum of its increments.
+local function tx_new(conn, command)
+  local t = { seen = {}, queued = {}, commands = { command }, deltas = {}, n = 0, n_puts = 0 }
 
   -- The function must not go on with what it has not got.
   local function give_up(message, code)
@@ -86,7 +69,7 @@ local function tx_new(conn)
   end
 
   local function count(full)
-    if not t.seen[full] and not t.queued[full] then
+    if not t.seen[full] and not t.queued[full] and not t.deltas[full] then
       t.n = t.n + 1
       if t.n > KEYS_MAX then
         give_up(format("the transaction uses too many keys (limit: %d)", KEYS_MAX), "too_large")
@@ -94,7 +77,7 @@ local function tx_new(conn)
     end
   end
 
-  local function value_of(full)
+  local function stored_value(full)
     if t.queued[full] then
       return t.queued[full].value
     elseif not t.seen[full] then
@@ -112,7 +95,39 @@ local function tx_new(conn)
   -- The key's write, in place of an earlier one. kind nil: delete; the rest are the words of VSET after the type.
   local function queue(full, value, bytes, kind, ...)
     count(full)
+    t.deltas[full] = nil
     t.queued[full] = { full = full, value = value, bytes = bytes, kind = kind, options = { ... } }
+  end
+
+  ---@param full string
+  ---@param by number|holdfast.BigInteger
+  ---@return any new
+  local function add(full, by)
+    local key, value = full:sub(#conn.prefix + 1), stored_value(full)
+    local old = number_of(value)
+    if not old then
+      give_up(format("key '%s' does not contain a number", key), "wrong_type")
+    elseif type(value) == "string" and find(value, "^-?%d+$") and not integers.from_text(value) then
+      give_up(format("the integer in key '%s' does not fit in 64 bits", key), "refused")
+    end
+    local new = sum_of(old, by)
+    if not new then
+      give_up(format("adding %s to key '%s' would overflow", tostring(by), key), "refused")
+    end
+    local bytes, kind = core.encode(new)
+    local before = t.queued[full]
+    queue(full, new, bytes, kind, unpack(before and before.options or { "KEEPTTL" }))
+    return new
+  end
+
+  --- Reading a key turns its pending increments into an ordinary read and write.
+  ---@param full string
+  ---@return any
+  local function value_of(full)
+    if t.deltas[full] then
+      add(full, t.deltas[full])
+    end
+    return stored_value(full)
   end
 
   ---@class holdfast.Transaction
@@ -194,7 +209,8 @@ local function tx_new(conn)
 
   --- Reads a number, and stores the sum when the transaction commits. The rules of `state.increment` apply.
   ---
-  --- Returns the new number.
+  --- Returns the new number. In [`job.complete`](#jobcomplete), the server adds to a key that the transaction has not read
+  --- or set, and the call returns nothing.
   ---
   --- ```lua
   --- print(state.transaction(function(tx)
@@ -203,25 +219,51 @@ local function tx_new(conn)
   --- ```
   ---@param key holdfast.Key
   ---@param delta? number the amount to add (default: 1)
-  ---@return number new
+  ---@return number? new
   function tx.increment(key, delta)
     local full = check_key(conn, "increment", key)
-    local by, old = check_delta("increment", delta, 2), number_of(value_of(full))
-    if not old then
-      give_up(format("key '%s' does not contain a number", key), "wrong_type")
+    local by = check_delta("increment", delta, 2)
+    local pending = command and not t.seen[full] and not t.queued[full] and sum_of(t.deltas[full] or 0, by)
+    if pending then
+      count(full)
+      t.deltas[full] = pending
+      return nil
     end
-    local text = value_of(full)
-    if type(text) == "string" and find(text, "^-?%d+$") and not integers.from_text(text) then
-      give_up(format("the integer in key '%s' does not fit in 64 bits", key), "refused")
+    value_of(full)
+    return add(full, by)
+  end
+
+  --- Adds a job to a [queue](#statequeue) when the transaction commits. A transaction can put up to 1,000 jobs. If the
+  --- queue is full, nothing is written and the transaction fails with `queue_full`.
+  ---
+  --- Returns nothing. Pass the option `id` if you need the job's ID.
+  ---
+  --- ```lua
+  --- local deploys = state.queue("deploys")
+  --- assert(state.transaction(function(tx)
+  ---   tx.set("version", "v2")
+  ---   tx.put(deploys, { version = "v2" })
+  --- end))
+  --- print(deploys.counts().waiting) --> 1
+  --- ```
+  ---@param target holdfast.Queue a queue object of the same client
+  ---@param payload holdfast.Value
+  ---@param options? table the options of `queue.put` except `lock`
+  function tx.put(target, payload, options)
+    local q = job_options.queue(conn, "put", target)
+    local bytes, kind = check_value("put", payload, 2)
+    local words = { "QUEUE", "PUT", q.full, bytes, "TYPE", kind }
+    t.commands[#t.commands + 1] = job_options.add(words, job_options.PUT_IN_TRANSACTION, "put", options, 3)
+    t.n_puts = t.n_puts + 1
+    local fault = job_options.size_fault("payload", bytes)
+    if fault or t.n_puts > PUTS_MAX then
+      give_up(fault or format("the transaction puts too many jobs (limit: %d)", PUTS_MAX), "too_large")
     end
-    local new = sum_of(old, by)
-    if not new then
-      give_up(format("adding %s to key '%s' would overflow", tostring(by), key), "refused")
+    local ok, message, code = job_link.configure(q)
+    if not ok then
+      t.unreachable = t.unreachable or code == "unavailable" and { message, code }
+      give_up(message, code)
     end
-    local bytes, kind = core.encode(new)
-    local before = t.queued[full]
-    queue(full, new, bytes, kind, unpack(before and before.options or { "KEEPTTL" }))
-    return new
   end
 
   --- Ends the transaction without writing anything. `state.transaction` then returns `false, message, "refused"`.
@@ -242,65 +284,19 @@ local function tx_new(conn)
   return t
 end
 
-local function append(to, list)
-  return move(list, 1, #list, #to + 1, to)
-end
-
--- The words of one write, as the script takes them apart.
-local function write_words(queued)
-  if not queued.kind then
-    return { "0", "DEL" }
-  end
-  return append({ format("%d", 3 + #queued.options), "VSET", queued.bytes, "TYPE", queued.kind }, queued.options)
-end
-
--- -> the words of EVAL after the script
-local function commit_words(t)
-  local keys, args, writes = {}, {}, {}
-  for full, seen in next, t.seen, nil do
-    args[#args + 1] = full -- Not among KEYS, which a user must be allowed to write.
-    args[#args + 1] = integers.text(seen.version)
-  end
-  insert(args, 1, format("%d", #args / 2))
-  for _, queued in next, t.queued, nil do
-    writes[#writes + 1] = queued
-  end
-  sort(writes, function(a, b)
-    return #a.bytes > #b.bytes
-  end)
-  for _, queued in ipairs(writes) do
-    keys[#keys + 1] = queued.full
-    append(args, write_words(queued))
-  end
-  return append(append({ format("%d", #keys) }, keys), args)
-end
-
--- -> true, and whether it was done; or false, message, code
-local function commit(conn, t)
-  if not next(t.seen) and not next(t.queued) then
-    return true, true
-  end
-  local ok, done, code
-  if next(t.queued) then
-    ok, done, code = write(conn, "EVAL", SCRIPT, commit_words(t))
-  else
-    ok, done, code = read(conn, "EVAL_RO", SCRIPT, commit_words(t))
-  end
-  if not ok then
-    return false, done, code
-  end
-  return true, done == 1
-end
-
 -- Runs fn once, then commits its writes. If fn failed, only its reads are validated, and an error that it raised goes on.
 -- -> the packed return values of transaction; nil if a read has changed
-local function run(conn, through, fn)
-  local t = tx_new(conn)
+local function run(conn, through, fn, command)
+  local t = tx_new(conn, command)
   local results = errors.try(fn, t.tx)
   if t.unreachable then
     return { false, t.unreachable[1], t.unreachable[2], n = 3 }
   elseif t.failure or not results[1] then
-    t.queued = {}
+    t.queued, t.commands, t.deltas = {}, {}, {}
+  end
+  for full, delta in next, t.deltas, nil do
+    local text, kind = core.encode(delta)
+    t.commands[#t.commands + 1] = { "VINCR", full, text, "TYPE", kind }
   end
   local ok, valid, code = commit(through, t)
   if not ok then
@@ -315,6 +311,36 @@ local function run(conn, through, fn)
     raising.throw(results[2])
   end
   return results
+end
+
+---@param conn table
+---@param through table conn, or a fenced view of it
+---@param fn fun(tx: holdfast.Transaction): ...
+---@param command? string[]
+---@return boolean ok
+---@return any ... the results of fn; or message, code
+local function run_until_valid(conn, through, fn, command)
+  local deadline, pause = core.now_ms() + conn.timeout_ms, PAUSE_FIRST_MS
+  repeat
+    local results = run(conn, through, fn, command)
+    if results then
+      return unpack(results, 1, results.n)
+    end
+    loop.pause(conn, pause)
+    pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
+  until core.now_ms() >= deadline
+  return false, "transaction timed out: other clients kept changing the keys that it read", "timeout"
+end
+
+--- As `state.transaction`, but the writes commit together with a fenced command of a queue or a workflow, or not at all.
+--- The command's error is the transaction's failure. Increments of unread keys are left to the server.
+---@param conn table
+---@param command string[] such as { "QUEUE", "COMPLETE", name, id, token }
+---@param fn fun(tx: holdfast.Transaction): ...
+---@return boolean ok
+---@return any ... the results of fn; or message, code
+local function run_with(conn, command, fn)
+  return run_until_valid(conn, conn, fn, command)
 end
 
 local function bind_transaction(state, conn)
@@ -350,18 +376,8 @@ local function bind_transaction(state, conn)
     if type(fn) ~= "function" then
       bad_argument(1, "transaction", expected("function", fn))
     end
-    local through = check.fence(conn, "transaction", fence, 2)
-    local deadline, pause = core.now_ms() + conn.timeout_ms, PAUSE_FIRST_MS
-    repeat
-      local results = run(conn, through, fn)
-      if results then
-        return unpack(results, 1, results.n)
-      end
-      loop.pause(conn, pause)
-      pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
-    until core.now_ms() >= deadline
-    return false, "transaction timed out: other clients kept changing the keys that it read", "timeout"
+    return run_until_valid(conn, check.fence(conn, "transaction", fence, 2), fn)
   end
 end
 
-return { bind = bind_transaction }
+return { bind = bind_transaction, run_with = run_with }

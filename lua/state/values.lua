@@ -16,11 +16,13 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---| "unknown" # A write may or may not have been applied. Never retry automatically.
 ---| "timeout" # A wait timed out, or other clients kept changing a key. Nothing was written.
 ---| "refused" # A precondition failed: for example, a lock is not free or a number would overflow.
----| "lost" # The lock has expired or was broken, or its session has ended.
+---| "lost" # The lock or job is no longer held: it has expired or was taken away, or its session has ended.
 ---| "session_expired" # The session has ended. The client normally opens a new session instead.
 ---| "denied" # Authentication failed, or the user lacks a permission.
 ---| "wrong_type" # The key contains a value that the function cannot use.
 ---| "too_large" # A key, a value, a request or a reply exceeds a limit.
+---| "not_found" # There is no such job, batch, workflow or schedule.
+---| "queue_full" # The queue has `max_jobs` unfinished jobs. Nothing was written.
 ---| "failed" # Only with `raise = true`: your function raised an error.
 ---| "command_error" # The server rejected a `state.command`, or its script failed. A script keeps its earlier writes.
 ---| "protocol" # A node sent an invalid reply, or an error that has no other code.

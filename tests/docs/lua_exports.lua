@@ -2,7 +2,10 @@
 -- The client runs over the fake cluster of tests/lua. Add each new kind of object to OBJECTS.
 local state, wire = require("fake").new()
 
-function wire.answer()
+function wire.answer(command)
+  if command == "QUEUE" then
+    return true, { "id", "1", "token", 1, "payload", "", "type", "raw" }
+  end
   return true, 1 -- Grants the lock below.
 end
 
@@ -15,6 +18,9 @@ local OBJECTS = {
   latch = state.latch("name", 1),
   barrier = state.barrier("name", 1),
   circuit = state.circuit("name"),
+  queue = state.queue("name"),
+  job = state.queue("name").take(),
+  batch = state.queue("name").batch("name"),
 }
 
 for object_name, object in pairs(OBJECTS) do

@@ -41,7 +41,7 @@ add("a transaction reads each key once and writes all in one", function()
   end))
   check.equal(words(wire), { "r VGET", "w EVAL" })
   local _, tail = wire.calls[2]:match("^(w EVAL .*return 1) (.*)$")
-  check.equal(tail, "2 b c 1 a 0 5 VSET yy TYPE str PX 1500 0 DEL")
+  check.equal(tail, "2 b c 1 a 0 0 5 VSET yy TYPE str PX 1500 0 DEL")
 end)
 
 add("a transaction that only reads writes nothing, one that does nothing asks nobody", function()
@@ -61,7 +61,7 @@ add("the largest value comes first", function()
       tx.set("k" .. i, ("x"):rep(i))
     end
   end)
-  check.truthy(wire.calls[1]:find(" 9 k9 k8 k7 k6 k5 k4 k3 k2 k1 0 3 VSET xxxxxxxxx ", 1, true), wire.calls[1])
+  check.truthy(wire.calls[1]:find(" 9 k9 k8 k7 k6 k5 k4 k3 k2 k1 0 0 3 VSET xxxxxxxxx ", 1, true), wire.calls[1])
 end)
 
 add("a transaction in vain ends at its deadline", function()
