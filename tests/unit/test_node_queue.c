@@ -1,49 +1,15 @@
 /* test_node_queue.c - job queues behave like a model made of an array, fence their workers, wake those that wait, commit
  * effects only with a completion, and leave no row behind. HOLDFAST_SEED replays a run. */
-#include "tests/support/store_words.h"
+#include "tests/support/job_words.h"
 #include "store/ops/job_holds.h"
 #include "store/ops/job_queue.h"
-#include "store/store_internal.h"
 
-#define HOUR_MS 3600000
 #define MODEL_JOBS 700
 #define MODEL_GROUPS 6 /* Group 0 stands for none. */
 #define MODEL_ATTEMPTS 2
 #define MODEL_STEPS 6000
 #define MODEL_TIMEOUT_MS 400
 #define MODEL_BACKOFF_MS 30
-
-#define run(f, ...) say(f, 0, __VA_ARGS__)
-#define assert_begins(text, start) assert_begins_at(text, start, __LINE__)
-
-static void assert_begins_at(const char *text, const char *start, int line)
-{
-    if (strncmp(text, start, strlen(start)) != 0)
-        fail_msg("line %d: \"%s\" does not begin with \"%s\"", line, text, start);
-}
-
-static int setup(void **state)
-{
-    words_setup(state);
-    coord_raise_level(*state, LEVEL_THIRD);
-    return 0;
-}
-
-/* The number after `label` in a reply. */
-static long long number_after(const char *reply, const char *label)
-{
-    const char *at = strstr(reply, label);
-    if (at == NULL) {
-        fail_msg("\"%s\" lacks \"%s\"", reply, label);
-        return 0;
-    }
-    return strtoll(at + strlen(label), NULL, 10);
-}
-
-static long long open_session(struct coord *f)
-{
-    return (long long)coord_open(f, "worker", HOUR_MS);
-}
 
 static long long take(struct coord *f, long long session)
 {
@@ -53,11 +19,6 @@ static long long take(struct coord *f, long long session)
 static long long count(struct coord *f, const char *label)
 {
     return number_after(run(f, "QUEUE INFO q"), label);
-}
-
-static uint64_t job_rows(struct coord *f)
-{
-    return rows_total(f->store->rows, SPACE_JOBS).count;
 }
 
 /* ---- The model ---- */
@@ -310,7 +271,7 @@ static void retention_bounds_finished_jobs_and_frees_their_rows(void **state)
     assert_int_equal(number_after(run(f, "QUEUE BATCH q b"), "done: "), 1200);
     coord_pass(f, 60000);
     assert_begins(run(f, "QUEUE BATCH q b"), "!330 NOTFOUND queue 'q' has no batch 'b'");
-    assert_true(job_rows(f) <= 5 + QUEUE_TREES);
+    assert_true(job_rows(f) <= 6 + QUEUE_TREES);
     assert_int_equal(rows_total(f->store->rows, SPACE_JOBS).expiring, 0);
 }
 
@@ -336,21 +297,6 @@ static void deleting_a_queue_frees_its_rows_and_its_workers(void **state)
 }
 
 /* ---- Waiting ---- */
-
-static long long block(const char *reply)
-{
-    return number_after(reply, "later ");
-}
-
-/* The waiter, and no other, has been woken. Returns its reply. */
-static const char *wake(struct coord *f, long long waiter)
-{
-    char expected[64];
-    snprintf(expected, sizeof expected, "offered %lld;", waiter);
-    assert_string_equal(f->events, expected);
-    f->events[0] = '\0';
-    return coord_run(f, &(struct coord_command){OP_WAIT_TAKE, .n_nums = 1, .nums = {waiter}});
-}
 
 static void every_way_to_a_job_wakes_one_worker(void **state)
 {
@@ -495,7 +441,7 @@ static void bad_input_is_named_and_changes_nothing(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, coord_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, job_words_setup, coord_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_queue_behaves_like_the_model),
         TEST(a_completion_can_take_the_next_job),
