@@ -20,6 +20,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #define LOCK_NAME "lock"
@@ -418,6 +419,14 @@ static uint64_t clock_now_us(struct io *io)
     return uv_hrtime() / 1000;
 }
 
+static uint64_t clock_wall_ms(struct io *io)
+{
+    struct timespec now;
+    (void)io;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
 static uint64_t clock_now_ms(struct io *io)
 {
     (void)io;
@@ -484,6 +493,7 @@ static const struct io_ops io_uv_ops = {
     .submit = lane_submit,
     .now_ms = clock_now_ms,
     .now_us = clock_now_us,
+    .wall_ms = clock_wall_ms,
     .random = chance,
     .timer = timer_set,
     .send = link_send,

@@ -13,6 +13,7 @@
 #include "store/store_internal.h"
 #include "store/bytes/little.h"
 #include "store/language/pulse.h"
+#include "store/ops/job_time.h"
 #include "store/ops/lock.h"
 #include "store/ops/op_table.h"
 #include "store/ops/session.h"
@@ -155,6 +156,19 @@ uint64_t store_locks(const struct store *s)
 bool store_has_deadlines(const struct store *s)
 {
     return s->rows != NULL && rows_all_expiring(s->rows) > 0;
+}
+
+bool store_has_jobs(const struct store *s)
+{
+    return s->rows != NULL && rows_total(s->rows, SPACE_JOBS).count > 0;
+}
+
+bool store_time_offset(struct store *s, int64_t *ret_ms)
+{
+    struct outcome_buf unused = {0};
+    struct family f = store_family(s, &unused, s->clock_ms);
+    f.work.observer.progress = NULL; /* No command is running. */
+    return job_time_offset(&f, ret_ms);
 }
 
 size_t store_cache_bytes(const struct store *s)

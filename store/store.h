@@ -58,7 +58,10 @@ unsigned store_level(const struct store *s);    /* enum feature_level */
 uint64_t store_identity(const struct store *s); /* The cluster identity; 0 below feature level 3. */
 uint64_t store_sessions(const struct store *s);
 uint64_t store_locks(const struct store *s);     /* Held or waited for. */
+bool store_has_jobs(const struct store *s);      /* Has there ever been a queue, a workflow or a schedule? */
 bool store_has_deadlines(const struct store *s); /* Is there anything, of any kind, that will be due? */
+/* The cluster's Unix time minus the replicated clock. False: no leader has confirmed it yet (store/ops/job_time.h). */
+bool store_time_offset(struct store *s, int64_t *ret_ms);
 size_t store_cache_bytes(const struct store *s);
 struct key_index_status store_key_index(const struct store *s);
 size_t store_dirty_bytes(const struct store *s);   /* The daemon stops taking writes when this runs away. */

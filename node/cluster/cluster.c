@@ -111,6 +111,7 @@ static void on_changed(void *ctx)
     if (ready && !c->was_ready) {
         c->own_index = 0;
         clock_lead(&c->clock, replica_term(c->replica), timekeeping_now_ms(c));
+        unix_time_begin_term(c);
     }
     c->was_ready = ready;
     replica_status(c->replica, &s);
@@ -182,6 +183,8 @@ static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *pa
         compare_message(&c->compare, from, kind, payload, len);
     else if (kind == PEER_CLOCK)
         timekeeping_receive(c, payload, len);
+    else if (kind == PEER_WALL_WANTED || kind == PEER_WALL)
+        unix_time_message(c, from, kind, payload, len);
     else if (kind == PEER_LISTENS)
         hear_listens(c, from, payload, len);
     else if (kind == PEER_LEVEL)
@@ -327,6 +330,8 @@ void cluster_apply(struct cluster *c)
 void cluster_flush(struct cluster *c)
 {
     replica_set_claim(c->replica, store_space_wanted(c->store));
+    if (c->requests.is_held)
+        unix_time_tick(c);
     proposals_raise_level(c);
     member_changes_flush(&c->member_changes);
     barriers_poll(&c->barriers);
@@ -393,6 +398,7 @@ void cluster_housekeep(struct cluster *c)
         store_checkpoint_soon(c->store);
     else if (replica_wants_checkpoint(c->replica))
         store_checkpoint_calmly(c->store);
+    unix_time_tick(c);
     cluster_expire(c);
     timekeeping_tick(c);
     if (store_level(c->store) < LEVEL_NEWEST)

@@ -10,6 +10,7 @@
 #include "node/cluster/promotion.h"
 #include "node/cluster/requests_internal.h"
 #include "node/cluster/tokens.h"
+#include "node/cluster/wall_clocks.h"
 #include "node/logging/exit.h"
 
 /* What the owner (node.c, or a simulator) provides. */
@@ -48,6 +49,14 @@ struct cluster_options {
     struct cluster_owner owner;
 };
 
+/* What unix_time.c keeps during one term as the leader. */
+struct unix_time {
+    struct wall_clocks clocks;
+    bool is_inherited;                 /* The state had job records when the term began. */
+    uint64_t first_asked_ms, asked_ms; /* Monotonic times of the first and the latest request for the clocks. */
+    uint64_t proposed_index;           /* Of the latest correction. */
+};
+
 struct cluster {
     struct cluster_owner owner;
     struct io *io;
@@ -73,6 +82,7 @@ struct cluster {
 
     struct clock clock;
     uint64_t clock_told_ms; /* When this node, leading, last told the others. */
+    struct unix_time unix_time;
     bool was_ready;
     uint64_t own_index;      /* The last entry of the leader's own: the next waits until it is applied. */
     uint64_t checkpointed;   /* Last durable index told to the replica. */

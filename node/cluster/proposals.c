@@ -1,4 +1,5 @@
-/* proposals.c - the entries that a leader proposes by itself: expiry, clock ticks and a new feature level. */
+/* proposals.c - the entries that a leader proposes by itself: expiry, clock ticks, the Unix time and a new feature
+ * level. */
 #include "node/cluster/cluster_internal.h"
 
 #define CLUSTER_TICK_MS 1000   /* Without traffic the clock still moves, so that far expiries come into view. */
@@ -23,7 +24,7 @@ static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
 
 static bool may_propose_own(const struct cluster *c)
 {
-    return replica_ready(c->replica) && store_applied(c->store) >= c->own_index;
+    return replica_ready(c->replica) && !c->requests.is_held && store_applied(c->store) >= c->own_index;
 }
 
 void cluster_expire(struct cluster *c)
@@ -50,6 +51,22 @@ uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
         return UINT64_MAX;
     uint64_t at = store_next_due_ms(c->store), clock = cluster_clock_ms(c);
     return at == UINT64_MAX ? UINT64_MAX : at > clock ? at - clock : 0;
+}
+
+/* ---- The Unix time ---- */
+
+/* It does not wait for other entries of the leader, because a stream of expiries could delay it for long. */
+bool proposals_set_time(struct cluster *c, int64_t offset_ms)
+{
+    struct command_buf buf = {0};
+    const int64_t nums[] = {offset_ms, c->unix_time.is_inherited};
+    uint64_t before = c->own_index;
+    batch_begin(&buf, 0, 0, 0);
+    command_add(&buf, OP_JOBS_TIME, 0, nums, 2, NULL, 0);
+    if (!buf.failed)
+        propose_own(c, &buf, 1);
+    command_buf_release(&buf);
+    return c->own_index != before;
 }
 
 /* ---- The feature level ---- */

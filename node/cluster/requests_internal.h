@@ -41,6 +41,9 @@ enum peer_kind {
     PEER_CLIENTS_QUERY = 54,  /* list, close or unblock your clients (node/conn/peer_clients.h) */
     PEER_CLIENTS = 55,        /* the result */
 
+    PEER_WALL_WANTED = 56, /* u64 term, u64 the replicated clock: the leader wants your wall clock (wall_clocks.h) */
+    PEER_WALL = 57,        /* the same two numbers, and u64 Unix ms */
+
     PEER_PROTECTION = 60, /* u32 own, u32 required, u64 as in PEER_USERS, the password's hash (protection.h) */
 };
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
@@ -141,6 +144,7 @@ struct requests {
     struct store *store;
     const struct conn_calls *conns;
     uint64_t self, start;
+    bool is_held; /* This node leads, but must check the Unix time before it serves requests (unix_time.c). */
     size_t bytes, bytes_max; /* Of commands waiting or in flight. */
     size_t dirty_bytes_max;
     uint64_t value_bytes_max;               /* Goes with every batch. */

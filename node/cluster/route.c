@@ -301,7 +301,7 @@ static void flush_own(struct requests *q)
     if (q->retry_ms != 0 && q->now_ms(q->ctx) < q->retry_ms)
         return;
     q->retry_ms = 0;
-    if (q->route == ROUTE_NONE)
+    if (q->route == ROUTE_NONE || q->is_held)
         return;
     flush_writes(q);
     if (q->retry_ms == 0)
@@ -501,7 +501,7 @@ static void forwarded(struct requests *q, uint64_t from, const uint8_t *payload,
         q->log(q->ctx, 1, "dropped a malformed batch from a peer");
         return;
     }
-    bool ready = replica_ready(q->replica);
+    bool ready = replica_ready(q->replica) && !q->is_held;
     if (ready && !frees && !replica_has_reserve(q->replica)) {
         refuse(q, &h, PEER_NO_SPACE);
         return;
@@ -554,7 +554,7 @@ static void reads_asked(struct requests *q, uint64_t from, const uint8_t *payloa
     *f = (struct foreign_reads){
         .from = from, .id = little_u64(payload), .n = n, .asked_us = q->now_us(q->ctx), .len = bytes};
     memcpy(f->commands, payload + 16, bytes);
-    if (q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
+    if (q->is_held || q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
         answer_foreign(q, f, false);
         free(f);
         return;

@@ -289,7 +289,9 @@ enum command_op {
     OP_WORKFLOW_COUNTS = 149,
 
     /* SCHEDULE */
-    OP_JOBS_TIME = 37,     /* nums: the Unix time minus the replicated clock, in ms; proposed by the leader; OK */
+    /* Proposed by the leader. nums: the Unix time minus the replicated clock in ms, and 1 if a provisional time began
+     * in an earlier term (job_time.h); OK */
+    OP_JOBS_TIME = 37,
     OP_SCHEDULE_SET = 175, /* Two more nums hold the rule of the time zone (zone.h). */
     OP_SCHEDULE_PAUSE = 176,
     OP_SCHEDULE_RESUME = 177,

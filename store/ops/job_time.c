@@ -122,7 +122,8 @@ void job_time_op_set(struct family *f, const struct command *c)
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
         return;
     }
-    if (load(f, &t) != NULL && !t.is_confirmed)
+    /* If the time began in an earlier term, the step may be an outage, and the provisional readings were right. */
+    if (load(f, &t) != NULL && !t.is_confirmed && c->nums[1] == 0)
         t.first_step_ms = offset_ms - t.offset_ms;
     t.offset_ms = offset_ms;
     t.is_confirmed = true;

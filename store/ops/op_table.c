@@ -317,7 +317,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
     [OP_WORKFLOW_COUNTS] = {workflow_op_counts, JOB_ARGS, TRAIT_READS},
 
     /* SCHEDULE */
-    [OP_JOBS_TIME] = {job_time_op_set, 0, 0, 1, ANY_KIND, TRAIT_ALONE},
+    [OP_JOBS_TIME] = {job_time_op_set, 0, 0, 2, ANY_KIND, TRAIT_ALONE},
     [OP_SCHEDULE_SET] = {schedule_op_set, 0, ARGS_ANY, JOB_NUMS + ZONE_NUMS, ANY_KIND, TRAIT_ALL_OR_NOTHING},
     [OP_SCHEDULE_PAUSE] = {schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
     [OP_SCHEDULE_RESUME] = {schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
