@@ -71,15 +71,15 @@ def test_the_first_request_after_an_outage_sees_the_right_time():
         for n in c.nodes:
             n.start()
 
-        def first_replies():
+        def first_reply():
             try:
-                replies = node.wire().pipeline([("SCHEDULE", "NOW"), ("SCHEDULE", "DUE", "report-hourly", 3600000)])
-            except OSError:
+                return node.call("EVAL", "redis.call('INCR', 'calls'); return redis.call('SCHEDULE', 'NOW')", 0)
+            except (OSError, ReplyError):
                 return None
-            return None if isinstance(replies[0], ReplyError) else replies
 
-        now_ms, is_due = wait_for(first_replies, 30, "a reply")
-        expect(abs(now_ms / 1000 - time.time() - 86400) < 60 and is_due == 1, "NOW is %d, and DUE %s", now_ms, is_due)
+        now_ms = wait_for(first_reply, 30, "a reply")
+        expect(abs(now_ms / 1000 - time.time() - 86400) < 60, "the time is %d", now_ms)
+        expect(node.call("SCHEDULE", "DUE", "report-hourly", 3600000) == 1, "the new period is not due")
         wait_for(lambda: slots(node, "q"), 20, "the missed slot")
 
 

@@ -6,7 +6,7 @@
 #include "node/settings/config.h"
 #include "tests/support/store_coord.h"
 
-#define WORDS_MAX 16
+#define WORDS_MAX 24
 #define WALL_MS 1700000000000
 
 static inline int words_setup(void **state)
