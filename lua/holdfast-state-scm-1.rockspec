@@ -68,6 +68,7 @@ build = {
     ["state.records"] = "lua/state/records.lua",
     ["state.results"] = "lua/state/results.lua",
     ["state.routes"] = "lua/state/routes.lua",
+    ["state.schedules"] = "lua/state/schedules.lua",
     ["state.self_wait"] = "lua/state/self_wait.lua",
     ["state.semaphores"] = "lua/state/semaphores.lua",
     ["state.serial"] = "lua/state/serial.lua",

@@ -125,6 +125,7 @@ local PAGES = {
   "limits",
   "results",
   "queues",
+  "schedules",
   "client",
 }
 

@@ -35,9 +35,10 @@ end
 ---@param call string
 ---@param value any
 ---@param n integer the argument's position
+---@param limit? integer in bytes, with the namespace
 ---@return string full the name with the namespace
-function job_options.name(conn, call, value, n)
-  local text, why = text_of(value, "name", NAME_BYTES_MAX - #conn.prefix)
+function job_options.name(conn, call, value, n, limit)
+  local text, why = text_of(value, "name", (limit or NAME_BYTES_MAX) - #conn.prefix)
   if not text then
     bad_argument(n, call, why)
   end
@@ -208,6 +209,34 @@ job_options.FAIL = { delay = duration("DELAY"), dead = flag("DEAD") }
 job_options.RELEASE = { delay = duration("DELAY") }
 job_options.DELETE = { force = flag("FORCE") }
 
+local MISSED = check.set_of "last all skip"
+
+---@class holdfast.ScheduleOptions
+---@field queue holdfast.Key|holdfast.Queue the queue that gets the jobs, by name or as an object; required
+---@field payload? holdfast.Value the payload of each job (default: an empty string)
+---@field zone? string a time zone such as `"Europe/Berlin"` (default: `"UTC"`)
+---@field missed? string which slots get a job when over 60 s late: `"last"`, `"all"` (up to 100) or `"skip"` (default: `"last"`)
+---@field overlap? boolean with `false`, skip a slot while the previous job has not finished (default: `true`)
+---@field delay? number as for `queue.put`
+---@field priority? integer as for `queue.put`
+---@field group? holdfast.Key as for `queue.put`
+---@field batch? holdfast.Key as for `queue.put`
+---@field attempts? integer as for `queue.put`
+---@field timeout? number as for `queue.put`
+job_options.SCHEDULE = put_rules({
+  queue = no_words,
+  payload = no_words,
+  zone = text("ZONE"),
+  missed = rule("MISSED", function(value)
+    return MISSED[value] and value or nil, '"last", "all" or "skip" expected'
+  end),
+  overlap = function(words, value)
+    words[#words + 1] = value == false and "NOOVERLAP" or nil
+    return type(value) ~= "boolean" and check.expected("boolean", value) or nil
+  end,
+})
+job_options.DUE = { early = duration("EARLY") }
+
 --- Appends the words for a table of options.
 ---@param words string[]
 ---@param rules table<string, holdfast.OptionRule>
@@ -231,16 +260,17 @@ function job_options.add(words, rules, call, options, n)
   return words
 end
 
---- Checks the first argument, which is a queue object of this client.
+--- Checks an argument that is a queue object of this client.
 ---@param conn table
 ---@param call string
 ---@param value any
+---@param n? integer the argument's position (default: 1)
 ---@return holdfast.QueueState
-function job_options.queue(conn, call, value)
+function job_options.queue(conn, call, value, n)
   local meta = getmetatable(value)
   local queue = type(meta) == "table" and meta.__name == "holdfast.Queue" and meta.queue
   if not queue or queue.conn.main ~= conn.main then
-    bad_argument(1, call, check.expected("a queue object of this client", value))
+    bad_argument(n or 1, call, check.expected("a queue object of this client", value))
   end
   return queue --[[@as holdfast.QueueState]]
 end

@@ -21,6 +21,7 @@ local OBJECTS = {
   queue = state.queue("name"),
   job = state.queue("name").take(),
   batch = state.queue("name").batch("name"),
+  schedule = state.schedule("name"),
 }
 
 for object_name, object in pairs(OBJECTS) do
