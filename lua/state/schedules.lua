@@ -271,7 +271,8 @@ local function bind_schedules(state, conn)
   --- Returns a schedule object. On failure, returns `nil, message, code`. An invalid expression or zone raises an error.
   ---
   --- ```lua
-  --- local nightly = assert(state.schedule("nightly", "30 2 * * *", { queue = "reports", payload = { kind = "sales" } }))
+  --- local options = { queue = "reports", payload = { kind = "sales" } }
+  --- local nightly = assert(state.schedule("nightly", "30 2 * * *", options))
   --- print(os.date("!%H:%M", nightly.get().next_at)) --> 02:30
   --- ```
   ---@param name holdfast.Key up to 200 bytes

@@ -10,7 +10,8 @@ from pathlib import Path
 
 OLDER = "Older name: use "
 BLOCK = re.compile(r"((?:^ *---.*\n)+)(.*)", re.MULTILINE)
-PUBLIC = "s|module|lock|tx|semaphore|election|latch|barrier|circuit|queue|job|batch|schedule"  # The tables that hold public functions.
+# The tables that hold public functions.
+PUBLIC = "s|module|lock|tx|semaphore|election|latch|barrier|circuit|queue|job|batch|schedule"
 DEFINITION = re.compile(rf" *(?:function ({PUBLIC})\.(\w+)\((.*)\)|(s)\.(\w+) = s\.\w+)$")
 CODE = re.compile(r"^```(\w+)\n(.*?)\n```$", re.MULTILINE | re.DOTALL)
 # A type has spaces only inside brackets, and after the colon of a function type.
