@@ -16,6 +16,7 @@
 #include "node/member/join.h"
 #include "node/member/node.h"
 #include "node/monitor/http.h"
+#include "node/monitor/job_census.h"
 #include "node/page/page.h"
 #include "node/reload.h"
 #include "node/settings/config.h"
@@ -97,6 +98,8 @@ static void close_behind_newcomers(uv_timer_t *timer)
     uv_close((uv_handle_t *)timer, NULL);
     http_close(d->http);
     page_stop(d->page);
+    job_census_close(server_census(d->server));
+    server_set_census(d->server, NULL);
     server_close(d->server, on_server_closed, d);
 }
 
@@ -221,6 +224,7 @@ static int serve(struct daemon *d)
         node_close(d->node);
         return status;
     }
+    server_set_census(d->server, job_census_open(d->server));
     d->page = page_open(d->server, d->http != NULL);
     http_serve(d->http, &d->loop, d->node, d->server, page_site(d->page));
     server_on_shutdown(d->server, on_shutdown, d);

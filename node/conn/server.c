@@ -67,6 +67,7 @@ struct server {
     struct server_stats stats;
     struct server_error_word words[SERVER_ERROR_WORDS_MAX];
     size_t n_words;
+    struct job_census *census;
     struct slow slow;
     struct denials denials;
     struct monitors monitors;
@@ -243,6 +244,16 @@ struct peer_clients *server_peer_clients(struct server *s)
 bool server_is_unprotected(struct server *s)
 {
     return s->is_reachable && login_is_needless(s);
+}
+
+void server_set_census(struct server *s, struct job_census *census)
+{
+    s->census = census;
+}
+
+struct job_census *server_census(const struct server *s)
+{
+    return s->census;
 }
 
 struct slow *server_slow(struct server *s)

@@ -10,6 +10,7 @@
 
 struct server;
 struct conn;
+struct job_census;
 struct node;
 
 /* Counted since the start or the last CONFIG RESETSTAT. */
@@ -58,6 +59,9 @@ uv_loop_t *server_loop(const struct server *s);
 struct config *server_config(struct server *s);
 struct server_stats *server_stats(struct server *s);
 const struct server_error_word *server_error_words(const struct server *s, size_t *ret_n);
+/* The census that INFO and the metrics read (node/monitor/job_census.h); NULL: there is none. The caller owns it. */
+void server_set_census(struct server *s, struct job_census *census);
+struct job_census *server_census(const struct server *s);
 void server_reset_stats(struct server *s);
 unsigned server_port(const struct server *s); /* as bound */
 /* Can other machines reach it, and are let in without a password? */

@@ -1,5 +1,7 @@
 /* quote.c - see quote.h. */
 #include "node/logging/quote.h"
+#include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
 /* Of the character of several bytes that begins here; 0: none does (RFC 3629, 4). */
@@ -33,4 +35,18 @@ size_t quote_json(const char *text, char *to)
         c++;
     }
     return at;
+}
+
+void quote_percent(const void *bytes, size_t len, char *to)
+{
+    for (size_t at = 0; at < len;) {
+        unsigned char c[4] = {0};
+        memcpy(c, (const char *)bytes + at, len - at < sizeof c ? len - at : sizeof c);
+        bool is_plain = c[0] >= ' ' && c[0] <= '~' && strchr("\"\\%,=", c[0]) == NULL;
+        size_t n = is_plain ? 1 : sequence_len(c);
+        memcpy(to, c, n);
+        to += n > 0 ? n : (size_t)snprintf(to, sizeof "%XX", "%%%02X", c[0]);
+        at += n > 0 ? n : 1;
+    }
+    *to = '\0';
 }

@@ -2,6 +2,7 @@
 #pragma once
 #include "node/member/leaders.h"
 #include "node/member/node.h"
+#include "store/store_inspect.h"
 #include "store/store_locks.h"
 
 const struct leaders *node_leaders(const struct node *n);
@@ -9,6 +10,8 @@ const struct leaders *node_leaders(const struct node *n);
 bool node_locks_step(struct node *n, struct store_locks_walk *walk, size_t n_locks);
 /* In room; empty when it is not known. */
 struct bytes node_session_name(struct node *n, uint64_t session, char room[STORE_SESSION_NAME_MAX]);
+/* As store_inspect(). False: the node has no usable state. */
+bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), void *ctx);
 
 enum node_wait { NODE_WAIT_NONE, NODE_WAIT_LOCK, NODE_WAIT_LIST, NODE_WAIT_KEY };
 /* What a connection waits for whose request is done but for its answer. */

@@ -13,6 +13,7 @@
 #include "node/member/node.h"
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
+#include "node/monitor/job_census.h"
 #include "node/monitor/metrics.h"
 #include "node/trust/trust.h"
 #include <inttypes.h>
@@ -692,6 +693,50 @@ static void put_holdfast(struct facts *f)
     put_troubles(f);
 }
 
+static void put_queues(struct facts *f, const char *name, const char *label, const struct queue_sum *q)
+{
+    say(f,
+        "%s:queues=%" PRIu64 ",paused=%" PRIu64 ",waiting=%" PRIu64 ",delayed=%" PRIu64 ",active=%" PRIu64
+        ",done=%" PRIu64 ",dead=%" PRIu64 ",canceled=%" PRIu64 ",backlog=%" PRIu64 ",backlog_age_ms=%" PRIu64
+        ",total_put=%" PRIu64 ",total_done=%" PRIu64 ",total_failed=%" PRIu64 ",total_dead=%" PRIu64 "%s%s",
+        name, q->n_queues, q->n_paused, q->jobs[JOB_WAITING], q->jobs[JOB_DELAYED], q->jobs[JOB_ACTIVE],
+        q->jobs[JOB_DONE], q->jobs[JOB_DEAD], q->jobs[JOB_CANCELED], q->backlog, queue_sum_age_ms(q, f->node.clock_ms),
+        q->counted[JOB_TOTAL_PUT], q->counted[JOB_TOTAL_DONE], q->counted[JOB_TOTAL_FAILED], q->counted[JOB_TOTAL_DEAD],
+        *label != '\0' ? ",name=" : "", label);
+}
+
+/** Queues, workflows and schedules, as in the [metrics](#job-queues). Empty while the node repairs its state. */
+static void put_jobs(struct facts *f)
+{
+    const struct job_summary *jobs = job_census_read(server_census(f->server));
+    say(f, "# Jobs");
+    if (jobs == NULL)
+        return;
+    /** The sum of all queues ([details](#queue-fields)). */
+    put_queues(f, "jobs", "", &jobs->all);
+    /** queue_<n>: The same for each queue that is [reported by name](#queues-by-name), with its `name`. */
+    for (size_t i = 0; i < jobs->n_listed; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "queue_%zu", i);
+        put_queues(f, name, jobs->listed[i].label, &jobs->listed[i].sum);
+    }
+    /** workflows_<state>: Runs of workflows in each state. `workflows_stopped` wait for a person. */
+    for (enum workflow_state state = 0; state < WORKFLOW_STATES; state++)
+        say(f, "workflows_%s:%" PRIu64, workflow_state_name(state), jobs->workflows[state]);
+    /** Schedules, including those that are paused. */
+    say(f, "schedules:%" PRIu64, jobs->n_schedules);
+    /** Schedules that are paused. */
+    say(f, "schedules_paused:%" PRIu64, jobs->n_paused_schedules);
+    /** Schedules that cannot put their job, such as into a full queue. */
+    say(f, "schedules_blocked:%" PRIu64, jobs->n_blocked_schedules);
+    /** Slots that got a job since this node's startup. */
+    say(f, "slots_put:%" PRIu64, jobs->slots[SLOT_TOTAL_PUT]);
+    /** Slots since then that got no job because they were too late. */
+    say(f, "slots_missed:%" PRIu64, jobs->slots[SLOT_TOTAL_MISSED]);
+    /** Slots since then that got no job because the previous job had not finished. */
+    say(f, "slots_overlapped:%" PRIu64, jobs->slots[SLOT_TOTAL_OVERLAPPED]);
+}
+
 /** Recent state hashes, which `holdfast check` uses to compare nodes under load. */
 static void put_marks(struct facts *f)
 {
@@ -722,6 +767,7 @@ static const struct {
     {"errorstats", put_errorstats, true},
     {"cluster", put_cluster, true},
     {"keyspace", put_keyspace, true},
+    {"jobs", put_jobs, false},
     {"marks", put_marks, false},
 };
 

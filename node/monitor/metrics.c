@@ -10,6 +10,7 @@
 #include "node/dispatch/table.h"
 #include "node/member/saver.h"
 #include "node/monitor/info.h"
+#include "node/monitor/job_census.h"
 #include "node/trust/trust.h"
 #include <dirent.h>
 #include <inttypes.h>
@@ -26,7 +27,7 @@
 static void say(struct resp_buf *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void say(struct resp_buf *text, const char *format, ...)
 {
-    char line[512];
+    char line[1024];
     va_list args;
     va_start(args, format);
     int len = vsnprintf(line, sizeof line, format, args);
@@ -161,6 +162,77 @@ static void put_data(struct resp_buf *text, const struct node_status *s)
           s->awaits_state || s->damaged);
     counter(text, "holdfast_healings_total",
             "Repairs of a corrupt or missing state, over the life of the data directory.", s->damage.healings);
+}
+
+/* One value for each listed queue, and one for all others. */
+static void say_queues(struct resp_buf *text, const char *name, const struct job_summary *jobs, size_t offset)
+{
+    for (size_t i = 0; i <= jobs->n_listed; i++) {
+        uint64_t n;
+        memcpy(&n, (const char *)job_summary_sum(jobs, i) + offset, sizeof n);
+        say(text, "%s{queue=\"%s\"} %" PRIu64 "\n", name, job_summary_label(jobs, i), n);
+    }
+}
+#define OF_QUEUES(field) offsetof(struct queue_sum, field)
+
+/** Job queues */
+static void put_queues(struct resp_buf *text, const struct job_summary *jobs, uint64_t clock_ms)
+{
+    /** queue: The [name of a queue](#queues-by-name), or empty for the sum of all other queues. */
+    head(text, "holdfast_job_queues", "gauge", "Queues that the series covers.");
+    say_queues(text, "holdfast_job_queues", jobs, OF_QUEUES(n_queues));
+    /** queue: As above. */
+    head(text, "holdfast_job_queues_paused", "gauge", "Queues that are paused.");
+    say_queues(text, "holdfast_job_queues_paused", jobs, OF_QUEUES(n_paused));
+    /** queue: As above. */
+    /** state: `waiting`, `delayed`, `active`, `done`, `dead` or `canceled`. */
+    head(text, "holdfast_jobs", "gauge", "Jobs in each state, including the finished jobs that are retained.");
+    for (size_t i = 0; i <= jobs->n_listed; i++)
+        for (enum job_state state = 0; state < JOB_STATES; state++)
+            say(text, "holdfast_jobs{queue=\"%s\",state=\"%s\"} %" PRIu64 "\n", job_summary_label(jobs, i),
+                job_state_name(state), job_summary_sum(jobs, i)->jobs[state]);
+    /** queue: As above. */
+    head(text, "holdfast_job_backlog", "gauge", "Waiting jobs in queues that are not paused.");
+    say_queues(text, "holdfast_job_backlog", jobs, OF_QUEUES(backlog));
+    /** queue: As above. */
+    head(text, "holdfast_job_backlog_age_seconds", "gauge",
+         "How long the oldest job of the backlog has been waiting, or 0.");
+    for (size_t i = 0; i <= jobs->n_listed; i++) {
+        uint64_t ms = queue_sum_age_ms(job_summary_sum(jobs, i), clock_ms);
+        say(text, "holdfast_job_backlog_age_seconds{queue=\"%s\"} %" PRIu64 ".%03" PRIu64 "\n",
+            job_summary_label(jobs, i), ms / 1000, ms % 1000);
+    }
+    /** queue: As above. */
+    head(text, "holdfast_jobs_put_total", "counter", "Jobs that were put, through any node.");
+    say_queues(text, "holdfast_jobs_put_total", jobs, OF_QUEUES(counted[JOB_TOTAL_PUT]));
+    /** queue: As above. */
+    head(text, "holdfast_jobs_done_total", "counter", "Jobs that were completed.");
+    say_queues(text, "holdfast_jobs_done_total", jobs, OF_QUEUES(counted[JOB_TOTAL_DONE]));
+    /** queue: As above. */
+    head(text, "holdfast_jobs_failed_total", "counter", "Attempts that failed, timed out or lost their worker.");
+    say_queues(text, "holdfast_jobs_failed_total", jobs, OF_QUEUES(counted[JOB_TOTAL_FAILED]));
+    /** queue: As above. */
+    head(text, "holdfast_jobs_dead_total", "counter", "Jobs that became dead.");
+    say_queues(text, "holdfast_jobs_dead_total", jobs, OF_QUEUES(counted[JOB_TOTAL_DEAD]));
+}
+
+/** Workflows and schedules */
+static void put_workflows_and_schedules(struct resp_buf *text, const struct job_summary *jobs)
+{
+    /** state: `pending`, `running`, `idle`, `stopped` (waits for a person), `done`, `failed` or `canceled`. */
+    head(text, "holdfast_workflows", "gauge",
+         "Runs of workflows in each state, including the finished runs that are retained.");
+    for (enum workflow_state state = 0; state < WORKFLOW_STATES; state++)
+        say(text, "holdfast_workflows{state=\"%s\"} %" PRIu64 "\n", workflow_state_name(state), jobs->workflows[state]);
+    gauge(text, "holdfast_schedules", "Schedules, including those that are paused.", jobs->n_schedules);
+    gauge(text, "holdfast_schedules_paused", "Schedules that are paused.", jobs->n_paused_schedules);
+    gauge(text, "holdfast_schedules_blocked", "Schedules that cannot put their job, such as into a full queue.",
+          jobs->n_blocked_schedules);
+    counter(text, "holdfast_schedule_jobs_total", "Slots that got a job.", jobs->slots[SLOT_TOTAL_PUT]);
+    /** reason: `missed` if the slot was too late, or `overlap` if the previous job had not finished. */
+    head(text, "holdfast_schedule_skipped_total", "counter", "Slots that got no job.");
+    say(text, "holdfast_schedule_skipped_total{reason=\"missed\"} %" PRIu64 "\n", jobs->slots[SLOT_TOTAL_MISSED]);
+    say(text, "holdfast_schedule_skipped_total{reason=\"overlap\"} %" PRIu64 "\n", jobs->slots[SLOT_TOTAL_OVERLAPPED]);
 }
 
 /** Memory and disk */
@@ -326,6 +398,11 @@ void metrics_write(struct server *s, struct resp_buf *text)
     put_members(text, &status);
     put_replication(text, &status);
     put_data(text, &status);
+    const struct job_summary *jobs = job_census_read(server_census(s));
+    if (jobs != NULL) {
+        put_queues(text, jobs, status.clock_ms);
+        put_workflows_and_schedules(text, jobs);
+    }
     put_storage(text, node, &status);
     put_connections(text, s);
     put_requests(text, s, &status);

@@ -184,6 +184,16 @@ bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor
     return seek(q, tree_of_state(state), state_key(state, from, &key), 1, ret);
 }
 
+bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n_newer, struct job *ret)
+{
+    const uint8_t first = (uint8_t)state;
+    struct btree *t = tree(q, tree_of_state(state));
+    struct btree_entry entry;
+    return n_newer < (uint64_t)q->fields[state] &&
+           btree_at(t, btree_rank_after_prefix(t, bytes_at(&first, 1)) - 1 - n_newer, &entry) &&
+           job_queue_find(q, entry.value, ret);
+}
+
 /* ---- Groups ---- */
 
 static struct bytes named_key(uint8_t first, struct bytes name, struct job_key *ret)

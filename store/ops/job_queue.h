@@ -134,6 +134,8 @@ struct job_cursor {
 /* The first job at or after the cursor: of a state in the order of at_ms, or of a batch in the order of arrival. */
 bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor from, struct job *ret);
 bool job_queue_seek_batch(struct job_queue *q, struct bytes batch, struct job_cursor from, struct job *ret);
+/* The job of a state that has n_newer jobs after it in the order of at_ms. */
+bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n_newer, struct job *ret);
 
 /* Adds a job whose ID is new, in any state but ACTIVE. Sets its sequence number, and its ID if that is empty. */
 void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload);

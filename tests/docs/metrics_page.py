@@ -96,7 +96,7 @@ def render_metrics(heading: str, metrics: list[Metric]) -> str:
     for m in metrics:
         name = m.name + ("{" + ",".join(m.labels) + "}" if m.labels else "")
         lines.append(row(f"`{name}`", m.type, re.sub(r"\b[a-z]+(?:_[a-z]+)+\b|/readyz", r"`\g<0>`", m.help)))
-    if labels := {label: text for m in metrics for label, text in m.labels.items()}:
+    if labels := {label: text for m in metrics for label, text in m.labels.items() if text != "As above."}:
         lines += ["", row("label", "value"), row("---", "---")]
         lines += [row(f"`{label}`", text) for label, text in labels.items()]
     return "\n".join(lines)

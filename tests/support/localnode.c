@@ -8,6 +8,7 @@
 #include "node/listeners/listeners.h"
 #include "node/listeners/lock_waiters.h"
 #include "node/commands/scripts.h"
+#include "node/member/onlooker.h"
 #include "node/member/client_frames.h"
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
@@ -692,4 +693,9 @@ struct tokens *node_tokens(const struct node *n)
 uint64_t node_clock_ms(const struct node *n)
 {
     return n->clock_ms;
+}
+
+bool node_inspect(struct node *n, void (*inspect)(struct family *f, void *ctx), void *ctx)
+{
+    return store_inspect(n->store, n->clock_ms, inspect, ctx) == 0;
 }
