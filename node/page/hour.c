@@ -3,10 +3,12 @@
 #include "node/conn/server.h"
 #include "node/dispatch/table.h"
 #include "node/member/node.h"
+#include "node/monitor/job_census.h"
 
 #define HOUR_LEAP 500000000 /* Of the revision between two samples: a restore has lifted it. */
 
-static const char *const count_names[HOUR_COUNTS] = {"changes", "writes", "reads", "unserved"};
+static const char *const count_names[HOUR_COUNTS] = {"changes",  "writes",    "reads",      "unserved",
+                                                     "jobs_put", "jobs_done", "jobs_failed"};
 static const char *const phase_names[HOUR_PHASES] = {"commit", "queue", "sync", "replication", "apply", "round"};
 
 static void read_requests(struct server *s, uint64_t counts[HOUR_COUNTS])
@@ -18,6 +20,17 @@ static void read_requests(struct server *s, uint64_t counts[HOUR_COUNTS])
             counts[(rows[i].flags & ROW_READONLY) != 0 ? HOUR_READS : HOUR_WRITES] += commands_counts(&rows[i])->calls;
     for (unsigned i = 0; i < ERROR_CODES_UNSERVED; i++)
         counts[HOUR_UNSERVED] += server_stats(s)->errors_by_code[i];
+}
+
+static void read_jobs(struct server *s, struct hour_totals *ret)
+{
+    const struct job_summary *jobs = job_census_read(server_census(s));
+    if (jobs == NULL)
+        return;
+    ret->jobs_at_ms = jobs->counted_ms;
+    ret->counts[HOUR_JOBS_PUT] = jobs->all.counted[JOB_TOTAL_PUT];
+    ret->counts[HOUR_JOBS_DONE] = jobs->all.counted[JOB_TOTAL_DONE];
+    ret->counts[HOUR_JOBS_FAILED] = jobs->all.counted[JOB_TOTAL_FAILED];
 }
 
 static void read_totals(struct server *s, struct hour_totals *ret)
@@ -32,6 +45,7 @@ static void read_totals(struct server *s, struct hour_totals *ret)
                                 .caught_up = status.caught_up,
                                 .times = {*t.commit, *t.queue, *t.sync, *t.replication, *t.apply, *t.round}};
     read_requests(s, ret->counts);
+    read_jobs(s, ret);
 }
 
 void hour_init(struct hour *h, struct server *s)
@@ -54,6 +68,14 @@ static int64_t quantile_since(const struct histogram *before, const struct histo
     return between.n > 0 ? (int64_t)histogram_quantile_us(&between, share) : -1;
 }
 
+/* The census of many queues has a period of its own. Its counts are scaled to the span of the sample. */
+static void scale_jobs(struct hour_sample *sample, uint64_t from_ms, uint64_t to_ms)
+{
+    int64_t span_ms = from_ms != 0 && to_ms > from_ms ? (int64_t)(to_ms - from_ms) : 0;
+    for (unsigned i = HOUR_JOBS_PUT; i <= HOUR_JOBS_FAILED; i++)
+        sample->counts[i] = span_ms == 0 ? -1 : (sample->counts[i] * sample->span_ms + span_ms / 2) / span_ms;
+}
+
 void hour_add(struct hour *h, const struct hour_totals *now)
 {
     struct hour_sample *sample = &h->ring[h->n++ % HOUR_SAMPLES];
@@ -63,6 +85,7 @@ void hour_add(struct hour *h, const struct hour_totals *now)
         sample->counts[i] = (int64_t)growth(h->before.counts[i], now->counts[i]);
     if (!h->before.caught_up || now->snapshots != h->before.snapshots || sample->counts[HOUR_CHANGES] >= HOUR_LEAP)
         sample->counts[HOUR_CHANGES] = -1; /* Those were made at another time. */
+    scale_jobs(sample, h->before.jobs_at_ms, now->jobs_at_ms);
     for (unsigned i = 0; i < HOUR_PHASES; i++) {
         sample->p50_us[i] = quantile_since(&h->before.times[i], &now->times[i], 0.5);
         sample->p99_us[i] = quantile_since(&h->before.times[i], &now->times[i], 0.99);

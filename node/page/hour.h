@@ -10,11 +10,21 @@
 
 struct server;
 
-enum hour_count { HOUR_CHANGES, HOUR_WRITES, HOUR_READS, HOUR_UNSERVED, HOUR_COUNTS };
+enum hour_count {
+    HOUR_CHANGES,
+    HOUR_WRITES,
+    HOUR_READS,
+    HOUR_UNSERVED,
+    HOUR_JOBS_PUT,
+    HOUR_JOBS_DONE,
+    HOUR_JOBS_FAILED,
+    HOUR_COUNTS
+};
 
 /* What has been counted since the start. */
 struct hour_totals {
     uint64_t at_ms, counts[HOUR_COUNTS], snapshots;
+    uint64_t jobs_at_ms; /* When the jobs were counted; 0: they were not. */
     bool caught_up;
     struct histogram times[HOUR_PHASES];
 };

@@ -18,13 +18,13 @@ struct page {
     struct hour hour;
     struct locks locks;
     struct peers *peers;
-    char *now_text, *hour_text; /* NULL: to be made. */
-    uint64_t now_made_ms;
+    char *now_text, *hour_text, *jobs_text; /* NULL: to be made. */
+    uint64_t now_made_ms, jobs_made_ms;
 };
 
 static char *text_of(json_t *json)
 {
-    char *text = json_dumps(json, JSON_COMPACT);
+    char *text = json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(4));
     json_decref(json);
     return text;
 }
@@ -35,10 +35,10 @@ static json_t *now_json(struct page *p)
     struct peers_told told;
     node_status(server_node(p->server), &status);
     peers_look(p->peers, &status, &told);
-    return json_pack("{so so so so so so so}", "node", panel_node(p->server, &status), "members",
+    return json_pack("{so so so so so so so so}", "node", panel_node(p->server, &status), "members",
                      panel_members(p->server, &status, &told), "leaders", panel_leaders(p->server), "clients",
                      panel_clients(p->server), "locks", locks_look(&p->locks), "slow", panel_slow(&status, &told),
-                     "recent", hour_json(&p->hour, PAGE_RECENT_SAMPLES));
+                     "jobs", panel_jobs_attention(p->server), "recent", hour_json(&p->hour, PAGE_RECENT_SAMPLES));
 }
 
 static const char *now_text(struct page *p)
@@ -50,6 +50,17 @@ static const char *now_text(struct page *p)
         p->now_made_ms = now_ms;
     }
     return p->now_text;
+}
+
+static const char *jobs_text(struct page *p)
+{
+    uint64_t now_ms = uv_now(p->timer.loop);
+    if (p->jobs_text == NULL || now_ms - p->jobs_made_ms >= PAGE_FRESH_MS) {
+        free(p->jobs_text);
+        p->jobs_text = text_of(panel_jobs(p->server));
+        p->jobs_made_ms = now_ms;
+    }
+    return p->jobs_text;
 }
 
 static const char *hour_text(struct page *p)
@@ -70,6 +81,8 @@ static struct http_file get(void *ctx, const char *path)
         return json_file(now_text(ctx));
     if (strcmp(path, "/page/hour.json") == 0)
         return json_file(hour_text(ctx));
+    if (strcmp(path, "/page/jobs.json") == 0)
+        return json_file(jobs_text(ctx));
     const struct site_file *f = site_files;
     while (f->path != NULL && strcmp(f->path, path) != 0)
         f++;
@@ -121,5 +134,6 @@ void page_close(struct page *p)
         return;
     free(p->now_text);
     free(p->hour_text);
+    free(p->jobs_text);
     free(p);
 }

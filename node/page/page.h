@@ -1,5 +1,5 @@
 /* page.h - the page for browsers: its files (site/), and what they ask for, as JSON. Nothing here needs a leader.
- * No key, value or argument of a request may get into it. Loop thread. */
+ * No key, value, payload or result may get into it, and names and errors only as the settings allow. Loop thread. */
 #pragma once
 #include "node/monitor/http.h"
 #include <stdbool.h>

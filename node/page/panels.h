@@ -21,3 +21,7 @@ json_int_t panel_age(uint64_t since, uint64_t now);
 json_t *panel_clients(struct server *s);
 /* panel_slow.c: the newest of each member. */
 json_t *panel_slow(const struct node_status *status, const struct peers_told *told);
+/* panel_jobs.c: some of the queues, dead jobs, workflows and schedules. JSON's null while they are not known. */
+json_t *panel_jobs(struct server *s);
+/* The numbers of dead jobs and stopped workflows, or JSON's null. */
+json_t *panel_jobs_attention(struct server *s);

@@ -5,6 +5,7 @@ import signal
 from browser import Browser
 from cluster import expect, wait_for
 from releases import release_prefix
+from test_job_monitoring import EXPOSED, create_one_of_each
 from test_metrics import Scraped, get
 
 MARKUP = "<img/src=x/onerror=alert(1)>"
@@ -107,12 +108,35 @@ def look_at_panels(b):
     expect(b.value("document.querySelectorAll('main img').length") == 0, "a name became markup")
 
 
-def look_with_devices(b):
+def look_at_jobs(b, node):
+    b.value("document.querySelector('nav a:last-child').click()")
+    for panel, text in [("job-queues", "No queues yet"), ("dead", "No dead jobs"), ("workflows", "No workflows yet"), ("schedules", "No schedules yet")]:
+        b.wait_text(panel, text)
+    b.screenshot("jobs-empty")
+    with node.wire(90) as w:
+        create_one_of_each(w, MARKUP.encode() * 3 + b"\"'\x1b\n\xff", MARKUP + "\t€")
+    name = MARKUP * 3 + "\"'\\x1b\\x0a\\xff"
+    b.wait_text("job-queues", name, "1 dead")
+    b.wait_text("dead", name + " / " + name, MARKUP + "\\x09€")
+    b.wait_text("workflows", name + " needs a person", "build", name + "interrupted", MARKUP + "\\x09€")
+    b.wait_text("schedules", name + "@yearly UTC" + name, "never")
+    b.wait_text("attention", "1 stopped", "1 dead")
+    expect(b.value("document.querySelectorAll('main img').length") == 0, "a name became markup")
+    look_with_devices(b, "jobs-")
+    node.call("CONFIG", "SET", "expose_job_names", "no", "expose_job_errors", "no")
+    b.wait_text("privacy", "expose_job_names", "expose_job_errors")
+    b.wait_text("dead", "queue 1")
+    b.wait_text("workflows", "(name hidden)", "step 2interrupted")
+    b.screenshot("jobs-hidden")
+    b.value("document.querySelector('nav a').click()")
+
+
+def look_with_devices(b, prefix=""):
     for name, width, scheme, ground in [("desktop", 1280, "light", "> 200"), ("phone", 360, "dark", "< 50")]:
         b.become(width, scheme)
         b.wait("getComputedStyle(document.body).backgroundColor.match(/\\d+/)[0] " + ground)
         b.wait("[...document.querySelectorAll('html, section > div')].every(e => e.scrollWidth <= Math.min(%d, e.clientWidth))" % width)
-        b.screenshot(name)
+        b.screenshot(prefix + name)
 
 
 def look_at_losses(b, c):
@@ -132,11 +156,13 @@ def look_at_losses(b, c):
 
 
 def test_in_a_browser():
-    with Scraped(page_lock_names="yes", **NOTED) as c, contend(c.nodes[0], MARKUP * 5, "holder" + MARKUP, "waiter" + MARKUP), Browser() as b:
+    with Scraped(page_lock_names="yes", **EXPOSED, **NOTED) as c, \
+            contend(c.nodes[0], MARKUP * 5, "holder" + MARKUP, "waiter" + MARKUP), Browser() as b:
         url = "http://127.0.0.1:%d/" % c.nodes[0].http
         b.open(url)
         look_at_panels(b)
         look_with_devices(b)
+        look_at_jobs(b, c.nodes[0])
         look_at_losses(b, c)
         asked = {e["request"]["url"] for e in b.told("Network.requestWillBeSent")}
         expect(all(a.startswith(url) for a in asked), "it asked for %s", asked)

@@ -44,6 +44,16 @@ static void a_sample_tells_of_its_own_time_only(void **state)
     assert_true(h.ring[1].p99_us[1] == -1);
 }
 
+static void jobs_are_scaled_to_the_span_of_the_sample(void **state)
+{
+    static struct hour h;
+    (void)state;
+    hour_add(&h, &(struct hour_totals){.at_ms = 5000, .jobs_at_ms = 2000, .counts[HOUR_JOBS_DONE] = 100});
+    hour_add(&h, &(struct hour_totals){.at_ms = 10000, .jobs_at_ms = 10000, .counts[HOUR_JOBS_DONE] = 900});
+    assert_true(h.ring[0].counts[HOUR_JOBS_DONE] == -1);
+    assert_int_equal(h.ring[1].counts[HOUR_JOBS_DONE], 500);
+}
+
 static void only_another_leader_is_a_change(void **state)
 {
     static const uint64_t seen[] = {1, 1, 0, 1, 0, 2};
@@ -64,6 +74,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_hour_is_kept_in_order),
         cmocka_unit_test(a_sample_tells_of_its_own_time_only),
+        cmocka_unit_test(jobs_are_scaled_to_the_span_of_the_sample),
         cmocka_unit_test(only_another_leader_is_a_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,6 +20,7 @@ export function show(id, ...children) {
 
 export const name = (text) => html("bdi", {}, text);
 export const code = (text) => html("code", {}, name(text));
+export const reason = (text) => name(text.replaceAll("\\x0a", "\n")); // The node escapes line breaks.
 export const faint = (...text) => html("span", { class: "faint" }, text);
 export const note = (...text) => html("p", { class: "faint" }, text);
 export const badge = (tone, text) => html("span", { class: `badge ${tone}` }, text);

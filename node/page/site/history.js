@@ -1,4 +1,4 @@
-// history.js - the panels that look back: traffic, latency, leaders. Times are the node's, shown by the browser's clock.
+// history.js - the panels that look back: traffic, latency, leaders, jobs. Times are the node's, shown by the browser's clock.
 import { chart, linear, logarithmic } from "./chart.js";
 import { PHASE_TONES, about, bar, micros, millis, nodeLabel, nodeTone, show, table, when } from "./draw.js";
 
@@ -10,6 +10,12 @@ const TRAFFIC = [
   { label: "node writes", tone: "violet", value: rate("writes"), help: "Write commands from this node's clients" },
   { label: "node reads", tone: "teal", value: rate("reads"), help: "Read-only commands from this node's clients" },
   { label: "cluster errors", tone: "bad", value: rate("unserved"), help: "CLUSTERDOWN, TRYAGAIN, OVERLOADED, MISCONF, LOADING or UNKNOWN replies from this node" },
+];
+
+const THROUGHPUT = [
+  { label: "done", tone: "good", filled: true, value: rate("jobs_done"), help: "Jobs that were completed" },
+  { label: "put", tone: "blue", value: rate("jobs_put"), help: "Jobs that were added" },
+  { label: "failed", tone: "bad", value: rate("jobs_failed"), help: "Attempts that failed" },
 ];
 
 const PHASES = {
@@ -30,11 +36,20 @@ function showLeaders(leaders, time) {
   show("leaders", bar(parts), table(["leader", "since", "duration", "term"], stretches.map(row)));
 }
 
+// The last so many minutes; for 0, all that the node has.
+function timeRange(node, minutes, wallOffsetMs) {
+  const lived = Math.min(60 * MINUTE_MS, Math.max(MINUTE_MS, node.now_ms - node.started_ms));
+  return { from: node.now_ms - (MINUTE_MS * minutes || lived), to: node.now_ms, wall: (ms) => ms + wallOffsetMs };
+}
+
+export function showThroughput({ node }, samples, wallOffsetMs) {
+  const time = timeRange(node, 0, wallOffsetMs);
+  chart("throughput", { lines: THROUGHPUT, scale: linear, format: about }, samples.filter((sample) => sample.at_ms >= time.from), time);
+}
+
 export function showHistory({ node, leaders }, samples, wallOffsetMs) {
   const quantile = document.getElementById("quantile").value;
-  const lived = Math.min(60 * MINUTE_MS, Math.max(MINUTE_MS, node.now_ms - node.started_ms));
-  const span = MINUTE_MS * document.getElementById("span").value || lived;
-  const time = { from: node.now_ms - span, to: node.now_ms, wall: (ms) => ms + wallOffsetMs };
+  const time = timeRange(node, document.getElementById("span").value, wallOffsetMs);
   const shown = samples.filter((sample) => sample.at_ms >= time.from);
   const phase = ([label, help]) => ({ label, help, tone: PHASE_TONES[label], value: (sample) => sample[`${label}_${quantile}_us`] });
   chart("traffic", { lines: TRAFFIC, scale: linear, format: about }, shown, time);

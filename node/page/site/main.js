@@ -1,13 +1,15 @@
 // main.js - asks the node once a second while the page is in sight. The hour is fetched once and continued from the
 // samples that come with each answer; anew after a gap, or when another process answers.
 import { when } from "./draw.js";
-import { showHistory } from "./history.js";
+import { showHistory, showThroughput } from "./history.js";
+import { showJobs, showJobsTab } from "./jobs.js";
 import { isAwaited, showMembers, showVerdict } from "./members.js";
 import { showTables } from "./tables.js";
 
 const EVERY_MS = 1000, PATIENCE_MS = 5000, HOUR_SAMPLES = 720;
 const BLINKS_MS = [20, 40, 80, 160, 320];
-let now, heardMs, wallOffsetMs = 0, hour = {};
+let now, jobs, heardMs, wallOffsetMs = 0, hour = {};
+const view = () => (location.hash === "#jobs" ? "jobs" : "cluster");
 
 async function get(file) {
   const reply = await fetch(`page/${file}.json`, { signal: AbortSignal.timeout(PATIENCE_MS) });
@@ -44,10 +46,18 @@ async function ask() {
   now = answer;
   // Not with each answer, or the times that are shown would waver.
   if (Math.abs(heardMs - now.node.now_ms - wallOffsetMs) > EVERY_MS) wallOffsetMs = heardMs - now.node.now_ms;
+  jobs = view() === "jobs" ? await get("jobs") : undefined;
 }
 
 function redrawHistory() {
-  if (now) showHistory(now, hour.samples, wallOffsetMs);
+  if (now) (view() === "jobs" ? showThroughput : showHistory)(now, hour.samples, wallOffsetMs);
+}
+
+function switchView() {
+  for (const main of document.querySelectorAll("main")) main.hidden = main.id !== `${view()}-view`;
+  for (const tab of document.querySelectorAll("nav a")) tab.setAttribute("aria-current", tab.hash === `#${view()}`);
+  redrawHistory();
+  if (now && view() === "jobs") get("jobs").then(showJobs, () => {}); // The next refresh reports a failure.
 }
 
 async function refresh() {
@@ -56,6 +66,8 @@ async function refresh() {
   if (!answered) return showVerdict("bad", `This node is not responding${heardMs ? `; last response at ${when(heardMs)}` : ""}`);
   showMembers(now);
   showTables(now);
+  showJobsTab(now);
+  if (jobs !== undefined) showJobs(jobs);
   redrawHistory();
 }
 
@@ -70,4 +82,6 @@ async function turn() {
 
 addEventListener("resize", redrawHistory);
 addEventListener("change", redrawHistory);
+addEventListener("hashchange", switchView);
+switchView();
 turn();

@@ -1,8 +1,8 @@
-// tables.js - queues, locks, slow requests and clients.
+// tables.js - waiting requests, locks, slow requests and clients.
 import { PHASE_TONES, badge, bar, code, count, faint, html, micros, millis, name, nodeLabel, nodeList, note, several, show, table, when } from "./draw.js";
 
 const QUEUES = {
-  writes: "Writes in flight", reads: "Reads in flight", list: "Blocked on lists", key: "Waiting for keys", lock: "Waiting for locks",
+  writes: "Writes in flight", reads: "Reads in flight", list: "Blocked on lists or jobs", key: "Waiting for keys", lock: "Waiting for locks",
 };
 
 const who = (client) => (client.name ? [name(client.name), " ", faint(client.address)] : name(client.address));
@@ -11,7 +11,7 @@ const command = (text) => text && code(text.replace("|", " ").toUpperCase());
 function showQueues({ clients, locks }) {
   const row = (what, where, n, us) => [[what, " ", faint(where)], count(n), n ? micros(us) : "–"];
   const here = Object.entries(QUEUES).map(([key, what]) => row(what, "this node", clients.queues[key].n, clients.queues[key].oldest_us));
-  show("queues", table(["queue", "length", "oldest"], [...here, row(QUEUES.lock, "all nodes", locks?.n_waiters, 1000 * locks?.oldest_wait_ms)]));
+  show("queues", table(["kind", "requests", "oldest"], [...here, row(QUEUES.lock, "all nodes", locks?.n_waiters, 1000 * locks?.oldest_wait_ms)]));
 }
 
 function parties(first, n) {
@@ -67,7 +67,7 @@ function showSlow({ slow, members, node }) {
 }
 
 function showClients({ clients }) {
-  const state = (c) => (c.waits ? [badge("warn", `blocked on a ${c.waits}`), ` ${millis(c.quiet_ms)}`]
+  const state = (c) => (c.waits ? [badge("warn", `blocked on a ${c.waits === "list" ? "list or job" : c.waits}`), ` ${millis(c.quiet_ms)}`]
     : c.quiet_ms < 2000 ? badge("good", "active") : [badge("grey", "idle"), ` ${millis(c.quiet_ms)}`]);
   const row = (c) => [who(c), state(c), command(c.last), count(c.commands), millis(c.age_ms)];
   show("clients",
