@@ -138,3 +138,43 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has had no backup in the last 26 hours."
           runbook: docs/operating/runbook.md#backups
+
+      # Every node reports the same jobs, so these rules take one value for the cluster. They ignore nodes that are not
+      # ready, whose copy may be stale. The label "queue" is empty for the queues that are not reported by name.
+      # A paused queue has no backlog.
+      - alert: HoldfastJobBacklogGrows
+        expr: |
+          max by (job, queue) (
+            holdfast_job_backlog >= (holdfast_job_backlog offset 15m > 0)
+            and holdfast_job_backlog_age_seconds > 15 * 60
+            and on (job, instance) holdfast_ready == 1
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backlog of {{ with $labels.queue }}queue {{ . }} in {{ end }}{{ $labels.job }} has {{ $value }} jobs and has not shrunk for 15 minutes."
+          runbook: docs/operating/runbook.md#a-backlog-of-jobs-grows
+
+      - alert: HoldfastDeadJobs
+        expr: max by (job, queue) (holdfast_jobs{state="dead"} and on (job, instance) holdfast_ready == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.queue }}Queue {{ . }} in {{ end }}{{ $labels.job }} has {{ $value }} dead jobs."
+          runbook: docs/operating/runbook.md#jobs-are-dead
+
+      - alert: HoldfastWorkflowStopped
+        expr: max by (job) (holdfast_workflows{state="stopped"} and on (job, instance) holdfast_ready == 1) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} stopped workflows that wait for a person."
+          runbook: docs/operating/runbook.md#a-workflow-has-stopped
+
+      - alert: HoldfastScheduleBlocked
+        expr: max by (job) (holdfast_schedules_blocked and on (job, instance) holdfast_ready == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} schedules that cannot put their jobs."
+          runbook: docs/operating/runbook.md#a-schedule-is-blocked

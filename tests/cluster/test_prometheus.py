@@ -11,6 +11,7 @@ import urllib.parse
 import yaml
 
 from cluster import TOP, Unavailable, die_with_parent, expect, free_ports, wait_for
+from test_job_monitoring import kill_job
 from test_metrics import Scraped, get, samples
 
 ALERTS = pathlib.Path(TOP, "deploy/monitoring/alerts.yml")
@@ -69,13 +70,15 @@ def dashboard_queries():
 
 
 def test_dashboard_and_alerts_with_real_nodes():
-    with Scraped() as c, prometheus(c) as port:
+    with Scraped(expose_job_names="yes") as c, prometheus(c) as port:
         with c.nodes[0].wire(90) as w:
             w.pipeline([("SET", "k", "v"), ("GET", "k"), ("INCR", "k")])
+            kill_job(w, b'a"\\\n\xff', "reason")
         for query in dashboard_queries():
             wait_series(port, query)
         missing = metrics_in(ALERTS.read_text()) - metrics_in(" ".join(samples(c.nodes[0].http)))
         expect(not missing, "alerts ask for what no node tells: %s", missing)
+        wait_series(port, 'count(ALERTS{alertname="HoldfastDeadJobs",queue="a%22%5C%0A%FF"}) == 1')
         wait_series(port, 'absent(ALERTS{severity="critical",alertname!~".*Refused"})')
         for node, alert in zip(c.nodes, ("OneMoreLossStopsWrites", "NoLeader", "AllNodesDown")):
             wait_for(lambda: {r["health"] for g in ask(port, "rules").get("groups", []) for r in g["rules"]} == {"ok"}, 30, "all rules to be evaluated")
@@ -118,6 +121,21 @@ def backups(*hours_ago):
     return {'holdfast_last_backup_timestamp_seconds{n="%d"}' % i: "%d+60" % (-3600 * h) for i, h in enumerate(hours_ago)}
 
 
+def replicated(series, ready=(1, 1, 1)):
+    """The same series on each of three nodes."""
+    def on(node, key):
+        return key[:-1] + ',instance="%s"}' % node if "{" in key else '%s{instance="%s"}' % (key, node)
+    return {on(node, key): value for node, is_ready in zip("abc", ready) for key, value in {**series, "holdfast_ready": is_ready}.items()}
+
+
+def backlog(jobs, age_s="0+60", **nodes):
+    return replicated({'holdfast_job_backlog{queue="mail"}': jobs, 'holdfast_job_backlog_age_seconds{queue="mail"}': age_s}, **nodes)
+
+
+def only_on_a_stale_node(key):
+    return {key: 1, "holdfast_ready": 0, 'holdfast_ready{instance="b"}': 1}
+
+
 # The one alert that fires after 90 minutes of these series; "a+b" begins at a and grows by b a minute.
 CASES = [
     ("NoLeader", dict(holdfast_leader_id=0)), (None, {'holdfast_leader_id{n="1"}': 0, 'holdfast_leader_id{n="2"}': 2}),
@@ -138,12 +156,21 @@ CASES = [
     ("CertificateEnds", dict(holdfast_tls_expires_timestamp_seconds=13 * 86400)),
     (None, dict(holdfast_tls_expires_timestamp_seconds=15 * 86400)), (None, dict(holdfast_tls_expires_timestamp_seconds=0)),
     ("BackupTooOld", backups(27, 90)), (None, backups(20, 90)),
+    ("JobBacklogGrows", backlog("0+10")), ("JobBacklogGrows", backlog(5)), (None, backlog("9000-10")), (None, backlog("0+10", 30)),
+    (None, {**backlog(0, 0), 'holdfast_jobs{queue="mail",state="waiting"}': "0+10"}),  # Paused.
+    (None, backlog("0+0x80 500-1", "0+0x80 5000+60")),  # Resumed, and shrinking.
+    ("NodeDown", {**backlog(5, ready=[0]), 'holdfast_ready{instance="b"}': 1}),
+    ("DeadJobs", replicated({'holdfast_jobs{state="dead"}': 2})), (None, replicated({'holdfast_jobs{state="done"}': 2, 'holdfast_jobs{state="dead"}': 0})),
+    ("WorkflowStopped", replicated({'holdfast_workflows{state="stopped"}': 1})), (None, replicated({'holdfast_workflows{state="idle"}': 1})),
+    ("ScheduleBlocked", replicated(dict(holdfast_schedules_blocked=1))), (None, replicated(dict(holdfast_schedules_blocked=0))),
+    ("NodeDown", only_on_a_stale_node('holdfast_jobs{state="dead"}')), ("NodeDown", only_on_a_stale_node('holdfast_workflows{state="stopped"}')),
 ]
 
 
 def made_up(job, key, values):
     name, _, labels = key.rstrip("}").partition("{")
-    return dict(series='%s{job="%s",instance="a",%s}' % (name, job, labels), values=("%d+0x90" if isinstance(values, int) else "%sx90") % values)
+    instance = "" if "instance=" in labels else 'instance="a",'
+    return dict(series='%s{job="%s",%s%s}' % (name, job, instance, labels), values=("%d+0x90" if isinstance(values, int) else "%sx90") % values)
 
 
 def promtool_test():
