@@ -169,6 +169,22 @@ const struct command commands[] = {
                   "1\tThe queue or the job does not exist.\n"
                   "5\tThe cluster rejected the request. The message gives the reason."}},
 
+    {.name = "workflow", .group = GROUP_JOBS, .run = cmd_workflow, .args_min = 1, .args_max = ARGS_ANY,
+     .options = OPTION_OUTPUT, .writes_once = true, .verbs = workflow_verbs,
+     .help = {
+         .summary = "Inspect, signal and repair the runs of workflows",
+         .exits = "0\tSuccess.\n"
+                  "1\tThe run does not exist.\n"
+                  "5\tThe cluster rejected the request. The message gives the reason."}},
+
+    {.name = "schedule", .group = GROUP_JOBS, .run = cmd_schedule, .args_min = 1, .args_max = ARGS_ANY,
+     .options = OPTION_OUTPUT, .writes_once = true, .verbs = schedule_verbs,
+     .help = {
+         .summary = "Put jobs on a cron schedule, or run a task once per period",
+         .exits = "0\tSuccess.\n"
+                  "1\tThe schedule does not exist.\n"
+                  "5\tThe cluster rejected the request. The message gives the reason."}},
+
     {.name = "status", .usage = "[--watch [TIME]]", .group = GROUP_MONITORING, .run = cmd_status, .args_max = 1,
      .options = OPTION_OUTPUT | OPTION_WATCH, .timeout_ms = QUICK_TIMEOUT_MS,
      .help = {

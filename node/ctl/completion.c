@@ -39,10 +39,17 @@ static void print_completion(void)
     fputs("  esac\n  if [ \"$at\" -eq \"$COMP_CWORD\" ] || [ \"${COMP_WORDS[at]}\" = help ]; then\n    words='",
           stdout);
     print_commands(" ");
-    printf("'\n    case \"$word\" in -*) words='%s' ;; esac\n  fi\n"
-           "  case \"${COMP_WORDS[COMP_CWORD - 1]}\" in -o | --output) words='table json' ;; esac\n"
-           "  COMPREPLY=($(compgen -W \"$words\" -- \"$word\"))\n}\ncomplete -o default -F _holdfast holdfast\n",
-           names);
+    printf(
+        "'\n    case \"$word\" in -*) words='%s' ;; esac\n  fi\n"
+        "  case \"${COMP_WORDS[COMP_CWORD - 1]}\" in\n"
+        "    -o | --output) words='table json' ;;\n"
+        "    --type) words='str int float bool json' ;;\n"
+        "    --missed) words='last all skip' ;;\n"
+        "    --state) words='waiting delayed active done dead canceled'\n"
+        "      [ \"${COMP_WORDS[at]}\" != workflow ] || words='pending running idle stopped done failed canceled' ;;\n"
+        "  esac\n"
+        "  COMPREPLY=($(compgen -W \"$words\" -- \"$word\"))\n}\ncomplete -o default -F _holdfast holdfast\n",
+        names);
 }
 
 /* Both shells run one function; zsh has bash's way of asking for one. */

@@ -79,7 +79,7 @@ struct ctl_verb {
     struct ctl_help help;
 };
 extern const struct ctl_verb backup_verbs[], cert_verbs[], leader_verbs[], lock_verbs[], member_verbs[], queue_verbs[],
-    recover_verbs[], session_verbs[];
+    recover_verbs[], schedule_verbs[], session_verbs[], workflow_verbs[];
 enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs);
 /* These print an error to stderr and return CTL_USAGE. `verb` is NULL for the usage of the whole command. */
 enum ctl_exit ctl_usage(const char *command, const struct ctl_verb *verb);
@@ -112,5 +112,7 @@ enum ctl_exit cmd_limit(struct ctl *ctl);
 enum ctl_exit cmd_wait(struct ctl *ctl);
 enum ctl_exit cmd_watch(struct ctl *ctl);
 enum ctl_exit cmd_queue(struct ctl *ctl);
+enum ctl_exit cmd_workflow(struct ctl *ctl);
+enum ctl_exit cmd_schedule(struct ctl *ctl);
 enum ctl_exit cmd_bridge(struct ctl *ctl);
 enum ctl_exit cmd_completion(struct ctl *ctl);

@@ -65,6 +65,17 @@ static const struct option_row rows[] = {
      "Fail an attempt that takes longer than TIME (default: the queue's setting)."},
     {OPTION_STATE, "state", 0, "STATE", "Select the jobs that are waiting, delayed, active, done, dead or canceled."},
     {OPTION_DEAD, "dead", 0, NULL, "The same as '--state dead'."},
+    {OPTION_RECENT, "recent", 0, NULL, "List up to 1000 runs that changed most recently, newest first."},
+    {OPTION_FROM_STEP, "from-step", 0, "N",
+     "Delete step N and all later steps, so that they are executed again. Use this after changing a workflow's steps."},
+    {OPTION_ZONE, "zone", 0, "ZONE", "Interpret CRON in a time zone such as Europe/Berlin (default: UTC)."},
+    {OPTION_MISSED, "missed", 0, "POLICY",
+     "Choose which slots still get a job if they are more than a minute late: 'last' for the latest, 'all' for the "
+     "latest 100, or 'skip' for none (default: last)."},
+    {OPTION_NO_OVERLAP, "no-overlap", 0, NULL, "Skip a slot while the schedule's previous job has not finished."},
+    {OPTION_EARLY, "early", 0, "TIME",
+     "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half the period if "
+     "that is less)."},
     {OPTION_DRY_RUN, "dry-run", 0, NULL, "Check the request, but change nothing."},
     {OPTION_FORCE, "force", 0, NULL, "Proceed even if a node is lagging or too few voters are reachable."},
     {OPTION_DATABASE, "database", 'd', "N", "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."},
@@ -179,6 +190,12 @@ static bool job_option_take(struct options *o, const struct option_row *row, con
     case OPTION_BATCH:
         o->batch = value;
         return true;
+    case OPTION_ZONE:
+        o->zone = value;
+        return true;
+    case OPTION_MISSED:
+        o->missed = value;
+        return true;
     case OPTION_STATE:
     case OPTION_DEAD:
         if (o->state != NULL) {
@@ -192,6 +209,10 @@ static bool job_option_take(struct options *o, const struct option_row *row, con
                bad_value(row, value, "0 or a duration such as 30 or 2h");
     case OPTION_JOB_TIMEOUT:
         return options_duration(value, &o->job_timeout_ms) || bad_value(row, value, "a duration such as 30 or 2h");
+    case OPTION_EARLY:
+        return options_duration_or_zero(value, &o->early_ms) || bad_value(row, value, "0 or a duration such as 30");
+    case OPTION_FROM_STEP:
+        return revision_read(value, &o->from_step) || bad_value(row, value, "the position of a step, from 1");
     case OPTION_PRIORITY:
         return options_integer(value, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX, &o->priority) ||
                bad_value(row, value, "an integer from -1000000 to 1000000");

@@ -54,6 +54,12 @@ enum option_bit {
     OPTION_LINES = 1ull << 44,
     OPTION_STATE = 1ull << 45,
     OPTION_DEAD = 1ull << 46,
+    OPTION_RECENT = 1ull << 47,
+    OPTION_FROM_STEP = 1ull << 48,
+    OPTION_ZONE = 1ull << 49,
+    OPTION_MISSED = 1ull << 50,
+    OPTION_NO_OVERLAP = 1ull << 51,
+    OPTION_EARLY = 1ull << 52,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 /* The options of a job that both `queue put` and `schedule set` accept. */
@@ -74,8 +80,8 @@ struct options {
     const char *reason, *type, *prefix, *match, *into, *members, *backup;
     int64_t timeout_ms, ttl_ms, wait_ms;
     int64_t per_ms, from, watch_ms, until, keep, days;
-    const char *id, *group, *batch, *state;
-    int64_t delay_ms, priority, attempts, job_timeout_ms;
+    const char *id, *group, *batch, *state, *zone, *missed;
+    int64_t delay_ms, priority, attempts, job_timeout_ms, from_step, early_ms;
     unsigned permits, permits_of, rate;
     bool json;
     int argc;     /* What is no option: the command's name and its arguments. */

@@ -105,7 +105,8 @@ def test_every_command_has_help_and_completion():
         expect(words.split() == ["--wait"], "after 'lock --w' completion offers %s", words)
         ask_line = 'source <("$0" completion bash); COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _holdfast; echo ${COMPREPLY[@]}'
         for line, want in ((["--nodes", "a", ":", "1", "mem"], "member"), (["-t", "5", "member", "rep"], "replace"), (["--no"], "--nodes"),
-                           (["status", "-o", ""], "table json"), (["help", "stat"], "status")):
+                           (["status", "-o", ""], "table json"), (["help", "stat"], "status"),
+                           (["queue", "jobs", "q", "--state", "de"], "delayed dead"), (["workflow", "list", "--state", "s"], "stopped")):
             got = subprocess.run(["bash", "-c", ask_line, HOLDFAST, "holdfast"] + line, capture_output=True, text=True, check=True).stdout
             expect(got.strip() == want, "after %s completion offers %s", line, got)
         verbs = {}

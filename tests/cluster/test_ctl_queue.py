@@ -141,7 +141,7 @@ def test_wait_reports_the_outcome() -> None:
         sh("queue", "wait", "q", "--batch", "b", "--timeout", "20ms", status=TIMED_OUT)
         finish_next(c.nodes[0], "q", "FAIL", "disk full", "DEAD")
         same(sh("queue", "wait", "q", good), "two\nlines\n")
-        same(sh("queue", "wait", "q", bad, status=NO, error="is dead; last error: disk full"), "")
+        same(sh("queue", "wait", "q", bad, status=NO, error="dead; last error: disk full"), "")
         jobs = sh.json("queue", "wait", "q", "--batch", "b", status=NO, error="1 done, 1 dead, 0 canceled")
         same([(job["result"], job["error"]) for job in jobs], [("two\nlines", None), (None, "disk full")])
 

@@ -9,8 +9,9 @@ from fakes import fakes
 from help_pages import command_pages, read_page
 
 USAGE = 2
-# These examples need other nodes, or a particular session or lock. All other examples must succeed on a single node.
-NEED_MORE = re.compile(r"holdfast (member (?!list|token|relocate)|leader|drain|session (info|close)|lock (info|break))")
+# These examples need other nodes, or a particular session, lock or step. All others must succeed on a single node.
+NEED_MORE = re.compile(r"holdfast (member (?!list|token|relocate)|leader|drain|session (info|close)|lock (info|break)"
+                       r"|workflow skip)")
 
 
 def tool(*words: str) -> subprocess.CompletedProcess[str]:

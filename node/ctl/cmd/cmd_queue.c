@@ -1,4 +1,5 @@
 /* cmd_queue.c - the verbs of `holdfast queue`, with their help. The longer verbs have files of their own. */
+#include "node/ctl/cmd/payload.h"
 #include "node/ctl/cmd/queue.h"
 #include <limits.h>
 
@@ -26,14 +27,9 @@ static enum ctl_exit show_part(const struct ctl *ctl, const char *subcommand, co
                                const char *const *fields)
 {
     struct job_call call;
-    struct resp_value *map = NULL;
     job_call_init(&call, "QUEUE", subcommand, ctl->argv[1]);
     job_call_text(&call, name);
-    enum ctl_exit status = job_call_get(ctl, &call, kind, name, &map);
-    if (status == CTL_OK)
-        status = view_map(ctl, map, fields);
-    resp_value_free(map);
-    return status;
+    return job_call_show(ctl, &call, kind, name, fields);
 }
 
 static enum ctl_exit queue_show(struct ctl *ctl)
@@ -70,8 +66,7 @@ const struct ctl_verb queue_verbs[] = {
                     "With --lines, the entire input is read and validated first. The jobs are then added in order, "
                     "in atomic requests of up to 10000 jobs or about 4 MiB.\n"
                     "A failover does not duplicate a job. Use --id if the command itself may be repeated.",
-         .notes = {{OPTION_TYPE, "Store the payload with a type for Lua: str, int, float, bool or json (default: "
-                                 "untyped)."},
+         .notes = {{OPTION_TYPE, HELP_PAYLOAD_TYPE},
                    {OPTION_BATCH, "Add the job to a batch, for which 'holdfast queue wait' can wait."}},
          .examples = "holdfast queue put mail alice@example.com\n"
                      "holdfast queue put mail '{\"to\": \"bob\"}' --json --priority 5\n"

@@ -1,6 +1,7 @@
 /* job_call.c - requests, error replies and pagination for the job commands. */
 #include "node/ctl/cmd/job_call.h"
 #include "node/client/channel.h"
+#include "node/ctl/term/json.h"
 #include "node/ctl/term/operator.h"
 #include "node/client/leader_conn.h"
 #include "node/ctl/term/show.h"
@@ -161,6 +162,17 @@ enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, c
     return status;
 }
 
+enum ctl_exit job_call_show(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
+                            const char *const *fields)
+{
+    struct resp_value *map = NULL;
+    enum ctl_exit status = job_call_get(ctl, call, kind, name, &map);
+    if (status == CTL_OK)
+        status = view_map(ctl, map, fields);
+    resp_value_free(map);
+    return status;
+}
+
 /* ---- Waiting ---- */
 
 /* Returns 0 or an enum client_err. Waiting changes nothing, so the request is retried like a read. */
@@ -199,6 +211,20 @@ enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const 
         return status;
     resp_value_free(*ret);
     return ctl_surprised();
+}
+
+enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind, const char *name)
+{
+    const char *state = view_text(map, "state"), *error = view_text(map, "error");
+    const struct resp_value *result = view_field(map, "result");
+    if (ctl->options->json && ctl_print_json(view_json(map)) != CTL_OK)
+        return CTL_OUTPUT;
+    if (strcmp(state, "done") != 0)
+        return job_say(CTL_NO, "%s '%s' is in state %s%s%s", kind, name, state,
+                       error[0] != '\0' ? "; last error: " : "", error);
+    if (!ctl->options->json && result != NULL && result->bytes != NULL)
+        text_print_value(result->bytes, result->len);
+    return CTL_OK;
 }
 
 /* ---- Listings ---- */

@@ -39,9 +39,15 @@ enum ctl_exit job_call_delete(const struct ctl *ctl, const char *command);
 /* Sends a read whose reply is a map. For nil it reports that the `kind` of that name does not exist. */
 enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
                            struct resp_value **ret);
+/* The same, but prints the map with view_map(). */
+enum ctl_exit job_call_show(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
+                            const char *const *fields);
 /* Repeats a blocking request, to which it adds the time in ms, until the reply is a map or --timeout has expired. */
 enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
                             struct resp_value **ret);
+/* Prints the result of a job or run that is done. For any other state, it reports the error and returns CTL_NO. */
+enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind,
+                                const char *name);
 
 /* Receives one page of maps, and may reorder or overwrite them. */
 typedef enum ctl_exit job_page_fn(const struct ctl *ctl, struct resp_value *maps, int64_t n, void *context);

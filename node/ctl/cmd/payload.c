@@ -31,3 +31,11 @@ enum ctl_exit payload_read(const char *argument, struct resp_buf *ret)
     resp_raw(ret, argument, strlen(argument));
     return CTL_OK;
 }
+
+enum ctl_exit payload_read_at_most(const char *argument, size_t len_max, struct resp_buf *ret)
+{
+    enum ctl_exit status = payload_read(argument, ret);
+    if (status == CTL_OK && ret->len > len_max)
+        return ctl_say(CTL_REFUSED, "TOOLARGE the value has %zu bytes (limit: %zu)", ret->len, len_max);
+    return status;
+}

@@ -37,9 +37,6 @@ static enum ctl_exit put_one(const struct ctl *ctl, const struct resp_buf *paylo
 {
     struct job_call call;
     struct resp_value *reply;
-    if (payload->len > JOB_PAYLOAD_BYTES_MAX) /* A node would disconnect after a very large request. */
-        return ctl_say(CTL_REFUSED, "TOOLARGE the payload has %zu bytes (limit: %d)", payload->len,
-                       JOB_PAYLOAD_BYTES_MAX);
     job_call_init(&call, "QUEUE", "PUT", ctl->argv[1]);
     job_call_bytes(&call, payload->base, payload->len);
     job_call_option(&call, "TYPE", ctl->options->type);
@@ -172,7 +169,7 @@ enum ctl_exit queue_put(struct ctl *ctl)
     if (by_lines && ctl->options->id != NULL)
         return ctl_say(CTL_USAGE, "--id names a single job and cannot be used with --lines");
     struct resp_buf input = {0};
-    enum ctl_exit status = payload_read(source, &input);
+    enum ctl_exit status = payload_read_at_most(source, by_lines ? SIZE_MAX : JOB_PAYLOAD_BYTES_MAX, &input);
     if (status == CTL_OK)
         status = by_lines ? put_lines(ctl, &input) : put_one(ctl, &input);
     resp_buf_release(&input);

@@ -23,29 +23,21 @@ static const struct setting {
 };
 #define N_SETTINGS (sizeof settings / sizeof *settings)
 
-static enum ctl_exit fetch_info(const struct ctl *ctl, struct resp_value **ret)
-{
-    struct job_call call;
-    job_call_init(&call, "QUEUE", "INFO", ctl->argv[1]);
-    return job_call_get(ctl, &call, "queue", ctl->argv[1], ret);
-}
-
 enum ctl_exit queue_require(const struct ctl *ctl)
 {
+    struct job_call call;
     struct resp_value *info = NULL;
-    enum ctl_exit status = fetch_info(ctl, &info);
+    job_call_init(&call, "QUEUE", "INFO", ctl->argv[1]);
+    enum ctl_exit status = job_call_get(ctl, &call, "queue", ctl->argv[1], &info);
     resp_value_free(info);
     return status;
 }
 
 enum ctl_exit queue_print_info(const struct ctl *ctl, const char *const *fields)
 {
-    struct resp_value *info = NULL;
-    enum ctl_exit status = fetch_info(ctl, &info);
-    if (status == CTL_OK)
-        status = view_map(ctl, info, fields);
-    resp_value_free(info);
-    return status;
+    struct job_call call;
+    job_call_init(&call, "QUEUE", "INFO", ctl->argv[1]);
+    return job_call_show(ctl, &call, "queue", ctl->argv[1], fields);
 }
 
 /* ---- config ---- */

@@ -1,23 +1,6 @@
 /* queue_wait.c - `holdfast queue wait`: blocks until a job or a batch has finished, and prints the results. */
 #include "node/ctl/cmd/queue.h"
-#include "node/ctl/term/json.h"
-#include "node/ctl/term/text.h"
 #include <inttypes.h>
-#include <string.h>
-
-static enum ctl_exit report_job(const struct ctl *ctl, const struct resp_value *job)
-{
-    const char *state = view_text(job, "state"), *error = view_text(job, "error");
-    const struct resp_value *result = view_field(job, "result");
-    if (ctl->options->json && ctl_print_json(view_json(job)) != CTL_OK)
-        return CTL_OUTPUT;
-    if (strcmp(state, "done") != 0)
-        return job_say(CTL_NO, "job '%s' is %s%s%s", ctl->argv[2], state, error[0] != '\0' ? "; last error: " : "",
-                       error);
-    if (!ctl->options->json && result != NULL && result->bytes != NULL)
-        text_print_value(result->bytes, result->len);
-    return CTL_OK;
-}
 
 static enum ctl_exit report_batch(const struct ctl *ctl, const struct resp_value *counts)
 {
@@ -49,7 +32,7 @@ enum ctl_exit queue_wait(struct ctl *ctl)
     enum ctl_exit status = job_call_wait(ctl, &call, is_batch ? "batch" : "job", name, &reply);
     if (status != CTL_OK)
         return status;
-    status = is_batch ? report_batch(ctl, reply) : report_job(ctl, reply);
+    status = is_batch ? report_batch(ctl, reply) : job_print_outcome(ctl, reply, "job", name);
     resp_value_free(reply);
     return status;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #define ELLIPSIS "..."
+#define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
 #define ESCAPE_WIDTH (sizeof "\\x00" - 1)
 
 /* Returns the length of the printable UTF-8 character at s, or 0. U+0080 to U+009F are control characters too. */
@@ -69,6 +70,24 @@ void text_print_value(const char *bytes, size_t len)
         putchar('\n');
         at += line_len + 1;
     }
+}
+
+void text_print_shell_word(const char *text)
+{
+    size_t len = strlen(text);
+    if (len > 0 && strspn(text, SHELL_SAFE) == len) {
+        fputs(text, stdout);
+        return;
+    }
+    fputs("$'", stdout);
+    for (size_t at = 0; at < len;) {
+        size_t plain = strcspn(text + at, "'\\");
+        text_print(stdout, text + at, plain, TEXT_UNLIMITED);
+        at += plain;
+        if (at < len)
+            printf("\\%c", text[at++]);
+    }
+    putchar('\'');
 }
 
 const char *text_duration(int64_t ms, char ret[TEXT_DURATION_BYTES])

@@ -14,5 +14,7 @@ size_t text_print(FILE *to, const char *bytes, size_t len, size_t width_max);
 /* Prints a value to stdout, with a newline unless it ends in one. A file or pipe gets the bytes unchanged. On a
  * terminal, each line is escaped as by text_print(). */
 void text_print_value(const char *bytes, size_t len);
+/* Prints text to stdout, quoted if necessary, so that bash or zsh reads it as one word. */
+void text_print_shell_word(const char *text);
 /* "350ms", "1.5s", "3m12s", "2h", "1d6h". Returns ret. */
 const char *text_duration(int64_t ms, char ret[TEXT_DURATION_BYTES]);
