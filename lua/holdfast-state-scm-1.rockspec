@@ -96,6 +96,11 @@ build = {
     ["state.waiting"] = "lua/state/waiting.lua",
     ["state.watching"] = "lua/state/watching.lua",
     ["state.workers"] = "lua/state/workers.lua",
+    ["state.workflow_controls"] = "lua/state/workflow_controls.lua",
+    ["state.workflow_link"] = "lua/state/workflow_link.lua",
+    ["state.workflow_objects"] = "lua/state/workflow_objects.lua",
+    ["state.workflow_steps"] = "lua/state/workflow_steps.lua",
+    ["state.workflows"] = "lua/state/workflows.lua",
     ["state.core"] = {
       sources = {
         "lua/arguments.c",

@@ -125,6 +125,8 @@ local PAGES = {
   "limits",
   "results",
   "queues",
+  "workflows",
+  "workflow_controls",
   "schedules",
   "client",
 }

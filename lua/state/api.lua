@@ -7,7 +7,7 @@ local next, rawequal, select, type = next, rawequal, select, type
 local format, set_of = string.format, check.set_of
 
 local CODES = set_of [[unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol
-  command_error not_found queue_full]]
+  command_error not_found queue_full failed stopped canceled steps_changed suspended]]
 
 -- The failure value of these functions is not nil or false.
 local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length state.get_ttl state.ttl state.flag"

@@ -34,7 +34,9 @@ local MAIN_THREAD = {}
 ---@field taken_ms integer when that reply arrived
 ---@field is_worker boolean `queue.work` runs the attempt, so its last request waits for the end of an outage
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
----@field failure? string why `job.complete` has failed
+---@field failure? string why `job.complete` or a workflow has failed
+---@field on_failure? fun(reason: string) ends the attempt in place of an ordinary failure
+---@field is_suspended? boolean a workflow has released the job
 
 local attempts = {}
 

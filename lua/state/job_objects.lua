@@ -179,7 +179,9 @@ local function job_new(attempt)
     return status == "held"
   end
 
-  return api.expose(attempt.conn, "job", job)
+  local public = api.expose(attempt.conn, "job", job)
+  setmetatable(public, { __name = "holdfast.Job", attempt = attempt })
+  return public
 end
 
 return { new = job_new }

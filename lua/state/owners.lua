@@ -190,14 +190,22 @@ local function tidy(owner)
   end
 end
 
+--- In gopher-lua, table.remove fails on a table that has become empty.
+---@param conn table
+---@return table|false handle
+---@return string? message
+local function reuse_or_open(conn)
+  if conn.idle[1] then
+    return remove(conn.idle), nil
+  end
+  return open(conn)
+end
+
 ---@param conn table
 ---@return holdfast.Owner? owner
 ---@return string? message
 local function attach(conn)
-  local handle, message = remove(conn.idle), nil
-  if not handle then
-    handle, message = open(conn)
-  end
+  local handle, message = reuse_or_open(conn)
   if not handle then
     return nil, message
   end
@@ -213,10 +221,7 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function owners.open_separate(conn)
-  local handle, message = remove(conn.idle), nil
-  if not handle then
-    handle, message = open(conn)
-  end
+  local handle, message = reuse_or_open(conn)
   if not handle then
     return nil, message, "unavailable"
   end

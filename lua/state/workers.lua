@@ -164,7 +164,9 @@ local function run_attempt(worker, attempt)
     attempts.set_current(conn, worker.thread, worker.outer)
     reason = complete_with(attempt, outcome)
   end
-  if not attempt.ended then
+  if not attempt.ended and attempt.on_failure then
+    attempt.on_failure(reason --[[@as string]])
+  elseif not attempt.ended then
     attempts.fail(attempt, reason --[[@as string]], {})
   end
   if not attempt.ended then
@@ -172,7 +174,7 @@ local function run_attempt(worker, attempt)
   end
   local how = attempt.ended == "unknown" and "lost" or attempt.ended --[[@as string]]
   worker.attempt, worker.counts[how] = nil, worker.counts[how] + 1
-  if worker.options.on_error and (reason or how == "lost") then
+  if worker.options.on_error and (reason or how == "lost") and not attempt.is_suspended then
     worker.options.on_error(reason or "the worker has lost the job", job)
   end
 end

@@ -44,6 +44,7 @@ static const struct error_code {
     {"COMPLETED ", "refused"},
     {"NOTFOUND ", "not_found"},
     {"QUEUEFULL ", "queue_full"},
+    {"STEPMISMATCH ", "steps_changed"},
     /* Redis gives these errors no code of their own. Their texts are fixed, because the server must send the same
      * texts as Redis. Match no other text, here or in Lua. */
     {"ERR value is not an integer", "wrong_type"},

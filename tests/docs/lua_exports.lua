@@ -5,6 +5,8 @@ local state, wire = require("fake").new()
 function wire.answer(command)
   if command == "QUEUE" then
     return true, { "id", "1", "token", 1, "payload", "", "type", "raw" }
+  elseif command == "WORKFLOW" then
+    return true, { "state", "running", "token", 1 }
   end
   return true, 1 -- Grants the lock below.
 end
@@ -22,7 +24,14 @@ local OBJECTS = {
   job = state.queue("name").take(),
   batch = state.queue("name").batch("name"),
   schedule = state.schedule("name"),
+  control = state.workflow_control("name"),
 }
+
+assert(state.workflow("name", function(w)
+  w.step("name", function(step)
+    OBJECTS.w, OBJECTS.step = w, step
+  end)
+end))
 
 for object_name, object in pairs(OBJECTS) do
   for name, value in pairs(object) do

@@ -1,0 +1,240 @@
+--- test_workflows_live.lua - state.workflow, its steps and its controls; against a cluster.
+local context = ...
+local check, runtime = context.check, context.runtime
+
+local run = context.unique("workflows")
+local connect = context.connect_in(run)
+
+local function code_of(_, _, code)
+  return code
+end
+
+local function contains(text, part)
+  check.truthy(tostring(text):find(part, 1, true), "'" .. part .. "' in '" .. tostring(text) .. "'")
+end
+
+local function never()
+  error("this function must not run", 0)
+end
+
+-- Takes the run from its worker, as the end of a session does.
+local function evict(name, step)
+  context.call("WORKFLOW", "RELEASE", run .. ":" .. name, string.format("%.0f", step.token))
+end
+
+local function await_state(control, wanted)
+  context.until_true(function()
+    return control.get().state == wanted
+  end, "the run is " .. wanted)
+end
+
+return {
+  { "results keep their types, and a finished step is not repeated", function()
+    local state = connect()
+    local values = { "text", "12", "", "\0\255", 12, 1.5, true, false, { a = { 1, 2 } }, context.MAX_INTEGER }
+    local seen = { calls = 0 }
+    local function flow(w)
+      local results = {}
+      for i = 1, #values + 1 do
+        results[i] = w.step("same name", function()
+          seen.calls = seen.calls + 1
+          return values[i]
+        end)
+      end
+      seen[#seen + 1] = results
+      return #seen == 2 and { "result" } or nil, "not yet"
+    end
+    check.returns({ nil, "workflow 'types' has failed: not yet", "failed", n = 3 }, state.workflow("types", flow))
+    check.equal(code_of(state.workflow("types", never)), "failed")
+    check.returns({ true }, state.workflow_control("types").retry())
+    check.returns({ { "result" } }, connect().workflow("types", flow))
+    check.returns({ { "result" } }, state.workflow("types", never))
+    check.equal(seen, { values, values, calls = #values + 1 })
+    check.returns({ true }, state.workflow("nothing", function() end))
+    check.returns({ false }, state.workflow("false", function() return false end))
+  end },
+
+  { "a failed step is retried, and then raised or returned", function()
+    local state, seen = connect(), {}
+    local _, message, code = state.workflow("failures", function(w)
+      seen.returned = { w.step("a", function(step)
+        seen[step.attempt] = step.name
+        return nil, "no route"
+      end, { attempts = 3, backoff = 0.001, on_failure = "return" }) }
+      seen.large = select(2, w.step("b", function() return ("x"):rep(300000) end, { attempts = 9, on_failure = "return" }))
+      w.step("c", function() error("boom", 0) end)
+      never()
+    end)
+    check.equal({ message, code }, { "workflow 'failures' has failed: step 'c' failed: boom", "failed" })
+    check.equal(seen, { "a", "a", "a", returned = { nil, "step 'a' failed: no route", "failed" },
+      large = "step 'b' failed: the result has 300000 bytes (limit: 262144)" })
+    check.equal(state.workflow_control("failures").get().steps[2].attempt, 1)
+  end },
+
+  { "a worker that loses the run commits nothing, and resumes at its checkpoint", function()
+    local state, seen = connect(), {}
+    check.returns({ 3 }, state.workflow("lost", function(w)
+      return w.step("count", function(step)
+        seen[step.attempt] = step.checkpoint() or false
+        step.checkpoint({ at = step.attempt }, function(tx) tx.increment("lost:pages") end)
+        if step.attempt < 3 then
+          evict("lost", step)
+        end
+        runtime.pcall(step.complete, step.attempt, function(tx) tx.increment("lost:done") end)
+        return "ignored"
+      end)
+    end))
+    check.equal(seen, { false, { at = 1 }, { at = 2 } })
+    check.equal(state.list("lost:"), { ["lost:pages"] = 3, ["lost:done"] = 1 })
+  end },
+
+  { "a step does not complete without its effects", function()
+    local _, message = connect().workflow("effects", function(w)
+      w.step("a", function(step)
+        step.complete(1, function(tx) tx.abort("sold out") end)
+      end)
+    end)
+    contains(message, "step.complete failed: sold out")
+  end },
+
+  { "the cluster ends an attempt at its timeout", function()
+    local state = connect()
+    local _, message = state.workflow("hung", function(w)
+      w.step("a", function()
+        await_state(state.workflow_control("hung"), "idle")
+        return "late"
+      end, { timeout = 0.02, attempts = 2, backoff = 0 })
+    end)
+    contains(message, "step 'a' failed: the attempt exceeded its timeout")
+    check.equal(state.workflow_control("hung").get().step.attempt, 2)
+  end },
+
+  { "an interrupted step waits for a person", function()
+    local state = connect()
+    local control = state.workflow_control("stop")
+    local function flow(w)
+      return w.step("migrate", function(step) evict("stop", step) end, { if_interrupted = "stop" })
+    end
+    local _, message, code = state.workflow("stop", flow)
+    contains(message, "workflow 'stop' has stopped: step 'migrate' was interrupted")
+    check.equal({ code, control.wait(0).state, state.workflows("st", "stopped")[1].name }, { "stopped", "stopped", "stop" })
+    check.truthy(control.retry())
+    check.equal({ code_of(state.workflow("stop", flow)), control.get().step.attempt }, { "stopped", 2 })
+    check.truthy(control.skip({ rows = 7 }))
+    check.returns({ { rows = 7 } }, state.workflow("stop", flow))
+    check.equal({ control.skip(), control.retry(), control.cancel(), code_of(control.signal("x")) }, { false, false, false, "refused" })
+  end },
+
+  { "signals arrive early, and a missing one fails the workflow", function()
+    local state, seen = connect(), {}
+    local control = state.workflow_control("signals")
+    assert(control.signal("go", { by = "ada" }))
+    assert(control.signal("go"))
+    assert(control.signal("go", false))
+    check.equal({ control.get().state, control.get().signals }, { "pending", { "go", "go", "go" } })
+    local _, message = state.workflow("signals", function(w)
+      w.sleep("nap", 0.01)
+      seen.payloads = { w.wait("go"), w.wait("go", 0), (w.wait("go", 5)) }
+      seen.code = code_of(w.wait("go", 0, { on_failure = "return" }))
+      w.wait("approved", 0.01)
+      never()
+    end)
+    contains(message, "timed out waiting for signal 'approved'")
+    check.equal(seen, { payloads = { { by = "ada" }, true, false }, code = "timeout" })
+  end },
+
+  { "changed steps are reported, and the old code can still finish", function()
+    local state = connect()
+    local function flow(w)
+      return w.step("old", function() return 1 end)
+    end
+    state.workflow("changed", function(w) flow(w) never() end)
+    state.workflow_control("changed").retry()
+    local _, message, code = state.workflow("changed", function(w)
+      runtime.pcall(w.step, "new", never)
+    end)
+    contains(message, "recorded as step 'old', but the worker now runs step 'new'")
+    check.equal({ code, state.workflow_control("changed").get().error }, { "steps_changed", message })
+    check.equal(code_of(state.workflow("changed", function() end)), "steps_changed")
+    check.returns({ 1 }, state.workflow("changed", flow))
+  end },
+
+  { "one worker runs at a time, until the run is canceled", function()
+    local state, seen = connect(), {}
+    check.returns({ nil, "workflow 'one' was canceled", "canceled", n = 3 }, state.workflow("one", function(w)
+      seen.other = code_of(connect().workflow("one", never, { wait = 0.01 }))
+      seen.nested = select(2, runtime.pcall(state.workflow, "one", never))
+      state.workflow_control("one").cancel()
+      w.sleep("long", 3600)
+    end))
+    check.equal(seen.other, "timeout")
+    contains(seen.nested, "workflow 'one' cannot start itself")
+  end },
+
+  { "an interrupt leaves the run to another worker", function()
+    local state = connect()
+    check.raises("interrupted!", state.workflow, "interrupt", function(w)
+      w.step("a", function() error("interrupted!", 0) end)
+    end)
+    check.returns({ 2 }, state.workflow("interrupt", function(w)
+      return w.step("a", function(step) return step.attempt end)
+    end, { wait = 5 }))
+  end },
+
+  { "a failed workflow makes its job dead, and a retry revives the job", function()
+    local state = connect()
+    local q, control = state.queue("dead", { attempts = 5 }), state.workflow_control("dead")
+    local function handler()
+      state.workflow("dead", function(w)
+        w.step("a", function(step) assert(step.attempt > 2) end)
+      end)
+    end
+    local id = q.put(1)
+    check.equal({ q.work(handler, { until_empty = true }).failed, q.get(id).state }, { 1, "dead" })
+    check.truthy(control.retry())
+    q.work(function()
+      handler()
+      control.retry() -- The job is not dead yet.
+    end, { limit = 1 })
+    check.equal({ q.work(handler, { until_empty = true }).done, control.get().state }, { 1, "done" })
+  end },
+
+  { "the run is lost with its job", function()
+    local state = connect()
+    local q = state.queue("tied")
+    q.put(1)
+    local job = q.take()
+    check.equal(code_of(state.workflow("tied", function(w)
+      w.step("a", function() q.cancel(job.id) end)
+    end, { job = job })), "lost")
+    check.equal(state.workflow_control("tied").get().step.state, "interrupted")
+  end },
+
+  { "a suspended workflow frees its worker and keeps the job's attempts", function()
+    local state = connect()
+    local q = state.queue("suspend", { attempts = 1 })
+    local function handler()
+      return state.workflow("suspend", function(w) return w.wait("go") end, { suspend = true })
+    end
+    local id = q.put(1)
+    check.equal({ q.work(handler, { limit = 1, on_error = never }).released, q.get(id).state }, { 1, "delayed" })
+    state.workflow_control("suspend").signal("go", "payload")
+    q.work(handler, { until_empty = true, on_error = never })
+    check.equal(q.get(id).result, "payload")
+  end },
+
+  { "mistakes are raised, and so are failures on request", function()
+    local state = connect({ raise = true })
+    check.raises("function expected", state.workflow, "mistakes")
+    check.raises("unknown option 'kep'", state.workflow, "mistakes", never, { kep = 1 })
+    check.raises("a job object", state.workflow, "mistakes", never, { job = {} })
+    local _, err = runtime.pcall(state.workflow, "mistakes", function(w)
+      check.raises('"retry" or "stop"', w.step, "a", never, { if_interrupted = "ask" })
+      check.raises("seconds", w.sleep, "a")
+      check.equal(code_of(w.step("a", never, { on_failure = "return" })), "failed")
+      w.step("outer", function() w.sleep("inner", 1) end)
+    end)
+    check.equal(err.code, "failed")
+    contains(err.message, "cannot call w.sleep while another step")
+  end },
+}
