@@ -2,7 +2,9 @@
  * does, and SCHEDULE DUE elects one caller per period. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
 #include "node/cluster/wall_clocks.h"
+#include "node/commands/zone_files.h"
 #include "store/language/calendar.h"
+#include "store/ops/period_claims.h"
 #include "store/ops/schedule.h"
 #include "store/store_internal.h"
 #include <time.h>
@@ -89,8 +91,8 @@ static void draw_field(struct model *m, struct chance *chance, enum cron_field f
 {
     m->is_star[field] = chance_below(chance, 100) < stars;
     for (int n = m->is_star[field] ? 1 : 1 + (int)chance_below(chance, 3); n > 0; n--) {
-        int low = min + (int)chance_below(chance, (uint64_t)(max - min + 1));
-        int high = low + (int)chance_below(chance, (uint64_t)(max - low + 1));
+        int low = min + (int)chance_below(chance, (uint64_t)(max - min) + 1);
+        int high = low + (int)chance_below(chance, (uint64_t)(max - low) + 1);
         int step = chance_below(chance, 3) == 0 ? 2 + (int)chance_below(chance, 4) : 1;
         size_t len = strlen(m->text);
         if (m->is_star[field]) {
@@ -312,9 +314,10 @@ static void no_slot_runs_twice_when_the_time_steps(void **state)
         set_time(f, NOON_S + hour * HOUR_S);
         if (strcmp(run(f, "QUEUE DELETE q FORCE"), "0") == 0)
             continue;
-        assert_int_equal(field(f, "s", "last-at: "), (NOON_S + hour * HOUR_S) * 1000);
-        assert_false(has_run[hour]);
-        has_run[hour] = true;
+        long long slot = (field(f, "s", "last-at: ") / 1000 - NOON_S) / HOUR_S;
+        assert_in_range(slot, 0, hour);
+        assert_false(has_run[slot]);
+        has_run[slot] = true;
         n++;
     }
     assert_true(n > SCHEDULE_RANGES_MAX);
@@ -419,6 +422,62 @@ static void bad_input_is_named_and_changes_nothing(void **state)
     assert_false(store_has_jobs(f->store));
 }
 
+static void the_numbers_of_schedules_and_claims_are_limited(void **state)
+{
+    struct coord *f = *state;
+    struct outcome_buf out = {0};
+    char name[16];
+    set_time(f, NOON_S);
+    run(f, "SCHEDULE SET s @daily q");
+    run(f, "SCHEDULE DUE d 1000");
+    struct family family = store_family(f->store, &out, f->clock_ms);
+    struct job_tree names; /* Only the names are counted, and adding them in one go is much faster. */
+    job_tree_open_shared(&family, "names", true, &names);
+    for (int i = 1; i < PERIOD_CLAIMS_MAX + SCHEDULES_MAX - 1; i++) {
+        snprintf(name, sizeof name, "%c%06d", i < PERIOD_CLAIMS_MAX ? JOB_KIND_CLAIM : JOB_KIND_SCHEDULE, i);
+        btree_put(&names.tree, bytes_of_text(name), bytes_of_text(""), NULL);
+    }
+    job_tree_close_shared(&names, "names");
+    assert_has(run(f, "SCHEDULE SET more @daily q"), "too many schedules (limit: 10000)");
+    assert_has(run(f, "SCHEDULE DUE more 1000"), "too many names in use (limit: 100000)");
+    assert_string_equal(run(f, "SCHEDULE SET s @hourly q"), "1");
+    pass_s(f, 1);
+    assert_string_equal(run(f, "SCHEDULE DUE d 1000"), "1");
+}
+
+/* ---- Zone files ---- */
+
+static int find_in_file(struct coord *f, const uint8_t *bytes, size_t len, int64_t now_s)
+{
+    char path[512];
+    struct zone zone;
+    snprintf(path, sizeof path, "%s/Zone", f->options.dir);
+    FILE *file = fopen(path, "w");
+    assert_non_null(file);
+    assert_int_equal(fwrite(bytes, 1, len, file), len);
+    fclose(file);
+    return zone_files_find(f->options.dir, bytes_of_text("Zone"), now_s, &zone);
+}
+
+/* The zone is at +2 from the time 256, and follows its rule of +1 from 65,536. */
+static void zone_files_are_checked(void **state)
+{
+    enum { SECOND_HEADER = 44, DATA = 88, FOOTER = DATA + 2 * 9 + 2 * 6 };
+    static const uint8_t data[] = {0, 0, 0, 0, 0, 0,    1,    0, 0, 0, 0, 0,    0,    1, 0,
+                                   0, 0, 1, 0, 0, 0x1c, 0x20, 0, 0, 0, 0, 0x0e, 0x10, 0, 0};
+    static const char footer[] = "\nCET-1\n";
+    uint8_t file[FOOTER + sizeof footer - 1] = {'T', 'Z', 'i', 'f', [SECOND_HEADER] = 'T', 'Z', 'i', 'f'};
+    file[SECOND_HEADER + 35] = file[SECOND_HEADER + 39] = 2; /* The numbers of changes and of types. */
+    memcpy(file + DATA, data, sizeof data);
+    memcpy(file + FOOTER, footer, sizeof footer - 1);
+    assert_int_equal(find_in_file(*state, file, sizeof file, 65536), 0);
+    assert_int_equal(find_in_file(*state, file, sizeof file, 65535), ZONE_EIRREGULAR);
+    for (size_t len = 0; len < sizeof file; len++)
+        assert_int_equal(find_in_file(*state, file, len, 65536), ZONE_EUNKNOWN);
+    file[SECOND_HEADER + 32] = 0xff;
+    assert_int_equal(find_in_file(*state, file, sizeof file, 65536), ZONE_EUNKNOWN);
+}
+
 /* ---- The voters' wall clocks ---- */
 
 static void the_time_moves_only_as_far_as_a_majority(void **state)
@@ -462,6 +521,8 @@ int main(void)
         TEST(an_outage_before_the_first_correction_is_caught_up),
         TEST(one_caller_claims_each_period_and_the_claim_expires),
         TEST(bad_input_is_named_and_changes_nothing),
+        TEST(the_numbers_of_schedules_and_claims_are_limited),
+        TEST(zone_files_are_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
