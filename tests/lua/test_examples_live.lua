@@ -51,14 +51,12 @@ add("worker_pool: each job counts once, including an abandoned one", function(cl
   check.returns({ 2870 }, client.get("jobs:sum"))
 
   local dying = context.connect({ namespace = namespace })
-  check.truthy(dying.set("jobs:pending", { abandoned = 7 }))
-  check.truthy(dying.lock("jobs:abandoned"))
+  check.truthy(dying.queue("squares").put(7))
+  check.truthy(dying.queue("squares").take())
   local other = start(namespace, "", "worker_pool", "b")
-  context.until_true(function() return client.lock_info("jobs:abandoned").waiters > 0 end, "a worker waits for the job")
   dying.close()
   says(finish(other), "this worker completed 1")
   check.returns({ 2870 + 49 }, client.get("jobs:sum"))
-  check.returns({ {} }, client.get("jobs:pending"))
 end, "slow")
 
 add("leader_election: all lead in turn, in growing epochs", function(client, namespace)
