@@ -36,7 +36,8 @@ local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bi
   pttl expiretime pexpiretime keys scan randomkey dbsize sort_ro object llen lindex lrange lpos hget hmget hgetall hkeys
   hvals hlen hexists hstrlen hscan hrandfield waitfor history wait eval_ro evalsha_ro script|exists lock|info lock|list
   ping echo time info pubsub memory acl|whoami scard smembers sismember smismember srandmember sscan zcard zcount zscore
-  zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo]]
+  zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo
+  queue|get queue|batch queue|jobs queue|info queue|list]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
 -- among the options, which begin at `from`, or after BLOCK among the options before STREAMS.
@@ -58,6 +59,9 @@ local WAITS = {
   history = { after = "block", from = 3, unit_ms = 1 },
   waitfor = { after = "timeout", from = 3, unit_ms = 1, allows_zero = true },
   ["lock|acquire"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
+  ["queue|take"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
+  ["queue|wait"] = { at = 5, unit_ms = 1, allows_zero = true },
+  ["queue|waitbatch"] = { at = 5, unit_ms = 1, allows_zero = true },
 }
 
 -- The number of words of each option of XREAD and XREADGROUP.
@@ -114,6 +118,8 @@ local function session_fault(request)
     return nil
   elseif request.name == "lock" and words[base + 4] == "-" and request.full_name ~= "lock|break" then
     return "the client manages the locks of its own session; use state.lock and the lock object"
+  elseif request.full_name == "queue|take" and words[base + 4] == "-" then
+    return "the client manages the jobs of its own sessions; use state.queue"
   end
   for i = base + 4, request.name == "vset" and #words - 1 or 0 do
     if words[i + 1] == "-" and lower(words[i]) == "session" then
