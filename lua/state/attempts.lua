@@ -22,6 +22,7 @@ local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between tw
 local SENDS_MAX = 5 -- Of a worker's request that keeps failing although the cluster replies to reads.
 local PAUSE_FIRST_MS, PAUSE_MAX_MS = 50, 2000 -- Upper bounds of the random pauses during an outage.
 local MAIN_THREAD = {}
+local NEXT = { "NEXT" }
 
 ---@class holdfast.Attempt
 ---@field conn table for the requests about this job
@@ -34,7 +35,7 @@ local MAIN_THREAD = {}
 ---@field taken_ms integer when that reply arrived
 ---@field is_worker boolean `queue.work` runs the attempt, so its last request waits for the end of an outage
 ---@field ended? "done"|"failed"|"released"|"lost"|"unknown"
----@field failure? string why `job.complete` or a workflow has failed
+---@field failure? string why decoding the payload, `job.complete` or a workflow has failed
 ---@field on_failure? fun(reason: string) ends the attempt in place of an ordinary failure
 ---@field is_suspended? boolean a workflow has released the job
 
@@ -188,6 +189,27 @@ function attempts.complete(attempt, bytes, kind, effects)
   end)
 end
 
+--- Completes the job, and takes the next one in the same commit.
+---@param attempt holdfast.Attempt
+---@param bytes? string the encoded result
+---@param kind? string its type
+---@return boolean ok
+---@return any reply that of QUEUE TAKE, or message
+---@return holdfast.Code? code
+function attempts.complete_and_take(attempt, bytes, kind)
+  local owner = attempt.owner
+  if owner.was_aborted or bytes and job_options.size_fault("result", bytes) then
+    local ok, message, code = attempts.complete(attempt, bytes, kind)
+    return ok, not ok and message or nil, code
+  end
+  local words = bytes and { "NEXT", "RESULT", bytes, "TYPE", kind } or NEXT
+  return finish(attempt, "done", function()
+    local ok, reply, code = job_link.write(attempt.conn, "QUEUE", "COMPLETE", attempt.queue, attempt.id, attempt.token, words)
+    owner.was_aborted = owner.was_aborted or code == "unknown"
+    return ok, reply, code
+  end)
+end
+
 ---@param attempt holdfast.Attempt
 ---@param reason string
 ---@param options string[]
@@ -224,6 +246,20 @@ function attempts.abandon(attempt)
   attempts.mark_ended(attempt, "lost")
 end
 
+---@param queue holdfast.QueueState
+---@param owner holdfast.Owner
+---@param reply any[] of QUEUE TAKE
+---@return holdfast.Attempt
+function attempts.new(queue, owner, reply)
+  local fields = job_link.fields(reply)
+  local payload, why = core.decode(fields.payload or "", fields.type)
+  local attempt = { conn = queue.conn, owner = owner, queue = queue.full, id = fields.id, fields = fields, payload = payload,
+    token = integers.text(fields.token), taken_ms = core.recent_ms(), is_worker = false }
+  attempt.failure = payload == nil and "cannot decode the payload: it contains " .. why or nil
+  owner.n_users = owner.n_users + 1
+  return attempt
+end
+
 --- Sends one QUEUE TAKE through the owner's session.
 ---@param queue holdfast.QueueState
 ---@param owner holdfast.Owner
@@ -241,13 +277,7 @@ function attempts.take(queue, owner, wait_ms, until_empty)
   elseif type(reply) ~= "table" then
     return reply, nil, nil
   end
-  local fields = job_link.fields(reply)
-  local payload, why = core.decode(fields.payload or "", fields.type)
-  local attempt = { conn = queue.conn, owner = owner, queue = queue.full, id = fields.id, fields = fields, payload = payload,
-    token = integers.text(fields.token), taken_ms = core.recent_ms(), is_worker = false }
-  attempt.failure = payload == nil and "cannot decode the payload: it contains " .. why or nil
-  owner.n_users = owner.n_users + 1
-  return attempt, nil, nil
+  return attempts.new(queue, owner, reply), nil, nil
 end
 
 --- Opens an owner for jobs. The caller is its first user, and ends with `owners.leave`.

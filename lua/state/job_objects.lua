@@ -144,6 +144,9 @@ local function job_new(attempt)
   ---@return holdfast.Code? code
   function job.progress(progress)
     local text = check.string("progress", progress, 1)
+    if attempt.ended then
+      return false, "the attempt has ended", "lost"
+    end
     local ok, message, code = job_link.write(attempt.conn, "QUEUE", "PROGRESS", attempt.queue, attempt.id, attempt.token, text)
     if code == "lost" and not attempt.ended then
       attempts.mark_ended(attempt, "lost")

@@ -41,6 +41,8 @@ local CLOSED = "the client was closed"
 ---@field owner holdfast.Owner?
 ---@field conn table? a view that sends through `owner`
 ---@field attempt holdfast.Attempt?
+---@field next holdfast.Attempt? the attempt that the last completion has begun
+---@field n_left number attempts that may still begin
 
 local workers = {}
 
@@ -114,8 +116,7 @@ local function next_attempt(worker)
     if attempt or not code and left_ms <= WAIT_MS_MAX then
       return attempt ~= "EMPTY" and attempt --[[@as holdfast.Attempt]] or nil, nil, nil
     end
-    left_ms = deadline and max(deadline - core.now_ms(), 0) or INFINITY
-    if code and (left_ms == 0 or not job_link.is_temporary(code)) then
+    if code and (deadline and core.now_ms() >= deadline or not job_link.is_temporary(code)) then
       return nil, message, code == "unknown" and "unavailable" or code
     elseif code and (not worker.owner or worker.owner.handle) then
       n_failures = n_failures + 1
@@ -124,15 +125,17 @@ local function next_attempt(worker)
       end
       attempts.back_off(worker.queue.conn, n_failures)
     end
+    left_ms = deadline and max(deadline - core.now_ms(), 0) or INFINITY
   end
   return nil, CLOSED, "unavailable"
 end
 
 --- Completes the job with the handler's result, unless the handler has failed.
+---@param worker holdfast.Worker
 ---@param attempt holdfast.Attempt
 ---@param outcome holdfast.Outcome
 ---@return string? reason why the attempt has failed
-local function complete_with(attempt, outcome)
+local function complete_with(worker, attempt, outcome)
   local result, message = outcome[2], outcome[3]
   if not outcome[1] then
     return raising.is_error(result) and result.message or tostring(result)
@@ -148,21 +151,31 @@ local function complete_with(attempt, outcome)
       return "cannot encode the result: " .. kind
     end
   end
-  local ok, why = attempts.complete(attempt, bytes, kind)
-  return not ok and "cannot complete the job: " .. why or nil
+  local complete = worker.n_left > 0 and attempts.complete_and_take or attempts.complete
+  local ok, reply = complete(attempt, bytes, kind)
+  if not ok then
+    return "cannot complete the job: " .. reply
+  elseif type(reply) == "table" then
+    worker.next = attempts.new(worker.queue, attempt.owner, reply)
+  end
+  return nil
 end
 
 ---@param worker holdfast.Worker
 ---@param attempt holdfast.Attempt
 local function run_attempt(worker, attempt)
   local conn = worker.queue.conn
-  worker.attempt, attempt.conn, attempt.is_worker = attempt, worker.conn, true
+  worker.attempt = attempt
+  worker.next = nil
+  worker.n_left = worker.n_left - 1
+  attempt.conn = worker.conn
+  attempt.is_worker = true
   local job, reason = job_objects.new(attempt), attempt.failure
   if not reason then
     attempts.set_current(conn, worker.thread, attempt)
     local outcome = errors.try(worker.handler, job)
     attempts.set_current(conn, worker.thread, worker.outer)
-    reason = complete_with(attempt, outcome)
+    reason = complete_with(worker, attempt, outcome)
   end
   if not attempt.ended and attempt.on_failure then
     attempt.on_failure(reason --[[@as string]])
@@ -184,16 +197,15 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 local function run(worker)
-  local n_left = worker.options.limit or INFINITY
-  while n_left > 0 do
-    local attempt, message, code = next_attempt(worker)
-    if code then
-      return nil, message, code
-    elseif not attempt then
-      break
+  while worker.n_left > 0 do
+    if not worker.next then
+      local attempt, message, code = next_attempt(worker)
+      if not attempt then
+        return not code and worker.counts or nil, message, code
+      end
+      worker.next = attempt
     end
-    run_attempt(worker, attempt)
-    n_left = n_left - 1
+    run_attempt(worker, worker.next)
   end
   return worker.counts, nil, nil
 end
@@ -207,7 +219,8 @@ end
 function workers.work(queue, handler, options)
   ---@type holdfast.Worker
   local worker = { queue = queue, handler = handler, options = options, thread = threads.current(),
-    outer = attempts.current(queue.conn), counts = { done = 0, failed = 0, released = 0, lost = 0 } }
+    outer = attempts.current(queue.conn), n_left = options.limit or INFINITY,
+    counts = { done = 0, failed = 0, released = 0, lost = 0 } }
   local counts, message, code = errors.protect(function()
     return run(worker)
   end, function()
@@ -215,8 +228,9 @@ function workers.work(queue, handler, options)
     if worker.owner then
       worker.owner.was_aborted = true
     end
-    if worker.attempt then
-      attempts.abandon(worker.attempt)
+    local attempt = worker.next or worker.attempt
+    if attempt then
+      attempts.abandon(attempt)
     end
     leave_owner(worker)
   end)

@@ -87,6 +87,39 @@ add("a waiting call lets other coroutines run", function(client, loop)
   check.equal(got, { value = 5, latch = true })
 end)
 
+add("coroutines work on a queue while others wait for it", function(client, loop)
+  local q, seen = client.queue("q"), { busy = 0 }
+  local tasks = times(4, function()
+    assert(q.work(function(job)
+      seen.busy = seen.busy + 1
+      pass_until(loop, function() return seen.busy >= 4 end)
+      job.complete(job.payload, function(tx) tx.increment("n") end)
+    end, { limit = 2 }))
+  end)
+  table.insert(tasks, function()
+    assert(q.put_many({ 1, 2, 3, 4, 5, 6, 7, 8 }, { batch = "b" }))
+    seen.done = assert(q.batch("b").wait(60)).done
+  end)
+  loop.run(tasks)
+  check.equal({ seen.done, client.get("n") }, { 8, 8 })
+end)
+
+add("a coroutine completes a job while the coroutine that took it waits for the next", function(client, loop)
+  local q, jobs = client.queue("q"), {}
+  q.put("first")
+  loop.run({
+    function()
+      jobs[1] = q.take(60)
+      jobs[2] = q.take(60)
+    end,
+    function()
+      pass_until(loop, function() return jobs[1] end)
+      assert(jobs[1].complete(nil, function(tx) tx.put(q, "second") end))
+    end,
+  })
+  check.equal({ jobs[2].payload, jobs[2].complete() }, { "second", true })
+end)
+
 add("each of many coroutines gets its own replies", function(client, loop)
   loop.run(times(100, function(i)
     assert(client.set("k" .. i, { i }))

@@ -84,7 +84,7 @@ return {
     ids = assert(q.put_many(payloads))
     check.equal({ #ids, q.get(ids[1500]).payload }, { 1500, 1501 })
     check.truthy(q.delete({ force = true }))
-  end },
+  end, needs = "slow" },
 
   { "every kind of failure ends the attempt with its reason", function()
     local state = connect()
@@ -246,6 +246,23 @@ return {
     check.equal({ q.get(id).state, q.get(id).attempt }, { "waiting", 0 })
     check.equal(code_of(q.work(function() state.close() end)), "unavailable")
     check.equal(observer.take().attempt, 2)
+  end },
+
+  { "closing a worker's coroutine releases its job", function()
+    local q = connect().queue("coroutine")
+    local id, thread = q.put("x"), coroutine.create(q.work)
+    local _, job = assert(coroutine.resume(thread, coroutine.yield))
+    check.equal(q.get(job.id).state, "active")
+    rawget(coroutine, "close")(thread)
+    check.equal({ q.get(id).state, q.get(id).attempt }, { "waiting", 0 })
+  end, needs = "close" },
+
+  { "state.command waits for a job, but takes none for the client's session", function()
+    local state = connect({ timeout = 60 })
+    local id = state.queue("command").put("x")
+    check.returns({ nil, n = 1 }, state.command("QUEUE", "WAIT", state.key("command"), id, 1))
+    check.raises("at most 86400 seconds", state.command, "QUEUE", "WAITBATCH", state.key("command"), "b", 1e9)
+    check.raises("use state.queue", state.command, "QUEUE", "TAKE", state.key("command"), "-")
   end },
 
   { "with raise = true, failures are raised and work still goes on", function()

@@ -1,0 +1,113 @@
+--- test_queues.lua - what a queue's worker sends when requests fail or their outcome is unknown; against a fake cluster.
+local context = ...
+local check = context.check
+local fake = require "fake"
+
+local function job(id, state)
+  return { "id", id, "token", 5, "attempt", 1, "payload", "x", "type", "str", "state", state or false }
+end
+
+local OK, EMPTY = { true, "OK" }, { true, "EMPTY" }
+local UNKNOWN, DOWN = { false, "no reply", "unknown" }, { false, "no leader", "unavailable" }
+
+-- `script` lists the expected requests in order: the start of each after "QUEUE ", and its results.
+-- -> a queue, the wire, and a function that checks that all requests were sent
+local function scripted(script)
+  local state, wire = fake.new()
+  local step = { at = 1 }
+  function wire.answer(...)
+    local request, expected = table.concat({ ... }, " "):sub(#"QUEUE " + 1), script[step.at] or "no request"
+    check.equal(request:sub(1, #expected), expected, "request " .. (step.at + 1) / 2)
+    local results = script[step.at + 1]
+    step.at = step.at + 2
+    return results[1], results[2], results[3]
+  end
+  return state.queue("q"), wire, function()
+    check.equal(script[step.at], nil, "a request that was not sent")
+  end
+end
+
+local function work(script, options)
+  local q, wire, check_all_sent = scripted(script)
+  local counts, _, code = q.work(function() end, options or { until_empty = true })
+  check_all_sent()
+  return counts or code, wire
+end
+
+return {
+  { "a busy worker needs one request for each job, and takes none beyond its limit", function()
+    local counts, wire = work({
+      "TAKE q - WAIT 60000", { true, job("a") },
+      "COMPLETE q a 5 NEXT", { true, job("b") },
+      "COMPLETE q b 5", OK,
+    }, { limit = 2 })
+    check.equal({ counts.done, wire.calls[3], wire.closed }, { 2, "w QUEUE COMPLETE q b 5", 0 })
+  end },
+
+  { "a worker pauses in an outage, and closes its session only after an unknown take", function()
+    local messages = {}
+    local _, wire = work({ "TAKE", DOWN, "TAKE", DOWN, "TAKE", EMPTY }, { on_error = function(text) table.insert(messages, text) end })
+    check.equal({ wire.closed, wire.now_ms, messages }, { 0, 150, { "no leader", "no leader" } })
+    _, wire = work({ "TAKE", UNKNOWN, "TAKE", EMPTY })
+    check.equal(wire.closed, 1)
+  end },
+
+  { "a permanent failure ends the worker, and so does an outage beyond its idle time", function()
+    check.equal(work({ "TAKE", { false, "NOPERM", "denied" } }), "denied")
+    check.equal(work({ "TAKE q - WAIT 40", DOWN, "TAKE q - WAIT 0", DOWN }, { idle = 0.04 }), "unavailable")
+  end },
+
+  { "an unknown completion is looked up, and the job that it may have taken is given back", function()
+    local counts, wire = work({
+      "TAKE", { true, job("a") },
+      "COMPLETE", UNKNOWN,
+      "GET q a", DOWN,
+      "GET q a", { true, job("a", "done") },
+      "TAKE", EMPTY,
+    })
+    check.equal({ counts.done, wire.closed }, { 1, 1 })
+  end },
+
+  { "a completion is repeated after an outage, but not forever", function()
+    local script = { "TAKE", { true, job("a") }, "COMPLETE", DOWN, "GET", { true, job("a", "active") }, "COMPLETE", OK }
+    check.equal(work(script, { limit = 1 }).done, 1)
+    script = { "TAKE", { true, job("a") }, "COMPLETE", UNKNOWN }
+    for _ = 1, 4 do
+      for _, step in ipairs({ "GET", { true, job("a", "active") }, "COMPLETE", DOWN }) do
+        table.insert(script, step)
+      end
+    end
+    local counts, wire = work(script, { limit = 1 })
+    check.equal({ counts.lost, wire.closed }, { 1, 1 })
+  end },
+
+  { "after an unknown completion by hand, the session closes with its last job", function()
+    local q, wire, check_all_sent = scripted({
+      "TAKE", { true, job("a") },
+      "TAKE", { true, job("b") },
+      "COMPLETE q a", UNKNOWN,
+      "COMPLETE q b", OK,
+      "COMPLETE q a", { false, "COMPLETED job 'a'", "refused" },
+    })
+    local a, b = q.take(), q.take()
+    check.returns({ false, "no reply", "unknown" }, a.complete())
+    check.equal(wire.closed, 0)
+    check.returns({ true }, b.complete())
+    check.equal(wire.closed, 1)
+    check.returns({ true }, a.complete())
+    check_all_sent()
+  end },
+
+  { "a payload that cannot be decoded fails its attempt", function()
+    local broken = { true, { "id", "a", "token", 5, "payload", "{", "type", "json" } }
+    local failed = "FAIL q a 5 cannot decode the payload"
+    check.equal(work({ "TAKE", broken, failed, OK, "TAKE", EMPTY }).failed, 1)
+    local q = scripted({ "TAKE", broken, failed, OK, "TAKE", { true, job("b") } })
+    check.equal(q.take().id, "b")
+  end },
+
+  { "a wait goes on after an outage", function()
+    local q = scripted({ "WAIT q a 60000", UNKNOWN, "WAIT q a 60000", { true }, "WAIT q a", { true, job("a", "done") } })
+    check.equal(q.wait("a", 600).state, "done")
+  end },
+}
