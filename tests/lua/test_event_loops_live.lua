@@ -68,6 +68,25 @@ local function times(n, fn)
   return tasks
 end
 
+add("coroutines take turns at a workflow, and a cancel wakes its sleep", function(state, loop)
+  local control, codes = state.workflow_control("turns"), {}
+  local tasks = times(2, function(i)
+    codes[i] = select(3, state.workflow("turns", function(w)
+      w.step("count", function() return state.increment("turns") end)
+      w.sleep("long", 3600)
+    end))
+  end)
+  tasks[3] = function()
+    pass_until(loop, function()
+      local run = control.get()
+      return run and #run.steps == 2
+    end)
+    control.cancel()
+  end
+  loop.run(tasks)
+  check.equal({ codes, (state.get("turns")) }, { { "canceled", "canceled" }, 1 })
+end)
+
 local function has_waiter(client, name)
   local info = client.lock_info(name)
   return info and info.waiters == 1

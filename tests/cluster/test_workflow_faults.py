@@ -1,0 +1,63 @@
+"""Lua workers run workflows from a queue while workers and the leader are killed. Each step increments a counter in the
+transaction that records it, so the counter shows a step that is lost or recorded twice."""
+import random
+
+import lua_programs
+from cluster import SEED, Cluster, expect, wait_for
+from members import pairs
+from workers import Session
+
+RUNS = 60
+STEPS = 5
+WORKERS = 4
+WORKER = """
+local client = state.connect { session_ttl = 1.5 }
+assert(client.queue("runs").work(function(job)
+  return client.workflow(job.id, function(w)
+    local sum = w.wait("go")
+    for i = 1, %d do
+      sum = sum + w.step("add", function(step)
+        step.complete(i, function(tx) tx.increment("steps") end)
+      end)
+      w.sleep("nap", 0.002)
+    end
+    w.step("total", function(step)
+      step.complete(nil, function(tx) tx.increment("sum", sum) end)
+    end)
+  end)
+end, { until_empty = true }))""" % STEPS
+
+
+def test_each_step_commits_once_while_processes_are_killed():
+    with Cluster() as c:
+        wait_for(lambda: all(int(n.info()["feature_level"]) >= 3 for n in c.nodes), 20, "feature level 3")
+        client = Session(c.nodes, random.Random(SEED), ttl_ms=3600000)
+
+        def wait_count(state, n):
+            wait_for(lambda: pairs(client.any("WORKFLOW", "COUNTS"))[state] >= n, 60, "%d runs are %s" % (n, state))
+
+        client.once("QUEUE", "CONFIG", "runs", "ATTEMPTS", 1000)
+        for n in range(RUNS):
+            client.once("QUEUE", "PUT", "runs", "", "ID", "run-%d" % n)
+        workers = [lua_programs.start(c, WORKER) for _ in range(WORKERS)]
+        wait_count("running", WORKERS)
+        for n in range(RUNS):
+            client.once("WORKFLOW", "SIGNAL", "run-%d" % n, "go", "PAYLOAD", 100, "TYPE", "int")
+            if n % 15 == 0:
+                workers[0].kill()
+                workers.pop(0).communicate()
+                workers.append(lua_programs.start(c, WORKER))
+            if n == RUNS // 2:
+                wait_count("done", RUNS // 4)
+                leader = c.wait_leader()
+                leader.kill()
+        wait_count("done", RUNS)
+        for worker in workers:
+            lua_programs.finish(worker)
+        counters = [int(n) for n in client.any("MGET", "steps", "sum")]
+        expect(counters == [RUNS * STEPS, RUNS * (100 + sum(range(STEPS + 1)))], "the counters are %s", counters)
+        resumed = sum(pairs(run)["starts"] > 1 for run in client.any("WORKFLOW", "LIST")[1])
+        expect(resumed > 0, "no fault hit a worker that held a run")
+        leader.start()
+        c.wait_same_state()
+        return "%d runs were resumed" % resumed
