@@ -49,10 +49,11 @@ static struct {
 } calm_writes[NODES_MAX];
 static struct outcome_buf state_out;
 
-const struct workload *const workloads[] = {
-    &work_counter, &work_register,  &work_set,     &work_pair,    &work_ttl,    &work_pipeline, &work_once, &work_lock,
-    &work_bank,    &work_list,      &work_limit,   &work_breaker, &work_watch,  &work_await,    &work_any,  &work_move,
-    &work_revoke,  &work_ephemeral, &work_members, &work_zset,    &work_stream, &work_queue,    NULL};
+const struct workload *const workloads[] = {&work_counter,  &work_register, &work_set,       &work_pair,     &work_ttl,
+                                            &work_pipeline, &work_once,     &work_lock,      &work_bank,     &work_list,
+                                            &work_limit,    &work_breaker,  &work_watch,     &work_await,    &work_any,
+                                            &work_move,     &work_revoke,   &work_ephemeral, &work_members,  &work_zset,
+                                            &work_stream,   &work_queue,    &work_workflow,  &work_schedule, NULL};
 
 static struct conn *sim_conn_ref(struct conn *c)
 {
@@ -202,6 +203,7 @@ static int ask(struct client *c, struct op *op)
     if (c->unanswered > 0)
         queue = c->queue;
     struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(q) : requests_read_buf(q);
+    words_node = c->node;
     long at = op->work->encode(op, buf);
     c->unanswered++;
     calm_writes[c->node].asked += op->is_write;
@@ -438,7 +440,7 @@ static void draw_workloads(void)
     if (nodes_have_small_budgets() && percent(CHANCE_BUDGETS, MOVE_PERCENT))
         list[n++] = &work_move;
     if (profile.jobs) {
-        list[0] = &work_queue;
+        list[0] = (const struct workload *[]){&work_queue, &work_workflow, &work_schedule}[world.seed % 3];
         n = 1;
     } else if (percent(CHANCE_ANY, ANY_PERCENT) ||
                profile.anything) { /* It leaves nothing alone that others count on. */

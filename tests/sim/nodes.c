@@ -9,6 +9,7 @@
 #include "tests/sim/oldfile.h"
 #include "tests/sim/peek.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/wall.h"
 #include "tests/sim/world.h"
 #include "node/commands/scripts.h"
 #include "raft/link/frames.h"
@@ -98,8 +99,7 @@ static uint64_t io_now_ms(struct io *io)
 
 static uint64_t io_wall_ms(struct io *io)
 {
-    (void)io;
-    return world.now_us / 1000;
+    return wall_of_node_ms(node_of_io(io)->index);
 }
 
 static uint64_t io_now_us(struct io *io)

@@ -8,6 +8,7 @@
 #include "tests/sim/operators.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/strangers.h"
+#include "tests/sim/wall.h"
 #include "tests/sim/workers.h"
 #include "tests/sim/world.h"
 #include <sqlite3.h>
@@ -16,7 +17,8 @@
 #define HEAL_MS 4000
 #define HEAL_BUSY_MS 1000 /* The first of them with as many requests as before. */
 #define CALM_MS 5000
-#define DRAIN_MS_MAX 25000
+#define DRAIN_MS_MAX 90000
+#define DRAIN_THINK_US 40000
 #define DRAIN_STEP_MS 100
 #define QUIET_MS 6000
 #define CALM_ANSWERS_MIN 40
@@ -38,6 +40,7 @@ static void run_for(uint64_t ms)
 static void drain_jobs(void)
 {
     const char *left;
+    profile.think_us = DRAIN_THINK_US;
     for (uint64_t ms = 0; (left = workers_drain()) != NULL; ms += DRAIN_STEP_MS) {
         if (ms >= DRAIN_MS_MAX)
             fail("%d ms after the calm phase, %s", DRAIN_MS_MAX, left);
@@ -106,6 +109,7 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     profile.jobs = o->jobs;
     if (o->lose_pages) /* What one node has lost may be with one that stays down or loses all, and with nobody else. */
         profile.minority_stays_down = profile.disks_lost = false;
+    wall_begin(o->fault_ms);
     checks_begin();
     members_begin();
     net_begin();

@@ -2,11 +2,14 @@
 #include "tests/sim/words.h"
 #include "node/commands/commands.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/wall.h"
 #include "tests/sim/world.h"
 #include "node/settings/config.h"
 #include <string.h>
 
 #define DIGITS_BYTES 24
+
+int words_node;
 
 const char *digits(uint64_t n)
 {
@@ -22,8 +25,12 @@ const char *digits(uint64_t n)
 size_t words_split(char *line, const char *ret[WORDS_MAX])
 {
     size_t n = 0;
-    while (line != NULL && n < WORDS_MAX)
-        ret[n++] = strsep(&line, " ");
+    while (line != NULL && n < WORDS_MAX) {
+        char *word = strsep(&line, " ");
+        for (char *tab = word; (tab = strchr(tab, '\t')) != NULL;)
+            *tab = ' ';
+        ret[n++] = word;
+    }
     if (line != NULL)
         fail("a request has more than %d words", WORDS_MAX);
     return n;
@@ -40,7 +47,7 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
     for (size_t i = 0; i < n; i++)
         args[i] = bytes_of_text(words[i]);
     *e = (struct encoding){.who = "sim", .level = LEVEL_NEWEST, .database = profile.database};
-    if (commands_prepare_at(&limits, args, n, e, ret_row, (int64_t)(world.now_us / 1000), world.now_us) !=
+    if (commands_prepare_at(&limits, args, n, e, ret_row, (int64_t)wall_of_node_ms(words_node), world.now_us) !=
         PREPARED_DATA)
         fail("a request is refused by its node: %s", e->error);
 }

@@ -5,6 +5,8 @@
 #define DIGITS_N 8
 #define WORDS_MAX 24
 
+extern int words_node; /* Requests carry the wall clock of this node. */
+
 /* Fails where the table refuses. e points into words. */
 void words_prepare(struct encoding *e, const struct command_row **ret_row, size_t n, const char *const *words);
 /* What command_add() returns. */
@@ -17,7 +19,7 @@ long words_add(struct command_buf *buf, enum command_op op, uint16_t flags, cons
     {                                                                                                                  \
         __VA_ARGS__                                                                                                    \
     }
-/* Splits the line at its spaces, in place. Returns the number of words. */
+/* Splits the line at its spaces, in place. A tab becomes a space within its word. Returns the number of words. */
 size_t words_split(char *line, const char *ret[WORDS_MAX]);
 /* A number as text; lives until the call DIGITS_N calls from now. */
 const char *digits(uint64_t n);

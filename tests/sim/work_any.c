@@ -76,37 +76,46 @@ static const char *const writes[] = {
     "LOCK ACQUIRE $c $S TTL $t", "LOCK ACQUIRE $c $S SHARED WAIT $t", "LOCK RELEASE $c $S",
     "LOCK EXTEND $c $S TOKEN $t TTL $t", "LOCK ACQUIRE $c $S PERMITS 1 OF 2 WAIT $t"};
 /* $q: a queue; $j: a job's ID; $a: a batch; $Q $J $T: the queue, ID and token of the job that the client took last. */
-static const char *const job_writes[] = {"QUEUE PUT $q $v",
-                                         "QUEUE PUT $q $n TYPE int ID $j DELAY $t BATCH $a",
-                                         "QUEUE PUT $q $v GROUP $g PRIORITY $i TIMEOUT $t",
-                                         "QUEUE PUTMANY $q BATCH $a ATTEMPTS $n JOBS raw $v int $n",
-                                         "QUEUE TAKE $q $S",
-                                         "QUEUE TAKE $q $S WAIT $t",
-                                         "QUEUE TAKE $q $S WAIT $t UNTILEMPTY",
-                                         "QUEUE COMPLETE $Q $J $T RESULT $v",
-                                         "QUEUE COMPLETE $Q $J $T NEXT",
-                                         "QUEUE FAIL $Q $J $T $v",
-                                         "QUEUE FAIL $Q $J $T $v DEAD",
-                                         "QUEUE RELEASE $Q $J $T DELAY $t",
-                                         "QUEUE PROGRESS $Q $J $T $n",
-                                         "QUEUE WAIT $q $j $t",
-                                         "QUEUE WAIT $Q $J $t TOKEN $T",
-                                         "QUEUE WAITBATCH $q $a $t",
-                                         "QUEUE CANCEL $q $j",
-                                         "QUEUE RETRY $q $j",
-                                         "QUEUE REMOVE $q $j",
-                                         "QUEUE RESUME $q",
-                                         "QUEUE CONFIG $q PERGROUP $n BACKOFF $t TIMEOUT $t CONCURRENCY $n0",
-                                         "QUEUE CONFIG $q MAXJOBS $t KEEP $t KEEPDEADCOUNT $n"};
+static const char *const job_writes[] = {
+    "QUEUE PUT $q $v", "QUEUE PUT $q $n TYPE int ID $j DELAY $t BATCH $a",
+    "QUEUE PUT $q $v GROUP $g PRIORITY $i TIMEOUT $t", "QUEUE PUTMANY $q BATCH $a ATTEMPTS $n JOBS raw $v int $n",
+    "QUEUE TAKE $q $S", "QUEUE TAKE $q $S WAIT $t", "QUEUE TAKE $q $S WAIT $t UNTILEMPTY",
+    "QUEUE COMPLETE $Q $J $T RESULT $v", "QUEUE COMPLETE $Q $J $T NEXT", "QUEUE FAIL $Q $J $T $v",
+    "QUEUE FAIL $Q $J $T $v DEAD", "QUEUE RELEASE $Q $J $T DELAY $t", "QUEUE PROGRESS $Q $J $T $n",
+    "QUEUE WAIT $q $j $t", "QUEUE WAIT $Q $J $t TOKEN $T", "QUEUE WAITBATCH $q $a $t", "QUEUE CANCEL $q $j",
+    "QUEUE RETRY $q $j", "QUEUE REMOVE $q $j", "QUEUE RESUME $q",
+    "QUEUE CONFIG $q PERGROUP $n BACKOFF $t TIMEOUT $t CONCURRENCY $n0",
+    "QUEUE CONFIG $q MAXJOBS $t KEEP $t KEEPDEADCOUNT $n",
+    /* $w: a workflow; $W $U: the name and token of the one that the client started last. */
+    "WORKFLOW START $w $S WAIT $t KEEP $t", "WORKFLOW START $w $S", "WORKFLOW START $w $S QUEUE $Q ID $J TOKEN $T",
+    "WORKFLOW STEP $W $U 1 f0 ATTEMPTS $n BACKOFF $t TIMEOUT $t WAIT $t",
+    "WORKFLOW STEP $W $U $n f0 IFINTERRUPTED STOP", "WORKFLOW CHECKPOINT $W $U 1 $v",
+    "WORKFLOW COMPLETE $W $U 1 RESULT $v", "WORKFLOW FAIL $W $U $n $v DELAY $t",
+    "WORKFLOW SLEEP $W $U $n $f $t WAIT $t", "WORKFLOW AWAIT $W $U $n $f TIMEOUT $t WAIT $t",
+    "WORKFLOW SIGNAL $w $f PAYLOAD $v KEEP $t", "WORKFLOW FINISH $W $U $n RESULT $v", "WORKFLOW ABORT $W $U $v",
+    "WORKFLOW RELEASE $W $U REASON $v", "WORKFLOW RELEASE $W $U SUSPEND", "WORKFLOW WAIT $w $t",
+    "WORKFLOW WAIT $W $t TOKEN $U", "WORKFLOW RETRY $w", "WORKFLOW RETRY $w FROMSTEP $n", "WORKFLOW SKIP $w RESULT $v",
+    "WORKFLOW DELETE $w",
+    /* $r: a cron expression. */
+    "SCHEDULE SET $c $r $q PAYLOAD $v", "SCHEDULE SET $c $r $q NOOVERLAP MISSED all GROUP $g BATCH $a",
+    "SCHEDULE PAUSE $c", "SCHEDULE RESUME $c", "SCHEDULE DUE $c $n000"};
 static const char *const job_reads[] = {"QUEUE GET $q $j",
                                         "QUEUE GET $Q $J BRIEF",
                                         "QUEUE BATCH $q $a",
                                         "QUEUE JOBS $q STATE waiting COUNT $n",
                                         "QUEUE JOBS $q BATCH $a COUNT 9",
                                         "QUEUE INFO $q",
-                                        "QUEUE LIST COUNT $n"};
-static const char *const job_seldom[] = {"QUEUE PAUSE $q", "QUEUE DELETE $q", "QUEUE DELETE $q FORCE",
-                                         "QUEUE PUT $q $b"};
+                                        "QUEUE LIST COUNT $n",
+                                        "WORKFLOW GET $w",
+                                        "WORKFLOW LIST RECENT",
+                                        "WORKFLOW LIST STATE idle",
+                                        "WORKFLOW COUNTS",
+                                        "SCHEDULE GET $c",
+                                        "SCHEDULE LIST",
+                                        "SCHEDULE NOW"};
+static const char *const job_seldom[] = {"QUEUE PAUSE $q",    "QUEUE DELETE $q",    "QUEUE DELETE $q FORCE",
+                                         "QUEUE PUT $q $b",   "WORKFLOW CANCEL $w", "WORKFLOW DELETE $w FORCE",
+                                         "SCHEDULE DELETE $c"};
 static const char *const seldom[] = {"FLUSHALL",
                                      "FLUSHDB",
                                      "SWAPDB $d 14",
@@ -220,7 +229,7 @@ struct hold {
 static struct asker {
     uint64_t session, serial;
     char chosen[HOLD_NAME_BYTES]; /* The latest $q. */
-    struct hold job;
+    struct hold job, run;
     char text[TEXT_BYTES];
     size_t len;
     const char *words[WORDS_N + 4];
@@ -237,6 +246,7 @@ static void begin(void)
     for (size_t i = 0; i < CLIENTS; i++) {
         askers[i].session = askers[i].serial = askers[i].len = askers[i].n = 0;
         askers[i].job = (struct hold){"q0", "j0", 1};
+        askers[i].run = (struct hold){"w0", "", 1};
         strcpy(askers[i].chosen, "q0");
     }
     asked = refused = 0;
@@ -280,6 +290,12 @@ static size_t put_blank(struct asker *a, char *at, char what)
         return (size_t)sprintf(at, "%s", a->chosen);
     case 'Q':
         return (size_t)sprintf(at, "%s", strcpy(a->chosen, a->job.name));
+    case 'W':
+        return (size_t)sprintf(at, "%s", a->run.name);
+    case 'U':
+        return (size_t)sprintf(at, "%llu", (unsigned long long)a->run.token);
+    case 'r':
+        return (size_t)sprintf(at, "*/%llu * * * * *", 1 + some);
     case 'J':
         return (size_t)sprintf(at, "%s", a->job.id);
     case 'T':
@@ -419,14 +435,19 @@ static void copy_field(struct response r, const char *field, char ret[HOLD_NAME_
     snprintf(ret, HOLD_NAME_BYTES, "%.*s", (int)o.len, o.bytes);
 }
 
-/* Remembers the token of a job that the reply describes. */
+/* Remembers the token of a job or a workflow that the reply describes. */
 static void note_hold(struct asker *a, struct response r)
 {
     if (!response_has_field(r, "token") || response_field_number(r, "token") == 0)
         return;
-    strcpy(a->job.name, a->chosen);
-    copy_field(r, "id", a->job.id);
-    a->job.token = response_field_number(r, "token");
+    struct hold *h = response_has_field(r, "id") ? &a->job : &a->run;
+    if (h == &a->job) {
+        strcpy(h->name, a->chosen);
+        copy_field(r, "id", h->id);
+    } else {
+        copy_field(r, "name", h->name);
+    }
+    h->token = response_field_number(r, "token");
 }
 
 static void answered(struct op *op, const uint8_t *outcome, size_t len)
@@ -465,6 +486,7 @@ static uint64_t look_at_all(int node)
 {
     uint64_t digest = look(node, 0, WORDS("KEYS", "*"));
     digest = look(node, digest, WORDS("LOCK", "LIST"));
+    digest = look(node, digest, WORDS("WORKFLOW", "COUNTS"));
     for (size_t i = 0; i < SOME; i++) {
         char queue[8];
         snprintf(queue, sizeof queue, "q%zu", i);

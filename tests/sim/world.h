@@ -28,6 +28,7 @@ enum stream {
     CHANCE_TRANSFERS,
     CHANCE_BUDGETS,
     CHANCE_EPHEMERAL,
+    CHANCE_WALL,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);
