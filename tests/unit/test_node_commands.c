@@ -117,6 +117,10 @@ static void read_only_rows_encode_no_writes(void **state)
         size_t encoded = 0;
         if ((row->flags & ROW_READONLY) == 0 || row->encode == NULL)
             continue;
+        if (row->reach == REACH_JOB && (row->flags & ROW_BLOCKING) != 0) { /* It waits in the log. */
+            assert_true(op_is(row->op, TRAIT_FREES_SPACE) && (row->flags & ROW_NOSCRIPT) != 0);
+            continue;
+        }
         for (int i = 0; i < TRIES; i++) {
             struct bytes args[2 + ARGS_MAX];
             struct encoding e = {.who = "", .level = LEVEL_NEWEST};
