@@ -214,11 +214,14 @@ static unsigned needs_of_job_command(const struct command_row *row)
     return only_adds ? MAY_WRITE : MAY_READ | MAY_WRITE;
 }
 
-/* A run can release and retry the job that it is tied to. Each option of WORKFLOW START has one value. */
+/* A schedule puts jobs on behalf of the user who sets it. A run can release and retry the job that it is tied to. Each
+ * option of WORKFLOW START has one value. */
 static struct denial judge_job_command(struct bytes rights, const struct command_row *row, const struct bytes *args,
                                        size_t n)
 {
     struct denial d = judge_key(rights, args[2], needs_of_job_command(row));
+    if (row->op == OP_SCHEDULE_SET && n > 4 && d.reason == DENIED_NOTHING)
+        return judge_key(rights, args[4], MAY_WRITE);
     for (size_t i = 4; row->op == OP_WORKFLOW_START && i + 1 < n && d.reason == DENIED_NOTHING; i += 2)
         if (arg_is(&args[i], "queue"))
             d = judge_key(rights, args[i + 1], MAY_READ | MAY_WRITE);
@@ -339,12 +342,6 @@ static struct denial judge_guard(struct bytes rights, const struct command_row *
     return strcmp(row->name, "guard") == 0 ? judge_key(rights, args[1], MAY_SEE) : (struct denial){DENIED_NOTHING};
 }
 
-/* A schedule puts jobs with the permissions of the user who sets it. */
-static struct denial judge_schedule_queue(struct bytes rights, const struct bytes *args, size_t n)
-{
-    return n > 4 ? judge_key(rights, args[4], MAY_WRITE) : (struct denial){DENIED_NOTHING};
-}
-
 /* Scripts in the log must replay as before, so below level 3 they run without the checks that it added. */
 static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
                            bool has_level_3_checks)
@@ -358,8 +355,6 @@ static struct denial judge(struct bytes rights, const struct command_row *row, c
                 return judge_history_values(rights, args, n);
             if (d.reason == DENIED_NOTHING && strcmp(row->name, "vlist") == 0)
                 return judge_listing(rights, args, n);
-            if (d.reason == DENIED_NOTHING && strcmp(row->name, "schedule|set") == 0)
-                return judge_schedule_queue(rights, args, n);
             if (!has_level_3_checks || d.reason != DENIED_NOTHING)
                 return d;
             return row->reach == REACH_SORT ? judge_sort_options(rights, args, n)

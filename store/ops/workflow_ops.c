@@ -1,6 +1,7 @@
 /* workflow_ops.c - the commands that signal and manage a run from outside. Each checks everything before its first
  * change. */
 #include "store/ops/workflow_ops.h"
+#include "store/ops/users.h"
 #include "store/ops/workflow_rules.h"
 
 bool workflow_demand(struct family *f, const struct job_args *a, struct workflow *ret)
@@ -122,8 +123,11 @@ static bool demand_room_for_job(struct workflow *w)
         !job_queue_find(&q, job_name_bytes(&w->run.job_id), &job) ||
         (job.state != JOB_DEAD && job.state != JOB_CANCELED))
         return true;
-    jobs_refuse(w->f, "QUEUEFULL queue '%.*s' has no room for the job of workflow '%.*s' (limit: %lld)", SHOW(q.name),
-                SHOW(w->name), (long long)q.fields[QUEUE_MAX_JOBS]);
+    if (users_caller_sees(w->f, q.name))
+        jobs_refuse(w->f, "QUEUEFULL queue '%.*s' has no room for the job of workflow '%.*s' (limit: %lld)",
+                    SHOW(q.name), SHOW(w->name), (long long)q.fields[QUEUE_MAX_JOBS]);
+    else
+        jobs_refuse(w->f, "QUEUEFULL the queue of workflow '%.*s' has no room for its job", SHOW(w->name));
     return false;
 }
 

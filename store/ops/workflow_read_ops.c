@@ -67,8 +67,9 @@ static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
         session_put_name(f, run->session);
     else
         outcome_nil(f->out);
-    jobs_reply_text_or_nil(f, "queue", workflow_queue_name(run));
-    jobs_reply_text_or_nil(f, "job", job_name_bytes(&run->job_id));
+    bool sees_job = users_caller_sees(f, workflow_queue_name(run));
+    jobs_reply_text_or_nil(f, "queue", sees_job ? workflow_queue_name(run) : bytes_of_text(""));
+    jobs_reply_text_or_nil(f, "job", sees_job ? job_name_bytes(&run->job_id) : bytes_of_text(""));
     jobs_reply_int(f, "starts", (int64_t)run->starts);
     jobs_reply_int_or_nil(f, "created-at", run->created_ms);
     jobs_reply_int_or_nil(f, "changed-at", run->changed_ms);
