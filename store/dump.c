@@ -5,6 +5,7 @@
 #include "store/language/number.h"
 #include "store/language/score.h"
 #include "store/ops/hash.h"
+#include "store/ops/job_export.h"
 #include "store/ops/list.h"
 #include "store/ops/set.h"
 #include "store/ops/stream_ops.h"
@@ -195,6 +196,14 @@ static int dump_space(struct dump *d, enum space space)
     return rc;
 }
 
+static int dump_jobs(struct dump *d)
+{
+    const struct dump_calls *c = d->calls;
+    if (rows_total(d->family.rows, SPACE_JOBS).count > 0)
+        job_export_all(&(struct job_export){.f = &d->family, .ctx = c->ctx, .wants = c->job_name, .put = c->job_item});
+    return d->out.failed ? STORE_ENOMEM : rows_error(d->family.rows);
+}
+
 static int dump_all(struct dump *d, struct meta *m)
 {
     struct family *f = &d->family;
@@ -209,6 +218,8 @@ static int dump_all(struct dump *d, struct meta *m)
         family_enter(f, i);
         rc = dump_space(d, f->keys);
     }
+    if (rc == 0 && d->goes_on)
+        rc = dump_jobs(d);
     if (rc == 0)
         rc = dump_space(d, SPACE_SCRIPTS);
     rows_close(f->rows);

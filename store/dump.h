@@ -1,6 +1,7 @@
-/* dump.h - the keys and scripts of a state file that no node has open, as clients would see them. Any thread. */
+/* dump.h - the keys, scripts, queues, workflows and schedules of a state file that no node has open, as clients would
+ * see them. Any thread. */
 #pragma once
-#include "store/language/command.h"
+#include "store/language/job_items.h"
 
 /* A stream is a sequence of items, each with the parts listed here. Every group is followed by its consumers and its
  * pending entries. The entries follow the last group, and the counters come last. Numbers and IDs are text. */
@@ -12,7 +13,7 @@ enum stream_item {
     STREAM_ITEM_COUNTERS = 'n', /* last ID, entries added, greatest deleted ID */
 };
 
-/* Bytes are borrowed for the call. `end` and `script` answer whether to go on. */
+/* Bytes are borrowed for the call. `end`, `script` and `job_item` answer whether to go on. */
 struct dump_calls {
     void *ctx;
     /* ttl_ms: what was left when the copy was made; 0: it stays. True: its parts and its end are wanted. */
@@ -23,6 +24,9 @@ struct dump_calls {
     void (*item)(void *ctx, enum stream_item item, size_t n_parts);
     bool (*end)(void *ctx);
     bool (*script)(void *ctx, struct bytes source);
+    /* Is the queue, workflow or schedule of that name wanted? Its head then comes before its parts. */
+    bool (*job_name)(void *ctx, struct bytes name);
+    bool (*job_item)(void *ctx, const struct job_item *item);
 };
 
 /* Errors: enum store_err, with a sentence. Being told to stop is none. */

@@ -437,6 +437,7 @@ static int run_commands(struct store *s, const uint8_t *batch, size_t len, const
     f.changed = s->changed;
     f.changed_ctx = s->changed_ctx;
     f.feed = s->feed;
+    f.is_recovery = s->is_recovering;
     if (h->value_bytes_max != 0)
         f.value_bytes_max = h->value_bytes_max;
     f.node = h->node;

@@ -50,7 +50,9 @@ int store_refound(struct store *s, uint64_t revision, uint64_t identity, const u
     if (store_level(s) >= LEVEL_THIRD)
         s->identity = (struct cluster_identity){identity, s->applied + 1};
     s->revision = revision;
+    s->is_recovering = true;
     int rc = end_clients(s);
+    s->is_recovering = false;
     return rc != 0 ? rc : store_configure(s, s->applied + 1, s->applied_term, conf, len);
 }
 

@@ -10,7 +10,7 @@ static const struct command_row *const families[] = {
     waitfor_commands, connection_commands,   info_commands,        command_commands,   config_commands,
     status_commands,  scrub_commands,        backup_commands,      server_commands,    memory_commands,
     slow_commands,    module_commands,       cluster_commands,     sentinel_commands,  member_commands,
-    acl_commands,     queues_commands,       workflows_commands,   schedules_commands,
+    acl_commands,     queues_commands,       workflows_commands,   schedules_commands, import_jobs_commands,
 };
 
 void commands_init(void)

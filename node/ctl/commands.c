@@ -318,7 +318,10 @@ const struct command commands[] = {
                     "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
                     "written atomically, and existing keys are kept unless you use --replace.\n"
                     "Keys get the TTL that remained when the backup was made. Users, sessions, locks, rate limits "
-                    "and circuit breakers are not restored.",
+                    "and circuit breakers are not restored.\n"
+                    "Queues, workflows and schedules are restored after the keys, each atomically. --prefix and "
+                    "--match select them by name, and --database leaves them out. A full restore requires a cluster "
+                    "that has none, unless you use --replace.",
          .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE}, {OPTION_DATABASE, SOURCE_DATABASE_NOTE}},
          .examples = "holdfast restore backup.db --prefix config --replace",
          .exits = "0\tThe keys were restored.\n"
@@ -329,10 +332,12 @@ const struct command commands[] = {
     {.name = "export", .usage = "[FILE]", .group = GROUP_BACKUP, .run = cmd_export, .args_max = 1,
      .options = OPTION_SOME_KEYS | OPTION_BACKUP, .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
      .help = {
-         .summary = "Write keys as JSON Lines",
+         .summary = "Write keys and jobs as JSON Lines",
          .details = "Writes one JSON object per key to FILE (default: standard output). An object has the fields "
                     "'key', 'type' and 'value', and may have 'ttl_ms' and 'database'. Bytes that are not valid UTF-8 "
                     "appear as '{\"hex\":\"00ff\"}'. Rate limits and circuit breakers are not exported.\n"
+                    "Queues, jobs, workflows, steps and schedules follow as objects with the field 'record'. --prefix "
+                    "and --match select them by name, and --database leaves them out.\n"
                     "The export is a consistent snapshot. To get one, the command fetches a backup into TMPDIR "
                     "(default: /var/tmp).",
          .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE}, {OPTION_DATABASE, SOURCE_DATABASE_NOTE}},
@@ -349,8 +354,8 @@ const struct command commands[] = {
          .summary = "Import keys from JSON Lines, Redis or etcd",
          .details = "The entire source is read and validated before any key is written. Each key is written "
                     "atomically, to the same database number as in the source. Existing keys are kept unless you use "
-                    "--replace. A key that Holdfast cannot store stops the import unless you use --skip. SOURCE is one "
-                    "of:\n"
+                    "--replace. The same holds for each queue, workflow and schedule of an export. A key that Holdfast "
+                    "cannot store stops the import unless you use --skip. SOURCE is one of:\n"
                     "FILE, -\tJSON Lines in the format of 'holdfast export', in which only 'key' and 'value' are "
                     "required, or the output of 'etcdctl get --prefix \"\" -w json'. A '-' reads standard input.\n"
                     "dump.rdb, FILE.aof, appendonlydir\tRedis data files. Requires redis-server or valkey-server in "

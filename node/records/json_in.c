@@ -1,6 +1,7 @@
 /* json_in.c - one JSON document after another, however they are spread over lines. What people write by hand is taken,
  * too: numbers, booleans, arrays and objects without a type. */
 #include "node/commands/value_text.h"
+#include "node/records/json_items.h"
 #include "node/records/sources.h"
 #include "store/language/score.h"
 #include <ctype.h>
@@ -15,6 +16,7 @@ struct reading {
     struct sink *sink;
     size_t line; /* Where the document begins. */
     struct resp_buf scratch;
+    struct json_items items;
 };
 
 static bool refuse(const struct reading *r, const char *why)
@@ -303,7 +305,7 @@ static int type_by_looks(const json_t *value)
                                     : VALUE_RAW;
 }
 
-static bool read_record(struct reading *r, json_t *json)
+static bool read_key(struct reading *r, json_t *json)
 {
     json_t *key, *value, *ttl = json_null();
     const char *name = NULL;
@@ -331,6 +333,15 @@ static bool read_record(struct reading *r, json_t *json)
               : value_has_parts(type) ? add_parts(r, (enum value_type)type, value)
                                       : add_value(r, type, value);
     return ok && sink_put(r->sink);
+}
+
+static bool read_record(struct reading *r, json_t *json)
+{
+    struct job_item item;
+    char why[JOB_ERROR_TEXT_BYTES];
+    if (json_object_get(json, JSON_ITEM_KIND) == NULL)
+        return read_key(r, json);
+    return json_items_read(&r->items, json, &item, why) ? sink_put_item(r->sink, &item) : refuse(r, why);
 }
 
 /* ---- etcd's ---- */
@@ -419,5 +430,6 @@ bool source_read_json(const struct source *source, struct bytes text, struct sin
             r.line += text.base[at] == '\n';
     }
     resp_buf_release(&r.scratch);
+    json_items_release(&r.items);
     return used > 0;
 }

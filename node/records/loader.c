@@ -1,19 +1,16 @@
 /* loader.c - records wait in a file without a name, and go to the cluster as the arguments of one script, a few hundred
  * at a time, under a lock's token. A value too large for one request grows under another name and is renamed.
  * To fill a cluster they go to databases that are not in use, which then take their places (OP_STAGED). */
-#include "node/records/loader.h"
+#include "node/records/loader_internal.h"
 #include "node/client/leader_conn.h"
 #include "node/settings/config.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#define LOADER_NAME "holdfast:loading" /* Of the lock, and of the key that grows. */
-#define LOCK_WAIT "15000"              /* Longer than the session of a loader that was killed. */
+#define LOCK_WAIT "15000" /* Longer than the session of a loader that was killed. */
 #define REQUEST_ARGS 4000
 #define REQUEST_BYTES (256 << 10)
-#define SLACK_ARGS 16    /* For ONCE, and the head of one more record; */
-#define SLACK_BYTES 4096 /* and for the script. */
 #define SCRIPT_KEY_BYTES (64 << 10)
 #define TTL_MS_MAX (INT64_MAX / 2)
 
@@ -78,31 +75,29 @@ static const char count_script[] =
 
 /* ---- Requests ---- */
 
-static void add(struct loader *l, struct bytes arg)
+void loader_add(struct loader *l, struct bytes arg)
 {
     pieces_add(&l->request, arg);
     l->n_args++;
 }
 
-static void add_words(struct loader *l, const char *const *words)
+void loader_add_words(struct loader *l, const char *const *words)
 {
     for (; *words != NULL; words++)
-        add(l, bytes_of_text(*words));
+        loader_add(l, bytes_of_text(*words));
 }
-#define ADD(l, ...) add_words(l, (const char *const[]){__VA_ARGS__, NULL})
 
 static void add_number(struct loader *l, int64_t n)
 {
     char text[24];
     snprintf(text, sizeof text, "%" PRId64, n);
-    add(l, bytes_of_text(text));
+    loader_add(l, bytes_of_text(text));
 }
 
-/* What was added. True: l->reply is its answer, and no error. */
-static bool ask(struct loader *l, bool is_write, unsigned wait_ms)
+bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
 {
-    const char *argv[REQUEST_ARGS + SLACK_ARGS];
-    size_t lens[REQUEST_ARGS + SLACK_ARGS], at = 0;
+    const char *argv[REQUEST_ARGS + LOADER_SLACK_ARGS];
+    size_t lens[REQUEST_ARGS + LOADER_SLACK_ARGS], at = 0;
     int argc = 0;
     for (struct bytes arg; pieces_next(&l->request, &at, &arg); argc++) {
         argv[argc] = (const char *)arg.base;
@@ -130,7 +125,7 @@ static bool read_limit(struct loader *l, const char *name, int64_t *ret)
 {
     uint64_t n = 0;
     ADD(l, "CONFIG", "GET", name);
-    if (!ask(l, false, 0))
+    if (!loader_ask(l, false, 0))
         return false;
     bool is_told = l->reply->type == RESP_ARRAY && l->reply->n == 2 && l->reply->parts[1].type == RESP_BULK &&
                    config_bytes_from_text(l->reply->parts[1].bytes, &n);
@@ -148,7 +143,7 @@ static bool is_past(int64_t n, int64_t most, const char *what, const char *limit
 /* The n pieces at `at` must go into one request. */
 static bool is_unit_too_large(const struct loader *l, const struct record *r, size_t at, size_t n, char why[160])
 {
-    int64_t args_max = (l->args_max < REQUEST_ARGS ? l->args_max : REQUEST_ARGS) - 2 * SLACK_ARGS;
+    int64_t args_max = (l->args_max < REQUEST_ARGS ? l->args_max : REQUEST_ARGS) - 2 * LOADER_SLACK_ARGS;
     size_t len = record_key(r).len;
     struct bytes piece;
     for (size_t i = 0; i < n && pieces_next(&r->pieces, &at, &piece); i++) {
@@ -156,7 +151,8 @@ static bool is_unit_too_large(const struct loader *l, const struct record *r, si
         if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "max_value_bytes", why))
             return true;
     }
-    return is_past((int64_t)len, l->bytes_max - SLACK_BYTES, "needs a request of length", "max_request_bytes", why) ||
+    return is_past((int64_t)len, l->bytes_max - LOADER_SLACK_BYTES, "needs a request of length", "max_request_bytes",
+                   why) ||
            (r->type == VALUE_STREAM && is_past((int64_t)n, args_max, "has an entry that needs an argument count of",
                                                "max_args, at most 4000, minus 32", why));
 }
@@ -188,13 +184,12 @@ static bool is_too_large(const struct loader *l, const struct record *r, char wh
            is_past(r->database, DATABASES - 1, "is in database", "the highest database number", why);
 }
 
-/* Sets l->tree_support by sending a command of their feature level. False: the job has failed. */
-static bool probe_trees(struct loader *l)
+bool loader_probe_level(struct loader *l)
 {
     if (l->tree_support != TREES_UNKNOWN)
         return true;
     ADD(l, "SCARD", LOADER_NAME);
-    if (!ask(l, false, 0) && (l->reply == NULL || leader_conn_reply_is(l->reply, "NOPERM")))
+    if (!loader_ask(l, false, 0) && (l->reply == NULL || leader_conn_reply_is(l->reply, "NOPERM")))
         return false;
     l->job->fault = JOB_FINE;
     l->tree_support = leader_conn_reply_is(l->reply, "ERR") ? TREES_MISSING : TREES_SUPPORTED;
@@ -209,7 +204,7 @@ static bool take_record(void *ctx, const struct record *r)
         return true;
     if (is_too_large(l, r, why))
         return sink_skip(l->sink, record_key(r), why);
-    if (value_has_trees(r->type) && !probe_trees(l))
+    if (value_has_trees(r->type) && !loader_probe_level(l))
         return false;
     if (value_has_trees(r->type) && l->tree_support == TREES_MISSING) {
         snprintf(why, sizeof why, "is a %s, which requires feature level %d: finish the upgrade",
@@ -249,6 +244,7 @@ bool loader_open(struct loader *l, struct sink *sink)
     l->sink = sink;
     sink->put = take_record;
     sink->put_script = take_script;
+    sink->put_item = loader_jobs_take;
     sink->ctx = l;
     if (!draft_open_temporary(l->job, &l->spool))
         return false;
@@ -260,6 +256,7 @@ bool loader_open(struct loader *l, struct sink *sink)
 void loader_close(struct loader *l)
 {
     draft_close(&l->spool);
+    loader_jobs_close(l);
     resp_buf_release(&l->scripts);
     resp_buf_release(&l->request);
     resp_value_free(l->reply);
@@ -271,15 +268,14 @@ static bool flush(struct loader *l)
 {
     if (l->n_args == 0)
         return true;
-    bool ok = ask(l, true, 0);
+    bool ok = loader_ask(l, true, 0);
     l->n_written += ok ? (uint64_t)l->reply->n : 0;
     return ok;
 }
 
-/* Would the request have room for so many more arguments and bytes? */
-static bool has_room(const struct loader *l, int args, size_t bytes)
+bool loader_has_room(const struct loader *l, int args, size_t bytes)
 {
-    args += l->n_args + 2 * SLACK_ARGS;
+    args += l->n_args + 2 * LOADER_SLACK_ARGS;
     bytes += l->request.len;
     return args <= REQUEST_ARGS && args <= l->args_max && bytes <= REQUEST_BYTES && (int64_t)bytes <= l->bytes_max / 2;
 }
@@ -290,7 +286,7 @@ static int measure(const struct loader *l, const struct record *r, size_t from, 
     size_t at = from;
     int fit = 0;
     for (int n; (n = (int)record_next_unit(r, &at)) > 0; fit += n) {
-        if (fit > 0 && !has_room(l, fit + n, record_key(r).len + at - from))
+        if (fit > 0 && !loader_has_room(l, fit + n, record_key(r).len + at - from))
             break;
         *ret_end = at;
     }
@@ -304,13 +300,13 @@ static void add_stretch(struct loader *l, const struct record *r, bool is_first,
     if (l->n_args == 0)
         ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", write_script, "1", LOADER_NAME, l->replaces ? "1" : "0");
     add_number(l, r->database);
-    add(l, record_key(r));
+    loader_add(l, record_key(r));
     ADD(l, value_has_parts(r->type) ? record_type_name(r->type) : value_type_name(r->type));
     add_number(l, r->ttl_ms);
-    add(l, bytes_at((const char[]){is_first ? '[' : '-', end == r->pieces.len ? ']' : '-'}, 2));
+    loader_add(l, bytes_at((const char[]){is_first ? '[' : '-', end == r->pieces.len ? ']' : '-'}, 2));
     add_number(l, n);
     for (struct bytes piece; *at < end && pieces_next(&r->pieces, at, &piece);)
-        add(l, piece);
+        loader_add(l, piece);
 }
 
 static bool write_record(struct loader *l, const struct record *r)
@@ -323,7 +319,7 @@ static bool write_record(struct loader *l, const struct record *r)
     at = 0;
     pieces_next(&r->pieces, &at, &piece);
     for (bool is_first = true; at < r->pieces.len; is_first = false) {
-        if (!(is_first && has_room(l, n, r->pieces.len)) && !flush(l))
+        if (!(is_first && loader_has_room(l, n, r->pieces.len)) && !flush(l))
             return false;
         add_stretch(l, r, is_first, &at);
     }
@@ -346,7 +342,7 @@ static bool take_lock(struct loader *l)
     if (fflush(l->spool.file) != 0 || fseek(l->spool.file, 0, SEEK_SET) != 0)
         return job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
     ADD(l, "LOCK", "ACQUIRE", LOADER_NAME, "-", "WAIT", LOCK_WAIT);
-    if (!ask(l, true, (unsigned)atoi(LOCK_WAIT)))
+    if (!loader_ask(l, true, (unsigned)atoi(LOCK_WAIT)))
         return false;
     snprintf(l->token, sizeof l->token, "%" PRId64, l->reply->n);
     return l->reply->type == RESP_INT ||
@@ -357,7 +353,7 @@ static bool take_lock(struct loader *l)
 static bool has_databases(struct loader *l)
 {
     ADD(l, "GETBIT", STAGED_KEY, "0");
-    if (ask(l, false, 0) || l->reply == NULL)
+    if (loader_ask(l, false, 0) || l->reply == NULL)
         return l->reply != NULL;
     l->job->fault = JOB_FINE;
     return job_fail(l->job, JOB_REFUSED,
@@ -373,7 +369,9 @@ bool loader_merge(struct loader *l)
         l->places[i] = i;
         uses_others |= i > 0 && l->uses[i];
     }
-    return (!uses_others || has_databases(l)) && (l->is_dry || (take_lock(l) && write_all(l)));
+    if (!loader_jobs_end(l) || (uses_others && !has_databases(l)))
+        return false;
+    return l->is_dry || (take_lock(l) && write_all(l) && loader_jobs_write(l, false));
 }
 
 /* ---- All at one instant ---- */
@@ -398,7 +396,7 @@ static bool choose_places(struct loader *l)
 static bool is_empty(struct loader *l)
 {
     ADD(l, "EVAL_RO", count_script, "0", "0");
-    return ask(l, false, 0) &&
+    return loader_ask(l, false, 0) &&
            (l->reply->n == 0 || job_fail(l->job, JOB_REFUSED,
                                          "the cluster has %" PRId64
                                          " keys, but a full restore requires an empty cluster. Select the keys to add "
@@ -410,12 +408,13 @@ static bool is_empty(struct loader *l)
 static bool has_staged_at_most(struct loader *l, uint64_t n)
 {
     ADD(l, "EVAL_RO", count_script, "0", "1");
-    return ask(l, false, 0) && ((uint64_t)l->reply->n <= n ||
-                                job_fail(l->job, JOB_BUSY,
-                                         "the staging databases, which are marked by the key " STAGED_KEY
-                                         ", hold %" PRIu64 " keys from an interrupted restore or from other clients: "
-                                         "use --replace to delete all keys in those databases",
-                                         (uint64_t)l->reply->n - n));
+    return loader_ask(l, false, 0) &&
+           ((uint64_t)l->reply->n <= n ||
+            job_fail(l->job, JOB_BUSY,
+                     "the staging databases, which are marked by the key " STAGED_KEY ", hold %" PRIu64
+                     " keys from an interrupted restore or from other clients: "
+                     "use --replace to delete all keys in those databases",
+                     (uint64_t)l->reply->n - n));
 }
 
 static bool reset(struct loader *l, uint64_t revision)
@@ -424,7 +423,7 @@ static bool reset(struct loader *l, uint64_t revision)
     l->n_args = 0;
     ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "RESET");
     add_number(l, (int64_t)revision);
-    return ask(l, true, 0);
+    return loader_ask(l, true, 0);
 }
 
 static bool stage(struct loader *l)
@@ -435,8 +434,8 @@ static bool stage(struct loader *l)
     bool ok = true;
     for (size_t at = 0; ok && pieces_next(&l->scripts, &at, &source);) {
         ADD(l, "SCRIPT", "LOAD");
-        add(l, source);
-        ok = ask(l, true, 0);
+        loader_add(l, source);
+        ok = loader_ask(l, true, 0);
     }
     for (unsigned i = 0; ok && i < DATABASES; i++) {
         snprintf(target, sizeof target, "%u", i);
@@ -453,17 +452,18 @@ static bool adopt(struct loader *l)
     for (unsigned i = 0; i < DATABASES; i++)
         staged += l->uses[i];
     ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "ADOPT");
-    return ask(l, true, 0) && ((l->reply->type == RESP_INT && l->reply->n == staged) ||
-                               job_fail(l->job, JOB_REFUSED,
-                                        "other clients wrote keys during the restore: stop those clients, or merge the "
-                                        "backup with --prefix ''"));
+    return loader_ask(l, true, 0) &&
+           ((l->reply->type == RESP_INT && l->reply->n == staged) ||
+            job_fail(l->job, JOB_REFUSED,
+                     "other clients wrote keys during the restore: stop those clients, or merge the "
+                     "backup with --prefix ''"));
 }
 
 bool loader_fill(struct loader *l, uint64_t revision)
 {
     if (!has_databases(l) || !choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
         return false;
-    if (!l->replaces && !has_staged_at_most(l, 0))
+    if (!loader_jobs_end(l) || (!l->replaces && !(has_staged_at_most(l, 0) && loader_jobs_check_empty(l))))
         return false;
     if (l->is_dry)
         return true;
@@ -471,5 +471,6 @@ bool loader_fill(struct loader *l, uint64_t revision)
     if (!ok && l->job->fault == JOB_REFUSED)
         reset(l, 0);
     l->n_written = ok ? l->n : 0;
-    return ok;
+    l->has_filled = ok;
+    return ok && loader_jobs_write(l, true);
 }

@@ -4,12 +4,28 @@
 #include "node/records/record.h"
 #include "node/transfer/draft.h"
 
+/* Queues, workflows and schedules. Each is written atomically, after all keys. */
+struct loader_jobs {
+    uint64_t n, n_written;
+    bool has_begun; /* A request with some of them has been sent. */
+
+    struct draft spools[ITEM_HEADS];
+    uint64_t n_heads[ITEM_HEADS], n_records[ITEM_HEADS];
+    /* The head whose parts are being read. It has no fields if there is none. */
+    enum item_kind head;
+    int n_head_fields;
+    int64_t n_parts;
+    struct resp_buf head_fields, part_fields, record; /* Pieces. */
+};
+
 struct loader {
     struct job *job;
     struct client *client; /* With a session. */
     bool replaces;         /* Keys that are there already. */
     bool is_dry;           /* All is checked, and nothing written. */
     uint64_t n, n_written; /* Records. */
+    bool has_filled;       /* A full restore has put all keys in place. */
+    struct loader_jobs jobs;
 
     struct sink *sink;
     struct draft spool;
@@ -17,7 +33,7 @@ struct loader {
     bool uses[DATABASES];
     unsigned places[DATABASES]; /* Where the keys of each database are written. */
     int64_t key_max, value_max, args_max, bytes_max;
-    enum { TREES_UNKNOWN, TREES_MISSING, TREES_SUPPORTED } tree_support; /* Sets, sorted sets and streams. */
+    enum { TREES_UNKNOWN, TREES_MISSING, TREES_SUPPORTED } tree_support; /* And of jobs: feature level 3. */
     char token[24];
     struct resp_buf request; /* Pieces: */
     int n_args;              /* so many. */
@@ -28,6 +44,7 @@ struct loader {
 bool loader_open(struct loader *l, struct sink *sink);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
 bool loader_merge(struct loader *l);
-/* Give them, and the scripts, to a cluster without keys, all at one instant. It goes on from that revision. */
+/* Give them, and the scripts, to a cluster without keys, all at one instant. It goes on from that revision.
+ * Queues, workflows and schedules follow, so that no job runs without the keys. */
 bool loader_fill(struct loader *l, uint64_t revision);
 void loader_close(struct loader *l);

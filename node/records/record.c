@@ -119,14 +119,32 @@ size_t record_next_unit(const struct record *r, size_t *at)
     return n;
 }
 
+static bool name_matches(const struct sink *s, struct bytes name)
+{
+    if (s->prefix != NULL)
+        return bytes_have_prefix(name, bytes_of_text(s->prefix));
+    return s->match == NULL || glob_match((const uint8_t *)s->match, strlen(s->match), name.base, name.len);
+}
+
 bool sink_wants(const struct sink *s, unsigned database, struct bytes key)
 {
     if ((s->database >= 0 && (unsigned)s->database != database) || bytes_equal(key, bytes_of_text(STAGED_KEY)))
         return false;
-    if (s->prefix != NULL)
-        return key.len >= strlen(s->prefix) &&
-               bytes_equal(bytes_at(key.base, strlen(s->prefix)), bytes_of_text(s->prefix));
-    return s->match == NULL || glob_match((const uint8_t *)s->match, strlen(s->match), key.base, key.len);
+    return name_matches(s, key);
+}
+
+bool sink_wants_job_name(const struct sink *s, struct bytes name)
+{
+    return s->database < 0 && name_matches(s, name);
+}
+
+bool sink_put_item(struct sink *s, const struct job_item *item)
+{
+    if (!sink_wants_job_name(s, item->text[FIELD_NAME]))
+        return true;
+    s->n_heads += item->kind < ITEM_HEADS;
+    job_tell(s->job, "%" PRIu64 " queues, workflows and schedules read", s->n_heads);
+    return s->put_item(s->ctx, item);
 }
 
 bool sink_put(struct sink *s)

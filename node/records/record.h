@@ -54,14 +54,20 @@ struct sink {
     bool skips;                 /* What Holdfast cannot hold is left out, instead of failing. */
     bool (*put)(void *ctx, const struct record *r);
     bool (*put_script)(void *ctx, struct bytes source); /* NULL: they are not wanted. */
+    bool (*put_item)(void *ctx, const struct job_item *item);
     void *ctx;
 
     struct record record; /* The source's to fill, the owner's to release. */
     uint64_t n, n_skipped;
+    uint64_t n_heads; /* Queues, workflows and schedules; `n` counts only keys. */
 };
 
 bool sink_wants(const struct sink *s, unsigned database, struct bytes key);
 /* Pass s->record on, if it is wanted, and is not an empty list, hash, set or sorted set. */
 bool sink_put(struct sink *s);
+/* Queues, workflows and schedules are selected by name like keys, but are in no database. */
+bool sink_wants_job_name(const struct sink *s, struct bytes name);
+/* Passes the item on if it is wanted. */
+bool sink_put_item(struct sink *s, const struct job_item *item);
 /* A key that is wanted and cannot be held. why: "is in database 20, ...". */
 bool sink_skip(struct sink *s, struct bytes key, const char *why);

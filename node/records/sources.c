@@ -42,10 +42,22 @@ static bool on_script(void *ctx, struct bytes source)
     return s->put_script != NULL && s->put_script(s->ctx, source);
 }
 
+static bool on_job_name(void *ctx, struct bytes name)
+{
+    const struct sink *s = ctx;
+    return sink_wants_job_name(s, name);
+}
+
+static bool on_job_item(void *ctx, const struct job_item *item)
+{
+    return sink_put_item(ctx, item);
+}
+
 bool source_read_backup(const char *path, struct sink *s)
 {
     char error[256];
-    if (dump_file(path, &(struct dump_calls){s, on_key, on_part, on_item, on_end, on_script}, error) != 0)
+    const struct dump_calls calls = {s, on_key, on_part, on_item, on_end, on_script, on_job_name, on_job_item};
+    if (dump_file(path, &calls, error) != 0)
         job_fail(s->job, JOB_INPUT, "%s: %s", path, error);
     return s->job->fault == JOB_FINE;
 }

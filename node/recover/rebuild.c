@@ -196,6 +196,7 @@ static bool put_in_place(struct rebuild *b)
         copy_look(made, true, b->error, &info) != 0)
         return false;
     b->keys = info.keys;
+    b->jobs = info.jobs;
     if (rename(made, path_in(b->into, STORE_FILE, path)) != 0)
         return failed(b, "cannot write", path);
     return join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);

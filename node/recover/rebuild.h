@@ -12,6 +12,7 @@ struct rebuild {
     void *ctx;
 
     uint64_t keys, sessions; /* That it has; that were ended. */
+    struct copy_jobs jobs;
     char error[256];
     char disk_failure[256]; /* The first sync or read that failed, or "". */
 };

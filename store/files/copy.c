@@ -78,6 +78,23 @@ static int read_cluster_id(sqlite3 *db, uint8_t ret[STORE_CLUSTER_ID_BYTES])
     return rc;
 }
 
+/* The key of a record is a u64 0, the letter of its kind, and its name (store/ops/jobs.c). */
+static int count_records(sqlite3 *db, char kind, int64_t *ret)
+{
+    char sql[160];
+    snprintf(sql, sizeof sql, "SELECT count(*) FROM more_keys WHERE space = %d AND substr(key, 1, 9) = x'%016x%02x'",
+             SPACE_JOBS, 0, kind);
+    return schema_number(db, sql, ret);
+}
+
+static int count_jobs(sqlite3 *db, struct copy_jobs *ret)
+{
+    int rc = count_records(db, 'q', &ret->queues);
+    if (rc == 0)
+        rc = count_records(db, 'w', &ret->workflows);
+    return rc != 0 ? rc : count_records(db, 's', &ret->schedules);
+}
+
 static int read_info(sqlite3 *db, struct copy_info *ret)
 {
     struct meta m;
@@ -111,6 +128,8 @@ int copy_look(const char *path, bool verifies, char error[256], struct copy_info
         snprintf(error, 256, "reading the meta table: %s", rc == STORE_ENOMEM ? "out of memory" : "disk I/O error");
     else if (verifies)
         rc = snapshot_check_open(db, has_journal(path), error, &ret->state);
+    if (rc == 0 && verifies && ret->level >= LEVEL_THIRD && (rc = count_jobs(db, &ret->jobs)) != 0)
+        schema_explain(db, rc, "counting the queues, workflows and schedules", error);
     sqlite3_close(db);
     return rc;
 }

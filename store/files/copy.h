@@ -4,12 +4,17 @@
 #include "store/files/snapshot.h"
 #include <stdbool.h>
 
+struct copy_jobs {
+    int64_t queues, workflows, schedules;
+};
+
 struct copy_info {
     struct snapshot_info state;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
     struct cluster_identity identity;
     uint64_t keys, level, clock_ms;
-    int64_t made_s; /* Unix time of a backup; 0: it is none. */
+    struct copy_jobs jobs; /* Counted only when the file is verified. */
+    int64_t made_s;        /* Unix time of a backup; 0: it is none. */
 };
 
 /* Any file, byte for byte, to a new one for the owner alone; synced. */

@@ -244,7 +244,8 @@ enum command_op {
 
     /* Queues, workflows and schedules. Feature level 3. args: those after the subcommand, as written; nums: JOB_NUM_*
      * (job_args.h). The replies are those of the commands. */
-    OP_JOBS_DUE = 74, /* args: keys of rows; the leader names expired timers; returns how many were handled */
+    OP_JOBS_DUE = 74,    /* args: keys of rows; the leader names expired timers; returns how many were handled */
+    OP_JOBS_IMPORT = 56, /* args: items (job_items.h); CMD_NX keeps what exists; returns how many heads were written */
     OP_QUEUE_PUT = 239,
     OP_QUEUE_PUTMANY = 240,
     OP_QUEUE_TAKE = 241,

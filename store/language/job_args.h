@@ -19,6 +19,9 @@
 #define QUEUE_JOBS_MAX 100000000
 #define QUEUE_PUT_MANY_MAX 10000
 #define WORKFLOW_STEPS_MAX 10000
+#define WORKFLOW_SIGNALS_MAX 1000
+#define SCHEDULE_NAME_BYTES_MAX 200 /* A job's ID holds the name and the slot. */
+#define JOBS_ERROR_BYTES_MAX 4096   /* A longer reason for a failure is truncated. */
 #define JOB_ERROR_TEXT_BYTES 200
 
 /* The nums of these commands. */

@@ -2,6 +2,7 @@
  * the week and the weekday (4 each). RFC 8536, section 3.3, describes the text of a rule. */
 #include "store/language/zone.h"
 #include "store/language/calendar.h"
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -87,6 +88,35 @@ bool zone_parse(const char *rule, struct zone *ret)
         return false;
     ret->to_daylight.offset_s = -west_s;
     return take_date(&rule, &ret->to_daylight) && take_date(&rule, &ret->to_standard) && *rule == '\0' && is_valid(ret);
+}
+
+/* ---- Formatting. Each function appends to `rule`. ---- */
+
+static void put_time(char rule[ZONE_RULE_BYTES], const char *before, int32_t time_s)
+{
+    size_t len = strlen(rule);
+    int s = abs(time_s);
+    snprintf(rule + len, ZONE_RULE_BYTES - len, "%s%s%d:%02d:%02d", before, time_s < 0 ? "-" : "", s / HOUR_S,
+             s / 60 % 60, s % 60);
+}
+
+static void put_date(char rule[ZONE_RULE_BYTES], const struct zone_change *c)
+{
+    size_t len = strlen(rule);
+    snprintf(rule + len, ZONE_RULE_BYTES - len, ",M%d.%d.%d", c->month, c->week, c->weekday);
+    put_time(rule, "/", c->time_s);
+}
+
+const char *zone_format(const struct zone *zone, char ret[ZONE_RULE_BYTES])
+{
+    ret[0] = '\0';
+    put_time(ret, "STD", -zone->to_standard.offset_s);
+    if (zone->to_standard.month != 0) {
+        put_time(ret, "DST", -zone->to_daylight.offset_s);
+        put_date(ret, &zone->to_daylight);
+        put_date(ret, &zone->to_standard);
+    }
+    return ret;
 }
 
 /* ---- Packing ---- */

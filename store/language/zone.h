@@ -21,6 +21,9 @@ struct zone {
 
 /* Parses a rule such as "CET-1CEST,M3.5.0,M10.5.0/3". False: it is invalid, or has dates in another form than "M". */
 bool zone_parse(const char *rule, struct zone *ret);
+/* The text of a rule for zone_parse(). Its times are named STD and DST. Returns ret. */
+#define ZONE_RULE_BYTES 128
+const char *zone_format(const struct zone *zone, char ret[ZONE_RULE_BYTES]);
 void zone_pack(const struct zone *zone, int64_t ret[ZONE_NUMS]);
 /* False: the numbers are not those of a valid rule. */
 bool zone_unpack(const int64_t nums[ZONE_NUMS], struct zone *ret);

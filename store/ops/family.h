@@ -75,6 +75,7 @@ struct family {
     struct work work;                   /* What the command has actually done so far. */
     bool at_once; /* Inside a transaction or a script nothing waits: what would is answered as if its time were over. */
     bool all_or_nothing; /* The script has called an op with TRAIT_ALL_OR_NOTHING. */
+    bool is_recovery;    /* Sessions are ending because the cluster is being recovered, through no fault of theirs. */
     uint64_t waited_ms;  /* How long the command has been blocked, if it is being run again. */
     void (*changed)(void *ctx, const struct store_event *event); /* NULL: nobody listens */
     void *changed_ctx;

@@ -338,6 +338,19 @@ bool job_queue_batch(struct job_queue *q, struct bytes name, struct job_batch *r
     return true;
 }
 
+void job_queue_count_removed(struct job_queue *q, struct bytes name, struct job_batch removed)
+{
+    struct job_key key, value;
+    struct job_batch b;
+    if (!job_queue_batch(q, name, &b))
+        return;
+    b.total += removed.done + removed.dead + removed.canceled;
+    b.done += removed.done;
+    b.dead += removed.dead;
+    b.canceled += removed.canceled;
+    btree_put(tree(q, TREE_REST), named_key(KEY_BATCH, name, &key), job_record_encode_batch(&b, &value), NULL);
+}
+
 static void count_in_batch(struct job_batch *b, enum job_state state, int change)
 {
     b->done += (uint64_t)(state == JOB_DONE ? change : 0);

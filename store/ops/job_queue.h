@@ -125,6 +125,8 @@ bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text wh
 void job_queue_set_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes text);
 void job_queue_clear_text(struct job_queue *q, const struct job *job, enum job_text which);
 bool job_queue_batch(struct job_queue *q, struct bytes name, struct job_batch *ret);
+/* Adds finished jobs that are no longer stored to the counts of a batch. Does nothing if the batch has no job. */
+void job_queue_count_removed(struct job_queue *q, struct bytes name, struct job_batch removed);
 
 /* A position in a listing. Zero is before the first job. */
 struct job_cursor {

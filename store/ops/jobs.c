@@ -8,6 +8,7 @@
 #include "store/ops/jobs.h"
 #include "store/bytes/little.h"
 #include "store/ops/btree_parts.h"
+#include "store/ops/job_import.h"
 #include "store/ops/job_time.h"
 #include "store/ops/period_claims.h"
 #include "store/ops/queue_ops.h"
@@ -78,6 +79,9 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
     }
     struct bytes name = bytes_at(key.base + RECORD_HEAD_BYTES, key.len - RECORD_HEAD_BYTES);
     switch ((enum job_kind)key.base[RECORD_HEAD_BYTES - 1]) {
+    case JOB_KIND_STAGE:
+        job_import_timer(f);
+        break;
     case JOB_KIND_QUEUE:
         queue_timer(f, name);
         break;

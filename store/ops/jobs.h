@@ -7,8 +7,6 @@
 #include "store/language/job_args.h"
 #include "store/ops/family.h"
 
-#define JOBS_ERROR_BYTES_MAX 4096 /* A longer reason for a failure is truncated. */
-
 /* For "%.*s". */
 #define SHOW(bytes) (int)(bytes).len, (const char *)(bytes).base
 
@@ -20,6 +18,7 @@ enum job_kind {
     JOB_KIND_SCHEDULE_PAYLOAD = 'p',
     JOB_KIND_CLAIM = 'c',
     JOB_KIND_SHARED = 'x',
+    JOB_KIND_STAGE = 'i', /* Of an import. */
 };
 
 /* ---- Records ---- */

@@ -6,6 +6,7 @@
 #include "store/ops/op_table.h"
 #include "store/ops/blocking_ops.h"
 #include "store/ops/cost.h"
+#include "store/ops/job_import.h"
 #include "store/ops/job_time.h"
 #include "store/ops/listing.h"
 #include "store/ops/ops.h"
@@ -272,6 +273,7 @@ const struct op_row op_table[UINT8_MAX + 1] = {
 
     /* Queues, workflows and schedules. */
     [OP_JOBS_DUE] = {jobs_op_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    [OP_JOBS_IMPORT] = {job_import_op, JOB_ARGS, TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_HEAVY},
     [OP_QUEUE_PUT] = {queue_op_put, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
     [OP_QUEUE_PUTMANY] = {queue_op_put_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
     [OP_QUEUE_TAKE] = {queue_op_take, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},

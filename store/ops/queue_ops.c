@@ -1,8 +1,7 @@
 /* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
 #include "store/ops/queue_ops.h"
 
-/* False: the error has been replied. */
-static bool demand_queue(struct job_queue *q)
+bool queue_demand(struct job_queue *q)
 {
     if (job_queue_create(q))
         return true;
@@ -14,7 +13,7 @@ static bool demand_queue(struct job_queue *q)
 static bool demand_room(struct job_queue *q, uint32_t n)
 {
     if (job_queue_unfinished(q) + n <= q->fields[QUEUE_MAX_JOBS])
-        return demand_queue(q);
+        return queue_demand(q);
     jobs_refuse(q->f,
                 "QUEUEFULL queue '%.*s' has %lld unfinished jobs and no room for %u more (limit: %lld); add workers or "
                 "raise MAXJOBS",
@@ -170,7 +169,7 @@ void queue_op_pause(struct family *f, const struct command *c)
     int64_t paused = c->op == OP_QUEUE_PAUSE;
     if (q.fields[QUEUE_PAUSED] == paused) {
         outcome_int(f->out, 0);
-    } else if (demand_queue(&q)) {
+    } else if (queue_demand(&q)) {
         q.fields[QUEUE_PAUSED] = paused;
         job_queue_close(&q);
         outcome_int(f->out, 1);
@@ -197,7 +196,7 @@ void queue_op_config(struct family *f, const struct command *c)
     if (!jobs_read_args(f, c, &a))
         return;
     job_queue_open(f, a.text[ARG_NAME], &q);
-    if (!demand_queue(&q))
+    if (!queue_demand(&q))
         return;
     for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_FIELDS; setting++)
         if (a.has[options[setting]])

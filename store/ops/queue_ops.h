@@ -13,6 +13,8 @@ void queue_op_config(struct family *f, const struct command *c);
 void queue_op_delete(struct family *f, const struct command *c);
 /* A job with the options of QUEUE PUT, ready for job_queue_add(). */
 void queue_describe_job(struct family *f, const struct job_args *a, struct job *ret);
+/* Creates the queue if it does not exist. False: the error has been replied. */
+bool queue_demand(struct job_queue *q);
 /* Opens the queue and finds the job. False: NOTFOUND has been replied. */
 bool queue_demand_job(struct family *f, const struct job_args *a, struct job_queue *ret_queue, struct job *ret);
 

@@ -154,7 +154,12 @@ void queue_worker_lost(struct family *f, struct bytes name, struct bytes id)
     struct job job;
     if (!job_queue_open(f, name, &q) || !job_queue_find(&q, id, &job))
         return; /* A read has failed, and the store stops. */
-    fail_attempt(&q, &job, bytes_of_text("the worker's session ended"), 0);
+    if (f->is_recovery) {
+        job.attempt--;
+        job_queue_requeue(&q, &job, 0);
+    } else {
+        fail_attempt(&q, &job, bytes_of_text("the worker's session ended"), 0);
+    }
     job_queue_close(&q);
 }
 

@@ -7,9 +7,8 @@
 #include "store/ops/job_queue.h"
 
 #define SCHEDULES_MAX 10000
-#define SCHEDULE_NAME_BYTES_MAX 200 /* A job's ID holds the name and the slot. */
-#define SCHEDULE_LATE_S_MAX 60      /* A slot that is later than this has been missed. */
-#define SCHEDULE_CATCH_UP_MAX 100   /* Missed slots that MISSED_ALL runs. */
+#define SCHEDULE_LATE_S_MAX 60    /* A slot that is later than this has been missed. */
+#define SCHEDULE_CATCH_UP_MAX 100 /* Missed slots that MISSED_ALL runs. */
 #define SCHEDULE_RANGES_MAX 4
 
 enum schedule_missed { MISSED_LAST, MISSED_ALL, MISSED_SKIP };                           /* Stored. */

@@ -18,8 +18,7 @@
 #define WORKFLOWS_MAX 10000000
 #define WORKFLOWS_PENDING_MAX 10000
 #define WORKFLOWS_RUNNING_MAX 20000
-#define WORKFLOWS_PER_JOB_MAX 16 /* That are tied to one attempt at a time. */
-#define WORKFLOW_SIGNALS_MAX 1000
+#define WORKFLOWS_PER_JOB_MAX 16      /* That are tied to one attempt at a time. */
 #define WORKFLOW_INTERRUPTIONS_MAX 10 /* Of one step, before the run stops. */
 #define WORKFLOW_KEEP_MS_DEFAULT (30ll * 86400 * 1000)
 #define WORKFLOW_PENDING_MS_DEFAULT (86400ll * 1000)

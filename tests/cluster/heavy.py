@@ -260,6 +260,10 @@ def job_cases(size):
         [("QUEUE", "DELETE", "busy", "FORCE")],
         [("QUEUE", "DELETE", "queue", "FORCE")]]
     yield from (("queue", pipeline) for pipeline in pipelines)
+    records = [("job", i, 5, "queue", "copy", "id", "%0255d" % i, "payload", "x" * 600, "group", "%0255d" % i, "batch", "b" * 255)
+               for i in range(min(size.args // 14, 999))]
+    words = [word for record in records for word in record]
+    yield "importjobs", [("IMPORTJOBS", "REPLACE", *words, "queue", len(records), 1, "name", "copy")]
 
 
 def cases(size, session, token):

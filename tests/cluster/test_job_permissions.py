@@ -56,7 +56,7 @@ def test_what_each_command_needs():
         "r": ["QUEUE GET NAME a", "QUEUE WAIT NAME a 0", "QUEUE BATCH NAME b", "QUEUE WAITBATCH NAME b 0", "QUEUE JOBS NAME STATE dead",
               "QUEUE INFO NAME", "SCHEDULE GET NAME"],
         "w": ["QUEUE PUT NAME x", "QUEUE PUTMANY NAME JOBS raw x", "SCHEDULE SET own @yearly NAME"],
-        "rw": ["QUEUE TAKE NAME SESSION", "QUEUE COMPLETE NAME a 1", "QUEUE FAIL NAME a 1 why", "QUEUE RELEASE NAME a 1",
+        "rw": ["QUEUE TAKE NAME SESSION", "QUEUE COMPLETE NAME a 1 NEXT", "QUEUE FAIL NAME a 1 why", "QUEUE RELEASE NAME a 1",
                "QUEUE PROGRESS NAME a 1 x", "QUEUE CANCEL NAME a", "QUEUE RETRY NAME a", "QUEUE REMOVE NAME a", "QUEUE PAUSE NAME",
                "QUEUE RESUME NAME", "QUEUE CONFIG NAME", "QUEUE DELETE NAME",
                "SCHEDULE SET NAME @yearly own", "SCHEDULE PAUSE NAME", "SCHEDULE RESUME NAME", "SCHEDULE DELETE NAME",
@@ -101,11 +101,26 @@ def test_listings_hide_other_names():
             expect((names, following, end) == ([b"a1", b"z1"], b"z1", None), "%s: %s, %s, %s", command, names, following, end)
 
 
+def test_a_workflow_does_not_reveal_its_queue():
+    with LockedCluster(1) as c:
+        node = at_level(c, 3)
+        w, session = new_user(c, node, "app", "~own " + EVERYTHING), node.call("SESSION", "OPEN", "TTL", 600000)
+        node.call("QUEUE", "CONFIG", "hush", "MAXJOBS", 1)
+        node.call("QUEUE", "PUT", "hush", "x", "ID", "hush")
+        token = pairs(node.call("QUEUE", "TAKE", "hush", session))["token"]
+        node.call("WORKFLOW", "START", "own", session, "QUEUE", "hush", "ID", "hush", "TOKEN", token)
+        node.call("QUEUE", "CANCEL", "hush", "hush")
+        node.call("QUEUE", "PUT", "hush", "x")
+        shown = [says(w, "WORKFLOW RETRY own", "QUEUEFULL"), w.call("WORKFLOW", "GET", "own"), w.call("WORKFLOW", "LIST")]
+        expect("hush" not in str(shown) and "hush" in str(node.call("WORKFLOW", "GET", "own")), "%s", shown)
+
+
 def test_categories_of_other_types_grant_nothing():
     with LockedCluster(1) as c:
         node = at_level(c, 3)
         says(new_user(c, node, "old", "~* +@keyspace +@list +@stream +@string"), "QUEUE PUT q x", "NOPERM")
         says(new_user(c, node, "most", "~* +@all -@jobs"), "QUEUE INFO q", "NOPERM")
+        says(new_user(c, node, "admin", "~q +@all"), "IMPORTJOBS KEEP queue 0 1 name q", "NOPERM")
         says(new_user(c, node, "jobs", "~* +@jobs"), "SET q x", "NOPERM")
 
 

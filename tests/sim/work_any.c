@@ -113,9 +113,17 @@ static const char *const job_reads[] = {"QUEUE GET $q $j",
                                         "SCHEDULE GET $c",
                                         "SCHEDULE LIST",
                                         "SCHEDULE NOW"};
-static const char *const job_seldom[] = {"QUEUE PAUSE $q",    "QUEUE DELETE $q",    "QUEUE DELETE $q FORCE",
-                                         "QUEUE PUT $q $b",   "WORKFLOW CANCEL $w", "WORKFLOW DELETE $w FORCE",
-                                         "SCHEDULE DELETE $c"};
+static const char *const job_seldom[] = {
+    "IMPORTJOBS KEEP job 0 4 queue $q id $j payload $v batch $a",
+    "IMPORTJOBS REPLACE job 1 4 queue $q id auto-$n payload $v group $g queue 2 1 name $q",
+    "IMPORTJOBS REPLACE job 0 3 queue $q id $j payload $v queue 1 2 name $q per_group $n",
+    "QUEUE PAUSE $q",
+    "QUEUE DELETE $q",
+    "QUEUE DELETE $q FORCE",
+    "QUEUE PUT $q $b",
+    "WORKFLOW CANCEL $w",
+    "WORKFLOW DELETE $w FORCE",
+    "SCHEDULE DELETE $c"};
 static const char *const seldom[] = {"FLUSHALL",
                                      "FLUSHDB",
                                      "SWAPDB $d 14",

@@ -21,7 +21,7 @@
 static void show(struct errand *e, const char *path)
 {
     const struct copy_info *c = &e->info;
-    char when[SHOW_TIME_BYTES], cluster[SHOW_CLUSTER_BYTES];
+    char when[SHOW_TIME_BYTES], cluster[SHOW_CLUSTER_BYTES], contents[SHOW_CONTENTS_BYTES];
     progress_end(&e->progress);
     if (e->ctl.options->json) {
         json_t *json = ctl_json_copy(c);
@@ -30,9 +30,8 @@ static void show(struct errand *e, const char *path)
         ctl_print_json(json);
         return;
     }
-    printf("%s is intact: %" PRIu64 " keys in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64
-           "%s%s%s%s\n",
-           path, c->keys, (double)c->state.bytes / (1 << 20), c->state.applied,
+    printf("%s is intact: %s in %.1f MiB, index %" PRIu64 " of cluster %s, feature level %" PRIu64 "%s%s%s%s\n", path,
+           show_contents(c->keys, &c->jobs, contents), (double)c->state.bytes / (1 << 20), c->state.applied,
            show_cluster(c->cluster_id, c->identity.value, cluster), c->level, c->made_s != 0 ? ", created " : "",
            c->made_s != 0 ? show_time(c->made_s, when) : "", e->from != NULL ? " by " : "",
            e->from != NULL ? e->from : "");

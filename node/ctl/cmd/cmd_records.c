@@ -2,6 +2,7 @@
 #include "node/ctl/cmd/errand.h"
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/operator.h"
+#include "node/records/json_items.h"
 #include "node/records/json_out.h"
 #include "node/records/loader.h"
 #include "node/records/sources.h"
@@ -11,6 +12,7 @@
 #include <time.h>
 
 #define LOADER_SESSION_MS 10000
+#define JOB_KINDS "queues, workflows and schedules"
 
 struct carry {
     struct errand errand;
@@ -50,11 +52,18 @@ static bool put_line(void *ctx, const struct record *r)
     return json_out_record(r, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
 }
 
+static bool put_item_line(void *ctx, const struct job_item *item)
+{
+    struct carry *c = ctx;
+    return json_items_write(item, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+}
+
 /* From a backup, so that all of it is of one instant. */
 static bool export_lines(struct carry *c, const char *backup)
 {
     struct draft copy;
     c->sink.put = put_line;
+    c->sink.put_item = put_item_line;
     c->sink.ctx = c;
     if (backup != NULL)
         return errand_verify(&c->errand, backup) && source_read_backup(backup, &c->sink);
@@ -103,6 +112,8 @@ enum ctl_exit cmd_export(struct ctl *ctl)
     status = end(&c);
     if (ok && to_file)
         printf("exported %" PRIu64 " keys to %s\n", c.sink.n, ctl->argv[0]);
+    if (ok && to_file && c.sink.n_heads > 0)
+        printf(JOB_KINDS " exported: %" PRIu64 "\n", c.sink.n_heads);
     if (ok && c.sink.n_skipped > 0)
         ctl_say(CTL_OK, "rate limits and circuit breakers skipped: %" PRIu64, c.sink.n_skipped);
     return status;
@@ -135,16 +146,31 @@ static bool restore(struct carry *c, struct loader *l)
     return loader_fill(l, copy_next_revision(e->info.state.revision, time(NULL)));
 }
 
+static json_t *counts_json(const struct loader *l, uint64_t n, uint64_t n_written)
+{
+    return json_pack("{s:I, s:I, s:I}", "read", (json_int_t)n, "written", (json_int_t)n_written, "kept",
+                     (json_int_t)(l->is_dry ? 0 : n - n_written));
+}
+
+static void print_counts(const struct loader *l, const char *what, uint64_t n, uint64_t n_written)
+{
+    printf("%s read: %" PRIu64 ", written: %" PRIu64 "%s\n", what, n, n_written, l->is_dry ? " (dry run)" : "");
+    if (!l->is_dry && n_written < n)
+        printf("existing %s kept: %" PRIu64 " (use --replace to overwrite them)\n", what, n - n_written);
+}
+
 static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l, uint64_t skipped)
 {
-    uint64_t kept = l->is_dry ? 0 : l->n - l->n_written;
-    if (ctl->options->json)
-        return ctl_print_json(json_pack("{s:I, s:I, s:I, s:I}", "read", (json_int_t)l->n, "written",
-                                        (json_int_t)l->n_written, "kept", (json_int_t)kept, "skipped",
-                                        (json_int_t)skipped));
-    printf("keys read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->n, l->n_written, l->is_dry ? " (dry run)" : "");
-    if (kept > 0)
-        printf("existing keys kept: %" PRIu64 " (use --replace to overwrite them)\n", kept);
+    if (ctl->options->json) {
+        json_t *json = counts_json(l, l->n, l->n_written);
+        json_object_set_new(json, "skipped", json_integer((json_int_t)skipped));
+        if (l->jobs.n > 0)
+            json_object_set_new(json, "jobs", counts_json(l, l->jobs.n, l->jobs.n_written));
+        return ctl_print_json(json);
+    }
+    print_counts(l, "keys", l->n, l->n_written);
+    if (l->jobs.n > 0)
+        print_counts(l, JOB_KINDS, l->jobs.n, l->jobs.n_written);
     if (skipped > 0)
         printf("skipped: %" PRIu64 " (%s)\n", skipped,
                (ctl->options->given & OPTION_SKIP) != 0 ? "--skip"
@@ -165,11 +191,16 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
     bool ok = loader_open(&l, &c.sink) && how(&c, &l);
     loader_close(&l);
     status = end(&c);
-    if (ok && l.n == 0)
+    if (ok && l.n == 0 && l.jobs.n == 0)
         return ctl_say(CTL_NO, "the source has no matching keys%s",
                        c.sink.database >= 0 ? " (--database selects the source database, not the destination)" : "");
     if (ok)
         return show_loaded(ctl, &l, c.sink.n_skipped);
+    if (l.has_filled || l.jobs.has_begun)
+        return ctl_say(CTL_UNKNOWN,
+                       "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS
+                       " were written, each atomically; run the same command again%s to write the rest",
+                       l.jobs.n_written, l.jobs.n, l.has_filled ? " with --prefix ''" : "");
     if (l.n_written == 0 && status != CTL_UNKNOWN)
         return ctl_say(status, "no key was written");
     return ctl_say(CTL_UNKNOWN,

@@ -22,15 +22,15 @@ struct recovery {
 
 static void print_state(const struct remains *r)
 {
-    char when[SHOW_TIME_BYTES];
+    char when[SHOW_TIME_BYTES], contents[SHOW_CONTENTS_BYTES];
     const struct copy_info *c = &r->copy;
     if (!r->has_state) {
         printf("  state    unusable: %s\n", r->state_trouble);
         return;
     }
-    printf("  state    intact: index %" PRIu64 ", term %" PRIu64 ", %" PRIu64 " keys, hash %016" PRIx64
-           ", feature level %" PRIu64 "\n",
-           c->state.applied, c->state.applied_term, c->keys, c->state.hash, c->level);
+    printf(
+        "  state    intact: index %" PRIu64 ", term %" PRIu64 ", %s, hash %016" PRIx64 ", feature level %" PRIu64 "\n",
+        c->state.applied, c->state.applied_term, show_contents(c->keys, &c->jobs, contents), c->state.hash, c->level);
     if (r->is_directory && strcmp(basename(r->state_path), STORE_FILE) != 0)
         printf("  file     %s\n", basename(r->state_path));
     if (c->made_s != 0 && r->log == NULL)
@@ -81,14 +81,14 @@ static void print_join(const char *id, const char *address)
 static void print_rebuilt(const struct rebuild *b)
 {
     const struct join *j = &b->join;
-    char id[40];
-    printf("\n%s is n%" PRIu64 " of the new cluster %s, with %" PRIu64
-           " keys. Sessions closed and their locks released: %" PRIu64 ".\n\n"
+    char id[40], contents[SHOW_CONTENTS_BYTES];
+    printf("\n%s is n%" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
+           ".\n\n"
            "What to do next:\n"
            "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
            "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
-           b->into, j->node_id, j->cluster_id, b->keys, b->sessions, b->into);
+           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions, b->into);
     for (size_t i = 0; i < j->n_members; i++) {
         snprintf(id, sizeof id, " --node-id %" PRIu64, j->members[i].id);
         if (j->members[i].id != j->node_id)

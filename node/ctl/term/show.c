@@ -201,3 +201,13 @@ const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[
              store_identity_hex(identity, hex));
     return ret;
 }
+
+const char *show_contents(uint64_t keys, const struct copy_jobs *jobs, char ret[SHOW_CONTENTS_BYTES])
+{
+    int len = snprintf(ret, SHOW_CONTENTS_BYTES, "%" PRIu64 " keys", keys);
+    if (jobs->queues + jobs->workflows + jobs->schedules > 0)
+        snprintf(ret + len, SHOW_CONTENTS_BYTES - (size_t)len,
+                 ", %" PRId64 " queues, %" PRId64 " workflows and %" PRId64 " schedules", jobs->queues, jobs->workflows,
+                 jobs->schedules);
+    return ret;
+}

@@ -18,3 +18,7 @@ const struct resp_value *show_field(const struct resp_value *map, const char *na
 /* "CLUSTER-ID (identity IDENTITY)", or the cluster id alone for the identity 0. Returns ret. */
 #define SHOW_CLUSTER_BYTES 64
 const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[SHOW_CLUSTER_BYTES]);
+/* "N keys", followed by the numbers of queues, workflows and schedules if there are any. Returns ret. */
+#define SHOW_CONTENTS_BYTES 128
+struct copy_jobs;
+const char *show_contents(uint64_t keys, const struct copy_jobs *jobs, char ret[SHOW_CONTENTS_BYTES]);

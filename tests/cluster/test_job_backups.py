@@ -1,0 +1,205 @@
+"""Queues, workflows and schedules in exports, backups, recovered clusters and snapshots."""
+import calendar
+import json
+import os
+import time
+
+from cli import answer, holdfast
+from cluster import Cluster, expect, wait_for
+from job_stock import CENTURY, ORDER, job_holdings, stock_jobs
+from logins import says
+from members import pairs
+from stock import BINARY, write
+from test_catchup import cut_log, write_keys
+from test_install import SETTINGS
+from test_recover import kill_all, recovered
+
+COUNT = 15  # Of the queues, workflows, schedules and claims of stock_jobs().
+
+
+def expect_same(found, wanted):
+    differing = [name for name in {*found, *wanted} if found.get(name) != wanted.get(name)]
+    expect(not differing, "%s", ["%s: %.1500s, not %.1500s" % (name, found.get(name), wanted.get(name)) for name in differing])
+
+
+def check_copy(node, before, old_token):
+    """The copy is equal, and works."""
+    expect_same(job_holdings(node), before)
+    with node.wire(30) as w:
+        session = w.call("SESSION", "OPEN", "TTL", 600000)
+        says(w, "QUEUE COMPLETE mail held %d" % old_token, "STALETOKEN")
+        taken = [pairs(w.call("QUEUE", "TAKE", "mail", session))["id"] for _ in ORDER]
+        expect(taken == ORDER and w.call("QUEUE", "TAKE", "mail", session) is None, "the order: %s", taken)
+        expect(w.call("QUEUE", "PUT", "bulk", "x") == [b"auto-401", 1], "the next generated ID")
+        expect(w.call("SCHEDULE", "DUE", "report", CENTURY) == 0, "the period is claimed twice")
+        runs = {name: pairs(w.call("WORKFLOW", "START", name, session)) for name in ("held", "careful", BINARY)}
+        expect((runs["held"]["state"], runs["careful"]["state"]) == (b"running", b"stopped"), "%s", runs)
+        step = pairs(w.call("WORKFLOW", "STEP", "held", runs["held"]["token"], 2, "copy"))
+        expect((step["attempt"], step["checkpoint"]) == (2, b"500"), "%s", step)
+        steps = [pairs(w.call("WORKFLOW", "AWAIT", BINARY, runs[BINARY]["token"], i + 1, name)) for i, name in enumerate(("go", "go", BINARY))]
+        expect([(s["result"], s["result-type"]) for s in steps] == [(b"2", b"int"), (b"", b"raw"), (None, b"raw")], "the signals: %s", steps)
+
+
+def lines_file(c, *lines):
+    return write(os.path.join(c.dir, "lines"), "\n".join(map(json.dumps, lines)).encode())
+
+
+def test_export_and_import():
+    with Cluster(1) as source, Cluster(1) as target:
+        node, path = target.nodes[0], os.path.join(source.dir, "export")
+        token = stock_jobs(source.nodes[0])
+        source.nodes[0].call("SET", "mail", "a key")
+        before = job_holdings(source.nodes[0])
+        holdfast(source, "export", path, says="schedules exported: %d" % COUNT)
+        for options, kinds in ((("--prefix", "ma"), {None, "queue", "job", "batch"}), (("--database", 0), {None})):
+            lines = [json.loads(line) for line in holdfast(source, "export", *options).splitlines()]
+            expect({line.get("record") for line in lines} == kinds and "bulk" not in str(lines), "export %s", options)
+
+        expect(answer(target, "import", path, "--dry-run")["jobs"] == dict(read=COUNT, written=0, kept=0), "a dry run")
+        expect(job_holdings(node) == {}, "the dry run has written")
+        node.call("QUEUE", "PUT", "mail", "own", "ID", "own")
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+        node.call("QUEUE", "TAKE", "mail", session)
+        own = job_holdings(node)
+        expect(answer(target, "import", path)["jobs"] == dict(read=COUNT, written=COUNT - 1, kept=1), "an import beside a queue")
+        expect_same(job_holdings(node), {**before, **own})
+        expect(answer(target, "import", path, "--replace")["jobs"] == dict(read=COUNT, written=COUNT, kept=0), "--replace")
+        node.call("SESSION", "CLOSE", session)
+        check_copy(node, before, token)
+
+
+def test_timers_run_after_an_import():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        holdfast(c, "import", lines_file(c, dict(record="queue", name="q"),
+                                         dict(record="job", queue="q", id="auto-5", payload="x", state="delayed", due_in_ms=50)))
+        job = node.call("QUEUE", "TAKE", "q", node.call("SESSION", "OPEN", "TTL", 600000), "WAIT", 20000, timeout=30)
+        expect(job and node.call("QUEUE", "PUT", "q", "x")[0] == b"auto-6", "the delayed job, and the next generated ID")
+        holdfast(c, "import", lines_file(c, dict(record="workflow", name="w", state="idle"),
+                                         dict(record="step", workflow="w", name="nap", kind="sleep", state="sleeping", due_in_ms=50)))
+        wait_for(lambda: pairs(pairs(node.call("WORKFLOW", "GET", "w"))["step"])["state"] == b"done", 20, "the end of the sleep")
+
+
+def test_imported_schedules_follow_their_policy_for_missed_slots():
+    """Their slots are at the start of each year, and the export is three slots old. One of those has run before."""
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        year = time.gmtime().tm_year
+        slots = [calendar.timegm((y, 1, 1, 0, 0, 0)) for y in range(year - 3, year + 1)]
+        wanted = {"all": [slots[1], slots[3]], "last": slots[3:], "skip": []}
+        ran = "%d-%d,%d-%d" % (slots[0], slots[0], slots[2], slots[2])
+        holdfast(c, "import", lines_file(c, *(dict(record="schedule", name=policy, cron="@yearly", queue=policy, missed=policy, ran=ran,
+                                                   handled_at=1000 * slots[0]) for policy in wanted)))
+        for policy, put in wanted.items():
+            wait_for(lambda p=policy: pairs(node.call("SCHEDULE", "GET", p))["next-at"] > 1000 * slots[3], 20, "the missed slots")
+            ids = [pairs(job)["id"].decode() for job in node.call("QUEUE", "JOBS", policy, "STATE", "waiting")[1]]
+            expect(ids == ["%s@%d" % (policy, slot) for slot in put], "%s", ids)
+        line = json.loads(holdfast(c, "export", "--prefix", "skip"))
+        expect(line["ran"] == ran and line["handled_at"] > 1000 * slots[3] and line["total_missed"] == 2, "%s", line)
+
+
+def test_timers_run_after_a_recovery():
+    with Cluster(1) as c:
+        node, path = c.nodes[0], os.path.join(c.dir, "backup.db")
+        node.call("SCHEDULE", "SET", "tick", "* * * * * *", "ticks")
+        node.call("QUEUE", "PUT", "q", "x", "DELAY", 1000)
+        holdfast(c, "backup", path)
+        last_s = int(time.time())
+        kill_all(c)
+        (new,), _ = recovered(c, path)
+        expect(new.call("QUEUE", "TAKE", "q", new.call("SESSION", "OPEN", "TTL", 600000), "WAIT", 20000, timeout=30), "the delayed job")
+        wait_for(lambda: (pairs(new.call("SCHEDULE", "GET", "tick"))["last-at"] or 0) > 1000 * last_s, 20, "a later slot")
+        slots = [int(pairs(job)["id"].split(b"@")[1]) for job in new.call("QUEUE", "JOBS", "ticks", "STATE", "waiting")[1]]
+        expect(slots == list(range(slots[0], slots[-1] + 1)), "each slot once: %s", slots)
+
+
+def test_a_bad_line_stops_the_import_before_any_write():
+    queue, job = dict(record="queue", name="q"), dict(record="job", queue="q", id="a", payload="x")
+    run, step = dict(record="workflow", name="w", state="idle"), dict(record="step", workflow="w", name="s", state="ready")
+    schedule = dict(record="schedule", name="s", cron="@daily", queue="q")
+    cases = [([job], "line 2: a job record must follow the record of its queue, 'q'"),
+             ([queue, dict(job, queue="other")], "line 3: a job record must follow"),
+             ([queue, job, job], "line 4: the queue already has a job with the ID 'a'"),
+             ([dict(record="topic")], "unknown record 'topic'"),
+             ([dict(queue, color="red")], "a queue record has no field 'color'"),
+             ([dict(queue, attempts=0)], "attempts must be an integer from 1 to 1000000, not '0'"),
+             ([dict(queue, paused=1)], "paused must be true or false"),
+             ([queue, dict(record="job", queue="q", id="a")], "must have the field payload"),
+             ([queue, dict(job, state="lost")], "invalid state 'lost': expected one of waiting, "),
+             ([queue, dict(job, payload={"hex": "0"})], "payload must be a string or"),
+             ([queue, dict(job, type="int")], "the payload is not a valid int"),
+             ([run, step, step], "line 4: step 1 has not finished"),
+             ([run, dict(step, kind="sleep")], "invalid state 'ready' for the kind 'sleep'"),
+             ([run] + [dict(record="signal", workflow="w", name="s")] * 1001, "too many signals (limit: 1000)"),
+             ([dict(schedule, cron="61 * * * *")], "line 2: invalid cron expression"),
+             ([dict(schedule, zone="Europe/Berlin")], "needs a valid zone_rule"),
+             ([dict(schedule, ran="5-4")], "ran must be up to 4 ascending ranges"),
+             ([queue, dict(job, payload="x" * 2000)], "a job record of 'q' exceeds max_value_bytes")]
+    with Cluster(1, max_value_bytes=1024) as c:
+        for lines, message in cases:
+            holdfast(c, "import", lines_file(c, dict(key="k", value="v"), *lines), "--skip", status=8, says=message)
+        expect(c.nodes[0].call("DBSIZE") == 0 and job_holdings(c.nodes[0]) == {}, "something was written")
+
+
+def test_staged_jobs_appear_all_or_not_at_all():
+    with Cluster(1) as c, c.nodes[0].wire() as w:
+        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x job 1 3 queue q id b payload x", "0")
+        expect(job_holdings(c.nodes[0]) == {}, "staged jobs are visible")
+        says(w, "IMPORTJOBS KEEP queue 3 1 name q", "REFUSED the queue record of 'q' expects 3 earlier parts, but 2 are staged")
+        says(w, "IMPORTJOBS KEEP queue 2 1 name q", "REFUSED")
+        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x job 1 3 queue q id a payload x", "ERR queue 'q' has two jobs")
+        says(w, "IMPORTJOBS KEEP step 0 3 workflow w name s state ready step 1 3 workflow w name s state done", "ERR workflow 'w': step 1")
+        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x workflow 1 2 name q state idle", "REFUSED")
+        says(w, "IMPORTJOBS KEEP queue 0 1 name q queue 0 2 name r", "ERR syntax error")
+        says(w, "IMPORTJOBS KEEP job 0 3 queue q id left payload x", "0")
+        says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x queue 1 1 name q", "1")
+        expect(list(job_holdings(c.nodes[0])["queue", b"q"][1]) == [b"a"], "the job of an interrupted import is there")
+
+
+def test_restore_and_recover():
+    with Cluster(1) as source, Cluster(1) as target:
+        node, path = target.nodes[0], os.path.join(source.dir, "backup.db")
+        token = stock_jobs(source.nodes[0])
+        source.nodes[0].call("SET", "k", "v")
+        before = job_holdings(source.nodes[0])
+        holdfast(source, "backup", path, says="1 keys, 3 queues, 8 workflows and 3 schedules")
+
+        node.call("QUEUE", "PUT", "mail", "own")
+        holdfast(target, "restore", path, status=5, says="the cluster has a queue, but a full restore requires an empty cluster")
+        expect(node.call("DBSIZE") == 0, "a refused restore has written keys")
+        node.call("QUEUE", "DELETE", "mail", "FORCE")
+        holdfast(target, "restore", path, says="schedules read: %d, written: %d" % (COUNT, COUNT))
+        check_copy(node, before, token)
+        node.call("FLUSHALL")
+        holdfast(target, "restore", path, "--replace")
+        check_copy(node, before, token)
+
+        kill_all(source)
+        (new,), _ = recovered(source, path)
+        check_copy(new, before, token)
+
+
+def test_jobs_survive_flushall_a_snapshot_and_a_restart():
+    with Cluster(**dict(SETTINGS, snapshot_bytes_per_s="1g")) as c:
+        away = c.followers()[0]
+        away.kill()
+        leader = c.wait_leader()
+        token = stock_jobs(leader)
+        before = job_holdings(leader)
+        leader.call("FLUSHALL")
+        write_keys(leader, 0, 300, 1500)
+        cut_log(leader)
+        away.start()
+        wait_for(lambda: away.info()["snapshots_installed"] == "1", 30, "the snapshot")
+        c.wait_same_state()
+        expect_same(job_holdings(away), before)
+        kill_all(c)
+        for node in c.nodes:
+            node.start()
+        c.wait_ready()
+        c.wait_same_state()
+        for node in c.nodes:
+            expect_same(job_holdings(node), before)
+        expect(away.call("QUEUE", "COMPLETE", "mail", "held", token) == "OK", "the worker has lost its job")
+        expect(all(node.info()["healings"] == "0" for node in c.nodes), "a state has differed")
+        holdfast(c, "check")
