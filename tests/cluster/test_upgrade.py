@@ -2,14 +2,16 @@
 import os
 import signal
 import sqlite3
+import subprocess
 import time
 from contextlib import closing
 
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
+from job_stock import job_holdings
 from load import Load, counter
 from released import check_rows, write_rows
-from releases import LEVELS, release_prefix
+from releases import LEVELS, release_build, release_prefix
 from stock import stock_trees, trees_of, write
 from wire import ReplyError
 
@@ -18,6 +20,8 @@ NEW = [("SELECT", 1), ("MOVE", "k", 1), ("SWAPDB", 0, 1), ("COPY", "k", "l", "DB
        ("GUARD", "l", 1, "GETBIT", "k", 1), ("GUARD", "l", 1, "MOVE", "k", 1)]
 THIRD = ["SADD s a", "SCARD s", "ZADD z 1 a", "BZPOPMIN z 1", "XADD x * a b", "XREAD STREAMS x 0", "XGROUP CREATE x g $ MKSTREAM",
          "SETBIT b 1 1", "PFADD p a"]
+JOBS = ["QUEUE PUT q a", "QUEUE INFO q", "QUEUE WAIT q auto-1 0", "WORKFLOW SIGNAL w go", "SCHEDULE SET s @yearly q", "SCHEDULE DUE d 1000",
+        "IMPORTJOBS KEEP queue 0 1 name i"]
 NOTED = "return redis.call('RPUSH', 'answers', cjson.encode(redis.pcall(unpack(ARGV))))"
 
 
@@ -86,6 +90,23 @@ def check_new_types_wait(c, new):
     expect(new.call("EXISTS", "s", "z", "x", "b", "p") == 0, "a key was created")
 
 
+def check_jobs_wait(c, new):
+    """`new` runs beside nodes of version 0.2. If a script saw another error there, the states would differ in the end."""
+    for words in map(str.split, JOBS):
+        wanted = "ERR the command '%s' needs feature level 3" % words[0].lower()
+        expect(refusal(new, *words).startswith(wanted), "%s: %s", words, refusal(new, *words))
+        expect(refusal(new, "GUARD", "l", 1, *words).startswith(wanted), "%s in GUARD", words)
+        new.call("EVAL", NOTED, 0, *words)
+    path = write(os.path.join(c.dir, "jobs"), b'{"key":"beside","value":"a"}\n{"record":"queue","name":"mail"}\n'
+                                              b'{"record":"job","queue":"mail","id":"a","payload":"x"}')
+    for node in c.nodes[:2]:
+        holdfast(c, "--nodes", node.address(), "import", path, status=8, says="'mail' is a queue record, which requires feature level 3")
+    old = subprocess.run([os.path.join(release_build("0.2"), "holdfast"), "import", path], env=dict(os.environ, HOLDFAST_NODES=c.addresses()),
+                         capture_output=True, text=True, check=False)
+    expect(old.returncode == 8 and "line 2" in old.stderr and new.call("EXISTS", "beside") == 0, "holdfast 0.2: %s", old)
+    expect(answer(c, "import", path, "--skip") == dict(read=1, written=1, kept=0, skipped=1), "an import without the queue")
+
+
 def upgrade(version, leader_first):
     with old_cluster(version) as c:
         wait_level_of(c, version)
@@ -97,12 +118,16 @@ def upgrade(version, leader_first):
                 swap(c, load, node, [])
                 if version == "0.2" and node is c.nodes[0]:
                     check_new_types_wait(c, node)
+                    check_jobs_wait(c, node)
             wait_level(c, 3)
         with c.nodes[0].wire(30) as w:
             stock_trees(w)
+            for command in JOBS:
+                w.call(*command.split())
         c.wait_same_state()
         check_rows(c.nodes[0])
         expect(trees_of(c.nodes[0]) == trees_of(c.nodes[2]), "the new types differ between nodes")
+        expect(len(job_holdings(c.nodes[0])) == 4 and job_holdings(c.nodes[0]) == job_holdings(c.nodes[2]), "the jobs differ between nodes")
         expect(c.nodes[1].call("MOVE", "text", 1) == 1, "what is new works")
         expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
         return "%d acknowledged, %d unknown" % load.check(counter(c))
