@@ -1,15 +1,13 @@
 /* cmd_lock.c - a command run under a lock, and the locks shown and broken.
- * The lock belongs to a session that the client keeps alive from a thread. Nobody else can hold the lock before the
- * session's time since its last renewal is over, so a command that is dead by then, by our own clock, never worked
- * beside another holder: it gets SIGTERM a grace period before, and SIGKILL just before, with all it has started. The same
- * befalls what is left when it was told to end, or was killed. Who is told to end while it waits leaves the queue. */
+ * The lock belongs to a session that the client keeps alive from a thread. The supervisor ends the command before that
+ * session can expire. A signal during the wait for the lock ends the session, which leaves the wait queue. */
 #include "node/client/channel.h"
-#include "node/ctl/process/child.h"
 #include "node/ctl/commands.h"
 #include "node/ctl/process/guard.h"
 #include "node/ctl/process/holdwatch.h"
 #include "node/ctl/term/json.h"
-#include "node/ctl/process/offspring.h"
+#include "node/ctl/process/stop_request.h"
+#include "node/ctl/process/supervisor.h"
 #include "node/ctl/term/operator.h"
 #include "node/ctl/term/patience.h"
 #include "node/ctl/term/show.h"
@@ -19,16 +17,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define LOCK_TTL_MS_DEFAULT 10000
 #define LOCK_TTL_MS_MIN 100
 #define LOCK_TTL_MS_MAX (24 * 3600 * 1000)
 #define LOCK_WAIT_MS_DEFAULT 30000
 #define LOCK_WAIT_MS_MAX INT32_MAX
-#define GRACE_MS_MAX 2000
-#define ASK_TIMEOUT_MS 1000 /* Whether the lock was broken: the end of a command waits for it. */
-#define LOOK_MS_MAX 50      /* Between two looks at what is left. */
+#define ASK_TIMEOUT_MS 1000 /* Whether the lock was broken. */
 #define LATE_MS 50          /* A grant whose reply took longer is confirmed before the command starts. */
 #define ROUNDS_MAX 6        /* Requests for one lock. */
 
@@ -36,45 +31,12 @@ struct hold {
     struct client *client;
     const char *name;
     uint64_t session;
-    int64_t token, grace_ms;
+    int64_t token;
+    unsigned ttl_ms;
     int depth; /* How often the hold was entered. */
     struct holdwatch *watch;
-    bool lost, broken, interrupted;
-    int64_t kill_at_ms; /* Once it is lost. */
+    bool interrupted;
 };
-
-/* ---- Told to end while it waits ---- */
-
-static struct client *volatile waiting; /* Its queue is left by the end of its session. */
-static volatile sig_atomic_t ended_by;
-
-static void on_end(int signum)
-{
-    ended_by = signum;
-    if (waiting != NULL)
-        client_interrupt(waiting);
-}
-
-/* What is ignored, as nohup has it, stays so. */
-static void watch_for_end(struct client *client)
-{
-    const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_GONE};
-    struct sigaction now, then = {.sa_handler = on_end};
-    waiting = client;
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
-        if (sigaction(ends[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
-            sigaction(ends[i], &then, NULL);
-}
-
-static void end_by_signal(void)
-{
-    sigset_t one;
-    sigemptyset(&one);
-    sigaddset(&one, ended_by);
-    signal(ended_by, SIG_DFL);
-    raise(ended_by);
-    sigprocmask(SIG_UNBLOCK, &one, NULL);
-}
 
 /* ---- Got and given back ---- */
 
@@ -111,9 +73,9 @@ static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bo
     do {
         left_ms = deadline_ms - channel_now_ms();
         rc = request_lock(ctl, left_ms > 0 ? left_ms : 0, again, ret);
-    } while ((rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 && ended_by == 0 &&
+    } while ((rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 && stop_request_signal() == 0 &&
              client_session(ctl->client) == 0 && client_sessions_lost(ctl->client) > sessions_lost);
-    if (rc != 0 && ended_by != 0)
+    if (rc != 0 && stop_request_signal() != 0)
         return CTL_LOCK_FAILED; /* Who told us to end knows why. */
     return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
 }
@@ -147,7 +109,7 @@ static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h, unsigned ttl
     const struct options *o = ctl->options;
     int64_t wait_ms = (o->given & OPTION_WAIT) != 0 ? o->wait_ms : LOCK_WAIT_MS_DEFAULT;
     int64_t sent_ms = channel_now_ms(), deadline_ms = sent_ms + wait_ms;
-    for (int round = 0; round < ROUNDS_MAX && ended_by == 0; round++) {
+    for (int round = 0; round < ROUNDS_MAX && stop_request_signal() == 0; round++) {
         struct resp_value *reply;
         if (ask_for_lock(ctl, deadline_ms, round > 0, &reply) != CTL_OK)
             return CTL_LOCK_FAILED;
@@ -179,88 +141,58 @@ static void release(const struct hold *h)
 
 /* ---- The command under it ---- */
 
-/* A stopped one could not hear it. */
-static void tell_all_to_end(void)
+static bool is_among(const struct resp_value *holders, int64_t token)
 {
-    offspring_signal(SIGTERM);
-    offspring_signal(SIGCONT);
-}
-
-static int look_interval_ms(const struct hold *h)
-{
-    return h->grace_ms / 4 < LOOK_MS_MAX ? (int)(h->grace_ms / 4) : LOOK_MS_MAX;
-}
-
-/* The kill is scheduled two intervals before the session's deadline: one until the next check, and one for the kill.
- * Nothing is printed here, because a write to stderr may block. */
-static void look(struct hold *h, const struct child *child)
-{
-    int64_t now_ms = channel_now_ms(), left_ms = client_session_left_ms(h->client, h->session);
-    bool broken = holdwatch_gone(h->watch);
-    if (!h->lost && (broken || left_ms <= h->grace_ms)) {
-        h->lost = true;
-        h->broken = broken;
-        h->kill_at_ms = now_ms + (broken ? h->grace_ms : left_ms - 2 * (int64_t)look_interval_ms(h));
-        tell_all_to_end();
+    for (int64_t i = 0; holders != NULL && holders->type == RESP_ARRAY && i < holders->n; i++) {
+        const struct resp_value *held = show_field(&holders->parts[i], "token");
+        if (held != NULL && held->type == RESP_INT && held->n == token)
+            return true;
     }
-    if ((h->lost && channel_now_ms() >= h->kill_at_ms) || child->unguarded)
-        offspring_kill(child->pid);
+    return false;
 }
 
-/* The lock is still ours while what the command has left ends. */
-static void end_rest(struct hold *h, struct child *child)
+static bool ask_broken(struct client *client, const void *hold)
 {
-    const struct timespec pause = {.tv_nsec = look_interval_ms(h) * 1000000L};
-    int64_t until_ms = channel_now_ms() + h->grace_ms;
-    if (!h->lost && offspring_signal(0) > 0)
-        tell_all_to_end();
-    while (!h->lost && channel_now_ms() < until_ms && offspring_signal(0) > 0) {
-        nanosleep(&pause, NULL);
-        offspring_reap(0);
-        look(h, child);
-    }
-    offspring_kill(0);
+    const struct hold *h = hold;
+    const char *const argv[] = {"LOCK", "INFO", h->name};
+    struct resp_value *reply;
+    if (client_call(client, false, 3, argv, NULL, &reply) != 0)
+        return false;
+    bool answered = reply->type == RESP_NIL || show_pairs(reply) > 0;
+    bool gone = answered && (reply->type == RESP_NIL || !is_among(show_field(reply, "holders"), h->token));
+    resp_value_free(reply);
+    return gone;
 }
 
-static int supervise(struct hold *h, char **argv)
+static struct deadline lock_deadline(void *hold)
 {
-    struct child child = {0};
-    look(h, &child); /* We may have been stopped since it was granted. */
-    if (h->lost)
-        return CTL_LOCK_LOST;
-    if (!child_start(&child, argv)) {
-        fprintf(stderr, "holdfast: %s: %s\n", argv[0], strerror(errno));
-        return CTL_NOT_RUN;
-    }
-    while (!child_wait(&child, look_interval_ms(h))) {
-        look(h, &child);
-        offspring_reap(child.pid);
-    }
-    int status = child_status(&child);
-    h->interrupted = child.interrupted && !h->lost;
-    if (h->lost || child.is_to_end || child.unguarded)
-        end_rest(h, &child);
-    return h->lost ? CTL_LOCK_LOST : status;
+    const struct hold *h = hold;
+    int64_t now_ms = channel_now_ms(), grace_ms = deadline_default_grace_ms(h->ttl_ms);
+    if (holdwatch_gone(h->watch))
+        return deadline_now(STOP_REVOKED, grace_ms);
+    return deadline_before(STOP_EXPIRING, now_ms + client_session_left_ms(h->client, h->session), h->ttl_ms, grace_ms);
 }
 
-static int run_held(struct hold *h, struct client *asker, unsigned ttl_ms, char **argv)
+static int run_held(struct hold *h, struct client *asker, char **argv)
 {
     char token[24];
     snprintf(token, sizeof token, "%" PRId64, h->token);
     if (setenv("HOLDFAST_TOKEN", token, 1) != 0 || setenv("HOLDFAST_LOCK", h->name, 1) != 0)
         return CTL_LOCK_FAILED;
-    h->grace_ms = ttl_ms / 4 < GRACE_MS_MAX ? ttl_ms / 4 : GRACE_MS_MAX;
-    h->watch = holdwatch_start(asker, h->name, h->token, ttl_ms / 3);
+    h->watch = holdwatch_start(asker, ask_broken, h, h->ttl_ms / 3);
     if (h->watch == NULL) {
         fputs("holdfast: out of memory\n", stderr);
         return CTL_LOCK_FAILED;
     }
-    int status = supervise(h, argv);
-    if (h->lost)
+    struct supervisor s = {
+        .deadline = lock_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
+    int status = supervisor_run(&s, &(struct child_command){.argv = argv});
+    h->interrupted = s.child.interrupted && s.cause == STOP_NONE;
+    if (s.cause != STOP_NONE)
         fprintf(stderr, "holdfast: lock '%s' was lost: %s\n", h->name,
-                h->broken ? "it was broken" : "the session could not be renewed");
+                s.cause == STOP_REVOKED ? "it was broken" : "the session could not be renewed");
     holdwatch_stop(h->watch);
-    return status;
+    return s.cause != STOP_NONE ? CTL_LOCK_LOST : status;
 }
 
 static bool check_limits(const struct options *o)
@@ -285,7 +217,7 @@ static int run_under_lock(struct ctl *ctl)
 {
     const struct options *o = ctl->options;
     unsigned ttl_ms = (o->given & OPTION_TTL) != 0 ? (unsigned)o->ttl_ms : LOCK_TTL_MS_DEFAULT;
-    struct hold h = {.name = ctl->argv[0]};
+    struct hold h = {.name = ctl->argv[0], .ttl_ms = ttl_ms};
     enum ctl_exit ignored; /* Told on stderr. */
     int status = CTL_LOCK_FAILED;
     if (!guard_begin()) {
@@ -294,21 +226,21 @@ static int run_under_lock(struct ctl *ctl)
     }
     struct client *asker = ctl_open(ctl, 0, ASK_TIMEOUT_MS, &ignored);
     h.client = ctl->client = ctl_open(ctl, ttl_ms, 0, &ignored);
-    watch_for_end(h.client);
-    if (asker != NULL && h.client != NULL && ended_by == 0)
+    stop_request_interrupts(h.client);
+    stop_request_watch();
+    if (asker != NULL && h.client != NULL && stop_request_signal() == 0)
         status = acquire(ctl, &h, ttl_ms);
     child_block_signals();
-    if (status == CTL_OK && ended_by == 0) {
-        status = run_held(&h, asker, ttl_ms, ctl->argv + 1);
+    if (status == CTL_OK && stop_request_signal() == 0) {
+        status = run_held(&h, asker, ctl->argv + 1);
         if (status != CTL_LOCK_LOST)
             release(&h);
-        ended_by = h.interrupted ? SIGINT : 0; /* As it would have been without us: a shell ends its loop. */
+        stop_request_set(h.interrupted ? SIGINT : 0); /* As it would have been without us: a shell ends its loop. */
     }
-    waiting = NULL;
+    stop_request_interrupts(NULL);
     client_close(h.client);
     client_close(asker);
-    if (ended_by != 0)
-        end_by_signal();
+    stop_request_obey();
     return status;
 }
 

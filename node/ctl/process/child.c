@@ -2,15 +2,20 @@
  * Until child_status() the ended child is left unreaped, so its process group cannot become another's. */
 #include "node/ctl/process/child.h"
 #include "node/client/channel.h"
+#include "node/client/descriptor.h"
 #include "node/ctl/ctl.h"
 #include "node/ctl/process/guard.h"
 #include "node/ctl/process/offspring.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -31,12 +36,46 @@ void child_block_signals(void)
     sigprocmask(SIG_BLOCK, &blocked, &before);
 }
 
-static bool have_terminal(void)
+void child_unblock_signals(void)
+{
+    sigprocmask(SIG_SETMASK, &before, NULL);
+}
+
+bool child_has_terminal(void)
 {
     int fd = open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
     if (fd >= 0)
         close(fd);
     return fd >= 0;
+}
+
+static int check_executable(const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) != 0)
+        return errno;
+    return S_ISREG(st.st_mode) && access(path, X_OK) == 0 ? 0 : EACCES;
+}
+
+int child_find_program(const char *name)
+{
+    if (strchr(name, '/') != NULL)
+        return check_executable(name);
+    const char *dir = getenv("PATH");
+    int error = ENOENT;
+    for (dir = dir != NULL ? dir : "/bin:/usr/bin"; name[0] != '\0'; dir++) {
+        char path[PATH_MAX];
+        int len = (int)strcspn(dir, ":");
+        snprintf(path, sizeof path, "%.*s%s%s", len, dir, len > 0 ? "/" : "", name);
+        if (check_executable(path) == 0)
+            return 0;
+        if (access(path, F_OK) == 0)
+            error = EACCES;
+        dir += len;
+        if (*dir == '\0')
+            break;
+    }
+    return error;
 }
 
 /* What comes before the command does is meant for it, not for a handler of ours. */
@@ -51,31 +90,39 @@ static void default_signals(void)
 }
 
 /* In the child; ours is `parent`. */
-static void run(char **argv, pid_t parent)
+static void run(const struct child_command *command, pid_t parent, int error_fd)
 {
+    char **argv = command->argv;
     prctl(PR_SET_PDEATHSIG, SIGKILL); /* Nobody would watch the lock any more. */
     if (getppid() != parent)
         _exit(CTL_SIGNALLED + SIGKILL);
     default_signals();
     sigprocmask(SIG_SETMASK, &before, NULL);
-    execvp(argv[0], argv);
+    for (int fd = 0; command->streams != NULL && fd < 3; fd++)
+        dup2(command->streams[fd], fd);
+    execvpe(argv[0], argv, command->environment != NULL ? command->environment : environ);
     int error = errno;
+    eventfd_write(error_fd, (eventfd_t)error);
     dprintf(STDERR_FILENO, "holdfast: %s: %s\n", argv[0], strerror(error));
     _exit(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN);
 }
 
-bool child_start(struct child *c, char **argv)
+bool child_start(struct child *c, const struct child_command *command)
 {
     pid_t self = getpid();
-    *c = (struct child){.at_terminal = have_terminal()};
+    *c = (struct child){.at_terminal = child_has_terminal(), .error_fd = descriptor_open_event()};
+    if (c->error_fd < 0)
+        return false;
     c->pid = fork();
     if (c->pid == 0) {
         if (!c->at_terminal)
             setpgid(0, 0);
-        run(argv, self);
+        run(command, self, c->error_fd);
     }
-    if (c->pid < 0)
+    if (c->pid < 0) {
+        close(c->error_fd);
         return false;
+    }
     if (!c->at_terminal)
         setpgid(c->pid, c->pid); /* Whoever comes first: nothing may be signalled before. */
     else
@@ -100,6 +147,8 @@ static void pass_on(struct child *c, int signal, bool by_kernel)
     c->passed = signal;
     c->passed_ms = channel_now_ms();
     c->is_to_end |= ends;
+    if (ends)
+        c->stop_signal = signal;
     if (!by_kernel || !c->at_terminal) /* A terminal's go to the whole job. */
         signal_all(c, signal);
     if (ends) /* A stopped one could not hear it. */
@@ -132,6 +181,10 @@ int child_status(struct child *c)
     int status = 0;
     while (waitpid(c->pid, &status, 0) < 0 && errno == EINTR)
         continue;
+    eventfd_t error = 0;
+    c->error = eventfd_read(c->error_fd, &error) == 0 ? (int)error : 0;
+    close(c->error_fd);
+    c->ended_by = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
     c->interrupted = (c->at_terminal || c->passed == SIGINT) && WIFSIGNALED(status) && WTERMSIG(status) == SIGINT;
     c->is_to_end |= !WIFEXITED(status);
     return WIFEXITED(status) ? WEXITSTATUS(status) : CTL_SIGNALLED + WTERMSIG(status);

@@ -7,6 +7,12 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+struct child_command {
+    char **argv;
+    char **environment; /* NULL: that of this process. */
+    const int *streams; /* The descriptors for stdin, stdout and stderr. NULL: those of this process. */
+};
+
 struct child {
     pid_t pid;
     bool at_terminal;
@@ -15,12 +21,22 @@ struct child {
     bool unguarded;   /* guard.h: nobody would end it any more if we were killed, too. */
     int passed;       /* The last signal that was passed on, */
     int64_t passed_ms;
+    int stop_signal; /* The last forwarded signal that asks for the end, or 0. */
+    int ended_by;    /* The signal that has ended the command, or 0. */
+    int error;       /* Why the command could not be executed (an errno value), or 0. */
+    int error_fd;
 };
 
 /* From here on signals are only noted. Before threads are started, so that none of them is chosen for a signal. */
 void child_block_signals(void);
+/* Undoes that. Signals that have arrived meanwhile are delivered. */
+void child_unblock_signals(void);
+/* Does this process have a controlling terminal? */
+bool child_has_terminal(void);
+/* Searches PATH as child_start() does. Returns 0 if there is an executable file, and otherwise an errno value. */
+int child_find_program(const char *name);
 /* False: no process could be made; errno says why. A command that cannot be run ends with status 126 or 127. */
-bool child_start(struct child *c, char **argv);
+bool child_start(struct child *c, const struct child_command *command);
 /* Waits for wait_ms at most, passes signals on. True: it has ended, and child_status() is to follow. */
 bool child_wait(struct child *c, int wait_ms);
 /* The exit status as a shell tells it. */

@@ -23,8 +23,7 @@ static void block(sigset_t *before)
     sigprocmask(SIG_BLOCK, &blocked, before);
 }
 
-/* As it would have been without us. */
-static void end_by(int signum)
+void guard_end_by(int signum)
 {
     sigset_t one;
     signal(signum, SIG_DFL);
@@ -62,7 +61,7 @@ static void stand_guard(pid_t child)
             _exit(info.si_status);
         } else {
             offspring_kill(0);
-            end_by(info.si_status);
+            guard_end_by(info.si_status);
         }
         offspring_reap(child);
     }

@@ -9,6 +9,9 @@
 /* The signals that whoever stands between a shell and a command passes on to it. */
 void guard_passed_on(sigset_t *ret);
 
+/* Ends this process by the signal, whatever its handler and mask are. */
+void guard_end_by(int signum);
+
 /* Returns in the child. The guard passes signals on to it, stops when it stops, and ends as it does; if that was by a
  * signal, all that is left below is killed first. False: no process could be made. Before threads are started. */
 bool guard_begin(void);

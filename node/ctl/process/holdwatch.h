@@ -1,13 +1,17 @@
-/* holdwatch.h - asks the cluster now and then whether a hold of a lock still stands: one that was broken by hand does
- * not, though its session lives. A thread with a client of its own; a cluster that cannot be asked says nothing. */
+/* holdwatch.h - finds out when the cluster has ended a hold although its session lives: a lock was broken, or a job was
+ * canceled. A thread asks the cluster through a client of its own. */
 #pragma once
 #include "node/client/client.h"
 
 struct holdwatch;
 
-/* Borrows the client and the name until holdwatch_stop(). NULL: out of memory or of threads. */
-struct holdwatch *holdwatch_start(struct client *client, const char *name, int64_t token, unsigned every_ms);
+/* Runs on the thread. Returns true only if the cluster has replied that the hold is gone. */
+typedef bool (*holdwatch_ask)(struct client *client, const void *hold);
+
+/* Pauses for pause_ms before each request. Borrows the client and the hold until holdwatch_stop().
+ * NULL: out of memory or of threads. */
+struct holdwatch *holdwatch_start(struct client *client, holdwatch_ask ask, const void *hold, unsigned pause_ms);
 /* Was the hold found gone? */
 bool holdwatch_gone(struct holdwatch *w);
-/* Waits for a question under way: the client's deadline at most. NULL is fine. */
+/* Interrupts a request that is under way. The client can be used again afterwards. NULL is fine. */
 void holdwatch_stop(struct holdwatch *w);

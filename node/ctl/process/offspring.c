@@ -1,6 +1,7 @@
 /* offspring.c - the tree of processes as /proc has it. */
 #include "node/ctl/process/offspring.h"
 #include <dirent.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -100,6 +101,9 @@ size_t offspring_signal(int signal)
 {
     struct processes p = {0};
     size_t n = 0;
+    siginfo_t info;
+    if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 && errno == ECHILD)
+        return 0; /* Without a child there is no descendant, and /proc need not be read. */
     list(&p);
     find_ours(&p);
     for (size_t i = 0; i < p.n; i++) {

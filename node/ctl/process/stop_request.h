@@ -1,0 +1,15 @@
+/* stop_request.h - records a signal that asks this process to exit while no command runs, so that the process can give
+ * up its holds first. The death of the guard counts as such a signal. */
+#pragma once
+#include "node/client/client.h"
+
+/* Installs the handlers. A signal that is ignored, as under nohup, stays ignored. */
+void stop_request_watch(void);
+/* A signal also interrupts the calls of this client. NULL: of none. */
+void stop_request_interrupts(struct client *client);
+/* The signal that was received, or 0. */
+int stop_request_signal(void);
+/* Replaces that signal. */
+void stop_request_set(int signum);
+/* If a signal was received, ends the process by that signal, as a shell expects. */
+void stop_request_obey(void);
