@@ -603,6 +603,12 @@ static int open_session(struct client *c, int64_t deadline_ms)
     return rc == 0 ? adopt_session(c, session, sent_ms) : rc;
 }
 
+void client_repeat_write(struct client *c)
+{
+    if (c->session != 0 && c->serial > 0)
+        c->serial--;
+}
+
 uint64_t client_session(const struct client *c)
 {
     return c->session;

@@ -71,6 +71,9 @@ int client_call(struct client *c, bool is_write, int argc, const char *const *ar
 /* The same for a command that the server answers only after up to wait_ms, on top of the deadline. */
 int client_call_wait(struct client *c, bool is_write, unsigned wait_ms, int argc, const char *const *argv,
                      const size_t *lens, struct resp_value **ret);
+/* Call this after a write that got no reply, and then send that write again: the retry has the same serial number, so
+ * the cluster runs it at most once in this session. */
+void client_repeat_write(struct client *c);
 /* The id of the session, for comparing: 0 when there is none (yet, or any more). */
 uint64_t client_session(const struct client *c);
 /* How many sessions of this client a write has found expired or closed. */
