@@ -114,5 +114,7 @@ enum ctl_exit cmd_watch(struct ctl *ctl);
 enum ctl_exit cmd_queue(struct ctl *ctl);
 enum ctl_exit cmd_workflow(struct ctl *ctl);
 enum ctl_exit cmd_schedule(struct ctl *ctl);
+enum ctl_exit cmd_queue_work(struct ctl *ctl);
 enum ctl_exit cmd_bridge(struct ctl *ctl);
+enum ctl_exit cmd_supervise(struct ctl *ctl);
 enum ctl_exit cmd_completion(struct ctl *ctl);

@@ -47,7 +47,7 @@ static const char exit_statuses[] =
     "7\tThe output or a file could not be written.\n"
     "8\tAn input file, directory or source is unusable. Nothing was changed.\n"
     "9\tA job, batch or workflow did not finish within --timeout.\n"
-    "121-127\tSee 'holdfast help lock'.";
+    "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'.";
 
 /* ---- Layout ---- */
 

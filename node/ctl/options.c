@@ -76,6 +76,11 @@ static const struct option_row rows[] = {
     {OPTION_EARLY, "early", 0, "TIME",
      "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half the period if "
      "that is less)."},
+    {OPTION_UNTIL_EMPTY, "until-empty", 0, NULL,
+     "Exit when the queue has no waiting, delayed or active job (default: wait for more jobs)."},
+    {OPTION_STOP_AFTER, "stop-after", 0, "N", "Exit after running COMMAND N times (default: no limit)."},
+    {OPTION_PARALLEL, "parallel", 0, "N", "Run up to N commands at a time, at most 256 (default: 1)."},
+    {OPTION_GRACE, "grace", 0, "TIME", "Wait at most TIME between SIGTERM and SIGKILL (default: 2 s)."},
     {OPTION_DRY_RUN, "dry-run", 0, NULL, "Check the request, but change nothing."},
     {OPTION_FORCE, "force", 0, NULL, "Proceed even if a node is lagging or too few voters are reachable."},
     {OPTION_DATABASE, "database", 'd', "N", "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."},
@@ -281,6 +286,12 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         return true;
     case OPTION_UNTIL:
         return revision_read(value, &o->until) || bad_value(row, value, "a log index, which is a positive integer");
+    case OPTION_STOP_AFTER:
+        return revision_read(value, &o->stop_after) || bad_value(row, value, "a positive integer");
+    case OPTION_PARALLEL:
+        return revision_read(value, &o->parallel) || bad_value(row, value, "a positive integer");
+    case OPTION_GRACE:
+        return options_duration(value, &o->grace_ms) || bad_value(row, value, "a duration such as 30 or 500ms");
     case OPTION_KEEP:
         return revision_read(value, &o->keep) || bad_value(row, value, "a positive integer");
     case OPTION_TYPE:

@@ -60,6 +60,10 @@ enum option_bit {
     OPTION_MISSED = 1ull << 50,
     OPTION_NO_OVERLAP = 1ull << 51,
     OPTION_EARLY = 1ull << 52,
+    OPTION_UNTIL_EMPTY = 1ull << 59,
+    OPTION_STOP_AFTER = 1ull << 60,
+    OPTION_PARALLEL = 1ull << 61,
+    OPTION_GRACE = 1ull << 62,
 };
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 /* The options of a job that both `queue put` and `schedule set` accept. */
@@ -82,6 +86,7 @@ struct options {
     int64_t per_ms, from, watch_ms, until, keep, days;
     const char *id, *group, *batch, *state, *zone, *missed;
     int64_t delay_ms, priority, attempts, job_timeout_ms, from_step, early_ms;
+    int64_t stop_after, parallel, grace_ms;
     unsigned permits, permits_of, rate;
     bool json;
     int argc;     /* What is no option: the command's name and its arguments. */

@@ -67,18 +67,24 @@ class Relay(socketserver.BaseRequestHandler):
             while True:
                 source = select.select([self.request, node], [], [])[0][0]
                 data = source.recv(1 << 16)
-                if not data or (source is node and drops):
+                if not data or (source is node and drops and not self.server.hangs):
                     return
+                if source is node and drops:
+                    continue
                 if source is self.request and self.server.marker and self.server.marker in data:
                     drops, self.server.marker = True, None
                 (node if source is self.request else self.request).sendall(data)
 
 
 @contextlib.contextmanager
-def losing_reply(node, word):
-    """Yields a shell whose first request with the argument `word` is executed, but never answered."""
+def losing_reply(node, word, hangs=False):
+    """Yields a shell whose first request with the argument `word` is executed, but never answered.
+
+    The connection is then closed, or with `hangs` stays open.
+    """
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as server:
         server.daemon_threads, server.target, server.marker = True, (node.host, node.port), b"\r\n%s\r\n" % word
+        server.hangs = hangs
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         try:
             yield Shell("127.0.0.1:%d" % server.server_address[1])

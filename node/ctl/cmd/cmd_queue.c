@@ -76,6 +76,41 @@ const struct ctl_verb queue_verbs[] = {
                   "4\tThe outcome is unknown. The job was added once or not at all.\n"
                   "5\tThe cluster rejected the job, for example because the queue is full.\n"
                   "8\tA line of the input is too long or not valid for --type. No job was added."}},
+    {"work", "QUEUE [OPTION...] -- COMMAND [ARGUMENT...]", 2, INT_MAX, cmd_queue_work,
+     OPTION_UNTIL_EMPTY | OPTION_STOP_AFTER | OPTION_PARALLEL | OPTION_GRACE | OPTION_TTL, .help = {
+         .summary = "Run a command for each job",
+         .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. COMMAND receives the payload "
+                    "on standard input, and these variables:\n"
+                    "HOLDFAST_JOB_QUEUE\tThe name of the queue.\n"
+                    "HOLDFAST_JOB_ID\tThe job's ID.\n"
+                    "HOLDFAST_JOB_TOKEN\tThe fencing token of this attempt.\n"
+                    "HOLDFAST_JOB_ATTEMPT\tThe number of this attempt, from 1.\n"
+                    "HOLDFAST_JOB_GROUP\tThe job's group, if it has one.\n"
+                    "HOLDFAST_JOB_PAYLOAD\tThe payload, if it has at most 32 KiB and no NUL byte.\n"
+                    "Exit status 0 completes the job, with the last 256 KiB of standard output as its result. Any "
+                    "other status fails the attempt, with the last 2 KiB of standard error in the reason. All output "
+                    "is also passed on. Processes that COMMAND leaves behind are stopped.\n"
+                    "COMMAND and its descendants receive SIGTERM and then SIGKILL when the job is canceled, before "
+                    "its timeout passes, and before the worker's session can expire. They are killed if the worker is "
+                    "killed. This does not include processes that run as another user, or that a service such as "
+                    "Docker or systemd started for COMMAND.\n"
+                    "The worker waits out elections and outages. On SIGTERM, SIGINT, SIGHUP or SIGQUIT, it forwards "
+                    "the signal, waits for COMMAND for the grace period, and releases the job without counting the "
+                    "attempt. If COMMAND cannot be executed, the worker releases the job and exits.",
+         .notes = {{OPTION_TTL, "Set the session's TTL, from 100ms to 1d. The job of a worker that has vanished "
+                                "returns after this time (default: 10 s)."},
+                   {OPTION_GRACE, "Wait at most TIME between SIGTERM and SIGKILL. Before a timeout or the end of the "
+                                  "session, the wait is at most a quarter of that timeout or TTL (default: a quarter "
+                                  "of the TTL, at most 2 s)."},
+                   {OPTION_TIMEOUT, "Report an outage after TIME, and keep retrying (default: 5 s)."},
+                   {OPTION_OUTPUT, NULL}},
+         .examples = "holdfast queue put words hello\n"
+                     "holdfast queue work words --until-empty -- tr a-z A-Z",
+         .exits = "0\tThe worker reached --until-empty or --stop-after. Jobs may have failed.\n"
+                  "5\tThe cluster rejected a request. The message gives the reason.\n"
+                  "126\tCOMMAND could not be executed.\n"
+                  "127\tCOMMAND was not found.\n"
+                  "128+N\tThe worker shut down because of signal N."}},
     {"list", "[PREFIX]", 0, 1, queue_list, .help = {
          .summary = "List the queues with their numbers of jobs",
          .details = "PREFIX selects the queues whose names start with it. OLDEST is how long the oldest waiting job "

@@ -1,0 +1,200 @@
+"""`holdfast queue work`: what a command receives, how attempts end, and that no command outlives its job."""
+import contextlib
+import os
+import signal
+import subprocess
+
+import cli
+from cluster import PATIENCE, Cluster, expect, wait_for
+from job_shell import losing_reply
+from process_tree import TREE, is_running, read_tree, wait_ended
+
+WAIT_S = 60 * PATIENCE
+
+
+def put(c, payload, *options, queue="q"):
+    return c.wait_leader().call("QUEUE", "PUT", queue, payload, *options)[0]
+
+
+def job(c, job_id, queue="q"):
+    flat = c.wait_leader().call("QUEUE", "GET", queue, job_id)
+    return {name.decode(): value for name, value in zip(flat[::2], flat[1::2])}
+
+
+def expect_job(c, job_id, queue="q", **wanted):
+    found = job(c, job_id, queue)
+    expect({name: found[name] for name in wanted} == wanted, "expected %s, found %s", wanted, str(found)[:3000])
+
+
+@contextlib.contextmanager
+def worker(c, script, *options, queue="q", **how):
+    """A worker in a process group of its own, which runs a shell script."""
+    how.setdefault("stderr", subprocess.DEVNULL)
+    process = cli.begin(c, "queue", "work", queue, *options, "--", "sh", "-c", script, start_new_session=True, **how)
+    try:
+        yield process
+    finally:
+        if process.poll() is None:
+            process.kill()
+        process.wait()
+        process.stdout.close()
+
+
+def test_a_command_gets_its_job_and_decides_the_outcome():
+    script = """
+        case $HOLDFAST_JOB_ID in
+        plain) echo "$HOLDFAST_JOB_QUEUE $HOLDFAST_JOB_GROUP $HOLDFAST_JOB_ATTEMPT $HOLDFAST_JOB_TOKEN $HOLDFAST_JOB_PAYLOAD" ;;
+        binary|large) printf %s "${HOLDFAST_JOB_PAYLOAD-unset}${HOLDFAST_JOB_GROUP-}"; cat ;;
+        noisy) seq 5000 >&2; exit 3 ;;
+        killed) kill -9 $$ ;;
+        second) test $HOLDFAST_JOB_ATTEMPT = 2 ;;
+        littering) setsid sleep 600 & printf $! ;;
+        esac"""
+    large = b"a" * 300000 + b"end"
+    with Cluster(1) as c:
+        c.nodes[0].call("QUEUE", "CONFIG", "q", "ATTEMPTS", 2, "BACKOFF", 1)
+        put(c, "$(exit 1) 'x", "ID", "plain", "GROUP", "g")
+        put(c, b"a\0b", "ID", "binary")
+        put(c, large, "ID", "large")
+        for name in ("noisy", "killed", "second", "littering"):
+            put(c, "", "ID", name)
+        said = cli.holdfast(c, "queue", "work", "q", "--until-empty", "--", "sh", "-c", script, env=dict(HOLDFAST_JOB_GROUP="stale"))
+        line = "q g 1 %d $(exit 1) 'x\n" % job(c, "plain")["token"]
+        expect_job(c, "plain", state=b"done", result=line.encode())
+        expect(line in said and large.decode() in said and "\n1\n2\n3\n" in said, "the output was not passed on")
+        expect_job(c, "binary", result=b"unseta\0b")
+        expect_job(c, "large", result=large[-256 * 1024:])
+        error = job(c, "noisy")["error"]
+        expect(error.startswith(b"the command exited with status 3: ...") and error.endswith(b"4999\n5000"), "%r", error)
+        expect_job(c, "killed", state=b"dead", attempt=2, error=b"the command was terminated by signal 9")
+        expect_job(c, "second", state=b"done", attempt=2)
+        expect(not is_running(int(job(c, "littering")["result"])), "a background process outlived its job")
+
+
+def test_a_command_that_cannot_start_costs_no_attempt():
+    with Cluster(1) as c:
+        first = put(c, "x", "ATTEMPTS", 1)
+        with open(os.path.join(c.dir, "script"), "w", encoding="ascii") as script:
+            script.write("#!/no/such/interpreter\n")
+        cli.holdfast(c, "queue", "work", "empty", "--", "no-such-program", status=127, says="no-such-program: No such file")
+        cli.holdfast(c, "queue", "work", "empty", "--", "./script", status=126, says="Permission denied")
+        os.chmod(script.name, 0o755)
+        cli.holdfast(c, "queue", "work", "q", "--parallel", 2, "--", "./script", status=127, says="releases the job")
+        expect_job(c, first, state=b"waiting", attempt=0)
+        cli.holdfast(c, "queue", "work", "q", "true", status=2, says="'--'")
+        cli.holdfast(c, "queue", "work", "q", "--parallel", 257, "--", "true", status=2, says="limit: 256")
+        cli.holdfast(c, "queue", "work", "q", "--ttl", "1ms", "--", "true", status=2, says="100ms to 1d")
+        cli.holdfast(c, "queue", "work", "q" * 600, "--", "true", status=5, says="512")
+
+
+def test_parallel_commands_run_together_and_stop_after_their_number():
+    meet = 'touch "met-$HOLDFAST_JOB_ID"; while [ "$(ls | grep -c ^met-)" -lt 3 ]; do sleep 0.02; done'
+    with Cluster(1) as c:
+        ids = [put(c, "") for _ in range(7)]
+        cli.holdfast(c, "queue", "work", "q", "--parallel", 3, "--stop-after", 5, "--", "sh", "-c", meet)
+        states = [job(c, each)["state"] for each in ids]
+        expect(states == [b"done"] * 5 + [b"waiting"] * 2, "%s", states)
+
+
+def test_a_signal_releases_the_job_even_if_the_command_exits_with_0():
+    cases = ((signal.SIGTERM, TREE, ()), (signal.SIGINT, "trap 'exit 0' INT; echo $$; while :; do sleep 0.05; done", ("--parallel", 2)))
+    with Cluster(1) as c:
+        only = put(c, "", "ATTEMPTS", 1)
+        for signum, script, options in cases:
+            with worker(c, script, "--grace", "100ms", *options, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as w:
+                pids = read_tree(w)
+                w.send_signal(signum)
+                expect(w.wait(WAIT_S) == -signum, "the worker exited with %s", w.returncode)
+            expect(not any(map(is_running, pids)), "the command outlived the worker")
+            expect_job(c, only, state=b"waiting", attempt=0)
+            expect(c.nodes[0].call("SESSION", "LIST") == [], "a session was left open")
+
+
+def test_a_killed_worker_takes_its_command_along():
+    def kill_inner(w):
+        with open("/proc/%d/task/%d/children" % (w.pid, w.pid), encoding="ascii") as children:
+            os.kill(int(children.read()), signal.SIGKILL)
+
+    with Cluster(1) as c:
+        for queue, kill, options in (("outer", subprocess.Popen.kill, ()), ("pool", subprocess.Popen.kill, ("--parallel", 2)),
+                                     ("inner", kill_inner, ())):
+            only = put(c, "", queue=queue)
+            with worker(c, TREE, "--ttl", "1h", *options, queue=queue) as w:
+                pids = read_tree(w)
+                kill(w)
+                wait_ended(pids)
+            if queue != "inner":  # The surviving half closes the session.
+                wait_for(lambda q=queue, j=only: job(c, j, q)["state"] == b"waiting", 20, "the job to return")
+            expect_job(c, only, queue, attempt=1)
+
+
+def test_cancel_and_timeout_stop_the_command_and_the_worker_goes_on():
+    with Cluster(1) as c, worker(c, "echo slow >&2; " + TREE, "--ttl", "1h", "--grace", "200ms") as w:
+        canceled = put(c, "")
+        pids = read_tree(w)
+        c.nodes[0].call("QUEUE", "CANCEL", "q", canceled)
+        wait_ended(pids)
+        for _ in range(5):  # A busy machine may delay any single kill.
+            late = put(c, "", "TIMEOUT", 1000, "ATTEMPTS", 1)
+            pids = read_tree(w)
+            c.nodes[0].call("QUEUE", "WAIT", "q", late, 60000, timeout=60)
+            if not any(map(is_running, pids)) and job(c, late)["error"] != b"the attempt exceeded its timeout":
+                break
+        expect_job(c, late, state=b"dead", error=b"the command was stopped because of the job's timeout: slow")
+
+
+def test_a_paused_worker_kills_its_command_and_takes_no_job():
+    with Cluster(1) as c, worker(c, TREE, "--ttl", "1500ms") as w:
+        only = put(c, "", "ATTEMPTS", 100)
+        pids = read_tree(w)
+        os.killpg(w.pid, signal.SIGSTOP)
+        wait_ended(pids)
+        wait_for(lambda: job(c, only)["state"] == b"waiting", 20, "the job to return")
+        expect(c.nodes[0].call("QUEUE", "WAIT", "q", only, 300) is None and job(c, only)["state"] == b"waiting", "it took a job")
+        os.killpg(w.pid, signal.SIGCONT)
+        expect(all(map(is_running, read_tree(w))), "the worker did not continue")
+
+
+def test_a_worker_that_is_cut_off_kills_its_command_and_comes_back():
+    script = "test -e healed && exit; " + TREE
+    with Cluster(1) as c, worker(c, script, "--ttl", "1500ms", "--timeout", "300ms", "--stop-after", 2, stderr=subprocess.PIPE) as w:
+        only = put(c, "")
+        pids = read_tree(w)
+        c.nodes[0].pause()
+        wait_ended(pids)
+        expect(any("retrying" in line for line in w.stderr), "the outage was not reported")
+        open(os.path.join(c.dir, "healed"), "wb").close()
+        c.nodes[0].resume()
+        expect(w.wait(WAIT_S) == 0, "the worker exited with %s: %s", w.returncode, w.stderr.read())
+        expect_job(c, only, state=b"done", attempt=2)
+
+
+def test_a_lost_reply_neither_loses_nor_repeats_a_job():
+    with Cluster(1) as c:
+        for word in (b"TAKE", b"COMPLETE"):
+            only = put(c, "x", "ATTEMPTS", 1)
+            with losing_reply(c.nodes[0], word) as shell:
+                expect(shell("queue", "work", "q", "--until-empty", "--", "cat") == "x", "the command did not run once")
+            expect_job(c, only, state=b"done", attempt=1)
+
+
+def test_a_job_that_was_handed_out_just_before_a_signal_is_released():
+    with Cluster(1) as c, losing_reply(c.nodes[0], b"TAKE", hangs=True) as shell:
+        only = put(c, "x", "ATTEMPTS", 1)
+        w = shell.start("queue", "work", "q", "--", "cat")
+        wait_for(lambda: job(c, only)["state"] == b"active", 20, "the job to be taken")
+        w.terminate()
+        expect(shell.finish(w, status=-signal.SIGTERM) == "", "the command ran")
+        expect_job(c, only, state=b"waiting", attempt=0)
+
+
+def test_a_failover_does_not_disturb_the_command():
+    with Cluster(3) as c:
+        ids = [put(c, name, "ATTEMPTS", 1) for name in ("a", "b")]
+        with worker(c, "cat; echo; until [ -e go ]; do sleep 0.02; done", "--ttl", "1h", "--until-empty") as w:
+            expect(w.stdout.readline() == "a\n", "the first job did not start")
+            c.wait_leader().kill()
+            open(os.path.join(c.dir, "go"), "wb").close()
+            expect(w.stdout.read() == "b\n" and w.wait(WAIT_S) == 0, "the worker did not run each job once")
+        for each in ids:
+            expect_job(c, each, state=b"done", attempt=1)
