@@ -2,22 +2,22 @@
 -- already deployed.
 --
 -- Usage: lua deploy_with_lock.lua [VERSION]
+-- The holdfast program must be in PATH, or its path in HOLDFAST_PROGRAM.
 
 local state = require("holdfast").connect({ timeout = 30 })
 local version = arg[1] or "v1.0.0"
 
--- Replace this function with your deployment. Send the fencing token to the target system, which
+-- Replace this command with your deployment. Send the fencing token to the target system, which
 -- should reject a token that is lower than the highest one it has seen.
-local function roll_out(token)
-  print("rolling out " .. version .. " with fencing token " .. token)
-end
+local ROLL_OUT = 'echo "rolling out $VERSION with fencing token $HOLDFAST_TOKEN"'
 
 local function deploy(lock)
   -- A version that another client stored with SET, such as 2.1, is read as a number.
   if tostring(assert(state.get("deploy:version", "none"))) == version then
     return version .. " is already deployed"
   end
-  roll_out(lock.token)
+  -- The command is stopped if the lock is lost or this process dies.
+  assert(lock.execute(ROLL_OUT, { env = { VERSION = version } }))
 
   -- The cluster rejects these writes if the lock was lost, for example during a long pause.
   assert(state.transaction(function(tx)

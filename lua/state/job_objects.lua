@@ -2,6 +2,8 @@
 local api = require "state.api"
 local attempts = require "state.attempts"
 local check = require "state.check"
+local child = require "state.child"
+local child_covers = require "state.child_covers"
 local job_link = require "state.job_link"
 local job_options = require "state.job_options"
 
@@ -180,6 +182,31 @@ local function job_new(attempt)
       attempts.mark_ended(attempt, status --[[@as "done"|"lost"]])
     end
     return status == "held"
+  end
+
+  --- Runs a command, and stops it with all its descendants if the job is canceled, times out or is lost, or if this
+  --- process dies. The command receives the variables of [`holdfast queue work`](cli.md#holdfast-queue-work), except for
+  --- the payload. The call does not end the attempt.
+  ---
+  --- Returns the results of [`lock.execute`](#lockexecute), which has the same arguments. The code is `timeout` if the
+  --- command was stopped because of the job's timeout.
+  ---
+  --- ```lua
+  --- local words = state.queue("words")
+  --- local id = assert(words.put("hello"))
+  --- assert(words.work(function(job)
+  ---   return job.execute({ "tr", "a-z", "A-Z" }, { input = job.payload, output = true })
+  --- end, { until_empty = true }))
+  --- print(words.get(id).result.output) --> HELLO
+  --- ```
+  ---@param command string|string[] a command for `/bin/sh`, or an array of arguments
+  ---@param options? table as in `lock.execute`
+  ---@return table? result
+  ---@return string? message
+  ---@return holdfast.Code? code
+  ---@return table? result of a failure
+  function job.execute(command, options)
+    return child.execute(child_covers.job(attempt), command, options)
   end
 
   local public = api.expose(attempt.conn, "job", job)

@@ -4,9 +4,11 @@
 local core = require "state.transport"
 local api = require "state.api"
 local check = require "state.check"
+local child = require "state.child"
 local errors = require "state.errors"
 local holds = require "state.holds"
 local integers = require "state.integers"
+local job_link = require "state.job_link"
 local link = require "state.link"
 local owners = require "state.owners"
 
@@ -187,6 +189,46 @@ local function extend(hold, ms)
   return true
 end
 
+---@param info any[]? the reply to LOCK INFO, whose maps are arrays of names and values
+---@param token integer
+---@return boolean
+local function has_holder(info, token)
+  for _, holder in ipairs(job_link.fields(info or {}).holders or {}) do
+    if job_link.fields(holder).token == token then
+      return true
+    end
+  end
+  return false
+end
+
+--- The lock is pinned meanwhile, so that the client does not give it back while the command is being stopped.
+---@param hold holdfast.Hold
+---@param command any
+---@param options any
+---@return any ... the results of child.execute
+local function execute(hold, command, options)
+  local was_pinned = hold.pinned
+  local cover = {
+    label = format("lock '%s'", hold.lock.name),
+    owner = hold.owner,
+    session = hold.session,
+    variables = { HOLDFAST_LOCK = hold.full, HOLDFAST_TOKEN = integers.text(hold.token) },
+    question = { "LOCK", "INFO", hold.full },
+    is_held = function(info) return has_holder(info, hold.token) end,
+    is_over = function() return hold.releasing or not holds.is_alive(hold) end,
+    limit = function() return hold.until_ms, hold.lease_ms, "lease" end,
+  }
+  hold.pinned = true
+  return errors.finally(function()
+    return child.execute(cover, command, options)
+  end, function()
+    hold.pinned = was_pinned or hold.releasing
+    if hold.over and not hold.dropped and not hold.pinned then
+      holds.abandon(hold)
+    end
+  end)
+end
+
 ---@param hold holdfast.Hold
 ---@return holdfast.Lock
 local function functions_of(hold)
@@ -254,6 +296,32 @@ local function functions_of(hold)
   ---@return holdfast.Code? code
   function lock.extend(seconds)
     return extend(hold, check.ttl("extend", seconds, 1) --[[@as string]])
+  end
+
+  --- Runs a command, and stops it with all its descendants if the lock is lost or this process dies. A string runs in
+  --- `/bin/sh`, and an array of arguments runs without a shell. The command receives `HOLDFAST_LOCK` and `HOLDFAST_TOKEN`.
+  --- Processes that it leaves behind are stopped. The function needs the `holdfast` program. The
+  --- [guide](../guides/locks.md#run-a-command-from-lua) lists the guarantees.
+  ---
+  --- Returns a table. On failure, returns `nil, message, code`, and that table if there is an exit status. The code is
+  --- `lost` if the lock was lost or about to expire. The code is `failed` if the command could not be run or its status is
+  --- not 0; the message then ends with the last 2 KiB of its standard error.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy"))
+  --- local result = assert(lock.execute({ "printf", "%s", "v2" }, { output = true }))
+  --- print(result.status, result.output) --> 0 v2
+  --- local _, message, code = lock.execute("exit 3")
+  --- print(code, message) --> failed the command exited with status 3
+  --- ```
+  ---@param command string|string[] up to 100,000 bytes
+  ---@param options? holdfast.ExecuteOptions
+  ---@return holdfast.ExecuteResult? result
+  ---@return string? message
+  ---@return holdfast.Code? code
+  ---@return holdfast.ExecuteResult? result of a failure
+  function lock.execute(command, options)
+    return execute(hold, command, options)
   end
 
   --- Registers a function to call once if the lock is lost. The function does not interrupt your code. It runs inside

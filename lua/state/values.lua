@@ -23,7 +23,7 @@ local read, write, decode, not_found = link.read, link.write, link.decode, link.
 ---| "too_large" # A key, a value, a request or a reply exceeds a limit.
 ---| "not_found" # There is no such job, batch, workflow or schedule.
 ---| "queue_full" # The queue has `max_jobs` unfinished jobs. Nothing was written.
----| "failed" # A workflow or one of its steps has failed. With `raise = true`, also: your function raised an error.
+---| "failed" # A workflow, a step or a command of `execute` has failed. With `raise = true`, also: your function raised an error.
 ---| "stopped" # A step of the workflow was interrupted, and a person must retry or skip it.
 ---| "canceled" # The workflow was canceled.
 ---| "steps_changed" # The workflow's function does not match the recorded steps. Nothing was lost.

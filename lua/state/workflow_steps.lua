@@ -2,6 +2,8 @@
 local core = require "state.transport"
 local api = require "state.api"
 local check = require "state.check"
+local child = require "state.child"
+local child_covers = require "state.child_covers"
 local compat = require "state.compat"
 local errors = require "state.errors"
 local integers = require "state.integers"
@@ -146,6 +148,24 @@ local function save_checkpoint(attempt, bytes, kind, effects)
   end
 end
 
+--- A command that was stopped may have done half of its work. A failed attempt would be retried, so the worker gives up
+--- the run instead. After a timeout, the cluster ends the run itself a moment later, and records that reason.
+---@param attempt holdfast.StepAttempt
+---@param command any
+---@param options any
+---@return any ... the results of child.execute
+local function execute(attempt, command, options)
+  local cover = child_covers.step(attempt)
+  local results = compat.pack(child.execute(cover, command, options))
+  if results[3] == "timeout" then
+    child.await_loss(cover)
+  end
+  if results[3] == "lost" or results[3] == "timeout" then
+    workflow_link.exit(attempt.hold, results[2], "lost")
+  end
+  return compat.unpack(results, 1, results.n)
+end
+
 ---@param attempt holdfast.StepAttempt
 ---@return holdfast.Step
 local function step_new(attempt)
@@ -237,6 +257,31 @@ local function step_new(attempt)
     local words = job_options.add({}, job_options.STEP_FAIL, "fail", options, 2)
     check_open(attempt, "fail")
     fail(attempt, reason == nil and "no reason given" or tostring(reason), words)
+  end
+
+  --- Runs a command, and stops it with all its descendants if the run is canceled or lost, if the step or the run's job
+  --- times out, or if this process dies. The command receives `HOLDFAST_WORKFLOW`, `HOLDFAST_WORKFLOW_TOKEN`,
+  --- `HOLDFAST_STEP` and `HOLDFAST_STEP_ATTEMPT`.
+  ---
+  --- Returns the results of [`lock.execute`](#lockexecute), which has the same arguments. The call raises an error if the
+  --- command was stopped because of the run. The step then counts as interrupted, so `if_interrupted` applies.
+  ---
+  --- ```lua
+  --- print(assert(state.workflow("build:v3", function(w)
+  ---   return w.step("compile", function(step)
+  ---     return step.execute('printf "%s" "$HOLDFAST_STEP"', { output = true })
+  ---   end).output
+  --- end))) --> compile
+  --- ```
+  ---@param command string|string[] a command for `/bin/sh`, or an array of arguments
+  ---@param options? table as in `lock.execute`
+  ---@return table? result
+  ---@return string? message
+  ---@return holdfast.Code? code
+  ---@return table? result of a failure
+  function step.execute(command, options)
+    check_open(attempt, "execute")
+    return execute(attempt, command, options)
   end
 
   return api.expose(attempt.hold.conn, "step", step)

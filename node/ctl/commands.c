@@ -400,6 +400,20 @@ const struct command commands[] = {
                   "2\tThis program does not speak PROTOCOL.\n"
                   "3\tThe background process could not be started or reached."}},
 
+    {.name = "supervise", .usage = "PROTOCOL PID DIR [--grace TIME] -- COMMAND [ARGUMENT...]", .group = GROUP_OTHER,
+     .run = cmd_supervise, .args_min = 4, .args_max = ARGS_ANY, .options = OPTION_GRACE, .is_local = true,
+     .help = {
+         .summary = "Run a command for the Lua module, until a deadline",
+         .details = "The Lua module runs this command by itself, for the 'execute' function of a lock, a job or a "
+                    "workflow step. Process PID keeps writing to a file in DIR how long its hold is certain to last. "
+                    "COMMAND and its descendants are stopped before that time, or when process PID exits. The "
+                    "results are written to DIR. PROTOCOL is the version of the format of these files.",
+         .is_offline = true,
+         .examples = "mkdir run; holdfast supervise 1 $$ run -- true; cat run/result",
+         .exits = "0\tCOMMAND has ended or was not started, and the results were written.\n"
+                  "2\tThis program does not speak PROTOCOL.\n"
+                  "8\tProcess PID or DIR does not exist."}},
+
     {.name = "completion", .usage = "bash|zsh", .group = GROUP_OTHER, .run = cmd_completion,
      .args_min = 1, .args_max = 1, .is_local = true, .choices = "bash zsh",
      .help = {

@@ -5,7 +5,7 @@ import os
 import subprocess
 import sys
 
-from cluster import IMPATIENT, Cluster, Failed
+from cluster import HOLDFAST, IMPATIENT, Cluster, Failed
 
 
 def main():
@@ -13,7 +13,8 @@ def main():
         sys.exit(__doc__)
     try:
         with Cluster(**IMPATIENT) as c:
-            code = subprocess.call(sys.argv[1:], env=dict(os.environ, HOLDFAST_NODES=c.addresses()))
+            variables = dict(os.environ, HOLDFAST_NODES=c.addresses(), HOLDFAST_PROGRAM=os.path.abspath(HOLDFAST))
+            code = subprocess.call(sys.argv[1:], env=variables)
     except Failed as e:
         print("with_cluster.py: %s" % e)
         return 1

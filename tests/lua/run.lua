@@ -1,7 +1,7 @@
 --- run.lua - runs the Lua client's tests in one runtime: lua5.4 tests/lua/run.lua [--build DIR] [test files]
 -- --build DIR: the build directory, whose lua/ has the module (default: Lua's own path).
 -- Without file names, every test_*.lua runs. The files named *_live.lua need a cluster in HOLDFAST_NODES, and are left
--- out without one. HOLDFAST_TRANSPORT=bridge tests the bridge, which also needs HOLDFAST_PROGRAM=DIR/holdfast.
+-- out without one. HOLDFAST_TRANSPORT=bridge tests the bridge. The bridge and `execute` need HOLDFAST_PROGRAM=DIR/holdfast.
 --
 -- A test file gets `context` as its argument, and returns a list of tests: { name, function, needs = "fork integers" }.
 -- A test runs only where the runtime has every feature in `needs`. runtime.lua lists the features.
