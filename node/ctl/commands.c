@@ -400,7 +400,7 @@ const struct command commands[] = {
                   "2\tThis program does not speak PROTOCOL.\n"
                   "3\tThe background process could not be started or reached."}},
 
-    {.name = "supervise", .usage = "PROTOCOL PID DIR [--grace TIME] -- COMMAND [ARGUMENT...]", .group = GROUP_OTHER,
+    {.name = "supervise", .usage = "PROTOCOL PID DIR [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_OTHER,
      .run = cmd_supervise, .args_min = 4, .args_max = ARGS_ANY, .options = OPTION_GRACE, .is_local = true,
      .help = {
          .summary = "Run a command for the Lua module, until a deadline",
