@@ -243,8 +243,9 @@ int64_t cron_next(const struct cron *cron, const struct zone *zone, int64_t afte
         int64_t slot_s = first_in_span(cron, span, from_s);
         if (slot_s < span.end_s)
             return slot_s < CALENDAR_END_S ? slot_s : CRON_NEVER;
-        /* Another offset moves the slot by less than a day. */
-        from_s = slot_s - CALENDAR_DAY_S > span.end_s ? slot_s - CALENDAR_DAY_S : span.end_s;
+        /* No local time from from_s to slot_s matches. Spans that are a day inside that range can be passed over. */
+        bool can_pass = from_s + CALENDAR_DAY_S < span.end_s && span.end_s < slot_s - CALENDAR_DAY_S;
+        from_s = can_pass ? slot_s - CALENDAR_DAY_S : span.end_s;
     }
     return CRON_NEVER;
 }
