@@ -189,7 +189,8 @@ function attempts.complete(attempt, bytes, kind, effects)
   end)
 end
 
---- Completes the job, and takes the next one in the same commit.
+--- Completes the job, and takes the next one in the same commit. The request gets the deadline of a wait, because an
+--- unknown outcome costs the next job an attempt.
 ---@param attempt holdfast.Attempt
 ---@param bytes? string the encoded result
 ---@param kind? string its type
@@ -204,7 +205,8 @@ function attempts.complete_and_take(attempt, bytes, kind)
   end
   local words = bytes and { "NEXT", "RESULT", bytes, "TYPE", kind } or NEXT
   return finish(attempt, "done", function()
-    local ok, reply, code = job_link.write(attempt.conn, "QUEUE", "COMPLETE", attempt.queue, attempt.id, attempt.token, words)
+    local ok, reply, code = job_link.translate(owners.send(owner, "wait", job_link.WAIT_MS_MAX, "QUEUE", "COMPLETE",
+      attempt.queue, attempt.id, attempt.token, words))
     owner.was_aborted = owner.was_aborted or code == "unknown"
     return ok, reply, code
   end)

@@ -57,6 +57,13 @@ return {
     check.equal(work({ "TAKE q - WAIT 40", DOWN, "TAKE q - WAIT 0", DOWN }, { idle = 0.04 }), "unavailable")
   end },
 
+  { "a completion that takes the next job outlasts the client's timeout", function()
+    local q, wire = scripted({ "TAKE", { true, job("a") }, "COMPLETE q a 5 NEXT", { true, job("b") }, "COMPLETE", OK })
+    q.work(function(taken)
+      check.equal(wire.waited, taken.id == "a" and 1000 or 60000)
+    end, { limit = 2, idle = 1, on_error = error })
+  end },
+
   { "an unknown completion is looked up, and the job that it may have taken is given back", function()
     local counts, wire = work({
       "TAKE", { true, job("a") },
