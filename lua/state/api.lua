@@ -64,9 +64,10 @@ end
 ---@param conn table
 ---@param kind string the object's name in the manual, such as "circuit"
 ---@param object T
+---@param into? table receives the copy (default: a new table)
 ---@return T
-local function expose(conn, kind, object)
-  local public = {}
+local function expose(conn, kind, object, into)
+  local public = into or {}
   for name, value in next, object, nil do
     public[name] = type(value) == "function" and wrap(conn, public, kind, name, value) or value
   end

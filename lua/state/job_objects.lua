@@ -53,12 +53,10 @@ local function complete(attempt, result, effects)
 end
 
 ---@param attempt holdfast.Attempt
----@return holdfast.Job
-local function job_new(attempt)
-  local fields = attempt.fields
+---@return table functions
+local function functions_of(attempt)
   ---@class holdfast.Job
-  local job = { id = attempt.id, payload = attempt.payload, attempt = fields.attempt, attempts = fields.attempts,
-    token = fields.token, timeout = job_link.seconds(fields.timeout), group = fields.group, batch = fields.batch }
+  local job = {}
 
   --- Completes the job, if this worker still holds it. `effects` is the body of a [transaction](#statetransaction) that
   --- commits together with the completion, so its writes take effect exactly once. `effects` may run several times.
@@ -209,9 +207,27 @@ local function job_new(attempt)
     return child.execute(child_covers.job(attempt), command, options)
   end
 
-  local public = api.expose(attempt.conn, "job", job)
-  setmetatable(public, { __name = "holdfast.Job", attempt = attempt })
-  return public
+  return job
+end
+
+--- Adds a job's functions when the first one is used. Creating them is a third of a worker's cost for a short job.
+---@param job table
+---@param name any
+---@return any
+local function add_functions(job, name)
+  local meta = getmetatable(job)
+  meta.__index = nil
+  return api.expose(meta.attempt.conn, "job", functions_of(meta.attempt), job)[name]
+end
+
+---@param attempt holdfast.Attempt
+---@return holdfast.Job
+local function job_new(attempt)
+  local fields = attempt.fields
+  local job = { id = attempt.id, payload = attempt.payload, attempt = fields.attempt, attempts = fields.attempts,
+    token = fields.token, timeout = job_link.seconds(fields.timeout), group = fields.group, batch = fields.batch }
+  setmetatable(job, { __name = "holdfast.Job", __index = add_functions, attempt = attempt })
+  return job
 end
 
 return { new = job_new }

@@ -33,6 +33,8 @@ assert(state.workflow("name", function(w)
   end)
 end))
 
+assert(OBJECTS.job.complete) -- A job gets its functions when the first one is used.
+
 for object_name, object in pairs(OBJECTS) do
   for name, value in pairs(object) do
     if type(value) == "function" then
