@@ -8,7 +8,7 @@ from logins import LockedCluster, set_user
 WORKERS, JOBS = 8, 400
 
 COUNTS_JOBS = """
-state.configure({ timeout = 60 })
+state.configure({ timeout = 60, session_ttl = 60 })
 assert(state.queue("q").work(function(job)
   if job.payload == 100 and job.attempt == 1 then
     print("halfway")
