@@ -23,6 +23,9 @@ enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ct
     if (v == NULL)
         return ctl_unknown_verb(command, ctl->argv[0]);
     uint64_t foreign = ctl->options->given & ~(v->options | OPTION_OUTPUT | OPTION_EVERYWHERE);
+    if (foreign == OPTION_JSON)
+        return ctl_say(CTL_USAGE, "'%s %s' does not accept --json; for JSON output, use --output json", command,
+                       v->name);
     if (foreign != 0)
         return ctl_say(CTL_USAGE, "'%s %s' does not accept --%s; see 'holdfast help %s %s'", command, v->name,
                        options_name(foreign), command, v->name);

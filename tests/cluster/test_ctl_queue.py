@@ -55,6 +55,7 @@ def test_bad_input_changes_nothing() -> None:
                 (("config", "q", "attempts=0"), USAGE, "from 1 to 1000000"),
                 (("config", "q", "keep=1", "keep=2"), USAGE, "twice"),
                 (("jobs", "q", "--state", "lost"), USAGE, "'lost'"),
+                (("list", "--json"), USAGE, "use --output json"),
                 (("retry", "q"), USAGE, "either"),
                 (("retry", "q", "j", "--dead"), USAGE, "either"),
                 (("retry", "q", "--state", "done"), USAGE, "does not apply"),

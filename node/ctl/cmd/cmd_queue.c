@@ -5,8 +5,8 @@
 
 #define OPTION_SELECTS_JOBS (OPTION_STATE | OPTION_DEAD | OPTION_BATCH)
 #define HELP_SELECTION                                                                                                 \
-    "Selected jobs are changed one at a time, so the command is not atomic. It prints the number of jobs that it "     \
-    "changed."
+    "The command first selects the jobs, and then changes them one at a time, so it is not atomic. It prints the "     \
+    "number of jobs that it changed."
 #define EXITS_OF_CHANGE                                                                                                \
     "0\tSuccess, even if the options selected no job.\n"                                                               \
     "1\tThe queue or batch does not exist, or a job that was named is missing or in another state."
