@@ -1,8 +1,9 @@
 """`holdfast queue`, except `work`. The tests play the worker with the server's commands."""
 import os
 import pty
+import subprocess
 
-from cluster import Cluster, expect, wait_for
+from cluster import BUILD, Cluster, expect, wait_for
 from fakes import fakes
 from job_shell import (ESCAPED, HOSTILE, INPUT, NO, PROTOCOL, REFUSED, TIMED_OUT, USAGE, Shell, job_cluster,
                        losing_reply, pairs, same)
@@ -39,6 +40,16 @@ def test_put_stores_every_option() -> None:
         sh("queue", "put", "q", "", "--id", "empty")
         same(sh.json("queue", "show", "q", "empty")[0]["payload"], "")
         same(c.nodes[0].call("SESSION", "LIST"), [])
+
+
+def test_a_lua_worker_receives_json_as_a_table() -> None:
+    program = """local queue = require("state").queue("q")
+                 assert(queue.work(function(job) return { sum = job.payload.a + job.payload.b } end, { limit = 1 }))"""
+    with job_cluster() as (_, sh):
+        job = sh("queue", "put", "q", '{"a": 1, "b": 2}', "--json").strip()
+        env = dict(sh.env, LUA_PATH=BUILD + "/lua/?.lua;;", LUA_CPATH=BUILD + "/lua/?.so;;")
+        subprocess.run(["lua5.4", "-e", program], env=env, check=True)
+        same(sh("queue", "wait", "q", job), '{"sum":3}\n')
 
 
 def test_bad_input_changes_nothing() -> None:
