@@ -80,6 +80,12 @@ static unsigned position_to_signal(const struct flow_run *run)
     return 0;
 }
 
+/* Never once the cluster is calm, because that would hide a run that is stuck. */
+static bool wants_to_cancel(void)
+{
+    return !workers_are_calm() && below(CHANCE_CLIENTS, 300) == 0;
+}
+
 /* A run is never both steered and canceled or aborted, so that a late RETRY cannot revive it. */
 static void plan_for_run(struct worker *w, size_t number)
 {
@@ -100,7 +106,7 @@ static void plan_for_run(struct worker *w, size_t number)
         run->is_steered = true;
         run->is_stopped = false;
         worker_command(w, "WORKFLOW %s r%zu", percent(CHANCE_CLIENTS, 50) ? "RETRY" : "SKIP", number);
-    } else if (run->exists && !run->is_steered && (run->is_stopped || below(CHANCE_CLIENTS, 300) == 0)) {
+    } else if (run->exists && !run->is_steered && (run->is_stopped || wants_to_cancel())) {
         call->kind = CANCEL;
         run->cancel_asked = true;
         run->is_stopped = false;
@@ -133,7 +139,9 @@ static void plan_announce(struct worker *w, struct flow_hold *h, unsigned positi
 {
     struct flow_step *step = &flows.runs[h->run].steps[position];
     uint64_t due_us = step->ms == 0 ? NEVER : workers_earliest_us(world.now_us, step->ms);
-    unsigned long long token = h->token, ms = step->ms, wait_ms = w->call.wait_ms = workers_some_wait_ms();
+    bool would_suspend = flows.runs[h->run].has_job && percent(CHANCE_CLIENTS, 60);
+    w->call.wait_ms = would_suspend ? 0 : workers_some_wait_ms();
+    unsigned long long token = h->token, ms = step->ms, wait_ms = w->call.wait_ms;
     uint64_t *earliest_us = step->kind == FLOW_STEP ? &h->deadline_us : &step->due_us;
     *earliest_us = due_us < *earliest_us ? due_us : *earliest_us;
     if (step->signal_us == NEVER)
