@@ -5,6 +5,7 @@
  *   - SCHEDULE DUE returns 1 exactly if no call has claimed this period or a later one.
  *   - The cluster's time follows the majority of the wall clocks. */
 #include "tests/sim/nodes.h"
+#include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/workers.h"
 #include <stdio.h>
@@ -15,7 +16,8 @@
 #define MISSED_ALL_MAX 100
 #define UNNOTICED_S_MAX 30 /* So long the cluster's time may run on before it follows a jump. */
 #define TIME_ERROR_MS_MAX 3000
-#define JOBS_TO_SETTLE 6 /* When so many are done, a leader has confirmed the cluster's time. */
+#define DRIFT_MS_MAX 90000 /* While too few correct clocks are reachable to adjust the time. */
+#define JOBS_TO_SETTLE 6   /* When so many are done, a leader has confirmed the cluster's time. */
 
 enum kind { SET, GET, PAUSE, RESUME, DUE, TAKE, COMPLETE };
 
@@ -136,8 +138,10 @@ static void check_time(const struct call *call, uint64_t now_ms)
     uint64_t wall_ms = wall_of_majority_ms(), highest_ms = wall.highest_ms > wall_ms ? wall.highest_ms : wall_ms;
     uint64_t asked_ms = wall_ms - (world.now_us - call->began_us) / 1000;
     bool must_agree = workers_were_draining(call->began_us);
-    if (now_ms > (must_agree ? wall_ms : highest_ms) + TIME_ERROR_MS_MAX ||
-        now_ms < asked_ms - (must_agree ? TIME_ERROR_MS_MAX : (WALL_JUMP_S + UNNOTICED_S_MAX) * 1000))
+    bool may_lack_majority = wall.fault == WALL_ONE_WRONG && profile.minority_stays_down;
+    uint64_t error_ms = may_lack_majority ? DRIFT_MS_MAX : TIME_ERROR_MS_MAX;
+    if (now_ms > (must_agree ? wall_ms : highest_ms) + error_ms ||
+        now_ms < asked_ms - (must_agree ? error_ms : (WALL_JUMP_S + UNNOTICED_S_MAX) * 1000))
         fail("schedule: the cluster's time differs by %lld ms from the majority of the wall clocks",
              (long long)(now_ms - wall_ms));
 }
