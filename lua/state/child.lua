@@ -116,7 +116,9 @@ local function attend(run)
       if not run.is_revoked and (run.covers[1].is_over() or is_time_to_ask and ask_gone(run)) then
         run.is_revoked = child_process.write(run.process, "stop", "")
       end
-      asked_ms = is_time_to_ask and core.now_ms() or asked_ms
+      if is_time_to_ask then
+        asked_ms = core.now_ms()
+      end
     end
   until is_running == false or is_running == nil and now_ms > started_ms + START_MS_MAX
 end

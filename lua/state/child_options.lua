@@ -37,7 +37,8 @@ function child_options.argv(command)
   end
   for _ in next, words, nil do -- Visits as many positions as there are entries, so that a nil cannot cut the command.
     local word = check_text(words[#argv + 1], 1)
-    argv[#argv + 1], bytes = word, bytes + #word:gsub("'", "'\\''") + 3
+    argv[#argv + 1] = word
+    bytes = bytes + #word:gsub("'", "'\\''") + 3
   end
   if bytes > COMMAND_BYTES_MAX then
     check.bad_argument(1, "execute", format("the quoted command has %d bytes (limit: %d); pass data with the option 'input'",

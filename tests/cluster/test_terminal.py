@@ -147,3 +147,18 @@ def test_in_the_background():
         held(c, "c")
         s.hang_up()
         wait_for(lambda: is_free(c, "c"), 10, "the lock free when the terminal is gone")
+
+
+def test_a_queue_worker_is_suspended_and_interrupted():
+    with shell() as (c, s):
+        c.nodes[0].call("QUEUE", "PUT", "q", "", "ID", "j", "ATTEMPTS", 1)
+        s.says("holdfast queue work q --parallel 2 -- sh -c 'echo job=$HOLDFAST_JOB_ID; exec sleep 600'", "job=j")
+        s.type("\x1a")
+        s.shows("Stopped")
+        s.says("fg", r"fg\s+holdfast queue")
+        wait_for(lambda: os.tcgetpgrp(s.fd) != s.pid, 15, "the worker to be in the foreground")
+        s.type("\x03")
+        s.shows(r"(?s)releases the job.*\$ ")
+        s.says("echo status=$?", "status=130")
+        job = c.nodes[0].call("QUEUE", "GET", "q", "j")
+        expect(job[job.index(b"state") + 1] == b"waiting", "the job was not released: %s", job)

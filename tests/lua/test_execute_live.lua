@@ -32,6 +32,10 @@ add("a command gets its arguments, input and variables, and returns its output",
   check.equal(result.status, 0)
 end)
 
+add("a command that runs for a while is not disturbed", function(_, namespace)
+  check.equal(assert(assert(context.connect({ namespace = namespace }).hold("l")).execute("sleep 0.3")).status, 0)
+end)
+
 add("a command that fails returns its status and the end of its stderr", function(client)
   local lock = assert(client.hold("l"))
   local none, message, code, result = lock.execute("echo '(expected) no disk' >&2; exit 3")

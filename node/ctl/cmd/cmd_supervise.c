@@ -91,10 +91,13 @@ static struct deadline current_deadline(void *ctx)
 static void read_variables(const struct supervision *s, char *ret[VARIABLES_MAX + 1])
 {
     FILE *f = open_file(s, "environment", false);
+    char *entry = NULL;
     size_t n = 0, size = 0;
-    while (f != NULL && n < VARIABLES_MAX && getdelim(&ret[n], &size, '\0', f) > 0)
-        n++;
-    free(ret[n]);
+    while (f != NULL && n < VARIABLES_MAX && getdelim(&entry, &size, '\0', f) > 0) {
+        ret[n++] = entry;
+        entry = NULL;
+    }
+    free(entry);
     ret[n] = NULL;
     if (f != NULL)
         fclose(f);
