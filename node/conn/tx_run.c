@@ -274,6 +274,33 @@ static bool can_select(struct call *call)
     return true;
 }
 
+static bool changes_jobs(const struct tx_command *c)
+{
+    size_t at;
+    const struct command_row *row = command_row_innermost(c->row, c->args, c->n, &at);
+    return row != NULL && command_row_changes_jobs(row);
+}
+
+/* The state machine never sees a command that this node has rejected, so it cannot roll the others back. */
+static bool abort_all_or_nothing(struct call *call)
+{
+    char select_error[ENCODING_ERROR_MAX];
+    const char *error = NULL;
+    unsigned database;
+    bool is_all_or_nothing = false;
+    for (const struct tx_command *c = call->tx->first; c != NULL && error == NULL; c = c->next) {
+        if (c->kind == TX_REFUSED)
+            error = c->error;
+        else if ((c->row->flags & ROW_SELECTS) != 0 && !select_target(call, &c->args[1], &database, select_error))
+            error = select_error;
+    }
+    for (const struct tx_command *c = call->tx->first; c != NULL && error != NULL; c = c->next)
+        is_all_or_nothing = is_all_or_nothing || changes_jobs(c);
+    if (is_all_or_nothing)
+        resp_error(call->out, error);
+    return is_all_or_nothing;
+}
+
 void tx_run_exec(struct call *call)
 {
     struct tx *t = call->tx;
@@ -291,6 +318,8 @@ void tx_run_exec(struct call *call)
         tx_reset(t);
     } else if (!encode_all(call, &writes)) {
         resp_error(call->out, REPLY_NO_MEMORY);
+        tx_reset(t);
+    } else if (abort_all_or_nothing(call)) {
         tx_reset(t);
     } else if (t->n_data == 0 && t->n_watches == 0) {
         reply_parts(call, NULL, 0);

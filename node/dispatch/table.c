@@ -167,6 +167,11 @@ const struct command_row *commands_match(const struct bytes *args, size_t n)
     return row != NULL && has_arity(row, n) ? row : NULL;
 }
 
+bool command_row_changes_jobs(const struct command_row *row)
+{
+    return row->reach == REACH_JOB && (row->flags & ROW_WRITE) != 0;
+}
+
 /* ONCE session serial [ACK n], GUARD name token. */
 size_t command_row_frame_words(const struct command_row *row, const struct bytes *args, size_t n)
 {

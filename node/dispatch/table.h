@@ -122,6 +122,8 @@ size_t command_row_frame_words(const struct command_row *row, const struct bytes
 /* The row of the command inside any frames, and the position of its name. NULL: the frames hold no valid command. */
 const struct command_row *command_row_innermost(const struct command_row *row, const struct bytes *args, size_t n,
                                                 size_t *ret_at);
+/* Does the command make its transaction or script all or nothing? */
+bool command_row_changes_jobs(const struct command_row *row);
 bool command_row_is_sub(const struct command_row *row);
 /* The number of subcommands of a row. Their rows follow it in the table. */
 size_t command_row_count_subs(const struct command_row *row);
