@@ -209,6 +209,13 @@ static bool has_command(struct bytes name, unsigned level)
     return row != NULL && row->level <= level;
 }
 
+static bool changes_jobs(const struct bytes *args, size_t n)
+{
+    commands_init();
+    const struct command_row *row = find(&(struct script_request){.args = args, .n = n});
+    return row != NULL && command_row_changes_jobs(row);
+}
+
 static void words_for_script(const struct outcome *refusal, unsigned level, char text[SCRIPT_ERROR_MAX])
 {
     struct resp_buf b = {0};
@@ -218,8 +225,11 @@ static void words_for_script(const struct outcome *refusal, unsigned level, char
     resp_buf_release(&b);
 }
 
-const struct script_host scripts_host = {
-    .encode = encode_for_script, .forbids = forbids_script, .has_command = has_command, .words = words_for_script};
+const struct script_host scripts_host = {.encode = encode_for_script,
+                                         .forbids = forbids_script,
+                                         .has_command = has_command,
+                                         .changes_jobs = changes_jobs,
+                                         .words = words_for_script};
 
 const struct command_row scripts_commands[] = {
     {"eval", -3, SCRIPT, COUNTED_KEYS(KEYS_RW_ACCESS_UPDATE), DATA(encode_eval), "scripting", "2.6.0",

@@ -336,6 +336,16 @@ static int redis_acl_check_cmd(lua_State *L)
     return 1;
 }
 
+/* The command does not run. If it was meant to change jobs, an uncaught error must still undo the script. */
+static int reject_command(lua_State *L, bool raise, const struct bytes *args, size_t n, const char *why)
+{
+    struct script_run *run = script_of(L);
+    const struct script_host *host = run->f->host;
+    if (run->level >= LEVEL_THIRD && n > 0 && host->changes_jobs != NULL && host->changes_jobs(args, n))
+        run->f->all_or_nothing = true;
+    return command_failed(L, raise, why);
+}
+
 static int call(lua_State *L, bool raise)
 {
     struct script_run *run = script_of(L);
@@ -351,7 +361,8 @@ static int call(lua_State *L, bool raise)
     struct bytes *args = is_metered && n <= CALL_ARGS_FEW ? few : lua_newuserdatauv(L, (size_t)n * sizeof *args, 0);
     for (int i = 1; i <= n; i++)
         if (!take_arg(L, i, &args[i - 1]))
-            return command_failed(L, raise, "ERR Lua redis lib command arguments must be strings or integers");
+            return reject_command(L, raise, args, (size_t)i - 1,
+                                  "ERR Lua redis lib command arguments must be strings or integers");
     script_charge(L, (is_metered ? 0 : CALL_COST) + args_bytes(args, (size_t)n) / CALL_BYTES_A_STEP);
     rates_charge(L, RATE_COMMAND);
     const char *why = forbids(L, args, (size_t)n);
@@ -360,7 +371,7 @@ static int call(lua_State *L, bool raise)
     if (why == NULL)
         why = prepare(L, run, args, (size_t)n, error);
     if (why != NULL)
-        return command_failed(L, raise, why);
+        return reject_command(L, raise, args, (size_t)n, why);
     run_encoded(L, run);
     push_outcome(L, run->out.base, run->out.base + run->out.len);
     if (raise && run->out.len > 0 && run->out.base[0] == OUTCOME_REFUSAL)

@@ -43,6 +43,8 @@ struct script_host {
     const char *(*forbids)(struct bytes rights, const struct bytes *args, size_t n, unsigned level);
     /* Whether a command of this name exists at this feature level. */
     bool (*has_command)(struct bytes name, unsigned level);
+    /* Whether the first words name a command with TRAIT_ALL_OR_NOTHING, whatever its arguments. May be NULL. */
+    bool (*changes_jobs)(const struct bytes *args, size_t n);
     /* The message of a refusal at this feature level, without '-'. */
     void (*words)(const struct outcome *refusal, unsigned level, char text[SCRIPT_ERROR_MAX]);
 };

@@ -404,6 +404,20 @@ static void a_script_that_touched_a_queue_is_rolled_back_on_an_error(void **stat
     assert_string_equal(run(f, "GET n"), "'1'");
 }
 
+static void a_script_is_rolled_back_if_its_completion_is_malformed(void **state)
+{
+    static const char *const tails[] = {"1,'RESULT','{','TYPE','json'", "nil", "0", "1,'RESULT',{}"};
+    struct coord *f = *state;
+    for (size_t i = 0; i < sizeof tails / sizeof *tails; i++) {
+        assert_begins(run(f, "EVAL redis.call('INCR','n')redis.call('QUEUE','COMPLETE','q','j',%s) 0", tails[i]),
+                      "!51");
+        assert_string_equal(run(f, "GET n"), "nil");
+    }
+    assert_begins(run(f, "EVAL redis.call('INCR','n')redis.call('QUEUE','COMPLETE','q') 0"), "!51");
+    assert_begins(run(f, "EVAL redis.call('INCR','n')redis.call('QUEUE','GET','q') 0"), "!51");
+    assert_string_equal(run(f, "GET n"), "'1'");
+}
+
 /* ---- Bad input ---- */
 
 static void bad_input_is_named_and_changes_nothing(void **state)
@@ -452,6 +466,7 @@ int main(void)
         TEST(waits_end_with_the_attempt_the_job_the_batch_and_the_queue),
         TEST(effects_commit_only_with_the_completion),
         TEST(a_script_that_touched_a_queue_is_rolled_back_on_an_error),
+        TEST(a_script_is_rolled_back_if_its_completion_is_malformed),
         TEST(bad_input_is_named_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
