@@ -196,5 +196,8 @@ void queue_timer(struct family *f, struct bytes name)
         int64_t due_ms = expire_state(&q, state);
         q.due_ms = due_ms < q.due_ms ? due_ms : q.due_ms;
     }
+    /* The earliest timers run first, so a backlog must continue behind those that have expired in the meantime. */
+    if (q.due_ms < jobs_after_ms(f, 0))
+        q.due_ms = jobs_after_ms(f, 0);
     job_queue_close(&q);
 }

@@ -418,6 +418,25 @@ static void a_script_is_rolled_back_if_its_completion_is_malformed(void **state)
     assert_string_equal(run(f, "GET n"), "'1'");
 }
 
+/* ---- Timers ---- */
+
+static void a_backlog_of_deadlines_does_not_starve_other_timers(void **state)
+{
+    struct coord *f = *state;
+    for (int i = 0; i < 8 * 1100; i++)
+        run(f, "QUEUE PUT q%d x DELAY 10", i % 8);
+    run(f, "QUEUE PUT other x DELAY 20");
+    f->clock_ms += 30;
+    while (number_after(run(f, "QUEUE INFO other"), "waiting: ") == 0) {
+        struct command_buf due = {0};
+        coord_apply(f, &due, store_due(f->store, f->clock_ms, 1000, &due));
+        command_buf_release(&due);
+    }
+    assert_true(number_after(run(f, "QUEUE INFO q0"), "delayed: ") > 0);
+    coord_expire(f);
+    assert_int_equal(number_after(run(f, "QUEUE INFO q0"), "delayed: "), 0);
+}
+
 /* ---- Bad input ---- */
 
 static void bad_input_is_named_and_changes_nothing(void **state)
@@ -467,6 +486,7 @@ int main(void)
         TEST(effects_commit_only_with_the_completion),
         TEST(a_script_that_touched_a_queue_is_rolled_back_on_an_error),
         TEST(a_script_is_rolled_back_if_its_completion_is_malformed),
+        TEST(a_backlog_of_deadlines_does_not_starve_other_timers),
         TEST(bad_input_is_named_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
