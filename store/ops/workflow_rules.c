@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define EXPLANATION_BYTES_MAX (JOB_ID_BYTES_MAX + JOBS_ERROR_BYTES_MAX + 64)
+#define UNTIED_DELAY_MS 60000 /* Not 0, because two suspended jobs of one run would wake each other without a pause. */
 
 void workflow_save(struct workflow *w)
 {
@@ -142,6 +143,17 @@ bool workflow_wake_job(struct workflow *w, bool revives)
     job_queue_requeue(&q, &job, 0);
     job_queue_close(&q);
     return true;
+}
+
+void workflow_untie_job(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    int64_t latest_ms = jobs_after_ms(w->f, UNTIED_DELAY_MS);
+    if (!find_job(w, &q, &job) || job.state != JOB_DELAYED || job.at_ms <= latest_ms || blocked_for_ms(w) == 0)
+        return;
+    job_queue_move(&q, &job, JOB_DELAYED, latest_ms);
+    job_queue_close(&q);
 }
 
 /* ---- Events ---- */

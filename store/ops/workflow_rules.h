@@ -24,6 +24,8 @@ void workflow_suspend_job(struct workflow *w, uint64_t job_token);
 /* For a closed run without a worker: makes its job available if that is delayed or, with `revives`, dead or canceled.
  * Returns whether the job has changed. */
 bool workflow_wake_job(struct workflow *w, bool revives);
+/* Before a start replaces the run's job. Nothing would wake that job if it is suspended, so its delay is shortened. */
+void workflow_untie_job(struct workflow *w);
 
 void workflow_timer(struct family *f, struct bytes name);
 void workflow_worker_lost(struct family *f, struct bytes name);

@@ -48,6 +48,7 @@ static bool demand_room_to_run(struct workflow *w, uint64_t session)
 static void begin_run(struct workflow *w, const struct job_args *a, uint64_t session)
 {
     struct workflow_run *run = &w->run;
+    workflow_untie_job(w);
     run->state = WORKFLOW_RUNNING;
     run->starts++;
     run->session = session;

@@ -313,6 +313,22 @@ static void the_job_returns_when_the_run_can_continue(void **state)
     assert_true(start_in_job(f, open_session(f)) > token);
 }
 
+static void a_suspended_job_returns_if_another_worker_takes_its_run(void **state)
+{
+    struct coord *f = *state;
+    long long session = open_session(f);
+    run(f, "QUEUE PUT q x ID j");
+    long long token = start_in_job(f, session);
+    run(f, "WORKFLOW AWAIT w %lld 1 go", token);
+    run(f, "WORKFLOW RELEASE w %lld SUSPEND", token);
+    run(f, "WORKFLOW RELEASE w %lld", start(f, session));
+    run(f, "WORKFLOW SIGNAL w go");
+    coord_pass(f, 59999);
+    assert_contains(run(f, "QUEUE GET q j"), "state: 'delayed'");
+    coord_pass(f, 1);
+    assert_contains(run(f, "QUEUE GET q j"), "state: 'waiting'");
+}
+
 /* ---- All runs ---- */
 
 /* The names in a listing. */
@@ -409,6 +425,7 @@ int main(void)
         TEST(waiting_workers_take_over_one_at_a_time),
         TEST(the_run_ends_its_hold_with_the_attempt_of_its_job),
         TEST(the_job_returns_when_the_run_can_continue),
+        TEST(a_suspended_job_returns_if_another_worker_takes_its_run),
         TEST(listings_follow_states_and_changes),
         TEST(retention_frees_every_row),
         TEST(bad_input_is_named_and_changes_nothing),
