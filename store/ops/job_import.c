@@ -1,12 +1,14 @@
-/* job_import.c - the stage is one record: u8 kind of its head, u64 number of parts, the numbers, the references. */
+/* job_import.c - the stage is one record: u8 kind of its head, u64 number of parts, u64 hash of the name, the numbers,
+ * the references. */
 #include "store/ops/job_import.h"
 #include "store/bytes/little.h"
 #include "store/ops/queue_copy.h"
 #include "store/ops/schedule_copy.h"
 #include "store/ops/workflow_copy.h"
+#include <xxhash.h>
 
 #define STAGE_NAME bytes_of_text("stage")
-#define AT_NUMBERS 9
+#define AT_NUMBERS 17
 #define AT_REFS (AT_NUMBERS + (size_t)8 * QUEUE_FIELDS)
 #define STAGE_BYTES (AT_REFS + (size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
 
@@ -34,6 +36,7 @@ static void load_stage(struct family *f, struct job_stage *ret)
         return;
     ret->head = (enum item_kind)row->value[0];
     ret->n_parts = (int64_t)little_u64(row->value + 1);
+    ret->name_hash = little_u64(row->value + 9);
     for (size_t i = 0; i < QUEUE_FIELDS; i++)
         ret->numbers[i] = (int64_t)little_u64(row->value + AT_NUMBERS + 8 * i);
     memcpy(ret->refs, row->value + AT_REFS, sizeof ret->refs);
@@ -43,6 +46,7 @@ static void save_stage(struct family *f, const struct job_stage *stage)
 {
     uint8_t value[STAGE_BYTES] = {(uint8_t)stage->head};
     little_put_u64(value + 1, (uint64_t)stage->n_parts);
+    little_put_u64(value + 9, stage->name_hash);
     for (size_t i = 0; i < QUEUE_FIELDS; i++)
         little_put_u64(value + AT_NUMBERS + 8 * i, (uint64_t)stage->numbers[i]);
     memcpy(value + AT_REFS, stage->refs, sizeof stage->refs);
@@ -92,11 +96,13 @@ struct import {
 /* A record without earlier parts begins anew. Any other must find exactly its earlier parts, so none is ever missing. */
 static bool continues_stage(struct import *im, const struct job_item *item, int64_t earlier_parts)
 {
+    uint64_t name_hash = XXH3_64bits(item->text[FIELD_NAME].base, item->text[FIELD_NAME].len);
     if (earlier_parts == 0) {
         discard_stage(im->f, &im->stage);
         im->stage.head = job_item_head(item->kind);
+        im->stage.name_hash = name_hash;
     }
-    int64_t n = im->stage.head == job_item_head(item->kind) ? im->stage.n_parts : 0;
+    int64_t n = im->stage.head == job_item_head(item->kind) && im->stage.name_hash == name_hash ? im->stage.n_parts : 0;
     if (n != earlier_parts)
         jobs_refuse(
             im->f, "REFUSED the %s record of '%.*s' expects %lld earlier parts, but %lld are staged; import again",

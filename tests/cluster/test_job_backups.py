@@ -150,6 +150,8 @@ def test_staged_jobs_appear_all_or_not_at_all():
         says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x job 1 3 queue q id a payload x", "ERR queue 'q' has two jobs")
         says(w, "IMPORTJOBS KEEP step 0 3 workflow w name s state ready step 1 3 workflow w name s state done", "ERR workflow 'w': step 1")
         says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x workflow 1 2 name q state idle", "REFUSED")
+        says(w, "IMPORTJOBS KEEP job 0 3 queue other id a payload x", "0")  # As if two imports ran at once.
+        says(w, "IMPORTJOBS KEEP queue 1 1 name q", "REFUSED")
         says(w, "IMPORTJOBS KEEP queue 0 1 name q queue 0 2 name r", "ERR syntax error")
         says(w, "IMPORTJOBS KEEP job 0 3 queue q id left payload x", "0")
         says(w, "IMPORTJOBS KEEP job 0 3 queue q id a payload x queue 1 1 name q", "1")
