@@ -18,6 +18,7 @@ import threading
 import time
 
 from cluster import PATIENCE, Cluster, Failed, expect, wait_for
+from members import pairs as pairs_of
 from wire import Lost, ReplyError, encode
 
 # n: keys, and elements of the list and of the hash. value, key: bytes. args: of one command. loop: in scripts.
@@ -266,6 +267,55 @@ def job_cases(size):
     yield "importjobs", [("IMPORTJOBS", "REPLACE", *words, "queue", len(records), 1, "name", "copy")]
 
 
+def load_workflows(leader, size):
+    """The jobs of the queue "tied" run nearly as many workflows as may be running. The run "long" has as many steps and
+    signals as a run may."""
+    n, steps, result = min(size.n // 800, 1248), [], "v" * min(size.value, 256 << 10)
+    load(leader, jobs("tied", n))
+    with leader.wire(60) as wire:
+        for at in range(0, n, 50):
+            session = wire.call("SESSION", "OPEN", "TTL", 3600000)
+            taken = map(pairs_of, wire.pipeline([("QUEUE", "TAKE", "tied", session)] * min(50, n - at)))
+            runs = wire.pipeline([("WORKFLOW", "START", "%0512d" % (job["token"] * 16 + i), session, "QUEUE", "tied", "ID", job["id"],
+                                   "TOKEN", job["token"]) for job in taken for i in range(16)])
+            load(leader, [("WORKFLOW", "STEP", run["name"], run["token"], 1, "s" * 255) for run in map(pairs_of, runs)])
+        token = pairs_of(wire.call("WORKFLOW", "START", "long", wire.call("SESSION", "OPEN", "TTL", 3600000)))["token"]
+    for i in range(1, min(size.args, 10000) + 1):
+        steps.append(("WORKFLOW", "STEP", "long", token, i, "s" * 255))
+        steps.append(("WORKFLOW", "COMPLETE", "long", token, i, "RESULT", result if i <= 40 else "x" * 600))
+    load(leader, steps + [("WORKFLOW", "SIGNAL", "long", "%0255d" % i, "PAYLOAD", "x" * 600) for i in range(min(size.args, 1000))])
+
+
+def workflow_cases(size):
+    n = min(size.args // 2, 10000)
+    pipelines = [
+        [("WORKFLOW", "GET", "long")] * 10,
+        [("WORKFLOW", "GET", "long", "BRIEF")] * 100,
+        [("WORKFLOW", "LIST", "COUNT", 1000)] * 20,
+        [("WORKFLOW", "LIST", "COUNT", 1000, "RECENT")] * 20,
+        [("WORKFLOW", "COUNTS")] * n,
+        [("MULTI",), *(("WORKFLOW", "SIGNAL", "p%0511d" % i, "go") for i in range(n // 2)), ("EXEC",)],
+        [("MULTI",), *(("WORKFLOW", "DELETE", "p%0511d" % i) for i in range(n // 2)), ("EXEC",)],
+        [("QUEUE", "DELETE", "tied", "FORCE")],
+        [("WORKFLOW", "DELETE", "long", "FORCE")]]
+    yield from (("workflow", pipeline) for pipeline in pipelines)
+
+
+def schedule_cases(size):
+    """A leap day on a Sunday is the slot that takes longest to find. The schedules of each second fire at once."""
+    n, payload = min(size.args // 2, 10000), "v" * min(size.value, 512 << 10)
+    names = ["%0200d" % i for i in range(n)]
+    pipelines = [
+        [("MULTI",), *(("SCHEDULE", "SET", name, "0 0 29 2 */7", "slots") for name in names), ("EXEC",)],
+        [("SCHEDULE", "SET", name, "0 0 29 2 */7", "slots", "PRIORITY", 1) for name in names],
+        [("SCHEDULE", "LIST", "COUNT", 1000)] * 20,
+        [("SCHEDULE", "SET", names[0], "* * * * * *", "slots", "PAYLOAD", payload), ("SCHEDULE", "GET", names[0])] * 10,
+        [("SCHEDULE", "SET", name, "* * * * * *", "slots", "GROUP", name) for name in names],
+        [("MULTI",), *(("SCHEDULE", "DUE", "%0512d" % i, 1000) for i in range(n)), ("EXEC",)],
+        [("SCHEDULE", "DELETE", name) for name in names]]
+    yield from (("schedule", pipeline) for pipeline in pipelines)
+
+
 def cases(size, session, token):
     """(command, pipeline) pairs, in the order in which they run. Destructive cases come after the others of their data."""
     big, n = "v" * size.value, size.n
@@ -372,6 +422,10 @@ def cases(size, session, token):
 
     yield from job_cases(size)
 
+    yield from workflow_cases(size)
+
+    yield from schedule_cases(size)
+
     yield from (script(endless), one("EVAL_RO", endless, 0), one("EVALSHA", sha, 0), one("EVALSHA_RO", sha, 0))
     yield one("SCRIPT", "LOAD", "local x " + "x=1 " * min(size.value // 5, 250000))
     yield script("local x " + "x=1 " * (size.value // 5))
@@ -441,6 +495,7 @@ def run_cases(c, size, wanted, report):
     load(leader, members("set", size.n) + members("part", size.n // 3) + scored("zset", size.n))
     load(leader, entries("stream", size.n))
     load_jobs(leader, size)
+    load_workflows(leader, size)
     leader.call("SCRIPT", "LOAD", size.loop + " end")
     session = leader.call("SESSION", "OPEN", "TTL", 3600000)
     token = leader.call("LOCK", "ACQUIRE", "a" * 512, session)
