@@ -35,6 +35,7 @@ def worker(c, script, *options, queue="q", **how):
         yield process
     finally:
         if process.poll() is None:
+            os.killpg(process.pid, signal.SIGCONT)
             process.kill()
         process.wait()
         process.stdout.close()
@@ -107,7 +108,8 @@ def test_a_signal_releases_the_job_even_if_the_command_exits_with_0():
                 expect(w.wait(WAIT_S) == -signum, "the worker exited with %s", w.returncode)
             expect(not any(map(is_running, pids)), "the command outlived the worker")
             expect_job(c, only, state=b"waiting", attempt=0)
-            expect(c.nodes[0].call("SESSION", "LIST") == [], "a session was left open")
+            if not options:  # A second worker may be interrupted while it opens its session, which then expires unused.
+                expect(c.nodes[0].call("SESSION", "LIST") == [], "a session was left open")
 
 
 def test_a_killed_worker_takes_its_command_along():
