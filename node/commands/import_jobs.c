@@ -48,7 +48,6 @@ static int encode_import_jobs(struct encoding *e)
 const struct command_row import_jobs_commands[] = {
     {"importjobs", -7, WRITE | OOM | ADMIN | ROW_NO_MULTI, NO_KEYS, DATA(encode_import_jobs), "server", "7.2.0",
      "O(log N) for each record", "Recreate queues, workflows and schedules from the records of an export",
-     "(KEEP | REPLACE) (kind parts:int n:int (field value)...)...", .level = LEVEL_THIRD,
-     .reach = REACH_ALL_KEYS},
+     "(KEEP | REPLACE) (kind parts:int n:int (field value)...)...", .level = LEVEL_THIRD, .reach = REACH_ALL_KEYS},
     {NULL},
 };
