@@ -51,7 +51,7 @@ static const struct option_row rows[] = {
     {OPTION_SKIP, "skip", 0, NULL, "Skip and count the keys that the cluster cannot store, instead of failing."},
     {OPTION_BACKUP, "backup", 0, "FILE", "Read the keys from a backup instead of the cluster."},
     {OPTION_DAYS, "days", 0, "N", "Make the certificate valid for N days, but not longer than its CA (default: 730)."},
-    {OPTION_LINES, "lines", 0, NULL, "Put one job for each nonempty line of standard input."},
+    {OPTION_LINES, "lines", 0, NULL, "Put one job for each nonempty line of standard input, without its LF or CRLF."},
     {OPTION_ID, "id", 0, "ID",
      "Set the job's ID. Nothing is added while the queue has a job with this ID (default: auto-N)."},
     {OPTION_DELAY, "delay", 0, "TIME", "Keep the job from workers for TIME (default: 0)."},

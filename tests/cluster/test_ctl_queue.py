@@ -83,6 +83,12 @@ def test_bad_input_changes_nothing() -> None:
         same(sh("queue", "list", error="no queues"), "")
 
 
+def test_lines_may_end_with_crlf() -> None:
+    with job_cluster() as (_, sh):
+        sh("queue", "put", "q", "--lines", stdin=b"a\r\n\r\nb\rc\nd")
+        same([job["payload"] for job in sh.json("queue", "jobs", "q")], ["a", "b\rc", "d"])
+
+
 def test_long_input_and_listings_take_several_requests() -> None:
     with job_cluster() as (c, sh):
         sh("queue", "config", "q", "max-jobs=10001")

@@ -59,7 +59,7 @@ struct lines {
     size_t number; /* Of the line that was returned last. */
 };
 
-/* Skips empty lines. */
+/* A line ends with LF or CRLF. Skips empty lines. */
 static bool next_line(struct lines *lines, struct bytes *ret)
 {
     while (lines->at < lines->input->len) {
@@ -68,6 +68,8 @@ static bool next_line(struct lines *lines, struct bytes *ret)
         size_t len = end != NULL ? (size_t)(end - start) : lines->input->len - lines->at;
         lines->at += len + 1;
         lines->number++;
+        if (len > 0 && start[len - 1] == '\r')
+            len--;
         if (len > 0) {
             *ret = bytes_at(start, len);
             return true;
