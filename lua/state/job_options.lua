@@ -149,6 +149,18 @@ local function backoff(words, value)
     or value[1] > value[2] and "the first delay must not exceed the longest" or nil
 end
 
+local any_id = text("ID")
+
+---@param words string[]
+---@param value any
+---@return string? why
+local function own_id(words, value)
+  if type(value) == "string" and value:sub(1, 5) == "auto-" then
+    return format("'%s' begins with 'auto-', which is reserved for generated IDs; add a prefix", value)
+  end
+  return any_id(words, value)
+end
+
 --- The caller checks this option itself.
 local function no_words()
 end
@@ -197,9 +209,9 @@ end
 ---@field timeout? number overrides the queue's option
 ---@field lock? holdfast.Lock put only while this lock is held
 
-job_options.PUT = put_rules({ id = text("ID"), lock = no_words })
+job_options.PUT = put_rules({ id = own_id, lock = no_words })
 job_options.PUT_MANY = put_rules({ lock = no_words })
-job_options.PUT_IN_TRANSACTION = put_rules({ id = text("ID") })
+job_options.PUT_IN_TRANSACTION = put_rules({ id = own_id })
 
 ---@class holdfast.FailOptions
 ---@field delay? number seconds until the next attempt (default: the queue's backoff)

@@ -63,7 +63,8 @@ void queue_op_put(struct family *f, const struct command *c)
     job_queue_open(f, a.text[ARG_NAME], &q);
     if (a.has[ARG_ID] && bytes_begin(a.text[ARG_ID], JOB_AUTO_ID_PREFIX)) {
         jobs_refuse(f,
-                    "ERR the job ID '%.*s' begins with '" JOB_AUTO_ID_PREFIX "', which is reserved for generated IDs",
+                    "ERR the job ID '%.*s' begins with '" JOB_AUTO_ID_PREFIX "', which is reserved for generated IDs; "
+                    "add a prefix, such as the name of a queue",
                     SHOW(a.text[ARG_ID]));
     } else if (a.has[ARG_ID] && job_queue_find(&q, a.text[ARG_ID], &job)) {
         reply_put(f, &job, false);

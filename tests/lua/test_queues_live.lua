@@ -283,6 +283,7 @@ return {
     check.raises("backoff: the first delay must not exceed", state.queue, "q", { backoff = { 9, 1 } })
     check.raises("bad argument #1 to 'put'", q.put, nil)
     check.raises("delay: 0 or more seconds expected, got -1", q.put, 1, { delay = -1 })
+    check.raises("id: 'auto-7' begins with 'auto-'", q.put, 1, { id = "auto-7" })
     check.raises("unknown option 'id'", q.put_many, { 1 }, { id = "x" })
     check.raises("consecutive integer keys", q.put_many, { a = 1 })
     check.raises("function expected", q.work)
