@@ -109,6 +109,9 @@ static bool read_item(enum cron_field field, struct bytes item, struct cron *ret
 {
     const struct field_row *row = &fields[field];
     struct bytes range;
+    if (item.len > 0 && item.base[0] == '/')
+        return reject(error, "the %s cannot be '%.*s'; write a step as */5, and omit the command of a crontab line",
+                      row->noun, SHOWN(item));
     bool has_step = cut(&item, '/', &range);
     int low, high, step = has_step ? number_of(item) : 1, step_max = row->max - row->min + 1;
     if (!read_range(field, range, has_step, &low, &high, error))

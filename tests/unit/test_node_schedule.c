@@ -408,6 +408,7 @@ static void bad_input_is_named_and_changes_nothing(void **state)
         {"SET s 0\t0\t30\t2\t* q", "never matches"},
         {"SET s *\t*\t* q", "expected 5 fields, or 6 with seconds"},
         {"SET s \t q", "has 0"},
+        {"SET s 30\t2\t*\t*\t*\t/bin/report q", "cannot be '/bin/report'"},
         {"SET s @reboot q", "not '@reboot'"},
         {"SET s @daily q MISSED some", "MISSED must be one of last, all, skip"},
         {"SET s @daily q TYPE json", "TYPE needs a PAYLOAD"},
