@@ -65,7 +65,8 @@ const struct ctl_verb queue_verbs[] = {
                     "table. Without --type, a Lua worker infers the type from the text, as for a key.\n"
                     "With --lines, the entire input is read and validated first. The jobs are then added in order, "
                     "in atomic requests of up to 10000 jobs or about 4 MiB.\n"
-                    "A failover does not duplicate a job. Use --id if the command itself may be repeated.",
+                    "A failover does not duplicate a job. Use --id if the command itself may be repeated. "
+                    "--timeout limits this command; the time limit of the job is --job-timeout.",
          .notes = {{OPTION_TYPE, HELP_PAYLOAD_TYPE},
                    {OPTION_BATCH, "Add the job to a batch, for which 'holdfast queue wait' can wait."}},
          .examples = "holdfast queue put mail alice@example.com\n"
@@ -183,7 +184,7 @@ const struct ctl_verb queue_verbs[] = {
                     "if it does not exist, and also applies to jobs that were put earlier. The settings are:\n"
                     "attempts=N\tAttempts before a job is dead (default: 3).\n"
                     "backoff=TIME\tDelay after the first failure, which doubles with each further one (default: 1 s).\n"
-                    "max-backoff=TIME\tThe longest delay (default: 5m).\n"
+                    "max-backoff=TIME\tThe longest delay, even if backoff is longer (default: 5m).\n"
                     "timeout=TIME\tTime limit of each attempt (default: 0, no limit).\n"
                     "per-group=N\tActive jobs in each group (default: 1).\n"
                     "concurrency=N\tActive jobs in the queue (default and limit: 20000).\n"
