@@ -324,19 +324,42 @@ static int has_argument(const struct option_row *row)
     return row->value[0] == '[' ? optional_argument : required_argument;
 }
 
-static void getopt_tables(struct option longs[N_ROWS + 1], char *letters)
+/* Returns the options among which `arg` is looked up. An abbreviation keeps its meaning from the first release in
+ * which it was unique, so a new option cannot break a script. */
+static uint64_t candidates_of(const char *arg)
+{
+    static const uint64_t releases[] = {OPTION_OF_0_1, OPTION_OF_0_2};
+    if (strncmp(arg, "--", 2) != 0)
+        return UINT64_MAX;
+    size_t len = strcspn(arg + 2, "=");
+    uint64_t matches = 0;
+    for (size_t i = 0; i < N_ROWS; i++) {
+        if (strncmp(rows[i].name, arg + 2, len) != 0)
+            continue;
+        if (rows[i].name[len] == '\0')
+            return rows[i].bit;
+        matches |= rows[i].bit;
+    }
+    for (size_t i = 0; i < sizeof releases / sizeof *releases; i++)
+        if (__builtin_popcountll(matches & releases[i]) == 1)
+            return matches & releases[i];
+    return UINT64_MAX;
+}
+
+static void getopt_tables(uint64_t candidates, struct option longs[N_ROWS + 1], char *letters)
 {
     *letters++ = '+'; /* Stop at each argument: options_parse() goes on behind it. */
     *letters++ = ':'; /* Say nothing: refuse() does. */
     for (size_t i = 0; i < N_ROWS; i++) {
-        longs[i] = (struct option){rows[i].name, has_argument(&rows[i]), NULL, LONG_ONLY + (int)i};
+        if ((rows[i].bit & candidates) != 0)
+            *longs++ = (struct option){rows[i].name, has_argument(&rows[i]), NULL, LONG_ONLY + (int)i};
         if (rows[i].letter == 0)
             continue;
         *letters++ = rows[i].letter;
         if (rows[i].value != NULL)
             *letters++ = ':';
     }
-    longs[N_ROWS] = (struct option){0};
+    *longs = (struct option){0};
     *letters = '\0';
 }
 
@@ -362,11 +385,11 @@ bool options_parse(int argc, char **argv, struct options *ret)
 {
     struct option longs[N_ROWS + 1];
     char letters[2 * N_ROWS + 3];
-    getopt_tables(longs, letters);
     *ret = (struct options){.argv = argv + 1, .n_before = -1};
     bool only_args = false; /* "--" was seen. */
     while (optind < argc) {
         int start = optind;
+        getopt_tables(candidates_of(argv[start]), longs, letters);
         int c = only_args || is_negative_number(argv[start]) ? -1 : getopt_long(argc, argv, letters, longs, NULL);
         if (c != -1) {
             const struct option_row *row = row_from_getopt(c);

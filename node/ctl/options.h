@@ -65,6 +65,9 @@ enum option_bit {
     OPTION_PARALLEL = 1ull << 61,
     OPTION_GRACE = 1ull << 62,
 };
+/* The options that each release had. A new option takes a higher bit than all of them. */
+#define OPTION_OF_0_1 (((uint64_t)OPTION_QUICK << 1) - 1)
+#define OPTION_OF_0_2 (((uint64_t)OPTION_FORGET_USERS << 1) - 1)
 #define OPTION_EVERYWHERE (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER | OPTION_HELP | OPTION_VERSION)
 /* The options of a job that both `queue put` and `schedule set` accept. */
 #define OPTION_OF_JOBS                                                                                                 \

@@ -85,6 +85,23 @@ def test_bad_arguments_are_usage():
             expect(code == USAGE and words in said and "secret" not in said, "%s: %s", arg, said)
 
 
+def test_abbreviations_of_released_options_keep_their_meaning():
+    of_0_1 = ("nodes timeout user output ttl nx xx raw dry-run force wait shared permits reason rate per from watch quick "
+              "help version").split()
+    of_0_2 = of_0_1 + "database type json prefix match yes into members until keep replace forget-users skip backup days".split()
+    meanings = {"no-": "no-overlap", "from-": "from-step", "ini": "initial"}
+    for names in (of_0_1, of_0_2):
+        for name in set(names) - {"watch"}:  # Its value is optional, so no error names it.
+            for prefix in (name[:n] for n in range(1, len(name) + 1)):
+                if prefix == name or sum(other.startswith(prefix) for other in names) == 1:
+                    meanings[prefix] = name
+    flags = "nx xx raw dry-run force shared quick help version json yes replace forget-users skip no-overlap initial".split()
+    for prefix, name in meanings.items():  # A missing or surplus value ends the program before it connects.
+        arg = "--" + prefix + ("=x" if name in flags else "")
+        said = subprocess.run([HOLDFAST, arg], capture_output=True, text=True, check=False).stderr
+        expect(said.startswith("holdfast: --%s " % name), "%s: %s", arg, said)
+
+
 def test_what_is_no_node_is_said_so():
     with fakes(None) as (redis,):
         redis.answer = lambda args: b"-ERR unknown command '%s', with args beginning with: \r\n" % args[0].encode()
