@@ -72,6 +72,14 @@ def test_a_command_gets_its_job_and_decides_the_outcome():
         expect(not is_running(int(job(c, "littering")["result"])), "a background process outlived its job")
 
 
+def test_a_job_id_cannot_control_the_terminal():
+    with Cluster(1) as c:
+        put(c, "", "ID", "a\x1b\u009b".encode(), "ATTEMPTS", 1)
+        with worker(c, "exit 1", "--until-empty", stderr=subprocess.PIPE) as process:
+            said = process.communicate(timeout=WAIT_S)[1]
+        expect(r"job 'a?\xc2\x9b'" in said, "%r", said)
+
+
 def test_a_command_that_cannot_start_costs_no_attempt():
     with Cluster(1) as c:
         first = put(c, "x", "ATTEMPTS", 1)

@@ -6,6 +6,7 @@
 #include "node/client/channel.h"
 #include "node/client/codes.h"
 #include "node/client/leader_conn.h"
+#include "node/ctl/cmd/job_call.h"
 #include "node/ctl/cmd/taken_job.h"
 #include "node/ctl/ctl.h"
 #include "node/ctl/process/guard.h"
@@ -110,7 +111,7 @@ static void tell(const struct taken_job *job, const char *what)
     char id[JOB_ID_BYTES_MAX + 1] = "";
     for (size_t i = 0; i < job->id->len && i < JOB_ID_BYTES_MAX; i++)
         id[i] = iscntrl((unsigned char)job->id->bytes[i]) ? '?' : job->id->bytes[i];
-    ctl_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
+    job_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
 }
 
 /* Sends QUEUE `verb` for the job, followed by `option` and `text` where they are not NULL. */
