@@ -7,6 +7,7 @@ local loop = require "state.loop"
 local max, min, sub = math.max, math.min, string.sub
 
 local WAIT_MS_MAX = 60000 -- Of one request. A longer wait takes several.
+local READ_WAIT_MS_MAX = 10000 -- A node that is cut off cannot wake its readers.
 local PAUSE_MS = 200 -- Upper bound of the random pause before a wait is repeated.
 
 local job_link = { WAIT_MS_MAX = WAIT_MS_MAX }
@@ -62,14 +63,14 @@ end
 function job_link.wait(conn, ms, words)
   local deadline, at = core.now_ms() + ms, #words + 1
   while true do
-    local wait_ms = min(max(deadline - core.now_ms(), 0), WAIT_MS_MAX)
+    local wait_ms = min(max(deadline - core.now_ms(), 0), READ_WAIT_MS_MAX)
     words[at] = integers.text(wait_ms)
-    local ok, reply, code = job_link.translate(link.wait(conn, wait_ms, words))
+    local ok, reply, code = job_link.translate(link.wait_read(conn, wait_ms, words))
     if ok and reply then
       return reply, nil, nil
     elseif not ok and not job_link.is_temporary(code) then
       return nil, reply, code
-    elseif core.now_ms() >= deadline or ok and wait_ms < WAIT_MS_MAX then
+    elseif core.now_ms() >= deadline or ok and wait_ms < READ_WAIT_MS_MAX then
       return nil, ok and "timeout" or reply, ok and "timeout" or "unavailable"
     elseif not ok then
       loop.pause(conn, PAUSE_MS)

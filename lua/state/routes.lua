@@ -37,7 +37,8 @@ local COMMON_READS = set_of [[get mget strlen getrange substr getbit bitcount bi
   hvals hlen hexists hstrlen hscan hrandfield waitfor history wait eval_ro evalsha_ro script|exists lock|info lock|list
   ping echo time info pubsub memory acl|whoami scard smembers sismember smismember srandmember sscan zcard zcount zscore
   zmscore zrank zrevrank zrange zrangebyscore zrevrange zscan xlen xrange xrevrange xread xpending xinfo
-  queue|get queue|batch queue|jobs queue|info queue|list]]
+  queue|get queue|batch queue|jobs queue|info queue|list queue|wait queue|waitbatch workflow|get workflow|list
+  workflow|counts workflow|wait schedule|get schedule|list schedule|now]]
 
 -- Where a blocking command has its timeout: at a position, which counts from the end if it is negative, or after a word
 -- among the options, which begin at `from`, or after BLOCK among the options before STREAMS.
@@ -62,6 +63,11 @@ local WAITS = {
   ["queue|take"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
   ["queue|wait"] = { at = 5, unit_ms = 1, allows_zero = true },
   ["queue|waitbatch"] = { at = 5, unit_ms = 1, allows_zero = true },
+  ["workflow|start"] = { after = "wait", from = 5, unit_ms = 1, allows_zero = true },
+  ["workflow|step"] = { after = "wait", from = 7, unit_ms = 1, allows_zero = true },
+  ["workflow|sleep"] = { after = "wait", from = 8, unit_ms = 1, allows_zero = true },
+  ["workflow|await"] = { after = "wait", from = 7, unit_ms = 1, allows_zero = true },
+  ["workflow|wait"] = { at = 4, unit_ms = 1, allows_zero = true },
 }
 
 -- The number of words of each option of XREAD and XREADGROUP.
@@ -120,6 +126,8 @@ local function session_fault(request)
     return "the client manages the locks of its own session; use state.lock and the lock object"
   elseif request.full_name == "queue|take" and words[base + 4] == "-" then
     return "the client manages the jobs of its own sessions; use state.queue"
+  elseif request.full_name == "workflow|start" and words[base + 4] == "-" then
+    return "the client manages the runs of its own sessions; use state.workflow"
   end
   for i = base + 4, request.name == "vset" and #words - 1 or 0 do
     if words[i + 1] == "-" and lower(words[i]) == "session" then

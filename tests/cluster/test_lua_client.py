@@ -207,3 +207,22 @@ def test_once_needs_no_new_permissions():
             output = lua.run(c, "for _ = 1, 2 do print(state.once('%s', function() return 1, 2 end)) end" % key,
                              HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
             expect(output == "1\ttrue\t2\n1\tfalse\n", "with %s: %r", rules, output)
+
+
+OBSERVES = """
+local q = state.queue("mail:out")
+print(assert(q.wait("a", 60)).state, assert(q.batch("b").wait(60)).canceled)
+print(assert(state.workflow_control("mail:run").wait(60)).state)
+print(select(3, q.wait("pending", 0.01)), (state.command("WORKFLOW", "GET", "mail:run"))[2])
+"""
+
+
+def test_a_read_only_user_waits_for_jobs_and_workflows():
+    """The user is the observer of the manual, who may not open a session."""
+    with LockedCluster(1) as c:
+        for command in ("QUEUE PUT mail:out x ID a BATCH b", "QUEUE CANCEL mail:out a", "QUEUE PUT mail:out x ID pending",
+                        "WORKFLOW SIGNAL mail:run s", "WORKFLOW CANCEL mail:run"):
+            c.nodes[0].call(*command.split())
+        set_user(c, "observer", "on >secret %R~mail:* +@jobs +@connection +@transaction +info")
+        output = lua.run(c, OBSERVES, HOLDFAST_USER="observer", HOLDFAST_PASSWORD="secret")
+        expect(output == "canceled\t1\ncanceled\ntimeout\tmail:run\n", "%r", output)
