@@ -179,6 +179,17 @@ function attempts.complete(attempt, bytes, kind, effects)
   elseif not effects then
     return finish_with(attempt, "done", "COMPLETE", bytes and { "RESULT", bytes, "TYPE", kind } or {})
   end
+  if attempt.ended == "unknown" then -- `effects` could see its own earlier writes, and abort before the job is checked.
+    local status, message = attempts.status(attempt)
+    if not status then
+      return false, message, "unknown"
+    elseif status == "done" then
+      attempts.mark_ended(attempt, "done")
+      return true, nil, nil
+    elseif status == "lost" then
+      attempts.mark_ended(attempt, "lost")
+    end
+  end
   local command = { "QUEUE", "COMPLETE", attempt.queue, attempt.id, attempt.token }
   if bytes then
     command[6], command[7], command[8], command[9] = "RESULT", bytes, "TYPE", kind

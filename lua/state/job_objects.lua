@@ -52,6 +52,15 @@ local function complete(attempt, result, effects)
   return outcome(ok, message, code)
 end
 
+--- A handler may ignore that `job.fail` or `job.release` has failed. Its return must not complete the job then.
+---@param attempt holdfast.Attempt
+---@param reason string
+local function forbid_completion(attempt, reason)
+  if not attempt.ended then
+    attempt.failure = reason
+  end
+end
+
 ---@param attempt holdfast.Attempt
 ---@return table functions
 local function functions_of(attempt)
@@ -103,8 +112,10 @@ local function functions_of(attempt)
   ---@return holdfast.Code? code
   function job.fail(reason, options)
     local words = job_options.add({}, job_options.FAIL, "fail", options, 2)
-    local ok, reply, code = attempts.fail(attempt, reason == nil and "no reason given" or tostring(reason), words)
+    local text = reason == nil and "no reason given" or tostring(reason)
+    local ok, reply, code = attempts.fail(attempt, text, words)
     if not ok then
+      forbid_completion(attempt, text)
       return false, reply, code
     end
     return true, reply
@@ -125,7 +136,11 @@ local function functions_of(attempt)
   ---@return string? message
   ---@return holdfast.Code? code
   function job.release(options)
-    return outcome(attempts.release(attempt, job_options.add({}, job_options.RELEASE, "release", options, 1)))
+    local ok, message, code = attempts.release(attempt, job_options.add({}, job_options.RELEASE, "release", options, 1))
+    if not ok then
+      forbid_completion(attempt, "job.release failed: " .. message)
+    end
+    return outcome(ok, message, code)
   end
 
   --- Records the progress of this attempt, for `queue.get` and the web UI. The call does not extend the timeout.

@@ -277,7 +277,11 @@ local function tx_new(conn, command)
   --- ```
   ---@param message? string the message that `state.transaction` returns
   function tx.abort(message)
-    give_up(message == nil and "the transaction was aborted" or tostring(message), "refused")
+    local text = message == nil and "the transaction was aborted" or tostring(message)
+    if command and find(text, "^COMPLETED ") then -- The caller would take it for the server's error, which means success.
+      text = "the transaction was aborted: " .. text
+    end
+    give_up(text, "refused")
   end
 
   t.tx = api.expose(conn, "tx", tx)

@@ -26,6 +26,7 @@ local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between tw
 ---@field ended? "done"|"failed"
 ---@field result any as a later start will read it
 ---@field failure? string why `step.complete` has failed
+---@field is_in_doubt? boolean a completion with effects had an unknown outcome
 
 ---@class holdfast.Step
 ---@field name string the step's name
@@ -92,6 +93,28 @@ local function check_open(attempt, call, effects)
   workflow_link.check_held(attempt.hold)
 end
 
+--- After an unknown outcome, `effects` could see its own writes and abort, so the step's record is read first.
+---@param attempt holdfast.StepAttempt
+---@param words string[]
+---@param effects? fun(tx: holdfast.Transaction)
+---@return boolean ok
+---@return any message
+---@return holdfast.Code? code
+local function complete_again(attempt, words, effects)
+  local hold = attempt.hold
+  local ok, reply, code = job_link.read(hold.conn, "WORKFLOW", "GET", hold.full, "BRIEF", "COUNT", "1")
+  if not ok then
+    return false, reply, code
+  end
+  local run = job_link.fields(reply or {})
+  if run.state ~= "running" or integers.text(run.token) ~= hold.token then
+    return false, "the worker no longer holds the run", "lost"
+  elseif job_link.fields(run.step).state == "done" then
+    return true, nil, nil
+  end
+  return send(attempt, "COMPLETE", words, effects)
+end
+
 ---@param attempt holdfast.StepAttempt
 ---@param result any
 ---@param effects? fun(tx: holdfast.Transaction)
@@ -105,7 +128,12 @@ local function complete(attempt, result, effects)
     return false, fault, "too_large"
   end
   local ok, message, code = workflow_link.persist(attempt.hold, function()
-    return send(attempt, "COMPLETE", words, effects)
+    if attempt.is_in_doubt then
+      return complete_again(attempt, words, effects)
+    end
+    local is_sent, why, cause = send(attempt, "COMPLETE", words, effects)
+    attempt.is_in_doubt = effects and not is_sent and cause == "unknown"
+    return is_sent, why, cause
   end)
   if ok or workflow_link.was_completed(message, code) then
     attempt.ended, attempt.result = "done", stored

@@ -139,6 +139,30 @@ add("a coroutine completes a job while the coroutine that took it waits for the 
   check.equal({ jobs[2].payload, jobs[2].complete() }, { "second", true })
 end)
 
+add("commands run while other coroutines do, and a cancel stops one of them", function(client, loop)
+  local q, path, got = client.queue("q"), os.tmpname(), {}
+  local id = assert(q.put("x"))
+  loop.run({
+    function()
+      assert(q.work(function(job)
+        got.code = select(3, job.execute({ "sh", "-c", 'echo >"$0"; exec sleep 600', path }))
+      end, { limit = 1 }))
+      os.remove(path)
+    end,
+    function()
+      local script = 'while [ -e "$0" ]; do sleep 0.05; done; cat'
+      got.output = assert(assert(client.hold("l")).execute({ "sh", "-c", script, path }, { input = "in", output = true })).output
+    end,
+    function()
+      local file = assert(io.open(path))
+      pass_until(loop, function() return file:seek("end") > 0 end)
+      file:close()
+      assert(q.cancel(id))
+    end,
+  })
+  check.equal(got, { code = "lost", output = "in" })
+end, "slow")
+
 add("each of many coroutines gets its own replies", function(client, loop)
   loop.run(times(100, function(i)
     assert(client.set("k" .. i, { i }))

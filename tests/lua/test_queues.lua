@@ -113,8 +113,63 @@ return {
     check.equal(q.take().id, "b")
   end },
 
-  { "a wait goes on after an outage", function()
-    local q = scripted({ "WAIT q a 60000", UNKNOWN, "WAIT q a 60000", { true }, "WAIT q a", { true, job("a", "done") } })
+  { "a wait is a read, and goes on after an outage", function()
+    local q, wire = scripted({ "WAIT q a 10000", DOWN, "WAIT q a 10000", { true }, "WAIT q a", { true, job("a", "done") } })
     check.equal(q.wait("a", 600).state, "done")
+    check.equal(wire.calls[1], "r QUEUE WAIT q a 10000")
+  end },
+
+  { "a job does not complete because job.fail or job.release has failed", function()
+    for name, reason in pairs({ fail = "no reason given", release = "job.release failed: no leader" }) do
+      local script = { "TAKE", { true, job("a") }, name:upper(), DOWN }
+      for _ = 1, 4 do
+        for _, step in ipairs({ "GET", { true, job("a", "active") }, name:upper(), DOWN }) do
+          table.insert(script, step)
+        end
+      end
+      table.insert(script, "FAIL q a 5 " .. reason)
+      table.insert(script, OK)
+      check.equal(scripted(script).work(function(taken) taken[name]() end, { limit = 1 }).failed, 1)
+    end
+  end },
+
+  { "effects that may have committed do not run again once the job has ended", function()
+    for job_state, wanted in pairs({ done = { true }, waiting = { false, "lost" } }) do
+      local state, wire = fake.new()
+      local replies = { TAKE = job("a"), GET = job("a", job_state) }
+      function wire.answer(command, verb)
+        if command == "EVAL" then
+          return false, "no reply", "unknown"
+        end
+        return true, replies[verb]
+      end
+      local taken = state.queue("q").take()
+      check.equal(select(3, taken.complete(nil, function(tx) tx.set("paid", true) end)), "unknown")
+      local ok, _, code = taken.complete(nil, function(tx) tx.abort("already paid") end)
+      check.equal({ ok, code }, wanted)
+    end
+  end },
+
+  { "a step's effects that have committed without a reply do not run again", function()
+    local state, wire = fake.new()
+    local replies = { START = { "state", "running", "token", 5 }, STEP = { "name", "pay", "state", "running" },
+      GET = { "state", "running", "token", 5, "step", { "state", "done" } }, FINISH = "OK" }
+    function wire.answer(command, verb)
+      if command == "EVAL" then
+        return false, "no reply", "unknown"
+      end
+      return true, assert(replies[verb], verb)
+    end
+    local seen = {}
+    check.returns({ "receipt" }, state.workflow("w", function(w)
+      return w.step("pay", function(step)
+        assert(step.complete("receipt", function(tx)
+          if seen.is_paid then
+            tx.abort("already paid")
+          end
+          seen.is_paid = true
+        end))
+      end)
+    end))
   end },
 }

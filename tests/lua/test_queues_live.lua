@@ -257,6 +257,20 @@ return {
     check.equal({ q.get(id).state, q.get(id).attempt }, { "waiting", 0 })
   end, needs = "close" },
 
+  { "the message of tx.abort is not taken for the server's reply", function()
+    local state = connect()
+    local q = state.queue("aborting", { attempts = 1 })
+    local function abort(tx)
+      tx.abort("COMPLETED orders cannot be changed")
+    end
+    local id = q.put("x")
+    check.equal(q.work(function(job) job.complete(nil, abort) end, { limit = 1 }), counts(0, 1))
+    contains(q.get(id).error, "COMPLETED orders")
+    check.equal(code_of(state.workflow("aborting", function(w)
+      w.step("s", function(step) step.complete(nil, abort) end)
+    end)), "failed")
+  end },
+
   { "state.command waits for a job, but takes none for the client's session", function()
     local state = connect({ timeout = 60 })
     local id = state.queue("command").put("x")
