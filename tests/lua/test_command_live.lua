@@ -142,6 +142,13 @@ add("every blocking command of the server gets its wait", function(s)
     xread = { "BLOCK", "1500", "COUNT", "9", "STREAMS", "block", "7" },
     xreadgroup = { "GROUP", "block", "7", "NOACK", "BLOCK", "1500", "STREAMS", key, ">" },
     ["lock|acquire"] = { "ACQUIRE", "wait", "7", "WAIT", "1500", "TTL", "9" },
+    ["queue|take"] = { "TAKE", "wait", "7", "WAIT", "1500", "UNTILEMPTY" },
+    ["queue|wait"] = { "WAIT", key, "7", "1500", "TOKEN", "9" }, ["queue|waitbatch"] = { "WAITBATCH", key, "7", "1500" },
+    ["workflow|start"] = { "START", "wait", "7", "WAIT", "1500", "KEEP", "9000" },
+    ["workflow|step"] = { "STEP", key, "7", "1", "wait", "WAIT", "1500", "TIMEOUT", "9" },
+    ["workflow|sleep"] = { "SLEEP", key, "7", "1", "wait", "9", "WAIT", "1500" },
+    ["workflow|await"] = { "AWAIT", key, "7", "1", "wait", "WAIT", "1500", "TIMEOUT", "9" },
+    ["workflow|wait"] = { "WAIT", key, "1500", "TOKEN", "9" },
   }
   local names = assert(s.command("ACL", "CAT", "blocking"))
   check.truthy(#names >= 9, "the blocking commands")

@@ -279,15 +279,9 @@ return {
     check.raises("use state.queue", state.command, "QUEUE", "TAKE", state.key("command"), "-")
   end },
 
-  { "state.command knows the waits of workflows, and starts no run for the client's session", function()
+  { "state.command starts no run for the client's session", function()
     local state = connect()
-    local name = state.key("command")
-    for _, words in ipairs({ { "WAIT", name }, { "START", name, 1, "WAIT" }, { "STEP", name, 1, 1, "s", "WAIT" },
-      { "SLEEP", name, 1, 1, "s", 5, "WAIT" }, { "AWAIT", name, 1, 1, "s", "WAIT" } }) do
-      words[#words + 1] = 1e9
-      check.raises("at most 86400 seconds", state.command, "WORKFLOW", runtime.unpack(words))
-    end
-    check.raises("use state.workflow", state.command, "WORKFLOW", "START", name, "-")
+    check.raises("use state.workflow", state.command, "WORKFLOW", "START", state.key("command"), "-")
   end },
 
   { "with raise = true, failures are raised and work still goes on", function()
