@@ -34,7 +34,7 @@ def blocked_clients(c):
     return sum(int(node.info("clients")["blocked_clients"]) for node in c.up())
 
 
-def test_each_job_counts_once_in_a_failover():
+def test_each_job_counts_once_when_the_leader_is_killed():
     with Cluster(**IMPATIENT) as c:
         leader = c.wait_leader()
         lua.run(c, "local t = {} for i = 1, %d do t[i] = i end assert(state.queue('q').put_many(t, { batch = 'b' }))" % JOBS)
