@@ -71,6 +71,14 @@ void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name)
 
 /* ---- Timers ---- */
 
+int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n)
+{
+    int64_t ms = first_ms;
+    for (uint32_t i = 1; i < n && ms > 0 && ms < max_ms; i++)
+        ms = 2 * ms < max_ms ? 2 * ms : max_ms;
+    return ms;
+}
+
 static void run_timer(struct family *f, struct bytes key, const struct row *row)
 {
     if (key.len == TRASH_KEY_BYTES) {

@@ -37,6 +37,9 @@ static inline int64_t jobs_after_ms(const struct family *f, int64_t ms)
  * rows. */
 int64_t jobs_time_ms(struct family *f);
 
+/* The delay after the n-th failure, counted from 1. It doubles up to max_ms, but is never below first_ms. */
+int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n);
+
 /* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */
 void jobs_op_due(struct family *f, const struct command *c);
 

@@ -87,13 +87,9 @@ void queue_op_complete(struct family *f, const struct command *c)
     job_queue_close(&q);
 }
 
-/* It doubles with each attempt. */
 static int64_t backoff_ms(const struct job_queue *q, const struct job *job)
 {
-    int64_t ms = q->fields[QUEUE_BACKOFF_MS], max = q->fields[QUEUE_MAX_BACKOFF_MS];
-    for (uint32_t i = 1; i < job->attempt && ms > 0 && ms < max; i++)
-        ms *= 2;
-    return ms < max ? ms : max;
+    return jobs_backoff_ms(q->fields[QUEUE_BACKOFF_MS], q->fields[QUEUE_MAX_BACKOFF_MS], job->attempt);
 }
 
 /* A negative delay makes the job dead whatever its attempts. */

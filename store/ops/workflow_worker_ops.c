@@ -128,11 +128,9 @@ static void refuse_mismatch(struct workflow *w, const struct workflow_step *step
 /* It doubles with each failure. */
 static int64_t backoff_ms(const struct job_args *a, uint32_t failures)
 {
-    int64_t ms = a->has[ARG_BACKOFF] ? a->number[ARG_BACKOFF] : BACKOFF_MS_DEFAULT;
-    int64_t max = a->has[ARG_MAXBACKOFF] ? a->number[ARG_MAXBACKOFF] : MAX_BACKOFF_MS_DEFAULT;
-    for (uint32_t i = 0; i < failures && ms > 0 && ms < max; i++)
-        ms *= 2;
-    return ms < max ? ms : max;
+    int64_t first_ms = a->has[ARG_BACKOFF] ? a->number[ARG_BACKOFF] : BACKOFF_MS_DEFAULT;
+    int64_t max_ms = a->has[ARG_MAXBACKOFF] ? a->number[ARG_MAXBACKOFF] : MAX_BACKOFF_MS_DEFAULT;
+    return jobs_backoff_ms(first_ms, max_ms, failures + 1);
 }
 
 static void begin_attempt(struct workflow *w, struct workflow_step *step, const struct job_args *a)

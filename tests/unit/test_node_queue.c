@@ -252,6 +252,10 @@ static void the_backoff_doubles_up_to_its_limit(void **state)
     }
     assert_string_equal(run(f, "QUEUE FAIL q j %lld last", take(f, session)), "+dead");
     assert_non_null(strstr(run(f, "QUEUE JOBS q STATE dead"), "error: 'last'"));
+    run(f, "QUEUE CONFIG q BACKOFF 900");
+    run(f, "QUEUE RETRY q j");
+    run(f, "QUEUE FAIL q j %lld why", take(f, session));
+    assert_int_equal(number_after(run(f, "QUEUE GET q j"), "due-in: "), 900);
 }
 
 static void retention_bounds_finished_jobs_and_frees_their_rows(void **state)
