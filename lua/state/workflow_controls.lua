@@ -245,7 +245,8 @@ local function add_managing(object, conn, full)
     return change(conn, "CANCEL", full, {})
   end
 
-  --- Deletes the run. Afterward, the same name starts a new run, which repeats all steps.
+  --- Deletes the run. Afterward, the same name starts a new run, which repeats all steps. Deleting an
+  --- unfinished run also cancels its job.
   ---
   --- Returns `true`, also if the run did not exist. On failure, returns `false, message, code`. The code is `refused` if the
   --- run has started and not finished, unless `force` is set.

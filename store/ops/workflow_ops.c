@@ -107,7 +107,7 @@ void workflow_op_delete(struct family *f, const struct command *c)
     if (exists)
         workflow_delete(&w);
     if (is_under_way)
-        workflow_wake_job(&w, false);
+        workflow_cancel_job(&w);
     outcome_int(f->out, exists);
 }
 

@@ -156,6 +156,16 @@ void workflow_untie_job(struct workflow *w)
     job_queue_close(&q);
 }
 
+void workflow_cancel_job(struct workflow *w)
+{
+    struct job_queue q;
+    struct job job;
+    if (!find_job(w, &q, &job) || job_state_is_finished(job.state))
+        return;
+    job_queue_finish(&q, &job, JOB_CANCELED);
+    job_queue_close(&q);
+}
+
 /* ---- Events ---- */
 
 /* The worker may hang for good, so it loses the job too. Otherwise no other worker would resume the run. */

@@ -26,6 +26,8 @@ void workflow_suspend_job(struct workflow *w, uint64_t job_token);
 bool workflow_wake_job(struct workflow *w, bool revives);
 /* Before a start replaces the run's job. Nothing would wake that job if it is suspended, so its delay is shortened. */
 void workflow_untie_job(struct workflow *w);
+/* After an unfinished run is deleted. Its job would otherwise start a new run, which repeats every step. */
+void workflow_cancel_job(struct workflow *w);
 
 void workflow_timer(struct family *f, struct bytes name);
 void workflow_worker_lost(struct family *f, struct bytes name);

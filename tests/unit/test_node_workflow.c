@@ -286,6 +286,23 @@ static void the_run_ends_its_hold_with_the_attempt_of_its_job(void **state)
     assert_contains(run(f, "WORKFLOW COUNTS"), "running: 0, idle: 16,");
 }
 
+static void deleting_a_run_does_not_let_its_job_start_over(void **state)
+{
+    struct coord *f = *state;
+    long long session = open_session(f);
+    run(f, "QUEUE PUT q x ID j");
+    for (int is_suspended = 0; is_suspended < 2; is_suspended++) {
+        long long token = start_in_job(f, session);
+        run(f, "WORKFLOW AWAIT w %lld 1 go", token);
+        if (is_suspended)
+            run(f, "WORKFLOW RELEASE w %lld SUSPEND", token);
+        assert_string_equal(run(f, "WORKFLOW DELETE w FORCE"), "1");
+        assert_contains(run(f, "QUEUE GET q j"), "state: 'canceled'");
+        assert_string_equal(run(f, "WORKFLOW GET w"), "nil");
+        run(f, "QUEUE RETRY q j");
+    }
+}
+
 static void the_job_returns_when_the_run_can_continue(void **state)
 {
     struct coord *f = *state;
@@ -424,6 +441,7 @@ int main(void)
         TEST(a_blocked_step_wakes_for_each_cause),
         TEST(waiting_workers_take_over_one_at_a_time),
         TEST(the_run_ends_its_hold_with_the_attempt_of_its_job),
+        TEST(deleting_a_run_does_not_let_its_job_start_over),
         TEST(the_job_returns_when_the_run_can_continue),
         TEST(a_suspended_job_returns_if_another_worker_takes_its_run),
         TEST(listings_follow_states_and_changes),

@@ -221,8 +221,8 @@ const struct ctl_verb workflow_verbs[] = {
                   "5\tThe cluster rejected the request, for example because a worker is executing the step."}},
     {"delete", "NAME [--force]", 1, 1, workflow_delete, OPTION_FORCE, .help = {
          .summary = "Delete a run with its steps and signals",
-         .details = "Afterward, the same name starts a new run, which repeats all steps. If the run belongs to an "
-                    "unfinished job, a worker starts that new run at once. To stop a run, cancel it instead.",
+         .details = "Afterward, the same name starts a new run, which repeats all steps. Deleting an unfinished run "
+                    "also cancels its job. To stop a run and keep its record, cancel it instead.",
          .notes = {{OPTION_FORCE, "Delete the run even if it has started and not finished."}},
          .examples = "holdfast workflow delete deploy:v2 --force"}},
     {NULL},

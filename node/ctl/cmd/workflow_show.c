@@ -143,9 +143,11 @@ static void advise(const char *name, const struct resp_value *run)
         puts("\nThe run has failed, and does not continue by itself.");
         suggest("retry", name, NULL, "To resume it after fixing the cause");
     }
-    if (is_in_state(run, "idle"))
-        puts(view_field(run, "job") != NULL ? "\nThe run has no worker. It resumes when a worker takes its job."
-                                            : "\nThe run has no worker. It resumes when a program starts it again.");
+    if (is_in_state(run, "idle") && view_field(run, "job") != NULL)
+        puts("\nThe run has no worker. It resumes when a worker takes its job.\n"
+             "If that job is dead or canceled, use 'holdfast workflow retry'.");
+    else if (is_in_state(run, "idle"))
+        puts("\nThe run has no worker. It resumes when a program starts it again.");
     if (is_live && step != NULL && is_in_state(step, "waiting")) {
         puts("\nThe run is waiting for a signal.");
         suggest("signal", name, view_text(step, "name"), "To send it");
