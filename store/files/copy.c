@@ -82,8 +82,7 @@ static int read_cluster_id(sqlite3 *db, uint8_t ret[STORE_CLUSTER_ID_BYTES])
 static int count_records(sqlite3 *db, char kind, int64_t *ret)
 {
     char sql[160];
-    snprintf(sql, sizeof sql, "SELECT count(*) FROM more_keys WHERE space = %d AND substr(key, 1, 9) = x'%016x%02x'",
-             SPACE_JOBS, 0, kind);
+    snprintf(sql, sizeof sql, "SELECT count(*) FROM job_rows WHERE substr(key, 1, 9) = x'%016x%02x'", 0, kind);
     return schema_number(db, sql, ret);
 }
 

@@ -64,12 +64,14 @@ static int due_prepare(sqlite3 *db, enum space space, sqlite3_stmt **ret)
                              "expire_ms > ? AND expire_ms <= ? ORDER BY expire_ms", ret);
 }
 
-/* Those behind them are there only where several databases are in use. */
+/* Those behind them are there only where several databases are in use, and the last from feature level 3. */
 static int count_spaces(sqlite3 *db, size_t *ret)
 {
-    bool more = false;
+    bool more = false, jobs = false;
     int rc = schema_has(db, SPACE_MORE_KEYS, &more);
-    *ret = more ? SPACE_N : SPACE_MORE_KEYS;
+    if (rc == 0)
+        rc = schema_has(db, SPACE_JOBS, &jobs);
+    *ret = jobs ? SPACE_N : more ? SPACE_JOBS : SPACE_MORE_KEYS;
     return rc;
 }
 

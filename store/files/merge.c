@@ -153,9 +153,18 @@ static int add_databases(struct merger *f, const struct merge *m)
     return rc == 0 && wanted && !there ? schema_add_databases(f->db) : rc;
 }
 
+static int add_jobs(struct merger *f, const struct merge *m)
+{
+    bool there = false, wanted = m->n_runs > 0 && m->runs[m->n_runs - 1].meta.level >= LEVEL_THIRD;
+    int rc = wanted ? schema_has(f->db, SPACE_JOBS, &there) : 0;
+    return rc == 0 && wanted && !there ? schema_add_jobs(f->db) : rc;
+}
+
 static int write_all(struct merger *f, const struct merge *m)
 {
     int rc = add_databases(f, m);
+    if (rc == 0)
+        rc = add_jobs(f, m);
     if (rc == 0)
         rc = write_rows(f, m);
     if (rc == 0)

@@ -10,7 +10,8 @@
  *     trash_rows    some parts are left, wait_rows for who waits for a list (wait.c)
  *     wait_rows
  *     more_keys     the keys of all databases but one: there, and the file of version 4, once a second one is used;
- *                   from version 5 on the users, too, and from version 6 on queues, workflows and schedules
+ *                   from version 5 on the users, too
+ *     job_rows      from version 6 on: queues, workflows and schedules, in the same form as part_rows
  *     origins       what each node's last applied batch was
  *     meta          names and values: how far the log is applied, the replicated clock, the revision, totals;
  *                   meta_digest is over the numbers, for the same reason
@@ -34,14 +35,14 @@
 #define SCHEMA_BUSY_MS 10000
 #define SCHEMA_MORE_KEYS "more_keys"
 
-/* The tables of rows, by space; those behind these share one. */
+/* The tables of rows, by space; the spaces that are left out share one. */
 static const struct {
     const char *table;
     int since; /* Schema version. */
-} schema_spaces[SPACE_MORE_KEYS] = {
+} schema_spaces[SPACE_N] = {
     [SPACE_KEYS] = {"keys", 1},       [SPACE_SESSIONS] = {"session_rows", 2}, [SPACE_LOCKS] = {"lock_rows", 2},
     [SPACE_SCRIPTS] = {"scripts", 2}, [SPACE_PARTS] = {"part_rows", 3},       [SPACE_TRASH] = {"trash_rows", 3},
-    [SPACE_WAITS] = {"wait_rows", 3},
+    [SPACE_WAITS] = {"wait_rows", 3}, [SPACE_JOBS] = {"job_rows", 6},
 };
 
 /* Columns: hash: xxh3 of the space and the key, upper 63 bits. type: 0 raw 1 int 2 float 3 bool 4 json 5 str 7 list 8
@@ -163,7 +164,7 @@ int schema_prepare(sqlite3 *db, const char *sql, sqlite3_stmt **ret)
 
 static bool shares_table(enum space space)
 {
-    return space >= SPACE_MORE_KEYS;
+    return schema_spaces[space].table == NULL;
 }
 
 static const char *table_of(enum space space)
@@ -498,6 +499,14 @@ int schema_has(sqlite3 *db, enum space space, bool *ret)
 int schema_add_databases(sqlite3 *db)
 {
     return schema_run(db, schema_more_keys);
+}
+
+int schema_add_jobs(sqlite3 *db)
+{
+    char sql[SCHEMA_SQL_MAX];
+    const char *table = table_of(SPACE_JOBS);
+    snprintf(sql, sizeof sql, SCHEMA_ROW_TABLE, table, table, table);
+    return schema_run(db, sql);
 }
 
 /* ---- rows ---- */

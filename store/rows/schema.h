@@ -57,6 +57,8 @@ int schema_prepare_in(sqlite3 *db, const char *before, enum space space, const c
 int schema_has(sqlite3 *db, enum space space, bool *ret);
 /* In a transaction of the caller: from now on it has those of all databases. */
 int schema_add_databases(sqlite3 *db);
+/* Only in the transaction that saves feature level 3, which sets the version of the file. */
+int schema_add_jobs(sqlite3 *db);
 /* Run one statement that answers no rows. */
 int schema_run(sqlite3 *db, const char *sql);
 /* The same for one that is prepared and bound; it is ready for the next time then. */
