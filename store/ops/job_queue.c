@@ -21,10 +21,12 @@
 #include "store/ops/job_record.h"
 #include "store/ops/workflow_rules.h"
 #include <assert.h>
+#include <xxhash.h>
 
 #define DAY_MS (24ll * 3600 * 1000)
 #define AT_TREES ((size_t)QUEUE_FIELDS * 8)
 #define RECORD_BYTES (AT_TREES + (size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
+#define KEY_NAME_BYTES_MAX 64
 #define ORDER_BYTES 12       /* A priority and a sequence number. */
 #define REMOVAL_STEP_MS 1000 /* Removal times are rounded up to this, so that one entry removes many jobs. */
 
@@ -196,10 +198,20 @@ bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n
 
 /* ---- Groups ---- */
 
+/* A long key would need a row of its own for each job. So the end of a long name is replaced by a digest of the name.
+ * The result is short enough to stand for itself, which apply_group_limit() relies on. */
 static struct bytes named_key(uint8_t first, struct bytes name, struct job_key *ret)
 {
     job_key_begin(ret, first);
-    job_key_add_counted(ret, name);
+    if (name.len <= KEY_NAME_BYTES_MAX) {
+        job_key_add_counted(ret, name);
+        return job_key_bytes(ret);
+    }
+    XXH128_hash_t digest = XXH3_128bits(name.base, name.len);
+    job_key_add_number(ret, KEY_NAME_BYTES_MAX, 1);
+    job_key_add(ret, bytes_at(name.base, KEY_NAME_BYTES_MAX - 16));
+    job_key_add_number(ret, digest.high64, 8);
+    job_key_add_number(ret, digest.low64, 8);
     return job_key_bytes(ret);
 }
 
@@ -324,7 +336,8 @@ static struct bytes member_key(struct bytes batch, uint64_t sequence, struct job
 bool job_queue_seek_batch(struct job_queue *q, struct bytes batch, struct job_cursor from, struct job *ret)
 {
     struct job_key key;
-    return seek(q, TREE_REST, member_key(batch, from.sequence, &key), 2 + batch.len, ret);
+    struct bytes first = member_key(batch, from.sequence, &key);
+    return seek(q, TREE_REST, first, first.len - 8, ret);
 }
 
 bool job_queue_batch(struct job_queue *q, struct bytes name, struct job_batch *ret)

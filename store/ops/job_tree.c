@@ -8,6 +8,7 @@
 
 #define ROOT 1
 #define NAMES "names"
+#define WORK_LONG_NAME (75 * WORK_A_US) /* It is a row of its own, and a search reads such rows, often from disk. */
 #define NAMES_PAGE_DEFAULT 100
 
 static void open_head(struct family *f, uint64_t id, uint64_t next, struct job_tree *ret)
@@ -124,11 +125,18 @@ uint64_t job_names_count(struct family *f, enum job_kind kind)
     return btree_rank_after_prefix(&t.tree, bytes_at(&first, 1)) - btree_rank(&t.tree, bytes_at(&first, 1), NULL);
 }
 
+static void charge_name(struct family *f, struct bytes name)
+{
+    if (btree_is_long(1 + name.len, 0))
+        work_add(&f->work, WORK_LONG_NAME);
+}
+
 void job_names_add(struct family *f, enum job_kind kind, struct bytes name)
 {
     struct job_tree t;
     struct job_key key;
     job_tree_open_shared(f, NAMES, true, &t);
+    charge_name(f, name);
     btree_put(&t.tree, name_key(kind, name, &key), bytes_of_text(""), NULL);
     job_tree_close_shared(&t, NAMES);
 }
@@ -138,6 +146,7 @@ void job_names_remove(struct family *f, enum job_kind kind, struct bytes name)
     struct job_tree t;
     struct job_key key;
     job_tree_open_shared(f, NAMES, true, &t);
+    charge_name(f, name);
     btree_delete(&t.tree, name_key(kind, name, &key));
     job_tree_close_shared(&t, NAMES);
 }

@@ -1,5 +1,8 @@
 /* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
 #include "store/ops/queue_ops.h"
+#include "store/ops/workflow_rules.h"
+
+#define DELETED_HOLDS_MAX 2000
 
 bool queue_demand(struct job_queue *q)
 {
@@ -206,6 +209,19 @@ void queue_op_config(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
+/* Each hold is ended in the same entry, whereas the other jobs are freed incrementally. */
+static bool has_too_many_holds(struct job_queue *q)
+{
+    struct job job;
+    struct job_key workflow;
+    uint64_t n = 0;
+    for (struct job_cursor at = {0}; n <= DELETED_HOLDS_MAX && job_queue_seek(q, JOB_ACTIVE, at, &job);) {
+        n += 1 + workflows_of_job(q->f, job.token, &workflow);
+        at = (struct job_cursor){job.at_ms, job.sequence + 1};
+    }
+    return n > DELETED_HOLDS_MAX;
+}
+
 void queue_op_delete(struct family *f, const struct command *c)
 {
     struct job_args a;
@@ -216,6 +232,13 @@ void queue_op_delete(struct family *f, const struct command *c)
     if (job_queue_unfinished(&q) > 0 && !a.has[ARG_FORCE]) {
         jobs_refuse(f, "REFUSED queue '%.*s' has %lld unfinished jobs; use FORCE to delete them too", SHOW(q.name),
                     (long long)job_queue_unfinished(&q));
+        return;
+    }
+    if (has_too_many_holds(&q)) {
+        jobs_refuse(f,
+                    "REFUSED queue '%.*s' has too many active jobs and workflows to be deleted (limit: %d); pause the "
+                    "queue, and cancel the jobs or wait for them",
+                    SHOW(q.name), DELETED_HOLDS_MAX);
         return;
     }
     if (exists)

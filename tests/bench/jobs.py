@@ -23,7 +23,7 @@ SECONDS = 3
 JOBS = 50000
 BULLMQ_JOBS = 20000
 MILLION = 1000000
-CHUNK = 10000
+CHUNK = 1000
 TAKES = 1600
 LUA_WORKER = "state.queue('bench').work(function() end, {until_empty = true})"
 

@@ -32,7 +32,7 @@ DEADLINE_MS = 1500  # The default of request_timeout_ms.
 END = b"end of the pipeline"
 # Errors that say that a request was too heavy. Any other error means that a case does not test what it is meant to.
 LIMIT_ERRORS = re.compile(rb"-(TOOLARGE|OVERLOADED|UNKNOWN|INPROGRESS|"
-                          rb"ERR (script stopped|the command was applied|string exceeds|Background save already))")
+                          rb"REFUSED queue .* too many active|ERR (script stopped|the command was applied|string exceeds|Background save already))")
 
 # Commands without a case, and why.
 EXEMPT = {
@@ -250,8 +250,9 @@ def job_cases(size):
     payload, n = "v" * min(size.value, 512 << 10), min(size.args // 2, 10000)
     long_names = ("GROUP", "g" * 255, "BATCH", "b" * 255)
     pipelines = [
-        [("QUEUE", "PUTMANY", "queue", *long_names, "JOBS", *["raw", "x" * 600] * n)],
-        [("QUEUE", "PUTMANY", "queue", "DELAY", 1, "JOBS", *["raw", "x"] * n)],
+        [("QUEUE", "PUTMANY", "queue", *long_names, "JOBS", *["raw", "x" * 600] * (n // 10))] * 10,
+        [("MULTI",), *[("QUEUE", "PUTMANY", "queue", *long_names, "JOBS", *["raw", "x"] * (n // 10))] * 20, ("EXEC",)],
+        [("QUEUE", "PUTMANY", "queue", "DELAY", 1, "JOBS", *["raw", "x"] * (n // 10))] * 10,
         [("QUEUE", "PUTMANY", "large", "JOBS", *["raw", payload] * 15)],
         [("QUEUE", "JOBS", "large", "STATE", "waiting", "COUNT", 1000)] * 10,
         [("QUEUE", "JOBS", "queue", "BATCH", "all", "COUNT", 1000)] * 100,
@@ -268,15 +269,17 @@ def job_cases(size):
 
 
 def load_workflows(leader, size):
-    """The jobs of the queue "tied" run nearly as many workflows as may be running. The run "long" has as many steps and
+    """The jobs of the queues "tied" and "few" run nearly as many workflows as may be running, and as may be ended at
+    once. The run "long" has as many steps and
     signals as a run may."""
     n, steps, result = min(size.n // 800, 1248), [], "v" * min(size.value, 256 << 10)
-    load(leader, jobs("tied", n))
+    load(leader, jobs("tied", n) + jobs("few", 100))
     with leader.wire(60) as wire:
         for at in range(0, n, 50):
+            queue = "few" if at < 100 else "tied"
             session = wire.call("SESSION", "OPEN", "TTL", 3600000)
-            taken = map(pairs_of, wire.pipeline([("QUEUE", "TAKE", "tied", session)] * min(50, n - at)))
-            runs = wire.pipeline([("WORKFLOW", "START", "%0512d" % (job["token"] * 16 + i), session, "QUEUE", "tied", "ID", job["id"],
+            taken = map(pairs_of, wire.pipeline([("QUEUE", "TAKE", queue, session)] * min(50, n - at)))
+            runs = wire.pipeline([("WORKFLOW", "START", "%0512d" % (job["token"] * 16 + i), session, "QUEUE", queue, "ID", job["id"],
                                    "TOKEN", job["token"]) for job in taken for i in range(16)])
             load(leader, [("WORKFLOW", "STEP", run["name"], run["token"], 1, "s" * 255) for run in map(pairs_of, runs)])
         token = pairs_of(wire.call("WORKFLOW", "START", "long", wire.call("SESSION", "OPEN", "TTL", 3600000)))["token"]
@@ -297,6 +300,7 @@ def workflow_cases(size):
         [("MULTI",), *(("WORKFLOW", "SIGNAL", "p%0511d" % i, "go") for i in range(n // 2)), ("EXEC",)],
         [("MULTI",), *(("WORKFLOW", "DELETE", "p%0511d" % i) for i in range(n // 2)), ("EXEC",)],
         [("QUEUE", "DELETE", "tied", "FORCE")],
+        [("QUEUE", "DELETE", "few", "FORCE")],
         [("WORKFLOW", "DELETE", "long", "FORCE")]]
     yield from (("workflow", pipeline) for pipeline in pipelines)
 

@@ -224,6 +224,21 @@ static void a_queue_behaves_like_the_model(void **state)
     }
 }
 
+static void long_names_that_differ_only_at_their_end_are_distinct(void **state)
+{
+    struct coord *f = *state;
+    long long session = open_session(f);
+    for (int i = 0; i < 4; i++)
+        run(f, "QUEUE PUT q x GROUP %0200d BATCH %0200d", i / 2, i / 3);
+    assert_begins(run(f, "QUEUE TAKE q %lld", session), "{id: 'auto-1'");
+    assert_begins(run(f, "QUEUE TAKE q %lld", session), "{id: 'auto-3'");
+    assert_string_equal(run(f, "QUEUE TAKE q %lld", session), "nil");
+    run(f, "QUEUE CONFIG q PERGROUP 2");
+    assert_begins(run(f, "QUEUE TAKE q %lld", session), "{id: 'auto-2'");
+    assert_begins(run(f, "QUEUE BATCH q %0200d", 0), "{total: 3,");
+    assert_begins(run(f, "QUEUE JOBS q BATCH %0200d", 1), "['0' [{id: 'auto-4'");
+}
+
 static void a_completion_can_take_the_next_job(void **state)
 {
     struct coord *f = *state;
@@ -298,6 +313,19 @@ static void deleting_a_queue_frees_its_rows_and_its_workers(void **state)
     assert_begins(run(f, "QUEUE COMPLETE q auto-1024 %lld", token), "!330 STALETOKEN");
     assert_string_equal(run(f, "QUEUE TAKE q %lld", session), "nil");
     assert_string_equal(run(f, "QUEUE LIST"), "[nil []]");
+}
+
+static void a_queue_with_too_many_active_jobs_is_not_deleted_at_once(void **state)
+{
+    struct coord *f = *state;
+    const long long sessions[] = {open_session(f), open_session(f)};
+    for (int i = 0; i < 2001; i++) {
+        run(f, "QUEUE PUT q x");
+        take(f, sessions[i % 2]);
+    }
+    assert_begins(run(f, "QUEUE DELETE q FORCE"), "!330 REFUSED queue 'q' has too many active jobs");
+    run(f, "QUEUE CANCEL q auto-1");
+    assert_string_equal(run(f, "QUEUE DELETE q FORCE"), "1");
 }
 
 /* ---- Waiting ---- */
@@ -481,10 +509,12 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, job_words_setup, coord_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_queue_behaves_like_the_model),
+        TEST(long_names_that_differ_only_at_their_end_are_distinct),
         TEST(a_completion_can_take_the_next_job),
         TEST(the_backoff_doubles_up_to_its_limit),
         TEST(retention_bounds_finished_jobs_and_frees_their_rows),
         TEST(deleting_a_queue_frees_its_rows_and_its_workers),
+        TEST(a_queue_with_too_many_active_jobs_is_not_deleted_at_once),
         TEST(every_way_to_a_job_wakes_one_worker),
         TEST(waits_end_with_the_attempt_the_job_the_batch_and_the_queue),
         TEST(effects_commit_only_with_the_completion),
