@@ -64,7 +64,7 @@ const struct ctl_verb queue_verbs[] = {
                     "input, byte for byte. A payload may have 512 KiB. With --json, a Lua worker receives it as a "
                     "table. Without --type, a Lua worker infers the type from the text, as for a key.\n"
                     "With --lines, the entire input is read and validated first. The jobs are then added in order, "
-                    "in atomic requests of up to 10000 jobs or about 4 MiB.\n"
+                    "in atomic requests of up to 1000 jobs or about 4 MiB.\n"
                     "A failover does not duplicate a job. Use --id if the command itself may be repeated. "
                     "--timeout limits this command; the time limit of the job is --job-timeout.",
          .notes = {{OPTION_TYPE, HELP_PAYLOAD_TYPE},
