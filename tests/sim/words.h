@@ -3,7 +3,7 @@
 #include "node/dispatch/table.h"
 
 #define DIGITS_N 8
-#define WORDS_MAX 24
+#define WORDS_MAX 40
 
 extern int words_node; /* Requests carry the wall clock of this node. */
 

@@ -15,7 +15,6 @@
 #include <time.h>
 #include <xxhash.h>
 
-#define WORDS_N 20
 #define LONG_BYTES 150000 /* A few of these are more than a link takes twice. */
 #define TEXT_BYTES (4 * LONG_BYTES)
 #define QUEUED_MAX 6
@@ -240,7 +239,7 @@ static struct asker {
     struct hold job, run;
     char text[TEXT_BYTES];
     size_t len;
-    const char *words[WORDS_N + 4];
+    const char *words[WORDS_MAX];
     size_t n;
 } askers[CLIENTS];
 static uint64_t asked, refused;
@@ -316,6 +315,8 @@ static size_t put_blank(struct asker *a, char *at, char what)
 /* One word of the template, with its blanks filled in. Where it ends. */
 static const char *put_word(struct asker *a, const char *from)
 {
+    if (a->n == sizeof a->words / sizeof *a->words)
+        fail("a request has more than %zu words", a->n);
     a->words[a->n++] = a->text + a->len;
     for (; *from != '\0' && *from != ' '; from++) {
         if (*from == '$')
