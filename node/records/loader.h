@@ -44,7 +44,7 @@ struct loader {
 bool loader_open(struct loader *l, struct sink *sink);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
 bool loader_merge(struct loader *l);
-/* Give them, and the scripts, to a cluster without keys, all at one instant. It goes on from that revision.
+/* Installs the loaded keys and the scripts atomically in a cluster without keys, which continues from that revision.
  * Queues, workflows and schedules follow, so that no job runs without the keys. */
 bool loader_fill(struct loader *l, uint64_t revision);
 void loader_close(struct loader *l);
