@@ -216,6 +216,10 @@ static bool job_option_take(struct options *o, const struct option_row *row, con
         return options_duration(value, &o->job_timeout_ms) || bad_value(row, value, "a duration such as 30 or 2h");
     case OPTION_EARLY:
         return options_duration_or_zero(value, &o->early_ms) || bad_value(row, value, "0 or a duration such as 30");
+    case OPTION_STOP_AFTER:
+        return revision_read(value, &o->stop_after) || bad_value(row, value, "a positive integer");
+    case OPTION_PARALLEL:
+        return revision_read(value, &o->parallel) || bad_value(row, value, "a positive integer");
     case OPTION_FROM_STEP:
         return revision_read(value, &o->from_step) || bad_value(row, value, "the position of a step, from 1");
     case OPTION_PRIORITY:
@@ -286,10 +290,6 @@ static bool option_take(struct options *o, const struct option_row *row, const c
         return true;
     case OPTION_UNTIL:
         return revision_read(value, &o->until) || bad_value(row, value, "a log index, which is a positive integer");
-    case OPTION_STOP_AFTER:
-        return revision_read(value, &o->stop_after) || bad_value(row, value, "a positive integer");
-    case OPTION_PARALLEL:
-        return revision_read(value, &o->parallel) || bad_value(row, value, "a positive integer");
     case OPTION_GRACE:
         return options_duration(value, &o->grace_ms) || bad_value(row, value, "a duration such as 30 or 500ms");
     case OPTION_KEEP:
