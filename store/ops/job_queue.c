@@ -26,6 +26,7 @@
 #define DAY_MS (24ll * 3600 * 1000)
 #define AT_TREES ((size_t)QUEUE_FIELDS * 8)
 #define RECORD_BYTES (AT_TREES + (size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
+#define WORK_NEW_ROW (50 * WORK_A_US) /* A long entry gets a new row, which may first be looked up on disk. */
 #define KEY_NAME_BYTES_MAX 64
 #define ORDER_BYTES 12       /* A priority and a sequence number. */
 #define REMOVAL_STEP_MS 1000 /* Removal times are rounded up to this, so that one entry removes many jobs. */
@@ -130,10 +131,17 @@ bool job_queue_find(struct job_queue *q, struct bytes id, struct job *ret)
     return true;
 }
 
+static void put_entry(struct job_queue *q, struct bytes key, struct bytes value)
+{
+    if (btree_is_long(key.len, value.len))
+        work_add(&q->f->work, WORK_NEW_ROW);
+    btree_put(tree(q, TREE_JOBS), key, value, NULL);
+}
+
 static void store_job(struct job_queue *q, const struct job *job)
 {
     struct job_key key, value;
-    btree_put(tree(q, TREE_JOBS), text_key(job_name_bytes(&job->id), 0, &key), job_record_encode(job, &value), NULL);
+    put_entry(q, text_key(job_name_bytes(&job->id), 0, &key), job_record_encode(job, &value));
 }
 
 bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes *ret)
@@ -148,7 +156,7 @@ bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text wh
 void job_queue_set_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes text)
 {
     struct job_key key;
-    btree_put(tree(q, TREE_JOBS), text_key(job_name_bytes(&job->id), which, &key), text, NULL);
+    put_entry(q, text_key(job_name_bytes(&job->id), which, &key), text);
 }
 
 void job_queue_clear_text(struct job_queue *q, const struct job *job, enum job_text which)
