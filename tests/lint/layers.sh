@@ -32,9 +32,10 @@ node/dispatch  | OpenSSL                       | store/bytes store/language raft
 node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings raft/tls node/trust
 node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings node/trust
 node/commands  | jansson                       | store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
-node/page      | jansson                       | store/bytes raft/io node/cluster node/conn node/dispatch node/member node/monitor
+node/page      | jansson                       | store/bytes raft/io node/cluster node/conn node/dispatch node/member node/monitor node/client node/health node/resp
 node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/page node/settings node/trust
 node/client    | OpenSSL sockets               | store/thread node/resp node/settings raft/tls
+node/health    |                               | node/client node/resp
 node/recover   | libuv                         | store store/files raft node/commands node/member
 node/transfer  | sockets                       | store/files node/client
 node/records   | jansson OpenSSL sockets       | store store/files store/language node/client node/commands node/resp node/settings node/transfer
@@ -42,7 +43,7 @@ node/bridge    | sockets                       | node/client node/resp
 node/ctl       |                               | store/language node/client
 node/ctl/term  | jansson sockets               | store/files store/thread node/client node/records node/ctl
 node/ctl/process | sockets                     | store/thread node/client node/ctl node/ctl/term
-node/ctl/health | jansson OpenSSL sockets      | store/files store/language store/thread node/client node/resp node/ctl node/ctl/term raft/tls
+node/ctl/health | jansson OpenSSL sockets      | store/files store/language store/thread node/client node/health node/resp node/ctl node/ctl/term raft/tls
 node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/commands node/records node/recover node/resp node/transfer raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term
 lua            | Lua jansson                   | node/client node/resp
 '

@@ -1,9 +1,8 @@
 /* moves.c - when all have moved there is no leader to take a change. So each node is first told by its client port
  * where the others are; they elect one, and then the list of members is changed, one address at a time. */
 #include "node/ctl/health/moves.h"
-#include "node/client/fields.h"
 #include "node/ctl/term/json.h"
-#include "node/ctl/health/members.h"
+#include "node/health/moved.h"
 #include "store/thread/thread.h"
 #include <inttypes.h>
 #include <poll.h>
@@ -12,60 +11,6 @@
 
 #define MOVE_WAIT_MS 30000 /* For links, whose old addresses may swallow packets, and an election. */
 #define MOVE_AGAIN_MS 200
-
-struct move {
-    char id[MEMBERS_ID_MAX], from[256], to[256];
-};
-
-/* Behind a name or a proxy a node listens at another address than it is known by, and has not moved. */
-static bool is_missed(const struct report *r, const struct report_node *node)
-{
-    char key[48];
-    bool missed = false;
-    snprintf(key, sizeof key, "found_elsewhere_%" PRId64, node->id);
-    for (int i = 0; i < r->n_nodes; i++) {
-        struct report_member seen;
-        if (r->nodes[i].id == node->id || !report_seen(&r->nodes[i], node->id, &seen))
-            continue;
-        if (!report_same_cluster(&r->nodes[i], node) || (seen.linked && report_number(&r->nodes[i], key) == 0))
-            return false;
-        missed = true;
-    }
-    return missed;
-}
-
-static size_t find_moves(const struct report *r, struct move ret[CLIENT_NODES_MAX])
-{
-    size_t n = 0;
-    for (int i = 0; i < r->n_nodes; i++) {
-        const struct report_node *node = &r->nodes[i];
-        struct report_member known;
-        struct move *m = &ret[n];
-        if (!node->up || !report_seen(r->leader >= 0 ? &r->nodes[r->leader] : node, node->id, &known) ||
-            !fields_copy(node->info->bytes, "peer_address", m->to, sizeof m->to) || strchr(m->to, ':') == NULL)
-            continue;
-        snprintf(m->id, sizeof m->id, "%" PRId64, node->id);
-        memcpy(m->from, known.peer_address, sizeof m->from);
-        n += strcmp(m->from, m->to) != 0 && !report_is_wildcard(m->to) && is_missed(r, node);
-    }
-    return n;
-}
-
-void moves_judge(struct report *r)
-{
-    struct move moves[CLIENT_NODES_MAX];
-    size_t n = find_moves(r, moves);
-    for (const struct move *m = moves; m < moves + n; m++) {
-        report_find(r, FINDING_WRONG, "n%s is configured with the peer address %s, but the cluster lists it at %s",
-                    m->id, m->to, m->from);
-        if (n == 1 && r->serves && r->n_reachable == r->n_voters)
-            report_advise(r, "if the node has moved, run: holdfast member update-address %s %s", m->id, m->to);
-        else
-            report_advise(r, "if nodes have moved, list all nodes in --nodes and run: holdfast member relocate");
-    }
-}
-
-/* ---- Settling ---- */
 
 /* Who does not hear it shows later, by not being linked. */
 static void tell_all(const struct ctl *ctl, const struct report *r, const struct move *m)
@@ -138,7 +83,7 @@ static enum ctl_exit show(const struct ctl *ctl, const struct move *moves, size_
 static enum ctl_exit settle(const struct ctl *ctl, const struct report *r)
 {
     struct move moves[CLIENT_NODES_MAX];
-    size_t n = find_moves(r, moves);
+    size_t n = moves_find(r, moves);
     enum ctl_exit status = show(ctl, moves, n);
     if (n == 0) {
         fprintf(stderr, "holdfast: %d of %d members respond, and no moved member was found%s\n", r->n_up, r->n_members,

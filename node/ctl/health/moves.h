@@ -1,8 +1,6 @@
-/* moves.h - nodes that are not where their cluster looks for them: finding them, and telling the cluster. */
+/* moves.h - updates the cluster's list of members after nodes have moved to other addresses. */
 #pragma once
 #include "node/ctl/health/report.h"
 
-/* A finding for each. */
-void moves_judge(struct report *r);
 /* `member relocate` */
 enum ctl_exit moves_settle(struct ctl *ctl);

@@ -1,9 +1,9 @@
 /* judge.c - what is wrong, from what the nodes say, in words an operator can act on. Each function looks for one kind
  * of trouble; the order of the calls is that of the findings. */
 #include "node/client/fields.h"
-#include "node/ctl/health/expiry.h"
-#include "node/ctl/health/moves.h"
-#include "node/ctl/health/report.h"
+#include "node/health/expiry.h"
+#include "node/health/health.h"
+#include "node/health/moved.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* expiry.h - certificates of nodes that are near their end. */
 #pragma once
-#include "node/ctl/health/report.h"
+#include "node/health/health.h"
 
 void expiry_judge(struct report *r);

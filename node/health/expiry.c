@@ -1,6 +1,6 @@
 /* expiry.c - a note while there is time, so that what waits for a sound cluster goes on; then something wrong. Links
  * that are up outlive a certificate, so nothing else would tell before one breaks. */
-#include "node/ctl/health/expiry.h"
+#include "node/health/expiry.h"
 #include <time.h>
 
 #define DAY_S ((int64_t)86400)
