@@ -1,5 +1,6 @@
 /* draft.c - the lock is on the file, which its last owner may just have renamed: so the name is looked at again. */
 #include "node/transfer/draft.h"
+#include "node/transfer/replace.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -73,6 +74,7 @@ bool draft_open_temporary(struct job *j, struct draft *d)
 
 bool draft_publish(struct job *j, struct draft *d, const char *path)
 {
+    replace_keep_access(fileno(d->file), path); /* A backup with another owner is better than no backup. */
     if (fflush(d->file) != 0 || fsync(fileno(d->file)) != 0 || rename(d->path, path) != 0)
         return job_fail_errno(j, JOB_OUTPUT, path);
     fclose(d->file);

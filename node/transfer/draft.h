@@ -14,7 +14,7 @@ struct draft {
 bool draft_open(struct job *j, struct draft *d, const char *beside);
 /* In draft_folder(); one at a time. A signal that ends the process removes it. */
 bool draft_open_temporary(struct job *j, struct draft *d);
-/* Synced, and renamed over what is there. */
+/* Synced, and renamed over what is there, with the owner, group and mode of that file if possible. */
 bool draft_publish(struct job *j, struct draft *d, const char *path);
 /* Removes it, unless it was published. */
 void draft_close(struct draft *d);

@@ -65,7 +65,7 @@ check_includes() {
             split("assert ctype errno fcntl float fnmatch ftw iconv inttypes limits locale math pthread sched setjmp signal spawn " \
                   "stdalign stdarg stdatomic stdbool stddef stdint stdio stdlib stdnoreturn string strings sys/file sys/ioctl " \
                   "search sys/queue sys/mman sys/sendfile sys/prctl sys/random sys/resource sys/stat sys/statvfs sys/time sys/types sys/uio sys/utsname " \
-                  "sys/wait sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \
+                  "sys/wait sys/xattr sysexits time unistd wchar dirent getopt glob libgen malloc endian byteswap immintrin " \
                   "nmmintrin x86intrin arm_acle cpuid sys/auxv sys/statfs sys/sysinfo sys/syscall pwd grp syslog " \
                   "termios linux/fs linux/falloc sanitizer/lsan_interface", c)
             for (i in c) plain[c[i] ".h"] = 1

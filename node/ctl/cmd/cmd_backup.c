@@ -4,6 +4,7 @@
 #include "node/ctl/cmd/errand.h"
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/show.h"
+#include "node/transfer/replace.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
@@ -104,7 +105,10 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
 {
     char path[PATH_BYTES];
     struct draft draft;
-    snprintf(path, sizeof path, "%s%s", target, is_folder ? "/holdfast" : "");
+    if (is_folder)
+        snprintf(path, sizeof path, "%s/holdfast", target);
+    else if (!replace_find_target(&e->job, target, path))
+        return;
     bool ok = draft_open(&e->job, &draft, path) && errand_fetch(e, &draft);
     if (is_folder)
         name_in(target, path);

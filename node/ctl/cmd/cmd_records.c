@@ -7,6 +7,7 @@
 #include "node/records/loader.h"
 #include "node/records/sources.h"
 #include "store/language/number.h"
+#include "node/transfer/replace.h"
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -89,13 +90,15 @@ static bool may_replace(struct job *j, const char *path)
                                  path);
 }
 
-static bool export_to(struct carry *c, const char *path, const char *backup)
+static bool export_to(struct carry *c, const char *named, const char *backup)
 {
     struct draft draft;
-    if (!may_replace(c->sink.job, path) || !draft_open(c->sink.job, &draft, path))
+    char path[PATH_MAX];
+    if (!replace_find_target(c->sink.job, named, path) || !may_replace(c->sink.job, path) ||
+        !draft_open(c->sink.job, &draft, path))
         return false;
     c->out = draft.file;
-    c->out_name = path;
+    c->out_name = named;
     bool ok = export_lines(c, backup) && draft_publish(c->sink.job, &draft, path);
     draft_close(&draft);
     return ok;
