@@ -6,7 +6,7 @@
 struct certificate {
     X509 *x509;
     EVP_PKEY *key;
-    const X509 *intermediate; /* The issuer, unless it is a root; borrowed. Stored after the certificate. */
+    STACK_OF(X509) * issuers; /* The CAs above it, nearest first, without a root. Stored after the certificate. */
 };
 
 /* purposes and other_names as openssl's configuration has them (x509v3_config); NULL: none. */
@@ -18,6 +18,7 @@ struct certificate_wish {
 /* All return false when they have told why on stderr; c is to be released either way. by NULL: it is an authority. */
 bool certificate_make(struct certificate *c, const struct certificate_wish *wish, const struct certificate *by);
 bool certificate_load_authority(struct certificate *c, const char *stem);
-/* Each file gets its name when both are whole. Only its owner may read the key. */
+/* Each file gets its name when both are whole. Only its owner may read a new key. A file that is replaced
+ * keeps its owner, group and mode, and a symbolic link is followed. */
 bool certificate_store(const struct certificate *c, const char *stem);
 void certificate_release(struct certificate *c);

@@ -133,7 +133,8 @@ const struct ctl_verb cert_verbs[] = {
     {"node", "DIR ID HOST...", 3, INT_MAX, run_node, OPTION_DAYS, .help = {
          .summary = "Issue a certificate for a node",
          .details = "Writes node-ID.crt and node-ID.key, signed by the CA in DIR. List every host name and IP address "
-                    "that clients use for the node (at most 32).",
+                    "that clients use for the node (at most 32). Files that are replaced keep their owner, group and "
+                    "mode.",
          .examples = "holdfast cert node certs 1 n1.example.com 192.0.2.1"}},
     {"user", "DIR NAME", 2, 2, run_user, OPTION_DAYS, .help = {
          .summary = "Issue a client certificate for a user",
