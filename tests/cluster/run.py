@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """run.py [-l] [-j N] [NAME...] - run the functions test_* of test_*.py beside this file, N at a time (1).
 
-NAME is a part of file.function; without any all are run. -l lists them. Most of their time they wait, so N may be what the
-machine has of processors. The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
+NAME is a part of file.function; without any, all are run except those whose names end in _slow. A final $ in NAME
+matches the end. -l lists them. Most of their time they wait, so N may be what the machine has of processors.
+The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
 slow machines, HOLDFAST_KEEP keeps a failed test's files. The last line is the summary: N passed, N failed, N skipped.
 If CI is set, a skipped test fails unless expected_skips.txt lists it."""
 import argparse
@@ -23,6 +24,10 @@ import cluster
 EXPECTED_SKIPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "expected_skips.txt")
 
 
+def is_chosen(name: str, parts: list[str]) -> bool:
+    return any(part in name + "$" for part in parts) if parts else not name.endswith("_slow")
+
+
 def collect(names):
     here = os.path.dirname(os.path.abspath(__file__))
     sys.path.insert(0, here)
@@ -31,7 +36,7 @@ def collect(names):
         module = importlib.import_module(os.path.basename(path)[:-3])
         for name, function in vars(module).items():
             full = "%s.%s" % (module.__name__[5:], name[5:])
-            if name.startswith("test_") and callable(function) and (not names or any(n in full for n in names)):
+            if name.startswith("test_") and callable(function) and is_chosen(full, names):
                 tests.append((full, function))
     return tests
 
