@@ -132,6 +132,7 @@ build = {
         "node/client/descriptor.c",
         "node/client/fields.c",
         "node/client/keepalive.c",
+        "node/client/profile.c",
         "node/client/pulse.c",
         "node/client/leader_conn.c",
         "node/resp/digits.c",

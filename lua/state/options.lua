@@ -15,7 +15,7 @@ local NAME_BYTES_MAX = 255
 local NAMESPACE_BYTES_MAX = floor(check.KEY_BYTES_MAX / 2)
 
 ---@class holdfast.Options
----@field nodes? string|string[] up to 16 `host:port` addresses, comma-separated in a string (default: `HOLDFAST_NODES`)
+---@field nodes? string|string[] up to 16 `host:port` addresses, comma-separated in a string (default: `HOLDFAST_NODES`, or the [client profile](../guides/connecting.md#client-profiles))
 ---@field namespace? string a prefix for all keys and lock names; `""` for none (default: `HOLDFAST_NAMESPACE`)
 ---@field raise? boolean raise failures as error objects instead of returning them (default: `HOLDFAST_RAISE`, or false)
 ---@field timeout? number seconds for one request, including retries but not a requested wait (default: `HOLDFAST_TIMEOUT`, or 5)

@@ -83,6 +83,9 @@ static int open_client(struct handle *h, struct request pairs)
     options.ca = setting(&s, "ca");
     options.cert = setting(&s, "cert");
     options.key = setting(&s, "key");
+    options.profile = setting(&s, "profile");
+    options.home = setting(&s, "home");
+    options.config_home = setting(&s, "config_home");
     options.timeout_ms = number_setting(&s, "timeout_ms");
     options.session_ttl_ms = number_setting(&s, "session_ttl_ms");
     options.session_name = setting(&s, "session_name");

@@ -8,6 +8,7 @@
  * one the connection is closed. Failure: every way out that is not 0 leaves a sentence in c->message. */
 #include "node/client/client.h"
 #include "node/client/keepalive.h"
+#include "node/client/profile.h"
 #include "node/client/pulse.h"
 #include "node/settings/settings_file.h"
 #include <assert.h>
@@ -47,11 +48,13 @@ struct client {
     volatile sig_atomic_t is_interrupted;
     char message[LEADER_CONN_MESSAGE_MAX + 128];
     enum cause cause;
+    struct profile profile; /* Without its values. */
+    bool guesses_nodes;
 };
 
 /* ---- Opening ---- */
 
-static const char *or_environment(const char *given, const char *variable)
+const char *client_or_environment(const char *given, const char *variable)
 {
     const char *value = given != NULL ? given : getenv(variable);
     return value != NULL && value[0] != '\0' ? value : NULL;
@@ -59,20 +62,42 @@ static const char *or_environment(const char *given, const char *variable)
 
 static bool copy_credential(const char *given, const char *variable, char **ret)
 {
-    const char *value = or_environment(given, variable);
+    const char *value = client_or_environment(given, variable);
     *ret = value != NULL ? strdup(value) : NULL;
     return value == NULL || *ret != NULL;
 }
 
-bool client_guesses_nodes(const char *given)
+bool client_guesses_nodes(const struct client *c)
 {
-    return given == NULL && or_environment(NULL, "HOLDFAST_NODES") == NULL;
+    return c->guesses_nodes;
+}
+
+bool client_has_password(const struct client *c)
+{
+    return c->leader_conn.password != NULL;
+}
+
+const char *client_profile(const struct client *c)
+{
+    return c->profile.path[0] != '\0' && !c->profile.is_ignored ? c->profile.path : NULL;
+}
+
+const char *client_ignored_profile(const struct client *c)
+{
+    return c->profile.is_ignored ? c->profile.path : NULL;
+}
+
+/* An empty list that the caller gives is a mistake, but an empty variable counts as unset. */
+static const char *listed_nodes(const char *given)
+{
+    return given != NULL ? given : client_or_environment(NULL, "HOLDFAST_NODES");
 }
 
 static int set_nodes(struct client *c, const char *given)
 {
-    const char *nodes = given != NULL ? given : or_environment(NULL, "HOLDFAST_NODES"); /* "" given is a mistake. */
+    const char *nodes = listed_nodes(given);
     char why[160];
+    c->guesses_nodes = nodes == NULL;
     int n = addresses_parse(nodes != NULL ? nodes : CLIENT_NODES_DEFAULT, c->leader_conn.nodes, why, sizeof why);
     if (n < 0) {
         snprintf(c->message, sizeof c->message, "nodes: %s", why);
@@ -84,7 +109,7 @@ static int set_nodes(struct client *c, const char *given)
 
 static int set_database(struct client *c, const char *given)
 {
-    const char *text = or_environment(given, "HOLDFAST_DATABASE");
+    const char *text = client_or_environment(given, "HOLDFAST_DATABASE");
     char *end;
     if (text == NULL)
         return 0;
@@ -100,17 +125,37 @@ static int set_database(struct client *c, const char *given)
 
 static int read_password(struct client *c, const char *given)
 {
-    const char *path = or_environment(given, "HOLDFAST_PASSWORD_FILE");
+    const char *path = client_or_environment(given, "HOLDFAST_PASSWORD_FILE");
     char password[1025], why[SETTINGS_WHY_MAX];
     if (path == NULL || c->leader_conn.password != NULL)
         return 0;
     if (!settings_read_secret(path, password, sizeof password, why)) {
-        snprintf(c->message, sizeof c->message, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, why);
+        if (path == c->profile.values[PROFILE_PASSWORD_FILE])
+            snprintf(c->message, sizeof c->message,
+                     "%.140s: %s; the client profile %.140s needs this password file, so run as a user who can read "
+                     "it, or set HOLDFAST_USER and HOLDFAST_PASSWORD",
+                     path, why, c->profile.path);
+        else
+            snprintf(c->message, sizeof c->message, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, why);
         return CLIENT_EINVAL;
     }
     c->leader_conn.password = strdup(password);
     explicit_bzero(password, sizeof password);
     return c->leader_conn.password != NULL ? 0 : CLIENT_ENOMEM;
+}
+
+static int configure(struct client *c, const struct client_options *options)
+{
+    if ((options->session_name != NULL && (c->session_name = strdup(options->session_name)) == NULL) ||
+        !copy_credential(options->user, "HOLDFAST_USER", &c->leader_conn.user) ||
+        !copy_credential(options->password, "HOLDFAST_PASSWORD", &c->leader_conn.password))
+        return CLIENT_ENOMEM;
+    if (!certs_init(&c->leader_conn.certs, options, c->message))
+        return CLIENT_EINVAL;
+    int rc = set_nodes(c, options->only_node != NULL ? options->only_node : options->nodes);
+    if (rc == 0)
+        rc = read_password(c, options->password_file);
+    return rc != 0 ? rc : set_database(c, options->database);
 }
 
 int client_open(const struct client_options *options, struct client **ret)
@@ -124,19 +169,18 @@ int client_open(const struct client_options *options, struct client **ret)
     c->node = "";
     client_set_timeout(c, options->timeout_ms);
     c->session_ttl_ms = options->session_ttl_ms;
-    bool named = options->session_name == NULL || (c->session_name = strdup(options->session_name)) != NULL;
-    if (!named || !copy_credential(options->user, "HOLDFAST_USER", &c->leader_conn.user) ||
-        !copy_credential(options->password, "HOLDFAST_PASSWORD", &c->leader_conn.password)) {
-        client_close(c);
-        return CLIENT_ENOMEM;
+    struct client_options merged = *options;
+    int rc = profile_load(&c->profile, options, listed_nodes(options->nodes), c->message);
+    if (rc == 0) {
+        profile_apply(&c->profile, &merged);
+        rc = configure(c, &merged);
     }
-    *ret = c;
-    if (!certs_init(&c->leader_conn.certs, options, c->message))
-        return CLIENT_EINVAL;
-    int rc = set_nodes(c, options->nodes);
-    if (rc == 0)
-        rc = read_password(c, options->password_file);
-    return rc != 0 ? rc : set_database(c, options->database);
+    profile_release(&c->profile);
+    if (rc == CLIENT_ENOMEM)
+        client_close(c);
+    else
+        *ret = c;
+    return rc;
 }
 
 void client_set_name(struct client *c, const char *name)

@@ -25,6 +25,7 @@ enum client_err {
     CLIENT_EPROTOCOL = -6,    /* A node answered something that is not RESP. */
 };
 
+/* What neither an option nor its variable sets comes from the client profile (profile.h), if one applies. */
 struct client_options {
     const char *nodes;           /* "host:port[,host:port...]"; NULL: HOLDFAST_NODES, else 127.0.0.1:7401,:7402,:7403 */
     unsigned timeout_ms;         /* Deadline of one call, connecting and retries included; 0: 5,000 */
@@ -34,19 +35,29 @@ struct client_options {
     const char *session_name;    /* Shown to others; NULL: this machine's name and the process id */
     /* Files. With ca all connections are TLS. NULL: HOLDFAST_CA, HOLDFAST_CERT, HOLDFAST_KEY, else none */
     const char *ca, *cert, *key;
-    const char *password_file; /* Read if there is no password. NULL: HOLDFAST_PASSWORD_FILE, else none */
+    const char *password_file;      /* Read if there is no password. NULL: HOLDFAST_PASSWORD_FILE, else none */
+    const char *profile;            /* A path, or "none". NULL: HOLDFAST_PROFILE, else the usual places */
+    const char *home, *config_home; /* Where to look for the profile. NULL: HOME, XDG_CONFIG_HOME */
+    const char *only_node; /* Connect to this member alone. `nodes` still decides whether the profile applies. */
 };
 #define CLIENT_NODES_MAX 16
 #define CLIENT_DATABASES 16
 #define CLIENT_TIMEOUT_MS_DEFAULT 5000
 #define CLIENT_NODES_DEFAULT "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403"
-/* Is it that list, as neither options->nodes (`given`) nor the environment names nodes? */
-bool client_guesses_nodes(const char *given);
+/* Returns `given`, or if that is NULL, the value of the variable. Returns NULL in place of an empty text. */
+const char *client_or_environment(const char *given, const char *variable);
 
 /* Parses the options and connects to nobody yet. Options are copied. On CLIENT_EINVAL too *ret is set, but good only
  * for client_message() and client_close(). */
 int client_open(const struct client_options *options, struct client **ret);
 void client_close(struct client *c); /* NULL is fine. */
+/* True if the client uses CLIENT_NODES_DEFAULT because nothing lists the nodes. */
+bool client_guesses_nodes(const struct client *c);
+bool client_has_password(const struct client *c);
+/* The path of the profile in use, or NULL. */
+const char *client_profile(const struct client *c);
+/* The path of a profile that was found but not used because it lists other nodes, or NULL. */
+const char *client_ignored_profile(const struct client *c);
 /* What its connections call themselves from now on. Copied. */
 void client_set_name(struct client *c, const char *name);
 /* Replaces options->timeout_ms for the calls that follow. 0: the default. */

@@ -24,6 +24,8 @@ static const char *const group_titles[N_GROUPS] = {
 };
 
 static const char environment[] =
+    "HOLDFAST_PROFILE\tThe client profile, a file with the cluster's addresses, CA and login; or 'none' (default: "
+    "~/.config/holdfast/client.conf, then /etc/holdfast/client.conf). Options and the other variables override it.\n"
     "HOLDFAST_NODES\tThe default for --nodes.\n"
     "HOLDFAST_DATABASE\tThe default for --database. It does not apply to export, import and restore.\n"
     "HOLDFAST_USER\tThe default for --user.\n"

@@ -47,6 +47,11 @@ enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
 {
     fprintf(stderr, "holdfast: %s\n", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
+    if (rc != CLIENT_ENOMEM && rc != CLIENT_EINVAL && rc != CLIENT_EUNKNOWN && client_ignored_profile(ctl->client))
+        ctl_say(
+            CTL_OK,
+            "the client profile %s was not used, because it lists other nodes; to use it, name it in HOLDFAST_PROFILE",
+            client_ignored_profile(ctl->client));
     switch (rc) {
     case CLIENT_EINVAL:
         return CTL_USAGE;
@@ -120,15 +125,6 @@ static unsigned effective_timeout_ms(const struct options *o, unsigned timeout_m
     return timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
-/* Nobody is logged in by a name alone. */
-static void check_user(const struct options *o)
-{
-    if ((o->given & OPTION_USER) != 0 && getenv("HOLDFAST_PASSWORD") == NULL &&
-        getenv("HOLDFAST_PASSWORD_FILE") == NULL)
-        fputs("holdfast: --user has no effect without a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE\n",
-              stderr);
-}
-
 static int open_client(const struct options *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
 {
     struct client_options client_options = {.nodes = o->nodes,
@@ -136,7 +132,10 @@ static int open_client(const struct options *o, unsigned timeout_ms, unsigned se
                                             .database = o->database,
                                             .timeout_ms = effective_timeout_ms(o, timeout_ms),
                                             .session_ttl_ms = session_ttl_ms};
-    return client_open(&client_options, ret);
+    int rc = client_open(&client_options, ret);
+    if (rc == 0 && o->user != NULL && !client_has_password(*ret))
+        ctl_say(CTL_OK, "--user has no effect without a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE");
+    return rc;
 }
 
 struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned timeout_ms, enum ctl_exit *ret_status)
@@ -184,7 +183,6 @@ static enum ctl_exit run(const struct options *o)
         puts("holdfast " HOLDFAST_VERSION);
         return CTL_OK;
     }
-    check_user(o);
     if (o->argc > 0)
         return run_command(o);
     if ((o->given & OPTION_HELP) == 0) {

@@ -14,8 +14,8 @@
 
 static const struct option_row rows[] = {
     {OPTION_NODES, "nodes", 'n', "LIST",
-     "Connect to these nodes, a comma-separated list of HOST:PORT (default: HOLDFAST_NODES, or ports 7401 to 7403 of "
-     "127.0.0.1)."},
+     "Connect to these nodes, a comma-separated list of HOST:PORT (default: HOLDFAST_NODES, the client profile, or "
+     "ports 7401 to 7403 of 127.0.0.1)."},
     {OPTION_USER, "user", 'u', "NAME",
      "Log in as NAME (default: HOLDFAST_USER, or the default user). The password comes from the environment."},
     {OPTION_TTL, "ttl", 0, "TIME", "Expire the key after TIME, such as 30, 500ms, 10m, 2h or 7d (default: never)."},

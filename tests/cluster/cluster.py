@@ -32,7 +32,8 @@ POLL_S = 0.01
 given = collections.deque(maxlen=300)  # The last Ports: they stay taken for longer than any test lasts.
 # What chance decides in a test, it decides from this, the same each time where CI is set; run.py prints it.
 SEED = int(os.environ.get("HOLDFAST_SEED") or "CI" in os.environ and 1 or random.SystemRandom().randrange(1, 1 << 31))
-
+# A test must never reach the cluster of this machine's client profile.
+os.environ["HOLDFAST_PROFILE"] = "none"
 
 PR_SET_PDEATHSIG = 1
 libc = ctypes.CDLL(None)

@@ -38,6 +38,9 @@ local function settings_from(options)
     password = variable("HOLDFAST_PASSWORD"),
     password_file = variable("HOLDFAST_PASSWORD_FILE"),
     database = variable("HOLDFAST_DATABASE"),
+    profile = variable("HOLDFAST_PROFILE"),
+    home = variable("HOME") or "",
+    config_home = variable("XDG_CONFIG_HOME") or "",
     ca = ca_variable(),
     cert = os.getenv("HOLDFAST_CERT"),
   }

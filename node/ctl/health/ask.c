@@ -34,8 +34,10 @@ const char *ask_without_address(const char *message, const char *address)
 static void *ask_one(void *arg)
 {
     struct asking *a = arg;
-    struct client_options o = {
-        .nodes = a->ask->address, .user = a->ctl->options->user, .timeout_ms = a->ctl->timeout_ms};
+    struct client_options o = {.nodes = a->ctl->options->nodes,
+                               .only_node = a->ask->address,
+                               .user = a->ctl->options->user,
+                               .timeout_ms = a->ctl->timeout_ms};
     struct client *client = NULL;
     a->rc = client_open(&o, &client);
     if (a->rc == 0 && a->ask->is_signed)

@@ -168,7 +168,7 @@ int report_gather(const struct ctl *ctl, struct report *ret)
     if (rc != 0)
         return rc;
     name_the_silent(ret);
-    bool guessed = client_guesses_nodes(ctl->options->nodes);
+    bool guessed = client_guesses_nodes(ctl->client);
     find_strays(ret, guessed);
     if (guessed)
         drop_strays(ret);
