@@ -185,8 +185,8 @@ const struct command commands[] = {
                   "1\tThe schedule does not exist.\n"
                   "5\tThe cluster rejected the request. The message gives the reason."}},
 
-    {.name = "status", .usage = "[--watch [TIME]]", .group = GROUP_MONITORING, .run = cmd_status, .args_max = 1,
-     .options = OPTION_OUTPUT | OPTION_WATCH, .timeout_ms = QUICK_TIMEOUT_MS,
+    {.name = "status", .usage = "[--watch [TIME] | --wait TIME]", .group = GROUP_MONITORING, .run = cmd_status,
+     .args_max = 1, .options = OPTION_OUTPUT | OPTION_WATCH | OPTION_WAIT, .timeout_ms = QUICK_TIMEOUT_MS,
      .help = {
          .summary = "Show the state of every node and any problems",
          .details = "Queries the nodes in --nodes and all other members in parallel, and works without a leader. The "
@@ -196,8 +196,11 @@ const struct command commands[] = {
                     "UPTIME\tTime since the node started.\n"
                     "HEARD\tTime since the leader last received a message from the node.\n"
                     "FREE\tFree space on the node's disk.",
-         .notes = {{OPTION_TIMEOUT, NODE_TIMEOUT_NOTE}},
+         .notes = {{OPTION_TIMEOUT, NODE_TIMEOUT_NOTE},
+                   {OPTION_WAIT, "Wait at most TIME until the cluster is healthy and every joining node is a voter. "
+                                 "The exit status is 0 only if that happens."}},
          .examples = "holdfast status\n"
+                     "holdfast status --wait 1m\n"
                      "holdfast status --output json",
          .exits = HEALTH_EXITS}},
 

@@ -11,6 +11,7 @@ import subprocess
 import termios
 import time
 
+import cli
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import MIB, fakes
 from network import own_network
@@ -287,3 +288,17 @@ def test_errors_are_classified_by_code():
                 expect(done.returncode == code and any(advice in step for step in json.loads(done.stdout)["next"]),
                        "%s with %s: status %d: %s", error, login, done.returncode, done.stdout)
                 expect(("status unknown" in json.loads(done.stdout)["summary"]) == (code == 5), "the summary: %s", done.stdout)
+
+
+def test_wait_is_bounded():
+    with Cluster() as c:
+        c.nodes[2].kill()
+        cli.holdfast(c, "status", "--wait", "300ms", status=1, says="2 of 3 nodes up")
+        cli.holdfast(c, "status", "--wait", "1s", "--watch", status=2, says="cannot be used together")
+        waiting = cli.begin(c, "status", "--wait", "3m")
+        c.nodes[2].start()
+        said = waiting.communicate()[0]
+        expect(waiting.returncode == 0 and "3 of 3 nodes up" in said, "%s", said)
+        wait_for(c.newcomer(4).join(c.wait_ready()).info, 20, "the new node to start")
+        cli.holdfast(c, "status", "--wait", "3m", says="4 of 4 nodes up")
+        expect(cli.answer(c, "status", status=None)["voters"] == 4, "the wait ended before the promotion")

@@ -2,11 +2,16 @@
 #include "node/ctl/ctl.h"
 #include "node/ctl/term/json.h"
 #include "node/ctl/health/report.h"
+#include "node/ctl/term/progress.h"
 #include "node/ctl/term/screen.h"
+#include "store/thread/thread.h"
 #include <inttypes.h>
 #include <jansson.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+
+#define WAIT_POLL_MS 200
 
 /* ---- For people ---- */
 
@@ -212,11 +217,50 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
 
 /* ---- The command ---- */
 
+static const struct report_node *learner_to_promote(const struct report *r)
+{
+    for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++)
+        if (node->up && !node->voter && node->wants_vote)
+            return node;
+    return NULL;
+}
+
+static const char *first_problem(const struct report *r)
+{
+    for (int i = 0; i < r->n_findings; i++)
+        if (r->findings[i].weight != FINDING_NOTE)
+            return r->findings[i].text;
+    return "a learner is not a voter yet";
+}
+
+/* Gathers reports until the cluster is healthy and has no learner to promote, or wait_ms have passed. */
+static int gather_settled(const struct ctl *ctl, int64_t wait_ms, struct report *ret)
+{
+    struct progress progress;
+    uint64_t deadline_ms = thread_now_ms() + (uint64_t)wait_ms;
+    int rc;
+    progress_begin(&progress);
+    while ((rc = report_gather(ctl, ret)) == 0 && thread_now_ms() < deadline_ms &&
+           (report_status(ret) != CTL_OK || learner_to_promote(ret) != NULL)) {
+        progress_say(&progress, "waiting: %s", first_problem(ret));
+        report_release(ret);
+        poll(NULL, 0, WAIT_POLL_MS);
+    }
+    progress_end(&progress);
+    return rc;
+}
+
 static enum ctl_exit look(struct ctl *ctl)
 {
     struct report report;
     enum ctl_exit status = CTL_OK;
-    int rc = report_gather(ctl, &report);
+    bool waits = (ctl->options->given & OPTION_WAIT) != 0;
+    int rc = gather_settled(ctl, waits ? ctl->options->wait_ms : 0, &report);
+    const struct report_node *learner = rc == 0 && waits ? learner_to_promote(&report) : NULL;
+    if (learner != NULL) {
+        report_find(&report, FINDING_WRONG, "timed out waiting for %s to become a voter", learner->name);
+        report_advise(&report, "wait longer; if %s does not catch up, read its log", learner->name);
+    }
     screen_picture();
     if (rc != 0)
         status = ctl_failed(ctl, rc);
@@ -234,6 +278,8 @@ static enum ctl_exit look(struct ctl *ctl)
 enum ctl_exit cmd_status(struct ctl *ctl)
 {
     int64_t every_ms = ctl->options->watch_ms;
+    if ((ctl->options->given & OPTION_WATCH) != 0 && (ctl->options->given & OPTION_WAIT) != 0)
+        return ctl_say(CTL_USAGE, "--wait and --watch cannot be used together");
     if ((ctl->options->given & OPTION_WATCH) == 0 && ctl->argc == 0)
         return look(ctl);
     if (ctl->argc > 0 && ((ctl->options->given & OPTION_WATCH) == 0 || !options_duration(ctl->argv[0], &every_ms)))
