@@ -9,9 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TURNED_AWAY_FILE "turned-away"
-#define DISPUTED_FILE "disputed" /* u64 each, little-endian: the peer's id, identity and incarnation, and the code. */
-#define DISPUTED_BYTES 32
+#define DISPUTED_BYTES 32 /* u64 each, little-endian: the peer's id, identity and incarnation, and the code. */
 #define NEW_FILE "rejection.new"
 /* How versions up to 0.2 began TURNED_AWAY_FILE, which they wrote at the first rejection by any peer. */
 #define OLD_OTHER_DIRECTORY "its data directory is not the one"

@@ -19,6 +19,8 @@
 #pragma once
 #include "raft/link/frames.h"
 
+#define TURNED_AWAY_FILE "turned-away"
+#define DISPUTED_FILE "disputed"
 #define REJECTIONS_GRACE_MS 2500 /* Enough to dial every peer again: the longest backoff is 1 s. */
 #define REJECTIONS_PEERS_MAX 32
 

@@ -7,6 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#define RANGES_BYTES 360
+#define RANGE_BYTES 56 /* Two indexes with their separators, and the mark for more. */
+
 const struct remains *plan_source(const struct plan *p)
 {
     return p->log != NULL ? p->log : p->state;
@@ -18,11 +21,10 @@ static bool is_past(uint64_t term, uint64_t index, const struct plan *p)
 }
 
 /* Of two that lead as far: one with a log, which knows whose it is; then the one with less to replay. */
-static void consider(const struct plan *p, struct plan *best)
+static bool is_better(const struct plan *p, const struct plan *best)
 {
     bool is_easier = (p->log != NULL) != (best->log != NULL) ? p->log != NULL : p->from > best->from;
-    if (is_past(p->term, p->index, best) || (!is_past(best->term, best->index, p) && is_easier))
-        *best = *p;
+    return is_past(p->term, p->index, best) || (!is_past(best->term, best->index, p) && is_easier);
 }
 
 static bool goes_on(const struct log *log, uint64_t index, uint64_t term)
@@ -30,22 +32,158 @@ static bool goes_on(const struct log *log, uint64_t index, uint64_t term)
     return log != NULL && log_first(log) <= index + 1 && log_last(log) >= index && log_term_at(log, index) == term;
 }
 
-/* A state, alone and with each log. */
-static void consider_from(struct plan p, const struct remains *all, size_t n, uint64_t until, struct plan *best)
+/* ---- Routes: a state, alone or with a log that continues it ---- */
+
+struct search {
+    const struct remains *all;
+    size_t n;
+    uint64_t target; /* The index that visit() looks for. */
+    struct plan best;
+    uint64_t found;
+    void (*visit)(struct search *s, struct plan route);
+};
+
+/* Terms never fall along a log, so a history that has `term` at `index` excludes these entries. */
+static bool excludes(uint64_t index, uint64_t term, uint64_t other_index, uint64_t other_term)
+{
+    return (index <= other_index && term > other_term) || (index >= other_index && term < other_term);
+}
+
+/* Does a state, or a log of a later leader, show that this entry of `log` was overwritten and never committed? */
+static bool is_overwritten(const struct search *s, const struct log *log, uint64_t index)
+{
+    uint64_t term = log_term_at(log, index), last_term = log_term_at(log, log_last(log));
+    for (const struct remains *r = s->all; r < s->all + s->n; r++) {
+        if (r->has_state && excludes(r->copy.state.applied, r->copy.state.applied_term, index, term))
+            return true;
+        if (r->log == NULL || log_term_at(r->log, log_last(r->log)) <= last_term)
+            continue;
+        uint64_t nearest = index < log_first(r->log)  ? log_first(r->log) - 1
+                           : index > log_last(r->log) ? log_last(r->log)
+                                                      : index;
+        if (excludes(nearest, log_term_at(r->log, nearest), index, term))
+            return true;
+    }
+    return false;
+}
+
+static void visit_routes_from(struct search *s, struct plan p)
 {
     const uint64_t term = p.term;
-    if (p.from > until)
-        return;
     p.index = p.from;
-    consider(&p, best);
-    for (p.log = all; p.log < all + n; p.log++) {
+    s->visit(s, p);
+    for (p.log = s->all; p.log < s->all + s->n; p.log++) {
         if (!goes_on(p.log->log, p.from, term))
             continue;
-        p.index = log_last(p.log->log) < until ? log_last(p.log->log) : until;
+        p.index = log_last(p.log->log);
+        while (s->target != UINT64_MAX && p.index > p.from && is_overwritten(s, p.log->log, p.index))
+            p.index--;
         p.term = log_term_at(p.log->log, p.index);
-        consider(&p, best);
+        s->visit(s, p);
     }
 }
+
+static void visit_routes(struct search *s)
+{
+    for (const struct remains *r = s->all; r < s->all + s->n; r++) {
+        const struct snapshot_info *state = &r->copy.state;
+        if (r->has_state)
+            visit_routes_from(s, (struct plan){.state = r, .from = state->applied, .term = state->applied_term});
+        if (r->runs_index > state->applied)
+            visit_routes_from(
+                s, (struct plan){.state = r, .with_runs = true, .from = r->runs_index, .term = r->runs_term});
+    }
+    visit_routes_from(s, (struct plan){.state = NULL});
+}
+
+static void keep_best(struct search *s, struct plan route)
+{
+    if (s->target != UINT64_MAX && (s->target < route.from || s->target > route.index))
+        return;
+    if (s->target < route.index) {
+        route.index = s->target;
+        route.term = log_term_at(route.log->log, route.index);
+    }
+    if (is_better(&route, &s->best))
+        s->best = route;
+}
+
+/* ---- The indexes that --until can reach ---- */
+
+static void find_lowest(struct search *s, struct plan route)
+{
+    uint64_t lowest = route.from > s->target ? route.from : s->target;
+    if (lowest <= route.index && (s->found == 0 || lowest < s->found))
+        s->found = lowest;
+}
+
+/* Returns the lowest index at or after `index` that a route reaches, or 0. */
+static uint64_t next_reachable(const struct remains *all, size_t n, uint64_t index)
+{
+    struct search s = {.all = all, .n = n, .target = index, .visit = find_lowest};
+    visit_routes(&s);
+    return s.found;
+}
+
+static void find_highest(struct search *s, struct plan route)
+{
+    if (route.from <= s->target && route.index >= s->target && route.index > s->found)
+        s->found = route.index;
+}
+
+/* Returns the last of the consecutive reachable indexes that begin with `first`. */
+static uint64_t end_of_range(const struct remains *all, size_t n, uint64_t first)
+{
+    struct search s = {.all = all, .n = n, .found = first - 1, .visit = find_highest};
+    do {
+        s.target = s.found + 1;
+        visit_routes(&s);
+    } while (s.found >= s.target);
+    return s.found;
+}
+
+static void list_ranges(const struct remains *all, size_t n, char ret[RANGES_BYTES])
+{
+    size_t len = 0;
+    uint64_t first, last = 0;
+    snprintf(ret, RANGES_BYTES, "none");
+    while ((first = next_reachable(all, n, last + 1)) != 0 && len < RANGES_BYTES - RANGE_BYTES) {
+        last = end_of_range(all, n, first);
+        len += (size_t)snprintf(ret + len, RANGES_BYTES - len, "%s%" PRIu64, len > 0 ? ", " : "", first);
+        if (last > first)
+            len += (size_t)snprintf(ret + len, RANGES_BYTES - len, " to %" PRIu64, last);
+    }
+    if (first != 0)
+        snprintf(ret + len, RANGES_BYTES - len, ", ...");
+}
+
+static const char *why_unreachable(const struct remains *all, size_t n, uint64_t until)
+{
+    bool has_corrupt_log = false;
+    for (const struct remains *r = all; r < all + n; r++) {
+        if (r->log != NULL && log_first(r->log) <= until && until <= log_last(r->log))
+            return is_overwritten(&(struct search){.all = all, .n = n}, r->log, until)
+                       ? "the entry at that index was never committed: check the index, or add the leader's log"
+                       : "a log has that entry, but does not reach back to an earlier state: add a backup that was "
+                         "made before that index and within that log";
+        has_corrupt_log |= r->log != NULL && r->log_trouble[0] != '\0' && log_last(r->log) < until;
+    }
+    if (has_corrupt_log)
+        return "a log is corrupt before that index: add the data directory of another node";
+    return next_reachable(all, n, until) != 0
+               ? "no log reaches back to that index: add a data directory whose log does, and an earlier backup"
+               : "the copies end before that index: check the index, or add the data directory of another node";
+}
+
+static void say_unreachable(const struct remains *all, size_t n, uint64_t until, char words[PLAN_WORDS_BYTES])
+{
+    char ranges[RANGES_BYTES];
+    list_ranges(all, n, ranges);
+    snprintf(words, PLAN_WORDS_BYTES, "cannot reach index %" PRIu64 " (reachable: %s); %s", until, ranges,
+             why_unreachable(all, n, until));
+}
+
+/* ---- What may be missing ---- */
 
 static bool are_of_one_cluster(const struct remains *all, size_t n, char words[PLAN_WORDS_BYTES])
 {
@@ -74,7 +212,7 @@ static const struct remains *out_of_reach(const struct remains *all, size_t n, c
 static bool has_whole_log_of(const struct remains *all, size_t n, uint64_t id)
 {
     for (const struct remains *r = all; r < all + n; r++)
-        if (r->node_id == id && r->log != NULL && r->log_trouble[0] == '\0')
+        if (r->node_id == id && r->log != NULL && r->log_trouble[0] == '\0' && !r->was_rejected)
             return true;
     return false;
 }
@@ -103,40 +241,57 @@ static void count_voters(const struct remains *all, size_t n, struct plan *p)
             p->index, here, voters);
 }
 
-static void say_missing(const struct remains *all, size_t n, uint64_t until, struct plan *p)
+/* A state holds only committed entries, so it vouches for a log that leads to it. A sole voter commits by itself. */
+static uint64_t known_committed(const struct remains *all, size_t n, const struct plan *p)
+{
+    uint64_t known = p->from;
+    if (p->log == NULL || (p->log->n_members == 1 && p->log->members[0].id == p->log->node_id))
+        return p->index;
+    for (const struct remains *r = all; r < all + n; r++) {
+        const struct snapshot_info *s = &r->copy.state;
+        if (r->has_state && s->applied > known && goes_on(p->log->log, s->applied, s->applied_term))
+            known = s->applied;
+        if (r->runs_index > known && goes_on(p->log->log, r->runs_index, r->runs_term))
+            known = r->runs_index;
+    }
+    return known < p->index ? known : p->index;
+}
+
+static void say_missing(const struct remains *all, size_t n, struct plan *p)
 {
     const struct remains *ahead = out_of_reach(all, n, p);
-    if (p->index == until)
-        snprintf(p->words, sizeof p->words, "all writes after index %" PRIu64 ", as requested with --until", until);
-    else if (ahead != NULL)
+    if (ahead != NULL) {
         snprintf(p->words, sizeof p->words,
                  "all writes after index %" PRIu64
                  ": the log of %.250s has later entries, but requires a state at index %" PRIu64 " or later",
                  p->index, ahead->path, log_first(ahead->log) - 1);
-    else
-        count_voters(all, n, p);
+        return;
+    }
+    count_voters(all, n, p);
+    if (!p->is_complete && p->log != NULL && p->log->log_trouble[0] != '\0')
+        snprintf(p->words, sizeof p->words,
+                 "all writes after index %" PRIu64 ": the log of %.250s is corrupt after that entry", p->index,
+                 p->log->path);
 }
 
 bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret)
 {
+    struct search s = {.all = all, .n = n, .target = until, .visit = keep_best};
     *ret = (struct plan){0};
     if (!are_of_one_cluster(all, n, ret->words))
         return false;
-    for (const struct remains *r = all; r < all + n; r++) {
-        const struct snapshot_info *s = &r->copy.state;
-        if (r->has_state)
-            consider_from((struct plan){.state = r, .from = s->applied, .term = s->applied_term}, all, n, until, ret);
-        if (r->runs_index > s->applied)
-            consider_from((struct plan){.state = r, .with_runs = true, .from = r->runs_index, .term = r->runs_term},
-                          all, n, until, ret);
-    }
-    consider_from((struct plan){.state = NULL}, all, n, until, ret);
-    if (ret->index != 0)
-        say_missing(all, n, until, ret);
+    visit_routes(&s);
+    *ret = s.best;
+    if (ret->index != 0 && until != UINT64_MAX) {
+        ret->committed = known_committed(all, n, ret);
+        snprintf(ret->words, sizeof ret->words, "all writes after index %" PRIu64 ", as requested with --until", until);
+    } else if (ret->index != 0)
+        say_missing(all, n, ret);
+    else if (until != UINT64_MAX)
+        say_unreachable(all, n, until, ret->words);
     else
         snprintf(ret->words, sizeof ret->words,
-                 "the copies contain no intact state%s and no log that starts at the first entry: add a backup to the "
-                 "copies",
-                 until != UINT64_MAX ? " from before that index" : "");
+                 "the copies contain no intact state and no log that starts at the first entry: add a backup to the "
+                 "copies");
     return ret->index != 0;
 }

@@ -10,11 +10,13 @@ struct plan {
     uint64_t from;                /* The index that it stands at. */
     const struct remains *log;    /* NULL: none goes on from there. */
     uint64_t index, term;         /* Where they lead. */
+    uint64_t committed;           /* With `until`: the entries up to this index are known to be committed. */
     bool is_complete;             /* Every write that was acknowledged is in it. */
     char words[PLAN_WORDS_BYTES]; /* What might be missing; or why there is no plan. */
 };
 
-/* until: no entry after this index; UINT64_MAX: all. False: nothing can be made of them. */
+/* Plans the state at exactly the index `until`, or the latest state if `until` is UINT64_MAX. Returns false if the
+ * copies cannot provide that state; `words` then says why. */
 bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret);
 /* The one whose last entry it ends with. */
 const struct remains *plan_source(const struct plan *p);

@@ -134,6 +134,12 @@ static bool replay(struct rebuild *b, struct store *s)
 {
     const struct plan *p = b->plan;
     int rc = 0;
+    if (store_applied(s) > p->index) {
+        snprintf(b->error, sizeof b->error,
+                 "the state is at index %" PRIu64 ", after the planned index %" PRIu64 ": check the disk for errors",
+                 store_applied(s), p->index);
+        return false;
+    }
     for (uint64_t index = store_applied(s) + 1; rc == 0 && index <= p->index; index++) {
         struct log_entry e;
         if (p->log == NULL || log_read(p->log->log, index, &e) != 0) {

@@ -3,6 +3,7 @@
 #include "node/member/damage.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
+#include "raft/rejections.h"
 #include "store/store.h"
 #include <errno.h>
 #include <stdio.h>
@@ -118,6 +119,13 @@ static bool look_at_quarantined(struct remains *r, char error[256])
     return look_at_state(r, error);
 }
 
+static bool has_file(const struct remains *r, const char *name)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", r->path, name);
+    return disk_exists(path);
+}
+
 static bool open_directory(struct remains *r, char error[256])
 {
     snprintf(error, 256, "out of memory or file descriptors");
@@ -128,9 +136,9 @@ static bool open_directory(struct remains *r, char error[256])
     r->is_in_use = rc == IO_UV_EBUSY;
     if (r->is_in_use)
         snprintf(error, 256, "the data directory is in use by a running node: stop the node first");
-    snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_ACCEPTED, r->path);
-    if (!disk_exists(r->state_path))
-        snprintf(r->state_path, sizeof r->state_path, "%s/" STORE_FILE, r->path);
+    r->was_rejected = has_file(r, TURNED_AWAY_FILE) || has_file(r, DISPUTED_FILE);
+    snprintf(r->state_path, sizeof r->state_path, "%s/%s", r->path,
+             has_file(r, STORE_ACCEPTED) ? STORE_ACCEPTED : STORE_FILE);
     return rc == 0 && look_at_state(r, error) && look_at_quarantined(r, error) && look_at_log(r, error);
 }
 

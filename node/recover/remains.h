@@ -9,7 +9,8 @@
 struct remains {
     const char *path; /* Borrowed. */
     bool is_directory;
-    bool is_in_use; /* Another process has locked the directory. */
+    bool is_in_use;    /* Another process has locked the directory. */
+    bool was_rejected; /* Its peers found that it had lost entries, so its log is not that of its node. */
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
     struct cluster_identity identity;                   /* If the state lacks it, `index` may be only an upper bound. */
     uint64_t node_id;                                   /* 0: not known. */

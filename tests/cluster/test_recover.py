@@ -1,7 +1,9 @@
 """holdfast recover: whatever is left of a cluster becomes one again."""
 import glob
 import os
+import shutil
 import signal
+import subprocess
 import tarfile
 
 from cli import answer, holdfast
@@ -150,7 +152,83 @@ def test_a_damaged_log_as_far_as_it_is_whole():
             spoil()
             (first,), said = recovered(c, node.dir, ids=(len(counts) + 1,))
             counts.append(int(first.call("GET", "counter")))
-            expect(not said["complete"] and said["copies"][0]["log_trouble"] and counts[-1] < counts[-2], "%s: %s", counts, said)
+            expect(not said["complete"] and "is corrupt after" in said["missing"] and counts[-1] < counts[-2], "%s: %s", counts, said)
+
+
+def last_index(node):
+    return int(node.info()["last_index"])
+
+
+def counter_at(c, index, *copies):
+    into = "%s/at-%d" % (c.dir, index)
+    said = holdfast(c, "recover", "apply", *copies, "--until", index, "--into", into)
+    expect("warning" not in said, "%s", said)
+    return holdfast(c, "export", "--backup", into + "/state.db", "--prefix", "counter", stderr=subprocess.DEVNULL)
+
+
+def expect_unreachable(c, index, *copies, says):
+    holdfast(c, "recover", "plan", *copies, "--until", index, status=8, says=says)
+    holdfast(c, "recover", "apply", *copies, "--until", index, "--into", "never", status=8, says=says)
+    expect(not os.path.exists(c.dir + "/never"), "a refused recovery created its directory")
+
+
+def test_until_reaches_its_index_or_fails():
+    with Cluster(1, **FORGETFUL) as c:
+        node = c.nodes[0]
+        old = answer(c, "backup", "old.db")["index"]
+        count(node, 100)
+        wait_for(lambda: not any(os.path.exists(node.dir + "/log-%016x" % i) for i in (1, 2, 3)), 20, "the log to be compacted")
+        node.kill(signal.SIGTERM)
+        node.start(log_keep_entries=None)
+        c.wait_ready()
+        recent = answer(c, "backup", "b.db")["index"]
+        count(node, 5)
+        wanted = last_index(node)
+        count(node, 60)
+        node.kill(signal.SIGTERM)
+        end = answer(c, "recover", "plan", node.dir)["index"]
+        expect_unreachable(c, wanted, node.dir, "old.db", says="(reachable: %d, %d); a log has that entry, but" % (old, end))
+        everything, ranges = (node.dir, "old.db", "b.db"), "(reachable: %d, %d to %d); " % (old, recent, end)
+        expect_unreachable(c, end + 1, *everything, says=ranges + "the copies end before")
+        expect_unreachable(c, old + 1, *everything, says=ranges + "no log reaches back")
+        expect_unreachable(c, old - 1, *everything, says=ranges + "no log reaches back")
+        expect_unreachable(c, wanted, "b.db", says="(reachable: %d)" % recent)
+        expect('"105"' in counter_at(c, wanted, *everything) and '"100"' in counter_at(c, recent, *everything), "the values")
+        segment = [path for path in sorted(glob.glob(node.dir + "/log-*")) if b"xx" in read(path)][-2]
+        write(segment, read(segment).replace(b"xx", b"xy", 1))
+        expect_unreachable(c, end - 1, *everything, says="a log is corrupt before that index")
+        shutil.rmtree("%s/at-%d" % (c.dir, wanted))
+        expect('"105"' in counter_at(c, wanted, *everything), "an index before the corruption")
+
+
+def test_until_and_entries_that_were_never_committed():
+    with Cluster(election_timeout_ms=2000) as c:
+        old, others = c.wait_leader(), c.followers()
+        holdfast(c, "backup", "b.db")
+        c.wait_same_state()
+        with old.wire() as w:
+            for n in others:
+                n.kill()
+            before = last_index(old)
+            w.send("SET", "counter", "never")
+            wait_for(lambda: int(old.info()["durable_index"]) > before, 10, "an entry that cannot commit")
+            old.kill()
+        holdfast(c, "recover", "plan", old.dir, "b.db", "--until", before + 1, says="warning: the copies do not show")
+        for n in others:
+            n.start()
+        c.wait_ready().call("SET", "counter", "committed")
+        c.wait_same_state()
+        others[0].kill(signal.SIGTERM)
+        expect("never" not in counter_at(c, before + 1, old.dir, others[0].dir, "b.db"), "the overwritten entry was used")
+
+
+def test_a_rejected_directory_does_not_vouch_for_its_node():
+    with Cluster() as c:
+        c.nodes[2].kill()
+        shutil.rmtree(c.nodes[2].dir)
+        expect(c.nodes[2].start().wait_exit() == 6, "a node that lost its disk was accepted")
+        kill_all(c)
+        expect(not answer(c, "recover", "plan", c.nodes[0].dir, c.nodes[2].dir)["complete"], "an emptied log counts as complete")
 
 
 def test_a_directory_of_the_released_version():

@@ -54,6 +54,8 @@ static void print_remains(const struct remains *r)
                r->log_trouble);
     else if (r->is_directory)
         printf("  log      unusable: %s\n", r->log_trouble);
+    if (r->was_rejected)
+        puts("  note     other nodes rejected this directory, so it may lack writes that its node acknowledged");
     for (size_t i = 0; i < r->n_members; i++)
         printf("  %-7s  n%" PRIu64 " at %s%s\n", i == 0 ? "members" : "", r->members[i].id, r->members[i].address,
                r->members[i].voter ? "" : ", a learner");
@@ -160,6 +162,12 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
         return ctl_say(CTL_INPUT, "%s", v->plan.words);
     if (!v->options->json)
         print_plan(&v->plan);
+    if (v->options->until != 0 && v->plan.committed < v->plan.index)
+        ctl_say(CTL_OK,
+                "warning: the copies do not show that the entries after index %" PRIu64
+                " were committed, so the result may contain writes that never took effect. To be sure, use the data "
+                "directory of a node that was up to date and shut down cleanly",
+                v->plan.committed);
     return CTL_OK;
 }
 
