@@ -23,6 +23,7 @@ enum cause cause_from_reply(const struct resp_value *reply)
         {"WRONGPASS", CAUSE_WRONG_PASSWORD},
         {"LOADING", CAUSE_LOADING},
         {PREFIX_NO_PASSWORD_SET, CAUSE_NO_PASSWORD_SET},
+        {CAUSE_MAX_CLIENTS_REPLY, CAUSE_MAX_CLIENTS},
         {PREFIX_UNKNOWN_COMMAND, CAUSE_UNKNOWN_COMMAND},
     };
     if (leader_conn_reply_is(reply, "NOAUTH") && strstr(reply->bytes, PHRASE_TLS_REQUIRED) != NULL)

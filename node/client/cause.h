@@ -16,7 +16,11 @@ enum cause {
     CAUSE_LOADING,         /* LOADING. */
     CAUSE_UNKNOWN_COMMAND, /* The server is an older node, or is not a Holdfast node. */
     CAUSE_WRONG_SERVER,    /* The server does not speak RESP, or belongs to another cluster. */
+    CAUSE_MAX_CLIENTS,     /* The node has max_clients connections. */
 };
+
+/* A node sends this before it has read anything, so also to a client that expects a TLS handshake. */
+#define CAUSE_MAX_CLIENTS_REPLY "ERR max number of clients reached"
 
 /* Classifies an error reply. Any other reply is CAUSE_OTHER. */
 enum cause cause_from_reply(const struct resp_value *reply);

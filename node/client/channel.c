@@ -181,6 +181,12 @@ static void in_compact(struct channel *ch)
 /* The end that counts is the socket's: a node that was told to stop closes it with its process. */
 static int decipher(struct channel *ch, const char *bytes, size_t len)
 {
+    static const char full[] = "-" CAUSE_MAX_CLIENTS_REPLY;
+    if (!tls_stream_is_up(ch->tls) && len >= sizeof full - 1 && memcmp(bytes, full, sizeof full - 1) == 0) {
+        fail(ch, CHANNEL_ECLOSED, full + 1);
+        ch->cause = CAUSE_MAX_CLIENTS;
+        return CHANNEL_ECLOSED;
+    }
     int rc = cipher_read(ch->tls, bytes, len, &ch->in);
     ch->has_ended |= rc == TLS_EENDED;
     if (ch->in.failed)
@@ -287,7 +293,7 @@ static int shake_hands(struct channel *ch, int64_t deadline_ms)
             rc = read_some(ch);
     }
     size_t len = strlen(ch->why);
-    if (rc != 0 && ch->cause != CAUSE_TLS_FAILED) {
+    if (rc != 0 && ch->cause != CAUSE_TLS_FAILED && ch->cause != CAUSE_MAX_CLIENTS) {
         snprintf(ch->why + len, sizeof ch->why - len,
                  " during the TLS handshake; the server may be hung, or may not use TLS");
         ch->cause = CAUSE_TLS_UNANSWERED;

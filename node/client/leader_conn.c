@@ -70,7 +70,7 @@ static int judge_auth(struct leader_conn *s, int node, const struct resp_value *
     snprintf(s->message, sizeof s->message, "%s: %s", s->nodes[node].name, reply->bytes);
     s->cause = cause_from_reply(reply);
     s->timed_out = false;
-    return s->cause == CAUSE_LOADING ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
+    return s->cause == CAUSE_LOADING || s->cause == CAUSE_MAX_CLIENTS ? CLIENT_EUNAVAILABLE : CLIENT_EDENIED;
 }
 
 static int authenticate(struct leader_conn *s, int node, struct channel *ch, int64_t deadline_ms)

@@ -62,12 +62,11 @@ static bool any_differs_on_tls(const struct report *r)
     return false;
 }
 
-/* If TLS works with another node, HOLDFAST_CA is not the cause. A node at max_clients replies in plaintext. */
+/* If TLS works with another node, HOLDFAST_CA is not the cause. */
 static void advise_on_tls(struct report *r, const struct report_node *node)
 {
     if (r->n_up > 0)
-        report_advise(r, "check that the node at %s is below max_clients, and has a valid certificate for that host",
-                      node->address);
+        report_advise(r, "check that the node at %s has a valid certificate for that host", node->address);
     else
         report_advise(r, "check that HOLDFAST_CA names the cluster's CA certificate (unset it if the nodes do not use "
                          "TLS), and that the nodes' certificates are valid for the hosts in your node list");
@@ -96,6 +95,9 @@ static void judge_silent(struct report *r, const struct report_node *node)
     } else if (differs_on_tls(r, node)) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         advise_on_tls(r, node);
+    } else if (node->cause == CAUSE_MAX_CLIENTS) {
+        report_find(r, FINDING_WRONG, "%s rejects new clients, because it has max_clients connections", node->address);
+        report_advise(r, "raise max_clients in the settings file of the node at %s, and reload it", node->address);
     } else if (node->cause == CAUSE_LOADING) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         report_advise(r,
