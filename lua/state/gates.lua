@@ -2,6 +2,7 @@
 -- What opens is a list with elements in it, and who waits, waits for an element: the cluster wakes waiters of a list in
 -- the order of arrival, at whatever node. A latch's list keeps its one element, which goes round; a barrier's has one
 -- for each who waits.
+local core = require "state.transport"
 local api = require "state.api"
 local check = require "state.check"
 local integers = require "state.integers"
@@ -76,6 +77,12 @@ local function seconds(ms)
   return format("%d.%03d", floor(ms / 1000), ms % 1000)
 end
 
+---@param deadline integer
+---@return integer ms at least 1
+local function time_left(deadline)
+  return math.max(deadline - core.now_ms(), 1)
+end
+
 -- -> true; or false, message, code
 local function pass(ok, answer, code)
   if not ok then
@@ -100,11 +107,8 @@ end
 ---@return boolean|string|nil was_last or message
 ---@return holdfast.Code? code
 local function arrive_and_wait(conn, full, n, ms)
-  local ok, arrived, code = write(conn, "HINCRBY", full, "n", "0") -- There is a session then.
   local session = integers.text(conn.owner.handle and conn.owner.handle:session() or 0)
-  if ok then
-    ok, arrived, code = write(conn, "EVAL", ARRIVE, "1", full, format("%d", n), GATE_TTL_S, session)
-  end
+  local ok, arrived, code = write(conn, "EVAL", ARRIVE, "1", full, format("%d", n), GATE_TTL_S, session)
   if not ok then
     return false, arrived, code
   elseif arrived[2] == 1 then
@@ -194,7 +198,11 @@ local function bind_gates(state, conn)
         end
         return pass(ok, length, code)
       end
-      return pass(wait(conn, ms, "BLMOVE", gate, gate, "LEFT", "RIGHT", seconds(ms)))
+      local deadline = core.now_ms() + ms
+      return pass(link.patiently(conn, deadline, function()
+        local left = time_left(deadline)
+        return wait(conn, left, "BLMOVE", gate, gate, "LEFT", "RIGHT", seconds(left))
+      end))
     end
 
     --- Reads the count.
@@ -277,9 +285,15 @@ local function bind_gates(state, conn)
       if not ms then
         bad_argument(1, "await", why)
       end
-      ms = ms > 0 and ms or 1
+      local deadline = core.now_ms() + ms
       return link.with_own_session(conn, function(own)
-        return arrive_and_wait(own, full, n, ms)
+        local ok, message, code = link.patiently(own, deadline, function()
+          return write(own, "HINCRBY", full, "n", "0") -- There is a session then.
+        end)
+        if not ok then
+          return false, message, code
+        end
+        return arrive_and_wait(own, full, n, time_left(deadline))
       end)
     end
 

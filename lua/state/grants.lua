@@ -45,7 +45,7 @@ local function request(owner, full, ask, wait_ms, is_renewal)
 end
 
 -- As request, until `deadline`. A session that has ended holds nothing and has left the queue, so the request is
--- repeated with a new session. -> when the last request was sent, and its results
+-- repeated with a new session. An outage does not end the wait. -> when the last request was sent, and its results
 local function request_until(owner, full, ask, deadline, is_renewal)
   local sessions_lost = owner.handle and owner.handle:sessions_lost()
   while true do
@@ -53,10 +53,11 @@ local function request_until(owner, full, ask, deadline, is_renewal)
     local wait_ms = max(deadline - sent_ms, 0)
     local ok, token, code = request(owner, full, ask, wait_ms, is_renewal)
     local has_ended = owner.handle and owner.handle:session() == 0 and owner.handle:sessions_lost() > sessions_lost
-    if wait_ms == 0 or not has_ended or code ~= "unknown" and code ~= "unavailable" then
+    if wait_ms > 0 and has_ended and (code == "unknown" or code == "unavailable") then
+      loop.pause(owner.conn, REQUEUE_PAUSE_MS)
+    elseif code ~= "unavailable" or not owners.await_node(owner, deadline) then
       return sent_ms, ok, token, code
     end
-    loop.pause(owner.conn, REQUEUE_PAUSE_MS)
   end
 end
 

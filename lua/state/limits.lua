@@ -85,8 +85,11 @@ end
 ---@return holdfast.Code? code
 local function take_within(conn, words, wait_ms, interval_ms)
   local deadline, spread_ms = core.now_ms() + wait_ms, min(interval_ms / 10, FIRST_SPREAD_MS_MAX)
+  local function request()
+    return write(conn, "LIMIT", words)
+  end
   while true do
-    local ok, reply, code = write(conn, "LIMIT", words)
+    local ok, reply, code = link.patiently(conn, deadline, request)
     local slack_ms = ok and reply[1] == 0 and deadline - core.now_ms() - reply[3]
     if not slack_ms or slack_ms < 0 then
       return ok, reply, code

@@ -176,6 +176,24 @@ end
 -- As write and read, for a request that the cluster may answer only after `ms` milliseconds.
 local wait, wait_read = waiting("wait"), waiting("wait_read")
 
+--- Calls `request` again while it fails as `unavailable`, so that an outage does not end a wait before its deadline.
+---@param conn table
+---@param deadline integer in the time of core.now_ms
+---@param request fun(): boolean, any, any, any
+---@return boolean ok
+---@return any ... the other results of the last request
+local function patiently(conn, deadline, request)
+  local function await_node(own)
+    return owners.await_node(own.owner, deadline)
+  end
+  while true do
+    local ok, reply, code, more = request()
+    if ok or code ~= "unavailable" or core.now_ms() >= deadline or not with_own_session(conn, await_node) then
+      return ok, reply, code, more
+    end
+  end
+end
+
 -- An answer of VGET -> value; or nil, message, code
 local function decode(answer, key)
   local value, why = core.decode(answer[1], answer[2])
@@ -276,6 +294,7 @@ return {
   write = write,
   wait = wait,
   wait_read = wait_read,
+  patiently = patiently,
   decode = decode,
   not_found = not_found,
   is_err_reply = is_err_reply,

@@ -22,6 +22,8 @@ local SHARED_MAX = 8
 local IDLE_MAX = 16 -- Handles that are kept for the next coroutine.
 local SWEEP_EVERY_MS = 100
 local CLOSED = "the client was closed, or the coroutine that owned the session has ended"
+local AWAIT_MS_MAX = 10000 -- Of one request, so that a node that has frozen is given up.
+local AWAIT_PAUSE_MS = 100 -- Upper bound of the random pause before that request.
 local WEAK_KEYS, WEAK_VALUES = { __mode = "k" }, { __mode = "v" }
 
 ---@class holdfast.Owner
@@ -104,6 +106,26 @@ function owners.send(owner, method, ...)
     return false, CLOSED, "unavailable"
   end
   return loop.send(owner.conn, owner.handle, method, ...)
+end
+
+--- For a call that waits, after a request has failed as `unavailable`: waits until a node replies to anything.
+--- The transport retries a request for its whole wait, unless waiting cannot help, as with a wrong CA.
+---@param owner holdfast.Owner
+---@param deadline integer in the time of core.now_ms
+---@return boolean should_retry
+function owners.await_node(owner, deadline)
+  while owner.handle and core.now_ms() < deadline do
+    loop.pause(owner.conn, AWAIT_PAUSE_MS)
+    local began = core.now_ms()
+    local ms = math.min(math.max(deadline - began, 1), AWAIT_MS_MAX)
+    local _, _, code = owners.send(owner, "wait_read", ms, "PING")
+    if code ~= "unavailable" then
+      return true
+    elseif core.now_ms() - began < ms then
+      return false
+    end
+  end
+  return false
 end
 
 --- Separates an owner from its coroutine. Its locks are not alive from now on.

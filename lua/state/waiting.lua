@@ -79,8 +79,11 @@ local function bind_waiting(state, conn)
       bad_argument(3, "wait", why)
     end
     local deadline, seen = core.now_ms() + ms, 0
+    local function look()
+      return read_version(conn, full)
+    end
     while true do
-      local ok, value, version, answer = read_version(conn, full)
+      local ok, value, version, answer = link.patiently(conn, deadline, look)
       if not ok then
         return nil, value, version
       elseif value ~= nil and version ~= seen and is_it(value, answer) then

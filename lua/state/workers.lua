@@ -284,11 +284,14 @@ end
 ---@return string? message
 ---@return holdfast.Code? code
 function workers.take(queue, ms)
-  local ok, why, cause = job_link.configure(queue)
+  local deadline, n_failures = core.now_ms() + ms, 0
+  local ok, why, cause = link.patiently(queue.conn, deadline, function()
+    return job_link.configure(queue)
+  end)
   if not ok then
     return nil, why, cause
   end
-  local deadline, n_failures = core.now_ms() + ms, 0
+  ms = max(deadline - core.now_ms(), 0)
   while true do
     local attempt, message, code = take_by_hand(queue, min(ms, WAIT_MS_MAX))
     if attempt and not attempt.failure then

@@ -273,6 +273,7 @@ struct call {
     char last[LEADER_CONN_MESSAGE_MAX]; /* The error to report if the time runs out. */
     enum error_rank last_rank;
     bool has_failed[CLIENT_NODES_MAX];
+    bool has_failed_tls[CLIENT_NODES_MAX]; /* In the latest attempt at that node. */
     bool was_compacted[CLIENT_NODES_MAX];
 };
 
@@ -291,6 +292,7 @@ static void record_conn_error(struct call *call, const struct leader_conn *conn)
     if (conn->timed_out && call->has_failed[conn->at])
         return;
     call->has_failed[conn->at] = true;
+    call->has_failed_tls[conn->at] = conn->cause == CAUSE_TLS_FAILED;
     bool replied = conn->cause != CAUSE_OTHER && conn->cause != CAUSE_TLS_UNANSWERED;
     record_error(call, replied ? RANK_HANDSHAKE : RANK_CONNECTION, conn->message);
 }
@@ -480,8 +482,17 @@ static void pause_before_retry(unsigned n_pauses, int64_t deadline_ms)
         channel_pause((int)(ms < left ? ms : left));
 }
 
+static bool tls_fails_everywhere(const struct client *c, const struct call *call)
+{
+    for (int i = 0; i < c->leader_conn.n_nodes; i++)
+        if (!call->has_failed_tls[i])
+            return false;
+    return true;
+}
+
 static int unavailable(struct client *c, const struct call *call)
 {
+    c->cause = tls_fails_everywhere(c, call) ? CAUSE_TLS_FAILED : CAUSE_OTHER;
     if (call->is_write && call->maybe) {
         snprintf(c->message, sizeof c->message,
                  "the outcome is unknown: the request was sent, but no node confirmed it: %s", call->last);
@@ -506,6 +517,8 @@ static int failure(struct client *c, struct call *call)
 static bool is_time_for_another(const struct client *c, const struct call *call)
 {
     int64_t left = call->deadline_ms - channel_now_ms();
+    if (call->wait_ms > 0 && !call->maybe && tls_fails_everywhere(c, call))
+        return false; /* A wrong CA or certificate must not look like a long wait. */
     return left > 0 && !c->is_interrupted && !(call->is_write && !call->is_once && left < call->refusal_ms);
 }
 
@@ -570,6 +583,7 @@ static int no_memory(struct client *c)
 static int begin(struct client *c, size_t n, const struct client_request *requests)
 {
     c->message[0] = '\0';
+    c->cause = CAUSE_OTHER;
     if (c->out.failed || c->out.cap > OUT_BYTES_KEPT)
         resp_buf_release(&c->out);
     c->out.len = 0;
@@ -884,7 +898,6 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
     struct client_request request = {argc, argv, lens};
     struct channel channel;
     check_process(c);
-    c->cause = CAUSE_OTHER;
     int rc = begin(c, 1, &request);
     if (rc != 0)
         return rc;

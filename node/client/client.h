@@ -119,7 +119,8 @@ int client_call_node(struct client *c, int node, int argc, const char *const *ar
 /* A connection of the caller's own to that node, logged in (channel.h). On failure it is closed. */
 struct channel;
 int client_dial(struct client *c, int node, struct channel *ret);
-/* Why the last client_call_node() or client_dial() failed. CAUSE_OTHER if it succeeded. */
+/* Why the last client_call_node() or client_dial() failed. CAUSE_OTHER if it succeeded. After any other call:
+ * CAUSE_TLS_FAILED if TLS failed at every node, which also ends client_call_wait() early. */
 enum cause client_cause(const struct client *c);
 int client_node_count(const struct client *c);
 const char *client_node_name(const struct client *c, int node);

@@ -153,7 +153,8 @@ const struct command commands[] = {
          .details = "Prints one line for each change: the revision, the event and the key. An empty PREFIX selects all "
                     "keys. To resume an earlier watch, set --from to the last printed revision plus one. With "
                     "--initial, each key first appears with the event 'existing', in order. A line with the event "
-                    "'listed' and an empty key ends that listing; resume only a watch that has printed it.",
+                    "'listed' and an empty key ends that listing; resume only a watch that has printed it. "
+ "The command keeps waiting while the cluster is unavailable.",
          .notes = {{OPTION_TIMEOUT, "Exit after TIME (default: run until interrupted)."}},
          .examples = "holdfast watch config --timeout 1s\n"
                      "holdfast watch config --initial --timeout 1s",

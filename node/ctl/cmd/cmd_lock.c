@@ -2,6 +2,7 @@
  * The lock belongs to a session that the client keeps alive from a thread. The supervisor ends the command before that
  * session can expire. A signal during the wait for the lock ends the session, which leaves the wait queue. */
 #include "node/client/channel.h"
+#include "node/ctl/cmd/outage.h"
 #include "node/ctl/commands.h"
 #include "node/ctl/process/guard.h"
 #include "node/ctl/process/holdwatch.h"
@@ -64,17 +65,21 @@ static int request_lock(const struct ctl *ctl, int64_t wait_ms, bool again, stru
     return rc;
 }
 
-/* A session that has ended holds nothing and has left the queue, so the request is repeated with a new session. */
+/* A session that has ended holds nothing and has left the queue, so the request is repeated with a new session. Without
+ * --wait, a --timeout bounds the wait for the cluster. */
 static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bool again, struct resp_value **ret)
 {
+    bool is_impatient = (ctl->options->given & (OPTION_TIMEOUT | OPTION_WAIT)) == OPTION_TIMEOUT;
+    struct outage outage = {.deadline_ms = is_impatient ? 0 : deadline_ms};
     uint64_t sessions_lost = client_sessions_lost(ctl->client);
-    int64_t left_ms;
+    bool is_requeued;
     int rc;
     do {
-        left_ms = deadline_ms - channel_now_ms();
+        int64_t left_ms = deadline_ms - channel_now_ms();
         rc = request_lock(ctl, left_ms > 0 ? left_ms : 0, again, ret);
-    } while ((rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 && stop_request_signal() == 0 &&
-             client_session(ctl->client) == 0 && client_sessions_lost(ctl->client) > sessions_lost);
+        is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
+                      client_session(ctl->client) == 0 && client_sessions_lost(ctl->client) > sessions_lost;
+    } while (stop_request_signal() == 0 && (outage_should_retry(&outage, ctl->client, rc) || is_requeued));
     if (rc != 0 && stop_request_signal() != 0)
         return CTL_LOCK_FAILED; /* Who told us to end knows why. */
     return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);

@@ -2,6 +2,7 @@
  * A node that is cut off from the others hears of nothing: so one question lasts PIECE_MS_MAX at most, and after an
  * empty answer a read finds a node that hears. */
 #include "node/client/channel.h"
+#include "node/ctl/cmd/outage.h"
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/show.h"
 #include <inttypes.h>
@@ -60,8 +61,19 @@ static bool is_page(const struct resp_value *v)
     return true;
 }
 
+/* A read that outlasts an outage. Any failure has been reported. */
+static enum ctl_exit read_patiently(const struct ctl *ctl, struct outage *outage, const struct client_request *request,
+                                    struct resp_value **ret)
+{
+    int rc;
+    do
+        rc = client_call(ctl->client, false, request->argc, request->argv, request->lens, ret);
+    while (outage_should_retry(outage, ctl->client, rc));
+    return rc == 0 ? ctl_reply(ret) : ctl_failed(ctl, rc);
+}
+
 /* Replaces *page, which is NULL at first, by the next page of VLIST. */
-static enum ctl_exit next_page(const struct ctl *ctl, struct resp_value **page)
+static enum ctl_exit next_page(const struct ctl *ctl, struct outage *outage, struct resp_value **page)
 {
     enum { ARGC = 7 };
     const char *argv[ARGC] = {"VLIST", ctl->argv[0], "KEYSONLY", "COUNT", "10000", "FROM", ""};
@@ -73,21 +85,22 @@ static enum ctl_exit next_page(const struct ctl *ctl, struct resp_value **page)
         lens[ARGC - 1] = (*page)->parts[PAGE_NEXT].len;
     }
     struct resp_value *next = NULL;
-    enum ctl_exit status = ctl_ask(ctl, false, ARGC, argv, lens, &next);
+    enum ctl_exit status = read_patiently(ctl, outage, &(struct client_request){ARGC, argv, lens}, &next);
     resp_value_free(*page);
     *page = next;
     return status != CTL_OK || is_page(next) ? status : ctl_surprised();
 }
 
 /* Prints the existing keys. The watch continues after the revision of the first page. */
-static enum ctl_exit list_keys(const struct ctl *ctl, int64_t *ret_from, uint64_t *ret_replacements)
+static enum ctl_exit list_keys(const struct ctl *ctl, struct outage *outage, int64_t *ret_from,
+                               uint64_t *ret_replacements)
 {
     struct resp_value *page = NULL;
-    enum ctl_exit status = next_page(ctl, &page);
+    enum ctl_exit status = next_page(ctl, outage, &page);
     int64_t revision = status == CTL_OK ? page->parts[PAGE_REVISION].n : 0;
     *ret_from = revision + 1;
     *ret_replacements = client_replacements(ctl->client);
-    for (; status == CTL_OK; status = next_page(ctl, &page)) {
+    for (; status == CTL_OK; status = next_page(ctl, outage, &page)) {
         const struct resp_value *keys = &page->parts[PAGE_KEYS];
         for (int64_t i = 0; i < keys->n; i++)
             print_event(ctl, revision, "existing", keys->parts[i].bytes, keys->parts[i].len);
@@ -101,9 +114,10 @@ static enum ctl_exit list_keys(const struct ctl *ctl, int64_t *ret_from, uint64_
     return fflush(stdout) == 0 ? CTL_OK : CTL_OUTPUT;
 }
 
-/* One question; *from is moved on. ms 0: without waiting. CTL_NO: nothing has happened.
+/* One question; *from is moved on. ms 0: without waiting. CTL_NO: no change, or an outage.
  * *replacements: client_replacements() at the previous answer, or UINT64_MAX before the first. */
-static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from, uint64_t *replacements)
+static enum ctl_exit ask(const struct ctl *ctl, struct outage *outage, unsigned ms, int64_t *from,
+                         uint64_t *replacements)
 {
     char revision[24], block[16];
     const char *const argv[] = {"HISTORY", ctl->argv[0], "FROM", revision, "BLOCK", block};
@@ -111,6 +125,8 @@ static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from, uint
     snprintf(revision, sizeof revision, "%" PRId64, *from);
     snprintf(block, sizeof block, "%u", ms);
     int rc = client_call_wait(ctl->client, false, ms, ms > 0 ? 6 : 4, argv, NULL, &reply);
+    if (outage_should_retry(outage, ctl->client, rc))
+        return CTL_NO;
     if (rc != 0)
         return ctl_failed(ctl, rc);
     enum ctl_exit status = ctl_reply(&reply);
@@ -135,11 +151,11 @@ static enum ctl_exit ask(const struct ctl *ctl, unsigned ms, int64_t *from, uint
 }
 
 /* Any linearizable read that its user may do: it is answered only while a majority is there. */
-static enum ctl_exit look(const struct ctl *ctl)
+static enum ctl_exit look(const struct ctl *ctl, struct outage *outage)
 {
     const char *const argv[] = {"EXISTS", ctl->argc > 0 ? ctl->argv[0] : ""};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, false, 2, argv, NULL, &reply);
+    struct resp_value *reply = NULL;
+    enum ctl_exit status = read_patiently(ctl, outage, &(struct client_request){2, argv, NULL}, &reply);
     if (status == CTL_OK)
         resp_value_free(reply);
     return status;
@@ -149,20 +165,23 @@ enum ctl_exit cmd_watch(struct ctl *ctl)
 {
     const struct options *o = ctl->options;
     int64_t from = (o->given & OPTION_FROM) != 0 ? o->from : 0;
-    int64_t ends_ms = (o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX, left_ms;
+    struct outage outage = {(o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX};
+    int64_t left_ms;
     unsigned wait_ms = 0;
     uint64_t replacements = UINT64_MAX;
     bool lists = (o->given & OPTION_INITIAL) != 0;
     if (lists && from != 0)
         return ctl_say(CTL_USAGE, "--initial and --from cannot be combined");
-    enum ctl_exit status = lists ? list_keys(ctl, &from, &replacements) : CTL_OK;
+    if (ctl->timeout_ms > CLIENT_TIMEOUT_MS_DEFAULT) /* --timeout limits the watch, not each request. */
+        client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT);
+    enum ctl_exit status = lists ? list_keys(ctl, &outage, &from, &replacements) : CTL_OK;
     if (status != CTL_OK)
         return status;
     do {
-        status = ask(ctl, wait_ms, &from, &replacements);
+        status = ask(ctl, &outage, wait_ms, &from, &replacements);
         if (status == CTL_NO)
-            status = look(ctl);
-        left_ms = ends_ms - channel_now_ms();
+            status = look(ctl, &outage);
+        left_ms = outage.deadline_ms - channel_now_ms();
         wait_ms = left_ms < PIECE_MS_MAX ? (unsigned)left_ms : PIECE_MS_MAX;
     } while (status == CTL_OK && left_ms > 0);
     return status;

@@ -1,6 +1,7 @@
 /* job_call.c - requests, error replies and pagination for the job commands. */
 #include "node/ctl/cmd/job_call.h"
 #include "node/client/channel.h"
+#include "node/ctl/cmd/outage.h"
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/operator.h"
 #include "node/client/leader_conn.h"
@@ -184,27 +185,21 @@ static int wait_once(const struct ctl *ctl, struct job_call *call, int64_t wait_
     return rc;
 }
 
-/* The first request does not block, so that a wrong address is reported at once. Later outages do not end the wait. */
+/* The first request does not block, so that a wrong address is reported soon. Outages do not end the wait. */
 enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
                             struct resp_value **ret)
 {
     const struct options *o = ctl->options;
-    int64_t deadline_ms = (o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX;
+    struct outage outage = {(o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX};
     client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT); /* --timeout limits the wait, not each request. */
     int rc = wait_once(ctl, call, 0, ret);
-    if (rc != 0)
-        return ctl_failed(ctl, rc);
-    while (rc == CLIENT_EUNAVAILABLE || (rc == 0 && (*ret)->type == RESP_NIL)) {
-        int64_t left_ms = deadline_ms - channel_now_ms();
-        bool was_available = rc == 0;
-        if (was_available)
+    while (outage_should_retry(&outage, ctl->client, rc) || (rc == 0 && (*ret)->type == RESP_NIL)) {
+        int64_t left_ms = outage.deadline_ms - channel_now_ms();
+        if (rc == 0)
             resp_value_free(*ret);
         if (left_ms <= 0)
-            return was_available ? job_say(CTL_TIMED_OUT, "timed out waiting for %s '%s'", kind, name)
-                                 : ctl_failed(ctl, rc);
+            return rc == 0 ? job_say(CTL_TIMED_OUT, "timed out waiting for %s '%s'", kind, name) : ctl_failed(ctl, rc);
         rc = wait_once(ctl, call, left_ms < BLOCK_MS_MAX ? left_ms : BLOCK_MS_MAX, ret);
-        if (rc == CLIENT_EUNAVAILABLE && was_available)
-            ctl_say(CTL_OK, "the cluster is unavailable; still waiting");
     }
     enum ctl_exit status = rc == 0 ? job_call_check(ret) : ctl_failed(ctl, rc);
     if (status != CTL_OK || show_pairs(*ret) > 0)
