@@ -6,7 +6,6 @@
 #include "store/language/level.h"
 #include <assert.h>
 #include <errno.h>
-#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,15 +82,17 @@ int encode_int(struct encoding *e, size_t i)
 
 int encode_timeout(struct encoding *e, size_t i)
 {
-    long double seconds;
+    struct float80 seconds;
     const struct bytes *arg = &e->argv[i];
-    if (!number_read_long_double(arg->base, arg->len, &seconds))
+    if (!number_read_float80(arg->base, arg->len, &seconds))
         return encode_refuse(e, REPLY_TIMEOUT_NOT_FLOAT);
-    if (seconds < 0)
+    if (seconds.value < 0)
         return encode_refuse(e, REPLY_TIMEOUT_NEGATIVE);
-    if (seconds > (long double)(INT64_MAX / 1000))
+    if (seconds.value > (quad)(INT64_MAX / 1000))
         return encode_refuse(e, REPLY_TIMEOUT_RANGE);
-    encode_num(e, (int64_t)ceill(seconds * 1000));
+    quad ms = float80_multiply(seconds, 1000).value;
+    int64_t whole_ms = (int64_t)ms;
+    encode_num(e, whole_ms + ((quad)whole_ms < ms));
     e->blocks = true;
     return 0;
 }

@@ -1,7 +1,4 @@
-/* number.c - numbers and their text.
- * INCRBYFLOAT's promise is Redis's result on x86-64, which computes with a mantissa of 64 bits. Other CPUs have other
- * long doubles (ARM: 113 bits), whose sums differ in the last printed digits, and nodes that differ in one byte are two
- * states. So such a build is refused here instead of being found out by the state hash. */
+/* number.c - numbers and their text. */
 #include "store/language/number.h"
 #include <assert.h>
 #include <ctype.h>
@@ -11,9 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-_Static_assert(LDBL_MANT_DIG == 64,
-               "the server builds only on x86-64: INCRBYFLOAT needs its 80-bit long double to match on every node");
 
 bool number_read_int(const void *text, size_t len, int64_t *ret)
 {
@@ -59,34 +53,34 @@ size_t number_write_int(char out[NUMBER_INT_BYTES_MAX], int64_t n)
 }
 
 /* A terminated copy for the C library; false when no number has that form. */
-static bool number_terminated(const void *text, size_t len, char out[NUMBER_LONG_DOUBLE_BYTES_MAX])
+static bool number_terminated(const void *text, size_t len, char out[NUMBER_FLOAT80_BYTES_MAX])
 {
-    if (len == 0 || len >= NUMBER_LONG_DOUBLE_BYTES_MAX)
+    if (len == 0 || len >= NUMBER_FLOAT80_BYTES_MAX)
         return false;
     memcpy(out, text, len);
     out[len] = '\0';
     return !isspace((unsigned char)out[0]);
 }
 
-bool number_read_long_double(const void *text, size_t len, long double *ret)
+bool number_read_float80(const void *text, size_t len, struct float80 *ret)
 {
-    char copy[NUMBER_LONG_DOUBLE_BYTES_MAX];
+    char copy[NUMBER_FLOAT80_BYTES_MAX];
     if (!number_terminated(text, len, copy))
         return false;
     char *end;
     errno = 0;
-    long double n = strtold(copy, &end);
-    if (end != copy + len || isnan(n) || (errno == ERANGE && (isinf(n) || n == 0)))
+    struct float80 n = float80_parse(copy, &end);
+    if (end != copy + len || isnan(n.value) || errno == ERANGE)
         return false;
     *ret = n;
     return true;
 }
 
-size_t number_write_long_double(char out[NUMBER_LONG_DOUBLE_BYTES_MAX], long double n)
+size_t number_write_float80(char out[NUMBER_FLOAT80_BYTES_MAX], struct float80 n)
 {
-    assert(isfinite(n));
-    int written = snprintf(out, NUMBER_LONG_DOUBLE_BYTES_MAX, "%.17Lf", n);
-    assert(written > 0 && written < NUMBER_LONG_DOUBLE_BYTES_MAX);
+    assert(float80_is_finite(n));
+    int written = strfromf128(out, NUMBER_FLOAT80_BYTES_MAX, "%.17f", n.value);
+    assert(written > 0 && written < NUMBER_FLOAT80_BYTES_MAX);
     size_t len = (size_t)written;
     while (out[len - 1] == '0')
         len--;
@@ -101,7 +95,7 @@ size_t number_write_long_double(char out[NUMBER_LONG_DOUBLE_BYTES_MAX], long dou
 
 bool number_read_double(const void *text, size_t len, double *ret)
 {
-    char copy[NUMBER_LONG_DOUBLE_BYTES_MAX];
+    char copy[NUMBER_FLOAT80_BYTES_MAX];
     if (!number_terminated(text, len, copy))
         return false;
     char *end;

@@ -53,7 +53,7 @@ bool score_read(struct bytes text, double *ret)
 
 bool score_read_bound(struct bytes text, double *ret, bool *ret_exclusive)
 {
-    char copy[NUMBER_LONG_DOUBLE_BYTES_MAX], *end;
+    char copy[NUMBER_FLOAT80_BYTES_MAX], *end;
     *ret_exclusive = text.len > 0 && text.base[0] == '(';
     if (*ret_exclusive)
         text = bytes_at(text.base + 1, text.len - 1);

@@ -36,20 +36,19 @@ void counters_incrby(struct family *f, const struct command *c)
 void counters_incrbyfloat(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
-    long double n = 0;
-    long double delta;
-    if ((row != NULL && !number_read_long_double(row->value, row->value_len, &n)) ||
-        !number_read_long_double(c->args[1].base, c->args[1].len, &delta)) {
+    struct float80 n = {0}, delta;
+    if ((row != NULL && !number_read_float80(row->value, row->value_len, &n)) ||
+        !number_read_float80(c->args[1].base, c->args[1].len, &delta)) {
         family_refuse(f, REFUSAL_NOT_FLOAT);
         return;
     }
-    n += delta;
-    if (!isfinite(n)) {
+    n = float80_add(n, delta);
+    if (!float80_is_finite(n)) {
         family_refuse(f, REFUSAL_NAN_OR_INFINITY);
         return;
     }
-    char text[NUMBER_LONG_DOUBLE_BYTES_MAX];
-    struct bytes value = counters_text(text, number_write_long_double(text, n));
+    char text[NUMBER_FLOAT80_BYTES_MAX];
+    struct bytes value = counters_text(text, number_write_float80(text, n));
     if (value.len > f->value_bytes_max) {
         family_refuse_too_long(f, f->value_bytes_max);
         return;

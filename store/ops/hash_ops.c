@@ -2,7 +2,6 @@
 #include "store/language/number.h"
 #include "store/ops/hash.h"
 #include "store/ops/ops.h"
-#include <math.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -69,27 +68,27 @@ void hash_op_incrbyfloat(struct family *f, const struct command *c)
 {
     struct hash h;
     struct bytes old, delta_text = c->args[2];
-    long double n = 0, delta;
-    char text[NUMBER_LONG_DOUBLE_BYTES_MAX];
-    if (!number_read_long_double(delta_text.base, delta_text.len, &delta)) {
+    struct float80 n = {0}, delta;
+    char text[NUMBER_FLOAT80_BYTES_MAX];
+    if (!number_read_float80(delta_text.base, delta_text.len, &delta)) {
         family_refuse(f, REFUSAL_NOT_FLOAT);
         return;
     }
-    if (!isfinite(delta)) {
+    if (!float80_is_finite(delta)) {
         family_refuse(f, REFUSAL_VALUE_NAN_OR_INFINITY);
         return;
     }
     hash_open(f, c->args[0], family_live_for_write(f, c->args[0]), &h);
-    if (hash_get(&h, c->args[1], &old) && !number_read_long_double(old.base, old.len, &n)) {
+    if (hash_get(&h, c->args[1], &old) && !number_read_float80(old.base, old.len, &n)) {
         family_refuse(f, REFUSAL_HASH_NOT_FLOAT);
         return;
     }
-    n += delta;
-    if (!isfinite(n)) {
+    n = float80_add(n, delta);
+    if (!float80_is_finite(n)) {
         family_refuse(f, REFUSAL_NAN_OR_INFINITY);
         return;
     }
-    struct bytes value = {.base = (const uint8_t *)text, .len = number_write_long_double(text, n)};
+    struct bytes value = {.base = (const uint8_t *)text, .len = number_write_float80(text, n)};
     hash_set(&h, c->args[1], value);
     hash_close(&h);
     outcome_bulk(f->out, value.base, value.len);

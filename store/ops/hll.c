@@ -259,5 +259,5 @@ int64_t hll_estimate(const struct hll *h)
     z += product(m, sigma(histogram[0] / m));
     if (z <= alpha * m * m / 0x1p63) /* Only in a value that was not made by adding elements. */
         return INT64_MAX;
-    return (int64_t)((long double)(alpha * m * m / z) + 0.5L);
+    return llround(alpha * m * m / z);
 }

@@ -3,6 +3,7 @@
  * The elements, and with BY and ALPHA their weights, are copied into one buffer as outcomes. An array of small items
  * that refer to them is sorted. Strings compare by their bytes, never by a locale. The result is complete before STORE
  * changes anything. */
+#include "store/language/quad.h"
 #include "store/language/sort_options.h"
 #include "store/ops/hash.h"
 #include "store/ops/list.h"
@@ -11,6 +12,7 @@
 #include "store/ops/wait.h"
 #include "store/ops/zset.h"
 #include <errno.h>
+#include <float.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -157,6 +159,13 @@ static struct bytes look_up(struct family *f, struct bytes pattern, struct bytes
 
 /* ---- Sorting ---- */
 
+/* strtod() has returned the smallest normal double. On arm64 it reports an underflow if the text is any smaller. On x86
+ * it does so only if the text is still smaller after rounding to 53 bits. This function gives the result of x86. */
+static bool underflows(const char *text)
+{
+    return quad_abs(quad_parse_directed(text, FE_TOWARDZERO)) < DBL_MIN * (1 - (quad)0x1p-54);
+}
+
 /* Redis takes whatever strtod() accepts, including leading blanks and the empty string. */
 static bool read_score(struct family *f, struct bytes text, double *ret)
 {
@@ -168,7 +177,8 @@ static bool read_score(struct family *f, struct bytes text, double *ret)
     copy[text.len] = '\0';
     errno = 0;
     *ret = strtod(copy, &end);
-    return *end == '\0' && errno != ERANGE && !isnan(*ret);
+    bool is_out_of_range = fabs(*ret) == DBL_MIN ? underflows(copy) : errno == ERANGE;
+    return *end == '\0' && !is_out_of_range && !isnan(*ret);
 }
 
 static void weigh(struct sort *s)

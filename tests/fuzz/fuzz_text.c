@@ -61,16 +61,16 @@ static void check_int(const uint8_t *text, size_t len)
         fuzz_must(number_write_int(again, n) == len && memcmp(again, text, len) == 0, "integers have one spelling");
 }
 
-static void check_long_double(const uint8_t *text, size_t len)
+static void check_float80(const uint8_t *text, size_t len)
 {
-    static char again[NUMBER_LONG_DOUBLE_BYTES_MAX], twice[NUMBER_LONG_DOUBLE_BYTES_MAX];
-    long double n, back;
-    if (!number_read_long_double(text, len, &n) || !isfinite(n))
+    static char again[NUMBER_FLOAT80_BYTES_MAX], twice[NUMBER_FLOAT80_BYTES_MAX];
+    struct float80 n, back;
+    if (!number_read_float80(text, len, &n) || !float80_is_finite(n))
         return;
-    size_t again_len = number_write_long_double(again, n);
+    size_t again_len = number_write_float80(again, n);
     fuzz_must(again_len > 0 && again_len <= sizeof again, "a number fits");
-    fuzz_must(number_read_long_double(again, again_len, &back), "what was written can be read");
-    fuzz_must(number_write_long_double(twice, back) == again_len && memcmp(again, twice, again_len) == 0,
+    fuzz_must(number_read_float80(again, again_len, &back), "what was written can be read");
+    fuzz_must(number_write_float80(twice, back) == again_len && memcmp(again, twice, again_len) == 0,
               "and is written so again");
 }
 
@@ -103,7 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     uint8_t *first = fuzz_take_bytes(&in, 255, &first_len), *second = fuzz_copy(in.at, in.left);
     check_glob(first, first_len, second, in.left);
     check_int(second, in.left);
-    check_long_double(second, in.left);
+    check_float80(second, in.left);
     check_double(second, in.left);
     check_address(second, in.left);
     free(first);

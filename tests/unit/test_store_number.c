@@ -79,11 +79,11 @@ static void long_doubles_are_redis_s(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof sums / sizeof *sums; i++) {
-        long double a, b;
-        char out[NUMBER_LONG_DOUBLE_BYTES_MAX];
-        assert_true(number_read_long_double(sums[i].a, strlen(sums[i].a), &a));
-        assert_true(number_read_long_double(sums[i].b, strlen(sums[i].b), &b));
-        out[number_write_long_double(out, a + b)] = '\0';
+        struct float80 a, b;
+        char out[NUMBER_FLOAT80_BYTES_MAX];
+        assert_true(number_read_float80(sums[i].a, strlen(sums[i].a), &a));
+        assert_true(number_read_float80(sums[i].b, strlen(sums[i].b), &b));
+        out[number_write_float80(out, float80_add(a, b))] = '\0';
         assert_string_equal(out, sums[i].sum);
     }
 }
@@ -91,13 +91,13 @@ static void long_doubles_are_redis_s(void **state)
 static void long_doubles_never_have_an_exponent(void **state)
 {
     (void)state;
-    char out[NUMBER_LONG_DOUBLE_BYTES_MAX];
-    long double n;
-    assert_true(number_read_long_double("1e400", 5, &n));
-    assert_int_equal(number_write_long_double(out, n), 401);
+    char out[NUMBER_FLOAT80_BYTES_MAX];
+    struct float80 n;
+    assert_true(number_read_float80("1e400", 5, &n));
+    assert_int_equal(number_write_float80(out, n), 401);
     assert_memory_equal(out, "10000000000000000000281880683947586514", 38);
-    assert_true(number_read_long_double("-1.18e4932", 10, &n));
-    assert_int_equal(number_write_long_double(out, n), 4934);
+    assert_true(number_read_float80("-1.18e4932", 10, &n));
+    assert_int_equal(number_write_float80(out, n), 4934);
     assert_null(memchr(out, 'e', 4934));
 }
 
@@ -107,20 +107,20 @@ static const char *const not_floats[] = {"",     " 1",    "1 ", "\t1",    "abc",
 static void what_is_no_float(void **state)
 {
     (void)state;
-    long double n = 42;
+    struct float80 n = {42};
     double d = 42;
     for (size_t i = 0; i < sizeof not_floats / sizeof *not_floats; i++) {
-        assert_false(number_read_long_double(not_floats[i], strlen(not_floats[i]), &n));
+        assert_false(number_read_float80(not_floats[i], strlen(not_floats[i]), &n));
         assert_false(number_read_double(not_floats[i], strlen(not_floats[i]), &d));
     }
-    assert_false(number_read_long_double("1\0002", 3, &n)); /* A zero byte does not end it. */
-    assert_true(n == 42 && d == 42);
-    assert_true(number_read_long_double("inf", 3, &n) && isinf(n));
+    assert_false(number_read_float80("1\0002", 3, &n)); /* A zero byte does not end it. */
+    assert_true(n.value == 42 && d == 42);
+    assert_true(number_read_float80("inf", 3, &n) && isinf(n.value));
     assert_false(number_read_double("1e400", 5, &d)); /* Fits a long double only. */
 
-    char *long_text = malloc(NUMBER_LONG_DOUBLE_BYTES_MAX);
-    memset(long_text, '1', NUMBER_LONG_DOUBLE_BYTES_MAX);
-    assert_false(number_read_long_double(long_text, NUMBER_LONG_DOUBLE_BYTES_MAX, &n));
+    char *long_text = malloc(NUMBER_FLOAT80_BYTES_MAX);
+    memset(long_text, '1', NUMBER_FLOAT80_BYTES_MAX);
+    assert_false(number_read_float80(long_text, NUMBER_FLOAT80_BYTES_MAX, &n));
     free(long_text);
 }
 
