@@ -11,6 +11,7 @@
 #include "store/language/score.h"
 #include "store/ops/cost.h"
 #include "store/ops/op_table.h"
+#include "store/script/nan.h"
 #include "store/script/rates.h"
 #include <math.h>
 #include <openssl/evp.h>
@@ -410,6 +411,7 @@ static int redis_status_reply(lua_State *L)
 
 static int redis_error_reply(lua_State *L)
 {
+    nan_fix(L, 1);
     const char *text = lua_tostring(L, 1);
     if (lua_gettop(L) == 1 && lua_type(L, 1) == LUA_TSTRING) {
         rates_charge(L, RATE_STRING_CALL + lua_rawlen(L, 1) / (4 * (uint64_t)WORK_BYTES_A_UNIT));
@@ -430,6 +432,7 @@ static int redis_sha1hex(lua_State *L)
     char hex[41];
     if (lua_gettop(L) != 1)
         return luaL_error(L, "wrong number of arguments");
+    nan_fix(L, 1);
     const char *text = luaL_checklstring(L, 1, &len);
     script_charge(L, len / 4 + CALL_COST);
     if (!script_sha1(text, len, hex))

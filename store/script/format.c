@@ -1,5 +1,6 @@
 /* format.c - string.format: each option is read and checked here, and printed by snprintf. */
 #include "store/script/lib.h"
+#include "store/script/nan.h"
 #include "store/script/rates.h"
 #include <math.h>
 #include <string.h>
@@ -72,6 +73,7 @@ static void add_string(lua_State *L, luaL_Buffer *b, int arg, char spec[SPEC_MAX
 static void add_quoted(lua_State *L, luaL_Buffer *b, int arg)
 {
     size_t len;
+    nan_fix(L, arg);
     const char *s = luaL_checklstring(L, arg, &len);
     luaL_addchar(b, '"');
     for (size_t i = 0; i < len; i++) {

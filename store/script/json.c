@@ -2,6 +2,7 @@
  * nodes write the same. A table is an array when its keys are 1 to n, give or take holes; an empty one is an object, as
  * in cjson. */
 #include "store/script/script_internal.h"
+#include "store/script/nan.h"
 #include "store/script/rates.h"
 #include "store/script/scratch.h"
 #include <math.h>
@@ -353,6 +354,7 @@ static void take_value(lua_State *L, struct reader *r, int depth)
 static int json_decode(lua_State *L)
 {
     size_t len;
+    nan_fix(L, 1);
     const char *text = luaL_checklstring(L, 1, &len);
     struct reader r = {.start = text, .at = text, .end = text + len};
     script_charge(L, 2 * len + 10);

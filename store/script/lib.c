@@ -15,6 +15,7 @@
 #include "store/script/lib.h"
 #include "store/language/number.h"
 #include "store/script/dialect.h"
+#include "store/script/nan.h"
 #include "store/script/rates.h"
 #include "store/script/source.h"
 #include <lualib.h>
@@ -431,6 +432,7 @@ static int lib_random(lua_State *L)
 
 static int lib_randomseed(lua_State *L)
 {
+    nan_fix(L, 1);
     double seed = luaL_checknumber(L, 1);
     memcpy(&script_of(L)->chance, &seed, sizeof seed);
     return 0;
@@ -439,7 +441,8 @@ static int lib_randomseed(lua_State *L)
 static int lib_ldexp(lua_State *L)
 {
     rates_charge(L, RATE_STRING_CALL);
-    lua_pushnumber(L, ldexp(luaL_checknumber(L, 1), (int)lib_check_integer(L, 2, 0)));
+    int exponent = (int)lib_check_integer(L, 2, 0); /* The order decides which error a script sees. */
+    lua_pushnumber(L, ldexp(luaL_checknumber(L, 1), exponent));
     return 1;
 }
 
@@ -490,6 +493,8 @@ static int lib_collectgarbage(lua_State *L)
 static int lib_loadstring(lua_State *L)
 {
     size_t len;
+    nan_fix(L, 1);
+    nan_fix(L, 2);
     const char *source = luaL_checklstring(L, 1, &len);
     const char *name = luaL_optstring(L, 2, source);
     script_charge(L, LOAD_COST * len);
@@ -530,6 +535,7 @@ static void open_math(lua_State *L)
                                     {"frexp", lib_frexp},
                                     {NULL, NULL}};
     luaL_requiref(L, "math", luaopen_math, 0);
+    lib_replace_stock_math(L);
     lua_createtable(L, 0, 32);
     take_from(L, own);
     lua_getfield(L, -2, "fmod");

@@ -31,5 +31,7 @@ int lib_power(lua_State *L); /* The metamethod of the value that stands in "^". 
 /* Each puts its library into the table of globals on top. */
 void lib_open_strings(lua_State *L);
 void lib_open_bits(lua_State *L);
+/* Replaces the functions of Lua's own `math`, on top, that differ between processors. Allocates nothing. */
+void lib_replace_stock_math(lua_State *L);
 /* Into `math`, on top. */
 void lib_open_math(lua_State *L);

@@ -2,33 +2,30 @@
  * of a sine or a power depends on whether there are instructions for FMA. Computed to 113 bits and rounded to a
  * double's 53, all come out alike: hardly one result in 2^50 lies so near the middle between two doubles that it could
  * fall to either side. That takes microseconds, so each counts for many instructions. */
+#include "store/language/quad.h"
 #include "store/script/lib.h"
+#include "store/script/nan.h"
 #include "store/script/rates.h"
 #include <math.h>
 
 #define MATH_COST 300
 
-#ifdef __SIZEOF_FLOAT128__
-typedef __float128 wide;
-#else /* Not x86. */
-typedef _Float128 wide;
-#endif
 /* Not declared for every compiler. */
-wide acosf128(wide x);
-wide asinf128(wide x);
-wide atanf128(wide x);
-wide atan2f128(wide y, wide x);
-wide cosf128(wide x);
-wide expf128(wide x);
-wide logf128(wide x);
-wide log10f128(wide x);
-wide powf128(wide x, wide y);
-wide sinf128(wide x);
-wide tanf128(wide x);
+quad acosf128(quad x);
+quad asinf128(quad x);
+quad atanf128(quad x);
+quad atan2f128(quad y, quad x);
+quad cosf128(quad x);
+quad expf128(quad x);
+quad logf128(quad x);
+quad log10f128(quad x);
+quad powf128(quad x, quad y);
+quad sinf128(quad x);
+quad tanf128(quad x);
 
 static const struct math_function {
     const char *name;
-    wide (*f)(wide x);
+    quad (*f)(quad x);
 } functions[] = {{"acos", acosf128}, {"asin", asinf128}, {"atan", atanf128},   {"cos", cosf128}, {"exp", expf128},
                  {"log", logf128},   {"sin", sinf128},   {"log10", log10f128}, {"tan", tanf128}};
 
@@ -87,6 +84,40 @@ int lib_power(lua_State *L)
     lua_pushnumber(L, run->exponent);
     lua_replace(L, 2);
     return lib_pow(L);
+}
+
+/* As Lua's on x86. The result for a NaN is one that nan_fix() makes positive. */
+static int lib_abs(lua_State *L)
+{
+    if (lua_isinteger(L, 1)) {
+        lua_Integer n = lua_tointeger(L, 1);
+        lua_pushinteger(L, n < 0 ? (lua_Integer)(0 - (lua_Unsigned)n) : n);
+        return 1;
+    }
+    double x = luaL_checknumber(L, 1);
+    lua_pushnumber(L, copysign(x, isnan(x) ? NAN_SIGN_ON_X86 : 1));
+    return 1;
+}
+
+/* As Lua's on x86, where the second argument is checked first. On arm64, Lua's reports the first one. */
+static int lib_fmod(lua_State *L)
+{
+    if (lua_isinteger(L, 1) && lua_isinteger(L, 2)) {
+        lua_Integer divisor = lua_tointeger(L, 2);
+        if (divisor == 0)
+            return luaL_argerror(L, 2, "zero");
+        lua_pushinteger(L, divisor == -1 ? 0 : lua_tointeger(L, 1) % divisor);
+        return 1;
+    }
+    double divisor = luaL_checknumber(L, 2);
+    lua_pushnumber(L, fmod(luaL_checknumber(L, 1), divisor));
+    return 1;
+}
+
+void lib_replace_stock_math(lua_State *L)
+{
+    static const luaL_Reg ours[] = {{"abs", lib_abs}, {"fmod", lib_fmod}, {NULL, NULL}};
+    luaL_setfuncs(L, ours, 0);
 }
 
 void lib_open_math(lua_State *L)

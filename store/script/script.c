@@ -14,6 +14,7 @@
 #include "store/language/number.h"
 #include "store/ops/cost.h"
 #include "store/ops/ops.h"
+#include "store/script/nan.h"
 #include "store/script/source.h"
 #include "store/script/state.h"
 #include <ctype.h>
@@ -82,6 +83,7 @@ static int on_error(lua_State *L)
     if (lua_istable(L, 1)) {
         lua_pushliteral(L, "err");
         lua_rawget(L, 1);
+        nan_fix(L, -1);
         has_err = lua_isstring(L, -1);
     }
     if (!has_err) {

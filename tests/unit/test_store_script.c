@@ -844,6 +844,22 @@ static void json_goes_both_ways(void **state)
 }
 
 /* tests/reference/pack.7.0.15.txt compares these libraries with Redis's. */
+/* The expected results below level 3 are those of version 0.2 on x86-64. */
+static void results_do_not_depend_on_the_processor(void **state)
+{
+    struct fixture *f = *state;
+    static const char signs[] = "return ('%q %q %q'):format(0 / 0, -(0 / 0), math.abs(0 / 0))";
+    static const char seeds[] = "local function first(seed) math.randomseed(seed) return math.random(1000) end "
+                                "return {first(0 / 0), first(math.sin(1 / 0)), first(-(0 / 0))}";
+    EXPECT("return math.fmod('a', 'b')", "!ERR user_script:1: bad argument #2");
+    EXPECT("return math.ldexp('a', 'b')", "!ERR user_script:1: bad argument #2");
+    EXPECT(signs, "'\"-nan\" \"nan\" \"nan\"'");
+    EXPECT(seeds, "[789 789 778]");
+    raise_level(f);
+    EXPECT(signs, "'\"-nan\" \"-nan\" \"-nan\"'");
+    EXPECT(seeds, "[789 789 789]");
+}
+
 static void the_newer_library_needs_level_3(void **state)
 {
     struct fixture *f = *state;
@@ -936,6 +952,7 @@ int main(void)
         TEST(it_is_lua_5_1),
         TEST(patterns_match_as_luas),
         TEST(json_goes_both_ways),
+        TEST(results_do_not_depend_on_the_processor),
         TEST(the_newer_library_needs_level_3),
         TEST(any_source_is_answered),
     };
