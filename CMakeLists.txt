@@ -20,6 +20,10 @@ add_compile_options(-Wall -Wextra -Wshadow -Wvla -Wstrict-prototypes -Wmissing-p
   -Wno-missing-field-initializers -fno-strict-aliasing)
 # A fused multiply-add rounds differently, and all nodes must compute the same scores.
 add_compile_options(-ffp-contract=off)
+# Plain char is signed on x86-64, and unsigned by default on arm64.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  add_compile_options(-fsigned-char)
+endif()
 if(HOLDFAST_STRICT)
   add_compile_options(-Werror)
 endif()
@@ -164,6 +168,7 @@ if(HOLDFAST_TESTS)
   # tests/unit/test_ROOM_X.c is one cmocka program, linked with its room (store, raft, resp, client, node).
   file(GLOB UNIT_TESTS CONFIGURE_DEPENDS tests/unit/test_*.c)
   add_custom_target(threaded_tests) # The tests of code with threads: deploy/test runs them with ThreadSanitizer.
+  add_custom_target(portable_tests) # The tests of replicated and stored data: deploy/test also runs them on arm64.
   foreach(source ${UNIT_TESTS})
     get_filename_component(name ${source} NAME_WE)
     string(REGEX REPLACE "^test_([a-z]+)_.*" "\\1" room_name ${name})
@@ -176,7 +181,11 @@ if(HOLDFAST_TESTS)
     set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
     if(name MATCHES "^test_(store_(due|merge|recall|rows|scrub|snapshot|store|thread)|raft_log|raft_io_uv|client_thread)$")
       add_dependencies(threaded_tests ${name})
-      set_tests_properties(${name} PROPERTIES LABELS threaded)
+      set_property(TEST ${name} APPEND PROPERTY LABELS threaded)
+    endif()
+    if(name MATCHES "^test_(store_.*|resp_.*|raft_(crc32c|frames|log|meta)|node_(reference|zset))$")
+      add_dependencies(portable_tests ${name})
+      set_property(TEST ${name} APPEND PROPERTY LABELS portable)
     endif()
   endforeach()
   add_subdirectory(tests)

@@ -18,5 +18,9 @@ build() {
     cmake --build "$dir" --target "$@"
 }
 
+if [ "$(uname -m)" != x86_64 ]; then
+    echo "skip releases 0.1 and 0.2: they build only on x86-64"
+    exit
+fi
 build 0.1 ebbf241 holdfastd state_core
 build 0.2 1222de8 holdfastd holdfast state_core

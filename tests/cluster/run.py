@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""run.py [-l] [-j N] [NAME...] - run the functions test_* of test_*.py beside this file, N at a time (1).
+"""run.py [-l] [-j N] [-d DIR] [NAME...] - run the functions test_* of test_*.py beside this file or in DIR, N at a time (1).
 
 NAME is a part of file.function; without any, all are run except those whose names end in _slow. A final $ in NAME
 matches the end. -l lists them. Most of their time they wait, so N may be what the machine has of processors.
@@ -28,11 +28,10 @@ def is_chosen(name: str, parts: list[str]) -> bool:
     return any(part in name + "$" for part in parts) if parts else not name.endswith("_slow")
 
 
-def collect(names):
-    here = os.path.dirname(os.path.abspath(__file__))
-    sys.path.insert(0, here)
+def collect(directory, names):
+    sys.path.insert(0, directory)
     tests = []
-    for path in sorted(glob.glob(os.path.join(here, "test_*.py"))):
+    for path in sorted(glob.glob(os.path.join(directory, "test_*.py"))):
         module = importlib.import_module(os.path.basename(path)[:-3])
         for name, function in vars(module).items():
             full = "%s.%s" % (module.__name__[5:], name[5:])
@@ -82,9 +81,10 @@ def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("-l", dest="list", action="store_true")
     parser.add_argument("-j", dest="jobs", type=int, default=1)
+    parser.add_argument("-d", dest="directory", default=os.path.dirname(os.path.abspath(__file__)))
     parser.add_argument("names", nargs="*")
     given = parser.parse_args()
-    tests = collect(given.names)
+    tests = collect(os.path.abspath(given.directory), given.names)
     if given.list:
         print("\n".join(name for name, _ in tests))
         return 0
