@@ -19,7 +19,7 @@ enum cause cause_from_reply(const struct resp_value *reply)
         enum cause cause;
     } known[] = {
         {"NOAUTH", CAUSE_DENIED},
-        {"NOPERM", CAUSE_DENIED},
+        {"NOPERM", CAUSE_NO_PERMISSION},
         {"WRONGPASS", CAUSE_WRONG_PASSWORD},
         {"LOADING", CAUSE_LOADING},
         {PREFIX_NO_PASSWORD_SET, CAUSE_NO_PASSWORD_SET},
@@ -36,6 +36,12 @@ enum cause cause_from_reply(const struct resp_value *reply)
 
 bool cause_is_denial(enum cause cause)
 {
-    return cause == CAUSE_TLS_REQUIRED || cause == CAUSE_DENIED || cause == CAUSE_WRONG_PASSWORD ||
-           cause == CAUSE_NO_PASSWORD_SET;
+    return cause == CAUSE_TLS_REQUIRED || cause == CAUSE_DENIED || cause == CAUSE_NO_PERMISSION ||
+           cause == CAUSE_WRONG_PASSWORD || cause == CAUSE_NO_PASSWORD_SET;
+}
+
+bool cause_is_tls_failure(enum cause cause)
+{
+    return cause == CAUSE_TLS_UNTRUSTED || cause == CAUSE_TLS_WRONG_HOST || cause == CAUSE_TLS_EXPIRED ||
+           cause == CAUSE_TLS_CLIENT_CERT || cause == CAUSE_TLS_FAILED;
 }

@@ -60,16 +60,27 @@ static int fail(struct channel *ch, int rc, const char *why)
     return rc;
 }
 
-static int fail_tls(struct channel *ch, int rc, const char *why)
+static int fail_because(struct channel *ch, int rc, enum cause cause, const char *why)
 {
     fail(ch, rc, why);
-    ch->cause = CAUSE_TLS_FAILED;
+    ch->cause = cause;
     return rc;
+}
+
+static int fail_tls(struct channel *ch)
+{
+    static const enum cause causes[] = {[TLS_FAULT_OTHER] = CAUSE_TLS_FAILED,
+                                        [TLS_FAULT_UNTRUSTED] = CAUSE_TLS_UNTRUSTED,
+                                        [TLS_FAULT_WRONG_HOST] = CAUSE_TLS_WRONG_HOST,
+                                        [TLS_FAULT_EXPIRED] = CAUSE_TLS_EXPIRED,
+                                        [TLS_FAULT_OWN_CERT] = CAUSE_TLS_CLIENT_CERT};
+    return fail_because(ch, CHANNEL_ECLOSED, causes[tls_stream_fault(ch->tls)], tls_stream_why(ch->tls));
 }
 
 static int fail_errno(struct channel *ch, int rc, int error)
 {
-    return fail(ch, rc, strerrordesc_np(error) != NULL ? strerrordesc_np(error) : "system error");
+    return fail_because(ch, rc, error == ECONNRESET || error == EPIPE ? CAUSE_CLOSED : CAUSE_OTHER,
+                        strerrordesc_np(error) != NULL ? strerrordesc_np(error) : "system error");
 }
 
 static _Thread_local bool (*signal_ends)(void);
@@ -151,7 +162,7 @@ int channel_connect(struct channel *ch, const struct address *to, int64_t deadli
     struct addrinfo *found = NULL;
     int gai = getaddrinfo(to->host, to->port, &hints, &found);
     if (gai != 0)
-        return fail(ch, CHANNEL_ECONNECT, gai_strerror(gai));
+        return fail_because(ch, CHANNEL_ECONNECT, CAUSE_UNRESOLVED, gai_strerror(gai));
     int rc = CHANNEL_ECONNECT;
     for (const struct addrinfo *a = found; a != NULL; a = a->ai_next) {
         rc = connect_one(ch, a, deadline_ms);
@@ -182,16 +193,13 @@ static void in_compact(struct channel *ch)
 static int decipher(struct channel *ch, const char *bytes, size_t len)
 {
     static const char full[] = "-" CAUSE_MAX_CLIENTS_REPLY;
-    if (!tls_stream_is_up(ch->tls) && len >= sizeof full - 1 && memcmp(bytes, full, sizeof full - 1) == 0) {
-        fail(ch, CHANNEL_ECLOSED, full + 1);
-        ch->cause = CAUSE_MAX_CLIENTS;
-        return CHANNEL_ECLOSED;
-    }
+    if (!tls_stream_is_up(ch->tls) && len >= sizeof full - 1 && memcmp(bytes, full, sizeof full - 1) == 0)
+        return fail_because(ch, CHANNEL_ECLOSED, CAUSE_MAX_CLIENTS, CAUSE_MAX_CLIENTS_REPLY);
     int rc = cipher_read(ch->tls, bytes, len, &ch->in);
     ch->has_ended |= rc == TLS_EENDED;
     if (ch->in.failed)
         return fail(ch, CHANNEL_ENOMEM, "out of memory");
-    return rc == TLS_EFAILED ? fail_tls(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls)) : 0;
+    return rc == TLS_EFAILED ? fail_tls(ch) : 0;
 }
 
 /* What has arrived, if anything. */
@@ -208,7 +216,7 @@ static int read_some(struct channel *ch)
     if (n > 0)
         ch->in.len += (size_t)n;
     if (n == 0)
-        return fail(ch, CHANNEL_ECLOSED, "the node closed the connection");
+        return fail_because(ch, CHANNEL_ECLOSED, CAUSE_CLOSED, "the node closed the connection");
     if (n < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
         return fail_errno(ch, CHANNEL_ECLOSED, errno);
     return 0;
@@ -277,7 +285,7 @@ int channel_send(struct channel *ch, const void *bytes, size_t len, int64_t dead
     if (ch->tls == NULL)
         return send_all(ch, bytes, len, deadline_ms);
     if (cipher_write(ch->tls, bytes, len) != 0)
-        return fail_tls(ch, CHANNEL_ECLOSED, tls_stream_why(ch->tls));
+        return fail_tls(ch);
     return send_output(ch, deadline_ms);
 }
 
@@ -293,7 +301,7 @@ static int shake_hands(struct channel *ch, int64_t deadline_ms)
             rc = read_some(ch);
     }
     size_t len = strlen(ch->why);
-    if (rc != 0 && ch->cause != CAUSE_TLS_FAILED && ch->cause != CAUSE_MAX_CLIENTS) {
+    if (rc != 0 && (ch->cause == CAUSE_OTHER || ch->cause == CAUSE_CLOSED)) {
         snprintf(ch->why + len, sizeof ch->why - len,
                  " during the TLS handshake; the server may be hung, or may not use TLS");
         ch->cause = CAUSE_TLS_UNANSWERED;
@@ -306,7 +314,7 @@ int channel_secure(struct channel *ch, const struct tls_files *files, const char
     char why[TLS_WHY_MAX];
     assert(ch->tls == NULL);
     ch->tls = cipher_open(files, host, why);
-    int rc = ch->tls != NULL ? shake_hands(ch, deadline_ms) : fail_tls(ch, CHANNEL_ECONNECT, why);
+    int rc = ch->tls != NULL ? shake_hands(ch, deadline_ms) : fail_because(ch, CHANNEL_ECONNECT, CAUSE_TLS_FAILED, why);
     if (rc != 0)
         channel_close(ch);
     return rc;
@@ -342,7 +350,5 @@ int channel_receive(struct channel *ch, int64_t deadline_ms, struct resp_value *
     }
     if (status == RESP_VALUE_DONE)
         return take_reply(ch, ret);
-    fail(ch, CHANNEL_EPROTOCOL, "the reply is not valid RESP");
-    ch->cause = CAUSE_WRONG_SERVER;
-    return CHANNEL_EPROTOCOL;
+    return fail_because(ch, CHANNEL_EPROTOCOL, CAUSE_WRONG_SERVER, "the reply is not valid RESP");
 }

@@ -292,8 +292,9 @@ static void record_conn_error(struct call *call, const struct leader_conn *conn)
     if (conn->timed_out && call->has_failed[conn->at])
         return;
     call->has_failed[conn->at] = true;
-    call->has_failed_tls[conn->at] = conn->cause == CAUSE_TLS_FAILED;
-    bool replied = conn->cause != CAUSE_OTHER && conn->cause != CAUSE_TLS_UNANSWERED;
+    call->has_failed_tls[conn->at] = cause_is_tls_failure(conn->cause);
+    bool replied = conn->cause != CAUSE_OTHER && conn->cause != CAUSE_TLS_UNANSWERED &&
+                   conn->cause != CAUSE_UNRESOLVED && conn->cause != CAUSE_CLOSED;
     record_error(call, replied ? RANK_HANDSHAKE : RANK_CONNECTION, conn->message);
 }
 

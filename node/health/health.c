@@ -79,6 +79,7 @@ static void read_node(struct report_node *node, int64_t sent_us, int64_t came_us
     node->up = fields_copy(info, "role", node->role, sizeof node->role);
     if (!node->up) {
         snprintf(node->why, sizeof node->why, "is not a Holdfast node");
+        node->cause = CAUSE_WRONG_SERVER;
         return;
     }
     fields_copy(info, "cluster_id", node->cluster_id, sizeof node->cluster_id);
@@ -255,6 +256,8 @@ void report_conclude(struct report *r)
     find_followed(r);
     for (int i = 0; i < r->n_nodes; i++)
         place_in_list(r, &r->nodes[i]);
+    for (int i = 0; i < r->n_nodes; i++)
+        r->n_unknown += r->nodes[i].obstacle != NULL;
     measure_lag(r);
     report_judge(r);
 }

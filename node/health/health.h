@@ -2,14 +2,16 @@
  * `holdfast status` and the web UI gather INFO in different ways, and share this judgment. Nothing here does I/O. */
 #pragma once
 #include "node/client/client.h"
+#include "node/health/obstacle.h"
 
 struct report_node {
-    const char *address; /* As in the node list, or as the cluster lists it. */
-    char name[24];       /* "n2", or the address while nobody knows its id. */
-    bool is_stray;       /* No member serves there, as far as one can tell. */
-    bool up;             /* It answered as a Holdfast node. */
-    char why[240];       /* Otherwise what it does instead: "does not respond: ...". */
-    enum cause cause;    /* The same as a code. */
+    const char *address;             /* As in the node list, or as the cluster lists it. */
+    char name[24];                   /* "n2", or the address while nobody knows its id. */
+    bool is_stray;                   /* No member serves there, as far as one can tell. */
+    bool up;                         /* It answered as a Holdfast node. */
+    char why[240];                   /* Otherwise what it does instead: "does not respond: ...". */
+    enum cause cause;                /* The same as a code. */
+    const struct obstacle *obstacle; /* Not NULL: it is not up, but may be healthy. */
     char role[16], cluster_id[40], cluster_identity[20], state_hash[20], version[24];
     int64_t id, term, leader_id, commit_index, applied_index, last_index, lag, uptime_s;
     int64_t process_id;    /* Tells two processes that claim one id from one that is listed under two names. */
@@ -44,15 +46,18 @@ struct finding {
 #define REPORT_LAG_WORTH_TELLING 1000 /* Entries; less is the traffic of a moment. */
 #define REPORT_CLOCK_APART_MS 1000    /* Clocks further apart than what a working NTP leaves. */
 #define REPORT_FINDINGS_MAX 64
+#define REPORT_SUMMARY_MAX 256
 struct report {
     struct report_node nodes[CLIENT_NODES_MAX];
     int n_nodes, n_up, n_strays;
+    int n_unknown;                      /* Nodes with an obstacle. */
     int leader;                         /* Index in nodes, -1: none that answers. */
     int64_t followed_id, followed_term; /* Then the leader that the others follow; 0: none. */
     struct report_member members[CLIENT_NODES_MAX];
     int n_members, n_voters, n_reachable; /* Voters the leader, or without one this command, can reach. */
     bool serves;                          /* A ready leader has a majority, or a node follows one we cannot ask. */
     bool is_denied;                       /* A node runs, and will not tell this user. */
+    bool is_undetermined;                 /* It may serve through the nodes that have an obstacle. */
     struct finding findings[REPORT_FINDINGS_MAX];
     int n_findings;
 };
@@ -63,6 +68,14 @@ void report_read_info(struct report *r, struct report_node *node, struct resp_va
                       int64_t came_us);
 /* After all nodes were read: finds the leader, measures lag, and judges. */
 void report_conclude(struct report *r);
+/* The obstacle of the first node that has one, or NULL. */
+const struct obstacle *report_obstacle(const struct report *r);
+/* "3 of 3 nodes up, leader n1, term 4" */
+void report_summary(const struct report *r, char ret[REPORT_SUMMARY_MAX]);
+/* The cluster serves, and no finding is more than a note. */
+bool report_is_healthy(const struct report *r);
+/* What to do next, each step once and the most urgent first. Returns the number of steps. */
+size_t report_steps(const struct report *r, const char *ret[REPORT_FINDINGS_MAX]);
 /* judge.c: fills in the findings, what serves and who is reachable. */
 void report_judge(struct report *r);
 void report_find(struct report *r, enum finding_weight weight, const char *format, ...)

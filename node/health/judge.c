@@ -48,28 +48,35 @@ static bool was_removed(const struct report *r, const struct report_node *node)
 
 /* ---- Who does not answer ---- */
 
-/* Something listens there. Silence in a handshake is a node that hangs, if others have shaken hands. */
-static bool differs_on_tls(const struct report *r, const struct report_node *node)
+/* Two who have waited for the same node in vain know sooner. */
+static bool is_heard(const struct report *r, const struct report_member *m)
 {
-    return node->cause == CAUSE_TLS_FAILED || (r->n_up == 0 && node->cause == CAUSE_TLS_UNANSWERED);
+    const struct report_node *node = report_node_by_id(r, m->id);
+    bool is_silent = node != NULL && !node->up && node->obstacle == NULL;
+    bool votes = node == NULL || !node->up || report_number(node, "disputed_by") == 0;
+    return votes && m->linked && m->heard_ms >= 0 && m->heard_ms < (is_silent ? SILENCE_MS / 3 : SILENCE_MS);
 }
 
-static bool any_differs_on_tls(const struct report *r)
+/* The node does not respond to us, but it is in contact with its leader, or is the leader of a node that does. */
+static bool runs_elsewhere(const struct report *r, const struct report_node *node)
 {
-    for (int i = 0; i < r->n_nodes; i++)
-        if (differs_on_tls(r, &r->nodes[i]))
+    struct report_member seen;
+    for (int i = 0; i < r->n_nodes; i++) {
+        bool is_witness = i == r->leader || (r->leader < 0 && r->nodes[i].leader_id == node->id);
+        if (is_witness && report_seen(&r->nodes[i], node->id, &seen) && is_heard(r, &seen))
             return true;
+    }
     return false;
 }
 
-/* If TLS works with another node, HOLDFAST_CA is not the cause. */
-static void advise_on_tls(struct report *r, const struct report_node *node)
+static void judge_obstacle(struct report *r, const struct report_node *node)
 {
-    if (r->n_up > 0)
-        report_advise(r, "check that the node at %s has a valid certificate for that host", node->address);
+    r->is_denied |= cause_is_denial(node->cause);
+    if (node->id != 0)
+        report_find(r, FINDING_WRONG, "%s (%s) %s", node->name, node->address, node->why);
     else
-        report_advise(r, "check that HOLDFAST_CA names the cluster's CA certificate (unset it if the nodes do not use "
-                         "TLS), and that the nodes' certificates are valid for the hosts in your node list");
+        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
+    report_advise(r, "%s", node->obstacle->advice);
 }
 
 static void judge_silent(struct report *r, const struct report_node *node)
@@ -81,37 +88,20 @@ static void judge_silent(struct report *r, const struct report_node *node)
     if (node->is_stray) {
         report_find(r, FINDING_NOTE, "%s %s; no member uses this address, so remove it from your node list",
                     node->address, node->why);
-    } else if (cause_is_denial(node->cause)) {
-        r->is_denied = true;
-        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        if (node->cause == CAUSE_TLS_REQUIRED)
-            report_advise(r, "set HOLDFAST_CA to the path of the cluster's CA certificate");
-        else if (node->cause == CAUSE_NO_PASSWORD_SET)
-            report_advise(r, "the node at %s has no password: set requirepass there, or unset HOLDFAST_PASSWORD",
-                          node->address);
-        else
-            report_advise(r, "log in as a user who may run INFO: set HOLDFAST_USER, and HOLDFAST_PASSWORD_FILE or "
-                             "HOLDFAST_PASSWORD");
-    } else if (differs_on_tls(r, node)) {
-        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        advise_on_tls(r, node);
-    } else if (node->cause == CAUSE_MAX_CLIENTS) {
-        report_find(r, FINDING_WRONG, "%s rejects new clients, because it has max_clients connections", node->address);
-        report_advise(r, "raise max_clients in the settings file of the node at %s, and reload it", node->address);
-    } else if (node->cause == CAUSE_LOADING) {
-        report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r,
-                      "wait until the node at %s has caught up; if it lacks the cluster's password, set requirepass or "
-                      "requirepass_file on it and restart it",
-                      node->address);
-    } else if (node->id != 0) {
-        report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
-        report_advise(r, "start %s, or read its log; if it is permanently lost, run: holdfast member replace %s",
-                      node->name, node->name);
-    } else {
+    } else if (node->obstacle != NULL) {
+        judge_obstacle(r, node);
+    } else if (node->id == 0) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         report_advise(r, "start the node at %s (with --join if its data directory is empty), or correct your node list",
                       node->address);
+    } else if (runs_elsewhere(r, node)) {
+        report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
+        report_advise(r, "%s is in contact with other nodes: check the network and the firewalls between here and %s",
+                      node->name, node->name);
+    } else {
+        report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
+        report_advise(r, "start %s, or read its log; if it is permanently lost, run: holdfast member replace %s",
+                      node->name, node->name);
     }
 }
 
@@ -134,15 +124,6 @@ static void judge_unasked(struct report *r)
 }
 
 /* ---- Does it serve? ---- */
-
-/* Two who have waited for the same node in vain know sooner. */
-static bool is_heard(const struct report *r, const struct report_member *m)
-{
-    const struct report_node *node = report_node_by_id(r, m->id);
-    int64_t silence_ms = node != NULL && !node->up ? SILENCE_MS / 3 : SILENCE_MS;
-    bool votes = node == NULL || !node->up || report_number(node, "disputed_by") == 0;
-    return votes && m->linked && m->heard_ms >= 0 && m->heard_ms < silence_ms;
-}
 
 static void count_voters(struct report *r)
 {
@@ -178,24 +159,39 @@ static void judge_no_leader(struct report *r)
                 in_words(leaderless_ms(r), words));
 }
 
+/* Might the nodes that could not be queried have a leader that the others do not know? */
+static bool is_undetermined(const struct report *r)
+{
+    if (r->n_unknown == 0 || r->leader >= 0 || r->followed_id != 0)
+        return false;
+    return r->n_up == 0 || r->n_reachable + r->n_unknown > r->n_voters / 2;
+}
+
+static void judge_unqueried_leader(struct report *r)
+{
+    const struct report_node *leader = report_node_by_id(r, r->followed_id);
+    bool has_obstacle = leader != NULL && leader->obstacle != NULL;
+    report_find(r, FINDING_WRONG, "n%" PRId64 ", the leader, %s, so the number of connected voters is unknown",
+                r->followed_id, has_obstacle ? "could not be queried" : "is unreachable from this machine");
+    if (!has_obstacle)
+        report_advise(r, "run holdfast status on a machine that can reach the leader's client address");
+}
+
 static void judge_quorum(struct report *r)
 {
     int spare = r->n_reachable - (r->n_voters / 2 + 1);
     bool ready = r->leader >= 0 && r->nodes[r->leader].ready;
     r->serves = r->followed_id != 0 || (ready && spare >= 0);
+    r->is_undetermined = is_undetermined(r);
     if (r->followed_id != 0) {
-        report_find(r, FINDING_WRONG,
-                    "n%" PRId64
-                    ", the leader, is unreachable from this machine, so the number of connected voters is unknown",
-                    r->followed_id);
-        report_advise(r, "run holdfast status on a machine that can reach the leader's client address");
-    } else if (r->is_denied && !r->serves) {
-        report_find(r, FINDING_WRONG, "the cluster's availability cannot be determined with this login");
+        judge_unqueried_leader(r);
+    } else if (r->is_undetermined) {
+        report_find(r, FINDING_WRONG, "the cluster's availability cannot be determined: %s",
+                    r->n_up == 0 ? "no node could be queried" : "the nodes that could be queried know no leader");
     } else if (r->n_up == 0) {
         report_find(r, FINDING_STOPPED, "no node responds: reads and writes are unavailable from this machine");
-        if (!any_differs_on_tls(r))
-            report_advise(r, "check --nodes or HOLDFAST_NODES, and start the nodes; if their disks are lost, run: "
-                             "holdfast recover plan BACKUP");
+        report_advise(r, "check the addresses in --nodes, HOLDFAST_NODES or the client profile, and this machine's "
+                         "network; if the nodes are down and do not start, see operating/runbook.md in the manual");
     } else if (spare < 0) {
         report_find(r, FINDING_STOPPED,
                     "no quorum: only %d of %d voters are reachable, so reads and writes are unavailable",

@@ -25,6 +25,7 @@ struct tls_stream {
     size_t sent; /* Of leaving. */
     size_t answer_bytes;
     bool is_up, has_failed, offers_secret;
+    bool own_cert_rejected;
     char why[TLS_WHY_MAX];
 };
 
@@ -161,6 +162,31 @@ static int fail(struct tls_stream *s, const char *reason)
     return TLS_EFAILED;
 }
 
+/* Is OpenSSL's pending error an alert about our certificate? */
+static bool is_certificate_alert(void)
+{
+    unsigned long error = ERR_peek_error();
+    int alert = ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) - SSL_AD_REASON_OFFSET : -1;
+    return alert == SSL_AD_CERTIFICATE_REQUIRED || alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_DECRYPT_ERROR ||
+           (alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN);
+}
+
+enum tls_fault tls_stream_fault(const struct tls_stream *s)
+{
+    switch (SSL_get_verify_result(s->ssl)) {
+    case X509_V_OK:
+        return s->own_cert_rejected ? TLS_FAULT_OWN_CERT : TLS_FAULT_OTHER;
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return TLS_FAULT_WRONG_HOST;
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+        return TLS_FAULT_EXPIRED;
+    default:
+        return TLS_FAULT_UNTRUSTED;
+    }
+}
+
 void tls_stream_feed(struct tls_stream *s, const void *bytes, size_t len)
 {
     s->fed = bytes;
@@ -177,8 +203,10 @@ long tls_stream_read(struct tls_stream *s, void *to, size_t cap)
     if (ERR_peek_error() != 0)
         ERR_clear_error(); /* Somebody else's would be taken for ours. */
     int error = SSL_get_error(s->ssl, SSL_read_ex(s->ssl, to, cap, &len));
-    if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ && error != SSL_ERROR_ZERO_RETURN)
+    if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ && error != SSL_ERROR_ZERO_RETURN) {
+        s->own_cert_rejected = is_certificate_alert();
         return fail(s, tls_reason());
+    }
     s->is_up = s->is_up || SSL_is_init_finished(s->ssl);
     s->answer_bytes += s->filling.len - before;
     if (s->answer_bytes > ANSWER_BYTES_MAX)

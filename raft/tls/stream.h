@@ -13,6 +13,15 @@ enum tls_err {
     TLS_EENDED = -2,  /* The other end has said that no more comes. */
 };
 
+/* Why a stream has failed. */
+enum tls_fault {
+    TLS_FAULT_OTHER,
+    TLS_FAULT_UNTRUSTED,  /* The remote certificate does not lead to a trusted CA. */
+    TLS_FAULT_WRONG_HOST, /* It is for another name or address. */
+    TLS_FAULT_EXPIRED,    /* It or one of its issuers has expired, or is not valid yet. */
+    TLS_FAULT_OWN_CERT,   /* The remote side demands a certificate, or rejected ours. */
+};
+
 /* NULL: no memory. The handshake is made by tls_stream_read(), and who dials begins it with one. */
 struct tls_stream *tls_stream_accept(struct tls_context *x);
 /* The other's certificate must be for this name or address. */
@@ -41,3 +50,4 @@ bool tls_stream_is_up(const struct tls_stream *s);
  * why. */
 bool tls_stream_is_node(struct tls_stream *s, uint64_t id);
 const char *tls_stream_why(const struct tls_stream *s);
+enum tls_fault tls_stream_fault(const struct tls_stream *s);

@@ -287,7 +287,7 @@ def test_errors_are_classified_by_code():
                                       capture_output=True, check=False, env=dict(os.environ, **login))
                 expect(done.returncode == code and any(advice in step for step in json.loads(done.stdout)["next"]),
                        "%s with %s: status %d: %s", error, login, done.returncode, done.stdout)
-                expect(("status unknown" in json.loads(done.stdout)["summary"]) == (code == 5), "the summary: %s", done.stdout)
+                expect(("status unknown" in json.loads(done.stdout)["summary"]) == (advice != "start the node"), "the summary: %s", done.stdout)
 
 
 def test_wait_is_bounded():

@@ -86,8 +86,11 @@ static void check_members(struct check *c)
         item(c, "members", false, "no responding node has a member list");
         return;
     }
-    item(c, "members", ok && r->n_up >= count_expected(r), "%d listed, %d voting, %d responding", r->n_members,
-         r->n_voters, r->n_up);
+    char unknown[40] = "";
+    if (r->n_unknown > 0)
+        snprintf(unknown, sizeof unknown, ", %d could not be queried", r->n_unknown);
+    item(c, "members", ok && r->n_up >= count_expected(r), "%d listed, %d voting, %d responding%s", r->n_members,
+         r->n_voters, r->n_up, unknown);
 }
 
 /* ---- What status has looked at ---- */
@@ -217,6 +220,16 @@ static void print_items(const struct check *c)
     }
 }
 
+/* The first thing that kept this client from checking a node, or NULL. */
+static const struct obstacle *find_obstacle(const struct check *c)
+{
+    const struct obstacle *obstacle = report_obstacle(&c->report);
+    for (int i = 0; obstacle == NULL && i < c->report.n_nodes; i++)
+        if (scrub_is_denied(&c->scrubs[i]))
+            obstacle = obstacle_from_cause(c->scrubs[i].cause, true);
+    return obstacle;
+}
+
 static void print_check(const struct check *c)
 {
     const struct report *r = &c->report;
@@ -224,6 +237,9 @@ static void print_check(const struct check *c)
     int n_wrong = 0;
     for (int i = 0; i < r->n_findings; i++)
         n_wrong += r->findings[i].weight != FINDING_NOTE;
+    const struct obstacle *obstacle = find_obstacle(c);
+    if (obstacle != NULL)
+        printf("%s: %s\n", r->n_up == 0 ? "nothing was checked" : "the check is incomplete", obstacle->summary);
     print_items(c);
     report_print_findings(r);
     printf("%s", screen_color(status == CTL_OK ? SCREEN_GOOD : SCREEN_BAD));

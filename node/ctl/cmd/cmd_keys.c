@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 /* ---- Output ---- */
 
@@ -201,57 +200,40 @@ enum ctl_exit cmd_keys(struct ctl *ctl)
 
 /* ---- ping ---- */
 
-static double now_ms(void)
+static enum ctl_exit print_ping(const struct ctl *ctl, const struct ask *ask)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
-}
-
-/* says NULL: nothing. */
-static enum ctl_exit print_ping(const struct ctl *ctl, const char *name, const char *says, enum cause cause,
-                                double took_ms)
-{
+    const char *says = ask->reply == NULL ? NULL : ask->reply->bytes != NULL ? ask->reply->bytes : "an unexpected type";
     bool answered = says != NULL && strcmp(says, "PONG") == 0;
-    enum ctl_exit status = answered ? CTL_OK : says != NULL && cause_is_denial(cause) ? CTL_REFUSED : CTL_UNAVAILABLE;
+    double took_ms = (double)(ask->came_us - ask->sent_us) / 1e3;
+    enum ctl_exit status = answered ? CTL_OK : cause_is_denial(ask->cause) ? CTL_REFUSED : CTL_UNAVAILABLE;
+    if (says == NULL)
+        ctl_say(status, "%s: %s", ask->address, ask->why);
     if (ctl->options->json) {
-        json_t *json = json_pack("{s:s, s:b, s:f}", "node", name, "answers", (int)answered, "milliseconds", took_ms);
+        json_t *json =
+            json_pack("{s:s, s:b, s:f}", "node", ask->address, "answers", (int)answered, "milliseconds", took_ms);
         return ctl_print_json(json) == CTL_OK ? status : CTL_OUTPUT;
     }
     if (answered)
-        printf("%s  responds in %.1f ms\n", name, took_ms);
-    else if (says != NULL)
-        printf("%s  replies %s\n", name, says);
+        printf("%s  responds in %.1f ms\n", ask->address, took_ms);
+    else if (says != NULL || ask_got_error(ask))
+        printf("%s  replies %s\n", ask->address, says != NULL ? says : ask->why);
     else
-        printf("%s  does not respond\n", name);
-    return status;
-}
-
-static enum ctl_exit ping_node(const struct ctl *ctl, int node)
-{
-    static const char *const argv[] = {"PING"};
-    const char *name = client_node_name(ctl->client, node);
-    struct resp_value *reply;
-    double start_ms = now_ms();
-    if (ctl_call_node(ctl, node, 1, argv, &reply) != 0) {
-        fprintf(stderr, "holdfast: %s\n", client_message(ctl->client));
-        enum cause cause = client_cause(ctl->client);
-        const char *error = ask_without_address(client_message(ctl->client), name);
-        return print_ping(ctl, name, cause == CAUSE_WRONG_PASSWORD ? error : NULL, cause, now_ms() - start_ms);
-    }
-    enum ctl_exit status = print_ping(ctl, name, reply->bytes != NULL ? reply->bytes : "an unexpected type",
-                                      cause_from_reply(reply), now_ms() - start_ms);
-    resp_value_free(reply);
+        printf("%s  %s\n", ask->address, ask_failure(ask));
     return status;
 }
 
 enum ctl_exit cmd_ping(struct ctl *ctl)
 {
-    enum ctl_exit worst = CTL_OK;
-    for (int node = 0; node < client_node_count(ctl->client); node++) {
-        enum ctl_exit status = ping_node(ctl, node);
+    static const char *const argv[] = {"PING"};
+    struct ask asks[CLIENT_NODES_MAX];
+    size_t n;
+    int rc = ask_listed(ctl, 1, argv, asks, &n);
+    enum ctl_exit worst = rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+    for (size_t i = 0; rc == 0 && i < n; i++) {
+        enum ctl_exit status = print_ping(ctl, &asks[i]);
         if (status != CTL_OK)
             worst = status;
     }
+    ask_release(asks, n);
     return worst;
 }

@@ -1,4 +1,5 @@
 /* cmd_slow.c - the slow requests of all nodes together, newest first, with what took the time. */
+#include "node/ctl/health/ask.h"
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/show.h"
 #include <errno.h>
@@ -19,7 +20,8 @@ struct entry {
 };
 
 struct entries {
-    struct resp_value *replies[CLIENT_NODES_MAX]; /* They hold the maps. */
+    struct ask asks[CLIENT_NODES_MAX]; /* Their replies hold the maps. */
+    size_t n_asks;
     int n_replies;
     struct entry *list;
     size_t n;
@@ -33,17 +35,13 @@ static int64_t number_of(const struct resp_value *map, const char *name)
 
 /* ---- Gathering ---- */
 
-static enum ctl_exit ask_node(const struct ctl *ctl, int node, const char *count, struct entries *all)
+static enum ctl_exit add_entries(const struct ctl *ctl, const struct ask *ask, struct entries *all)
 {
-    const char *const argv[] = {"SLOWLOG", "PHASES", count};
-    struct resp_value *reply;
-    if (ctl_call_node(ctl, node, 3, argv, &reply) != 0) {
-        fprintf(stderr, "holdfast: %s\n", client_message(ctl->client));
-        return cause_is_denial(client_cause(ctl->client)) ? CTL_REFUSED : CTL_UNAVAILABLE;
-    }
-    if (cause_is_denial(cause_from_reply(reply)))
-        return ctl_reply(&reply);
-    all->replies[all->n_replies++] = reply;
+    const struct resp_value *reply = ask->reply;
+    if (reply == NULL || ask_got_error(ask))
+        return ctl_say(cause_is_denial(ask->cause) ? CTL_REFUSED : CTL_UNAVAILABLE, "%s: %s", ask->address,
+                       reply != NULL ? reply->bytes : ask->why);
+    all->n_replies++;
     if (reply->type != RESP_ARRAY)
         return ctl_surprised();
     struct entry *list = realloc(all->list, (all->n + (size_t)reply->n + 1) * sizeof *list);
@@ -54,8 +52,7 @@ static enum ctl_exit ask_node(const struct ctl *ctl, int node, const char *count
         const struct resp_value *map = &reply->parts[i];
         if (show_pairs(map) < 0)
             return ctl_surprised();
-        list[all->n++] =
-            (struct entry){client_node_name(ctl->client, node), map, number_of(map, "time"), number_of(map, "id")};
+        list[all->n++] = (struct entry){ask->address, map, number_of(map, "time"), number_of(map, "id")};
     }
     return CTL_OK;
 }
@@ -70,8 +67,7 @@ static int newest_first(const void *a, const void *b)
 
 static void release(struct entries *all)
 {
-    for (int i = 0; i < all->n_replies; i++)
-        resp_value_free(all->replies[i]);
+    ask_release(all->asks, all->n_asks);
     free(all->list);
 }
 
@@ -160,13 +156,15 @@ enum ctl_exit cmd_slow(struct ctl *ctl)
 {
     const char *count = ctl->argc > 0 ? ctl->argv[0] : SLOW_DEFAULT;
     struct entries all = {.n = 0};
-    enum ctl_exit worst = CTL_OK;
+    const char *const argv[] = {"SLOWLOG", "PHASES", count};
     if (!is_count(count)) {
         fprintf(stderr, "holdfast: invalid count '%s': expected an integer from 1 to %d\n", count, SLOW_MAX);
         return CTL_USAGE;
     }
-    for (int node = 0; node < client_node_count(ctl->client); node++) {
-        enum ctl_exit status = ask_node(ctl, node, count, &all);
+    int rc = ask_listed(ctl, 3, argv, all.asks, &all.n_asks);
+    enum ctl_exit worst = rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+    for (size_t i = 0; rc == 0 && i < all.n_asks; i++) {
+        enum ctl_exit status = add_entries(ctl, &all.asks[i], &all);
         worst = status != CTL_OK ? status : worst;
     }
     enum ctl_exit status = print_entries(ctl, &all);

@@ -67,11 +67,16 @@ static void fill_row(struct table_row *row, const struct report *r, const struct
     bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
     snprintf(row->cells[NODE], size, "%s", node->id != 0 ? node->name : "-");
     snprintf(row->cells[ROLE], size, "%s",
-             node->up                                        ? node->role
-             : node->is_stray || report_rejects_client(node) ? "-"
-                                                             : "down");
+             node->up                 ? node->role
+             : node->is_stray         ? "-"
+             : node->obstacle != NULL ? "unknown"
+                                      : "down");
     snprintf(row->cells[ADDRESS], size, "%.79s", node->address);
-    row->color = node->is_stray ? SCREEN_FAINT : !node->up ? SCREEN_BAD : leads ? SCREEN_GOOD : SCREEN_PLAIN;
+    row->color = node->is_stray           ? SCREEN_FAINT
+                 : node->obstacle != NULL ? SCREEN_WARN
+                 : !node->up              ? SCREEN_BAD
+                 : leads                  ? SCREEN_GOOD
+                                          : SCREEN_PLAIN;
     for (int c = TERM; c < N_COLUMNS; c++)
         strcpy(row->cells[c], "-");
     if (node->heard_ms >= 0 && !leads)
@@ -109,27 +114,11 @@ static void print_table(const struct table_row *rows, int n)
     }
 }
 
-/* "3 of 3 nodes up, leader n1, term 4" */
-static void write_summary(const struct report *r, char *ret, size_t size)
-{
-    const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
-    if (leader != NULL)
-        snprintf(ret, size, "%d of %d nodes up, leader %s, term %" PRId64, r->n_up, r->n_nodes - r->n_strays,
-                 leader->name, leader->term);
-    else if (r->followed_id != 0)
-        snprintf(ret, size, "%d of %d nodes up, leader n%" PRId64 ", term %" PRId64, r->n_up, r->n_nodes - r->n_strays,
-                 r->followed_id, r->followed_term);
-    else if (r->n_up == 0 && r->is_denied)
-        snprintf(ret, size, "status unknown: this client was denied access");
-    else
-        snprintf(ret, size, "%d of %d nodes up, no leader", r->n_up, r->n_nodes - r->n_strays);
-}
-
 static void print_summary(const struct report *r)
 {
-    char summary[128];
+    char summary[REPORT_SUMMARY_MAX];
     enum ctl_exit status = report_status(r);
-    write_summary(r, summary, sizeof summary);
+    report_summary(r, summary);
     printf("%s%s%s%s\n",
            screen_color(status == CTL_OK   ? SCREEN_GOOD
                         : status == CTL_NO ? SCREEN_WARN
@@ -172,7 +161,7 @@ static json_t *json_node(const struct report_node *n)
                                      "uptime_seconds", (json_int_t)n->uptime_s, "cluster_id",
                                      report_json_text(n->cluster_id), "state_hash", report_json_text(n->state_hash),
                                      "version", report_json_text(n->version), "short_of_disk", (int)n->short_of_disk)
-                         : json_pack("{s:o}", "why", report_json_text(n->why));
+                         : json_pack("{s:o, s:b}", "why", report_json_text(n->why), "unknown", n->obstacle != NULL);
     json_object_update_missing(json, more);
     json_decref(more);
     if (n->up)
@@ -197,10 +186,10 @@ static json_t *json_nodes(const struct report *r)
 
 static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
 {
-    char summary[128];
+    char summary[REPORT_SUMMARY_MAX];
     const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
     bool repeated = (ctl->options->given & OPTION_WATCH) != 0; /* A line each. */
-    write_summary(r, summary, sizeof summary);
+    report_summary(r, summary);
     json_t *json =
         json_pack("{s:s, s:b, s:b, s:i, s:i, s:i, s:i, s:I, s:s, s:I, s:o, s:o, s:o}", "summary", summary, "well",
                   report_status(r) == CTL_OK, "serves", (int)r->serves, "nodes_up", r->n_up, "nodes_listed", r->n_nodes,
@@ -208,6 +197,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
                   (json_int_t)(leader ? leader->id : r->followed_id), "leader_address", leader ? leader->address : "",
                   "term", (json_int_t)(leader ? leader->term : r->followed_term), "problems",
                   report_json_findings(r, false), "notes", report_json_findings(r, true), "nodes", json_nodes(r));
+    json_object_set_new(json, "nodes_unknown", json_integer(r->n_unknown));
     json_object_set_new(json, "next", report_json_advice(r));
     int rc = json == NULL ? -1 : json_dumpf(json, stdout, repeated ? JSON_COMPACT : JSON_INDENT(2));
     putchar('\n');

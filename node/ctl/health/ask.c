@@ -2,6 +2,7 @@
 #include "node/ctl/health/ask.h"
 #include "node/ctl/term/operator.h"
 #include "node/ctl/term/patience.h"
+#include "node/health/obstacle.h"
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +26,7 @@ static int64_t wall_us(void)
     return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
-const char *ask_without_address(const char *message, const char *address)
+static const char *without_address(const char *message, const char *address)
 {
     size_t len = strlen(address);
     return strncmp(message, address, len) == 0 && message[len] == ':' ? message + len + 2 : message;
@@ -48,7 +49,7 @@ static void *ask_one(void *arg)
     a->ask->came_us = wall_us();
     if (a->rc != 0 && a->rc != CLIENT_ENOMEM)
         snprintf(a->ask->why, sizeof a->ask->why, "%.*s", (int)sizeof a->ask->why - 1,
-                 ask_without_address(client_message(client), a->ask->address));
+                 without_address(client_message(client), a->ask->address));
     if (a->rc != CLIENT_ENOMEM)
         a->ask->cause = a->rc == 0 ? cause_from_reply(a->ask->reply) : client_cause(client);
     client_close(client);
@@ -84,4 +85,61 @@ void ask_release(struct ask *asks, size_t n)
         resp_value_free(asks[i].reply);
         asks[i].reply = NULL;
     }
+}
+
+bool ask_got_error(const struct ask *ask)
+{
+    return cause_is_denial(ask->cause) || ask->cause == CAUSE_LOADING || ask->cause == CAUSE_MAX_CLIENTS;
+}
+
+const char *ask_failure(const struct ask *ask)
+{
+    const struct obstacle *obstacle = obstacle_from_cause(ask->cause, false);
+    if (ask_got_error(ask))
+        return "replies";
+    if (ask->cause == CAUSE_UNRESOLVED)
+        return "cannot be resolved";
+    return obstacle != NULL && obstacle->responded ? "responds, but the connection failed" : "does not respond";
+}
+
+bool ask_profile_note(const struct ctl *ctl, char ret[ASK_PROFILE_NOTE_MAX])
+{
+    const char *used = client_profile(ctl->client), *ignored = client_ignored_profile(ctl->client);
+    if (used != NULL)
+        snprintf(ret, ASK_PROFILE_NOTE_MAX, "the client profile is %s; options and variables override it", used);
+    else if (ignored != NULL)
+        snprintf(ret, ASK_PROFILE_NOTE_MAX,
+                 "the client profile %s was ignored, because it lists other nodes; to use it, set HOLDFAST_PROFILE",
+                 ignored);
+    return used != NULL || ignored != NULL;
+}
+
+static const struct obstacle *find_obstacle(const struct ctl *ctl, const struct ask *asks, size_t n)
+{
+    bool any_replied = false;
+    for (size_t i = 0; i < n; i++)
+        any_replied |= asks[i].reply != NULL;
+    for (size_t i = 0; i < n; i++) {
+        const struct obstacle *obstacle = obstacle_from_cause(asks[i].cause, any_replied);
+        if (obstacle != NULL)
+            return obstacle;
+    }
+    return !any_replied && client_guesses_nodes(ctl->client) ? &obstacle_no_configuration : NULL;
+}
+
+int ask_listed(const struct ctl *ctl, int argc, const char *const *argv, struct ask ret[CLIENT_NODES_MAX],
+               size_t *ret_n)
+{
+    size_t n = (size_t)client_node_count(ctl->client);
+    for (size_t i = 0; i < n; i++)
+        ret[i] = (struct ask){.address = client_node_name(ctl->client, (int)i)};
+    *ret_n = n;
+    int rc = ask_all(ctl, ret, n, argc, argv);
+    const struct obstacle *obstacle = rc == 0 ? find_obstacle(ctl, ret, n) : NULL;
+    if (obstacle != NULL)
+        fprintf(stderr, "holdfast: %s; %s\n", obstacle->summary, obstacle->advice);
+    char profile[ASK_PROFILE_NOTE_MAX];
+    if (obstacle != NULL && ask_profile_note(ctl, profile))
+        fprintf(stderr, "holdfast: %s\n", profile);
+    return rc;
 }

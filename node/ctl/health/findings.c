@@ -2,7 +2,6 @@
 #include "node/ctl/health/report.h"
 #include "node/ctl/term/screen.h"
 #include <stdio.h>
-#include <string.h>
 
 static void print_findings(const struct report *r, bool notes)
 {
@@ -34,29 +33,10 @@ json_t *report_json_findings(const struct report *r, bool notes)
     return list;
 }
 
-/* Each piece once. */
-static size_t gather_advice(const struct report *r, const char *ret[REPORT_FINDINGS_MAX])
-{
-    size_t n = 0;
-    for (enum finding_weight weight = FINDING_STOPPED; weight != FINDING_NOTE; weight--) {
-        for (int i = 0; i < r->n_findings; i++) {
-            bool is_new = r->findings[i].weight == weight && r->findings[i].advice[0] != '\0';
-            for (size_t k = 0; is_new && k < n; k++)
-                is_new = strcmp(ret[k], r->findings[i].advice) != 0;
-            if (is_new)
-                ret[n++] = r->findings[i].advice;
-        }
-    }
-    if (n == 0 && report_status(r) != CTL_OK)
-        ret[n++] =
-            "run this command again in a moment; if the problem persists, read the logs of the nodes named above";
-    return n;
-}
-
 void report_print_advice(const struct report *r)
 {
     const char *advice[REPORT_FINDINGS_MAX];
-    for (size_t i = 0, n = gather_advice(r, advice); i < n; i++)
+    for (size_t i = 0, n = report_steps(r, advice); i < n; i++)
         printf("%s  %zu. %s\n", i == 0 ? "\nWhat to do next:\n" : "", i + 1, advice[i]);
 }
 
@@ -64,7 +44,7 @@ json_t *report_json_advice(const struct report *r)
 {
     const char *advice[REPORT_FINDINGS_MAX];
     json_t *list = json_array();
-    for (size_t i = 0, n = gather_advice(r, advice); i < n; i++)
+    for (size_t i = 0, n = report_steps(r, advice); i < n; i++)
         json_array_append_new(list, report_json_text(advice[i]));
     return list;
 }

@@ -17,8 +17,7 @@ static void read_reply(struct report *r, struct report_node *node, struct ask *a
     const struct resp_value *reply = ask->reply;
     node->cause = ask->cause;
     if (reply == NULL) {
-        snprintf(node->why, sizeof node->why, "%s: %s", report_rejects_client(node) ? "replies" : "does not respond",
-                 ask->why);
+        snprintf(node->why, sizeof node->why, "%s: %s", ask_failure(ask), ask->why);
         return;
     }
     if (reply->type != RESP_BULK && reply->type != RESP_VERBATIM) {
@@ -142,6 +141,43 @@ static void find_strays(struct report *r, bool guessed)
     }
 }
 
+static bool any_responded(const struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++)
+        if (r->nodes[i].up || obstacle_from_cause(r->nodes[i].cause, false) != NULL)
+            return true;
+    return false;
+}
+
+/* Without a member list, a default address at which nothing responds is no sign of a node. */
+static void find_unused_defaults(struct report *r)
+{
+    for (int i = 0; i < r->n_nodes; i++)
+        r->nodes[i].is_stray = obstacle_from_cause(r->nodes[i].cause, false) == NULL;
+}
+
+/* Do the nodes that responded all lack a link to this member? */
+static bool is_missed_by_cluster(const struct report *r, const struct report_node *node)
+{
+    struct report_member seen;
+    for (int i = 0; i < r->n_nodes; i++)
+        if (report_seen(&r->nodes[i], node->id, &seen) && seen.linked)
+            return false;
+    return node->id != 0;
+}
+
+/* The name of a node that is down may stop resolving, as that of a pod does, and a proxy may hold its port. */
+static void find_obstacles(struct report *r, bool is_unconfigured)
+{
+    for (struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++) {
+        bool may_be_down =
+            node->cause == CAUSE_UNRESOLVED || node->cause == CAUSE_WRONG_SERVER || node->cause == CAUSE_CLOSED;
+        if (node->up || node->is_stray || (may_be_down && is_missed_by_cluster(r, node)))
+            continue;
+        node->obstacle = is_unconfigured ? &obstacle_no_configuration : obstacle_from_cause(node->cause, r->n_up > 0);
+    }
+}
+
 /* Of nodes that nobody has named, as the list was the built-in one, nothing is to be said. */
 static void drop_strays(struct report *r)
 {
@@ -170,9 +206,15 @@ int report_gather(const struct ctl *ctl, struct report *ret)
     name_the_silent(ret);
     bool guessed = client_guesses_nodes(ctl->client);
     find_strays(ret, guessed);
+    if (guessed && ret->n_up == 0 && any_responded(ret))
+        find_unused_defaults(ret);
     if (guessed)
         drop_strays(ret);
+    find_obstacles(ret, guessed && !any_responded(ret));
     report_conclude(ret);
+    char profile[ASK_PROFILE_NOTE_MAX];
+    if ((ret->n_unknown > 0 || ret->n_up == 0) && ask_profile_note(ctl, profile))
+        report_find(ret, FINDING_NOTE, "%s", profile);
     return 0;
 }
 
@@ -186,8 +228,5 @@ enum ctl_exit report_status(const struct report *r)
 {
     if (!r->serves)
         return r->is_denied ? CTL_REFUSED : CTL_UNAVAILABLE;
-    for (int i = 0; i < r->n_findings; i++)
-        if (r->findings[i].weight != FINDING_NOTE)
-            return CTL_NO;
-    return CTL_OK;
+    return report_is_healthy(r) ? CTL_OK : CTL_NO;
 }
