@@ -44,6 +44,9 @@ enum peer_kind {
     PEER_WALL_WANTED = 56, /* u64 term, u64 the replicated clock: the leader wants your wall clock (wall_clocks.h) */
     PEER_WALL = 57,        /* the same two numbers, and u64 Unix ms */
 
+    PEER_INFO_WANTED = 58, /* u64 ticket (node/page/survey.c) */
+    PEER_INFO = 59,        /* the ticket, and the text of INFO */
+
     PEER_PROTECTION = 60, /* u32 own, u32 required, u64 as in PEER_USERS, the password's hash (protection.h) */
 };
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };

@@ -366,6 +366,8 @@ static void on_frame(void *ctx, uint64_t peer, uint8_t kind, const uint8_t *payl
         round_trips_hear(n, peer, kind, payload, len);
     else if (kind == PEER_ACCOUNT_WANTED || kind == PEER_ACCOUNT)
         node_hear_account(n, peer, kind, bytes_at(payload, len));
+    else if (kind == PEER_INFO_WANTED || kind == PEER_INFO)
+        node_receive_info(n, peer, kind, bytes_at(payload, len));
     else if (kind == PEER_CLIENTS_QUERY || kind == PEER_CLIENTS)
         node_receive_client_frame(n, peer, kind, bytes_at(payload, len));
     else if (kind == PEER_PROTECTION)

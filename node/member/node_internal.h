@@ -58,6 +58,7 @@ struct node {
     struct leaders leaders;
     struct round_trips round_trips;
     struct node_accounts accounts;
+    struct node_info_listener info_listener;
     struct node_client_frames client_frames;
     bool closing, links_closed;
 
@@ -107,6 +108,8 @@ bool node_is_at(void *ctx, uint64_t id, const char *address);
 const char *node_place_by_settings(void *ctx, uint64_t id);
 /* Once this node knows its cluster: do the others look for it where it is? Now and then. */
 void node_settle_place(struct node *n);
+/* A PEER_INFO_WANTED or PEER_INFO. */
+void node_receive_info(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
 /* A PEER_ACCOUNT_WANTED or PEER_ACCOUNT. */
 void node_hear_account(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
 /* A file of the data directory. */

@@ -75,3 +75,23 @@ void node_hear_account(struct node *n, uint64_t peer, uint8_t kind, struct bytes
     else if (kind == PEER_ACCOUNT && n->accounts.told != NULL)
         n->accounts.told(n->accounts.ctx, peer, payload);
 }
+
+void node_on_info(struct node *n, struct node_info_listener listener)
+{
+    n->info_listener = listener;
+}
+
+bool node_send_info(struct node *n, uint64_t peer, bool is_request, struct bytes payload)
+{
+    if (links_version(n->links, peer) < FRAME_VERSION_LEVEL_THIRD || replica_awaits_state(n->cluster.replica))
+        return false;
+    replica_send(n->cluster.replica, peer, is_request ? PEER_INFO_WANTED : PEER_INFO, payload.base, payload.len, NULL,
+                 0);
+    return true;
+}
+
+void node_receive_info(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload)
+{
+    if (n->info_listener.received != NULL)
+        n->info_listener.received(n->info_listener.ctx, peer, kind == PEER_INFO_WANTED, payload);
+}

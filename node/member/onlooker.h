@@ -31,3 +31,14 @@ void node_on_accounts(struct node *n, struct node_accounts listener);
 bool node_peer_is_untelling(const struct node *n, uint64_t peer);
 void node_ask_account(struct node *n, uint64_t peer);
 void node_give_account(struct node *n, uint64_t peer, struct bytes account);
+
+/* ---- Requests for a member's INFO, and the replies. They are carried in the same way. ---- */
+struct node_info_listener {
+    void (*received)(void *ctx, uint64_t peer, bool is_request, struct bytes payload); /* Borrowed, and not checked. */
+    void *ctx;
+};
+
+/* All zero: nobody listens. */
+void node_on_info(struct node *n, struct node_info_listener listener);
+/* False: nothing was sent, because the peer's version is too old or this node has no state. */
+bool node_send_info(struct node *n, uint64_t peer, bool is_request, struct bytes payload);

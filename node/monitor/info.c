@@ -6,11 +6,13 @@
  * a function, it describes a section or gives a subheading. A field without such a comment fails the generator. */
 #include "node/monitor/info.h"
 #include "node/cluster/compare.h"
+#include "node/conn/login.h"
 #include "node/conn/server.h"
 #include "node/conn/slow.h"
 #include "node/dispatch/table.h"
 #include "node/listeners/listeners.h"
 #include "node/member/node.h"
+#include "node/member/protection.h"
 #include "node/member/refused_peers.h"
 #include "node/member/saver.h"
 #include "node/monitor/job_census.h"
@@ -497,6 +499,13 @@ static void put_healing(struct facts *f)
     say(f, "damage_why:%s", n->damage.why);
 }
 
+static const char *client_tls(const struct facts *f)
+{
+    if (f->config->tls_only || (node_inherited(server_node(f->server)) & PROTECT_TLS_ONLY) != 0)
+        return "required";
+    return trust_for_clients() != NULL ? "optional" : "off";
+}
+
 /** Identity and security */
 static void put_identity(struct facts *f)
 {
@@ -512,6 +521,10 @@ static void put_identity(struct facts *f)
     say(f, "disputed_by:%" PRIu64, n->disputed_by);
     /** 1 if other machines can connect without a password. */
     say(f, "unprotected:%d", server_is_unprotected(f->server));
+    /** 1 if clients must log in. */
+    say(f, "login_required:%d", !login_is_needless(f->server));
+    /** Whether clients must use TLS: `off`, `optional` or `required`. */
+    say(f, "client_tls:%s", client_tls(f));
     /** The cluster's feature level, as applied on this node. */
     say(f, "feature_level:%u", node_level(server_node(f->server)));
     /** The highest feature level that this version supports. */

@@ -9,6 +9,7 @@
 
 static const char *const count_names[HOUR_COUNTS] = {"changes",  "writes",    "reads",      "unserved",
                                                      "jobs_put", "jobs_done", "jobs_failed"};
+static const char *const size_names[HOUR_SIZES] = {"keys", "file_bytes", "dirty_bytes", "log_bytes"};
 static const char *const phase_names[HOUR_PHASES] = {"commit", "queue", "sync", "replication", "apply", "round"};
 
 static void read_requests(struct server *s, uint64_t counts[HOUR_COUNTS])
@@ -42,6 +43,7 @@ static void read_totals(struct server *s, struct hour_totals *ret)
     *ret = (struct hour_totals){.at_ms = uv_now(server_loop(s)),
                                 .counts[HOUR_CHANGES] = status.revision,
                                 .snapshots = status.snapshots_installed,
+                                .sizes = {status.keys, status.file_bytes, status.dirty_bytes, status.log_bytes},
                                 .caught_up = status.caught_up,
                                 .times = {*t.commit, *t.queue, *t.sync, *t.replication, *t.apply, *t.round}};
     read_requests(s, ret->counts);
@@ -85,6 +87,8 @@ void hour_add(struct hour *h, const struct hour_totals *now)
         sample->counts[i] = (int64_t)growth(h->before.counts[i], now->counts[i]);
     if (!h->before.caught_up || now->snapshots != h->before.snapshots || sample->counts[HOUR_CHANGES] >= HOUR_LEAP)
         sample->counts[HOUR_CHANGES] = -1; /* Those were made at another time. */
+    for (unsigned i = 0; i < HOUR_SIZES; i++)
+        sample->sizes[i] = (int64_t)now->sizes[i];
     scale_jobs(sample, h->before.jobs_at_ms, now->jobs_at_ms);
     for (unsigned i = 0; i < HOUR_PHASES; i++) {
         sample->p50_us[i] = quantile_since(&h->before.times[i], &now->times[i], 0.5);
@@ -109,6 +113,8 @@ static json_t *columns_json(void)
         json_array_append_new(names, json_sprintf("%s_p50_us", phase_names[i]));
         json_array_append_new(names, json_sprintf("%s_p99_us", phase_names[i]));
     }
+    for (unsigned i = 0; i < HOUR_SIZES; i++)
+        json_array_append_new(names, json_string(size_names[i]));
     return names;
 }
 
@@ -128,6 +134,8 @@ static json_t *sample_json(const struct hour_sample *sample)
         append(row, sample->p50_us[i]);
         append(row, sample->p99_us[i]);
     }
+    for (unsigned i = 0; i < HOUR_SIZES; i++)
+        append(row, sample->sizes[i]);
     return row;
 }
 

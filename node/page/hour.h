@@ -21,17 +21,20 @@ enum hour_count {
     HOUR_COUNTS
 };
 
+enum hour_size { HOUR_KEYS, HOUR_FILE_BYTES, HOUR_DIRTY_BYTES, HOUR_LOG_BYTES, HOUR_SIZES };
+
 /* What has been counted since the start. */
 struct hour_totals {
     uint64_t at_ms, counts[HOUR_COUNTS], snapshots;
-    uint64_t jobs_at_ms; /* When the jobs were counted; 0: they were not. */
+    uint64_t jobs_at_ms;        /* When the jobs were counted; 0: they were not. */
+    uint64_t sizes[HOUR_SIZES]; /* At at_ms. */
     bool caught_up;
     struct histogram times[HOUR_PHASES];
 };
 
 /* And between two looks at that. -1: not known, or there was nothing to time. */
 struct hour_sample {
-    int64_t at_ms, span_ms, counts[HOUR_COUNTS], p50_us[HOUR_PHASES], p99_us[HOUR_PHASES];
+    int64_t at_ms, span_ms, counts[HOUR_COUNTS], sizes[HOUR_SIZES], p50_us[HOUR_PHASES], p99_us[HOUR_PHASES];
 };
 
 struct hour {

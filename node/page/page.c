@@ -7,6 +7,7 @@
 #include "node/page/locks.h"
 #include "node/page/panels.h"
 #include "node/page/site.h"
+#include "node/page/survey.h"
 #include <stdlib.h>
 
 #define PAGE_FRESH_MS 500
@@ -18,6 +19,7 @@ struct page {
     struct hour hour;
     struct locks locks;
     struct peers *peers;
+    struct survey *survey;
     char *now_text, *hour_text, *jobs_text; /* NULL: to be made. */
     uint64_t now_made_ms, jobs_made_ms;
 };
@@ -35,16 +37,18 @@ static json_t *now_json(struct page *p)
     struct peers_told told;
     node_status(server_node(p->server), &status);
     peers_look(p->peers, &status, &told);
-    return json_pack("{so so so so so so so so}", "node", panel_node(p->server, &status), "members",
-                     panel_members(p->server, &status, &told), "leaders", panel_leaders(p->server), "clients",
-                     panel_clients(p->server), "locks", locks_look(&p->locks), "slow", panel_slow(&status, &told),
-                     "jobs", panel_jobs_attention(p->server), "recent", hour_json(&p->hour, PAGE_RECENT_SAMPLES));
+    return json_pack("{so so so so so so so so so}", "health", panel_health(survey_look(p->survey)), "node",
+                     panel_node(p->server, &status), "members", panel_members(p->server, &status, &told), "leaders",
+                     panel_leaders(p->server), "clients", panel_clients(p->server), "locks", locks_look(&p->locks),
+                     "slow", panel_slow(&status, &told), "jobs", panel_jobs_attention(p->server), "recent",
+                     hour_json(&p->hour, PAGE_RECENT_SAMPLES));
 }
 
 static const char *now_text(struct page *p)
 {
     uint64_t now_ms = uv_now(p->timer.loop);
-    if (p->now_text == NULL || now_ms - p->now_made_ms >= PAGE_FRESH_MS || peers_have_news(p->peers)) {
+    if (p->now_text == NULL || now_ms - p->now_made_ms >= PAGE_FRESH_MS || peers_have_news(p->peers) ||
+        survey_has_news(p->survey)) {
         free(p->now_text);
         p->now_text = text_of(now_json(p));
         p->now_made_ms = now_ms;
@@ -109,6 +113,11 @@ struct page *page_open(struct server *server, bool shown)
         free(p);
         return NULL;
     }
+    if ((p->survey = survey_open(server)) == NULL) {
+        peers_close(p->peers);
+        free(p);
+        return NULL;
+    }
     p->server = server;
     hour_init(&p->hour, server);
     locks_init(&p->locks, server);
@@ -126,6 +135,7 @@ void page_stop(struct page *p)
     uv_close((uv_handle_t *)&p->timer, NULL);
     locks_release(&p->locks);
     peers_close(p->peers);
+    survey_close(p->survey);
 }
 
 void page_close(struct page *p)

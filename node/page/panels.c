@@ -49,12 +49,11 @@ static json_t *number_unless(uint64_t n, uint64_t unknown)
 
 json_t *panel_node(struct server *s, const struct node_status *status)
 {
-    return json_pack("{sI so sI sI sI sI sI sI sI sb sb}", "id", (json_int_t)status->id, "cluster",
+    return json_pack("{sI so sI sI sI sI sI sI sI}", "id", (json_int_t)status->id, "cluster",
                      words(server_config(s)->cluster_name), "now_ms", (json_int_t)uv_now(server_loop(s)), "started_ms",
                      (json_int_t)server_started_ms(s), "leader", (json_int_t)status->leader, "term",
                      (json_int_t)status->term, "keys", (json_int_t)status->keys, "sessions",
-                     (json_int_t)status->sessions, "slow_us", (json_int_t)server_config(s)->slowlog_log_slower_than,
-                     "split", status->split, "healing", status->awaits_state || status->damaged);
+                     (json_int_t)status->sessions, "slow_us", (json_int_t)server_config(s)->slowlog_log_slower_than);
 }
 
 /* ---- Members ---- */

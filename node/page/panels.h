@@ -1,6 +1,7 @@
 /* panels.h - the parts of the page that are made from how things stand now, each of a bounded size. The JSON is the
  * caller's; NULL: no memory. Loop thread. */
 #pragma once
+#include "node/health/health.h"
 #include "node/page/peers.h"
 #include <jansson.h>
 
@@ -17,6 +18,8 @@ json_t *panel_text(struct bytes text);
 /* Never negative. */
 json_int_t panel_age(uint64_t since, uint64_t now);
 
+/* panel_health.c: JSON's null for a NULL report. */
+json_t *panel_health(const struct report *r);
 /* panel_clients.c: a few of this node's clients, and the queues in which all of them stand. */
 json_t *panel_clients(struct server *s);
 /* panel_slow.c: the newest of each member. */

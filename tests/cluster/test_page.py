@@ -99,12 +99,13 @@ def test_beside_released_nodes():
 
 def look_at_panels(b):
     b.wait_text("verdict", "Healthy")
+    b.wait_text("protection", "last backupnone known", "no certificates", "TLS for clientsoff", "passwordnot required")
     b.wait_text("members", "node 1 (this node)", "node 2", "node 3", "leader")
     b.wait_text("locks", MARKUP * 5, "holder" + MARKUP, "waiter" + MARKUP)
     b.wait_text("clients", "waiter" + MARKUP, "blocked on a lock")
     b.wait_text("queues", "Waiting for locks all nodes1")
     b.wait_text("slow", "EXISTS", "node 1", "node 2", "node 3")
-    b.wait("['#traffic .violet', '#latency .blue'].every(c => document.querySelector(c + '.curve').getAttribute('d'))")
+    b.wait("['#traffic .violet', '#latency .blue', '#size .orange', '#key-count .violet'].every(c => document.querySelector(c + '.curve').getAttribute('d'))")
     expect(b.value("document.querySelectorAll('main img').length") == 0, "a name became markup")
 
 
@@ -141,10 +142,13 @@ def look_with_devices(b, prefix=""):
 
 def look_at_losses(b, c):
     c.nodes[2].kill()
-    b.wait_text("verdict", "one more failure will stop writes")
+    b.wait_text("verdict", "2 of 3 nodes up")
+    b.wait_text("findings", "one more failure stops", "What to do next", "holdfast member replace n3")
+    b.wait_text("protection", "Only 2 of 3 nodes")
+    look_with_devices(b, "problems-")
     b.wait_text("slow", "No data from node 3")
     c.nodes[1].pause()
-    b.wait_text("verdict", "No leader")
+    b.wait_text("verdict", "no leader")
     b.wait_text("members", "not responding", "unreachable")
     b.wait_text("leaders", "no leader", "node ")
     b.wait_text("locks", "holder")
@@ -152,7 +156,7 @@ def look_at_losses(b, c):
     c.nodes[0].kill()
     b.wait_text("verdict", "is not responding")
     c.nodes[0].start()
-    b.wait_text("verdict", "No leader")
+    b.wait_text("verdict", "no leader")
 
 
 def test_in_a_browser():

@@ -1,7 +1,7 @@
 // chart.js - lines over time. The legend has the newest values, or those under the pointer.
 import { clock, dot, faint, html, show, svg } from "./draw.js";
 
-const HEIGHT = 190, LEFT = 52, TOP = 8, FLOOR = HEIGHT - 22;
+const HEIGHT = 190, LEFT = 58, TOP = 8, FLOOR = HEIGHT - 22;
 const pointers = new Map(); // Of each chart: how far from its left edge.
 
 // A scale of these values: its ticks, and how far up a value stands, from 0 to 1.
@@ -9,6 +9,15 @@ export function linear(values) {
   const most = Math.max(4, ...values), power = 10 ** Math.floor(Math.log10(most / 4));
   const step = power * [1, 2, 5, 10].find((n) => 4 * n * power >= most), n = Math.ceil(most / step);
   return { ticks: Array.from({ length: n + 1 }, (_, i) => i * step), share: (value) => value / (n * step) };
+}
+
+/**
+ * A linear scale whose ticks are round numbers of KiB, MiB or GiB.
+ * @param {number[]} values
+ */
+export function binary(values) {
+  const unit = 1024 ** Math.floor(Math.log2(Math.max(4, ...values) / 4) / 10), scale = linear(values.map((value) => value / unit));
+  return { ticks: scale.ticks.map((tick) => tick * unit), share: (value) => scale.share(value / unit) };
 }
 
 export function logarithmic(values) {

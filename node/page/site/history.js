@@ -1,6 +1,6 @@
-// history.js - the panels that look back: traffic, latency, leaders, jobs. Times are the node's, shown by the browser's clock.
-import { chart, linear, logarithmic } from "./chart.js";
-import { PHASE_TONES, about, bar, micros, millis, nodeLabel, nodeTone, show, table, when } from "./draw.js";
+// history.js - the panels that look back: traffic, latency, data size, leaders, jobs. Times are the node's, shown by the browser's clock.
+import { binary, chart, linear, logarithmic } from "./chart.js";
+import { PHASE_TONES, about, bar, bytes, micros, millis, nodeLabel, nodeTone, show, table, when } from "./draw.js";
 
 const MINUTE_MS = 60000;
 const rate = (column) => (sample) => (sample[column] === null ? null : 1000 * sample[column] / sample.span_ms);
@@ -17,6 +17,14 @@ const THROUGHPUT = [
   { label: "put", tone: "blue", value: rate("jobs_put"), help: "Jobs that were added" },
   { label: "failed", tone: "bad", value: rate("jobs_failed"), help: "Attempts that failed" },
 ];
+
+const SIZES = [
+  { label: "state file", tone: "blue", filled: true, value: (sample) => sample.file_bytes, help: "The state file and its write-ahead log" },
+  { label: "not yet in the file", tone: "teal", value: (sample) => sample.dirty_bytes, help: "Applied changes that are not in the state file yet" },
+  { label: "Raft log", tone: "orange", value: (sample) => sample.log_bytes, help: "The Raft log entries on disk" },
+];
+
+const KEYS = [{ label: "keys", tone: "violet", filled: true, value: (sample) => sample.keys, help: "Keys in all databases" }];
 
 const PHASES = {
   commit: "Time from sending a write batch until this node knows its replies",
@@ -54,5 +62,7 @@ export function showHistory({ node, leaders }, samples, wallOffsetMs) {
   const phase = ([label, help]) => ({ label, help, tone: PHASE_TONES[label], value: (sample) => sample[`${label}_${quantile}_us`] });
   chart("traffic", { lines: TRAFFIC, scale: linear, format: about }, shown, time);
   chart("latency", { lines: Object.entries(PHASES).map(phase), scale: logarithmic, format: micros }, shown, time);
+  chart("size", { lines: SIZES, scale: binary, format: bytes }, shown, time);
+  chart("key-count", { lines: KEYS, scale: linear, format: about }, shown, time);
   showLeaders(leaders, time);
 }

@@ -1,9 +1,10 @@
 // main.js - asks the node once a second while the page is in sight. The hour is fetched once and continued from the
 // samples that come with each answer; anew after a gap, or when another process answers.
 import { when } from "./draw.js";
+import { showHealth, showVerdict } from "./health.js";
 import { showHistory, showThroughput } from "./history.js";
 import { showJobs, showJobsTab } from "./jobs.js";
-import { isAwaited, showMembers, showVerdict } from "./members.js";
+import { isAwaited, showMembers } from "./members.js";
 import { showTables } from "./tables.js";
 
 const EVERY_MS = 1000, PATIENCE_MS = 5000, HOUR_SAMPLES = 720;
@@ -19,9 +20,10 @@ async function get(file) {
 
 // The node asks the others only because it was asked itself, so its first answer after a pause lacks theirs.
 async function getNow() {
+  const isPartial = (answer) => !answer.health || answer.members.some(isAwaited);
   let answer = await get("now");
-  for (const ms of now?.members.some(isAwaited) ? [] : BLINKS_MS) {
-    if (!answer.members.some(isAwaited)) break;
+  for (const ms of now && isPartial(now) ? [] : BLINKS_MS) {
+    if (!isPartial(answer)) break;
     await new Promise((resolve) => setTimeout(resolve, ms));
     answer = await get("now");
   }
@@ -64,6 +66,7 @@ async function refresh() {
   const answered = await ask().then(() => true, () => false);
   document.body.classList.toggle("stale", !answered);
   if (!answered) return showVerdict("bad", `This node is not responding${heardMs ? `; last response at ${when(heardMs)}` : ""}`);
+  showHealth(now.health);
   showMembers(now);
   showTables(now);
   showJobsTab(now);

@@ -1,22 +1,9 @@
-// members.js - the members, and how the cluster is in one sentence.
-import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, nodeList, several, show } from "./draw.js";
+// members.js - a card for each member.
+import { badge, bytes, count, faint, html, micros, millis, name, nodeLabel, several, show } from "./draw.js";
 
 const isAway = (m) => !m.linked || m.silent;
 export const isAwaited = (m) => !m.says && !m.untelling && !isAway(m);
 const complaint = (m) => (isAwaited(m) ? "Connected, but not reporting its status." : m.says?.readyz !== "ready" && m.says?.readyz);
-
-function verdict({ node, members }) {
-  const voters = members.filter((m) => m.voter);
-  // A node that heals neither asks nor answers, and knows no leader.
-  const mayLackState = (m) => (m.id === node.id && node.healing) || (node.leader && isAwaited(m));
-  const there = voters.filter((m) => !isAway(m) && !mayLackState(m)).length;
-  const unwell = members.filter((m) => isAway(m) || complaint(m));
-  if (node.split) return ["bad", "The nodes' states differ, and no majority agrees"];
-  if (!node.leader) return ["bad", `No leader: ${there} of ${voters.length} voters available`];
-  if (voters.length > 1 && 2 * (there - 1) <= voters.length) return ["warn", `Node ${node.leader} is the leader; one more failure will stop writes`];
-  if (unwell.length > 0) return ["warn", `Node ${node.leader} is the leader; check ${nodeList(unwell)}`];
-  return ["good", `Healthy: node ${node.leader} is the leader`];
-}
 
 function role(m, node) {
   if (isAway(m)) return badge("bad", m.linked ? "not responding" : "unreachable");
@@ -40,15 +27,9 @@ function card(m, node) {
     isAway(m) ? trouble("bad", `${heard} ${m.trouble}`) : [figures(m), trouble("warn", complaint(m))]);
 }
 
-export function showVerdict(tone, text) {
-  show("verdict", badge(tone, text));
-  document.title = `${text} · Holdfast`;
-}
-
 export function showMembers(now) {
   const { node, members } = now;
   show("where", "cluster ", name(node.cluster), ` · ${several(node.keys, "key")} · ${several(node.sessions, "session")}`,
     ` · viewed from node\u00a0${node.id}, up\u00a0${millis(node.now_ms - node.started_ms)}`);
-  showVerdict(...verdict(now));
   show("members", members.map((m) => card(m, node)));
 }
