@@ -1,11 +1,36 @@
 /* expiry.c - a note while there is time, so that what waits for a sound cluster goes on; then something wrong. Links
  * that are up outlive a certificate, so nothing else would tell before one breaks. */
 #include "node/health/expiry.h"
+#include "node/client/fields.h"
+#include <string.h>
 #include <time.h>
 
 #define DAY_S ((int64_t)86400)
 #define NOTE_S (30 * DAY_S)
 #define WRONG_S (7 * DAY_S)
+
+struct kind {
+    const char *word; /* As in the INFO field tls_expiring. */
+    const char *name, *advice;
+};
+
+static const struct kind *kind_of(const struct report_node *node)
+{
+    static const struct kind kinds[] = {
+        {"node", "certificate", "replace the certificate and key files"},
+        {"intermediate", "intermediate CA certificate",
+         "renew the intermediate CA, and replace its certificate in tls_cert_file"},
+        {"ca", "CA certificate", "rotate the CA as in docs/operating/tls.md: replace tls_ca_file and the certificate"},
+        {"client_ca", "CA certificate for the clients",
+         "issue client certificates from a new CA, and replace the old CA in tls_ca_file"},
+    };
+    char word[16] = "";
+    fields_copy(node->info->bytes, "tls_expiring", word, sizeof word);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+        if (strcmp(word, kinds[i].word) == 0)
+            return &kinds[i];
+    return kinds; /* Version 0.2 lacks the field. */
+}
 
 static void judge_one(struct report *r, const struct report_node *node)
 {
@@ -16,10 +41,9 @@ static void judge_one(struct report *r, const struct report_node *node)
         return;
     int64_t left_s = end - time(NULL);
     strftime(when, sizeof when, "%Y-%m-%d %H:%M UTC", &utc);
-    report_find(r, left_s > WRONG_S ? FINDING_NOTE : FINDING_WRONG, "the certificate of %s %s on %s", node->name,
-                left_s > 0 ? "expires" : "expired", when);
-    report_advise(r, "replace the certificate and key files on %s (see 'holdfast help cert'); no restart is needed",
-                  node->name);
+    report_find(r, left_s > WRONG_S ? FINDING_NOTE : FINDING_WRONG, "the %s of %s %s on %s", kind_of(node)->name,
+                node->name, left_s > 0 ? "expires" : "expired", when);
+    report_advise(r, "%s on %s (see 'holdfast help cert'); no restart is needed", kind_of(node)->advice, node->name);
 }
 
 void expiry_judge(struct report *r)

@@ -537,8 +537,12 @@ static void put_identity(struct facts *f)
     say(f, "peer_address:%s", n->peer_address);
     /** The authentication that peers need: `none`, `optional`, `tls` or `secret`. */
     say(f, "peer_auth:%s", trust_peer_auth());
-    /** Unix time at which this node's certificate expires (with `peer_tls`, its CA if that is earlier), or 0. */
-    say(f, "tls_expires:%" PRId64, trust_expires_s());
+    /** Unix time at which the first certificate expires that this node's connections depend on, or 0. */
+    say(f, "tls_expires:%" PRId64, trust_expiry()->at_s);
+    /** Which certificate that is: `node`, `intermediate`, `ca`, `client_ca` or `none`. */
+    say(f, "tls_expiring:%s", trust_expiring());
+    /** The subject of that certificate. */
+    say(f, "tls_expiring_subject:%s", trust_expiry()->subject);
     /** Clients that were disconnected because TLS failed or was not used. */
     say(f, "tls_failures:%" PRIu64, server_stats(f->server)->tls_failures);
     /** A number that grows with each startup of this node. */

@@ -277,7 +277,8 @@ static void put_connections(struct resp_buf *text, struct server *server)
     counter(text, "holdfast_tls_failures_total", "Clients that were disconnected because TLS failed or was not used.",
             s->tls_failures);
     gauge(text, "holdfast_tls_expires_timestamp_seconds",
-          "Unix time at which this node's certificate expires, or 0 without TLS.", (uint64_t)trust_expires_s());
+          "Unix time at which this node's certificate or a CA that it depends on expires, or 0 without TLS.",
+          (uint64_t)trust_expiry()->at_s);
 }
 
 /** Requests */

@@ -84,6 +84,8 @@ static int read_all(char why[TLS_WHY_MAX])
     struct contexts fresh = {0};
     note_changes();
     int rc = files.cert != NULL ? tls_context_open(TLS_SERVER, &files, NULL, why, &fresh.clients) : 0;
+    if (fresh.clients != NULL) /* Peers get the same certificate. */
+        tls_context_find_expiry(fresh.clients, path_of(FILE_CA));
     if (rc == 0 && (trust.peer_tls != STEP_NO || trust.peer_secret != STEP_NO))
         rc = open_for_peers(why, &fresh.peers);
     struct contexts unused = rc == 0 ? trust.now : fresh;
@@ -196,8 +198,18 @@ uint64_t trust_node(void)
     return trust.now.peers != NULL ? tls_context_node(trust.now.peers) : 0;
 }
 
-int64_t trust_expires_s(void)
+const struct tls_expiry *trust_expiry(void)
 {
-    const struct tls_context *x = trust.peer_tls != STEP_NO ? trust.now.peers : trust.now.clients;
-    return x != NULL ? tls_context_expires_s(x) : 0;
+    static const struct tls_expiry none;
+    return trust.now.clients != NULL ? tls_context_expiry(trust.now.clients) : &none;
+}
+
+const char *trust_expiring(void)
+{
+    static const char *const names[] = {[TLS_KIND_NONE] = "none",
+                                        [TLS_KIND_OWN] = "node",
+                                        [TLS_KIND_INTERMEDIATE] = "intermediate",
+                                        [TLS_KIND_CA] = "ca",
+                                        [TLS_KIND_CLIENT_CA] = "client_ca"};
+    return names[trust_expiry()->kind];
 }

@@ -26,7 +26,8 @@ enum config_step trust_peer_secret(void);
 const char *trust_peer_auth(void);
 /* The node that this one is to its peers by its certificate; 0: it shows them none. */
 uint64_t trust_node(void);
-/* Unix time at which the certificate is of no more use; 0: there is none. */
-int64_t trust_expires_s(void);
+/* The first certificate to expire among those that connections depend on, and its kind as in INFO. */
+const struct tls_expiry *trust_expiry(void);
+const char *trust_expiring(void);
 /* Override tls_client_certs for new connections. Returns true if they must now show a certificate. */
 bool trust_ask_clients(bool asks);

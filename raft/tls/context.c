@@ -6,7 +6,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define PEER_SUITES "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256" /* A pre-shared key is for one hash. */
 #define NODE_DIGITS_MAX 10
@@ -58,13 +57,6 @@ uint64_t tls_node_of(const X509 *cert)
     return n == 1 ? found : 0;
 }
 
-static void note_end(struct tls_context *x, const X509 *cert)
-{
-    struct tm end;
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(cert), &end) == 1 && (x->expires_s == 0 || timegm(&end) < x->expires_s))
-        x->expires_s = timegm(&end);
-}
-
 /* ---- Files ---- */
 
 static int load_own(struct tls_context *x, const struct tls_files *files, char why[TLS_WHY_MAX])
@@ -83,7 +75,6 @@ static int load_own(struct tls_context *x, const struct tls_files *files, char w
         return tls_fail(why, "%.150s: the certificate has expired", files->cert);
     if (X509_cmp_current_time(X509_get0_notBefore(cert)) >= 0)
         return tls_fail(why, "%.150s: the certificate is not yet valid", files->cert);
-    note_end(x, cert);
     return 0;
 }
 
@@ -97,8 +88,6 @@ static int verify_own(struct tls_context *x, int purpose)
         X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(x->ssl), SSL_CTX_get0_certificate(x->ssl), between) == 1 &&
         X509_STORE_CTX_set_purpose(check, purpose) == 1)
         verdict = X509_verify_cert(check) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(check);
-    for (int i = 0; verdict == X509_V_OK && i < sk_X509_num(X509_STORE_CTX_get0_chain(check)); i++)
-        note_end(x, sk_X509_value(X509_STORE_CTX_get0_chain(check), i));
     X509_STORE_CTX_free(check);
     return verdict;
 }
@@ -161,6 +150,7 @@ int tls_context_open(enum tls_role role, const struct tls_files *files, const st
     OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, NULL); /* Other threads may be at work when one calls exit(). */
     ERR_clear_error();
     x->holds = 1;
+    x->role = role;
     if (secrets != NULL)
         x->secrets = *secrets;
     x->ssl = SSL_CTX_new(TLS_method());
@@ -186,11 +176,6 @@ void tls_context_close(struct tls_context *x)
 uint64_t tls_context_node(const struct tls_context *x)
 {
     return tls_node_of(SSL_CTX_get0_certificate(x->ssl));
-}
-
-int64_t tls_context_expires_s(const struct tls_context *x)
-{
-    return x->expires_s;
 }
 
 static BIO *write_pem(SSL_CTX *ssl)

@@ -30,7 +30,24 @@ void tls_context_close(struct tls_context *x);
 
 /* The node that its certificate names; 0: none. */
 uint64_t tls_context_node(const struct tls_context *x);
-/* Unix time at which its certificate ends, or one above it as far as they are known; 0: it has none. */
-int64_t tls_context_expires_s(const struct tls_context *x);
 /* Its certificates and its key as one text, for another library. Lives as long as x. NULL: no memory. */
 const char *tls_context_pem(struct tls_context *x, size_t *ret_len);
+
+enum tls_certificate_kind {
+    TLS_KIND_NONE,
+    TLS_KIND_OWN,
+    TLS_KIND_INTERMEDIATE, /* A CA that is sent along with the own certificate. */
+    TLS_KIND_CA,           /* A trust anchor above the own certificate. */
+    TLS_KIND_CLIENT_CA,    /* Another trust anchor, which admits clients. */
+};
+
+struct tls_expiry {
+    int64_t at_s; /* Unix time; 0 without a certificate. */
+    enum tls_certificate_kind kind;
+    char subject[128]; /* Printable ASCII. */
+};
+
+/* expiry.c. Call this once before tls_context_expiry(). ca_file may be NULL, and the context need not trust it. */
+void tls_context_find_expiry(struct tls_context *x, const char *ca_file);
+/* Of the certificates that connections depend on, the one that expires first. It can change when a client connects. */
+const struct tls_expiry *tls_context_expiry(const struct tls_context *x);

@@ -8,7 +8,8 @@ struct tls_context {
     BIO_METHOD *buffers; /* stream.c's; NULL before the first stream. */
     BIO *pem;            /* NULL: not asked for yet. */
     unsigned holds;      /* Its owner, and each stream. */
-    int64_t expires_s;
+    enum tls_role role;
+    struct tls_expiry expiry;
     struct tls_secrets secrets;
 };
 
