@@ -6,6 +6,7 @@
  *
  * A second signal does not hurry it: the drain is bounded by the request deadline. SIGHUP opens the log file anew,
  * and reads the settings again. Exit statuses are in exit.h. */
+#include "node/check.h"
 #include "node/commands/commands.h"
 #include "node/commands/scripts.h"
 #include "node/conn/audit_file.h"
@@ -13,7 +14,6 @@
 #include "node/conn/server.h"
 #include "node/logging/exit.h"
 #include "node/logging/log.h"
-#include "node/member/join.h"
 #include "node/member/node.h"
 #include "node/monitor/http.h"
 #include "node/monitor/job_census.h"
@@ -277,17 +277,6 @@ static void fill_standard_files(void)
     close(fd);
 }
 
-/* Returns the ID that the node would start with, or 0 if that is not known before startup. A node that joined takes its
- * ID from the data directory and ignores node_id, which may still name the node that it replaced. */
-static uint64_t certain_id(const struct config *config)
-{
-    struct join join;
-    char ignored[256];
-    if (join_load(config->data_dir, &join, ignored) == 1)
-        return join.node_id;
-    return config->node_id_is_guessed || config->auto_join ? 0 : config->node_id;
-}
-
 int main(int argc, char **argv)
 {
     static struct config config;
@@ -297,9 +286,7 @@ int main(int argc, char **argv)
     fill_standard_files();
     take_early_signals();
     if (config_load(argc, argv, environ, &config, &action, error) != 0 ||
-        (action == CONFIG_RUN && secrets_within_reach(error) != 0) ||
-        ((action == CONFIG_RUN || action == CONFIG_CHECK) && trust_begin(&config, error) != 0) ||
-        (action == CONFIG_CHECK && trust_check_node(certain_id(&config), error) != 0)) {
+        (action == CONFIG_RUN && (secrets_within_reach(error) != 0 || trust_begin(&config, error) != 0))) {
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;
     }
@@ -313,8 +300,7 @@ int main(int argc, char **argv)
         printf("holdfastd " HOLDFAST_VERSION "\n");
         return 0;
     case CONFIG_CHECK:
-        printf("holdfastd: the settings are valid\n");
-        return 0;
+        return check_run(&config);
     case CONFIG_RUN:
         break;
     }

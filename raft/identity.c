@@ -10,16 +10,31 @@
 #include <stdio.h>
 #include <string.h>
 
+static void take_whose(const struct meta_state *state, struct replica_whose *ret)
+{
+    *ret = (struct replica_whose){.id = state->node_id};
+    memcpy(ret->cluster_id, state->cluster_id, sizeof ret->cluster_id);
+    memcpy(ret->cluster_name, state->cluster_name, sizeof ret->cluster_name);
+}
+
 bool replica_whose(struct io *io, struct replica_whose *ret)
 {
     struct meta meta;
     char error[256];
     if (meta_open(&meta, io, error) != 0)
         return false;
-    *ret = (struct replica_whose){.id = meta.state.node_id};
-    memcpy(ret->cluster_id, meta.state.cluster_id, sizeof ret->cluster_id);
-    memcpy(ret->cluster_name, meta.state.cluster_name, sizeof ret->cluster_name);
+    take_whose(&meta.state, ret);
     meta_close(&meta);
+    return true;
+}
+
+bool replica_whose_from(const void *bytes, struct replica_whose *ret, char error[256])
+{
+    _Static_assert(REPLICA_META_BYTES == 2 * META_SLOT_BYTES, "the file has two slots");
+    struct meta meta;
+    if (meta_decode(&meta, bytes, error) != 0)
+        return false;
+    take_whose(&meta.state, ret);
     return true;
 }
 

@@ -103,6 +103,9 @@ struct replica_whose {
 };
 /* False: nobody's yet, or it cannot be read, which replica_open() tells. */
 bool replica_whose(struct io *io, struct replica_whose *ret);
+/* The same from the contents of the file "meta", padded with zeros. False comes with a sentence. */
+#define REPLICA_META_BYTES 8192
+bool replica_whose_from(const void *bytes, struct replica_whose *ret, char error[256]);
 
 /* Open the log, recover, and take part. Callbacks begin with the first replica_timer(), which is asked for at once.
  * Errors come with a sentence. Everything in options is copied but io, which must outlive the replica. */

@@ -76,6 +76,8 @@ static int become_member(struct node *n, char error[256])
         n->config.node_id = trust_node(); /* Under the next free id nobody would believe it. */
     if (node_check_certificate(n, error) != 0)
         return NODE_EXIT_USAGE;
+    if (n->only_checks)
+        return 0;
     if (join_try_listening(&n->config, error) != 0)
         return NODE_EXIT_LISTEN;
     log_info("joining the cluster through %s", n->config.join);
@@ -138,13 +140,30 @@ static int go_on(struct node *n, const struct replica_whose *past, char error[25
     return 0;
 }
 
+/* As replica_whose(), without the lock on the directory. Returns 1, 0 for a new directory, or -1 with a sentence. */
+static int peek_whose(const struct node *n, struct replica_whose *ret, char error[256])
+{
+    char path[NODE_PATH_BYTES], bytes[REPLICA_META_BYTES];
+    node_path_in(n, "meta", path);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return 0;
+    size_t len = fread(bytes, 1, sizeof bytes, file);
+    fclose(file);
+    memset(bytes + len, 0, sizeof bytes - len);
+    return replica_whose_from(bytes, ret, error) ? 1 : -1;
+}
+
 static int begin_or_go_on(struct node *n, char error[256])
 {
     struct replica_whose past;
     int rc = make_cluster_id(n);
     snprintf(n->cluster_name, sizeof n->cluster_name, "%s", n->config.cluster_name);
-    if (rc != 0 || replica_whose(n->io, &past))
-        return rc != 0 ? rc : go_on(n, &past, error);
+    if (rc != 0)
+        return rc;
+    int found = n->only_checks ? peek_whose(n, &past, error) : replica_whose(n->io, &past);
+    if (found != 0)
+        return found > 0 ? go_on(n, &past, error) : NODE_EXIT_DATA_DIR;
     if (!n->config.node_id_is_guessed || n->config.n_members <= 1)
         return 0;
     snprintf(error, 256, CONFIG_WHICH_MEMBER, n->config.n_members);
@@ -187,7 +206,8 @@ int node_find_identity(struct node *n, char error[256])
                      "settings to start that node, or use an empty directory to join");
             return NODE_EXIT_DATA_DIR;
         }
-        log_info("ignoring the join setting: the data directory already belongs to a member");
+        if (!n->only_checks)
+            log_info("ignoring the join setting: the data directory already belongs to a member");
     } else if (!n->joined && n->config.join[0] != '\0') {
         rc = become_member(n, error);
         if (rc != 0)
@@ -207,6 +227,24 @@ int node_find_identity(struct node *n, char error[256])
     if (n->config.listens_by_members && place != NULL) /* The id was only a guess until now. */
         snprintf(n->config.peer_listen, sizeof n->config.peer_listen, "%s", place);
     n->config.listens_by_default |= n->config.listens_by_members && place == NULL;
+    return rc;
+}
+
+int node_check_identity(struct config *config, char error[256])
+{
+    struct node *n = calloc(1, sizeof *n);
+    snprintf(error, 256, "out of memory");
+    if (n == NULL)
+        return NODE_EXIT_INTERNAL;
+    n->config = *config;
+    n->only_checks = true;
+    int rc = node_find_identity(n, error);
+    if (n->config.listens_by_default && holds_founder(n))
+        n->config.peer_listen[0] = '\0';
+    if (rc == 0)
+        rc = node_check_certificate(n, error);
+    memcpy(config->peer_listen, n->config.peer_listen, sizeof config->peer_listen);
+    free(n);
     return rc;
 }
 

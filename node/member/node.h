@@ -21,6 +21,10 @@ struct node_clients {
  * The RESP server is started by main.c after it. Failure: an error sentence, and an exit code (see main.c). */
 int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
               struct node **ret);
+/* Do the settings, the certificate and the data directory agree on which node this is? As node_open() decides it, but
+ * without a change to the directory, which may be in use. Completes config->peer_listen, or empties it if only the Raft
+ * log has it. 0, or an exit code and an error sentence. */
+int node_check_identity(struct config *config, char error[256]);
 /* Hand leadership over if this node leads, finish what is in flight (at most the request deadline), then call
  * on_drained once. New writes and reads are refused with REQUEST_STOPPING meanwhile. */
 void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);

@@ -43,7 +43,8 @@ struct node {
     bool founded_otherwise;                    /* With other members than the settings name. */
     bool is_placed;                            /* Where the others look for it has been looked at, */
     uint64_t place_ticket;                     /* and is being changed. */
-    bool joined;                               /* Not one of the first members: `join` says who it is. */
+    bool only_checks; /* For node_check_identity(): nothing is open, and nobody may be asked. */
+    bool joined;      /* Not one of the first members: `join` says who it is. */
     struct join join;
     struct refused_peers refused_peers;
 

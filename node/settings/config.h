@@ -90,6 +90,12 @@ struct config {
     bool cluster_facade;    /* CLUSTER as in Redis Cluster: the leader has all slots */
     char sentinel_name[64]; /* mymaster */
     char notify_keyspace_events[16];
+
+    /* Where the settings came from. */
+    struct {
+        bool has_file, has_data_dir;   /* A file was read; data_dir was set. */
+        unsigned n_variables, n_flags; /* Those that set a setting. */
+    } sources;
 };
 
 #define CONFIG_ERROR_MAX 512

@@ -61,7 +61,7 @@ static const char introduction[] = "holdfastd " HOLDFAST_VERSION " - one node of
                                    "\n"
                                    "Options:\n"
                                    "  --config FILE  Read settings from FILE (default: $HOLDFAST_CONFIG).\n"
-                                   "  --check        Validate the settings and exit.\n"
+                                   "  --check        Check that a node could start with these settings, and exit.\n"
                                    "  --version      Print the version and exit.\n"
                                    "  -h, --help     Print this help and exit.\n"
                                    "\n"

@@ -22,6 +22,7 @@ static int set_from(struct config *config, const struct config_setting *setting,
     char why[CONFIG_ERROR_MAX];
     if (secrets_must_have_value(setting) && value[strspn(value, " \t\r\n")] == '\0')
         return config_fail(error, "%s: %s is empty: give it a value, or remove the setting", where, setting->name);
+    config->sources.has_data_dir |= strcmp(setting->name, "data_dir") == 0;
     if (config_set(config, setting, value, why) == 0)
         return 0;
     return config_fail(error, "%s: %s: %.380s", where, setting->name, why);
@@ -169,6 +170,7 @@ static int load_environment(struct config *config, char *const *environment, cha
             where[at] = (char)toupper((unsigned char)setting->name[c]);
         if (setting->type == SETTING_MEMBERS)
             config->n_members = 0; /* It replaces the file's. */
+        config->sources.n_variables++;
         if (set_from(config, setting, value, where, error) != 0)
             return -1;
     }
@@ -256,7 +258,10 @@ static int walk_flags(int argc, char *const *argv, struct config *config, const 
             config->n_members = 0;
         char where[128];
         snprintf(where, sizeof where, "--%.*s", (int)strcspn(shown + 2, "="), shown + 2);
-        if (setting != NULL && config != NULL && set_from(config, setting, flag.value, where, error) != 0)
+        if (setting == NULL || config == NULL)
+            continue;
+        config->sources.n_flags++;
+        if (set_from(config, setting, flag.value, where, error) != 0)
             return -1;
     }
     return 0;
@@ -273,6 +278,7 @@ int config_load(int argc, char *const *argv, char *const *environment, struct co
     load_defaults(ret);
     if (action == CONFIG_HELP || action == CONFIG_VERSION)
         return 0;
+    ret->sources.has_file = path != NULL;
     if (path != NULL && load_file(ret, path, error) != 0)
         return -1;
     if (path != NULL && realpath(path, ret->file) == NULL)

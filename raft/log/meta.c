@@ -106,14 +106,8 @@ static const uint8_t *newer_slot(const uint8_t slots[2][META_SLOT_BYTES])
     return best;
 }
 
-static int load(struct meta *m, char error[256])
+int meta_decode(struct meta *m, const void *slots, char error[256])
 {
-    uint8_t slots[2][META_SLOT_BYTES];
-    memset(slots, 0, sizeof slots);
-    if (m->io->ops->pread(m->file, slots, sizeof slots, 0) < 0) {
-        snprintf(error, 256, "the file " META_NAME " cannot be read: %s", io_error());
-        return LOG_EIO;
-    }
     const uint8_t *slot = newer_slot((const uint8_t(*)[META_SLOT_BYTES])slots);
     if (slot == NULL) {
         snprintf(error, 256,
@@ -128,6 +122,17 @@ static int load(struct meta *m, char error[256])
     m->sequence = le64_get(slot + 16);
     slot_decode(slot, &m->state);
     return 0;
+}
+
+static int load(struct meta *m, char error[256])
+{
+    uint8_t slots[2][META_SLOT_BYTES];
+    memset(slots, 0, sizeof slots);
+    if (m->io->ops->pread(m->file, slots, sizeof slots, 0) < 0) {
+        snprintf(error, 256, "the file " META_NAME " cannot be read: %s", io_error());
+        return LOG_EIO;
+    }
+    return meta_decode(m, slots, error);
 }
 
 int meta_open(struct meta *m, struct io *io, char error[256])

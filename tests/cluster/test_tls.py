@@ -182,7 +182,6 @@ def test_mistakes_are_named():
             run(*node.arguments(**settings), status=1, says=says)
             run(*node.arguments(**settings), "--check", status=1, says=says)
         run(*node.arguments(tls_key_file=None), status=1, says="no key file is set")
-        run(*node.arguments(**c.authority.settings(folder + "/node-2"), peer_tls="require", node_id=None, members=None), "--check")
 
 
 LUA = """
