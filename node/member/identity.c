@@ -69,19 +69,47 @@ int node_check_certificate(const struct node *n, char error[256])
     return trust_check_node(n->config.node_id, error) == 0 ? 0 : NODE_EXIT_USAGE;
 }
 
+/* Is node_id that of an initial member? A machine that lost its data then still has the ID of its former node. */
+static bool id_may_be_stale(const struct config *c)
+{
+    return !c->auto_join && place_in(c, c->node_id) != NULL;
+}
+
+/* Peers accept a node only under the ID in its certificate. A certificate of another initial member is a mistake. */
+static uint64_t wanted_id(const struct config *c)
+{
+    bool has_new_certificate = trust_node() != 0 && place_in(c, trust_node()) == NULL;
+    return c->node_id == 0 || (id_may_be_stale(c) && has_new_certificate) ? trust_node() : c->node_id;
+}
+
+static int ask_to_join(struct node *n, char error[256])
+{
+    const struct config *c = &n->config;
+    struct config request = *c;
+    const char *entry = place_in(c, c->node_id);
+    if (entry != NULL && replica_address_is_any(c->peer_listen))
+        snprintf(request.peer_listen, sizeof request.peer_listen, "%s", entry);
+    request.node_id = wanted_id(c);
+    int rc = join_ask(&request, &n->join, error);
+    if (rc == 0 || rc == JOIN_FOUNDS || !id_may_be_stale(c) || trust_node() != 0)
+        return rc;
+    log_info("the cluster did not accept node_id %llu (%s); asking for a new ID", (unsigned long long)c->node_id,
+             error);
+    request.node_id = 0;
+    return join_ask(&request, &n->join, error);
+}
+
 /* Once it is taken in it is a member, whether it can start or not: so what is wrong here is found before. */
 static int become_member(struct node *n, char error[256])
 {
-    if (n->config.node_id == 0)
-        n->config.node_id = trust_node(); /* Under the next free id nobody would believe it. */
-    if (node_check_certificate(n, error) != 0)
+    if (trust_check_node(wanted_id(&n->config), error) != 0)
         return NODE_EXIT_USAGE;
     if (n->only_checks)
         return 0;
     if (join_try_listening(&n->config, error) != 0)
         return NODE_EXIT_LISTEN;
     log_info("joining the cluster through %s", n->config.join);
-    int rc = join_ask(&n->config, &n->join, error);
+    int rc = ask_to_join(n, error);
     if (rc == JOIN_FOUNDS) {
         log_info("bootstrapping a new cluster: this is node %llu of the initial members",
                  (unsigned long long)n->config.node_id);
@@ -97,8 +125,28 @@ static int become_member(struct node *n, char error[256])
     return 0;
 }
 
+static bool is_address_of_another(const struct join *join, const char *address)
+{
+    for (size_t i = 0; i < join->n_members; i++)
+        if (join->members[i].id != join->node_id && strcmp(join->members[i].address, address) == 0)
+            return true;
+    return false;
+}
+
+/* The entry of members that a stale node_id names is still the address of this machine, also after it was edited. */
+static void inherit_entry(struct config *c, const struct join *join)
+{
+    bool needs_entry = c->listens_by_members || replica_address_is_any(c->peer_listen);
+    if (!needs_entry || c->node_id_is_guessed || place_in(c, join->node_id) != NULL)
+        return;
+    for (struct config_member *m = c->members; m < c->members + c->n_members; m++)
+        if (m->id == c->node_id && !is_address_of_another(join, m->address))
+            m->id = join->node_id;
+}
+
 static void take_identity(struct node *n)
 {
+    inherit_entry(&n->config, &n->join);
     n->config.node_id = n->join.node_id;
     for (size_t i = 0; i < sizeof n->cluster_id; i++) {
         unsigned byte = 0;

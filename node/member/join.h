@@ -7,7 +7,6 @@
 #pragma once
 #include "node/settings/config.h"
 
-#define JOIN_FILE "join"
 #define JOIN_RECOVERING "recovering" /* A folder, there until `holdfast recover apply` has written all. */
 #define JOIN_TEXT_MAX (128 + CONFIG_MEMBERS_MAX * 320)
 

@@ -13,6 +13,7 @@ struct config_member {
     char address[256]; /* host:port of its peer listener */
 };
 
+#define JOIN_FILE "join" /* In the data directory of a node that joined or was recovered. It has the node's ID. */
 #define CONFIG_WHICH_MEMBER "node_id is missing: members names %zu nodes; set node_id to the id of this node"
 
 /* The steps by which a running cluster takes up a proof between its nodes. */

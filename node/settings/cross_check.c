@@ -1,10 +1,13 @@
 /* cross_check.c - checks the rules that involve several settings, and fills in defaults that depend on others. */
 #include "node/settings/config_internal.h"
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #define AUTO_JOIN_MEMBERS_MIN 3
+#define DEFAULT_PEER_ADDRESS "127.0.0.1:7501"
 #define HEARTBEATS_PER_ELECTION 5
 
 static const struct config_member *own_member(const struct config *config)
@@ -15,18 +18,31 @@ static const struct config_member *own_member(const struct config *config)
     return NULL;
 }
 
+static bool is_wildcard(const char *address)
+{
+    char host[256], port[16];
+    config_split_address(address, host, sizeof host, port, sizeof port);
+    return host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}
+
+/* Such a node takes its ID from the data directory, so node_id and members may be out of date. */
+static bool has_joined(const struct config *config)
+{
+    char path[sizeof config->data_dir + sizeof JOIN_FILE];
+    snprintf(path, sizeof path, "%s/" JOIN_FILE, config->data_dir);
+    return access(path, F_OK) == 0;
+}
+
 /* The cluster will say who the members are; it must know where this node can be dialled. */
 static int check_join(struct config *config, char error[CONFIG_ERROR_MAX])
 {
-    char host[256], port[16];
     const struct config_member *self = config->node_id != 0 ? own_member(config) : NULL;
     if (config->peer_listen[0] == '\0' && self != NULL)
         strcpy(config->peer_listen, self->address);
     if (config->peer_listen[0] == '\0')
         return config_fail(error,
                            "join needs peer_listen: set it to the address at which other nodes can reach this node");
-    config_split_address(config->peer_listen, host, sizeof host, port, sizeof port);
-    if (host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
+    if (is_wildcard(config->peer_listen) && (self == NULL || is_wildcard(self->address)) && !has_joined(config))
         return config_fail(error,
                            "peer_listen is the wildcard address %.100s: a joining node needs an address that other "
                            "nodes can connect to",
@@ -78,18 +94,19 @@ static int check_members(struct config *config, char error[CONFIG_ERROR_MAX])
     if (config->n_members == 0) {
         struct config_member *self = &config->members[config->n_members++];
         self->id = config->node_id;
-        strcpy(self->address, config->peer_listen[0] != '\0' ? config->peer_listen : "127.0.0.1:7501");
+        strcpy(self->address, config->peer_listen[0] != '\0' ? config->peer_listen : DEFAULT_PEER_ADDRESS);
         config->listens_by_default = config->peer_listen[0] == '\0';
     }
     const struct config_member *self = own_member(config);
-    if (self == NULL && config->node_id_is_guessed)
+    bool is_unlisted = self == NULL && !has_joined(config);
+    if (is_unlisted && config->node_id_is_guessed)
         return config_fail(error, CONFIG_WHICH_MEMBER, config->n_members);
-    if (self == NULL)
+    if (is_unlisted)
         return config_fail(error, "node_id %" PRIu64 " is not in members: correct node_id, or add this node to members",
                            config->node_id);
     config->listens_by_members = config->peer_listen[0] == '\0' && !config->listens_by_default;
     if (config->peer_listen[0] == '\0')
-        strcpy(config->peer_listen, self->address);
+        strcpy(config->peer_listen, self != NULL ? self->address : DEFAULT_PEER_ADDRESS);
     return 0;
 }
 
