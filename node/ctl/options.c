@@ -42,8 +42,9 @@ static const struct option_row rows[] = {
     {OPTION_YES, "yes", 'y', NULL, "Do not ask for confirmation."},
     {OPTION_INTO, "into", 0, "DIR", "Create the new data directory here (required). DIR must be empty or not exist."},
     {OPTION_MEMBERS, "members", 0, "LIST",
-     "Set the new members and their peer addresses, as a comma-separated list of ID=HOST:PORT. DIR becomes the first "
-     "member (default: the node of the first COPY, at its old address)."},
+     "Set the new members and their peer addresses, as a comma-separated list of [ID=]HOST:PORT. An address without an "
+     "ID keeps its ID in the copies. DIR becomes the first member (default: the node of the first COPY, at its old "
+     "address)."},
     {OPTION_UNTIL, "until", 0, "INDEX", "Recover the state at exactly INDEX, or fail (default: use the entire log)."},
     {OPTION_KEEP, "keep", 0, "N", "Keep only the newest N backups in DIR (default: keep all)."},
     {OPTION_REPLACE, "replace", 0, NULL, "Overwrite existing keys."},

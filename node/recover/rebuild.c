@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -17,6 +18,7 @@
 
 #define REBUILD_CACHE_BYTES (256u << 20)
 #define REBUILD_PROGRESS_ENTRIES 1000
+#define SERVICE_USER "holdfast"
 #define PATH_BYTES (PATH_MAX + 300)
 
 static bool failed(struct rebuild *b, const char *what, const char *path)
@@ -80,6 +82,20 @@ static bool give_to_owner(struct rebuild *b, const char *dir, const char *name)
     if (geteuid() != 0 || stat(dir, &st) != 0 || strcmp(name, "lost+found") == 0)
         return true;
     return lchown(path_in(dir, name, path), st.st_uid, st.st_gid) == 0 || failed(b, "cannot change the owner of", path);
+}
+
+/* A directory that root creates goes to the owner of the old data directory, or else to the user of the service. */
+static bool choose_owner(struct rebuild *b)
+{
+    const struct remains *source = plan_source(b->plan);
+    struct stat owner;
+    if (!source->is_directory || stat(source->path, &owner) != 0 || owner.st_uid == 0) {
+        const struct passwd *user = getpwnam(SERVICE_USER);
+        if (user == NULL)
+            return true;
+        owner = (struct stat){.st_uid = user->pw_uid, .st_gid = user->pw_gid};
+    }
+    return lchown(b->into, owner.st_uid, owner.st_gid) == 0 || failed(b, "cannot change the owner of", b->into);
 }
 
 static bool copy_file(struct rebuild *b, const char *source, const char *name)
@@ -243,13 +259,14 @@ bool rebuild_run(struct rebuild *b)
 {
     uv_loop_t loop;
     struct io *io = NULL;
-    if (access(b->into, F_OK) == 0 && !each_name(b, b->into, is_no_obstacle))
+    bool is_new = access(b->into, F_OK) != 0;
+    if (!is_new && !each_name(b, b->into, is_no_obstacle))
         return false;
     if (uv_loop_init(&loop) != 0)
         return failed(b, "cannot open", b->into);
     disk_on_failure(on_disk_failure, b);
     bool ok = io_uv_open(&(struct io_uv_options){.directory = b->into, .loop = &loop}, b->error, &io) == 0 &&
-              each_name(b, b->into, is_no_obstacle) && build(b, io);
+              each_name(b, b->into, is_no_obstacle) && (!is_new || geteuid() != 0 || choose_owner(b)) && build(b, io);
     disk_on_failure(NULL, NULL);
     if (!ok && b->disk_failure[0] != '\0')
         memcpy(b->error, b->disk_failure, sizeof b->error);

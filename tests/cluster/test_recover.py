@@ -239,6 +239,19 @@ def test_a_directory_of_the_released_version():
         expect(all(alike(first.call(*ask), want) for _, ask, want in ROWS), "rows are lost")
 
 
+def test_addresses_keep_their_ids_and_directories_their_owner():
+    with Cluster() as c:
+        kill_all(c)
+        old, owner = c.nodes[0].dir, 961 if os.geteuid() == 0 else os.geteuid()
+        os.chown(old, owner, -1)
+        holdfast(c, "recover", "apply", old, "--into", "new", "--members", "127.0.0.1:1", status=2, says="no member at '127.0.0.1:1'")
+        members = "%s,9=%s" % (c.nodes[2].peer_address(), c.nodes[0].peer_address())
+        expect(answer(c, "recover", "apply", old, "--into", "new", "--members", members)["made"]["id"] == 3, "the ID was not kept")
+        expect(b"member 9 " in read(c.dir + "/new/join"), "the explicit ID was not used")
+        owners = {os.stat(path).st_uid for path in glob.glob(c.dir + "/new/*") + [c.dir + "/new"]}
+        expect(owners == {owner}, "the new directory belongs to %s", owners)
+
+
 def test_nothing_is_half_done():
     with Cluster(1) as c:
         node = c.nodes[0]

@@ -86,7 +86,8 @@ static void print_rebuilt(const struct rebuild *b)
     char id[40], contents[SHOW_CONTENTS_BYTES];
     printf("\n%s is n%" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
            ".\n\n"
-           "What to do next:\n"
+           "What to do next (with systemd, TLS or 'holdfast setup', follow\n"
+           "docs/operating/runbook.md#most-nodes-are-lost instead):\n"
            "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
            "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
@@ -189,6 +190,35 @@ static enum ctl_exit read_members(const char *text, struct join *ret)
     return CTL_OK;
 }
 
+static uint64_t id_at(const struct remains *r, const char *address, size_t len)
+{
+    for (size_t i = 0; i < r->n_members; i++)
+        if (strlen(r->members[i].address) == len && memcmp(r->members[i].address, address, len) == 0)
+            return r->members[i].id;
+    return 0;
+}
+
+/* An address without an ID keeps the ID that it has in `source`, which is also the ID in its node's certificate. */
+static enum ctl_exit choose_members(const char *text, const struct remains *source, struct join *ret)
+{
+    char list[JOIN_TEXT_MAX] = "";
+    for (size_t at = 0, len; *(text += strspn(text, ", ")) != '\0'; text += len) {
+        char id[24] = "";
+        len = strcspn(text, ",");
+        bool has_id = memchr(text, '=', len) != NULL;
+        if (!has_id && id_at(source, text, len) == 0)
+            return ctl_say(CTL_USAGE,
+                           "--members: %s has no member at '%.*s'; use a listed peer address, or ID=HOST:PORT",
+                           source->path, (int)len, text);
+        if (!has_id)
+            snprintf(id, sizeof id, "%" PRIu64 "=", id_at(source, text, len));
+        at += (size_t)snprintf(list + at, sizeof list - at, "%s%s%.*s", at > 0 ? "," : "", id, (int)len, text);
+        if (at >= sizeof list)
+            return ctl_say(CTL_USAGE, "--members: the list is too long (limit: %zu bytes)", sizeof list - 1);
+    }
+    return read_members(list, ret);
+}
+
 /* Without --members it is the node that was named first, alone and where it was. */
 static enum ctl_exit keep_member(const struct remains *r, struct join *ret)
 {
@@ -211,7 +241,9 @@ static void on_progress(void *ctx, uint64_t index)
 
 static enum ctl_exit apply(struct recovery *v)
 {
-    if (v->options->members == NULL && keep_member(&v->all[0], &v->rebuild.join) != CTL_OK)
+    const char *members = v->options->members;
+    if ((members != NULL ? choose_members(members, plan_source(&v->plan), &v->rebuild.join)
+                         : keep_member(&v->all[0], &v->rebuild.join)) != CTL_OK)
         return CTL_USAGE;
     bool ok = rebuild_run(&v->rebuild);
     progress_end(&v->progress);
@@ -230,8 +262,6 @@ static enum ctl_exit recover(struct ctl *ctl)
     struct recovery v = {.options = o,
                          .rebuild = {.plan = &v.plan, .into = o->into, .progress = on_progress, .ctx = &v}};
     v.rebuild.forgets_users = (o->given & OPTION_FORGET_USERS) != 0;
-    if (o->members != NULL && read_members(o->members, &v.rebuild.join) != CTL_OK)
-        return CTL_USAGE;
     v.all = calloc((size_t)ctl->argc, sizeof *v.all);
     progress_begin(&v.progress);
     enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
@@ -241,7 +271,7 @@ static enum ctl_exit recover(struct ctl *ctl)
         status = print_json(&v);
     else if (status == CTL_OK && o->into == NULL)
         puts("\nWhat to do next: run 'holdfast recover apply' with the same copies, --into DIR and --members "
-             "ID=HOST:PORT,...");
+             "HOST:PORT,...");
     while (v.n > 0)
         remains_close(&v.all[--v.n]);
     free(v.all);
