@@ -302,3 +302,5 @@ def test_wait_is_bounded():
         wait_for(c.newcomer(4).join(c.wait_ready()).info, 20, "the new node to start")
         cli.holdfast(c, "status", "--wait", "3m", says="4 of 4 nodes up")
         expect(cli.answer(c, "status", status=None)["voters"] == 4, "the wait ended before the promotion")
+        cli.holdfast(c, "member", "add", c.newcomer(5).peer_address())
+        cli.holdfast(c, "status", "--wait", "300ms", status=1, says="timed out waiting for n5 to become a voter")

@@ -207,12 +207,15 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
 
 /* ---- The command ---- */
 
-static const struct report_node *learner_to_promote(const struct report *r)
+/* Returns the ID of a learner that wants to vote, or that is not running and so may want to. 0: there is none. */
+static int64_t learner_to_promote(const struct report *r)
 {
-    for (const struct report_node *node = r->nodes; node < r->nodes + r->n_nodes; node++)
-        if (node->up && !node->voter && node->wants_vote)
-            return node;
-    return NULL;
+    for (const struct report_member *m = r->members; m < r->members + r->n_members; m++) {
+        const struct report_node *node = report_node_by_id(r, m->id);
+        if (!m->voter && (node != NULL && node->up ? node->wants_vote : !m->linked))
+            return m->id;
+    }
+    return 0;
 }
 
 static const char *first_problem(const struct report *r)
@@ -231,7 +234,7 @@ static int gather_settled(const struct ctl *ctl, int64_t wait_ms, struct report 
     int rc;
     progress_begin(&progress);
     while ((rc = report_gather(ctl, ret)) == 0 && thread_now_ms() < deadline_ms &&
-           (report_status(ret) != CTL_OK || learner_to_promote(ret) != NULL)) {
+           (report_status(ret) != CTL_OK || learner_to_promote(ret) != 0)) {
         progress_say(&progress, "waiting: %s", first_problem(ret));
         report_release(ret);
         poll(NULL, 0, WAIT_POLL_MS);
@@ -246,10 +249,10 @@ static enum ctl_exit look(struct ctl *ctl)
     enum ctl_exit status = CTL_OK;
     bool waits = (ctl->options->given & OPTION_WAIT) != 0;
     int rc = gather_settled(ctl, waits ? ctl->options->wait_ms : 0, &report);
-    const struct report_node *learner = rc == 0 && waits ? learner_to_promote(&report) : NULL;
-    if (learner != NULL) {
-        report_find(&report, FINDING_WRONG, "timed out waiting for %s to become a voter", learner->name);
-        report_advise(&report, "wait longer; if %s does not catch up, read its log", learner->name);
+    int64_t learner = rc == 0 && waits ? learner_to_promote(&report) : 0;
+    if (learner != 0) {
+        report_find(&report, FINDING_WRONG, "timed out waiting for n%" PRId64 " to become a voter", learner);
+        report_advise(&report, "check that n%" PRId64 " is running and catches up, and read its log", learner);
     }
     screen_picture();
     if (rc != 0)
