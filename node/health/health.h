@@ -43,6 +43,11 @@ struct finding {
     char advice[400]; /* What to do about it; "": nothing of its own. */
 };
 
+/* The commands differ between clusters, so advice names the procedure. */
+#define RUNBOOK_ONE_LOST "docs/operating/runbook.md#one-node-is-lost"
+#define RUNBOOK_MOST_LOST "docs/operating/runbook.md#most-nodes-are-lost"
+#define RUNBOOK_ALL_LOST "docs/operating/runbook.md#all-nodes-are-lost"
+
 #define REPORT_LAG_WORTH_TELLING 1000 /* Entries; less is the traffic of a moment. */
 #define REPORT_CLOCK_APART_MS 1000    /* Clocks further apart than what a working NTP leaves. */
 #define REPORT_FINDINGS_MAX 64

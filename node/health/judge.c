@@ -92,7 +92,7 @@ static void judge_silent(struct report *r, const struct report_node *node)
         judge_obstacle(r, node);
     } else if (node->id == 0) {
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
-        report_advise(r, "start the node at %s (with --join if its data directory is empty), or correct your node list",
+        report_advise(r, "start the node at %s, or correct your node list; if its data is lost, see " RUNBOOK_ONE_LOST,
                       node->address);
     } else if (runs_elsewhere(r, node)) {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
@@ -100,8 +100,7 @@ static void judge_silent(struct report *r, const struct report_node *node)
                       node->name, node->name);
     } else {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
-        report_advise(r, "start %s, or read its log; if it is permanently lost, run: holdfast member replace %s",
-                      node->name, node->name);
+        report_advise(r, "start %s, or read its log; if its data is lost, see " RUNBOOK_ONE_LOST, node->name);
     }
 }
 
@@ -117,8 +116,7 @@ static void judge_unasked(struct report *r)
         else {
             report_find(r, FINDING_WRONG,
                         "n%" PRId64 " is unreachable from the leader, and its client address is unknown", member->id);
-            report_advise(r, "start n%" PRId64 "; if it is permanently lost, run: holdfast member replace n%" PRId64,
-                          member->id, member->id);
+            report_advise(r, "start n%" PRId64 "; if its data is lost, see " RUNBOOK_ONE_LOST, member->id);
         }
     }
 }
@@ -191,13 +189,13 @@ static void judge_quorum(struct report *r)
     } else if (r->n_up == 0) {
         report_find(r, FINDING_STOPPED, "no node responds: reads and writes are unavailable from this machine");
         report_advise(r, "check the addresses in --nodes, HOLDFAST_NODES or the client profile, and this machine's "
-                         "network; if the nodes are down and do not start, see operating/runbook.md in the manual");
+                         "network; if the nodes are down and do not start, see " RUNBOOK_ALL_LOST);
     } else if (spare < 0) {
         report_find(r, FINDING_STOPPED,
                     "no quorum: only %d of %d voters are reachable, so reads and writes are unavailable",
                     r->n_reachable, r->n_voters);
-        report_advise(r, "restart the missing voters, which loses no data; if they are permanently lost, stop the "
-                         "remaining nodes and run: holdfast recover plan DIR");
+        report_advise(
+            r, "restart the missing voters, which loses no data; if they are permanently lost, see " RUNBOOK_MOST_LOST);
     } else if (r->leader < 0)
         judge_no_leader(r);
     else if (!ready)
@@ -294,10 +292,8 @@ static void judge_turned_away(struct report *r)
             report_find(r, FINDING_WRONG, "n%" PRId64 " was rejected by %s %s ago: %s", r->members[m].id,
                         r->nodes[i].name, in_words(ms, words), why);
             report_advise(
-                r,
-                "start n%" PRId64
-                " with its own data directory and a compatible version, or run: holdfast member replace n%" PRId64,
-                r->members[m].id, r->members[m].id);
+                r, "start n%" PRId64 " with its own data directory and a compatible version, or see " RUNBOOK_ONE_LOST,
+                r->members[m].id);
             break;
         }
     }
@@ -334,9 +330,9 @@ static void judge_dispute(struct report *r, const struct report_node *node)
                 "%s does not vote: n%" PRId64 " reports that its data directory was lost or rolled back", node->name,
                 by);
     report_advise(r,
-                  "stop %s, then run: holdfast member replace %s; if its data directory is intact, see "
-                  "operating/membership.md in the manual",
-                  node->name, node->name);
+                  "stop %s and replace it: see " RUNBOOK_ONE_LOST "; if its data directory is intact, see "
+                  "docs/operating/membership.md#disputed-nodes",
+                  node->name);
 }
 
 /* ---- Addresses ---- */
@@ -580,8 +576,7 @@ static void judge_split(struct report *r)
             r, FINDING_WRONG,
             "the nodes have different states, and no majority agrees on one, so they cannot be repaired automatically");
         report_advise(
-            r,
-            "stop all writes, copy every data directory, and find the correct copy with: holdfast recover plan DIR...");
+            r, "stop all writes, copy every data directory, and see docs/operating/runbook.md#states-have-diverged");
         return;
     }
 }

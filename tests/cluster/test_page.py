@@ -143,7 +143,7 @@ def look_with_devices(b, prefix=""):
 def look_at_losses(b, c):
     c.nodes[2].kill()
     b.wait_text("verdict", "2 of 3 nodes up")
-    b.wait_text("findings", "one more failure stops", "What to do next", "holdfast member replace n3")
+    b.wait_text("findings", "one more failure stops", "What to do next", "one-node-is-lost")
     b.wait_text("protection", "Only 2 of 3 nodes")
     look_with_devices(b, "problems-")
     b.wait_text("slow", "No data from node 3")

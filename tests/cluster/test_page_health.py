@@ -66,7 +66,7 @@ def test_a_short_disk_a_lost_node_and_a_lost_quorum():
         backup = wait_for(lambda: page(shown)["backup"], 30, "the backup of another node")
         expect(backup["node"] == other.id and backup["time"] == other.call("LASTSAVE"), "the backup: %s", backup)
         other.kill()
-        agree(c, shown, "warn", "one more failure", "member replace n%d" % other.id)
+        agree(c, shown, "warn", "one more failure", "start n%d" % other.id, "one-node-is-lost")
         other.start(disk_reserve_bytes=1 << 40)
         agree(c, shown, "warn", "3 of 3 nodes up", "n%d is low on disk space" % other.id)
         other.kill()

@@ -152,7 +152,7 @@ static bool log_joins(struct report *r, const struct report_node *node)
                 "the log of %s has a gap: it holds entries %" PRId64 " to %" PRId64
                 ", the state file is synced up to index %" PRId64 ", and the applied index is %" PRId64,
                 node->name, first, last, synced, node->applied_index);
-    report_advise(r, "replace the node with: holdfast member replace %s", node->name);
+    report_advise(r, "replace %s: see " RUNBOOK_ONE_LOST, node->name);
     return false;
 }
 

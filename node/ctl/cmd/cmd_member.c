@@ -226,7 +226,8 @@ static enum ctl_exit explain_replace(struct ctl *ctl, const char *old)
             "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT --join %s --join-token %s \\\n"
             "            --replace %s\n"
             "The new node replaces n%s automatically when it has caught up. The token is valid for one hour.\n"
-            "If the cluster uses peer_tls, the new node needs a certificate for an unused node ID.\n",
+            "If the cluster uses peer_tls, the new node needs a certificate for an unused node ID.\n"
+            "With systemd or 'holdfast setup', follow " RUNBOOK_ONE_LOST " instead.\n",
             old, client_node(ctl->client), reply->bytes, old, old);
     resp_value_free(reply);
     return CTL_REFUSED;
@@ -315,10 +316,11 @@ const struct ctl_verb member_verbs[] = {
          .summary = "Change the peer address of a member",
          .details = CTL_HELP_NODE,
          .examples = "holdfast member update-address n2 192.0.2.12:7501"}},
-    {"relocate", "", 0, 0, moves_settle, OPTION_DRY_RUN, .help = {
+    {"relocate", "", 0, 0, moves_settle, OPTION_DRY_RUN | OPTION_WAIT, .help = {
          .summary = "Update the peer addresses of all members that have moved",
          .details = "List the new client addresses of all members in --nodes or HOLDFAST_NODES. The command works even "
                     "if the cluster has no leader.",
+         .notes = {{OPTION_WAIT, "First wait at most TIME until all listed nodes respond (default: do not wait)."}},
          .examples = "holdfast member relocate --dry-run"}},
     {NULL},
 };

@@ -97,10 +97,26 @@ static enum ctl_exit settle(const struct ctl *ctl, const struct report *r)
     return update_all(ctl, moves, n);
 }
 
+/* The report begins with the listed nodes. Those that follow were discovered, perhaps under their old addresses. */
+static bool all_listed_respond(const struct report *r, int n_listed)
+{
+    for (int i = 0; i < n_listed && i < r->n_nodes; i++)
+        if (!r->nodes[i].up)
+            return false;
+    return true;
+}
+
 enum ctl_exit moves_settle(struct ctl *ctl)
 {
+    const int n_listed = client_node_count(ctl->client);
     struct report report;
-    int rc = report_gather(ctl, &report);
+    uint64_t until_ms = thread_now_ms() + (uint64_t)ctl->options->wait_ms;
+    int rc;
+    while ((rc = report_gather(ctl, &report)) == 0 && !all_listed_respond(&report, n_listed) &&
+           thread_now_ms() < until_ms) {
+        report_release(&report);
+        poll(NULL, 0, MOVE_AGAIN_MS);
+    }
     enum ctl_exit status = rc != 0 ? ctl_failed(ctl, rc) : settle(ctl, &report);
     report_release(&report);
     return status;
