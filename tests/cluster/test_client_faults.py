@@ -106,7 +106,7 @@ def test_a_member_whose_name_does_not_resolve_is_down_only_if_the_cluster_misses
         with fakes({"cut": cut}, {"cut": cut}, None) as nodes:
             nodes[2].address = lambda: UNRESOLVABLE
             text = output("status", HOLDFAST_NODES=nodes[0].address())[1]
-            expect(summary in text.splitlines()[0] and advice in text and ("replace" in text) == bool(cut), "%s", text)
+            expect(summary in text.splitlines()[0] and advice in text and ("one-node-is-lost" in text) == bool(cut), "%s", text)
 
 
 def test_watch():

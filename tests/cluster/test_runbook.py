@@ -1,178 +1,366 @@
 """Runs the commands of docs/operating/runbook.md, as written, after the incident that each heading describes.
 
-A machine is a directory and two ports. systemd is reduced to the unit's command and its environment file, and a package
-to its daemon. Each code block begins with a comment that names the machines on which it runs."""
+Each code block begins with a comment that names its machines, and the clusters that it is for. Only the values of the
+examples are replaced, as an operator would: host names, node IDs and the log index. The tests named *_slow run every
+recipe twice on every kind of cluster."""
+import json
 import os
 import re
 import shutil
-import signal
-import subprocess
 
-from cli import answer, holdfast
-from cluster import BUILD, HOLDFASTD, TOP, Cluster, Node, expect, free_ports, wait_for
-from members import members, voters
-from stock import read, write
-from releases import release_prefix
-from test_disk import SmallDisks, fill
-from test_upgrade import refusal
+from cluster import HOLDFASTD, TOP, expect, wait_for
+from packaged_site import NUMBERS, PackagedSite
+from releases import release_build
+from stock import read
 
 RUNBOOK = read(os.path.join(TOP, "docs", "operating", "runbook.md")).decode()
 PAGE = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", RUNBOOK, re.MULTILINE))
 BLOCK = re.compile(r"^ *```sh\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
-OWN_VARIABLE = b"HOLDFAST_MAX_ARGS=5000"  # The operator's own line in holdfast.env, without a line end.
+COMMENT = re.compile(r" *# On (any machine|your workstation|[nm]\d(?:, [nm]\d)*)(?: \((setup|manual|manual, TLS)\))?:\n")
+OWN_VARIABLE = "HOLDFAST_MAX_ARGS=5000"  # The operator's own line in holdfast.env, without a line end.
+SMALL_FILES = "HOLDFAST_SEGMENT_BYTES=256k\nHOLDFAST_DISK_RESERVE_BYTES=1m\n"
+CONF, DATA = "/etc/holdfast/holdfast.conf", "/var/lib/holdfast"
 
 
-def commands_of(heading):
-    """Pairs of a machine's number and a command, in the order in which an operator types them."""
-    for block in BLOCK.findall(PAGE[heading]):
-        comment, *lines = [line.strip() for line in block.replace("\\\n", "").splitlines()]
-        expect(re.fullmatch(r"# On (any machine|n\d(, n\d)*):", comment), "a block of '%s' names no machine: %s", heading, comment)
-        for number in re.findall(r"\d", comment) or ["1"]:
-            yield from ((int(number), line) for line in lines)
+def steps_of(heading):
+    """The text of a recipe, including the steps that it takes from another."""
+    more = re.search(r"Continue with step (\d) of \[(.*?)\]", PAGE[heading])
+    return PAGE[heading] + (PAGE[more[2]].split("\n%s. " % more[1])[1] if more else "")
 
 
-class Machine(Node):
-    def set_up(self, program):
-        settings = dict(self.cluster.settings, node_id=self.id, listen=self.address(), members=self.cluster.members())
-        write(self.dir + ".conf", "".join("%s = %s\n" % (name.replace("-", "_"), value) for name, value in settings.items()).encode())
-        write(self.dir + ".env", OWN_VARIABLE)
-        os.chmod(self.dir + ".env", 0o644)
-        os.symlink(program, self.dir + ".program")
+class Site(PackagedSite):
+    marks = ()  # The marks of the blocks that apply.
+    old_release = None  # To go back to; None: the current version.
 
-    def arguments(self):
-        variables = read(self.dir + ".env").decode().split()
-        return ["env", *variables, self.dir + ".program", "--config", self.dir + ".conf", "--data-dir", self.dir]
+    def install(self):
+        for machine in self.machines.values():
+            machine.run("printf '%s' >/etc/holdfast/holdfast.env" % (SMALL_FILES + OWN_VARIABLE))
+        self.create_cluster()
+        self.holdfast("status --wait 2m")
+        self.holdfast("set jobs:1 a")
 
-    def systemctl(self, verb):
-        if verb != "start":
-            self.kill(signal.SIGTERM)
-        if verb != "stop":
-            self.port = int(re.search(rb"^listen = .*:(\d+)", read(self.dir + ".conf"), re.MULTILINE)[1])
-            self.start()
-            self.id = int(wait_for(self.info, 20, "%s to answer" % self.name)["node_id"])
+    def create_cluster(self):
+        raise NotImplementedError
 
-    def check_variables(self):
-        text, mode = read(self.dir + ".env"), os.stat(self.dir + ".env").st_mode
-        expect(OWN_VARIABLE in text.splitlines(), "the operator's variable is gone: %s", text)
-        expect(b"TOKEN" not in text or mode & 0o077 == 0, "a token in a file with mode %o", mode)
+    def nodes(self):
+        return ",".join("%s%d:7401" % (self.prefix, i) for i in NUMBERS)
 
-    def lose(self):
-        self.kill()
-        shutil.rmtree(self.dir)
-        os.mkdir(self.dir)
+    def holdfast(self, words, on=1, **expected):
+        return self.machines[on].run("holdfast --timeout 30 " + words, **expected)
+
+    def ids(self):
+        """The node ID of each machine."""
+        members = json.loads(self.holdfast("-o json member list"))
+        return {int(m["peer_address"][1]): m["id"] for m in members}
+
+    def lose(self, *numbers):
+        for i in numbers:
+            self.machines[i].run("systemctl kill holdfast; rm -rf %s/*" % DATA)
+
+    def run_blocks(self, text, order=NUMBERS, words=None, old_prefix=None):
+        """Machine order[0] plays the part of n1, and so on."""
+        hosts = {"n": old_prefix or self.prefix, "m": self.prefix}
+        for block in BLOCK.findall(text):
+            comment = COMMENT.match(block)
+            expect(comment, "a block names no machine: %s", block)
+            if comment[2] and comment[2] not in self.marks:
+                continue
+            script = block
+            if words:
+                script = re.sub("|".join(map(re.escape, words)), lambda found: words[found[0]], script)
+            script = re.sub(r"\b([nm])(\$i)", lambda found: hosts[found[1]] + found[2], script)
+            script = re.sub(r"(?:\b|(?<=\\b))([nm])([123])\b", lambda f: "%s%d" % (hosts[f[1]], order[int(f[2]) - 1]), script)
+            numbers = re.findall(r"\d", comment[1]) or ["1"]
+            for machine in [self.workstation] if "workstation" in comment[1] else [self.machines[order[int(i) - 1]] for i in numbers]:
+                machine.run(script)
+
+    def follow(self, heading, **how):
+        expect(BLOCK.search(PAGE[heading]), "'%s' has no commands", heading)
+        self.run_blocks(steps_of(heading), **how)
+        self.check()
+
+    def check(self):
+        status = json.loads(self.holdfast("-o json status --wait 2m 2>/dev/null"))
+        expect(status["voters"] == 3 and status["nodes_up"] == 3, "%s", status)
+        for i, machine in self.machines.items():
+            machine.run("""test "$(holdfast --timeout 30 --nodes %s%d:7401 get jobs:1)" = a
+                grep -qx %s /etc/holdfast/holdfast.env
+                test -z "$(grep JOIN /etc/holdfast/holdfast.env; find %s ! -user holdfast)"
+                """ % (self.prefix, i, OWN_VARIABLE, DATA))
+
+    def reload(self):
+        """Each node takes an edited setting, and the unit's check accepts its files."""
+        for machine in self.machines.values():
+            before = machine.journal().count("reload: changed max_clients")
+            machine.run("sed -i /^max_clients/d %s; echo max_clients = %d >>%s; systemctl reload holdfast" % (CONF, 500 + before, CONF))
+            wait_for(lambda m=machine, n=before: m.journal().count("reload: changed max_clients") > n, 10, "the setting to change")
+
+    def restart(self):
+        for machine in self.machines.values():
+            machine.run("systemctl restart holdfast")
+        self.check()
 
 
-class Site(Cluster):
-    program = HOLDFASTD
+class Plain(Site):
+    """Configured as installing.md describes."""
+    marks = ("manual",)
+    old_release = "0.1"
+    first_version = None
 
-    def make_nodes(self, n):
-        ports = free_ports(4 * n)
-        names = ["%s%d:%d" % (host, i + 1, port) for host in "nm" for port in (7401, 7501) for i in range(n)]
-        self.words = {name: "127.0.0.1:%d" % port for name, port in zip(names, ports)}
-        self.words.update({"/srv/new/holdfast.deb": HOLDFASTD, "/srv/old/holdfast.deb": self.program, "/srv": self.dir})
-        return [Machine(self, i + 1, ports[i], ports[n + i]) for i in range(n)]
+    def settings(self, i):
+        return ["node_id = %d" % i, "listen = n%d:7401" % i, "members = 1=n1:7501,2=n2:7501,3=n3:7501"]
 
-    def start(self):
-        for n in self.nodes:
-            n.set_up(self.program)
-        super().start()
-        self.nodes[0].call("MSET", "jobs:1", "a", "cache:1", "b")
-        return self
+    def create_cluster(self):
+        self.variables["HOLDFAST_NODES"] = self.nodes()
+        for i, machine in self.machines.items():
+            if self.first_version:
+                shutil.copy(self.first_version, self.dir + "/srv/first.deb")
+                machine.run("dpkg -i /srv/first.deb")
+            machine.run("printf '%%s\\n' '%s' >%s; systemctl enable --now --no-block holdfast" % ("' '".join(self.settings(i)), CONF))
 
-    def type(self, node, line):
-        if re.fullmatch(r"systemctl (start|stop|restart)( --no-block)? holdfast", line):
-            return node.systemctl(line.split()[1])
-        line = re.sub(r"^dpkg -i (.*)", r"install \1 %s.program" % node.dir, line)
-        words = {"/var/lib/holdfast": node.dir, "/etc/holdfast/holdfast": node.dir,
-                 "journalctl -u holdfast": "cat " + node.log, **self.words}
-        line = re.sub("|".join(map(re.escape, words)), lambda found: words[found[0]], line)
-        patient = 'holdfast() { "%s/holdfast" --timeout 30 "$@"; }; ' % BUILD
-        done = subprocess.run(["bash", "-ec", patient + line], env=dict(os.environ, HOLDFAST_NODES=self.addresses()), cwd=self.dir,
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=180)
-        return expect(done.returncode == 0, "%s: %s", line, done.stdout + done.stderr)
+    def move(self):
+        super().move()
+        self.variables["HOLDFAST_NODES"] = self.nodes()
 
-    def follow(self, heading):
-        commands = list(commands_of(heading))
-        expect(commands, "'%s' has no commands", heading)
-        for number, line in commands:
-            node = self.nodes[number - 1]
-            self.type(node, line)
-            node.check_variables()
-        expect(not any(b"JOIN" in read(n.dir + ".env") for n in self.nodes), "settings for joining are left")
-        wait_for(lambda: len(voters(self.wait_ready())) == 3 and answer(self, "status", status=None)["well"], 20, "all to be well")
-        expect(all(n.call("GET", "jobs:1") == b"a" and n.call("INCR", "after") for n in self.nodes), "the data")
 
+class Secured(Plain):
+    """With TLS for peers and clients as tls.md describes, and a password as authentication.md does."""
+    marks = ("manual", "manual, TLS")
+    old_release = "0.2"
+
+    def settings(self, i):
+        return super().settings(i) + [
+            "tls_ca_file = /etc/holdfast/ca.crt", "tls_cert_file = /etc/holdfast/node-%d.crt" % i, "tls_only = yes",
+            "tls_key_file = /etc/holdfast/node-%d.key" % i, "peer_tls = require", "requirepass_file = /etc/holdfast/password"]
+
+    def create_cluster(self):
+        self.workstation.run("""holdfast cert authority certs; echo hush-hush >password
+            for i in 1 2 3; do
+              holdfast cert node certs $i n$i
+              scp password certs/ca.crt certs/node-$i.* n$i:/etc/holdfast/
+              ssh n$i 'cd /etc/holdfast; chown holdfast password ca.crt node-*'
+            done""")
+        self.variables.update(HOLDFAST_CA="/etc/holdfast/ca.crt", HOLDFAST_PASSWORD_FILE="/etc/holdfast/password")
+        super().create_cluster()
+
+
+class Wildcard(Secured):
+    """Listens on all interfaces, as installing.md describes for a host name that resolves to loopback."""
+
+    def settings(self, i):
+        kept = [line for line in super().settings(i) if not line.startswith("listen")]
+        return kept + ["listen = 0.0.0.0:7401", "advertise = n%d:7401" % i, "peer_listen = 0.0.0.0:7501"]
+
+
+class Setup(Site):
+    """Created as setup.md describes. The operator's shell has no variables."""
+    marks = ("setup",)
+
+    def create_cluster(self):
+        self.workstation.run("""holdfast setup create cluster n1 n2 n3
+            for host in n1 n2 n3; do ssh $host sudo holdfast setup install - <cluster/$host.bundle; done""")
+
+
+# ---- The incidents ----
+
+def advice_names(site, heading, on=1):
+    anchor = "runbook.md#" + heading.lower().replace(" ", "-")
+    wait_for(lambda: anchor in site.machines[on].run("holdfast status", status=None), 20, "the advice to name " + anchor)
+
+
+def one_node(site, lost=3):
+    order = sorted(NUMBERS, key=lambda i: i == lost)
+    before = site.ids()
+    site.lose(lost)
+    advice_names(site, "One node is lost", on=order[0])
+    unused = max(before.values()) + 1
+    site.follow("One node is lost", order=order, words={"certs 4": "certs %d" % unused, "node-4": "node-%d" % unused})
+    expect(site.ids() == {**before, lost: unused}, "the members are %s", site.ids())
+
+
+def most_nodes(site, survivor=1):
+    order = sorted(NUMBERS, key=lambda i: i != survivor)
+    site.lose(order[1])
+    last = site.holdfast("incr last", on=survivor)  # Only the survivor and the last node to be lost have this write.
+    site.lose(order[2])
+    advice_names(site, "Most nodes are lost", on=survivor)
+    site.follow("Most nodes are lost", order=order)
+    expect(site.holdfast("get last") == last, "the last write is lost")
+
+
+def backups(site):
+    site.machines[1].run("rm -f /srv/backup.db")  # A backup from before a recovery is never replaced.
+    site.follow("Backups")
+
+
+def all_nodes(site):
+    backups(site)
+    site.lose(*NUMBERS)
+    site.machines[1].run("rmdir " + DATA)  # As on a machine where no node has run.
+    advice_names(site, "All nodes are lost")
+    site.follow("All nodes are lost")
+
+
+def new_addresses(site):
+    old, words = site.prefix, {}
+    for i, node_id in site.ids().items():
+        words.update({"certs %d" % i: "certs %d" % node_id, "certs/node-%d" % i: "certs/node-%d" % node_id})
+    site.move()
+    site.follow("Addresses change", words=words, old_prefix=old)
+    site.holdfast("member list", says="%s3:7501" % site.prefix)
+
+
+def wrong_delete(site):
+    backups(site)
+    value = site.holdfast("incr jobs:2")
+    site.holdfast("check --quick")  # All nodes have applied the write.
+    before = {i: len(machine.journal()) for i, machine in site.machines.items()}
+    site.holdfast("del --prefix jobs: --yes")
+    logged = "".join(machine.journal()[before[i]:] for i, machine in site.machines.items())
+    site.follow("Keys were deleted by mistake", words={"4711": re.search(r"after index (\d+)", logged)[1]})
+    expect(site.holdfast("get jobs:2") == value, "the write after the backup did not come back")
+
+
+def full_disk(site):
+    for machine in site.machines.values():
+        machine.run("""mountpoint -q {0} && exit
+            systemctl stop holdfast; cp -a {0} /var/tmp/data
+            mount -t tmpfs -o size=48m disk {0}; cp -aT /var/tmp/data {0}
+            systemctl start holdfast""".format(DATA))
+    site.holdfast("set cache:1 b")
+    for machine in site.machines.values():
+        machine.run("cat /dev/zero >%s/state.db.damaged-7" % DATA, status=1)
+    wait_for(lambda: "MISCONF" in site.holdfast("set k 1", status=None), 20, "writes to be refused")
+    site.follow("A disk is full")
+    site.holdfast("set k 1")
+
+
+def bad_upgrade(site):
+    for name, program in (("new", HOLDFASTD), ("old", getattr(site, "first_version", None) or HOLDFASTD)):
+        os.makedirs("%s/srv/%s" % (site.dir, name), exist_ok=True)
+        shutil.copy(program, "%s/srv/%s/holdfast.deb" % (site.dir, name))
+    site.follow("An upgrade goes wrong")
+
+
+def play(kind, *incidents):
+    with kind() as site:
+        for incident in incidents:
+            incident(site)
+            site.reload()
+
+
+def mixed(site):
+    """The replaced node has a stale node_id, and is then the only survivor."""
+    one_node(site)
+    site.reload()
+    most_nodes(site, survivor=3)
+    site.reload()
+    new_addresses(site)
+
+
+def go_back(kind, times):
+    class Old(kind):
+        first_version = release_build(kind.old_release) + "/holdfastd"
+
+    with Old() as site:
+        for _ in range(times):
+            bad_upgrade(site)
+        nodes = json.loads(site.holdfast("-o json status"))["nodes"]
+        expect({n["version"] for n in nodes} == {kind.old_release + ".0"}, "the nodes did not go back: %s", nodes)
+        site.machines[1].run("mv /srv/before-upgrade.db /srv/backup.db")
+        site.lose(*NUMBERS)
+        site.follow("All nodes are lost")
+
+
+# ---- The tests ----
 
 def test_every_heading_is_followed():
-    untried = [h for h, text in PAGE.items() if BLOCK.search(text) and 'follow("%s")' % h not in read(__file__).decode()]
+    untried = [h for h, text in PAGE.items() if BLOCK.search(text) and 'follow("%s"' % h not in read(__file__).decode()]
     expect(len(PAGE) > 7 and not untried, "no test follows %s", untried)
 
 
-def test_one_node():
-    with Site() as c:
-        c.nodes[2].lose()
-        holdfast(c, "status", status=None, says="holdfast member replace n3")
-        c.follow("One node is lost")
-        c.nodes[2].systemctl("restart")
-        expect(voters(c.wait_ready()) == [1, 2, 4], "it starts again with its old settings")
+def test_no_page_waits_in_a_shell_loop():
+    for directory, _, names in os.walk(os.path.join(TOP, "docs")):
+        for name in (name for name in names if name.endswith(".md")):
+            loops = re.findall(r"^[ $]*(?:until|while) .*; do sleep.*", read(os.path.join(directory, name)).decode(), re.MULTILINE)
+            expect(not loops, "%s has a loop without a time limit: %s", name, loops)
 
 
-def test_most_nodes():
-    with Site() as c:
-        c.nodes[1].lose()
-        c.wait_ready().call("SET", "last", 1)
-        c.nodes[2].lose()
-        wait_for(lambda: "holdfast recover plan" in holdfast(c, "check", "--quick", status=None), 10, "the advice")
-        c.follow("Most nodes are lost")
-        expect(c.nodes[2].call("GET", "last") == b"1", "the last write")
+def test_secured_lost_nodes():
+    play(Secured, one_node, mixed)
 
 
-def test_all_nodes():
-    with Site() as c:
-        c.follow("Backups")
-        for n in c.nodes:
-            n.lose()
-        c.follow("All nodes are lost")
+def test_secured_backups():
+    play(Secured, all_nodes, wrong_delete, full_disk)
 
 
-class SmallSite(Site, SmallDisks):
-    pass
+def test_setup_lost_nodes():
+    play(Setup, mixed)
 
 
-def test_a_full_disk():
-    with SmallSite(segment_bytes="256k", disk_reserve_bytes="1m") as c:
-        for n in c.nodes:
-            os.rename(fill(n), n.dir + "/state.db.damaged-7")
-        wait_for(lambda: "MISCONF" in refusal(c.nodes[0], "SET", "k", 1), 20, "writes to be refused")
-        c.follow("A disk is full")
+def test_plain_upgrade():
+    go_back(Plain, 1)
 
 
-def test_new_addresses():
-    with Site() as c:
-        c.follow("Addresses change")
-        listed = [m["peer_address"].decode() for m in members(c.wait_leader()).values()]
-        expect(listed == [c.words["m%d:7501" % i] for i in (1, 2, 3)], "the cluster looks for them at %s", listed)
+def everything_twice(kind):
+    play(kind, one_node, one_node, most_nodes, most_nodes, all_nodes, all_nodes, wrong_delete, wrong_delete, new_addresses,
+         new_addresses, bad_upgrade, bad_upgrade, full_disk, full_disk)
 
 
-def test_a_wrong_delete():
-    with Site() as c:
-        c.follow("Backups")
-        c.nodes[0].call("SET", "jobs:2", "after the backup")
-        c.wait_same_state()
-        c.nodes[1].call("FLUSHALL")
-        c.words["4711"] = re.search(r"after index (\d+): FLUSHALL", c.nodes[1].log_text())[1]
-        c.follow("Keys were deleted by mistake")
-        expect(c.nodes[0].call("MGET", "jobs:2", "cache:1") == [b"after the backup", None], "what came back")
+def everything_mixed(kind):
+    play(kind, mixed, Site.restart, lambda site: one_node(site, lost=1), lambda site: most_nodes(site, survivor=2), all_nodes,
+         wrong_delete, mixed, Site.restart)
 
 
-def test_a_bad_upgrade():
-    class OldSite(Site):
-        program = release_prefix("0.1")[-1]
+def test_plain_twice_slow():
+    everything_twice(Plain)
 
-    with OldSite() as c:
-        c.follow("An upgrade goes wrong")
-        os.rename(c.dir + "/before-upgrade.db", c.dir + "/backup.db")
-        for n in c.nodes:
-            expect(n.info()["holdfast_version"] == "0.1.0", "%s did not go back", n)
-            n.lose()
-        c.follow("All nodes are lost")
+
+def test_secured_twice_slow():
+    everything_twice(Secured)
+
+
+def test_setup_twice_slow():
+    everything_twice(Setup)
+
+
+def test_plain_mixed_slow():
+    everything_mixed(Plain)
+
+
+def test_secured_mixed_slow():
+    everything_mixed(Secured)
+
+
+def test_wildcard_mixed_slow():
+    everything_mixed(Wildcard)
+
+
+def test_setup_mixed_slow():
+    everything_mixed(Setup)
+
+
+def test_secured_upgrade_slow():
+    go_back(Secured, 2)
+
+
+def test_the_recipes_of_version_0_2_slow():
+    join = """printf 'HOLDFAST_%%s\\n' JOIN=n1:7401 JOIN_TOKEN=$(holdfast --nodes n1:7401 --timeout 1m member token) %s \\
+        >/etc/holdfast/holdfast.env; systemctl start holdfast; echo %s >/etc/holdfast/holdfast.env"""
+    with Plain() as site:
+        site.lose(3)
+        site.machines[3].run(join % ("NODE_ID=0 PEER_LISTEN=n3:7501 REPLACE=3", OWN_VARIABLE))
+        site.check()
+        site.reload()
+        site.machines[3].run("sed -i s/3=n3/4=n3/ " + CONF)  # The operator corrects members, but not node_id.
+        site.restart()
+        site.reload()
+        site.machines[3].run("sed -i s/4=n3/3=n3/ " + CONF)
+        site.lose(2, 3)
+        site.machines[1].run("""systemctl stop holdfast; mkdir {0}.old && mv {0}/* {0}.old/
+            holdfast recover apply {0}.old --into {0} --members 1=n1:7501,2=n2:7501,3=n3:7501
+            systemctl start holdfast""".format(DATA))
+        for i in (2, 3):
+            site.machines[i].run(join % ("", OWN_VARIABLE))
+        site.check()
+        expect(site.ids() == {1: 1, 2: 2, 3: 3}, "the members are %s", site.ids())
