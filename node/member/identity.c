@@ -102,10 +102,12 @@ static int ask_to_join(struct node *n, char error[256])
 /* Once it is taken in it is a member, whether it can start or not: so what is wrong here is found before. */
 static int become_member(struct node *n, char error[256])
 {
+    if (n->only_checks) {
+        n->config.node_id = wanted_id(&n->config); /* The caller checks the certificate against it. */
+        return 0;
+    }
     if (trust_check_node(wanted_id(&n->config), error) != 0)
         return NODE_EXIT_USAGE;
-    if (n->only_checks)
-        return 0;
     if (join_try_listening(&n->config, error) != 0)
         return NODE_EXIT_LISTEN;
     log_info("joining the cluster through %s", n->config.join);
