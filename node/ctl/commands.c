@@ -8,8 +8,7 @@
 #define QUICK_TIMEOUT_MS 2000 /* Of commands that ask every node, one of which may be silent. */
 #define OPTION_SOME_KEYS (OPTION_PREFIX | OPTION_MATCH | OPTION_DATABASE)
 #define ARGS_ANY INT_MAX
-#define BULK_TIMEOUT_MS 30000  /* For each step of what takes long anyway. */
-#define DRAIN_TIMEOUT_MS 15000 /* More than a node takes to finish what is in flight. */
+#define BULK_TIMEOUT_MS 30000 /* For each step of what takes long anyway. */
 
 #define HEALTH_EXITS                                                                                                   \
     "0\tThe cluster is healthy.\n"                                                                                     \
@@ -280,6 +279,29 @@ const struct command commands[] = {
                   "4\tThe node did not exit within the timeout. It may still exit.\n"
                   "5\tThe drain was rejected, for example because the cluster would lose its quorum or another drain "
                   "is in progress."}},
+
+    {.name = "rolling-restart", .usage = "[OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_ADMINISTRATION,
+     .run = cmd_rolling_restart, .args_min = 1, .args_max = ARGS_ANY, .is_local = true,
+     .options = OPTION_RESTART | OPTION_WAIT | OPTION_QUICK | OPTION_DRY_RUN | OPTION_FORCE,
+     .help = {
+         .summary = "Restart all nodes, one at a time",
+         .details = "Drains a node, runs COMMAND to start it, and waits until all nodes are healthy again. The leader "
+                    "comes last. COMMAND receives the node's ID, client address and host in HOLDFAST_NODE_ID, "
+                    "HOLDFAST_NODE_ADDRESS and HOLDFAST_NODE_HOST.\n"
+                    "Before the first drain, holdfast checks the nodes, the quorum and your permissions. It also runs "
+                    "COMMAND once for each running node, to find failures such as a rejected SSH login. COMMAND must "
+                    "then do nothing and exit with 0, as 'systemctl start' does.\n"
+                    "After Ctrl-C, the current node is finished first. A second Ctrl-C aborts.",
+         .notes = {{OPTION_WAIT, "Wait at most TIME for a node to become healthy after COMMAND (default: 2 min)."},
+                   {OPTION_TIMEOUT, "Stop COMMAND if it runs for longer than TIME (default: 10 min)."},
+                   {OPTION_QUICK, "Do not try COMMAND on the running nodes first."},
+                   {OPTION_DRY_RUN, "Check the cluster and print the order, but do not run COMMAND."},
+                   {OPTION_FORCE, "Restart the nodes even if the cluster loses its quorum meanwhile."}},
+         .examples = "holdfast rolling-restart --dry-run -- true\n"
+                     "holdfast rolling-restart --restart -- ./restart-node.sh",
+         .exits = "0\tAll nodes were restarted.\n"
+                  "1\tA check, a restart or a write failed. The message names any node that is down.\n"
+                  "2\tThe arguments are invalid, or COMMAND was not found. Nothing was done."}},
 
     {.name = "cert", .group = GROUP_ADMINISTRATION, .run = cmd_cert, .args_min = 1, .args_max = ARGS_ANY,
      .options = OPTION_DAYS, .is_local = true, .verbs = cert_verbs,

@@ -53,7 +53,9 @@ int ctl_call_node(const struct ctl *ctl, int node, int argc, const char *const *
 /* A reply of a type the command cannot have. */
 enum ctl_exit ctl_surprised(void);
 
-#define CTL_NOTES_MAX 4
+#define DRAIN_TIMEOUT_MS 15000 /* More than a node takes to finish what is in flight. */
+
+#define CTL_NOTES_MAX 5
 #define CTL_HELP_NODE "NODE is a node ID, such as n1 or 1, or the node's client or peer address as HOST:PORT."
 
 /* The help page of a command or a verb. help.c wraps the text. */
@@ -98,6 +100,7 @@ enum ctl_exit cmd_keys(struct ctl *ctl);
 enum ctl_exit cmd_member(struct ctl *ctl);
 enum ctl_exit cmd_leader(struct ctl *ctl);
 enum ctl_exit cmd_drain(struct ctl *ctl);
+enum ctl_exit cmd_rolling_restart(struct ctl *ctl);
 enum ctl_exit cmd_backup(struct ctl *ctl);
 enum ctl_exit cmd_restore(struct ctl *ctl);
 enum ctl_exit cmd_export(struct ctl *ctl);

@@ -83,6 +83,8 @@ static const struct option_row rows[] = {
     {OPTION_STOP_AFTER, "stop-after", 0, "N", "Exit after running COMMAND N times (default: no limit)."},
     {OPTION_PARALLEL, "parallel", 0, "N", "Run up to N commands at a time, at most 256 (default: 1)."},
     {OPTION_GRACE, "grace", 0, "TIME", "Wait at most TIME between SIGTERM and SIGKILL (default: 2 s)."},
+    {OPTION_RESTART, "restart", 0, NULL,
+     "Do not drain the nodes, because COMMAND both stops and starts a node, as 'systemctl restart' does."},
     {OPTION_DRY_RUN, "dry-run", 0, NULL, "Check the request, but change nothing."},
     {OPTION_FORCE, "force", 0, NULL, "Proceed even if a node is lagging or too few voters are reachable."},
     {OPTION_DATABASE, "database", 'd', "N", "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."},

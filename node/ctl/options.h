@@ -60,6 +60,7 @@ enum option_bit {
     OPTION_MISSED = 1ull << 50,
     OPTION_NO_OVERLAP = 1ull << 51,
     OPTION_EARLY = 1ull << 52,
+    OPTION_RESTART = 1ull << 56,
     OPTION_UNTIL_EMPTY = 1ull << 59,
     OPTION_STOP_AFTER = 1ull << 60,
     OPTION_PARALLEL = 1ull << 61,

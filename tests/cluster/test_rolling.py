@@ -1,13 +1,16 @@
-"""deploy/rolling-restart on a cluster under load."""
+"""`holdfast rolling-restart`, and the script deploy/rolling-restart around it."""
+import contextlib
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import sys
 import threading
 import time
 
-from cluster import HOLDFAST, PATIENCE, TOP, Cluster, expect
+from certs import WAIT_S, TlsCluster, run
+from cluster import HOLDFAST, PATIENCE, TOP, Cluster, expect, wait_for
 from load import Load
 
 SCRIPT = os.path.join(TOP, "deploy", "rolling-restart")
@@ -67,3 +70,122 @@ def test_no_node_is_drained_without_a_command_that_can_start_it():
                                   env=dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses()))
             expect(done.returncode == status and output in done.stdout + done.stderr, "%s: %s", arguments, done)
         expect(c.nodes[0].call("SET", "k", "v") == "OK", "the node was drained")
+        run(SCRIPT, status=2, says="Usage:", HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses())
+        for arguments, status in (([], 2), (["--help"], 0), (["--bogus", "--", "true"], 2), (["true"], 2), (["--", "--help"], 2)):
+            run(HOLDFAST, "rolling-restart", *arguments, status=status, HOLDFAST_NODES=c.addresses())
+        expect(c.nodes[0].call("SET", "k", "v") == "OK", "the node was drained")
+
+
+class Machines:
+    """Stands for ssh: the test receives each run of the command, and decides what it does and how it exits."""
+
+    def __init__(self, c, *options, **variables):
+        self.nodes = c.nodes
+        self.server = socket.create_server(("127.0.0.1", 0))
+        self.server.settimeout(WAIT_S)
+        command = 'exec 3<>/dev/tcp/$HOLDFAST_NODE_HOST/%d; echo $HOLDFAST_NODE_ID >&3; read -r s <&3; echo "ssh says $s"; exit "$s"'
+        variables = dict(c.client_environment() if isinstance(c, TlsCluster) else dict(HOLDFAST_NODES=c.addresses()), **variables)
+        self.process = subprocess.Popen([HOLDFAST, "rolling-restart", *options, "--", "bash", "-c", command % self.server.getsockname()[1]],
+                                        env=dict(os.environ, **variables), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                        stderr=subprocess.STDOUT, text=True, start_new_session=True,
+                                        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+
+    @contextlib.contextmanager
+    def command(self, status=0):
+        """Yields the node for which the command runs next."""
+        with self.server.accept()[0] as peer:
+            yield self.nodes[int(peer.makefile().readline()) - 1]
+            with contextlib.suppress(OSError):
+                peer.sendall(b"%d\n" % status)
+
+    def press_ctrl_c(self):
+        os.killpg(self.process.pid, signal.SIGINT)
+
+    def finish(self, status, *says):
+        output = self.process.communicate(timeout=WAIT_S)[0]
+        self.server.close()
+        expect(self.process.returncode == status and all(s in output for s in says), "status %d: %s", self.process.returncode, output)
+
+
+def restart(node):
+    node.kill(signal.SIGTERM)
+    node.start()
+
+
+def test_a_secured_cluster_is_checked_and_restarted():
+    with contextlib.closing(TlsCluster(3, peer_tls="require", tls_only="yes", requirepass="secret")) as c:
+        c.login = ("secret",)
+        c.start()
+        c.wait_leader().call("ACL", "SETUSER", "junior", "on", ">pw", "~*", "+@all", "-shutdown")
+        first_processes = [n.process for n in c.nodes]
+        Machines(c).finish(1, "NOAUTH")
+        Machines(c, HOLDFAST_USER="junior", HOLDFAST_PASSWORD="pw").finish(1, "NOPERM")
+        Machines(c, "--dry-run", HOLDFAST_PASSWORD="secret").finish(0, "n%d\n" % c.wait_leader().id)
+
+        machines = Machines(c, HOLDFAST_PASSWORD="secret")
+        for status in (0, 0, 255):
+            with machines.command(status) as node:
+                pass
+        machines.finish(1, "running node n%d: the command exited with status 255: ssh says 255" % node.id)
+        expect(all(p.poll() is None for p in first_processes), "a failed check has stopped a node")
+
+        machines = Machines(c, HOLDFAST_PASSWORD="secret")
+        for is_trial in (True, True, True, False, False, False):
+            with machines.command() as node:
+                if not is_trial:
+                    expect(node.wait_exit() == 0 and len(c.up()) == 2, "%s was not drained alone", node)
+                    node.start()
+        machines.finish(0, "all nodes were restarted")
+        expect(all(p.poll() == 0 for p in first_processes), "a node was left out")
+
+
+def test_a_restart_command_must_restart():
+    with Cluster() as c:
+        machines = Machines(c)
+        with machines.command() as node:
+            restart(node)
+        machines.finish(1, "use --restart", "n%d at %s is up" % (node.id, node.address()))
+
+        machines = Machines(c, "--restart", "--wait", "200ms")
+        with machines.command():
+            pass
+        machines.finish(1, "its old process is still running", "finished: none")
+
+        machines, order = Machines(c, "--restart"), []
+        for _ in c.nodes:
+            with machines.command() as node:
+                order.append((node.id, node is c.wait_leader()))
+                restart(node)
+        machines.finish(0, "all nodes were restarted")
+        expect(len(dict(order)) == 3 and not order[0][1], "the order, and who led: %s", order)
+
+
+def test_a_node_is_never_left_down_silently():
+    with Cluster() as c:
+        machines = Machines(c, "--quick")
+        with machines.command() as node:
+            machines.press_ctrl_c()
+            node.wait_exit()
+            node.start()
+        machines.finish(-signal.SIGINT, "all nodes are up", "finished: n%d;" % node.id)
+
+        machines = Machines(c, "--quick")
+        with machines.command() as node:
+            machines.press_ctrl_c()
+            wait_for(lambda: "press Ctrl-C again" in os.read(machines.process.stdout.fileno(), 4096).decode(), 10, "the notice")
+            machines.press_ctrl_c()
+            machines.finish(-signal.SIGINT, "n%d at %s is DOWN" % (node.id, node.address()))
+        node.wait_exit()
+        node.start()
+        c.wait_ready()
+
+        said = run(HOLDFAST, "rolling-restart", "--quick", "--timeout", "100ms", "--", "sleep", "600", status=1, says="did not exit within",
+                   HOLDFAST_NODES=c.addresses())
+        down = wait_for(lambda: [n for n in c.nodes if not n.alive()], 10, "the drained node's exit")
+        expect(len(down) == 1 and down[0].wait_exit() == 0 and "n%d at %s is DOWN" % (down[0].id, down[0].address()) in said, "%s", said)
+
+
+def test_two_voters_need_force():
+    with Cluster(2) as c:
+        Machines(c).finish(1, "would lose its quorum")
+        Machines(c, "--force", "--dry-run").finish(0)

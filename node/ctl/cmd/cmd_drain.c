@@ -2,6 +2,7 @@
  * who leads then is asked of the others. */
 #include "node/client/channel.h"
 #include "node/client/fields.h"
+#include "node/ctl/cmd/drain.h"
 #include "node/ctl/health/ask.h"
 #include "node/ctl/health/members.h"
 #include "node/ctl/term/operator.h"
@@ -65,7 +66,7 @@ static bool is_spared(const struct members *list, const struct member *node)
 #define TURN_KEY "holdfast:drain"
 #define TURN_MORE_MS 5000 /* A node that has not ended in time may yet. */
 
-static enum ctl_exit take_turn(struct ctl *ctl, int64_t id)
+enum ctl_exit drain_take_turn(struct ctl *ctl, int64_t id)
 {
     char name[MEMBERS_ID_MAX + 1], ms[16];
     const char *const set[] = {"SET", TURN_KEY, name, "NX", "GET", "PX", ms};
@@ -80,7 +81,7 @@ static enum ctl_exit take_turn(struct ctl *ctl, int64_t id)
     return taken ? CTL_REFUSED : CTL_OK;
 }
 
-static void end_turn(struct ctl *ctl)
+void drain_end_turn(struct ctl *ctl)
 {
     static const char *const del[] = {"DEL", TURN_KEY};
     struct resp_value *reply = NULL;
@@ -110,19 +111,18 @@ static void say_ended(struct ctl *ctl, const char *address, int64_t id, bool has
 }
 
 /* The request was taken, and no answer came, as none comes. */
-static enum ctl_exit after_shutdown(struct ctl *ctl, const char *address, int64_t id, bool has_others, int64_t until_ms)
+static enum ctl_exit after_shutdown(struct ctl *ctl, const char *address, int64_t until_ms)
 {
-    if (channel_now_ms() < until_ms) {
-        say_ended(ctl, address, id, has_others);
+    if (channel_now_ms() < until_ms)
         return CTL_OK;
-    }
     fprintf(stderr, "holdfast: %s did not exit within %u ms of the shutdown request; it may still exit\n", address,
             ctl->timeout_ms);
     return CTL_UNKNOWN;
 }
 
-static enum ctl_exit shut_down(struct ctl *ctl, int node, const char *address, int64_t id, bool has_others)
+static enum ctl_exit shut_down(struct ctl *ctl, int node)
 {
+    const char *address = client_node_name(ctl->client, node);
     static const char *const shutdown[] = {"SHUTDOWN"};
     struct resp_value *reply = NULL;
     int64_t until_ms = channel_now_ms() + ctl->timeout_ms;
@@ -131,7 +131,7 @@ static enum ctl_exit shut_down(struct ctl *ctl, int node, const char *address, i
                 address);
     int rc = client_call_node(ctl->client, node, 1, shutdown, NULL, &reply);
     if (rc == CLIENT_EUNKNOWN)
-        return after_shutdown(ctl, address, id, has_others, until_ms);
+        return after_shutdown(ctl, address, until_ms);
     if (rc != 0)
         return ctl_failed(ctl, rc);
     fprintf(stderr, "holdfast: %s: %s\n", address,
@@ -254,7 +254,7 @@ static enum ctl_exit choose(struct ctl *ctl, int *ret_node, struct members *ret,
 static enum ctl_exit drain_in_turn(struct ctl *ctl, int node, int64_t id)
 {
     struct members list;
-    enum ctl_exit status = take_turn(ctl, id);
+    enum ctl_exit status = drain_take_turn(ctl, id);
     if (status != CTL_OK)
         return status;
     status = get_members(ctl, -1, &list);
@@ -262,15 +262,14 @@ static enum ctl_exit drain_in_turn(struct ctl *ctl, int node, int64_t id)
     if (m != NULL && !is_spared(&list, m))
         status = CTL_REFUSED;
     if (status == CTL_OK)
-        status = shut_down(ctl, node, client_node_name(ctl->client, node), id, true);
+        status = shut_down(ctl, node);
     if (status != CTL_UNKNOWN)
-        end_turn(ctl);
+        drain_end_turn(ctl);
     return status;
 }
 
-enum ctl_exit cmd_drain(struct ctl *ctl)
+static enum ctl_exit drain(struct ctl *ctl, bool is_quiet)
 {
-    operator_sign(ctl->client);
     int node;
     struct members list;
     const struct member *m = NULL;
@@ -284,7 +283,20 @@ enum ctl_exit cmd_drain(struct ctl *ctl)
         return only_say(ctl, node, m != NULL && m->leader != 0 && count(&list).voters > 1);
     int64_t gone = m != NULL ? m->id : 0;
     bool has_others = add_others(ctl, &list, gone) > 0;
-    if (has_others && m != NULL && !forced && is_needed(&list, m))
-        return drain_in_turn(ctl, node, gone);
-    return shut_down(ctl, node, client_node_name(ctl->client, node), gone, has_others);
+    bool takes_turn = has_others && m != NULL && !forced && is_needed(&list, m);
+    status = takes_turn ? drain_in_turn(ctl, node, gone) : shut_down(ctl, node);
+    if (status == CTL_OK && !is_quiet)
+        say_ended(ctl, client_node_name(ctl->client, node), gone, has_others);
+    return status;
+}
+
+enum ctl_exit drain_quietly(struct ctl *ctl)
+{
+    return drain(ctl, true);
+}
+
+enum ctl_exit cmd_drain(struct ctl *ctl)
+{
+    operator_sign(ctl->client);
+    return drain(ctl, false);
 }

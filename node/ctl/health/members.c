@@ -150,7 +150,7 @@ int members_place(const struct ctl *ctl, const struct member *m)
     return m->client_address[0] != '\0' && client_add_node(ctl->client, m->client_address) == 0 ? n : -1;
 }
 
-/* deploy/rolling-restart reads "leader" and "not linked" from the table. */
+/* The rolling-restart script of 0.2 reads "leader" and "not linked" from the table. */
 static void describe(const struct member *m, char words[48])
 {
     if (m->leader == 0 && m->snapshot_percent >= 0)
