@@ -344,6 +344,34 @@ def test_secured_upgrade_slow():
     go_back(Secured, 2)
 
 
+def test_other_operating_pages_on_a_secured_cluster_slow():
+    """The procedures of membership.md, backups.md and authentication.md, and the recipes after them."""
+    with Secured() as site:
+        n1, n3 = site.machines[1], site.machines[3]
+        n1.run("holdfast leader transfer n2; holdfast drain n2")
+        site.machines[2].run("systemctl restart holdfast; holdfast status --wait 2m")
+        site.holdfast("member remove n3")
+        site.lose(3)
+        site.workstation.run("holdfast cert node certs 4 n3; scp certs/node-4.* n3:/etc/holdfast/")
+        n3.run("""chown holdfast /etc/holdfast/node-4.*; sed -i '/^node_id/d; /^members/d; s/node-3/node-4/' {0}
+            printf '%s\\n' 'peer_listen = n3:7501' 'join = n1:7401' "join_token = $(holdfast member token)" >>{0}
+            systemctl start holdfast; holdfast status --wait 2m""".format(CONF))
+        n1.run("""mkdir /srv/backups; holdfast backup /srv/backups --keep 48; holdfast export --prefix jobs: jobs.jsonl
+            holdfast del jobs:1; holdfast import jobs.jsonl; holdfast restore /srv/backups/*.db --prefix jobs: --replace; holdfast check""")
+        redis = 'REDISCLI_AUTH=%s redis-cli -e --tls --cacert $HOLDFAST_CA -h n1 -p 7401 '
+        n1.run(redis % "hush-hush" + "ACL SETUSER default '>new'")
+        n1.run(redis % "new" + "ACL SETUSER default '<hush-hush'")
+        n1.run(redis % "new" + "ACL SETUSER ops on '>secret' '~*' '&*' +@all")
+        n1.run(redis % "new" + "ACL SETUSER default off; echo secret >/srv/ops")
+        before = dict(site.variables)
+        site.variables.update(HOLDFAST_USER="ops", HOLDFAST_PASSWORD_FILE="/srv/ops")
+        for incident in (one_node, most_nodes, all_nodes, Site.reload):
+            incident(site)
+        site.variables = before  # Nobody can log in.
+        site.lose(2, 3)
+        site.follow("Most nodes are lost", words={"--into": "--forget-users --into"})
+
+
 def test_the_recipes_of_version_0_2_slow():
     join = """printf 'HOLDFAST_%%s\\n' JOIN=n1:7401 JOIN_TOKEN=$(holdfast --nodes n1:7401 --timeout 1m member token) %s \\
         >/etc/holdfast/holdfast.env; systemctl start holdfast; echo %s >/etc/holdfast/holdfast.env"""
