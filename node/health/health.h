@@ -12,6 +12,7 @@ struct report_node {
     char why[240];                   /* Otherwise what it does instead: "does not respond: ...". */
     enum cause cause;                /* The same as a code. */
     const struct obstacle *obstacle; /* Not NULL: it is not up, but may be healthy. */
+    const char *advice;              /* Not NULL: it is down, and this replaces the usual advice. */
     char role[16], cluster_id[40], cluster_identity[20], state_hash[20], version[24];
     int64_t id, term, leader_id, commit_index, applied_index, last_index, lag, uptime_s;
     int64_t process_id;    /* Tells two processes that claim one id from one that is listed under two names. */

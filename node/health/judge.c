@@ -79,6 +79,17 @@ static void judge_obstacle(struct report *r, const struct report_node *node)
     report_advise(r, "%s", node->obstacle->advice);
 }
 
+static void advise_on_member(struct report *r, const struct report_node *node)
+{
+    if (node->advice != NULL)
+        report_advise(r, "%s", node->advice);
+    else if (runs_elsewhere(r, node))
+        report_advise(r, "%s is in contact with other nodes: check the network and the firewalls between here and %s",
+                      node->name, node->name);
+    else
+        report_advise(r, "start %s, or read its log; if its data is lost, see " RUNBOOK_ONE_LOST, node->name);
+}
+
 static void judge_silent(struct report *r, const struct report_node *node)
 {
     char since[96] = "", words[32];
@@ -94,13 +105,9 @@ static void judge_silent(struct report *r, const struct report_node *node)
         report_find(r, FINDING_WRONG, "%s %s", node->address, node->why);
         report_advise(r, "start the node at %s, or correct your node list; if its data is lost, see " RUNBOOK_ONE_LOST,
                       node->address);
-    } else if (runs_elsewhere(r, node)) {
-        report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
-        report_advise(r, "%s is in contact with other nodes: check the network and the firewalls between here and %s",
-                      node->name, node->name);
     } else {
         report_find(r, FINDING_WRONG, "%s (%s) %s%s", node->name, node->address, node->why, since);
-        report_advise(r, "start %s, or read its log; if its data is lost, see " RUNBOOK_ONE_LOST, node->name);
+        advise_on_member(r, node);
     }
 }
 
@@ -160,9 +167,11 @@ static void judge_no_leader(struct report *r)
 /* Might the nodes that could not be queried have a leader that the others do not know? */
 static bool is_undetermined(const struct report *r)
 {
-    if (r->n_unknown == 0 || r->leader >= 0 || r->followed_id != 0)
+    if (r->leader >= 0 || r->followed_id != 0)
         return false;
-    return r->n_up == 0 || r->n_reachable + r->n_unknown > r->n_voters / 2;
+    if (r->n_nodes == 1 && r->nodes[0].healing != 0 && r->n_members == 0)
+        return true; /* A node without its state may have no member list either. */
+    return r->n_unknown > 0 && (r->n_up == 0 || r->n_reachable + r->n_unknown > r->n_voters / 2);
 }
 
 static void judge_unqueried_leader(struct report *r)
@@ -435,6 +444,24 @@ static void judge_disk(struct report *r, const struct report_node *node)
     report_advise(r, "free disk space on %s, or delete keys with: holdfast del --prefix TEXT", node->name);
 }
 
+/* A client notices these faults by being rejected. The web UI reads INFO over the peer links, so it would not. */
+static void judge_admission(struct report *r, const struct report_node *node)
+{
+    char setting[40];
+    int64_t max_clients = report_number(node, "maxclients");
+    fields_copy(node->info->bytes, "missing_setting", setting, sizeof setting);
+    if (setting[0] != '\0') {
+        report_find(r, FINDING_WRONG, "%s rejects clients: the cluster requires %s, which is not set there", node->name,
+                    setting);
+        report_advise(r, "set %s on %s, and restart it", setting, node->name);
+    }
+    if (max_clients > 0 && report_number(node, "connected_clients") >= max_clients) {
+        report_find(r, FINDING_WRONG, "%s has reached max_clients (%" PRId64 "), and rejects new clients", node->name,
+                    max_clients);
+        report_advise(r, "%s", obstacle_from_cause(CAUSE_MAX_CLIENTS, true)->advice);
+    }
+}
+
 static void judge_node(struct report *r, const struct report_node *node)
 {
     if (was_removed(r, node)) {
@@ -448,6 +475,7 @@ static void judge_node(struct report *r, const struct report_node *node)
     judge_lost_file(r, node);
     judge_lag(r, node);
     judge_disk(r, node);
+    judge_admission(r, node);
     if (node->draining)
         report_find(r, FINDING_NOTE, "%s is draining and is about to exit", node->name);
 }

@@ -569,6 +569,8 @@ static void put_leadership(struct facts *f)
     say(f, "ready:%d", n->ready);
     /** The first line of the reply of `/readyz`. Available without `metrics_listen`. */
     say(f, "readyz:%s", readyz);
+    /** A security setting that the cluster requires and this node lacks, so that it rejects clients; or empty. */
+    say(f, "missing_setting:%s", n->missing_setting != NULL ? n->missing_setting : "");
     /** Milliseconds since this node last knew a leader, or 0 if it knows one. */
     say(f, "leaderless_ms:%" PRIu64, n->leaderless_ms);
     /** 1 while the node is shutting down. */

@@ -65,8 +65,8 @@ static int64_t wall_us(void)
 
 static void write_own_info(struct survey *s, struct resp_buf *text)
 {
-    const struct bytes sections[] = {bytes_of_text("server"), bytes_of_text("holdfast")};
-    info_write(s->server, sections, 2, text);
+    const struct bytes sections[] = {bytes_of_text("server"), bytes_of_text("holdfast"), bytes_of_text("clients")};
+    info_write(s->server, sections, sizeof sections / sizeof *sections, text);
 }
 
 static void round_release(struct round *round)
@@ -91,6 +91,7 @@ static void explain_absence(const struct survey *s, enum answer_state state, str
     } else {
         snprintf(node->why, sizeof node->why,
                  "does not respond: it is connected to n%" PRIu64 ", but hangs or is resyncing its state", s->self);
+        node->advice = "run holdfast status, which shows the progress of a resync; or read the silent node's log";
     }
 }
 

@@ -1,6 +1,9 @@
 """The web UI and `holdfast status` reach the same verdict, and the web UI never calls an unknown node healthy."""
+import glob
 import json
+import os
 import re
+import signal
 import time
 
 from certs import TlsCluster, run
@@ -8,6 +11,8 @@ from cluster import HOLDFAST, Failed, expect, free_ports, wait_for
 from network import own_network
 from releases import release_prefix
 from switch import SwitchedCluster
+from test_heal import SETTINGS as SHORT_LOG
+from test_heal import fill
 from test_metrics import Scraped, get
 
 PASSWORD = "canary-password"
@@ -118,6 +123,40 @@ def test_a_member_that_only_this_node_cannot_reach_is_not_to_be_replaced():
         agree(c, c.wait_leader(), "warn", "cannot reach each other")
         report = wait_for(lambda: "not connected" in json.dumps(seen := page(shown)) and seen, 30, "a missing link")
         expect(report["level"] == "warn" and "replace" not in " ".join(report["next"]), "%s", report)
+
+
+def test_a_member_at_max_clients():
+    with Scraped(2) as c, c.nodes[1].wire() as w:
+        w.call("CONFIG", "SET", "maxclients", 1)
+        report = wait_for(lambda: "n2 has reached max_clients" in json.dumps(seen := page(c.nodes[0])) and seen, 30, "the finding")
+        expect(report["level"] == "warn" and report["next"][0] in status(c)["next"], "%s", report)
+
+
+def test_a_member_that_lacks_a_required_setting():
+    c = TlsCluster(2, tls_only="yes")
+    shown, other = show_page(c.nodes[0]), c.nodes[1]
+    with c:
+        other.kill()
+        other.start(tls_only=None, tls_ca_file=None, tls_cert_file=None, tls_key_file=None)
+        report = wait_for(lambda: "requires tls_cert_file" in json.dumps(seen := page(shown)) and seen["level"] == "warn" and seen, 30, "the finding")
+        expect("set tls_cert_file on n2, and restart it" in report["next"], "%s", report)
+        wait_for(lambda: status(c, **c.client_environment())["level"] == "warn", 30, "status")
+
+
+def test_a_node_that_resyncs_does_not_take_the_others_for_lost():
+    with Scraped(**SHORT_LOG) as c:
+        shown = c.followers()[0]
+        fill(c)
+        shown.kill(signal.SIGTERM)
+        for path in glob.glob(shown.dir + "/state.db*"):
+            os.remove(path)
+        for node in set(c.nodes) - {shown}:
+            node.pause()
+        shown.start()
+        wait_for(lambda: shown.info()["healing"] == "1", 30, "the resync")
+        report = page(shown)
+        expect(report["level"] == "bad" and "has no state" in json.dumps(report), "%s", report)
+        expect("leader unknown" in report["summary"] and "recover" not in json.dumps(report), "%s", report)
 
 
 def test_a_member_of_version_0_2():
