@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import pathlib
 import re
 import signal
 import time
@@ -168,6 +169,14 @@ def test_a_member_of_version_0_2():
         expect("older version" in report["problems"][0] and "finish the upgrade" in report["next"][0], "%s", report)
         expect("replace" not in json.dumps(report), "%s", report)
         wait_for(lambda: (seen := status(c))["level"] == "warn" and "finish the upgrade" in " ".join(seen["next"]), 30, "status")
+
+
+def test_every_text_that_the_judge_reads_reaches_the_web_ui():
+    """A field that public_info.c filters out would make the two reports differ."""
+    source = pathlib.Path(__file__).resolve().parents[2] / "node"
+    read = {field for path in source.glob("health/*.c") for field in re.findall(r'fields_copy\([^,]+, "(\w+)"', path.read_text())}
+    passed = set(re.findall(r'"(\w+):', (source / "page/public_info.c").read_text()))
+    expect("role" in read and read <= passed, "public_info.c lacks %s", read - passed)
 
 
 def test_an_old_report_is_not_shown_slow():
