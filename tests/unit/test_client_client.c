@@ -781,6 +781,15 @@ static void expect_nodes(const char *nodes, const char *want)
     client_close(c);
 }
 
+static bool guesses_nodes(const char *nodes)
+{
+    struct client *c = NULL;
+    assert_int_equal(client_open(&(struct client_options){.nodes = nodes}, &c), 0);
+    bool guesses = client_guesses_nodes(c);
+    client_close(c);
+    return guesses;
+}
+
 static void node_lists(void **state)
 {
     (void)state;
@@ -798,10 +807,10 @@ static void node_lists(void **state)
     expect_nodes("[::1", "nodes: '[::1' is not host:port");
     expect_nodes("[::1]7401", "nodes: '[::1]7401' is not host:port");
     expect_nodes("1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17", "nodes: more than 16 nodes are listed");
-    assert_true(client_guesses_nodes(NULL));
-    assert_false(client_guesses_nodes("127.0.0.1:7401"));
+    assert_true(guesses_nodes(NULL));
+    assert_false(guesses_nodes("127.0.0.1:7401"));
     setenv("HOLDFAST_NODES", "c:3", 1);
-    assert_false(client_guesses_nodes(NULL));
+    assert_false(guesses_nodes(NULL));
     expect_nodes(NULL, "c:3");
     unsetenv("HOLDFAST_NODES");
 }
