@@ -12,7 +12,7 @@ from test_metrics import Scraped
 
 UNAVAILABLE, REFUSED = 3, 5
 UNRESOLVABLE = "n1..invalid:7401"  # The resolver rejects the empty label without sending a query.
-MISLEADING = ("recover", "replace", "start the node", "nodes up", " down ")
+MISLEADING = ("recover", "replace", "lost", "start the node", "nodes up", " down ")
 
 
 def output(*words, **environment):
@@ -98,7 +98,7 @@ def test_some_nodes_reject_the_client():
             for node in nodes[1:]:
                 node.answer = lambda args: b"-NOAUTH Authentication required.\r\n"
             got, text = output("status", HOLDFAST_NODES=nodes[0].address())
-            expect(got == code and text.startswith(summary) and "recover" not in text and "replace" not in text, "status %d: %s", got, text)
+            expect(got == code and text.startswith(summary) and "lost" not in text, "status %d: %s", got, text)
 
 
 def test_a_member_whose_name_does_not_resolve_is_down_only_if_the_cluster_misses_it():

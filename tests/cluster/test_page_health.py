@@ -123,7 +123,7 @@ def test_a_member_that_only_this_node_cannot_reach_is_not_to_be_replaced():
         c.switch.reset(shown.id, other.id)
         agree(c, c.wait_leader(), "warn", "cannot reach each other")
         report = wait_for(lambda: "not connected" in json.dumps(seen := page(shown)) and seen, 30, "a missing link")
-        expect(report["level"] == "warn" and "replace" not in " ".join(report["next"]), "%s", report)
+        expect(report["level"] == "warn" and "lost" not in " ".join(report["next"]), "%s", report)
 
 
 def test_a_member_at_max_clients():
@@ -157,7 +157,7 @@ def test_a_node_that_resyncs_does_not_take_the_others_for_lost():
         wait_for(lambda: shown.info()["healing"] == "1", 30, "the resync")
         report = page(shown)
         expect(report["level"] == "bad" and "has no state" in json.dumps(report), "%s", report)
-        expect("leader unknown" in report["summary"] and "recover" not in json.dumps(report), "%s", report)
+        expect("leader unknown" in report["summary"] and "lost" not in json.dumps(report), "%s", report)
 
 
 def test_a_member_of_version_0_2():
@@ -167,7 +167,7 @@ def test_a_member_of_version_0_2():
         report = wait_for(lambda: (seen := page(c.nodes[0]))["level"] == "warn" and "2 of 3 nodes up, 1 unknown" in seen["summary"] and seen,
                           30, "the old member")
         expect("older version" in report["problems"][0] and "finish the upgrade" in report["next"][0], "%s", report)
-        expect("replace" not in json.dumps(report), "%s", report)
+        expect("lost" not in json.dumps(report), "%s", report)
         wait_for(lambda: (seen := status(c))["level"] == "warn" and "finish the upgrade" in " ".join(seen["next"]), 30, "status")
 
 

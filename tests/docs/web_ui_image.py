@@ -145,7 +145,9 @@ def main() -> None:
         threads += [threading.Thread(target=run_workflow, args=(leader, *workflow)) for workflow in WORKFLOWS]
         for thread in threads:
             thread.start()
-        time.sleep(LOAD_S)
+        time.sleep(LOAD_S / 2)
+        leader.call("SAVE")
+        time.sleep(LOAD_S / 2)
         save("web-ui.png", capture(leader, "cluster", "locks", *LOCKS))
         save("web-ui-jobs.png", capture(leader, "jobs", "schedules", "nightly-report"))
         stop.set()
