@@ -12,21 +12,16 @@
 /* ---- The text ---- */
 
 /* malloc'ed, with room for two more bytes. */
-static char *read_all(const char *path, size_t *ret_len)
+static char *read_all(FILE *file, size_t *ret_len)
 {
-    FILE *file = fopen(path, "re");
-    char *bytes = file != NULL ? malloc(FILE_BYTES_MAX + 2) : NULL;
-    if (file == NULL)
-        return NULL;
+    char *bytes = malloc(FILE_BYTES_MAX + 2);
     if (bytes == NULL) {
-        fclose(file);
         errno = ENOMEM;
         return NULL;
     }
     *ret_len = fread(bytes, 1, FILE_BYTES_MAX, file);
     int error = ferror(file) ? errno : 0;
     bool is_longer = error == 0 && !feof(file) && fgetc(file) != EOF;
-    fclose(file);
     if (error == 0 && !is_longer)
         return bytes;
     free(bytes);
@@ -62,11 +57,11 @@ static char *narrow(char *bytes, size_t *len, const char *encoding)
     return text;
 }
 
-bool settings_open(struct settings_file *f, const char *path)
+bool settings_open_stream(struct settings_file *f, FILE *file)
 {
     size_t len = 0;
     *f = (struct settings_file){0};
-    char *text = read_all(path, &len);
+    char *text = read_all(file, &len);
     const char *encoding = text != NULL ? wide_encoding(text, len) : NULL;
     f->starts_with_nul = encoding != NULL && text[0] == '\0';
     if (encoding != NULL)
@@ -81,6 +76,19 @@ bool settings_open(struct settings_file *f, const char *path)
     settings_close(f);
     errno = 0;
     return false;
+}
+
+bool settings_open(struct settings_file *f, const char *path)
+{
+    *f = (struct settings_file){0};
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    bool ok = settings_open_stream(f, file);
+    int error = errno;
+    fclose(file);
+    errno = error;
+    return ok;
 }
 
 void settings_close(struct settings_file *f)

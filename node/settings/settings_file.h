@@ -4,6 +4,7 @@
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 
 struct settings_file {
     char *text, *next;
@@ -25,6 +26,8 @@ struct settings_line {
 #define SETTINGS_NOT_TEXT "the file is not UTF-8 or UTF-16 text"
 /* False: it cannot be read; errno says why, or 0 when it is no text. */
 bool settings_open(struct settings_file *f, const char *path);
+/* The same for a stream, which is read to its end and stays open. */
+bool settings_open_stream(struct settings_file *f, FILE *file);
 /* False at the end, or at a line with something wrong in it. */
 bool settings_next(struct settings_file *f, struct settings_line *ret);
 void settings_close(struct settings_file *f);
