@@ -6,6 +6,9 @@ set(made ${CMAKE_CURRENT_BINARY_DIR})
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME holdfast)
 
 install(TARGETS holdfastd holdfast)
+# `holdfast setup` must write the settings where the units read them.
+set_property(SOURCE ${CMAKE_SOURCE_DIR}/node/ctl/setup/layout.c TARGET_DIRECTORY hf_node_ctl PROPERTY
+  COMPILE_DEFINITIONS HOLDFAST_BIN_DIR="${CMAKE_INSTALL_FULL_BINDIR}" HOLDFAST_SETTINGS_DIR="${SETTINGS_DIR}")
 
 # unit(NAME SOURCE NODE INSTANCE): NODE names the settings and the data directory.
 function(unit name source NODE INSTANCE)

@@ -8,7 +8,8 @@
 #define QUICK_TIMEOUT_MS 2000 /* Of commands that ask every node, one of which may be silent. */
 #define OPTION_SOME_KEYS (OPTION_PREFIX | OPTION_MATCH | OPTION_DATABASE)
 #define ARGS_ANY INT_MAX
-#define BULK_TIMEOUT_MS 30000 /* For each step of what takes long anyway. */
+#define BULK_TIMEOUT_MS 30000  /* For each step of what takes long anyway. */
+#define SETUP_TIMEOUT_MS 60000 /* A node that joins must copy the data. */
 
 #define HEALTH_EXITS                                                                                                   \
     "0\tThe cluster is healthy.\n"                                                                                     \
@@ -302,6 +303,24 @@ const struct command commands[] = {
          .exits = "0\tAll nodes were restarted.\n"
                   "1\tA check, a restart or a write failed. The message names any node that is down.\n"
                   "2\tThe arguments are invalid, or COMMAND was not found. Nothing was done."}},
+
+    {.name = "setup", .group = GROUP_ADMINISTRATION, .run = cmd_setup, .args_min = 1, .args_max = ARGS_ANY,
+     .options = OPTION_DAYS | OPTION_INTO | OPTION_FORCE, .timeout_ms = SETUP_TIMEOUT_MS, .is_local = true,
+     .verbs = setup_verbs,
+     .help = {
+         .summary = "Set up the machines of a cluster with TLS and a password",
+         .details = "'create' makes the directory DIR, with one bundle for each machine. 'install' installs a bundle "
+                    "on its machine. Later changes to DIR make new bundles, and never contact the cluster. See "
+                    "docs/operating/setup.md.\n"
+                    "HOST is a host name or an IP address, optionally with a port (default: 7401). The node also uses "
+                    "that port plus 100 for its peers, and that port plus 200 for the web UI.",
+         .exits = "0\tThe command succeeded. A node may still be waiting for a quorum.\n"
+                  "1\tThe node exited after it was started.\n"
+                  "3\tThe node could not join, because the cluster is unavailable.\n"
+                  "5\tThe cluster rejected the node or the login.\n"
+                  "7\tA file could not be written, or the node could not be started.\n"
+                  "8\tThe directory or the bundle is unusable, or does not fit this machine.\n"
+                  "9\tThe node was not ready within --timeout. It keeps running."}},
 
     {.name = "cert", .group = GROUP_ADMINISTRATION, .run = cmd_cert, .args_min = 1, .args_max = ARGS_ANY,
      .options = OPTION_DAYS, .is_local = true, .verbs = cert_verbs,

@@ -81,7 +81,7 @@ struct ctl_verb {
     struct ctl_help help;
 };
 extern const struct ctl_verb backup_verbs[], cert_verbs[], leader_verbs[], lock_verbs[], member_verbs[], queue_verbs[],
-    recover_verbs[], schedule_verbs[], session_verbs[], workflow_verbs[];
+    recover_verbs[], schedule_verbs[], session_verbs[], setup_verbs[], workflow_verbs[];
 enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs);
 /* These print an error to stderr and return CTL_USAGE. `verb` is NULL for the usage of the whole command. */
 enum ctl_exit ctl_usage(const char *command, const struct ctl_verb *verb);
@@ -107,6 +107,7 @@ enum ctl_exit cmd_export(struct ctl *ctl);
 enum ctl_exit cmd_import(struct ctl *ctl);
 enum ctl_exit cmd_recover(struct ctl *ctl);
 enum ctl_exit cmd_cert(struct ctl *ctl);
+enum ctl_exit cmd_setup(struct ctl *ctl);
 enum ctl_exit cmd_lock(struct ctl *ctl);
 /* Is the last of these words, from the name of the command on, the first of one that is to run under a lock? */
 bool cmd_lock_has_begun(int argc, char **argv);

@@ -11,7 +11,7 @@ from help_pages import command_pages, read_page
 USAGE = 2
 # These examples need other nodes, or a particular session, lock or step. All others must succeed on a single node.
 NEED_MORE = re.compile(r"holdfast (member (?!list|token|relocate)|leader|drain|session (info|close)|lock (info|break)"
-                       r"|rolling-restart --restart|workflow skip)")
+                       r"|rolling-restart --restart|setup (start|stop|restart)|workflow skip)")
 
 
 def tool(*words: str) -> subprocess.CompletedProcess[str]:

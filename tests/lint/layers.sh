@@ -44,7 +44,8 @@ node/ctl       |                               | store/language node/client
 node/ctl/term  | jansson sockets               | store/files store/thread node/client node/records node/ctl
 node/ctl/process | sockets                     | store/thread node/client node/ctl node/ctl/term
 node/ctl/health | jansson OpenSSL sockets      | store/files store/language store/thread node/client node/health node/resp node/ctl node/ctl/term raft/tls
-node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/commands node/health node/records node/recover node/resp node/transfer raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term
+node/ctl/setup | jansson OpenSSL sockets       | store store/thread raft node/client node/member node/settings node/ctl node/ctl/health node/ctl/term
+node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/commands node/health node/records node/recover node/resp node/transfer raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term node/ctl/setup
 lua            | Lua jansson                   | node/client node/resp
 '
 

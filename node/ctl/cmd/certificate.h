@@ -3,6 +3,9 @@
 #include <openssl/x509.h>
 #include <stdbool.h>
 
+#define CERTIFICATE_AUTHORITY_DAYS 3650
+#define CERTIFICATE_DAYS 730
+
 struct certificate {
     X509 *x509;
     EVP_PKEY *key;

@@ -11,8 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define AUTHORITY_DAYS 3650
-#define CERTIFICATE_DAYS 730
 #define FOLDER_BYTES_MAX 900
 #define HOSTS_MAX 32
 #define HOST_BYTES_MAX 253
@@ -40,7 +38,9 @@ static enum ctl_exit make(const struct ctl *ctl, const char *file, struct certif
     struct certificate c = {0};
     char stem[PATH_MAX];
     snprintf(stem, sizeof stem, "%s/%s", ctl->argv[1], file);
-    wish.days = ctl->options->days != 0 ? (int)ctl->options->days : by != NULL ? CERTIFICATE_DAYS : AUTHORITY_DAYS;
+    wish.days = ctl->options->days != 0 ? (int)ctl->options->days
+                : by != NULL            ? CERTIFICATE_DAYS
+                                        : CERTIFICATE_AUTHORITY_DAYS;
     enum ctl_exit status = !certificate_make(&c, &wish, by) ? CTL_INPUT
                            : certificate_store(&c, stem)    ? CTL_OK
                                                             : CTL_OUTPUT;

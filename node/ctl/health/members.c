@@ -37,7 +37,7 @@ static void take_field(struct member *m, const struct resp_value *name, const st
         members_take_text(m->client_address, sizeof m->client_address, v);
 }
 
-static bool take_list(const struct resp_value *reply, struct members *ret)
+bool members_from_reply(const struct resp_value *reply, struct members *ret)
 {
     *ret = (struct members){.n = 0};
     if (reply->type != RESP_ARRAY)
@@ -70,7 +70,7 @@ enum ctl_exit members_get_at(const struct ctl *ctl, int place, struct members *r
         status = rc == 0 ? ctl_reply(&reply) : ctl_failed(ctl, rc);
     if (status != CTL_OK)
         return status;
-    if (!take_list(reply, ret))
+    if (!members_from_reply(reply, ret))
         status = ctl_surprised();
     resp_value_free(reply);
     return status;
@@ -113,7 +113,7 @@ static void search_for_leader(const struct ctl *ctl, struct members *list)
             asks[n++] = (struct ask){.address = client_node_name(ctl->client, i)};
     ask_all(&briefly, asks, n, 2, argv);
     for (size_t i = 0; i < n && leader_of(list) == NULL; i++)
-        if (asks[i].reply != NULL && take_list(asks[i].reply, &theirs) && leader_of(&theirs) != NULL &&
+        if (asks[i].reply != NULL && members_from_reply(asks[i].reply, &theirs) && leader_of(&theirs) != NULL &&
             share_a_member(list, &theirs))
             *list = theirs;
     ask_release(asks, n);

@@ -17,6 +17,8 @@ struct members {
     size_t n;
 };
 
+/* Returns false if the reply is not that of MEMBER LIST. */
+bool members_from_reply(const struct resp_value *reply, struct members *ret);
 /* As the node tells it that the client talks to. Not CTL_OK: why was said. */
 enum ctl_exit members_get(const struct ctl *ctl, struct members *ret);
 /* As the node in this place of the client's list tells it; -1: as above. */

@@ -1,0 +1,163 @@
+/* admission.c - `setup install` joins the cluster on the node's behalf. It logs in, creates a join token and uses it at
+ * once. No token can therefore expire in a bundle, and the node's settings never contain anything temporary. */
+#include "node/ctl/setup/admission.h"
+#include "node/client/leader_conn.h"
+#include "node/ctl/health/ask.h"
+#include "node/ctl/health/members.h"
+#include "node/ctl/term/operator.h"
+#include "store/thread/thread.h"
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PROBE_MS 1000
+#define RETRY_MS 200
+#define TOKEN_TTL_S "60"
+
+void admission_advise_replacing(const struct machine *m)
+{
+    fprintf(stderr,
+            "To start a new node on this machine, run 'holdfast setup replace DIR %s', and install the new bundle.\n",
+            machine_name(m).text);
+}
+
+static enum ctl_exit reject_used_id(const struct machine *m)
+{
+    ctl_say(CTL_REFUSED,
+            "node %" PRId64 " has run before or was replaced, so it cannot start with an empty data directory", m->id);
+    admission_advise_replacing(m);
+    return CTL_REFUSED;
+}
+
+/* A member learns another's client address from their first connection. */
+static bool reports_as_used(const struct resp_value *reply, int64_t id)
+{
+    struct members list;
+    if (reply == NULL || !members_from_reply(reply, &list))
+        return false;
+    const struct member *m = members_find(&list, id);
+    return m == NULL || m->client_address[0] != '\0';
+}
+
+enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle *b)
+{
+    struct machine_text addresses[MACHINES_MAX];
+    struct ask asks[MACHINES_MAX];
+    struct ctl briefly = *ctl;
+    size_t n = 0;
+    bool is_used = false;
+    briefly.timeout_ms = PROBE_MS;
+    for (const struct machine *m = b->roster.machines.all; m < b->roster.machines.all + b->roster.machines.n; m++) {
+        addresses[n] = machine_address(m, PORT_CLIENT);
+        asks[n] = (struct ask){.address = addresses[n].text};
+        n += m != b->node;
+    }
+    ask_all(&briefly, asks, n, 2, (const char *const[]){"MEMBER", "LIST"});
+    for (size_t i = 0; i < n; i++)
+        is_used |= reports_as_used(asks[i].reply, b->node->id);
+    ask_release(asks, n);
+    return is_used ? reject_used_id(b->node) : CTL_OK;
+}
+
+/* ---- Joining ---- */
+
+static enum ctl_exit advise_on_login(enum ctl_exit status)
+{
+    if (status == CTL_REFUSED)
+        fputs(
+            "The node was not started. To log in as an administrator, set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
+            stderr);
+    return status;
+}
+
+/* Returns the ID of the member that the node replaces, or 0. */
+static int64_t find_replaced(const struct members *list, const struct machine *m)
+{
+    const struct member *old = members_find_at(list, machine_address(m, PORT_PEER).text);
+    if (old != NULL && old->id != m->id)
+        return old->id;
+    for (size_t i = 0; i < list->n; i++)
+        if (machine_succeeds(m, list->all[i].id))
+            return list->all[i].id;
+    return 0;
+}
+
+/* A learner with this ID may be left from an earlier attempt. The cluster decides about that case. */
+static bool is_id_used(const struct members *list, int64_t id)
+{
+    const struct member *own = members_find(list, id);
+    if (own != NULL)
+        return strcmp(own->role, "voter") == 0;
+    for (size_t i = 0; i < list->n; i++)
+        if (list->all[i].id > id)
+            return true;
+    return false;
+}
+
+/* Sets *ret_retry if the cluster may accept the same request soon. A token is valid at the node that created it at
+ * once, and at the other nodes a moment later. */
+static enum ctl_exit try_join(const struct ctl *ctl, const struct machine *m, int64_t replaced, bool *ret_retry,
+                              struct join *ret)
+{
+    char id[MEMBERS_ID_MAX], old[MEMBERS_ID_MAX];
+    struct resp_value *token = NULL, *reply = NULL;
+    struct machine_text address = machine_address(m, PORT_PEER);
+    bool may_retry = *ret_retry;
+    *ret_retry = false;
+    snprintf(id, sizeof id, "%" PRId64, m->id);
+    snprintf(old, sizeof old, "%" PRId64, replaced);
+    enum ctl_exit status = ctl_ask(ctl, false, 3, (const char *const[]){"MEMBER", "TOKEN", TOKEN_TTL_S}, NULL, &token);
+    if (status != CTL_OK)
+        return advise_on_login(status);
+    const char *const argv[] = {"MEMBER", "JOIN", token->bytes, address.text, "ID", id, "REPLACES", old};
+    status =
+        token->type == RESP_BULK ? ctl_call(ctl, false, replaced != 0 ? 8 : 6, argv, NULL, &reply) : ctl_surprised();
+    resp_value_free(token);
+    if (status != CTL_OK)
+        return status;
+    if (may_retry && (leader_conn_reply_is(reply, "INPROGRESS") || leader_conn_reply_is(reply, "UNKNOWN")))
+        *ret_retry = true;
+    else if ((status = ctl_reply(&reply)) == CTL_OK &&
+             ((reply->type != RESP_BULK && reply->type != RESP_VERBATIM) || !join_parse(reply->bytes, reply->len, ret)))
+        status = ctl_surprised();
+    resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit join(const struct ctl *ctl, const struct machine *m, struct join *ret)
+{
+    struct members list;
+    uint64_t deadline_ms = thread_now_ms() + ctl->timeout_ms;
+    enum ctl_exit status = members_get_from_leader(ctl, -1, &list);
+    if (status != CTL_OK)
+        return advise_on_login(status);
+    if (is_id_used(&list, m->id))
+        return reject_used_id(m);
+    int64_t replaced = find_replaced(&list, m);
+    for (bool retry = true; retry; poll(NULL, 0, retry ? RETRY_MS : 0)) {
+        retry = thread_now_ms() < deadline_ms;
+        status = try_join(ctl, m, replaced, &retry, ret);
+    }
+    ret->wants_vote = true;
+    ret->replaces = (uint64_t)replaced;
+    return status;
+}
+
+enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, struct join *ret)
+{
+    enum ctl_exit status = CTL_OK;
+    struct ctl asking = *ctl;
+    asking.client = ctl_open(ctl, 0, ctl->timeout_ms, &status);
+    if (asking.client == NULL)
+        return status;
+    operator_sign(asking.client);
+    status = join(&asking, b->node, ret);
+    client_close(asking.client);
+    if (status == CTL_UNAVAILABLE)
+        fputs("The node was not started: this bundle joins a running cluster, which needs a quorum.\n"
+              "Run 'holdfast status', fix the cause, and install the bundle again. If the cluster has never run, use "
+              "'holdfast setup create' with a new directory.\n",
+              stderr);
+    return status;
+}

@@ -1,0 +1,307 @@
+"""`holdfast setup`: the commands of docs/operating/setup.md as written, and the mistakes that operators make with them."""
+import json
+import os
+import re
+import subprocess
+import tempfile
+
+from cluster import HOLDFAST, TOP, expect, wait_for
+from machines import TREE, Machines
+from stock import read, write
+
+NO, USAGE, UNAVAILABLE, REFUSED, INPUT, TIMED_OUT = 1, 2, 3, 5, 8, 9
+SETTINGS = "/etc/holdfast/holdfast.conf"
+SNAPSHOT = "find /etc/holdfast /var/lib/holdfast* -type f -exec cksum {} + 2>&1 | sort"
+AS_USER = "setpriv --reuid 1234 --regid 1234 %s env HOME=/tmp/user "
+
+
+def page_blocks() -> dict[str, list[str]]:
+    sections = read(TOP + "/docs/operating/setup.md").decode().split("\n## ")[1:]
+    found = {text.split("\n")[0]: re.findall(r"```sh\n(.*?)```", text, re.S) for text in sections}
+    return {title: blocks for title, blocks in found.items() if blocks}
+
+
+def install(m: Machines, host: str, bundle: str = "", options: str = "", status: int = 0, says: str = "") -> str:
+    return m.run("ssh %s sudo holdfast setup install - %s <cluster/%s.bundle" % (host, options, bundle or host), status, says)
+
+
+def start_cluster(m: Machines) -> None:
+    m.run("holdfast setup create cluster n1 n2 n3")
+    for host in ("n1", "n2", "n3"):
+        install(m, host)
+    m.on("n1", "holdfast set greeting hello")
+
+
+def voters(m: Machines, host: str, profile: str = "") -> dict[int, str]:
+    listed = json.loads(m.on(host, profile + " holdfast member list -o json"))
+    return {member["id"]: member["peer_address"] for member in listed if member["role"] == "voter"}
+
+
+def expect_healthy(m: Machines, host: str, ids: list[int], profile: str = "") -> None:
+    m.on(host, profile + " holdfast status --wait 1m")
+    expect(sorted(voters(m, host, profile)) == ids, "the voters are not %s: %s", ids, voters(m, host, profile))
+
+
+def expect_refusal(m: Machines, host: str, bundle: str, says: str) -> None:
+    before = m.on(host, SNAPSHOT)
+    install(m, host, bundle, status=INPUT, says=says)
+    expect(m.on(host, SNAPSHOT) == before, "a refused installation changed files on %s", host)
+
+
+def served_certificate(m: Machines, host: str) -> str:
+    return m.on("w1", "openssl s_client -connect %s:7401 </dev/null 2>/dev/null | openssl x509" % host)
+
+
+def check_protection(m: Machines) -> None:
+    modes = m.on("n1", "cd /etc/holdfast; stat -c '%U:%G %a' holdfast.conf node.key password ca.crt client.conf /var/lib/holdfast/state.db")
+    expect(modes.splitlines() == ["root:holdfast 640", "holdfast:holdfast 600", "root:holdfast 640", "root:root 644", "root:root 644",
+                                  "holdfast:holdfast 600"], "the files have %s", modes)
+    m.on("n1", AS_USER % "--groups holdfast" + "holdfast get greeting", says="hello")
+    m.on("n1", AS_USER % "--clear-groups" + "holdfast get greeting", USAGE, "password")
+    m.run("redis-cli --tls --cacert cluster/ca.crt -h n2 -p 7401 get greeting", NO, "NOAUTH")
+    m.on("w1", "HOLDFAST_PROFILE=none holdfast --nodes n2:7401 get greeting", REFUSED, "TLS")
+    m.on("w1", "printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' | openssl s_client -quiet -verify_return_error -verify_hostname n3 "
+         "-CAfile /etc/holdfast/ca.crt -connect n3:7601 || true", says="200 OK")
+    m.run("REDISCLI_AUTH=$(cat cluster/password) redis-cli --tls --cacert cluster/ca.crt -h n3 -p 7401 info holdfast", says="peer_auth:tls")
+
+
+def test_page() -> None:
+    page = page_blocks()
+    with Machines("n1", "n2", "n3", "n4", "n5", "w1") as m:
+        create, installs, status = page.pop("Create the cluster")
+        m.run(create)
+        said = m.run(installs)
+        expect(said.count("cannot serve clients") == 1 and said.count("is serving clients") == 2, "the installations said %s", said)
+        m.run(status)
+        lua, redis = page.pop("Connect clients")
+        expect(m.run(lua).endswith("hello\n"), "the Lua worker did not read the key")
+        m.run(redis, says="PONG")
+        check_protection(m)
+
+        add, update = page.pop("Add a machine")
+        m.run(add, says="as a voter")
+        expect_healthy(m, "w1", [1, 2, 3, 4])
+        m.run(update)
+        m.on("w1", "cat /etc/holdfast/client.conf", says="n1:7401,n2:7401,n3:7401,n4:7401\n")
+
+        in_place, elsewhere = page.pop("Replace a machine")
+        m.reinstall("n3")
+        m.run(in_place)
+        m.on("n3", "holdfast setup stop; rm -r /var/lib/holdfast/*")
+        m.run(in_place)
+        m.run(elsewhere)
+        expect_healthy(m, "w1", [1, 4, 6, 7])
+        m.rename("n4", "m4")
+        m.run(*page.pop("Change an address"))
+        m.run(*page.pop("Remove a machine"))
+
+        old = served_certificate(m, "n5")
+        m.run(*page.pop("Renew the certificates"))
+        wait_for(lambda: served_certificate(m, "n5") == read(m.shared + "/cluster/node-7.crt").decode() != old, 5, "the new certificate is served")
+        expect("shutting down" not in m.on("n1", "cat /var/log/holdfast/holdfast.log"), "a renewal restarted the node")
+        m.run(*page.pop("Stop and start a node"))
+        m.on("n3", "holdfast setup restart; cat /etc/holdfast/client.conf", says="n1:7401,n3:7401,n5:7401\n")
+        expect_healthy(m, "n5", [1, 6, 7])
+        m.on("n3", "holdfast get greeting", says="hello")
+        expect(not page, "the test does not run the sections %s", list(page))
+
+
+def test_install_destroys_nothing() -> None:
+    with Machines("n1", "n2") as m:
+        m.run("holdfast setup create other n1; holdfast setup create cluster n1; cp other/n1.bundle cluster/other.bundle")
+        m.run("head -c 1500 cluster/n1.bundle >cluster/cut.bundle; sed 's/n1:7401/n2:7401/' cluster/n1.bundle >cluster/changed.bundle")
+        expect_refusal(m, "n1", "cut", "truncated or corrupt")
+        expect_refusal(m, "n2", "changed", "truncated or corrupt")
+        expect_refusal(m, "n2", "n1", "not an address of this machine")
+        m.on("n1", AS_USER % "--clear-groups" + "holdfast setup install - <cluster/n1.bundle", INPUT, "sudo")
+
+        m.on("n1", "printf 'max_clients = 77\\r\\nMembers = 1=a:1,\\r\\n  2=b:2' >>" + SETTINGS)
+        expect_refusal(m, "n1", "n1", "sets members")
+        install(m, "n1", options="--force", says="holdfast.conf.old")
+        m.on("n1", "holdfast set owner first; tail -1 %s.old" % SETTINGS, says="2=b:2")
+        m.on("n1", "sed -i s/^metrics_tls.*/metrics_tls=no/ " + SETTINGS)
+        edited = m.on("n1", "cat " + SETTINGS, says="max_clients = 77\n")
+        m.run("(printf '\\xef\\xbb\\xbf'; sed 's/$/\\r/' cluster/n1.bundle) >cluster/windows.bundle")
+        install(m, "n1", "windows", says="is serving clients")
+        m.run("holdfast setup renew cluster")
+        install(m, "n1")
+        install(m, "n1", "windows", says="newer bundle")
+        m.on("n1", "cmp cluster/node-1.crt /etc/holdfast/node.crt")
+        expect(m.on("n1", "cat " + SETTINGS) == edited, "an installation changed edited settings")
+
+        m.on("n1", "holdfast setup stop")
+        expect_refusal(m, "n1", "other", "not known to belong to this cluster")
+        m.on("n1", "holdfast setup install other/client.bundle", INPUT, "another cluster")
+        m.on("n1", "rm -r /etc/holdfast/{*.conf,*.crt,*.key,password,.[a-z]*}")
+        expect_refusal(m, "n1", "other", "not known to belong to this cluster")
+        install(m, "n1")
+        m.on("n1", "holdfast get owner", says="first")
+        install(m, "n1", "other", "--force", says="Moved the old data")
+        m.on("n1", "holdfast get owner", NO)
+        m.on("n1", "holdfast recover plan /var/lib/holdfast/replaced-*; cmp cluster/password /etc/holdfast/password.old")
+
+        m.on("n2", AS_USER % "--clear-groups" + "holdfast setup install - <other/client.bundle", says="/tmp/user/.config/holdfast/client.conf")
+        m.on("n2", AS_USER % "--clear-groups" + "holdfast set k v")
+
+
+def test_directory() -> None:
+    with tempfile.TemporaryDirectory() as top:
+        cluster = top + "/my cluster"
+
+        def setup(verb: str, *words: str, status: int = 0, says: str = "") -> None:
+            done = subprocess.run([HOLDFAST, "setup", verb, cluster, *words], capture_output=True, text=True, check=False)
+            expect(done.returncode == status and says in done.stdout + done.stderr, "%s %s: %s", verb, words, done)
+
+        def files() -> dict[str, bytes]:
+            return {name: read(cluster + "/" + name) for name in os.listdir(cluster)}
+
+        for machines in (["a,b,c"], ["a", "A"], ["a:7401", "a:7501"], ["a:80"], ["a:65400"], ["0.0.0.0"], ["::"], ["../a"], ["a\nb"], [""], [":7401"],
+                         ["10.0.0.256"], ["*.example.org"], ["a" * 201], ["n%d" % i for i in range(17)]):
+            setup("create", *machines, status=USAGE)
+            expect(not os.path.exists(cluster), "%s left a directory", machines)
+        setup("add", "a", status=INPUT, says="setup create")
+        setup("create", "client", "FD00:0::1", "b:7401", "b:7402", says="<'%s/fd00++1.bundle'" % cluster)
+        before = files()
+        expect({name for name in before if name.endswith(".bundle")} == {name + ".bundle" for name in ("client", "client+7401", "fd00++1", "b+7401", "b+7402")},
+               "the directory holds %s", list(before))
+        for name, text in before.items():
+            expect(name == "ca.key" or before["ca.key"].splitlines()[1] not in text, "%s contains the CA's key", name)
+            is_secret = b"PRIVATE KEY" in text or before["password"].strip() in text
+            expect(not is_secret or os.stat(cluster + "/" + name).st_mode & 0o077 == 0, "others can read %s", name)
+        expect(b"PRIVATE KEY" not in before["client.bundle"], "the bundle for clients contains a key")
+
+        setup("create", "x", status=INPUT, says="already holds a cluster")
+        setup("add", "[fd00::1]:7401", status=USAGE, says="already listed")
+        setup("replace", "b", status=INPUT, says="several nodes")
+        setup("remove", "x", status=INPUT, says="no machine")
+        expect(files() == before, "a refused command changed the directory")
+        setup("remove", "b:7402")
+        setup("add", "c", says="new node 5 ")
+        write(cluster + "/ca.crt", before["ca.crt"] + before["ca.key"])
+        setup("renew", status=INPUT, says="contains a private key")
+
+
+def test_outdated_bundles_and_lost_quorum_slow() -> None:
+    with Machines("n1", "n2", "n3", "n4") as m:
+        start_cluster(m)
+        m.run("cp cluster/n3.bundle cluster/first.bundle")
+        m.reinstall("n3")
+        install(m, "n3", status=REFUSED, says="setup replace")
+        m.run("holdfast setup replace cluster n3; cp cluster/n3.bundle cluster/second.bundle")
+        install(m, "n3")
+        install(m, "n3", says="is serving clients")
+        install(m, "n3", "first", status=INPUT, says="outdated")
+        m.reinstall("n3")
+        install(m, "n3", "first", status=REFUSED, says="setup replace")
+        install(m, "n3", "second", status=REFUSED, says="setup replace")
+
+        m.run("holdfast setup replace cluster n2")
+        install(m, "n2", options="--timeout 5s", status=REFUSED)  # Only two of the three nodes are up.
+        m.on("n2", "holdfast set still serving")
+        m.run("holdfast setup replace cluster n3")
+        install(m, "n3")
+        m.on("n1", "holdfast leader transfer 2")
+        m.run("holdfast setup replace cluster n2")
+        install(m, "n2", says="Moved the old data")
+        expect_healthy(m, "n1", [1, 6, 7])
+
+        m.on("n2", "holdfast setup stop; rm -r /var/lib/holdfast/*; holdfast setup start --timeout 3s || true")
+        m.run("holdfast setup replace cluster n2")
+        install(m, "n2", says="as a voter")
+
+        m.run("holdfast setup add cluster n4")
+        m.on("n2", "holdfast setup stop")
+        m.on("n3", "holdfast setup stop")
+        install(m, "n4", options="--timeout 2s", status=UNAVAILABLE, says="quorum")
+        m.on("n2", "holdfast setup start")
+        m.on("n3", "holdfast setup start")
+        m.run("REDISCLI_AUTH=$(cat cluster/password) redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 <<<$'%s'"
+              % "acl setuser ops on >secret ~* &* +@all\\nacl setuser default off")
+        install(m, "n4", status=REFUSED, says="HOLDFAST_USER")
+        login = "HOLDFAST_USER=ops HOLDFAST_PASSWORD=secret"
+        m.on("n4", login + " holdfast setup install cluster/n4.bundle", says="as a voter")
+        m.on("n4", "holdfast setup restart", says="rejected the profile's login")
+        expect_healthy(m, "n4", [1, 6, 8, 9], login)
+
+
+def test_recovery_slow() -> None:
+    with Machines("n1", "n2", "n3") as m:
+        start_cluster(m)
+        for members, ids in (("1=n1:7501,2=n2:7501,3=n3:7501", [1, 4, 5]), ("1=n1:7501", [1, 6, 7])):
+            m.on("n1", "holdfast backup backup-%d.db" % ids[1])
+            for host in ("n1", "n2", "n3"):
+                m.reinstall(host)
+            recover = "rm -rf /var/lib/holdfast; holdfast recover apply backup-%d.db --into /var/lib/holdfast --members " % ids[1]
+            m.on("n1", recover + "9=n1:7501")
+            expect_refusal(m, "n1", "n1", "--members 1=n1:7501")
+            m.on("n1", recover + members)
+            install(m, "n1", says="is serving clients")
+            for host in ("n2", "n3"):
+                m.run("holdfast setup replace cluster " + host)
+                install(m, host)
+            expect_healthy(m, "n3", ids)
+            m.on("n2", "holdfast get greeting", says="hello")
+
+
+def test_addresses_slow() -> None:
+    with Machines("n1", "n2", "n3") as m:
+        m.run("holdfast setup create cluster 10.79.0.1:6379 [fd79::2]:6379 fd79::3")
+        for host, bundle in (("n1", "10.79.0.1+6379"), ("n2", "fd79++2+6379"), ("n3", "fd79++3")):
+            install(m, host, bundle)
+        m.on("n2", "holdfast set greeting hello")
+        m.run("holdfast setup move cluster 10.79.0.1 n1; holdfast setup move cluster fd79::2 n2; holdfast setup move cluster fd79::3 n3")
+        for host in ("n1", "n2", "n3"):
+            install(m, host, says="member relocate")
+        m.on("n3", "holdfast member relocate")
+        expect_healthy(m, "n3", [1, 2, 3])
+        expect(voters(m, "n3") == {1: "n1:7501", 2: "n2:7501", 3: "n3:7501"}, "the members are %s", voters(m, "n3"))
+        m.on("n3", "holdfast get greeting", says="hello")
+
+
+def test_several_nodes_on_one_machine_slow() -> None:
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1:7401 n1:7402 n1:7403")
+        for port in (7401, 7402, 7403):
+            install(m, "n1", "n1+%d" % port, says="holdfast-%d.conf" % port)
+        m.on("n1", "holdfast setup stop", INPUT, "give the node's port")
+        m.on("n1", "holdfast setup stop 7402; rm -r /var/lib/holdfast-7402")
+        m.run("holdfast setup replace cluster n1:7402")
+        install(m, "n1", "n1+7402")
+        expect_healthy(m, "n1", [1, 3, 4])
+
+        user, into = AS_USER % "--clear-groups", " --into '/tmp/a #b'"
+        m.on("n1", user + "holdfast setup create /tmp/lab localhost")
+        m.on("n1", user + "holdfast setup install /tmp/lab/localhost.bundle" + into, INPUT, "cannot listen on localhost:7401")
+        m.on("n1", user + "holdfast setup create /tmp/lab2 localhost:8401")
+        m.on("n1", user + "holdfast setup install /tmp/lab2/localhost+8401.bundle" + into, says="is serving clients")
+        m.on("n1", "echo nonsense = 1 >>'/tmp/a #b/holdfast.conf'; " + user + "holdfast setup restart" + into, INPUT, "nonsense")
+        m.on("n1", user + "HOLDFAST_PROFILE='/tmp/a #b/client.conf' holdfast set k v")
+
+
+def test_unreachable_peer_port_slow() -> None:
+    with Machines("n1", "n2") as m:
+        m.run("holdfast setup create cluster n1 n2", says="tolerate no failure")
+        m.on("n1", "echo HOLDFAST_PEER_LISTEN=127.0.0.1:7501 >>/etc/holdfast/holdfast.env")
+        m.on("n2", "echo HOLDFAST_PEER_LISTEN=127.0.0.1:7501 >>/etc/holdfast/holdfast.env")
+        install(m, "n1", says="No reply from n2:7401")
+        install(m, "n2", options="--timeout 3s", status=TIMED_OUT, says="can reach n2:7501")
+
+
+def test_prefix_and_systemd_slow() -> None:
+    """A script stands in for systemctl, and runs the unit's ExecStart. tests/package runs the units under systemd."""
+    with Machines("n1") as m:
+        if TREE:
+            return
+        m.run("holdfast setup create cluster n1")
+        write(m.shared + "/systemctl", b"""#!/bin/bash
+            echo "$*" >>/run/calls
+            case $1-$4 in
+            show-LoadState) echo loaded ;;
+            show-MainPID) cat /run/pid 2>/dev/null || echo 0 ;;
+            start-) setpriv --reuid holdfast --regid holdfast --clear-groups holdfastd --config /usr/local/etc/holdfast/holdfast.conf &>/run/log &
+                    echo $! >/run/pid ;;
+            esac""")
+        m.on("n1", "mkdir -p /run/systemd/system; install systemctl /opt/holdfast/; install /opt/holdfast/holdfast{,d} /usr/local/bin/")
+        said = m.on("n1", "/usr/local/bin/holdfast setup install cluster/n1.bundle", says="/usr/local/etc/holdfast/holdfast.conf")
+        expect("without systemd" not in said and "is serving clients" in said, "the installation said %s", said)
+        m.on("n1", "holdfast set k v; grep -v ^show /run/calls", says="enable --quiet holdfast\nstart --no-block holdfast\n")
