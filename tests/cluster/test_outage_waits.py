@@ -65,6 +65,7 @@ def test_waiting_does_not_hide_a_wrong_password_or_ca():
         c.login = ("right",)
         c.start()
         wrong_ca = dict(HOLDFAST_CA=Authority(c.dir + "/other").ca, HOLDFAST_PASSWORD="right")
+        c.holdfast("status", "--wait", "1h", status=5, says="WRONGPASS", HOLDFAST_PASSWORD="wrong")
         for wrong, says, status in [(dict(HOLDFAST_PASSWORD="wrong"), "WRONGPASS", 5), (wrong_ca, "certificate", 3)]:
             c.holdfast("lock", "l", "--wait", "1h", "--timeout", "1s", "--", "true", status=123, says=says, **wrong)
             c.holdfast("wait", "k", "v", "--timeout", "1h", status=status, says=says, **wrong)

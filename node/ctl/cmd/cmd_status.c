@@ -226,14 +226,15 @@ static const char *first_problem(const struct report *r)
     return "a learner is not a voter yet";
 }
 
-/* Gathers reports until the cluster is healthy and has no learner to promote, or wait_ms have passed. */
+/* Gathers reports until the cluster is healthy and has no learner to promote, or wait_ms have passed. A
+ * rejected login ends the wait. */
 static int gather_settled(const struct ctl *ctl, int64_t wait_ms, struct report *ret)
 {
     struct progress progress;
     uint64_t deadline_ms = thread_now_ms() + (uint64_t)wait_ms;
     int rc;
     progress_begin(&progress);
-    while ((rc = report_gather(ctl, ret)) == 0 && thread_now_ms() < deadline_ms &&
+    while ((rc = report_gather(ctl, ret)) == 0 && thread_now_ms() < deadline_ms && report_status(ret) != CTL_REFUSED &&
            (report_status(ret) != CTL_OK || learner_to_promote(ret) != 0)) {
         progress_say(&progress, "waiting: %s", first_problem(ret));
         report_release(ret);
