@@ -299,7 +299,7 @@ const struct command commands[] = {
                    {OPTION_DRY_RUN, "Check the cluster and print the order, but do not run COMMAND."},
                    {OPTION_FORCE, "Restart the nodes even if the cluster loses its quorum meanwhile."}},
          .examples = "holdfast rolling-restart --dry-run -- true\n"
-                     "holdfast rolling-restart --restart -- ./restart-node.sh",
+                     "holdfast rolling-restart --restart -- sh restart-node.sh",
          .exits = "0\tAll nodes were restarted.\n"
                   "1\tA check, a restart or a write failed. The message names any node that is down.\n"
                   "2\tThe arguments are invalid, or COMMAND was not found. Nothing was done."}},

@@ -134,7 +134,7 @@ def words_of(node: Node, metrics_port: int) -> typing.Set[str]:
     """What a program can name of the version that this build is; the node has write_rows's rows."""
     words = {"command " + c.decode().upper() for c in node.call("COMMAND", "LIST")}
     words |= {"setting " + name for name in re.findall(r"^  (?:-h, )?--([a-z-]+)", output_of(cluster.HOLDFASTD, "--help"), re.M)}
-    for name, options, verbs in re.findall(r"^    ([a-z]+)\) words='([^']*)'(?:;.*words\+=' ([^']*)')?",
+    for name, options, verbs in re.findall(r"^    ([a-z][a-z-]*)\) words='([^']*)'(?:;.*words\+=' ([^']*)')?",
                                            output_of(cluster.HOLDFAST, "completion", "bash"), re.M):
         words |= {"holdfast %s %s" % (name, word) for word in options.split() + verbs.split()}
     for line in node.call("INFO", "everything").decode().splitlines():

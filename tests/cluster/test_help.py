@@ -45,7 +45,7 @@ def test_every_page_is_complete_and_fits() -> None:
 
 def test_everything_that_completion_offers_has_help() -> None:
     overview, pages = read_page(), command_pages()
-    offers = re.findall(r"^    ([a-z]+)\) words='([^']*)'", tool("completion", "bash").stdout, re.M)
+    offers = re.findall(r"^    ([a-z][a-z-]*)\) words='([^']*)'", tool("completion", "bash").stdout, re.M)
     expect({name for name, _ in offers} == {page.words[0] for page in pages}, "the commands are %s", offers)
     for name, options in offers:
         terms = overview.terms("Global options") + [t for p in pages if p.words[0] == name for t in p.terms("Options")]
