@@ -2,6 +2,7 @@
  * Without it clients that probe for one are told no, and only what is true of any cluster (is it up, how many nodes,
  * which am I, which slot would that key have) is answered. */
 #include "node/commands/commands_internal.h"
+#include "node/commands/key_slot.h"
 #include "node/member/facade.h"
 #include "node/member/node.h"
 #include <inttypes.h>
@@ -11,32 +12,9 @@
 #define SLOTS FACADE_SLOTS
 #define NODES_TEXT_MAX (NODE_MEMBERS_MAX * 1024)
 
-/* CRC-16/XMODEM, the hash of Redis Cluster's specification. */
-static uint16_t crc16(const char *bytes, size_t len)
-{
-    uint16_t crc = 0;
-    for (size_t i = 0; i < len; i++) {
-        crc = (uint16_t)(crc ^ ((uint16_t)(unsigned char)bytes[i] << 8));
-        for (int bit = 0; bit < 8; bit++)
-            crc = (uint16_t)((crc & 0x8000) != 0 ? (crc << 1) ^ 0x1021 : crc << 1);
-    }
-    return crc;
-}
-
-/* Only what stands between the first '{' and the next '}' counts, when there is anything. */
-static unsigned key_slot(const struct bytes *key)
-{
-    const char *end = (const char *)key->base + key->len;
-    const char *open = memchr(key->base, '{', key->len);
-    const char *close = open != NULL ? memchr(open, '}', (size_t)(end - open)) : NULL;
-    if (close != NULL && close > open + 1)
-        return crc16(open + 1, (size_t)(close - open - 1)) % SLOTS;
-    return crc16((const char *)key->base, key->len) % SLOTS;
-}
-
 static void run_cluster_keyslot(struct call *call)
 {
-    resp_int(call->out, key_slot(&call->args[2]));
+    resp_int(call->out, key_slot(call->args[2]));
 }
 
 void run_cluster_myid(struct call *call)

@@ -31,14 +31,14 @@ node/member    | libuv OpenSSL sockets         | store store/bytes store/files s
 node/dispatch  | OpenSSL                       | store/bytes store/language raft/io node/cluster node/resp node/settings
 node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings raft/tls node/trust
 node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings node/trust
-node/commands  | jansson                       | store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
+node/commands  | jansson                       | store/bytes store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
 node/page      | jansson                       | store/bytes raft/io node/cluster node/conn node/dispatch node/member node/monitor node/client node/health node/resp
 node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/page node/settings node/trust
 node/client    | OpenSSL sockets               | store/thread node/resp node/settings raft/tls
 node/health    |                               | node/client node/resp
 node/recover   | libuv                         | store store/files raft node/commands node/member
 node/transfer  | sockets                       | store/files node/client
-node/records   | jansson OpenSSL sockets       | store store/files store/language node/client node/commands node/resp node/settings node/transfer
+node/records   | jansson OpenSSL sockets xxHash | store store/bytes store/files store/language node/client node/commands node/resp node/settings node/transfer
 node/bridge    | sockets                       | node/client node/resp
 node/ctl       |                               | store/language node/client
 node/ctl/term  | jansson sockets               | store/files store/thread node/client node/records node/ctl
