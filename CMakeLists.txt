@@ -115,7 +115,7 @@ room(node/monitor hf_node_conn lib_microhttpd lib_gnutls)
 room(node/commands hf_node_monitor lib_jansson)
 room(node/recover hf_node_commands)
 room(node/transfer hf_node_client hf_store)
-room(node/records hf_node_transfer hf_node_commands)
+room(node/records hf_node_transfer hf_node_commands lib_xxhash)
 room(node/bridge hf_node_client)
 room(node/ctl hf_node_health hf_node_bridge hf_node_recover hf_node_records lib_jansson m)
 # The table of commands points into these directories, and they call back into node/ctl, so all are one library.

@@ -362,8 +362,8 @@ const struct command commands[] = {
                     "that tokens from before the restore are not reused.\n"
                     "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
                     "written atomically, and existing keys are kept unless you use --replace.\n"
-                    "Keys get the TTL that remained when the backup was made. Users, sessions, locks, rate limits "
-                    "and circuit breakers are not restored.\n"
+                    "Keys get the TTL that remained when the backup was made, counted from the start of the restore. "
+                    "Users, sessions, locks, rate limits and circuit breakers are not restored.\n"
                     "Queues, workflows and schedules are restored after the keys, each atomically. --prefix and "
                     "--match select them by name, and --database leaves them out. A full restore requires a cluster "
                     "that has none, unless you use --replace.",
@@ -393,30 +393,36 @@ const struct command commands[] = {
                   "8\tThe file of --backup is unreadable or corrupt."}},
 
     {.name = "import", .usage = "SOURCE", .group = GROUP_BACKUP, .run = cmd_import, .args_min = 1, .args_max = 1,
-     .options = OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN | OPTION_TTL,
+     .options = OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN | OPTION_TTL |
+                OPTION_EMPTY_VALUES | OPTION_SHARD,
      .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
      .help = {
-         .summary = "Import keys from JSON Lines, Redis or etcd",
+         .summary = "Import keys from JSON Lines, Redis, etcd or Consul",
          .details = "The entire source is read and validated before any key is written. Each key is written "
                     "atomically, to the same database number as in the source. Existing keys are kept unless you use "
-                    "--replace. The same holds for each queue, workflow and schedule of an export. A key that Holdfast "
-                    "cannot store stops the import unless you use --skip. SOURCE is one of:\n"
+                    "--replace. The same holds for each queue, workflow and schedule of an export. TTLs keep running "
+                    "during the import.\n"
+                    "A key that cannot be copied intact stops the import unless you use --skip. The output lists "
+                    "what was left out, with counts and examples. SOURCE is one of:\n"
                     "FILE, -\tJSON Lines in the format of 'holdfast export', in which only 'key' and 'value' are "
-                    "required, or the output of 'etcdctl get --prefix \"\" -w json'. A '-' reads standard input.\n"
-                    "dump.rdb, FILE.aof, appendonlydir\tRedis data files. Requires redis-server or valkey-server in "
-                    "PATH.\n"
-                    "redis://HOST[:PORT][/DATABASE]\tA running Redis server. Put its password in REDISCLI_AUTH, or "
-                    "write 'USER:PASSWORD@' before HOST.\n"
+                    "required, or the output of 'etcdctl get --prefix \"\" -w json' or 'consul kv export'. A '-' "
+                    "reads standard input.\n"
+                    "dump.rdb, FILE.aof, appendonlydir\tRedis or Valkey data files. An RDB file or AOF may come from "
+                    "standard input. Requires redis-server or valkey-server in PATH.\n"
+                    "redis://HOST[:PORT][/DATABASE]\tA running Redis or Valkey server, or any node of a Redis Cluster, "
+                    "which is imported as a whole. Put its password in REDISCLI_AUTH, or write 'USER:PASSWORD@' "
+                    "before HOST.\n"
                     "rediss://HOST[:PORT][/DATABASE]\tThe same over TLS. REDIS_CA names the CA file (default: the "
                     "system's CAs). REDIS_CERT and REDIS_KEY name a client certificate and its key.",
          .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE}, {OPTION_DATABASE, SOURCE_DATABASE_NOTE},
-                   {OPTION_TTL, "Give this TTL to etcd keys that have a lease. Other keys are not affected."}},
+                   {OPTION_TTL, "Give this TTL to etcd keys that have a lease. Other sources reject this option."}},
          .examples = "holdfast import keys.jsonl --dry-run\n"
                      "holdfast import keys.jsonl --replace",
          .exits = "0\tThe keys were imported.\n"
                   "1\tThe source has no matching key.\n"
+                  "2\tAn option does not apply to this source, or conflicts with its URL.\n"
                   "4\tThe import was interrupted. Run the same command again.\n"
-                  "8\tSOURCE is unreadable or invalid."}},
+                  "8\tSOURCE is unreadable, invalid or incomplete."}},
 
     {.name = "recover", .group = GROUP_BACKUP, .run = cmd_recover, .args_min = 1, .args_max = ARGS_ANY,
      .options = OPTION_OUTPUT | OPTION_INTO | OPTION_MEMBERS | OPTION_UNTIL | OPTION_FORGET_USERS,

@@ -61,6 +61,8 @@ enum option_bit {
     OPTION_NO_OVERLAP = 1ull << 51,
     OPTION_EARLY = 1ull << 52,
     OPTION_RESTART = 1ull << 56,
+    OPTION_EMPTY_VALUES = 1ull << 57,
+    OPTION_SHARD = 1ull << 58,
     OPTION_UNTIL_EMPTY = 1ull << 59,
     OPTION_STOP_AFTER = 1ull << 60,
     OPTION_PARALLEL = 1ull << 61,

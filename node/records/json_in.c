@@ -2,6 +2,7 @@
  * too: numbers, booleans, arrays and objects without a type. */
 #include "node/commands/value_text.h"
 #include "node/records/json_items.h"
+#include "node/records/json_out.h"
 #include "node/records/sources.h"
 #include "store/language/score.h"
 #include <ctype.h>
@@ -17,6 +18,7 @@ struct reading {
     size_t line; /* Where the document begins. */
     struct resp_buf scratch;
     struct json_items items;
+    bool has_etcd; /* Some document was etcd's. */
 };
 
 static bool refuse(const struct reading *r, const char *why)
@@ -42,7 +44,7 @@ static bool from_base64(struct reading *r, const char *text, struct bytes *ret)
                 ? EVP_DecodeBlock((uint8_t *)r->scratch.base, (const uint8_t *)text, (int)len)
                 : -1;
     *ret = bytes_at(r->scratch.base, (size_t)n - padding);
-    return (n >= (int)padding && padding <= 2) || refuse(r, "an etcd key or value is not valid base64");
+    return (n >= (int)padding && padding <= 2) || refuse(r, "a key or value of etcd or Consul is not valid base64");
 }
 
 /* A fraction with 15 digits, as it was probably written, unless that is another number. */
@@ -329,16 +331,19 @@ static bool read_key(struct reading *r, json_t *json)
     if (!bytes_of(r, key, &key_bytes))
         return false;
     record_begin(&r->sink->record, (unsigned)database, key_bytes, (enum value_type)type, json_integer_value(ttl));
+    r->sink->record.since_ms = r->sink->began_ms;
     bool ok = type == VALUE_STREAM    ? add_stream(r, value)
               : value_has_parts(type) ? add_parts(r, (enum value_type)type, value)
                                       : add_value(r, type, value);
-    return ok && sink_put(r->sink);
+    return ok && (!sink_select(r->sink, (unsigned)database, record_key(&r->sink->record)) || sink_put_once(r->sink));
 }
 
 static bool read_record(struct reading *r, json_t *json)
 {
     struct job_item item;
     char why[JOB_ERROR_TEXT_BYTES];
+    if (json_object_get(json, JSON_INCOMPLETE_FIELD) != NULL)
+        return refuse(r, "the export that wrote this file failed or was interrupted: export again");
     if (json_object_get(json, JSON_ITEM_KIND) == NULL)
         return read_key(r, json);
     return json_items_read(&r->items, json, &item, why) ? sink_put_item(r->sink, &item) : refuse(r, why);
@@ -351,49 +356,107 @@ static bool is_etcds(const json_t *json)
     return json_object_get(json, "header") != NULL;
 }
 
+/* The gRPC gateway writes 64-bit integers as strings. */
+static double etcd_number(const json_t *json, const char *name)
+{
+    const json_t *value = json_object_get(json, name);
+    return json_is_string(value) ? strtod(json_string_value(value), NULL) : json_number_value(value);
+}
+
+/* Completes the record with a value in base64. */
+static bool put_base64(struct reading *r, const char *value)
+{
+    struct bytes bytes;
+    if (!from_base64(r, value, &bytes))
+        return false;
+    pieces_add(&r->sink->record.pieces, bytes);
+    return sink_put_once(r->sink);
+}
+
 static bool read_etcd_pair(struct reading *r, json_t *pair)
 {
     const char *key, *value = "";
     struct bytes bytes;
-    bool is_leased = json_object_get(pair, "lease") != NULL;
+    bool is_leased = etcd_number(pair, "lease") != 0;
     if (json_unpack(pair, "{s:s, s?s}", "key", &key, "value", &value) != 0)
         return refuse(r, "an entry in etcd's kvs array has no key");
     if (!from_base64(r, key, &bytes))
         return false;
+    if (!sink_select(r->sink, 0, bytes))
+        return true;
     if (is_leased && r->source->lease_ms == 0)
-        return !sink_wants(r->sink, 0, bytes) ||
-               sink_skip(r->sink, bytes, "has an etcd lease whose TTL is not in the output: set a TTL with --ttl");
+        return sink_skip(r->sink, OMIT_LEASE, bytes,
+                         "has an etcd lease whose TTL is not in the output: set a TTL with --ttl");
     record_begin(&r->sink->record, 0, bytes, VALUE_RAW, is_leased ? r->source->lease_ms : 0);
-    if (!from_base64(r, value, &bytes))
-        return false;
-    pieces_add(&r->sink->record.pieces, bytes);
-    return sink_put(r->sink);
+    return put_base64(r, value);
+}
+
+/* etcdctl omits empty values, so their output is byte for byte that of --keys-only. Only the user knows which it is. */
+static bool check_etcd_complete(const struct reading *r, const json_t *json)
+{
+    const json_t *pairs = json_object_get(json, "kvs");
+    size_t n = json_array_size(pairs);
+    bool has_values = n == 0 || r->source->has_empty_values;
+    char why[200];
+    for (size_t i = 0; i < n; i++)
+        has_values |= json_object_get(json_array_get(pairs, i), "value") != NULL;
+    if (json_is_true(json_object_get(json, "more")) || etcd_number(json, "count") > (double)n) {
+        snprintf(why, sizeof why,
+                 "the etcd output has only %zu of %.0f keys: run etcdctl without --limit and --count-only", n,
+                 etcd_number(json, "count"));
+        return refuse(r, why);
+    }
+    return has_values || refuse(r, "no key in the etcd output has a value. If the values are empty in etcd, add "
+                                   "--empty-values; otherwise run etcdctl without --keys-only");
+}
+
+static bool read_etcd(struct reading *r, const json_t *json)
+{
+    const json_t *pairs = json_object_get(json, "kvs");
+    r->has_etcd = true;
+    bool ok = check_etcd_complete(r, json);
+    for (size_t i = 0; ok && i < json_array_size(pairs); i++)
+        ok = read_etcd_pair(r, json_array_get(pairs, i));
+    return ok;
+}
+
+/* ---- Consul's ---- */
+
+/* `consul kv export` prints an array in which every object has exactly these fields. */
+static bool is_consuls(const json_t *json)
+{
+    for (size_t i = 0; i < json_array_size(json); i++)
+        if (json_unpack(json_array_get(json, i), "{s:s, s:F, s:s !}", "key", &(const char *){NULL}, "flags",
+                        &(double){0}, "value", &(const char *){NULL}) != 0)
+            return false;
+    return json_array_size(json) > 0;
+}
+
+static bool read_consul_pair(struct reading *r, json_t *pair)
+{
+    const json_t *name = json_object_get(pair, "key");
+    struct bytes key = bytes_at(json_string_value(name), json_string_length(name));
+    if (!sink_select(r->sink, 0, key))
+        return true;
+    if (json_number_value(json_object_get(pair, "flags")) != 0)
+        return sink_skip(r->sink, OMIT_FLAGS, key, "has Consul flags, which Holdfast cannot store");
+    record_begin(&r->sink->record, 0, key, VALUE_RAW, 0);
+    return put_base64(r, json_string_value(json_object_get(pair, "value")));
 }
 
 /* ---- Documents ---- */
 
-static bool is_all_of_etcd(const struct reading *r, const json_t *json)
-{
-    const json_t *pairs = json_object_get(json, "kvs");
-    bool has_values = json_array_size(pairs) == 0;
-    for (size_t i = 0; i < json_array_size(pairs); i++)
-        has_values |= json_object_get(json_array_get(pairs, i), "value") != NULL;
-    return (has_values && !json_is_true(json_object_get(json, "more"))) ||
-           refuse(r, "the etcd output lacks values or is truncated: run etcdctl without --keys-only and --limit");
-}
-
 static bool read_document(struct reading *r, json_t *json)
 {
-    const json_t *list = is_etcds(json) ? json_object_get(json, "kvs") : json;
-    bool ok = !is_etcds(json) || is_all_of_etcd(r, json);
-    if (json_is_object(list))
-        return read_record(r, json);
-    for (size_t i = 0; ok && i < json_array_size(list); i++)
-        ok = (is_etcds(json) ? read_etcd_pair : read_record)(r, json_array_get(list, i));
+    if (json_is_object(json))
+        return is_etcds(json) ? read_etcd(r, json) : read_record(r, json);
+    bool ok = true, is_consul = is_consuls(json);
+    for (size_t i = 0; ok && i < json_array_size(json); i++)
+        ok = (is_consul ? read_consul_pair : read_record)(r, json_array_get(json, i));
     return ok;
 }
 
-/* etcd's ids have 64 bits without a sign, which are too many for Jansson's integers. */
+/* etcd's IDs and Consul's flags have 64 bits without a sign, which are too many for Jansson's integers. */
 static json_t *parse(const char *text, size_t len, json_error_t *error)
 {
     json_error_t again;
@@ -401,7 +464,7 @@ static json_t *parse(const char *text, size_t len, json_error_t *error)
     if (json != NULL || json_error_code(error) != json_error_numeric_overflow)
         return json;
     json = json_loadb(text, len, JSON_FLAGS | JSON_DECODE_INT_AS_REAL, &again);
-    if (json == NULL || is_etcds(json)) {
+    if (json == NULL || is_etcds(json) || is_consuls(json)) {
         *error = again;
         return json;
     }
@@ -416,6 +479,8 @@ static size_t read_next(struct reading *r, const char *text, size_t len)
     json_t *json = parse(text, len < INT_MAX ? len : INT_MAX, &error);
     r->line += json == NULL && error.line > 0 ? (size_t)error.line - 1 : 0;
     bool ok = json != NULL ? read_document(r, json) : refuse(r, error.text);
+    if (json == NULL && json_error_code(&error) == json_error_premature_end_of_input)
+        job_add_advice(r->sink->job, "the input is truncated");
     json_decref(json);
     return ok ? (size_t)error.position : 0;
 }
@@ -431,5 +496,6 @@ bool source_read_json(const struct source *source, struct bytes text, struct sin
     }
     resp_buf_release(&r.scratch);
     json_items_release(&r.items);
-    return used > 0;
+    /* Empty input has no kind. It is usually from a command that has failed. */
+    return used > 0 && (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));
 }

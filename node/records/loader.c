@@ -4,9 +4,10 @@
 #include "node/records/loader_internal.h"
 #include "node/client/leader_conn.h"
 #include "node/settings/config.h"
+#include "node/client/channel.h"
+#include "node/transfer/cleanup.h"
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define LOCK_WAIT "15000" /* Longer than the session of a loader that was killed. */
 #define REQUEST_ARGS 4000
@@ -15,10 +16,11 @@
 #define TTL_MS_MAX (INT64_MAX / 2)
 
 /* ARGV: replaces; then for each: database, key, type, ttl, is it the first and the last stretch, n, n pieces.
+ * Returns the number of keys written, followed by the names of the first few that were not.
  * XCLAIM creates a pending entry only if the stream has the entry, but a pending entry may have outlived its entry. So
  * groups are written while the stream is empty, each pending entry with a placeholder that is trimmed at once. */
 static const char write_script[] =
-    "local at, written, call = 2, 0, redis.call\n"
+    "local at, result, call = 2, {0}, redis.call\n"
     "local function empty(to) call('XTRIM', to, 'MAXLEN', 0) call('XSETID', to, '0-0') end\n"
     "local function add_items(to, i, last)\n"
     "  if call('EXISTS', to) == 0 then call('XADD', to, '0-1', '', '') empty(to) end\n"
@@ -59,10 +61,11 @@ static const char write_script[] =
     "    elseif ends ~= '[]' then call('EXPIRE', to, 600) wanted = false end\n"
     "  end\n"
     "  if wanted and ttl ~= '0' then call('PEXPIRE', key, ttl) end\n"
-    "  if wanted then written = written + 1 end\n"
+    "  if wanted then result[1] = result[1] + 1\n"
+    "  elseif #result < 4 and (ends == '[]' or ends == '-]') then result[#result + 1] = key end\n"
     "  at = at + 6 + n\n"
     "end\n"
-    "return written";
+    "return result";
 
 /* The keys of the databases that are staged (ARGV[1] is 1), or of the others (0). */
 static const char count_script[] =
@@ -200,19 +203,17 @@ static bool take_record(void *ctx, const struct record *r)
 {
     struct loader *l = ctx;
     char why[160];
-    if (bytes_equal(record_key(r), bytes_of_text(LOADER_NAME)))
-        return true;
     if (is_too_large(l, r, why))
-        return sink_skip(l->sink, record_key(r), why);
+        return sink_skip(l->sink, OMIT_LIMIT, record_key(r), why);
     if (value_has_trees(r->type) && !loader_probe_level(l))
         return false;
     if (value_has_trees(r->type) && l->tree_support == TREES_MISSING) {
         snprintf(why, sizeof why, "is a %s, which requires feature level %d: finish the upgrade",
                  record_type_name(r->type), LEVEL_THIRD);
-        return sink_skip(l->sink, record_key(r), why);
+        return sink_skip(l->sink, OMIT_LEVEL, record_key(r), why);
     }
     const int64_t head[] = {r->database, r->type, r->ttl_ms < TTL_MS_MAX ? r->ttl_ms : TTL_MS_MAX,
-                            (int64_t)r->pieces.len};
+                            (int64_t)r->pieces.len, r->since_ms};
     l->n++;
     l->uses[r->database] = true;
     return (fwrite(head, sizeof head, 1, l->spool.file) == 1 &&
@@ -222,12 +223,12 @@ static bool take_record(void *ctx, const struct record *r)
 
 static bool read_back(struct loader *l, struct record *r)
 {
-    int64_t head[4];
+    int64_t head[5];
     r->pieces.len = 0;
     if (fread(head, sizeof head, 1, l->spool.file) != 1 || !resp_reserve(&r->pieces, (size_t)head[3]) ||
         fread(r->pieces.base, (size_t)head[3], 1, l->spool.file) != 1)
         return job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
-    *r = (struct record){l->places[head[0]], (enum value_type)head[1], head[2], r->pieces};
+    *r = (struct record){l->places[head[0]], (enum value_type)head[1], head[2], head[4], r->pieces};
     r->pieces.len = (size_t)head[3];
     return true;
 }
@@ -246,11 +247,9 @@ bool loader_open(struct loader *l, struct sink *sink)
     sink->put_script = take_script;
     sink->put_item = loader_jobs_take;
     sink->ctx = l;
-    if (!draft_open_temporary(l->job, &l->spool))
-        return false;
-    unlink(l->spool.path);
-    return read_limit(l, "max_key_bytes", &l->key_max) && read_limit(l, "max_value_bytes", &l->value_max) &&
-           read_limit(l, "max_request_bytes", &l->bytes_max) && read_limit(l, "max_args", &l->args_max);
+    return draft_open_unnamed(l->job, &l->spool) && read_limit(l, "max_key_bytes", &l->key_max) &&
+           read_limit(l, "max_value_bytes", &l->value_max) && read_limit(l, "max_request_bytes", &l->bytes_max) &&
+           read_limit(l, "max_args", &l->args_max);
 }
 
 void loader_close(struct loader *l)
@@ -268,9 +267,25 @@ static bool flush(struct loader *l)
 {
     if (l->n_args == 0)
         return true;
-    bool ok = loader_ask(l, true, 0);
-    l->n_written += ok ? (uint64_t)l->reply->n : 0;
-    return ok;
+    if (!l->is_staging)
+        cleanup_set_message("the copy is partial: at least %" PRIu64 " of %" PRIu64
+                            " keys were written, each atomically; run the same command again to write the rest",
+                            l->n_written, l->n);
+    if (!loader_ask(l, true, 0))
+        return false;
+    if (l->reply->type != RESP_ARRAY || l->reply->n == 0)
+        return job_fail(l->job, JOB_UNKNOWN, "%s: unexpected reply to a write", client_node(l->client));
+    l->n_written += (uint64_t)l->reply->parts[0].n;
+    for (int64_t i = 1; i < l->reply->n; i++)
+        omissions_add_example(&l->sink->omissions, OMIT_EXISTS,
+                              bytes_at(l->reply->parts[i].bytes, l->reply->parts[i].len));
+    return true;
+}
+
+/* The cluster applies the request later than now, so a key expires at its original deadline or slightly after it. */
+static int64_t ttl_left_ms(const struct record *r)
+{
+    return r->since_ms == 0 ? r->ttl_ms : r->ttl_ms - (channel_now_ms() - r->since_ms);
 }
 
 bool loader_has_room(const struct loader *l, int args, size_t bytes)
@@ -302,7 +317,8 @@ static void add_stretch(struct loader *l, const struct record *r, bool is_first,
     add_number(l, r->database);
     loader_add(l, record_key(r));
     ADD(l, value_has_parts(r->type) ? record_type_name(r->type) : value_type_name(r->type));
-    add_number(l, r->ttl_ms);
+    int64_t left_ms = ttl_left_ms(r);
+    add_number(l, r->ttl_ms == 0 ? 0 : left_ms > 0 ? left_ms : 1);
     loader_add(l, bytes_at((const char[]){is_first ? '[' : '-', end == r->pieces.len ? ']' : '-'}, 2));
     add_number(l, n);
     for (struct bytes piece; *at < end && pieces_next(&r->pieces, at, &piece);)
@@ -314,6 +330,11 @@ static bool write_record(struct loader *l, const struct record *r)
     struct bytes piece;
     size_t at = 0;
     int n = 0;
+    if (r->ttl_ms != 0 && ttl_left_ms(r) < 0) {
+        l->n_expired++;
+        omissions_add(&l->sink->omissions, OMIT_EXPIRED, record_key(r));
+        return true;
+    }
     while (n < REQUEST_ARGS && pieces_next(&r->pieces, &at, &piece))
         n++;
     at = 0;
@@ -371,7 +392,14 @@ bool loader_merge(struct loader *l)
     }
     if (!loader_jobs_end(l) || (uses_others && !has_databases(l)))
         return false;
-    return l->is_dry || (take_lock(l) && write_all(l) && loader_jobs_write(l, false));
+    bool ok = l->is_dry || (take_lock(l) && write_all(l) && loader_jobs_write(l, false));
+    omissions_add_count(&l->sink->omissions, OMIT_EXISTS, ok ? loader_count_kept(l) : 0);
+    return ok;
+}
+
+uint64_t loader_count_kept(const struct loader *l)
+{
+    return l->is_dry ? 0 : l->n - l->n_written - l->n_expired;
 }
 
 /* ---- All at one instant ---- */
@@ -451,6 +479,8 @@ static bool adopt(struct loader *l)
     int64_t staged = 0;
     for (unsigned i = 0; i < DATABASES; i++)
         staged += l->uses[i];
+    cleanup_set_message("the restore may be partial: if the cluster has the keys, run it again with --prefix '', and "
+                        "otherwise with --replace");
     ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "ADOPT");
     return loader_ask(l, true, 0) &&
            ((l->reply->type == RESP_INT && l->reply->n == staged) ||
@@ -467,10 +497,12 @@ bool loader_fill(struct loader *l, uint64_t revision)
         return false;
     if (l->is_dry)
         return true;
+    l->is_staging = true;
+    cleanup_set_message("the restore is partial: its keys are staged, but not in place; run it again with --replace");
     bool ok = reset(l, revision) && stage(l) && has_staged_at_most(l, l->n_written) && adopt(l);
     if (!ok && l->job->fault == JOB_REFUSED)
         reset(l, 0);
-    l->n_written = ok ? l->n : 0;
+    l->n_written = ok ? l->n - l->n_expired : 0;
     l->has_filled = ok;
     return ok && loader_jobs_write(l, true);
 }

@@ -1,7 +1,7 @@
 /* loader.h - records into a cluster that runs. All are read and held against its limits before the first is written.
  * Each key is written whole and once, through changes of leader; one loader works at a time. */
 #pragma once
-#include "node/records/record.h"
+#include "node/records/sink.h"
 #include "node/transfer/draft.h"
 
 /* Queues, workflows and schedules. Each is written atomically, after all keys. */
@@ -24,6 +24,8 @@ struct loader {
     bool replaces;         /* Keys that are there already. */
     bool is_dry;           /* All is checked, and nothing written. */
     uint64_t n, n_written; /* Records. */
+    uint64_t n_expired;    /* Records whose TTL ran out before they were written. */
+    bool is_staging;       /* For a full restore. */
     bool has_filled;       /* A full restore has put all keys in place. */
     struct loader_jobs jobs;
 
@@ -42,6 +44,8 @@ struct loader {
 
 /* Become where the sink puts its records. Close it, also when this fails. */
 bool loader_open(struct loader *l, struct sink *sink);
+/* The records that were not written because their keys exist. */
+uint64_t loader_count_kept(const struct loader *l);
 /* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
 bool loader_merge(struct loader *l);
 /* Installs the loaded keys and the scripts atomically in a cluster without keys, which continues from that revision.

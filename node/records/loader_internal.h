@@ -2,9 +2,8 @@
 #pragma once
 #include "node/records/loader.h"
 
-#define LOADER_NAME "holdfast:loading" /* Of the lock, and of the key that grows. */
-#define LOADER_SLACK_ARGS 16           /* For ONCE, and the head of one more record; */
-#define LOADER_SLACK_BYTES 4096        /* and for the script. */
+#define LOADER_SLACK_ARGS 16    /* For ONCE, and the head of one more record; */
+#define LOADER_SLACK_BYTES 4096 /* and for the script. */
 
 /* ---- loader.c ---- */
 

@@ -2,10 +2,10 @@
  * own, so that the kinds are written in the order of enum item_kind. A spool holds the records of IMPORTJOBS, each as
  * u64 number of arguments, u64 length, and the arguments as pieces. A head is spooled after its parts. */
 #include "node/records/loader_internal.h"
+#include "node/transfer/cleanup.h"
 #include "store/language/level.h"
 #include "store/language/number.h"
 #include <inttypes.h>
-#include <unistd.h>
 
 #define JOB_KINDS "queues, workflows and schedules"
 
@@ -56,8 +56,8 @@ static bool spool(struct loader *l, enum item_kind kind, const struct resp_buf *
 {
     struct loader_jobs *j = &l->jobs;
     struct draft *d = &j->spools[j->head];
-    if (d->file == NULL && (!draft_open_temporary(l->job, d) || unlink(d->path) != 0))
-        return job_fail_errno(l->job, JOB_OUTPUT, d->path);
+    if (d->file == NULL && !draft_open_unnamed(l->job, d))
+        return false;
     j->record.len = 0;
     pieces_add(&j->record, bytes_of_text(job_item_kind_name(kind)));
     add_int(&j->record, j->n_parts);
@@ -85,7 +85,7 @@ static bool skip_below_level(struct loader *l, const struct job_item *item)
     char why[160];
     snprintf(why, sizeof why, "is a %s record, which requires feature level %d: finish the upgrade",
              job_item_kind_name(item->kind), LEVEL_THIRD);
-    return item->kind >= ITEM_HEADS || sink_skip(l->sink, item->text[FIELD_NAME], why);
+    return item->kind >= ITEM_HEADS || sink_skip(l->sink, OMIT_LEVEL, item->text[FIELD_NAME], why);
 }
 
 bool loader_jobs_take(void *ctx, const struct job_item *item)
@@ -136,6 +136,9 @@ static bool flush(struct loader *l)
     if (l->n_args == 0)
         return true;
     l->jobs.has_begun = true;
+    cleanup_set_message("the copy is partial: the keys are in place, but only some " JOB_KINDS
+                        "; run the same command again%s to write the rest",
+                        l->has_filled ? " with --prefix ''" : "");
     bool ok = loader_ask(l, true, 0);
     l->jobs.n_written += ok ? (uint64_t)l->reply->n : 0;
     return ok;

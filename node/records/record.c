@@ -1,8 +1,6 @@
 /* record.c - a piece is a size_t and so many bytes. */
 #include "node/records/record.h"
-#include "store/language/glob.h"
 #include "store/language/number.h"
-#include <inttypes.h>
 
 void pieces_add(struct resp_buf *pieces, struct bytes piece)
 {
@@ -24,7 +22,7 @@ bool pieces_next(const struct resp_buf *pieces, size_t *at, struct bytes *ret)
 
 void record_begin(struct record *r, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms)
 {
-    *r = (struct record){database, type, ttl_ms, r->pieces};
+    *r = (struct record){database, type, ttl_ms, 0, r->pieces};
     r->pieces.len = 0;
     pieces_add(&r->pieces, key);
 }
@@ -117,51 +115,4 @@ size_t record_next_unit(const struct record *r, size_t *at)
     for (struct bytes piece; n_parts > 0 && pieces_next(&r->pieces, at, &piece); n_parts--)
         n++;
     return n;
-}
-
-static bool name_matches(const struct sink *s, struct bytes name)
-{
-    if (s->prefix != NULL)
-        return bytes_have_prefix(name, bytes_of_text(s->prefix));
-    return s->match == NULL || glob_match((const uint8_t *)s->match, strlen(s->match), name.base, name.len);
-}
-
-bool sink_wants(const struct sink *s, unsigned database, struct bytes key)
-{
-    if ((s->database >= 0 && (unsigned)s->database != database) || bytes_equal(key, bytes_of_text(STAGED_KEY)))
-        return false;
-    return name_matches(s, key);
-}
-
-bool sink_wants_job_name(const struct sink *s, struct bytes name)
-{
-    return s->database < 0 && name_matches(s, name);
-}
-
-bool sink_put_item(struct sink *s, const struct job_item *item)
-{
-    if (!sink_wants_job_name(s, item->text[FIELD_NAME]))
-        return true;
-    s->n_heads += item->kind < ITEM_HEADS;
-    job_tell(s->job, "%" PRIu64 " queues, workflows and schedules read", s->n_heads);
-    return s->put_item(s->ctx, item);
-}
-
-bool sink_put(struct sink *s)
-{
-    const struct record *r = &s->record;
-    struct bytes key;
-    size_t at = 0;
-    if (!pieces_next(&r->pieces, &at, &key))
-        return job_fail(s->job, JOB_OUTPUT, "out of memory");
-    if (at == r->pieces.len || !sink_wants(s, r->database, key))
-        return true;
-    job_tell(s->job, "%" PRIu64 " keys read", ++s->n);
-    return s->put(s->ctx, r);
-}
-
-bool sink_skip(struct sink *s, struct bytes key, const char *why)
-{
-    s->n_skipped++;
-    return s->skips || job_fail(s->job, JOB_INPUT, "'%.*s' %s; use --skip to omit such keys", RECORD_SHOWN(key), why);
 }

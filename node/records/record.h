@@ -13,6 +13,7 @@ struct record {
     unsigned database;
     enum value_type type;
     int64_t ttl_ms;         /* 0: it stays. */
+    int64_t since_ms;       /* The channel_now_ms() from which the TTL counts; 0: from the write. */
     struct resp_buf pieces; /* The key, then the parts and items that struct dump_calls describes. */
 };
 
@@ -45,29 +46,3 @@ size_t record_next_unit(const struct record *r, size_t *at);
 void pieces_add(struct resp_buf *pieces, struct bytes piece);
 /* *at: 0 at first. */
 bool pieces_next(const struct resp_buf *pieces, size_t *at, struct bytes *ret);
-
-/* Where a source puts its records, and which it is to. */
-struct sink {
-    struct job *job;
-    const char *prefix, *match; /* NULL: any key. */
-    int database;               /* -1: any. */
-    bool skips;                 /* What Holdfast cannot hold is left out, instead of failing. */
-    bool (*put)(void *ctx, const struct record *r);
-    bool (*put_script)(void *ctx, struct bytes source); /* NULL: they are not wanted. */
-    bool (*put_item)(void *ctx, const struct job_item *item);
-    void *ctx;
-
-    struct record record; /* The source's to fill, the owner's to release. */
-    uint64_t n, n_skipped;
-    uint64_t n_heads; /* Queues, workflows and schedules; `n` counts only keys. */
-};
-
-bool sink_wants(const struct sink *s, unsigned database, struct bytes key);
-/* Pass s->record on, if it is wanted, and is not an empty list, hash, set or sorted set. */
-bool sink_put(struct sink *s);
-/* Queues, workflows and schedules are selected by name like keys, but are in no database. */
-bool sink_wants_job_name(const struct sink *s, struct bytes name);
-/* Passes the item on if it is wanted. */
-bool sink_put_item(struct sink *s, const struct job_item *item);
-/* A key that is wanted and cannot be held. why: "is in database 20, ...". */
-bool sink_skip(struct sink *s, struct bytes key, const char *why);

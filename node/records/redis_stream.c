@@ -1,32 +1,22 @@
 /* redis_stream.c - reads a stream from Redis 5.0 or later, in pages. The counters are read after the groups, and the
  * entries only up to the last ID of that moment, so the record is valid even if the stream is being written. */
-#include "node/records/sources.h"
+#include "node/records/redis.h"
 #include <stdio.h>
 
 #define PAGE 200
-
-static struct bytes bytes_of(const struct resp_value *v)
-{
-    return bytes_at(v->bytes != NULL ? v->bytes : "", v->len);
-}
-
-static bool fail_form(struct dialog *d, const char *command)
-{
-    return job_fail(d->job, d->fault, "%s: unexpected reply to %s", d->name, command);
-}
 
 /* In an array of alternating names and values. NULL: there is no such name, or its value has another type. */
 static const struct resp_value *find(const struct resp_value *pairs, const char *name, enum resp_type type)
 {
     for (int64_t i = 0; pairs->type == RESP_ARRAY && i + 1 < pairs->n; i += 2)
-        if (bytes_equal(bytes_of(&pairs->parts[i]), bytes_of_text(name)) && pairs->parts[i + 1].type == type)
+        if (bytes_equal(redis_bytes(&pairs->parts[i]), bytes_of_text(name)) && pairs->parts[i + 1].type == type)
             return &pairs->parts[i + 1];
     return NULL;
 }
 
 static bool read_id(const struct resp_value *v, struct stream_id *ret)
 {
-    return v != NULL && stream_id_read(bytes_of(v), ret);
+    return v != NULL && stream_id_read(redis_bytes(v), ret);
 }
 
 static struct bytes id_text(char text[STREAM_ID_TEXT_BYTES_MAX], struct stream_id id)
@@ -57,10 +47,10 @@ static bool read_consumers(struct dialog *d, struct bytes key, struct bytes grou
     for (int64_t i = 0; i < d->reply->n; i++) {
         const struct resp_value *name = find(&d->reply->parts[i], "name", RESP_BULK);
         if (name == NULL)
-            return fail_form(d, "XINFO CONSUMERS");
+            return redis_fail_form(d, "XINFO CONSUMERS");
         record_add_item(r, STREAM_ITEM_CONSUMER, 2);
         pieces_add(&r->pieces, group);
-        pieces_add(&r->pieces, bytes_of(name));
+        pieces_add(&r->pieces, redis_bytes(name));
     }
     return true;
 }
@@ -75,11 +65,11 @@ static bool read_pending(struct dialog *d, struct bytes key, struct bytes group,
         for (int64_t i = 0; i < d->reply->n; i++) {
             const struct resp_value *row = &d->reply->parts[i]; /* ID, consumer, idle time, deliveries */
             if (row->type != RESP_ARRAY || row->n < 4)
-                return fail_form(d, "XPENDING");
+                return redis_fail_form(d, "XPENDING");
             record_add_item(r, STREAM_ITEM_PENDING, 5);
             pieces_add(&r->pieces, group);
-            pieces_add(&r->pieces, bytes_of(&row->parts[1]));
-            pieces_add(&r->pieces, bytes_of(&row->parts[0]));
+            pieces_add(&r->pieces, redis_bytes(&row->parts[1]));
+            pieces_add(&r->pieces, redis_bytes(&row->parts[0]));
             record_add_int(r, row->parts[2].n);
             record_add_int(r, row->parts[3].n);
         }
@@ -92,12 +82,12 @@ static bool read_group(struct dialog *d, struct bytes key, const struct resp_val
     const struct resp_value *name = find(info, "name", RESP_BULK), *n_read = find(info, "entries-read", RESP_INT);
     struct stream_id last_id;
     if (name == NULL || !read_id(find(info, "last-delivered-id", RESP_BULK), &last_id))
-        return fail_form(d, "XINFO GROUPS");
+        return redis_fail_form(d, "XINFO GROUPS");
     record_add_item(r, STREAM_ITEM_GROUP, 3);
-    pieces_add(&r->pieces, bytes_of(name));
+    pieces_add(&r->pieces, redis_bytes(name));
     record_add_id(r, last_id);
     record_add_int(r, n_read != NULL ? n_read->n : -1);
-    return read_consumers(d, key, bytes_of(name), r) && read_pending(d, key, bytes_of(name), r);
+    return read_consumers(d, key, redis_bytes(name), r) && read_pending(d, key, redis_bytes(name), r);
 }
 
 static bool read_groups(struct dialog *d, struct bytes key, struct record *r)
@@ -121,12 +111,12 @@ static bool read_entries(struct dialog *d, struct bytes key, struct stream_id la
         if (!ask_page(d, "XRANGE ? ? ? COUNT", (const struct bytes[]){key, id_text(from, start), id_text(to, last_id)}))
             return false;
         if (!record_add_entries(r, d->reply))
-            return fail_form(d, "XRANGE");
+            return redis_fail_form(d, "XRANGE");
     } while (turn_page(d->reply, &start));
     return true;
 }
 
-bool source_read_redis_stream(struct dialog *d, struct bytes key, struct record *r)
+bool redis_read_stream(struct dialog *d, struct bytes key, struct record *r)
 {
     struct stream_id last_id, max_deleted_id = STREAM_ID_MIN;
     if (!read_groups(d, key, r) || !dialog_ask(d, RESP_ARRAY, key, "XINFO STREAM ?"))
@@ -136,7 +126,7 @@ bool source_read_redis_stream(struct dialog *d, struct bytes key, struct record 
     if (added == NULL)
         added = find(d->reply, "length", RESP_INT);
     if (added == NULL || !read_id(find(d->reply, "last-generated-id", RESP_BULK), &last_id))
-        return fail_form(d, "XINFO STREAM");
+        return redis_fail_form(d, "XINFO STREAM");
     read_id(find(d->reply, "max-deleted-entry-id", RESP_BULK), &max_deleted_id);
     int64_t entries_added = added->n;
     if (!read_entries(d, key, last_id, r))

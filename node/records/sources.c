@@ -1,10 +1,15 @@
 /* sources.c - a file is known by its first bytes, never by its name. */
 #include "node/records/sources.h"
+#include "node/client/channel.h"
 #include <iconv.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define READ_BYTES (64u << 10)
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define BBOLT_MAGIC "\xed\xda\x0c\xed"
+#define BBOLT_MAGIC_OFFSET 16
 
 /* ---- A backup ---- */
 
@@ -12,10 +17,12 @@ static bool on_key(void *ctx, unsigned database, struct bytes key, enum value_ty
 {
     struct sink *s = ctx;
     bool is_held = record_can_hold(type);
-    if (!sink_wants(s, database, key))
+    if (!sink_select(s, database, key))
         return false;
-    s->n_skipped += !is_held;
+    if (!is_held)
+        omissions_add(&s->omissions, OMIT_RATE_LIMIT, key);
     record_begin(&s->record, database, key, type, ttl_ms);
+    s->record.since_ms = s->began_ms;
     return is_held;
 }
 
@@ -57,9 +64,10 @@ bool source_read_backup(const char *path, struct sink *s)
 {
     char error[256];
     const struct dump_calls calls = {s, on_key, on_part, on_item, on_end, on_script, on_job_name, on_job_item};
+    s->began_ms = channel_now_ms();
     if (dump_file(path, &calls, error) != 0)
         job_fail(s->job, JOB_INPUT, "%s: %s", path, error);
-    return s->job->fault == JOB_FINE;
+    return s->job->fault == JOB_FINE && sink_end(s);
 }
 
 /* ---- Any file ---- */
@@ -98,7 +106,6 @@ static bool from_utf16(struct resp_buf *text)
 
 static bool read_text(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
 {
-    static const char mark[] = "\xef\xbb\xbf";
     while (read_more(file, text))
         continue;
     if (ferror(file) || text->failed)
@@ -106,8 +113,14 @@ static bool read_text(const struct source *source, FILE *file, struct resp_buf *
     if ((begins(text, "\xff\xfe") || begins(text, "\xfe\xff")) && !from_utf16(text))
         return job_fail(s->job, JOB_INPUT, "%s starts with a UTF-16 byte order mark but is not valid UTF-16",
                         source->name);
-    size_t at = begins(text, mark) ? strlen(mark) : 0;
+    size_t at = begins(text, BYTE_ORDER_MARK) ? strlen(BYTE_ORDER_MARK) : 0;
     return source_read_json(source, bytes_at(text->base + at, text->len - at), s);
+}
+
+static bool is_etcd_snapshot(const struct resp_buf *text)
+{
+    return text->len >= BBOLT_MAGIC_OFFSET + strlen(BBOLT_MAGIC) &&
+           memcmp(text->base + BBOLT_MAGIC_OFFSET, BBOLT_MAGIC, strlen(BBOLT_MAGIC)) == 0;
 }
 
 static bool read_file(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
@@ -115,12 +128,19 @@ static bool read_file(const struct source *source, FILE *file, struct resp_buf *
     struct stat st = {0};
     fstat(fileno(file), &st);
     read_more(file, text);
-    bool is_redis = begins(text, "REDIS") || begins(text, "VALKEY") || begins(text, "*") || begins(text, "#TS:") ||
-                    begins(text, "file ");
-    if (file != stdin && (S_ISDIR(st.st_mode) || (is_redis && S_ISREG(st.st_mode))))
-        return source_read_redis_files(source, s);
-    if (is_redis)
-        return job_fail(s->job, JOB_INPUT, "Redis data files cannot be read from a pipe: give the file's path");
+    s->began_ms = channel_now_ms();
+    const struct source_file opened = {.file = file,
+                                       .head = bytes_at(text->base, text->len),
+                                       .is_directory = S_ISDIR(st.st_mode) && file != stdin,
+                                       .is_manifest = begins(text, "file ") || begins(text, BYTE_ORDER_MARK "file "),
+                                       .has_path = file != stdin && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))};
+    if (opened.is_directory || opened.is_manifest || begins(text, "REDIS") || begins(text, "VALKEY") ||
+        begins(text, "*") || begins(text, "#TS:"))
+        return source_read_redis_files(source, &opened, s);
+    if (is_etcd_snapshot(text))
+        return job_fail(s->job, JOB_INPUT,
+                        "%s is an etcd snapshot: import the output of \"etcdctl get --prefix '' -w json\" instead",
+                        source->name);
     if (begins(text, "SQLite format"))
         return job_fail(s->job, JOB_INPUT, "%s is an SQLite file: use 'holdfast restore' for backups", source->name);
     if (begins(text, "\x1f\x8b"))
@@ -128,16 +148,34 @@ static bool read_file(const struct source *source, FILE *file, struct resp_buf *
     return read_text(source, file, text, s);
 }
 
+bool source_check_options(const struct source *source, enum source_kind kind, struct job *j)
+{
+    if (source->lease_ms != 0 && kind != SOURCE_ETCD)
+        return job_fail(j, JOB_USAGE,
+                        "--ttl applies only to the leases in etcd output, but the keys of this source keep their own "
+                        "TTLs: remove the option");
+    if (source->has_empty_values && kind != SOURCE_ETCD)
+        return job_fail(j, JOB_USAGE, "--empty-values applies only to etcd output: remove the option");
+    if (source->is_shard && kind != SOURCE_REDIS_FILES)
+        return job_fail(j, JOB_USAGE, "--shard applies only to RDB and AOF files: remove the option");
+    return true;
+}
+
+bool source_is_url(const char *name)
+{
+    return strstr(name, "://") != NULL && access(name, F_OK) != 0;
+}
+
 bool source_read(const struct source *source, struct sink *s)
 {
     struct resp_buf text = {0};
-    if (strstr(source->name, "://") != NULL)
-        return source_read_redis(source, s);
+    if (source_is_url(source->name))
+        return source_read_redis(source, s) && sink_end(s);
     FILE *file = strcmp(source->name, "-") == 0 ? stdin : fopen(source->name, "re");
     if (file == NULL)
         return job_fail_errno(s->job, JOB_INPUT, source->name);
     bool ok = read_file(source, file, &text, s);
     resp_buf_release(&text);
     fclose(file);
-    return ok;
+    return ok && sink_end(s);
 }

@@ -1,10 +1,10 @@
 /* draft.c - the lock is on the file, which its last owner may just have renamed: so the name is looked at again. */
 #include "node/transfer/draft.h"
+#include "node/transfer/cleanup.h"
 #include "node/transfer/replace.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -29,6 +29,8 @@ static bool take(struct job *j, struct draft *d, int fd)
         job_fail_errno(j, JOB_OUTPUT, d->path);
     if (d->file == NULL)
         close(fd);
+    else
+        cleanup_add_path(d->path);
     return d->file != NULL;
 }
 
@@ -45,31 +47,31 @@ const char *draft_folder(void)
     return folder != NULL && folder[0] != '\0' ? folder : "/var/tmp";
 }
 
-static char temporary[PATH_MAX]; /* The last one; nobody would use it again. */
-
-static void on_signal(int signum)
-{
-    unlink(temporary);
-    raise(signum);
-}
-
-static void remove_at_signals(const char path[PATH_MAX])
-{
-    static const int signums[] = {SIGHUP, SIGINT, SIGTERM, SIGPIPE, SIGXFSZ};
-    struct sigaction before, then = {.sa_handler = on_signal, .sa_flags = SA_RESETHAND};
-    memcpy(temporary, path, sizeof temporary);
-    for (size_t i = 0; i < sizeof signums / sizeof *signums; i++)
-        if (sigaction(signums[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
-            sigaction(signums[i], &then, NULL);
-}
-
 bool draft_open_temporary(struct job *j, struct draft *d)
 {
     snprintf(d->path, sizeof d->path, "%s/holdfast-XXXXXX", draft_folder());
-    int fd = mkostemp(d->path, O_CLOEXEC);
-    if (fd >= 0)
-        remove_at_signals(d->path);
-    return take(j, d, fd);
+    return take(j, d, mkostemp(d->path, O_CLOEXEC));
+}
+
+bool draft_open_unnamed(struct job *j, struct draft *d)
+{
+    if (!draft_open_temporary(j, d))
+        return false;
+    unlink(d->path);
+    cleanup_forget_path(d->path);
+    return true;
+}
+
+bool draft_make_directory(struct job *j, char ret[PATH_MAX])
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/holdfast-XXXXXX", draft_folder());
+    if (mkdtemp(path) == NULL || realpath(path, ret) == NULL) {
+        ret[0] = '\0';
+        return job_fail_errno(j, JOB_OUTPUT, path);
+    }
+    cleanup_add_path(ret);
+    return true;
 }
 
 bool draft_publish(struct job *j, struct draft *d, const char *path)
@@ -77,6 +79,7 @@ bool draft_publish(struct job *j, struct draft *d, const char *path)
     replace_keep_access(fileno(d->file), path); /* A backup with another owner is better than no backup. */
     if (fflush(d->file) != 0 || fsync(fileno(d->file)) != 0 || rename(d->path, path) != 0)
         return job_fail_errno(j, JOB_OUTPUT, path);
+    cleanup_forget_path(d->path);
     fclose(d->file);
     d->file = NULL;
     int folder = open(dirname(d->path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -92,6 +95,7 @@ void draft_close(struct draft *d)
     if (d->file == NULL)
         return;
     unlink(d->path);
+    cleanup_forget_path(d->path);
     fclose(d->file);
     d->file = NULL;
 }

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #define JOB_TELL_MS 100
 
@@ -25,6 +26,13 @@ bool job_fail(struct job *j, enum job_fault fault, const char *format, ...)
 bool job_fail_errno(struct job *j, enum job_fault fault, const char *path)
 {
     return job_fail(j, fault, "%s: %s", path, strerror(errno));
+}
+
+bool job_add_advice(struct job *j, const char *advice)
+{
+    size_t len = strlen(j->why);
+    snprintf(j->why + len, sizeof j->why - len, "; %s", advice);
+    return false;
 }
 
 void job_tell(struct job *j, const char *format, ...)

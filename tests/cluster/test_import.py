@@ -1,14 +1,13 @@
 """Keys as lines of JSON, and from Redis and etcd."""
-import contextlib
 import json
 import os
 import shutil
 import subprocess
 
 from cli import answer, holdfast
-from cluster import Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
+from cluster import Cluster, expect
+from redis_source import left_out, server
 from stock import holdings, read, stock, write
-from wire import Wire
 
 
 def test_there_and_back():
@@ -18,7 +17,7 @@ def test_there_and_back():
             stock(w)
         before = holdings(node)
         node.call("LIMIT", "api", "ALGO", "window", "RATE", 5, "PER", 10000000)
-        holdfast(c, "export", "all.jsonl", says="skipped: 1")
+        holdfast(c, "export", "all.jsonl", says="rate limits and circuit breakers: 1, such as 'api'")
         line = holdfast(c, "export", "--prefix", "text", "-d", 15, stderr=subprocess.DEVNULL)
         expect(json.loads(line) == dict(key="text", type="string", value="other", database=15), "%s", line)
         for key, kind, value in (("scores", "zset", {"low": "-inf", "": "5e-324", "hex": "0.1", "stamp": "1798248000000001", "high": "inf"}),
@@ -99,31 +98,44 @@ def test_from_etcd():
         path = write(os.path.join(c.dir, "etcd.json"), printed)
         holdfast(c, "import", path, status=8, says="'/l' has an etcd lease")
         holdfast(c, "import", "-", status=1, says="no matching keys")  # etcdctl has failed.
-        for part in (printed.replace(b'"count"', b'"more":true,"count"'), printed.replace(b'"value"', b'"other"')):
-            holdfast(c, "import", write(path + ".part", part), status=8, says="--limit")
+        for part, says in ((printed.replace(b'"count":3', b'"more":true,"count":5'), "only 3 of 5 keys"), (b'{"header":{},"count":3}', "only 0 of 3 keys"),
+                           (printed.replace(b'"value"', b'"other"'), "add --empty-values"), (printed[:-30], "truncated")):
+            holdfast(c, "import", write(path + ".part", part), status=8, says=says)
         holdfast(c, "import", path, "--ttl", 5000)
         expect(holdings(c.nodes[0]) == {(0, b"/a"): ([b"\0", "raw"], -1), (0, b"/er"): ([b"", "raw"], -1), (0, b"/l"): ([b"xyz", "raw"], 4)}, "it differs")
 
 
-@contextlib.contextmanager
-def redis(folder):
-    if shutil.which("redis-server") is None:
-        raise Unavailable("redis-server is not here")
-    port, = free_ports(1)
-    line = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--appendonly", "yes", "--appendfsync", "always", "--requirepass", "p@ss",
-            "--databases", "17"]
-    process = subprocess.Popen(line, cwd=folder, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
-    try:
-        with wait_for(lambda: Wire(port, 60), 10, "Redis") as wire:
-            wait_for(lambda: wire.call("AUTH", "p@ss") and wire.call("DBSIZE") == 0, 10, "Redis to have loaded")
-            yield port, wire
-    finally:
-        process.kill()
-        process.wait()
+def test_etcd_keys_whose_values_are_all_empty():
+    with Cluster(1) as c:
+        path = write(os.path.join(c.dir, "etcd.json"), b'{"header":{},"kvs":[{"key":"L2E=","version":1}],"count":1}')
+        holdfast(c, "import", path, "--empty-values")
+        expect(c.nodes[0].call("GET", "/a") == b"", "the value")
+
+
+def test_from_consul():
+    with Cluster(1) as c:
+        rows = [dict(key="a/", flags=0, value=""), dict(key="a/b", flags=0, value="eHl6"), dict(key="lock", flags=2 ** 64 - 1, value="")]
+        path = write(os.path.join(c.dir, "kv.json"), json.dumps(rows, indent="\t").encode())
+        holdfast(c, "import", path, status=8, says="'lock' has Consul flags")
+        expect(left_out(answer(c, "import", path, "--skip")) == dict(consul_flags=(1, ["lock"])), "the report")
+        expect(c.nodes[0].call("MGET", "a/", "a/b", "lock") == [b"", b"xyz", None], "the values")
+
+
+def test_duplicates_and_empty_collections():
+    rows = [dict(key="a", value=1), dict(key="a", value=2, database=1), dict(key="a", value=1), dict(key="e", value=[])]
+    rows += [dict(key="k%d" % i, value=i) for i in range(2000)] + [dict(key="a", value=3)]
+    with Cluster(1) as c:
+        path = write(os.path.join(c.dir, "in"), json.dumps(rows).encode())
+        holdfast(c, "import", path, "--replace", status=8, says="'a' appears again with another value")
+        result = answer(c, "import", path, "--replace", "--skip")
+        expect(left_out(result) == dict(duplicate=(1, ["a"]), conflicting_duplicate=(1, ["a"]), empty=(1, ["e"])), "%s", result)
+        expect(result["written"] == 2002 and c.nodes[0].call("GET", "a") == b"1", "%s", result)
 
 
 def test_from_redis():
-    with Cluster(1) as c, redis(c.dir) as (port, wire), c.nodes[0].wire(30) as ours:
+    options = ("--appendonly", "yes", "--appendfsync", "always", "--databases", 17)
+    with Cluster(1) as c, server(c.dir, *options, "--dir", c.dir, password="p@ss") as wire, c.nodes[0].wire(30) as ours:
+        port = wire.port
         for w in (wire, ours):
             stock(w, typed=False)
         want = holdings(c.nodes[0])

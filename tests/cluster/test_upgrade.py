@@ -86,7 +86,8 @@ def check_new_types_wait(c, new):
     path = write(os.path.join(c.dir, "in"), b'{"key":"imported","value":["a"]}\n{"key":"s","type":"set","value":["a"]}')
     for node in c.nodes[:2]:
         holdfast(c, "--nodes", node.address(), "import", path, status=8, says="'s' is a set, which requires feature level 3")
-    expect(answer(c, "import", path, "--skip") == dict(read=1, written=1, kept=0, skipped=1), "an import without the set")
+    left_out = [dict(reason="feature_level", count=1, examples=["s"])]
+    expect(answer(c, "import", path, "--skip") == dict(read=1, written=1, kept=0, skipped=1, left_out=left_out), "an import without the set")
     expect(new.call("EXISTS", "s", "z", "x", "b", "p") == 0, "a key was created")
 
 
@@ -104,7 +105,8 @@ def check_jobs_wait(c, new):
     old = subprocess.run([os.path.join(release_build("0.2"), "holdfast"), "import", path], env=dict(os.environ, HOLDFAST_NODES=c.addresses()),
                          capture_output=True, text=True, check=False)
     expect(old.returncode == 8 and "line 2" in old.stderr and new.call("EXISTS", "beside") == 0, "holdfast 0.2: %s", old)
-    expect(answer(c, "import", path, "--skip") == dict(read=1, written=1, kept=0, skipped=1), "an import without the queue")
+    left_out = [dict(reason="feature_level", count=1, examples=["mail"])]
+    expect(answer(c, "import", path, "--skip") == dict(read=1, written=1, kept=0, skipped=1, left_out=left_out), "an import without the queue")
 
 
 def upgrade(version, leader_first):

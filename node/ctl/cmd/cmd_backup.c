@@ -5,6 +5,7 @@
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/show.h"
 #include "node/transfer/replace.h"
+#include "node/transfer/cleanup.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
@@ -109,6 +110,7 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
         snprintf(path, sizeof path, "%s/holdfast", target);
     else if (!replace_find_target(&e->job, target, path))
         return;
+    cleanup_set_message("the backup was incomplete, and has been removed");
     bool ok = draft_open(&e->job, &draft, path) && errand_fetch(e, &draft);
     if (is_folder)
         name_in(target, path);
@@ -116,6 +118,8 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
     draft_close(&draft);
     if (!ok)
         return;
+    cleanup_set_message("the backup is complete%s",
+                        e->ctl.options->keep != 0 ? ", but older ones may not have been removed" : "");
     tell_nodes(e);
     show(e, path);
     if (e->ctl.options->keep != 0)

@@ -2,10 +2,12 @@
 #include "node/ctl/cmd/errand.h"
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/operator.h"
+#include "node/ctl/term/text.h"
 #include "node/records/json_items.h"
 #include "node/records/json_out.h"
 #include "node/records/loader.h"
 #include "node/records/sources.h"
+#include "node/transfer/cleanup.h"
 #include "store/language/number.h"
 #include "node/transfer/replace.h"
 #include <inttypes.h>
@@ -13,6 +15,7 @@
 #include <time.h>
 
 #define LOADER_SESSION_MS 10000
+#define HANDSHAKE_MS 5000 /* A Redis server without TLS may never reply to a handshake. */
 #define JOB_KINDS "queues, workflows and schedules"
 
 struct carry {
@@ -41,8 +44,25 @@ static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned sess
 
 static enum ctl_exit end(struct carry *c)
 {
-    resp_buf_release(&c->sink.record.pieces);
+    sink_release(&c->sink);
     return errand_end(&c->errand);
+}
+
+static void print_omissions(FILE *to, const char *heading, const struct omissions *o)
+{
+    for (enum omission reason = 0; reason < OMISSIONS; reason++) {
+        const struct omission_row *row = &o->rows[reason];
+        if (row->n == 0)
+            continue;
+        fprintf(to, "%s  %s: %" PRIu64, heading, omission_text(reason), row->n);
+        heading = "";
+        for (size_t i = 0; i < row->n_examples; i++) {
+            fputs(i > 0 ? ", '" : ", such as '", to);
+            text_print(to, row->examples[i], row->lens[i], TEXT_UNLIMITED);
+            fputc('\'', to);
+        }
+        fputc('\n', to);
+    }
 }
 
 /* ---- export ---- */
@@ -97,10 +117,22 @@ static bool export_to(struct carry *c, const char *named, const char *backup)
     if (!replace_find_target(c->sink.job, named, path) || !may_replace(c->sink.job, path) ||
         !draft_open(c->sink.job, &draft, path))
         return false;
+    cleanup_set_message("the export was incomplete, and has been removed");
     c->out = draft.file;
     c->out_name = named;
     bool ok = export_lines(c, backup) && draft_publish(c->sink.job, &draft, path);
     draft_close(&draft);
+    return ok;
+}
+
+/* Standard output cannot be taken back, so an incomplete export gets a last line that `import` rejects. */
+static bool export_to_stdout(struct carry *c, const char *backup)
+{
+    cleanup_set_message("the export is partial");
+    cleanup_set_last_output(JSON_INCOMPLETE_LINE);
+    bool ok = export_lines(c, backup) && (fflush(stdout) == 0 || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name));
+    if (!ok && c->sink.n + c->sink.n_heads > 0)
+        fputs(JSON_INCOMPLETE_LINE, stdout);
     return ok;
 }
 
@@ -111,14 +143,15 @@ enum ctl_exit cmd_export(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0;
-    bool ok = to_file ? export_to(&c, ctl->argv[0], ctl->options->backup) : export_lines(&c, ctl->options->backup);
+    bool ok = to_file ? export_to(&c, ctl->argv[0], ctl->options->backup) : export_to_stdout(&c, ctl->options->backup);
     status = end(&c);
     if (ok && to_file)
         printf("exported %" PRIu64 " keys to %s\n", c.sink.n, ctl->argv[0]);
     if (ok && to_file && c.sink.n_heads > 0)
         printf(JOB_KINDS " exported: %" PRIu64 "\n", c.sink.n_heads);
-    if (ok && c.sink.n_skipped > 0)
-        ctl_say(CTL_OK, "rate limits and circuit breakers skipped: %" PRIu64, c.sink.n_skipped);
+    fflush(stdout);
+    if (ok)
+        print_omissions(stderr, "left out:\n", &c.sink.omissions);
     return status;
 }
 
@@ -127,8 +160,14 @@ enum ctl_exit cmd_export(struct ctl *ctl)
 static bool import(struct carry *c, struct loader *l)
 {
     const struct ctl *ctl = &c->errand.ctl;
-    const struct source source = {ctl->argv[0], ctl->options->ttl_ms, ctl->timeout_ms};
-    const char *login_end = strrchr(source.name, '@');
+    const uint64_t given = ctl->options->given;
+    const struct source source = {.name = ctl->argv[0],
+                                  .lease_ms = ctl->options->ttl_ms,
+                                  .has_empty_values = (given & OPTION_EMPTY_VALUES) != 0,
+                                  .is_shard = (given & OPTION_SHARD) != 0,
+                                  .timeout_ms = ctl->timeout_ms,
+                                  .handshake_ms = (given & OPTION_TIMEOUT) != 0 ? ctl->timeout_ms : HANDSHAKE_MS};
+    const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
     if (!source_read(&source, &c->sink))
         return false;
     if (!l->is_dry)
@@ -149,36 +188,60 @@ static bool restore(struct carry *c, struct loader *l)
     return loader_fill(l, copy_next_revision(e->info.state.revision, time(NULL)));
 }
 
-static json_t *counts_json(const struct loader *l, uint64_t n, uint64_t n_written)
+static json_t *counts_json(uint64_t n, uint64_t n_written, uint64_t n_kept)
 {
     return json_pack("{s:I, s:I, s:I}", "read", (json_int_t)n, "written", (json_int_t)n_written, "kept",
-                     (json_int_t)(l->is_dry ? 0 : n - n_written));
+                     (json_int_t)n_kept);
 }
 
-static void print_counts(const struct loader *l, const char *what, uint64_t n, uint64_t n_written)
+static uint64_t count_kept_jobs(const struct loader *l)
 {
-    printf("%s read: %" PRIu64 ", written: %" PRIu64 "%s\n", what, n, n_written, l->is_dry ? " (dry run)" : "");
-    if (!l->is_dry && n_written < n)
-        printf("existing %s kept: %" PRIu64 " (use --replace to overwrite them)\n", what, n - n_written);
+    return l->is_dry ? 0 : l->jobs.n - l->jobs.n_written;
 }
 
-static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l, uint64_t skipped)
+static json_t *loaded_json(const struct loader *l)
 {
-    if (ctl->options->json) {
-        json_t *json = counts_json(l, l->n, l->n_written);
-        json_object_set_new(json, "skipped", json_integer((json_int_t)skipped));
-        if (l->jobs.n > 0)
-            json_object_set_new(json, "jobs", counts_json(l, l->jobs.n, l->jobs.n_written));
-        return ctl_print_json(json);
-    }
-    print_counts(l, "keys", l->n, l->n_written);
+    const struct omissions *o = &l->sink->omissions;
+    json_t *json = counts_json(l->n, l->n_written, loader_count_kept(l)), *left_out = omissions_json(o);
+    json_object_set_new(json, "skipped", json_integer((json_int_t)omissions_skipped(o)));
     if (l->jobs.n > 0)
-        print_counts(l, JOB_KINDS, l->jobs.n, l->jobs.n_written);
-    if (skipped > 0)
-        printf("skipped: %" PRIu64 " (%s)\n", skipped,
-               (ctl->options->given & OPTION_SKIP) != 0 ? "--skip"
-                                                        : "rate limits and circuit breakers are not restored");
-    return CTL_OK;
+        json_object_set_new(json, "jobs", counts_json(l->jobs.n, l->jobs.n_written, count_kept_jobs(l)));
+    if (json_array_size(left_out) > 0)
+        json_object_set(json, "left_out", left_out);
+    if (l->sink->has_source_been_written)
+        json_object_set_new(json, "source_changed", json_true());
+    json_decref(left_out);
+    return json;
+}
+
+static void print_loaded(const struct loader *l)
+{
+    const char *dry = l->is_dry ? " (dry run)" : "";
+    printf("keys read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->n, l->n_written, dry);
+    if (l->jobs.n > 0)
+        printf(JOB_KINDS " read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->jobs.n, l->jobs.n_written, dry);
+    if (count_kept_jobs(l) > 0)
+        printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
+    print_omissions(stdout, "left out:\n", &l->sink->omissions);
+}
+
+static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
+{
+    const struct sink *s = l->sink;
+    enum ctl_exit status = CTL_OK;
+    if (ctl->options->json)
+        status = ctl_print_json(loaded_json(l));
+    else
+        print_loaded(l);
+    if (s->has_source_been_written)
+        ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
+                        "stop its writers, then import with --replace");
+    if (l->n > 0 || l->jobs.n > 0)
+        return status;
+    if (omissions_skipped(&s->omissions) > 0)
+        return ctl_say(CTL_NO, "all matching keys were left out");
+    return ctl_say(CTL_NO, "the source has no matching keys%s",
+                   s->database >= 0 ? " (--database selects the source database, not the destination)" : "");
 }
 
 static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
@@ -191,14 +254,14 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
                        .client = c.errand.ctl.client,
                        .replaces = (ctl->options->given & OPTION_REPLACE) != 0,
                        .is_dry = (ctl->options->given & OPTION_DRY_RUN) != 0};
+    cleanup_set_message("no key was written");
     bool ok = loader_open(&l, &c.sink) && how(&c, &l);
     loader_close(&l);
     status = end(&c);
-    if (ok && l.n == 0 && l.jobs.n == 0)
-        return ctl_say(CTL_NO, "the source has no matching keys%s",
-                       c.sink.database >= 0 ? " (--database selects the source database, not the destination)" : "");
     if (ok)
-        return show_loaded(ctl, &l, c.sink.n_skipped);
+        return show_loaded(ctl, &l);
+    if (!c.sink.skips && c.sink.first_skip[0] != '\0')
+        print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
     if (l.has_filled || l.jobs.has_begun)
         return ctl_say(CTL_UNKNOWN,
                        "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS

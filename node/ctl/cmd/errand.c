@@ -2,6 +2,7 @@
 #include "node/ctl/cmd/errand.h"
 #include "node/ctl/term/operator.h"
 #include "node/recover/bare_state.h"
+#include "node/transfer/cleanup.h"
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,9 +27,13 @@ enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms)
     enum ctl_exit status = CTL_OK;
     struct options options = *e->ctl.options;
     options.database = "0";
+    if (!cleanup_start(&e->job))
+        return ctl_say(CTL_OUTPUT, "%s", e->job.why);
     e->ctl.client = ctl_open(&(struct ctl){.options = &options}, session_ttl_ms, e->ctl.timeout_ms, &status);
     if (e->ctl.client != NULL)
         operator_sign(e->ctl.client);
+    else
+        cleanup_stop();
     return status;
 }
 
@@ -130,7 +135,9 @@ enum ctl_exit errand_end(struct errand *e)
 {
     static const enum ctl_exit statuses[] = {
         [JOB_INPUT] = CTL_INPUT,     [JOB_OUTPUT] = CTL_OUTPUT,   [JOB_UNAVAILABLE] = CTL_UNAVAILABLE,
-        [JOB_UNKNOWN] = CTL_UNKNOWN, [JOB_REFUSED] = CTL_REFUSED, [JOB_BUSY] = CTL_REFUSED};
+        [JOB_UNKNOWN] = CTL_UNKNOWN, [JOB_REFUSED] = CTL_REFUSED, [JOB_BUSY] = CTL_REFUSED,
+        [JOB_USAGE] = CTL_USAGE};
+    cleanup_stop();
     progress_end(&e->progress);
     report_release(&e->report);
     client_close(e->ctl.client);

@@ -15,7 +15,7 @@ struct errand {
 };
 
 void errand_begin(struct errand *e, const struct ctl *ctl);
-/* session_ttl_ms: 0, none. Anything but CTL_OK has been told. */
+/* session_ttl_ms: 0, none. Anything but CTL_OK has been told. Also starts the watchdog of cleanup.h. */
 enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms);
 /* From a follower if one can, else from the leader. Fills from and info. */
 bool errand_fetch(struct errand *e, struct draft *into);
