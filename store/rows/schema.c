@@ -461,6 +461,17 @@ static int check_and_set_up(sqlite3 *db, enum schema_open how, const uint8_t *cl
     return how == SCHEMA_CREATE && kind != FILE_OURS ? make_ours(db, kind, cluster_id, error) : 0;
 }
 
+/* A large sort, such as that of FLUSHDB, spills into a temporary file. On a read-only root SQLite finds no directory
+ * for that file and returns an empty name. The sort must then stay in memory, or it would fail on every node. */
+static void choose_temp_store(sqlite3 *db)
+{
+    char *name = NULL;
+    sqlite3_file_control(db, "main", SQLITE_FCNTL_TEMPFILENAME, (void *)&name);
+    if (name == NULL || name[0] == '\0')
+        schema_run(db, "PRAGMA temp_store = MEMORY");
+    sqlite3_free(name);
+}
+
 int schema_open(const char *path, enum schema_open how, const uint8_t *cluster_id, char error[SCHEMA_ERROR_BYTES],
                 sqlite3 **ret)
 {
@@ -477,6 +488,7 @@ int schema_open(const char *path, enum schema_open how, const uint8_t *cluster_i
         sqlite3_busy_timeout(db, SCHEMA_BUSY_MS);
         /* Closing must not checkpoint by itself: when to, and what a crash leaves, is decided by the flusher. */
         sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+        choose_temp_store(db);
         rc = check_and_set_up(db, how, cluster_id, error);
     }
     if (rc != 0) {
