@@ -218,7 +218,7 @@ static bool take_record(void *ctx, const struct record *r)
     l->uses[r->database] = true;
     return (fwrite(head, sizeof head, 1, l->spool.file) == 1 &&
             fwrite(r->pieces.base, r->pieces.len, 1, l->spool.file) == 1) ||
-           job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
+           draft_fail(l->job, &l->spool);
 }
 
 static bool read_back(struct loader *l, struct record *r)
@@ -361,7 +361,7 @@ static bool write_all(struct loader *l)
 static bool take_lock(struct loader *l)
 {
     if (fflush(l->spool.file) != 0 || fseek(l->spool.file, 0, SEEK_SET) != 0)
-        return job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
+        return draft_fail(l->job, &l->spool);
     ADD(l, "LOCK", "ACQUIRE", LOADER_NAME, "-", "WAIT", LOCK_WAIT);
     if (!loader_ask(l, true, (unsigned)atoi(LOCK_WAIT)))
         return false;

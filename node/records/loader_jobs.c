@@ -68,10 +68,10 @@ static bool spool(struct loader *l, enum item_kind kind, const struct resp_buf *
     const uint64_t head[] = {ITEM_FRAME_ARGS + 2 * (uint64_t)n_fields, j->record.len};
     j->n_records[j->head]++;
     return (fwrite(head, sizeof head, 1, d->file) == 1 && fwrite(j->record.base, j->record.len, 1, d->file) == 1) ||
-           job_fail_errno(l->job, JOB_OUTPUT, d->path);
+           draft_fail(l->job, d);
 }
 
-bool loader_jobs_end(struct loader *l)
+static bool end_head(struct loader *l)
 {
     struct loader_jobs *j = &l->jobs;
     bool ok = j->n_head_fields == 0 || spool(l, j->head, &j->head_fields, j->n_head_fields);
@@ -97,7 +97,7 @@ bool loader_jobs_take(void *ctx, const struct job_item *item)
     if (l->tree_support == TREES_MISSING)
         return skip_below_level(l, item);
     if (item->kind < ITEM_HEADS) {
-        if (!loader_jobs_end(l))
+        if (!end_head(l))
             return false;
         j->head = item->kind;
         j->n_heads[j->head]++;
@@ -163,12 +163,21 @@ static bool write_next(struct loader *l, struct draft *d)
     return true;
 }
 
+/* The spools are flushed before the first key is written, so that a full disk changes nothing. */
+bool loader_jobs_end(struct loader *l)
+{
+    if (!end_head(l))
+        return false;
+    for (struct draft *d = l->jobs.spools; d < l->jobs.spools + ITEM_HEADS; d++)
+        if (d->file != NULL && (fflush(d->file) != 0 || fseek(d->file, 0, SEEK_SET) != 0))
+            return draft_fail(l->job, d);
+    return true;
+}
+
 static bool write_kind(struct loader *l, enum item_kind kind)
 {
     struct draft *d = &l->jobs.spools[kind];
     uint64_t n = l->jobs.n_records[kind];
-    if (n > 0 && (fflush(d->file) != 0 || fseek(d->file, 0, SEEK_SET) != 0))
-        return job_fail_errno(l->job, JOB_OUTPUT, d->path);
     for (uint64_t i = 0; i < n; i++) {
         job_tell(l->job, "%" PRIu64 " of %" PRIu64 " %s records written", i, n, job_item_kind_name(kind));
         if (!write_next(l, d))

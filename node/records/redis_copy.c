@@ -38,7 +38,7 @@ static bool copy_file(struct redis_copy *c, struct bytes head, FILE *from, const
     snprintf(path, sizeof path, "%s/%d", c->directory, number);
     FILE *to = fopen(path, "w+e");
     if (to == NULL)
-        return job_fail_errno(c->job, JOB_OUTPUT, path);
+        return draft_fail_temporary(c->job);
     bool ok = fwrite(head.base, 1, head.len, to) == head.len;
     while (ok && !feof(from) && !ferror(from)) {
         size_t n = fread(buffer, 1, sizeof buffer, from);
@@ -46,7 +46,7 @@ static bool copy_file(struct redis_copy *c, struct bytes head, FILE *from, const
         ok = fwrite(buffer, 1, n, to) == n;
     }
     ok = (!ferror(from) || job_fail_errno(c->job, JOB_INPUT, from_name)) &&
-         ((ok && fflush(to) == 0 && cut_end_mark(to)) || job_fail_errno(c->job, JOB_OUTPUT, path));
+         ((ok && fflush(to) == 0 && cut_end_mark(to)) || draft_fail_temporary(c->job));
     fclose(to);
     rdb_header_read(path, c);
     return ok;
@@ -131,7 +131,7 @@ static bool copy_parts(struct redis_copy *c, const char *manifest)
     FILE *to = fopen(path, "we");
     bool ok = to != NULL && copy_listed(c, manifest, from, to);
     if (to == NULL || fclose(to) != 0)
-        ok = job_fail_errno(c->job, JOB_OUTPUT, path);
+        ok = draft_fail_temporary(c->job);
     fclose(from);
     return ok;
 }
@@ -188,7 +188,7 @@ static bool link_file(const struct redis_copy *c, const char *name, const char *
     char from[PATH_BYTES], to[2 * PATH_BYTES];
     snprintf(from, sizeof from, "%s/%s", c->directory, name);
     snprintf(to, sizeof to, "%s/%s", directory, new_name);
-    return symlink(from, to) == 0 || job_fail_errno(c->job, JOB_OUTPUT, to);
+    return symlink(from, to) == 0 || draft_fail_temporary(c->job);
 }
 
 bool redis_copy_link(const struct redis_copy *c, const char *directory)
@@ -196,7 +196,7 @@ bool redis_copy_link(const struct redis_copy *c, const char *directory)
     char parts[PATH_BYTES], name[16];
     snprintf(parts, sizeof parts, "%s/appendonlydir", directory);
     if (mkdir(directory, 0700) != 0 || (c->n_parts > 0 && mkdir(parts, 0700) != 0))
-        return job_fail_errno(c->job, JOB_OUTPUT, directory);
+        return draft_fail_temporary(c->job);
     if (c->n_parts == 0)
         return link_file(c, "0", directory, "appendonly.aof");
     bool ok = link_file(c, "manifest", parts, "appendonly.aof.manifest");

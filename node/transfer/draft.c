@@ -22,11 +22,11 @@ static bool take(struct job *j, struct draft *d, int fd)
 {
     d->file = NULL;
     if (fd < 0)
-        return job_fail_errno(j, JOB_OUTPUT, d->path);
+        return draft_fail(j, d);
     if (!is_ours(fd, d->path))
         job_fail(j, JOB_BUSY, "another process is writing %s", d->path);
     else if (ftruncate(fd, 0) != 0 || (d->file = fdopen(fd, "w+")) == NULL)
-        job_fail_errno(j, JOB_OUTPUT, d->path);
+        draft_fail(j, d);
     if (d->file == NULL)
         close(fd);
     else
@@ -37,6 +37,7 @@ static bool take(struct job *j, struct draft *d, int fd)
 bool draft_open(struct job *j, struct draft *d, const char *beside)
 {
     bool fits = snprintf(d->path, sizeof d->path, "%s.part", beside) < (int)sizeof d->path;
+    d->is_temporary = false;
     errno = ENAMETOOLONG;
     return take(j, d, fits ? open(d->path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600) : -1);
 }
@@ -47,9 +48,23 @@ const char *draft_folder(void)
     return folder != NULL && folder[0] != '\0' ? folder : "/var/tmp";
 }
 
+bool draft_fail_temporary(struct job *j)
+{
+    return job_fail(j, JOB_OUTPUT,
+                    "cannot write a temporary file in %.200s: %s; set TMPDIR to a writable directory with free space "
+                    "for the data",
+                    draft_folder(), strerror(errno));
+}
+
+bool draft_fail(struct job *j, const struct draft *d)
+{
+    return d->is_temporary ? draft_fail_temporary(j) : job_fail_errno(j, JOB_OUTPUT, d->path);
+}
+
 bool draft_open_temporary(struct job *j, struct draft *d)
 {
     snprintf(d->path, sizeof d->path, "%s/holdfast-XXXXXX", draft_folder());
+    d->is_temporary = true;
     return take(j, d, mkostemp(d->path, O_CLOEXEC));
 }
 
@@ -68,7 +83,7 @@ bool draft_make_directory(struct job *j, char ret[PATH_MAX])
     snprintf(path, sizeof path, "%s/holdfast-XXXXXX", draft_folder());
     if (mkdtemp(path) == NULL || realpath(path, ret) == NULL) {
         ret[0] = '\0';
-        return job_fail_errno(j, JOB_OUTPUT, path);
+        return draft_fail_temporary(j);
     }
     cleanup_add_path(ret);
     return true;

@@ -8,6 +8,7 @@
 struct draft {
     FILE *file; /* NULL: not open. */
     char path[PATH_MAX];
+    bool is_temporary;
 };
 
 /* `beside` with ".part" behind it, for the owner alone. One that was left over is used again; one that another process
@@ -25,3 +26,7 @@ bool draft_publish(struct job *j, struct draft *d, const char *path);
 void draft_close(struct draft *d);
 /* $TMPDIR, else /var/tmp: what goes there may be as large as the state. */
 const char *draft_folder(void);
+/* Fails the job with errno, after creating or writing something in draft_folder() failed. Returns false. */
+bool draft_fail_temporary(struct job *j);
+/* Fails the job with errno, after a write to `d` failed. Returns false. */
+bool draft_fail(struct job *j, const struct draft *d);

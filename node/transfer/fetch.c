@@ -43,10 +43,9 @@ static bool read_all(struct dialog *d, int64_t id, struct draft *into)
         if (d->reply->len == 0)
             return job_fail(d->job, d->fault, "%s: the backup is truncated", d->name);
         if (fwrite(d->reply->bytes, d->reply->len, 1, into->file) != 1)
-            return job_fail_errno(d->job, JOB_OUTPUT, into->path);
+            return draft_fail(d->job, into);
     }
-    return (fflush(into->file) == 0 && ftruncate(fileno(into->file), bytes) == 0) ||
-           job_fail_errno(d->job, JOB_OUTPUT, into->path);
+    return (fflush(into->file) == 0 && ftruncate(fileno(into->file), bytes) == 0) || draft_fail(d->job, into);
 }
 
 static bool receive(struct dialog *d, struct fetch *f)
