@@ -1,18 +1,22 @@
-# The Holdfast image, for x86-64. Build it from the root of the source tree:
+# The Holdfast image, for the architecture of the machine that builds it. Run this in the root of the source tree:
 #
-#   sudo deploy/package 13
-#   docker build -t holdfast -f deploy/containers/Dockerfile build-package/debian13
+#   docker build -t holdfast -f deploy/containers/Dockerfile .
 #
-# No container engine has built this file yet. `deploy/test packages` runs its RUN line and its entry point in a
-# Debian 13 tree.
-FROM debian:13-slim
-COPY holdfast_*.deb /tmp/
-# The user ID is fixed so that later images can use the same volume.
+# The build context may also be a directory with the package for Debian 13, such as build-package/debian13. Nothing is
+# compiled then. docs/operating/containers.md states how this file has been tested.
+FROM docker.io/library/debian:13-slim AS build
+COPY . /source/
+RUN if [ -e /source/CMakeLists.txt ]; then /source/deploy/debian/build /build /packages; else mv /source /packages; fi
+
+FROM docker.io/library/debian:13-slim
+COPY --from=build /packages/holdfast_*.deb /tmp/
+# The user ID is fixed so that later images can use the same volumes. A new Docker volume gets the owner of the
+# directory that it is mounted on. curl is for health checks.
 RUN groupadd --gid 7401 holdfast \
  && useradd --uid 7401 --gid holdfast --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast \
  && apt-get update \
- && apt-get install -y --no-install-recommends /tmp/holdfast_*.deb \
- && install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast \
+ && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/holdfast_*.deb curl \
+ && install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast /backups /secrets \
  && rm -rf /var/lib/apt/lists/* /tmp/*.deb
 USER 7401:7401
 ENV HOLDFAST_DATA_DIR=/var/lib/holdfast/data HOLDFAST_LISTEN=0.0.0.0:7401 HOLDFAST_NODES=127.0.0.1:7401

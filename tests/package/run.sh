@@ -3,7 +3,7 @@
 #
 #   life      the version before is installed, upgraded under a cluster of three, removed and purged
 #   systemd   the tree boots in an emulated amd64 machine without a network, and runs the units
-#   image     the Dockerfile's commands (Debian 13)
+#   image     the Dockerfile's stages, from source and from the package (Debian 13)
 #
 # RELEASED is the commit of the version before.
 set -euo pipefail
@@ -61,17 +61,8 @@ systemd() {
     grep -q '^all is well' "$tree.console"
 }
 
-instruction() { sed -z 's/\\\n//g' "$top/deploy/containers/Dockerfile" | sed -n "s/^$1 //p"; }
-
 image() {
-    [ "$debian" = 13 ] || return 0
-    copy_clean_tree "$debian" "$tree"
-    cp "$work/debian$debian"/holdfast_*.deb "$tree/tmp/"
-    in_tree "$tree" sh -c "$(instruction RUN)"
-    in_tree "$tree" sh -ec 'apt-get update; apt-get install -y --no-install-recommends iproute2'
-    in_tree "$tree" unshare --net sh -exc "ip link set lo up; export $(instruction ENV)
-        unshare --pid --fork chroot --userspec $(instruction USER) / $(instruction ENTRYPOINT | tr -d '[],') &
-        holdfast --timeout 1m set k v; pkill -TERM -P \$!; wait \$!"
+    [ "$debian" != 13 ] || "$top/tests/package/image.sh"
 }
 
 shift
