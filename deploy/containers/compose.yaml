@@ -1,13 +1,10 @@
-# A three-node cluster on one machine. Build the image as described in Dockerfile, then run:
+# A three-node cluster on one machine. In this directory, run:
 #
 #   (umask 077; printf 'HOLDFAST_%s\n' PASSWORD=$(openssl rand -hex 16) JOIN_TOKEN=$(openssl rand -hex 16) >.env)
-#   docker compose up --wait && docker compose exec holdfast-0 holdfast status
+#   docker compose up --build --wait && docker compose exec holdfast-0 holdfast status
 #
-# The nodes do not authenticate each other. If untrusted containers share the network, add a peer_secret_file
-# (see docs/operating/tls.md).
-#
-# No container engine has run this file yet. `docker compose config` accepts it, and tests/cluster/test_containers.py
-# runs its commands and variables in network namespaces.
+# docs/operating/containers.md covers the peer secret, TLS, backups and recovery, and states how this file has been
+# tested.
 name: holdfast
 
 x-node: &node
@@ -18,6 +15,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  env_file: [{path: .env, required: false}] # Further HOLDFAST_* variables, for the nodes and the CLI.
   environment:
     HOLDFAST_AUTO_JOIN: "yes"
     HOLDFAST_MEMBERS: 1=holdfast-0:7501,2=holdfast-1:7501,3=holdfast-2:7501
@@ -25,29 +23,40 @@ x-node: &node
     HOLDFAST_JOIN_TOKEN: ${HOLDFAST_JOIN_TOKEN:?}
     HOLDFAST_REQUIREPASS: ${HOLDFAST_PASSWORD:?}
     HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:?}
+    HOLDFAST_METRICS_LISTEN: ${HOLDFAST_METRICS_LISTEN:-127.0.0.1:7601}
+    TMPDIR: /tmp
   healthcheck:
-    test: [CMD, holdfast, lock, list, healthcheck] # This read succeeds only if there is a leader.
+    # /readyz needs no login. The port serves HTTPS if metrics_tls is set.
+    test:
+      - CMD-SHELL
+      - >-
+        curl -s --noproxy '*' --fail-with-body http://127.0.0.1:7601/readyz ||
+        curl -s --noproxy '*' --fail-with-body --insecure https://127.0.0.1:7601/readyz
     interval: 10s
     start_period: 1m
 
+# /tmp is an anonymous volume rather than a tmpfs, because export, import and restore write all the data to it.
 services:
   holdfast-0:
     <<: *node
+    build: {context: ../.., dockerfile: deploy/containers/Dockerfile} # The other nodes use the same image.
     command: ["--peer-listen=holdfast-0:7501", "--advertise=holdfast-0:7401"]
     ports: ["127.0.0.1:7401:7401"]
-    volumes: ["data-0:/var/lib/holdfast"]
+    volumes: ["data-0:/var/lib/holdfast", "backups:/backups", "secrets:/secrets", /tmp]
   holdfast-1:
     <<: *node
     command: ["--peer-listen=holdfast-1:7501", "--advertise=holdfast-1:7401"]
     ports: ["127.0.0.1:7402:7401"]
-    volumes: ["data-1:/var/lib/holdfast"]
+    volumes: ["data-1:/var/lib/holdfast", "backups:/backups", "secrets:/secrets", /tmp]
   holdfast-2:
     <<: *node
     command: ["--peer-listen=holdfast-2:7501", "--advertise=holdfast-2:7401"]
     ports: ["127.0.0.1:7403:7401"]
-    volumes: ["data-2:/var/lib/holdfast"]
+    volumes: ["data-2:/var/lib/holdfast", "backups:/backups", "secrets:/secrets", /tmp]
 
 volumes:
   data-0:
   data-1:
   data-2:
+  backups:
+  secrets:

@@ -1,14 +1,9 @@
-# A cluster of three or more nodes, in any namespace. Clients connect to holdfast:7401. Build the image as described in
-# Dockerfile, push it to your registry, set `image` below, and run:
+# A cluster of three or more nodes with hourly backups, in any namespace. Clients connect to holdfast:7401.
 #
-#   kubectl create secret generic holdfast --from-literal=password=$(openssl rand -hex 16) \
-#       --from-literal=join-token=$(openssl rand -hex 16) --from-literal=peer-secret=$(openssl rand -hex 32)
-#   kubectl apply -f kubernetes.yaml
+# Follow docs/operating/containers.md to set the image and create the Secret. That page also covers scaling, TLS, users
+# and recovery, and states how this file has been tested.
 #
-# Read docs/operating/containers.md before you scale down.
-#
-# No kubelet has run this file yet. An API server accepts it, and tests/cluster/test_containers.py runs its arguments,
-# variables, probes and hook in network namespaces.
+# `kubectl delete -f` with this file deletes the backups too.
 apiVersion: v1
 kind: Service
 metadata:
@@ -48,7 +43,10 @@ spec:
   podSelector:
     matchLabels: {app.kubernetes.io/name: holdfast}
   ingress:
-    - ports: [{port: 7401}, {port: 7601}]
+    # If you add `from` to these two rules, include the pods holdfast, holdfast-backup and holdfast-tools in the first
+    # rule, and Prometheus in the second.
+    - ports: [{port: 7401}]
+    - ports: [{port: 7601}]
     - ports: [{port: 7501}, {port: 7501, protocol: UDP}]
       from:
         - podSelector:
@@ -67,6 +65,12 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: holdfast}
+      annotations:
+        kubectl.kubernetes.io/default-container: holdfast
+        prometheus.io/scrape: "true"
+        prometheus.io/scheme: http
+        prometheus.io/port: "7601"
+        prometheus.io/path: /metrics
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -82,7 +86,32 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app.kubernetes.io/name: holdfast}
+      initContainers:
+        # Exits at once, unless the ConfigMap holdfast-maintenance exists. Then it keeps the node from starting, so
+        # that `kubectl exec` can work on the volume.
+        - name: maintenance
+          image: registry.example/holdfast
+          command:
+            - sh
+            - -c
+            - |
+              [ -n "$MAINTENANCE" ] || exit 0
+              echo "maintenance mode: the node starts when the file /tmp/resume exists"
+              trap 'exit 1' TERM
+              until [ -e /tmp/resume ]; do sleep 1; done
+          env:
+            - {name: MAINTENANCE, valueFrom: {configMapKeyRef: {name: holdfast-maintenance, key: reason, optional: true}}}
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/holdfast}
+            - {name: tmp, mountPath: /tmp}
       containers:
+        # There is no preStop hook: SIGTERM drains the node, and needs no login.
         - name: holdfast
           image: registry.example/holdfast
           args:
@@ -100,7 +129,11 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: HOLDFAST_JOIN_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: join-token}}}
             - {name: HOLDFAST_REQUIREPASS, valueFrom: {secretKeyRef: {name: holdfast, key: password}}}
-            - {name: HOLDFAST_PASSWORD, valueFrom: {secretKeyRef: {name: holdfast, key: password}}}
+            - {name: HOLDFAST_PASSWORD_FILE, value: /run/holdfast/password} # holdfast-login overrides this.
+            - {name: TMPDIR, value: /tmp}
+          envFrom:
+            - {configMapRef: {name: holdfast-settings, optional: true}}
+            - {secretRef: {name: holdfast-login, optional: true}}
           ports:
             - {name: client, containerPort: 7401}
             - {name: peer, containerPort: 7501}
@@ -112,12 +145,6 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: 7601}
             periodSeconds: 2
-          lifecycle:
-            preStop:
-              exec:
-                # --force, because the pod stops in any case. The hook can be killed when the node exits, and is
-                # then reported as failed.
-                command: [holdfast, drain, --force, "127.0.0.1:7401"]
           resources:
             requests: {cpu: 500m, memory: 1Gi}
           securityContext:
@@ -127,8 +154,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/holdfast}
             - {name: secrets, mountPath: /run/holdfast, readOnly: true}
+            - {name: tls, mountPath: /run/holdfast-tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: secrets, secret: {secretName: holdfast, defaultMode: 0440}}
+        - {name: tls, secret: {secretName: holdfast-tls, defaultMode: 0440, optional: true}}
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -136,3 +167,116 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: holdfast-backups
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 50Gi} # 48 backups and the next one, of up to 1 GiB each.
+---
+# The pods below have labels of their own, so that the Services and the disruption budget do not select them.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: holdfast-backup
+spec:
+  schedule: "17 * * * *"
+  concurrencyPolicy: Forbid
+  startingDeadlineSeconds: 1800
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      activeDeadlineSeconds: 3300
+      template:
+        metadata:
+          labels: {app.kubernetes.io/name: holdfast-backup}
+        spec:
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          enableServiceLinks: false
+          securityContext:
+            runAsNonRoot: true
+            fsGroup: 7401
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: backup
+              image: registry.example/holdfast
+              command: [holdfast, backup, /backups, --keep, "48"]
+              env:
+                - {name: HOLDFAST_NODES, value: "holdfast-0.holdfast-nodes,holdfast-1.holdfast-nodes,holdfast-2.holdfast-nodes"}
+                - {name: HOLDFAST_PASSWORD_FILE, value: /run/holdfast/password}
+                - {name: TMPDIR, value: /tmp}
+              envFrom:
+                - {configMapRef: {name: holdfast-settings, optional: true}}
+                - {secretRef: {name: holdfast-login, optional: true}}
+              resources:
+                requests: {cpu: 100m, memory: 128Mi}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              volumeMounts:
+                - {name: backups, mountPath: /backups}
+                - {name: password, mountPath: /run/holdfast, readOnly: true}
+                - {name: tls, mountPath: /run/holdfast-tls, readOnly: true}
+                - {name: tmp, mountPath: /tmp}
+          volumes:
+            - {name: backups, persistentVolumeClaim: {claimName: holdfast-backups}}
+            - {name: password, secret: {secretName: holdfast, items: [{key: password, path: password}], defaultMode: 0440}}
+            - {name: tls, secret: {secretName: holdfast-tls, defaultMode: 0440, optional: true}}
+            - {name: tmp, emptyDir: {}}
+---
+# Scale this to 1 for a pod that has the CLI and the backups. Scale it back to 0 afterward, because the CronJob cannot
+# mount the volume on another machine meanwhile.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: holdfast-tools
+spec:
+  replicas: 0
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {app.kubernetes.io/name: holdfast-tools}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: holdfast-tools}
+    spec:
+      terminationGracePeriodSeconds: 1 # As process 1, sleep ignores SIGTERM.
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 7401
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: tools
+          image: registry.example/holdfast
+          command: [sleep, infinity]
+          env:
+            - {name: HOLDFAST_NODES, value: "holdfast-0.holdfast-nodes,holdfast-1.holdfast-nodes,holdfast-2.holdfast-nodes"}
+            - {name: HOLDFAST_PASSWORD_FILE, value: /run/holdfast/password}
+            - {name: TMPDIR, value: /tmp}
+          envFrom:
+            - {configMapRef: {name: holdfast-settings, optional: true}}
+            - {secretRef: {name: holdfast-login, optional: true}}
+          resources:
+            requests: {cpu: 100m, memory: 128Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: backups, mountPath: /backups}
+            - {name: password, mountPath: /run/holdfast, readOnly: true}
+            - {name: tls, mountPath: /run/holdfast-tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: backups, persistentVolumeClaim: {claimName: holdfast-backups}}
+        - {name: password, secret: {secretName: holdfast, items: [{key: password, path: password}], defaultMode: 0440}}
+        - {name: tls, secret: {secretName: holdfast-tls, defaultMode: 0440, optional: true}}
+        - {name: tmp, emptyDir: {}}
