@@ -156,6 +156,8 @@ static int dump_key(struct dump *d, const struct row *row)
     struct family *f = &d->family;
     struct bytes key = bytes_at(row->key, row->key_len);
     int64_t ttl_ms = row->expire_ms == ROW_NO_EXPIRY ? 0 : family_left_ms(f, row);
+    if (row->ephemeral && d->calls->ephemeral_key != NULL)
+        d->calls->ephemeral_key(d->calls->ctx, f->database, key);
     if (row->ephemeral)
         return 0; /* Its session is not dumped, so nothing would ever delete a copy. */
     if (family_row_due(f, row) || !d->calls->key(d->calls->ctx, f->database, key, row->type, ttl_ms))

@@ -27,6 +27,8 @@ struct dump_calls {
     /* Is the queue, workflow or schedule of that name wanted? Its head then comes before its parts. */
     bool (*job_name)(void *ctx, struct bytes name);
     bool (*job_item)(void *ctx, const struct job_item *item);
+    /* Optional. An ephemeral key is not dumped. */
+    void (*ephemeral_key)(void *ctx, unsigned database, struct bytes key);
 };
 
 /* Errors: enum store_err, with a sentence. Being told to stop is none. */

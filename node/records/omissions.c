@@ -23,6 +23,8 @@ static const struct {
     [OMIT_RESERVED] = {"reserved_name", "temporary keys of an earlier restore or import"},
     [OMIT_DATABASE] = {"other_database", "keys in databases that were not selected"},
     [OMIT_FUNCTION] = {"function", "Redis function libraries"},
+    [OMIT_EPHEMERAL] = {"ephemeral", "ephemeral keys, which end with their sessions"},
+    [OMIT_JOBS] = {"jobs", "queues, workflows and schedules (--database selects only keys)"},
 };
 
 void omissions_add_count(struct omissions *o, enum omission reason, uint64_t n)

@@ -28,6 +28,8 @@ enum omission {
     OMIT_RESERVED,
     OMIT_DATABASE,
     OMIT_FUNCTION,
+    OMIT_EPHEMERAL,
+    OMIT_JOBS,
     OMISSIONS,
 };
 

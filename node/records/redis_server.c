@@ -89,7 +89,7 @@ static bool dial_by_any_name(const struct redis_login *login, const struct addre
 {
     const char *const others[] = {hostname, login->address.host};
     bool ok = dial(login, address, address->host, ch);
-    for (size_t i = 0; !ok && ch->cause == CAUSE_TLS_FAILED && i < sizeof others / sizeof *others; i++)
+    for (size_t i = 0; !ok && ch->cause == CAUSE_TLS_WRONG_HOST && i < sizeof others / sizeof *others; i++)
         if (others[i] != NULL && strcmp(others[i], address->host) != 0)
             ok = dial(login, address, others[i], ch);
     return ok;

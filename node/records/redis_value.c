@@ -5,7 +5,7 @@
 #include "node/records/redis.h"
 #include <inttypes.h>
 
-#define FIRST_PAGE_ITEMS 32
+#define FIRST_PAGE_ITEMS 6 /* So many values of the default max_value_bytes fit into a reply. */
 #define PAGE_ITEMS_MAX 1000
 #define PAGE_BYTES (4u << 20)
 #define AT_ONCE_BYTES_MAX (16u << 20)                        /* A larger collection is never read with one command. */
@@ -321,11 +321,22 @@ static enum outcome read_any(struct redis_reader *r, struct bytes key, bool *is_
     return skip(r, OMIT_TYPE, key, why);
 }
 
+/* The parser rejects a reply that is too long in the same way as one that is invalid. */
+static bool fail_too_long(struct redis_reader *r, struct bytes key)
+{
+    char advice[240];
+    snprintf(advice, sizeof advice, "the elements of '%.*s' may be so large that one page of them exceeds 64 MiB",
+             RECORD_SHOWN(key));
+    return job_add_advice(r->sink->job, advice);
+}
+
 static bool read_with_retries(struct redis_reader *r, struct bytes key)
 {
     bool is_at_once = false;
     for (int i = 0; i < ATTEMPTS_MAX; i++) {
         enum outcome outcome = read_any(r, key, &is_at_once);
+        if (outcome == READ_FAILED && r->dialog->channel.cause == CAUSE_WRONG_SERVER)
+            return fail_too_long(r, key);
         if (outcome != READ_CHANGED)
             return outcome == READ_OK ? sink_put(r->sink) : outcome == READ_OMITTED;
     }

@@ -32,14 +32,22 @@ bool sink_select(struct sink *s, unsigned database, struct bytes key)
     return !is_reserved;
 }
 
-bool sink_wants_job_name(const struct sink *s, struct bytes name)
+static bool wants_job(const struct sink *s, struct bytes name)
 {
     return s->database < 0 && name_matches(s, name);
 }
 
+bool sink_select_job(struct sink *s, struct bytes name)
+{
+    if (s->database >= 0 && name_matches(s, name))
+        omissions_add(&s->omissions, OMIT_JOBS, name);
+    return wants_job(s, name);
+}
+
 bool sink_put_item(struct sink *s, const struct job_item *item)
 {
-    if (!sink_wants_job_name(s, item->text[FIELD_NAME]))
+    struct bytes name = item->text[FIELD_NAME];
+    if (!(item->kind < ITEM_HEADS ? sink_select_job(s, name) : wants_job(s, name)))
         return true;
     s->n_heads += item->kind < ITEM_HEADS;
     job_tell(s->job, "%" PRIu64 " queues, workflows and schedules read", s->n_heads);

@@ -34,8 +34,8 @@ void sink_omit_database(struct sink *s, unsigned database, uint64_t n_keys);
 bool sink_put(struct sink *s);
 /* The same, unless an earlier call had the same key. */
 bool sink_put_once(struct sink *s);
-/* Queues, workflows and schedules are selected by name like keys, but are in no database. */
-bool sink_wants_job_name(const struct sink *s, struct bytes name);
+/* The same as sink_select() for a queue, workflow or schedule. These are in no database. */
+bool sink_select_job(struct sink *s, struct bytes name);
 /* Passes the item on if it is wanted. */
 bool sink_put_item(struct sink *s, const struct job_item *item);
 /* Leaves out a selected key that cannot be copied intact. why: "is in database 20, ...". Returns true, so that the

@@ -51,8 +51,7 @@ static bool on_script(void *ctx, struct bytes source)
 
 static bool on_job_name(void *ctx, struct bytes name)
 {
-    const struct sink *s = ctx;
-    return sink_wants_job_name(s, name);
+    return sink_select_job(ctx, name);
 }
 
 static bool on_job_item(void *ctx, const struct job_item *item)
@@ -60,10 +59,18 @@ static bool on_job_item(void *ctx, const struct job_item *item)
     return sink_put_item(ctx, item);
 }
 
+static void on_ephemeral_key(void *ctx, unsigned database, struct bytes key)
+{
+    struct sink *s = ctx;
+    if (sink_select(s, database, key))
+        omissions_add(&s->omissions, OMIT_EPHEMERAL, key);
+}
+
 bool source_read_backup(const char *path, struct sink *s)
 {
     char error[256];
-    const struct dump_calls calls = {s, on_key, on_part, on_item, on_end, on_script, on_job_name, on_job_item};
+    const struct dump_calls calls = {s,         on_key,      on_part,     on_item,         on_end,
+                                     on_script, on_job_name, on_job_item, on_ephemeral_key};
     s->began_ms = channel_now_ms();
     if (dump_file(path, &calls, error) != 0)
         job_fail(s->job, JOB_INPUT, "%s: %s", path, error);

@@ -88,7 +88,7 @@ def test_no_copy_of_a_cluster_has_its_ephemeral_keys():
         node.call("VSET", "worker", 1, "SESSION", open_session(node))
         holdfast(c, "backup", "b.db")
         holdfast(c, "backup", "verify", "b.db", says="intact")
-        holdfast(c, "export", "keys.jsonl")
+        holdfast(c, "export", "keys.jsonl", says="end with their sessions: 1, such as 'worker'")
         with open(c.dir + "/keys.jsonl") as lines:
             expect([json.loads(line)["key"] for line in lines] == ["plain"], "the export has an ephemeral key")
         node.call("FLUSHALL")

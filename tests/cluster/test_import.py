@@ -129,6 +129,8 @@ def test_duplicates_and_empty_collections():
         holdfast(c, "import", path, "--replace", status=8, says="'a' appears again with another value")
         result = answer(c, "import", path, "--replace", "--skip")
         expect(left_out(result) == dict(duplicate=(1, ["a"]), conflicting_duplicate=(1, ["a"]), empty=(1, ["e"])), "%s", result)
+        jobs = write(path, b'{"key":"a","value":1} {"record":"queue","name":"q"} {"record":"job","queue":"q","id":"1","state":"waiting","payload":""}')
+        expect(left_out(answer(c, "import", jobs, "--database", 0, "--dry-run")) == dict(jobs=(1, ["q"])), "the queue")
         expect(result["written"] == 2002 and c.nodes[0].call("GET", "a") == b"1", "%s", result)
 
 

@@ -22,7 +22,7 @@ def keys_of(c):
 
 def cluster_node(stack, c, program):
     bus, = free_ports(1)
-    wire = stack.enter_context(server(c.dir, "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-node-timeout", 2000, "--masterauth", "pw",
+    wire = stack.enter_context(server(c.dir, "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-replica-no-failover", "yes", "--masterauth", "pw",
                                       "--cluster-require-full-coverage", "no", program=program, password="pw"))
     wire.bus, wire.id = bus, wire.call("CLUSTER", "MYID")
     return wire
@@ -83,6 +83,22 @@ def test_a_whole_cluster_from_one_address():
         third.call("CLUSTER", "DELSLOTS", 16382, 16383)
         holdfast(c, "import", third.url, status=8, says="2 of 16384 slots have no master", **login)
         expect(keys_of(c) == [], "a failed import wrote keys")
+
+
+def test_a_cluster_whose_certificate_has_only_a_host_name():
+    with Cluster(1) as c:
+        key, certificate = os.path.join(c.dir, "redis.key"), os.path.join(c.dir, "redis.crt")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", key, "-out", certificate, "-subj", "/CN=redis",
+                        "-addext", "subjectAltName=DNS:localhost"], capture_output=True, check=True)
+        port, bus = free_ports(2)
+        with server(c.dir, "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-announce-ip", "127.0.0.1", "--tls-cluster", "yes", "--tls-port", port,
+                    "--tls-cert-file", certificate, "--tls-key-file", key, "--tls-ca-cert-file", certificate) as r:
+            r.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+            wait_for(lambda: r.call("SET", "k", "v"), 20, "the slots")
+            files = dict(REDIS_CA=certificate, REDIS_CERT=certificate, REDIS_KEY=key)
+            holdfast(c, "import", "rediss://127.0.0.1:%d" % port, env=files, status=8, says="certificate was rejected")
+            holdfast(c, "import", "redis://localhost:%d" % port, status=8, says="use rediss://")
+            holdfast(c, "import", "rediss://localhost:%d" % port, env=files, says="written: 1")
 
 
 def test_servers_without_all_the_data():
@@ -149,7 +165,7 @@ def test_keys_that_change_during_the_scan():
         changes = {(b"GET", b"gone"): [("DEL", "gone")],
                    (b"GET", b"becomes a set"): [("DEL", "becomes a set"), ("SADD", "becomes a set", "m")],
                    (b"SSCAN", b"becomes a string"): [("SET", "becomes a string", "v", "EX", 1000)],
-                   (b"LRANGE", b"queue", b"32"): [("LPOP", "queue"), ("RPUSH", "queue", 100)],
+                   (b"LRANGE", b"queue", b"6"): [("LPOP", "queue"), ("RPUSH", "queue", 100)],
                    (b"XINFO", b"STREAM"): [("DEL", "stream")], (b"HSCAN", b"emptied"): [("DEL", "emptied")]}
 
         def change(words):
@@ -169,11 +185,11 @@ def test_ttls_keep_their_deadline():
     """The import is held, after it has read the keys, until the short TTL has run out."""
     with Cluster(1) as c, server(c.dir) as r:
         def hold(words):
-            if words[:2] == [b"PTTL", b"short"]:
-                r.call("PEXPIRE", "short", 1500)
             if words[0] == b"FUNCTION":
-                wait_for(lambda: not r.call("EXISTS", "short"), 20, "the expiry")
+                r.call("SET", "timer", 1, "PX", 1510)
+                wait_for(lambda: not r.call("EXISTS", "timer"), 20, "the expiry")
                 marks.append(time.monotonic())
+            return 1500 if words == [b"PTTL", b"short"] else None
 
         marks = []
         r.pipeline([("SET", "short", 1), ("SET", "long", 1, "EX", 1000), ("RPUSH", "list", 1), ("EXPIRE", "list", 1000)])

@@ -2,6 +2,7 @@
 import calendar
 import json
 import os
+import subprocess
 import time
 
 from cli import answer, holdfast
@@ -52,7 +53,7 @@ def test_export_and_import():
         before = job_holdings(source.nodes[0])
         holdfast(source, "export", path, says="schedules exported: %d" % COUNT)
         for options, kinds in ((("--prefix", "ma"), {None, "queue", "job", "batch"}), (("--database", 0), {None})):
-            lines = [json.loads(line) for line in holdfast(source, "export", *options).splitlines()]
+            lines = [json.loads(line) for line in holdfast(source, "export", *options, stderr=subprocess.DEVNULL).splitlines()]
             expect({line.get("record") for line in lines} == kinds and "bulk" not in str(lines), "export %s", options)
 
         expect(answer(target, "import", path, "--dry-run")["jobs"] == dict(read=COUNT, written=0, kept=0), "a dry run")
