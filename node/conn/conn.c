@@ -206,6 +206,10 @@ void conn_close_because(struct conn *c, const char *why)
     monitors_remove(c);
     server_remove_conn(c->server, c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
+    struct conn_owner *owner = c->owner;
+    c->owner = NULL;
+    if (owner != NULL)
+        owner->on_closed(owner);
 }
 
 void conn_close(struct conn *c)
@@ -351,6 +355,39 @@ int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only)
         conn_secure_begin(c, tls_only);
     conn_update_reading(c);
     return 0;
+}
+
+/* ---- In-process connections: the handle never gets a socket ---- */
+
+struct conn *conn_open_owned(struct server *s, const struct sockaddr_storage *remote,
+                             const struct sockaddr_storage *local, struct conn_owner *owner)
+{
+    struct conn *c = conn_make(s);
+    if (c == NULL)
+        return NULL;
+    server_stats(s)->connections++;
+    address_text(c->facts.address, sizeof c->facts.address, remote);
+    address_text(c->facts.local_address, sizeof c->facts.local_address, local);
+    refuse_when_full(c);
+    if (c->life != CONN_OPEN) {
+        conn_close_because(c, "max_clients is reached");
+        return NULL;
+    }
+    c->owner = owner;
+    return c;
+}
+
+void conn_send_owned(struct conn *c, struct bytes requests)
+{
+    assert(c->owner != NULL);
+    server_mark_dirty(c->server, c);
+    conn_take_input(c, (const char *)requests.base, requests.len);
+}
+
+void conn_close_owned(struct conn *c)
+{
+    c->owner = NULL;
+    conn_close_because(c, "its web UI login ended");
 }
 
 /* ---- Its end, and the end of an iteration ---- */

@@ -129,6 +129,25 @@ uint64_t conn_wait_until_ms(const struct conn *c); /* UINT64_MAX: for ever */
  * waiting. */
 bool conn_unblock(struct conn *c, bool with_error);
 
+/* ---- In-process connections ---- */
+
+/* The client of a connection that has no socket. The connection is a client like any other, with one exception: its
+ * owner, not the connection, must enforce the TLS settings. */
+struct conn_owner {
+    /* One or more complete replies, borrowed for this call. It may send requests, or close the connection. */
+    void (*on_replies)(struct conn_owner *owner, struct bytes replies);
+    /* The node has closed the connection, which must not be used again. */
+    void (*on_closed)(struct conn_owner *owner);
+};
+
+/* The addresses are those that logs and CLIENT LIST show. NULL: max_clients is reached, or out of memory. */
+struct conn *conn_open_owned(struct server *s, const struct sockaddr_storage *remote,
+                             const struct sockaddr_storage *local, struct conn_owner *owner);
+/* Runs or queues requests. Replies arrive later, but on_closed may be called before this returns. */
+void conn_send_owned(struct conn *c, struct bytes requests);
+/* Closes the connection without a call of on_closed. */
+void conn_close_owned(struct conn *c);
+
 /* ---- For server.c ---- */
 
 struct conn *conn_ref(struct conn *c);

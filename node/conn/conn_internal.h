@@ -41,6 +41,7 @@ struct conn {
     struct server *server; /* Not to be touched once CLOSED. */
     struct node *node;
     struct requests *requests; /* The node's. */
+    struct conn_owner *owner;  /* Of an open in-process connection; otherwise NULL. */
     struct server_link link;
     struct conn_facts facts;
     unsigned refs; /* One for the open handle, one for each request under way, one while dirty. */

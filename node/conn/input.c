@@ -163,7 +163,7 @@ void conn_update_reading(struct conn *c)
 {
     bool room = !c->stalled || c->in_len < CONN_INPUT_STALLED_MAX;
     bool open = c->life == CONN_OPEN && c->broken == RESP_REQUEST && room;
-    set_reading(c, !c->at_eof && (open || c->life == CONN_LINGERING));
+    set_reading(c, c->owner == NULL && !c->at_eof && (open || c->life == CONN_LINGERING));
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)

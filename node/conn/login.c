@@ -36,6 +36,14 @@ bool login_holds(struct conn *c)
     return find(c, &u) && opens(c->server, &c->login, &u);
 }
 
+bool login_needed_password(struct conn *c)
+{
+    struct user u;
+    struct login without = c->login;
+    memset(without.hash, 0, sizeof without.hash);
+    return find(c, &u) && !opens(c->server, &without, &u);
+}
+
 bool login_is_needless(struct server *s)
 {
     static const struct login stranger = {.user = USER_DEFAULT};
@@ -138,7 +146,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
 {
     struct login *l = &c->login;
     struct user u;
-    if (!has_required_tls(c, error))
+    if (c->owner == NULL && !has_required_tls(c, error))
         return false;
     if (!node_knows_users(c->node) && strcmp(row->name, "reset") != 0 && strcmp(row->name, "quit") != 0) {
         snprintf(error, ENCODING_ERROR_MAX, "%s",
@@ -227,13 +235,18 @@ static bool begins_with(struct bytes text, const char *prefix)
 
 bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message)
 {
-    struct user u;
     struct bytes key = message;
     const uint8_t *colon = begins_with(channel, "__keyspace@") ? memchr(channel.base, ':', channel.len) : NULL;
     if (colon != NULL)
         key = bytes_at(colon + 1, (size_t)(channel.base + channel.len - colon - 1));
     else if (!begins_with(channel, "__keyevent@"))
         return true;
+    return login_reads_key(c, key);
+}
+
+bool login_reads_key(struct conn *c, struct bytes key)
+{
+    struct user u;
     return find(c, &u) && user_may_read(u.rights, key);
 }
 

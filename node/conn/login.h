@@ -20,6 +20,8 @@ bool login_try(struct conn *c, struct bytes user, struct bytes password);
 /* It has given a wrong secret with this command. */
 void login_refuse(struct conn *c, struct bytes user, const char *command);
 bool login_holds(struct conn *c);
+/* False if any password would log its user in. */
+bool login_needed_password(struct conn *c);
 const char *login_user(const struct conn *c);
 /* Is whoever connects logged in? */
 bool login_is_needless(struct server *s);
@@ -41,6 +43,7 @@ bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name);
 bool login_may_monitor(struct conn *c, struct user *ret);
 /* False for a keyspace notification about a key that the user may not read. */
 bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
+bool login_reads_key(struct conn *c, struct bytes key);
 bool login_reads_all_keys(struct conn *c);
 /* Close the connection if its user is deleted, or if it waits and its user has lost a permission or its login. Replies
  * that are under way are still sent, so a popped list element is not lost. */

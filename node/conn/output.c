@@ -116,6 +116,15 @@ static void write_rest(struct conn *c, size_t sent)
     }
 }
 
+/* The owner may send requests meanwhile, whose replies must go to another buffer. */
+static void pass_to_owner(struct conn *c)
+{
+    struct resp_buf replies = c->out;
+    c->out = (struct resp_buf){0};
+    c->owner->on_replies(c->owner, bytes_at(replies.base, replies.len));
+    resp_buf_release(&replies);
+}
+
 void conn_write_out(struct conn *c)
 {
     struct server_stats *stats = server_stats(c->server);
@@ -124,6 +133,11 @@ void conn_write_out(struct conn *c)
     pulse_add(PULSE_SYSTEM_CALL + c->out.len / WORK_BYTES_A_UNIT);
     if (c->out.len > stats->max_output)
         stats->max_output = c->out.len;
+    if (c->owner != NULL) {
+        stats->output_bytes += c->out.len;
+        pass_to_owner(c);
+        return;
+    }
     if (c->tls != NULL) {
         stats->output_bytes += c->out.len;
         conn_secure_write(c);
