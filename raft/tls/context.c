@@ -201,3 +201,37 @@ const char *tls_context_pem(struct tls_context *x, size_t *ret_len)
         *ret_len = (size_t)BIO_get_mem_data(x->pem, &text);
     return text;
 }
+
+/* ---- Clients of another library ---- */
+
+bool tls_context_asks_clients(const struct tls_context *x)
+{
+    return SSL_CTX_get_verify_mode(x->ssl) != SSL_VERIFY_NONE;
+}
+
+static bool push_der(STACK_OF(X509) * certs, struct tls_der der)
+{
+    X509 *cert = d2i_X509(NULL, &der.bytes, (long)der.len);
+    if (cert != NULL && sk_X509_push(certs, cert) > 0)
+        return true;
+    X509_free(cert);
+    return false;
+}
+
+bool tls_context_accepts_client(const struct tls_context *x, const struct tls_der *chain, size_t n)
+{
+    STACK_OF(X509) *certs = sk_X509_new_null();
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    bool ok = n > 0 && certs != NULL && check != NULL;
+    for (size_t i = 0; ok && i < n; i++)
+        ok = push_der(certs, chain[i]);
+    ok = ok && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(x->ssl), sk_X509_value(certs, 0), certs) == 1 &&
+         X509_STORE_CTX_set_default(check, "ssl_client") == 1;
+    if (ok)
+        X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), SSL_CTX_get_security_level(x->ssl));
+    ok = ok && X509_verify_cert(check) == 1;
+    X509_STORE_CTX_free(check);
+    sk_X509_pop_free(certs, X509_free);
+    ERR_clear_error();
+    return ok;
+}

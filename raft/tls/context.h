@@ -28,6 +28,17 @@ int tls_context_open(enum tls_role role, const struct tls_files *files, const st
                      char why[TLS_WHY_MAX], struct tls_context **ret);
 void tls_context_close(struct tls_context *x);
 
+/* One certificate in DER format. */
+struct tls_der {
+    const uint8_t *bytes;
+    size_t len;
+};
+
+/* True for a TLS_SERVER that requires certificates of its clients. */
+bool tls_context_asks_clients(const struct tls_context *x);
+/* For a handshake that another library has made: would x accept this client? Its own certificate is the first. */
+bool tls_context_accepts_client(const struct tls_context *x, const struct tls_der *chain, size_t n);
+
 /* The node that its certificate names; 0: none. */
 uint64_t tls_context_node(const struct tls_context *x);
 /* Its certificates and its key as one text, for another library. Lives as long as x. NULL: no memory. */
