@@ -96,8 +96,8 @@ static void close_behind_newcomers(uv_timer_t *timer)
     if (server_has_newcomer(d->server))
         return;
     uv_close((uv_handle_t *)timer, NULL);
-    http_close(d->http);
     page_stop(d->page);
+    http_close(d->http);
     job_census_close(server_census(d->server));
     server_set_census(d->server, NULL);
     server_close(d->server, on_server_closed, d);

@@ -4,12 +4,13 @@
  * takes a few milliseconds at most. But a start may take long, or wait for others: so long there is no such state, and
  * a thread says that the process lives. The library's sockets do not block, so a scraper that reads slowly keeps its
  * answer in memory and nobody waiting. What strangers can take is bounded: connections, memory for a request's head,
- * and the time for which one may be silent; a body is not read. */
+ * and the time for which one may be silent. Only http_post.c reads a body. */
 #include "node/monitor/http.h"
 #include "node/conn/server.h"
 #include "node/logging/exit.h"
 #include "node/member/node.h"
 #include "node/monitor/http_port.h"
+#include "node/monitor/http_post.h"
 #include "node/monitor/metrics.h"
 #include "node/settings/config.h"
 #include "store/thread/thread.h"
@@ -32,6 +33,7 @@ struct http {
     struct server *server; /* NULL: not there yet. */
     struct http_site site;
     struct http_port *port;
+    struct http_posts posts;
     unsigned max_clients;    /* As configured; the server has the current value. */
     struct resp_buf metrics; /* Rendered at most once per loop iteration, however many ask. */
     struct thread thread;    /* Until http_serve(). */
@@ -88,7 +90,7 @@ static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
 }
 
 /* A browser would keep six connections, and a few browsers all that scrapers and probes need: so it is hung up on. */
-static enum MHD_Result answer_file(struct MHD_Connection *c, const struct http_file *f)
+static enum MHD_Result answer_file(struct http *h, struct MHD_Connection *c, const struct http_file *f)
 {
     struct MHD_Response *r =
         MHD_create_response_from_buffer(f->len, (void *)(uintptr_t)f->bytes, MHD_RESPMEM_MUST_COPY);
@@ -98,6 +100,8 @@ static enum MHD_Result answer_file(struct MHD_Connection *c, const struct http_f
     MHD_add_response_header(r, MHD_HTTP_HEADER_CONNECTION, "close");
     MHD_add_response_header(r, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
     MHD_add_response_header(r, "Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'none'");
+    if (server_config(h->server)->web_login) /* Another site must not frame the login form. */
+        MHD_add_response_header(r, "X-Frame-Options", "DENY");
     MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
     enum MHD_Result rc = MHD_queue_response(c, MHD_HTTP_OK, r);
     MHD_destroy_response(r);
@@ -119,7 +123,7 @@ static enum MHD_Result answer_site(struct http *h, struct MHD_Connection *c, con
         file = h->site.get(h->site.ctx, path);
     if (file.type == NULL)
         return answer_line(c, MHD_HTTP_NOT_FOUND, "not found: use /metrics, /livez or /readyz, or open / in a browser");
-    return file.bytes != NULL ? answer_file(c, &file) : MHD_NO;
+    return file.bytes != NULL ? answer_file(h, c, &file) : MHD_NO;
 }
 
 static bool has_body(struct MHD_Connection *c)
@@ -129,11 +133,35 @@ static bool has_body(struct MHD_Connection *c)
            MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL;
 }
 
+static bool lacks_https(struct http *h)
+{
+    return h->server != NULL && (node_inherited(h->node) & PROTECT_METRICS_TLS) != 0;
+}
+
+static bool is_api_call(struct http *h, const char *url, const char *method)
+{
+    return h->site.post != NULL && strcmp(method, MHD_HTTP_METHOD_POST) == 0 &&
+           strncmp(url, HTTP_POST_PREFIX, strlen(HTTP_POST_PREFIX)) == 0;
+}
+
+/* The state of a request is a struct http_post, or else h itself. */
+static void on_completed(void *ctx, struct MHD_Connection *c, void **request, enum MHD_RequestTerminationCode why)
+{
+    (void)c, (void)why;
+    if (*request != ctx)
+        http_post_close(*request);
+    *request = NULL;
+}
+
 static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const char *url, const char *method,
                                   const char *version, const char *upload, size_t *upload_len, void **request)
 {
     struct http *h = ctx;
-    (void)version, (void)upload, (void)upload_len;
+    (void)version;
+    if (*request != NULL && *request != h)
+        return http_post_continue(*request, upload, upload_len);
+    if (is_api_call(h, url, method) && !lacks_https(h))
+        return http_post_open(&h->posts, c, url, request);
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)
         return answer_line(c, MHD_HTTP_METHOD_NOT_ALLOWED, "method not allowed: use GET or HEAD");
     if (*request == NULL && !has_body(c)) { /* Its head is there. Who is answered so early is hung up on. */
@@ -145,7 +173,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
         return answer_ready(h, c);
     if (strcmp(url, "/livez") == 0)
         return answer_line(c, MHD_HTTP_OK, "alive"); /* The loop turns, or nobody would say so. */
-    if (h->server != NULL && (node_inherited(h->node) & PROTECT_METRICS_TLS) != 0)
+    if (lacks_https(h))
         return answer_line(c, MHD_HTTP_FORBIDDEN, "this cluster requires HTTPS: set metrics_tls on this node");
     return strcmp(url, "/metrics") == 0 ? answer_metrics(h, c) : answer_site(h, c, url);
 }
@@ -163,6 +191,12 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 {
     (void)status, (void)events;
     turn(poll->data);
+}
+
+static void turn_soon(void *ctx)
+{
+    struct http *h = ctx;
+    uv_timer_start(&h->timer, on_timer, 0, 0);
 }
 
 static int run_port(struct http *h)
@@ -247,7 +281,7 @@ int http_open(const struct config *config, char error[256], struct http **ret)
         return NODE_EXIT_LISTEN;
     struct http *h = calloc(1, sizeof *h);
     if (h != NULL)
-        h->port = http_port_open(fd, config->metrics_tls, on_request, h);
+        h->port = http_port_open(fd, config->metrics_tls, &(struct http_port_calls){on_request, on_completed, h});
     else
         close(fd);
     if (h == NULL || h->port == NULL) {
@@ -270,6 +304,7 @@ void http_serve(struct http *h, uv_loop_t *loop, struct node *node, struct serve
     h->node = node;
     h->server = server;
     h->site = site;
+    h->posts = (struct http_posts){.port = h->port, .site = &h->site, .wake = turn_soon, .ctx = h};
     join_loop(h, loop);
     turn(h);
 }

@@ -5,6 +5,7 @@
 
 struct config;
 struct http;
+struct http_post;
 struct node;
 struct server;
 
@@ -17,6 +18,9 @@ struct http_file {
 /* All other paths; "/" only for those who ask for HTML. A file lives until the next call. */
 struct http_site {
     struct http_file (*get)(void *ctx, const char *path); /* NULL: there are none. */
+    /* POST requests (http_post.h). body_max() sees only the head, and post() the whole request. */
+    size_t (*body_max)(void *ctx, const struct http_post *request);
+    void (*post)(void *ctx, struct http_post *request);
     void *ctx;
 };
 
@@ -25,5 +29,5 @@ struct http_site {
 int http_open(const struct config *config, char error[256], struct http **ret);
 /* From now on the loop answers, which is to turn soon; the client side is there. All must outlive http_close(). */
 void http_serve(struct http *h, uv_loop_t *loop, struct node *node, struct server *server, struct http_site site);
-/* Ends connections at once; freed by the loop. NULL is fine. */
+/* Every POST must have its response by now. Ends connections at once; freed by the loop. NULL is fine. */
 void http_close(struct http *h);

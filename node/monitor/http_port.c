@@ -28,6 +28,7 @@ enum slot_state { SLOT_FREE, SLOT_OPEN, SLOT_EVICTED };
 
 struct slot {
     enum slot_state state;
+    bool is_suspended; /* The library cannot close it now, so it is not evicted. */
     int fd;
     struct in6_addr host; /* An IPv4 address takes the first four bytes. */
     unsigned n_of_host;   /* Open connections from this host, this one included. */
@@ -39,6 +40,7 @@ struct http_port {
     int listen_fd, epoll_fd;
     uint64_t counter;
     unsigned n_open;
+    bool has_resumed; /* Since the library last began to run. */
     struct slot slots[SLOTS];
 };
 
@@ -103,7 +105,7 @@ static void evict_one(struct http_port *p)
 {
     struct slot *victim = NULL;
     for (struct slot *s = p->slots; s < p->slots + SLOTS; s++)
-        if (s->state == SLOT_OPEN && (victim == NULL || is_evicted_before(s, victim)))
+        if (s->state == SLOT_OPEN && !s->is_suspended && (victim == NULL || is_evicted_before(s, victim)))
             victim = s;
     if (victim == NULL)
         return;
@@ -111,9 +113,29 @@ static void evict_one(struct http_port *p)
     set_state(p, victim, SLOT_EVICTED);
 }
 
+static struct slot *slot_of(struct MHD_Connection *c)
+{
+    return MHD_get_connection_info(c, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
+void http_port_suspend(struct MHD_Connection *c)
+{
+    if (slot_of(c) != NULL)
+        slot_of(c)->is_suspended = true;
+    MHD_suspend_connection(c);
+}
+
+void http_port_resume(struct http_port *p, struct MHD_Connection *c)
+{
+    if (slot_of(c) != NULL)
+        slot_of(c)->is_suspended = false;
+    MHD_resume_connection(c);
+    p->has_resumed = true;
+}
+
 void http_port_keep(struct http_port *p, struct MHD_Connection *c)
 {
-    struct slot *s = MHD_get_connection_info(c, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+    struct slot *s = slot_of(c);
     if (s != NULL)
         s->used = ++p->counter;
     MHD_set_connection_option(c, MHD_CONNECTION_OPTION_TIMEOUT, NEXT_REQUEST_S);
@@ -157,9 +179,12 @@ int http_port_run(struct http_port *p, unsigned limit)
     while (p->n_open > limit)
         evict_one(p);
     https_begin_run();
+    p->has_resumed = false;
     MHD_run(p->daemon);
     /* A connection that cannot be accepted keeps the socket readable, and the caller would spin. */
     watch(p, EPOLL_CTL_MOD, p->listen_fd, must_pause ? 0 : EPOLLIN);
+    if (p->has_resumed)
+        return 0;
     if (must_pause)
         return ACCEPT_RETRY_MS;
     return MHD_get_timeout(p->daemon, &wait_ms) == MHD_YES ? (int)wait_ms : -1;
@@ -172,17 +197,18 @@ int http_port_fd(const struct http_port *p)
 
 /* ---- Opening and closing ---- */
 
-static struct MHD_Daemon *start_daemon(struct http_port *p, bool tls, MHD_AccessHandlerCallback on_request, void *ctx)
+static struct MHD_Daemon *start_daemon(struct http_port *p, bool tls, const struct http_port_calls *calls)
 {
     static const struct MHD_OptionItem none[] = {{MHD_OPTION_END, 0, NULL}};
-    return MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL,
-                            on_request, ctx, MHD_OPTION_NOTIFY_CONNECTION, on_connection, p,
-                            MHD_OPTION_CONNECTION_LIMIT, SLOTS, MHD_OPTION_CONNECTION_MEMORY_LIMIT, REQUEST_BYTES,
-                            MHD_OPTION_CONNECTION_TIMEOUT, FIRST_REQUEST_S, MHD_OPTION_ARRAY,
-                            tls ? https_options : none, MHD_OPTION_END);
+    return MHD_start_daemon(
+        MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL,
+        calls->on_request, calls->ctx, MHD_OPTION_NOTIFY_COMPLETED, calls->on_completed, calls->ctx,
+        MHD_OPTION_NOTIFY_CONNECTION, on_connection, p, MHD_OPTION_CONNECTION_LIMIT, SLOTS,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, REQUEST_BYTES, MHD_OPTION_CONNECTION_TIMEOUT, FIRST_REQUEST_S,
+        MHD_OPTION_ARRAY, tls ? https_options : none, MHD_OPTION_END);
 }
 
-struct http_port *http_port_open(int listen_fd, bool tls, MHD_AccessHandlerCallback on_request, void *ctx)
+struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port_calls *calls)
 {
     struct http_port *p = calloc(1, sizeof *p);
     if (p == NULL) {
@@ -191,7 +217,7 @@ struct http_port *http_port_open(int listen_fd, bool tls, MHD_AccessHandlerCallb
     }
     p->listen_fd = listen_fd;
     p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    p->daemon = start_daemon(p, tls, on_request, ctx);
+    p->daemon = start_daemon(p, tls, calls);
     if (p->epoll_fd >= 0 && p->daemon != NULL && watch(p, EPOLL_CTL_ADD, listen_fd, EPOLLIN) &&
         watch(p, EPOLL_CTL_ADD, MHD_get_daemon_info(p->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN))
         return p;

@@ -10,9 +10,15 @@
 
 struct http_port;
 
+struct http_port_calls {
+    MHD_AccessHandlerCallback on_request;
+    MHD_RequestCompletedCallback on_completed;
+    void *ctx;
+};
+
 /* Takes over listen_fd, a non-blocking listening socket, even on failure. NULL: out of memory or file descriptors. */
-struct http_port *http_port_open(int listen_fd, bool tls, MHD_AccessHandlerCallback on_request, void *ctx);
-/* Closes all connections. Accepts NULL. */
+struct http_port *http_port_open(int listen_fd, bool tls, const struct http_port_calls *calls);
+/* Closes all connections, none of which may be suspended. Accepts NULL. */
 void http_port_close(struct http_port *p);
 /* A descriptor that is readable while http_port_run() has work. */
 int http_port_fd(const struct http_port *p);
@@ -21,3 +27,7 @@ int http_port_fd(const struct http_port *p);
 int http_port_run(struct http_port *p, unsigned limit);
 /* For on_request: a complete request has arrived, so this connection is now the last to be replaced. */
 void http_port_keep(struct http_port *p, struct MHD_Connection *c);
+/* For on_request: the response comes later. Fewer than HTTP_CONNECTIONS_MIN connections may be suspended at a time. */
+void http_port_suspend(struct MHD_Connection *c);
+/* The next http_port_run(), which the caller must arrange, calls on_request again. */
+void http_port_resume(struct http_port *p, struct MHD_Connection *c);

@@ -19,9 +19,11 @@ static int give_certificate(gnutls_session_t session, const struct gnutls_cert_r
                             gnutls_pcert_st **ret_chain, unsigned *ret_n, gnutls_ocsp_data_st **ret_ocsp,
                             unsigned *ret_n_ocsp, gnutls_privkey_t *ret_key, unsigned *ret_flags)
 {
-    (void)session, (void)wishes;
+    (void)wishes;
     if (uv_hrtime() - run_began_ns > RUN_NS_MAX)
         return -1;
+    if (tls_context_asks_clients(trust_for_clients())) /* Optional here: only the web UI's login needs it. */
+        gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUEST);
     size_t len = 0;
     const char *text = tls_context_pem(trust_for_clients(), &len);
     const gnutls_datum_t pem = {.data = (uint8_t *)(uintptr_t)text, .size = (unsigned)len};
@@ -42,6 +44,20 @@ static int give_certificate(gnutls_session_t session, const struct gnutls_cert_r
     *ret_key = key;
     *ret_flags = GNUTLS_CERT_RETR_DEINIT_ALL;
     return 0;
+}
+
+/* GnuTLS has checked that the client has the key. The chain is verified as on the client port. */
+bool https_has_client_certificate(struct MHD_Connection *c)
+{
+    const union MHD_ConnectionInfo *info = MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+    struct tls_der chain[CHAIN_MAX];
+    unsigned n = 0;
+    const gnutls_datum_t *certs = info != NULL ? gnutls_certificate_get_peers(info->tls_session, &n) : NULL;
+    if (certs == NULL || n > CHAIN_MAX)
+        return false;
+    for (unsigned i = 0; i < n; i++)
+        chain[i] = (struct tls_der){certs[i].data, certs[i].size};
+    return tls_context_accepts_client(trust_for_clients(), chain, n);
 }
 
 const struct MHD_OptionItem https_options[] = {

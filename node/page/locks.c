@@ -71,7 +71,7 @@ static json_t *found_json(struct node *node, const struct locks_found *f, bool n
                      panel_age(f->oldest_wait_ms, node_clock_ms(node)), "top", top);
 }
 
-/* The web UI has no login, so it shows fencing tokens only where a client without a login may read them too. */
+/* This panel needs no login, so it shows fencing tokens only where a client without a login may read them too. */
 static bool is_public(struct server *s)
 {
     struct user u;

@@ -3,6 +3,7 @@
  * and what is found goes into a later one: at once, if it is from a member that was missing. */
 #include "node/page/page.h"
 #include "node/conn/server.h"
+#include "node/page/api.h"
 #include "node/page/hour.h"
 #include "node/page/locks.h"
 #include "node/page/panels.h"
@@ -20,6 +21,7 @@ struct page {
     struct locks locks;
     struct peers *peers;
     struct survey *survey;
+    struct logins logins;
     char *now_text, *hour_text, *jobs_text; /* NULL: to be made. */
     uint64_t now_made_ms, jobs_made_ms;
 };
@@ -93,9 +95,19 @@ static struct http_file get(void *ctx, const char *path)
     return f->file;
 }
 
+static size_t body_max(void *ctx, const struct http_post *request)
+{
+    return api_body_max(&((struct page *)ctx)->logins, request);
+}
+
+static void post(void *ctx, struct http_post *request)
+{
+    api_serve(&((struct page *)ctx)->logins, request);
+}
+
 struct http_site page_site(struct page *p)
 {
-    return (struct http_site){p != NULL ? get : NULL, p};
+    return p != NULL ? (struct http_site){get, body_max, post, p} : (struct http_site){0};
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -121,6 +133,7 @@ struct page *page_open(struct server *server, bool shown)
     p->server = server;
     hour_init(&p->hour, server);
     locks_init(&p->locks, server);
+    logins_init(&p->logins, server);
     uv_timer_init(server_loop(server), &p->timer);
     p->timer.data = p;
     if (shown)
@@ -134,6 +147,7 @@ void page_stop(struct page *p)
         return;
     uv_close((uv_handle_t *)&p->timer, NULL);
     locks_release(&p->locks);
+    logins_release(&p->logins);
     peers_close(p->peers);
     survey_close(p->survey);
 }

@@ -1,5 +1,6 @@
 /* page.h - the page for browsers: its files (site/), and what they ask for, as JSON. Nothing here needs a leader.
- * No key, value, payload or result may get into it, and names and errors only as the settings allow. Loop thread. */
+ * No key, value, payload or result may get into these documents, and names and errors only as the settings allow.
+ * Everything that needs a login goes through api.h. Loop thread. */
 #pragma once
 #include "node/monitor/http.h"
 #include <stdbool.h>
@@ -10,7 +11,7 @@ struct page;
 struct page *page_open(struct server *server, bool shown);
 /* For http_serve(); of NULL one that has nothing. */
 struct http_site page_site(struct page *p);
-/* After http_close() and before the server closes: leave the loop. NULL is fine. */
+/* Just before http_close(), and before the server closes: leave the loop. NULL is fine. */
 void page_stop(struct page *p);
 /* When the loop has ended. NULL is fine. */
 void page_close(struct page *p);

@@ -1,5 +1,5 @@
 /* panel_jobs.c - the census has chosen the queues and schedules. Dead jobs and workflows are read from the ends of their
- * indexes, so the cost does not grow with their number. The port has no login: payloads and results never appear, and
+ * indexes, so the cost does not grow with their number. This needs no login: payloads and results never appear, and
  * names and error messages only as the settings allow. */
 #include "node/conn/server.h"
 #include "node/monitor/job_census.h"

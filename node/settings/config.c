@@ -38,8 +38,19 @@ static const struct config_setting settings[] = {
     {"peer_listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(peer_listen), 0, 0, "",
      "The address on which the node accepts other nodes.", "this node's entry in 'members', or 127.0.0.1:7501"},
     {"metrics_listen", GROUP_NETWORK, SETTING_ADDRESS, false, FIELD(metrics_listen), 0, 0, "",
-     "The HTTP address for the web UI, /metrics, /livez and /readyz. The port has no authentication, and is opened "
-     "only if this is set."},
+     "The HTTP address for the web UI, /metrics, /livez and /readyz. The port is opened only if this is set. Only "
+     "the web UI's key browser needs a login."},
+    {"web_login", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login), 0, 1, "yes",
+     "Let the cluster's users log in to the web UI, where they can read keys, locks and sessions."},
+    {"web_login_without_tls", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login_without_tls), 0, 1, "no",
+     "Allow web UI logins over plain HTTP from other machines. Passwords and data can then be read in transit."},
+    {"web_login_without_password", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(web_login_without_password), 0, 1, "no",
+     "Allow web UI logins as users that have no password. On a cluster without a password, everyone who can log in to "
+     "the web UI can then read all keys."},
+    {"web_login_idle_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(web_login_idle_s), 1, 604800, "1800",
+     "End a web UI login after this many seconds without a request."},
+    {"web_login_max_s", GROUP_NETWORK, SETTING_SECONDS, true, FIELD(web_login_max_s), 1, 604800, "43200",
+     "End a web UI login this many seconds after it began."},
     {"page_lock_names", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(page_lock_names), 0, 1, "no",
      "Show lock names in the web UI. Lock names often contain key names."},
     {"expose_job_names", GROUP_NETWORK, SETTING_SWITCH, true, FIELD(expose_job_names), 0, 1, "no",

@@ -16,7 +16,7 @@ FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-qu
 
 
 class Browser:
-    def __init__(self):
+    def __init__(self, *flags):
         program = shutil.which("chromium")
         if program is None:
             raise Unavailable("there is no chromium")
@@ -24,7 +24,7 @@ class Browser:
         self.pipe, theirs = socket.socketpair()
         self.pipe.settimeout(60 * BUSY * PATIENCE)
         self.unread, self.events, self.serial, self.tab = b"", [], 0, {}
-        line = [program, *FLAGS, "--user-data-dir=" + self.dir] + ["--no-sandbox"] * (os.geteuid() == 0)
+        line = [program, *FLAGS, *flags, "--user-data-dir=" + self.dir] + ["--no-sandbox"] * (os.geteuid() == 0)
         with theirs:  # It reads at descriptor 3 and writes to 4.
             self.process = subprocess.Popen(["sh", "-c", 'exec "$@" 3<&0 4>&0 </dev/null >/dev/null 2>&1', "sh", *line, "about:blank"], stdin=theirs,
                                             env=dict(os.environ, HOME=self.dir, TMPDIR=self.dir), start_new_session=True, preexec_fn=die_with_parent)
@@ -63,7 +63,7 @@ class Browser:
         for domain in ("Page", "Runtime", "Network", "Log"):
             self.call(domain + ".enable")
         self.call("Page.navigate", url=url)
-        while not any(e["frame"]["url"] == url for e in self.told("Page.frameNavigated")):
+        while not any(e["frame"]["url"] == url.partition("#")[0] for e in self.told("Page.frameNavigated")):
             self.events.append(self.receive())
 
     def value(self, script):
@@ -80,6 +80,17 @@ class Browser:
 
     def wait_text(self, element, *parts):
         self.wait("%s.every(p => document.getElementById('%s')?.textContent.replaceAll('\\xa0', ' ').includes(p))" % (json.dumps(parts), element))
+
+    def press(self, key):
+        """Enter or Tab."""
+        event = dict(key=key, windowsVirtualKeyCode=dict(Enter=13, Tab=9)[key], text="\r" * (key == "Enter"))
+        for kind in ("keyDown", "keyUp"):
+            self.call("Input.dispatchKeyEvent", type=kind, **event)
+
+    def fill(self, element, text):
+        self.wait("!!document.getElementById('%s')" % element)
+        self.value("document.getElementById('%s').focus(), document.activeElement.select()" % element)
+        self.call("Input.insertText", text=text)
 
     def complaints(self):
         return self.told("Runtime.exceptionThrown") + [e for e in self.told("Log.entryAdded") if e["entry"]["source"] == "security"]

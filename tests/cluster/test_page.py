@@ -110,7 +110,7 @@ def look_at_panels(b):
 
 
 def look_at_jobs(b, node):
-    b.value("document.querySelector('nav a:last-child').click()")
+    b.value("document.querySelector('nav a:nth-child(2)').click()")
     for panel, text in [("job-queues", "No queues yet"), ("dead", "No dead jobs"), ("workflows", "No workflows yet"), ("schedules", "No schedules yet")]:
         b.wait_text(panel, text)
     b.screenshot("jobs-empty")

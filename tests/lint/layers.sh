@@ -32,7 +32,7 @@ node/dispatch  | OpenSSL                       | store/bytes store/language raft
 node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings raft/tls node/trust
 node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings node/trust
 node/commands  | jansson                       | store/bytes store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
-node/page      | jansson                       | store/bytes raft/io node/cluster node/conn node/dispatch node/member node/monitor node/client node/health node/resp
+node/page      | jansson OpenSSL sockets       | store/bytes raft/io node/cluster node/conn node/dispatch node/member node/monitor node/client node/health node/resp
 node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/page node/settings node/trust
 node/client    | OpenSSL sockets               | store/thread node/resp node/settings raft/tls
 node/health    |                               | node/client node/resp

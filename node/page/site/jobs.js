@@ -11,7 +11,7 @@ const perSecond = (rate) => (rate === 0 ? faint("0") : about(Math.max(rate, 0.1)
 function showPrivacy({ exposes_names, exposes_errors, queues, workflows, schedules }) {
   const [what, settings] = exposes_names ? ["Error messages", ""] : ["Names and error messages", "expose_job_names yes "];
   show("privacy", !exposes_errors && queues.n + workflows.n + schedules.n > 0 &&
-    note(`${what} are hidden because this port has no login. To show them, run `, code(`CONFIG SET ${settings}expose_job_errors yes`), "."));
+    note(`${what} are hidden because this tab needs no login. To show them, run `, code(`CONFIG SET ${settings}expose_job_errors yes`), "."));
 }
 
 function queueRow(q) {

@@ -1,5 +1,6 @@
 // main.js - asks the node once a second while the page is in sight. The hour is fetched once and continued from the
 // samples that come with each answer; anew after a gap, or when another process answers.
+import { browseTab } from "./browse.js";
 import { when } from "./draw.js";
 import { showHealth, showVerdict } from "./health.js";
 import { showHistory, showThroughput } from "./history.js";
@@ -10,7 +11,7 @@ import { showTables } from "./tables.js";
 const EVERY_MS = 1000, PATIENCE_MS = 5000, HOUR_SAMPLES = 720;
 const BLINKS_MS = [20, 40, 80, 160, 320];
 let now, jobs, heardMs, wallOffsetMs = 0, hour = {};
-const view = () => (location.hash === "#jobs" ? "jobs" : "cluster");
+const view = () => (browseTab() ? "browse" : location.hash === "#jobs" ? "jobs" : "cluster");
 
 async function get(file) {
   const reply = await fetch(`page/${file}.json`, { signal: AbortSignal.timeout(PATIENCE_MS) });
@@ -52,12 +53,12 @@ async function ask() {
 }
 
 function redrawHistory() {
-  if (now) (view() === "jobs" ? showThroughput : showHistory)(now, hour.samples, wallOffsetMs);
+  if (now && view() !== "browse") (view() === "jobs" ? showThroughput : showHistory)(now, hour.samples, wallOffsetMs);
 }
 
 function switchView() {
   for (const main of document.querySelectorAll("main")) main.hidden = main.id !== `${view()}-view`;
-  for (const tab of document.querySelectorAll("nav a")) tab.setAttribute("aria-current", tab.hash === `#${view()}`);
+  for (const tab of document.querySelectorAll("nav a")) tab.setAttribute("aria-current", tab.hash === `#${browseTab() ?? view()}`);
   redrawHistory();
   if (now && view() === "jobs") get("jobs").then(showJobs, () => {}); // The next refresh reports a failure.
 }

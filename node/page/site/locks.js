@@ -1,0 +1,67 @@
+// locks.js - locks and sessions by name. Both belong to the cluster, not to a database.
+import { isDenied, read } from "./api.js";
+import { code, count, faint, html, millis, note, table } from "./draw.js";
+import { itemLink, link, offsetPager, position } from "./route.js";
+import { label, literalPattern } from "./text.js";
+import { factList } from "./values.js";
+
+/** @typedef {import("./route.js").Route} Route */
+
+const PAGE_ROWS = 50;
+
+const duration = (ms) => (ms < 0 ? faint("no limit") : millis(Number(ms)));
+const byName = (a, b) => (a.name === b.name ? Number(a.id - b.id) : a.name < b.name ? -1 : 1);
+const sessionName = (id, name) => (name ? label(name) : `session ${id}`);
+const orNull = (error) => (isDenied(error) ? null : Promise.reject(error));
+
+/** @param {Route} route @param {string} field Holds the offset. @param {any[]} items @param {string[]} columns @param {(item: any) => any[]} row */
+function pagedTable(route, field, items, columns, row) {
+  const at = position(route[field]);
+  return [table(columns, items.slice(at, at + PAGE_ROWS).map(row)), offsetPager(route, field, PAGE_ROWS, items.length, "rows")];
+}
+
+/** @param {Route} route @returns {Promise<any[]>} */
+export async function lockList(route) {
+  const locks = await read(0, "LOCK", "LIST", "MATCH", `${literalPattern(route.prefix)}*`).catch(orNull);
+  if (!locks) {
+    return [note("You may not list locks. That needs the permission ", code("+lock|list"), ". ",
+      route.prefix ? ["Open the lock ", itemLink(route, "lock", route.prefix, label(route.prefix)), "."] : "To open a lock, enter its full name.")];
+  }
+  if (locks.length === 0) return [note(`No locks that you may read are held${route.prefix ? " with this prefix" : ""}.`)];
+  return pagedTable(route, "from", locks.sort(byName), ["lock", "token", "holders", "waiters"],
+    (l) => [itemLink(route, "lock", l.name, label(l.name)), String(l.token), count(l.holders), count(l.waiters)]);
+}
+
+/** @param {Route} route @returns {Promise<any[]>} */
+export async function lockDetails(route) {
+  if (route.lock === undefined) return [note("Select a lock to see its holders and waiters.")];
+  const lock = await read(0, "LOCK", "INFO", route.lock), title = html("h3", {}, label(route.lock, 1024));
+  if (!lock) return [title, note("This lock is free.")];
+  const party = (p) => [link({ tab: "sessions", id: p.session }, sessionName(p.session, p.name)),
+    p.mode === "shared" && faint(" shared"), p.permits > 0 && faint(` permits: ${p.permits}`), p.depth > 1 && faint(` entered ${p.depth} times`)];
+  return [title,
+    factList([["holders", count(lock.holders.length)], ["waiters", count(lock.waiters.length)], lock.permits > 0 && ["permits", count(lock.permits)]]),
+    pagedTable(route, "holders", lock.holders, ["holder", "token", "held for", "expires in"], (p) => [party(p), String(p.token), duration(p.held), duration(p.left)]),
+    pagedTable(route, "waiters", lock.waiters, ["waiter, in order", "waiting for", "gives up in"], (p) => [party(p), duration(p.waiting), duration(p.left)])];
+}
+
+/** @param {Route} route @returns {Promise<any[]>} */
+export async function sessionList(route) {
+  const all = await read(0, "SESSION", "LIST").catch(orNull);
+  if (!all) return [note("You may not list sessions. That needs the permission ", code("+session|list"), ".")];
+  const sessions = all.filter((s) => s.name.startsWith(route.prefix) || String(s.id) === route.prefix);
+  if (sessions.length === 0) return [note(`No sessions that you may see are open${route.prefix ? " with this prefix" : ""}.`)];
+  return pagedTable(route, "from", sessions.sort(byName), ["session", "ID", "locks", "expires in"],
+    (s) => [itemLink(route, "id", String(s.id), sessionName(s.id, s.name)), String(s.id), count(s.locks), duration(s.left)]);
+}
+
+/** @param {Route} route @returns {Promise<any[]>} */
+export async function sessionDetails(route) {
+  if (route.id === undefined) return [note("Select a session to see its locks.")];
+  const s = await read(0, "SESSION", "INFO", route.id).catch((error) => (error.code === "NOSESSION" ? null : Promise.reject(error)));
+  if (!s) return [note("This session has expired or was closed.")];
+  return [html("h3", {}, sessionName(s.id, s.name)),
+    factList([["ID", String(s.id)], ["TTL", duration(s.ttl)], ["expires in", duration(s.left)], ["open for", duration(s.age)],
+      s.keys !== undefined && ["ephemeral keys", count(s.keys)]]),
+    table(["lock that it holds or waits for"], s.locks.map((name) => [link({ tab: "locks", lock: name }, label(name))])) || note("It holds no locks.")];
+}
