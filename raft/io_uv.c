@@ -5,6 +5,7 @@
  * One mutex guards every queue: a job costs two short visits to it, next to a disk write of its own.
  * Failure: a file call that fails says so in io_error() and returns; nothing here retries or decides. */
 #include "raft/io_uv.h"
+#include "raft/io/directory.h"
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
@@ -513,20 +514,6 @@ static int refuse(const struct io_uv *u, char error[256], const char *what, cons
     return IO_UV_EIO;
 }
 
-/* Or a power failure may take a new directory away with all that was synced in it. */
-static bool sync_parent(struct io_uv *u, const char *directory)
-{
-    char path[PATH_MAX + 4];
-    snprintf(path, sizeof path, "%s/..", directory);
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool failed = fd < 0 ? errno == EIO : fsync(fd) != 0 && errno != EINVAL && errno != EOPNOTSUPP && errno != EROFS;
-    if (failed)
-        disk_failed(&u->io, "fsync the parent of", directory);
-    if (fd >= 0)
-        close(fd);
-    return !failed; /* One that may not be read, or knows no syncs, is left to its file system. */
-}
-
 static int lock_directory(struct io_uv *u, const char *directory, char error[256])
 {
     if (flock(u->lock, (u->only_reads ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
@@ -551,10 +538,12 @@ static int look_at_directory(struct io_uv *u, const char *directory, char error[
 
 static int open_directory(struct io_uv *u, const char *directory, char error[256])
 {
+    if (!directory_create_parents(directory))
+        return refuse(u, error, "cannot create the parent directories of", directory);
     bool is_new = mkdir(directory, 0700) == 0;
     if (!is_new && errno != EEXIST)
         return refuse(u, error, "cannot create the directory", directory);
-    if (is_new && !sync_parent(u, directory))
+    if (is_new && !directory_sync_parent(directory))
         return refuse(u, error, "cannot fsync the parent directory of", directory);
     u->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (u->directory < 0)

@@ -8,7 +8,7 @@
 #include <uv.h>
 
 struct io_uv_options {
-    const char *directory; /* Made (mode 0700) if it does not exist; its parent must. */
+    const char *directory; /* Made (mode 0700) with its parents if it does not exist. */
     bool only_reads;       /* It is not made or changed, and others who only read may have it, too. */
     uv_loop_t *loop;
     struct links *links;                       /* NULL: no peers, sends are dropped. Must outlive the io. */

@@ -1,6 +1,7 @@
 /* join.c - the file is written anew and renamed: a crash leaves all of it or nothing, and then the cluster is asked
  * once more; it knows the address again, and gives the learner that never came another id. */
 #include "node/member/join.h"
+#include "raft/io/directory.h"
 #include "store/store.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -117,6 +118,8 @@ int join_store(const char *data_dir, const struct join *join, char error[256])
     size_t len = join_format(join, text);
     snprintf(path, sizeof path, "%s/" JOIN_FILE, data_dir);
     snprintf(fresh, sizeof fresh, "%s.new", path);
+    if (!directory_create_parents(data_dir))
+        return say(error, "cannot create the parent directories of", data_dir);
     bool is_new = mkdir(data_dir, 0700) == 0;
     if (!is_new && errno != EEXIST)
         return say(error, "cannot create", data_dir);

@@ -19,7 +19,7 @@ static const struct config_setting settings[] = {
      "The name of the cluster, which must be the same on all nodes. A new cluster derives its cluster ID from "
      "cluster_name and 'members'. Nodes with different cluster IDs reject each other."},
     {"data_dir", GROUP_NODE, SETTING_PATH, false, FIELD(data_dir), 1, 4000, "./data",
-     "The directory for the Raft log and the state file. It is created if it is missing."},
+     "The directory for the Raft log and the state file. It is created, with its parents, if it is missing."},
     {"members", GROUP_NODE, SETTING_MEMBERS, false, FIELD(members), 0, 0, "",
      "The initial members and their peer addresses. The list must be the same on all nodes that bootstrap a cluster. "
      "After that, the cluster tracks its own membership, and this list only supplies alternative addresses.",

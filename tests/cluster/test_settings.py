@@ -28,6 +28,16 @@ def test_sample_file_shows_the_defaults() -> None:
     expect(len(shown) > 40 and not wrong, "of %d settings, these do not show the default: %s", len(shown), wrong)
 
 
+def test_data_dir_is_created_with_its_parents() -> None:
+    with Cluster(1) as c:
+        node, directory = c.nodes[0], c.dir + "/a b/c//data/"
+        node.kill()
+        checked = subprocess.run(node.arguments(data_dir=directory) + ["--check"], capture_output=True, text=True)
+        expect(checked.returncode == 0 and not os.path.exists(c.dir + "/a b"), "--check: %s", checked.stderr)
+        node.start(data_dir=directory)
+        expect(c.wait_ready().call("SET", "k", 1) == "OK" and os.stat(directory).st_mode & 0o777 == 0o700, "the data directory")
+
+
 def test_config_rewrite_names_the_file() -> None:
     with Cluster(1) as c:
         node = c.nodes[0]

@@ -27,7 +27,7 @@ node/resp      |                               | store/bytes
 node/trust     |                               | raft/tls node/logging node/settings
 node/listeners |                               | store store/bytes store/language raft/io
 node/cluster   | OpenSSL                       | store store/bytes store/language store/ops raft raft/io node/listeners node/logging
-node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/language store/thread raft raft/link node/cluster node/listeners node/logging node/resp node/settings node/client node/trust
+node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/language store/thread raft raft/io raft/link node/cluster node/listeners node/logging node/resp node/settings node/client node/trust
 node/dispatch  | OpenSSL                       | store/bytes store/language raft/io node/cluster node/resp node/settings
 node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings raft/tls node/trust
 node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings node/trust
@@ -45,7 +45,7 @@ node/ctl/term  | jansson sockets               | store/files store/thread node/c
 node/ctl/process | sockets                     | store/thread node/client node/ctl node/ctl/term
 node/ctl/health | jansson OpenSSL sockets      | store/files store/language store/thread node/client node/health node/resp node/ctl node/ctl/term raft/tls
 node/ctl/setup | jansson OpenSSL sockets       | store store/thread raft node/client node/member node/settings node/ctl node/ctl/health node/ctl/term
-node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/commands node/health node/records node/recover node/resp node/transfer raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term node/ctl/setup
+node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/commands node/health node/records node/recover node/resp node/transfer raft/io raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term node/ctl/setup
 lua            | Lua jansson                   | node/client node/resp
 '
 

@@ -4,6 +4,7 @@
 #include "node/ctl/ctl.h"
 #include "raft/tls/context.h"
 #include <arpa/inet.h>
+#include "raft/io/directory.h"
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
@@ -71,7 +72,7 @@ static enum ctl_exit run_authority(struct ctl *ctl)
 {
     const char *folder = ctl->argv[1];
     char name[64];
-    if (mkdir(folder, 0755) != 0 && errno != EEXIST)
+    if (!directory_create_parents(folder) || (mkdir(folder, 0755) != 0 && errno != EEXIST))
         return ctl_say(CTL_OUTPUT, "cannot create the directory %s: %s", folder, strerror(errno));
     if (has_file(folder, "ca.key") || has_file(folder, "ca.crt"))
         return ctl_say(CTL_INPUT, "%s already contains a CA; use another directory for a new CA", folder);
