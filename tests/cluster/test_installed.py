@@ -95,7 +95,9 @@ def test_luarocks() -> None:
         run(c, "sh", "-ec", "git init; git add .; git -c user.name=a -c user.email=a@example.org commit -m all", cwd=source)
         run(c, *luarocks, c.dir + "/untagged", "unpack", run(c, rockspec).split()[-1])
         run(c, "git", "tag", tag, cwd=source)
-        spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).strip()
+        expect(tag.encode() in read(c.dir + "/" + run(c, rockspec).split()[-1]), "the rockspec does not name the tag")
+        run(c, "git", "tag", "-d", tag, cwd=source)
+        spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).split()[-1]
         run(c, *luarocks, c.dir + "/installed", "install", spec, "CFLAGS=-fPIC")
         others = [version for version in INTERPRETERS if version != "5.4"]
         for version in others:
