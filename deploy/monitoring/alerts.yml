@@ -19,6 +19,34 @@ groups:
           summary: "No node of {{ $labels.job }} can be scraped."
           runbook: docs/operating/runbook.md#all-nodes-are-lost
 
+      # Targets that leave service discovery have no series at all, so no other rule can fire for them. The first line
+      # covers one of several clusters, for a day. The second line covers the last cluster, without a time limit.
+      - alert: HoldfastClusterMissing
+        expr: |
+          max by (job) (max_over_time(up{job=~"holdfast.*"}[1d])) * 0 + 1 unless on (job) up{job=~"holdfast.*"}
+          or absent_over_time(up{job=~"holdfast.*"}[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no target for {{ or $labels.job \"any Holdfast cluster\" }}."
+          runbook: docs/operating/runbook.md#nodes-are-missing-from-monitoring
+
+      - alert: HoldfastNodeMissing
+        expr: |
+          max by (job) (count by (job, instance) (holdfast_member_linked)) - count by (job) (up{job=~"holdfast.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus has no target for {{ $value }} of the members of {{ $labels.job }}."
+          runbook: docs/operating/runbook.md#nodes-are-missing-from-monitoring
+
+      - alert: HoldfastNodeRestartsOften
+        expr: changes(process_start_time_seconds{job=~"holdfast.*"}[15m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} restarted more than 3 times in 15 minutes."
+          runbook: docs/operating/runbook.md#a-node-keeps-restarting
+
       - alert: HoldfastNodeDown
         expr: up{job=~"holdfast.*"} == 0 or holdfast_ready == 0
         for: 5m

@@ -140,6 +140,9 @@ def only_on_a_stale_node(key):
 CASES = [
     ("NoLeader", dict(holdfast_leader_id=0)), (None, {'holdfast_leader_id{n="1"}': 0, 'holdfast_leader_id{n="2"}': 2}),
     ("NodeDown", {'up{n="1"}': 0, 'up{n="2"}': 1}), ("NodeDown", dict(up=1, holdfast_ready=0)),
+    ("ClusterMissing", dict(up="1+0x60 stale _")), ("ClusterMissing", dict(up="0+0x60 stale _")), (None, dict(up="1+0x60 stale _x5 1+0")),
+    ("NodeMissing", {**voters(3), 'up{n="1"}': 1, 'up{n="2"}': 1}), (None, {**voters(3), 'up{n="1"}': 1, 'up{n="2"}': 1, 'up{n="3"}': 1}),
+    ("NodeRestartsOften", dict(process_start_time_seconds="0+60")), (None, dict(process_start_time_seconds="0+0x85 5000+0")),
     (None, voters(1)), (None, voters(3)), (None, voters(5, unlinked=[2])),
     ("OneMoreLossStopsWrites", voters(2)), ("OneMoreLossStopsWrites", voters(5, unlinked=[2], silent=[3])),
     ("OneMoreLossStopsWrites", {**voters(3), 'holdfast_info{node="2"}': 1, "holdfast_healing": 1}),
@@ -182,9 +185,15 @@ def promtool_test():
     return dict(interval="1m", input_series=given, promql_expr_test=[check])
 
 
+def promtool_test_without_targets():
+    check = dict(expr='ALERTS{alertstate="firing"}', eval_time="5m",
+                 exp_samples=[dict(labels='ALERTS{alertname="HoldfastClusterMissing",alertstate="firing",severity="critical"}', value=1)])
+    return dict(interval="1m", input_series=[made_up("postgres", "up", 1)], promql_expr_test=[check])
+
+
 def test_alerts_fire_when_they_should_and_only_then():
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as f:
-        json.dump(dict(rule_files=[str(ALERTS)], evaluation_interval="1m", tests=[promtool_test()]), f)
+        json.dump(dict(rule_files=[str(ALERTS)], evaluation_interval="1m", tests=[promtool_test(), promtool_test_without_targets()]), f)
         f.flush()
         done = subprocess.run([program("promtool"), "test", "rules", f.name], capture_output=True, text=True)
     expect(done.returncode == 0, "%s", done.stdout + done.stderr)
