@@ -132,8 +132,8 @@ static int read_password(struct client *c, const char *given)
     if (!settings_read_secret(path, password, sizeof password, why)) {
         if (path == c->profile.values[PROFILE_PASSWORD_FILE])
             snprintf(c->message, sizeof c->message,
-                     "%.140s: %s; the client profile %.140s needs this password file, so run as a user who can read "
-                     "it, or set HOLDFAST_USER and HOLDFAST_PASSWORD",
+                     "%.140s: %s; the client profile %.140s needs this password file, so use sudo, or join the file's "
+                     "group, or set HOLDFAST_USER and HOLDFAST_PASSWORD",
                      path, why, c->profile.path);
         else
             snprintf(c->message, sizeof c->message, "HOLDFAST_PASSWORD_FILE: %.140s: %s", path, why);
