@@ -35,6 +35,35 @@ fails says . systemd-analyze verify --man=no holdfast.service holdfast@1.service
 systemctl stop holdfast
 is holdfast Result success
 
+echo '--- The unit restarts a node however often it fails'
+rm -r /var/lib/holdfast
+mkdir /etc/systemd/system/holdfast.service.d
+printf '%s\n' '[Service]' 'RestartSec=0' 'ExecStart=' 'ExecStart=/bin/sh -c "exit 4"' >/etc/systemd/system/holdfast.service.d/fail.conf
+systemctl daemon-reload
+systemctl start --no-block holdfast
+restarted() { [ "$(systemctl show --value -p NRestarts holdfast)" -gt 12 ]; }
+eventually restarted
+systemctl stop holdfast
+rm -rf /etc/systemd/system/holdfast.service.d /var/lib/holdfast
+systemctl daemon-reload
+
+echo '--- holdfast setup starts a secured node that the CLI and the backup unit can reach'
+cp -a /etc/holdfast /root/settings
+holdfast setup create /root/cluster localhost
+ask setup install /root/cluster/localhost.bundle
+ask status --wait 5m
+ask set k secured
+systemctl is-enabled holdfast
+systemctl reload holdfast
+systemctl start holdfast-backup
+ask backup verify /var/lib/holdfast-backup/*
+ask setup restart
+[ "$(ask get k)" = secured ]
+says 'TLS' env HOLDFAST_PROFILE=none holdfast --timeout 2m get k
+systemctl disable --now holdfast
+rm -r /etc/holdfast /var/lib/holdfast /var/lib/holdfast-backup/*
+mv /root/settings /etc/holdfast
+
 echo '--- Three nodes with credentials: ready when they serve'
 for n in 1 2 3; do settings $n >/etc/holdfast/holdfast-$n.conf; done
 printf '%s\n' 'log_json = yes' 'log_file = /var/log/holdfast-2/log' 'metrics_listen = localhost:7602' >>/etc/holdfast/holdfast-2.conf

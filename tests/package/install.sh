@@ -4,13 +4,12 @@
 get() { apt-get install -y --no-install-recommends "$@"; }
 
 apt-get update
-if grep -q bookworm /etc/os-release; then
-    says 'libraft0 \(>= 0.22.1\)' get /new/*.deb
-    echo "deb $1 bookworm-backports main" >/etc/apt/sources.list.d/backports.list
-    apt-get update
-    get libraft0/bookworm-backports
-fi
-get /new/*.deb "${LUAS[@]}"
+# Without the backports, apt must refuse the package rather than install it with an unsafe libraft.
+! grep -q bookworm /etc/os-release || says 'libraft0 \(>= 0.22.1\)' get /new/*.deb
+steps=$(sed -n '/^2\. Copy the packages/,/^3\. /p' /src/docs/operating/installing.md | sed -n '/```sh/,/```$/{/```/!p}')
+[ -n "$steps" ]
+for _ in 1 2; do (cd /new && bash -exc "${steps//http:\/\/deb.debian.org\/debian/$1}"); done
+get "${LUAS[@]}"
 version=$(dpkg-query -W -f '${source:Upstream-Version}' holdfast)
 [ "$(holdfastd --version), $(holdfast --version)" = "holdfastd $version, holdfast $version" ]
 for lua in "${LUAS[@]}"; do

@@ -2,6 +2,7 @@
 # run.sh DEBIAN [PART...] - try what deploy/package has made for Debian 12 or 13, in clean trees of it. Needs root. The parts:
 #
 #   life      the version before is installed, upgraded under a cluster of three, removed and purged
+#   setup     three network namespaces follow docs/operating/setup.md with the installed packages
 #   systemd   the tree boots in an emulated amd64 machine without a network, and runs the units
 #   image     the Dockerfile's stages, from source and from the package (Debian 13)
 #
@@ -37,6 +38,12 @@ life() {
     in_tree "$tree" unshare --net /src/tests/package/life.sh
 }
 
+setup() {
+    fresh_tree
+    in_tree "$tree" sh -ec 'apt-get install -y --no-install-recommends /new/*.deb redis-tools openssl'
+    HOLDFAST_TREE=$tree HOLDFAST_BUILD=$tree/usr/bin /usr/bin/python3 "$top/tests/cluster/run.py" setup.page
+}
+
 # The kernel for clouds needs no modules to find its root on NVMe.
 fetch_kernel() {
     [ ! -d "$builder/kernel/boot" ] || return 0
@@ -66,6 +73,6 @@ image() {
 }
 
 shift
-[ $# -gt 0 ] || set -- life systemd image
+[ $# -gt 0 ] || set -- life setup systemd image
 for part in "$@"; do "$part"; done
 rm -rf --one-file-system "$tree"
