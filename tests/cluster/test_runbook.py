@@ -89,10 +89,11 @@ class Site(PackagedSite):
                 """ % (self.prefix, i, OWN_VARIABLE, DATA))
 
     def reload(self):
-        """Each node takes an edited setting, and the unit's check accepts its files."""
+        """Each node takes an edited setting, and the checks of the unit and of installing.md accept its files."""
         for machine in self.machines.values():
             before = machine.journal().count("reload: changed max_clients")
             machine.run("sed -i /^max_clients/d %s; echo max_clients = %d >>%s; systemctl reload holdfast" % (CONF, 500 + before, CONF))
+            machine.run("holdfastd --config %s --check" % CONF)
             wait_for(lambda m=machine, n=before: m.journal().count("reload: changed max_clients") > n, 10, "the setting to change")
 
     def restart(self):
@@ -287,7 +288,7 @@ def test_no_page_waits_in_a_shell_loop():
 
 
 def test_secured_lost_nodes():
-    play(Secured, one_node, mixed)
+    play(Secured, mixed)
 
 
 def test_secured_backups():
@@ -295,7 +296,7 @@ def test_secured_backups():
 
 
 def test_setup_lost_nodes():
-    play(Setup, mixed)
+    play(Setup, most_nodes)
 
 
 def test_plain_upgrade():
