@@ -305,3 +305,53 @@ def test_prefix_and_systemd_slow() -> None:
         said = m.on("n1", "/usr/local/bin/holdfast setup install cluster/n1.bundle", says="/usr/local/etc/holdfast/holdfast.conf")
         expect("without systemd" not in said and "is serving clients" in said, "the installation said %s", said)
         m.on("n1", "holdfast set k v; grep -v ^show /run/calls", says="enable --quiet holdfast\nstart --no-block holdfast\n")
+
+
+def test_growing_from_one_node_slow() -> None:
+    with Machines("n1", "n2", "n3") as m:
+        m.run("holdfast setup create cluster n1")
+        install(m, "n1")
+        m.run("holdfast setup add cluster n2; holdfast setup add cluster n3")
+        install(m, "n3")
+        install(m, "n2", status=REFUSED, says="setup replace DIR n2")
+        m.run("holdfast setup replace cluster n2")
+        install(m, "n2")
+        expect_healthy(m, "n1", [1, 3, 4])
+
+        m.run("holdfast setup replace cluster n3 typo; holdfast setup replace cluster typo n3:8401")
+        install(m, "n3", "n3+8401", says="as a voter")
+        expect_healthy(m, "n1", [1, 4, 6])
+
+
+def test_new_password_and_new_ca_slow() -> None:
+    def renew_all() -> None:
+        m.run("holdfast setup renew cluster")
+        for host in ("n1", "n2", "n3"):
+            install(m, host, says="is serving clients")
+
+    with Machines("n1", "n2", "n3") as m:
+        start_cluster(m)
+        m.run("""export REDISCLI_AUTH=$(cat cluster/password); echo 'new secret' >cluster/password
+            redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 acl setuser default '>new secret'""")
+        m.run("holdfast cert authority next; cat next/ca.crt >>cluster/ca.crt")
+        renew_all()
+        m.run("cp next/ca.key cluster/")
+        renew_all()
+        m.run("cp next/ca.crt cluster/")
+        renew_all()
+        m.on("n2", "holdfast setup restart; cmp next/ca.crt /etc/holdfast/ca.crt; cat /etc/holdfast/password", says="new secret")
+        expect_healthy(m, "n2", [1, 2, 3])
+
+
+def test_failed_starts_slow() -> None:
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1")
+        install(m, "n1")
+        m.on("n1", "holdfast setup stop; holdfast setup create other n1; holdfast setup install other/n1.bundle --into /tmp/other")
+        m.on("n1", "holdfast setup start", NO, "cannot listen")
+        m.on("n1", "holdfast setup stop --into /tmp/other; HOLDFAST_NODE_ID=9 HOLDFAST_NODES=n9 holdfast setup start", says="is serving clients")
+
+        m.on("n1", "holdfast setup stop; openssl x509 -in cluster/node-1.crt -CA cluster/ca.crt -CAkey cluster/ca.key -days 0 -out /etc/holdfast/node.crt")
+        m.on("n1", "holdfast setup start", INPUT, "expired")
+        m.run("holdfast setup renew cluster")
+        install(m, "n1", says="is serving clients")

@@ -76,10 +76,13 @@ enum ctl_exit data_dir_inspect(const struct layout *l, struct data_dir *ret)
 /* The directory changes its owner last, so the user cannot interfere. */
 static bool give_away(DIR *dir, const struct layout *l)
 {
+    int fd = dirfd(dir);
+    if (fd < 0)
+        return false;
     for (const struct dirent *e; (e = readdir(dir)) != NULL;)
-        if (e->d_name[0] != '.' && fchownat(dirfd(dir), e->d_name, l->user, l->group, AT_SYMLINK_NOFOLLOW) != 0)
+        if (e->d_name[0] != '.' && fchownat(fd, e->d_name, l->user, l->group, AT_SYMLINK_NOFOLLOW) != 0)
             return false;
-    return fchmod(dirfd(dir), 0700) == 0 && fchown(dirfd(dir), l->user, l->group) == 0;
+    return fchmod(fd, 0700) == 0 && fchown(fd, l->user, l->group) == 0;
 }
 
 enum ctl_exit data_dir_prepare(const struct layout *l)
