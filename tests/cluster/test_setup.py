@@ -347,11 +347,12 @@ def test_failed_starts_slow() -> None:
     with Machines("n1") as m:
         m.run("holdfast setup create cluster n1")
         install(m, "n1")
-        m.on("n1", "holdfast setup stop; holdfast setup create other n1; holdfast setup install other/n1.bundle --into /tmp/other")
-        m.on("n1", "holdfast setup start", NO, "cannot listen")
-        m.on("n1", "holdfast setup stop --into /tmp/other; HOLDFAST_NODE_ID=9 HOLDFAST_NODES=n9 holdfast setup start", says="is serving clients")
+        m.on("n1", "holdfast setup stop; mkdir /tmp/log; mv /var/lib/holdfast/log-* /tmp/log/")
+        m.on("n1", "holdfast setup start", NO, "cannot start with data_dir")
+        m.on("n1", "mv /tmp/log/* /var/lib/holdfast/; HOLDFAST_NODE_ID=9 HOLDFAST_NODES=n9 holdfast setup start", says="is serving clients")
 
-        m.on("n1", "holdfast setup stop; openssl x509 -in cluster/node-1.crt -CA cluster/ca.crt -CAkey cluster/ca.key -days 0 -out /etc/holdfast/node.crt")
+        m.on("n1", "holdfast setup stop; openssl req -new -key cluster/node-1.key -subj /CN=n1 | "
+             "openssl x509 -req -CA cluster/ca.crt -CAkey cluster/ca.key -days 0 -out /etc/holdfast/node.crt")
         m.on("n1", "holdfast setup start", INPUT, "expired")
         m.run("holdfast setup renew cluster")
         install(m, "n1", says="is serving clients")
