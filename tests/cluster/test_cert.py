@@ -29,7 +29,7 @@ def hand_to_service(path):
     os.chmod(path, 0o640)
 
 
-def test_every_kind_of_ca_key_serves_peers_clients_and_https():
+def test_every_kind_of_ca_key_serves_peers_clients_and_https_slow():
     with contextlib.closing(TlsCluster(1, peer_tls="require", tls_only="yes", tls_client_certs="yes", metrics_tls="yes")) as c:
         node, root = c.nodes[0], Ca(c.dir + "/root")
         for name, key in KEYS.items():

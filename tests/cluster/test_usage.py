@@ -34,7 +34,7 @@ def test_scripts():
             expect(os.listdir(directory) == ["n1"] and not select.select([node], [], [], 0)[0], "%s has done something", script)
 
 
-def test_subcommands():
+def test_subcommands_slow():
     with tempfile.TemporaryDirectory() as directory, socket.create_server(("127.0.0.1", 0)) as node:
         for page in command_pages():
             words = [HOLDFAST, "--nodes", "127.0.0.1:%d" % node.getsockname()[1], *page.words]
