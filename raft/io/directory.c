@@ -16,9 +16,9 @@ bool directory_sync_parent(const char *path)
     if (fd < 0)
         return errno != EIO;
     bool is_synced = fsync(fd) == 0 || errno == EINVAL || errno == EOPNOTSUPP || errno == EROFS;
+    int error = errno;
     close(fd);
-    if (!is_synced)
-        errno = EIO;
+    errno = error;
     return is_synced;
 }
 
