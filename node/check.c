@@ -4,6 +4,7 @@
 #include "node/check_addresses.h"
 #include "node/logging/exit.h"
 #include "node/member/node.h"
+#include "node/settings/installed.h"
 #include "node/settings/secrets.h"
 #include "node/trust/trust.h"
 #include <errno.h>
@@ -21,36 +22,12 @@
 
 /* As in the systemd unit. */
 #define SERVICE_USER "holdfast"
-#define SERVICE_STATE_PARENT "/var/lib/"
 #define SERVICE_LOG_PREFIX "/var/log/holdfast"
 #define PATH_BYTES (PATH_MAX + 32)
 
 static bool starts_with(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
-/* Returns the length of the file's path without ".conf" if the systemd unit uses this file, and otherwise 0. */
-static size_t installed_stem(const struct config *c)
-{
-    const char *ending = strrchr(c->file, '.');
-    bool is_installed =
-        starts_with(c->file, "/etc/holdfast/holdfast") || starts_with(c->file, "/usr/local/etc/holdfast/holdfast");
-    return is_installed && ending != NULL && strcmp(ending, ".conf") == 0 ? (size_t)(ending - c->file) : 0;
-}
-
-/* The unit passes --data-dir, so an installed file does not set it. */
-static void adopt_service_data_dir(struct config *c)
-{
-    char path[PATH_MAX];
-    if (installed_stem(c) == 0 || c->sources.has_data_dir)
-        return;
-    const char *name = strrchr(c->file, '/') + 1;
-    snprintf(path, sizeof path, SERVICE_STATE_PARENT "%.*s", (int)(c->file + installed_stem(c) - name), name);
-    if (eaccess(path, R_OK | W_OK | X_OK) != 0)
-        return;
-    snprintf(c->data_dir, sizeof c->data_dir, "%s", path);
-    c->sources.has_data_dir = true;
 }
 
 /* ---- Files ---- */
@@ -234,7 +211,6 @@ int check_run(struct config *config)
               stderr);
         return NODE_EXIT_USAGE;
     }
-    adopt_service_data_dir(config);
     if (check_startup(config, error) != 0) {
         fprintf(stderr, "holdfastd: %s\n", error);
         return NODE_EXIT_USAGE;

@@ -1,6 +1,7 @@
 /* sources.c - reads settings from the file, the environment and the flags. Each source finds the setting's row and
  * passes it the text. `members` may appear on several lines of the file; a later line adds to the earlier ones. */
 #include "node/settings/config_internal.h"
+#include "node/settings/installed.h"
 #include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
 #include "node/settings/spelling.h"
@@ -287,5 +288,7 @@ int config_load(int argc, char *const *argv, char *const *environment, struct co
         return -1;
     if (walk_flags(argc, argv, ret, &path, &action, error) != 0)
         return -1;
+    if (action == CONFIG_CHECK)
+        installed_adopt_data_dir(ret); /* The directory decides whether node_id must be in members. */
     return secrets_load(ret, environment, error) != 0 ? -1 : config_cross_check(ret, error);
 }

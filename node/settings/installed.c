@@ -1,0 +1,31 @@
+/* installed.c - the paths match those of the systemd units. */
+#include "node/settings/installed.h"
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PACKAGE_PREFIX "/etc/holdfast/holdfast"
+#define SOURCE_PREFIX "/usr/local" PACKAGE_PREFIX
+#define STATE_PARENT "/var/lib/"
+
+size_t installed_stem(const struct config *c)
+{
+    const char *ending = strrchr(c->file, '.');
+    bool is_installed = strncmp(c->file, PACKAGE_PREFIX, strlen(PACKAGE_PREFIX)) == 0 ||
+                        strncmp(c->file, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0;
+    return is_installed && ending != NULL && strcmp(ending, ".conf") == 0 ? (size_t)(ending - c->file) : 0;
+}
+
+void installed_adopt_data_dir(struct config *c)
+{
+    char path[PATH_MAX];
+    if (installed_stem(c) == 0 || c->sources.has_data_dir)
+        return;
+    const char *name = strrchr(c->file, '/') + 1;
+    snprintf(path, sizeof path, STATE_PARENT "%.*s", (int)(c->file + installed_stem(c) - name), name);
+    if (eaccess(path, R_OK | W_OK | X_OK) != 0)
+        return;
+    snprintf(c->data_dir, sizeof c->data_dir, "%s", path);
+    c->sources.has_data_dir = true;
+}
