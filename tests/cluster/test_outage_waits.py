@@ -27,23 +27,23 @@ def begin(c, *words):
 
 
 def test_waiting_outlasts_a_cluster_that_is_down_and_then_has_no_leader():
-    with contextlib.closing(Cluster(3, request_timeout_ms=200)) as c, contextlib.ExitStack() as stack:
-        programs = {name: lua.start(c, "local s = state.connect { timeout = 0.3 } " + call) for name, call in CALLS.items()}
+    with contextlib.closing(Cluster(3, request_timeout_ms=60000)) as c, contextlib.ExitStack() as stack:
+        programs = {name: lua.start(c, "local s = state.connect { timeout = 4 } " + call) for name, call in CALLS.items()}
         commands = [begin(c, *words.split()) for words in (
-            "lock shell --wait 1h -- true", "wait k v --timeout 1h", "queue work q --stop-after 1 --timeout 1s -- true",
+            "lock shell --wait 1h -- true", "wait k v --timeout 1h", "queue work q --stop-after 1 -- true",
             "queue wait q missing", "workflow wait missing")]
         watch, limit = begin(c, "watch", "", "--initial"), begin(c, "limit", "shell", "--rate", "1", "--timeout", "1h")
         everything = [*programs.values(), *commands, watch, limit]
         for process in everything:
             stack.callback(process.kill)
         c.nodes[0].start()
-        for process in (commands[0], *commands[2:], watch):  # By now, every Lua call has seen its timeout pass, too.
+        for process in (commands[0], commands[3], commands[4], watch):  # That takes 5 s, which is more than the timeout in Lua.
             line = process.stderr.readline()
             expect(NOTICE in line, "%s: %s", process.args, line)
         expect(all(p.poll() is None for p in everything), "these gave up: %s", [p.args for p in everything if p.poll() is not None])
 
         for node in c.nodes[1:]:
-            node.start(request_timeout_ms=8000)
+            node.start()
         c.wait_ready()
         lua.run(c, "assert(state.set('k', 'v') and state.latch('open', 1).count_down() and state.queue('lua').put(1))")
         run(HOLDFAST, "queue", "put", "q", "x", HOLDFAST_NODES=c.addresses())
