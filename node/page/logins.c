@@ -322,7 +322,7 @@ void logins_init(struct logins *all, struct server *server)
 
 void logins_release(struct logins *all)
 {
-    while (all->n > 0)
-        logins_end(all->all[0]);
+    for (size_t i = all->n; i-- > 0;)
+        logins_end(all->all[i]);
     uv_close((uv_handle_t *)&all->timer, NULL);
 }
