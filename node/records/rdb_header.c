@@ -12,17 +12,28 @@
 #define ENCODING_LZF 3
 #define TEXT_BYTES 32
 
+static bool has_ended(FILE *file)
+{
+    return feof(file) || ferror(file);
+}
+
+/* After the end it returns 0xff, which is also the opcode that ends a file. */
+static unsigned read_byte(FILE *file)
+{
+    return (uint8_t)(has_ended(file) ? EOF : fgetc(file));
+}
+
 static uint64_t read_big_endian(FILE *file, uint64_t high, int n_bytes)
 {
     for (; n_bytes > 0; n_bytes--)
-        high = high << 8 | (uint8_t)fgetc(file);
+        high = high << 8 | read_byte(file);
     return high;
 }
 
 /* The two high bits of the first byte give the form. If both are set, the rest is the encoding of a string. */
 static uint64_t read_length(FILE *file, bool *ret_is_encoding)
 {
-    unsigned first = (uint8_t)fgetc(file), form = first >> 6;
+    unsigned first = read_byte(file), form = first >> 6;
     *ret_is_encoding = form == 3;
     if (form == 2)
         return read_big_endian(file, 0, first == 0x80 ? 4 : 8);
@@ -35,6 +46,8 @@ static bool read_string(FILE *file, char ret[TEXT_BYTES])
     bool is_encoding;
     uint64_t len = read_length(file, &is_encoding);
     memset(ret, 0, TEXT_BYTES);
+    if (has_ended(file))
+        return false;
     if (!is_encoding && len < TEXT_BYTES)
         return fread(ret, 1, len, file) == len;
     if (is_encoding && len == ENCODING_LZF) {
@@ -61,7 +74,7 @@ static bool read_aux(FILE *file, struct redis_copy *c)
 
 static bool read_next(FILE *file, struct redis_copy *c)
 {
-    int opcode = fgetc(file);
+    unsigned opcode = read_byte(file);
     c->has_slot_info |= opcode == OPCODE_SLOT_INFO;
     if (opcode == OPCODE_AUX)
         return read_aux(file, c);
