@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# In a builder's tree: packages of the programs in /released/source.
+# released.sh DIR - in a builder's tree: writes the packages of the release in DIR/source to DIR/out.
 set -euo pipefail
-cd /released
+cd "$1"
+[ ! -x source/deploy/debian/build ] || exec source/deploy/debian/build "$1/build" "$1/out"
+
+# Version 0.1 had no packages, so its programs get today's wrapping.
 apt-get install -y --no-install-recommends libinih-dev
 cmake -S source -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_C_FLAGS=-w -DCMAKE_C_STANDARD_LIBRARIES=-lm -DHOLDFAST_TESTS=OFF
 cmake --build build --target holdfastd holdfast state_core

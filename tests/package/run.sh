@@ -6,30 +6,29 @@
 #   systemd   the tree boots in an emulated amd64 machine without a network, and runs the units
 #   image     the Dockerfile's stages, from source and from the package (Debian 13)
 #
-# RELEASED is the commit of the version before.
+# RELEASED is the commit of the version before. The part systemd needs that of 0.1.
 set -euo pipefail
 umask 022
 # shellcheck source=deploy/debian/trees.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../deploy/debian/trees.sh"
 debian=$1
 builder=$work/builder-$debian
+released=$builder/released-$RELEASED
 tree=$work/trial-$debian
 BOOTED_S=1800
 
-# It had no packages: its programs get today's wrapping.
 package_released() {
-    [ ! -d "$builder/released/out" ] || return 0
-    mkdir -p "$builder/released/source"
-    git -C "$top" archive "$RELEASED" | tar -x -C "$builder/released/source"
-    in_tree "$builder" /src/tests/package/released.sh
+    [ ! -d "$released/out" ] || return 0
+    mkdir -p "$released/source"
+    git -C "$top" archive "$RELEASED" | tar -x -C "$released/source"
+    in_tree "$builder" /src/tests/package/released.sh "/released-$RELEASED"
 }
 
 fresh_tree() {
     package_released
     copy_clean_tree "$debian" "$tree"
-    cp -r "$builder/released/out" "$tree/old"
+    cp -r "$released/out" "$tree/old"
     cp -r "$work/debian$debian" "$tree/new"
-    cp "$builder/released/source/deploy/holdfast.service" "$tree/old/"
     in_tree "$tree" /src/tests/package/install.sh "$mirror"
 }
 
@@ -55,6 +54,7 @@ fetch_kernel() {
 systemd() {
     fetch_kernel
     fresh_tree
+    cp "$released/source/deploy/holdfast.service" "$tree/old/"
     in_tree "$tree" sh -ec 'dpkg --purge holdfast; userdel holdfast; apt-get clean; rm -r /var/lib/apt/lists'
     cp "$top"/tests/package/{booted,checks}.sh "$tree/"
     cp "$top/docs/operating/installing.md" "$tree/"
