@@ -98,10 +98,12 @@ def hyperloglog_commands(rng: random.Random) -> list[tuple]:
     return commands
 
 
-def script_commands() -> list[tuple]:
+def script_commands(level: int) -> list[tuple]:
+    """Below feature level 3, a script can see which of two NaNs an operation returns. The C library decides that."""
     commands: list[tuple] = [("EVAL", script, 0) for script in SCRIPTS]
     for e in EXPRESSIONS:
-        commands.append(("EVAL", SWEEP % (e, VALUES, TOO_LARGE.get(e, "false")), 1, e))
+        left_out = TOO_LARGE.get(e, "false") + (" or a ~= a and b ~= b" if level < 3 else "")
+        commands.append(("EVAL", SWEEP % (e, VALUES, left_out), 1, e))
     for nan in NAN_SOURCES:
         script = "local n = %s math.randomseed(n) return redis.call('SET', KEYS[1], redis.sha1hex(n) .. math.random())" % nan
         commands += [("EVAL", script, 1, nan), ("GET", nan)]
@@ -111,7 +113,7 @@ def script_commands() -> list[tuple]:
 def edge_cases(level: int) -> list[tuple]:
     """The same commands each time, for an empty database at this feature level."""
     rng = random.Random(SEED)
-    commands = float_commands(rng) + script_commands()
+    commands = float_commands(rng) + script_commands(level)
     if level >= 3:
         return commands + sorted_set_commands() + hyperloglog_commands(rng)
     return [command for command in commands if command[0] != "SORT"]
