@@ -52,7 +52,7 @@ static const struct option_row rows[] = {
      "Discard all users and passwords, for when you can no longer log in."},
     {OPTION_SKIP, "skip", 0, NULL, "Leave out and report the keys that cannot be copied intact, instead of failing."},
     {OPTION_EMPTY_VALUES, "empty-values", 0, NULL,
-     "Accept etcd output in which all values are empty. It looks the same as the output of --keys-only."},
+     "Confirm that all values in the etcd output are empty, which looks like --keys-only. --replace needs this."},
     {OPTION_SHARD, "shard", 0, NULL, "Accept the RDB or AOF files of one node of a Redis Cluster."},
     {OPTION_BACKUP, "backup", 0, "FILE", "Read the keys from a backup instead of the cluster."},
     {OPTION_DAYS, "days", 0, "N", "Make the certificate valid for N days, but not longer than its CA (default: 730)."},

@@ -406,8 +406,8 @@ static bool check_etcd_complete(const struct reading *r, const json_t *json)
                  etcd_number(json, "count"));
         return refuse(r, why);
     }
-    return has_values || refuse(r, "no key in the etcd output has a value. If the values are empty in etcd, add "
-                                   "--empty-values; otherwise run etcdctl without --keys-only");
+    r->sink->may_lack_values |= !has_values;
+    return true;
 }
 
 static bool read_etcd(struct reading *r, const json_t *json)

@@ -24,6 +24,7 @@ struct sink {
     struct omissions omissions;
     char first_skip[400];         /* The reason for the first call of sink_skip(). */
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
+    bool may_lack_values;         /* All values of an etcd output are empty, as they are with --keys-only. */
 };
 
 /* Is the key wanted? Call it once for each key, because it counts some of those that are not. */

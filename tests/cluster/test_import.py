@@ -99,7 +99,7 @@ def test_from_etcd():
         holdfast(c, "import", path, status=8, says="'/l' has an etcd lease")
         holdfast(c, "import", "-", status=1, says="no matching keys")  # etcdctl has failed.
         for part, says in ((printed.replace(b'"count":3', b'"more":true,"count":5'), "only 3 of 5 keys"), (b'{"header":{},"count":3}', "only 0 of 3 keys"),
-                           (printed.replace(b'"value"', b'"other"'), "add --empty-values"), (printed[:-30], "truncated")):
+                           (printed[:-30], "truncated")):
             holdfast(c, "import", write(path + ".part", part), status=8, says=says)
         holdfast(c, "import", path, "--ttl", 5000)
         expect(holdings(c.nodes[0]) == {(0, b"/a"): ([b"\0", "raw"], -1), (0, b"/er"): ([b"", "raw"], -1), (0, b"/l"): ([b"xyz", "raw"], 4)}, "it differs")
@@ -108,8 +108,12 @@ def test_from_etcd():
 def test_etcd_keys_whose_values_are_all_empty():
     with Cluster(1) as c:
         path = write(os.path.join(c.dir, "etcd.json"), b'{"header":{},"kvs":[{"key":"L2E=","version":1}],"count":1}')
-        holdfast(c, "import", path, "--empty-values")
-        expect(c.nodes[0].call("GET", "/a") == b"", "the value")
+        holdfast(c, "import", path, says="warning: all values in the etcd output are empty")
+        expect(c.nodes[0].call("GETSET", "/a", "precious") == b"", "the value")
+        holdfast(c, "import", path, "--replace", status=8, says="add --empty-values")
+        expect(c.nodes[0].call("GET", "/a") == b"precious", "the output of --keys-only erased a value")
+        said = holdfast(c, "import", path, "--replace", "--empty-values")
+        expect(c.nodes[0].call("GET", "/a") == b"" and "warning" not in said, "the confirmed import: %s", said)
 
 
 def test_from_consul():

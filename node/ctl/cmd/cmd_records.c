@@ -157,6 +157,8 @@ enum ctl_exit cmd_export(struct ctl *ctl)
 
 /* ---- import, restore ---- */
 
+#define MAY_LACK_VALUES "all values in the etcd output are empty, as they also are with 'etcdctl get --keys-only'"
+
 static bool import(struct carry *c, struct loader *l)
 {
     const struct ctl *ctl = &c->errand.ctl;
@@ -170,6 +172,10 @@ static bool import(struct carry *c, struct loader *l)
     const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
     if (!source_read(&source, &c->sink))
         return false;
+    if (c->sink.may_lack_values && l->replaces)
+        return job_fail(c->sink.job, JOB_INPUT,
+                        MAY_LACK_VALUES
+                        ", so --replace could erase values. If they are empty in etcd, add --empty-values");
     if (!l->is_dry)
         operator_audit(l->client, "import", login_end != NULL ? login_end + 1 : source.name);
     return loader_merge(l);
@@ -210,6 +216,8 @@ static json_t *loaded_json(const struct loader *l)
         json_object_set(json, "left_out", left_out);
     if (l->sink->has_source_been_written)
         json_object_set_new(json, "source_changed", json_true());
+    if (l->sink->may_lack_values)
+        json_object_set_new(json, "all_values_empty", json_true());
     json_decref(left_out);
     return json;
 }
@@ -236,6 +244,8 @@ static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
     if (s->has_source_been_written)
         ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
                         "stop its writers, then import with --replace");
+    if (s->may_lack_values)
+        ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
     if (l->n > 0 || l->jobs.n > 0)
         return status;
     if (omissions_skipped(&s->omissions) > 0)
