@@ -90,7 +90,7 @@ static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
 }
 
 /* A browser would keep six connections, and a few browsers all that scrapers and probes need: so it is hung up on. */
-static enum MHD_Result answer_file(struct http *h, struct MHD_Connection *c, const struct http_file *f)
+static enum MHD_Result answer_file(struct MHD_Connection *c, const struct http_file *f)
 {
     struct MHD_Response *r =
         MHD_create_response_from_buffer(f->len, (void *)(uintptr_t)f->bytes, MHD_RESPMEM_MUST_COPY);
@@ -100,8 +100,6 @@ static enum MHD_Result answer_file(struct http *h, struct MHD_Connection *c, con
     MHD_add_response_header(r, MHD_HTTP_HEADER_CONNECTION, "close");
     MHD_add_response_header(r, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
     MHD_add_response_header(r, "Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'none'");
-    if (server_config(h->server)->web_login) /* Another site must not frame the login form. */
-        MHD_add_response_header(r, "X-Frame-Options", "DENY");
     MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
     enum MHD_Result rc = MHD_queue_response(c, MHD_HTTP_OK, r);
     MHD_destroy_response(r);
@@ -123,7 +121,7 @@ static enum MHD_Result answer_site(struct http *h, struct MHD_Connection *c, con
         file = h->site.get(h->site.ctx, path);
     if (file.type == NULL)
         return answer_line(c, MHD_HTTP_NOT_FOUND, "not found: use /metrics, /livez or /readyz, or open / in a browser");
-    return file.bytes != NULL ? answer_file(h, c, &file) : MHD_NO;
+    return file.bytes != NULL ? answer_file(c, &file) : MHD_NO;
 }
 
 static bool has_body(struct MHD_Connection *c)

@@ -4,11 +4,12 @@ import urllib.parse
 
 from browser import Browser
 from certs import TlsCluster
-from cluster import expect, free_ports
+from cluster import expect, free_ports, wait_for
 from releases import release_prefix
 from test_metrics import Scraped
 from test_page import HOUR_MS, MARKUP, contend
 from test_web_login import PASSWORD, Protected, n_logins
+from wire import encode
 
 ODD = MARKUP.encode() + "\u202e€&=%#\\ ".encode() + b"\xff\0"
 ODD_SHOWN = MARKUP + "\\xe2\\x80\\xae€&=%#\\ \\xff\\x00"
@@ -64,6 +65,18 @@ def expect_no_harm(b):
     expect(not b.complaints(), "the browser complains: %s", b.complaints())
 
 
+def embed(b, url):
+    b.value("document.body.append(Object.assign(document.createElement('iframe'), {src: %s}))" % json.dumps(url))
+
+
+def expect_no_login_in_a_frame(b):
+    """A frame of the same origin shares the tab's stored token."""
+    embed(b, "/#keys?key=json")
+    b.wait("!!frames[0].document.getElementById('login')?.textContent.includes('in a frame')")
+    expect(b.value("frames[0].document.querySelectorAll('input').length") == 0, "a framed page asks for a password")
+    b.value("document.querySelector('iframe').remove()")
+
+
 def test_log_in_and_read():
     with Protected() as c, Browser() as b, c.nodes[0].wire() as w:
         w.pipeline([("SET", ODD, ODD + b" and text" * 20, "EX", 7200), ("VSET", "json", '{"id":%s,"tags":[]}' % LARGEST, "TYPE", "json")])
@@ -75,6 +88,7 @@ def test_log_in_and_read():
         look_with_devices(b, "odd")
         w.call("DEL", ODD)
         b.wait_text("browse-changes", ODD_SHOWN + "del")
+        expect_no_login_in_a_frame(b)
         b.value("document.getElementById('logout').click()")
         b.wait_text("login", "Log in")
         expect(n_logins(c.nodes[0]) == 0 and "json" not in b.value("document.body.textContent"), "the logout leaves something behind")
@@ -224,6 +238,30 @@ def test_the_form_is_offered_only_where_it_is_safe_slow():
         log_in(b, "default", "")
         b.wait_text("browse-list", "No keys")
         expect_no_harm(b)
+
+
+def try_login_from_script(b, origin, mode="cors"):
+    """Returns the response, "" if the browser withholds it, or "blocked"."""
+    request = dict(method="POST", mode=mode, headers={"Content-Type": "application/x-resp"}, body=encode(["default", ""]).decode())
+    return b.value("fetch('%s/page/api/login', %s).then(r => r.text(), () => 'blocked')" % (origin, json.dumps(request)))
+
+
+def test_other_sites_can_embed_an_open_node_but_not_log_in_slow():
+    """The node is set up as by deploy/run. The name db.test stands for a site that points its name at loopback."""
+    with Scraped(1, web_login_without_password="yes") as c, Browser(WITH_A_NAME, "--disable-site-isolation-trials") as b:
+        node = c.nodes[0]
+        own = "http://127.0.0.1:%d" % node.http
+        b.open("http://db.test:%d/livez" % node.http)
+        replies = [try_login_from_script(b, ""), try_login_from_script(b, own), try_login_from_script(b, own, "no-cors")]
+        expect([r.split(" ")[0] for r in replies] == ["-NEEDTLS", "blocked", ""] and n_logins(node) == 0, "another site logs in: %s", replies)
+        embed(b, own + "/")
+
+        def verdicts():
+            b.value("0")  # Receives the events.
+            frames = [e["context"]["id"] for e in b.told("Runtime.executionContextCreated") if e["context"]["origin"] == own]
+            script = "document.getElementById('verdict')?.textContent"
+            return [b.call("Runtime.evaluate", expression=script, contextId=frame)["result"].get("value") for frame in frames]
+        wait_for(lambda: "Healthy" in str(verdicts()), 30, "the framed page to show the cluster")
 
 
 def test_beside_a_released_node_slow():

@@ -180,11 +180,9 @@ def test_other_sites_and_unencrypted_routes_are_refused():
             expect_equal((headers, Tab(port, **headers).try_login()), (headers, code))
         c.nodes[0].call("CONFIG", "SET", "web_login_without_tls", "yes")
         Tab(port, **proxied).login()
-        tab = Tab(port, Accept="text/html")
+        tab = Tab(port)
         tab.request("OPTIONS", "/page/api/login")
         expect(tab.response.status == 405 and not tab.response.getheader("Access-Control-Allow-Origin"), "a preflight is granted")
-        tab.request("GET", "/")
-        expect_equal(tab.response.getheader("X-Frame-Options"), "DENY")
 
 
 def log_in_from_another_address():

@@ -12,8 +12,10 @@ const denied = new Map();
 
 /** The bytes of all responses so far. */
 export let receivedBytes = 0;
+/** A page in a frame has no login, because the site around it could disguise it and trick the user (clickjacking). */
+export const isFramed = top !== self;
 /** @type {?{user: string, token: string}} */
-export let login = withStorage((storage) => JSON.parse(storage.getItem(STORAGE_KEY)));
+export let login = isFramed ? null : withStorage((storage) => JSON.parse(storage.getItem(STORAGE_KEY)));
 
 /** A browser that blocks site data throws. The login then lasts until the page is reloaded. @param {(s: Storage) => any} use */
 function withStorage(use) {

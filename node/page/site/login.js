@@ -1,5 +1,5 @@
 // login.js - the login form. It exists only after the node has confirmed that it accepts credentials from this page.
-import { post, setLogin } from "./api.js";
+import { isFramed, post, setLogin } from "./api.js";
 import { code, html, note } from "./draw.js";
 import { ReplyError, encode } from "./resp.js";
 import { utf8 } from "./text.js";
@@ -26,6 +26,10 @@ function refusal(error) {
   const [title, ...text] = REFUSALS[error.code]?.() ?? ["The login is not available", paragraph(error.message)];
   return [html("h2", {}, title), text];
 }
+
+/** @returns {any[]} */
+const framed = () => [html("h2", {}, "The login is not available in a frame"),
+  paragraph(html("a", { href: location.href, target: "_blank", rel: "noopener" }, "Open this page in a new tab"), " to log in.")];
 
 /** @param {boolean} needsPassword @param {() => void} onLogin @returns {HTMLElement} */
 function form(needsPassword, onLogin) {
@@ -58,6 +62,7 @@ function form(needsPassword, onLogin) {
  * @returns {Promise<{state: string, draw: () => any[]}>}
  */
 export async function loginCard(onLogin) {
+  if (isFramed) return { state: `framed ${location.hash}`, draw: framed };
   const [access] = await post("access").catch((error) => (error instanceof ReplyError ? [error] : Promise.reject(error)));
   const error = access.code ? access : !isSecureContext && !access.without_tls && { code: "NEEDTLS" };
   if (error) return { state: error.code, draw: () => refusal(error) };
