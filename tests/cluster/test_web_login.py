@@ -1,8 +1,10 @@
 """The requests behind the web UI's login: who may log in, over which route, what they may read, and for how long."""
 import concurrent.futures
+import contextlib
 import http.client
 import json
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -30,15 +32,18 @@ class Tab:
         self.headers = dict({"Origin": "%s://%s:%d" % ("https" if context else "http", host, port), "Content-Type": "application/x-resp"},
                             **{name.replace("_", "-"): value for name, value in headers.items()})
 
+    def send(self, method, path, body=None, source=None):
+        """Returns the connection, for the caller to close."""
+        options = dict(timeout=60 * PATIENCE, source_address=source and (source, 0))
+        conn = (http.client.HTTPSConnection(self.host, self.port, context=self.context, **options) if self.context
+                else http.client.HTTPConnection(self.host, self.port, **options))
+        conn.request(method, path, body, {name: value for name, value in self.headers.items() if value is not None})
+        return conn
+
     def request(self, method, path, body=None):
-        conn = (http.client.HTTPSConnection(self.host, self.port, timeout=60 * PATIENCE, context=self.context) if self.context
-                else http.client.HTTPConnection(self.host, self.port, timeout=60 * PATIENCE))
-        try:
-            conn.request(method, path, body, {name: value for name, value in self.headers.items() if value is not None})
+        with contextlib.closing(self.send(method, path, body)) as conn:
             self.response = conn.getresponse()
             return self.response.read()
-        finally:
-            conn.close()
 
     def post(self, name, body=b""):
         return self.request("POST", "/page/api/" + name, body)
@@ -154,6 +159,33 @@ def test_the_number_of_logins_is_limited():
         expect_equal(Tab(node.http).try_login(), "OVERLOADED")
         w.call("CONFIG", "SET", "max_clients", 500)
         expect_equal([Tab(node.http).try_login("u%d" % (i % 8), "pw") for i in range(129)], [None] * 128 + ["OVERLOADED"])
+
+
+def test_unread_responses_are_limited():
+    with Protected() as c:
+        c.nodes[0].call("SET", "k", "x" * 1000000)
+        tab, large = Tab(c.nodes[0].http).login(), [["GET", "k"]] * 16
+        with contextlib.ExitStack() as unread:
+            for _ in range(4):
+                conn = unread.enter_context(contextlib.closing(tab.send("POST", "/page/api/read/0", b"".join(map(encode, large)))))
+                expect_equal(conn.getresponse().status, 200)
+            expect_error(tab.read(*large), "OVERLOADED")
+            expect_equal(tab.read(["DBSIZE"]), b":1\r\n")
+        wait_for(lambda: tab.read(*large).startswith(b"$"), 20, "the abandoned responses to be freed")
+
+
+def test_password_checks_in_progress_are_limited():
+    with Protected() as c, contextlib.ExitStack() as waiting:
+        node = c.nodes[0]
+        node.call("CLIENT", "PAUSE", 600000)
+        for host, n_sent in [(1, 5), (2, 5), (3, 5), (4, 1)]:  # Each host's last login exceeds a limit.
+            conns = [waiting.enter_context(contextlib.closing(
+                Tab(node.http).send("POST", "/page/api/login", encode(["default", PASSWORD]), "127.0.0.%d" % host))) for _ in range(n_sent)]
+            answered = select.select([conn.sock for conn in conns], [], [], 60 * PATIENCE)[0]
+            expect_equal([conn.getresponse().status for conn in conns if conn.sock in answered], [429])
+        waiting.close()
+        expect_equal(Tab(node.http).request("GET", "/livez"), b"alive\n")
+        expect_equal(node.kill(signal.SIGTERM), 0)
 
 
 def test_requests_that_wait_block_neither_probes_nor_shutdown():
