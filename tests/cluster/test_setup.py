@@ -9,7 +9,7 @@ from cluster import HOLDFAST, TOP, expect, wait_for
 from machines import TREE, Machines
 from stock import read, write
 
-NO, USAGE, UNAVAILABLE, REFUSED, INPUT, TIMED_OUT = 1, 2, 3, 5, 8, 9
+NO, USAGE, UNAVAILABLE, REFUSED, OUTPUT, INPUT, TIMED_OUT = 1, 2, 3, 5, 7, 8, 9
 SETTINGS = "/etc/holdfast/holdfast.conf"
 SNAPSHOT = "find /etc/holdfast /var/lib/holdfast* -type f -exec cksum {} + 2>&1 | sort"
 AS_USER = "setpriv --reuid 1234 --regid 1234 %s env HOME=/tmp/user "
@@ -142,6 +142,25 @@ def test_install_destroys_nothing() -> None:
 
         m.on("n2", AS_USER % "--clear-groups" + "holdfast setup install - <other/client.bundle", says="/tmp/user/.config/holdfast/client.conf")
         m.on("n2", AS_USER % "--clear-groups" + "holdfast set k v")
+
+
+def test_other_users_cannot_redirect_root() -> None:
+    as_service = "setpriv --reuid holdfast --regid holdfast --clear-groups "
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1")
+        m.on("n1", "mkdir /victim /tmp/planted; echo precious >/victim/file; chown holdfast /etc/holdfast /tmp/planted")
+        expect_refusal(m, "n1", "n1", "chown root /etc/holdfast")
+        m.on("n1", "chown root /etc/holdfast; chmod 775 /etc/holdfast")
+        expect_refusal(m, "n1", "client", "chmod go-w /etc/holdfast")
+        m.on("n1", "chmod 755 /etc/holdfast; " + as_service + "ln -s /victim/file /tmp/planted/ca.crt")
+        install(m, "n1", "client", "--into /tmp/planted --force", OUTPUT, "symbolic link of another user")
+
+        m.on("n1", "install -d -o holdfast /var/lib/holdfast")
+        install(m, "n1")
+        m.on("n1", "holdfast setup stop; sed -i 's,^data_dir.*,data_dir = /var/lib/holdfast/inner,' " + SETTINGS)
+        m.on("n1", as_service + "ln -s /victim /var/lib/holdfast/inner")
+        install(m, "n1", status=OUTPUT, says="chown -R")
+        m.on("n1", "stat -c %U /victim /victim/file; cat /victim/file", says="root\nroot\nprecious\n")
 
 
 def test_directory() -> None:

@@ -107,8 +107,9 @@ static bool roster_from_json(json_t *json, struct roster *ret)
     json_int_t serial;
     json_t *machines;
     if (json_unpack(json, "{s:s, s:I, s:o}", "cluster", &cluster, "serial", &serial, "machines", &machines) != 0 ||
-        strlen(cluster) >= sizeof ret->cluster || cluster[strspn(cluster, CLUSTER_CHARACTERS)] != '\0' ||
-        json_array_size(machines) == 0 || json_array_size(machines) > MACHINES_MAX || serial == INT64_MAX)
+        cluster[0] == '\0' || strlen(cluster) >= sizeof ret->cluster ||
+        cluster[strspn(cluster, CLUSTER_CHARACTERS)] != '\0' || json_array_size(machines) == 0 ||
+        json_array_size(machines) > MACHINES_MAX || serial == INT64_MAX)
         return false;
     strcpy(ret->cluster, cluster);
     ret->serial = serial;

@@ -78,7 +78,7 @@ static _Noreturn void run_detached(const struct layout *l)
 {
     setsid();
     close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC);
-    int lock = open(l->lock.text, O_RDWR | O_CREAT, 0600); /* Stays open in the node. */
+    int lock = open(l->lock.text, O_RDWR | O_CREAT | O_NOFOLLOW, 0600); /* Stays open in the node. */
     if (lock < 0 || fcntl(lock, F_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0)
         fail_in_child("lock", l->lock.text);
     become_user(l);

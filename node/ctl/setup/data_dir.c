@@ -85,12 +85,27 @@ static bool give_away(DIR *dir, const struct layout *l)
     return fchmod(fd, 0700) == 0 && fchown(fd, l->user, l->group) == 0;
 }
 
+/* A user who can write to a parent can replace the directory with a symbolic link to any other directory. */
+static bool only_root_writes_parents(const char *path)
+{
+    for (const char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
+        if (slash[strspn(slash, "/")] != '\0' &&
+            !file_only_root_writes(path_format("%.*s", (int)(slash - path), path).text))
+            return false;
+    return true;
+}
+
 enum ctl_exit data_dir_prepare(const struct layout *l)
 {
     struct stat status;
     enum ctl_exit made = file_make_directory(l->data_dir.text, layout_for_user(l, 0700));
     if (made != CTL_OK || l->user == FILE_OWN || stat(l->data_dir.text, &status) != 0 || status.st_uid == l->user)
         return made;
+    if (!only_root_writes_parents(l->data_dir.text))
+        return ctl_say(CTL_OUTPUT,
+                       "%s does not belong to the user " LAYOUT_USER ", and other users can replace it; check that it "
+                       "is the node's data directory, and run 'chown -R " LAYOUT_USER ": %s'",
+                       l->data_dir.text, path_quote(l->data_dir.text).text);
     DIR *dir = opendir(l->data_dir.text);
     if (dir == NULL || !give_away(dir, l))
         made = ctl_say(CTL_OUTPUT, "cannot give %s to the user " LAYOUT_USER ": %s", l->data_dir.text, strerror(errno));

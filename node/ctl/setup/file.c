@@ -97,8 +97,12 @@ static bool sync_parent(struct path path)
 
 enum ctl_exit file_write(const char *path, const char *text, struct file_access access)
 {
+    struct stat link;
     struct path target;
-    if (realpath(path, target.text) == NULL)
+    bool is_link = lstat(path, &link) == 0 && S_ISLNK(link.st_mode);
+    if (is_link && link.st_uid != 0 && link.st_uid != geteuid())
+        return ctl_say(CTL_OUTPUT, "cannot write %s: it is a symbolic link of another user; remove it", path);
+    if (!is_link || realpath(path, target.text) == NULL)
         target = path_format("%s", path);
     struct path draft = path_format("%s.XXXXXX", target.text);
     int fd = mkostemp(draft.text, O_CLOEXEC);
@@ -148,8 +152,17 @@ static bool make_one(const char *path, struct file_access access)
         return true;
     if (mkdir(path, 0700) != 0)
         return errno == EEXIST;
-    return chown(path, access.user, access.group) == 0 && chmod(path, access.mode) == 0 &&
-           sync_parent(path_format("%s", path));
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    bool ok = fd >= 0 && set_access(fd, access) && sync_parent(path_format("%s", path));
+    if (fd >= 0)
+        close(fd);
+    return ok;
+}
+
+bool file_only_root_writes(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 && status.st_uid == 0 && (status.st_mode & (S_IWGRP | S_IWOTH)) == 0;
 }
 
 enum ctl_exit file_make_directory(const char *path, struct file_access access)

@@ -32,7 +32,8 @@ bool file_exists(const char *path);
 char *file_read(const char *path);
 /* True if the file exists and its text is not `text`. */
 bool file_differs(const char *path, const char *text);
-/* Replaces the file atomically and durably. A symbolic link is followed. */
+/* Replaces the file atomically and durably. A symbolic link of root or of this user is followed, and any other link is
+ * an error. */
 enum ctl_exit file_write(const char *path, const char *text, struct file_access access);
 /* Copies the file to an unused name, and prints that name. */
 enum ctl_exit file_save_copy(const char *path);
@@ -42,5 +43,6 @@ enum ctl_exit file_update(const char *path, const char *text, const char *previo
 
 /* Creates the directory and its parents. An existing directory keeps its mode and owner. */
 enum ctl_exit file_make_directory(const char *path, struct file_access access);
+bool file_only_root_writes(const char *path);
 /* Waits for other commands that use the directory, and locks it until this process exits. */
 enum ctl_exit file_lock_directory(const char *path);

@@ -129,6 +129,11 @@ enum ctl_exit layout_open(const struct layout *l)
 {
     enum ctl_exit status =
         file_make_directory(l->dir.text, (struct file_access){l->is_system ? 0755 : 0700, FILE_OWN, FILE_OWN});
+    if (status == CTL_OK && l->is_system && !file_only_root_writes(l->dir.text))
+        return ctl_say(CTL_INPUT,
+                       "users other than root can write to %s, and could make this command change any file; check its "
+                       "contents, and run 'chown root %s' and 'chmod go-w %s'",
+                       l->dir.text, l->dir.text, l->dir.text);
     return status == CTL_OK ? file_lock_directory(l->dir.text) : status;
 }
 
