@@ -2,6 +2,7 @@
  * leader, or else from any node that responds. */
 #include "node/health/health.h"
 #include "node/client/fields.h"
+#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -23,6 +24,7 @@ void report_find(struct report *r, enum finding_weight weight, const char *forma
 void report_advise(struct report *r, const char *format, ...)
 {
     va_list args;
+    assert(r->n_findings > 0);
     struct finding *f = &r->findings[r->n_findings - 1];
     va_start(args, format);
     vsnprintf(f->advice, sizeof f->advice, format, args);

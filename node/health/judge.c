@@ -20,7 +20,7 @@
 /* "4 s", "3 min", "2 h" */
 static const char *in_words(int64_t ms, char ret[32])
 {
-    int64_t s = (ms + 500) / 1000;
+    int64_t s = ms / 1000 + (ms % 1000 >= 500);
     if (s < 120)
         snprintf(ret, 32, "%" PRId64 " s", s);
     else if (s < 7200)
@@ -388,7 +388,7 @@ static void judge_healing(struct report *r, const struct report_node *node)
         report_find(r, FINDING_WRONG,
                     "%s has no state and is resyncing from n%" PRId64 ": %" PRId64 " of %" PRId64 " MiB", node->name,
                     report_number(node, "healing_from"), report_number(node, "healing_bytes") / MIB, of / MIB);
-    else if (node->healing == 1)
+    else if (node->healing != 0)
         report_find(r, FINDING_WRONG, "%s has no state and is waiting to resync from another node%s%s", node->name,
                     waits_for[0] != '\0' ? ": " : "", waits_for);
     if (node->healing != 0)
