@@ -335,7 +335,8 @@ static bool read_key(struct reading *r, json_t *json)
     bool ok = type == VALUE_STREAM    ? add_stream(r, value)
               : value_has_parts(type) ? add_parts(r, (enum value_type)type, value)
                                       : add_value(r, type, value);
-    return ok && (!sink_select(r->sink, (unsigned)database, record_key(&r->sink->record)) || sink_put_once(r->sink));
+    return ok &&
+           (!sink_select(r->sink, (unsigned)database, record_key(&r->sink->record)) || sink_put_from_file(r->sink));
 }
 
 static bool read_record(struct reading *r, json_t *json)
@@ -370,7 +371,7 @@ static bool put_base64(struct reading *r, const char *value)
     if (!from_base64(r, value, &bytes))
         return false;
     pieces_add(&r->sink->record.pieces, bytes);
-    return sink_put_once(r->sink);
+    return sink_put_from_file(r->sink);
 }
 
 static bool read_etcd_pair(struct reading *r, json_t *pair)

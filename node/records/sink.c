@@ -69,23 +69,17 @@ bool sink_put(struct sink *s)
     return s->put(s->ctx, r);
 }
 
-bool sink_put_once(struct sink *s)
+bool sink_put_from_file(struct sink *s)
 {
     const struct record *r = &s->record;
     struct bytes key = record_key(r);
     unsigned kind = 2 * (unsigned)r->type + (r->ttl_ms != 0);
-    switch (key_set_add(&s->seen, r->database, key, bytes_at(r->pieces.base, r->pieces.len), kind)) {
-    case KEY_SET_NEW:
-        return sink_put(s);
-    case KEY_SET_SAME_CONTENT:
-        omissions_add(&s->omissions, OMIT_REPEATED, key);
-        return true;
-    case KEY_SET_OTHER_CONTENT:
-        return sink_skip(s, OMIT_CONFLICT, key, "appears again with another value");
-    case KEY_SET_NO_MEMORY:
-        break;
-    }
-    return job_fail(s->job, JOB_OUTPUT, "out of memory");
+    enum key_set_result result = key_set_add(&s->seen, r->database, key, bytes_at(r->pieces.base, r->pieces.len), kind);
+    if (result == KEY_SET_NO_MEMORY)
+        return job_fail(s->job, JOB_OUTPUT, "out of memory");
+    if (result == KEY_SET_OTHER_CONTENT)
+        omissions_add(&s->omissions, OMIT_CONFLICT, key);
+    return sink_put(s);
 }
 
 bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why)

@@ -33,8 +33,8 @@ bool sink_select(struct sink *s, unsigned database, struct bytes key);
 void sink_omit_database(struct sink *s, unsigned database, uint64_t n_keys);
 /* Passes s->record on, unless it is an empty list, hash, set or sorted set. Its key has been selected. */
 bool sink_put(struct sink *s);
-/* The same, unless an earlier call had the same key. */
-bool sink_put_once(struct sink *s);
+/* The same for a source that can repeat a key. Each record is passed on, and one with another value is counted. */
+bool sink_put_from_file(struct sink *s);
 /* The same as sink_select() for a queue, workflow or schedule. These are in no database. */
 bool sink_select_job(struct sink *s, struct bytes name);
 /* Passes the item on if it is wanted. */

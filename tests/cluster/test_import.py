@@ -130,12 +130,14 @@ def test_duplicates_and_empty_collections():
     rows += [dict(key="k%d" % i, value=i) for i in range(2000)] + [dict(key="a", value=3)]
     with Cluster(1) as c:
         path = write(os.path.join(c.dir, "in"), json.dumps(rows).encode())
-        holdfast(c, "import", path, "--replace", status=8, says="'a' appears again with another value")
-        result = answer(c, "import", path, "--replace", "--skip")
-        expect(left_out(result) == dict(duplicate=(1, ["a"]), conflicting_duplicate=(1, ["a"]), empty=(1, ["e"])), "%s", result)
+        result = answer(c, "import", path)
+        expect(left_out(result) == dict(duplicate=(1, ["a"]), exists=(2, ["a"]), empty=(1, ["e"])), "%s", result)
+        expect(result["written"] == 2002 and c.nodes[0].call("GET", "a") == b"1", "without --replace, the first value is kept: %s", result)
+        result = answer(c, "import", path, "--replace")
+        expect(left_out(result) == dict(duplicate=(1, ["a"]), empty=(1, ["e"])), "%s", result)
+        expect(result["written"] == 2004 and c.nodes[0].call("GET", "a") == b"3", "with --replace, the last value is kept: %s", result)
         jobs = write(path, b'{"key":"a","value":1} {"record":"queue","name":"q"} {"record":"job","queue":"q","id":"1","state":"waiting","payload":""}')
         expect(left_out(answer(c, "import", jobs, "--database", 0, "--dry-run")) == dict(jobs=(1, ["q"])), "the queue")
-        expect(result["written"] == 2002 and c.nodes[0].call("GET", "a") == b"1", "%s", result)
 
 
 def test_from_redis():
