@@ -334,6 +334,7 @@ static int take_reply(struct channel *ch, struct resp_value **ret)
 static enum resp_value_status scan_more(struct channel *ch)
 {
     size_t len = ch->in.len - ch->taken;
+    ch->scan.has_no_total_limit = ch->takes_any_size;
     return len == 0 ? RESP_VALUE_MORE : resp_value_scan(&ch->scan, ch->in.base + ch->taken, len);
 }
 

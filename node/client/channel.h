@@ -28,6 +28,7 @@ struct channel {
     struct resp_scan scan;  /* Of the reply under way. */
     struct tls_stream *tls; /* NULL: plain. */
     bool has_ended;         /* By the word of TLS; the socket follows. */
+    bool takes_any_size;    /* A reply may exceed RESP_VALUE_BYTES_MAX, if none of its strings does. */
     char why[200];          /* The last failure, for people. */
     enum cause cause;       /* The same failure, for programs. */
 };

@@ -165,6 +165,7 @@ static bool read_databases(struct scan *scan, const struct resp_value *info)
 bool redis_scan(struct dialog *d, struct sink *s, struct redis_slots *slots)
 {
     struct scan scan = {.reader = {.dialog = d, .sink = s, .can_watch = true}, .slots = slots};
+    d->channel.takes_any_size = true; /* Redis limits a page by its number of elements, not by their size. */
     struct resp_value *before = redis_info(d), *after = NULL;
     bool ok = before != NULL && check_complete(d, before) && read_databases(&scan, before) &&
               (after = redis_info(d)) != NULL && check_complete(d, after);

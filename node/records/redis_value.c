@@ -5,7 +5,7 @@
 #include "node/records/redis.h"
 #include <inttypes.h>
 
-#define FIRST_PAGE_ITEMS 6 /* So many values of the default max_value_bytes fit into a reply. */
+#define FIRST_PAGE_ITEMS 6 /* Few, because their size is still unknown. */
 #define PAGE_ITEMS_MAX 1000
 #define PAGE_BYTES (4u << 20)
 #define AT_ONCE_BYTES_MAX (16u << 20)                        /* A larger collection is never read with one command. */
@@ -321,11 +321,11 @@ static enum outcome read_any(struct redis_reader *r, struct bytes key, bool *is_
     return skip(r, OMIT_TYPE, key, why);
 }
 
-/* The parser rejects a reply that is too long in the same way as one that is invalid. */
+/* The parser rejects a string that is too long in the same way as an invalid reply. */
 static bool fail_too_long(struct redis_reader *r, struct bytes key)
 {
     char advice[240];
-    snprintf(advice, sizeof advice, "the elements of '%.*s' may be so large that one page of them exceeds 64 MiB",
+    snprintf(advice, sizeof advice, "an element of '%.*s' may exceed 64 MiB, which Holdfast cannot store",
              RECORD_SHOWN(key));
     return job_add_advice(r->sink->job, advice);
 }

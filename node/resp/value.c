@@ -205,7 +205,7 @@ static enum resp_value_status scan_item(struct resp_scan *s, const struct resp_v
     s->pos += used;
     s->n_values++;
     s->text_bytes += item->bytes == NULL ? 0 : item->len + 1;
-    if (s->pos > RESP_VALUE_BYTES_MAX)
+    if (s->pos > RESP_VALUE_BYTES_MAX && !s->has_no_total_limit)
         return RESP_VALUE_BROKEN;
     uint64_t parts = value_parts(item);
     if (parts == 0) {
@@ -227,7 +227,7 @@ enum resp_value_status resp_value_scan(struct resp_scan *s, const char *buf, siz
         assert(s->pos <= len);
         status = item_read(buf + s->pos, len - s->pos, &item, &used);
         if (status != RESP_VALUE_DONE) {
-            bool endless = status == RESP_VALUE_MORE && len > RESP_VALUE_BYTES_MAX;
+            bool endless = status == RESP_VALUE_MORE && len > RESP_VALUE_BYTES_MAX && !s->has_no_total_limit;
             return endless ? RESP_VALUE_BROKEN : status;
         }
         status = scan_item(s, &item, used);

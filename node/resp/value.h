@@ -41,6 +41,7 @@ struct resp_scan {
     size_t pos; /* After DONE: the reply's length. */
     int depth;
     uint64_t left[RESP_VALUE_DEPTH_MAX]; /* Parts still to come of each open aggregate, outermost first. */
+    bool has_no_total_limit;             /* Set by the caller: RESP_VALUE_BYTES_MAX applies only to each string. */
     size_t n_values, text_bytes;         /* What resp_value_build() will need. */
 };
 

@@ -141,6 +141,12 @@ def test_what_is_left_out_is_named():
             holdfast(c, "import", source, option, status=2, says=option.split("=")[0] + " applies only to")
 
 
+def test_a_page_of_more_than_64_mib():
+    with Cluster(1) as c, server(c.dir) as r:
+        r.call("EVAL", "local v = ('x'):rep(400000) for i = 1, 170 do redis.call('XADD', 'stream', '*', 'f', v) end", 0)
+        holdfast(c, "import", r.url, "--dry-run", says="keys read: 1")
+
+
 def test_features_of_newer_servers():
     """The proxy replies as Redis 8 does."""
     def newer(words):
