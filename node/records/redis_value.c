@@ -94,7 +94,10 @@ static enum outcome take_ttl(struct redis_reader *r, struct bytes key, enum valu
 static enum outcome take_length(struct redis_reader *r, struct bytes key)
 {
     char why[96];
-    enum outcome outcome = take(r, key, RESP_INT);
+    if (!dialog_next(r->dialog))
+        return READ_FAILED;
+    /* A user who may not send STRLEN may still read the key with TYPE and GET. */
+    enum outcome outcome = leader_conn_reply_is(r->dialog->reply, "NOPERM") ? READ_CHANGED : classify(r, key, RESP_INT);
     if (outcome != READ_OK || r->dialog->reply->n <= STRING_BYTES_MAX)
         return outcome;
     snprintf(why, sizeof why, "has a value of length %" PRId64 ", which exceeds 63 MiB", r->dialog->reply->n);

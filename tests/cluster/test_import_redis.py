@@ -141,6 +141,12 @@ def test_what_is_left_out_is_named():
             holdfast(c, "import", source, option, status=2, says=option.split("=")[0] + " applies only to")
 
 
+def test_a_user_with_only_the_commands_of_version_0_2():
+    with Cluster(1) as c, server(c.dir) as r:
+        r.pipeline([("SET", "k", "v"), ("ACL", "SETUSER", "app", "on", ">pw", "~*", "+info", "+scan", "+type", "+pttl", "+get")])
+        holdfast(c, "import", r.url.replace("//", "//app:pw@"), says="written: 1")
+
+
 def test_a_page_of_more_than_64_mib():
     with Cluster(1) as c, server(c.dir) as r:
         r.call("EVAL", "local v = ('x'):rep(400000) for i = 1, 170 do redis.call('XADD', 'stream', '*', 'f', v) end", 0)
