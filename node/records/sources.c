@@ -173,6 +173,12 @@ bool source_is_url(const char *name)
     return strstr(name, "://") != NULL && access(name, F_OK) != 0;
 }
 
+static bool may_have_password(const char *name)
+{
+    const char *colon = strchr(name, ':');
+    return colon != NULL && strchr(colon, '@') != NULL;
+}
+
 bool source_read(const struct source *source, struct sink *s)
 {
     struct resp_buf text = {0};
@@ -180,7 +186,10 @@ bool source_read(const struct source *source, struct sink *s)
         return source_read_redis(source, s) && sink_end(s);
     FILE *file = strcmp(source->name, "-") == 0 ? stdin : fopen(source->name, "re");
     if (file == NULL)
-        return job_fail_errno(s->job, JOB_INPUT, source->name);
+        return job_fail_errno(s->job, JOB_INPUT,
+                              may_have_password(source->name)
+                                  ? "the source (not shown, because it may be a mistyped redis:// URL with a password)"
+                                  : source->name);
     bool ok = read_file(source, file, &text, s);
     resp_buf_release(&text);
     fclose(file);

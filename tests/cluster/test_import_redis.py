@@ -147,6 +147,13 @@ def test_a_user_with_only_the_commands_of_version_0_2():
         holdfast(c, "import", r.url.replace("//", "//app:pw@"), says="written: 1")
 
 
+def test_a_misplaced_url_does_not_show_its_password():
+    with Cluster(1) as c:
+        for command, url in (("import", "redis:/:hunter2@old"), ("import", "app:hunter2@old"), ("restore", "redis://:hunter2@old")):
+            said = holdfast(c, command, url, status=8, says="URL")
+            expect("hunter2" not in said, "%s", said)
+
+
 def test_a_page_of_more_than_64_mib():
     with Cluster(1) as c, server(c.dir) as r:
         r.call("EVAL", "local v = ('x'):rep(400000) for i = 1, 170 do redis.call('XADD', 'stream', '*', 'f', v) end", 0)

@@ -185,6 +185,9 @@ static bool restore(struct carry *c, struct loader *l)
 {
     struct errand *e = &c->errand;
     const char *path = e->ctl.argv[0];
+    if (source_is_url(path))
+        return job_fail(c->sink.job, JOB_INPUT,
+                        "restore reads a backup file, not a URL: use 'holdfast import' for Redis");
     if (!errand_verify(e, path) || !source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)
