@@ -58,7 +58,7 @@ metadata:
   name: holdfast
 spec:
   serviceName: holdfast-nodes
-  replicas: 3
+  replicas: 3 # Keep this equal to the number of members: applying a lower number stops voters.
   podManagementPolicy: Parallel # The first pod cannot become ready without the others.
   selector:
     matchLabels: {app.kubernetes.io/name: holdfast}
