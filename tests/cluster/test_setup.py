@@ -224,7 +224,8 @@ def test_outdated_bundles_and_lost_quorum_slow() -> None:
         install(m, "n2", says="Moved the old data")
         expect_healthy(m, "n1", [1, 6, 7])
 
-        m.on("n2", "holdfast setup stop; rm -r /var/lib/holdfast/*; holdfast setup start --timeout 3s || true")
+        m.on("n2", "holdfast setup stop; rm -r /var/lib/holdfast/*; holdfast setup start", INPUT, "is empty")
+        m.on("n2", "timeout 3 setpriv --reuid holdfast --regid holdfast --clear-groups holdfastd --config %s || true" % SETTINGS)
         m.run("holdfast setup replace cluster n2")
         install(m, "n2", says="as a voter")
 
@@ -360,6 +361,17 @@ def test_new_password_and_new_ca_slow() -> None:
         renew_all()
         m.on("n2", "holdfast setup restart; cmp next/ca.crt /etc/holdfast/ca.crt; cat /etc/holdfast/password", says="new secret")
         expect_healthy(m, "n2", [1, 2, 3])
+
+
+def test_full_disk_while_joining_slow() -> None:
+    with Machines("n1", "n2") as m:
+        m.run("holdfast setup create cluster n1")
+        install(m, "n1")
+        m.run("holdfast setup add cluster n2")
+        m.on("n2", "mkdir /var/lib/holdfast; mount -t tmpfs -o size=4k tmpfs /var/lib/holdfast; echo >/var/lib/holdfast/.full")
+        install(m, "n2", status=OUTPUT, says="No space left")
+        m.on("n2", "mount -o remount,size=1g /var/lib/holdfast; holdfast setup start", INPUT, "repeat 'holdfast setup install'")
+        install(m, "n2", says="as a voter")
 
 
 def test_failed_starts_slow() -> None:

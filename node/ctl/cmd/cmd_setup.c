@@ -1,6 +1,7 @@
 /* cmd_setup.c - `holdfast setup`: the verbs that make bundles in a cluster's directory, and the verbs that install a
  * bundle and run its node. The parts are in node/ctl/setup/. */
 #include "node/ctl/cmd/certificate.h"
+#include "node/ctl/setup/admission.h"
 #include "node/ctl/setup/install.h"
 #include "node/ctl/setup/inventory.h"
 #include "node/ctl/setup/startup.h"
@@ -315,6 +316,21 @@ static enum ctl_exit run_stop(struct ctl *ctl)
     return status;
 }
 
+/* The settings of every node list `members`, so a node that should join would bootstrap a second cluster instead. */
+static enum ctl_exit check_has_data(const struct layout *l, const struct bundle *b)
+{
+    struct data_dir data;
+    enum ctl_exit status = data_dir_inspect(l, &data);
+    if (status != CTL_OK || data.has_data || b->bootstraps)
+        return status;
+    ctl_say(CTL_INPUT,
+            "node %" PRId64 " was not started, because %s is empty; mount its disk, or repeat 'holdfast setup install' "
+            "if that command failed",
+            b->node->id, l->data_dir.text);
+    admission_advise_replacing(b->node);
+    return CTL_INPUT;
+}
+
 /* Also runs the verb restart. */
 static enum ctl_exit run_start(struct ctl *ctl)
 {
@@ -324,6 +340,8 @@ static enum ctl_exit run_start(struct ctl *ctl)
     enum ctl_exit status = open_service(ctl, &l, &s);
     if (status == CTL_OK)
         status = bundle_read_node(&b, l.receipt.text);
+    if (status == CTL_OK)
+        status = check_has_data(&l, &b);
     if (status == CTL_OK && strcmp(ctl->argv[0], "restart") == 0)
         status = (status = service_check(&s)) == CTL_OK ? stop(&s) : status;
     if (status == CTL_OK)

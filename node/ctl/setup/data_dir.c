@@ -16,13 +16,13 @@
 
 #define ASIDE_PREFIX "replaced-"
 
-/* Returns the next name that belongs to a node's data, or NULL. */
+/* Returns the next name that belongs to a node's data, or NULL. A failed join_store() leaves a draft, which is no data. */
 static const char *next_data(DIR *dir)
 {
     for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
         const char *name = e->d_name;
         if (name[0] != '.' && strcmp(name, "lock") != 0 && strcmp(name, "lost+found") != 0 &&
-            strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) != 0)
+            strcmp(name, JOIN_FILE ".new") != 0 && strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) != 0)
             return name;
     }
     return NULL;
