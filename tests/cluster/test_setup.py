@@ -263,6 +263,23 @@ def test_recovery_slow() -> None:
             m.on("n2", "holdfast get greeting", says="hello")
 
 
+def test_first_bundles_join_a_recovered_cluster_slow() -> None:
+    with Machines("n1", "n2", "n3") as m:
+        start_cluster(m)
+        m.on("n1", "holdfast backup backup.db")
+        for host in ("n1", "n2", "n3"):
+            m.reinstall(host)
+        m.on("n1", "holdfast recover apply backup.db --into /var/lib/holdfast --members n1:7501,n2:7501,n3:7501")
+        install(m, "n1", says="install the remaining bundles")
+        install(m, "n3", says="as a voter")
+        install(m, "n2", says="as a voter")
+        install(m, "n2", says="is serving clients")
+        expect_healthy(m, "n2", [1, 2, 3])
+        m.on("n2", "holdfast get greeting", says="hello")
+        m.reinstall("n2")
+        install(m, "n2", status=REFUSED, says="setup replace")
+
+
 def test_addresses_slow() -> None:
     with Machines("n1", "n2", "n3") as m:
         m.run("holdfast setup create cluster 10.79.0.1:6379 [fd79::2]:6379 fd79::3")

@@ -30,23 +30,28 @@ static enum ctl_exit reject_used_id(const struct machine *m)
     return CTL_REFUSED;
 }
 
-/* A member learns another's client address from their first connection. */
-static bool reports_as_used(const struct resp_value *reply, int64_t id)
+enum id_state { ID_UNUSED, ID_RESERVED, ID_USED };
+
+/* A member learns another's client address from their first connection. Initial members are voters from the start, so
+ * only a recovery lists one as a learner that has never connected. */
+static enum id_state reported_state(const struct resp_value *reply, int64_t id)
 {
     struct members list;
     if (reply == NULL || !members_from_reply(reply, &list))
-        return false;
+        return ID_UNUSED;
     const struct member *m = members_find(&list, id);
-    return m == NULL || m->client_address[0] != '\0';
+    if (m == NULL || m->client_address[0] != '\0')
+        return ID_USED;
+    return strcmp(m->role, "voter") == 0 ? ID_UNUSED : ID_RESERVED;
 }
 
-enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle *b)
+enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle *b, bool *ret_must_join)
 {
     struct machine_text addresses[MACHINES_MAX];
     struct ask asks[MACHINES_MAX];
     struct ctl briefly = *ctl;
     size_t n = 0;
-    bool is_used = false;
+    bool is_used = false, is_reserved = false;
     briefly.timeout_ms = PROBE_MS;
     for (const struct machine *m = b->roster.machines.all; m < b->roster.machines.all + b->roster.machines.n; m++) {
         addresses[n] = machine_address(m, PORT_CLIENT);
@@ -54,8 +59,12 @@ enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle 
         n += m != b->node;
     }
     ask_all(&briefly, asks, n, 2, (const char *const[]){"MEMBER", "LIST"});
-    for (size_t i = 0; i < n; i++)
-        is_used |= reports_as_used(asks[i].reply, b->node->id);
+    for (size_t i = 0; i < n; i++) {
+        enum id_state state = reported_state(asks[i].reply, b->node->id);
+        is_used |= state == ID_USED;
+        is_reserved |= state == ID_RESERVED;
+    }
+    *ret_must_join = is_reserved;
     ask_release(asks, n);
     return is_used ? reject_used_id(b->node) : CTL_OK;
 }

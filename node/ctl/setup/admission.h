@@ -4,8 +4,9 @@
 #include "node/ctl/setup/bundle.h"
 #include "node/member/join.h"
 
-/* For an initial member. Fails if another node reports that this ID has run before. Needs no running node. */
-enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle *b);
+/* For an initial member. Fails if another node reports that this ID has run before. Needs no running node. Sets
+ * *ret_must_join if a recovered cluster has reserved the ID. */
+enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle *b, bool *ret_must_join);
 /* Adds the node as a learner, in place of the member that it replaces. Can be repeated until the node has started. */
 enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, struct join *ret);
 /* Prints how to replace the node, on standard error. */

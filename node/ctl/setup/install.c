@@ -36,6 +36,7 @@ struct install {
     struct data_dir data;
     bool is_running;
     bool keeps_data; /* The data directory holds the bundle's node. */
+    bool must_join;  /* The bundle is of an initial member, but the cluster was recovered since. */
     struct join join;
 };
 
@@ -180,7 +181,7 @@ static enum ctl_exit check(struct install *in)
 
 static bool joins(const struct install *in)
 {
-    return !in->keeps_data && !in->bundle->bootstraps;
+    return !in->keeps_data && (!in->bundle->bootstraps || in->must_join);
 }
 
 static enum ctl_exit admit(struct install *in)
@@ -191,7 +192,9 @@ static enum ctl_exit admit(struct install *in)
     startup_use_profile(&in->layout);
     if (status != CTL_OK || in->keeps_data)
         return status;
-    return joins(in) ? admission_join(in->ctl, in->bundle, &in->join) : admission_check_unused(in->ctl, in->bundle);
+    if (in->bundle->bootstraps)
+        status = admission_check_unused(in->ctl, in->bundle, &in->must_join);
+    return status == CTL_OK && joins(in) ? admission_join(in->ctl, in->bundle, &in->join) : status;
 }
 
 /* ---- Write ---- */
