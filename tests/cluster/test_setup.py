@@ -350,7 +350,7 @@ def test_growing_from_one_node_slow() -> None:
         install(m, "n1")
         m.run("holdfast setup add cluster n2; holdfast setup add cluster n3")
         install(m, "n3")
-        install(m, "n2", status=REFUSED, says="setup replace DIR n2")
+        expect("a later bundle was installed first" in install(m, "n2", status=REFUSED, says="setup replace DIR n2"), "the cause is missing")
         m.run("holdfast setup replace cluster n2")
         install(m, "n2")
         expect_healthy(m, "n1", [1, 3, 4])
@@ -378,6 +378,20 @@ def test_new_password_and_new_ca_slow() -> None:
         renew_all()
         m.on("n2", "holdfast setup restart; cmp next/ca.crt /etc/holdfast/ca.crt; cat /etc/holdfast/password", says="new secret")
         expect_healthy(m, "n2", [1, 2, 3])
+
+
+def test_old_copy_of_the_directory_slow() -> None:
+    with Machines("n1", "n2", "n3", "n4") as m:
+        start_cluster(m)
+        m.run("cp -a cluster old; echo outdated >old/password; holdfast setup replace cluster n3 n4")
+        install(m, "n4")
+        install(m, "n1", "client")
+        m.run("holdfast setup renew old; holdfast setup renew old; holdfast setup renew old")  # Its serial is now the higher one.
+        m.on("n1", "holdfast setup install old/n1.bundle", says="it lists node 3, which has been replaced")
+        m.on("n1", "cmp cluster/password /etc/holdfast/password; grep n4:7401 /etc/holdfast/client.conf")
+        m.run("cp cluster/password old/; holdfast setup replace old n2")
+        m.on("n2", "holdfast setup install old/n2.bundle", REFUSED, "node 4 is a member at n4:7501")
+        expect_healthy(m, "n1", [1, 2, 4])
 
 
 def test_full_disk_while_joining_slow() -> None:

@@ -74,9 +74,10 @@ enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle 
 static enum ctl_exit advise_on_login(enum ctl_exit status)
 {
     if (status == CTL_REFUSED)
-        fputs(
-            "The node was not started. To log in as an administrator, set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
-            stderr);
+        fputs("The node was not started. If the password has changed, write it to DIR/password, run 'holdfast setup "
+              "renew DIR', and install the new bundle.\n"
+              "To log in as another administrator, set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
+              stderr);
     return status;
 }
 
@@ -92,16 +93,35 @@ static int64_t find_replaced(const struct members *list, const struct machine *m
     return 0;
 }
 
-/* A learner with this ID may be left from an earlier attempt. The cluster decides about that case. */
-static bool is_id_used(const struct members *list, int64_t id)
+static int64_t highest_id(const struct members *list)
 {
-    const struct member *own = members_find(list, id);
-    if (own != NULL)
-        return strcmp(own->role, "voter") == 0;
+    int64_t id = 0;
     for (size_t i = 0; i < list->n; i++)
-        if (list->all[i].id > id)
-            return true;
-    return false;
+        id = list->all[i].id > id ? list->all[i].id : id;
+    return id;
+}
+
+/* A learner with this ID may be left from an earlier attempt. The cluster decides about that case. */
+static enum ctl_exit check_id(const struct members *list, const struct machine *m)
+{
+    const struct member *own = members_find(list, m->id);
+    if (own != NULL ? strcmp(own->role, "voter") != 0 : highest_id(list) < m->id)
+        return CTL_OK;
+    if (own != NULL && strcmp(own->peer_address, machine_address(m, PORT_PEER).text) == 0)
+        return reject_used_id(m);
+    if (own != NULL)
+        ctl_say(CTL_REFUSED,
+                "node %" PRId64
+                " is a member at %s, and this machine does not have its data; either 'setup move' named "
+                "another machine, or this bundle comes from an old copy of the cluster's directory",
+                m->id, own->peer_address);
+    else
+        ctl_say(CTL_REFUSED,
+                "node %" PRId64 " cannot join, because the cluster already has the higher ID %" PRId64 "; this bundle "
+                "is outdated, or a later bundle was installed first",
+                m->id, highest_id(list));
+    admission_advise_replacing(m);
+    return CTL_REFUSED;
 }
 
 /* Sets *ret_retry if the cluster may accept the same request soon. A token is valid at the node that created it at
@@ -141,8 +161,8 @@ static enum ctl_exit join(const struct ctl *ctl, const struct machine *m, struct
     enum ctl_exit status = members_get_from_leader(ctl, -1, &list);
     if (status != CTL_OK)
         return advise_on_login(status);
-    if (is_id_used(&list, m->id))
-        return reject_used_id(m);
+    if (check_id(&list, m) != CTL_OK)
+        return CTL_REFUSED;
     int64_t replaced = find_replaced(&list, m);
     for (bool retry = true; retry; poll(NULL, 0, retry ? RETRY_MS : 0)) {
         retry = thread_now_ms() < deadline_ms;
@@ -161,6 +181,8 @@ enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, stru
     if (asking.client == NULL)
         return status;
     operator_sign(asking.client);
+    printf("Asking the cluster to admit node %" PRId64 " (timeout: %g s).\n", b->node->id, ctl->timeout_ms / 1000.0);
+    fflush(stdout);
     status = join(&asking, b->node, ret);
     client_close(asking.client);
     if (status == CTL_UNAVAILABLE)

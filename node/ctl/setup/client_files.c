@@ -2,6 +2,7 @@
  * operator has changed since. */
 #include "node/ctl/setup/client_files.h"
 #include "node/ctl/setup/settings_edit.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -96,16 +97,39 @@ static enum ctl_exit install(const struct layout *l, const struct bundle *b, con
     return status == CTL_OK ? bundle_write(&receipt, path_in(l, RECEIPT_FILE).text) : status;
 }
 
+/* A bundle from an old copy of the cluster's directory has a new serial, but may also have an old password or CA.
+ * Returns the ID of a node that `b` lists although it has been replaced, or 0. */
+static int64_t find_replaced_node(const struct bundle *installed, const struct bundle *b)
+{
+    const struct machines *current = &installed->roster.machines, *listed = &b->roster.machines;
+    for (size_t i = 0; i < current->n; i++)
+        for (size_t k = 0; k < listed->n; k++)
+            if (machine_succeeds(&current->all[i], listed->all[k].id))
+                return listed->all[k].id;
+    return 0;
+}
+
+static bool is_outdated(const struct layout *l, const struct bundle *installed, const struct bundle *b)
+{
+    bool is_older = installed->roster.serial > b->roster.serial;
+    int64_t replaced = is_older ? 0 : find_replaced_node(installed, b);
+    if (replaced != 0)
+        ctl_say(CTL_OK,
+                "warning: this bundle comes from an old copy of the cluster's directory: it lists node %" PRId64
+                ", which has been replaced",
+                replaced);
+    if (is_older || replaced != 0)
+        printf("Kept the client profile in %s, which is newer than this bundle.\n", l->dir.text);
+    return is_older || replaced != 0;
+}
+
 enum ctl_exit client_files_install(const struct layout *l, const struct bundle *b)
 {
     struct bundle installed;
     enum ctl_exit status = read_receipt(l, &installed);
     const struct bundle *previous = status == CTL_OK && is_same_cluster(&installed, b) ? &installed : NULL;
-    bool is_outdated = previous != NULL && previous->roster.serial > b->roster.serial;
-    if (is_outdated)
-        printf("Kept the client profile in %s, which is newer than this bundle.\n", l->dir.text);
     if (status == CTL_OK)
-        status = install(l, is_outdated ? previous : b, previous);
+        status = install(l, previous != NULL && is_outdated(l, previous, b) ? previous : b, previous);
     bundle_release(&installed);
     return status;
 }
