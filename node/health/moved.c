@@ -22,7 +22,7 @@ static bool is_missed(const struct report *r, const struct report_node *node)
     return missed;
 }
 
-size_t moves_find(const struct report *r, struct move ret[CLIENT_NODES_MAX])
+static size_t find(const struct report *r, bool missed, struct move ret[CLIENT_NODES_MAX])
 {
     size_t n = 0;
     for (int i = 0; i < r->n_nodes; i++) {
@@ -34,9 +34,19 @@ size_t moves_find(const struct report *r, struct move ret[CLIENT_NODES_MAX])
             continue;
         snprintf(m->id, sizeof m->id, "%" PRId64, node->id);
         memcpy(m->from, known.peer_address, sizeof m->from);
-        n += strcmp(m->from, m->to) != 0 && !report_is_wildcard(m->to) && is_missed(r, node);
+        n += strcmp(m->from, m->to) != 0 && !report_is_wildcard(m->to) && is_missed(r, node) == missed;
     }
     return n;
+}
+
+size_t moves_find(const struct report *r, struct move ret[CLIENT_NODES_MAX])
+{
+    return find(r, true, ret);
+}
+
+size_t moves_find_possible(const struct report *r, struct move ret[CLIENT_NODES_MAX])
+{
+    return find(r, false, ret);
 }
 
 void moves_judge(struct report *r)

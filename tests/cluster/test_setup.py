@@ -294,6 +294,13 @@ def test_addresses_slow() -> None:
         expect(voters(m, "n3") == {1: "n1:7501", 2: "n2:7501", 3: "n3:7501"}, "the members are %s", voters(m, "n3"))
         m.on("n3", "holdfast get greeting", says="hello")
 
+        m.run("holdfast setup move cluster n3 10.79.0.3")
+        install(m, "n3", "10.79.0.3")
+        expect_healthy(m, "n3", [1, 2, 3])
+        m.on("n3", "holdfast member relocate", says="run: holdfast member update-address 3 10.79.0.3:7501\n")
+        m.on("n3", "holdfast member update-address 3 10.79.0.3:7501")
+        expect("update-address" not in m.on("n3", "holdfast member relocate"), "the advice outlived the change")
+
 
 def test_several_nodes_on_one_machine_slow() -> None:
     with Machines("n1") as m:

@@ -80,9 +80,22 @@ static enum ctl_exit show(const struct ctl *ctl, const struct move *moves, size_
     return ctl->options->json ? ctl_print_json(list) : CTL_OK;
 }
 
+/* Only the operator knows whether the listed address is a proxy that stays, or an old name that will be deleted. */
+static void report_possible_moves(const struct report *r)
+{
+    struct move moves[CLIENT_NODES_MAX];
+    size_t n = moves_find_possible(r, moves);
+    for (const struct move *m = moves; m < moves + n; m++)
+        ctl_say(CTL_OK,
+                "node %s is configured with the peer address %s, but stays listed at %s, which is not known to fail; "
+                "before you retire that address, run: holdfast member update-address %s %s",
+                m->id, m->to, m->from, m->id, m->to);
+}
+
 static enum ctl_exit settle(const struct ctl *ctl, const struct report *r)
 {
     struct move moves[CLIENT_NODES_MAX];
+    report_possible_moves(r);
     size_t n = moves_find(r, moves);
     enum ctl_exit status = show(ctl, moves, n);
     if (n == 0) {
