@@ -504,9 +504,18 @@ static int unavailable(struct client *c, const struct call *call)
     return CLIENT_EUNAVAILABLE;
 }
 
+static void mention_ignored_profile(struct client *c)
+{
+    size_t len = strlen(c->message);
+    snprintf(c->message + len, sizeof c->message - len, "; the client profile %.150s " CLIENT_PROFILE_IGNORED,
+             c->profile.path);
+}
+
 /* A denied retry does not show whether an earlier attempt was applied. */
 static int failure(struct client *c, struct call *call)
 {
+    if (call->rc == CLIENT_EDENIED && c->profile.is_ignored)
+        mention_ignored_profile(c);
     if (call->rc != CLIENT_EDENIED || !call->is_write || !call->maybe)
         return call->rc;
     record_error(call, RANK_REPLY, c->message);

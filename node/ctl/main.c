@@ -47,11 +47,9 @@ enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
 enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
 {
     fprintf(stderr, "holdfast: %s\n", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
-    if (rc != CLIENT_ENOMEM && rc != CLIENT_EINVAL && rc != CLIENT_EUNKNOWN && client_ignored_profile(ctl->client))
-        ctl_say(
-            CTL_OK,
-            "the client profile %s was not used, because it lists other nodes; to use it, name it in HOLDFAST_PROFILE",
-            client_ignored_profile(ctl->client));
+    if (rc != CLIENT_ENOMEM && rc != CLIENT_EINVAL && rc != CLIENT_EUNKNOWN && rc != CLIENT_EDENIED &&
+        client_ignored_profile(ctl->client))
+        ctl_say(CTL_OK, "the client profile %s " CLIENT_PROFILE_IGNORED, client_ignored_profile(ctl->client));
     switch (rc) {
     case CLIENT_EINVAL:
         return CTL_USAGE;

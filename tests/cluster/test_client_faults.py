@@ -49,7 +49,7 @@ def test_logins():
         with open(profile := c.dir + "/holdfast/client.conf", "w") as f:
             f.write("nodes = localhost:%d\n" % c.nodes[0].peer_port)
         all_name(REFUSED, "is not logged in", "the client profile is " + profile, HOLDFAST_PROFILE=profile, **nodes)
-        all_name(REFUSED, "is not logged in", profile + " was ignored", HOLDFAST_PROFILE="", XDG_CONFIG_HOME=c.dir, **nodes)
+        all_name(REFUSED, "is not logged in", profile + " was not used", HOLDFAST_PROFILE="", XDG_CONFIG_HOME=c.dir, **nodes)
 
 
 def test_tls():

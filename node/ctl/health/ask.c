@@ -108,9 +108,7 @@ bool ask_profile_note(const struct ctl *ctl, char ret[ASK_PROFILE_NOTE_MAX])
     if (used != NULL)
         snprintf(ret, ASK_PROFILE_NOTE_MAX, "the client profile is %s; options and variables override it", used);
     else if (ignored != NULL)
-        snprintf(ret, ASK_PROFILE_NOTE_MAX,
-                 "the client profile %s was ignored, because it lists other nodes; to use it, set HOLDFAST_PROFILE",
-                 ignored);
+        snprintf(ret, ASK_PROFILE_NOTE_MAX, "the client profile %s " CLIENT_PROFILE_IGNORED, ignored);
     return used != NULL || ignored != NULL;
 }
 
