@@ -43,7 +43,8 @@ static void judge_one(struct report *r, const struct report_node *node)
     strftime(when, sizeof when, "%Y-%m-%d %H:%M UTC", &utc);
     report_find(r, left_s > WRONG_S ? FINDING_NOTE : FINDING_WRONG, "the %s of %s %s on %s", kind_of(node)->name,
                 node->name, left_s > 0 ? "expires" : "expired", when);
-    report_advise(r, "%s on %s (see 'holdfast help cert'); no restart is needed", kind_of(node)->advice, node->name);
+    report_advise(r, "%s on %s (see 'holdfast help setup renew' or 'holdfast help cert'); no restart is needed",
+                  kind_of(node)->advice, node->name);
 }
 
 void expiry_judge(struct report *r)

@@ -35,7 +35,8 @@ static const struct {
       "in " NODE_LIST ", use the names that the certificates list, or issue certificates for your names"}},
     {CAUSE_TLS_EXPIRED,
      {true, "this client considers the node's certificate expired or not yet valid",
-      "check this machine's clock; if it is correct, renew the certificate (see 'holdfast help cert'), and check that "
+      "check this machine's clock; if it is correct, renew the certificate ('holdfast setup renew' or 'holdfast "
+      "cert'), and check that "
       "HOLDFAST_CA or the client profile names the current CA"}},
     {CAUSE_TLS_CLIENT_CERT,
      {true, "this client's certificate is missing or was rejected",
