@@ -180,11 +180,11 @@ static void one_user(void **state)
 static void no_directory(void **state)
 {
     struct fixture *f = *state;
-    struct io_uv_options options = {.directory = "/nowhere/at/all", .loop = &f->loop, .on_timer = on_timer};
+    struct io_uv_options options = {.directory = "/dev/null/a/b", .loop = &f->loop, .on_timer = on_timer};
     struct io *none = NULL;
     char error[256];
     assert_int_equal(io_uv_open(&options, error, &none), IO_UV_EIO);
-    assert_non_null(strstr(error, "/nowhere/at/all: No such file"));
+    assert_non_null(strstr(error, "/dev/null/a/b: Not a directory"));
     assert_null(none);
 }
 
