@@ -244,9 +244,9 @@ def test_failing_reads():
             c.disk(sick).heal()
             sick.start()
             c.wait_ready()
-        c.disk(sick).fail("EIO", "read", "state.db")
         with sick.wire() as w:
             w.call("READONLY")
+            c.disk(sick).fail("EIO", "read", "state.db")  # The node may exit at any time from now on.
             try:
                 answers = w.pipeline([("GET", "row:%d" % i) for i in range(2000)])
                 wrong = [a for a in answers if a != b"v" * 1000 and not isinstance(a, ReplyError)]
