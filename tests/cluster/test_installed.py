@@ -83,11 +83,16 @@ def test_the_rockspec_lists_every_file() -> None:
     expect(not missing, "the rockspec lacks %s", ", ".join(missing))
 
 
+def copy_sources(c: Cluster) -> str:
+    source = c.dir + "/source"
+    for folder in ("lua", "node", "raft", "store"):
+        shutil.copytree(os.path.join(TOP, folder), os.path.join(source, folder))
+    return source
+
+
 def test_luarocks() -> None:
     with Cluster(1) as c:
-        source = c.dir + "/source"
-        for folder in ("lua", "node", "raft", "store"):
-            shutil.copytree(os.path.join(TOP, folder), os.path.join(source, folder))
+        source = copy_sources(c)
         tag = "v" + run(c, HOLDFAST, "--version").split()[1]
         os.mkdir(source + "/deploy")
         rockspec = shutil.copy(TOP + "/deploy/rockspec", source + "/deploy")
@@ -99,10 +104,15 @@ def test_luarocks() -> None:
         run(c, "git", "tag", "-d", tag, cwd=source)
         spec = run(c, TOP + "/deploy/rockspec", "git+file://" + source).split()[-1]
         run(c, *luarocks, c.dir + "/installed", "install", spec, "CFLAGS=-fPIC")
-        others = [version for version in INTERPRETERS if version != "5.4"]
-        for version in others:
-            run(c, "luarocks", "--lua-version", version, "--tree", c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CFLAGS=-fPIC", cwd=source)
         shutil.rmtree(source)
         check_client(c, c.dir + "/installed", "5.4")
-        for version in others:
+
+
+def test_luarocks_make_for_every_lua_slow() -> None:
+    with Cluster(1) as c:
+        source = copy_sources(c)
+        for version in INTERPRETERS:
+            run(c, "luarocks", "--lua-version", version, "--tree", c.dir + "/made", "make", "lua/holdfast-state-scm-1.rockspec", "CFLAGS=-fPIC", cwd=source)
+        shutil.rmtree(source)
+        for version in INTERPRETERS:
             check_client(c, c.dir + "/made", version)
