@@ -461,17 +461,6 @@ static int check_and_set_up(sqlite3 *db, enum schema_open how, const uint8_t *cl
     return how == SCHEMA_CREATE && kind != FILE_OURS ? make_ours(db, kind, cluster_id, error) : 0;
 }
 
-/* A large sort, such as that of FLUSHDB, spills into a temporary file. On a read-only root SQLite finds no directory
- * for that file and returns an empty name. The sort must then stay in memory, or it would fail on every node. */
-static void choose_temp_store(sqlite3 *db)
-{
-    char *name = NULL;
-    sqlite3_file_control(db, "main", SQLITE_FCNTL_TEMPFILENAME, (void *)&name);
-    if (name == NULL || name[0] == '\0')
-        schema_run(db, "PRAGMA temp_store = MEMORY");
-    sqlite3_free(name);
-}
-
 int schema_open(const char *path, enum schema_open how, const uint8_t *cluster_id, char error[SCHEMA_ERROR_BYTES],
                 sqlite3 **ret)
 {
@@ -488,7 +477,8 @@ int schema_open(const char *path, enum schema_open how, const uint8_t *cluster_i
         sqlite3_busy_timeout(db, SCHEMA_BUSY_MS);
         /* Closing must not checkpoint by itself: when to, and what a crash leaves, is decided by the flusher. */
         sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-        choose_temp_store(db);
+        /* A missing or full temporary directory must not fail a command on every node. */
+        schema_run(db, "PRAGMA temp_store = MEMORY");
         rc = check_and_set_up(db, how, cluster_id, error);
     }
     if (rc != 0) {
@@ -559,6 +549,20 @@ int schema_prepare_get(sqlite3 *db, enum space space, sqlite3_stmt **ret)
         snprintf(condition, sizeof condition,
                  "rowid = ?1 AND key = ?2 UNION ALL SELECT " SCHEMA_ROW " FROM %s WHERE hash = ?1 AND key = ?2",
                  table_of(space));
+    return schema_prepare_in(db, "SELECT " SCHEMA_ROW " FROM", space, condition, ret);
+}
+
+/* A table scan finds the matches faster than the index does. It keeps only their hashes, so that the memory it needs
+ * does not depend on the values. The shared table is in the right order already. */
+int schema_prepare_filter(sqlite3 *db, enum space space, sqlite3_stmt **ret)
+{
+    static const char filter[] = "((?1 >> type) & 1 OR length(value) = ?2)";
+    char condition[SCHEMA_SQL_MAX / 2];
+    if (shares_table(space))
+        snprintf(condition, sizeof condition, "%s ORDER BY hash, key", filter);
+    else
+        snprintf(condition, sizeof condition, "hash IN (SELECT hash FROM %s WHERE %s) ORDER BY hash, key",
+                 table_of(space), filter);
     return schema_prepare_in(db, "SELECT " SCHEMA_ROW " FROM", space, condition, ret);
 }
 

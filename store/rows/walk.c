@@ -164,14 +164,12 @@ static int report_scan(void *ctx)
     return 0;
 }
 
-/* The "+" makes SQLite scan the table and sort the few matches, instead of following the index. */
 int area_walk_some(struct area *a, struct rows_filter filter, const struct walk_fetch *fetch,
                    bool (*each)(void *ctx, const struct row *row), void *ctx)
 {
     struct walk w = {.area = a, .fetch = fetch};
     if (!all_resident(a))
-        w.error = schema_prepare_in(a->db, "SELECT " SCHEMA_ROW " FROM", a->space,
-                                    "((? >> type) & 1 OR length(value) = ?) ORDER BY +hash, key", &w.rows);
+        w.error = schema_prepare_filter(a->db, a->space, &w.rows);
     if (w.rows != NULL) {
         sqlite3_bind_int64(w.rows, 1, filter.types);
         sqlite3_bind_int64(w.rows, 2, filter.value_len);

@@ -305,10 +305,10 @@ def test_only_export_import_and_restore_need_a_temporary_directory() -> None:
         volume = c.mount("data-0:/var/lib/holdfast")
         host.launch(Container(host, ["holdfastd", "--advertise=127.0.0.1:7401"], {}, [volume], True))
         cli(c, "set", "k", "v")
-        with host.wire(60) as w:  # FLUSHDB sorts these keys, and they exceed the memory of SQLite's sorter.
+        with host.wire(60) as w:  # A sort of these rows for FLUSHDB would spill into a temporary file.
             w.call("RPUSH", "long", *[b"x" * 1000] * 100)
             w.call("EVAL", "for i = 1, 6000 do redis.call('HSET', string.rep('k', 500) .. i, 'f', 'v') end", 0)
-            w.call("SELECT", 1)  # FLUSHDB sorts nothing if only one database has keys.
+            w.call("SELECT", 1)  # FLUSHDB reads no rows if only one database has keys.
             w.call("SET", "in another database", "v")
         backup = "/var/lib/holdfast/backup.db"
         cli(c, "backup", backup)
@@ -322,11 +322,19 @@ def test_only_export_import_and_restore_need_a_temporary_directory() -> None:
         check_full_temporary_directory(c, host, backup)
 
         host.stop()
-        cli(c, "recover", "apply", backup, "--into", "/var/lib/holdfast/new", "--members", "1=127.0.0.1:7501")
-        host.launch(Container(host, ["holdfastd", "--data-dir=/var/lib/holdfast/new", "--cache-bytes=1m"], {}, [volume], True))
-        cli(c, "set", "k", "v")
-        host.call("FLUSHDB", timeout=60)
-        expect(host.call("DBSIZE") == 0 and host.alive(), "the flush failed")
+        check_flush(c, host, backup, "without", [volume])
+        with small_disk(c.dir + "/full", 4) as full:
+            check_flush(c, host, backup, "full", [volume, Mount(full, "/var/tmp")])
+
+
+def check_flush(c: Compose, host: Host, backup: str, name: str, mounts: list[Mount]) -> None:
+    data = "/var/lib/holdfast/" + name
+    cli(c, "recover", "apply", backup, "--into", data, "--members", "1=127.0.0.1:7501")
+    host.launch(Container(host, ["holdfastd", "--data-dir=" + data, "--cache-bytes=1m"], {}, mounts, True))
+    cli(c, "set", "k", "v")
+    host.call("FLUSHDB", timeout=60)
+    expect(host.call("DBSIZE") == 0 and host.alive(), "the flush failed")
+    host.stop()
 
 
 def check_full_temporary_directory(c: Compose, host: Host, backup: str) -> None:
