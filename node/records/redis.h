@@ -33,6 +33,14 @@ bool redis_fail_form(struct dialog *d, const char *command);
 /* Reads every master of the Redis Cluster that `seed` belongs to. */
 bool redis_read_cluster(const struct redis_login *login, struct dialog *seed, struct sink *s);
 
+/* ---- redis_replica.c ---- */
+
+/* Fails for a replica that is disconnected from its master, or is synchronizing. `info` is the INFO of `d`. */
+bool redis_check_link(struct dialog *d, const struct resp_value *info);
+/* Waits until a replica has the writes that its master has now. Warns if the master cannot be asked. */
+bool redis_check_replica(const struct redis_login *login, struct dialog *d, const struct resp_value *info,
+                         struct sink *s);
+
 /* ---- redis_scan.c ---- */
 
 /* The hash slots in which a server has keys. */

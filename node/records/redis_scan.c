@@ -20,12 +20,7 @@ static bool check_complete(struct dialog *d, const struct resp_value *info)
 {
     if (redis_info_is(info, "loading", "1") || redis_info_is(info, "async_loading", "1"))
         return job_fail(d->job, JOB_INPUT, "%s is still loading its data: retry when it has finished", d->name);
-    if (redis_info_is(info, "master_link_status", "down") || redis_info_is(info, "master_sync_in_progress", "1"))
-        return job_fail(d->job, JOB_INPUT,
-                        "%s is a replica that is not in sync with its master, so it may lack data: import from the "
-                        "master. If the master is lost, promote the replica with REPLICAOF NO ONE",
-                        d->name);
-    return true;
+    return redis_check_link(d, info);
 }
 
 /* The line of a database is "db0:keys=5,expires=2,...". `name` ends with "=". Returns -1 if there is no such count. */

@@ -80,7 +80,7 @@ static bool dial(const struct redis_login *login, const struct address *address,
 {
     const struct tls_files files = {.ca = getenv("REDIS_CA"), .cert = getenv("REDIS_CERT"), .key = getenv("REDIS_KEY")};
     return channel_connect(ch, address, channel_now_ms() + login->source->timeout_ms) == 0 &&
-           (!login->is_tls || channel_secure(ch, &files, name, channel_now_ms() + login->source->handshake_ms) == 0);
+           (!login->is_tls || channel_secure(ch, &files, name, channel_now_ms() + login->source->probe_ms) == 0);
 }
 
 /* A Redis Cluster announces IP addresses, while its certificates usually have host names. */
@@ -142,7 +142,7 @@ struct resp_value *redis_info(struct dialog *d)
 
 bool redis_info_is(const struct resp_value *info, const char *field, const char *value)
 {
-    char found[32];
+    char found[64];
     return fields_copy(info->bytes, field, found, sizeof found) && strcmp(found, value) == 0;
 }
 
@@ -161,20 +161,23 @@ static bool reject_sentinel(struct dialog *d, const struct resp_value *info)
                     d->name, address[0] != '\0' ? ", such as " : "", (int)strcspn(address, ","), address);
 }
 
-/* A Holdfast node can present itself as a Redis Cluster, but has all keys. */
-static bool is_cluster(const struct resp_value *info)
+/* A Holdfast node can present itself as a Redis Cluster or as a replica, but every node returns all current keys. */
+static bool read_by_kind(const struct redis_login *login, struct dialog *d, const struct resp_value *info,
+                         struct sink *s)
 {
-    return has_mode(info, "cluster") && !fields_copy(info->bytes, "holdfast_version", (char[2]){0}, 2);
+    if (fields_copy(info->bytes, "holdfast_version", (char[2]){0}, 2))
+        return redis_scan(d, s, NULL);
+    if (has_mode(info, "sentinel"))
+        return reject_sentinel(d, info);
+    if (has_mode(info, "cluster"))
+        return redis_read_cluster(login, d, s);
+    return redis_check_replica(login, d, info, s) && redis_scan(d, s, NULL) && redis_omit_functions(d, s);
 }
 
 static bool read_server(const struct redis_login *login, struct dialog *d, struct sink *s)
 {
     struct resp_value *info = redis_info(d);
-    if (info == NULL)
-        return false;
-    bool ok = has_mode(info, "sentinel") ? reject_sentinel(d, info)
-              : is_cluster(info)         ? redis_read_cluster(login, d, s)
-                                         : redis_scan(d, s, NULL) && redis_omit_functions(d, s);
+    bool ok = info != NULL && read_by_kind(login, d, info, s);
     resp_value_free(info);
     return ok;
 }

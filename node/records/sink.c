@@ -2,6 +2,7 @@
 #include "node/records/sink.h"
 #include "store/language/glob.h"
 #include <inttypes.h>
+#include <stdarg.h>
 
 static bool name_matches(const struct sink *s, struct bytes name)
 {
@@ -95,6 +96,15 @@ void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const c
     omissions_add_count(&s->omissions, reason, n);
     if (s->first_skip[0] == '\0')
         snprintf(s->first_skip, sizeof s->first_skip, "%s", why);
+}
+
+void sink_warn(struct sink *s, const char *code, const char *format, ...)
+{
+    va_list args;
+    s->warning_code = code;
+    va_start(args, format);
+    vsnprintf(s->warning, sizeof s->warning, format, args);
+    va_end(args);
 }
 
 bool sink_end(struct sink *s)

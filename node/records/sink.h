@@ -25,6 +25,8 @@ struct sink {
     char first_skip[400];         /* The reason for the first call of sink_skip(). */
     bool has_source_been_written; /* A running Redis server executed writes while it was read. */
     bool may_lack_values;         /* All values of an etcd output are empty, as they are with --keys-only. */
+    const char *warning_code;     /* Of sink_warn(); NULL: none. */
+    char warning[800];
 };
 
 /* Is the key wanted? Call it once for each key, because it counts some of those that are not. */
@@ -44,6 +46,9 @@ bool sink_put_item(struct sink *s, const struct job_item *item);
 bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why);
 /* The same for keys whose names are unknown. `why` is a whole sentence. */
 void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const char *why);
+/* The source may lack data, but cannot be shown to. `code` is a literal, and becomes a field of the JSON output. A
+ * source has at most one such warning. */
+void sink_warn(struct sink *s, const char *code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* The source has ended. Fails if keys were skipped without permission. */
 bool sink_end(struct sink *s);
 void sink_release(struct sink *s);

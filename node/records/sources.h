@@ -8,7 +8,7 @@ struct source {
     bool has_empty_values; /* --empty-values: etcd output without any value is complete. */
     bool is_shard;         /* --shard: Redis files may be those of one node of a Redis Cluster. */
     unsigned timeout_ms;   /* For each reply of Redis. */
-    unsigned handshake_ms; /* For the TLS handshake with Redis. */
+    unsigned probe_ms;     /* For the TLS handshake with Redis, and for each step of checking a replica. */
 };
 
 /* Recognizes the kind of source, and reads it. */

@@ -1,6 +1,7 @@
 """An import from Redis copies all of the data unaltered, or says what is missing."""
 import contextlib
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -116,6 +117,31 @@ def test_servers_without_all_the_data():
             holdfast(c, "import", r.url, status=8, says="not in sync with its master")
             holdfast(c, "import", "rediss://%s:%d" % silent.getsockname(), "--timeout", "1s", status=8, says="use redis://")
         expect(keys_of(c) == [], "a failed import wrote keys")
+
+
+def test_a_replica_that_lags():
+    with Cluster(1) as c, server(c.dir, "--repl-diskless-sync-delay", 0) as master, contextlib.ExitStack() as stack:
+        chain = [master]
+        for _ in range(2):
+            chain.append(stack.enter_context(server(c.dir, "--repl-diskless-sync", "no", "--replicaof", "127.0.0.1", chain[-1].port)))
+            wait_for(lambda: b"master_link_status:up" in chain[-1].call("INFO"), 30, "the replica")
+        _, replica, last = chain
+        replica.call("CLIENT", "PAUSE", 600000, "WRITE")  # This also holds back the commands of the master.
+        master.call("SET", "k", "v")
+        for source in (replica, last):
+            holdfast(c, "import", source.url, "--timeout", "0.3", "--dry-run", status=8, says="bytes behind its master")
+        replica.call("CLIENT", "UNPAUSE")
+        expect(answer(c, "import", last.url) == dict(read=1, written=1, kept=0, skipped=0), "a replica that catches up")
+
+        def without_master(silence_s):
+            return proxy(replica.port, lambda words: re.sub(rb"io_seconds_ago:\d+", b"io_seconds_ago:%d" % silence_s, replica.call("INFO"))
+                         if words[0] == b"INFO" else None)
+
+        master.call("CONFIG", "SET", "requirepass", "pw")
+        with without_master(10) as port:
+            expect(answer(c, "import", "redis://127.0.0.1:%d" % port)["replica_unverified"], "no warning")
+        with without_master(40) as port:
+            holdfast(c, "import", "redis://127.0.0.1:%d" % port, status=8, says="nothing from its master for 40 s")
 
 
 def test_what_is_left_out_is_named():

@@ -15,7 +15,7 @@
 #include <time.h>
 
 #define LOADER_SESSION_MS 10000
-#define HANDSHAKE_MS 5000 /* A Redis server without TLS may never reply to a handshake. */
+#define PROBE_MS 5000 /* A Redis server without TLS may never reply to a handshake, and a master may be unreachable. */
 #define JOB_KINDS "queues, workflows and schedules"
 
 struct carry {
@@ -168,7 +168,7 @@ static bool import(struct carry *c, struct loader *l)
                                   .has_empty_values = (given & OPTION_EMPTY_VALUES) != 0,
                                   .is_shard = (given & OPTION_SHARD) != 0,
                                   .timeout_ms = ctl->timeout_ms,
-                                  .handshake_ms = (given & OPTION_TIMEOUT) != 0 ? ctl->timeout_ms : HANDSHAKE_MS};
+                                  .probe_ms = (given & OPTION_TIMEOUT) != 0 ? ctl->timeout_ms : PROBE_MS};
     const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
     if (!source_read(&source, &c->sink))
         return false;
@@ -221,6 +221,8 @@ static json_t *loaded_json(const struct loader *l)
         json_object_set_new(json, "source_changed", json_true());
     if (l->sink->may_lack_values)
         json_object_set_new(json, "all_values_empty", json_true());
+    if (l->sink->warning_code != NULL)
+        json_object_set_new(json, l->sink->warning_code, json_true());
     json_decref(left_out);
     return json;
 }
@@ -247,6 +249,8 @@ static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
     if (s->has_source_been_written)
         ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
                         "stop its writers, then import with --replace");
+    if (s->warning_code != NULL)
+        ctl_say(CTL_OK, "warning: %s", s->warning);
     if (s->may_lack_values)
         ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
     if (l->n > 0 || l->jobs.n > 0)
