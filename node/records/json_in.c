@@ -353,9 +353,13 @@ static bool read_record(struct reading *r, json_t *json)
 
 /* ---- etcd's ---- */
 
+/* A line of keys or jobs with a stray field "header" must be rejected, not be taken for etcd output without keys. */
 static bool is_etcds(const json_t *json)
 {
-    return json_object_get(json, "header") != NULL;
+    const json_t *pairs = json_object_get(json, "kvs");
+    return json_is_object(json_object_get(json, "header")) &&
+           (pairs == NULL || json_is_array(pairs) || json_is_null(pairs)) && json_object_get(json, "key") == NULL &&
+           json_object_get(json, JSON_ITEM_KIND) == NULL;
 }
 
 /* The gRPC gateway writes 64-bit integers as strings. */

@@ -91,7 +91,8 @@ def test_a_bad_line_writes_nothing():
            '{"key":"b","value":"x","type":"int"}': "not valid for its type", '{"key":"b","value":{"hex":"0"}}': "hex",
            '{"key":"b","value":1,"database":16}': "0 to 15", '{"key":"b","value":1,"ttl_ms":0}': "ttl_ms",
            '{"key":"b","value":["f"],"type":"hash"}': "alternating", '{"key":"b","value":%s}' % ("9" * 30): "too big",
-           '{"key":"b","value":"%s"}' % ("x" * 5000): "max_value_bytes"}
+           '{"key":"b","value":"%s"}' % ("x" * 5000): "max_value_bytes", '{"key":"b","value":1,"header":{}}': "header",
+           '{"header":{},"kvs":{"key":"YQ=="}}': "line 2"}
     entry, group = dict(id="2-0", fields=["a", "b"]), dict(name="g", last_id="0")
     for kind, value, says in [("zset", dict(a="nan"), "invalid score 'nan' of member 'a'"), ("set", dict(a=1), "must be an array")] + [
             ("stream", dict(dict(entries=[entry]), **fields), says) for fields, says in (
