@@ -24,6 +24,7 @@ static const struct {
     [OMIT_FUNCTION] = {"function", "Redis function libraries"},
     [OMIT_EPHEMERAL] = {"ephemeral", "ephemeral keys, which end with their sessions"},
     [OMIT_JOBS] = {"jobs", "queues, workflows and schedules (--database selects only keys)"},
+    [OMIT_PRODUCER_IDS] = {"producer_ids", "the IDs that streams remember for XADD IDMP"},
 };
 
 void omissions_add_count(struct omissions *o, enum omission reason, uint64_t n)

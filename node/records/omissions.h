@@ -29,6 +29,7 @@ enum omission {
     OMIT_FUNCTION,
     OMIT_EPHEMERAL,
     OMIT_JOBS,
+    OMIT_PRODUCER_IDS,
     OMISSIONS,
 };
 

@@ -72,8 +72,9 @@ bool redis_take_cursor(struct dialog *d, char cursor[REDIS_CURSOR_BYTES]);
 
 /* ---- redis_stream.c ---- */
 
-/* Adds the items of a stream to a record that has been begun. */
-bool redis_read_stream(struct dialog *d, struct bytes key, struct record *r);
+/* Adds the items of a stream to a record that has been begun. *ret_has_producers: the stream remembers IDs for XADD IDMP
+ * of Redis 8.6, which a record cannot hold. */
+bool redis_read_stream(struct dialog *d, struct bytes key, struct record *r, bool *ret_has_producers);
 
 /* ---- redis_copy.c ---- */
 

@@ -3,8 +3,13 @@
  * have only a part of the data, and are recognized by three signs. */
 #include "node/client/fields.h"
 #include "node/records/redis.h"
+#include <assert.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 /* Keys of a single server are spread over all slots. CRC-16 is far from random on numbered names, so these thresholds
  * are higher than chance alone would require. Each is a number of slots in use. */
@@ -45,6 +50,43 @@ static bool is_in_cluster_directory(const char *source, const struct source_file
         return false;
     char *directory = dirname(path);
     return has_cluster_config(f->is_manifest ? dirname(directory) : directory);
+}
+
+static bool is_written_after(int directory_fd, const char *name, const struct stat *dump)
+{
+    struct stat st;
+    return fstatat(directory_fd, name, &st, 0) == 0 && st.st_size > 0 && st.st_mtime > dump->st_mtime;
+}
+
+static bool has_newer_aof(const char *directory, const struct stat *dump)
+{
+    char path[PATH_MAX + 32];
+    snprintf(path, sizeof path, "%s/appendonly.aof", directory);
+    bool is_newer = is_written_after(AT_FDCWD, path, dump);
+    snprintf(path, sizeof path, "%s/appendonlydir", directory);
+    DIR *parts = opendir(path);
+    if (parts == NULL)
+        return is_newer;
+    int fd = dirfd(parts);
+    assert(fd >= 0);
+    for (const struct dirent *entry; !is_newer && (entry = readdir(parts)) != NULL;)
+        is_newer =
+            fnmatch("*.@(aof|rdb)", entry->d_name, FNM_EXTMATCH) == 0 && is_written_after(fd, entry->d_name, dump);
+    closedir(parts);
+    return is_newer;
+}
+
+/* A server with an AOF loads that instead of dump.rdb, which can be of any age. */
+static void warn_of_newer_aof(const char *source, const struct source_file *f, struct sink *s)
+{
+    char path[PATH_MAX];
+    struct stat dump;
+    if (f->has_path && !f->is_directory && !f->is_manifest && fstat(fileno(f->file), &dump) == 0 &&
+        realpath(source, path) != NULL && has_newer_aof(dirname(path), &dump))
+        sink_warn(s, "newer_aof",
+                  "%.400s may lack recent writes, because the AOF in the same directory is newer: to get them, import "
+                  "appendonlydir or appendonly.aof with --replace",
+                  source);
 }
 
 /* Slots form a ring here, because the unused ones can lie on both sides of a node's range. */
@@ -116,6 +158,7 @@ bool source_read_redis_files(const struct source *source, const struct source_fi
         return false;
     if (!source->is_shard && is_in_cluster_directory(source->name, file))
         return reject_shard(&c, "its directory has a nodes.conf");
+    warn_of_newer_aof(source->name, file, s);
     bool ok = redis_copy_open(&c, file) &&
               (source->is_shard || !c.has_slot_info || reject_shard(&c, "it lists the sizes of slots")) &&
               read_copy(source, &c, s);

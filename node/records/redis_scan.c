@@ -72,14 +72,22 @@ static bool differs(const struct resp_value *before, const struct resp_value *af
     return strcmp(a, b) != 0;
 }
 
+/* A save resets the count of changes, so after one, only the changes that followed it are known. */
+static bool counts_changes(const struct resp_value *before, const struct resp_value *after)
+{
+    int64_t n = 0;
+    if (!differs(before, after, "rdb_last_save_time"))
+        return differs(before, after, "rdb_changes_since_last_save");
+    return fields_number(after->bytes, "rdb_changes_since_last_save", &n) && n > 0;
+}
+
 /* Redis lists all keys to every user, but Holdfast and some proxies hide those that the user may not read. */
 static void compare(struct scan *scan, const struct resp_value *before, const struct resp_value *after)
 {
     struct sink *s = scan->reader.sink;
     char why[400];
     uint64_t n = count_lasting_keys(before, s);
-    bool was_written = n != count_lasting_keys(after, s) || (!differs(before, after, "rdb_last_save_time") &&
-                                                             differs(before, after, "rdb_changes_since_last_save"));
+    bool was_written = n != count_lasting_keys(after, s) || counts_changes(before, after);
     s->has_source_been_written |= was_written;
     if (was_written || scan->n_listed >= n)
         return;

@@ -161,12 +161,23 @@ static bool reject_sentinel(struct dialog *d, const struct resp_value *info)
                     d->name, address[0] != '\0' ? ", such as " : "", (int)strcspn(address, ","), address);
 }
 
+static bool read_holdfast(struct dialog *d, struct sink *s)
+{
+    sink_warn(
+        s, "source_is_holdfast",
+        "%s is a Holdfast node, and was read as a Redis server: queues, workflows and schedules are left out, "
+        "typed values become plain strings, and ephemeral keys become permanent. For an exact copy, use 'holdfast "
+        "export'",
+        d->name);
+    return redis_scan(d, s, NULL);
+}
+
 /* A Holdfast node can present itself as a Redis Cluster or as a replica, but every node returns all current keys. */
 static bool read_by_kind(const struct redis_login *login, struct dialog *d, const struct resp_value *info,
                          struct sink *s)
 {
     if (fields_copy(info->bytes, "holdfast_version", (char[2]){0}, 2))
-        return redis_scan(d, s, NULL);
+        return read_holdfast(d, s);
     if (has_mode(info, "sentinel"))
         return reject_sentinel(d, info);
     if (has_mode(info, "cluster"))

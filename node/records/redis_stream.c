@@ -116,7 +116,7 @@ static bool read_entries(struct dialog *d, struct bytes key, struct stream_id la
     return true;
 }
 
-bool redis_read_stream(struct dialog *d, struct bytes key, struct record *r)
+bool redis_read_stream(struct dialog *d, struct bytes key, struct record *r, bool *ret_has_producers)
 {
     struct stream_id last_id, max_deleted_id = STREAM_ID_MIN;
     if (!read_groups(d, key, r) || !dialog_ask(d, RESP_ARRAY, key, "XINFO STREAM ?"))
@@ -129,11 +129,14 @@ bool redis_read_stream(struct dialog *d, struct bytes key, struct record *r)
         return redis_fail_form(d, "XINFO STREAM");
     read_id(find(d->reply, "max-deleted-entry-id", RESP_BULK), &max_deleted_id);
     int64_t entries_added = added->n;
+    const struct resp_value *n_ids = find(d->reply, "iids-tracked", RESP_INT);
+    bool has_producers = n_ids != NULL && n_ids->n > 0;
     if (!read_entries(d, key, last_id, r))
         return false;
     record_add_item(r, STREAM_ITEM_COUNTERS, 3);
     record_add_id(r, last_id);
     record_add_int(r, entries_added);
     record_add_id(r, max_deleted_id);
+    *ret_has_producers = has_producers;
     return true;
 }

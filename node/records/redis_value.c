@@ -282,8 +282,12 @@ static enum outcome check_field_ttls(struct redis_reader *r, struct bytes key)
 static enum outcome read_stream(struct redis_reader *r, struct bytes key)
 {
     struct dialog *d = r->dialog;
-    if (redis_read_stream(d, key, &r->sink->record))
+    bool has_producers;
+    if (redis_read_stream(d, key, &r->sink->record, &has_producers)) {
+        if (has_producers)
+            omissions_add(&r->sink->omissions, OMIT_PRODUCER_IDS, key);
         return READ_OK;
+    }
     if (d->reply == NULL || d->reply->type != RESP_ERROR)
         return READ_FAILED;
     d->job->fault = JOB_FINE;

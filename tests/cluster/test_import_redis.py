@@ -167,6 +167,29 @@ def test_what_is_left_out_is_named():
             holdfast(c, "import", source, option, status=2, says=option.split("=")[0] + " applies only to")
 
 
+def test_warnings_about_sources_that_may_lack_data():
+    with Cluster(1) as c, server(c.dir, "--appendonly", "yes", "--appendfsync", "always") as r:
+        r.call("XADD", "k", "*", "a", 1)
+        dump = dump_of(r)
+        expect("newer_aof" not in answer(c, "import", dump), "a warning about a current dump")
+        os.utime(dump, (1, 1))
+        expect(answer(c, "import", dump)["newer_aof"], "no warning about an old dump")
+        expect("newer_aof" not in answer(c, "import", os.path.join(r.dir, "appendonlydir")), "a warning about the AOF itself")
+        expect(answer(c, "import", "redis://" + c.addresses())["source_is_holdfast"], "no warning about a Holdfast node")
+
+        def save_and_write(words):
+            if words[:2] == [b"XINFO", b"STREAM"]:
+                r.call("XADD", "k", "*", "a", 2)
+                return r.call(*words) + [b"iids-tracked", 1]
+            if words[0] == b"INFO":
+                return r.call("INFO").replace(b"rdb_last_save_time:", b"rdb_last_save_time:%d" % r.call("XLEN", "k"))
+            return None
+
+        with proxy(r.port, save_and_write) as port:
+            result = answer(c, "import", "redis://127.0.0.1:%d" % port, "--replace")
+        expect(result["source_changed"] and left_out(result) == dict(producer_ids=(1, ["k"])), "%s", result)
+
+
 def test_a_user_with_only_the_commands_of_version_0_2():
     with Cluster(1) as c, server(c.dir) as r:
         r.pipeline([("SET", "k", "v"), ("ACL", "SETUSER", "app", "on", ">pw", "~*", "+info", "+scan", "+type", "+pttl", "+get")])
