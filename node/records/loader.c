@@ -58,7 +58,7 @@ static const char write_script[] =
     "    add(kind, to, at + 6, at + 5 + n)\n"
     "    if ends == '-]' and wanted then call('PERSIST', to) call('RENAME', to, key)\n"
     "    elseif ends == '-]' then call('DEL', to)\n"
-    "    elseif ends ~= '[]' then call('EXPIRE', to, 600) wanted = false end\n"
+    "    elseif ends ~= '[]' then call('EXPIRE', to, 60) wanted = false end\n"
     "  end\n"
     "  if wanted and ttl ~= '0' then call('PEXPIRE', key, ttl) end\n"
     "  if wanted then result[1] = result[1] + 1\n"
@@ -66,6 +66,13 @@ static const char write_script[] =
     "  at = at + 6 + n\n"
     "end\n"
     "return result";
+
+/* Deletes the large value that an interrupted loader was building. Below feature level 2 there is only database 0.
+ * The value also expires, so an error reply, such as for a missing permission, is ignored. */
+static const char tidy_script[] = "for database = 0, 15 do\n"
+                                  "  if redis.pcall('SELECT', database).err then break end\n"
+                                  "  redis.call('DEL', KEYS[1])\n"
+                                  "end";
 
 /* The keys of the databases that are staged (ARGV[1] is 1), or of the others (0). */
 static const char count_script[] =
@@ -366,8 +373,14 @@ static bool take_lock(struct loader *l)
     if (!loader_ask(l, true, (unsigned)atoi(LOCK_WAIT)))
         return false;
     snprintf(l->token, sizeof l->token, "%" PRId64, l->reply->n);
-    return l->reply->type == RESP_INT ||
-           job_fail(l->job, JOB_BUSY, "another restore or import is in progress; see: holdfast lock info " LOADER_NAME);
+    if (l->reply->type != RESP_INT)
+        return job_fail(l->job, JOB_BUSY,
+                        "another restore or import is in progress; see: holdfast lock info " LOADER_NAME);
+    ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", tidy_script, "1", LOADER_NAME);
+    if (!loader_ask(l, true, 0) && l->reply == NULL)
+        return false;
+    l->job->fault = JOB_FINE;
+    return true;
 }
 
 /* Any command of that level tells, and waits where the level is about to come. */

@@ -1,5 +1,6 @@
 """An interrupted import, restore, export or backup leaves no file and no process behind, and says that it was partial."""
 import glob
+import json
 import os
 import signal
 import subprocess
@@ -66,6 +67,20 @@ def test_an_import_or_restore_that_is_writing():
                 w.pipeline([("SELECT", database), ("WAITFOR", key, "TIMEOUT", 60000), ("CLIENT", "PAUSE", 600000, "WRITE")])
                 interrupt(c, process, signal.SIGTERM, says)
                 w.pipeline([("CLIENT", "UNPAUSE"), ("SELECT", 0), ("LOCK", "BREAK", "holdfast:loading")])
+
+
+def test_the_next_run_deletes_a_half_built_value():
+    with Cluster(1, max_args=100) as c, c.nodes[0].wire(60) as w:
+        w.call("SET", "k", "v")
+        holdfast(c, "backup", "b.db")
+        w.pipeline([("DEL", "k"), ("SELECT", 3)])
+        process = start(c, "import", write(os.path.join(c.dir, "in"), json.dumps(dict(key="list", value=[0] * 200000, database=3)).encode()))
+        wait_for(lambda: w.call("EXISTS", "holdfast:loading"), 30, "the first elements")
+        interrupt(c, process, signal.SIGTERM, "the copy is partial")
+        w.call("LOCK", "BREAK", "holdfast:loading")
+        expect(0 < w.call("TTL", "holdfast:loading") <= 60, "the TTL of the half-built value")
+        holdfast(c, "restore", "b.db")
+        expect(w.call("KEYS", "*") == [], "the half-built value is still there")
 
 
 def test_an_export_or_backup():
