@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from cli import answer, holdfast
+from cli import answer, begin, holdfast
 from cluster import Cluster, expect
 from redis_source import left_out, server
 from stock import holdings, read, stock, write
@@ -51,6 +51,17 @@ def test_an_export_that_is_cut_between_lines():
                        b"".join(line.rstrip() + b"\n" for line in lines)):
             holdfast(c, "import", write(path, intact), "--dry-run")
         holdfast(c, "import", write(path, b'{"header":{}}'), "--force", status=2, says="--force applies only")
+
+
+def test_an_export_from_a_backup_needs_no_connection():
+    with Cluster(1) as c:
+        c.nodes[0].call("SET", "k", "v")
+        holdfast(c, "backup", "b.db")
+        said = holdfast(c, "export", "--backup", "b.db", "--nodes", c.addresses(), says="warning: ignoring --nodes --timeout")
+        expect('"key":"k"' in said, "%s", said)
+        process = begin(c, "export", "--backup", "b.db", env=dict(HOLDFAST_CA="missing", HOLDFAST_PROFILE="missing"))
+        said = process.communicate(timeout=60)[0]
+        expect(process.returncode == 0 and json.loads(said)["key"] == "k", "%s", said)
 
 
 def test_get_prints_every_type():

@@ -25,6 +25,16 @@ struct carry {
     const char *out_name;
 };
 
+/* Release 0.2 accepted the options of a connection beside --backup, so they are not an error. */
+static enum ctl_exit begin_offline(struct carry *c, const struct options *o)
+{
+    char names[64];
+    options_names(o->given & (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER), names, sizeof names);
+    if (names[0] != '\0')
+        ctl_say(CTL_OK, "warning: ignoring %s, because --backup contacts no node", names);
+    return cleanup_start(&c->errand.job) ? CTL_OK : ctl_say(CTL_OUTPUT, "%s", c->errand.job.why);
+}
+
 static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned session_ttl_ms)
 {
     const struct options *o = ctl->options;
@@ -39,7 +49,7 @@ static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned sess
                             .match = o->match,
                             .database = (int)database,
                             .skips = (o->given & OPTION_SKIP) != 0};
-    return errand_connect(&c->errand, session_ttl_ms);
+    return o->backup != NULL ? begin_offline(c, o) : errand_connect(&c->errand, session_ttl_ms);
 }
 
 static enum ctl_exit end(struct carry *c)
