@@ -502,6 +502,9 @@ static size_t read_next(struct reading *r, const char *text, size_t len)
     bool ok = json != NULL ? read_document(r, json) : refuse(r, error.text);
     if (json == NULL && json_error_code(&error) == json_error_premature_end_of_input)
         job_add_advice(r->sink->job, "the input is truncated");
+    else if (json == NULL && text[0] != '{' && text[0] != '[')
+        job_add_advice(r->sink->job,
+                       "expected JSON, as from 'holdfast export', 'etcdctl get -w json' or 'consul kv export'");
     if (ok)
         count_marks(r, bytes_at(text + error.position, len - (size_t)error.position));
     json_decref(json);

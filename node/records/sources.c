@@ -10,8 +10,54 @@
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BBOLT_MAGIC "\xed\xda\x0c\xed"
 #define BBOLT_MAGIC_OFFSET 16
+#define TAR_MAGIC "ustar"
+#define TAR_MAGIC_OFFSET 257
+#define SQLITE_MAGIC "SQLite format"
+
+/* ---- Formats ---- */
+
+static bool has_at(struct bytes head, size_t offset, const char *magic)
+{
+    return head.len >= offset + strlen(magic) && memcmp(head.base + offset, magic, strlen(magic)) == 0;
+}
+
+static bool is_redis_data(struct bytes head)
+{
+    return has_at(head, 0, "REDIS") || has_at(head, 0, "VALKEY") || has_at(head, 0, "*") || has_at(head, 0, "#TS:");
+}
+
+static bool check_unpacked(const char *name, struct bytes head, struct job *j)
+{
+    static const struct {
+        const char *magic, *program;
+    } formats[] = {{"\x1f\x8b", "gzip"}, {"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd\x37zXZ", "xz"},
+                   {"BZh", "bzip2"},     {"\x04\x22\x4d\x18", "lz4"},  {"PK\x03\x04", "zip"}};
+    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+        if (has_at(head, 0, formats[i].magic))
+            return job_fail(j, JOB_INPUT, "%s is compressed with %s: decompress it first", name, formats[i].program);
+    /* A tar header pads the name with zero bytes, which text in UTF-8 does not have. */
+    bool is_tar = has_at(head, TAR_MAGIC_OFFSET, TAR_MAGIC) && head.base[TAR_MAGIC_OFFSET - 1] == '\0';
+    return !is_tar || job_fail(j, JOB_INPUT, "%s is a tar archive: extract it first", name);
+}
 
 /* ---- A backup ---- */
+
+bool source_check_backup(const char *path, struct job *j)
+{
+    char buffer[TAR_MAGIC_OFFSET + sizeof TAR_MAGIC];
+    struct stat st = {0};
+    if (stat(path, &st) != 0 && strcmp(path, "-") == 0)
+        return job_fail(j, JOB_INPUT, "a backup cannot be read from standard input: save it to a file first");
+    FILE *file = S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+    if (file == NULL)
+        return true;
+    struct bytes head = bytes_at(buffer, fread(buffer, 1, sizeof buffer, file));
+    fclose(file);
+    if (is_redis_data(head) || has_at(head, 0, "{\""))
+        return job_fail(j, JOB_INPUT, "%s is not a Holdfast backup: use 'holdfast import' for JSON and Redis files",
+                        path);
+    return has_at(head, 0, SQLITE_MAGIC) || check_unpacked(path, head, j);
+}
 
 static bool on_key(void *ctx, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms)
 {
@@ -81,7 +127,7 @@ bool source_read_backup(const char *path, struct sink *s)
 
 static bool begins(const struct resp_buf *text, const char *with)
 {
-    return text->len >= strlen(with) && memcmp(text->base, with, strlen(with)) == 0;
+    return has_at(bytes_at(text->base, text->len), 0, with);
 }
 
 static bool read_more(FILE *file, struct resp_buf *text)
@@ -124,12 +170,6 @@ static bool read_text(const struct source *source, FILE *file, struct resp_buf *
     return source_read_json(source, bytes_at(text->base + at, text->len - at), s);
 }
 
-static bool is_etcd_snapshot(const struct resp_buf *text)
-{
-    return text->len >= BBOLT_MAGIC_OFFSET + strlen(BBOLT_MAGIC) &&
-           memcmp(text->base + BBOLT_MAGIC_OFFSET, BBOLT_MAGIC, strlen(BBOLT_MAGIC)) == 0;
-}
-
 static bool read_file(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
 {
     struct stat st = {0};
@@ -141,18 +181,15 @@ static bool read_file(const struct source *source, FILE *file, struct resp_buf *
                                        .is_directory = S_ISDIR(st.st_mode) && file != stdin,
                                        .is_manifest = begins(text, "file ") || begins(text, BYTE_ORDER_MARK "file "),
                                        .has_path = file != stdin && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))};
-    if (opened.is_directory || opened.is_manifest || begins(text, "REDIS") || begins(text, "VALKEY") ||
-        begins(text, "*") || begins(text, "#TS:"))
+    if (opened.is_directory || opened.is_manifest || is_redis_data(opened.head))
         return source_read_redis_files(source, &opened, s);
-    if (is_etcd_snapshot(text))
+    if (has_at(opened.head, BBOLT_MAGIC_OFFSET, BBOLT_MAGIC))
         return job_fail(s->job, JOB_INPUT,
                         "%s is an etcd snapshot: import the output of \"etcdctl get --prefix '' -w json\" instead",
                         source->name);
-    if (begins(text, "SQLite format"))
+    if (begins(text, SQLITE_MAGIC))
         return job_fail(s->job, JOB_INPUT, "%s is an SQLite file: use 'holdfast restore' for backups", source->name);
-    if (begins(text, "\x1f\x8b"))
-        return job_fail(s->job, JOB_INPUT, "%s is compressed: decompress it first", source->name);
-    return read_text(source, file, text, s);
+    return check_unpacked(source->name, opened.head, s->job) && read_text(source, file, text, s);
 }
 
 bool source_check_options(const struct source *source, enum source_kind kind, struct job *j)

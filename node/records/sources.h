@@ -28,6 +28,8 @@ struct source_file {
     bool has_path; /* It is not standard input. */
 };
 
+/* Fails with advice if the path is standard input, or a file of another format that can be recognized. */
+bool source_check_backup(const char *path, struct job *j);
 /* Rate limits and circuit breakers are left out, because their state refers to another cluster's clock. */
 bool source_read_backup(const char *path, struct sink *s);
 /* JSON Lines, an array of such objects, or the output of `etcdctl get -w json` or `consul kv export`. */

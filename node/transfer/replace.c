@@ -17,6 +17,9 @@ bool replace_find_target(struct job *j, const char *path, char ret[PATH_MAX])
         errno = ENAMETOOLONG;
         return snprintf(ret, PATH_MAX, "%s", path) < PATH_MAX || job_fail_errno(j, JOB_OUTPUT, path);
     }
+    /* Such as /dev/stdout, which must not be removed. */
+    if (stat(path, &target) == 0 && (S_ISFIFO(target.st_mode) || S_ISSOCK(target.st_mode)))
+        return job_fail(j, JOB_OUTPUT, "%s is a pipe or socket: name a regular file", path);
     if (realpath(path, ret) == NULL || stat(ret, &target) != 0)
         return job_fail(j, JOB_OUTPUT, "%s is a symbolic link that leads to no file: remove the link", path);
     if (link.st_uid != 0 && link.st_uid != geteuid() && link.st_uid != target.st_uid)

@@ -97,6 +97,23 @@ def test_files_as_people_save_them():
             c.nodes[0].call("FLUSHALL")
 
 
+def test_files_of_other_formats_are_named():
+    line = b'{"key":"a","value":1}'
+    with Cluster(1) as c:
+        path = write(os.path.join(c.dir, "in"), line)
+        holdfast(c, "restore", path, status=8, says="use 'holdfast import'")
+        holdfast(c, "restore", "-", status=8, says="save it to a file")
+        archives = [(read(shutil.make_archive(path, kind, c.dir, "in")), says) for kind, says in (
+            ("tar", "tar archive"), ("gztar", "with gzip"), ("xztar", "with xz"), ("bztar", "with bzip2"), ("zip", "with zip"))]
+        for content, says in archives + [(b"\x28\xb5\x2f\xfd", "with zstd")]:
+            for words in (["import"], ["restore"], ["export", "--backup"]):
+                holdfast(c, *words, write(path, content), status=8, says=says)
+        holdfast(c, "import", write(path, b"/key\nvalue\n"), status=8, says="etcdctl get -w json")
+        holdfast(c, "import", write(path, line))
+        holdfast(c, "export", "/dev/stdout", says='"key":"a"')
+        holdfast(c, "export", "/dev/fd/1", status=7, says="is a pipe")
+
+
 def test_a_bad_line_writes_nothing():
     bad = {'{"key":"b","val': "line 2", '{"key":"b"}': "line 2: Object item not found: value", '{"key":"b","value":1,"ttl":5}': "ttl",
            '{"key":"b","value":"x","type":"int"}': "not valid for its type", '{"key":"b","value":{"hex":"0"}}': "hex",

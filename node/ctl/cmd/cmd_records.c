@@ -97,7 +97,8 @@ static bool export_lines(struct carry *c, const char *backup)
     c->sink.put_item = put_item_line;
     c->sink.ctx = c;
     if (backup != NULL)
-        return errand_verify(&c->errand, backup) && source_read_backup(backup, &c->sink);
+        return source_check_backup(backup, c->sink.job) && errand_verify(&c->errand, backup) &&
+               source_read_backup(backup, &c->sink);
     bool ok = draft_open_temporary(c->sink.job, &copy) && errand_fetch(&c->errand, &copy) &&
               source_read_backup(copy.path, &c->sink);
     draft_close(&copy);
@@ -157,7 +158,7 @@ enum ctl_exit cmd_export(struct ctl *ctl)
     enum ctl_exit status = begin(&c, ctl, 0);
     if (status != CTL_OK)
         return status;
-    bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0;
+    bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0 && strcmp(ctl->argv[0], "/dev/stdout") != 0;
     bool ok = to_file ? export_to(&c, ctl->argv[0], ctl->options->backup) : export_to_stdout(&c, ctl->options->backup);
     status = end(&c);
     if (ok && to_file)
@@ -204,7 +205,7 @@ static bool restore(struct carry *c, struct loader *l)
     if (source_is_url(path))
         return job_fail(c->sink.job, JOB_INPUT,
                         "restore reads a backup file, not a URL: use 'holdfast import' for Redis");
-    if (!errand_verify(e, path) || !source_read_backup(path, &c->sink))
+    if (!source_check_backup(path, c->sink.job) || !errand_verify(e, path) || !source_read_backup(path, &c->sink))
         return false;
     if (!l->is_dry)
         operator_audit(l->client, "restore", path);
