@@ -163,6 +163,20 @@ def test_other_users_cannot_redirect_root() -> None:
         m.on("n1", "stat -c %U /victim /victim/file; cat /victim/file", says="root\nroot\nprecious\n")
 
 
+def test_a_host_name_is_not_taken_for_another_node_slow() -> None:
+    with Machines("n0", "n1") as m:
+        m.run("holdfast setup create cluster n0 n1")
+        install(m, "n0")
+        install(m, "n1")
+        for command in ("member remove n1", "member demote n1", "member replace n1", "drain n1 --force", "leader transfer n1"):
+            m.on("n0", "holdfast " + command, USAGE, "node 1 is at n0:7501, and the host n1 runs node 2")
+        m.on("n0", "holdfast member remove n0", REFUSED, "write n0:7501")
+        without_profile = "HOLDFAST_PROFILE=none HOLDFAST_CA=cluster/ca.crt HOLDFAST_PASSWORD_FILE=cluster/password "
+        m.on("n0", without_profile + "holdfast --nodes n0 member demote n1 --dry-run --force", says="warning: n1 is ambiguous")
+        for node in ("1", "n2", "n1:7501"):
+            m.on("n0", "holdfast member demote --dry-run --force " + node)
+
+
 def test_directory() -> None:
     with tempfile.TemporaryDirectory() as top:
         cluster = top + "/my cluster"

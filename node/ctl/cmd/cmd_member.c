@@ -254,7 +254,7 @@ static enum ctl_exit choose_new(struct ctl *ctl, const struct members *list, con
         return explain_replace(ctl, old);
     if (n == 1)
         return CTL_OK;
-    fprintf(stderr, "holdfast: there are %zu learners; choose one with: holdfast member replace n%s NEW\n", n, old);
+    fprintf(stderr, "holdfast: there are %zu learners; choose one with: holdfast member replace %s NEW\n", n, old);
     return CTL_REFUSED;
 }
 

@@ -3,7 +3,9 @@
 #include "node/ctl/health/ask.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define SEARCH_MS 1000
 #define SEARCH_NODES_MAX (2 * MEMBERS_MAX)
@@ -204,6 +206,41 @@ static enum ctl_exit node_at(const struct ctl *ctl, const char *address, char re
     return m != NULL || status != CTL_OK ? status : CTL_REFUSED;
 }
 
+/* "n1" names the hosts n1 and n1.example.org. */
+static bool is_host_of(const char *name, const char *address)
+{
+    return strcspn(address, ".:") == strlen(name) && strncasecmp(name, address, strlen(name)) == 0;
+}
+
+static bool runs_on(const struct member *m, const char *host)
+{
+    return m != NULL && (is_host_of(host, m->peer_address) || is_host_of(host, m->client_address));
+}
+
+/* `name` is "n" and an ID, but may also be the host of another member. Scripts that were written for version 0.2 mean
+ * the ID, and have no client profile, so they only get a warning. */
+static enum ctl_exit check_unambiguous(const struct ctl *ctl, const char *name)
+{
+    struct members list;
+    enum ctl_exit status = members_get(ctl, &list);
+    if (status != CTL_OK)
+        return status;
+    const struct member *named = members_find(&list, strtoll(name + 1, NULL, 10)), *hosted = NULL;
+    for (size_t i = 0; i < list.n; i++)
+        if (runs_on(&list.all[i], name))
+            hosted = &list.all[i];
+    if (hosted == NULL || runs_on(named, name))
+        return CTL_OK;
+    if (named == NULL)
+        return ctl_say(CTL_OK, "%s means node %s; for node %" PRId64 " on the host %s, write %s", name, name + 1,
+                       hosted->id, name, hosted->peer_address);
+    bool rejects = client_profile(ctl->client) != NULL;
+    return ctl_say(rejects ? CTL_USAGE : CTL_OK,
+                   "%s%s is ambiguous: node %s is at %s, and the host %s runs node %" PRId64
+                   "; give the ID without 'n', or the address with its port",
+                   rejects ? "" : "warning: ", name, name + 1, named->peer_address, name, hosted->id);
+}
+
 enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEMBERS_ID_MAX])
 {
     const char *digits = text[0] == 'n' ? text + 1 : text;
@@ -212,7 +249,7 @@ enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEM
         return node_at(ctl, text, ret);
     if (len > 0 && len < MEMBERS_ID_MAX && strspn(digits, "0123456789") == len) {
         memcpy(ret, digits, len + 1);
-        return CTL_OK;
+        return digits != text ? check_unambiguous(ctl, text) : CTL_OK;
     }
     fprintf(stderr, "holdfast: invalid node '%s': expected an ID such as n1 or 1, or HOST:PORT\n", text);
     return CTL_USAGE;
