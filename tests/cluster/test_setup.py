@@ -153,6 +153,13 @@ def test_other_users_cannot_redirect_root() -> None:
         m.on("n1", "chown root /etc/holdfast; chmod 775 /etc/holdfast")
         expect_refusal(m, "n1", "client", "chmod go-w /etc/holdfast")
         m.on("n1", "chmod 755 /etc/holdfast; " + as_service + "ln -s /victim/file /tmp/planted/ca.crt")
+        m.on("n1", as_service + "sh -c 'echo known >/tmp/planted/password'; cp -r cluster /tmp/theirs; chown -R holdfast /tmp/theirs")
+        for command in ("create /tmp/planted n1", "add /tmp/theirs n2", "install cluster/n1.bundle --force --into /tmp/planted",
+                        "install cluster/client.bundle --force --into /tmp/planted"):
+            m.on("n1", "holdfast setup " + command, INPUT, "belongs to the user holdfast")
+        m.on("n1", "chown root /tmp/planted; chmod 1777 /tmp/planted; holdfast setup create /tmp/planted n1", INPUT, "all users can write")
+        expect(m.on("n1", "chmod 755 /tmp/planted; ls -A /tmp/planted") == "ca.crt\npassword\n", "a refused command wrote files")
+        m.on("n1", "rm /tmp/planted/password")
         install(m, "n1", "client", "--into /tmp/planted --force", OUTPUT, "symbolic link of another user")
 
         m.on("n1", "install -d -o holdfast /var/lib/holdfast")

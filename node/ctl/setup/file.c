@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -177,11 +178,33 @@ enum ctl_exit file_make_directory(const char *path, struct file_access access)
     return ctl_say(CTL_OUTPUT, "cannot create the directory %s: %s", path, strerror(errno));
 }
 
+/* Another user could plant a password, a CA or settings. That user also could not read the files of this command. */
+static enum ctl_exit check_private(const char *path, const struct stat *dir)
+{
+    if (dir->st_uid != geteuid() && dir->st_uid != 0) {
+        const struct passwd *owner = getpwuid(dir->st_uid);
+        return ctl_say(CTL_INPUT,
+                       "the directory %s belongs to the user %s, and nothing was changed; run the command as that "
+                       "user, or use a directory of your own",
+                       path, owner != NULL ? owner->pw_name : path_format("%u", dir->st_uid).text);
+    }
+    if ((dir->st_mode & S_IWOTH) != 0)
+        return ctl_say(
+            CTL_INPUT,
+            "all users can write to the directory %s, and nothing was changed; use a directory that only you "
+            "can write to",
+            path);
+    return CTL_OK;
+}
+
 enum ctl_exit file_lock_directory(const char *path)
 {
+    struct stat dir;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
+    if (fd < 0 || fstat(fd, &dir) != 0)
         return ctl_say(CTL_INPUT, "cannot open the directory %s: %s", path, strerror(errno));
+    if (check_private(path, &dir) != CTL_OK)
+        return CTL_INPUT;
     if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         ctl_say(CTL_OK, "waiting for another command that uses %s", path);
         flock(fd, LOCK_EX);

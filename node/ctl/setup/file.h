@@ -44,5 +44,6 @@ enum ctl_exit file_update(const char *path, const char *text, const char *previo
 /* Creates the directory and its parents. An existing directory keeps its mode and owner. */
 enum ctl_exit file_make_directory(const char *path, struct file_access access);
 bool file_only_root_writes(const char *path);
-/* Waits for other commands that use the directory, and locks it until this process exits. */
+/* Waits for other commands that use the directory, and locks it until this process exits. Fails if all users can
+ * write to the directory, or if it belongs neither to this user nor to root. */
 enum ctl_exit file_lock_directory(const char *path);
