@@ -185,9 +185,24 @@ static int check_startup(struct config *c, char error[CONFIG_ERROR_MAX])
     return verdict == ADDRESSES_USABLE || (verdict == ADDRESSES_IN_USE && may_be_running(c)) ? 0 : -1;
 }
 
+/* A check that the unit runs already has the file's variables. */
+static void print_env_file(const struct config *c)
+{
+    char path[PATH_MAX];
+    if (!installed_env_path(c, path))
+        return;
+    if (c->sources.has_env_file)
+        printf("  variables from: %s\n", path);
+    else if (getenv("INVOCATION_ID") == NULL && access(path, F_OK) == 0)
+        printf("  not checked:    %s, which this user cannot read\n", path);
+    if (c->sources.ignored_env_line != 0)
+        fprintf(stderr,
+                "holdfastd: warning: %s:%u has no effect: expected NAME=VALUE, without 'export' or a byte order mark\n",
+                path, c->sources.ignored_env_line);
+}
+
 static void print_scope(const struct config *c, const struct service_user *user)
 {
-    char environment_file[PATH_BYTES];
     printf("holdfastd: the settings are valid\n");
     printf("  settings file:  %s\n", c->file[0] != '\0'    ? c->file
                                      : c->sources.has_file ? "a pipe"
@@ -196,9 +211,7 @@ static void print_scope(const struct config *c, const struct service_user *user)
     printf("  data directory: %s\n", c->sources.has_data_dir ? c->data_dir : "not checked; add --data-dir DIR");
     if (user->uid != 0)
         printf("  file access:    checked as user %s\n", user->name);
-    snprintf(environment_file, sizeof environment_file, "%.*s.env", (int)installed_stem(c), c->file);
-    if (installed_stem(c) != 0 && getenv("INVOCATION_ID") == NULL && access(environment_file, F_OK) == 0)
-        printf("  not checked:    %s, which only systemd reads\n", environment_file);
+    print_env_file(c);
 }
 
 int check_run(struct config *config)

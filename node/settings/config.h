@@ -97,6 +97,8 @@ struct config {
     /* Where the settings came from. */
     struct {
         bool has_file, has_data_dir;   /* A file was read; data_dir was set. */
+        bool has_env_file;             /* --check has read the environment file of the systemd unit. */
+        unsigned ignored_env_line;     /* The first line of that file that systemd would ignore, or 0. */
         unsigned n_variables, n_flags; /* Those that set a setting. */
     } sources;
 };

@@ -1,6 +1,5 @@
 /* installed.c - the paths match those of the systemd units. */
 #include "node/settings/installed.h"
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,6 +14,12 @@ size_t installed_stem(const struct config *c)
     bool is_installed = strncmp(c->file, PACKAGE_PREFIX, strlen(PACKAGE_PREFIX)) == 0 ||
                         strncmp(c->file, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0;
     return is_installed && ending != NULL && strcmp(ending, ".conf") == 0 ? (size_t)(ending - c->file) : 0;
+}
+
+bool installed_env_path(const struct config *c, char ret[PATH_MAX])
+{
+    snprintf(ret, PATH_MAX, "%.*s.env", (int)installed_stem(c), c->file);
+    return installed_stem(c) != 0;
 }
 
 void installed_adopt_data_dir(struct config *c)

@@ -1,6 +1,7 @@
 /* sources.c - reads settings from the file, the environment and the flags. Each source finds the setting's row and
  * passes it the text. `members` may appear on several lines of the file; a later line adds to the earlier ones. */
 #include "node/settings/config_internal.h"
+#include "node/settings/env_file.h"
 #include "node/settings/installed.h"
 #include "node/settings/secrets.h"
 #include "node/settings/settings_file.h"
@@ -178,6 +179,23 @@ static int load_environment(struct config *config, char *const *environment, cha
     return 0;
 }
 
+/* A node gets these variables from whatever starts it, so only --check reads the file. */
+static int load_env_file(struct config *config, char error[CONFIG_ERROR_MAX])
+{
+    static struct env_file file;
+    char path[PATH_MAX], why[CONFIG_ERROR_MAX];
+    if (!installed_env_path(config, path))
+        return 0;
+    if (!env_file_read(&file, path))
+        return errno == ENOENT || errno == EACCES
+                   ? 0
+                   : config_fail(error, "cannot read %.300s: %s", path,
+                                 errno == EILSEQ ? "the file is not UTF-8 text" : strerror(errno));
+    config->sources.has_env_file = true;
+    config->sources.ignored_env_line = file.ignored_line;
+    return load_environment(config, file.variables, why) == 0 ? 0 : config_fail(error, "%.100s: %.400s", path, why);
+}
+
 /* ---- Flags ---- */
 
 struct flag {
@@ -284,6 +302,8 @@ int config_load(int argc, char *const *argv, char *const *environment, struct co
         return -1;
     if (path != NULL && realpath(path, ret->file) == NULL)
         ret->file[0] = '\0'; /* It has gone since. */
+    if (action == CONFIG_CHECK && load_env_file(ret, error) != 0)
+        return -1;
     if (load_environment(ret, environment, error) != 0)
         return -1;
     if (walk_flags(argc, argv, ret, &path, &action, error) != 0)

@@ -184,6 +184,29 @@ def test_a_host_name_is_not_taken_for_another_node_slow() -> None:
             m.on("n0", "holdfast member demote --dry-run --force " + node)
 
 
+def test_the_environment_file() -> None:
+    check = "holdfastd --config %s --check" % SETTINGS
+    with Machines("n1") as m:
+        def with_file(text: bytes, command: str, status: int = 0, says: str = "") -> str:
+            write(m.shared + "/env", text)
+            return m.on("n1", "install -m 600 env /etc/holdfast/holdfast.env; " + command, status, says)
+
+        for text, says in [(b"HOLDFAST_MAX_CLIENTS=lots", "holdfast.env: HOLDFAST_MAX_CLIENTS"),
+                           (b"HOLDFAST_MAX_CLIENTS=5 # no comment\n", "'5 # no comment'"),
+                           (b"HOLDFAST_MAX_CLINTS=5\n", "did you mean max_clients"),
+                           (b"HOLDFAST_LOG_FILE = '/a b'\"/\\$c\\\n\\d\"e\\\nf\\  \r\n", "cannot open /a b/$c\\def : "),
+                           ("HOLDFAST_MAX_CLIENTS=5\n".encode("utf-16"), "not UTF-8")]:
+            with_file(text, check, NO, says)
+        said = with_file(b"; a\r\n\r\n #b=\r\nHOLDFAST_MAX_CLIENTS=lots\r\nHOLDFAST_MAX_CLIENTS=\"5\"", check, says="1 from variables")
+        expect("warning" not in said, "the check said %s", said)
+        with_file(b"A='\n'\nexport HOLDFAST_MAX_CLIENTS=5\n", check, says="holdfast.env:3 has no effect")
+        with_file(b"\xef\xbb\xbfHOLDFAST_MAX_CLIENTS=5\n", check, says="holdfast.env:1 has no effect")
+        m.on("n1", "chmod 644 %s; " % SETTINGS + AS_USER % "--clear-groups" + check, says="which this user cannot read")
+
+        m.run("holdfast setup create cluster n1")
+        with_file(b"HOLDFAST_SEGMENT_BYTES=1m\nHOLDFAST_LOG_FILE=/tmp/log #1\n", "holdfast setup install cluster/n1.bundle; test -s '/tmp/log #1'")
+
+
 def test_directory() -> None:
     with tempfile.TemporaryDirectory() as top:
         cluster = top + "/my cluster"

@@ -1,7 +1,7 @@
 /* daemon.c - the node holds a POSIX lock on a file for as long as it runs. The kernel reports the holder of that lock,
  * so there is no process ID file that could become stale. */
 #include "node/ctl/setup/daemon.h"
-#include "node/settings/settings_file.h"
+#include "node/settings/env_file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -29,8 +29,7 @@ static _Noreturn void fail_in_child(const char *what, const char *object)
 /* The variables of the operator's shell are meant for clients, and would override the node's settings. */
 static void set_environment(const struct layout *l)
 {
-    struct settings_file file;
-    struct settings_line line;
+    static struct env_file file;
     char **kept = environ;
     for (char **v = environ; *v != NULL; v++)
         if (strncmp(*v, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) != 0)
@@ -38,12 +37,10 @@ static void set_environment(const struct layout *l)
     *kept = NULL;
     unsetenv("NOTIFY_SOCKET");
     unsetenv("CREDENTIALS_DIRECTORY");
-    if (!settings_open(&file, l->environment.text))
-        return;
-    while (settings_next(&file, &line))
-        if (line.value != NULL)
-            setenv(line.name, line.value, 1);
-    settings_close(&file);
+    if (!env_file_read(&file, l->environment.text) && errno != ENOENT)
+        fail_in_child("read", l->environment.text);
+    for (char **v = file.variables; *v != NULL; v++)
+        putenv(*v);
 }
 
 static void become_user(const struct layout *l)
