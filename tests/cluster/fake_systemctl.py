@@ -76,7 +76,7 @@ def reload():
 
 
 def show():
-    print({"LoadState": "loaded", "MainPID": main_pid() or 0, "ActiveState": "active" if main_pid() else "failed"}[sys.argv[-2]])
+    print({"LoadState": "loaded", "MainPID": main_pid() or 0, "ActiveState": "active" if main_pid() else "failed"}.get(sys.argv[-2], ""))
 
 
 VERBS = {"start": start, "stop": stop, "restart": lambda: stop() or start(), "reload": reload, "kill": lambda: stop(signal.SIGKILL),

@@ -385,6 +385,8 @@ def test_prefix_and_systemd_slow() -> None:
             echo "$*" >>/run/calls
             case $1-$4 in
             show-LoadState) echo loaded ;;
+            show-DropInPaths) cat /run/drop-ins 2>/dev/null || true ;;
+            stop-) [ ! -e /run/pid ] ;;
             show-MainPID) cat /run/pid 2>/dev/null || echo 0 ;;
             start-) setpriv --reuid holdfast --regid holdfast --clear-groups holdfastd --config /usr/local/etc/holdfast/holdfast.conf &>/run/log &
                     echo $! >/run/pid ;;
@@ -393,6 +395,9 @@ def test_prefix_and_systemd_slow() -> None:
         said = m.on("n1", "/usr/local/bin/holdfast setup install cluster/n1.bundle", says="/usr/local/etc/holdfast/holdfast.conf")
         expect("without systemd" not in said and "is serving clients" in said, "the installation said %s", said)
         m.on("n1", "holdfast set k v; grep -v ^show /run/calls", says="enable --quiet holdfast\nstart --no-block holdfast\n")
+        m.on("n1", "/usr/local/bin/holdfast setup restart", OUTPUT, "'systemctl stop holdfast' failed")
+        m.on("n1", "echo max_clints = 5 >>/usr/local/etc/holdfast/holdfast.conf; /usr/local/bin/holdfast setup restart", INPUT, "max_clints")
+        m.on("n1", "echo override.conf >/run/drop-ins; /usr/local/bin/holdfast setup restart", OUTPUT, "'systemctl stop holdfast' failed")
 
 
 def test_growing_from_one_node_slow() -> None:

@@ -93,9 +93,18 @@ bool service_has_failed(const struct service *s)
     return daemon_pid(s->layout) == 0;
 }
 
+/* An edited unit may add credentials, variables or flags that a check outside the unit lacks. */
+static bool is_unit_edited(const struct layout *l)
+{
+    char paths[PROPERTY_BYTES];
+    return property(l, "DropInPaths", paths)[0] != '\0' ||
+           strncmp(property(l, "FragmentPath", paths), "/etc/", strlen("/etc/")) == 0;
+}
+
+/* Before systemd starts a node, the node's directories may be missing or have another owner. */
 enum ctl_exit service_check(const struct service *s)
 {
-    return s->has_systemd ? CTL_OK : daemon_check(s->layout);
+    return s->has_systemd && (service_pid(s) == 0 || is_unit_edited(s->layout)) ? CTL_OK : daemon_check(s->layout);
 }
 
 enum ctl_exit service_start(const struct service *s)

@@ -14,7 +14,7 @@ void service_init(struct service *s, struct layout *l);
 pid_t service_pid(const struct service *s);
 /* Makes the node start at boot, if systemd can. */
 enum ctl_exit service_enable(const struct service *s);
-/* Validates the settings, unless the node runs under systemd, where they may depend on credentials. */
+/* Validates the settings. Under systemd, does so only for a running node whose unit has not been edited. */
 enum ctl_exit service_check(const struct service *s);
 /* Validates the settings, and starts the node unless it runs. Does not wait for the node. */
 enum ctl_exit service_start(const struct service *s);
