@@ -5,6 +5,7 @@ import re
 import subprocess
 import tempfile
 
+from certs import run
 from cluster import HOLDFAST, TOP, expect, wait_for
 from machines import TREE, Machines
 from stock import read, write
@@ -242,6 +243,14 @@ def test_directory() -> None:
         setup("add", "c", says="new node 5 ")
         write(cluster + "/ca.crt", before["ca.crt"] + before["ca.key"])
         setup("renew", status=INPUT, says="contains a private key")
+
+
+def test_certificates_that_end_with_the_ca() -> None:
+    with tempfile.TemporaryDirectory() as cluster:
+        run(HOLDFAST, "cert", "authority", cluster, "--days", 20)
+        run(HOLDFAST, "setup", "create", cluster, "n1", says="warning: the CA expires on")
+        run(HOLDFAST, "setup", "renew", cluster, says="warning: the CA expires on")
+        expect("warning" not in run(HOLDFAST, "setup", "renew", cluster, "--days", 10), "a full term got a warning")
 
 
 def test_outdated_bundles_and_lost_quorum_slow() -> None:

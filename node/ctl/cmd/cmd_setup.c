@@ -10,7 +10,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
+
+#define DAY_S 86400
 
 /* ---- Certificates and bundles ---- */
 
@@ -28,6 +31,26 @@ static enum ctl_exit make_authority(const struct inventory *v)
     return ok ? CTL_OK : CTL_OUTPUT;
 }
 
+static int certificate_days(const struct ctl *ctl)
+{
+    return ctl->options->days != 0 ? (int)ctl->options->days : CERTIFICATE_DAYS;
+}
+
+/* No certificate outlives its CA, so a renewal may gain little or no time. */
+static void warn_if_shortened(const struct ctl *ctl, const struct certificate *ca)
+{
+    struct tm end;
+    char day[32];
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(ca->x509), &end) != 1 ||
+        (timegm(&end) - time(NULL)) / DAY_S + 1 >= certificate_days(ctl))
+        return;
+    strftime(day, sizeof day, "%Y-%m-%d", &end);
+    ctl_say(CTL_OK,
+            "warning: the CA expires on %s, and so do the new certificates; rotate the CA before then, as in "
+            "docs/operating/setup.md#renew-the-certificates",
+            day);
+}
+
 static enum ctl_exit issue(const struct ctl *ctl, const struct inventory *v, const struct machine *m,
                            const struct certificate *ca)
 {
@@ -38,7 +61,7 @@ static enum ctl_exit issue(const struct ctl *ctl, const struct inventory *v, con
     const struct certificate_wish wish = {.name = name.text,
                                           .purposes = "serverAuth,clientAuth",
                                           .other_names = names.text,
-                                          .days = ctl->options->days != 0 ? (int)ctl->options->days : CERTIFICATE_DAYS};
+                                          .days = certificate_days(ctl)};
     enum ctl_exit status = !certificate_make(&c, &wish, ca)                           ? CTL_INPUT
                            : certificate_store(&c, inventory_path(v, name.text).text) ? CTL_OK
                                                                                       : CTL_OUTPUT;
@@ -57,6 +80,8 @@ static enum ctl_exit make_bundles(const struct ctl *ctl, const struct inventory 
         if (status == CTL_OK)
             status = inventory_write_bundle(v, &machines[i], bootstraps);
     }
+    if (status == CTL_OK)
+        warn_if_shortened(ctl, &ca);
     certificate_release(&ca);
     return status == CTL_OK ? inventory_save(v) : status;
 }
