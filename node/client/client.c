@@ -77,6 +77,11 @@ bool client_has_password(const struct client *c)
     return c->leader_conn.password != NULL;
 }
 
+struct tls_files client_tls_files(const struct client *c)
+{
+    return certs_files(&c->leader_conn.certs);
+}
+
 const char *client_profile(const struct client *c)
 {
     return c->profile.path[0] != '\0' && !c->profile.is_ignored ? c->profile.path : NULL;

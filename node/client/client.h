@@ -54,6 +54,8 @@ void client_close(struct client *c); /* NULL is fine. */
 /* True if the client uses CLIENT_NODES_DEFAULT because nothing lists the nodes. */
 bool client_guesses_nodes(const struct client *c);
 bool client_has_password(const struct client *c);
+/* The TLS files in use. They live as long as the client. */
+struct tls_files client_tls_files(const struct client *c);
 /* The path of the profile in use, or NULL. */
 const char *client_profile(const struct client *c);
 /* The path of a profile that was found but not used because it lists other nodes, or NULL. */

@@ -8,6 +8,7 @@
 #define DAY_S ((int64_t)86400)
 #define NOTE_S (30 * DAY_S)
 #define WRONG_S (7 * DAY_S)
+#define WHEN_BYTES 40
 
 struct kind {
     const char *word; /* As in the INFO field tls_expiring. */
@@ -32,15 +33,21 @@ static const struct kind *kind_of(const struct report_node *node)
     return kinds; /* Version 0.2 lacks the field. */
 }
 
+/* If the time is near or past, formats it and returns true. */
+static bool is_soon(time_t end, char ret[WHEN_BYTES])
+{
+    struct tm utc;
+    return end > 0 && end - time(NULL) <= NOTE_S && gmtime_r(&end, &utc) != NULL &&
+           strftime(ret, WHEN_BYTES, "%Y-%m-%d %H:%M UTC", &utc) > 0;
+}
+
 static void judge_one(struct report *r, const struct report_node *node)
 {
     time_t end = (time_t)report_number(node, "tls_expires");
-    struct tm utc;
-    char when[40];
-    if (end <= 0 || end - time(NULL) > NOTE_S || gmtime_r(&end, &utc) == NULL)
+    char when[WHEN_BYTES];
+    if (!is_soon(end, when))
         return;
     int64_t left_s = end - time(NULL);
-    strftime(when, sizeof when, "%Y-%m-%d %H:%M UTC", &utc);
     report_find(r, left_s > WRONG_S ? FINDING_NOTE : FINDING_WRONG, "the %s of %s %s on %s", kind_of(node)->name,
                 node->name, left_s > 0 ? "expires" : "expired", when);
     report_advise(r, "%s on %s (see 'holdfast help setup renew' or 'holdfast help cert'); no restart is needed",
@@ -52,4 +59,14 @@ void expiry_judge(struct report *r)
     for (int i = 0; i < r->n_nodes; i++)
         if (r->nodes[i].up)
             judge_one(r, &r->nodes[i]);
+}
+
+void expiry_judge_client(struct report *r, const char *file, int64_t expires_s, bool is_ca)
+{
+    char when[WHEN_BYTES];
+    if (is_soon((time_t)expires_s, when))
+        report_find(r, FINDING_NOTE, "%sthis client's certificate %s %s on %s; %s", is_ca ? "a CA above " : "", file,
+                    expires_s > time(NULL) ? "expires" : "expired", when,
+                    is_ca ? "see docs/operating/tls.md#rotate-the-ca-or-the-secret"
+                          : "renew it, for example with 'holdfast cert user'");
 }

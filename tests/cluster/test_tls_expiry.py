@@ -5,7 +5,7 @@ import pathlib
 import time
 
 from certs import TlsCluster, TlsWire, run
-from cluster import expect, wait_for
+from cluster import HOLDFAST, expect, wait_for
 from test_tls_intermediate import Ca
 
 DAY_S = 86400
@@ -67,3 +67,13 @@ def test_the_ca_of_clients_counts_while_they_use_it():
         expect(expiry(node) == ("client_ca", 3, "/CN=old"), "a CA in use does not count: %s", expiry(node))
         os.replace(c.authority.ca, cas)
         wait_for(lambda: expiry(node)[0] == "node", 20, "the old CA to be forgotten")
+
+
+def test_status_notes_the_certificate_of_its_own_client():
+    with TlsCluster(1) as c:
+        stem = c.authority.dir + "/user-brief"
+        own = dict(c.client_environment(), HOLDFAST_NODES=c.addresses(), HOLDFAST_CERT=stem + ".crt", HOLDFAST_KEY=stem + ".key")
+        for days in (2, 40):
+            run(HOLDFAST, "cert", "user", c.authority.dir, "brief", "--days", days)
+            said = run(HOLDFAST, "status", "--wait", "1m", **own)
+            expect(("- this client's certificate %s.crt expires on" % stem in said) == (days == 2), "with %d days: %s", days, said)

@@ -4,6 +4,8 @@
 #include "node/ctl/health/report.h"
 #include "node/client/channel.h"
 #include "node/ctl/term/progress.h"
+#include "node/health/expiry.h"
+#include "raft/tls/context.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -192,6 +194,20 @@ static void drop_strays(struct report *r)
     r->n_strays = 0;
 }
 
+/* A certificate that has already expired is reported as the reason why no node can be queried. */
+static void judge_own_certificate(const struct ctl *ctl, struct report *r)
+{
+    char why[TLS_WHY_MAX];
+    struct tls_context *tls;
+    struct tls_files files = client_tls_files(ctl->client);
+    if (files.cert == NULL || tls_context_open(TLS_CLIENT, &files, NULL, why, &tls) != 0)
+        return;
+    tls_context_find_expiry(tls, files.ca);
+    const struct tls_expiry *expiry = tls_context_expiry(tls);
+    expiry_judge_client(r, files.cert, expiry->at_s, expiry->kind != TLS_KIND_OWN);
+    tls_context_close(tls);
+}
+
 int report_gather(const struct ctl *ctl, struct report *ret)
 {
     int64_t began_ms = channel_now_ms();
@@ -212,6 +228,7 @@ int report_gather(const struct ctl *ctl, struct report *ret)
         drop_strays(ret);
     find_obstacles(ret, guessed && !any_responded(ret));
     report_conclude(ret);
+    judge_own_certificate(ctl, ret);
     char profile[ASK_PROFILE_NOTE_MAX];
     if ((ret->n_unknown > 0 || ret->n_up == 0) && ask_profile_note(ctl, profile))
         report_find(ret, FINDING_NOTE, "%s", profile);
