@@ -316,6 +316,28 @@ def test_recovery_slow() -> None:
             m.on("n2", "holdfast get greeting", says="hello")
 
 
+def test_recovery_from_a_backup_that_predates_replacements_slow() -> None:
+    with Machines("n1", "n2", "n3", "n4") as m:
+        start_cluster(m)
+        m.on("n1", "holdfast backup backup.db; holdfast recover apply backup.db --into '/tmp/a b' --members n1:7501", says="'/tmp/a b' --listen")
+        for old, new in (("n1", "n1"), ("n2", "n4")):
+            m.run("holdfast setup replace cluster %s %s" % (old, new))
+            install(m, new)
+        for host in ("n1", "n2", "n3", "n4"):
+            m.reinstall(host)
+        recover = "holdfast recover apply backup.db --into /var/lib/holdfast --members %sn1:7501,n2:7501,n3:7501"
+        m.on("n1", recover % "")
+        expect_refusal(m, "n1", "n1", "empty that directory, and repeat 'holdfast recover apply' with --members 4=n1:7501")
+        m.on("n1", "rm /var/lib/holdfast/*; " + recover % "4=")
+        install(m, "n1", says="is serving clients")
+        for host in ("n3", "n4"):
+            m.run("holdfast setup replace cluster " + host)
+            install(m, host)
+        expect_healthy(m, "n4", [4, 6, 7])
+        expect(len(json.loads(m.on("n4", "holdfast member list -o json"))) == 3, "a member of the backup is left as a learner")
+        m.on("n4", "holdfast get greeting", says="hello")
+
+
 def test_first_bundles_join_a_recovered_cluster_slow() -> None:
     with Machines("n1", "n2", "n3") as m:
         start_cluster(m)

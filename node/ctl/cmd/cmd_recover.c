@@ -2,6 +2,7 @@
 #include "node/ctl/term/json.h"
 #include "node/ctl/term/progress.h"
 #include "node/ctl/health/report.h"
+#include "node/ctl/setup/file.h"
 #include "node/ctl/term/show.h"
 #include "node/recover/rebuild.h"
 #include <inttypes.h>
@@ -91,7 +92,8 @@ static void print_rebuilt(const struct rebuild *b)
            "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
            "       holdfastd --data-dir %s --listen FIRST\n"
            "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
-           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions, b->into);
+           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions,
+           path_quote(b->into).text);
     for (size_t i = 0; i < j->n_members; i++) {
         snprintf(id, sizeof id, " --node-id %" PRIu64, j->members[i].id);
         if (j->members[i].id != j->node_id)
@@ -250,7 +252,8 @@ static enum ctl_exit apply(struct recovery *v)
     if (!ok)
         return ctl_say(CTL_OUTPUT, "%s; no cluster was created", v->rebuild.error);
     if (!v->options->json && v->options->until != 0 && v->options->members == NULL)
-        printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n", v->rebuild.into);
+        printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",
+               path_quote(v->rebuild.into).text);
     else if (!v->options->json)
         print_rebuilt(&v->rebuild);
     return CTL_OK;

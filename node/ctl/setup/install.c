@@ -114,8 +114,9 @@ static enum ctl_exit check_recovered_data(struct install *in)
     if (in->keeps_data || in->is_forced)
         return CTL_OK;
     return ctl_say(CTL_INPUT,
-                   "%s was recovered as node %" PRId64 ", but this bundle is for node %" PRId64 "; repeat 'holdfast "
-                   "recover apply' into an empty directory with --members %" PRId64 "=%s",
+                   "%s was recovered as node %" PRId64 ", but this bundle is for node %" PRId64
+                   "; empty that directory, "
+                   "and repeat 'holdfast recover apply' with --members %" PRId64 "=%s",
                    in->layout.data_dir.text, in->data.id, m->id, m->id, machine_address(m, PORT_PEER).text);
 }
 
