@@ -61,7 +61,9 @@ const char *client_profile(const struct client *c);
 /* The path of a profile that was found but not used because it lists other nodes, or NULL. */
 const char *client_ignored_profile(const struct client *c);
 /* Follows that path in messages. The message of CLIENT_EDENIED already contains it. */
-#define CLIENT_PROFILE_IGNORED "was not used, because it lists other nodes; give a node as the profile lists it"
+#define CLIENT_PROFILE_IGNORED                                                                                         \
+    "was not used, because it lists other nodes; give a node as the profile lists it, or name the profile in "         \
+    "HOLDFAST_PROFILE"
 /* What its connections call themselves from now on. Copied. */
 void client_set_name(struct client *c, const char *name);
 /* Replaces options->timeout_ms for the calls that follow. 0: the default. */

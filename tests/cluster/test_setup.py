@@ -82,6 +82,8 @@ def test_page() -> None:
         add, update = page.pop("Add a machine")
         m.run(add, says="as a voter")
         expect_healthy(m, "w1", [1, 2, 3, 4])
+        m.on("w1", "holdfast --nodes n4 get greeting", REFUSED, "name the profile in HOLDFAST_PROFILE")
+        m.on("w1", "HOLDFAST_PROFILE=/etc/holdfast/client.conf holdfast --nodes n4 get greeting", says="hello")
         m.run(update)
         m.on("w1", "cat /etc/holdfast/client.conf", says="n1:7401,n2:7401,n3:7401,n4:7401\n")
 
