@@ -34,6 +34,12 @@ def test_scripts():
             expect(os.listdir(directory) == ["n1"] and not select.select([node], [], [], 0)[0], "%s has done something", script)
 
 
+def test_backup_does_not_take_help_for_a_file():
+    with tempfile.TemporaryDirectory() as directory, socket.create_server(("127.0.0.1", 0)) as node:
+        status = status_of([HOLDFAST, "--nodes", "127.0.0.1:%d" % node.getsockname()[1], "backup", "help"], directory)
+        expect(status == 2 and not select.select([node], [], [], 0)[0], "the command has begun a backup")
+
+
 def test_subcommands_slow():
     with tempfile.TemporaryDirectory() as directory, socket.create_server(("127.0.0.1", 0)) as node:
         for page in command_pages():

@@ -157,7 +157,7 @@ enum ctl_exit cmd_backup(struct ctl *ctl)
     struct errand e;
     struct stat st;
     char *target = ctl->argv[0];
-    if (ctl->argc > 1 || strcmp(target, "verify") == 0)
+    if (ctl->argc > 1 || strcmp(target, "verify") == 0 || strcmp(target, "help") == 0)
         return ctl_run_verb(ctl, "backup", backup_verbs);
     bool is_folder = stat(target, &st) == 0 && S_ISDIR(st.st_mode);
     if (ctl->options->keep != 0 && !is_folder)
