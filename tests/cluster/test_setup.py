@@ -340,6 +340,22 @@ def test_recovery_from_a_backup_that_predates_replacements_slow() -> None:
         m.on("n4", "holdfast get greeting", says="hello")
 
 
+def test_recovery_from_a_backup_that_predates_the_password_slow() -> None:
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1")
+        install(m, "n1")
+        m.run("REDISCLI_AUTH=$(cat cluster/password) redis-cli --tls --cacert cluster/ca.crt -h n1 -p 7401 acl setuser default '>second'")
+        m.on("n1", "holdfast set greeting hello; holdfast backup backup.db")
+        m.run("echo third >cluster/password; holdfast setup renew cluster")
+        m.reinstall("n1")
+        recover = "holdfast recover apply backup.db --into /var/lib/holdfast --members n1:7501"
+        m.on("n1", recover)
+        install(m, "n1", says="the passwords of its backup")
+        m.on("n1", "holdfast setup stop; rm /var/lib/holdfast/*; %s --forget-users" % recover)
+        install(m, "n1", says="is serving clients")
+        m.on("n1", "holdfast get greeting", says="hello")
+
+
 def test_first_bundles_join_a_recovered_cluster_slow() -> None:
     with Machines("n1", "n2", "n3") as m:
         start_cluster(m)

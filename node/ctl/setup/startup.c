@@ -172,7 +172,8 @@ static enum ctl_exit report_denial(const struct startup *s)
 {
     print_node(s, "is running, but its state is unknown, because it rejected the profile's login");
     printf("The reply was: %s\n", s->reason);
-    printf("Next: run 'holdfast status' with a valid login.\n");
+    printf("Next: run 'holdfast status' with a valid login. A recovered cluster has the passwords of its backup: "
+           "see docs/operating/runbook.md#all-nodes-are-lost\n");
     return CTL_OK;
 }
 
