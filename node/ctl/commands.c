@@ -394,7 +394,7 @@ const struct command commands[] = {
 
     {.name = "import", .usage = "SOURCE", .group = GROUP_BACKUP, .run = cmd_import, .args_min = 1, .args_max = 1,
      .options = OPTION_SOME_KEYS | OPTION_OUTPUT | OPTION_REPLACE | OPTION_SKIP | OPTION_DRY_RUN | OPTION_TTL |
-                OPTION_EMPTY_VALUES | OPTION_SHARD | OPTION_FORCE,
+                OPTION_EMPTY_VALUES | OPTION_SHARD,
      .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
      .help = {
          .summary = "Import keys from JSON Lines, Redis, etcd or Consul",
@@ -415,8 +415,7 @@ const struct command commands[] = {
                     "rediss://HOST[:PORT][/DATABASE]\tThe same over TLS. REDIS_CA names the CA file (default: the "
                     "system's CAs). REDIS_CERT and REDIS_KEY name a client certificate and its key.",
          .notes = {{OPTION_TIMEOUT, BULK_TIMEOUT_NOTE}, {OPTION_DATABASE, SOURCE_DATABASE_NOTE},
-                   {OPTION_TTL, "Give this TTL to etcd keys that have a lease. Other sources reject this option."},
-                   {OPTION_FORCE, "Accept an export whose last line is missing, such as one that you have filtered."}},
+                   {OPTION_TTL, "Give this TTL to etcd keys that have a lease. Other sources reject this option."}},
          .examples = "holdfast import keys.jsonl --dry-run\n"
                      "holdfast import keys.jsonl --replace",
          .exits = "0\tThe keys were imported.\n"

@@ -18,8 +18,7 @@ struct reading {
     size_t line; /* Where the document begins. */
     struct resp_buf scratch;
     struct json_items items;
-    bool has_etcd;     /* Some document was etcd's. */
-    int64_t n_unended; /* The first lines of exports, minus their last lines. */
+    bool has_etcd; /* Some document was etcd's. */
 };
 
 static bool refuse(const struct reading *r, const char *why)
@@ -478,21 +477,6 @@ static json_t *parse(const char *text, size_t len, json_error_t *error)
     return NULL;
 }
 
-static void count_marks(struct reading *r, struct bytes after_document)
-{
-    r->n_unended += bytes_have_prefix(after_document, bytes_of_text(JSON_FIRST_LINE_MARK));
-    r->n_unended -= bytes_have_prefix(after_document, bytes_of_text(JSON_LAST_LINE_MARK));
-}
-
-static bool check_end(const struct reading *r)
-{
-    return r->n_unended <= 0 || r->source->may_lack_end ||
-           job_fail(r->sink->job, JOB_INPUT,
-                    "%s has the first line of an export, but not its last line, so it may be truncated: copy or export "
-                    "it again. If you removed or edited lines on purpose, add --force",
-                    r->source->name);
-}
-
 /* How many bytes it took; 0: it has failed. */
 static size_t read_next(struct reading *r, const char *text, size_t len)
 {
@@ -505,8 +489,6 @@ static size_t read_next(struct reading *r, const char *text, size_t len)
     else if (json == NULL && text[0] != '{' && text[0] != '[')
         job_add_advice(r->sink->job,
                        "expected JSON, as from 'holdfast export', 'etcdctl get -w json' or 'consul kv export'");
-    if (ok)
-        count_marks(r, bytes_at(text + error.position, len - (size_t)error.position));
     json_decref(json);
     return ok ? (size_t)error.position : 0;
 }
@@ -523,6 +505,5 @@ bool source_read_json(const struct source *source, struct bytes text, struct sin
     resp_buf_release(&r.scratch);
     json_items_release(&r.items);
     /* Empty input has no kind. It is usually from a command that has failed. */
-    return used > 0 && check_end(&r) &&
-           (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));
+    return used > 0 && (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));
 }

@@ -1,12 +1,12 @@
 /* json_items.h - the lines of an export that describe queues, workflows and schedules (store/language/job_items.h). */
 #pragma once
-#include "node/records/json_out.h"
+#include "node/records/record.h"
 #include <jansson.h>
 
 #define JSON_ITEM_KIND "record" /* Only these lines have this field. */
 
 /* False: errno says why. */
-bool json_items_write(const struct job_item *item, struct json_lines *lines);
+bool json_items_write(const struct job_item *item, FILE *file);
 
 /* Checks what the lines of one file must have in common. Zero-initialize it. */
 struct json_items {

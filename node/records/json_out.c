@@ -143,27 +143,12 @@ json_t *json_out_key(const struct record *r)
     return json_pack("{s:o, s:s, s:o}", "key", key, "type", record_type_name(r->type), "value", value_of(r, at));
 }
 
-/* ---- Lines ---- */
-
-bool json_out_line(struct json_lines *lines, const json_t *line)
-{
-    const char *separator = lines->n == 0 ? "" : lines->n == 1 ? JSON_FIRST_LINE_MARK "\n" : "\n";
-    lines->n++;
-    return fputs(separator, lines->file) != EOF && json_dumpf(line, lines->file, JSON_COMPACT) == 0;
-}
-
-bool json_out_end(struct json_lines *lines, bool is_complete)
-{
-    const char *end = !is_complete ? "\n" JSON_INCOMPLETE_LINE : lines->n > 1 ? JSON_LAST_LINE_MARK "\n" : "\n";
-    return (lines->n == 0 || fputs(end, lines->file) != EOF) && fflush(lines->file) == 0;
-}
-
-bool json_out_record(const struct record *r, struct json_lines *lines)
+bool json_out_record(const struct record *r, FILE *file)
 {
     json_t *line = json_out_key(r);
     bool ok = line != NULL && (r->ttl_ms == 0 || json_object_set_new(line, "ttl_ms", json_integer(r->ttl_ms)) == 0) &&
               (r->database == 0 || json_object_set_new(line, "database", json_integer(r->database)) == 0) &&
-              json_out_line(lines, line);
+              json_dumpf(line, file, JSON_COMPACT) == 0 && fputc('\n', file) != EOF;
     json_decref(line);
     return ok;
 }

@@ -202,8 +202,6 @@ bool source_check_options(const struct source *source, enum source_kind kind, st
         return job_fail(j, JOB_USAGE, "--empty-values applies only to etcd output: remove the option");
     if (source->is_shard && kind != SOURCE_REDIS_FILES)
         return job_fail(j, JOB_USAGE, "--shard applies only to RDB and AOF files: remove the option");
-    if (source->may_lack_end && kind != SOURCE_JSON)
-        return job_fail(j, JOB_USAGE, "--force applies only to the output of 'holdfast export': remove the option");
     return true;
 }
 

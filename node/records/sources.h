@@ -7,7 +7,6 @@ struct source {
     int64_t lease_ms;      /* --ttl, for etcd's keys that have a lease; 0: not given. */
     bool has_empty_values; /* --empty-values: etcd output without any value is complete. */
     bool is_shard;         /* --shard: Redis files may be those of one node of a Redis Cluster. */
-    bool may_lack_end;     /* --force: an export is accepted without its last line. */
     unsigned timeout_ms;   /* For each reply of Redis. */
     unsigned probe_ms;     /* For the TLS handshake with Redis, and for each step of checking a replica. */
 };

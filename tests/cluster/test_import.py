@@ -34,25 +34,6 @@ def test_there_and_back():
         expect(holdings(node) == before, "it differs after --replace")
 
 
-def test_an_export_that_is_cut_between_lines():
-    with Cluster(1) as c:
-        c.nodes[0].call("MSET", "a", 1, "b", 2, "c", 3)
-        c.nodes[0].call("QUEUE", "PUT", "q", "payload")
-        holdfast(c, "export", "all.jsonl")
-        path = os.path.join(c.dir, "all.jsonl")
-        for export in (read(path), holdfast(c, "export").encode()):
-            lines = export.splitlines(keepends=True)
-            rows = [json.loads(line) for line in lines]
-            expect(len(rows) == 5 and all("key" in row or "record" in row for row in rows), "other readers would see more than the data: %s", rows)
-            for cut in [b"".join(lines[:n]) for n in range(1, len(lines))] + [lines[0] + export, export + lines[0]]:
-                holdfast(c, "import", write(path, cut), "--skip", status=8, says="may be truncated")
-        holdfast(c, "import", write(path, b"".join(lines[:2])), "--force", says="keys read: 2")
-        for intact in (export.replace(b"\n", b"\r\n"), export.decode().encode("utf-16"), export + b'{"key":"d","value":1}', export + export,
-                       b"".join(line.rstrip() + b"\n" for line in lines)):
-            holdfast(c, "import", write(path, intact), "--dry-run")
-        holdfast(c, "import", write(path, b'{"header":{}}'), "--force", status=2, says="--force applies only")
-
-
 def test_an_export_from_a_backup_needs_no_connection():
     with Cluster(1) as c:
         c.nodes[0].call("SET", "k", "v")

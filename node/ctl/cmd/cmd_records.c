@@ -21,7 +21,7 @@
 struct carry {
     struct errand errand;
     struct sink sink;
-    struct json_lines out; /* export */
+    FILE *out; /* export */
     const char *out_name;
 };
 
@@ -80,13 +80,13 @@ static void print_omissions(FILE *to, const char *heading, const struct omission
 static bool put_line(void *ctx, const struct record *r)
 {
     struct carry *c = ctx;
-    return json_out_record(r, &c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+    return json_out_record(r, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
 }
 
 static bool put_item_line(void *ctx, const struct job_item *item)
 {
     struct carry *c = ctx;
-    return json_items_write(item, &c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+    return json_items_write(item, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
 }
 
 /* From a backup, so that all of it is of one instant. */
@@ -103,11 +103,6 @@ static bool export_lines(struct carry *c, const char *backup)
               source_read_backup(copy.path, &c->sink);
     draft_close(&copy);
     return ok;
-}
-
-static bool end_lines(struct carry *c)
-{
-    return json_out_end(&c->out, true) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
 }
 
 /* Who means --backup FILE must not lose that file. */
@@ -134,9 +129,9 @@ static bool export_to(struct carry *c, const char *named, const char *backup)
         !draft_open(c->sink.job, &draft, path))
         return false;
     cleanup_set_message("the export was incomplete, and has been removed");
-    c->out.file = draft.file;
+    c->out = draft.file;
     c->out_name = named;
-    bool ok = export_lines(c, backup) && end_lines(c) && draft_publish(c->sink.job, &draft, path);
+    bool ok = export_lines(c, backup) && draft_publish(c->sink.job, &draft, path);
     draft_close(&draft);
     return ok;
 }
@@ -146,15 +141,15 @@ static bool export_to_stdout(struct carry *c, const char *backup)
 {
     cleanup_set_message("the export is partial");
     cleanup_set_last_output(JSON_INCOMPLETE_LINE);
-    if (export_lines(c, backup))
-        return end_lines(c);
-    json_out_end(&c->out, false);
-    return false;
+    bool ok = export_lines(c, backup) && (fflush(stdout) == 0 || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name));
+    if (!ok && c->sink.n + c->sink.n_heads > 0)
+        fputs(JSON_INCOMPLETE_LINE, stdout);
+    return ok;
 }
 
 enum ctl_exit cmd_export(struct ctl *ctl)
 {
-    struct carry c = {.out.file = stdout, .out_name = "standard output"};
+    struct carry c = {.out = stdout, .out_name = "standard output"};
     enum ctl_exit status = begin(&c, ctl, 0);
     if (status != CTL_OK)
         return status;
@@ -183,7 +178,6 @@ static bool import(struct carry *c, struct loader *l)
                                   .lease_ms = ctl->options->ttl_ms,
                                   .has_empty_values = (given & OPTION_EMPTY_VALUES) != 0,
                                   .is_shard = (given & OPTION_SHARD) != 0,
-                                  .may_lack_end = (given & OPTION_FORCE) != 0,
                                   .timeout_ms = ctl->timeout_ms,
                                   .probe_ms = (given & OPTION_TIMEOUT) != 0 ? ctl->timeout_ms : PROBE_MS};
     const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
@@ -280,7 +274,7 @@ static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
 
 static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
 {
-    struct carry c = {.out_name = NULL};
+    struct carry c = {.out = NULL};
     enum ctl_exit status = begin(&c, ctl, LOADER_SESSION_MS);
     if (status != CTL_OK)
         return status;
