@@ -81,9 +81,10 @@ struct bytes schedule_payload(struct family *f, struct bytes name)
     return row == NULL ? bytes_of_text("") : family_value(row);
 }
 
+/* The provisional time comes from one node's clock, which may be wrong. Its confirmation starts the timers. */
 static int64_t timer_of(struct family *f, const struct schedule *s)
 {
-    if (s->fields[SCHEDULE_PAUSED])
+    if (s->fields[SCHEDULE_PAUSED] || job_time_is_provisional(f))
         return ROW_NO_EXPIRY;
     if (s->fields[SCHEDULE_OBSTACLE] != OBSTACLE_NONE)
         return jobs_after_ms(f, RETRY_MS);

@@ -360,6 +360,16 @@ static void a_wrong_provisional_time_causes_no_job_and_no_second_claim(void **st
     assert_string_equal(run(f, "SCHEDULE DUE d 3600000"), "0");
 }
 
+static void no_slot_runs_before_the_leader_has_checked_the_time(void **state)
+{
+    struct coord *f = *state;
+    run(f, "SCHEDULE SET s " EVERY_SECOND " q");
+    pass_s(f, 2);
+    assert_has(run(f, "SCHEDULE GET s"), "total-put: 0,");
+    set_time(f, NOON_S);
+    assert_int_equal(waiting(f, "q"), 2);
+}
+
 static void an_outage_before_the_first_correction_is_caught_up(void **state)
 {
     struct coord *f = *state;
@@ -520,6 +530,7 @@ int main(void)
         TEST(schedules_continue_after_a_wrong_year),
         TEST(a_correction_moves_the_timers_of_all_schedules),
         TEST(a_wrong_provisional_time_causes_no_job_and_no_second_claim),
+        TEST(no_slot_runs_before_the_leader_has_checked_the_time),
         TEST(an_outage_before_the_first_correction_is_caught_up),
         TEST(one_caller_claims_each_period_and_the_claim_expires),
         TEST(bad_input_is_named_and_changes_nothing),
