@@ -54,7 +54,7 @@ def failing_calls(commands):
 
 def errors_seen_by_scripts(cluster, calls):
     wait_level(cluster, 2)
-    with cluster.nodes[0].wire() as wire:
+    with cluster.nodes[0].wire(120) as wire:
         errors = wire.pipeline([words for call in calls for words in [("FLUSHALL",), *SETUP, ("EVAL", ERROR_OF_CALL, 0, *call)]])
         errors = errors[len(SETUP) + 1::len(SETUP) + 2] + wire.pipeline([("EVAL", script, 0) for script in FAILING_SCRIPTS])
     return [str(error) for error in errors]

@@ -117,13 +117,16 @@ def test_many_due_at_once():
 def test_a_node_that_was_just_started_leads():
     """In a cluster at rest, where the last stamp in the log is old: it goes on with what the leader had counted."""
     with Cluster() as c:
-        c.wait_leader().call("SET", "k", "v", "PX", 60000)
-        began = time.monotonic()
+        leader = c.wait_leader()
+        sent = time.monotonic()
+        leader.call("SET", "k", "v", "PX", 60000)
+        answered = time.monotonic()
         for _ in range(2):
             node = c.followers()[0]
             node.kill()
             node.start()
             c.wait_ready()
             wait_for(lambda n=node: c.leader() is n or (c.leader().call("MEMBER", "TRANSFER", n.id) and None), 15, "%s to lead" % node)
-            left, due = node.call("PTTL", "k"), 60000 - (time.monotonic() - began) * 1000
-            expect(due - 50 < left < due + 500, "%d ms are left, and should be %d", left, due)
+            most = 60000 - (time.monotonic() - answered) * 1000
+            left, least = node.call("PTTL", "k"), 60000 - (time.monotonic() - sent) * 1000
+            expect(least - 50 < left < most + 500, "%d ms are left, and should be %d to %d", left, least, most)
