@@ -50,8 +50,8 @@ add_test(NAME sim_crowd COMMAND sim --crowd 1 12)
 add_test(NAME sim_anything COMMAND sim --twice --anything 1 4)
 set_tests_properties(sim sim_fresh sim_twice sim_operators sim_lose_pages sim_strangers sim_crowd sim_revoke sim_types sim_jobs sim_anything PROPERTIES TIMEOUT 1800)
 
-# The same with bugs planted in it (sim/plants.txt), to see that it finds them: sim/planted.sh. Not part of `all`, but a test
-# sees that it can be built.
+# The same with bugs planted in it (sim/plants.txt), to see that it finds them: sim/planted.sh. Not part of `all`. A test
+# checks that the replacements still apply, and `deploy/test builds` compiles them.
 set(PLANT ${CMAKE_CURRENT_SOURCE_DIR}/sim/plant.py)
 set(PLANTS ${CMAKE_CURRENT_SOURCE_DIR}/sim/plants.txt)
 set(PLANTED_DIR ${CMAKE_CURRENT_BINARY_DIR}/planted)
@@ -64,11 +64,7 @@ list(TRANSFORM PLANTED_IN PREPEND ${CMAKE_SOURCE_DIR}/)
 list(TRANSFORM PLANTED_OUT PREPEND ${PLANTED_DIR}/)
 add_custom_command(OUTPUT ${PLANTED_OUT} ${PLANTED_DIR}/planted.h
   COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${PLANTED_DIR} DEPENDS ${PLANT} ${PLANTS} ${PLANTED_IN})
-if(HOLDFAST_SANITIZE)
-  add_test(NAME sim_plants COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/plants_fit)
-else()
-  add_test(NAME sim_plants COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target sim_planted)
-endif()
+add_test(NAME sim_plants COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/plants_fit)
 # What is linked first wins over its sound twin in the libraries.
 add_executable(sim_planted EXCLUDE_FROM_ALL ${SIM_SOURCES} support/fakedisk.c ${PLANTED_OUT})
 target_compile_definitions(sim_planted PRIVATE HOLDFAST_PLANT)

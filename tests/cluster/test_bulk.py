@@ -27,7 +27,7 @@ def test_sets_past_the_cache():
         return "%.1f s" % load(c.followers()[0], SETS, lambda i: ("SET", "bulk:%d" % i, "x" * 128))
 
 
-def test_scripts_for_longer_than_a_deadline():
+def test_scripts_for_longer_than_a_deadline_slow():
     """As many as this machine takes several deadlines for."""
     def script(i):
         return "EVAL", SCRIPT, 1, "bulk:%d" % (i % 10)

@@ -22,7 +22,8 @@ def campaign(clusters, faults):
         ", ".join("%d %s" % (n, what) for what, n in table.checked.items()))
 
 
-def test_short_campaign():
+def test_short_campaign_slow():
+    """CI runs this test with the sanitizers."""
     return campaign(CLUSTERS, [f for f in FAULTS if not f.name.startswith("member")])
 
 
@@ -35,7 +36,7 @@ def test_every_kind_of_fault_is_available():
         try_detour()
 
 
-def test_members_come_and_go():
+def test_members_come_and_go_slow():
     return campaign([(3, 3)], [f for f in FAULTS if f.name.startswith(WITH_MEMBERS)])
 
 

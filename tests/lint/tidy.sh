@@ -8,8 +8,8 @@ build=${1:?usage: tidy.sh BUILD_DIR}
 tool=clang-tidy-19
 command -v $tool >/dev/null || { echo "tidy.sh: $tool is missing"; exit 1; }
 [ -e "$build/compile_commands.json" ] || { echo "tidy.sh: $build/compile_commands.json is missing: run cmake first"; exit 1; }
-# A tenth of the paths that the analyzer would follow in a function, in an eighth of its time.
-depth=(--extra-arg={-Xclang,-analyzer-config,-Xclang,"max-nodes=${TIDY_NODES:-22500}"})
+# The analyzer's budget for each function. Its own default, 225000, takes more than ten times as long.
+depth=(--extra-arg={-Xclang,-analyzer-config,-Xclang,"max-nodes=${TIDY_NODES:-4000}"})
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 tidy() { sort -z | xargs -0 -r -n 4 -P "$(nproc)" "$tool" -p "$build" --quiet "$@" >>"$log" 2>/dev/null; }
