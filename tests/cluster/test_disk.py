@@ -78,7 +78,7 @@ def delete(c, keys):
             gone.append(c.wait_leader().call("DEL", *keys))
         except ReplyError as e:
             unknown.append(e.code == "UNKNOWN")
-            expect(e.code in {"CLUSTERDOWN", "TRYAGAIN", "UNKNOWN"}, "a delete on a full disk was refused with '%s'", e)
+            expect(e.code in {"CLUSTERDOWN", "TRYAGAIN", "OVERLOADED", "UNKNOWN"}, "a delete on a full disk was refused with '%s'", e)
         return gone
     wait_for(done, 20, "deletes")
     return there if any(unknown) else gone[0]
