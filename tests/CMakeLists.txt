@@ -91,6 +91,7 @@ endif()
 # Measurements: built with the tests, run by hand.
 add_executable(bench_log bench/bench_log.c)
 target_link_libraries(bench_log hf_raft)
+add_executable(bench_relay bench/relay.c)
 add_executable(bench_store bench/bench_store.c)
 target_link_libraries(bench_store hf_store)
 if(TARGET test_node_config)
