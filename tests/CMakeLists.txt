@@ -46,9 +46,10 @@ add_test(NAME sim_strangers COMMAND sim --strangers 1 6)
 add_test(NAME sim_revoke COMMAND sim --revoke 1 9)
 add_test(NAME sim_types COMMAND sim --types 1 6)
 add_test(NAME sim_jobs COMMAND sim --jobs 1 6)
+add_test(NAME sim_scenarios COMMAND sim --scenarios 1 3)
 add_test(NAME sim_crowd COMMAND sim --crowd 1 12)
 add_test(NAME sim_anything COMMAND sim --twice --anything 1 4)
-set_tests_properties(sim sim_fresh sim_twice sim_operators sim_lose_pages sim_strangers sim_crowd sim_revoke sim_types sim_jobs sim_anything PROPERTIES TIMEOUT 1800)
+set_tests_properties(sim sim_fresh sim_twice sim_operators sim_lose_pages sim_strangers sim_crowd sim_revoke sim_types sim_jobs sim_scenarios sim_anything PROPERTIES TIMEOUT 1800)
 
 # The same with bugs planted in it (sim/plants.txt), to see that it finds them: sim/planted.sh. Not part of `all`. A test
 # checks that the replacements still apply, and `deploy/test builds` compiles them.

@@ -588,6 +588,8 @@ void faults_begin(const struct fault_options *o)
     regent.until_us = 0;
     regent.waits = NULL;
     n_faults = 0;
+    if (profile.scenarios)
+        return;
     if (some != 0)
         draw_up(o, some);
     if (profile.operators)
@@ -608,6 +610,8 @@ size_t faults_n(void)
 
 void faults_print(const bool *skip)
 {
+    if (profile.scenarios)
+        printf("  directed scenarios instead of a schedule; -v prints them\n");
     for (size_t i = 0; i < n_faults; i++)
         if (skip == NULL || !skip[i])
             printf("  fault %zu: %s at %.0f ms, for %.0f ms\n", i, kinds[schedule[i].kind].words,

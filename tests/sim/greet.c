@@ -36,6 +36,11 @@ bool greet_wants(int i, int k)
     return ties[i][k].wanted;
 }
 
+const char *greet_address(int i, int k)
+{
+    return ties[i][k].wanted ? ties[i][k].address : "";
+}
+
 bool greet_accepts(int i, int k)
 {
     return ties[i][k].accepted;

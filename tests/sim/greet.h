@@ -12,6 +12,8 @@ void greet_peer(int i, uint64_t peer, const char *address);
 bool greet_wants(int i, int k);
 /* Has k taken the connection that i's frames come on? */
 bool greet_accepts(int i, int k);
+/* The address at which node i dials k; "" if it wants no link to k. */
+const char *greet_address(int i, int k);
 /* Node i, which wants k, has connected to what is at its address, and says who it is. */
 void greet_hello(int i, int k);
 /* Its process has ended. */

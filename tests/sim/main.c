@@ -38,6 +38,7 @@ static const char usage[] =
     "  --jobs        in every run all clients use queues, workflows or schedules\n"
     "  --anything    in every run clients ask for all there is, not only in some\n"
     "  --strangers   machines that are no members speak to the nodes, and were let in\n"
+    "  --scenarios   every run has directed scenarios instead of random faults\n"
     "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
     "  --plant NAME  (sim_planted) with this bug of plants.txt\n";
 
@@ -132,6 +133,7 @@ enum {
     OPT_REVOKE,
     OPT_TYPES,
     OPT_JOBS,
+    OPT_SCENARIOS,
     OPT_SHRINK,
     OPT_PLANT
 };
@@ -151,6 +153,7 @@ static const struct option long_options[] = {{"seeds", required_argument, NULL, 
                                              {"revoke", no_argument, NULL, OPT_REVOKE},
                                              {"types", no_argument, NULL, OPT_TYPES},
                                              {"jobs", no_argument, NULL, OPT_JOBS},
+                                             {"scenarios", no_argument, NULL, OPT_SCENARIOS},
                                              {0}};
 
 struct wishes {
@@ -208,6 +211,10 @@ static void take_option(int opt, struct wishes *w)
     case OPT_JOBS:
         options.jobs = true;
         remember("--jobs", "");
+        break;
+    case OPT_SCENARIOS:
+        options.scenarios = true;
+        remember("--scenarios", "");
         break;
     case OPT_CROWD:
         options.crowd = true;

@@ -39,6 +39,7 @@ struct profile {
     bool jobs;                             /* All clients use queues, workflows or schedules. Set by the run. */
     bool anything;                         /* Clients ask for all there is. Set by the run. */
     bool pages_lost;                       /* Pages of state files turn into zeros. Set by the run. */
+    bool scenarios;                        /* They replace the schedule of faults. Set by scenarios_draw(). */
     size_t voters_min;                     /* Operators leave so many, */
     uint64_t operators_us;                 /* and think no longer than that between acts. */
 };

@@ -7,6 +7,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/operators.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/scenarios.h"
 #include "tests/sim/strangers.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/workers.h"
@@ -101,6 +102,7 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     sqlite3_randomness(0, NULL); /* It keeps a state of its own, which must not come from the run before. */
     world_begin(seed);
     profile_begin(o->operators);
+    scenarios_draw(o->scenarios);
     profile.pages_lost = o->lose_pages;
     profile.anything = o->anything;
     profile.revoke = o->revoke || (!o->crowd && !o->types && world.seed % 37 == 21);
@@ -119,7 +121,10 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     faults_begin(&faults);
     if (o->strangers)
         strangers_begin();
-    run_for(o->fault_ms);
+    if (profile.scenarios)
+        scenarios_run(o->fault_ms, &hooks);
+    else
+        run_for(o->fault_ms);
     faults_cease();
     judge();
     tell(seed);

@@ -12,6 +12,7 @@ struct run_options {
     bool revoke;       /* In every run. */
     bool types;        /* In every run. */
     bool jobs;         /* In every run. */
+    bool scenarios;    /* In every run. */
     const bool *skip;  /* Faults to leave out; NULL: none. */
 };
 #define RUN_FAULT_MS 15000

@@ -3,6 +3,7 @@
  * can be spared. Any failure counts as the same one. */
 #include "tests/sim/shrink.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/scenarios.h"
 #include "tests/sim/world.h"
 #include <fcntl.h>
 #include <inttypes.h>
@@ -80,6 +81,7 @@ static void draw_up(uint64_t seed, const struct run_options *o)
     struct fault_options faults = {o->fault_ms * 1000, NULL};
     world_begin(seed);
     profile_begin(o->operators);
+    scenarios_draw(o->scenarios);
     faults_begin(&faults);
     world_end();
 }

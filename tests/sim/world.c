@@ -198,15 +198,25 @@ static void meet(struct event *e, const struct world_hooks *hooks)
     event_free(e);
 }
 
-void world_run(uint64_t end_us, const struct world_hooks *hooks)
+bool world_run_until(uint64_t end_us, const struct world_hooks *hooks, bool (*holds)(void))
 {
     hooks_now = hooks;
-    for (struct event *e; (e = pop(end_us)) != NULL;) {
+    while (holds == NULL || !holds()) {
+        struct event *e = pop(end_us);
+        if (e == NULL) {
+            world.now_us = end_us;
+            return false;
+        }
         if (e->at_us > world.now_us)
             world.now_us = e->at_us;
         meet(e, hooks);
     }
-    world.now_us = end_us;
+    return true;
+}
+
+void world_run(uint64_t end_us, const struct world_hooks *hooks)
+{
+    world_run_until(end_us, hooks, NULL);
 }
 
 void world_begin(uint64_t seed)

@@ -29,6 +29,7 @@ enum stream {
     CHANCE_BUDGETS,
     CHANCE_EPHEMERAL,
     CHANCE_WALL,
+    CHANCE_SCENARIOS,
     CHANCE_STREAMS
 };
 uint64_t chance(enum stream s);
@@ -64,6 +65,8 @@ struct world_hooks {
     void (*describe)(void); /* For the reader of a failing seed. */
 };
 void world_run(uint64_t end_us, const struct world_hooks *hooks);
+/* The same, but it stops as soon as the condition holds, and returns whether it does. */
+bool world_run_until(uint64_t end_us, const struct world_hooks *hooks, bool (*holds)(void));
 /* An event in_us from now, of the node's present life (node -1: of the world). */
 struct event *world_in(uint64_t in_us, int node, void (*run)(struct event *e));
 
