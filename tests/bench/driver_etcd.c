@@ -1,19 +1,10 @@
 /* driver_etcd.c - the driver's words for etcd: gRPC, with the numbers of the fields of its rpc.proto. It has no
  * increment: that is a transaction on the version, which reads the key when it fails, until one succeeds. */
 #include "tests/bench/driver.h"
-#include <arpa/inet.h>
+#include "tests/bench/grpc.h"
 #include <err.h>
-#include <nghttp2/nghttp2.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define GRPC_HEAD 5
-#define HEADER(name, value) {(uint8_t *)(name), (uint8_t *)(value), strlen(name), strlen(value), 0}
-
-struct message {
-    uint8_t bytes[2 * REQUEST_BYTES_MAX];
-    size_t len;
-};
 
 struct call {
     nghttp2_session *session;
@@ -21,48 +12,6 @@ struct call {
     char key[KEY_BYTES + 1];
     uint64_t version;
 };
-
-/* ---- Protocol buffers ---- */
-
-static void put_varint(struct message *m, uint64_t n)
-{
-    for (; n >= 0x80; n >>= 7)
-        m->bytes[m->len++] = (uint8_t)(n | 0x80);
-    m->bytes[m->len++] = (uint8_t)n;
-}
-
-static void put_field(struct message *m, unsigned field, const void *bytes, size_t len)
-{
-    put_varint(m, field << 3 | 2);
-    put_varint(m, len);
-    memcpy(m->bytes + m->len, bytes, len);
-    m->len += len;
-}
-
-static uint64_t take_varint(const uint8_t **at)
-{
-    uint64_t n = 0;
-    for (unsigned shift = 0, more = 1; more; shift += 7, more = *(*at)++ & 0x80)
-        n |= (uint64_t)(**at & 0x7f) << shift;
-    return n;
-}
-
-/* The number at the end of a path of fields, a digit each; 0 if it is left out. */
-static uint64_t number_at(const struct message *m, const char *path)
-{
-    for (const uint8_t *at = m->bytes + GRPC_HEAD, *end = m->bytes + m->len; at < end;) {
-        uint64_t tag = take_varint(&at), n = take_varint(&at);
-        if (tag >> 3 != (uint64_t)(*path - '0'))
-            at += (tag & 7) == 2 ? n : 0;
-        else if (*++path == '\0')
-            return n;
-        else
-            end = at + n;
-    }
-    return 0;
-}
-
-/* ---- Calls ---- */
 
 static void put_transaction(struct call *k, const struct message *put, const struct message *range)
 {
@@ -97,29 +46,16 @@ static ssize_t on_body(nghttp2_session *s, int32_t id, uint8_t *to, size_t cap, 
                        nghttp2_data_source *from, void *ctx)
 {
     (void)s, (void)id, (void)ctx;
-    const struct message *m = from->ptr;
-    if (cap < GRPC_HEAD + m->len)
-        errx(1, "etcd's window is closed");
-    to[0] = 0;
-    memcpy(to + 1, &(uint32_t){htonl((uint32_t)m->len)}, 4);
-    memcpy(to + GRPC_HEAD, m->bytes, m->len);
     *flags |= NGHTTP2_DATA_FLAG_EOF;
-    return (ssize_t)(GRPC_HEAD + m->len);
+    return grpc_frame(from->ptr, to, cap);
 }
 
 static void submit(struct client *c)
 {
     struct call *k = c->own;
     const char *path = put_request(c, k);
-    const nghttp2_nv headers[] = {HEADER(":method", "POST"),
-                                  HEADER(":scheme", "http"),
-                                  HEADER(":path", path),
-                                  HEADER(":authority", "localhost"),
-                                  HEADER("content-type", "application/grpc"),
-                                  HEADER("te", "trailers")};
     k->reply.len = 0;
-    nghttp2_submit_request(k->session, NULL, headers, sizeof headers / sizeof *headers,
-                           &(nghttp2_data_provider){{.ptr = &k->request}, on_body}, NULL);
+    grpc_call(k->session, path, &k->request, on_body);
 }
 
 static int on_data(nghttp2_session *s, uint8_t flags, int32_t id, const uint8_t *bytes, size_t len, void *ctx)
