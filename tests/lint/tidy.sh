@@ -15,7 +15,7 @@ trap 'rm -f "$log"' EXIT
 tidy() { sort -z | xargs -0 -r -n 4 -P "$(nproc)" "$tool" -p "$build" --quiet "$@" >>"$log" 2>/dev/null; }
 # A test ends at its first failure, so what it leaks then is no finding. Those left out are compiled by the test that runs them.
 if find store raft node lua -type f -name '*.c' -print0 | tidy "${depth[@]}" &&
-    find tests -name '*.c' ! -name fork.c ! -name client_hiredis_tls.c ! -name driver_etcd.c -print0 |
+    find tests -name '*.c' ! -name fork.c ! -name client_hiredis_tls.c ! -name "*_etcd.c" -print0 |
     tidy '--checks=-clang-analyzer-*,-bugprone-suspicious-realloc-usage'; then
     exit 0
 fi
