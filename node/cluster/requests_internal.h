@@ -265,11 +265,21 @@ void route_answered(struct requests *q, const struct batch *b, bool writes, uint
 /* Our batch met a gap (an earlier one is missing): send all again. */
 void route_gap(struct requests *q);
 void route_message(struct requests *q, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
-void route_read_ready(struct requests *q, uint64_t ticket, bool ok);
-/* Are there reads that could be answered now, but for the time it takes? Then there is to be another turn. */
-bool route_has_reads(const struct requests *q);
+/* Sends nothing for a while, and then everything that is unanswered. */
+void route_retry_later(struct requests *q);
 /* Leader: tell the others what has been decided for those who wait at them; they would find out with the next entry. */
 void route_events(struct requests *q, const uint8_t *events, size_t len);
 /* Leader: tell the origin what its batch came to, which was applied at this index by now_us. */
 void route_answer(struct requests *q, const struct batch_header *h, uint64_t index, uint64_t now_us,
                   const struct outcome_buf *outcomes);
+
+/* reads_send.c */
+void reads_send(struct requests *q);
+void reads_receive_answers(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
+
+/* reads_run.c */
+void reads_run(struct requests *q);
+void reads_receive_request(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
+void route_read_ready(struct requests *q, uint64_t ticket, bool ok);
+/* Are there reads that could be answered now, but for the time it takes? Then there is to be another turn. */
+bool route_has_reads(const struct requests *q);

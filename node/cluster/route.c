@@ -9,7 +9,6 @@
  * So what it says nothing about is sent again after a while. */
 #include "node/cluster/requests_internal.h"
 #include "store/bytes/little.h"
-#include "store/language/work.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,7 +49,7 @@ void route_changed(struct requests *q)
 }
 
 /* Not now: all is tried again in a while, which is longer the more often that was in vain. */
-static void retry_later(struct requests *q)
+void route_retry_later(struct requests *q)
 {
     uint64_t wait_ms = (uint64_t)REQUESTS_RETRY_MS << q->refusals;
     if (q->retry_ms != 0)
@@ -63,7 +62,7 @@ static void retry_later(struct requests *q)
 
 void route_gap(struct requests *q)
 {
-    retry_later(q);
+    route_retry_later(q);
 }
 
 /* ---- A leader that says nothing ---- */
@@ -243,57 +242,7 @@ static void flush_writes(struct requests *q)
     }
     return;
 retry:
-    retry_later(q);
-}
-
-static void answer_reads(struct requests *q);
-
-/* ---- Reads out ---- */
-
-static bool send_read(struct requests *q, struct batch *b)
-{
-    if (q->route == ROUTE_SELF) {
-        if (replica_read(q->replica, &b->seq) != 0)
-            return false;
-        trace_sent(q, b);
-        batch_list_push(&q->round_reads, b);
-        return true;
-    }
-    size_t at = b->waiters[b->n_answered].at;
-    struct blob *blob = blob_copy(b->commands.base + at, b->commands.len - at);
-    if (blob == NULL)
-        return false;
-    uint8_t head[16];
-    b->seq = q->next_read_id++;
-    little_put_u64(head, b->seq);
-    little_put_u64(head + 8, b->n - b->n_answered);
-    struct io_slice slice = {blob, 0, blob->len};
-    replica_send(q->replica, q->leader, PEER_READS, head, sizeof head, &slice, 1);
-    blob_unref(blob);
-    trace_sent(q, b);
-    batch_list_push(&q->remote_reads, b);
-    return true;
-}
-
-static void flush_reads(struct requests *q)
-{
-    size_t in_flight = q->large_answers ? 1 : REQUESTS_READS_IN_FLIGHT;
-    while (q->route == ROUTE_SELF || q->remote_reads.n < in_flight) {
-        struct batch *b = batch_list_pop(&q->unsent_reads);
-        if (b == NULL && q->gather_reads != NULL && q->gather_reads->n > 0) {
-            b = q->gather_reads;
-            q->gather_reads = NULL;
-        }
-        if (b == NULL)
-            return;
-        if (send_read(q, b))
-            continue;
-        struct batch_list one = {NULL, &one.first, 0};
-        batch_list_push(&one, b);
-        batch_list_prepend(&q->unsent_reads, &one);
-        retry_later(q);
-        return;
-    }
+    route_retry_later(q);
 }
 
 static void flush_own(struct requests *q)
@@ -305,174 +254,18 @@ static void flush_own(struct requests *q)
         return;
     flush_writes(q);
     if (q->retry_ms == 0)
-        flush_reads(q);
+        reads_send(q);
 }
 
 void route_flush(struct requests *q)
 {
     q->local_read_work = 0;
-    answer_reads(q);
+    reads_run(q);
     long_reads_run(q);
     route_changed(q);
     break_silence(q);
     flush_own(q);
     propose(q, NULL);
-}
-
-/* ---- Answers to reads ---- */
-
-/* Replaces the outcome at offset `at`: the sender is to run that read itself (long_reads.h). */
-static void leave_to_sender(struct requests *q, size_t at)
-{
-    uint8_t index[8];
-    little_put_u64(index, store_applied(q->store));
-    q->outcomes.len = at;
-    outcome_refusal(&q->outcomes, REFUSAL_LONG_READ, index, sizeof index);
-}
-
-/* Runs the first of n reads (n > 0), and more until the reply or the time of this turn reaches its limit.
- * Returns how many; 0: they cannot be run. Reads that exceed what is left of the budget are left to their sender, if
- * the sender can run long reads. That moves all reads of a greedy connection behind those of the others. */
-static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n, bool may_leave)
-{
-    uint32_t done = 0;
-    uint64_t work = 0;
-    struct store_read_result result = {0};
-    q->outcomes.len = 0;
-    q->outcomes.failed = false;
-    for (bool is_last = false; !is_last && done < n && q->outcomes.len < REQUESTS_ANSWER_BYTES; done++) {
-        bool checks_time = (done + 1) % REQUESTS_READ_LOOKS == 0 || result.work > q->budgets.free_read;
-        is_last = checks_time && q->now_us(q->ctx) >= q->read_until_us;
-        uint64_t limit = !may_leave ? WORK_COMMAND_MAX : is_last ? q->budgets.free_read : requests_read_limit(q, work);
-        size_t at = q->outcomes.len;
-        if (done % STORE_PREFETCH == 0)
-            store_prefetch(q->store, commands, len);
-        int rc = store_read_within(q->store, commands, len, q->clock_ms(q->ctx), limit, &q->outcomes, &result);
-        if (rc != 0) {
-            q->store_failed(q->ctx, rc);
-            return 0;
-        }
-        if (may_leave && result.work > limit)
-            leave_to_sender(q, at);
-        is_last = is_last || (!may_leave && result.work > q->budgets.reads);
-        work += result.work;
-        commands += result.used;
-        len -= result.used;
-    }
-    return q->outcomes.failed ? 0 : done;
-}
-
-/* Memory for a large answer is not kept. */
-static void trim_outcomes(struct requests *q)
-{
-    if (q->outcomes.cap > 2 * REQUESTS_ANSWER_BYTES)
-        outcome_buf_release(&q->outcomes);
-}
-
-/* The origin asks again for what is left of it. */
-static void answer_foreign(struct requests *q, const struct foreign_reads *f, bool ok)
-{
-    uint8_t head[16];
-    uint32_t done = ok ? run_reads(q, f->commands, f->len, f->n, store_level(q->store) >= LEVEL_THIRD) : 0;
-    little_put_u64(head, f->id);
-    little_put_u64(head + 8, done);
-    if (done == 0) {
-        replica_send(q->replica, f->from, PEER_READ_ANSWERS, head, sizeof head, NULL, 0);
-        return;
-    }
-    struct blob *blob = blob_copy(q->outcomes.base, q->outcomes.len);
-    trim_outcomes(q);
-    if (blob == NULL)
-        return; /* The origin asks again, or tells its clients. */
-    trace_tell_reads(q, f);
-    struct io_slice slice = {blob, 0, blob->len};
-    replica_send(q->replica, f->from, PEER_READ_ANSWERS, head, sizeof head, &slice, 1);
-    blob_unref(blob);
-}
-
-static void end_foreign(struct requests *q, bool ok)
-{
-    struct foreign_reads *f = q->foreign;
-    q->foreign = f->next;
-    if (q->foreign == NULL)
-        q->foreign_last = &q->foreign;
-    q->n_foreign--;
-    answer_foreign(q, f, ok);
-    free(f);
-}
-
-/* A piece of our own first batch. Pieces are read one after another: each is as fresh as the round promises. */
-static void answer_own(struct requests *q)
-{
-    struct batch *b = q->round_reads.first;
-    size_t at = b->waiters[b->n_answered].at;
-    uint32_t done = run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered, true);
-    bool ok = done > 0 && batch_answer(q, b, false, done, q->outcomes.base, q->outcomes.len, q->now_us(q->ctx));
-    trim_outcomes(q);
-    if (ok && b->n_answered < b->n)
-        return;
-    batch_list_pop(&q->round_reads);
-    if (!ok)
-        batch_fail(q, b, false, REQUEST_NO_QUORUM);
-    batch_free(q, b);
-}
-
-static bool has_foreign(const struct requests *q)
-{
-    return q->foreign != NULL && q->foreign->ready_us != 0;
-}
-
-static bool has_own(const struct requests *q)
-{
-    return q->round_reads.first != NULL && q->round_reads.first->ready_us != 0;
-}
-
-static bool has_confirmed(const struct requests *q)
-{
-    return has_foreign(q) || has_own(q);
-}
-
-bool route_has_reads(const struct requests *q)
-{
-    return has_confirmed(q) || long_reads_are_ready(q);
-}
-
-/* Nobody's reads wait for all of another's. */
-static void answer_reads(struct requests *q)
-{
-    if (!has_confirmed(q))
-        return;
-    q->read_until_us = q->now_us(q->ctx) + REQUESTS_READ_US;
-    do {
-        if (has_foreign(q))
-            end_foreign(q, true);
-        if (has_own(q))
-            answer_own(q);
-    } while (has_confirmed(q) && q->now_us(q->ctx) < q->read_until_us);
-}
-
-static void confirm(struct requests *q, uint64_t asked_us, uint64_t now_us, uint64_t *ready_us)
-{
-    if (*ready_us != 0)
-        return;
-    histogram_record(&q->round_times, now_us - asked_us);
-    *ready_us = now_us;
-}
-
-void route_read_ready(struct requests *q, uint64_t ticket, bool ok)
-{
-    uint64_t now_us = q->now_us(q->ctx);
-    if (!ok) {
-        while (q->foreign != NULL && q->foreign->ticket <= ticket)
-            end_foreign(q, false);
-        batch_list_prepend(&q->unsent_reads, &q->round_reads);
-        return;
-    }
-    for (struct foreign_reads *f = q->foreign; f != NULL && f->ticket <= ticket; f = f->next)
-        confirm(q, f->asked_us, now_us, &f->ready_us);
-    for (struct batch *b = q->round_reads.first; b != NULL && b->seq <= ticket; b = b->next)
-        confirm(q, b->routed_us, now_us, &b->ready_us);
-    answer_reads(q);
 }
 
 /* ---- Frames from peers ---- */
@@ -527,67 +320,7 @@ static void refused(struct requests *q, uint64_t from, const uint8_t *payload, s
         for (struct batch *b = q->flying_writes.first; b != NULL; b = b->next)
             if (b->seq == seq && b->maybe)
                 batch_refuse(b, b->again ? REQUEST_UNKNOWN : REQUEST_NO_SPACE);
-    retry_later(q);
-}
-
-static void reads_asked(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
-{
-    if (len < 16)
-        return;
-    size_t bytes = len - 16, at = 0;
-    uint64_t n = little_u64(payload + 8);
-    if (n == 0 || n > REQUESTS_BATCH_COMMANDS) {
-        q->log(q->ctx, 1, "dropped a malformed read request from a peer");
-        return;
-    }
-    for (uint64_t i = 0; i < n; i++) {
-        size_t span = at < bytes ? command_span(payload + 16 + at, bytes - at) : 0;
-        if (span == 0) {
-            q->log(q->ctx, 1, "dropped a malformed read request from a peer");
-            return;
-        }
-        at += span;
-    }
-    struct foreign_reads *f = malloc(sizeof *f + bytes);
-    if (f == NULL)
-        return;
-    *f = (struct foreign_reads){
-        .from = from, .id = little_u64(payload), .n = n, .asked_us = q->now_us(q->ctx), .len = bytes};
-    memcpy(f->commands, payload + 16, bytes);
-    if (q->is_held || q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
-        answer_foreign(q, f, false);
-        free(f);
-        return;
-    }
-    *q->foreign_last = f;
-    q->foreign_last = &f->next;
-    q->n_foreign++;
-}
-
-static void reads_answered(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
-{
-    struct batch *b = q->remote_reads.first;
-    if (len < 16 || b == NULL || b->seq != little_u64(payload) || from != q->leader)
-        return; /* Of an earlier asking. */
-    uint64_t n = little_u64(payload + 8);
-    if (n == 0) {
-        retry_later(q);
-        return;
-    }
-    if (n > b->n || !batch_answer(q, b, false, (uint32_t)n, payload + 16, len - 16, q->now_us(q->ctx))) {
-        q->log(q->ctx, 0, "the leader's replies do not match the forwarded reads");
-        retry_later(q);
-        return;
-    }
-    /* After a partial answer the leader runs the other batches in flight in vain, so only one is sent at a time. */
-    q->large_answers = len >= REQUESTS_ANSWER_BYTES / REQUESTS_READS_IN_FLIGHT || b->n_answered < b->n;
-    if (b->n_answered < b->n) { /* The rest is asked next, before what was asked after it. */
-        batch_list_prepend(&q->unsent_reads, &q->remote_reads);
-        return;
-    }
-    route_answered(q, b, false, q->now_us(q->ctx));
-    batch_list_pop(&q->remote_reads);
-    batch_free(q, b);
+    route_retry_later(q);
 }
 
 static void events_told(struct requests *q, const uint8_t *payload, size_t len)
@@ -642,10 +375,10 @@ void route_message(struct requests *q, uint64_t from, uint8_t kind, const uint8_
             requests_answered(q, little_u64(payload + 8), payload + 16, len - 16, q->now_us(q->ctx));
         break;
     case PEER_READS:
-        reads_asked(q, from, payload, len);
+        reads_receive_request(q, from, payload, len);
         break;
     case PEER_READ_ANSWERS:
-        reads_answered(q, from, payload, len);
+        reads_receive_answers(q, from, payload, len);
         break;
     case PEER_EVENTS:
         events_told(q, payload, len);
