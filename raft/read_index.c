@@ -4,19 +4,27 @@
  * one PROBE{term, round} to the voters, answered at once by any that is still in that term. A majority of answers, our
  * own included, proves that no later leader had committed anything before the round began, for a node's term never goes
  * back once a message of that term has left it. Reads are answered when what was committed as the round began has been
- * applied, too. One round serves every read that waits: a busy leader asks once, not once a read. */
+ * applied, too. One round serves every read that waits: a busy leader asks once, not once a read.
+ *
+ * A follower that asks for a read index sends its term, which it looks up after its reads have arrived. For those
+ * reads, that proves as much as its acknowledgment of a probe. With three voters they therefore need no round. */
 #include "raft/replica_internal.h"
 #include <assert.h>
 
 /* Probes may be lost; a round that takes longer is asked again under the same number. */
 #define READ_INDEX_RESEND_MS 50
 
-static bool has_acked(const struct read_index *q, uint64_t id)
+static bool is_among(const uint64_t *ids, size_t n, uint64_t id)
 {
-    for (size_t k = 0; k < q->n_acked; k++)
-        if (q->acked[k] == id)
+    for (size_t k = 0; k < n; k++)
+        if (ids[k] == id)
             return true;
     return false;
+}
+
+static bool has_acked(const struct read_index *q, uint64_t id)
+{
+    return is_among(q->acked, q->n_acked, id);
 }
 
 /* Ask all voters, or those that made the last round's majority: the same thrift as pace.h has for entries. */
@@ -36,7 +44,8 @@ static void probe(struct replica *r, bool all)
 
 static void start_round(struct replica *r);
 
-static bool has_majority(const struct replica *r)
+/* Do this node and the n peers form a majority of the voters? */
+static bool is_majority_with(const struct replica *r, const uint64_t *peers, size_t n)
 {
     const struct raft_configuration *c = &r->raft.configuration;
     size_t voters = 0, yes = 0;
@@ -44,9 +53,14 @@ static bool has_majority(const struct replica *r)
         if (c->servers[i].role != RAFT_VOTER)
             continue;
         voters++;
-        yes += c->servers[i].id == r->id || has_acked(&r->read_index, c->servers[i].id);
+        yes += c->servers[i].id == r->id || is_among(peers, n, c->servers[i].id);
     }
     return yes > voters / 2;
+}
+
+static bool has_majority(const struct replica *r)
+{
+    return is_majority_with(r, r->read_index.acked, r->read_index.n_acked);
 }
 
 static void check_round(struct replica *r)
@@ -156,4 +170,32 @@ uint64_t read_index_timer(struct replica *r)
     if (replica_now(r) >= r->read_index.again_ms)
         probe(r, true);
     return r->read_index.again_ms;
+}
+
+/* ---- Reads on a follower ---- */
+
+uint64_t replica_read_term(const struct replica *r)
+{
+    return r->rejections.disputed_by == 0 ? raft_current_term(&r->raft) : 0;
+}
+
+bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t term)
+{
+    return replica_ready(r) && term == raft_current_term(&r->raft) && is_majority_with(r, &peer, 1);
+}
+
+uint64_t replica_share_commit(struct replica *r, uint64_t peer)
+{
+    uint64_t commit = raft_commit_index(&r->raft), term = raft_current_term(&r->raft);
+    size_t k = replica_place(r, peer);
+    if (!replica_ready(r) || !replica_link_up(r, peer) || r->told[k] >= commit)
+        return commit;
+    if (pace_holds(r, peer))
+        replica_hurry(r);
+    bool was_sent = replica_match(r, peer) >= commit || (r->sent[k].term == term && r->sent[k].next > commit);
+    const struct raft_append_entries empty = {
+        .term = term, .prev_log_index = commit, .prev_log_term = term, .leader_commit = commit};
+    if (was_sent && r->told[k] < commit)
+        send_append(r, peer, &empty);
+    return commit;
 }

@@ -156,6 +156,12 @@ bool replica_ready(const struct replica *r);
 uint64_t replica_uncommitted(const struct replica *r);
 /* Ask for a read round: read_ready() will be called with *ret_ticket or a later one. REPLICA_ENOTLEADER. */
 int replica_read(struct replica *r, uint64_t *ret_ticket);
+/* Follower: the term to send with a request for a read index. 0: this node must not count toward a majority. */
+uint64_t replica_read_term(const struct replica *r);
+/* Leader: does such a request from `peer` confirm that peer's reads without a round? */
+bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t term);
+/* Returns the commit index. A leader first sends `peer` what it needs to apply that index, unless the peer lags. */
+uint64_t replica_share_commit(struct replica *r, uint64_t peer);
 /* May it save rounds by a lease (lease.h)? Only when all who could lead wait for its end. */
 void replica_use_lease(struct replica *r, bool use);
 /* Apply what is committed and had no time when it was. Once each turn of the loop, when what has come is read. */

@@ -17,7 +17,8 @@ static void leave_to_sender(struct requests *q, size_t at)
 /* Runs the first of n reads (n > 0), and more until the reply or the time of this turn reaches its limit.
  * Returns how many; 0: they cannot be run. Reads that exceed what is left of the budget are left to their sender, if
  * the sender can run long reads. That moves all reads of a greedy connection behind those of the others. */
-static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n, bool may_leave)
+static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t len, uint32_t n, bool may_leave,
+                          uint64_t clock_ms)
 {
     uint32_t done = 0;
     uint64_t work = 0;
@@ -31,7 +32,7 @@ static uint32_t run_reads(struct requests *q, const uint8_t *commands, size_t le
         size_t at = q->outcomes.len;
         if (done % STORE_PREFETCH == 0)
             store_prefetch(q->store, commands, len);
-        int rc = store_read_within(q->store, commands, len, q->clock_ms(q->ctx), limit, &q->outcomes, &result);
+        int rc = store_read_within(q->store, commands, len, clock_ms, limit, &q->outcomes, &result);
         if (rc != 0) {
             q->store_failed(q->ctx, rc);
             return 0;
@@ -53,11 +54,23 @@ static void trim_outcomes(struct requests *q)
         outcome_buf_release(&q->outcomes);
 }
 
+static void send_index(struct requests *q, const struct foreign_reads *f, bool ok)
+{
+    uint8_t head[24];
+    little_put_u64(head, f->id);
+    little_put_u64(head + 8, ok ? replica_share_commit(q->replica, f->from) : 0);
+    little_put_u64(head + 16, q->clock_ms(q->ctx));
+    if (ok)
+        trace_tell_reads(q, f);
+    replica_send(q->replica, f->from, PEER_INDEX, head, sizeof head, NULL, 0);
+}
+
 /* The origin asks again for what is left of it. */
-static void answer_foreign(struct requests *q, const struct foreign_reads *f, bool ok)
+static void send_results(struct requests *q, const struct foreign_reads *f, bool ok)
 {
     uint8_t head[16];
-    uint32_t done = ok ? run_reads(q, f->commands, f->len, f->n, store_level(q->store) >= LEVEL_THIRD) : 0;
+    bool may_leave = store_level(q->store) >= LEVEL_THIRD;
+    uint32_t done = ok ? run_reads(q, f->commands, f->len, f->n, may_leave, q->clock_ms(q->ctx)) : 0;
     little_put_u64(head, f->id);
     little_put_u64(head + 8, done);
     if (done == 0) {
@@ -74,6 +87,14 @@ static void answer_foreign(struct requests *q, const struct foreign_reads *f, bo
     blob_unref(blob);
 }
 
+static void answer_foreign(struct requests *q, const struct foreign_reads *f, bool ok)
+{
+    if (f->n == 0)
+        send_index(q, f, ok);
+    else
+        send_results(q, f, ok);
+}
+
 static void end_foreign(struct requests *q, bool ok)
 {
     struct foreign_reads *f = q->foreign;
@@ -85,12 +106,27 @@ static void end_foreign(struct requests *q, bool ok)
     free(f);
 }
 
+/* The time that reads measure a TTL against. A follower's own count lags, so it would report too much time left. */
+static uint64_t clock_for(const struct requests *q, const struct batch *b)
+{
+    if (!b->by_index)
+        return q->clock_ms(q->ctx);
+    return b->clock_ms > store_clock_ms(q->store) ? b->clock_ms : store_clock_ms(q->store);
+}
+
 /* A piece of our own first batch. Pieces are read one after another: each is as fresh as the round promises. */
 static void answer_own(struct requests *q)
 {
     struct batch *b = q->round_reads.first;
     size_t at = b->waiters[b->n_answered].at;
-    uint32_t done = run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered, true);
+    uint32_t done =
+        run_reads(q, b->commands.base + at, b->commands.len - at, b->n - b->n_answered, true, clock_for(q, b));
+    if (done == 0 && b->by_index) {
+        reads_fall_back(q);
+        batch_list_prepend(&q->unsent_reads, &q->round_reads);
+        return;
+    }
+    q->reads_by_index += b->by_index ? done : 0;
     bool ok = done > 0 && batch_answer(q, b, false, done, q->outcomes.base, q->outcomes.len, q->now_us(q->ctx));
     trim_outcomes(q);
     if (ok && b->n_answered < b->n)
@@ -154,9 +190,41 @@ void route_read_ready(struct requests *q, uint64_t ticket, bool ok)
     }
     for (struct foreign_reads *f = q->foreign; f != NULL && f->ticket <= ticket; f = f->next)
         confirm(q, f->asked_us, now_us, &f->ready_us);
-    for (struct batch *b = q->round_reads.first; b != NULL && b->seq <= ticket; b = b->next)
+    for (struct batch *b = q->round_reads.first; b != NULL && (b->by_index || b->seq <= ticket); b = b->next)
         confirm(q, b->routed_us, now_us, &b->ready_us);
     reads_run(q);
+}
+
+/* Takes over f. */
+static void await_round(struct requests *q, struct foreign_reads *f)
+{
+    if (q->is_held || q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
+        answer_foreign(q, f, false);
+        free(f);
+        return;
+    }
+    *q->foreign_last = f;
+    q->foreign_last = &f->next;
+    q->n_foreign++;
+}
+
+void reads_receive_index_request(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
+{
+    if (len < 16) {
+        q->log(q->ctx, 1, "dropped a malformed read request from a peer");
+        return;
+    }
+    struct foreign_reads request = {.from = from, .id = little_u64(payload), .asked_us = q->now_us(q->ctx)};
+    if (!q->is_held && replica_read_confirmed_by(q->replica, from, little_u64(payload + 8))) {
+        request.ready_us = request.asked_us;
+        send_index(q, &request, true);
+        return;
+    }
+    struct foreign_reads *f = malloc(sizeof *f);
+    if (f == NULL)
+        return;
+    *f = request;
+    await_round(q, f);
 }
 
 void reads_receive_request(struct requests *q, uint64_t from, const uint8_t *payload, size_t len)
@@ -183,12 +251,5 @@ void reads_receive_request(struct requests *q, uint64_t from, const uint8_t *pay
     *f = (struct foreign_reads){
         .from = from, .id = little_u64(payload), .n = n, .asked_us = q->now_us(q->ctx), .len = bytes};
     memcpy(f->commands, payload + 16, bytes);
-    if (q->is_held || q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
-        answer_foreign(q, f, false);
-        free(f);
-        return;
-    }
-    *q->foreign_last = f;
-    q->foreign_last = &f->next;
-    q->n_foreign++;
+    await_round(q, f);
 }

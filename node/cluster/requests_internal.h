@@ -1,6 +1,6 @@
 /* requests_internal.h - inside of requests.h: the batches on their way, for requests.c (gathering, deadlines, answers),
- * route.c (who leads, and getting batches there) and cluster.c (which joins them to raft and store). Free of libuv, so
- * that a simulated node runs the same code. */
+ * route.c (who leads, and getting batches there), reads_send.c, reads_run.c and cluster.c (which joins them to raft and
+ * store). Free of libuv, so that a simulated node runs the same code. */
 #pragma once
 #include "node/cluster/backlog.h"
 #include "node/cluster/effort.h"
@@ -48,6 +48,9 @@ enum peer_kind {
     PEER_INFO = 59,        /* the ticket, and the text of INFO */
 
     PEER_PROTECTION = 60, /* u32 own, u32 required, u64 as in PEER_USERS, the password's hash (protection.h) */
+
+    PEER_INDEX_WANTED = 61, /* u64 id, u64 the sender's term, or 0: a request for a read index (reads_send.c) */
+    PEER_INDEX = 62,        /* u64 id, u64 the read index (0: refused), u64 the replicated clock */
 };
 enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 
@@ -69,6 +72,7 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_SHARE_MIN 16        /* and to as many requests at least. */
 #define REQUESTS_STUCK_MS 1000       /* Without an answer to any write. */
 #define REQUESTS_READS_IN_FLIGHT 4
+#define REQUESTS_LAGGING_MS 200 /* For so long, a follower that was behind a read index forwards its reads. */
 /* With little space on the disk, changes that SQLite has not taken yet are kept few: its journal holds each once
  * more. */
 #define REQUESTS_LOW_SPACE_DIRTY (1u << 20)
@@ -108,7 +112,9 @@ struct batch {
     uint64_t sent_us;     /* When it was first sent; 0: not yet. */
     uint64_t routed_us;   /* And last. */
     uint64_t ready_us;    /* Reads: when the round had confirmed them. */
+    uint64_t clock_ms;    /* Reads with a read index: the leader's replicated clock, which came with the index. */
     uint64_t index;       /* Writes last sent by proposing them: where in the log; else 0. */
+    bool by_index;        /* Reads: last sent as a request for a read index, to be run on this node. */
     bool may_be_heavy;    /* Writes: the backlog built it from commands that are not known to be cheap. */
     bool maybe;           /* It may stand in a log somewhere. */
     bool again;           /* It was sent more than once: a refusal is about one of those times only. */
@@ -122,7 +128,8 @@ struct batch_list {
 /* Reads of another node, waiting for a round here. */
 struct foreign_reads {
     struct foreign_reads *next;
-    uint64_t from, id, n, ticket;
+    uint64_t from, id, ticket;
+    uint64_t n;                  /* 0: the node wants only a read index. */
     uint64_t asked_us, ready_us; /* When it came, and when its round had confirmed it: then it can be answered. */
     size_t len;
     uint8_t commands[];
@@ -174,11 +181,12 @@ struct requests {
     uint64_t cut_seq; /* The last batch that was cut short, or 0. The next BATCH_CUT_SKIP were never applied. */
     struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded in this turn. */
     size_t n_proposals;
-    /* Reads likewise; those that wait for a round here, or for an answer from the leader. */
+    /* Reads likewise; those that will run here once they are confirmed; and those that wait for the leader's reply. */
     struct batch_list unsent_reads, round_reads, remote_reads;
     struct batch *gather_reads;
     uint64_t next_read_id;
-    bool large_answers; /* The leader's last one was large or partial: one batch at a time is asked. */
+    bool large_answers;        /* The leader's last one was large or partial: one batch at a time is asked. */
+    uint64_t lagging_until_ms; /* Until then the leader runs this node's reads. */
     struct foreign_reads *foreign, **foreign_last;
     size_t n_foreign;
     uint64_t read_until_us;   /* Of this turn. */
@@ -197,6 +205,8 @@ struct requests {
     struct outcome_buf outcomes;       /* Scratch for reads that went through a round. */
     struct outcome_buf local_outcomes; /* And for stale ones, which may be asked while those are handed out. */
     uint64_t proposed, forwarded, resent, duplicates;
+    uint64_t reads_by_index,
+        reads_forwarded;                /* Reads that this node ran as a follower, and that the leader ran for it. */
     struct histogram commit_times;      /* Of write batches, from when they were sent until their answers were known. */
     struct histogram queue_times;       /* Of batches, from their first command until they were sent. */
     struct histogram round_times;       /* Leader: of batches of reads, until their round had confirmed them. */
@@ -276,10 +286,14 @@ void route_answer(struct requests *q, const struct batch_header *h, uint64_t ind
 /* reads_send.c */
 void reads_send(struct requests *q);
 void reads_receive_answers(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
+void reads_receive_index(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
+/* This follower cannot run its reads now: the leader is to run all that are unanswered, and those of the near future. */
+void reads_fall_back(struct requests *q);
 
 /* reads_run.c */
 void reads_run(struct requests *q);
 void reads_receive_request(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
+void reads_receive_index_request(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
 void route_read_ready(struct requests *q, uint64_t ticket, bool ok);
 /* Are there reads that could be answered now, but for the time it takes? Then there is to be another turn. */
 bool route_has_reads(const struct requests *q);

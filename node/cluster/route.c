@@ -380,6 +380,12 @@ void route_message(struct requests *q, uint64_t from, uint8_t kind, const uint8_
     case PEER_READ_ANSWERS:
         reads_receive_answers(q, from, payload, len);
         break;
+    case PEER_INDEX_WANTED:
+        reads_receive_index_request(q, from, payload, len);
+        break;
+    case PEER_INDEX:
+        reads_receive_index(q, from, payload, len);
+        break;
     case PEER_EVENTS:
         events_told(q, payload, len);
         break;

@@ -178,8 +178,8 @@ static void add_reads(const struct requests *q, const struct batch *b, uint64_t 
 {
     const struct requests_told *t = &q->told_reads;
     uint64_t left = since(b->routed_us, now_us);
+    phases_take(p, PHASE_READ, b->ready_us != 0 ? since(b->ready_us, now_us) : 0, &left);
     if (q->route == ROUTE_SELF) {
-        phases_take(p, PHASE_READ, b->ready_us != 0 ? since(b->ready_us, now_us) : 0, &left);
         phases_take(p, PHASE_ROUND, left, &left);
         return;
     }

@@ -93,7 +93,7 @@ struct node_status {
     uint64_t cache_bytes, dirty_bytes, file_bytes, log_bytes, checkpoint_index;
     struct key_index_status key_index;
     uint64_t syncs, sync_us_median;
-    uint64_t read_rounds_saved;
+    uint64_t read_rounds_saved, follower_reads, forwarded_reads;
     uint64_t batches_proposed, batches_forwarded, batches_resent, batches_duplicate, reads_rounds, snapshots_sent,
         snapshots_installed, elections;
     uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */

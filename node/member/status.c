@@ -96,6 +96,8 @@ static void fill_from_requests(const struct requests *q, struct node_status *ret
 {
     ret->batches_proposed = q->proposed;
     ret->batches_forwarded = q->forwarded;
+    ret->follower_reads = q->reads_by_index;
+    ret->forwarded_reads = q->reads_forwarded;
     ret->batches_resent = q->resent;
     ret->batches_duplicate = q->duplicates;
     ret->writes_waiting = q->waiting_writes;

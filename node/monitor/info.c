@@ -678,6 +678,10 @@ static void put_activity(struct facts *f)
     say(f, "read_rounds:%" PRIu64, n->reads_rounds);
     /** Quorum round trips that `read_lease` avoided. */
     say(f, "read_rounds_saved:%" PRIu64, n->read_rounds_saved);
+    /** Linearizable reads that this node ran itself, as a follower. */
+    say(f, "follower_reads:%" PRIu64, n->follower_reads);
+    /** Reads that this node forwarded for the leader to run: it lagged, or the feature level was below 3. */
+    say(f, "forwarded_reads:%" PRIu64, n->forwarded_reads);
     /** Snapshots that this node has sent. */
     say(f, "snapshots_sent:%" PRIu64, n->snapshots_sent);
     /** Snapshots that this node has installed. */

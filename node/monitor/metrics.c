@@ -142,6 +142,10 @@ static void put_replication(struct resp_buf *text, const struct node_status *s)
             s->reads_rounds);
     counter(text, "holdfast_read_rounds_saved_total", "Quorum round trips that read_lease avoided.",
             s->read_rounds_saved);
+    counter(text, "holdfast_follower_reads_total", "Linearizable reads that this node ran itself, as a follower.",
+            s->follower_reads);
+    counter(text, "holdfast_forwarded_reads_total", "Reads that this node forwarded for the leader to run.",
+            s->forwarded_reads);
     counter(text, "holdfast_snapshots_sent_total", "Snapshots that this node has sent.", s->snapshots_sent);
     counter(text, "holdfast_snapshots_installed_total", "Snapshots that this node has installed.",
             s->snapshots_installed);

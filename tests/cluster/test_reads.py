@@ -54,6 +54,22 @@ def test_read_your_own_and_others_writes():
             w.close()
 
 
+def test_followers_run_reads_themselves():
+    """Also right after each write, and on the follower that the leader's majority does not need."""
+    with Cluster() as c:
+        wait_for(lambda: all(n.info()["feature_level"] == "3" for n in c.nodes), 20, "the feature level")
+        leader = c.wait_leader()
+        for follower in c.followers():
+            with leader.wire() as writer, follower.wire() as reader:
+                def runs_all_reads():
+                    ran, rounds = int(follower.info()["follower_reads"]), leader.info()["read_rounds"]
+                    for i in range(50):
+                        writer.call("SET", "k", i)
+                        expect(reader.call("GET", "k") == b"%d" % i, "the follower missed write %d", i)
+                    return int(follower.info()["follower_reads"]) == ran + 50 and leader.info()["read_rounds"] == rounds
+                wait_for(runs_all_reads, 20, "50 reads that the follower runs without a round")
+
+
 def test_a_lease_saves_rounds_and_ends_with_its_leader():
     with Cluster(read_lease="yes") as c:
         wait_for(lambda: c.wait_leader().info()["feature_level"] == "3", 20, "the feature level")

@@ -104,11 +104,29 @@ int replica_read(struct replica *r, uint64_t *ret_ticket)
     return r->ready ? 0 : REPLICA_ENOTLEADER;
 }
 
+uint64_t replica_read_term(const struct replica *r)
+{
+    return replica_term(r);
+}
+
+bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t term)
+{
+    (void)peer;
+    return replica_ready(r) && term == replica_term(r);
+}
+
+uint64_t replica_share_commit(struct replica *r, uint64_t peer)
+{
+    (void)peer;
+    return replica_last(r);
+}
+
 void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
                   const struct io_slice *slices, size_t n)
 {
     (void)r;
-    fuzz_must(peer != 0 && kind >= PEER_FORWARD && kind <= PEER_TIMES, "frames have a kind and a target");
+    fuzz_must(peer != 0 && ((kind >= PEER_FORWARD && kind <= PEER_TIMES) || kind == PEER_INDEX),
+              "frames have a kind and a target");
     fuzz_must(head != NULL || head_len == 0, "a head is there");
     for (size_t i = 0; i < n; i++)
         fuzz_must(slices[i].offset + slices[i].len <= slices[i].blob->len, "a slice lies in its blob");

@@ -29,6 +29,8 @@ struct replica {
     bool leads;               /* This node does. */
     uint64_t ticket;
     uint64_t answered; /* Reads of the other node, in its last answer. */
+    unsigned n_index_requests;
+    uint64_t index; /* The last read index that was sent to the other node. */
 };
 
 static struct replica replica;
@@ -118,6 +120,23 @@ int replica_read(struct replica *r, uint64_t *ret_ticket)
     return 0;
 }
 
+uint64_t replica_read_term(const struct replica *r)
+{
+    return replica_term(r);
+}
+
+bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t term)
+{
+    (void)peer;
+    return replica_ready(r) && term == replica_term(r);
+}
+
+uint64_t replica_share_commit(struct replica *r, uint64_t peer)
+{
+    (void)peer;
+    return replica_last(r);
+}
+
 void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,
                   const struct io_slice *slices, size_t n)
 {
@@ -127,8 +146,13 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
         r->answered = little_u64((const uint8_t *)head + 8);
         return;
     }
+    if (kind == PEER_INDEX) {
+        r->index = little_u64((const uint8_t *)head + 8);
+        return;
+    }
+    r->n_index_requests += kind == PEER_INDEX_WANTED;
     r->n_refused += kind == PEER_REFUSED;
-    if (kind == PEER_TIMES || kind == PEER_REFUSED)
+    if (kind == PEER_INDEX_WANTED || kind == PEER_TIMES || kind == PEER_REFUSED)
         return;
     assert_int_equal(n, 1);
     if (kind == PEER_READS) {
@@ -808,6 +832,132 @@ static void a_long_read_fails_in_time_on_a_node_that_lags(void **state)
     assert_true(requests_idle(q));
 }
 
+/* ---- Reads on a follower ---- */
+
+/* Applies one more entry. It raises the feature level and sets the key with a TTL of 1 s, at the time 5 s. */
+static void apply_level_3(struct requests *q)
+{
+    static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
+    const int64_t nums[] = {1000, 1};
+    struct command_buf buf = {0};
+    struct outcome_buf out = {0};
+    enum store_applied became;
+    batch_begin(&buf, 0, 0, 0);
+    batch_set_level(buf.base, LEVEL_THIRD);
+    batch_set_identity(buf.base, 1);
+    assert_true(command_add(&buf, OP_SET, CMD_EXPIRE, nums, 2, args, 2) >= 0);
+    batch_set_count(buf.base, 1);
+    batch_stamp(buf.base, 5000);
+    assert_int_equal(store_apply(q->store, store_applied(q->store) + 1, 1, buf.base, buf.len, &out, &became), 0);
+    command_buf_release(&buf);
+    outcome_buf_release(&out);
+}
+
+static void give_index(struct requests *q, uint64_t id, uint64_t index, uint64_t clock_ms)
+{
+    uint8_t frame[24];
+    little_put_u64(frame, id);
+    little_put_u64(frame + 8, index);
+    little_put_u64(frame + 16, clock_ms);
+    route_message(q, LEADER, PEER_INDEX, frame, sizeof frame);
+}
+
+static void a_follower_runs_a_read_once_it_has_an_index(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    ask_read(&a);
+    route_flush(q);
+    assert_int_equal(replica.n_index_requests, 1);
+    give_index(q, q->remote_reads.first->seq - 1, 1, 5000);
+    assert_int_equal(a.answers, 0);
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    assert_int_equal(a.answers, 1);
+    assert_int_equal(replica.n_asked, 0);
+    assert_true(requests_idle(q));
+}
+
+static void a_follower_measures_a_ttl_by_the_leaders_clock(void **state)
+{
+    struct requests *q = *state;
+    static const struct bytes key = {(const uint8_t *)"k", 1};
+    static struct conn a = {.name = 'a'};
+    static const int64_t in_ms = 1;
+    static const uint64_t clocks_ms[] = {5300, 4000}; /* The second is older than the entry that was applied. */
+    apply_level_3(q);
+    for (size_t i = 0; i < 2; i++) {
+        long at = command_add(requests_read_buf(q), OP_TTL, 0, &in_ms, 1, &key, 1);
+        assert_int_equal(requests_read(q, &a, at, now_ms + DEADLINE_MS), 0);
+        route_flush(q);
+        give_index(q, q->remote_reads.first->seq, 1, clocks_ms[i]);
+    }
+    assert_string_equal(told, "a 700; a 1000; ");
+}
+
+static void a_follower_that_lags_forwards_its_reads_for_a_while(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    ask_read(&a);
+    route_flush(q);
+    give_index(q, q->remote_reads.first->seq, 2, 5000);
+    route_flush(q);
+    assert_int_equal(a.answers, 0);
+    assert_int_equal(replica.n_asked, 1);
+
+    now_ms += REQUESTS_LAGGING_MS;
+    ask_read(&a);
+    route_flush(q);
+    assert_int_equal(replica.n_index_requests, 1); /* Not while the leader still has to run the first read. */
+    leave_read(q, 1);
+    route_flush(q);
+    assert_int_equal(a.answers, 1);
+    assert_int_equal(replica.n_index_requests, 2);
+}
+
+static void a_follower_with_a_corrupt_state_forwards_its_reads(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    ask_read(&a);
+    route_flush(q);
+    store_condemn(q->store, "for the test");
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    now_ms += REQUESTS_LAGGING_MS;
+    route_flush(q);
+    assert_string_equal(told, "");
+    assert_int_equal(replica.n_asked, 1);
+}
+
+static void want_index(struct requests *q, uint64_t term)
+{
+    uint8_t frame[16];
+    little_put_u64(frame, 1);
+    little_put_u64(frame + 8, term);
+    replica.index = UINT64_MAX;
+    route_message(q, LEADER, PEER_INDEX_WANTED, frame, sizeof frame);
+}
+
+static void a_leader_gives_an_index_only_when_it_is_confirmed(void **state)
+{
+    struct requests *q = *state;
+    want_index(q, 1);
+    assert_int_equal(replica.index, 0);
+    replica.leads = true;
+    want_index(q, 1);
+    assert_int_equal(replica.index, 1);
+    want_index(q, 0);
+    assert_int_equal(replica.index, UINT64_MAX);
+    route_read_ready(q, replica.ticket, true);
+    assert_int_equal(replica.index, 1);
+    q->is_held = true;
+    want_index(q, 1);
+    assert_int_equal(replica.index, 0);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 static void only_its_own_proposals_are_known(void **state)
@@ -899,6 +1049,11 @@ int main(void)
         TEST(a_snapshot_may_contain_a_cut),
         TEST(a_long_read_runs_here_once_the_index_is_applied),
         TEST(a_long_read_fails_in_time_on_a_node_that_lags),
+        TEST(a_follower_runs_a_read_once_it_has_an_index),
+        TEST(a_follower_measures_a_ttl_by_the_leaders_clock),
+        TEST(a_follower_that_lags_forwards_its_reads_for_a_while),
+        TEST(a_follower_with_a_corrupt_state_forwards_its_reads),
+        TEST(a_leader_gives_an_index_only_when_it_is_confirmed),
         TEST(foreign_reads_are_answered_in_part),
         TEST(batches_of_one_turn_are_proposed_together),
         TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn),
