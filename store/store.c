@@ -521,6 +521,7 @@ int store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *b
     }
     advance(s, index, term);
     lag_add(&s->lag, h.n, len);
+    s->commands += h.n;
     *ret = judged;
     return 0;
 }
@@ -560,6 +561,7 @@ static int answer_read(struct store *s, const uint8_t *command, size_t len, uint
         return from_command(rc); /* One bad request, not a damaged store. */
     struct family f = store_family(s, ret, now_ms);
     f.work.limit = work_limit;
+    s->commands++;
     if (op_is_write(s->command.op))
         outcome_refusal(ret, REFUSAL_UNKNOWN_COMMAND, NULL, 0);
     else if (is_admitted || users_admit(&f, &s->command))

@@ -174,6 +174,8 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct comman
  * notify() and at least every flush interval. now_ms: any monotonic clock.
  * Errors: STORE_EIO: SQLite failed; the node must stop (the log has everything). */
 int store_poll(struct store *s, uint64_t now_ms);
+/* Are there so many reads and writes that background work should yield to them? store_poll() updates this. */
+bool store_is_busy(const struct store *s);
 /* Start a flush with a checkpoint as soon as possible: a snapshot is to be made, or the disk is nearly full. */
 void store_checkpoint_soon(struct store *s);
 /* The same at the usual pace: the log is to be cut. */

@@ -6,6 +6,7 @@
  * nearly every row when there are few, so it waits until there are many, the load is light, or somebody asks. The
  * flusher reads frozen rows and copies of all else while entries go on being applied; a merge reads runs only. */
 #include "store/store_internal.h"
+#include "store/files/pacer.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,8 @@
 #define STORE_CHECKPOINT_MS 10000 /* What is merged becomes durable at the latest after so long. */
 #define STORE_QUIET_MS 500
 #define STORE_LOAD_WINDOW_MS 1000
+#define STORE_ACTIVITY_WINDOW_MS 200
+#define STORE_MERGE_AHEAD 800          /* A merge should end when the next backlog is this full, in thousandths. */
 #define STORE_LIGHT_CHANGES_PER_S 2000 /* Up to this rate, a page for each changed row is affordable. */
 #define STORE_LIGHT_MERGE_MS 2000      /* Between two merges under light load. */
 #define STORE_INDEX_ROW_BYTES 64       /* Its entry, and pages of the table that pass between two visits. */
@@ -136,13 +139,12 @@ static size_t index_bytes(const struct store *s)
     return wanted < most ? (size_t)wanted : most;
 }
 
-static void start_merge(struct store *s, bool checkpoint, uint64_t spread_ms)
+static void start_merge(struct store *s, bool checkpoint)
 {
     assert(!s->merging);
     s->merge = (struct merge){.runs = s->runs,
                               .n_runs = s->n_runs,
                               .applied = s->n_runs == 0 ? s->merged : s->runs[s->n_runs - 1].meta.applied,
-                              .spread_ms = spread_ms,
                               .index_bytes = index_bytes(s),
                               .checkpoint = checkpoint};
     rows_merge(s->rows);
@@ -238,16 +240,36 @@ static void measure_load(struct store *s, uint64_t now_ms)
     s->load_revision = s->revision;
 }
 
+/* Unlike the load, this includes reads, and is noticed within a fraction of a second. */
+static void measure_activity(struct store *s, uint64_t now_ms)
+{
+    uint64_t passed_ms = now_ms - s->activity_ms;
+    if (passed_ms < STORE_ACTIVITY_WINDOW_MS)
+        return;
+    s->is_busy = s->commands > STORE_LIGHT_CHANGES_PER_S * passed_ms / 1000;
+    s->activity_ms = now_ms;
+    s->commands = 0;
+}
+
+bool store_is_busy(const struct store *s)
+{
+    return s->is_busy;
+}
+
 /* Under light load the state file stays current, for operators who read or copy it with SQLite. */
 static bool is_light_merge_due(const struct store *s, uint64_t now_ms)
 {
     return s->flush_interval_ms > 0 && s->load_is_light && now_ms - s->merge_began_ms >= STORE_LIGHT_MERGE_MS;
 }
 
+/* What awaits the next merge. */
 static struct backlog backlog_of(const struct store *s)
 {
-    struct backlog b = {.runs = s->n_runs, .held_bytes = rows_dirty_bytes(s->rows), .cache_bytes = s->cache_bytes};
-    for (size_t i = 0; i < s->n_runs; i++) {
+    size_t first = s->merging ? s->merge.n_runs : 0;
+    struct backlog b = {.runs = s->n_runs - first,
+                        .held_bytes = rows_dirty_bytes(s->rows) - rows_merging_bytes(s->rows),
+                        .cache_bytes = s->cache_bytes};
+    for (size_t i = first; i < s->n_runs; i++) {
         b.rows += s->runs[i].rows;
         b.bytes += s->runs[i].bytes;
     }
@@ -262,7 +284,7 @@ static bool is_to_be_merged(const struct store *s, uint64_t now_ms)
     if (s->flush_interval_ms == 0 || s->merged == s->applied)
         return false;
     const struct backlog b = backlog_of(s);
-    /* Half of it, as the merge may take half of what it has waited for. */
+    /* The merge may take the other half of the interval. */
     return now_ms - s->merge_began_ms >= s->flush_interval_ms / 2 || backlog_is_large(&b) ||
            ((is_quiet(s, now_ms) || is_light_merge_due(s, now_ms)) && store_unsaved_bytes(s) > 0);
 }
@@ -281,40 +303,34 @@ static bool needs_care(const struct store *s, uint64_t now_ms)
                                         (s->space_left && now_ms - s->merge_began_ms >= STORE_GIVE_BACK_MS));
 }
 
-static bool is_urgent(const struct store *s, uint64_t now_ms)
+/* The part of the running merge that should be done by now. A merge that keeps to this ends before the next one is
+ * needed, so the backlog stays bounded however slowly the merge would like to go. */
+static unsigned merge_due(const struct store *s, uint64_t now_ms)
 {
-    return s->checkpoint_wanted || s->load_is_light || is_quiet(s, now_ms);
-}
-
-/* A merge that nobody waits for takes half the time that its changes took to come: in one go it would have a core for
- * itself, and the disk. */
-static uint64_t spread_ms(const struct store *s, uint64_t now_ms)
-{
-    uint64_t since_ms = now_ms - s->merge_began_ms;
-    if (is_urgent(s, now_ms))
-        return 0;
-    return (since_ms < s->flush_interval_ms ? since_ms : s->flush_interval_ms) / 2;
+    if (s->merge_is_awaited || s->checkpoint_wanted)
+        return PACER_HURRY;
+    const struct backlog b = backlog_of(s);
+    unsigned by_size = backlog_fullness(&b), by_age = pacer_part(now_ms - s->merge_began_ms, s->flush_interval_ms / 2);
+    return pacer_part(by_size > by_age ? by_size : by_age, STORE_MERGE_AHEAD);
 }
 
 static void merge_now(struct store *s, uint64_t now_ms)
 {
     bool checkpoint = s->checkpoint_wanted || s->calm_checkpoint_wanted || is_light_merge_due(s, now_ms) ||
                       (s->flush_interval_ms > 0 && now_ms - s->synced_ms >= STORE_CHECKPOINT_MS);
-    uint64_t over_ms = spread_ms(s, now_ms);
+    s->merge_is_awaited = s->checkpoint_wanted;
     s->checkpoint_wanted = s->calm_checkpoint_wanted = false;
     s->merge_to = 0;
     s->merge_began_ms = now_ms;
     if (checkpoint)
         s->synced_ms = now_ms;
-    start_merge(s, checkpoint, over_ms);
+    start_merge(s, checkpoint);
 }
 
 static int write_if_time(struct store *s, uint64_t now_ms)
 {
     if (s->durable == s->applied)
         s->checkpoint_wanted = s->calm_checkpoint_wanted = false;
-    if (s->merging && is_urgent(s, now_ms))
-        merger_hurry(s->merger);
     if (s->merge_to == 0 && !s->merging && is_to_be_merged(s, now_ms))
         s->merge_to = s->applied;
     if (!s->flushing && s->n_runs < MERGE_RUNS_MAX && is_to_be_flushed(s)) {
@@ -327,6 +343,8 @@ static int write_if_time(struct store *s, uint64_t now_ms)
     bool flushed = s->merge_to != 0 && s->run_base.applied >= s->merge_to;
     if (!s->merging && (flushed || needs_care(s, now_ms)))
         merge_now(s, now_ms);
+    if (s->merging)
+        merger_set_pace(s->merger, store_is_busy(s), merge_due(s, now_ms));
     return s->flush_interval_ms == 0 ? take_merge(s, true) : 0;
 }
 
@@ -334,11 +352,12 @@ int store_poll(struct store *s, uint64_t now_ms)
 {
     if (!s->polled) {
         s->polled = true;
-        s->synced_ms = s->moved_ms = s->merge_began_ms = s->load_ms = now_ms;
+        s->synced_ms = s->moved_ms = s->merge_began_ms = s->load_ms = s->activity_ms = now_ms;
         s->load_revision = s->revision;
     }
     look_for_quiet(s, now_ms);
     measure_load(s, now_ms);
+    measure_activity(s, now_ms);
     int rc = s->fatal != 0 ? s->fatal : take_flush(s, false);
     if (rc == 0)
         rc = take_merge(s, false);
@@ -377,7 +396,7 @@ static int merge_all(struct store *s)
 {
     rows_end_reads(s->rows);
     s->merge_to = 0;
-    start_merge(s, true, 0);
+    start_merge(s, true);
     return take_merge(s, true);
 }
 

@@ -85,6 +85,9 @@ struct store {
     uint64_t seen, moved_ms;            /* Applied at the last poll, and when it last was another. */
     uint64_t load_ms, load_revision;    /* When the current measurement of the load began. */
     bool load_is_light;                 /* By the last measurement. */
+    uint64_t activity_ms, commands;     /* Reads and writes since that time. */
+    bool is_busy;                       /* By the last count of them. */
+    bool merge_is_awaited;              /* The running merge was asked for with store_checkpoint_soon(). */
     bool polled;
     uint64_t file_bytes;
 

@@ -183,7 +183,8 @@ static uint64_t installs(const struct node *n)
 
 static void scrub_when_due(struct node *n)
 {
-    if (!n->cluster.damaged && scrubber_tick(&n->scrubber, uv_now(n->loop), installs(n)))
+    if (!n->cluster.damaged &&
+        scrubber_tick(&n->scrubber, uv_now(n->loop), installs(n), store_is_busy(n->cluster.store)))
         cluster_condemn(&n->cluster, n->scrubber.last.error);
 }
 

@@ -40,10 +40,12 @@ static bool take(struct scrubber *s, uint64_t now_ms, uint64_t installs)
     return r.state == SCRUB_DAMAGED;
 }
 
-bool scrubber_tick(struct scrubber *s, uint64_t now_ms, uint64_t installs)
+bool scrubber_tick(struct scrubber *s, uint64_t now_ms, uint64_t installs, bool is_busy)
 {
-    if (s->scrub != NULL)
+    if (s->scrub != NULL) {
+        scrub_set_pace(s->scrub, is_busy);
         return take(s, now_ms, installs);
+    }
     if (s->every_ms == 0 || now_ms < s->at_ms)
         return false;
     s->at_ms = now_ms + s->every_ms;

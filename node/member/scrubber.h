@@ -19,7 +19,7 @@ struct scrubber {
 /* every_s: how often, and soon after the start first; 0: never. */
 void scrubber_init(struct scrubber *s, const char *dir, const uint8_t *cluster_id, uint64_t every_s, uint64_t now_ms);
 /* Now and then. True, once, when a pass has found damage: last.error says what. installs: snapshots put in place. */
-bool scrubber_tick(struct scrubber *s, uint64_t now_ms, uint64_t installs);
+bool scrubber_tick(struct scrubber *s, uint64_t now_ms, uint64_t installs, bool is_busy);
 /* Begin one now, at full speed; one that is under way hurries. False: no memory. */
 bool scrubber_ask(struct scrubber *s, uint64_t installs);
 /* The one under way, or else the last; false: there was none. */

@@ -2,6 +2,7 @@
  * and reads each from the file when it first changes, which takes longer than all else. By counting, not by a clock:
  * what a busy machine measures says little of the next start. */
 #include "store/files/lag.h"
+#include "store/files/pacer.h"
 
 #define LAG_COMMAND_NS 1000
 #define LAG_ROW_NS 5000
@@ -30,11 +31,22 @@ bool lag_is_long(const struct lag *l, size_t rows)
     return lag_replay_us(l, rows) >= LAG_LONG_US;
 }
 
-bool backlog_is_large(const struct backlog *b)
+static unsigned larger(unsigned a, unsigned b)
+{
+    return a > b ? a : b;
+}
+
+unsigned backlog_fullness(const struct backlog *b)
 {
     size_t held_max = b->cache_bytes / BACKLOG_CACHE_PART;
     if (held_max < BACKLOG_HELD_MIN)
         held_max = BACKLOG_HELD_MIN;
     uint64_t load_us = (b->rows * BACKLOG_ROW_NS + b->bytes / BACKLOG_BYTES_A_NS) / 1000;
-    return b->runs >= BACKLOG_RUNS || b->held_bytes >= held_max || load_us >= BACKLOG_LARGE_US;
+    return larger(pacer_part(b->runs, BACKLOG_RUNS),
+                  larger(pacer_part(b->held_bytes, held_max), pacer_part(load_us, BACKLOG_LARGE_US)));
+}
+
+bool backlog_is_large(const struct backlog *b)
+{
+    return backlog_fullness(b) >= PACER_WHOLE;
 }

@@ -25,3 +25,5 @@ struct backlog {
 /* Is it time that the state file gets it? Rows that share a page cost it once, so later is better; but a start reads
  * through all of it, and memory is for other rows, too. */
 bool backlog_is_large(const struct backlog *b);
+/* How close it is to being large, in thousandths. */
+unsigned backlog_fullness(const struct backlog *b);

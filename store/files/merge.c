@@ -87,17 +87,22 @@ static int wipe(struct merger *f, enum space space)
 
 /* ---- all rows ---- */
 
-/* A merge that is ahead of its time rests. */
-static void keep_pace(struct merger *f, uint64_t rows)
+void merger_pace(struct merger *f, unsigned done)
 {
-    struct pace *p = &f->pace;
-    uint64_t before = p->done / MERGE_PACE_ROWS;
-    p->done += rows;
-    if (p->spread_ms == 0 || atomic_load(&f->hurried) || p->done / MERGE_PACE_ROWS == before)
+    uint64_t rest_ms = pacer_rest_ms(&f->pacer, thread_now_ms(), done);
+    if (rest_ms == 0)
         return;
-    uint64_t due_ms = p->began_ms + p->spread_ms * p->done / p->rows, now = thread_now_ms();
-    if (due_ms > now && !worker_rest(f->worker, due_ms - now))
-        p->spread_ms = 0;
+    worker_rest(f->worker, rest_ms);
+    pacer_resume(&f->pacer, thread_now_ms());
+}
+
+static void count_rows(struct merger *f, uint64_t rows)
+{
+    struct merge_progress *p = &f->progress;
+    uint64_t before = p->rows_done / MERGE_PACE_ROWS;
+    p->rows_done += rows;
+    if (p->rows_done / MERGE_PACE_ROWS != before)
+        merger_pace(f, pacer_part(p->rows_done, p->rows) * MERGE_ROWS_PART / PACER_WHOLE);
 }
 
 /* What was there before a space was emptied does not count any more. */
@@ -113,7 +118,7 @@ static int write_space(struct merger *f, struct streams *streams, const struct m
         rc = prepare_space(f, space);
         if (rc == 0)
             rc = write_change(f, next);
-        keep_pace(f, passed);
+        count_rows(f, passed);
     }
     streams_close(streams);
     return rc;
@@ -209,11 +214,12 @@ static int transact(struct merger *f, const struct merge *m)
 
 /* ---- the whole merge ---- */
 
-static void set_pace(struct merger *f, const struct merge *m)
+static void begin_progress(struct merger *f, const struct merge *m)
 {
-    f->pace = (struct pace){.began_ms = thread_now_ms(), .spread_ms = m->spread_ms};
+    pacer_begin(&f->pacer, thread_now_ms());
+    f->progress = (struct merge_progress){0};
     for (size_t i = 0; i < m->n_runs; i++)
-        f->pace.rows += m->runs[i].rows;
+        f->progress.rows += m->runs[i].rows;
 }
 
 /* A full disk is waited for, with everything kept in memory: writes are refused long before, so that it can be told
@@ -237,7 +243,7 @@ static void run(void *ctx, void *job)
 {
     struct merger *f = ctx;
     struct merge *m = job;
-    set_pace(f, m);
+    begin_progress(f, m);
     worker_note_space(f->worker, false);
     m->rc = m->n_runs > 0 ? transact_when_there_is_space(f, m) : 0;
     if (m->rc == 0) {
@@ -250,13 +256,12 @@ static void run(void *ctx, void *job)
 
 void merger_start(struct merger *f, struct merge *merge)
 {
-    atomic_store(&f->hurried, false);
     worker_start(f->worker, merge);
 }
 
-void merger_hurry(struct merger *f)
+void merger_set_pace(struct merger *f, bool is_busy, unsigned due)
 {
-    atomic_store(&f->hurried, true);
+    pacer_set(&f->pacer, is_busy, due);
 }
 
 struct merge *merger_take(struct merger *f, bool wait)
@@ -292,6 +297,8 @@ static int set_up(struct merger *f, char error[SCHEMA_ERROR_BYTES])
         snprintf(error, SCHEMA_ERROR_BYTES, "opening the state file and its WAL: %s", strerror(errno));
         return STORE_EIO;
     }
+    f->trickle.piece_copied = merger_piece_copied;
+    f->trickle.ctx = f;
     merger_watch_wal(f);
     rc = prepare(f);
     return rc == 0 ? 0 : schema_explain(f->db, rc, "preparing to write the state file", error);

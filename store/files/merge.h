@@ -11,7 +11,6 @@ struct merge {
     const struct run *runs; /* Each going on from the one before, the first from the state file. */
     size_t n_runs;          /* At most MERGE_RUNS_MAX. 0: only what follows. */
     uint64_t applied;       /* Where the state file stands afterwards. */
-    uint64_t spread_ms;     /* Take about so long, with rests, unless somebody waits; 0: as fast as it goes. */
     size_t index_bytes;     /* Memory for pages of the indexes by expiry. */
     bool checkpoint;        /* Checkpoint afterwards even if SQLite's WAL is short. */
 
@@ -31,8 +30,9 @@ int merger_open(const char *dir, size_t checkpoint_bytes, bool threaded, void (*
 void merger_close(struct merger *f);
 /* None may be under way or waiting to be taken. */
 void merger_start(struct merger *f, struct merge *merge);
-/* Ends the rests of the merge under way. */
-void merger_hurry(struct merger *f);
+/* Sets the pace of the merge under way, or of the next one (pacer.h). A merge that someone takes with `wait` does not
+ * rest. */
+void merger_set_pace(struct merger *f, bool is_busy, unsigned due);
 /* The finished merge, once; NULL when there is none. wait: sleep until the one under way has finished. */
 struct merge *merger_take(struct merger *f, bool wait);
 /* Is the disk too full for the merge under way, or for the sync behind the last one? */

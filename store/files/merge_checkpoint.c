@@ -73,14 +73,33 @@ static bool is_blocked_by_reader(const struct merger *f)
     return f->wal_bytes > 0 && !f->waits_for_space;
 }
 
+void merger_piece_copied(void *ctx)
+{
+    struct merger *f = ctx;
+    struct merge_progress *p = &f->progress;
+    if (p->bytes_copied >= p->bytes_to_copy)
+        return;
+    p->bytes_copied += TRICKLE_BYTES;
+    unsigned part = pacer_part(p->bytes_copied, p->bytes_to_copy);
+    merger_pace(f, MERGE_ROWS_PART + part * (PACER_WHOLE - MERGE_ROWS_PART) / PACER_WHOLE);
+}
+
+static int run_paced_checkpoint(struct merger *f)
+{
+    f->progress.bytes_to_copy = f->wal_bytes;
+    int rc = run_checkpoint(f, SQLITE_CHECKPOINT_PASSIVE);
+    f->progress.bytes_to_copy = 0;
+    return rc;
+}
+
 /* Waits a little for readers with an older view, such as the loop thread. A long WAL is truncated, because the next
  * startup would read all of it. */
 static int checkpoint(struct merger *f)
 {
-    int rc = run_checkpoint(f, SQLITE_CHECKPOINT_PASSIVE);
+    int rc = run_paced_checkpoint(f);
     for (int i = 0; rc == 0 && is_blocked_by_reader(f) && i < MERGE_COPY_TRIES; i++)
         if (worker_rest(f->worker, MERGE_COPY_REST_MS))
-            rc = run_checkpoint(f, SQLITE_CHECKPOINT_PASSIVE);
+            rc = run_paced_checkpoint(f);
     if (rc != 0 || f->waits_for_space)
         return rc;
     bool is_long = f->wal_bytes == 0 ? bytes_of(f->wal_path) > MERGE_WAL_KEPT_BYTES

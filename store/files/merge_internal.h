@@ -2,13 +2,16 @@
  * that into the file. */
 #pragma once
 #include "store/files/merge.h"
+#include "store/files/pacer.h"
 #include "store/files/trickle.h"
 #include "store/files/worker.h"
-#include <stdatomic.h>
+
+#define MERGE_ROWS_PART 700 /* Thousandths of a merge's time that its rows take. The rest is the checkpoint. */
 
 /* Of the merge under way. */
-struct pace {
-    uint64_t began_ms, spread_ms, rows, done;
+struct merge_progress {
+    uint64_t rows, rows_done;
+    uint64_t bytes_to_copy, bytes_copied; /* From the WAL into the file; 0: no paced checkpoint is running. */
 };
 
 struct merger {
@@ -20,8 +23,8 @@ struct merger {
     struct trickle trickle;
     size_t checkpoint_bytes;
     uint64_t wal_bytes; /* In the WAL and not yet checkpointed, as of the last commit. */
-    struct pace pace;
-    atomic_bool hurried; /* Set by the loop thread. */
+    struct merge_progress progress;
+    struct pacer pacer;
     struct worker *worker;
     bool waits_for_space; /* The WAL is synced, and the file has yet to take it. */
     bool is_full;         /* What failed last did so for want of space; */
@@ -31,6 +34,11 @@ struct merger {
 /* Set is_full and error, right behind the call that failed: the next one on this connection would make it "not an
  * error". Returns rc. */
 int merger_explain(struct merger *f, int rc, const char *what);
+
+/* Rests if the merge is on schedule. done: in thousandths. */
+void merger_pace(struct merger *f, unsigned done);
+/* For struct trickle: paces a checkpoint. */
+void merger_piece_copied(void *ctx);
 
 /* Keep wal_bytes from now on. */
 void merger_watch_wal(struct merger *f);

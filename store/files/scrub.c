@@ -1,8 +1,9 @@
-/* scrub.c - one pass over the state file. SQLite calls back every so many steps and pages: there a pass that has
- * worked for a slice of time rests three times as long, unless it is hurried, and there it is stopped.
+/* scrub.c - one pass over the state file. SQLite calls back every so many steps and pages: there it rests
+ * (pacer.h), and there it is stopped.
  * The thread has everything between start and end but what is under the lock. */
 #include "store/files/scrub.h"
 #include "store/files/check.h"
+#include "store/files/pacer.h"
 #include "store/rows/vfs.h"
 #include "store/thread/thread.h"
 #include <stdio.h>
@@ -16,18 +17,15 @@
  * that it has had to wait, and rest for that. */
 #define SCRUB_STEPS 2000
 #define SCRUB_READS 64
-#define SCRUB_SLICE_MS 10
-#define SCRUB_REST_SLICES 3
-#define SCRUB_REST_MS_MAX 1000
-/* A journal that has grown so far is not to grow on account of our rests. */
-#define SCRUB_WAL_BYTES ((off_t)64 << 20)
+#define SCRUB_WAL_BYTES_MIN ((uint64_t)64 << 20)
 #define SCRUB_NICE 10
 #define SCRUB_SUBJECT "the state file"
 
 struct scrub {
     char *path, *wal_path;
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
-    uint64_t began_ms, slice_ms; /* slice: when the one at work began. */
+    uint64_t began_ms;
+    struct pacer pacer;
     unsigned reads;
     atomic_uint_least64_t rows;
 
@@ -36,10 +34,10 @@ struct scrub {
     struct scrub_report report;
 };
 
-static bool journal_grows(const struct scrub *s)
+static uint64_t bytes_of(const char *path)
 {
     struct stat st;
-    return stat(s->wal_path, &st) == 0 && st.st_size >= SCRUB_WAL_BYTES;
+    return stat(path, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
 /* With the lock. */
@@ -54,16 +52,14 @@ static void rest(struct scrub *s, uint64_t ms)
 static int step_on(void *ctx)
 {
     struct scrub *s = ctx;
-    uint64_t now = thread_now_ms(), worked = now - s->slice_ms;
-    bool may_rest = worked >= SCRUB_SLICE_MS && !journal_grows(s);
-    uint64_t ms = worked * SCRUB_REST_SLICES;
+    uint64_t rest_ms = pacer_rest_ms(&s->pacer, thread_now_ms(), 0);
     thread_lock(&s->thread);
-    if (may_rest)
-        rest(s, ms < SCRUB_REST_MS_MAX ? ms : SCRUB_REST_MS_MAX);
+    if (rest_ms > 0)
+        rest(s, rest_ms);
     bool stopping = s->thread.stopping;
     thread_unlock(&s->thread);
-    if (may_rest)
-        s->slice_ms = thread_now_ms();
+    if (rest_ms > 0)
+        pacer_resume(&s->pacer, thread_now_ms());
     return stopping;
 }
 
@@ -140,7 +136,8 @@ int scrub_start(const char *dir, const uint8_t *cluster_id, bool gentle, struct 
     memcpy(s->cluster_id, cluster_id, sizeof s->cluster_id);
     thread_init(&s->thread);
     s->gentle = gentle;
-    s->began_ms = s->slice_ms = thread_now_ms();
+    s->began_ms = thread_now_ms();
+    pacer_begin(&s->pacer, s->began_ms);
     if (asprintf(&s->path, "%s/%s", dir, STORE_FILE) == -1)
         s->path = NULL;
     if (asprintf(&s->wal_path, "%s/%s-wal", dir, STORE_FILE) == -1)
@@ -151,6 +148,16 @@ int scrub_start(const char *dir, const uint8_t *cluster_id, bool gentle, struct 
     }
     *ret = s;
     return 0;
+}
+
+/* The scrub's view keeps SQLite from emptying its WAL. So the scrub rests less as the WAL grows, and not at all once the
+ * WAL is as large as the file. */
+void scrub_set_pace(struct scrub *s, bool is_busy)
+{
+    uint64_t file_bytes = bytes_of(s->path);
+    unsigned part =
+        pacer_part(bytes_of(s->wal_path), file_bytes > SCRUB_WAL_BYTES_MIN ? file_bytes : SCRUB_WAL_BYTES_MIN);
+    pacer_set(&s->pacer, is_busy, part * PACER_CATCH_UP / PACER_WHOLE);
 }
 
 void scrub_hurry(struct scrub *s)

@@ -24,10 +24,11 @@ struct scrub_report {
     char error[256];
 };
 
-/* Begin on dir's state file. gentle: a slice at a time, with rests between that leave the disk and a core to others;
- * no rests while SQLite's journal grows, which it must as long as the view is held. Calls are made on one thread.
- * Errors: STORE_ENOMEM. */
+/* Begin on dir's state file. gentle: a slice at a time, with rests between that leave the disk and a core to others.
+ * Calls are made on one thread. Errors: STORE_ENOMEM. */
 int scrub_start(const char *dir, const uint8_t *cluster_id, bool gentle, struct scrub **ret);
+/* Call it regularly. is_busy: the node serves many requests. */
+void scrub_set_pace(struct scrub *s, bool is_busy);
 /* Somebody waits for it: no more rests. */
 void scrub_hurry(struct scrub *s);
 void scrub_report(struct scrub *s, struct scrub_report *ret);

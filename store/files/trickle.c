@@ -16,7 +16,11 @@ static bool after_write(void *ctx, bool is_wal, int len, sqlite3_int64 at)
     if (f->bytes < TRICKLE_BYTES)
         return true;
     f->bytes = 0;
-    return disk_write_out(f->fd, 0, 0, f->path);
+    if (!disk_write_out(f->fd, 0, 0, f->path))
+        return false;
+    if (!is_wal)
+        t->piece_copied(t->ctx);
+    return true;
 }
 
 static bool open_file(struct trickle_file *f, const char *path)

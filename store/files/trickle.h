@@ -15,6 +15,8 @@ struct trickle {
         int bytes;         /* Written since the last piece. */
         sqlite3_int64 end; /* Of the last write. */
     } database, wal;
+    void (*piece_copied)(void *ctx); /* Called after each piece of the database file. It may sleep. */
+    void *ctx;
 };
 
 /* Paces all later writes of db, which has its WAL open. The paths are borrowed. False: errno says why. */

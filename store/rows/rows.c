@@ -802,6 +802,11 @@ size_t rows_dirty_bytes(const struct rows *r)
     return bytes;
 }
 
+size_t rows_merging_bytes(const struct rows *r)
+{
+    return r->held[HELD_MERGING];
+}
+
 size_t rows_dirty(const struct rows *r)
 {
     size_t n = 0;

@@ -97,7 +97,9 @@ struct key_index_status rows_key_index_status(const struct rows *r);
 void rows_trim(struct rows *r);
 size_t rows_cache_bytes(const struct rows *r);
 size_t rows_dirty_bytes(const struct rows *r); /* Of all that SQLite does not have yet. */
-size_t rows_dirty(const struct rows *r);       /* Changed since the last freeze. */
+/* The part of those bytes that the running merge will release. */
+size_t rows_merging_bytes(const struct rows *r);
+size_t rows_dirty(const struct rows *r); /* Changed since the last freeze. */
 
 /* A row's share of the state hash: xxh3 over its numbers and the xxh3 of its key and value. */
 uint64_t row_digest(const struct row *row);

@@ -46,7 +46,7 @@ static uint64_t step(struct fixture *f, uint32_t keys)
     write_keys(s, keys);
     f->now_ms += STEP_MS;
     assert_int_equal(store_poll(s, f->now_ms), 0);
-    while (s->flushing || (s->merging && (s->merge.spread_ms == 0 || s->load_is_light))) {
+    while (s->flushing || (s->merging && s->load_is_light)) {
         sem_wait(&f->notified); /* Polling in a loop would cut the rests of a merge short. */
         assert_int_equal(store_poll(s, f->now_ms), 0);
     }
@@ -73,17 +73,24 @@ static void heavy_load_is_merged_in_bulk_until_it_ends(void **state)
     assert_true(run(*state, LIGHT, FRESH_MS) <= FRESH_MS);
 }
 
-/* The merge is spread over 75 s of real time. */
-static void a_slow_merge_hurries_when_the_load_drops(void **state)
+static void writes_and_reads_make_the_store_busy(void **state)
 {
     struct fixture *f = *state;
-    run(f, HEAVY, 5000);
-    f->store->merge_began_ms = f->now_ms - 150000; /* Half of the flush interval has passed. */
-    step(f, HEAVY);
-    assert_true(f->store->merging && f->store->merge.spread_ms > 60000);
-    alarm(30);
-    assert_true(run(f, LIGHT, FRESH_MS) <= FRESH_MS);
-    alarm(0);
+    struct command_buf read = {0};
+    struct outcome_buf out = {0};
+    const struct bytes key = text("k");
+    size_t used;
+    run(f, HEAVY, 1000);
+    assert_true(store_is_busy(f->store));
+    run(f, LIGHT, 1000);
+    assert_false(store_is_busy(f->store));
+    command_add(&read, OP_GET, 0, NULL, 0, &key, 1);
+    for (int i = 0; i < 5000; i++)
+        assert_int_equal(store_read(f->store, read.base, read.len, 0, &out, &used), 0);
+    assert_int_equal(store_poll(f->store, f->now_ms + 1000), 0);
+    assert_true(store_is_busy(f->store));
+    command_buf_release(&read);
+    outcome_buf_release(&out);
 }
 
 static int set_up(void **state)
@@ -118,7 +125,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(light_load_keeps_the_file_fresh),
         TEST(heavy_load_is_merged_in_bulk_until_it_ends),
-        TEST(a_slow_merge_hurries_when_the_load_drops),
+        TEST(writes_and_reads_make_the_store_busy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
