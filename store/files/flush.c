@@ -116,8 +116,9 @@ static int due_read_part(const char *dir, const struct run *r, enum space space,
     int rc = run_cursor_open(&c, dir, r, space);
     while (rc == 0 && (rc = run_cursor_next(&c, &more)) == 0 && more) {
         const struct row *row = &c.change.row;
-        struct due_head head = {row->expire_ms, (uint32_t)space, (uint32_t)row->key_len};
-        if (!c.change.deleted && row->expire_ms > from && row->expire_ms <= to && !due_list_add(ret, &head, row->key))
+        struct due_head head = {row->expire_ms, (uint32_t)space, row->key_len};
+        if (!c.change.row.deleted && row->expire_ms > from && row->expire_ms <= to &&
+            !due_list_add(ret, &head, row->key))
             rc = STORE_ENOMEM;
     }
     run_cursor_close(&c);

@@ -66,7 +66,7 @@ static int insert_row(struct merger *f, const struct change *c)
 /* A row that stands in its place is changed there, which costs one page and no index. */
 static int write_change(struct merger *f, const struct change *c)
 {
-    if (c->deleted)
+    if (c->row.deleted)
         return remove_row(f, &c->row);
     sqlite3_stmt *change = f->change[c->row.space];
     int rc = schema_row_bind(change, &c->row, c->digest);

@@ -58,8 +58,14 @@ static void blob_unref(struct blob *b)
 
 void item_free(struct item *it)
 {
-    blob_unref(it->blob);
+    blob_unref(item_blob(it));
     free(it);
+}
+
+static void point_to_blob(struct item *it, const struct blob *b)
+{
+    it->has_blob = true;
+    it->change.row.value = b->bytes;
 }
 
 static uint8_t *item_inline(struct item *it)
@@ -74,11 +80,11 @@ struct item *item_new(const struct place *at, size_t inline_cap)
         return NULL;
     memset(it, 0, sizeof *it);
     memcpy(it->bytes, at->key, at->len);
-    it->inline_cap = (uint32_t)inline_cap;
+    it->inline_cap = inline_cap;
     it->change.row = (struct row){
         .space = at->space, .key = it->bytes, .key_len = at->len, .key_hash = at->hash, .expire_ms = ROW_NO_EXPIRY};
     it->change.row.value = item_inline(it);
-    it->change.deleted = true;
+    it->change.row.deleted = true;
     return it;
 }
 
@@ -97,12 +103,12 @@ struct item *item_with(const struct place *at, const void *value, size_t value_l
     if (value_len <= it->inline_cap) {
         memcpy(item_inline(it), value, value_len);
     } else {
-        it->blob = blob_new(value, value_len, value_len);
-        if (it->blob == NULL) {
+        const struct blob *b = blob_new(value, value_len, value_len);
+        if (b == NULL) {
             free(it);
             return NULL;
         }
-        it->change.row.value = it->blob->bytes;
+        point_to_blob(it, b);
     }
     it->change.row.value_len = value_len;
     return it;
@@ -118,7 +124,7 @@ struct item *item_of(const struct row *row)
     it->change.row.version = row->version;
     it->change.row.expire_ms = row->expire_ms;
     it->change.row.wall_ms = row->wall_ms;
-    it->change.deleted = false;
+    it->change.row.deleted = false;
     return it;
 }
 
@@ -126,14 +132,13 @@ struct item *item_copy(const struct item *old)
 {
     const struct row *row = &old->change.row;
     const struct place at = {row->space, row->key, row->key_len, row->key_hash};
-    bool shared = old->blob != NULL;
-    struct item *it = shared ? item_new(&at, 0) : item_with(&at, row->value, row->value_len);
+    struct blob *shared = item_blob(old);
+    struct item *it = shared != NULL ? item_new(&at, 0) : item_with(&at, row->value, row->value_len);
     if (it == NULL)
         return NULL;
-    if (shared) {
-        atomic_fetch_add_explicit(&old->blob->refs, 1, memory_order_relaxed);
-        it->blob = old->blob;
-        it->change.row.value = row->value;
+    if (shared != NULL) {
+        atomic_fetch_add_explicit(&shared->refs, 1, memory_order_relaxed);
+        point_to_blob(it, shared);
         it->change.row.value_len = row->value_len;
     }
     row_set_stored_type(&it->change.row, row_stored_type(row));
@@ -141,9 +146,9 @@ struct item *item_copy(const struct item *old)
 }
 
 /* Put the value into the blob in place when nobody shares it and it fits, else into a new one with room to grow. */
-static bool item_blob(struct item *it, const void *value, size_t len)
+static bool assign_to_blob(struct item *it, const void *value, size_t len)
 {
-    struct blob *old = it->blob;
+    struct blob *old = item_blob(it);
     if (old != NULL && old->cap >= len && atomic_load_explicit(&old->refs, memory_order_acquire) == 1) {
         memmove(old->bytes, value, len);
         old->hash = blob_hash(old->bytes, len);
@@ -152,7 +157,7 @@ static bool item_blob(struct item *it, const void *value, size_t len)
     struct blob *b = blob_new(value, len, old == NULL ? len : len + len / 8);
     if (b == NULL)
         return false;
-    it->blob = b;
+    point_to_blob(it, b);
     blob_unref(old);
     return true;
 }
@@ -161,13 +166,11 @@ bool item_assign(struct item *it, const void *value, size_t len)
 {
     if (len <= it->inline_cap) {
         memmove(item_inline(it), value, len);
-        blob_unref(it->blob);
-        it->blob = NULL;
+        blob_unref(item_blob(it));
+        it->has_blob = false;
         it->change.row.value = item_inline(it);
-    } else {
-        if (!item_blob(it, value, len))
-            return false;
-        it->change.row.value = it->blob->bytes;
+    } else if (!assign_to_blob(it, value, len)) {
+        return false;
     }
     it->change.row.value_len = len;
     return true;
@@ -176,6 +179,6 @@ bool item_assign(struct item *it, const void *value, size_t len)
 void item_digest(struct item *it)
 {
     struct row *row = &it->change.row;
-    uint64_t value_hash = it->blob != NULL ? it->blob->hash : XXH3_64bits(row->value, row->value_len);
+    uint64_t value_hash = it->has_blob ? item_blob(it)->hash : XXH3_64bits(row->value, row->value_len);
     it->change.digest = digest_with(row, value_hash);
 }

@@ -18,12 +18,20 @@ struct blob {
 struct item {
     struct change change; /* First: the flusher's list leads here. Untouched while frozen. */
     struct item *next;    /* In its bucket, or among the superseded. */
-    struct blob *blob;    /* NULL: the value is in bytes, behind the key. */
-    uint64_t generation;
-    uint32_t inline_cap;
-    bool referenced; /* Looked up since the clock hand passed. */
+    uint64_t generation : 48;
+    uint64_t inline_cap : 14;
+    uint64_t has_blob : 1;   /* The row's value points into a blob. Otherwise it is in bytes, after the key. */
+    uint64_t referenced : 1; /* Looked up since the clock hand passed. */
     uint8_t bytes[];
 };
+
+_Static_assert(sizeof(struct item) <= 96, "every key in memory has an item");
+
+/* NULL: the value is in the item. */
+static inline struct blob *item_blob(const struct item *it)
+{
+    return it->has_blob ? (struct blob *)(it->change.row.value - offsetof(struct blob, bytes)) : NULL;
+}
 
 /* Which row it is about, before there is one. */
 struct place {
@@ -41,7 +49,7 @@ static inline struct place place_of(enum space space, const void *key, size_t le
 static inline size_t item_bytes(const struct item *it)
 {
     size_t bytes = sizeof *it + it->change.row.key_len + it->inline_cap + ROWS_MALLOC_BYTES;
-    return it->blob == NULL ? bytes : bytes + sizeof *it->blob + it->blob->cap + ROWS_MALLOC_BYTES;
+    return it->has_blob ? bytes + sizeof(struct blob) + item_blob(it)->cap + ROWS_MALLOC_BYTES : bytes;
 }
 
 /* An item for a key with inline_cap bytes for its value; its row is empty and deleted yet. NULL: no memory. */

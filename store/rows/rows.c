@@ -157,7 +157,7 @@ static void mark_dirty(struct rows *r, struct item *it)
 /* Take a row out of the totals before a change, and back in after it. */
 static void total_out(struct rows *r, const struct item *it)
 {
-    if (it == NULL || it->change.deleted)
+    if (it == NULL || it->change.row.deleted)
         return;
     struct area *a = area_of(r, it);
     a->resident--;
@@ -254,8 +254,8 @@ static struct item *keep_recalled(struct rows *r, const struct change *c)
     }
     it->generation = r->recalled;
     it->change.digest = c->digest;
-    it->change.deleted = c->deleted;
-    area_of(r, it)->resident += !c->deleted;
+    it->change.row.deleted = c->row.deleted;
+    area_of(r, it)->resident += !c->row.deleted;
     link_item(r, it);
     return it;
 }
@@ -306,7 +306,7 @@ static void evict_item(struct rows *r, struct item **at)
     struct area *a = area_of(r, it);
     *at = it->next;
     a->items--;
-    a->resident -= !it->change.deleted;
+    a->resident -= !it->change.row.deleted;
     uncharge(r, it);
     item_free(it);
 }
@@ -356,7 +356,7 @@ const struct row *rows_get_in(struct rows *r, enum space space, const void *key,
     struct item *it = lookup(r, &at);
     if (r->areas[space].items != items)
         evict(r, it, ROWS_EVICT_STEP);
-    return it == NULL || it->change.deleted ? NULL : &it->change.row;
+    return it == NULL || it->change.row.deleted ? NULL : &it->change.row;
 }
 
 void rows_prefetch(const struct rows *r, enum space space, const struct bytes *keys, size_t n)
@@ -402,7 +402,7 @@ static void settle(struct rows *r, struct item *it, uint64_t version, int64_t ex
     row->version = version;
     row->expire_ms = expire_ms;
     row->wall_ms = expire_ms == ROW_NO_EXPIRY && row->space != SPACE_USERS ? 0 : wall_ms;
-    it->change.deleted = false;
+    it->change.row.deleted = false;
     item_digest(it);
     mark_dirty(r, it);
     total_in(r, it);
@@ -434,7 +434,7 @@ void rows_unobserve(struct rows_observer *o)
 
 static void note_change(struct rows *r, const struct place *at, const struct item *old)
 {
-    bool lives = old != NULL && !old->change.deleted;
+    bool lives = old != NULL && !old->change.row.deleted;
     if (r->undo != NULL)
         undo_note(r->undo, at->space, at->key, at->len, lives ? &old->change.row : NULL);
     for (const struct rows_observer *o = r->observers; lives && o != NULL; o = o->next)
@@ -458,7 +458,7 @@ void rows_put_in(struct rows *r, enum space space, const void *key, size_t len, 
     if (r->error != 0)
         return; /* Nobody knows what the row was: the totals would go wrong. */
     note_change(r, &at, old);
-    if (old == NULL || old->change.deleted)
+    if (old == NULL || old->change.row.deleted)
         note_creation(r, &at);
     if (r->undo != NULL)
         r->undo->written += value_len;
@@ -487,7 +487,7 @@ void rows_set_expiry_in(struct rows *r, enum space space, const void *key, size_
 {
     const struct place at = place_of(space, key, len);
     struct item *it = lookup(r, &at);
-    if (r->error != 0 || it == NULL || it->change.deleted)
+    if (r->error != 0 || it == NULL || it->change.row.deleted)
         return;
     note_change(r, &at, it);
     total_out(r, it);
@@ -505,7 +505,7 @@ bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t le
 {
     const struct place at = place_of(space, key, len);
     struct item *it = lookup(r, &at);
-    if (r->error != 0 || it == NULL || it->change.deleted)
+    if (r->error != 0 || it == NULL || it->change.row.deleted)
         return false;
     note_change(r, &at, it);
     key_indexes_remove(&r->key_indexes, &at);
@@ -515,7 +515,7 @@ bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t le
         fail(r, STORE_ENOMEM);
         return true;
     }
-    it->change.deleted = true;
+    it->change.row.deleted = true;
     mark_dirty(r, it);
     evict(r, NULL, ROWS_EVICT_STEP);
     return true;

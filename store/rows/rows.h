@@ -56,12 +56,13 @@ static inline unsigned database_of_space(uint64_t places, enum space space)
 
 /* A row as its readers see it; borrowed until the next change or lookup of any row. */
 struct row {
-    uint8_t space; /* enum space */
-    const uint8_t *key;
-    size_t key_len;
     uint64_t key_hash; /* rows_hash_in(), 63 bits: the order of SCAN */
-    uint8_t type;      /* enum value_type; 0 in other spaces than that of keys */
-    bool ephemeral;    /* The key belongs to a session. */
+    const uint8_t *key;
+    uint32_t key_len;
+    uint8_t space;  /* enum space */
+    uint8_t type;   /* enum value_type; 0 in other spaces than that of keys */
+    bool ephemeral; /* The key belongs to a session. */
+    bool deleted;   /* A tombstone, which readers never get. Only its key and hash mean anything. */
     const uint8_t *value;
     size_t value_len;
     uint64_t version;  /* Revision of the last change. */

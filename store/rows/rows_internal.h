@@ -11,13 +11,12 @@ struct change {
     struct row row;
     uint64_t digest; /* row_digest(&row) */
     struct change *next;
-    bool deleted; /* The row is to be removed; only its key and hash mean anything. */
 };
 
 /* With what follows it in memory: its key, and its value if that is short. */
 static inline void change_prefetch(const struct change *c)
 {
-    enum { LINE_BYTES = 64, LINES = 5 };
+    enum { LINE_BYTES = 64, LINES = 4 };
     for (size_t i = 0; i < LINES; i++)
         __builtin_prefetch((const char *)c + i * LINE_BYTES);
 }

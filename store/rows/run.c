@@ -124,16 +124,16 @@ static void put_row(struct writer *w, const struct change *c)
 {
     uint8_t head[RUN_ROW_BYTES];
     const struct row *row = &c->row;
-    size_t value_len = c->deleted ? 0 : row->value_len;
+    size_t value_len = c->row.deleted ? 0 : row->value_len;
     little_put_u64(head, row->key_hash);
     little_put_u64(head + 8, c->digest);
     little_put_u64(head + 16, row->version);
     little_put_u64(head + 24, (uint64_t)row->expire_ms);
     little_put_u64(head + 32, (uint64_t)row->wall_ms);
-    little_put_u32(head + 40, (uint32_t)row->key_len);
+    little_put_u32(head + 40, row->key_len);
     little_put_u32(head + 44, (uint32_t)value_len);
     head[48] = row_stored_type(row);
-    head[49] = c->deleted;
+    head[49] = c->row.deleted;
     put(w, head, sizeof head);
     put(w, row->key, row->key_len);
     put(w, row->value, value_len);
@@ -185,7 +185,7 @@ static struct place *in_order(const struct changes *rows)
 
 static void note_due(struct run *r, const struct change *c)
 {
-    if (c->deleted || c->row.expire_ms == ROW_NO_EXPIRY)
+    if (c->row.deleted || c->row.expire_ms == ROW_NO_EXPIRY)
         return;
     r->due_from = c->row.expire_ms < r->due_from ? c->row.expire_ms : r->due_from;
     r->due_to = c->row.expire_ms > r->due_to ? c->row.expire_ms : r->due_to;
@@ -558,7 +558,7 @@ static void take_row(const uint8_t *head, struct change *c)
     row->key_len = little_u32(head + 40);
     row->value_len = little_u32(head + 44);
     row_set_stored_type(row, head[48]);
-    c->deleted = head[49] != 0;
+    c->row.deleted = head[49] != 0;
 }
 
 int run_cursor_next(struct run_cursor *c, bool *ret_more)
@@ -571,7 +571,7 @@ int run_cursor_next(struct run_cursor *c, bool *ret_more)
         return rc;
     struct row *row = &c->change.row;
     take_row(c->base + c->used, &c->change);
-    rc = want(c, RUN_ROW_BYTES + row->key_len + row->value_len);
+    rc = want(c, RUN_ROW_BYTES + row->value_len + row->key_len);
     if (rc != 0)
         return rc;
     row->key = c->base + c->used + RUN_ROW_BYTES;
@@ -615,7 +615,7 @@ int run_read_row(int fd, uint64_t at, struct run_row *ret)
     if (rc != 0)
         return rc;
     take_row(ret->base, &ret->change);
-    rc = read_on(fd, at, &have, RUN_ROW_BYTES + row->key_len + row->value_len, ret);
+    rc = read_on(fd, at, &have, RUN_ROW_BYTES + row->value_len + row->key_len, ret);
     row->key = ret->base + RUN_ROW_BYTES;
     row->value = row->key + row->key_len;
     return rc;

@@ -576,9 +576,12 @@ const void *schema_column_bytes(sqlite3_stmt *stmt, int at, size_t *ret_len)
 int schema_row_read(sqlite3_stmt *stmt, enum space space, struct row *ret)
 {
     int64_t type = sqlite3_column_int64(stmt, 2);
+    size_t key_len;
     ret->space = (uint8_t)space;
+    ret->deleted = false;
     ret->key_hash = (uint64_t)sqlite3_column_int64(stmt, 0);
-    ret->key = schema_column_bytes(stmt, 1, &ret->key_len);
+    ret->key = schema_column_bytes(stmt, 1, &key_len);
+    ret->key_len = (uint32_t)key_len;
     row_set_stored_type(ret, (uint8_t)type);
     ret->value = schema_column_bytes(stmt, 3, &ret->value_len);
     ret->version = (uint64_t)sqlite3_column_int64(stmt, 4);

@@ -79,7 +79,9 @@ static int read_key(struct walk *w)
     struct row *row = &w->file;
     row->space = (uint8_t)w->area->space;
     row->key_hash = (uint64_t)sqlite3_column_int64(w->rows, 0);
-    row->key = schema_column_bytes(w->rows, 1, &row->key_len);
+    size_t key_len;
+    row->key = schema_column_bytes(w->rows, 1, &key_len);
+    row->key_len = (uint32_t)key_len;
     return row->key_hash == rows_hash_in(w->area->space, row->key, row->key_len) ? 0 : STORE_ECORRUPT;
 }
 
@@ -103,7 +105,7 @@ static bool walk_step(struct walk *w, bool (*each)(void *ctx, const struct row *
     bool go_on = true;
     if (order > 0)
         go_on = each(ctx, &w->file);
-    else if (!it->change.deleted)
+    else if (!it->change.row.deleted)
         go_on = each(ctx, &it->change.row);
     if (!go_on)
         return false;

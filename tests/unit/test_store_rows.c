@@ -464,7 +464,7 @@ static void rows_under_way_are_not_touched(void **state)
     rows_set_expiry(f->rows, "kept", 4, ++f->version, 5, 6);
     for (const struct change *c = g.spaces[SPACE_KEYS].first; c != NULL; c = c->next) {
         assert_memory_equal(c->row.value, "before", 6);
-        assert_false(c->deleted);
+        assert_false(c->row.deleted);
         assert_int_equal(c->row.expire_ms, ROW_NO_EXPIRY);
         assert_true(c->digest == row_digest(&c->row));
     }
