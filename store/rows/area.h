@@ -4,6 +4,7 @@
 #include "store/rows/item.h"
 
 #define ROWS_HASH_BITS 63
+#define ROWS_HASHES ((uint64_t)1 << ROWS_HASH_BITS)
 
 struct table {
     struct table *next; /* In the trash. */
@@ -32,8 +33,9 @@ struct area {
     uint64_t resident; /* In memory and alive. */
     struct rows_total total;
     struct changes dirty;
-    size_t bytes, held[HELD_N]; /* held: bytes of those that must stay in memory. */
-    uint64_t hand;              /* The clock hand of eviction: a key hash. */
+    size_t bytes, held[HELD_N];    /* held: bytes of those that must stay in memory. */
+    uint64_t hand;                 /* The clock hand of eviction: a key hash. */
+    uint64_t sweep_at, sweep_left; /* The next hash to sweep for tombstones, and how many hashes are left. */
 };
 
 /* 0 or STORE_ENOMEM. area_close() undoes a half-open one, too. */
@@ -52,6 +54,13 @@ size_t area_table_bytes(const struct area *a);
 static inline size_t table_bucket(const struct table *t, uint64_t hash)
 {
     return (size_t)(hash >> (ROWS_HASH_BITS - t->bits));
+}
+
+/* The number of hashes from this one to the first of the next bucket. */
+static inline uint64_t table_step(const struct table *t, uint64_t hash)
+{
+    uint64_t width = (uint64_t)1 << (ROWS_HASH_BITS - t->bits);
+    return width - hash % width;
 }
 
 /* The table that holds this hash now. */

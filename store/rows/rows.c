@@ -25,8 +25,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ROWS_EVICT_STEP 8   /* Buckets the clock hand passes with each insertion over the bound. */
-#define ROWS_TRIM_STEP 1024 /* The same for rows_trim(). */
+#define ROWS_EVICT_STEP 8          /* Buckets the clock hand passes with each insertion over the bound. */
+#define ROWS_TRIM_STEP 1024        /* The same for rows_trim(). */
+#define ROWS_SWEEP_STEP 4096       /* Buckets that rows_trim() sweeps for tombstones. */
+#define ROWS_SWEEP_TOMBSTONES 1000 /* Fewer are not worth a sweep. */
 
 struct rows {
     struct area areas[SPACE_N];
@@ -325,8 +327,7 @@ static void evict_bucket(struct rows *r, struct area *a, const struct item *keep
         it->referenced = false;
         at = &it->next;
     }
-    uint64_t width = (uint64_t)1 << (ROWS_HASH_BITS - t->bits);
-    a->hand = ((a->hand & ~(width - 1)) + width) & (((uint64_t)1 << ROWS_HASH_BITS) - 1);
+    a->hand = (a->hand + table_step(t, a->hand)) % ROWS_HASHES;
 }
 
 /* The hand goes round one area after the other, and rests while all that is there must stay. */
@@ -342,9 +343,34 @@ static void evict(struct rows *r, const struct item *keep, int buckets)
     }
 }
 
+/* Tombstones that SQLite no longer needs would otherwise fill the whole cache, however few rows there are. */
+static void sweep_tombstones(struct rows *r, struct area *a, int buckets)
+{
+    while (a->sweep_left > 0 && buckets-- > 0) {
+        for (struct item **at = bucket_of(a, a->sweep_at); *at != NULL;) {
+            if ((*at)->change.row.deleted && item_clean(r, *at))
+                evict_item(r, at);
+            else
+                at = &(*at)->next;
+        }
+        uint64_t step = table_step(table_of(a, a->sweep_at), a->sweep_at);
+        a->sweep_at = (a->sweep_at + step) % ROWS_HASHES;
+        a->sweep_left -= step < a->sweep_left ? step : a->sweep_left;
+    }
+}
+
+static void plan_sweep(struct area *a)
+{
+    uint64_t tombstones = a->items - a->resident;
+    if (tombstones >= ROWS_SWEEP_TOMBSTONES && tombstones >= a->resident / 4)
+        a->sweep_left = ROWS_HASHES;
+}
+
 void rows_trim(struct rows *r)
 {
     evict(r, NULL, ROWS_TRIM_STEP);
+    for (size_t i = 0; i < SPACE_N; i++)
+        sweep_tombstones(r, &r->areas[i], ROWS_SWEEP_STEP);
 }
 
 /* ---- the calls of rows.h ---- */
@@ -518,6 +544,7 @@ bool rows_delete_in(struct rows *r, enum space space, const void *key, size_t le
     it->change.row.deleted = true;
     mark_dirty(r, it);
     evict(r, NULL, ROWS_EVICT_STEP);
+    sweep_tombstones(r, &r->areas[space], ROWS_EVICT_STEP);
     return true;
 }
 
@@ -694,6 +721,8 @@ void rows_merged(struct rows *r)
     r->merged = r->merging;
     r->view++;
     hold(r, HELD_MERGING, HELD_N);
+    for (size_t i = 0; i < SPACE_N; i++)
+        plan_sweep(&r->areas[i]);
     r->recall = NULL;
     trash_join(&r->trash, &unused);
 }
@@ -706,7 +735,7 @@ static int recall_all(struct rows *r, struct recall *k, enum space space)
     if (rc != 0 || (has_table && !recall_wipes(k, space)))
         return rc;
     rows_clear_in(r, space);
-    return r->error != 0 ? rows_error(r) : recall_each(k, space, 0, (uint64_t)1 << ROWS_HASH_BITS, recall_one, r);
+    return r->error != 0 ? rows_error(r) : recall_each(k, space, 0, ROWS_HASHES, recall_one, r);
 }
 
 int rows_recall(struct rows *r, struct recall *k, const struct rows_total totals[SPACE_N])

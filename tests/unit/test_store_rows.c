@@ -128,8 +128,7 @@ static void take_flush(struct fixture *f, bool wait)
 
 static void start_merge(struct fixture *f)
 {
-    f->merge = (struct merge){
-        .runs = f->runs, .n_runs = f->n_runs, .checkpoint = chance_below(&f->chance, 4) == 0, .spread_ms = 2};
+    f->merge = (struct merge){.runs = f->runs, .n_runs = f->n_runs, .checkpoint = chance_below(&f->chance, 4) == 0};
     rows_merge(f->rows);
     f->merging = true;
     merger_start(f->merger, &f->merge);
@@ -450,6 +449,34 @@ static void what_was_evicted_is_read_again(void **state)
     assert_int_equal(rows_count(f->rows), 4002);
 }
 
+static void tombstones_leave_a_cache_that_has_room(void **state)
+{
+    struct fixture *f = *state;
+    const struct rows_total none[SPACE_N] = {0};
+    char key[16];
+    close_rows(f);
+    open_rows(f, 1 << 30, none);
+    for (int i = 0; i < 3000; i++) {
+        snprintf(key, sizeof key, "%d", i);
+        put(f, key, "v");
+        if (i > 0)
+            rows_delete(f->rows, key, strlen(key));
+    }
+    size_t before = rows_cache_bytes(f->rows);
+    start_flush(f);
+    take_flush(f, true);
+    start_merge(f);
+    rows_delete(f->rows, "0", 1); /* SQLite gets this row, so its tombstone must stay. */
+    put(f, "live", "v");
+    take_merge(f, true);
+    rows_trim(f->rows);
+    rows_trim(f->rows);
+    assert_true(rows_cache_bytes(f->rows) < before / 4);
+    assert_int_equal(rows_dirty(f->rows), 2);
+    assert_null(get(f, "0"));
+    assert_value(f, "live", "v");
+}
+
 static void rows_under_way_are_not_touched(void **state)
 {
     struct fixture *f = *state;
@@ -633,6 +660,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(changes_match_the_model, setup, teardown),
         cmocka_unit_test_setup_teardown(values_may_come_from_borrowed_rows, setup, teardown),
         cmocka_unit_test_setup_teardown(what_was_evicted_is_read_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(tombstones_leave_a_cache_that_has_room, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_under_way_are_not_touched, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_expiry_copies_no_long_value, setup, teardown),
         cmocka_unit_test_setup_teardown(clearing_hides_the_file_at_once, setup, teardown),
