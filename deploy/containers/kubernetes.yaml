@@ -145,7 +145,7 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: 7601}
             periodSeconds: 2
-          resources:
+          resources: # The cache grows with the data, up to a quarter of the memory limit or of the machine's memory.
             requests: {cpu: 500m, memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false

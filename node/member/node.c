@@ -27,6 +27,7 @@
 #define NODE_BUSY_MS 50     /* A turn of the loop that takes longer is told to the replica. */
 #define NODE_APPLY_US 10000 /* In one turn, twice that at most: what has come is heard in between. */
 #define NODE_DIRTY_CACHES 4 /* Writes are refused when what SQLite has yet to take is this many times the cache. */
+#define NODE_DIRTY_AUTOMATIC_CACHES 2 /* Four times the default cache would be all of the memory. */
 
 struct requests *node_requests(const struct node *n)
 {
@@ -534,7 +535,8 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
         .level_max = n->config.feature_level_max,
         .history_bytes = n->config.history_bytes,
         .history_value_bytes = n->config.history_value_bytes,
-        .dirty_bytes_max = NODE_DIRTY_CACHES * n->config.cache_bytes,
+        .dirty_bytes_max =
+            (n->config.cache_is_automatic ? NODE_DIRTY_AUTOMATIC_CACHES : NODE_DIRTY_CACHES) * n->config.cache_bytes,
         .owner = {n, on_now, on_log, on_die, on_damaged, node_make_snapshot, node_check_snapshot},
     };
     memcpy(o.replica.cluster_id, n->cluster_id, sizeof o.replica.cluster_id);

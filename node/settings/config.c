@@ -161,9 +161,10 @@ static const struct config_setting settings[] = {
      "The maximum total size of the commands that wait for the cluster on this node. Further commands fail with "
      "OVERLOADED. It must be at least max_request_bytes."},
 
-    {"cache_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "256m",
-     "The memory for the cache of the state file. The data set can be larger than the cache. With many TTLs, the node "
-     "uses up to an eighth more."},
+    {"cache_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(cache_bytes), 1 * MIB, 4096 * GIB, "",
+     "The maximum memory for the cache of the state file. The data set can be larger than the cache. With many TTLs, "
+     "the node uses up to an eighth more.",
+     "a quarter of the memory of the machine or the cgroup"},
     {"history_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(history_bytes), 0, 64 * GIB, "16m",
      "The memory for recent key changes, which HISTORY returns. 0 keeps no history."},
     {"history_value_bytes", GROUP_STORAGE, SETTING_BYTES, false, FIELD(history_value_bytes), 0, 64 * GIB, "16m",

@@ -1,5 +1,6 @@
 /* cross_check.c - checks the rules that involve several settings, and fills in defaults that depend on others. */
 #include "node/settings/config_internal.h"
+#include "node/settings/memory.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,6 +8,7 @@
 #include <unistd.h>
 
 #define AUTO_JOIN_MEMBERS_MIN 3
+#define CACHE_PART_OF_MEMORY 4
 #define DEFAULT_PEER_ADDRESS "127.0.0.1:7501"
 #define HEARTBEATS_PER_ELECTION 5
 
@@ -150,8 +152,17 @@ static int check_tls(const struct config *c, char error[CONFIG_ERROR_MAX])
     return 0;
 }
 
+static void size_cache(struct config *config)
+{
+    uint64_t mib = memory_available() / CACHE_PART_OF_MEMORY >> 20;
+    config->cache_bytes = (size_t)(mib > 0 ? mib : 1) << 20;
+    config->cache_is_automatic = true;
+}
+
 int config_cross_check(struct config *config, char error[CONFIG_ERROR_MAX])
 {
+    if (config->cache_bytes == 0)
+        size_cache(config);
     if (check_members(config, error) != 0 || check_tls(config, error) != 0)
         return -1;
     if (config->listen[0] == '\0')

@@ -73,8 +73,12 @@ static void settings_are_answered_honestly(void **state)
 {
     struct harness *h = *state;
     struct client *c = client_new(h);
-    static const char *const same[] = {"save \"\"",     "appendonly yes",        "maxmemory 0",
-                                       "maxmemory 0mb", "cache_bytes 268435456", "cache_bytes 256mb",
+    static const char *const same[] = {"save \"\"",
+                                       "appendonly yes",
+                                       "maxmemory 0",
+                                       "maxmemory 0mb",
+                                       "max_queue_bytes 268435456",
+                                       "max_queue_bytes 256mb",
                                        "log_level info"};
     static const char *const refused[] = {"save \"60 1\"",
                                           "appendonly no",
@@ -82,7 +86,7 @@ static void settings_are_answered_honestly(void **state)
                                           "maxmemory much",
                                           "notify-keyspace-events Em",
                                           "notify-keyspace-events KEA!",
-                                          "cache_bytes 1g",
+                                          "max_queue_bytes 1g",
                                           "requirepass secret timeout 0"};
     char request[128];
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {

@@ -1,5 +1,6 @@
 /* test_node_config.c - where values come from, what is refused and with which words. */
 #include "node/settings/config.h"
+#include "node/settings/memory.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>
@@ -368,6 +369,18 @@ static void the_shipped_file_is_good(void **state)
     assert_int_equal(l.rc, 0);
 }
 
+static void the_cache_is_sized_by_the_memory_unless_it_is_set(void **state)
+{
+    struct load l;
+    (void)state;
+    load(&l, NULL, NULL, NULL);
+    assert_int_equal(l.config.cache_bytes >> 20, memory_available() / 4 >> 20);
+    assert_true(l.config.cache_is_automatic);
+    load(&l, NULL, NULL, FLAGS("--cache-bytes", "8m"));
+    assert_int_equal(l.config.cache_bytes, 8 << 20);
+    assert_false(l.config.cache_is_automatic);
+}
+
 static void addresses_are_split(void **state)
 {
     char host[32], port[16];
@@ -395,6 +408,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(defaults_are_whole),
+        cmocka_unit_test(the_cache_is_sized_by_the_memory_unless_it_is_set),
         cmocka_unit_test(flag_beats_environment_beats_file),
         cmocka_unit_test(files_are_read_as_people_write_them),
         cmocka_unit_test(members_come_from_several_lines),
