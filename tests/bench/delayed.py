@@ -26,6 +26,11 @@ def setting(text: str) -> tuple[str, str]:
     return name, value
 
 
+def print_table(head: list[str], rows: list[list[str]]) -> None:
+    if rows:
+        print("\n" + "\n".join("| " + " | ".join(row) + " |" for row in [head, ["---"] * len(head), *rows]))
+
+
 class Relay:
     """The relay process. `links` maps each port that it listens on to the port behind it."""
 

@@ -8,6 +8,7 @@ import collections
 import contextlib
 import multiprocessing
 import os
+import random
 import re
 import signal
 import statistics
@@ -21,7 +22,7 @@ from typing import NamedTuple
 import compare
 import delayed
 import sides
-from delayed import Member, System
+from delayed import Member, System, print_table
 
 KEYS = 10000
 PAGE_BYTES = 4096
@@ -30,6 +31,7 @@ LONE_WRITE_MAX = 1.1  # Times the sum of a round trip and an fsync.
 RATE_MIN = 0.7  # Times the rate without delay.
 SLOW_LINK_MS = 100  # Added to the round trip of a slow follower.
 FAST_LINK = 0.8  # The round trip of the fastest follower, relative to the others.
+PAUSE_S = (0.07, 0.13)  # Longer than Holdfast's heartbeat interval.
 FAULT_PERIOD_S = 0.137  # An intermittent fault lasts for half of this time. No timer of the servers divides it.
 
 
@@ -37,12 +39,14 @@ class Work(NamedTuple):
     kind: str
     clients: int
     at: slice  # Of the members, with the leader first.
+    pauses: bool = False  # The cluster is idle before each request.
 
 
 LEADER, FOLLOWER, ALL_BUT_LAST = slice(1), slice(1, 2), slice(-1)
 LONE_WRITE, MANY_WRITES = "SET, 1 client", "SET, 1024 clients"
 WORKS = {
     LONE_WRITE: Work("set", 1, LEADER),
+    "SET after a pause": Work("set", 1, LEADER, pauses=True),
     "SET at a follower, 1 client": Work("set", 1, FOLLOWER),
     "GET, 1 client": Work("get", 1, LEADER),
     "GET at a follower, 1 client": Work("get", 1, FOLLOWER),
@@ -54,6 +58,7 @@ WORKS = {
 # The last member is the slow one.
 FAULT_WORKS = {
     LONE_WRITE: Work("set", 1, LEADER),
+    "SET after a pause": Work("set", 1, LEADER, pauses=True),
     "GET, 1 client": Work("get", 1, LEADER),
     "SET at the other nodes, 1024 clients": Work("set", 1024, ALL_BUT_LAST),
 }
@@ -166,12 +171,27 @@ def wait_for_members(system: System, members: list[Member]) -> None:
         system.run("get", len(members), KEYS, 0, [m.port for m in members])
 
 
+def run_with_pauses(system: System, kind: str, seconds: float, ports: list[int]) -> sides.Figures:
+    runs: list[sides.Figures] = []
+    end = time.monotonic() + seconds
+    while not runs or time.monotonic() < end:
+        time.sleep(random.uniform(*PAUSE_S))
+        runs.append(system.run(kind, 1, KEYS, 0, ports))
+    took = [run["p50"] for run in runs]
+    return {"rate": len(runs) / seconds, "p50": statistics.median(took), "p99": max(took), "slowest": max(took),
+            "refused": sum(run["refused"] for run in runs)}
+
+
 def measure_case(system: System, case: Case, seconds: float) -> sides.Figures:
     work, fault = (WORKS if case.fault is None else FAULT_WORKS)[case.work], FAULTS[case.fault or NO_FAULT]
     members = system.members()
     wait_for_members(system, members)
+    ports = [m.port for m in members[work.at]]
     with slowed(system, members[-1], fault, case.round_trip_ms) if fault else contextlib.nullcontext():
-        found = system.run(work.kind, work.clients, KEYS, seconds, [m.port for m in members[work.at]])
+        if work.pauses:
+            found = run_with_pauses(system, work.kind, seconds, ports)
+        else:
+            found = system.run(work.kind, work.clients, KEYS, seconds, ports)
     print("%g ms, %s, %s, %s: %.0f/s, p50 %.2f ms" % (
         case.round_trip_ms, case.work, case.fault or "no fault", case.system, found["rate"], found["p50"]), file=sys.stderr)
     return found
@@ -214,11 +234,6 @@ def measure(n: int, given: argparse.Namespace) -> tuple[Results, Floors]:
 
 
 # ---- Reporting ----
-
-def print_table(head: list[str], rows: list[list[str]]) -> None:
-    if rows:
-        print("\n" + "\n".join("| " + " | ".join(row) + " |" for row in [head, ["---"] * len(head), *rows]))
-
 
 def verdict(ratio: float, is_met: bool) -> list[str]:
     return ["%.2f" % ratio, "yes" if is_met else "no"]
