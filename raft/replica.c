@@ -24,7 +24,6 @@ _Static_assert(CORE_SERVERS_MAX > REPLICA_MEMBERS_MAX, "core_voter_begin() has n
 
 #define REPLICA_SEGMENT_SPARES 2
 #define START_ROOM_BYTES (4u << 20)
-#define REPLICA_INFLIGHT_ENTRIES 64
 /* A follower that takes longer to swallow a snapshot is sent it again; one that is still at it ignores that. Short,
  * as the core may wait for a later one than the one under way, when the log has been cut meanwhile. */
 #define REPLICA_INSTALL_RETRY_MS 1000
@@ -636,6 +635,8 @@ int replica_propose(struct replica *r, struct blob *const *batches, size_t n)
     event.submit.entries = entries;
     event.submit.n = (unsigned)n;
     int rv = replica_step(r, &event, &given);
+    if (rv == 0)
+        send_withheld(r);
     return rv == 0 ? 0 : rv == RAFT_NOMEM ? REPLICA_ENOMEM : REPLICA_ENOTLEADER;
 }
 

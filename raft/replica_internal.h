@@ -34,6 +34,7 @@ struct read_index {
     size_t n_acked;
 };
 
+#define REPLICA_INFLIGHT_ENTRIES 64                 /* Sent to one follower, and not yet acknowledged. */
 #define REPLICA_PEERS_MAX (2 * REPLICA_MEMBERS_MAX) /* Those of two lists of members. */
 
 /* A node that our list of members does not name, but that has a newer one: it may have joined since, and may lead. */
@@ -204,6 +205,8 @@ int start_core(struct replica *r, const struct replica_options *o, char error[25
 void send_message(struct replica *r, const struct raft_message *m);
 /* To a peer that is linked. */
 void send_append(struct replica *r, uint64_t to, const struct raft_append_entries *m);
+/* Sends new entries to the voters that are keeping up, if the core has not done so. */
+void send_withheld(struct replica *r);
 /* A peer lacks entries: whatever has left for it is sent again. */
 void send_again(struct replica *r, uint64_t peer);
 /* Tell of a commit that nothing else has carried to the followers; */

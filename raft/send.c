@@ -138,6 +138,31 @@ void send_append(struct replica *r, uint64_t to, const struct raft_append_entrie
         note_sent(r, a.to, s, first, index, bytes);
 }
 
+/* Whenever a heartbeat to any follower is due, the core stops pipelining to all followers that have not replied since
+ * the previous such time. One silent follower, whose heartbeats are out of step, thus makes the others look silent too.
+ * The core would withhold new entries from them until their next heartbeat. Their acknowledgment of the entries that
+ * are sent here makes it resume pipelining. Safety: a leader may send any part of its log at any time. */
+static void send_withheld_to(struct replica *r, size_t k)
+{
+    uint64_t peer = r->peers[k], match = replica_match(r, peer), last = log_last(r->log);
+    const struct sent *s = &r->sent[k];
+    struct raft_append_entries m = {.term = raft_current_term(&r->raft), .leader_commit = raft_commit_index(&r->raft)};
+    m.prev_log_index = s->term == m.term && s->next > match ? s->next - 1 : match;
+    if (match == 0 || m.prev_log_index >= last || last - match > REPLICA_INFLIGHT_ENTRIES ||
+        m.prev_log_index < log_first(r->log))
+        return;
+    m.prev_log_term = log_term_at(r->log, m.prev_log_index);
+    m.n_entries = (unsigned)(last - m.prev_log_index);
+    send_append(r, peer, &m);
+}
+
+void send_withheld(struct replica *r)
+{
+    for (size_t k = 0; k < r->n_peers && replica_ready(r); k++)
+        if (r->up[k] && replica_is_voter(r, r->peers[k]) && !pace_holds(r, r->peers[k]))
+            send_withheld_to(r, k);
+}
+
 static bool lacks_commit(struct replica *r, size_t k, uint64_t commit)
 {
     return r->up[k] && r->told[k] < least(commit, replica_match(r, r->peers[k])) && !pace_holds(r, r->peers[k]);

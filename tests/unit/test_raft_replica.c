@@ -880,6 +880,30 @@ static void the_slower_follower_syncs_less_until_it_is_needed(void **state)
         assert_in_range(keep_busy(leader, 1), 0, 1);
 }
 
+static bool all_are_acked(struct fakecluster *cluster, void *ctx)
+{
+    (void)ctx;
+    return fakecluster_counts(cluster)->acked == fakecluster_counts(cluster)->proposed;
+}
+
+static void writes_after_pauses(uint64_t with_seed)
+{
+    uint64_t leader = begin_three(with_seed);
+    agree(AGREED_MS);
+    fakecluster_crash(c, other_than(leader, 0));
+    for (int i = 0; i < 30; i++) {
+        fakecluster_run(c, PACE_RACE_MS + fakecluster_random(c, 100));
+        check(fakecluster_propose(c, leader, ENTRY_BYTES) == 0);
+        check(fakecluster_until(c, all_are_acked, NULL, 2));
+    }
+}
+
+static void a_dead_follower_delays_no_occasional_write(void **state)
+{
+    (void)state;
+    for_seeds(3, writes_after_pauses);
+}
+
 static void entries_proposed_together_share_a_sync(void **state)
 {
     (void)state;
@@ -1320,6 +1344,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(entries_proposed_together_share_a_sync),
         REPLICA_TEST(reads_share_rounds),
         REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
+        REPLICA_TEST(a_dead_follower_delays_no_occasional_write),
         REPLICA_TEST(reads_wait_for_no_other_event),
         REPLICA_TEST(reads_survive_lost_probes),
         REPLICA_TEST(minority_confirms_no_read),
