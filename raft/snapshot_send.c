@@ -11,7 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SEND_CHUNK_BYTES (256u << 10)
+#define SEND_CHUNK_BYTES_MIN (256u << 10)
+#define SEND_CHUNK_BYTES_MAX (4u << 20)
 #define SEND_SILENCE_MS 4000 /* To write a chunk; */
 #define SEND_CHECK_MS 30000  /* to check the file and put it in place, or to say that it is still at it. */
 #define SEND_KEEP_MS 60000   /* A file that nobody asks for. */
@@ -201,6 +202,8 @@ static void begin(struct replica *r, uint64_t to)
     out->state = SEND_SENDING;
     out->to = to;
     out->acked = 0;
+    out->chunk_bytes = SEND_CHUNK_BYTES_MIN;
+    out->round_trip_ms = UINT64_MAX;
     out->waiting = false;
     out->heard_ms = out->begun_ms = out->said_ms = replica_now(r);
     out->pace_us = r->io->ops->now_us(r->io);
@@ -321,7 +324,7 @@ void replica_snapshot_made(struct replica *r, const struct replica_snapshot *s)
                                        .last_term = s->term,
                                        .conf_index = s->conf_index,
                                        .file_bytes = s->bytes,
-                                       .chunk_bytes = SEND_CHUNK_BYTES,
+                                       .chunk_bytes = SEND_CHUNK_BYTES_MAX,
                                        .conf_len = (uint32_t)s->conf_len,
                                        .highest_id = membership_highest_gone(r),
                                        .conf = out->conf};
@@ -336,7 +339,7 @@ static void read_chunk(struct io_job *job)
 {
     struct replica *r = replica_of(job);
     struct snapshot_send *out = &r->sending;
-    out->chunk_len = r->io->ops->pread(out->file, out->chunk, SEND_CHUNK_BYTES, out->acked);
+    out->chunk_len = r->io->ops->pread(out->file, out->chunk, out->chunk_bytes, out->acked);
     if (out->chunk_len < 0)
         snprintf(out->why, sizeof out->why, "%s", io_error());
 }
@@ -391,7 +394,7 @@ static void read_next(struct replica *r)
 {
     struct snapshot_send *out = &r->sending;
     out->waiting = false;
-    if (out->chunk == NULL && (out->chunk = malloc(SEND_CHUNK_BYTES)) == NULL) {
+    if (out->chunk == NULL && (out->chunk = malloc(SEND_CHUNK_BYTES_MAX)) == NULL) {
         leave(r, true);
         return;
     }
@@ -410,6 +413,22 @@ static void refused(struct replica *r)
     leave(r, true);
 }
 
+/* Only one chunk travels per round trip, because a receiver drops chunks that arrive while it writes. Chunks therefore
+ * grow while the round trip limits the transfer, rather than the bandwidth, the receiver's disk or the rate limit. A
+ * chunk then occupies the link for about one round trip at most. */
+static void resize_chunks(struct replica *r)
+{
+    struct snapshot_send *out = &r->sending;
+    uint64_t took_ms = replica_now(r) - out->heard_ms;
+    bool was_head = out->round_trip_ms == UINT64_MAX, is_paced = r->io->ops->now_us(r->io) < out->pace_us;
+    if (took_ms < out->round_trip_ms)
+        out->round_trip_ms = took_ms;
+    if (took_ms > 3 * out->round_trip_ms && out->chunk_bytes > SEND_CHUNK_BYTES_MIN)
+        out->chunk_bytes /= 2;
+    else if (2 * took_ms < 3 * out->round_trip_ms && !was_head && !is_paced && out->chunk_bytes < SEND_CHUNK_BYTES_MAX)
+        out->chunk_bytes *= 2;
+}
+
 void snapshot_send_ack(struct replica *r, uint64_t from, const struct frame_chunk_ack *a)
 {
     struct snapshot_send *out = &r->sending;
@@ -423,6 +442,7 @@ void snapshot_send_ack(struct replica *r, uint64_t from, const struct frame_chun
         leave(r, false);
         return;
     }
+    resize_chunks(r);
     out->acked = a->offset;
     out->heard_ms = replica_now(r);
     out->pause_ms = 0;

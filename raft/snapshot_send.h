@@ -50,6 +50,8 @@ struct snapshot_send {
     enum snapshot_send_wish wish;
     struct io_file *file;
     struct io_job job;
+    uint64_t round_trip_ms; /* The shortest wait for an acknowledgment in this attempt; UINT64_MAX: none yet. */
+    size_t chunk_bytes;     /* The size of the next chunk. */
     uint8_t *chunk;
     long chunk_len;
     char why[IO_ERROR_MAX]; /* Why chunk_len is negative. */

@@ -167,7 +167,7 @@ struct frame_install {
     uint64_t last_index, last_term;
     uint64_t conf_index;
     uint64_t file_bytes;
-    uint32_t chunk_bytes; /* Size of each chunk but the last. */
+    uint32_t chunk_bytes; /* No chunk is larger. */
     uint32_t conf_len;
     uint64_t highest_id; /* That a member ever had by then, if the sender's list does not show it; else 0. */
     const uint8_t *conf; /* As raft_configuration_encode() made it; decoded: inside the frame, and checked. */

@@ -478,6 +478,45 @@ static uint64_t left_behind(uint64_t with_seed)
     return away;
 }
 
+static bool note_largest_chunk(void *ctx, uint64_t from, uint64_t to, uint8_t kind, const uint8_t *bytes, size_t len)
+{
+    uint32_t *largest = ctx;
+    struct frame_chunk chunk;
+    (void)from, (void)to;
+    if (kind == FRAME_SNAPSHOT_CHUNK && frame_chunk_decode(bytes, len, &chunk) == 0 && chunk.len > *largest)
+        *largest = chunk.len;
+    return true;
+}
+
+/* Transfers a snapshot, and returns the size of its largest chunk. */
+static uint32_t largest_chunk(unsigned delay_us, unsigned disk_us, uint64_t bytes_per_s)
+{
+    uint32_t largest = 0;
+    begin((struct fakecluster_options){
+        .n = 3, .seed = 1, .state_bytes = 8 * CHUNK_BYTES, .keep_entries = 10, .snapshot_bytes_per_s = bytes_per_s});
+    check(fakecluster_until(c, fakecluster_has_leader, NULL, ELECTED_MS));
+    uint64_t leader = fakecluster_leader(c);
+    fakecluster_crash(c, other_than(leader, 0));
+    propose(300, 1000);
+    fakecluster_checkpoint(c, leader);
+    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = delay_us, .disk_us = disk_us};
+    fakecluster_set_tap(c, note_largest_chunk, &largest);
+    fakecluster_start_all(c);
+    agree(INSTALLED_MS);
+    check(counts()->snapshots_installed == 1);
+    clean(NULL);
+    return largest;
+}
+
+static void snapshot_chunks_grow_only_on_long_links(void **state)
+{
+    (void)state;
+    assert_int_equal(largest_chunk(10000, 1000, 0), 4 * CHUNK_BYTES);
+    assert_int_equal(largest_chunk(100, 1000, 0), CHUNK_BYTES);
+    assert_int_equal(largest_chunk(10000, 15000, 0), CHUNK_BYTES);
+    assert_int_equal(largest_chunk(10000, 1000, 1u << 20), CHUNK_BYTES);
+}
+
 static void gets_a_snapshot(uint64_t with_seed)
 {
     left_behind(with_seed);
@@ -1327,6 +1366,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(power_loss_loses_nothing),
         REPLICA_TEST(state_may_be_ahead_of_the_log),
         REPLICA_TEST(snapshot_brings_a_follower_up),
+        REPLICA_TEST(snapshot_chunks_grow_only_on_long_links),
         REPLICA_TEST(large_entries_bring_a_follower_up),
         REPLICA_TEST(the_log_wants_a_checkpoint_when_it_is_long),
         REPLICA_TEST(a_large_entry_is_sent_once),
