@@ -20,6 +20,11 @@
  * Trying again soon: who is refused asks again after a moment, beginning with the question whether it would be elected,
  * which disturbs nobody.
  *
+ * Crossed pre-votes: over a long link, random delays are too short to separate two candidates. Both would win their
+ * pre-votes and then split the vote, again and again. Each receives the other's request before its own results, so the
+ * one with the older log, or else the higher id, yields: it ignores those results. A node never yields twice in a row,
+ * because its rival may be unable to win.
+ *
  * Who asks for votes leads no more: a follower that was paused may believe in its leader for long, and be the one vote
  * that is missing.
  *
@@ -146,6 +151,8 @@ static void stand(struct replica *r)
         replica_store_vote(r);
     }
     r->refusals = 0;
+    r->yielded_before = r->yields && raft_state(&r->raft) == RAFT_CANDIDATE;
+    r->yields = false;
     if (!r->failed)
         replica_step(r, &event, NULL);
 }
@@ -216,6 +223,25 @@ static bool is_newer_than(const struct replica *r, const struct raft_request_vot
     return term > v->last_log_term || (term == v->last_log_term && last > v->last_log_index);
 }
 
+static bool is_in_pre_vote(const struct replica *r)
+{
+    return raft_state((struct raft *)&r->raft) == RAFT_CANDIDATE && r->raft.candidate_state.in_pre_vote;
+}
+
+static bool should_yield_to(const struct replica *r, const struct raft_request_vote *v)
+{
+    uint64_t last = log_last(r->log);
+    bool has_same_log = v->last_log_index == last && v->last_log_term == log_term_at(r->log, last);
+    if (!v->pre_vote || !is_in_pre_vote(r) || r->yielded_before || v->term <= raft_current_term(&r->raft))
+        return false;
+    return has_same_log ? v->candidate_id < r->id : !is_newer_than(r, v);
+}
+
+bool election_ignores(const struct replica *r, const struct raft_message *m)
+{
+    return m->type == RAFT_REQUEST_VOTE_RESULT && m->request_vote_result.vote_granted && r->yields && is_in_pre_vote(r);
+}
+
 void election_weigh(struct replica *r, const struct raft_message *m)
 {
     if (m->type == RAFT_REQUEST_VOTE && has_leader(r) && r->raft.follower_state.current_leader.id == m->server_id &&
@@ -225,6 +251,8 @@ void election_weigh(struct replica *r, const struct raft_message *m)
 
 void election_asked(struct replica *r, const struct raft_request_vote *v)
 {
+    if (should_yield_to(r, v))
+        r->yields = true;
     if (r->failed || raft_state(&r->raft) != RAFT_FOLLOWER || has_leader(r) || !is_newer_than(r, v))
         return;
     r->may_stand_until_ms = replica_now(r) + (uint64_t)ELECTION_ASKED_TIMEOUTS * r->election_timeout_ms;

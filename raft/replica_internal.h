@@ -66,6 +66,7 @@ struct replica {
     uint64_t gap_noted_ms;       /* and when that was. */
     uint64_t silent_leader;      /* The last one that was given up. */
     unsigned refusals;           /* Candidate: of this attempt. */
+    bool yields, yielded_before; /* Candidate: leaves this attempt to a rival; did so in the previous attempt. */
     uint64_t may_stand_until_ms; /* Though we are no voter by our own list: ours is the newest log. */
 
     uint64_t applied;
@@ -156,6 +157,8 @@ void election_heard(struct replica *r);           /* A word of the leader, or a 
 bool election_needs_vote(const struct replica *r, const struct raft_event *event);
 /* Before the core gets it: does it say that our leader leads no more? */
 void election_weigh(struct replica *r, const struct raft_message *m);
+/* Is this a granted pre-vote of an attempt in which this node yields to a rival? */
+bool election_ignores(const struct replica *r, const struct raft_message *m);
 /* The core has refused, or granted, this request for a vote. */
 void election_asked(struct replica *r, const struct raft_request_vote *v);
 void election_refused(struct replica *r, const struct raft_request_vote_result *v);

@@ -188,6 +188,28 @@ static void silent_leader_is_replaced_soon(void **state)
     assert_in_range(silent_permille[SILENT_SEEDS - 1], 900, 2000);
 }
 
+/* The round trip is a third of the election timeout, far more than the random delays of the candidates. */
+static void distant_leader_fails(uint64_t with_seed)
+{
+    begin((struct fakecluster_options){.n = with_seed % 4 < 2 ? 3 : 5, .seed = with_seed});
+    agree(AGREED_MS);
+    uint64_t leader = fakecluster_leader(c), term = status(leader).term;
+    fakecluster_weather(c)->delay_us = fakecluster_election_timeout_ms() * 1000 / 6;
+    fakecluster_run(c, 1000);
+    if (with_seed % 2 == 0)
+        fakecluster_kill(c, leader);
+    else
+        fakecluster_isolate(c, leader, true);
+    check(fakecluster_until(c, another_leads, &leader, 3 * (uint64_t)fakecluster_election_timeout_ms()));
+    check(status(fakecluster_leader(c)).term == term + 1);
+}
+
+static void distant_candidates_do_not_split_the_vote(void **state)
+{
+    (void)state;
+    for_seeds(40, distant_leader_fails);
+}
+
 /* Who had no time to listen does not take that for the leader's silence; once it listens again it does. */
 static void busy_followers_keep_their_leader(void **state)
 {
@@ -1353,6 +1375,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(leader_crash_loses_nothing),
         REPLICA_TEST(killed_leader_is_replaced_at_once),
         REPLICA_TEST(silent_leader_is_replaced_soon),
+        REPLICA_TEST(distant_candidates_do_not_split_the_vote),
         REPLICA_TEST(busy_followers_keep_their_leader),
         REPLICA_TEST(former_leader_is_no_more_patient),
         REPLICA_TEST(candidate_is_no_leader),
