@@ -931,14 +931,27 @@ static void the_slower_follower_syncs_less_until_it_is_needed(void **state)
     uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
     *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 50, .disk_us = 100};
     fakecluster_slow(c, slow, 300);
-    assert_in_range(keep_busy(leader, 400), 0, 1);
+    assert_in_range(keep_busy(leader, 8 * PACE_RACE_MS + 10), 0, 1);
     assert_true(status(slow).syncs * 2 < status(quick).syncs);
     fakecluster_isolate(c, quick, true);
-    for (int i = 0; i < PACE_RACE_MS; i++)
+    for (int i = 0; i < 2 * PACE_HOLD_MS; i++)
         assert_in_range(keep_busy(leader, 1), 0, PACE_HOLD_MS + 1);
-    keep_busy(leader, PACE_HOLD_MS);
     for (int i = 0; i < PACE_RACE_MS; i++)
         assert_in_range(keep_busy(leader, 1), 0, 1);
+}
+
+static void distant_followers_get_every_entry_at_once(void **state)
+{
+    (void)state;
+    uint64_t leader = begin_three(1), quick = other_than(leader, 0), slow = other_than(leader, quick);
+    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = 500, .disk_us = 100};
+    fakecluster_slow(c, slow, 300);
+    keep_busy(leader, 2 * PACE_RACE_MS + 20);
+    fakecluster_slow(c, quick, 100000);
+    for (int i = 0; i < PACE_RACE_MS; i++) {
+        keep_busy(leader, 1);
+        assert_in_range(counts()->proposed - counts()->acked, 0, 1);
+    }
 }
 
 static bool all_are_acked(struct fakecluster *cluster, void *ctx)
@@ -1407,6 +1420,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(entries_proposed_together_share_a_sync),
         REPLICA_TEST(reads_share_rounds),
         REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
+        REPLICA_TEST(distant_followers_get_every_entry_at_once),
         REPLICA_TEST(a_dead_follower_delays_no_occasional_write),
         REPLICA_TEST(reads_wait_for_no_other_event),
         REPLICA_TEST(reads_survive_lost_probes),
