@@ -34,7 +34,9 @@ struct read_index {
     size_t n_acked;
 };
 
-#define REPLICA_INFLIGHT_ENTRIES 64                 /* Sent to one follower, and not yet acknowledged. */
+/* Sent to one follower and not yet acknowledged. A distant follower gets at most this many per round trip, while the
+ * leader may commit thousands per second with closer ones. */
+#define REPLICA_INFLIGHT_ENTRIES 512
 #define REPLICA_PEERS_MAX (2 * REPLICA_MEMBERS_MAX) /* Those of two lists of members. */
 
 /* A node that our list of members does not name, but that has a newer one: it may have joined since, and may lead. */
