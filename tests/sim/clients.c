@@ -454,7 +454,15 @@ static void draw_workloads(void)
         n = 1;
     }
     for (size_t k = 0; k < CLIENTS; k++)
-        clients[k].work = list[k % n];
+        clients[k].work = profile.workload != NULL ? profile.workload : list[k % n];
+}
+
+const struct workload *workload_named(const char *name)
+{
+    for (size_t i = 0; workloads[i] != &work_any; i++)
+        if (strcmp(workloads[i]->name, name) == 0)
+            return workloads[i];
+    return NULL;
 }
 
 bool workload_runs(const struct workload *w)

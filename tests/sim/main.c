@@ -1,4 +1,5 @@
 /* main.c - the simulator's command line; docs/internals/simulator.md has what it is and how to use it. */
+#include "tests/sim/clients.h"
 #include "tests/sim/disks.h"
 #include "tests/sim/run.h"
 #include "tests/sim/shrink.h"
@@ -37,6 +38,7 @@ static const char usage[] =
     "  --types       in every run all clients use sets, sorted sets or streams\n"
     "  --jobs        in every run all clients use queues, workflows or schedules\n"
     "  --anything    in every run clients ask for all there is, not only in some\n"
+    "  --workload W  all clients run the workload W\n"
     "  --strangers   machines that are no members speak to the nodes, and were let in\n"
     "  --scenarios   every run has directed scenarios instead of random faults\n"
     "  --shrink      SEED fails: look for the fewest faults with which it still does\n"
@@ -89,6 +91,18 @@ static void take_skip(const char *list)
     options.skip = skip;
 }
 
+static void take_workload(const char *name)
+{
+    options.workload = workload_named(name);
+    if (options.workload != NULL)
+        return;
+    fprintf(stderr, "sim: --workload does not accept '%s'; use one of:", name);
+    for (size_t i = 0; workloads[i] != &work_any; i++)
+        fprintf(stderr, " %s", workloads[i]->name);
+    fputc('\n', stderr);
+    exit(2);
+}
+
 static uint64_t fresh_seed(void)
 {
     uint64_t seed = seed_unless_given() % 1000000000 + 1000000;
@@ -134,6 +148,7 @@ enum {
     OPT_TYPES,
     OPT_JOBS,
     OPT_SCENARIOS,
+    OPT_WORKLOAD,
     OPT_SHRINK,
     OPT_PLANT
 };
@@ -154,6 +169,7 @@ static const struct option long_options[] = {{"seeds", required_argument, NULL, 
                                              {"types", no_argument, NULL, OPT_TYPES},
                                              {"jobs", no_argument, NULL, OPT_JOBS},
                                              {"scenarios", no_argument, NULL, OPT_SCENARIOS},
+                                             {"workload", required_argument, NULL, OPT_WORKLOAD},
                                              {0}};
 
 struct wishes {
@@ -215,6 +231,10 @@ static void take_option(int opt, struct wishes *w)
     case OPT_SCENARIOS:
         options.scenarios = true;
         remember("--scenarios", "");
+        break;
+    case OPT_WORKLOAD:
+        take_workload(optarg);
+        remember("--workload", optarg);
         break;
     case OPT_CROWD:
         options.crowd = true;

@@ -40,6 +40,7 @@ struct profile {
     bool anything;                         /* Clients ask for all there is. Set by the run. */
     bool pages_lost;                       /* Pages of state files turn into zeros. Set by the run. */
     bool scenarios;                        /* They replace the schedule of faults. Set by scenarios_draw(). */
+    const struct workload *workload;       /* Of all clients; NULL: they are drawn. Set by the run. */
     size_t voters_min;                     /* Operators leave so many, */
     uint64_t operators_us;                 /* and think no longer than that between acts. */
 };

@@ -109,6 +109,7 @@ uint64_t run_seed(uint64_t seed, const struct run_options *o)
     profile.crowd = o->crowd || world.seed % 19 == 12;
     profile.types = o->types || (!o->crowd && world.seed % 11 == 7);
     profile.jobs = o->jobs;
+    profile.workload = o->workload;
     if (o->lose_pages) /* What one node has lost may be with one that stays down or loses all, and with nobody else. */
         profile.minority_stays_down = profile.disks_lost = false;
     wall_begin(o->fault_ms);

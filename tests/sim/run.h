@@ -3,17 +3,18 @@
 #include "tests/sim/faults.h"
 
 struct run_options {
-    uint64_t fault_ms; /* How long faults may begin; then healing and judging take 15 s more. */
-    bool operators;    /* In every run. */
-    bool lose_pages;   /* Of the nodes' state files, which then heal. */
-    bool strangers;    /* Speak to the nodes. */
-    bool anything;     /* In every run. */
-    bool crowd;        /* In every run. */
-    bool revoke;       /* In every run. */
-    bool types;        /* In every run. */
-    bool jobs;         /* In every run. */
-    bool scenarios;    /* In every run. */
-    const bool *skip;  /* Faults to leave out; NULL: none. */
+    uint64_t fault_ms;               /* How long faults may begin; then healing and judging take 15 s more. */
+    bool operators;                  /* In every run. */
+    bool lose_pages;                 /* Of the nodes' state files, which then heal. */
+    bool strangers;                  /* Speak to the nodes. */
+    bool anything;                   /* In every run. */
+    bool crowd;                      /* In every run. */
+    bool revoke;                     /* In every run. */
+    bool types;                      /* In every run. */
+    bool jobs;                       /* In every run. */
+    bool scenarios;                  /* In every run. */
+    const struct workload *workload; /* Of all clients; NULL: each run draws its workloads. */
+    const bool *skip;                /* Faults to leave out; NULL: none. */
 };
 #define RUN_FAULT_MS 15000
 
