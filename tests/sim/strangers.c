@@ -28,6 +28,14 @@ static void append(int to, uint64_t from, uint64_t term, unsigned n)
     replica_receive(r, from, FRAME_APPEND, bytes, len + 8 * n);
 }
 
+static uint64_t n_guarded(const struct replica *r)
+{
+    struct replica_status status;
+    replica_status(r, &status);
+    return status.guarded;
+}
+
+/* The core ignores most of these rejections, so only the report shows that guard G5 has noticed one. */
 static void reject(int to, uint64_t from, uint64_t index)
 {
     uint8_t kind, bytes[FRAME_SMALL_BYTES_MAX];
@@ -36,7 +44,11 @@ static void reject(int to, uint64_t from, uint64_t index)
     m.append_entries_result.term = peek_term(r);
     m.append_entries_result.rejected = index;
     size_t len = frame_small_encode(&m, 0, &kind, bytes);
+    uint64_t guarded = n_guarded(r);
+    bool is_ready = replica_ready(r);
     replica_receive(r, from, kind, bytes, len);
+    if (is_ready && n_guarded(r) == guarded)
+        fail("n%d does not report that n%llu lacks entries that it had acknowledged", to + 1, (unsigned long long)from);
 }
 
 static void speak(struct event *e)
