@@ -28,6 +28,7 @@
 #define TURN_GATHER_US 2000
 #define APPLY_SLOW_PERCENT 5
 #define APPLY_SLOW_US 30000
+#define RESERVE_BYTES (1 << 30)
 #define AWAKE_US 1000000 /* After a pause. */
 
 struct sim_node nodes[NODES_MAX];
@@ -193,6 +194,14 @@ static size_t io_backlog(struct io *io, uint64_t peer)
     return 0;
 }
 
+static int io_space(struct io *io, uint64_t *ret_free)
+{
+    if (!node_of_io(io)->is_low_on_space)
+        return IO_EIO; /* Not known, which counts as enough. */
+    *ret_free = RESERVE_BYTES / 2;
+    return 0;
+}
+
 static void take_disk(struct sim_node *n, struct fakedisk *disk)
 {
     struct io *io = fakedisk_io(disk);
@@ -208,6 +217,7 @@ static void take_disk(struct sim_node *n, struct fakedisk *disk)
     n->ops.send = io_send;
     n->ops.peer = io_peer;
     n->ops.backlog = io_backlog;
+    n->ops.space = io_space;
     io->ops = &n->ops;
     disks_mount(n->index + 1, disk);
 }
@@ -470,6 +480,7 @@ static int open_cluster(struct sim_node *n, char error[256])
                     .apply_us = profile.applies_singly ? 0 : UINT_MAX,
                     .segment_bytes = profile.segment_bytes,
                     .log_memory_bytes = profile.log_memory_bytes,
+                    .reserve_bytes = RESERVE_BYTES,
                     .keep_entries = profile.keep_entries,
                     .keep_bytes = profile.keep_bytes},
         .wants_vote = n->join != NULL && n->join->wants_vote,

@@ -33,10 +33,20 @@ uint64_t peek_applied(const struct replica *r)
     return r->applied;
 }
 
+uint64_t peek_read_confirmed(const struct replica *r)
+{
+    return r->read_index.confirmed;
+}
+
 bool peek_is_in_grace_period(const struct replica *r)
 {
     const uint64_t review_ms = 1000; /* The node exits at its first timer after the period. */
     return r->rejections.expel_ms != 0 && replica_now(r) < r->rejections.expel_ms + review_ms;
+}
+
+bool peek_creates_snapshot(const struct replica *r)
+{
+    return r->sending.state == SEND_MAKING;
 }
 
 bool peek_candidate(const struct replica *r)

@@ -24,6 +24,7 @@ uint64_t peek_term(const struct replica *r);
 uint64_t peek_vote(const struct replica *r); /* In that term; 0: none. */
 uint64_t peek_commit(const struct replica *r);
 uint64_t peek_applied(const struct replica *r);
+uint64_t peek_read_confirmed(const struct replica *r); /* The highest ticket of replica_read() that has ended. */
 
 /* Indexes of the last list committed, and of the one on its way (0: none). */
 uint64_t peek_list_committed(const struct replica *r);
@@ -36,6 +37,7 @@ void peek_decode(const struct log_entry *e, uint64_t index, struct peek_list *re
 bool peek_met(const struct replica *r, uint64_t id, uint64_t *ret_start);
 /* Has a peer rejected this node, and is the grace period before its exit still running? */
 bool peek_is_in_grace_period(const struct replica *r);
+bool peek_creates_snapshot(const struct replica *r);
 bool peek_candidate(const struct replica *r);
 bool peek_hears(const struct replica *r, uint64_t id);
 /* Against entries of a later term its time alone must do. */

@@ -19,19 +19,27 @@
 #define SCENARIOS_PERCENT 3
 #define STEP_US 3000000     /* The longest wait for one step of a scenario. */
 #define RECOVERY_US 9000000 /* As long as other runs get after their faults have ended. */
-#define RETRY_US 20000
+#define RETRY_US 10000
 #define RESTART_US_MAX 20000
-#define PAUSE_US_MAX 600000 /* Between two scenarios. */
-#define HOLD_US 1500000     /* Clients pause for this long, which covers an election. */
+#define PAUSE_US_MAX 600000   /* Between two scenarios. */
+#define SLOW_CLOCK_US 1500000 /* For this long, an isolated leader does not step down. */
+#define ACK_DELAY_US 1200000  /* Longer than an election. */
+#define ACKED_ROUNDS 16
+#define RECONNECT_US 35000
+#define READ_US 100000   /* Enough for a read round, if a majority replies. */
+#define FORWARD_US 80000 /* Enough to commit a batch, or to notice a full disk. Two fit into an election timeout. */
+#define HOLD_US 1500000  /* Clients pause for this long, which covers an election. */
 
 static const struct world_hooks *hooks;
 
 /* What the conditions refer to. */
 static struct {
-    int leader;     /* When the scenario began, or last settled the cluster. */
-    uint64_t term;  /* That leader's term. */
-    int follower;   /* The follower that the scenario is about. */
-    uint64_t index; /* Of the membership change that the leader proposed last. */
+    int leader;       /* When the scenario began, or last settled the cluster. */
+    uint64_t term;    /* That leader's term. */
+    int follower;     /* The follower that the scenario is about. */
+    uint64_t index;   /* Of the membership change that the leader proposed last. */
+    uint64_t ticket;  /* Of the read that the leader was asked for last. */
+    uint64_t missing; /* The first entry that the stopped follower lacks. */
     uint64_t killed_in_term[NODES_MAX];
 } scene;
 
@@ -58,6 +66,14 @@ static bool is_voter(int i)
     return m != NULL && m->voter;
 }
 
+static int any_voter_but(int i)
+{
+    int k = any_node_but(i);
+    while (!is_voter(k))
+        k = any_node_but(i);
+    return k;
+}
+
 static bool await(bool (*holds)(void))
 {
     return world_run_until(world.now_us + STEP_US, hooks, holds);
@@ -74,15 +90,18 @@ static void restart(int i)
     node_stop(i, NODE_KILLED, between(CHANCE_SCENARIOS, 1000, RESTART_US_MAX));
 }
 
+static void cut(int i, int k)
+{
+    net_cut(i, k);
+    net_cut(k, i);
+}
+
 /* No frame passes between the leader and any node but `spared` (-1: none). */
 static void isolate_leader(int spared)
 {
-    for (int k = 0; k < n_nodes; k++) {
-        if (k == scene.leader || k == spared)
-            continue;
-        net_cut(scene.leader, k);
-        net_cut(k, scene.leader);
-    }
+    for (int k = 0; k < n_nodes; k++)
+        if (k != scene.leader && k != spared)
+            cut(scene.leader, k);
 }
 
 /* Stops as many voters as the cluster can lose, but neither the leader nor the follower. Every vote is then needed. */
@@ -120,7 +139,7 @@ static bool has_new_leader(void)
     return i >= 0 && peek_term(replica_at(i)) > scene.term && is_voter(i);
 }
 
-/* All nodes run, are connected, follow the same leader and have committed its configuration. */
+/* All nodes run at their normal speed, are connected, follow the same leader and have committed its configuration. */
 static bool is_settled(void)
 {
     int leader = nodes_leader();
@@ -128,6 +147,8 @@ static bool is_settled(void)
         const struct replica *r = replica_at(i);
         if (leader < 0 || !node_counts(&nodes[i]) || replica_leader(r) != id_of(leader) ||
             peek_list_uncommitted(r) != 0 || peek_list_committed(r) != members_now()->index)
+            return false;
+        if (nodes[i].clock_rate < profile.clock_slowest)
             return false;
         if (i != leader && replica_match(replica_at(leader), id_of(i)) < members_now()->index)
             return false;
@@ -215,9 +236,7 @@ static void newest_log_on_learner(void)
     if (!demote_follower())
         return;
     settle();
-    scene.follower = any_node_but(scene.leader);
-    while (!is_voter(scene.follower))
-        scene.follower = any_node_but(scene.leader);
+    scene.follower = any_voter_but(scene.leader);
     keep_bare_majority();
     isolate_leader(scene.follower);
     nodes[scene.leader].slow_until_us = UINT64_MAX;
@@ -263,6 +282,191 @@ static void undone_change(void)
     expect(follower_dials_members, "an old leader still dials the address of an undone membership change");
 }
 
+/* ---- A deposed leader is asked for a read ---- */
+
+static bool old_leader_leads(void)
+{
+    const struct replica *r = replica_at(scene.leader);
+    return node_counts(&nodes[scene.leader]) && peek_leads(r) && peek_term(r) == scene.term;
+}
+
+static bool read_is_confirmed(void)
+{
+    return old_leader_leads() && peek_read_confirmed(replica_at(scene.leader)) >= scene.ticket;
+}
+
+static bool start_read(void)
+{
+    node_wants_turn(scene.leader);
+    return old_leader_leads() && replica_read(replica_at(scene.leader), &scene.ticket) == 0;
+}
+
+/* Another leader is serving requests, so no read that begins now may be confirmed. */
+static void forbid_read(uint64_t for_us)
+{
+    if (start_read() && world_run_until(world.now_us + for_us, hooks, read_is_confirmed))
+        fail("n%d confirms a read in term %llu, although a later leader had committed entries before", scene.leader + 1,
+             (unsigned long long)scene.term);
+}
+
+/* A leader with a slow clock is deposed without noticing. It still reaches the largest possible minority. */
+static void read_in_minority(void)
+{
+    int companion = n_nodes > 3 ? any_node_but(scene.leader) : -1;
+    clients_hold(HOLD_US);
+    node_slow_clock(scene.leader, SLOW_CLOCK_US);
+    isolate_leader(companion);
+    for (int k = 0; k < n_nodes && companion >= 0; k++)
+        if (k != companion && k != scene.leader)
+            cut(companion, k);
+    if (await(has_new_leader))
+        forbid_read(READ_US);
+}
+
+/* The deposed leader reconnects to its successor's followers, which get its probes before its next heartbeat. */
+static void read_among_new_followers(void)
+{
+    clients_hold(HOLD_US);
+    node_slow_clock(scene.leader, SLOW_CLOCK_US);
+    isolate_leader(-1);
+    if (!await(has_new_leader))
+        return;
+    net_heal();
+    cut(scene.leader, nodes_leader());
+    world_run(world.now_us + RECONNECT_US, hooks);
+    forbid_read(READ_US);
+}
+
+/* A minority's acknowledgments of earlier rounds are still in transit when the leader is deposed. */
+static void read_with_late_acks(void)
+{
+    int first = any_node_but(scene.leader);
+    bool is_late[NODES_MAX] = {false};
+    clients_hold(HOLD_US);
+    for (int i = first, n = 0; n < n_nodes / 2; i = (i + 1) % n_nodes) {
+        is_late[i] = i != scene.leader;
+        n += is_late[i];
+        net_slow(i, scene.leader, is_late[i] ? ACK_DELAY_US : 0);
+    }
+    for (int k = 0; k < ACKED_ROUNDS && start_read(); k++)
+        world_run(world.now_us + RETRY_US, hooks);
+    if (!old_leader_leads())
+        return;
+    node_slow_clock(scene.leader, SLOW_CLOCK_US);
+    for (int k = 0; k < n_nodes; k++) {
+        if (k != scene.leader)
+            net_cut(scene.leader, k);
+        if (k != scene.leader && !is_late[k])
+            net_cut(k, scene.leader);
+    }
+    if (await(has_new_leader))
+        forbid_read(ACK_DELAY_US);
+}
+
+/* ---- An entry is replaced while it is being written ---- */
+
+static bool old_leader_runs(void)
+{
+    return node_counts(&nodes[scene.leader]);
+}
+
+static bool old_leader_has_synced_new_entry(void)
+{
+    const struct log *log = old_leader_runs() ? peek_log(replica_at(scene.leader)) : NULL;
+    return log != NULL && log_term_at(log, log_durable(log)) > scene.term;
+}
+
+/* A deposed leader is still writing an entry when its successor replaces that entry. The node dies as soon as it
+ * considers an entry of the successor durable, and must have that entry after its restart. */
+static void truncation_during_write(void)
+{
+    clients_hold(HOLD_US);
+    node_slow_clock(scene.leader, SLOW_CLOCK_US);
+    isolate_leader(-1);
+    if (!await(has_new_leader))
+        return;
+    nodes[scene.leader].slow_until_us = world.now_us + RETRY_US;
+    if (!propose(scene.leader, &(struct replica_change){.kind = CHANGE_ADD, .address = "unused"}))
+        return;
+    net_heal();
+    if (!await(old_leader_has_synced_new_entry))
+        return;
+    const struct log *log = peek_log(replica_at(scene.leader));
+    uint64_t index = log_durable(log), term = log_term_at(log, index);
+    restart(scene.leader);
+    expect(old_leader_runs, "a killed node has not started");
+    log = peek_log(replica_at(scene.leader));
+    if (index >= log_first(log) && log_term_at(log, index) != term)
+        fail("n%d has lost entry %llu, which it had reported as durable", scene.leader + 1, (unsigned long long)index);
+}
+
+/* ---- The members change while a snapshot is being created ---- */
+
+static bool log_is_compacted(void)
+{
+    return old_leader_leads() && log_first(peek_log(replica_at(scene.leader))) > scene.missing + 1;
+}
+
+static bool follower_has_caught_up(void)
+{
+    return node_counts(&nodes[scene.follower]) && peek_applied(replica_at(scene.follower)) > scene.missing;
+}
+
+static bool snapshot_is_being_created(void)
+{
+    return old_leader_runs() && peek_creates_snapshot(replica_at(scene.leader));
+}
+
+static bool snapshot_has_begun_or_arrived(void)
+{
+    return snapshot_is_being_created() || follower_has_caught_up();
+}
+
+/* A learner needs a snapshot. While the leader creates one, it keeps demoting and promoting another member. */
+static void changes_during_snapshot(void)
+{
+    scene.follower = any_node_but(scene.leader);
+    if (!demote_follower())
+        return;
+    settle();
+    scene.missing = replica_last(replica_at(scene.follower)) + 1;
+    nodes[scene.follower].stays_down = true;
+    node_stop(scene.follower, NODE_KILLED, 0);
+    if (!await(log_is_compacted))
+        return;
+    faults_start_rest();
+    int other = any_voter_but(scene.leader);
+    for (uint64_t end_us = world.now_us + RECOVERY_US; !follower_has_caught_up();) {
+        if (world.now_us >= end_us || !world_run_until(end_us, hooks, snapshot_has_begun_or_arrived))
+            fail("n%d has no snapshot after %d ms of membership changes", scene.follower + 1, RECOVERY_US / 1000);
+        enum change_kind kind = is_voter(other) ? CHANGE_DEMOTE : CHANGE_PROMOTE;
+        propose(scene.leader, &(struct replica_change){.kind = kind, .id = id_of(other)});
+        world_run(world.now_us + RETRY_US, hooks);
+    }
+}
+
+/* ---- A committed batch is resent to a full disk ---- */
+
+static void set_low_on_space(bool is_low)
+{
+    for (int i = 0; i < n_nodes; i++)
+        nodes[i].is_low_on_space = is_low;
+}
+
+/* A follower forwards writes, but does not learn that they were committed. When it reconnects and resends them, the
+ * leader has no space and rejects them. The workloads check that no write takes effect that a client saw rejected.
+ * All disks are low on space, or the leader would transfer leadership. */
+static void resend_to_full_disk(void)
+{
+    net_cut(scene.leader, any_node_but(scene.leader));
+    world_run(world.now_us + FORWARD_US, hooks);
+    set_low_on_space(true);
+    world_run(world.now_us + FORWARD_US, hooks);
+    net_heal();
+    world_run(world.now_us + FORWARD_US, hooks);
+    set_low_on_space(false);
+}
+
 /* ---- A run ---- */
 
 static const struct {
@@ -272,6 +476,12 @@ static const struct {
     {"the newest log has the oldest term", newest_log_in_oldest_term},
     {"the newest log is a learner's", newest_log_on_learner},
     {"a membership change is undone", undone_change},
+    {"a deposed leader reaches a minority", read_in_minority},
+    {"a deposed leader reaches its successor's followers", read_among_new_followers},
+    {"a deposed leader gets late acknowledgments", read_with_late_acks},
+    {"an entry is replaced while it is being written", truncation_during_write},
+    {"the members change while a snapshot is being created", changes_during_snapshot},
+    {"a committed batch is resent to a full disk", resend_to_full_disk},
 };
 #define N_SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 
@@ -280,6 +490,7 @@ void scenarios_draw(bool always)
     profile.scenarios = percent(CHANCE_SCENARIOS, SCENARIOS_PERCENT) || always;
     if (!profile.scenarios)
         return;
+    profile.n_nodes = percent(CHANCE_SCENARIOS, 50) ? 3 : 5; /* Only five nodes have a minority of two. */
     profile.operators = true;                             /* Links follow the configuration, and changes are checked. */
     profile.late_percent = profile.disk_slow_percent = 0; /* Either could delay an election without limit. */
 }
