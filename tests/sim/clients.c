@@ -41,6 +41,7 @@ struct client {
 static struct client clients[CLIENTS];
 static bool quiet;
 static uint64_t held_until_us;
+static int only_node = -1;
 static uint64_t calm_us; /* Since when; UINT64_MAX: not yet. */
 static uint64_t answers, order;
 static struct {
@@ -291,7 +292,7 @@ static void begin_burst(struct event *e)
         world_in(held_until_us - world.now_us + below(CHANCE_CLIENTS, 10000), -1, begin_burst)->a = (uint64_t)k;
         return;
     }
-    c->node = (int)below(CHANCE_CLIENTS, (uint64_t)n_nodes);
+    c->node = only_node >= 0 ? only_node : (int)below(CHANCE_CLIENTS, (uint64_t)n_nodes);
     if (!node_counts(&nodes[c->node])) {
         world_in(5000, -1, begin_burst)->a = (uint64_t)k;
         return;
@@ -487,6 +488,11 @@ void clients_begin(void)
         clients[k].last = &clients[k].first;
         think(k);
     }
+}
+
+void clients_use_node(int i)
+{
+    only_node = i;
 }
 
 void clients_hold(uint64_t us)

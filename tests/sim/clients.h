@@ -60,6 +60,7 @@ bool workload_runs(const struct workload *w);
 void clients_begin(void);
 void clients_end(void);
 void clients_hold(uint64_t us);           /* Ask nothing new for so long. */
+void clients_use_node(int i);             /* Send all new requests to this node; -1: to any node again. */
 void clients_ease(void);                  /* Take time between requests from now on. */
 void clients_quiet(void);                 /* Ask nothing new. */
 void clients_calm(void);                  /* Faults have ceased for good and the cluster has had time to heal. */

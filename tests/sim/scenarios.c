@@ -28,7 +28,9 @@
 #define RECONNECT_US 35000
 #define READ_US 100000   /* Enough for a read round, if a majority replies. */
 #define FORWARD_US 80000 /* Enough to commit a batch, or to notice a full disk. Two fit into an election timeout. */
-#define HOLD_US 1500000  /* Clients pause for this long, which covers an election. */
+#define SLOW_ROUND_US 120000
+#define RESTARTS 6
+#define HOLD_US 1500000 /* Clients pause for this long, which covers an election. */
 
 static const struct world_hooks *hooks;
 
@@ -363,17 +365,37 @@ static void read_with_late_acks(void)
         forbid_read(ACK_DELAY_US);
 }
 
-/* ---- An entry is replaced while it is being written ---- */
+/* ---- Durable entries survive ---- */
 
-static bool old_leader_runs(void)
+static bool follower_runs(void)
 {
-    return node_counts(&nodes[scene.leader]);
+    return node_counts(&nodes[scene.follower]) && !replica_awaits_state(replica_at(scene.follower));
 }
 
-static bool old_leader_has_synced_new_entry(void)
+static bool follower_is_down(void)
 {
-    const struct log *log = old_leader_runs() ? peek_log(replica_at(scene.leader)) : NULL;
-    return log != NULL && log_term_at(log, log_durable(log)) > scene.term;
+    return !nodes[scene.follower].up;
+}
+
+static const struct log *follower_log(void)
+{
+    return peek_log(replica_at(scene.follower));
+}
+
+/* Stops the running follower. After its restart, it must have the last entry that it considered durable. */
+static void crash_follower(enum node_end how)
+{
+    uint64_t index = log_durable(follower_log()), term = log_term_at(follower_log(), index);
+    node_stop(scene.follower, how, RESTART_US_MAX);
+    expect(follower_runs, "a crashed node has not started");
+    if (index >= log_first(follower_log()) && log_term_at(follower_log(), index) != term)
+        fail("n%d has lost entry %llu, which it had reported as durable", scene.follower + 1,
+             (unsigned long long)index);
+}
+
+static bool follower_has_synced_new_term(void)
+{
+    return follower_runs() && log_term_at(follower_log(), log_durable(follower_log())) > scene.term;
 }
 
 /* A deposed leader is still writing an entry when its successor replaces that entry. The node dies as soon as it
@@ -389,15 +411,41 @@ static void truncation_during_write(void)
     if (!propose(scene.leader, &(struct replica_change){.kind = CHANGE_ADD, .address = "unused"}))
         return;
     net_heal();
-    if (!await(old_leader_has_synced_new_entry))
-        return;
-    const struct log *log = peek_log(replica_at(scene.leader));
-    uint64_t index = log_durable(log), term = log_term_at(log, index);
-    restart(scene.leader);
-    expect(old_leader_runs, "a killed node has not started");
-    log = peek_log(replica_at(scene.leader));
-    if (index >= log_first(log) && log_term_at(log, index) != term)
-        fail("n%d has lost entry %llu, which it had reported as durable", scene.leader + 1, (unsigned long long)index);
+    scene.follower = scene.leader;
+    if (await(follower_has_synced_new_term))
+        crash_follower(NODE_KILLED);
+}
+
+/* A failed fsync ends a node and drops its pages, but they can still be read. The next process finds these entries and
+ * considers them durable. Then the power fails. */
+static void power_loss_after_failed_sync(void)
+{
+    scene.follower = any_node_but(scene.leader);
+    struct sim_node *n = &nodes[scene.follower];
+    n->failing = n->wounded = true;
+    fakedisk_fail_at(n->disk, fakedisk_calls(n->disk), FAKEDISK_SYNC);
+    bool has_failed = await(follower_is_down);
+    n->failing = false;
+    fakedisk_fail_at(n->disk, UINT64_MAX, FAKEDISK_ERROR);
+    if (has_failed && await(follower_runs))
+        crash_follower(NODE_LOST_POWER);
+}
+
+/* ---- A reply reaches a later process ---- */
+
+/* Read rounds are slow, and a follower restarts again and again. The leader's reply to the reads of one process arrives
+ * when the next one is waiting for its own. The workloads check the results. */
+static void restarts_during_reads(void)
+{
+    int follower = any_node_but(scene.leader);
+    for (int i = 0; i < n_nodes; i++)
+        net_slow(i, scene.leader, SLOW_ROUND_US);
+    clients_use_node(follower);
+    for (int k = 0; k < RESTARTS; k++) {
+        restart(follower);
+        world_run(world.now_us + between(CHANCE_SCENARIOS, SLOW_ROUND_US, 2 * SLOW_ROUND_US), hooks);
+    }
+    clients_use_node(-1);
 }
 
 /* ---- The members change while a snapshot is being created ---- */
@@ -414,7 +462,7 @@ static bool follower_has_caught_up(void)
 
 static bool snapshot_is_being_created(void)
 {
-    return old_leader_runs() && peek_creates_snapshot(replica_at(scene.leader));
+    return old_leader_leads() && peek_creates_snapshot(replica_at(scene.leader));
 }
 
 static bool snapshot_has_begun_or_arrived(void)
@@ -480,6 +528,8 @@ static const struct {
     {"a deposed leader reaches its successor's followers", read_among_new_followers},
     {"a deposed leader gets late acknowledgments", read_with_late_acks},
     {"an entry is replaced while it is being written", truncation_during_write},
+    {"the power fails after a failed fsync", power_loss_after_failed_sync},
+    {"a follower restarts during its reads", restarts_during_reads},
     {"the members change while a snapshot is being created", changes_during_snapshot},
     {"a committed batch is resent to a full disk", resend_to_full_disk},
 };
