@@ -917,6 +917,26 @@ static void a_follower_that_lags_forwards_its_reads_for_a_while(void **state)
     assert_int_equal(replica.n_index_requests, 2);
 }
 
+/* Otherwise the leader could answer the later read of a pipeline first, and from an older state. */
+static void a_follower_forwards_nothing_while_it_runs_earlier_reads(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    const unsigned n = 3 * REQUESTS_READ_LOOKS;
+    apply_level_3(q);
+    for (unsigned i = 0; i < n; i++)
+        ask_read(&a);
+    route_flush(q);
+    ask_read(&a);
+    route_flush(q);
+    look_us = REQUESTS_READ_US; /* Each turn has time for only some of the reads. */
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    give_index(q, q->remote_reads.first->seq, 2, 5000);
+    while (replica.n_asked == 0)
+        route_flush(q);
+    assert_int_equal(a.answers, n);
+}
+
 static void a_follower_with_a_corrupt_state_forwards_its_reads(void **state)
 {
     struct requests *q = *state;
@@ -1052,6 +1072,7 @@ int main(void)
         TEST(a_follower_runs_a_read_once_it_has_an_index),
         TEST(a_follower_measures_a_ttl_by_the_leaders_clock),
         TEST(a_follower_that_lags_forwards_its_reads_for_a_while),
+        TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads),
         TEST(a_follower_with_a_corrupt_state_forwards_its_reads),
         TEST(a_leader_gives_an_index_only_when_it_is_confirmed),
         TEST(foreign_reads_are_answered_in_part),
