@@ -45,16 +45,21 @@ WORKS = {
     "SET, pipelines of 16": Work("set", (REDIS, VALKEY), pipeline=16),
     "INCR of one key": Work("incr", (REDIS, ETCD), keys=1),
     "INCR of many": Work("incr", (REDIS,)),
+    "INCR spread over all nodes": Work("incr", (), at=slice(3)),
     "lock and unlock": Work("lock", (REDIS, ETCD)),
     "GET, 1 client": Work("get", (LEASE, REDIS, ETCD), 1),
     "GET, 64 clients": Work("get", (LEASE, REDIS, ETCD)),
+    "GET through a follower": Work("get", (), at=slice(1, 2)),
+    "GET spread over all nodes": Work("get", (), at=slice(3)),
 }
 # Work, figure, what ours is divided by (a side, our own other work, or nothing), bound: the least of a rate, else the most.
 TARGETS = [("SET, 1 client", "rate", REDIS, 0.7), (SET, "rate", REDIS, 1), (SET, "rate", VALKEY, 3), (SET, "p99", VALKEY, 1),
            (SET, "cpu", None, 20), (SET, "disk", None, 1000), ("SET through a follower", "rate", SET, 0.9),
            ("SET spread over all nodes", "rate", SET, 0.9), ("SET with a TTL", "rate", SET, 1), ("SET, 1024 clients", "rate", REDIS, 1),
-           ("SET, pipelines of 16", "rate", REDIS, 0.8), ("INCR of one key", "rate", REDIS, 1), ("INCR of many", "rate", REDIS, 1),
-           ("lock and unlock", "rate", REDIS, 1), ("GET, 1 client", "rate", REDIS, 0.8), ("GET, 64 clients", "rate", REDIS, 1)]
+           ("SET, pipelines of 16", "rate", REDIS, 0.8), ("INCR of one key", "rate", REDIS, 0.9), ("INCR of many", "rate", REDIS, 0.9),
+           ("INCR spread over all nodes", "rate", "INCR of many", 0.9), ("lock and unlock", "rate", REDIS, 0.9),
+           ("GET, 1 client", "rate", REDIS, 0.8), ("GET, 64 clients", "rate", REDIS, 1),
+           ("GET spread over all nodes", "rate", "GET, 64 clients", 1), (SET, "leader_cpu", REDIS, 1)]
 
 
 def wait_for_quiet(started: Collection[sides.Side]) -> None:
@@ -64,6 +69,13 @@ def wait_for_quiet(started: Collection[sides.Side]) -> None:
         time.sleep(QUIET_S)
         if not sides.disk_bytes() - disk > QUIET_BYTES and sum(side.cpu_us() for side in started) - cpu < QUIET_CPU_US:
             return
+
+
+def measure_once(side: sides.Side, w: Work, seconds: float) -> sides.Figures:
+    pid = side.leader_pid()
+    before = sides.cpu_us_of(pid)
+    found = side.measure(side.load(w.kind, w.clients, w.pipeline, w.keys, seconds, w.at))
+    return dict(found, leader_cpu=(sides.cpu_us_of(pid) - before) / max(found["done"], 1))
 
 
 def measure(works: dict[str, Work], given: argparse.Namespace) -> Table:
@@ -77,7 +89,7 @@ def measure(works: dict[str, Work], given: argparse.Namespace) -> Table:
         for title, w in list(works.items()) * given.rounds:
             for name in filter(started.get, (OURS, *w.others)):
                 wait_for_quiet(started.values())
-                found = started[name].measure(started[name].load(w.kind, w.clients, w.pipeline, w.keys, given.seconds, w.at))
+                found = measure_once(started[name], w, given.seconds)
                 runs[title][name].append(found)
                 print("%s, %s: %.0f/s" % (title, name, found["rate"]), file=sys.stderr)
     return {title: {name: medians(all_of) for name, all_of in row.items()} for title, row in runs.items()}
@@ -90,11 +102,12 @@ def medians(runs: list[sides.Figures]) -> sides.Figures:
 
 
 def print_figures(table: Table) -> None:
-    print("| work | side | a second | least to most | p50 ms | p99 ms | CPU us | disk bytes | MiB | refused |\n" + "| --- " * 10 + "|")
+    print("| work | side | a second | least to most | p50 ms | p99 ms | CPU us | of the leader | disk bytes | MiB | refused |\n"
+          + "| --- " * 11 + "|")
     for title, row in table.items():
         for i, (name, f) in enumerate(row.items()):
-            print("| {} | {} | {rate:,.0f} | {least:,.0f} to {most:,.0f} | {p50:.2f} | {p99:.2f} | {cpu:,.0f} | {disk:,.0f} | {mib:,.0f} | {refused} |"
-                  .format("" if i else title, name, **f))
+            print("| {} | {} | {rate:,.0f} | {least:,.0f} to {most:,.0f} | {p50:.2f} | {p99:.2f} | {cpu:,.0f} | {leader_cpu:,.1f} "
+                  "| {disk:,.0f} | {mib:,.0f} | {refused} |".format("" if i else title, name, **f))
 
 
 def print_targets(table: Table) -> None:

@@ -54,6 +54,10 @@ def disk_bytes() -> float:
     return 512 * int(words_of(path)[6]) if os.path.exists(path) else float("nan")
 
 
+def cpu_us_of(pid: int) -> float:
+    return sum(int(n) for n in words_of("/proc/%d/stat" % pid)[13:17]) * 1e6 / os.sysconf("SC_CLK_TCK")
+
+
 @dataclasses.dataclass
 class Side:
     dialect: str
@@ -62,7 +66,14 @@ class Side:
     cluster: Cluster | None = None
 
     def cpu_us(self) -> float:
-        return sum(int(n) for pid in self.pids() for n in words_of("/proc/%d/stat" % pid)[13:17]) * 1e6 / os.sysconf("SC_CLK_TCK")
+        return sum(map(cpu_us_of, self.pids()))
+
+    def leader_pid(self) -> int:
+        """The process whose command line names the leader's port."""
+        if self.cluster:
+            return self.cluster.wait_leader().process.pid
+        port = ":%d" % self.ports()[0]
+        return next(pid for pid in self.pids() if port in " ".join(words_of("/proc/%d/cmdline" % pid)))
 
     def load(self, work: str, clients: int, pipeline: int, keys: int, seconds: float, at: slice = slice(1)) -> list[str]:
         return [DRIVER, self.dialect, work, *map(str, (clients, pipeline, keys, seconds, *self.ports()[at]))]

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """size.py - three nodes as data grows. For each number of keys the cluster is filled; then 64 clients write and read random ones
 at the leader, and a follower is killed under writes and started again, between merges and during one. "Merging" is while a node has the state file written.
-A key takes about 300 bytes of the cache, and 2 KiB of the disk for all nodes. HOLDFAST_BUILD names another build, TMPDIR the disk."""
+A key takes about 260 bytes of the cache, and 2 KiB of the disk for all nodes. HOLDFAST_BUILD names another build, TMPDIR the disk."""
 import argparse
 import glob
 import os
@@ -18,8 +18,8 @@ LONG_S = 3600
 SLICE_S = 2
 CLIENTS = 64
 STAGE_S = 240  # Waited for a stage of a merge; a small state file may never be seen in one.
-# Work, keys, cache_bytes. The TTLs are spread over an hour.
-CASES = {"1m": ("set", 1000000, "512m"), "10m": ("set", 10000000, "4g"), "4x-cache": ("set", 1000000, "72m"), "ttl": ("ttl", 1000000, "1g")}
+# Work, keys, cache_bytes (None: the default). The TTLs are spread over an hour.
+CASES = {"1m": ("set", 1000000, None), "10m": ("set", 10000000, "4g"), "4x-cache": ("set", 1000000, "64m"), "ttl": ("ttl", 1000000, None)}
 
 
 def last_written(c: Cluster) -> int:
