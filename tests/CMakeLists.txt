@@ -29,6 +29,7 @@ set(SIM_WRAP -Wl,--wrap=open,--wrap=close,--wrap=fsync,--wrap=fdatasync,--wrap=r
 list(APPEND SIM_WRAP -Wl,--wrap=sync_file_range)
 list(APPEND SIM_WRAP -Wl,--wrap=pread,--wrap=pwrite,--wrap=opendir,--wrap=readdir,--wrap=closedir)
 list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=batch_stamp,--wrap=store_poll) # checks.c, flushes.c
+list(APPEND SIM_WRAP -Wl,--wrap=replica_read,--wrap=route_read_ready,--wrap=replica_send) # read_checks.c
 list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
 add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
 target_link_libraries(sim hf_node ${SIM_WRAP})

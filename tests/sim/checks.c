@@ -12,6 +12,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
 #include "tests/sim/profile.h"
+#include "tests/sim/read_checks.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -411,6 +412,7 @@ void checks_describe(void)
 
 void checks_begin(void)
 {
+    read_checks_begin();
     if (all.points == NULL) {
         all.points = must(calloc(CHECKS_INDEX_MAX, sizeof *all.points));
         all.answers = must(calloc(CHECKS_INDEX_MAX, sizeof *all.answers));
