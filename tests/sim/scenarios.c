@@ -4,6 +4,7 @@
  * A scenario returns early if the cluster takes another course, for example because an upgrade restarts a node. Only
  * expect() and settle() fail a run. */
 #include "tests/sim/scenarios.h"
+#include "store/bytes/little.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/faults.h"
@@ -311,6 +312,17 @@ static void forbid_read(uint64_t for_us)
              (unsigned long long)scene.term);
 }
 
+/* As a follower does for its clients' reads. read_checks.c checks the reply. */
+static void ask_for_read_index(int i)
+{
+    uint8_t request[16];
+    if (i < 0 || !node_counts(&nodes[i]))
+        return;
+    little_put_u64(request, 1);
+    little_put_u64(request + 8, replica_read_term(replica_at(i)));
+    replica_send(replica_at(i), id_of(scene.leader), PEER_INDEX_WANTED, request, sizeof request, NULL, 0);
+}
+
 /* A leader with a slow clock is deposed without noticing. It still reaches the largest possible minority. */
 static void read_in_minority(void)
 {
@@ -321,8 +333,10 @@ static void read_in_minority(void)
     for (int k = 0; k < n_nodes && companion >= 0; k++)
         if (k != companion && k != scene.leader)
             cut(companion, k);
-    if (await(has_new_leader))
-        forbid_read(READ_US);
+    if (!await(has_new_leader))
+        return;
+    ask_for_read_index(companion);
+    forbid_read(READ_US);
 }
 
 /* The deposed leader reconnects to its successor's followers, which get its probes before its next heartbeat. */
