@@ -62,6 +62,7 @@ FAULT_WORKS = {
     "GET, 1 client": Work("get", 1, LEADER),
     "SET at the other nodes, 1024 clients": Work("set", 1024, ALL_BUT_LAST),
 }
+ALL_WORKS = {**WORKS, **FAULT_WORKS}
 
 
 class Fault(NamedTuple):
@@ -183,7 +184,7 @@ def run_with_pauses(system: System, kind: str, seconds: float, ports: list[int])
 
 
 def measure_case(system: System, case: Case, seconds: float) -> sides.Figures:
-    work, fault = (WORKS if case.fault is None else FAULT_WORKS)[case.work], FAULTS[case.fault or NO_FAULT]
+    work, fault = ALL_WORKS[case.work], FAULTS[case.fault or NO_FAULT]
     members = system.members()
     wait_for_members(system, members)
     ports = [m.port for m in members[work.at]]
@@ -197,11 +198,16 @@ def measure_case(system: System, case: Case, seconds: float) -> sides.Figures:
     return found
 
 
-def selected(given: argparse.Namespace, round_trip_ms: float) -> list[tuple[str, str | None]]:
-    cases: list[tuple[str, str | None]] = [(work, None) for work in WORKS if given.only != "faults"]
-    if round_trip_ms in given.fault_round_trips and given.only != "delays":
-        cases += [(work, fault) for work in FAULT_WORKS for fault in FAULTS]
-    return [case for case in cases if given.work.search(case[0])]
+def plan(given: argparse.Namespace) -> list[tuple[float, str, str | None]]:
+    """The round trip, work and fault of each measurement. All rounds of a workload run together: figures that are
+    compared are then close in time, and the background work after a heavy load does not disturb a lone request."""
+    steps: list[tuple[float, str, str | None]] = []
+    for work in filter(given.work.search, sorted(ALL_WORKS, key=lambda name: ALL_WORKS[name].clients)):
+        if work in WORKS and given.only != "faults":
+            steps += [(ms, work, None) for ms in given.round_trips] * given.rounds
+        if work in FAULT_WORKS and given.only != "delays":
+            steps += [(ms, work, fault) for ms in given.round_trips if ms in given.fault_round_trips for fault in FAULTS] * given.rounds
+    return steps
 
 
 def start_systems(stack: contextlib.ExitStack, n: int, given: argparse.Namespace) -> list[System]:
@@ -220,15 +226,14 @@ def measure(n: int, given: argparse.Namespace) -> tuple[Results, Floors]:
     runs, floors = collections.defaultdict(list), collections.defaultdict(list)
     with contextlib.ExitStack() as stack:
         systems = start_systems(stack, n, given)
-        for ms in given.round_trips * given.rounds:
+        for ms, work, fault in plan(given):
             for system in systems:
                 system.relay.set_round_trip(ms)
-            for work, fault in selected(given, ms):
-                if (work, fault) == (LONE_WRITE, None):
-                    floors[ms].append(measure_floor(systems[0], ms, given.seconds))
-                for system in systems:
-                    case = Case(ms, work, fault, system.name)
-                    runs[case].append(measure_case(system, case, given.seconds))
+            if (work, fault) == (LONE_WRITE, None):
+                floors[ms].append(measure_floor(systems[0], ms, given.seconds))
+            for system in systems:
+                case = Case(ms, work, fault, system.name)
+                runs[case].append(measure_case(system, case, given.seconds))
     return ({case: compare.medians(found) for case, found in runs.items()},
             {ms: {name: statistics.median(f[name] for f in found) for name in found[0]} for ms, found in floors.items()})
 
@@ -286,8 +291,8 @@ def main() -> None:
     parser.add_argument("--no-etcd", action="store_true", help="do not measure etcd")
     parser.add_argument("--young", action="store_true", help="do not wait until Holdfast has compacted its log once")
     given = parser.parse_args()
-    if not any(selected(given, ms) for ms in given.round_trips):
-        parser.error("the options select no workload; the workloads are: " + "; ".join({**WORKS, **FAULT_WORKS}))
+    if not plan(given):
+        parser.error("the options select no workload; the workloads are: " + "; ".join(ALL_WORKS))
     delayed.prepare()
     for n in given.nodes:
         report(n, *measure(n, given))
