@@ -61,7 +61,8 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_BATCH_REBUILDS 16 /* Commands that copy a value; an entry with many would hold up every node's loop. */
 #define REQUESTS_BATCH_US 10000    /* Nor may applying one take longer than about this. */
 #define REQUESTS_GATHER_BYTES (32u << 10)
-#define REQUESTS_GATHER_US 2000
+#define REQUESTS_GATHER_US 700
+#define REQUESTS_BATCHES_PER_COMMIT 16 /* Over a long link, batches are spread evenly over the time of a commit. */
 #define REQUESTS_WRITES_IN_FLIGHT 4
 /* More than those may be in flight while they are small, for the log syncs many at once. */
 #define REQUESTS_WRITES_IN_FLIGHT_MAX 32
@@ -177,6 +178,7 @@ struct requests {
     struct effort effort;
     uint64_t answered_ms; /* When a batch last was. */
     bool stuck;           /* That was long before a write was given up. */
+    uint64_t commit_us;   /* How long the last batch took that was sent only once. */
     uint64_t next_seq;
     uint64_t cut_seq; /* The last batch that was cut short, or 0. The next BATCH_CUT_SKIP were never applied. */
     struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded in this turn. */
@@ -272,6 +274,8 @@ void route_flush(struct requests *q);
 void route_changed(struct requests *q);
 /* The leader has answered this batch of ours: so long, and some, it may take for the next. */
 void route_answered(struct requests *q, const struct batch *b, bool writes, uint64_t now_us);
+/* The time until route_flush() sends the writes that are gathering. UINT64_MAX: no timer is needed. */
+uint64_t route_gather_ms(const struct requests *q);
 /* Our batch met a gap (an earlier one is missing): send all again. */
 void route_gap(struct requests *q);
 void route_message(struct requests *q, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);

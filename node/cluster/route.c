@@ -73,6 +73,8 @@ void route_answered(struct requests *q, const struct batch *b, bool writes, uint
     q->refusals = 0;
     if (!b->again) /* Else nobody knows which sending was answered. */
         *patience_us = now_us > b->routed_us ? 2 * (now_us - b->routed_us) : 0;
+    if (!b->again && writes)
+        q->commit_us = *patience_us / 2;
 }
 
 /* Is the first of those that wait at the leader overdue? Then the next time it may take twice as long. */
@@ -183,17 +185,38 @@ static bool must_go_slowly(const struct requests *q)
     return !replica_has_reserve(q->replica) && store_dirty_bytes(q->store) > REQUESTS_LOW_SPACE_DIRTY;
 }
 
+static uint64_t gather_us(const struct requests *q)
+{
+    uint64_t share_us = q->commit_us / REQUESTS_BATCHES_PER_COMMIT;
+    return share_us > REQUESTS_GATHER_US ? share_us : REQUESTS_GATHER_US;
+}
+
 /* An entry costs as much as dozens of commands, and would wait for the sync of the one before it anyway. So commands
- * gather until that one is answered, unless they are many, or it takes long, as over a distance. */
-static bool has_gathered(const struct requests *q)
+ * gather until that one is answered, but no longer than until this time: over a distance, the answer comes late. */
+static uint64_t gather_ends_us(const struct requests *q)
 {
     const struct batch *last = q->flying_writes.first;
     while (last != NULL && last->next != NULL)
         last = last->next;
-    if (last == NULL || q->gather_writes == NULL)
+    return last != NULL ? last->sent_us + gather_us(q) : 0;
+}
+
+uint64_t route_gather_ms(const struct requests *q)
+{
+    if (q->gather_writes == NULL || q->gather_writes->n == 0)
+        return UINT64_MAX;
+    uint64_t ends_us = gather_ends_us(q), now_us = q->now_us(q->ctx);
+    return ends_us > now_us ? (ends_us - now_us + 999) / 1000 : UINT64_MAX;
+}
+
+/* May the batch that is not full leave? As many batches may be in flight as are sent in the time of a commit. */
+static bool has_gathered(const struct requests *q, bool are_few)
+{
+    if (q->flying_writes.n == 0 || q->gather_writes == NULL)
         return true;
-    return q->gather_writes->commands.len >= REQUESTS_GATHER_BYTES ||
-           q->now_us(q->ctx) >= last->sent_us + REQUESTS_GATHER_US;
+    if (are_few && q->gather_writes->commands.len >= REQUESTS_GATHER_BYTES)
+        return true;
+    return (are_few || q->flying_writes.n <= q->commit_us / gather_us(q)) && q->now_us(q->ctx) >= gather_ends_us(q);
 }
 
 /* May another batch leave? One that is full need not wait for the others: the disk syncs many at once. */
@@ -202,8 +225,10 @@ static bool has_room(const struct requests *q)
     size_t bytes = 0;
     double us = 0;
     bool are_few = q->flying_writes.n < REQUESTS_WRITES_IN_FLIGHT;
-    if (q->unsent_writes.first == NULL)
-        return are_few && has_gathered(q);
+    if (q->unsent_writes.first == NULL && !has_gathered(q, are_few))
+        return false;
+    if (q->unsent_writes.first == NULL && are_few)
+        return true;
     if (q->flying_writes.n >= REQUESTS_WRITES_IN_FLIGHT_MAX)
         return false;
     for (const struct batch *b = q->flying_writes.first; b != NULL; b = b->next) {

@@ -434,7 +434,7 @@ static void a_refusal_waits_for_its_turn(void **state)
     ask(&a, OP_SET);
     route_flush(q);
     assert_int_equal(q->flying_writes.n, 1); /* The second gathers for a while. */
-    now_ms += REQUESTS_GATHER_US / 1000;
+    now_ms += REQUESTS_GATHER_US / 1000 + 1;
     route_flush(q);
     refuse(q, 2);
     assert_string_equal(told, "");
@@ -442,6 +442,41 @@ static void a_refusal_waits_for_its_turn(void **state)
     answer(q, 1, 1);
     answer(q, 2, 1);
     assert_string_equal(told, "a 1; a no space; ");
+}
+
+/* Sends a write every millisecond, and returns how many batches are in flight afterward. */
+static size_t trickle(struct requests *q, struct conn *c, unsigned ms)
+{
+    for (unsigned i = 0; i < ms; i++, now_ms++) {
+        ask(c, OP_SET);
+        route_flush(q);
+    }
+    return q->flying_writes.n;
+}
+
+static void few_batches_are_sent_to_a_close_leader(void **state)
+{
+    struct conn a = {.name = 'a'};
+    assert_int_equal(trickle(*state, &a, 10), REQUESTS_WRITES_IN_FLIGHT);
+    assert_int_equal(route_gather_ms(*state), UINT64_MAX);
+    requests_expire(*state, UINT64_MAX - 1);
+}
+
+static void batches_to_a_distant_leader_are_spread_over_the_round_trip(void **state)
+{
+    const unsigned gather_ms = 2, commit_ms = gather_ms * REQUESTS_BATCHES_PER_COMMIT;
+    struct requests *q = *state;
+    struct conn a = {.name = 'a'};
+    ask(&a, OP_SET);
+    route_flush(q);
+    now_ms += commit_ms;
+    answer(q, 1, 1);
+    assert_int_equal(trickle(q, &a, 1), 1);
+    ask(&a, OP_SET);
+    assert_int_equal(route_gather_ms(q), gather_ms - 1);
+    assert_int_equal(trickle(q, &a, commit_ms - 1), REQUESTS_BATCHES_PER_COMMIT);
+    assert_int_equal(trickle(q, &a, 4 * gather_ms), REQUESTS_BATCHES_PER_COMMIT + 1);
+    requests_expire(q, UINT64_MAX - 1);
 }
 
 /* An earlier leader may have what this one refuses. */
@@ -744,7 +779,7 @@ static void after_a_cut_cheap_commands_go_first_and_the_culprit_last(void **stat
     ask(&a, OP_SET);
     ask(&b, OP_EVAL);
     route_flush(q);
-    now_ms += REQUESTS_GATHER_US / 1000;
+    now_ms += REQUESTS_GATHER_US / 1000 + 1;
     ask(&c, OP_SET);
     route_flush(q);
     assert_int_equal(replica.n_sent, 2);
@@ -1052,6 +1087,8 @@ int main(void)
         TEST(only_what_needs_space_is_refused),
         TEST(who_waits_for_elements_is_served),
         TEST(a_refusal_waits_for_its_turn),
+        TEST(few_batches_are_sent_to_a_close_leader),
+        TEST(batches_to_a_distant_leader_are_spread_over_the_round_trip),
         TEST(what_was_sent_before_may_be_done),
         TEST(who_was_refused_is_told_at_its_deadline),
         TEST(what_nothing_is_said_about_is_sent_again),
