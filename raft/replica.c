@@ -277,7 +277,7 @@ void replica_tell_owner(struct replica *r)
     }
     if (now_ready)
         read_index_ready(r);
-    replica_follow_members(r); /* With an old leader a list that was not committed may have gone. */
+    replica_follow_members(r); /* A candidate or leader needs links to the members of an uncommitted list. */
     r->owner.changed(r->owner.ctx);
 }
 
@@ -299,6 +299,7 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
         return RAFT_SHUTDOWN;
     struct raft_update u;
     bool led = raft_state(&r->raft) == RAFT_LEADER;
+    uint64_t change_index = r->raft.configuration_uncommitted_index;
     event->time = replica_now(r);
     event->capacity = 0;
     struct core_voter voter;
@@ -325,6 +326,8 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
     bool commit = (u.flags & (RAFT_UPDATE_COMMIT_INDEX)) != 0;
     if (r->failed)
         return 0;
+    if (has_entries && u.entries.index <= change_index) /* The uncommitted configuration was truncated. */
+        replica_follow_members(r);
     if (leads && !led)
         begin_to_lead(r, has_entries);
     if (led && !leads)

@@ -281,7 +281,6 @@ static void undone_change(void)
     expect(has_new_leader, "the followers of an isolated leader have no new leader");
     scene.follower = scene.leader;
     settle();
-    restart(scene.leader); /* A replica updates its links when its leader changes, not at the truncation itself. */
     expect(follower_dials_members, "an old leader still dials the address of an undone membership change");
 }
 
