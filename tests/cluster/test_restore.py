@@ -1,7 +1,9 @@
-"""All nodes are lost, and one copy of the state is left: put back on each of them, it is their cluster again."""
+"""All nodes are lost, and one copy of the state is left: put back on each of them, it is their cluster again. Also moving
+a part of the state to another cluster."""
 import os
 import shutil
 
+from cli import holdfast
 from cluster import Cluster, expect, wait_for
 from test_alone import copy_of
 from test_heal import state_of, stop
@@ -68,3 +70,23 @@ def test_a_member_that_was_no_founder_is_replaced():
         new.join(c.nodes[0], replace=4)
         wait_for(lambda: "is now a voter" in new.log_text(), 10, "the vote of the one in its place")
         expect([m for m in c.nodes[0].info() if m.startswith("member_")] == ["member_1", "member_2", "member_3", "member_5"], "the members")
+
+
+def test_moving_a_namespace_keeps_fencing_tokens_rising():
+    """The procedure of docs/operating/capacity.md."""
+    def token(c):
+        return int(holdfast(c, "lock", "billing:db", "--", "sh", "-c", "echo $HOLDFAST_TOKEN"))
+
+    with Cluster(1) as old, Cluster(1) as new:
+        backup = os.path.join(old.dir, "all.db")
+        for i in range(100):
+            old.nodes[0].call("MSET", "billing:total", i, "ci:builds", i)
+        holdfast(old, "queue", "put", "billing:mail", "hello")
+        last_token = token(old)
+        holdfast(new, "backup", "empty.db")
+        holdfast(new, "restore", "empty.db", status=1)
+        holdfast(old, "backup", backup)
+        holdfast(new, "restore", backup, "--prefix", "billing:")
+        expect(new.nodes[0].call("KEYS", "*") == [b"billing:total"], "the new cluster has other keys than the namespace's")
+        holdfast(new, "queue", "list", says="billing:mail")
+        expect(token(new) > last_token, "the new cluster issues a token that is not above %d", last_token)
