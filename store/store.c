@@ -628,6 +628,16 @@ void store_feed(struct store *s, struct feed *feed)
     s->feed = feed;
 }
 
+uint32_t store_lock_waiters(struct store *s, struct bytes name)
+{
+    return s->fatal == 0 ? lock_n_waiters(s->rows, name) : 0;
+}
+
+bool store_session_times(struct store *s, uint64_t id, uint64_t *ret_ttl_ms, uint64_t *ret_expire_ms)
+{
+    return s->fatal == 0 && session_times(s->rows, id, ret_ttl_ms, ret_expire_ms);
+}
+
 int store_lock_standing(struct store *s, const void *name, size_t len, uint64_t token, enum store_standing *ret,
                         uint64_t *ret_left_ms)
 {

@@ -367,8 +367,10 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
     }
     q->bytes += added;
     ++*waiting(q, writes);
-    if (writes)
+    if (writes) {
         weigh(q, b, (size_t)at);
+        deferral_add(q, c, bytes_at(b->commands.base + at, added), deadline_ms);
+    }
     if (batch_is_full(b))
         close_gather(q, gather, writes ? &q->unsent_writes : &q->unsent_reads);
     return 0;
@@ -411,6 +413,12 @@ void requests_post(struct requests *q, enum command_op op, const int64_t *nums, 
     q->bytes += buf->len - (size_t)at;
     q->gather_writes->n_own++;
     q->waiting_own++;
+    deferral_end(q);
+}
+
+bool requests_are_deferred(const struct requests *q)
+{
+    return q->deferral.until_ms != 0;
 }
 
 /* Takes the read at `at` out of the gathering batch. NULL: there is no room for it. */

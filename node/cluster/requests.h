@@ -34,6 +34,8 @@ struct command_buf *requests_write_buf(struct requests *q);
 struct command_buf *requests_read_buf(struct requests *q);
 /* at: what command_add() returned. deadline_ms: on node_now_ms()'s clock. conn is kept referenced until answered. */
 int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms);
+/* Does the write that was just taken in wait on purpose (deferral.h)? */
+bool requests_are_deferred(const struct requests *q);
 int requests_read(struct requests *q, struct conn *c, long at, uint64_t deadline_ms);
 /* How many requests one connection may have under way now: as many as it likes, or when much waits to leave, few enough
  * that others have their turn soon. */

@@ -3,6 +3,7 @@
  * store). Free of libuv, so that a simulated node runs the same code. */
 #pragma once
 #include "node/cluster/backlog.h"
+#include "node/cluster/deferral.h"
 #include "node/cluster/effort.h"
 #include "node/cluster/long_reads.h"
 #include "node/cluster/requests.h"
@@ -173,6 +174,7 @@ struct requests {
     /* Writes: closed and gathering batches that were never sent, then those in flight, oldest first. */
     struct batch_list unsent_writes, flying_writes;
     struct batch *gather_writes;
+    struct deferral deferral;
     struct backlog_queue backlog; /* Newer than what is in flight, older than what is unsent. */
     struct requests_budgets budgets;
     struct effort effort;

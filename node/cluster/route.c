@@ -225,7 +225,7 @@ static bool has_room(const struct requests *q)
     size_t bytes = 0;
     double us = 0;
     bool are_few = q->flying_writes.n < REQUESTS_WRITES_IN_FLIGHT;
-    if (q->unsent_writes.first == NULL && !has_gathered(q, are_few))
+    if (q->unsent_writes.first == NULL && (requests_are_deferred(q) || !has_gathered(q, are_few)))
         return false;
     if (q->unsent_writes.first == NULL && are_few)
         return true;
@@ -285,6 +285,7 @@ static void flush_own(struct requests *q)
 void route_flush(struct requests *q)
 {
     q->local_read_work = 0;
+    deferral_expire(q);
     reads_run(q);
     long_reads_run(q);
     route_changed(q);

@@ -212,6 +212,9 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
         c->login.changes = CHANGES_NOBODY;
         timing_undo(&c->timing);
         slow_args_undo(&c->slow_args);
+    } else if (queue == QUEUE_WRITES && requests_are_deferred(c->requests)) {
+        timing_undo(&c->timing); /* It waits on purpose, so it must not appear in the slow log. */
+        timing_begin(&c->timing, NULL, c->now_us);
     }
     return err;
 }

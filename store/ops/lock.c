@@ -429,6 +429,21 @@ enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t 
     return r.holds ? LOCK_HELD : LOCK_WAITING;
 }
 
+uint32_t lock_n_waiters(struct rows *rows, struct bytes name)
+{
+    struct lock l = {0};
+    struct lock_record first;
+    const struct row *row = lock_row(rows, name);
+    if (row != NULL)
+        lock_summary(row, &l, &first);
+    return l.n_waiters;
+}
+
+bool lock_request_queues(const struct command *c)
+{
+    return c->n_args > 0 && c->n_nums > NUM_WAIT && c->nums[NUM_WAIT] > 0 && (c->flags & CMD_REENTRANT) == 0;
+}
+
 static bool first_party(struct family *f, const struct lock *l, bool holders, struct lock_record *ret)
 {
     return holders ? lock_first_holder(f, l, ret) : lock_first_waiter(f, l, ret);

@@ -23,6 +23,11 @@ enum lock_standing {
  * untouched when it is gone. */
 enum lock_standing lock_standing(struct rows *rows, struct bytes name, uint64_t token, int64_t *ret_until_ms);
 
+/* The length of the lock's queue. */
+uint32_t lock_n_waiters(struct rows *rows, struct bytes name);
+/* Would this OP_LOCK_ACQUIRE join a queue? False if it does not wait, or may be the holder's reentry. */
+bool lock_request_queues(const struct command *c);
+
 /* A session has ended: free what it holds of this lock, and let its requests leave the queue. */
 void lock_drop_session(struct family *f, struct bytes name, uint64_t session);
 /* The row of a record of a spread lock has expired: removes that holder or waiter. */

@@ -262,6 +262,18 @@ void session_open(struct family *f, const struct command *c)
     outcome_int(f->out, (int64_t)id);
 }
 
+bool session_times(struct rows *rows, uint64_t id, uint64_t *ret_ttl_ms, uint64_t *ret_expire_ms)
+{
+    struct session_key key;
+    key_of(id, &key);
+    const struct row *row = rows_get_in(rows, SPACE_SESSIONS, key.bytes.base, key.bytes.len);
+    if (row == NULL)
+        return false;
+    *ret_ttl_ms = (uint64_t)row->wall_ms;
+    *ret_expire_ms = (uint64_t)row->expire_ms;
+    return true;
+}
+
 void session_keepalive(struct family *f, const struct command *c)
 {
     struct session_key key;

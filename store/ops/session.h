@@ -16,6 +16,8 @@
 #define SESSION_ANSWERS_BYTES_MAX (1u << 20) /* All of them together; a single one past it is never kept. */
 #define SESSION_LOCKS_MAX 1024
 
+/* The session's TTL, and when it expires on the replicated clock. False: there is no such session. */
+bool session_times(struct rows *rows, uint64_t id, uint64_t *ret_ttl_ms, uint64_t *ret_expire_ms);
 /* Renew it. False, with the refusal answered, when there is no such session. */
 bool session_touch(struct family *f, uint64_t id);
 /* From level 3: is the session's owner deleted or off, or has the owner lost a permission after this revision? */

@@ -290,3 +290,19 @@ def test_many_sessions_do_not_slow_others():
     expect(p50 < MANY_SLOWER_MAX, "beside the keep-alives of %d sessions writes took %.3f s (p50)", MANY, p50)
     return "%d sessions, %.0f keep-alives/s; others' SET p50 %.2f ms, p99 %.2f ms" % (
         MANY, sum(renewed) / MEASURED_S, p50 * 1000, p99 * 1000)
+
+
+def test_a_deferred_renewal_is_answered_and_is_not_slow():
+    """This slow log records every request that is timed, and a renewal that waits for others is not timed."""
+    with Cluster(slowlog_log_slower_than=0) as c:
+        node = c.wait_leader()
+        session = node.call("SESSION", "OPEN", "TTL", 600000)
+
+        def renewal_is_deferred():
+            node.call("SLOWLOG", "RESET")
+            with node.wire() as w:
+                expect(w.call("SESSION", "KEEPALIVE", session) == "OK", "the renewal failed")
+            return not any(b"KEEPALIVE" in entry[3] for entry in node.call("SLOWLOG", "GET"))
+
+        expect(not renewal_is_deferred(), "the first renewal was deferred")
+        wait_for(renewal_is_deferred, PATIENCE, "a deferred renewal")

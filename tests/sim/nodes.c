@@ -68,7 +68,7 @@ static void apply(struct sim_node *n)
     cluster_apply(&n->cluster);
 }
 
-static void continue_reads(struct event *e)
+static void take_another_turn(struct event *e)
 {
     node_wants_turn(e->node);
 }
@@ -80,7 +80,9 @@ static void turn(struct event *e)
     apply(n);
     cluster_flush(&n->cluster);
     if (route_has_reads(&n->cluster.requests)) /* Entries are applied between two slices of a long read. */
-        world_in(below(CHANCE_BUDGETS, SLICE_GAP_US), e->node, continue_reads);
+        world_in(below(CHANCE_BUDGETS, SLICE_GAP_US), e->node, take_another_turn);
+    if (deferral_left_ms(&n->cluster.requests) != UINT64_MAX)
+        world_in(1000 * (deferral_left_ms(&n->cluster.requests) + 1), e->node, take_another_turn);
 }
 
 void node_wants_turn(int i)

@@ -291,6 +291,12 @@ bool requests_stuck(const struct requests *q)
     return n->knobs.stuck;
 }
 
+bool requests_are_deferred(const struct requests *q)
+{
+    (void)q;
+    return false;
+}
+
 int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
     struct node *n = node_of(q);

@@ -748,6 +748,110 @@ static void a_long_queue_is_served_round_robin(void **state)
     assert_true(requests_idle(q));
 }
 
+/* ---- Writes that are not urgent ---- */
+
+static const struct bytes lock_name = {(const uint8_t *)"l", 1};
+
+static long add_command(struct command_buf *buf, enum command_op op, uint16_t flags, int64_t num, int64_t wait_ms)
+{
+    const int64_t nums[] = {num, 0, wait_ms, 0, 0, 0};
+    return command_add(buf, op, flags, nums, op == OP_LOCK_ACQUIRE ? 6 : 1, &lock_name, op != OP_SESSION_KEEPALIVE);
+}
+
+/* Applies an entry of another node, and returns the number in its outcome. */
+static int64_t apply_foreign(struct requests *q, enum command_op op, int64_t num)
+{
+    struct command_buf buf = {0};
+    struct outcome_buf out = {0};
+    struct outcome o;
+    enum store_applied became;
+    uint64_t index = store_applied(q->store) + 1;
+    batch_begin(&buf, LEADER, START, index);
+    assert_true(add_command(&buf, op, 0, num, 60000) >= 0);
+    batch_set_count(buf.base, 1);
+    batch_stamp(buf.base, now_ms);
+    assert_int_equal(store_apply(q->store, index, 1, buf.base, buf.len, &out, &became), 0);
+    assert_true(outcome_next(out.base, out.len, &o) > 0);
+    assert_int_not_equal(o.tag, OUTCOME_REFUSAL);
+    command_buf_release(&buf);
+    outcome_buf_release(&out);
+    return o.n;
+}
+
+static void ask_for_session(struct conn *c, enum command_op op, uint16_t flags, int64_t session, int64_t wait_ms)
+{
+    long at = add_command(requests_write_buf(&requests), op, flags, session, wait_ms);
+    assert_int_equal(requests_write(&requests, c, at, now_ms + DEADLINE_MS), 0);
+    route_flush(&requests);
+}
+
+/* Renews the session, and returns for how long the batch waited. */
+static uint64_t renew(struct requests *q, struct conn *c, int64_t session)
+{
+    uint64_t start_ms = now_ms;
+    unsigned before = replica.n_sent;
+    for (ask_for_session(c, OP_SESSION_KEEPALIVE, 0, session, 0); replica.n_sent == before; route_flush(q))
+        now_ms++;
+    answer(q, replica.n_sent, 1);
+    return now_ms - start_ms;
+}
+
+static void frequent_renewals_of_idle_workers_wait(void **state)
+{
+    struct requests *q = *state;
+    struct conn idle = {.name = 'a'}, busy = {.name = 'b'};
+    int64_t session = apply_foreign(q, OP_SESSION_OPEN, 4000);
+    assert_int_equal(renew(q, &idle, session), 0);
+    assert_int_equal(renew(q, &idle, session), 40);
+    assert_int_equal(renew(q, &idle, session), 0); /* The previous one came 40 ms ago. */
+    busy.turn_ends_ms = now_ms + DEADLINE_MS - 5;
+    assert_int_equal(renew(q, &busy, session), 0);
+    assert_int_equal(renew(q, &idle, session + 1), 0);
+    now_ms = 1990;
+    assert_int_equal(renew(q, &idle, session), 0);
+    assert_int_equal(renew(q, &idle, session), 40);
+    assert_int_equal(renew(q, &idle, session), 0);
+    assert_int_equal(renew(q, &idle, session), 0); /* Half of the TTL has passed. */
+}
+
+static void an_urgent_write_takes_deferred_ones_along(void **state)
+{
+    struct requests *q = *state;
+    struct conn a = {.name = 'a'}, b = {.name = 'b'};
+    int64_t session = apply_foreign(q, OP_SESSION_OPEN, 60000);
+    renew(q, &a, session);
+    ask_for_session(&a, OP_SESSION_KEEPALIVE, 0, session, 0);
+    now_ms += 30;
+    ask_for_session(&b, OP_SESSION_KEEPALIVE, 0, session, 0);
+    assert_int_equal(deferral_left_ms(q), 70);
+    assert_int_equal(replica.n_sent, 1);
+    ask(&b, OP_SET);
+    ask_for_session(&b, OP_SESSION_KEEPALIVE, 0, session, 0);
+    answer(q, 2, 4);
+    assert_string_equal(told, "a 1; a 2; b 2; b 2; b 2; ");
+    assert_int_equal(deferral_left_ms(q), UINT64_MAX);
+}
+
+static void only_a_request_that_joins_a_long_queue_waits(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    int64_t session = apply_foreign(q, OP_SESSION_OPEN, 60000);
+    for (int i = 0; i < 8; i++)
+        apply_foreign(q, OP_LOCK_ACQUIRE, session);
+    ask_for_session(&a, OP_LOCK_ACQUIRE, 0, session, 1000);
+    answer(q, 1, 1);
+    apply_foreign(q, OP_LOCK_ACQUIRE, session);
+    ask_for_session(&a, OP_LOCK_ACQUIRE, 0, session, 0);
+    answer(q, 2, 1);
+    ask_for_session(&a, OP_LOCK_ACQUIRE, CMD_REENTRANT, session, 1000);
+    answer(q, 3, 1);
+    assert_int_equal(a.answers, 3);
+    ask_for_session(&a, OP_LOCK_ACQUIRE, 0, session, 1000);
+    assert_int_equal(replica.n_sent, 3);
+    assert_int_equal(deferral_left_ms(q), 2);
+}
+
 /* ---- Batches that are cut short ---- */
 
 static void add_notice(struct outcome_buf *out, enum refusal code, uint64_t detail)
@@ -1101,6 +1205,9 @@ int main(void)
         TEST(a_connection_has_its_share),
         TEST(many_reads_are_answered_in_turns),
         TEST(a_long_queue_is_served_round_robin),
+        TEST(frequent_renewals_of_idle_workers_wait),
+        TEST(an_urgent_write_takes_deferred_ones_along),
+        TEST(only_a_request_that_joins_a_long_queue_waits),
         TEST(after_a_cut_cheap_commands_go_first_and_the_culprit_last),
         TEST(a_value_that_looks_like_a_cut_is_none),
         TEST(a_snapshot_may_contain_a_cut),
