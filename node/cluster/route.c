@@ -434,8 +434,10 @@ void route_answer(struct requests *q, const struct batch_header *h, uint64_t ind
     struct blob *blob = blob_copy(outcomes->base, outcomes->len);
     if (blob == NULL)
         return; /* The origin computes the same answers itself. */
-    if (any_waits(outcomes->base, outcomes->len))
+    if (any_waits(outcomes->base, outcomes->len)) {
         replica_hurry(q->replica);
+        replica_share_commit(q->replica, h->node); /* The origin's next batch waits until it has applied this one. */
+    }
     trace_tell_writes(q, h, index, now_us);
     struct io_slice slice = {blob, 0, blob->len};
     replica_send(q->replica, h->node, PEER_ANSWER, head, sizeof head, &slice, 1);
