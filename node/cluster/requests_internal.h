@@ -183,8 +183,9 @@ struct requests {
     uint64_t commit_us;   /* How long the last batch took that was sent only once. */
     uint64_t next_seq;
     uint64_t cut_seq; /* The last batch that was cut short, or 0. The next BATCH_CUT_SKIP were never applied. */
-    struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded in this turn. */
+    struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded, not yet proposed. */
     size_t n_proposals;
+    uint64_t proposed_us; /* When this node last proposed batches. */
     /* Reads likewise; those that will run here once they are confirmed; and those that wait for the leader's reply. */
     struct batch_list unsent_reads, round_reads, remote_reads;
     struct batch *gather_reads;

@@ -110,7 +110,13 @@ static void refuse(struct requests *q, const struct batch_header *h, enum peer_r
     replica_send(q->replica, h->node, PEER_REFUSED, head, sizeof head, NULL, 0);
 }
 
-/* What was forwarded in this turn, and behind it `own`, if there is one. Proposed one by one, the first would start a
+/* While an entry awaits its commit, a leader collects the batches of all nodes until this time. */
+static uint64_t collect_ends_us(const struct requests *q)
+{
+    return q->route == ROUTE_SELF && replica_uncommitted(q->replica) > 0 ? q->proposed_us + REQUESTS_GATHER_US : 0;
+}
+
+/* The forwarded batches that were collected, and behind them `own`, if there is one. Proposed one by one, the first would start a
  * sync on every node, and the others wait for its end. */
 static bool propose(struct requests *q, struct blob *own)
 {
@@ -120,8 +126,10 @@ static bool propose(struct requests *q, struct blob *own)
     if (own != NULL)
         q->proposals[others] = own;
     bool done = n > 0 && replica_propose(q->replica, q->proposals, n) == 0;
-    if (done)
+    if (done) {
         trace_proposed(q, n);
+        q->proposed_us = q->now_us(q->ctx);
+    }
     for (size_t i = 0; i < others; i++) {
         if (!done && batch_header_decode(q->proposals[i]->bytes, q->proposals[i]->len, &h) == 0)
             refuse(q, &h, PEER_NOT_LEADER);
@@ -198,21 +206,24 @@ static uint64_t gather_ends_us(const struct requests *q)
     const struct batch *last = q->flying_writes.first;
     while (last != NULL && last->next != NULL)
         last = last->next;
-    return last != NULL ? last->sent_us + gather_us(q) : 0;
+    uint64_t own_us = last != NULL ? last->sent_us + gather_us(q) : 0, all_us = collect_ends_us(q);
+    return own_us > all_us ? own_us : all_us;
 }
 
 uint64_t route_gather_ms(const struct requests *q)
 {
-    if (q->gather_writes == NULL || q->gather_writes->n == 0)
+    if (q->n_proposals == 0 && (q->gather_writes == NULL || q->gather_writes->n == 0))
         return UINT64_MAX;
-    uint64_t ends_us = gather_ends_us(q), now_us = q->now_us(q->ctx);
+    uint64_t ends_us = q->n_proposals > 0 ? collect_ends_us(q) : gather_ends_us(q), now_us = q->now_us(q->ctx);
+    if (q->n_proposals > 0 && ends_us <= now_us)
+        return 0;
     return ends_us > now_us ? (ends_us - now_us + 999) / 1000 : UINT64_MAX;
 }
 
 /* May the batch that is not full leave? As many batches may be in flight as are sent in the time of a commit. */
 static bool has_gathered(const struct requests *q, bool are_few)
 {
-    if (q->flying_writes.n == 0 || q->gather_writes == NULL)
+    if (q->gather_writes == NULL)
         return true;
     if (are_few && q->gather_writes->commands.len >= REQUESTS_GATHER_BYTES)
         return true;
@@ -291,7 +302,8 @@ void route_flush(struct requests *q)
     route_changed(q);
     break_silence(q);
     flush_own(q);
-    propose(q, NULL);
+    if (q->n_proposals > 0 && q->now_us(q->ctx) >= collect_ends_us(q))
+        propose(q, NULL);
 }
 
 /* ---- Frames from peers ---- */

@@ -41,6 +41,11 @@ uint64_t replica_last(const struct replica *r)
     return r->last;
 }
 
+uint64_t replica_uncommitted(const struct replica *r)
+{
+    return r->last % 2;
+}
+
 uint64_t replica_durable_us(const struct replica *r, uint64_t index)
 {
     return index <= r->ticket ? 1 : 0;

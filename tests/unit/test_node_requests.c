@@ -27,7 +27,7 @@ struct replica {
     unsigned n_sent, n_asked; /* Batches of writes and of reads, each time. */
     unsigned n_refused;       /* Batches of the other node. */
     bool leads;               /* This node does. */
-    uint64_t ticket;
+    uint64_t ticket, uncommitted;
     uint64_t answered; /* Reads of the other node, in its last answer. */
     unsigned n_index_requests;
     uint64_t index; /* The last read index that was sent to the other node. */
@@ -58,6 +58,11 @@ uint64_t replica_last(const struct replica *r)
 {
     (void)r;
     return 1;
+}
+
+uint64_t replica_uncommitted(const struct replica *r)
+{
+    return r->uncommitted;
 }
 
 uint64_t replica_durable_us(const struct replica *r, uint64_t index)
@@ -1158,6 +1163,30 @@ static void batches_of_one_turn_are_proposed_together(void **state)
     assert_string_equal(told, "2.1 2.2 1.1; 2.3; ");
 }
 
+static void batches_are_collected_while_an_entry_awaits_its_commit(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    replica.leads = true;
+    forward(q, 1, 1);
+    route_flush(q);
+    replica.uncommitted = 1;
+    forward(q, 2, 1);
+    route_flush(q);
+    ask(&a, OP_SET);
+    route_flush(q);
+    assert_string_equal(told, "2.1; ");
+    assert_int_equal(route_gather_ms(q), 1);
+    now_ms++;
+    route_flush(q);
+    forward(q, 3, 1);
+    route_flush(q);
+    assert_string_equal(told, "2.1; 2.2 1.1; ");
+    replica.uncommitted = 0;
+    route_flush(q);
+    assert_string_equal(told, "2.1; 2.2 1.1; 2.3; ");
+}
+
 static void large_and_many_batches_do_not_wait_for_the_end_of_the_turn(void **state)
 {
     struct requests *q = *state;
@@ -1221,6 +1250,7 @@ int main(void)
         TEST(a_leader_gives_an_index_only_when_it_is_confirmed),
         TEST(foreign_reads_are_answered_in_part),
         TEST(batches_of_one_turn_are_proposed_together),
+        TEST(batches_are_collected_while_an_entry_awaits_its_commit),
         TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn),
         TEST(who_loses_the_lead_within_a_turn_refuses_what_it_took),
     };
