@@ -22,6 +22,8 @@ static bool may_send(const struct requests *q, bool by_index)
         return true;
     if (in_flight != NULL ? in_flight->by_index != by_index : !by_index && q->round_reads.first != NULL)
         return false;
+    if (by_index && q->index_us >= REQUESTS_LONG_LINK_US)
+        return q->remote_reads.n < REQUESTS_INDEXES_IN_FLIGHT;
     return q->remote_reads.n < (q->large_answers && !by_index ? 1 : REQUESTS_READS_IN_FLIGHT);
 }
 
@@ -111,6 +113,7 @@ void reads_receive_index(struct requests *q, uint64_t from, const uint8_t *paylo
     }
     b->clock_ms = little_u64(payload + 16);
     b->ready_us = q->now_us(q->ctx);
+    q->index_us = b->ready_us - b->routed_us;
     route_answered(q, b, false, b->ready_us);
     batch_list_push(&q->round_reads, batch_list_pop(&q->remote_reads));
     reads_run(q);

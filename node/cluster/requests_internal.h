@@ -74,6 +74,9 @@ enum peer_refusal { PEER_NOT_LEADER = 1, PEER_NO_SPACE = 2 };
 #define REQUESTS_SHARE_MIN 16        /* and to as many requests at least. */
 #define REQUESTS_STUCK_MS 1000       /* Without an answer to any write. */
 #define REQUESTS_READS_IN_FLIGHT 4
+/* If a read index takes this long, more may be requested at once. Over a short link, larger batches are better. */
+#define REQUESTS_LONG_LINK_US 1000
+#define REQUESTS_INDEXES_IN_FLIGHT 32
 #define REQUESTS_LAGGING_MS 200 /* For so long, a follower that was behind a read index forwards its reads. */
 /* With little space on the disk, changes that SQLite has not taken yet are kept few: its journal holds each once
  * more. */
@@ -191,6 +194,7 @@ struct requests {
     struct batch *gather_reads;
     uint64_t next_read_id;
     bool large_answers;        /* The leader's last one was large or partial: one batch at a time is asked. */
+    uint64_t index_us;         /* How long the last read index took to arrive. */
     uint64_t lagging_until_ms; /* Until then the leader runs this node's reads. */
     struct foreign_reads *foreign, **foreign_last;
     size_t n_foreign;

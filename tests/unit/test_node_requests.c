@@ -1022,6 +1022,25 @@ static void a_follower_runs_a_read_once_it_has_an_index(void **state)
     assert_true(requests_idle(q));
 }
 
+static void more_indexes_are_requested_at_once_over_a_long_link(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    for (int i = 0; i < 10; i++) {
+        ask_read(&a);
+        route_flush(q);
+    }
+    assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT);
+    now_ms += 10;
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    for (int i = 0; i < 10; i++) {
+        ask_read(&a);
+        route_flush(q);
+    }
+    assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT - 1 + 10);
+}
+
 static void a_follower_measures_a_ttl_by_the_leaders_clock(void **state)
 {
     struct requests *q = *state;
@@ -1243,6 +1262,7 @@ int main(void)
         TEST(a_long_read_runs_here_once_the_index_is_applied),
         TEST(a_long_read_fails_in_time_on_a_node_that_lags),
         TEST(a_follower_runs_a_read_once_it_has_an_index),
+        TEST(more_indexes_are_requested_at_once_over_a_long_link),
         TEST(a_follower_measures_a_ttl_by_the_leaders_clock),
         TEST(a_follower_that_lags_forwards_its_reads_for_a_while),
         TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads),
