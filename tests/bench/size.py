@@ -18,8 +18,8 @@ LONG_S = 3600
 SLICE_S = 2
 CLIENTS = 64
 STAGE_S = 240  # Waited for a stage of a merge; a small state file may never be seen in one.
-# Work, keys, cache_bytes (None: the default). The TTLs are spread over an hour.
-CASES = {"1m": ("set", 1000000, None), "10m": ("set", 10000000, "4g"), "4x-cache": ("set", 1000000, "64m"), "ttl": ("ttl", 1000000, None)}
+# Work, keys, cache_bytes. The TTLs are spread over an hour.
+CASES = {"1m": ("set", 1000000, "512m"), "10m": ("set", 10000000, "4g"), "4x-cache": ("set", 1000000, "72m"), "ttl": ("ttl", 1000000, "1g")}
 
 
 def last_written(c: Cluster) -> int:
