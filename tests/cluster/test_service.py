@@ -48,7 +48,7 @@ def reload(node: Node, text: str, says: str) -> str:
 def test_a_reload_takes_edits_whole_or_not_at_all() -> None:
     with Unstarted(1) as c:
         node = c.nodes[0]
-        write(node.dir + ".conf", b"max_args = 100\n")
+        write(node.dir + ".conf", b"max_args = 100\ncache_bytes = 256m\n")
         node.start(config=node.dir + ".conf")
         c.wait_ready().call("CONFIG", "SET", "slowlog_max_len", 7)
 
