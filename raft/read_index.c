@@ -1,10 +1,12 @@
 /* read_index.c - linearizable reads without log writes (Raft thesis 6.4).
  *
- * A read that arrives while round R is under way waits for round R + 1; otherwise it starts a round at once. A round is
- * one PROBE{term, round} to the voters, answered at once by any that is still in that term. A majority of answers, our
+ * A read needs a round that begins after it has arrived. A round is one PROBE{term, round} to the voters, answered at once by any that is still in that term. A majority of answers, our
  * own included, proves that no later leader had committed anything before the round began, for a node's term never goes
  * back once a message of that term has left it. Reads are answered when what was committed as the round began has been
  * applied, too. One round serves every read that waits: a busy leader asks once, not once a read.
+ *
+ * While rounds are quick, one runs at a time. Over a long link they overlap, or a read would take two round trips. An
+ * answer counts for the earlier rounds too, because it was sent after they began.
  *
  * A follower that asks for a read index sends its term, which it looks up after its reads have arrived. For those
  * reads, that proves as much as its acknowledgment of a probe. With three voters they therefore need no round. */
@@ -13,6 +15,7 @@
 
 /* Probes may be lost; a round that takes longer is asked again under the same number. */
 #define READ_INDEX_RESEND_MS 50
+#define READ_INDEX_SLOW_US 1000 /* After a round that took this long, rounds overlap and go to all voters. */
 
 static bool is_among(const uint64_t *ids, size_t n, uint64_t id)
 {
@@ -22,9 +25,19 @@ static bool is_among(const uint64_t *ids, size_t n, uint64_t id)
     return false;
 }
 
-static bool has_acked(const struct read_index *q, uint64_t id)
+static bool has_acked(const struct read_round *round, uint64_t id)
 {
-    return is_among(q->acked, q->n_acked, id);
+    return is_among(round->acked, round->n_acked, id);
+}
+
+static struct read_round *round_of(struct read_index *q, uint64_t number)
+{
+    return &q->rounds[number % READ_INDEX_ROUNDS_MAX];
+}
+
+static uint64_t rounds_under_way(const struct read_index *q)
+{
+    return q->round - q->confirmed;
 }
 
 /* Ask all voters, or those that made the last round's majority: the same thrift as pace.h has for entries. */
@@ -37,12 +50,12 @@ static void probe(struct replica *r, bool all)
     q->again_ms = replica_now(r) + (all ? READ_INDEX_RESEND_MS : PACE_HOLD_MS);
     q->all_ms = all ? replica_now(r) : q->all_ms;
     const struct raft_configuration *c = &r->raft.configuration;
-    for (unsigned i = 0; i < c->n; i++)
-        if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id && (all || has_acked(q, c->servers[i].id)))
-            r->io->ops->send(r->io, c->servers[i].id, FRAME_PROBE, buf, len, NULL, 0);
+    for (unsigned i = 0; i < c->n; i++) {
+        uint64_t id = c->servers[i].id;
+        if (c->servers[i].role == RAFT_VOTER && id != r->id && (all || has_acked(&q->last_confirmed, id)))
+            r->io->ops->send(r->io, id, FRAME_PROBE, buf, len, NULL, 0);
+    }
 }
-
-static void start_round(struct replica *r);
 
 /* Do this node and the n peers form a majority of the voters? */
 static bool is_majority_with(const struct replica *r, const uint64_t *peers, size_t n)
@@ -58,49 +71,59 @@ static bool is_majority_with(const struct replica *r, const uint64_t *peers, siz
     return yes > voters / 2;
 }
 
-static bool has_majority(const struct replica *r)
+static bool has_majority(const struct replica *r, const struct read_round *round)
 {
-    return is_majority_with(r, r->read_index.acked, r->read_index.n_acked);
+    return is_majority_with(r, round->acked, round->n_acked);
 }
 
-static void check_round(struct replica *r)
+static bool confirm_oldest_round(struct replica *r)
 {
     struct read_index *q = &r->read_index;
-    if (!q->running || r->applied < q->index || !has_majority(r))
-        return;
-    q->running = false;
-    q->confirmed = q->round;
+    const struct read_round *oldest = round_of(q, q->confirmed + 1);
+    if (rounds_under_way(q) == 0 || r->applied < oldest->index || !has_majority(r, oldest))
+        return false;
+    q->confirmed++;
+    q->last_confirmed = *oldest;
+    q->is_slow = r->io->ops->now_us(r->io) - oldest->began_us >= READ_INDEX_SLOW_US;
     r->read_rounds++;
-    lease_renew(r, q->began_us);
+    lease_renew(r, oldest->began_us);
+    return true;
+}
+
+static void check_rounds(struct replica *r)
+{
+    struct read_index *q = &r->read_index;
+    uint64_t before = q->confirmed;
+    while (confirm_oldest_round(r))
+        continue;
+    if (q->confirmed == before)
+        return;
     r->owner.read_ready(r->owner.ctx, q->confirmed, true);
-    if (!q->running && q->wanted > q->round && replica_ready(r))
-        start_round(r);
+    replica_reads_flush(r);
 }
 
 static void start_round(struct replica *r)
 {
     struct read_index *q = &r->read_index;
+    uint64_t now_us = r->io->ops->now_us(r->io);
     q->round++;
-    q->began_us = r->io->ops->now_us(r->io);
-    if (lease_holds(r, q->began_us)) {
+    if (lease_holds(r, now_us)) {
         r->lease.rounds_saved++;
         q->confirmed = q->round;
         r->owner.read_ready(r->owner.ctx, q->confirmed, true);
         return;
     }
     q->term = raft_current_term(&r->raft);
-    q->index = raft_commit_index(&r->raft);
-    probe(r, !has_majority(r) || replica_now(r) >= q->all_ms + PACE_RACE_MS);
-    q->n_acked = 0;
-    q->running = true;
+    *round_of(q, q->round) = (struct read_round){.index = raft_commit_index(&r->raft), .began_us = now_us};
+    probe(r, q->is_slow || !has_majority(r, &q->last_confirmed) || replica_now(r) >= q->all_ms + PACE_RACE_MS);
     replica_arm(r);
-    check_round(r); /* A lone voter is its own majority. */
+    check_rounds(r); /* A lone voter is its own majority. */
 }
 
 void read_index_applied(struct replica *r)
 {
     if (!r->applying) /* The owner's state may be between two entries. */
-        check_round(r);
+        check_rounds(r);
 }
 
 int replica_read(struct replica *r, uint64_t *ret_ticket)
@@ -110,33 +133,22 @@ int replica_read(struct replica *r, uint64_t *ret_ticket)
         return REPLICA_ENOTLEADER;
     q->wanted = q->round + 1;
     *ret_ticket = q->wanted;
-    if (!q->running)
-        read_index_ready(r);
     return 0;
 }
 
-/* Started from the timer rather than from inside replica_read(), so that read_ready() never comes before the caller
- * knows its ticket, and all reads of one turn of the loop share the round. */
-void read_index_ready(struct replica *r)
-{
-    if (r->read_index.wanted <= r->read_index.confirmed || r->read_index.running)
-        return;
-    r->read_index.due = true;
-}
-
+/* Rounds do not start inside replica_read(), so that read_ready() never comes before the caller knows its ticket, and
+ * all reads of one turn of the loop share the round. */
 void replica_reads_flush(struct replica *r)
 {
-    if (!r->read_index.due || r->failed)
-        return;
-    r->read_index.due = false;
-    if (replica_ready(r) && !r->read_index.running)
+    const struct read_index *q = &r->read_index;
+    uint64_t limit = q->is_slow ? READ_INDEX_ROUNDS_MAX : 1;
+    if (q->wanted > q->round && rounds_under_way(q) < limit && !r->failed && replica_ready(r))
         start_round(r);
 }
 
 void read_index_lost(struct replica *r)
 {
     struct read_index *q = &r->read_index;
-    q->running = q->due = false;
     if (q->wanted <= q->confirmed)
         return;
     q->round = q->confirmed = q->wanted;
@@ -155,17 +167,21 @@ void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe
 void read_index_ack(struct replica *r, uint64_t from, const struct frame_probe *p)
 {
     struct read_index *q = &r->read_index;
-    if (!q->running || p->round != q->round || p->term != q->term || p->term != raft_current_term(&r->raft))
+    if (p->round > q->round || p->term != q->term || p->term != raft_current_term(&r->raft))
         return;
-    if (has_acked(q, from) || !replica_is_voter(r, from) || q->n_acked == REPLICA_MEMBERS_MAX)
+    if (!replica_is_voter(r, from))
         return;
-    q->acked[q->n_acked++] = from;
-    check_round(r);
+    for (uint64_t number = q->confirmed + 1; number <= p->round; number++) {
+        struct read_round *round = round_of(q, number);
+        if (!has_acked(round, from) && round->n_acked < REPLICA_MEMBERS_MAX)
+            round->acked[round->n_acked++] = from;
+    }
+    check_rounds(r);
 }
 
 uint64_t read_index_timer(struct replica *r)
 {
-    if (!r->read_index.running)
+    if (rounds_under_way(&r->read_index) == 0)
         return UINT64_MAX;
     if (replica_now(r) >= r->read_index.again_ms)
         probe(r, true);

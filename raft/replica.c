@@ -266,7 +266,6 @@ void replica_tell_owner(struct replica *r)
     if (role == r->role && ready == r->ready && term == r->term && leader == r->leader)
         return;
     bool was_leader = r->role == REPLICA_LEADER && (role != REPLICA_LEADER || term != r->term);
-    bool now_ready = ready && !r->ready;
     r->role = role;
     r->ready = ready;
     r->term = term;
@@ -275,8 +274,6 @@ void replica_tell_owner(struct replica *r)
         read_index_lost(r);
         snapshot_send_stop(r, 0);
     }
-    if (now_ready)
-        read_index_ready(r);
     replica_follow_members(r); /* A candidate or leader needs links to the members of an uncommitted list. */
     r->owner.changed(r->owner.ctx);
 }

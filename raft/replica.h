@@ -169,8 +169,8 @@ void replica_apply(struct replica *r);
 /* Call this often during long work on the loop thread, even from inside the owner's apply(). At most once per heartbeat
  * interval it sends what prevents an election. True: it has, and the links are to be flushed. */
 bool replica_keep_alive(struct replica *r);
-/* Start the round that reads registered since the last call wait for, if none is under way. Once each turn of the
- * loop. */
+/* Start the round that reads registered since the last call wait for, unless too many are under way. Once each
+ * turn of the loop. */
 void replica_reads_flush(struct replica *r);
 /* Send a frame of the owner's to a peer; lost without a word when the link is down. */
 void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *head, size_t head_len,

@@ -19,19 +19,25 @@ struct batch {
     bool taken; /* Set when the core took some of them into the log. */
 };
 
-struct read_index {
-    uint64_t round;     /* The round under way or last run; grows for ever. */
-    uint64_t confirmed; /* Highest round known confirmed. */
-    uint64_t wanted;    /* Highest round somebody waits for. */
-    uint64_t term;      /* In which `round` was started, */
-    uint64_t index;     /* and what was committed then: it answers when that is applied. */
+#define READ_INDEX_ROUNDS_MAX 32 /* Under way at once, over a long link. */
+
+struct read_round {
+    uint64_t index; /* What was committed when the round began. Its reads run when that is applied. */
     uint64_t began_us;
-    uint64_t again_ms; /* When it is to be asked again, of all. */
-    uint64_t all_ms;   /* When all were asked last. */
-    bool running;
-    bool due; /* A round is to be started by replica_reads_flush(). */
     uint64_t acked[REPLICA_MEMBERS_MAX];
     size_t n_acked;
+};
+
+struct read_index {
+    uint64_t round;     /* The round that began last; grows for ever. */
+    uint64_t confirmed; /* Highest round known confirmed. The rounds above it are under way. */
+    uint64_t wanted;    /* Highest round somebody waits for. */
+    uint64_t term;      /* In which `round` was started. */
+    uint64_t again_ms;  /* When it is to be asked again, of all. */
+    uint64_t all_ms;    /* When all were asked last. */
+    bool is_slow;       /* The last confirmed round took long. */
+    struct read_round last_confirmed;
+    struct read_round rounds[READ_INDEX_ROUNDS_MAX]; /* By their number, modulo the size. */
 };
 
 /* Sent to one follower and not yet acknowledged. A distant follower gets at most this many per round trip, while the
@@ -221,7 +227,6 @@ uint64_t send_timer(struct replica *r); /* at this time. UINT64_MAX: need not. *
 
 /* read_index.c */
 void read_index_lost(struct replica *r);    /* No longer leader. */
-void read_index_ready(struct replica *r);   /* Became ready. */
 void read_index_applied(struct replica *r); /* Entries were applied, later than they were committed. */
 void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe *p);
 void read_index_ack(struct replica *r, uint64_t from, const struct frame_probe *p);

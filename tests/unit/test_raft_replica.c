@@ -1013,6 +1013,36 @@ static void reads_share_rounds(void **state)
     assert_int_equal(fakecluster_read(c, other_than(leader, 0)), REPLICA_ENOTLEADER);
 }
 
+static void reads_over_a_long_link_take_one_round_trip(void **state)
+{
+    (void)state;
+    const uint64_t round_trip_ms = 20, leader = begin_three(1);
+    fakecluster_weather(c)->delay_us = 1000 * round_trip_ms / 2;
+    fakecluster_weather(c)->delay_spread_us = 0;
+    for (uint64_t ms = 0; ms < 10 * round_trip_ms; ms++) {
+        assert_int_equal(fakecluster_read(c, leader), 0);
+        fakecluster_run(c, 1);
+        if (ms > 2 * round_trip_ms) /* The first round shows that the link is long. */
+            assert_in_range(counts()->reads - counts()->reads_answered, round_trip_ms - 1, round_trip_ms + 1);
+    }
+}
+
+/* More reads arrive than rounds may overlap, and the answers to some rounds are lost. */
+static void overlapping_rounds_survive_losses(void **state)
+{
+    (void)state;
+    uint64_t leader = begin_three(1);
+    fakecluster_weather(c)->delay_us = 25000;
+    fakecluster_weather(c)->loss_ppm = 300000;
+    for (int ms = 0; ms < 250; ms++) {
+        assert_int_equal(fakecluster_read(c, leader), 0);
+        fakecluster_run(c, 1);
+    }
+    fakecluster_weather(c)->loss_ppm = 0;
+    agree(AGREED_MS);
+    assert_int_equal(counts()->reads_answered, 250);
+}
+
 /* The round may be confirmed before what was committed then is applied, one entry a turn: nothing else need happen for
  * them to be answered. */
 static void reads_among_writes(uint64_t with_seed)
@@ -1419,6 +1449,8 @@ int main(int argc, char **argv)
         REPLICA_TEST(disks_that_were_full_for_a_moment_wait_for_a_moment),
         REPLICA_TEST(entries_proposed_together_share_a_sync),
         REPLICA_TEST(reads_share_rounds),
+        REPLICA_TEST(reads_over_a_long_link_take_one_round_trip),
+        REPLICA_TEST(overlapping_rounds_survive_losses),
         REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
         REPLICA_TEST(distant_followers_get_every_entry_at_once),
         REPLICA_TEST(a_dead_follower_delays_no_occasional_write),
