@@ -281,8 +281,6 @@ void route_flush(struct requests *q);
 void route_changed(struct requests *q);
 /* The leader has answered this batch of ours: so long, and some, it may take for the next. */
 void route_answered(struct requests *q, const struct batch *b, bool writes, uint64_t now_us);
-/* The time until route_flush() sends the writes that are gathering. UINT64_MAX: no timer is needed. */
-uint64_t route_gather_ms(const struct requests *q);
 /* Our batch met a gap (an earlier one is missing): send all again. */
 void route_gap(struct requests *q);
 void route_message(struct requests *q, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
@@ -293,6 +291,14 @@ void route_events(struct requests *q, const uint8_t *events, size_t len);
 /* Leader: tell the origin what its batch came to, which was applied at this index by now_us. */
 void route_answer(struct requests *q, const struct batch_header *h, uint64_t index, uint64_t now_us,
                   const struct outcome_buf *outcomes);
+
+/* gathering.c */
+/* May another batch of this node's writes leave? */
+bool gathering_may_send(const struct requests *q);
+/* Leader: is it time to propose the batches that other nodes have forwarded? */
+bool gathering_may_propose(const struct requests *q);
+/* The time until route_flush() sends the writes that are gathering. UINT64_MAX: no timer is needed. */
+uint64_t gathering_left_ms(const struct requests *q);
 
 /* reads_send.c */
 void reads_send(struct requests *q);

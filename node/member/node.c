@@ -247,7 +247,7 @@ static void arm_due(struct node *n)
     uint64_t wait = cluster_next_expiry_in_ms(&n->cluster), other = next_wait_in_ms(n);
     uint64_t deferred = deferral_left_ms(&n->cluster.requests);
     wait = other < wait ? other : wait;
-    other = route_gather_ms(&n->cluster.requests);
+    other = gathering_left_ms(&n->cluster.requests);
     wait = other < wait ? other : wait;
     wait = deferred < wait ? deferred : wait;
     wait = route_has_reads(&n->cluster.requests) ? 0 : wait; /* They go on in the next turn. */

@@ -463,7 +463,7 @@ static void few_batches_are_sent_to_a_close_leader(void **state)
 {
     struct conn a = {.name = 'a'};
     assert_int_equal(trickle(*state, &a, 10), REQUESTS_WRITES_IN_FLIGHT);
-    assert_int_equal(route_gather_ms(*state), UINT64_MAX);
+    assert_int_equal(gathering_left_ms(*state), UINT64_MAX);
     requests_expire(*state, UINT64_MAX - 1);
 }
 
@@ -478,7 +478,7 @@ static void batches_to_a_distant_leader_are_spread_over_the_round_trip(void **st
     answer(q, 1, 1);
     assert_int_equal(trickle(q, &a, 1), 1);
     ask(&a, OP_SET);
-    assert_int_equal(route_gather_ms(q), gather_ms - 1);
+    assert_int_equal(gathering_left_ms(q), gather_ms - 1);
     assert_int_equal(trickle(q, &a, commit_ms - 1), REQUESTS_BATCHES_PER_COMMIT);
     assert_int_equal(trickle(q, &a, 4 * gather_ms), REQUESTS_BATCHES_PER_COMMIT + 1);
     requests_expire(q, UINT64_MAX - 1);
@@ -1195,7 +1195,7 @@ static void batches_are_collected_while_an_entry_awaits_its_commit(void **state)
     ask(&a, OP_SET);
     route_flush(q);
     assert_string_equal(told, "2.1; ");
-    assert_int_equal(route_gather_ms(q), 1);
+    assert_int_equal(gathering_left_ms(q), 1);
     now_ms++;
     route_flush(q);
     forward(q, 3, 1);
