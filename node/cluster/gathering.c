@@ -35,9 +35,10 @@ uint64_t gathering_left_ms(const struct requests *q)
     if (q->n_proposals == 0 && (q->gather_writes == NULL || q->gather_writes->n == 0))
         return UINT64_MAX;
     uint64_t ends_us = q->n_proposals > 0 ? collect_ends_us(q) : gather_ends_us(q), now_us = q->now_us(q->ctx);
-    if (q->n_proposals > 0 && ends_us <= now_us)
-        return 0;
-    return ends_us > now_us ? (ends_us - now_us + 999) / 1000 : UINT64_MAX;
+    if (ends_us > now_us)
+        return (ends_us - now_us + 999) / 1000;
+    /* If the time was already over at the last flush, the batch waits for something else, such as a reply. */
+    return q->n_proposals > 0 || ends_us > q->flushed_us ? 0 : UINT64_MAX;
 }
 
 /* May the batch that is not full leave? As many batches may be in flight as are sent in the time of a commit. */

@@ -189,6 +189,7 @@ struct requests {
     struct blob *proposals[REPLICA_PROPOSALS_MAX]; /* Leader: batches that others have forwarded, not yet proposed. */
     size_t n_proposals;
     uint64_t proposed_us; /* When this node last proposed batches. */
+    uint64_t flushed_us;  /* When route_flush() last began. */
     /* Reads likewise; those that will run here once they are confirmed; and those that wait for the leader's reply. */
     struct batch_list unsent_reads, round_reads, remote_reads;
     struct batch *gather_reads;

@@ -233,6 +233,7 @@ static void flush_own(struct requests *q)
 
 void route_flush(struct requests *q)
 {
+    q->flushed_us = q->now_us(q->ctx);
     q->local_read_work = 0;
     deferral_expire(q);
     reads_run(q);

@@ -31,6 +31,7 @@ struct replica {
     uint64_t answered; /* Reads of the other node, in its last answer. */
     unsigned n_index_requests;
     uint64_t index; /* The last read index that was sent to the other node. */
+    uint64_t commit_shared_with;
 };
 
 static struct replica replica;
@@ -138,7 +139,7 @@ bool replica_read_confirmed_by(const struct replica *r, uint64_t peer, uint64_t 
 
 uint64_t replica_share_commit(struct replica *r, uint64_t peer)
 {
-    (void)peer;
+    r->commit_shared_with = peer;
     return replica_last(r);
 }
 
@@ -164,6 +165,8 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
         r->n_asked++;
         return;
     }
+    if (kind == PEER_ANSWER)
+        return;
     assert_int_equal(kind, PEER_FORWARD);
     r->n_sent++;
     blob_unref(r->sent);
@@ -481,6 +484,23 @@ static void batches_to_a_distant_leader_are_spread_over_the_round_trip(void **st
     assert_int_equal(gathering_left_ms(q), gather_ms - 1);
     assert_int_equal(trickle(q, &a, commit_ms - 1), REQUESTS_BATCHES_PER_COMMIT);
     assert_int_equal(trickle(q, &a, 4 * gather_ms), REQUESTS_BATCHES_PER_COMMIT + 1);
+    requests_expire(q, UINT64_MAX - 1);
+}
+
+static void a_batch_is_due_if_its_time_ends_just_after_a_flush(void **state)
+{
+    struct requests *q = *state;
+    struct conn a = {.name = 'a'};
+    for (int i = 0; i < 2; i++) {
+        ask(&a, OP_SET);
+        route_flush(q);
+    }
+    assert_int_equal(q->flying_writes.n, 1);
+    now_ms++;
+    assert_int_equal(gathering_left_ms(q), 0);
+    route_flush(q);
+    assert_int_equal(q->flying_writes.n, 2);
+    assert_int_equal(gathering_left_ms(q), UINT64_MAX);
     requests_expire(q, UINT64_MAX - 1);
 }
 
@@ -1206,6 +1226,21 @@ static void batches_are_collected_while_an_entry_awaits_its_commit(void **state)
     assert_string_equal(told, "2.1; 2.2 1.1; 2.3; ");
 }
 
+/* The origin answers a request that begins to wait from its own state, so it must learn of the commit at once. */
+static void a_new_waiter_makes_the_leader_share_its_commit_index(void **state)
+{
+    const struct batch_header header = {.node = LEADER, .start = 1, .seq = 1};
+    struct outcome_buf outcomes = {0};
+    replica.leads = true;
+    outcome_int(&outcomes, 1);
+    route_answer(*state, &header, 1, 0, &outcomes);
+    assert_int_equal(replica.commit_shared_with, 0);
+    outcome_later(&outcomes, 1, 1, "lock", 4);
+    route_answer(*state, &header, 1, 0, &outcomes);
+    assert_int_equal(replica.commit_shared_with, header.node);
+    outcome_buf_release(&outcomes);
+}
+
 static void large_and_many_batches_do_not_wait_for_the_end_of_the_turn(void **state)
 {
     struct requests *q = *state;
@@ -1240,6 +1275,7 @@ int main(void)
         TEST(who_waits_for_elements_is_served),
         TEST(a_refusal_waits_for_its_turn),
         TEST(few_batches_are_sent_to_a_close_leader),
+        TEST(a_batch_is_due_if_its_time_ends_just_after_a_flush),
         TEST(batches_to_a_distant_leader_are_spread_over_the_round_trip),
         TEST(what_was_sent_before_may_be_done),
         TEST(who_was_refused_is_told_at_its_deadline),
@@ -1272,6 +1308,7 @@ int main(void)
         TEST(batches_of_one_turn_are_proposed_together),
         TEST(batches_are_collected_while_an_entry_awaits_its_commit),
         TEST(large_and_many_batches_do_not_wait_for_the_end_of_the_turn),
+        TEST(a_new_waiter_makes_the_leader_share_its_commit_index),
         TEST(who_loses_the_lead_within_a_turn_refuses_what_it_took),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
