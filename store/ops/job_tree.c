@@ -63,8 +63,8 @@ void job_tree_open_shared(struct family *f, const char *name, bool for_writing, 
 void job_tree_close_shared(struct job_tree *t, const char *name)
 {
     uint8_t buffer[JOB_TREE_REF_BYTES];
-    struct bytes ref = bytes_at(buffer, sizeof buffer);
     job_tree_close(t, buffer);
+    struct bytes ref = bytes_at(buffer, sizeof buffer);
     const struct row *row = jobs_record(t->tree.f, JOB_KIND_SHARED, bytes_of_text(name));
     if (row == NULL || !bytes_equal(family_value(row), ref))
         jobs_put_record(t->tree.f, JOB_KIND_SHARED, bytes_of_text(name), ref, ROW_NO_EXPIRY);
