@@ -954,6 +954,25 @@ static void distant_followers_get_every_entry_at_once(void **state)
     }
 }
 
+/* The round trip is shorter than the heartbeat interval, and all entries are proposed within one round trip. */
+static void followers_get_512_entries_per_round_trip(void **state)
+{
+    (void)state;
+    const uint64_t one_way_ms = 2, window = 512;
+    uint64_t leader = begin_three(1);
+    const struct replica *follower = fakecluster_replica(c, other_than(leader, 0));
+    agree(AGREED_MS);
+    uint64_t before = replica_last(follower);
+    *fakecluster_weather(c) = (struct fakecluster_weather){.delay_us = one_way_ms * 1000};
+    for (uint64_t i = 0; i < 2 * window + 100; i++)
+        assert_int_equal(fakecluster_propose(c, leader, ENTRY_BYTES), 0);
+    fakecluster_run(c, 2 * one_way_ms);
+    assert_int_equal(replica_last(follower) - before, window);
+    fakecluster_run(c, 2 * one_way_ms);
+    assert_int_equal(replica_last(follower) - before, 2 * window);
+    agree(AGREED_MS);
+}
+
 static bool all_are_acked(struct fakecluster *cluster, void *ctx)
 {
     (void)ctx;
@@ -1453,6 +1472,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(overlapping_rounds_survive_losses),
         REPLICA_TEST(the_slower_follower_syncs_less_until_it_is_needed),
         REPLICA_TEST(distant_followers_get_every_entry_at_once),
+        REPLICA_TEST(followers_get_512_entries_per_round_trip),
         REPLICA_TEST(a_dead_follower_delays_no_occasional_write),
         REPLICA_TEST(reads_wait_for_no_other_event),
         REPLICA_TEST(reads_survive_lost_probes),
