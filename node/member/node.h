@@ -90,7 +90,7 @@ struct node_status {
     struct {
         uint64_t keys, keys_with_ttl;
     } databases[DATABASES];
-    uint64_t cache_bytes, dirty_bytes, file_bytes, log_bytes, checkpoint_index;
+    uint64_t cache_bytes, cache_limit_bytes, dirty_bytes, file_bytes, log_bytes, checkpoint_index;
     struct key_index_status key_index;
     uint64_t syncs, sync_us_median;
     uint64_t read_rounds_saved, follower_reads, forwarded_reads;

@@ -85,6 +85,7 @@ static void fill_from_store(const struct node *n, struct node_status *ret)
     ret->locks = store_locks(store);
     ret->expired_total = store_expired_total(store);
     ret->cache_bytes = store_cache_bytes(store);
+    ret->cache_limit_bytes = n->config.cache_bytes;
     ret->key_index = store_key_index(store);
     ret->dirty_bytes = store_unsaved_bytes(store);
     ret->file_bytes = store_file_bytes(store);

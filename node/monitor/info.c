@@ -635,6 +635,8 @@ static void put_storage(struct facts *f)
     const struct node_status *n = &f->node;
     /** Memory that the cache of the state file uses. */
     say(f, "cache_bytes:%" PRIu64, n->cache_bytes);
+    /** The size to which that cache may grow: the setting `cache_bytes`. */
+    say(f, "cache_limit_bytes:%" PRIu64, n->cache_limit_bytes);
     /** `ready`, `building` or `dropped`. Listing by prefix reads every key unless the key index is ready. */
     say(f, "key_index_state:%s", key_index_state_name(n->key_index.state));
     /** Memory that the key index uses, in addition to the cache. */

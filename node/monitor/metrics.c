@@ -243,6 +243,7 @@ static void put_workflows_and_schedules(struct resp_buf *text, const struct job_
 static void put_storage(struct resp_buf *text, struct node *n, const struct node_status *s)
 {
     gauge(text, "holdfast_cache_bytes", "Memory that the cache of the state file uses.", s->cache_bytes);
+    gauge(text, "holdfast_cache_limit_bytes", "The size to which that cache may grow.", s->cache_limit_bytes);
     gauge(text, "holdfast_key_index_bytes", "Memory that the key index uses, in addition to the cache.",
           s->key_index.bytes);
     gauge(text, "holdfast_key_index_ready", "1 if listings by prefix use the key index, 0 if they read every key.",

@@ -55,6 +55,7 @@ def test_a_reload_takes_edits_whole_or_not_at_all() -> None:
         def values() -> bytes:
             return b" ".join(node.call("CONFIG", "GET", name)[1] for name in ("max_args", "cache_bytes", "slowlog_max_len", "request_timeout_ms"))
 
+        expect(int(node.info()["cache_limit_bytes"]) == 256 << 20, "INFO does not show the cache's limit")
         good = "max_args = 200\ncache_bytes = 2m\njoin_token = sesame\nrequest_timeout_ms = 20\n"
         for says in ("changed max_args\n", "no setting has changed"):
             expect("a restart is required to change join_token, cache_bytes\n" in reload(node, good, says), "what is left is named")
