@@ -75,18 +75,37 @@ def test_a_member_that_was_no_founder_is_replaced():
 def test_moving_a_namespace_keeps_fencing_tokens_rising():
     """The procedure of docs/operating/capacity.md."""
     def token(c):
-        return int(holdfast(c, "lock", "billing:db", "--", "sh", "-c", "echo $HOLDFAST_TOKEN"))
+        return int(holdfast(c, "lock", "billing:check", "--", "printenv", "HOLDFAST_TOKEN"))
+
+    def raise_tokens(c):
+        empty = os.path.join(c.dir, "empty-%d.db" % token(c))
+        holdfast(c, "backup", empty)
+        holdfast(c, "restore", empty, status=1)
 
     with Cluster(1) as old, Cluster(1) as new:
         backup = os.path.join(old.dir, "all.db")
-        for i in range(100):
-            old.nodes[0].call("MSET", "billing:total", i, "ci:builds", i)
+        for _ in range(2):
+            raise_tokens(old)
+        old.nodes[0].call("MSET", "billing:total", 1, "ci:builds", 1)
+        holdfast(old, "set", "billing:other", "2", "--database", "2")
         holdfast(old, "queue", "put", "billing:mail", "hello")
-        last_token = token(old)
-        holdfast(new, "backup", "empty.db")
-        holdfast(new, "restore", "empty.db", status=1)
+        holdfast(old, "schedule", "set", "billing:nightly", "@daily", "billing:mail")
+        raise_tokens(new)
+        expect(token(new) < token(old), "one restore already overtakes two")
+        raise_tokens(new)
+        raise_tokens(new)
+        expect(token(new) > token(old), "repeating the restore does not raise the tokens")
+
         holdfast(old, "backup", backup)
         holdfast(new, "restore", backup, "--prefix", "billing:")
         expect(new.nodes[0].call("KEYS", "*") == [b"billing:total"], "the new cluster has other keys than the namespace's")
+        holdfast(new, "get", "billing:other", "--database", "2", says="2")
         holdfast(new, "queue", "list", says="billing:mail")
-        expect(token(new) > last_token, "the new cluster issues a token that is not above %d", last_token)
+        holdfast(new, "schedule", "list", says="billing:nightly")
+        expect(token(new) > token(old), "the copy lowered the tokens")
+
+        holdfast(old, "schedule", "delete", "billing:nightly")
+        holdfast(old, "queue", "delete", "billing:mail", "--force")
+        for database in "02":
+            holdfast(old, "del", "--prefix", "billing:", "--database", database)
+        expect(old.nodes[0].call("KEYS", "*") == [b"ci:builds"], "the old cluster does not keep just the other namespace")
