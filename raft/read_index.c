@@ -1,9 +1,10 @@
 /* read_index.c - linearizable reads without log writes (Raft thesis 6.4).
  *
- * A read needs a round that begins after it has arrived. A round is one PROBE{term, round} to the voters, answered at once by any that is still in that term. A majority of answers, our
- * own included, proves that no later leader had committed anything before the round began, for a node's term never goes
- * back once a message of that term has left it. Reads are answered when what was committed as the round began has been
- * applied, too. One round serves every read that waits: a busy leader asks once, not once a read.
+ * A read needs a round that begins after it has arrived. A round is one PROBE{term, round} to the voters, answered at
+ * once by any that is still in that term. A majority of answers, our own included, proves that no later leader had
+ * committed anything before the round began, for a node's term never goes back once a message of that term has left it.
+ * Reads are answered when what was committed as the round began has been applied, too. One round serves every read that
+ * waits: a busy leader asks once, not once a read.
  *
  * While rounds are quick, one runs at a time. Over a long link they overlap, or a read would take two round trips. An
  * answer counts for the earlier rounds too, because it was sent after they began.
