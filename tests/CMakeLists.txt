@@ -18,6 +18,8 @@ support(test_raft_state_fetch ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${C
 support(test_raft_peer_dirs ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c)
 support(test_raft_membership ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CMAKE_CURRENT_SOURCE_DIR}/support/fakecluster.c)
 support(test_raft_rejections ${CMAKE_CURRENT_SOURCE_DIR}/support/fakedisk.c ${CMAKE_CURRENT_SOURCE_DIR}/support/fakecluster.c)
+support(test_node_reads ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.c)
+support(test_node_requests ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.c)
 
 # The simulator: a whole cluster in one process, on virtual time, from one seed. The calls to files that store/ makes
 # itself are led to the simulated disks.

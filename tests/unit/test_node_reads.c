@@ -1,0 +1,276 @@
+/* test_node_reads.c - how a leader and a follower run reads. */
+#include "tests/support/requests_fixture.h"
+
+/* ---- A leader's reads ---- */
+
+/* However long they take, the loop is back soon; the answers come all the same, and in order. */
+static void many_reads_are_answered_in_turns(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    const unsigned n = 10 * REQUESTS_READ_LOOKS;
+    replica.leads = true;
+    for (unsigned i = 0; i < n; i++)
+        ask_read(&a);
+    route_flush(q);
+    look_us = REQUESTS_READ_US;
+    route_read_ready(q, replica.ticket, true);
+    assert_int_equal(a.answers, REQUESTS_READ_LOOKS);
+    for (unsigned turn = 2; route_has_reads(q); turn++) {
+        route_flush(q);
+        assert_int_equal(a.answers, turn * REQUESTS_READ_LOOKS);
+    }
+    assert_int_equal(a.answers, n);
+}
+
+/* Another node is told how far it came, and asks for the rest. */
+static void foreign_reads_are_answered_in_part(void **state)
+{
+    struct requests *q = *state;
+    static const struct bytes key = {(const uint8_t *)"k", 1};
+    const unsigned n = 10 * REQUESTS_READ_LOOKS;
+    struct command_buf frame = {0};
+    uint8_t bytes[16 + 10 * REQUESTS_READ_LOOKS * 32];
+    replica.leads = true;
+    for (unsigned i = 0; i < n; i++)
+        command_add(&frame, OP_GET, 0, NULL, 0, &key, 1);
+    assert_true(!frame.failed && frame.len <= sizeof bytes - 16);
+    little_put_u64(bytes, 1);
+    little_put_u64(bytes + 8, n);
+    memcpy(bytes + 16, frame.base, frame.len);
+    route_message(q, LEADER, PEER_READS, bytes, 16 + frame.len);
+    command_buf_release(&frame);
+    look_us = REQUESTS_READ_US;
+    route_read_ready(q, replica.ticket, true);
+    assert_int_equal(replica.answered, REQUESTS_READ_LOOKS);
+    assert_false(route_has_reads(q));
+}
+
+/* ---- Long reads ---- */
+
+/* The leader leaves the first read of the oldest batch to this node. */
+static void leave_read(struct requests *q, uint64_t index)
+{
+    uint8_t frame[64];
+    struct outcome_buf out = {.base = frame + 16, .cap = sizeof frame - 16};
+    little_put_u64(frame, q->remote_reads.first->seq);
+    little_put_u64(frame + 8, 1);
+    add_notice(&out, REFUSAL_LONG_READ, index);
+    route_message(q, LEADER, PEER_READ_ANSWERS, frame, 16 + out.len);
+}
+
+/* Neither silence nor a new leader makes this node forward it again. */
+static void a_long_read_runs_here_once_the_index_is_applied(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    ask_read(&a);
+    route_flush(q);
+    leave_read(q, 1);
+    ask_read(&a);
+    now_ms += 10 * DEADLINE_MS;
+    route_flush(q);
+    assert_int_equal(replica.n_asked, 1);
+    assert_int_equal(a.answers, 0);
+    store_skip(q->store, 1, 1);
+    assert_true(route_has_reads(q));
+    route_flush(q);
+    assert_int_equal(a.answers, 1);
+    assert_int_equal(replica.n_asked, 2); /* The later read. */
+}
+
+static void a_long_read_fails_in_time_on_a_node_that_lags(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    ask_read(&a);
+    route_flush(q);
+    leave_read(q, 1);
+    requests_expire(q, now_ms + 100 * DEADLINE_MS);
+    assert_string_equal(told, "a failed; ");
+    assert_int_equal(a.refs, 0);
+    assert_true(requests_idle(q));
+}
+
+/* ---- Reads on a follower ---- */
+
+/* Applies one more entry. It raises the feature level and sets the key with a TTL of 1 s, at the time 5 s. */
+static void apply_level_3(struct requests *q)
+{
+    static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
+    const int64_t nums[] = {1000, 1};
+    struct command_buf buf = {0};
+    struct outcome_buf out = {0};
+    enum store_applied became;
+    batch_begin(&buf, 0, 0, 0);
+    batch_set_level(buf.base, LEVEL_THIRD);
+    batch_set_identity(buf.base, 1);
+    assert_true(command_add(&buf, OP_SET, CMD_EXPIRE, nums, 2, args, 2) >= 0);
+    batch_set_count(buf.base, 1);
+    batch_stamp(buf.base, 5000);
+    assert_int_equal(store_apply(q->store, store_applied(q->store) + 1, 1, buf.base, buf.len, &out, &became), 0);
+    command_buf_release(&buf);
+    outcome_buf_release(&out);
+}
+
+static void give_index(struct requests *q, uint64_t id, uint64_t index, uint64_t clock_ms)
+{
+    uint8_t frame[24];
+    little_put_u64(frame, id);
+    little_put_u64(frame + 8, index);
+    little_put_u64(frame + 16, clock_ms);
+    route_message(q, LEADER, PEER_INDEX, frame, sizeof frame);
+}
+
+static void a_follower_runs_a_read_once_it_has_an_index(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    ask_read(&a);
+    route_flush(q);
+    assert_int_equal(replica.n_index_requests, 1);
+    give_index(q, q->remote_reads.first->seq - 1, 1, 5000);
+    assert_int_equal(a.answers, 0);
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    assert_int_equal(a.answers, 1);
+    assert_int_equal(replica.n_asked, 0);
+    assert_true(requests_idle(q));
+}
+
+static void more_indexes_are_requested_at_once_over_a_long_link(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    for (int i = 0; i < 10; i++) {
+        ask_read(&a);
+        route_flush(q);
+    }
+    assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT);
+    now_ms += 10;
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    for (int i = 0; i < 10; i++) {
+        ask_read(&a);
+        route_flush(q);
+    }
+    assert_int_equal(q->remote_reads.n, REQUESTS_READS_IN_FLIGHT - 1 + 10);
+}
+
+static void a_follower_measures_a_ttl_by_the_leaders_clock(void **state)
+{
+    struct requests *q = *state;
+    static const struct bytes key = {(const uint8_t *)"k", 1};
+    static struct conn a = {.name = 'a'};
+    static const int64_t in_ms = 1;
+    static const uint64_t clocks_ms[] = {5300, 4000}; /* The second is older than the entry that was applied. */
+    apply_level_3(q);
+    for (size_t i = 0; i < 2; i++) {
+        long at = command_add(requests_read_buf(q), OP_TTL, 0, &in_ms, 1, &key, 1);
+        assert_int_equal(requests_read(q, &a, at, now_ms + DEADLINE_MS), 0);
+        route_flush(q);
+        give_index(q, q->remote_reads.first->seq, 1, clocks_ms[i]);
+    }
+    assert_string_equal(told, "a 700; a 1000; ");
+}
+
+static void a_follower_that_lags_forwards_its_reads_for_a_while(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    ask_read(&a);
+    route_flush(q);
+    give_index(q, q->remote_reads.first->seq, 2, 5000);
+    route_flush(q);
+    assert_int_equal(a.answers, 0);
+    assert_int_equal(replica.n_asked, 1);
+
+    now_ms += REQUESTS_LAGGING_MS;
+    ask_read(&a);
+    route_flush(q);
+    assert_int_equal(replica.n_index_requests, 1); /* Not while the leader still has to run the first read. */
+    leave_read(q, 1);
+    route_flush(q);
+    assert_int_equal(a.answers, 1);
+    assert_int_equal(replica.n_index_requests, 2);
+}
+
+/* Otherwise the leader could answer the later read of a pipeline first, and from an older state. */
+static void a_follower_forwards_nothing_while_it_runs_earlier_reads(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    const unsigned n = 3 * REQUESTS_READ_LOOKS;
+    apply_level_3(q);
+    for (unsigned i = 0; i < n; i++)
+        ask_read(&a);
+    route_flush(q);
+    ask_read(&a);
+    route_flush(q);
+    look_us = REQUESTS_READ_US; /* Each turn has time for only some of the reads. */
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    give_index(q, q->remote_reads.first->seq, 2, 5000);
+    while (replica.n_asked == 0)
+        route_flush(q);
+    assert_int_equal(a.answers, n);
+}
+
+static void a_follower_with_a_corrupt_state_forwards_its_reads(void **state)
+{
+    struct requests *q = *state;
+    static struct conn a = {.name = 'a'};
+    apply_level_3(q);
+    ask_read(&a);
+    route_flush(q);
+    store_condemn(q->store, "for the test");
+    give_index(q, q->remote_reads.first->seq, 1, 5000);
+    now_ms += REQUESTS_LAGGING_MS;
+    route_flush(q);
+    assert_string_equal(told, "");
+    assert_int_equal(replica.n_asked, 1);
+}
+
+static void want_index(struct requests *q, uint64_t term)
+{
+    uint8_t frame[16];
+    little_put_u64(frame, 1);
+    little_put_u64(frame + 8, term);
+    replica.index = UINT64_MAX;
+    route_message(q, LEADER, PEER_INDEX_WANTED, frame, sizeof frame);
+}
+
+static void a_leader_gives_an_index_only_when_it_is_confirmed(void **state)
+{
+    struct requests *q = *state;
+    want_index(q, 1);
+    assert_int_equal(replica.index, 0);
+    replica.leads = true;
+    want_index(q, 1);
+    assert_int_equal(replica.index, 1);
+    want_index(q, 0);
+    assert_int_equal(replica.index, UINT64_MAX);
+    route_read_ready(q, replica.ticket, true);
+    assert_int_equal(replica.index, 1);
+    q->is_held = true;
+    want_index(q, 1);
+    assert_int_equal(replica.index, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(many_reads_are_answered_in_turns),
+        TEST(a_long_read_runs_here_once_the_index_is_applied),
+        TEST(a_long_read_fails_in_time_on_a_node_that_lags),
+        TEST(a_follower_runs_a_read_once_it_has_an_index),
+        TEST(more_indexes_are_requested_at_once_over_a_long_link),
+        TEST(a_follower_measures_a_ttl_by_the_leaders_clock),
+        TEST(a_follower_that_lags_forwards_its_reads_for_a_while),
+        TEST(a_follower_forwards_nothing_while_it_runs_earlier_reads),
+        TEST(a_follower_with_a_corrupt_state_forwards_its_reads),
+        TEST(a_leader_gives_an_index_only_when_it_is_confirmed),
+        TEST(foreign_reads_are_answered_in_part),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
