@@ -156,11 +156,27 @@ void read_index_lost(struct replica *r)
     r->owner.read_ready(r->owner.ctx, q->wanted, false);
 }
 
+/* A follower is not probed in every round, but the numbers show how many it has missed. The first number of a new leader
+ * can overstate the count once. */
+static void count_leader_rounds(struct read_index *q, uint64_t round)
+{
+    q->observed += round > q->probed ? round - q->probed : 0;
+    q->probed = round;
+}
+
+uint64_t replica_take_leader_rounds(struct replica *r)
+{
+    uint64_t rounds = r->read_index.observed;
+    r->read_index.observed = 0;
+    return rounds;
+}
+
 void read_index_probe(struct replica *r, uint64_t from, const struct frame_probe *p)
 {
     uint8_t buf[FRAME_PROBE_BYTES];
     if (raft_current_term(&r->raft) != p->term || raft_state(&r->raft) == RAFT_LEADER)
         return;
+    count_leader_rounds(&r->read_index, p->round);
     size_t len = frame_probe_encode(p, buf);
     r->io->ops->send(r->io, from, FRAME_PROBE_ACK, buf, len, NULL, 0);
 }

@@ -156,6 +156,8 @@ bool replica_ready(const struct replica *r);
 uint64_t replica_uncommitted(const struct replica *r);
 /* Ask for a read round: read_ready() will be called with *ret_ticket or a later one. REPLICA_ENOTLEADER. */
 int replica_read(struct replica *r, uint64_t *ret_ticket);
+/* Follower: about how many read rounds the leader has begun since the last call. */
+uint64_t replica_take_leader_rounds(struct replica *r);
 /* Follower: the term to send with a request for a read index. 0: this node must not count toward a majority. */
 uint64_t replica_read_term(const struct replica *r);
 /* Leader: does such a request from `peer` confirm that peer's reads without a round? */

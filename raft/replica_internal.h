@@ -36,6 +36,8 @@ struct read_index {
     uint64_t again_ms;  /* When it is to be asked again, of all. */
     uint64_t all_ms;    /* When all were asked last. */
     bool is_slow;       /* The last confirmed round took long. */
+    uint64_t probed;    /* Follower: the round of the last probe. */
+    uint64_t observed;  /* Follower: the leader's rounds since replica_take_leader_rounds(). */
     struct read_round last_confirmed;
     struct read_round rounds[READ_INDEX_ROUNDS_MAX]; /* By their number, modulo the size. */
 };

@@ -180,6 +180,8 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct comman
 int store_poll(struct store *s, uint64_t now_ms);
 /* Are there so many reads and writes that background work should yield to them? store_poll() updates this. */
 bool store_is_busy(const struct store *s);
+/* Counts reads that depend on this node but run on another one. */
+void store_count_remote_reads(struct store *s, uint64_t n);
 /* Start a flush with a checkpoint as soon as possible: a snapshot is to be made, or the disk is nearly full. */
 void store_checkpoint_soon(struct store *s);
 /* The same at the usual pace: the log is to be cut. */

@@ -256,6 +256,11 @@ bool store_is_busy(const struct store *s)
     return s->is_busy;
 }
 
+void store_count_remote_reads(struct store *s, uint64_t n)
+{
+    s->commands += n;
+}
+
 /* Under light load the state file stays current, for operators who read or copy it with SQLite. */
 static bool is_light_merge_due(const struct store *s, uint64_t now_ms)
 {

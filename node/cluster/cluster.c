@@ -14,6 +14,7 @@
 #include <string.h>
 
 #define CLUSTER_DIRTY_LEAST (1u << 20) /* Less is not worth hurrying for. */
+#define CLUSTER_READS_PER_ROUND 8      /* A read round takes about as much CPU time as this many reads. */
 
 /* All that there is of it is kept where it is, for there is no other one to be had. */
 static void condemn_the_only_one(struct cluster *c, const char *why)
@@ -361,6 +362,7 @@ void cluster_poll_store(struct cluster *c)
 {
     if (c->damaged)
         return;
+    store_count_remote_reads(c->store, CLUSTER_READS_PER_ROUND * replica_take_leader_rounds(c->replica));
     int rc = log_is_debug() ? poll_store_verbosely(c) : store_poll(c->store, cluster_now_ms(c));
     if (rc != 0) {
         cluster_store_failed(c, rc);

@@ -22,6 +22,7 @@ static const struct {
     {"a follower restarts during its reads", restarts_during_reads},
     {"the members change while a snapshot is being created", changes_during_snapshot},
     {"a committed batch is resent to a full disk", resend_to_full_disk},
+    {"only the leader serves reads", steady_reads_on_leader},
 };
 #define N_SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

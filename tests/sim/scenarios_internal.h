@@ -68,6 +68,7 @@ void read_in_minority(void);
 void read_among_new_followers(void);
 void read_with_late_acks(void);
 void restarts_during_reads(void);
+void steady_reads_on_leader(void);
 
 /* scenarios_disks.c */
 void truncation_during_write(void);

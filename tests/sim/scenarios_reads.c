@@ -1,4 +1,4 @@
-/* scenarios_reads.c - scenarios that could produce a stale read. */
+/* scenarios_reads.c - scenarios with reads, most of which could produce a stale one. */
 #include "tests/sim/scenarios_internal.h"
 #include "store/bytes/little.h"
 #include "tests/sim/clients.h"
@@ -11,6 +11,9 @@
 #define READ_US 100000 /* Enough for a read round, if a majority replies. */
 #define SLOW_ROUND_US 120000
 #define RESTARTS 6
+#define STEADY_READS 1000
+#define STEADY_READ_US 1000 /* Between two of them. */
+#define BUSY_ROUNDS_MIN 600 /* Slow links allow fewer rounds, which may be too few to count as a load. */
 
 /* ---- A deposed leader is asked for a read ---- */
 
@@ -115,4 +118,28 @@ void restarts_during_reads(void)
         world_run(world.now_us + between(CHANCE_SCENARIOS, SLOW_ROUND_US, 2 * SLOW_ROUND_US), hooks);
     }
     clients_use_node(-1);
+}
+
+/* ---- The leader alone serves reads ---- */
+
+/* The followers run no command, but their background work must yield as well. */
+void steady_reads_on_leader(void)
+{
+    bool was_busy[NODES_MAX] = {false};
+    uint64_t first = peek_read_confirmed(replica_at(scene.leader));
+    clients_hold(HOLD_US);
+    for (int k = 0; k < STEADY_READS; k++) {
+        if (!start_read())
+            return;
+        world_run(world.now_us + STEADY_READ_US, hooks);
+        for (int i = 0; i < n_nodes; i++) {
+            if (!node_counts(&nodes[i]))
+                return;
+            was_busy[i] |= k >= STEADY_READS / 2 && store_is_busy(nodes[i].cluster.store);
+        }
+    }
+    uint64_t rounds = peek_read_confirmed(replica_at(scene.leader)) - first;
+    for (int i = 0; i < n_nodes && old_leader_leads() && rounds >= BUSY_ROUNDS_MIN; i++)
+        if (i != scene.leader && !was_busy[i])
+            fail("n%d considers itself idle during %llu read rounds of its leader", i + 1, (unsigned long long)rounds);
 }

@@ -1200,6 +1200,28 @@ static void probes_of_another_term_are_not_answered(void **state)
     check(true);
 }
 
+static uint64_t rounds_after_probe(uint64_t voter, uint64_t from, uint64_t term, uint64_t round)
+{
+    uint8_t buf[FRAME_PROBE_BYTES];
+    size_t len = frame_probe_encode(&(struct frame_probe){.term = term, .round = round}, buf);
+    replica_receive(fakecluster_replica(c, voter), from, FRAME_PROBE, buf, len);
+    return replica_take_leader_rounds(fakecluster_replica(c, voter));
+}
+
+static void a_follower_counts_the_rounds_between_its_probes(void **state)
+{
+    (void)state;
+    uint64_t leader = begin_three(1), voter = other_than(leader, 0), term = status(leader).term;
+    agree(AGREED_MS);
+    rounds_after_probe(voter, leader, term, 1000);
+    assert_int_equal(rounds_after_probe(voter, leader, term, 1040), 40);
+    assert_int_equal(rounds_after_probe(voter, leader, term, 1040), 0);
+    assert_int_equal(rounds_after_probe(voter, leader, term - 1, 2000), 0);
+    assert_int_equal(rounds_after_probe(voter, leader, term, 5), 0); /* As after a change of leader. */
+    assert_int_equal(rounds_after_probe(voter, leader, term, 7), 2);
+    check(true);
+}
+
 /* ---- Bad frames ---- */
 
 #define FRAMES_KEPT 40
@@ -1479,6 +1501,7 @@ int main(int argc, char **argv)
         REPLICA_TEST(minority_confirms_no_read),
         REPLICA_TEST(answers_to_earlier_rounds_do_not_count),
         REPLICA_TEST(probes_of_another_term_are_not_answered),
+        REPLICA_TEST(a_follower_counts_the_rounds_between_its_probes),
         REPLICA_TEST(cut_frames_change_nothing),
         REPLICA_TEST(flipped_bits_crash_nobody),
         REPLICA_TEST(storms_break_no_promise),
