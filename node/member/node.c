@@ -6,6 +6,7 @@
 #include "node/member/node_internal.h"
 #include "node/listeners/history_file.h"
 #include "node/logging/log.h"
+#include "node/settings/memory.h"
 #include "node/trust/trust.h"
 #include "raft/io_uv.h"
 #include "raft/link/link.h"
@@ -497,10 +498,20 @@ static size_t list_members(const struct node *n, struct replica_member *members)
     return count;
 }
 
+static void warn_if_cache_exceeds_memory(const struct config *config)
+{
+    uint64_t memory = memory_available();
+    if (config->cache_bytes > memory)
+        log_warning("cache_bytes is %zu MiB, but this node has only %llu MiB of memory and may be killed as the data "
+                    "grows; lower cache_bytes, or remove the setting to use a quarter of the memory",
+                    config->cache_bytes >> 20, (unsigned long long)(memory >> 20));
+}
+
 static int open_cluster(struct node *n, const struct node_clients *clients, char error[256])
 {
     struct replica_member members[CONFIG_MEMBERS_MAX];
     size_t n_members = list_members(n, members);
+    warn_if_cache_exceeds_memory(&n->config);
     struct cluster_options o = {
         .io = n->io,
         .conns = clients->conns,
