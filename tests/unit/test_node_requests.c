@@ -495,6 +495,29 @@ static void only_a_request_that_joins_a_long_queue_waits(void **state)
     assert_int_equal(deferral_left_ms(q), 2);
 }
 
+/* ---- Changes that the state file has yet to take ---- */
+
+static void writes_are_rejected_above_the_limit_on_unsaved_changes(void **state)
+{
+    static const struct bytes key = {(const uint8_t *)"k", 1};
+    static struct conn a = {.name = 'a'};
+    struct requests *q = *state;
+    apply_foreign(q, OP_SESSION_OPEN, 60000);
+    q->dirty_bytes_max = store_dirty_bytes(q->store);
+    assert_true(q->dirty_bytes_max > 0 && requests_have_room(q));
+    ask(&a, OP_SET);
+
+    q->dirty_bytes_max--;
+    assert_false(requests_have_room(q));
+    long at = command_add(requests_write_buf(q), OP_DEL, 0, NULL, 0, &key, 1);
+    assert_int_equal(requests_write(q, &a, at, now_ms + DEADLINE_MS), REQUESTS_EFLOODED);
+    ask_read(&a);
+
+    assert_int_equal(store_flush_now(q->store), 0);
+    assert_true(requests_have_room(q));
+    ask(&a, OP_SET);
+}
+
 /* ---- Batches that are cut short ---- */
 
 /* As answer(), but only the first n commands were run, and the last of them was heavy. */
@@ -689,6 +712,7 @@ int main(void)
         TEST(frequent_renewals_of_idle_workers_wait),
         TEST(an_urgent_write_takes_deferred_ones_along),
         TEST(only_a_request_that_joins_a_long_queue_waits),
+        TEST(writes_are_rejected_above_the_limit_on_unsaved_changes),
         TEST(after_a_cut_cheap_commands_go_first_and_the_culprit_last),
         TEST(a_value_that_looks_like_a_cut_is_none),
         TEST(a_snapshot_may_contain_a_cut),
