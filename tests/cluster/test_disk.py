@@ -165,6 +165,18 @@ def test_full_disk_of_follower():
     return "it exited with status 4, and came back" if died else "it stayed"
 
 
+def expect_rejected(node, command):
+    """A full node deletes its preallocated log files, so the cluster may have space again, or be changing its leader."""
+    replies = []
+    for _ in range(5):
+        with node.wire(20) as w:
+            replies += w.pipeline([command.split()])
+        if isinstance(replies[-1], ReplyError) and replies[-1].code == "MISCONF":
+            return
+        write_until_refused(node, {"MISCONF", "OVERLOADED", "CLUSTERDOWN"})
+    expect(False, "%s on a full disk returned %s", command, replies)
+
+
 def test_all_disks_are_filled_by_others():
     """With the settings that everybody has. Nobody ends, deletes go on, a node starts without a byte left, and all clears itself."""
     with SmallDisks(size_mib=500) as c:
@@ -177,9 +189,9 @@ def test_all_disks_are_filled_by_others():
             write_until_refused(n, {"MISCONF"})
         session = leader.call("SESSION", "OPEN")
         expect(leader.call("LOCK", "ACQUIRE", "tidy up", session) > 0, "a lock on a full disk")
+        for command in ("SADD crowd new", "ZADD ranks 1 new", "XADD events * a b"):
+            expect_rejected(leader, command)
         with leader.wire(20) as w:
-            for command in ("SADD crowd new", "ZADD ranks 1 new", "XADD events * a b"):
-                expect("MISCONF" in str(w.pipeline([command.split()])), "%s on a full disk", command)
             for command, reply in REMOVALS:
                 expect(w.call(*command.split()) == reply, "%s on a full disk", command)
             expect(len(w.call("SPOP", "tags", 2)) == 2, "SPOP on a full disk")
