@@ -349,7 +349,9 @@ def test_nobody_is_drained_while_another_heals():
         node.kill()
         os.remove(state_of(node))
         node.start()
-        wait_for(lambda: "has lost its state: creating a snapshot" in leader.log_text(), 20, "a copy for it")
+        # The node asks the first peer that it connects to, which need not be the leader.
+        wait_for(lambda: "has lost its state: creating a snapshot" in leader.log_text() + other.log_text(), 20, "a snapshot to start")
+        wait_for(lambda: leader.peers_linked() == 2, 15, "the leader to connect to both followers")
         expect_no_drain(c, other)
 
 
