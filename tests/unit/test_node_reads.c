@@ -23,7 +23,7 @@ static void many_reads_are_answered_in_turns(void **state)
     assert_int_equal(a.answers, n);
 }
 
-/* Another node is told how far it came, and asks for the rest. */
+/* When its time is used up, the leader returns the results so far, and the other node requests the rest. */
 static void foreign_reads_are_answered_in_part(void **state)
 {
     struct requests *q = *state;
