@@ -216,10 +216,11 @@ class Joiner(Node):
 
 class Cluster:
     login = ()  # What the connections of wire() say after AUTH.
+    base_settings = PATIENT  # The arguments of the constructor override these.
 
     def __init__(self, n=3, environment=None, **settings):
         self.dir = tempfile.mkdtemp(prefix="holdfast-test-")
-        self.settings = {k.replace("_", "-"): v for k, v in dict(PATIENT, **settings).items()}
+        self.settings = {k.replace("_", "-"): v for k, v in dict(self.base_settings, **settings).items()}
         self.environment = environment or {}
         self.nodes = self.make_nodes(n)
         self.founders = list(self.nodes)

@@ -22,6 +22,8 @@ import traceback
 import cluster
 
 EXPECTED_SKIPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "expected_skips.txt")
+# A node fills its spare log segments at startup. At the default size, that takes more CPU time than most tests do.
+SEGMENT_BYTES = "8m"
 
 
 def is_chosen(name: str, parts: list[str]) -> bool:
@@ -84,6 +86,7 @@ def main():
     parser.add_argument("-d", dest="directory", default=os.path.dirname(os.path.abspath(__file__)))
     parser.add_argument("names", nargs="*")
     given = parser.parse_args()
+    cluster.Cluster.base_settings = dict(cluster.PATIENT, segment_bytes=SEGMENT_BYTES)
     tests = collect(os.path.abspath(given.directory), given.names)
     if given.list:
         print("\n".join(name for name, _ in tests))
