@@ -179,7 +179,7 @@ def expect_rejected(node, command):
 
 def test_all_disks_are_filled_by_others():
     """With the settings that everybody has. Nobody ends, deletes go on, a node starts without a byte left, and all clears itself."""
-    with SmallDisks(size_mib=500) as c:
+    with SmallDisks(size_mib=500, segment_bytes=None) as c:
         leader = c.wait_leader()
         with leader.wire(20) as w:
             w.pipeline([("SET", "row:%d" % i, "v" * 1000) for i in range(20000)])
