@@ -13,11 +13,15 @@
 #include "store/store_internal.h"
 #include "store/bytes/little.h"
 #include "store/language/pulse.h"
+#include "store/ops/blocking_ops.h"
+#include "store/ops/job_holds.h"
 #include "store/ops/job_time.h"
+#include "store/ops/jobs.h"
 #include "store/ops/lock.h"
 #include "store/ops/op_table.h"
 #include "store/ops/session.h"
 #include "store/ops/users.h"
+#include "store/ops/wakeup.h"
 #include "store/script/script.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -328,6 +332,12 @@ static int check_batch(struct store *s, uint64_t index, const uint8_t *batch, si
     return fail_entry(s, rc, what);
 }
 
+static const struct family_hooks hooks = {.wakeup_note = wakeup_note,
+                                          .job_holds_drop_session = job_holds_drop_session,
+                                          .jobs_supply = jobs_supply,
+                                          .blocking_zset_supply = blocking_zset_supply,
+                                          .blocking_group_supply = blocking_group_supply};
+
 struct family store_family(struct store *s, struct outcome_buf *out, uint64_t now_ms)
 {
     return (struct family){.rows = s->rows,
@@ -343,6 +353,8 @@ struct family store_family(struct store *s, struct outcome_buf *out, uint64_t no
                            .value_bytes_max = BATCH_VALUE_BYTES_MAX,
                            .work = {.observer = s->work_observer},
                            .keeps = &s->keeps,
+                           .ops = op_table,
+                           .hooks = &hooks,
                            .scripts = &script_ops,
                            .script_cache = &s->script_cache,
                            .host = s->script_host,

@@ -23,7 +23,7 @@ static bool begins_to_wait(struct family *f, size_t mark)
 
 /* ---- Sorted sets ---- */
 
-uint64_t wakeup_zset_supply(struct family *f, struct bytes key)
+uint64_t blocking_zset_supply(struct family *f, struct bytes key)
 {
     const struct row *row = family_live(f, key);
     return row != NULL && row->type == VALUE_ZSET ? parts_head_read(row->value).n : 0;
@@ -74,7 +74,7 @@ static bool open_stream(struct family *f, struct bytes key, struct stream *ret)
     return true;
 }
 
-uint64_t wakeup_group_supply(struct family *f, struct bytes key, struct bytes group)
+uint64_t blocking_group_supply(struct family *f, struct bytes key, struct bytes group)
 {
     struct stream s;
     struct stream_group g;
@@ -89,7 +89,7 @@ static bool finds_nothing(struct family *f, const struct wait *want)
     struct stream_id first;
     for (uint32_t i = 0; i < want->n_keys; i++)
         if (stream_read_group_wants_pending(want->keys[want->n_keys + i], &first) ||
-            wakeup_group_supply(f, want->keys[i], want->group) > 0)
+            blocking_group_supply(f, want->keys[i], want->group) > 0)
             return false;
     return true;
 }

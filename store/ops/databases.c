@@ -1,5 +1,6 @@
 /* databases.c - whole databases: emptied, changing places, and staged for a restore. */
 #include "store/language/number.h"
+#include "store/ops/notify.h"
 #include "store/ops/ops.h"
 #include "store/ops/parts.h"
 #include "store/ops/wakeup.h"

@@ -4,11 +4,9 @@
  * stops the node before anything of it is answered. */
 #include "store/language/glob.h"
 #include "store/language/number.h"
-#include "store/ops/op_table.h"
-#include "store/ops/ops.h"
+#include "store/ops/notify.h"
 #include "store/ops/parts.h"
 #include "store/ops/session_keys.h"
-#include "store/ops/wakeup.h"
 #include "store/rows/due.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -89,16 +87,16 @@ static bool family_kind_fits(struct family *f, const struct op_row *op, const st
 
 static void family_run_checked(struct family *f, const struct command *c)
 {
-    const struct op_row *op = &op_table[c->op];
+    const struct op_row *op = &f->ops[c->op];
     if (op->run == NULL || !family_is_complete(op, c))
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
     else if (!family_kind_fits(f, op, c))
         return;
-    else if (!op_answers_values(c->op, c->flags))
+    else if (!op_row_answers_values(op, c->flags))
         op->run(f, c);
     else if (f->out->len > FAMILY_BATCH_BYTES_MAX)
         family_refuse(f, REFUSAL_BATCH_TOO_LARGE);
-    else if (op_is_write(c->op)) /* One value at most. */
+    else if (!op_row_is(op, TRAIT_READS)) /* One value at most. */
         op->run(f, c);
     else
         family_run_bounded(f, c, op->run);
@@ -125,7 +123,7 @@ void family_run(struct family *f, const struct command *c)
     if (c->database != 0 && f->ready != NULL)
         family_use_databases(f);
     f->command = c;
-    f->all_or_nothing = f->all_or_nothing || op_is(c->op, TRAIT_ALL_OR_NOTHING);
+    f->all_or_nothing = f->all_or_nothing || op_row_is(&f->ops[c->op], TRAIT_ALL_OR_NOTHING);
     bool is_from_script = outer != NULL && (outer->op == OP_EVAL || outer->op == OP_EVAL_RO);
     work_add(&f->work, (uint64_t)c->n_args * (is_from_script ? WORK_SCRIPT_ARGUMENT : WORK_ARGUMENT));
     family_run_checked(f, c);
@@ -138,7 +136,7 @@ bool family_run_nested(struct family *f, struct bytes nested)
     size_t used = 0;
     struct command c = {0};
     int rc = command_decode(nested.base, nested.len, &c, &used);
-    bool sound = rc == 0 && used == nested.len && !op_is(c.op, TRAIT_ALONE) && f->depth < FAMILY_DEPTH_MAX;
+    bool sound = rc == 0 && used == nested.len && !op_row_is(&f->ops[c.op], TRAIT_ALONE) && f->depth < FAMILY_DEPTH_MAX;
     f->out->failed = f->out->failed || rc == COMMAND_ENOMEM;
     if (sound) {
         f->depth++;
@@ -198,7 +196,7 @@ static void family_take_row(struct family *f, enum space space, struct bytes key
     if (was_ephemeral)
         session_keys_detach(f, space, key);
     if (was_stream && space_has_keys(space))
-        wakeup_note(f, key);
+        f->hooks->wakeup_note(f, key);
 }
 
 void family_expire(struct family *f, struct bytes key, const struct row *old)
@@ -315,7 +313,8 @@ void family_delete_in(struct family *f, enum space space, struct bytes key, cons
 static bool may_wake(const struct family *f, const struct row *old, enum value_type type)
 {
     bool is_stream = type == VALUE_STREAM || (old != NULL && old->type == VALUE_STREAM);
-    return type == VALUE_ZSET || (is_stream && (f->command == NULL || !op_is(f->command->op, TRAIT_QUIET)));
+    return type == VALUE_ZSET ||
+           (is_stream && (f->command == NULL || !op_row_is(&f->ops[f->command->op], TRAIT_QUIET)));
 }
 
 static void family_put_key(struct family *f, struct bytes key, const struct row *old, enum value_type type,
@@ -326,7 +325,7 @@ static void family_put_key(struct family *f, struct bytes key, const struct row 
     bool wakes = may_wake(f, old, type);
     family_put_row(f, f->keys, key, old, type, value, expiry, is_ephemeral);
     if (wakes)
-        wakeup_note(f, key);
+        f->hooks->wakeup_note(f, key);
     if (!kept)
         parts_discard(f, &gone);
 }

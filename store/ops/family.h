@@ -6,6 +6,7 @@
 #include "store/language/event.h"
 #include "store/language/outcome.h"
 #include "store/language/work.h"
+#include "store/ops/op_row.h"
 #include "store/rows/rows.h"
 
 struct due; /* due.h: what is due when */
@@ -50,6 +51,16 @@ struct caller {
     uint64_t created;    /* Distinguishes the user from a deleted one of the same name (struct user). */
 };
 
+/* The calls from lower modules of the store to higher ones. store_family() supplies them, so that the modules do not
+ * depend on each other in a cycle. The headers of the functions with these names have their contracts. */
+struct family_hooks {
+    void (*wakeup_note)(struct family *f, struct bytes key);
+    void (*job_holds_drop_session)(struct family *f, uint64_t session);
+    uint64_t (*jobs_supply)(struct family *f, struct bytes topic);
+    uint64_t (*blocking_zset_supply)(struct family *f, struct bytes key);
+    uint64_t (*blocking_group_supply)(struct family *f, struct bytes key, struct bytes group);
+};
+
 /* What a command may see and use while it runs. */
 struct family {
     struct rows *rows;
@@ -82,6 +93,8 @@ struct family {
     struct feed *feed;             /* NULL: nobody listens */
     const struct command *command; /* The one that runs, of those nested the innermost. */
     const struct command *guard;   /* The GUARD that it is nested in, or NULL. */
+    const struct op_row *ops;      /* The table of ops, by opcode. */
+    const struct family_hooks *hooks;
     const struct script_ops *scripts;
     struct script_cache *script_cache;
     const struct script_host *host; /* What scripts need to be told; NULL: there are no scripts */

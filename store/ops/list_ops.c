@@ -1,6 +1,7 @@
 /* list_ops.c - commands about lists. Indexes and counts are clamped before the list is touched. A key whose list has
  * become empty is gone. */
 #include "store/ops/list.h"
+#include "store/ops/notify.h"
 #include "store/ops/ops.h"
 #include "store/ops/wait.h"
 

@@ -10,7 +10,7 @@
  * command, a list is empty or has no queue. */
 #include "store/ops/list_waiters.h"
 #include "store/bytes/little.h"
-#include "store/ops/ops.h"
+#include "store/ops/notify.h"
 #include <stdlib.h>
 
 #define TOKEN_BYTES 8

@@ -8,7 +8,6 @@
 #include "store/language/number.h"
 #include "store/ops/lock_rows.h"
 #include "store/ops/lock_view.h"
-#include "store/ops/ops.h"
 #include "store/ops/session.h"
 #include "store/ops/users.h"
 #include <string.h>

@@ -1,7 +1,6 @@
 /* notify.c - what a change of a key is called, by the command that makes it; and messages, which change nothing. */
 #include "store/language/feed.h"
-#include "store/ops/op_table.h"
-#include "store/ops/ops.h"
+#include "store/ops/notify.h"
 
 static const char *end_name(int64_t where, const char *head, const char *tail)
 {
@@ -26,9 +25,9 @@ const char *notify_name_move(const struct command *c, struct bytes key)
     return bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush") : notify_name_pop(c, key);
 }
 
-static const char *event_name(const struct command *c, struct bytes key)
+static const char *event_name(const struct family *f, const struct command *c, struct bytes key)
 {
-    const struct op_row *op = &op_table[c->op];
+    const struct op_row *op = &f->ops[c->op];
     if (op->event_of != NULL)
         return op->event_of(c, key);
     return op->event != NULL ? op->event : "set";
@@ -55,7 +54,8 @@ static bool is_told_apart(const struct command *c)
 
 static void note(struct family *f, const char *event, struct bytes key)
 {
-    put(f, FEED_CHANGE, f->database, event, key, is_told_apart(f->command) || op_is(f->command->op, TRAIT_QUIET));
+    put(f, FEED_CHANGE, f->database, event, key,
+        is_told_apart(f->command) || op_row_is(&f->ops[f->command->op], TRAIT_QUIET));
 }
 
 void notify_told(struct family *f, const char *event, struct bytes key)
@@ -102,7 +102,7 @@ void notify_put(struct family *f, struct bytes key, bool ends)
         note(f, "rename_from", c->args[0]);
     if (c->op == OP_MOVE)
         put(f, FEED_CHANGE, (unsigned)c->nums[0], "move_from", key, false);
-    note(f, event_name(c, key), key);
+    note(f, event_name(f, c, key), key);
     if (ends && (c->flags & CMD_EXPIRE) != 0)
         note(f, "expire", key);
 }
@@ -119,8 +119,8 @@ void notify_delete(struct family *f, struct bytes key, bool expired)
     const struct command *c = f->command;
     if (f->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
         return;
-    if (!expired && op_is(c->op, TRAIT_ELEMENTS))
-        note(f, event_name(c, key), key);
+    if (!expired && op_row_is(&f->ops[c->op], TRAIT_ELEMENTS))
+        note(f, event_name(f, c, key), key);
     if (expired)
         put(f, FEED_CHANGE, f->database, "expired", key, false);
     else

@@ -1,50 +1,14 @@
 /* op_table.h - what each op of the log is. What several ops have in common is a trait here, not a list elsewhere.
  * Their numbers, args and answers stand in store/language/command.h. Any thread. */
 #pragma once
-#include "store/language/command.h"
-#include <stdbool.h>
-
-struct family;
-
-enum op_trait {
-    TRAIT_READS = 1 << 0,          /* Changes nothing. Any other op is a write, an unknown one too. */
-    TRAIT_ANSWERS_VALUES = 1 << 1, /* A write whose answer may be as long as what is stored. */
-    TRAIT_FREES_SPACE = 1 << 2, /* A write that goes on a full disk: it deletes, or a client needs it to get there. */
-    TRAIT_REBUILDS = 1 << 3,    /* Takes as long as the stored value is, however short the command. */
-    TRAIT_ALONE = 1 << 4,       /* Never nested: it ends or renews sessions, or only nodes propose it. */
-    TRAIT_NO_SCRIPT = 1 << 5,   /* Not from a script: it holds other commands, or cannot be undone. */
-    TRAIT_NO_EXEC = 1 << 6,     /* Not in a transaction. */
-    TRAIT_FRAME = 1 << 7,       /* args[0] is another command, by which space and effort are judged. */
-    TRAIT_PROGRAM = 1 << 8,     /* A write that runs any number of commands. */
-    TRAIT_ELEMENTS = 1 << 9,    /* Changes elements: its event is told even when the key goes with the last. */
-    TRAIT_NO_USER = 1 << 10,    /* A node's own sequel to a request that was admitted before. */
-    TRAIT_USERS = 1 << 11,      /* Changes who may do what. */
-    TRAIT_HEAVY = 1 << 12,      /* May touch many elements or bytes, however short the command. */
-    TRAIT_QUIET = 1 << 13,      /* Redis has no keyspace notification for its change. Only HISTORY shows its event. */
-    TRAIT_ALL_OR_NOTHING = 1 << 14, /* A transaction or script with it is rolled back if any part fails. */
-};
-
-#define ANY_KIND (-1)
-
-struct op_row {
-    void (*run)(struct family *f, const struct command *c); /* NULL: there is no such op. */
-    uint32_t args_min, args_max;
-    uint8_t nums_min;
-    int8_t kind; /* The enum value_kind that args[0] must hold, if anything; ANY_KIND: `run` looks itself. */
-    uint16_t traits;
-    uint8_t nums_expiring;                                       /* nums at least with CMD_EXPIRE. */
-    uint64_t (*cost)(struct family *f, const struct command *c); /* cost.h; NULL: as any command. */
-    /* What listeners are told of a key that it writes. Neither: "set". */
-    const char *event;
-    const char *(*event_of)(const struct command *c, struct bytes key);
-};
+#include "store/ops/op_row.h"
 
 extern const struct op_row op_table[UINT8_MAX + 1];
 
 /* Has it any of these traits? */
 static inline bool op_is(uint8_t op, unsigned traits)
 {
-    return (op_table[op].traits & traits) != 0;
+    return op_row_is(&op_table[op], traits);
 }
 
 static inline bool op_is_write(uint8_t op)
@@ -55,7 +19,7 @@ static inline bool op_is_write(uint8_t op)
 /* May its answer be as long as what is stored? flags: the command's. */
 static inline bool op_answers_values(uint8_t op, uint16_t flags)
 {
-    return op_is(op, TRAIT_READS | TRAIT_ANSWERS_VALUES) || (flags & CMD_GET) != 0;
+    return op_row_answers_values(&op_table[op], flags);
 }
 
 /* The op that an encoded command runs, looking inside ONCE and GUARD. */

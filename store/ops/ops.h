@@ -100,11 +100,6 @@ void list_op_pos(struct family *f, const struct command *c);
 void list_op_bpop(struct family *f, const struct command *c);
 void list_op_bmove(struct family *f, const struct command *c);
 
-/* wait.c */
-void wait_take(struct family *f, const struct command *c);
-void wait_leave(struct family *f, const struct command *c);
-void wait_due(struct family *f, const struct command *c);
-
 /* hash_ops.c */
 void hash_op_set(struct family *f, const struct command *c);
 void hash_op_del(struct family *f, const struct command *c);
@@ -118,9 +113,6 @@ void hash_op_len(struct family *f, const struct command *c);
 void hash_op_strlen(struct family *f, const struct command *c);
 void hash_op_scan(struct family *f, const struct command *c);
 void hash_op_randfield(struct family *f, const struct command *c);
-
-/* parts.c */
-void parts_trash_due(struct family *f, const struct command *c);
 
 /* limit.c, breaker.c */
 void limit_take(struct family *f, const struct command *c);
@@ -142,25 +134,6 @@ void typed_lists_length(struct family *f, const struct command *c);
 /* await.c */
 void await_look(struct family *f, const struct command *c);
 
-/* notify.c: what is told to those who listen. ends: the key has an expiry. */
-/* The value of a key at the current revision. Call it before the row changes, because the value may point into it. */
-void notify_value(struct family *f, enum value_type type, struct bytes value);
-void notify_put(struct family *f, struct bytes key, bool ends);
-void notify_expiry(struct family *f, struct bytes key, bool ends);
-void notify_delete(struct family *f, struct bytes key, bool expired);
-/* What Redis tells where nothing changes, or something else; of LMOVE, when it is done, and of a SET whose time is
- * over. */
-void notify_told(struct family *f, const char *event, struct bytes key);
-void notify_moved(struct family *f, const struct command *c);
-void notify_set_past(struct family *f, struct bytes key);
-/* The keys of the database are gone, or of all. */
-void notify_cleared(struct family *f, bool all);
-void notify_publish(struct family *f, const struct command *c);
-/* Events that are named by the end of the list. */
-const char *notify_name_push(const struct command *c, struct bytes key);
-const char *notify_name_pop(const struct command *c, struct bytes key);
-const char *notify_name_move(const struct command *c, struct bytes key);
-
 /* Scripts call the other ops, so their room stands above this one and hands its functions down. */
 struct script_ops {
     void (*eval)(struct family *f, const struct command *c);
@@ -168,10 +141,6 @@ struct script_ops {
     void (*flush)(struct family *f, const struct command *c);
     void (*exists)(struct family *f, const struct command *c);
 };
-
-/* users.c */
-void users_set(struct family *f, const struct command *c);
-void users_delete(struct family *f, const struct command *c);
 
 /* exec.c */
 void exec_run(struct family *f, const struct command *c);
@@ -182,24 +151,3 @@ void expiry_expire(struct family *f, const struct command *c);
 void expiry_persist(struct family *f, const struct command *c);
 void expiry_expired(struct family *f, const struct command *c);
 void expiry_tick(struct family *f, const struct command *c);
-
-/* session.c */
-void session_open(struct family *f, const struct command *c);
-void session_keepalive(struct family *f, const struct command *c);
-void session_close(struct family *f, const struct command *c);
-void session_expired(struct family *f, const struct command *c);
-void session_once(struct family *f, const struct command *c);
-void session_once_leave(struct family *f, const struct command *c);
-void session_info(struct family *f, const struct command *c);
-void session_list(struct family *f, const struct command *c);
-
-/* lock.c */
-void lock_acquire(struct family *f, const struct command *c);
-void lock_release(struct family *f, const struct command *c);
-void lock_extend(struct family *f, const struct command *c);
-void lock_break(struct family *f, const struct command *c);
-void lock_leave(struct family *f, const struct command *c);
-void lock_guard(struct family *f, const struct command *c);
-void lock_due(struct family *f, const struct command *c);
-void lock_info(struct family *f, const struct command *c);
-void lock_list(struct family *f, const struct command *c);

@@ -5,7 +5,6 @@
 #include "store/ops/parts.h"
 #include "store/bytes/little.h"
 #include "store/ops/btree_parts.h"
-#include "store/ops/ops.h"
 
 #define KEY_BYTES 16
 #define TRASH_BYTES 24

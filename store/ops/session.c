@@ -19,9 +19,7 @@
 #include "store/ops/session.h"
 #include "store/bytes/little.h"
 #include "store/language/number.h"
-#include "store/ops/job_holds.h"
 #include "store/ops/lock.h"
-#include "store/ops/ops.h"
 #include "store/ops/session_keys.h"
 #include "store/ops/session_locks.h"
 #include "store/ops/users.h"
@@ -312,7 +310,7 @@ static void session_end(struct family *f, struct bytes key, const struct row *ro
         lock_drop_session(f, lock_at(at), (uint64_t)id);
     wait_drop_session(f, (uint64_t)id);
     session_keys_expire(f, (uint64_t)id);
-    job_holds_drop_session(f, (uint64_t)id);
+    f->hooks->job_holds_drop_session(f, (uint64_t)id);
     free(locks);
 }
 

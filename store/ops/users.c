@@ -4,8 +4,6 @@
  * If the user was created at level 3 or later, the text is preceded by "@", that revision in decimal, and a space. */
 #include "store/ops/users.h"
 #include "store/bytes/little.h"
-#include "store/ops/op_table.h"
-#include "store/ops/ops.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -115,7 +113,7 @@ bool users_admit(struct family *f, const struct command *c)
     struct user u;
     enum refusal why;
     f->caller = (struct caller){0};
-    if (op_is(c->op, TRAIT_NO_USER) || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
+    if (op_row_is(&f->ops[c->op], TRAIT_NO_USER) || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
         return true;
     struct bytes stamp = stamp_or_default(c->stamp), name = name_in(stamp);
     if (!stamp_holds(f->rows, stamp, &u, &why)) {

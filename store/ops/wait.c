@@ -6,7 +6,6 @@
 #include "store/ops/list_waiters.h"
 #include "store/ops/lock.h"
 #include "store/ops/lock_rows.h"
-#include "store/ops/ops.h"
 #include "store/ops/session.h"
 #include "store/ops/wakeup.h"
 #include <stdlib.h>

@@ -12,7 +12,6 @@
  * departure wakes the next waiters of all of them. */
 #include "store/ops/wakeup.h"
 #include "store/bytes/little.h"
-#include "store/ops/jobs.h"
 #include "store/ops/users.h"
 #include <stdlib.h>
 #include <xxhash.h>
@@ -140,10 +139,10 @@ void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int6
 static uint64_t supply_for(struct family *f, const struct waiter *w, struct bytes key)
 {
     if (w->kind == WAIT_FOR_JOBS)
-        return jobs_supply(f, key);
+        return f->hooks->jobs_supply(f, key);
     if (w->kind == WAIT_FOR_ZSET)
-        return wakeup_zset_supply(f, key);
-    return wakeup_group_supply(f, key, tail_of(w).group);
+        return f->hooks->blocking_zset_supply(f, key);
+    return f->hooks->blocking_group_supply(f, key, tail_of(w).group);
 }
 
 /* The waiter is not loaded: one with many long keys would be copied once for each of them. */
@@ -151,16 +150,16 @@ static uint64_t supply_for_queue(struct family *f, struct bytes key, uint64_t id
 {
     struct waiter first;
     if (id == ID_JOBS)
-        return jobs_supply(f, key);
+        return f->hooks->jobs_supply(f, key);
     if ((id & ID_GROUP) == 0)
-        return wakeup_zset_supply(f, key);
+        return f->hooks->blocking_zset_supply(f, key);
     const struct row *row = waiter_row(f->rows, first_token);
     if (row == NULL)
         return 0; /* A read has failed, and the store stops. */
     waiter_parse(family_value(row), first_token, &first);
     work_add(&f->work, (uint64_t)first.n_keys * WORK_ELEMENT);
     struct bytes group = family_kept_copy(f, KEEP_WAITER, tail_of(&first).group);
-    return f->out->failed ? 0 : wakeup_group_supply(f, key, group);
+    return f->out->failed ? 0 : f->hooks->blocking_group_supply(f, key, group);
 }
 
 static void wake(struct family *f, uint64_t token)

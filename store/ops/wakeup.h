@@ -11,11 +11,6 @@
 #define WAKEUP_WOKEN_MAX 64 /* At a time in one queue. It bounds the rows that a change of the key has to read. */
 #define WAKEUP_EVERYBODY UINT64_MAX
 
-/* The number of elements that the key has for its waiters, or for those of one group. WAKEUP_EVERYBODY: their commands
- * would fail. blocking_ops.c implements these two. */
-uint64_t wakeup_zset_supply(struct family *f, struct bytes key);
-uint64_t wakeup_group_supply(struct family *f, struct bytes key, struct bytes group);
-
 /* The key may have something new for its waiters. Invalidates the borrowed row. */
 void wakeup_note(struct family *f, struct bytes key);
 /* The same for all keys of a database, or of all databases if it is DATABASES. */
