@@ -21,7 +21,7 @@
 #define SOURCE_DATABASE_NOTE "Select only the keys of database N (default: all databases)."
 
 // clang-format off
-const struct command commands[] = {
+const struct ctl_command commands[] = {
     {.name = "set", .usage = "KEY VALUE", .group = GROUP_KEYS, .run = cmd_set, .args_min = 2, .args_max = 2,
      .options = OPTION_DATABASE | OPTION_OUTPUT | OPTION_TTL | OPTION_TYPE | OPTION_JSON | OPTION_NX | OPTION_XX,
      .help = {
@@ -487,7 +487,7 @@ const struct command commands[] = {
 
 const size_t n_commands = sizeof commands / sizeof *commands;
 
-const struct command *find_command(const char *name)
+const struct ctl_command *find_command(const char *name)
 {
     for (size_t i = 0; i < n_commands; i++) {
         if (strcmp(commands[i].name, name) == 0)
@@ -497,15 +497,7 @@ const struct command *find_command(const char *name)
     return NULL;
 }
 
-const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name)
-{
-    for (const struct ctl_verb *v = verbs; v != NULL && v->name != NULL; v++)
-        if (strcmp(v->name, name) == 0)
-            return v;
-    return NULL;
-}
-
-uint64_t command_options(const struct command *command)
+uint64_t command_options(const struct ctl_command *command)
 {
     uint64_t options = command->options;
     for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void print_words_of(const struct command *command)
+static void print_words_of(const struct ctl_command *command)
 {
     char names[512];
     options_names(command_options(command) | OPTION_EVERYWHERE, names, sizeof names);
@@ -57,7 +57,7 @@ enum ctl_exit cmd_completion(struct ctl *ctl)
 {
     bool is_zsh = strcmp(ctl->argv[0], "zsh") == 0;
     if (!is_zsh && strcmp(ctl->argv[0], "bash") != 0)
-        return ctl_usage("completion", NULL);
+        return ctl_usage(ctl->command, NULL);
     if (is_zsh)
         puts("autoload -U +X bashcompinit && bashcompinit");
     print_completion();

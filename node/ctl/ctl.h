@@ -2,6 +2,7 @@
 #pragma once
 #include "node/client/client.h"
 #include "node/ctl/options.h"
+#include <stdio.h>
 
 enum ctl_exit {
     CTL_OK = 0,
@@ -29,6 +30,7 @@ struct ctl {
     unsigned timeout_ms; /* Of one call: the option's, else the command's. */
     int argc;            /* The command's own arguments. */
     char **argv;
+    const struct ctl_command *command;
 };
 
 /* A client of one's own, for commands that run without one; 0: no session; 0: the default time. NULL: why was told on
@@ -80,11 +82,48 @@ struct ctl_verb {
     uint64_t options;                      /* Beside --output and those of every command. */
     struct ctl_help help;
 };
+
+/* The sections of `holdfast help`, in their order. */
+enum command_group {
+    GROUP_KEYS,
+    GROUP_COORDINATION,
+    GROUP_JOBS,
+    GROUP_MONITORING,
+    GROUP_ADMINISTRATION,
+    GROUP_BACKUP,
+    GROUP_OTHER,
+    N_GROUPS,
+};
+
+struct ctl_command {
+    const char *name;
+    const char *usage; /* The arguments. Several forms are separated by newlines; NULL: it only has verbs. */
+    enum command_group group;
+    uint64_t options; /* Besides the global options. */
+    int args_min, args_max;
+    unsigned timeout_ms; /* 0: the client's default */
+    bool is_local;       /* It opens its own clients, if it needs any. */
+    bool writes_once;    /* Its client has a session, so that writes can be retried during a failover. */
+    enum ctl_exit (*run)(struct ctl *ctl);
+    const struct ctl_verb *verbs; /* NULL: none. */
+    const char *choices;          /* Other words that completion offers as the first argument; NULL: none. */
+    struct ctl_help help;
+};
+
+/* Returns NULL if there is no such verb. `verbs` may be NULL. */
+const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name);
+void print_usage(FILE *to, const struct ctl_command *command, const struct ctl_verb *verb);
+/* Returns NULL after the last line. */
+const char *ctl_next_line(const char *line);
+/* Returns --timeout if it was given, or else timeout_ms, or else the client's default. */
+unsigned effective_timeout_ms(const struct options *o, unsigned timeout_ms);
+int open_client(const struct options *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret);
+
 extern const struct ctl_verb backup_verbs[], cert_verbs[], leader_verbs[], lock_verbs[], member_verbs[], queue_verbs[],
     recover_verbs[], schedule_verbs[], session_verbs[], setup_verbs[], workflow_verbs[];
 enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs);
 /* These print an error to stderr and return CTL_USAGE. `verb` is NULL for the usage of the whole command. */
-enum ctl_exit ctl_usage(const char *command, const struct ctl_verb *verb);
+enum ctl_exit ctl_usage(const struct ctl_command *command, const struct ctl_verb *verb);
 enum ctl_exit ctl_unknown_verb(const char *command, const char *word);
 
 enum ctl_exit cmd_help(struct ctl *ctl);

@@ -86,16 +86,10 @@ static void print_entry(const char *term, size_t term_len, const char *descripti
     print_wrapped(description, column);
 }
 
-static const char *next_line(const char *line)
-{
-    const char *end = strchr(line, '\n');
-    return end != NULL ? end + 1 : NULL;
-}
-
 /* Each line is a paragraph, or an entry if it has a tab. */
 static void print_text(const char *text, int column)
 {
-    for (const char *line = text; line != NULL; line = next_line(line)) {
+    for (const char *line = text; line != NULL; line = ctl_next_line(line)) {
         size_t len = strcspn(line, "\t\n");
         if (line[len] == '\t') {
             print_entry(line, len, line + len + 1, column);
@@ -108,43 +102,8 @@ static void print_text(const char *text, int column)
 
 static void print_example_lines(const char *examples)
 {
-    for (const char *line = examples; line != NULL; line = next_line(line))
+    for (const char *line = examples; line != NULL; line = ctl_next_line(line))
         printf("%*s%.*s\n", TERM_COLUMN, "", (int)strcspn(line, "\n"), line);
-}
-
-/* ---- Usage ---- */
-
-static void print_form(FILE *to, bool is_first, const char *command, const char *verb, const char *arguments)
-{
-    int len = (int)strcspn(arguments, "\n");
-    fprintf(to, "%s holdfast %s%s%s%s%.*s\n", is_first ? "Usage:" : "   or:", command, verb[0] != '\0' ? " " : "", verb,
-            len > 0 ? " " : "", len, arguments);
-}
-
-/* `forms` has one form on each line, and may be NULL. */
-static void print_forms(FILE *to, bool is_first, const char *command, const char *verb, const char *forms)
-{
-    for (const char *form = forms; form != NULL; form = next_line(form))
-        print_form(to, is_first && form == forms, command, verb, form);
-}
-
-static void print_usage(FILE *to, const struct command *command, const struct ctl_verb *verb)
-{
-    if (verb != NULL) {
-        print_forms(to, true, command->name, verb->name, verb->usage);
-        return;
-    }
-    print_forms(to, true, command->name, "", command->usage);
-    for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
-        print_forms(to, command->usage == NULL && v == command->verbs, command->name, v->name, v->usage);
-}
-
-enum ctl_exit ctl_usage(const char *name, const struct ctl_verb *verb)
-{
-    print_usage(stderr, find_command(name), verb);
-    fprintf(stderr, "Run 'holdfast help %s%s%s' for details.\n", name, verb != NULL ? " " : "",
-            verb != NULL ? verb->name : "");
-    return CTL_USAGE;
 }
 
 /* ---- Options ---- */
@@ -166,7 +125,7 @@ static const char *describe_option(const struct option_row *row, const struct ct
     return standard;
 }
 
-static void print_options(const struct command *command, const struct ctl_help *help, uint64_t options)
+static void print_options(const struct ctl_command *command, const struct ctl_help *help, uint64_t options)
 {
     char timeout[64];
     const struct option_row *row;
@@ -194,7 +153,7 @@ void print_help(void)
                0);
     for (enum command_group group = 0; group < N_GROUPS; group++) {
         printf("\n%s:\n", group_titles[group]);
-        for (const struct command *c = commands; c < commands + n_commands; c++)
+        for (const struct ctl_command *c = commands; c < commands + n_commands; c++)
             if (c->group == group)
                 print_entry(c->name, strlen(c->name), c->help.summary, COMMAND_COLUMN);
     }
@@ -224,7 +183,7 @@ static void print_ending(const char *exits)
     puts("\nRun 'holdfast help' for the global options and the other exit statuses.");
 }
 
-static void print_verb_page(const struct command *command, const struct ctl_verb *verb)
+static void print_verb_page(const struct ctl_command *command, const struct ctl_verb *verb)
 {
     print_usage(stdout, command, verb);
     print_description(&verb->help);
@@ -234,7 +193,7 @@ static void print_verb_page(const struct command *command, const struct ctl_verb
     print_ending(verb->help.exits != NULL ? verb->help.exits : command->help.exits);
 }
 
-static void print_verbs(const struct command *command)
+static void print_verbs(const struct ctl_command *command)
 {
     puts("\nSubcommands:");
     for (const struct ctl_verb *v = command->verbs; v->name != NULL; v++)
@@ -242,7 +201,7 @@ static void print_verbs(const struct command *command)
     printf("\nRun 'holdfast help %s SUBCOMMAND' for a subcommand's details and options.\n", command->name);
 }
 
-static void print_command_page(const struct command *command)
+static void print_command_page(const struct ctl_command *command)
 {
     print_usage(stdout, command, NULL);
     print_description(&command->help);
@@ -257,7 +216,7 @@ static void print_command_page(const struct command *command)
     print_ending(command->help.exits);
 }
 
-void print_command_help(const struct command *command, const char *word)
+void print_command_help(const struct ctl_command *command, const char *word)
 {
     const struct ctl_verb *verb = word != NULL ? find_verb(command->verbs, word) : NULL;
     if (verb != NULL)
@@ -272,7 +231,7 @@ enum ctl_exit cmd_help(struct ctl *ctl)
         print_help();
         return CTL_OK;
     }
-    const struct command *command = find_command(ctl->argv[0]);
+    const struct ctl_command *command = find_command(ctl->argv[0]);
     if (command == NULL)
         return CTL_USAGE;
     if (ctl->argc > 1 && find_verb(command->verbs, ctl->argv[1]) == NULL)

@@ -8,4 +8,4 @@
 /* These print to standard output. */
 void print_help(void);
 /* Prints the page of a verb if `word`, which may be NULL, names one of the command's verbs. */
-void print_command_help(const struct command *command, const char *word);
+void print_command_help(const struct ctl_command *command, const char *word);

@@ -388,7 +388,7 @@ static bool refuse(int c, const char *arg)
     return false;
 }
 
-bool options_parse(int argc, char **argv, struct options *ret)
+bool options_parse(int argc, char **argv, bool (*ends_options)(int argc, char **argv), struct options *ret)
 {
     struct option longs[N_ROWS + 1];
     char letters[2 * N_ROWS + 3];
@@ -409,7 +409,7 @@ bool options_parse(int argc, char **argv, struct options *ret)
             ret->n_before = ret->argc;
         } else {
             ret->argv[ret->argc++] = argv[optind++];
-            only_args |= cmd_lock_has_begun(ret->argc, ret->argv); /* What follows is the command's own. */
+            only_args |= ends_options(ret->argc, ret->argv); /* What follows is the command's own. */
         }
     }
     ret->argv[ret->argc] = NULL; /* As execvp() wants it. */

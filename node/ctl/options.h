@@ -101,7 +101,7 @@ struct options {
 };
 
 /* Borrows and reorders argv. False: a sentence was written to stderr. */
-bool options_parse(int argc, char **argv, struct options *ret);
+bool options_parse(int argc, char **argv, bool (*ends_options)(int argc, char **argv), struct options *ret);
 /* "30", "1.5s", "500ms", "10m", "2h", "7d"; more than nothing. */
 bool options_duration(const char *text, int64_t *ret_ms);
 /* The same, or "0". */

@@ -160,7 +160,7 @@ enum ctl_exit cmd_del(struct ctl *ctl)
     if (ctl->argc == 0 && (given & (OPTION_PREFIX | OPTION_MATCH)) != 0)
         return scan_delete(ctl);
     if (ctl->argc == 0 || (given & (OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN)) != 0)
-        return ctl_usage("del", NULL);
+        return ctl_usage(ctl->command, NULL);
     const char **argv = malloc(((size_t)ctl->argc + 1) * sizeof *argv);
     struct resp_value *reply;
     int64_t n = 0;

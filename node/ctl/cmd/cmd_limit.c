@@ -40,7 +40,7 @@ enum ctl_exit cmd_limit(struct ctl *ctl)
     const char *const argv[] = {"LIMIT", ctl->argv[0], "ALGO", "window", "RATE", rate, "PER", per};
     struct resp_value *reply;
     if ((o->given & OPTION_RATE) == 0)
-        return ctl_usage("limit", NULL);
+        return ctl_usage(ctl->command, NULL);
     snprintf(rate, sizeof rate, "%u", o->rate);
     snprintf(per, sizeof per, "%" PRId64, (o->given & OPTION_PER) != 0 ? o->per_ms : PER_MS_DEFAULT);
     enum ctl_exit status = ctl_ask(ctl, true, 8, argv, NULL, &reply);

@@ -3,7 +3,6 @@
  * session can expire. A signal during the wait for the lock ends the session, which leaves the wait queue. */
 #include "node/client/channel.h"
 #include "node/ctl/cmd/outage.h"
-#include "node/ctl/commands.h"
 #include "node/ctl/process/guard.h"
 #include "node/ctl/process/holdwatch.h"
 #include "node/ctl/term/json.h"
@@ -350,6 +349,6 @@ enum ctl_exit cmd_lock(struct ctl *ctl)
     if (is_verb(ctl->argv[0]) && (ctl->options->n_before < 0 || ctl->argc <= 2))
         return run_verb(ctl);
     if (ctl->options->n_before != 2 || ctl->argc < 2) /* "lock" and the name; or the "--" was forgotten. */
-        return ctl_usage("lock", NULL);
+        return ctl_usage(ctl->command, NULL);
     return check_limits(ctl->options) ? (enum ctl_exit)run_under_lock(ctl) : CTL_USAGE;
 }

@@ -277,6 +277,6 @@ enum ctl_exit cmd_status(struct ctl *ctl)
     if ((ctl->options->given & OPTION_WATCH) == 0 && ctl->argc == 0)
         return look(ctl);
     if (ctl->argc > 0 && ((ctl->options->given & OPTION_WATCH) == 0 || !options_duration(ctl->argv[0], &every_ms)))
-        return ctl_usage("status", NULL);
+        return ctl_usage(ctl->command, NULL);
     return screen_repeat(ctl, every_ms, look);
 }

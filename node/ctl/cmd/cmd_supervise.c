@@ -181,7 +181,7 @@ enum ctl_exit cmd_supervise(struct ctl *ctl)
                        "the same release",
                        HOLDFAST_VERSION, PROTOCOL, ctl->argv[0]);
     if (o->n_before != 4)
-        return ctl_usage("supervise", NULL);
+        return ctl_usage(ctl->command, NULL);
     if (*end != '\0' || pid < 1 || pid > INT_MAX)
         return ctl_say(CTL_USAGE, "invalid process ID '%s': expected a positive integer", ctl->argv[1]);
     if (!host_open(&s.host, (pid_t)pid))
