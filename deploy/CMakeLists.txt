@@ -7,7 +7,7 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME holdfast)
 
 install(TARGETS holdfastd holdfast)
 # `holdfast setup` must write the settings where the units read them.
-set_property(SOURCE ${CMAKE_SOURCE_DIR}/node/ctl/setup/layout.c TARGET_DIRECTORY hf_node_ctl PROPERTY
+set_property(SOURCE ${CMAKE_SOURCE_DIR}/node/cli/setup/layout.c TARGET_DIRECTORY hf_node_cli_setup PROPERTY
   COMPILE_DEFINITIONS HOLDFAST_BIN_DIR="${CMAKE_INSTALL_FULL_BINDIR}" HOLDFAST_SETTINGS_DIR="${SETTINGS_DIR}")
 
 # unit(NAME SOURCE NODE INSTANCE): NODE names the settings and the data directory.

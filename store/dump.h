@@ -1,7 +1,7 @@
 /* dump.h - the keys, scripts, queues, workflows and schedules of a state file that no node has open, as clients would
  * see them. Any thread. */
 #pragma once
-#include "store/language/job_items.h"
+#include "store/codec/job_items.h"
 
 /* A stream is a sequence of items, each with the parts listed here. Every group is followed by its consumers and its
  * pending entries. The entries follow the last group, and the counters come last. Numbers and IDs are text. */

@@ -13,7 +13,7 @@
 #include "store/key_scan.h"
 #include "store/ops/key_prefix.h"
 #include "store/ops/listing.h"
-#include "store/ops/users.h"
+#include "store/coordination/users.h"
 #include "store/store_internal.h"
 #include <search.h>
 #include <stdlib.h>

@@ -11,17 +11,17 @@
  * Failure: the first error is kept (fatal) and every later call answers it. A batch may then be half applied in memory,
  * so nothing is flushed any more: the file keeps its last whole state, and the log has the rest. */
 #include "store/store_internal.h"
-#include "store/bytes/little.h"
-#include "store/language/pulse.h"
+#include "store/base/little.h"
+#include "store/base/pulse.h"
 #include "store/ops/blocking_ops.h"
-#include "store/ops/job_holds.h"
-#include "store/ops/job_time.h"
-#include "store/ops/jobs.h"
-#include "store/ops/lock.h"
+#include "store/jobs/job_holds.h"
+#include "store/jobs/job_time.h"
+#include "store/jobs/jobs.h"
+#include "store/coordination/lock.h"
 #include "store/ops/op_table.h"
-#include "store/ops/session.h"
-#include "store/ops/users.h"
-#include "store/ops/wakeup.h"
+#include "store/coordination/session.h"
+#include "store/coordination/users.h"
+#include "store/coordination/wakeup.h"
 #include "store/script/script.h"
 #include <assert.h>
 #include <inttypes.h>

@@ -4,11 +4,11 @@
 #pragma once
 #include "store/files/quarantine.h"
 #include "store/files/snapshot.h"
-#include "store/language/command.h"
-#include "store/language/event.h"
-#include "store/language/key_index_status.h"
-#include "store/language/outcome.h"
-#include "store/language/user.h"
+#include "store/codec/command.h"
+#include "store/codec/event.h"
+#include "store/codec/key_index_status.h"
+#include "store/codec/outcome.h"
+#include "store/codec/user.h"
 #include "store/rows/disk.h"
 #include "store/rows/state_file.h"
 
@@ -60,7 +60,7 @@ uint64_t store_sessions(const struct store *s);
 uint64_t store_locks(const struct store *s);     /* Held or waited for. */
 bool store_has_jobs(const struct store *s);      /* Has there ever been a queue, a workflow or a schedule? */
 bool store_has_deadlines(const struct store *s); /* Is there anything, of any kind, that will be due? */
-/* The cluster's Unix time minus the replicated clock. False: no leader has confirmed it yet (store/ops/job_time.h). */
+/* The cluster's Unix time minus the replicated clock. False: no leader has confirmed it yet (store/jobs/job_time.h). */
 bool store_time_offset(struct store *s, int64_t *ret_ms);
 size_t store_cache_bytes(const struct store *s);
 struct key_index_status store_key_index(const struct store *s);
@@ -130,7 +130,7 @@ int store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now
                size_t *ret_used);
 struct store_read_result {
     size_t used;   /* Bytes of the encoded command. */
-    uint64_t work; /* store/language/work.h */
+    uint64_t work; /* store/base/work.h */
 };
 /* As store_read(), with a lower work limit. If the result's work exceeds the limit, the read may have been stopped:
  * discard its outcome. */

@@ -2,11 +2,11 @@
  * clock; what SQLite has of the next window is read by a flush. What was named is remembered for a while, as the
  * proposal may be lost with the leadership. */
 #include "store/store_internal.h"
-#include "store/bytes/little.h"
-#include "store/language/number.h"
-#include "store/ops/job_holds.h"
-#include "store/ops/session.h"
-#include "store/ops/session_keys.h"
+#include "store/base/little.h"
+#include "store/text/number.h"
+#include "store/jobs/job_holds.h"
+#include "store/coordination/session.h"
+#include "store/context/session_keys.h"
 #include <stdlib.h>
 
 #define DUE_BYTES_A_ROW 16384

@@ -1,6 +1,6 @@
 /* store_inspect.h - reads the jobs of this node's own state for monitoring, outside any command. Loop thread. */
 #pragma once
-#include "store/ops/job_view.h"
+#include "store/jobs/job_view.h"
 
 struct store;
 

@@ -1,6 +1,6 @@
 /* store_locks.c - the cursor is a hash of names, as SCAN's is; a step never ends between two rows of one hash. */
 #include "store/store_locks.h"
-#include "store/ops/session.h"
+#include "store/coordination/session.h"
 #include "store/store_internal.h"
 
 _Static_assert(SESSION_NAME_BYTES_MAX <= STORE_SESSION_NAME_MAX, "each name fits");

@@ -1,7 +1,7 @@
 /* store_locks.h - the locks of this node's own state for onlookers, a few at a time. Changes nothing. Loop thread.
  * Errors: a store_err, as of store_read(). */
 #pragma once
-#include "store/ops/lock_view.h"
+#include "store/coordination/lock_view.h"
 
 #define STORE_LOCKS_END UINT64_MAX
 #define STORE_SESSION_NAME_MAX 256

@@ -1,8 +1,8 @@
 /* store_refound.c - a copy may lack the last entries, in which a lock went to somebody else. Were that one's session to
  * live on, it would be renewed, and its client would go on believing in its lock. So none does. */
 #include "store/store_internal.h"
-#include "store/bytes/little.h"
-#include "store/language/number.h"
+#include "store/base/little.h"
+#include "store/text/number.h"
 
 struct farewell {
     struct command_buf batch;

@@ -34,7 +34,7 @@ list(APPEND SIM_WRAP -Wl,--wrap=store_apply,--wrap=batch_stamp,--wrap=store_poll
 list(APPEND SIM_WRAP -Wl,--wrap=replica_read,--wrap=route_read_ready,--wrap=replica_send) # read_checks.c
 list(APPEND SIM_WRAP -Wl,--wrap=flusher_start,--wrap=flusher_take,--wrap=flusher_discard,--wrap=flusher_close,--wrap=lag_is_long)
 add_executable(sim ${SIM_SOURCES} support/fakedisk.c)
-target_link_libraries(sim hf_node ${SIM_WRAP})
+target_link_libraries(sim hf_node_server ${SIM_WRAP})
 if(HOLDFAST_SANITIZE) # Four times as slow.
   add_test(NAME sim COMMAND sim 1 15)
 else()
@@ -73,7 +73,7 @@ add_test(NAME sim_plants COMMAND ${PLANT} ${PLANTS} ${CMAKE_SOURCE_DIR} ${CMAKE_
 add_executable(sim_planted EXCLUDE_FROM_ALL ${SIM_SOURCES} support/fakedisk.c ${PLANTED_OUT})
 target_compile_definitions(sim_planted PRIVATE HOLDFAST_PLANT)
 target_include_directories(sim_planted PRIVATE ${PLANTED_DIR})
-target_link_libraries(sim_planted hf_node ${SIM_WRAP})
+target_link_libraries(sim_planted hf_node_server ${SIM_WRAP})
 set_target_properties(sim_planted PROPERTIES EXPORT_COMPILE_COMMANDS OFF) # Linters would miss planted.h until it is built.
 
 # These stand in for the cluster side (node.c, requests.c) with a store alone: what is linked first wins.

@@ -6,7 +6,7 @@
 #include "node/client/client_thread.h"
 #include "node/client/channel.h"
 #include "node/client/descriptor.h"
-#include "store/thread/thread.h"
+#include "store/base/thread.h"
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * again. Renewals by the owner's own commands count, so a busy client sends none of these. Invariants: everything from
  * `thread` on is under its lock; the connection is the thread's alone. */
 #include "node/client/keepalive.h"
-#include "store/thread/thread.h"
+#include "store/base/thread.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

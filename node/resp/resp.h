@@ -1,7 +1,7 @@
 /* resp.h - the wire: RESP2 and RESP3 as bytes, no sockets.
  * Source: the Redis serialization protocol specification; limits from COMMANDS' table of limits. */
 #pragma once
-#include "store/bytes/bytes.h"
+#include "store/base/bytes.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -7,7 +7,7 @@
 #include "store/rows/disk.h"
 #include "store/rows/streams.h"
 #include "store/rows/vfs.h"
-#include "store/thread/thread.h"
+#include "store/base/thread.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>

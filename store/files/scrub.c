@@ -5,7 +5,7 @@
 #include "store/files/check.h"
 #include "store/files/pacer.h"
 #include "store/rows/vfs.h"
-#include "store/thread/thread.h"
+#include "store/base/thread.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "store/files/worker.h"
 #include "store/rows/recall.h"
 #include "store/rows/state_file.h"
-#include "store/thread/thread.h"
+#include "store/base/thread.h"
 #include <assert.h>
 #include <stdlib.h>
 

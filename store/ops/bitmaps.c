@@ -1,7 +1,7 @@
 /* bitmaps.c - strings as arrays of bits. Bit 0 is the most significant bit of the first byte, and the bits past the end
  * of a string are 0. A write stores the whole string again, as SETRANGE does. */
-#include "store/bytes/little.h"
-#include "store/language/bitfield.h"
+#include "store/base/little.h"
+#include "store/codec/bitfield.h"
 #include "store/ops/ops.h"
 #include <stdlib.h>
 

@@ -1,9 +1,9 @@
 /* blocking_ops.c - the commands of sorted sets and streams that can block. Each first runs like its non-blocking form.
  * If that finds nothing, a pop or a group read joins the replicated queues of its keys (wakeup.h). XREAD changes
- * nothing, so it waits at its node instead (node/listeners/key_waiters.h). */
+ * nothing, so it waits at its node instead (node/server/events/key_waiters.h). */
 #include "store/ops/blocking_ops.h"
 #include "store/ops/stream_ops.h"
-#include "store/ops/wakeup.h"
+#include "store/coordination/wakeup.h"
 #include "store/ops/zset_ops.h"
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* blocking_ops.h - the ops of sorted sets and streams that can block. */
 #pragma once
-#include "store/ops/family.h"
+#include "store/context/family.h"
 
 /* The nums of OP_BZPOP and OP_BZMPOP. The first two are those of OP_ZMPOP. */
 enum {

@@ -12,7 +12,7 @@
  *     u8 1 when it has opened, u8[7] zero, i64 when it is half open (ms on the replicated clock),
  *     i64 each: when the last failures were, or when the probes that are out began, oldest first */
 #include "store/ops/breaker.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "store/ops/ops.h"
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #include "store/ops/cost.h"
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
-#include "store/ops/parts.h"
+#include "store/context/parts.h"
 
 #define COST_COMMAND 200
 #define COST_KEY 4          /* That KEYS looks at. */

@@ -1,14 +1,14 @@
 /* cost.h - what a command takes, in instructions of a script: about 5 ns each. A rough measure, but the same on every
  * node: it goes by what is in the state and in the command, never by a clock. */
 #pragma once
-#include "store/ops/family.h"
+#include "store/context/family.h"
 
 /* Of one script, or of the commands of one transaction: applying an entry holds up all that come after it, on every
  * node and again at each start that finds it in the log. */
 #define COST_MAX 50000000u
 
 /* An estimate from the sizes of the values, taken before the command runs. It is 0 from feature level 3 on, where the
- * work meter charges each command for what it actually touches (store/language/work.h). */
+ * work meter charges each command for what it actually touches (store/base/work.h). */
 uint64_t cost_of(struct family *f, const struct command *c);
 
 /* For the table of operations: what a command with at least one arg costs beyond any other. */

@@ -1,6 +1,6 @@
 /* counters.c - numbers that change in place. The row's text is what clients see, and is read strictly each time; all
  * counters keep the row's time to live. */
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "store/ops/ops.h"
 #include <ctype.h>
 #include <math.h>

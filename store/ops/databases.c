@@ -1,9 +1,9 @@
 /* databases.c - whole databases: emptied, changing places, and staged for a restore. */
-#include "store/language/number.h"
-#include "store/ops/notify.h"
+#include "store/text/number.h"
+#include "store/context/notify.h"
 #include "store/ops/ops.h"
-#include "store/ops/parts.h"
-#include "store/ops/wakeup.h"
+#include "store/context/parts.h"
+#include "store/coordination/wakeup.h"
 #include "store/rows/due.h"
 #include <stdlib.h>
 

@@ -7,11 +7,11 @@
  *
  * A transaction that changes a queue, workflow or schedule is all or nothing: the first refusal undoes it, and becomes
  * its reply. The effects of a job therefore commit only together with its completion. */
-#include "store/bytes/little.h"
-#include "store/language/feed.h"
-#include "store/language/number.h"
+#include "store/base/little.h"
+#include "store/codec/feed.h"
+#include "store/text/number.h"
 #include "store/ops/cost.h"
-#include "store/ops/jobs.h"
+#include "store/jobs/jobs.h"
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
 #include "store/rows/undo.h"

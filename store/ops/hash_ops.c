@@ -1,6 +1,6 @@
 /* hash_ops.c - commands about hashes. A key whose hash has no field left is gone. */
-#include "store/language/number.h"
-#include "store/ops/hash.h"
+#include "store/text/number.h"
+#include "store/types/hash.h"
 #include "store/ops/ops.h"
 #include <stdlib.h>
 #include <xxhash.h>

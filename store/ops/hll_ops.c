@@ -1,5 +1,5 @@
 /* hll_ops.c - PFADD, PFCOUNT and PFMERGE. PFCOUNT is a read, so unlike in Redis it never updates the cached count. */
-#include "store/ops/hll.h"
+#include "store/types/hll.h"
 #include "store/ops/ops.h"
 
 #define WORK_REGISTERS 4000 /* One pass that handles every register. */

@@ -2,8 +2,8 @@
  * the keys whose hashes lie in a window that starts at the cursor. The next call can therefore go to a node that has no
  * index, or to an older version. */
 #include "store/ops/key_prefix.h"
-#include "store/language/glob.h"
-#include "store/language/number.h"
+#include "store/text/glob.h"
+#include "store/text/number.h"
 #include <stdlib.h>
 
 #define HASH_END ((uint64_t)1 << 63)

@@ -1,6 +1,6 @@
 /* key_prefix.h - KEYS and SCAN by the key index, for patterns that start with literal bytes. */
 #pragma once
-#include "store/ops/family.h"
+#include "store/context/family.h"
 #include "store/rows/name_tree.h"
 
 /* The key index of the command's database, or NULL. Nodes differ in whether their index is ready, so a command in the

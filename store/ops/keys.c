@@ -1,12 +1,12 @@
 /* keys.c - commands about keys, whatever their values.
  * Walks see rows in the order of their keys' hashes, which is the same on all nodes and does not change when rows come
  * and go: so a SCAN cursor is a hash, good on any node, and what was there throughout is met. */
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "store/ops/key_prefix.h"
 #include "store/ops/ops.h"
-#include "store/ops/parts.h"
-#include "store/ops/session_keys.h"
-#include "store/ops/wait.h"
+#include "store/context/parts.h"
+#include "store/context/session_keys.h"
+#include "store/coordination/wait.h"
 #include "store/rows/due.h"
 #include <stdlib.h>
 #include <string.h>

@@ -15,7 +15,7 @@
  *
  * A call that is refused, or costs nothing, changes nothing. */
 #include "store/ops/limit.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "store/ops/ops.h"
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* list_ops.c - commands about lists. Indexes and counts are clamped before the list is touched. A key whose list has
  * become empty is gone. */
-#include "store/ops/list.h"
-#include "store/ops/notify.h"
+#include "store/types/list.h"
+#include "store/context/notify.h"
 #include "store/ops/ops.h"
-#include "store/ops/wait.h"
+#include "store/coordination/wait.h"
 
 static enum list_where where_of(int64_t n)
 {

@@ -3,7 +3,7 @@
  * With the key index, a page costs what it returns. Without it, every key of the database is offered to a `struct
  * listing`, which keeps the smallest names. The page is then read from those. */
 #pragma once
-#include "store/ops/family.h"
+#include "store/context/family.h"
 
 struct listing {
     const struct command *command; /* Borrowed. */

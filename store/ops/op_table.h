@@ -1,7 +1,7 @@
 /* op_table.h - what each op of the log is. What several ops have in common is a trait here, not a list elsewhere.
- * Their numbers, args and answers stand in store/language/command.h. Any thread. */
+ * Their numbers, args and answers stand in store/codec/command.h. Any thread. */
 #pragma once
-#include "store/ops/op_row.h"
+#include "store/context/op_row.h"
 
 extern const struct op_row op_table[UINT8_MAX + 1];
 

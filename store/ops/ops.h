@@ -1,7 +1,7 @@
 /* ops.h - the families' functions, one an opcode, for the table in op_table.c. What each answers stands in
  * command.h. Each may rely on the counts of args and nums that its row of the table demands. */
 #pragma once
-#include "store/ops/family.h"
+#include "store/context/family.h"
 
 /* strings.c */
 void strings_set(struct family *f, const struct command *c);

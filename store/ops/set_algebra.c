@@ -2,9 +2,9 @@
  *
  * A result is built as a run of BULK outcomes. It is either the reply, or it is stored once it is complete, so that a
  * command that meets a limit changes nothing. A command may name any number of keys, so at most two sets are open. */
-#include "store/ops/hash_order.h"
+#include "store/types/hash_order.h"
 #include "store/ops/ops.h"
-#include "store/ops/set.h"
+#include "store/types/set.h"
 #include <stdlib.h>
 
 /* An intersection or a difference tests so many members of one set against each other set in turn. */

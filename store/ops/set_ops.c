@@ -1,7 +1,7 @@
 /* set_ops.c - commands on the members of one set, and SMOVE. The key of a set is deleted with its last member. */
-#include "store/ops/draws.h"
+#include "store/types/draws.h"
 #include "store/ops/ops.h"
-#include "store/ops/set.h"
+#include "store/types/set.h"
 #include <stdlib.h>
 
 /* Estimates, so that SPOP can be rejected before it changes anything. */

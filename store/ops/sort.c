@@ -3,14 +3,14 @@
  * The elements, and with BY and ALPHA their weights, are copied into one buffer as outcomes. An array of small items
  * that refer to them is sorted. Strings compare by their bytes, never by a locale. The result is complete before STORE
  * changes anything. */
-#include "store/language/quad.h"
-#include "store/language/sort_options.h"
-#include "store/ops/hash.h"
-#include "store/ops/list.h"
+#include "store/text/quad.h"
+#include "store/codec/sort_options.h"
+#include "store/types/hash.h"
+#include "store/types/list.h"
 #include "store/ops/ops.h"
-#include "store/ops/set.h"
-#include "store/ops/wait.h"
-#include "store/ops/zset.h"
+#include "store/types/set.h"
+#include "store/coordination/wait.h"
+#include "store/types/zset.h"
 #include <errno.h>
 #include <float.h>
 #include <math.h>

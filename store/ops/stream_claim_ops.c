@@ -1,6 +1,6 @@
 /* stream_claim_ops.c - XCLAIM and XAUTOCLAIM: a consumer takes over pending entries. Both stop claiming when their
  * reply has STREAM_DELIVERY_BYTES_MAX, because a write cannot be rejected halfway. */
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "store/ops/stream_ops.h"
 
 #define XCLAIM_IDS_AT 4

@@ -1,5 +1,5 @@
 /* stream_group_ops.c - XGROUP and XACK, and what all commands of a consumer do. */
-#include "store/ops/notify.h"
+#include "store/context/notify.h"
 #include "store/ops/stream_ops.h"
 
 /* ---- Consumers ---- */

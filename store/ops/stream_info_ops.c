@@ -1,5 +1,5 @@
 /* stream_info_ops.c - XPENDING and XINFO. */
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "store/ops/stream_ops.h"
 
 #define ENTRIES_A_REDIS_NODE 100

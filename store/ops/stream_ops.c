@@ -1,6 +1,6 @@
 /* stream_ops.c - the commands that add, remove and read the entries of a stream. */
 #include "store/ops/stream_ops.h"
-#include "store/ops/notify.h"
+#include "store/context/notify.h"
 #include <stdlib.h>
 
 /* Approximate trimming removes whole blocks, which are as large as Redis's nodes with its default settings. */

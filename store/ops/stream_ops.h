@@ -4,7 +4,7 @@
  * arguments, so that a client gets the same one of two errors. `wall` is the Unix time in milliseconds of the node that
  * received the command. */
 #pragma once
-#include "store/ops/stream_group.h"
+#include "store/types/stream_group.h"
 
 /* The IDs of XDEL or XACK, the entries that XREADGROUP delivers, and the pending entries that XAUTOCLAIM inspects. */
 #define STREAM_BATCH_MAX 50000

@@ -1,6 +1,6 @@
 /* strings.c - values as bytes. What a type says is typed.c's business: SET, APPEND and SETRANGE leave raw bytes. */
 #include "store/ops/ops.h"
-#include "store/ops/notify.h"
+#include "store/context/notify.h"
 #include <stdlib.h>
 #include <string.h>
 

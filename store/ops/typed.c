@@ -2,10 +2,10 @@
  * A row of type raw was written by a client that knows no types. Lua reads it as a number where its text is one in
  * canonical spelling, else as a string; CAS compares the same way, so that a script's compare-and-swap works on what a
  * plain SET stored. */
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "store/ops/ops.h"
-#include "store/ops/session.h"
-#include "store/ops/session_keys.h"
+#include "store/coordination/session.h"
+#include "store/context/session_keys.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,11 +1,11 @@
 /* typed_lists.c - VPUSH, VPOP and VLEN, which work on a JSON array and on a Redis list.
  * An array is scanned and spliced as text, so the items that remain keep their bytes. A Redis list is handed to the
  * ops of RPUSH, LPOP and LLEN. */
-#include "store/language/json_text.h"
-#include "store/ops/list.h"
+#include "store/text/json_text.h"
+#include "store/types/list.h"
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
-#include "store/ops/session.h"
+#include "store/coordination/session.h"
 
 #define REPLY_OVERHEAD_BYTES 1024 /* More than a session needs to remember a reply, beyond the item. */
 

@@ -1,9 +1,9 @@
 /* zset_combine_ops.c - unions, intersections and differences of sorted sets. A set counts as a sorted set in which
  * every score is 1. A command may name any number of keys, so only one source is open at a time. */
-#include "store/language/pulse.h"
-#include "store/language/score.h"
-#include "store/ops/hash_order.h"
-#include "store/ops/set.h"
+#include "store/base/pulse.h"
+#include "store/text/score.h"
+#include "store/types/hash_order.h"
+#include "store/types/set.h"
 #include "store/ops/zset_result.h"
 #include <math.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* zset_ops.c - commands about the members of one sorted set. A key is deleted with its last member. */
 #include "store/ops/zset_ops.h"
-#include "store/language/score.h"
-#include "store/ops/draws.h"
+#include "store/text/score.h"
+#include "store/types/draws.h"
 #include <math.h>
 #include <stdlib.h>
 

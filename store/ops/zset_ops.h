@@ -1,7 +1,7 @@
 /* zset_ops.h - the ops of sorted sets, the numbers that their encoded commands carry, and the parts of their replies.
  * The values of the enums are part of the log's format. */
 #pragma once
-#include "store/ops/zset.h"
+#include "store/types/zset.h"
 
 #define ZSET_POP_BYTES_MAX ((size_t)16 << 20) /* A pop ends with the member that takes its reply past this. */
 

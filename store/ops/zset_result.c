@@ -1,6 +1,6 @@
 /* zset_result.c - entries refer to their members by offset, because the buffer moves as it grows. */
 #include "store/ops/zset_result.h"
-#include "store/language/pulse.h"
+#include "store/base/pulse.h"
 #include <math.h>
 #include <stdlib.h>
 

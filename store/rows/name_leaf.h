@@ -1,6 +1,6 @@
 /* name_leaf.h - a leaf of a name tree (name_tree.h): a few sorted names in one allocation, with front coding. */
 #pragma once
-#include "store/bytes/bytes.h"
+#include "store/base/bytes.h"
 
 struct name_leaf {
     uint32_t n, len, cap;

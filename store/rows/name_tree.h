@@ -1,6 +1,6 @@
 /* name_tree.h - an ordered set of byte strings in memory. Names are ordered as by bytes_compare(). */
 #pragma once
-#include "store/bytes/bytes.h"
+#include "store/base/bytes.h"
 
 struct name_tree;
 

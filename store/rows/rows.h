@@ -8,7 +8,7 @@
  * Everything replicated is a row; what kind of thing it is, its space tells. The calls without _in are about user
  * keys. */
 #pragma once
-#include "store/language/command.h"
+#include "store/codec/command.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -2,7 +2,7 @@
  * changes to SQLite. The families of commands see rows.h only. */
 #pragma once
 #include "store/rows/rows.h"
-#include "store/language/key_index_status.h"
+#include "store/codec/key_index_status.h"
 #include <sqlite3.h>
 #include <string.h>
 

@@ -92,7 +92,7 @@ static const char schema_more_keys[] = "CREATE TABLE " SCHEMA_MORE_KEYS " ("
     " GROUP BY hash, key;"
 #define SQL_NUMBER(at) "sum(v * (column1 = " #at "))"
 
-/* The places are those of store/ops/session.c and store/ops/lock.c. */
+/* The places are those of store/coordination/session.c and store/coordination/lock.c. */
 #define SQL_ACKNOWLEDGED SQL_NUMBER(1)
 #define SQL_LAST_SERIAL SQL_NUMBER(9)
 #define SQL_OPENED_MS SQL_NUMBER(17)

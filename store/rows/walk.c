@@ -1,6 +1,6 @@
 /* walk.c - all rows of a space in the order of (hash, key): two ordered streams merged, memory's and SQLite's.
  * Where both have a row, memory's counts. */
-#include "store/language/pulse.h"
+#include "store/base/pulse.h"
 #include "store/rows/area.h"
 #include "store/rows/schema_internal.h"
 #include "store/rows/state_file.h"

@@ -7,8 +7,8 @@
  * redis.setresp(3) makes nil, maps, sets and doubles come as RESP3 has them. A command's error is a table with err,
  * which call raises and pcall returns. */
 #include "store/script/script_internal.h"
-#include "store/language/number.h"
-#include "store/language/score.h"
+#include "store/text/number.h"
+#include "store/text/score.h"
 #include "store/ops/cost.h"
 #include "store/ops/op_table.h"
 #include "store/script/nan.h"

@@ -13,7 +13,7 @@
  *     random         from the script's own chance
  * Whatever takes long for a few instructions of Lua is charged as cost. */
 #include "store/script/lib.h"
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "store/script/dialect.h"
 #include "store/script/nan.h"
 #include "store/script/rates.h"

@@ -2,7 +2,7 @@
  * of a sine or a power depends on whether there are instructions for FMA. Computed to 113 bits and rounded to a
  * double's 53, all come out alike: hardly one result in 2^50 lies so near the middle between two doubles that it could
  * fall to either side. That takes microseconds, so each counts for many instructions. */
-#include "store/language/quad.h"
+#include "store/text/quad.h"
 #include "store/script/lib.h"
 #include "store/script/nan.h"
 #include "store/script/rates.h"

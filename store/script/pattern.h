@@ -1,7 +1,7 @@
 /* pattern.h - Lua's patterns, with a bound on the work: some patterns take for ever on some subjects, and whatever
  * takes for ever on one node does on all. Knows no Lua state. */
 #pragma once
-#include "store/language/work.h"
+#include "store/base/work.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -10,8 +10,8 @@
  * scripts are rows of their own space, by sha: replicated, in snapshots, and the same on all nodes. */
 #include "store/script/script.h"
 #include "store/script/script_internal.h"
-#include "store/language/feed.h"
-#include "store/language/number.h"
+#include "store/codec/feed.h"
+#include "store/text/number.h"
 #include "store/ops/cost.h"
 #include "store/ops/ops.h"
 #include "store/script/nan.h"

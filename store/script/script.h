@@ -2,8 +2,8 @@
  * stops them. What a command's arguments mean, and how its refusals are worded, is not the state's to know: the host
  * tells. */
 #pragma once
-#include "store/language/command.h"
-#include "store/language/outcome.h"
+#include "store/codec/command.h"
+#include "store/codec/outcome.h"
 #include <stdbool.h>
 
 #define SCRIPT_MEMORY_BYTES_MAX (64u << 20) /* Of the script, its garbage included. */

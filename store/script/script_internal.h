@@ -2,7 +2,7 @@
  * call.c is redis.*, lib.c and the files it names are the library of Lua 5.1, and json.c, msgpack.c and struct.c are
  * the libraries that Redis adds. Only these know Lua. */
 #pragma once
-#include "store/ops/family.h"
+#include "store/context/family.h"
 #include "store/rows/undo.h"
 #include "store/script/heap.h"
 #include "store/script/script.h"

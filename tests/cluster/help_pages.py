@@ -1,4 +1,4 @@
-"""help_pages.py - reads the pages of `holdfast help`, whose layout node/ctl/help.h describes."""
+"""help_pages.py - reads the pages of `holdfast help`, whose layout node/cli/help.h describes."""
 import dataclasses
 import re
 import subprocess

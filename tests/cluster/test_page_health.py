@@ -175,7 +175,7 @@ def test_every_text_that_the_judge_reads_reaches_the_web_ui():
     """A field that public_info.c filters out would make the two reports differ."""
     source = pathlib.Path(__file__).resolve().parents[2] / "node"
     read = {field for path in source.glob("health/*.c") for field in re.findall(r'fields_copy\([^,]+, "(\w+)"', path.read_text())}
-    passed = set(re.findall(r'"(\w+):', (source / "page/public_info.c").read_text()))
+    passed = set(re.findall(r'"(\w+):', (source / "server/web/public_info.c").read_text()))
     expect("role" in read and read <= passed, "public_info.c lacks %s", read - passed)
 
 

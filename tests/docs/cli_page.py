@@ -1,4 +1,4 @@
-"""Render docs/reference/cli.md from `holdfast help`. The text is in node/ctl: commands.c, options.c, help.c and the
+"""Render docs/reference/cli.md from `holdfast help`. The text is in node/cli: commands.c, options.c, help.c and the
 tables of subcommands."""
 import re
 
@@ -66,7 +66,7 @@ def reference(overview: Page) -> str:
 
 def check_variables(text: str) -> None:
     """Fail if the CLI or the client library uses an environment variable that the page does not mention."""
-    for directory in ("client", "ctl", "records", "transfer"):
+    for directory in ("client", "cli"):
         for path in (generate.TOP / "node" / directory).rglob("*.c"):
             for name in re.findall(r'"((?:HOLDFAST|REDIS)\w*_[A-Z_]+)"', path.read_text(encoding="utf-8")):
                 if f"`{name}`" not in text:

@@ -1,4 +1,4 @@
-"""Read node/commands/docs, which holds the descriptions and examples of the commands.
+"""Read node/server/commands/docs, which holds the descriptions and examples of the commands.
 
 Each file is one section of the command reference. It has a "# Title", an introduction, and a "## NAME" entry for each
 command, container and subcommand other than HELP. Links are relative to docs/reference. An entry has an optional
@@ -18,7 +18,7 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-SOURCES = Path(__file__).resolve().parents[2] / "node" / "commands" / "docs"
+SOURCES = Path(__file__).resolve().parents[2] / "node" / "server" / "commands" / "docs"
 VARIABLE = re.compile(r"<<(.*?)>>")
 
 

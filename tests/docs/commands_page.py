@@ -1,7 +1,7 @@
 """Render docs/reference/commands.md.
 
 Summaries, syntax, complexity and ACL categories come from a running node. Descriptions and examples come from
-node/commands/docs (see command_entries.py)."""
+node/server/commands/docs (see command_entries.py)."""
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,7 +10,7 @@ from cluster import Cluster
 from command_entries import SOURCES, VARIABLE, Entry, Section, read_sections
 from layout import GLUE, WIDTH, fenced, list_item, wrap
 
-# The files of node/commands/docs, in the order of the page.
+# The files of node/server/commands/docs, in the order of the page.
 OWN_SECTIONS = ["sessions", "locks", "typed", "watching", "limits", "queues", "workflows", "schedules",
                 "members", "maintenance"]
 REDIS_SECTIONS = ["strings", "bitmaps", "hyperloglog", "lists", "hashes", "sets", "zsets", "streams", "keys", "expiry",

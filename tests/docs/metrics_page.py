@@ -1,4 +1,4 @@
-"""Render docs/reference/metrics.md from node/monitor/metrics.c and node/monitor/info.c.
+"""Render docs/reference/metrics.md from node/server/monitor/metrics.c and node/server/monitor/info.c.
 
 The comment at the top of each of those files says how to document a metric or a field. This module reads the source,
 because some fields appear only during a failure. It then checks the result against what a running node reports."""
@@ -37,7 +37,7 @@ class Table:
 
 
 def read_source(name: str) -> str:
-    return (generate.TOP / "node" / "monitor" / name).read_text(encoding="utf-8")
+    return (generate.TOP / "node" / "server" / "monitor" / name).read_text(encoding="utf-8")
 
 
 def unwrap(comment: str | None) -> str:
@@ -75,7 +75,7 @@ def read_metrics() -> dict[str, list[Metric]]:
     for name, (heading, body) in read_functions(read_source("metrics.c")).items():
         if metrics := list(parse_metrics(body)):
             if not heading:
-                raise SystemExit(f"{name}() in node/monitor/metrics.c needs a /** Heading */ comment")
+                raise SystemExit(f"{name}() in node/server/monitor/metrics.c needs a /** Heading */ comment")
             groups[heading] = metrics
     return groups
 
@@ -85,10 +85,10 @@ def check_metrics(metrics: list[Metric], scraped: str) -> None:
     labels = {m.name: {*m.labels, "le"} for m in metrics}
     reported = set(re.findall(r"^# TYPE (\w+)", scraped, re.M))
     if differing := reported ^ set(labels):
-        raise SystemExit(f"node/monitor/metrics.c and /metrics differ in {sorted(differing)}: is the build current?")
+        raise SystemExit(f"node/server/monitor/metrics.c and /metrics differ in {sorted(differing)}: is the build current?")
     for name, pairs in re.findall(r"(holdfast_\w+?)(?:_bucket|_sum|_count)?\{(.*)", scraped + read_source("metrics.c")):
         if missing := set(re.findall(r'(\w+)=\\?"', pairs)) - labels.get(name, set()):
-            raise SystemExit(f"describe the labels {sorted(missing)} of {name} in node/monitor/metrics.c")
+            raise SystemExit(f"describe the labels {sorted(missing)} of {name} in node/server/monitor/metrics.c")
 
 
 def render_metrics(heading: str, metrics: list[Metric]) -> str:
@@ -111,7 +111,7 @@ def describe_field(call: str, text: str, comments: list[str]) -> dict[str, str]:
         return {name: f"Always `{value}`."}
     named = [NAMED.fullmatch(comment) for comment in comments]
     if not comments or ("%" in name and not all(named)):
-        raise SystemExit(f"describe the INFO field '{name}' with a /** comment */ in node/monitor/info.c")
+        raise SystemExit(f"describe the INFO field '{name}' with a /** comment */ in node/server/monitor/info.c")
     return {m[1] if m else name: m[2] if m else comment for m, comment in zip(named, comments)}
 
 
@@ -150,7 +150,7 @@ def check_info(sections: dict[str, tuple[str, list[Table]]], info: str) -> None:
         pattern = re.sub(r"<\w+>", ".+", "|".join(names).replace(", ", "|"))
         for name in re.findall(r"^([^:\n]+):", body, re.M):
             if not re.fullmatch(pattern, name):
-                raise SystemExit(f"INFO {title.lower()} reports '{name}', which node/monitor/info.c does not describe")
+                raise SystemExit(f"INFO {title.lower()} reports '{name}', which node/server/monitor/info.c does not describe")
 
 
 def render_section(name: str, description: str, tables: list[Table]) -> str:

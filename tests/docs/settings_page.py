@@ -83,11 +83,11 @@ def render_index(groups: dict[str, list[Setting]]) -> str:
 
 def render_parameters() -> tuple[str, str]:
     """Return the table rows of the Redis parameters that follow a setting, and of those that have a fixed value."""
-    source = (generate.TOP / "node" / "commands" / "config.c").read_text(encoding="utf-8")
+    source = (generate.TOP / "node" / "server" / "commands" / "config.c").read_text(encoding="utf-8")
     aliases, fixed = [], []
     for name, kind, value in re.findall(r'\{"([\w-]+)", (FROM_\w+),\s+(.+?)\},', source):
         if value == "SAVER_FILE":
-            header = (generate.TOP / "node" / "member" / "saver.h").read_text(encoding="utf-8")
+            header = (generate.TOP / "node" / "server" / "member" / "saver.h").read_text(encoding="utf-8")
             value = re.findall(r'#define SAVER_FILE (".*")', header)[0]
         shown = f"`{value[1:-1]}`" if value != '""' else "empty"
         if kind == "FROM_SETTING" or kind in DERIVED:

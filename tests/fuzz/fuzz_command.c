@@ -1,9 +1,9 @@
 /* fuzz_command.c - from a client's bytes to the state: requests are parsed, looked up, encoded, decoded, applied or
  * read, and answered. Whatever a client says, the encoder makes no command that the state does not know what to do
  * with. Input: requests, inline or not. */
-#include "node/dispatch/table.h"
-#include "node/commands/commands.h"
-#include "node/commands/scripts.h"
+#include "node/server/dispatch/table.h"
+#include "node/server/commands/commands.h"
+#include "node/server/commands/scripts.h"
 #include "node/settings/config.h"
 #include "store/ops/op_table.h"
 #include "tests/fuzz/fuzz_reply.h"

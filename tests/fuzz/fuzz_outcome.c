@@ -1,8 +1,8 @@
 /* fuzz_outcome.c - what commands answered, as a peer may send it: what has a length can be walked and told to clients
  * in both protocols, as one whole reply. */
-#include "node/dispatch/reply.h"
+#include "node/server/dispatch/reply.h"
 #include "node/resp/value.h"
-#include "store/language/outcome.h"
+#include "store/codec/outcome.h"
 #include "tests/fuzz/fuzz.h"
 
 /* Heads one after another, as many as the first one promises. */

@@ -1,8 +1,8 @@
 /* fuzz_reply.h - whatever the state answers can be told to a client, in either protocol. */
 #pragma once
-#include "node/dispatch/reply.h"
+#include "node/server/dispatch/reply.h"
 #include "node/resp/value.h"
-#include "store/language/outcome.h"
+#include "store/codec/outcome.h"
 #include "tests/fuzz/fuzz.h"
 
 static inline void fuzz_reply_check(const struct outcome_buf *out)

@@ -2,8 +2,8 @@
  * at a node that leads, follows or does neither, with requests of its own under way. Every request is answered exactly
  * once. This file stands in for the replica and for connections: what is linked first wins.
  * Input: steps; the first byte of each chooses what happens. */
-#include "node/cluster/requests_internal.h"
-#include "store/bytes/little.h"
+#include "node/server/requests/requests_internal.h"
+#include "store/base/little.h"
 #include "tests/fuzz/fuzz_store.h"
 
 #define STEPS_MAX 200

@@ -2,7 +2,7 @@
  * answers one whole value, both states come out the same, and what is on disk adds up. Where a bound stops it nothing
  * has changed. Input: the script. If its length is even, it runs at the newest feature level, and one of the two states
  * has lost its compiled scripts. Otherwise it runs at the first level. */
-#include "node/commands/scripts.h"
+#include "node/server/commands/scripts.h"
 #include "store/store_internal.h"
 #include "tests/fuzz/fuzz_reply.h"
 #include "tests/fuzz/fuzz_store.h"

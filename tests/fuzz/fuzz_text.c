@@ -1,8 +1,8 @@
 /* fuzz_text.c - patterns, numbers and addresses. Patterns are compared with a matcher that tries everything; numbers
  * that can be read are written and read again. Input: a byte, the length of the first text, then both texts. */
 #include "node/client/address.h"
-#include "store/language/glob.h"
-#include "store/language/number.h"
+#include "store/text/glob.h"
+#include "store/text/number.h"
 #include "tests/fuzz/fuzz.h"
 #include <math.h>
 

@@ -8,45 +8,52 @@ self=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/layers.sh
 # room | the libraries it may use | the rooms it may include. Each folder with C in it is a room, and a library of
 # CMakeLists.txt; docs/internals/architecture.md says what lives there.
 rooms='
-store/bytes    |                               |
-store/thread   |                               |
-store/language |                               | store/bytes
-store/rows     | SQLite xxHash                 | store/bytes store/language
-store/files    | SQLite xxHash                 | store/rows store/thread
-store/ops      | xxHash                        | store/bytes store/language store/rows
-store/script   | Lua OpenSSL                   | store/language store/rows store/ops
-store          |                               | store/bytes store/language store/rows store/files store/ops store/script
-raft/io        |                               |
-raft/log       |                               | raft/io
-raft/tls       | OpenSSL                       |
-raft/link      | libraft libuv OpenSSL sockets | raft/io raft/log raft/tls
-raft           | libraft libuv                 | raft/io raft/log raft/link
-node/logging   |                               |
-node/settings  |                               |
-node/resp      |                               | store/bytes
-node/trust     |                               | raft/tls node/logging node/settings
-node/listeners |                               | store store/bytes store/language raft/io
-node/cluster   | OpenSSL                       | store store/bytes store/language store/ops raft raft/io node/listeners node/logging
-node/member    | libuv OpenSSL sockets         | store store/bytes store/files store/language store/thread raft raft/io raft/link node/cluster node/listeners node/logging node/resp node/settings node/client node/trust
-node/dispatch  | OpenSSL                       | store/bytes store/language raft/io node/cluster node/resp node/settings
-node/conn      | libuv jansson OpenSSL sockets | store/bytes store/language store/ops node/cluster node/dispatch node/listeners node/logging node/member node/resp node/settings raft/tls node/trust
-node/monitor   | libuv HTTP sockets            | store/thread raft/io node/cluster node/conn node/dispatch node/listeners node/logging node/member node/resp node/settings node/trust
-node/commands  | jansson                       | store/bytes store/language store/ops store/script node/cluster node/conn node/dispatch node/listeners node/logging node/member node/monitor node/resp node/settings
-node/page      | jansson OpenSSL sockets       | store/bytes raft/io node/cluster node/conn node/dispatch node/member node/monitor node/client node/health node/resp
-node           | libuv sockets                 | node/commands node/conn node/logging node/member node/monitor node/page node/settings node/trust
-node/client    | OpenSSL sockets               | store/thread node/resp node/settings raft/tls
-node/health    |                               | node/client node/resp
-node/recover   | libuv                         | store store/files raft node/commands node/member
-node/transfer  | sockets                       | store/files node/client
-node/records   | jansson OpenSSL sockets xxHash | store store/bytes store/files store/language node/client node/commands node/resp node/settings node/transfer
-node/bridge    | sockets                       | node/client node/resp
-node/ctl       |                               | store/language node/client
-node/ctl/term  | jansson sockets               | store/files store/thread node/client node/records node/ctl
-node/ctl/process | sockets                     | store/thread node/client node/ctl node/ctl/term
-node/ctl/health | jansson OpenSSL sockets      | store/files store/language store/thread node/client node/health node/resp node/ctl node/ctl/term raft/tls
-node/ctl/setup | jansson OpenSSL sockets       | store store/thread raft node/client node/member node/settings node/ctl node/ctl/health node/ctl/term
-node/ctl/cmd   | jansson OpenSSL sockets       | store/files store/language store/thread node/bridge node/client node/commands node/health node/records node/recover node/resp node/transfer raft/io raft/tls node/ctl node/ctl/health node/ctl/process node/ctl/term node/ctl/setup
-lua            | Lua jansson                   | node/client node/resp
+store/base |  | 
+store/text |  | store/base
+store/codec |  | store/base store/text
+store/rows | SQLite xxHash | store/base store/codec
+store/files | SQLite | store/base store/rows
+store/context |  | store/base store/text store/codec store/rows
+store/types | xxHash | store/base store/text store/codec store/rows store/context
+store/coordination | xxHash | store/base store/text store/codec store/rows store/context store/types
+store/jobs | xxHash | store/base store/text store/codec store/rows store/context store/coordination
+store/ops | xxHash | store/base store/text store/codec store/rows store/context store/types store/coordination store/jobs
+store/script | Lua OpenSSL | store/base store/text store/codec store/rows store/context store/ops
+store |  | store/base store/text store/codec store/rows store/files store/context store/types store/coordination store/jobs store/ops store/script
+raft/io |  | 
+raft/log |  | raft/io
+raft/tls | OpenSSL | 
+raft/link | libraft libuv sockets | raft/io raft/log raft/tls
+raft | libraft libuv | raft/io raft/log raft/link
+node/resp |  | store/base
+node/settings |  | 
+node/client | OpenSSL sockets | store/base raft/tls node/resp node/settings
+node/health |  | node/client
+node/server/logging |  | 
+node/server/tls |  | raft/tls node/settings node/server/logging
+node/server/events |  | store/base store/text store/codec store/rows store raft/io
+node/server/requests |  | store/base store/codec store/coordination store/ops store raft/io raft node/server/events
+node/server/cluster | OpenSSL | store/base store/codec store/files store raft/io raft/log raft node/server/logging node/server/events node/server/requests
+node/server/member | libuv OpenSSL sockets | store/base store/codec store/rows store/files store raft/io raft/link raft node/resp node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
+node/server/dispatch | OpenSSL | store/base store/text store/codec raft/io node/resp node/settings node/server/requests
+node/server/conn | libuv OpenSSL jansson sockets | store/base store/text store/codec store/ops raft/io raft/tls node/resp node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch
+node/server/monitor | libuv HTTP HTTP sockets | store/base store/jobs raft/io raft/tls node/resp node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch node/server/conn
+node/server/commands | jansson | store/base store/text store/codec store/types store/coordination store/ops store/script raft/io node/resp node/settings node/server/logging node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch node/server/conn node/server/monitor
+node/server/web | OpenSSL jansson sockets | store/base store/codec store/jobs raft/io node/resp node/client node/health node/server/requests node/server/member node/server/dispatch node/server/conn node/server/monitor
+node/server | libuv sockets | node/settings node/server/logging node/server/tls node/server/member node/server/conn node/server/monitor node/server/commands node/server/web
+node/cli/bridge | sockets | node/resp node/client
+node/cli/transfer | sockets | store/files node/resp node/client
+node/cli/recover | libuv | store/codec store/rows store/files store raft/io raft/log raft node/server/member node/server/commands
+node/cli/import | xxHash OpenSSL jansson sockets | store/base store/text store/codec store node/resp node/settings node/client node/server/commands node/cli/transfer
+node/cli/base | jansson sockets | store/base store/codec store/rows store/files node/resp node/client node/cli/import
+node/cli/process | sockets | store/base node/client node/cli/bridge node/cli/base
+node/cli/cluster | jansson sockets | store/base raft/tls node/resp node/client node/health node/cli/base node/cli/process
+node/cli/setup | OpenSSL jansson sockets | store/base store raft/io raft/tls raft node/resp node/settings node/client node/server/member node/cli/transfer node/cli/base node/cli/cluster
+node/cli/backup | sockets | store/text store/rows store/files raft/log raft node/settings node/client node/health node/cli/transfer node/cli/recover node/cli/import node/cli/base node/cli/cluster node/cli/setup
+node/cli/jobs |  | store/codec node/resp node/client node/server/commands node/cli/bridge node/cli/import node/cli/base node/cli/process
+node/cli/keys |  | store/codec node/resp node/client node/cli/import node/cli/base node/cli/process node/cli/cluster
+node/cli |  | node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup node/cli/backup node/cli/jobs node/cli/keys
+lua/native | Lua jansson | node/resp node/client
 '
 
 # check_circles TABLE
@@ -162,23 +169,23 @@ breach|store/a.c|#include <uv.h>
 breach|store/a.c|#include <lua.h>
 breach|store/a.c|#include <sys/socket.h>
 breach|store/a.c|uint64_t t = time(NULL);
-breach|store/a.c|#  include "node/conn/conn.h"
+breach|store/a.c|#  include "node/server/conn/conn.h"
 breach|raft/a.c|#include "store/store.h"
 breach|raft/a.c|#include <sqlite3.h>
 breach|raft/log/log.c|#include <openssl/ssl.h>
-breach|node/a.c|#include <raft.h>
-breach|node/a.c|#include <raft/uv.h>
-breach|node/a.c|#include <sqlite3.h>
-breach|node/a.c|#include "node/client/client.h"
-breach|node/resp/a.c|#include "node/conn/conn.h"
+breach|node/server/a.c|#include <raft.h>
+breach|node/server/a.c|#include <raft/uv.h>
+breach|node/server/a.c|#include <sqlite3.h>
+breach|node/server/a.c|#include "node/client/client.h"
+breach|node/resp/a.c|#include "node/server/conn/conn.h"
 breach|node/resp/a.h|#include <uv.h>
-breach|node/client/a.c|#include "store/language/command.h"
-breach|node/ctl/a.c|#include "node/member/node.h"
-breach|node/ctl/a.c|#include <lua.h>
-breach|lua/core.c|#include "store/language/command.h"
-breach|node/a.c|#include "conn.h"
-breach|node/a.c|#include "node/../store/rows.h"
-breach|node/a.c|#include <curl/curl.h>
+breach|node/client/a.c|#include "store/codec/command.h"
+breach|node/cli/a.c|#include "node/server/member/node.h"
+breach|node/cli/a.c|#include <lua.h>
+breach|lua/native/core.c|#include "store/codec/command.h"
+breach|node/server/a.c|#include "conn.h"
+breach|node/server/a.c|#include "node/../store/rows.h"
+breach|node/server/a.c|#include <curl/curl.h>
 breach|raft/uv.h|
 breach|lua/lua.h|
 breach|node/util/a.h|
@@ -188,21 +195,21 @@ breach|store/rows/a.c|#include "store/store.h"
 breach|store/ops/a.c|#include "store/script/script.h"
 breach|store/ops/a.c|uint64_t t = time(NULL);
 breach|raft/log/a.c|#include "raft/replica.h"
-breach|node/cluster/a.c|#include "node/conn/conn.h"
-breach|node/cluster/a.c|#include <uv.h>
-breach|node/conn/a.c|#include "node/commands/commands.h"
+breach|node/server/cluster/a.c|#include "node/server/conn/conn.h"
+breach|node/server/cluster/a.c|#include <uv.h>
+breach|node/server/conn/a.c|#include "node/server/commands/commands.h"
 breach|node/ui/a.c|int page;
 fine|store/script/a.c|#include <lua.h>
 fine|store/rows/a.c|#include <sqlite3.h>
 fine|raft/link/tls.c|#include <openssl/ssl.h>
-fine|node/cluster/a.c|#include "store/language/command.h"
-fine|node/conn/a.c|#include "node/resp/resp.h"
+fine|node/server/cluster/a.c|#include "store/codec/command.h"
+fine|node/server/conn/a.c|#include "node/resp/resp.h"
 fine|node/client/a.c|#include <sys/socket.h>
-fine|lua/core.c|#include <lauxlib.h>
-fine|lua/core.c|#include "node/client/client.h"
+fine|lua/native/core.c|#include <lauxlib.h>
+fine|lua/native/core.c|#include "node/client/client.h"
 fine|tests/unit/a.c|#include <sqlite3.h>
 CASES
-    if check_circles "$rooms"$'node/listeners | | node/commands\n' >/dev/null; then
+    if check_circles "$rooms"$'node/server/events | | node/server/commands\n' >/dev/null; then
         echo "layers.sh: self-test: a circle of rooms was not reported"
         failed=1
     fi

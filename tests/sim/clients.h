@@ -1,9 +1,9 @@
 /* clients.h - clients with connections to nodes, issuing the operations that workloads make. A connection may have
- * several requests unanswered, in the order rules of node/conn/conn.c: a read behind writes rides with them, a write
+ * several requests unanswered, in the order rules of node/server/conn/conn.c: a read behind writes rides with them, a write
  * behind reads waits. A workload says what to ask, and judges what is answered. */
 #pragma once
-#include "store/language/command.h"
-#include "store/language/outcome.h"
+#include "store/codec/command.h"
+#include "store/codec/outcome.h"
 #include "tests/sim/world.h"
 
 #define CLIENTS 12

@@ -9,7 +9,7 @@
  * Key 0 lasts for the whole run and grows. The others are replaced every two seconds, so that requests with unknown
  * results do not weaken the checks for the rest of the run. */
 #pragma once
-#include "store/language/stream_id.h"
+#include "store/text/stream_id.h"
 #include "tests/sim/clients.h"
 
 #define ITEMS_AT_ONCE 8

@@ -11,7 +11,7 @@
 #include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/world.h"
-#include "node/commands/scripts.h"
+#include "node/server/commands/scripts.h"
 #include "raft/link/frames.h"
 #include <stddef.h>
 #include <limits.h>

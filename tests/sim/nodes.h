@@ -1,7 +1,7 @@
-/* nodes.h - the cluster's members: each is node/cluster/cluster.c as the daemon runs it, on a disk of its own, with a
+/* nodes.h - the cluster's members: each is node/server/cluster/cluster.c as the daemon runs it, on a disk of its own, with a
  * clock of its own, that starts, dies, loses power and pauses. */
 #pragma once
-#include "node/cluster/cluster.h"
+#include "node/server/cluster/cluster.h"
 #include "tests/sim/world.h"
 #include "tests/support/fakedisk.h"
 

@@ -1,6 +1,6 @@
 /* operators.h - people at work on the cluster: they take nodes in, promote, demote, remove, replace and move them, hand
  * leadership over, two of them at once, and put things right where a disk was lost. They ask as MEMBER does
- * (node/cluster/member_changes.h), and new nodes are taken in as by --join. */
+ * (node/server/cluster/member_changes.h), and new nodes are taken in as by --join. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* read_checks.c - see read_checks.h. The linker routes the daemon's calls through the wrappers here. */
 #include "tests/sim/read_checks.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/peek.h"
 #include <string.h>

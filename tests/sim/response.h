@@ -1,6 +1,6 @@
 /* response.h - reads nested replies by position and by field name. A reply of the wrong shape fails the run. */
 #pragma once
-#include "store/language/outcome.h"
+#include "store/codec/outcome.h"
 
 /* One value with its nested parts. It borrows the bytes of the reply. */
 struct response {

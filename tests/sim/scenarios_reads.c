@@ -1,6 +1,6 @@
 /* scenarios_reads.c - scenarios with reads, most of which could produce a stale one. */
 #include "tests/sim/scenarios_internal.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/net.h"
 #include "tests/sim/peek.h"

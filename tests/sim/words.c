@@ -1,6 +1,6 @@
 /* words.c - see words.h */
 #include "tests/sim/words.h"
-#include "node/commands/commands.h"
+#include "node/server/commands/commands.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/world.h"

@@ -1,6 +1,6 @@
 /* words.h - requests as a user types them, encoded by the command table as a connection's are. */
 #pragma once
-#include "node/dispatch/table.h"
+#include "node/server/dispatch/table.h"
 
 #define DIGITS_N 8
 #define WORDS_MAX 40

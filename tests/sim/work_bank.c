@@ -4,7 +4,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"
-#include "node/conn/tx.h"
+#include "node/server/conn/tx.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * nodes do not disconnect such waiters, so the state alone has to refuse them.
  *
  * Each user has a new name and is revoked for good, so a request whose result is unknown cannot revive a user. */
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/nodes.h"

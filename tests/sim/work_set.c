@@ -4,7 +4,7 @@
  *   - the same holds for a loop of SCAN, whose calls go to any nodes, except that it may repeat keys;
  *   - at the end every node has all that was acknowledged, and nothing that was refused or removed. */
 #include "tests/sim/clients.h"
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"

@@ -8,14 +8,14 @@
  *   - nobody who waits is told of nothing before his time;
  *   - at the end every node knows all that came after where its history begins. */
 #include "tests/sim/clients.h"
-#include "node/commands/history.h"
-#include "node/conn/call.h"
+#include "node/server/commands/history.h"
+#include "node/server/conn/call.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"
-#include "node/conn/conn.h"
-#include "node/listeners/listeners.h"
-#include "node/member/node.h"
+#include "node/server/conn/conn.h"
+#include "node/server/events/listeners.h"
+#include "node/server/member/node.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * moves on by step_ms with each request, so that times to live are the same in every run. Requests can be held back and
  * let go one by one, made to fail, or refused. Linked into tests in place of node.c and requests.c. */
 #pragma once
-#include "node/member/node.h"
+#include "node/server/member/node.h"
 #include "store/store.h"
 
 struct localnode_knobs {

@@ -1,6 +1,6 @@
 /* nodeharness.c - sockets of the clients are non-blocking; waiting means running the loop and looking again. */
 #include "tests/support/nodeharness.h"
-#include "node/commands/commands.h"
+#include "node/server/commands/commands.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>

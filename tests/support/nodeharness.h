@@ -1,7 +1,7 @@
 /* nodeharness.h - a server over a localnode in this process, and clients that speak to it through real sockets. One
  * thread: whoever waits for something runs the loop meanwhile, so nothing sleeps and nothing races. */
 #pragma once
-#include "node/conn/server.h"
+#include "node/server/conn/server.h"
 #include "tests/support/localnode.h"
 
 #define HARNESS_PATIENCE_MS 60000 /* After so long, what was waited for counts as missing. */

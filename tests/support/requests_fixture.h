@@ -1,8 +1,8 @@
 /* requests_fixture.h - one node's requests with a real store, a fake replica and fake connections. The replica keeps
  * the frames that are sent, and `told` lists the replies in their order. */
 #pragma once
-#include "node/cluster/requests_internal.h"
-#include "store/bytes/little.h"
+#include "node/server/requests/requests_internal.h"
+#include "store/base/little.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* store_words.h - store_coord.h with commands written as users type them, and with scripts. */
 #pragma once
-#include "node/commands/commands.h"
-#include "node/commands/scripts.h"
-#include "node/dispatch/table.h"
+#include "node/server/commands/commands.h"
+#include "node/server/commands/scripts.h"
+#include "node/server/dispatch/table.h"
 #include "node/settings/config.h"
 #include "tests/support/store_coord.h"
 

@@ -21,7 +21,7 @@ sweep(replica LINK sweep_support hf_raft)
 add_library(sweep_node STATIC ${CMAKE_SOURCE_DIR}/tests/support/localnode.c
   ${CMAKE_SOURCE_DIR}/tests/support/nodeharness.c)
 target_compile_definitions(sweep_node PRIVATE ${SWEEP_REAL})
-target_link_libraries(sweep_node PUBLIC hf_node lib_cmocka)
+target_link_libraries(sweep_node PUBLIC hf_node_server lib_cmocka)
 sweep(conn LINK -Wl,--whole-archive sweep_node -Wl,--no-whole-archive
   -Wl,--wrap=batch_begin,--wrap=store_apply,--wrap=store_read)
 sweep(words LINK -Wl,--whole-archive sweep_node -Wl,--no-whole-archive)

@@ -2,12 +2,12 @@
  * waits, limits, breakers, scripts, transactions - when memory or the disk fails at any call: an entry is answered as
  * ever, or the state says that it cannot go on; the log then brings it to where it would have been. The commands are
  * encoded by the table, as a node does it, and that is not under test here. */
-#include "node/dispatch/table.h"
+#include "node/server/dispatch/table.h"
 #include "node/settings/config.h"
-#include "node/commands/scripts.h"
+#include "node/server/commands/scripts.h"
 #include "tests/support/store_fixture.h"
 #include "tests/sweep/sweep.h"
-#include "node/commands/commands.h"
+#include "node/server/commands/commands.h"
 
 #define WORDS_MAX 300
 #define FLUSH_EVERY 5

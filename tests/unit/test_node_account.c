@@ -1,6 +1,6 @@
 /* test_node_account.c - what a peer sends as its account, sound and not. */
-#include "node/page/account.h"
-#include "store/bytes/little.h"
+#include "node/server/web/account.h"
+#include "store/base/little.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* test_node_admin.c - what tools ask of a node about clients, commands and settings, and that it is true. */
-#include "node/dispatch/table.h"
+#include "node/server/dispatch/table.h"
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* test_node_clock.c - how a node counts the replicated clock: never past what has been, and little behind it. */
-#include "node/cluster/clock.h"
+#include "node/server/cluster/clock.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,8 @@
 /* test_node_commands.c - what holds for every row of the command table. */
-#include "node/dispatch/table.h"
+#include "node/server/dispatch/table.h"
 #include "node/settings/config.h"
 #include "store/ops/op_table.h"
-#include "node/commands/commands.h"
+#include "node/server/commands/commands.h"
 #include "tests/support/chance.h"
 #include <setjmp.h>
 #include <stdarg.h>

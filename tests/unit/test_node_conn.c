@@ -1,7 +1,7 @@
 /* test_node_conn.c - one connection's promises: order, whatever the cluster side answers when; limits; endings. */
 #include "tests/support/seed.h"
-#include "node/conn/conn.h"
-#include "node/logging/log.h"
+#include "node/server/conn/conn.h"
+#include "node/server/logging/log.h"
 #include "tests/support/nodeharness.h"
 #include "tests/support/chance.h"
 #include <stdarg.h>

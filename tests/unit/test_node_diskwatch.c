@@ -1,5 +1,5 @@
 /* test_node_diskwatch.c - only a disk that is waited for, and does nothing, is silent. */
-#include "node/member/diskwatch.h"
+#include "node/server/member/diskwatch.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

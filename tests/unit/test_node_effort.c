@@ -1,5 +1,5 @@
 /* test_node_effort.c - what applying is reckoned to take, after batches that took this long. */
-#include "node/cluster/effort.h"
+#include "node/server/requests/effort.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 /* test_node_facade.c - the cluster as clients of Redis Cluster and Sentinel see it: who is named the master, what is
  * said of the others, and when subscribers are told that it is another. */
-#include "node/member/facade.h"
+#include "node/server/member/facade.h"
 #include "node/resp/value.h"
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>

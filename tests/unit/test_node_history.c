@@ -1,5 +1,5 @@
 /* test_node_history.c - what the history keeps, and how it is read piece by piece. */
-#include "node/listeners/history_file.h"
+#include "node/server/events/history_file.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* test_node_hour.c - the rings of the page, for longer than real nodes are tested. */
-#include "node/member/leaders.h"
-#include "node/page/hour.h"
+#include "node/server/member/leaders.h"
+#include "node/server/web/hour.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* test_node_idle_waiters.c - blocked clients and subscribers add no work to commands that do not concern them.
  * The linker wraps the functions that check one waiter, and the tests count their calls. */
-#include "node/conn/conn.h"
-#include "store/language/glob.h"
+#include "node/server/conn/conn.h"
+#include "store/text/glob.h"
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* test_node_indexes.c - the heap and the pattern index agree with a scan of all items, on random input. */
-#include "node/listeners/min_heap.h"
-#include "node/listeners/pattern_index.h"
-#include "store/language/glob.h"
+#include "store/base/min_heap.h"
+#include "node/server/events/pattern_index.h"
+#include "store/text/glob.h"
 #include "tests/support/store_fixture.h"
 
 #define ITEMS 300

@@ -1,6 +1,6 @@
 /* test_node_join.c - the file "join" and the tokens: what comes back, and what makes no sense. */
-#include "node/member/join.h"
-#include "node/cluster/tokens.h"
+#include "node/server/member/join.h"
+#include "node/server/cluster/tokens.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 /* test_node_member_changes.c - requests for changes on their way to the leader and back, with a replica that does as
  * told. */
-#include "node/cluster/member_changes.h"
+#include "node/server/cluster/member_changes.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* test_node_metrics.c - the text that scrapers read, and the reasons for which a node is not ready. */
-#include "node/monitor/metrics.h"
+#include "node/server/monitor/metrics.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

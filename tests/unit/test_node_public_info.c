@@ -1,5 +1,5 @@
 /* test_node_public_info.c - which lines of INFO may reach the web UI. */
-#include "node/page/public_info.h"
+#include "node/server/web/public_info.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* test_node_pubsub.c - what subscribers hear, and that nothing of those who have gone is left behind. */
-#include "node/conn/conn.h"
-#include "store/language/pulse.h"
+#include "node/server/conn/conn.h"
+#include "store/base/pulse.h"
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>
 #include <setjmp.h>

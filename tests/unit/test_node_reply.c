@@ -1,10 +1,10 @@
 /* test_node_reply.c - outcomes as RESP2 and RESP3, malformed ones, and refusals. */
-#include "node/dispatch/table.h"
-#include "node/dispatch/reply.h"
-#include "store/language/outcome.h"
-#include "store/ops/lock.h"
-#include "store/ops/session.h"
-#include "store/ops/wait.h"
+#include "node/server/dispatch/table.h"
+#include "node/server/dispatch/reply.h"
+#include "store/codec/outcome.h"
+#include "store/coordination/lock.h"
+#include "store/coordination/session.h"
+#include "store/coordination/wait.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>

@@ -1,11 +1,11 @@
 /* test_node_schedule.c - cron expressions match a brute-force model, a schedule puts one job per slot whatever the time
  * does, and SCHEDULE DUE elects one caller per period. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
-#include "node/cluster/wall_clocks.h"
-#include "node/commands/zone_files.h"
-#include "store/language/calendar.h"
-#include "store/ops/period_claims.h"
-#include "store/ops/schedule.h"
+#include "node/server/cluster/wall_clocks.h"
+#include "node/server/commands/zone_files.h"
+#include "store/text/calendar.h"
+#include "store/jobs/period_claims.h"
+#include "store/jobs/schedule.h"
 #include "store/store_internal.h"
 #include <time.h>
 

@@ -1,6 +1,6 @@
 /* test_node_scrubber.c - how a node paces its periodic scrubs. The linker's --wrap replaces the scrub itself with one
  * that never ends. */
-#include "node/member/scrubber.h"
+#include "node/server/member/scrubber.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* test_node_session_keys.c - ephemeral keys: what attaches, keeps and detaches them, and what the end of a session
  * deletes and reports. */
-#include "store/language/feed.h"
-#include "store/ops/session_keys.h"
+#include "store/codec/feed.h"
+#include "store/context/session_keys.h"
 #include "tests/support/store_words.h"
 #include <sqlite3.h>
 

@@ -1,8 +1,8 @@
 /* test_node_sets.c - sets, SORT, bitmaps and HyperLogLog against models, at their limits and below their feature level.
  * The transcripts in tests/reference check single replies against Redis. */
 #include "tests/support/store_words.h"
-#include "store/ops/draws.h"
-#include "store/ops/hll.h"
+#include "store/types/draws.h"
+#include "store/types/hll.h"
 
 #define SETS 3
 #define MEMBERS 1500

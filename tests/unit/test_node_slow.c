@@ -1,10 +1,10 @@
 /* test_node_slow.c - what is kept of slow requests: their words, where the time went, spikes; and how SLOWLOG and
  * LATENCY tell it. */
 #include "tests/support/seed.h"
-#include "node/dispatch/table.h"
-#include "node/conn/slow.h"
+#include "node/server/dispatch/table.h"
+#include "node/server/conn/slow.h"
 #include "tests/support/nodeharness.h"
-#include "node/commands/commands.h"
+#include "node/server/commands/commands.h"
 #include <stdarg.h>
 #include <setjmp.h>
 #include <cmocka.h>

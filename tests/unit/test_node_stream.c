@@ -2,7 +2,7 @@
  * depend on wall clocks, and keep to their limits. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
 #include "store/ops/stream_ops.h"
-#include "store/ops/wait.h"
+#include "store/coordination/wait.h"
 #include "store/store_internal.h"
 
 #define IDS 2500 /* Entry i has the ID "i-0". */

@@ -1,7 +1,7 @@
 /* test_node_syntax.c - the syntax parser, and that each row's syntax agrees with its arity, keys and encoder. */
-#include "node/commands/commands.h"
-#include "node/commands/syntax.h"
-#include "node/dispatch/table.h"
+#include "node/server/commands/commands.h"
+#include "node/server/commands/syntax.h"
+#include "node/server/dispatch/table.h"
 #include "tests/support/chance.h"
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* test_node_tx.c - a connection's transactions: what is queued, what is asked of the cluster and when, and that no
  * answer overtakes another. */
-#include "node/conn/conn.h"
-#include "node/logging/log.h"
+#include "node/server/conn/conn.h"
+#include "node/server/logging/log.h"
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>
 #include <setjmp.h>

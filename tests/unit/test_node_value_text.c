@@ -1,6 +1,6 @@
 /* test_node_value_text.c - what may be stored under which type. */
-#include "node/commands/value_text.h"
-#include "store/language/command.h"
+#include "node/server/commands/value_text.h"
+#include "store/codec/command.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,8 +1,8 @@
 /* test_node_zset.c - sorted sets behave like a sorted array, store a long member once, and leave no part behind; and
  * scores are read and written as in Valkey. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_words.h"
-#include "store/language/number.h"
-#include "store/language/score.h"
+#include "store/text/number.h"
+#include "store/text/score.h"
 #include "store/ops/zset_ops.h"
 #include "store/store_internal.h"
 #include <math.h>

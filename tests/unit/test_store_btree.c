@@ -1,7 +1,7 @@
 /* test_store_btree.c - a B+ tree behaves like a sorted array, stays compact, and leaves no part behind.
  * HOLDFAST_SEED replays a run. */
 #include "tests/support/store_coord.h"
-#include "store/ops/tree_value.h"
+#include "store/types/tree_value.h"
 #include "store/store_internal.h"
 
 #define KEYS 6000

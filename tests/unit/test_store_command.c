@@ -1,6 +1,6 @@
 /* test_store_command.c - commands and batches survive their encoding; damaged ones are refused without a step
  * outside. */
-#include "store/language/command.h"
+#include "store/codec/command.h"
 #include "store/ops/op_table.h"
 #include <setjmp.h>
 #include <stdarg.h>

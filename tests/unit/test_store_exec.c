@@ -1,7 +1,7 @@
 /* test_store_exec.c - transactions inside the state: watches by version, refusals in their place, nothing in between,
  * and nothing at all of what is not well-formed. */
 #include "tests/support/store_fixture.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 
 struct fixture {
     char dir[FIXTURE_PATH];

@@ -1,6 +1,6 @@
 /* test_store_float80.c - the emulated 80-bit format against the real one. On x86, every case is also computed with long
  * double. On every processor, the results of a test must have the digest that long double gives on x86. */
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include "tests/support/chance.h"
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* test_store_glob.c - patterns, one by one and against a plain recursive matcher. */
 #include "tests/support/seed.h"
-#include "store/language/glob.h"
+#include "store/text/glob.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

@@ -2,7 +2,7 @@
  * with thousands of fields; HSCAN misses nothing that was there throughout; HRANDFIELD gives every field its chance.
  * HOLDFAST_SEED replays a run. */
 #include "tests/support/store_coord.h"
-#include "store/ops/hash.h"
+#include "store/types/hash.h"
 
 #define FIELDS 3000
 #define STEPS 12000

@@ -1,5 +1,5 @@
 /* test_store_json_text.c - the JSON scanner, with Jansson as the reference. */
-#include "store/language/json_text.h"
+#include "store/text/json_text.h"
 #include <jansson.h>
 #include <setjmp.h>
 #include <stdarg.h>

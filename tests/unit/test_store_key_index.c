@@ -1,8 +1,8 @@
 /* test_store_key_index.c - the name tree against a sorted array, and listings with and without the key index. */
 #include "tests/support/store_fixture.h"
 #include "store/key_scan.h"
-#include "store/language/glob.h"
-#include "store/language/number.h"
+#include "store/text/glob.h"
+#include "store/text/number.h"
 #include "store/rows/name_tree.h"
 #include "store/store_internal.h"
 

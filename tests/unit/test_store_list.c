@@ -1,7 +1,7 @@
 /* test_store_list.c - a list against an array that is told the same, through flushes and a store opened anew; what lies
  * in parts is gone when the key is; and deleting a long list takes turns. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_coord.h"
-#include "store/ops/list.h"
+#include "store/types/list.h"
 #include <sqlite3.h>
 
 #define MODEL_MAX 4000

@@ -1,7 +1,7 @@
 /* test_store_lock.c - locks exclude, in the order of arrival, whatever ends: a hold, a lease, a wait, a session. */
 #include "tests/support/store_coord.h"
-#include "store/ops/lock.h"
-#include "store/ops/session.h"
+#include "store/coordination/lock.h"
+#include "store/coordination/session.h"
 #include <sqlite3.h>
 
 #define STALE "!14 "

@@ -1,6 +1,6 @@
 /* test_store_number.c - which texts are numbers, and how numbers are written. */
 #include "tests/support/seed.h"
-#include "store/language/number.h"
+#include "store/text/number.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

@@ -1,5 +1,5 @@
 /* test_store_outcome.c - answers survive their encoding, and bytes that are none are told apart from them. */
-#include "store/language/outcome.h"
+#include "store/codec/outcome.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>

@@ -6,7 +6,7 @@
 #include "store/files/merge_internal.h"
 #include "store/files/scrub.h"
 #include "store/store_internal.h"
-#include "store/thread/thread.h"
+#include "store/base/thread.h"
 
 #define MIB (1 << 20)
 #define CACHE_BYTES (16 * MIB) /* The backlog is full at a quarter of this. */

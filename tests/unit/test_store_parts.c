@@ -2,7 +2,7 @@
  * anew now and then: lists, hashes and those who wait must come to the same state, whatever commands come, sound or
  * not. HOLDFAST_SEED replays a run. */
 #include "tests/support/store_coord.h"
-#include "store/ops/parts.h"
+#include "store/context/parts.h"
 #include <sqlite3.h>
 
 #define STEPS 8000

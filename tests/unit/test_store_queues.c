@@ -1,8 +1,8 @@
 /* test_store_queues.c - long queues of locks and lists. At feature level 3 they behave as at level 2, and their cost is
  * linear in their length. Work is counted at the row cache, whose functions the linker wraps. */
 #include "tests/support/store_coord.h"
-#include "store/ops/session.h"
-#include "store/ops/wait.h"
+#include "store/coordination/session.h"
+#include "store/coordination/wait.h"
 
 #define HOUR_MS 3600000
 #define WORK_PER_ROW 100 /* Touching a row counts as this many bytes, in addition to its value. */

@@ -1,6 +1,6 @@
 /* test_store_schema.c - files of earlier versions, and what a shell sees in one of this version. */
 #include "tests/support/store_fixture.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "store/rows/schema.h"
 #include <xxhash.h>
 

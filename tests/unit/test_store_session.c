@@ -1,6 +1,6 @@
 /* test_store_session.c - sessions live as long as they are named, and what is done once stays done once. */
 #include "tests/support/store_coord.h"
-#include "store/ops/session.h"
+#include "store/coordination/session.h"
 #include <sqlite3.h>
 
 #define EXPIRED "!10" /* REFUSAL_SESSION_EXPIRED */

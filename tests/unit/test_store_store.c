@@ -1,7 +1,7 @@
 /* test_store_store.c - entries become state exactly once; files that are not ours are left alone; what is due is named
  * until it is gone. */
 #include "tests/support/store_fixture.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "store/rows/rows.h"
 #include <sqlite3.h>
 

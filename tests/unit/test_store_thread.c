@@ -1,5 +1,5 @@
 /* test_store_thread.c - a thread ends when it is told to, and leaves signals to others. */
-#include "store/thread/thread.h"
+#include "store/base/thread.h"
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

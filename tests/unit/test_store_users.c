@@ -1,6 +1,6 @@
 /* test_store_users.c - what rules make of a user, and which commands of a node that is behind still run. */
 #include "tests/support/store_fixture.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 
 #define A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"

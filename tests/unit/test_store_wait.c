@@ -2,7 +2,7 @@
  * whatever becomes of the waiter, its node or its session, no element is lost and none is given twice. Waiters for
  * sorted sets are only woken. */
 #include "tests/support/store_coord.h"
-#include "store/ops/wakeup.h"
+#include "store/coordination/wakeup.h"
 #include "store/ops/zset_ops.h"
 
 #define NODE 7

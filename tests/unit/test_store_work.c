@@ -1,7 +1,7 @@
 /* test_store_work.c - the work meter: batches that are cut short, the limit for one command, the replay estimate, and
  * KEYS in slices. Work is counted, never timed. */
 #include "tests/support/store_fixture.h"
-#include "store/bytes/little.h"
+#include "store/base/little.h"
 #include "store/key_scan.h"
 #include "store/script/script.h"
 #include "store/store_internal.h"

@@ -1,9 +1,0 @@
-/* handle.h - the handle that core.open returns: a userdata with one connection and one session. */
-#pragma once
-#include "lua/compat.h"
-
-/* Once per Lua state. */
-void handle_init(lua_State *L);
-/* core.open{nodes=, timeout_ms=, user=, password=, database=, session_ttl_ms=, session_name=, ca=, cert=, key=}
- * -> handle; or false, message, code. Does not connect yet. */
-int handle_open(lua_State *L);

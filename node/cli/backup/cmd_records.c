@@ -1,0 +1,314 @@
+/* cmd_records.c - export, import and restore: a source of records, and where they go. */
+#include "node/cli/backup/errand.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/operator.h"
+#include "node/cli/base/text.h"
+#include "node/cli/import/json_items.h"
+#include "node/cli/import/json_out.h"
+#include "node/cli/import/loader.h"
+#include "node/cli/import/sources.h"
+#include "node/cli/transfer/cleanup.h"
+#include "store/text/number.h"
+#include "node/cli/transfer/replace.h"
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#define LOADER_SESSION_MS 10000
+#define PROBE_MS 5000 /* A Redis server without TLS may never reply to a handshake, and a master may be unreachable. */
+#define JOB_KINDS "queues, workflows and schedules"
+
+struct carry {
+    struct errand errand;
+    struct sink sink;
+    FILE *out; /* export */
+    const char *out_name;
+};
+
+/* Release 0.2 accepted the options of a connection beside --backup, so they are not an error. */
+static enum ctl_exit begin_offline(struct carry *c, const struct options *o)
+{
+    char names[64];
+    options_names(o->given & (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER), names, sizeof names);
+    if (names[0] != '\0')
+        ctl_say(CTL_OK, "warning: ignoring %s, because --backup contacts no node", names);
+    return cleanup_start(&c->errand.job) ? CTL_OK : ctl_say(CTL_OUTPUT, "%s", c->errand.job.why);
+}
+
+static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned session_ttl_ms)
+{
+    const struct options *o = ctl->options;
+    int64_t database = -1;
+    if (o->database != NULL &&
+        (!number_read_int(o->database, strlen(o->database), &database) || database < 0 || database >= DATABASES))
+        return ctl_say(CTL_USAGE, "invalid value '%s' for --database: expected an integer from 0 to %d", o->database,
+                       DATABASES - 1);
+    errand_begin(&c->errand, ctl);
+    c->sink = (struct sink){.job = &c->errand.job,
+                            .prefix = o->prefix,
+                            .match = o->match,
+                            .database = (int)database,
+                            .skips = (o->given & OPTION_SKIP) != 0};
+    return o->backup != NULL ? begin_offline(c, o) : errand_connect(&c->errand, session_ttl_ms);
+}
+
+static enum ctl_exit end(struct carry *c)
+{
+    sink_release(&c->sink);
+    return errand_end(&c->errand);
+}
+
+static void print_omissions(FILE *to, const char *heading, const struct omissions *o)
+{
+    for (enum omission reason = 0; reason < OMISSIONS; reason++) {
+        const struct omission_row *row = &o->rows[reason];
+        if (row->n == 0)
+            continue;
+        fprintf(to, "%s  %s: %" PRIu64, heading, omission_text(reason), row->n);
+        heading = "";
+        for (size_t i = 0; i < row->n_examples; i++) {
+            fputs(i > 0 ? ", '" : ", such as '", to);
+            text_print(to, row->examples[i], row->lens[i], TEXT_UNLIMITED);
+            fputc('\'', to);
+        }
+        fputc('\n', to);
+    }
+}
+
+/* ---- export ---- */
+
+static bool put_line(void *ctx, const struct record *r)
+{
+    struct carry *c = ctx;
+    return json_out_record(r, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+}
+
+static bool put_item_line(void *ctx, const struct job_item *item)
+{
+    struct carry *c = ctx;
+    return json_items_write(item, c->out) || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name);
+}
+
+/* From a backup, so that all of it is of one instant. */
+static bool export_lines(struct carry *c, const char *backup)
+{
+    struct draft copy;
+    c->sink.put = put_line;
+    c->sink.put_item = put_item_line;
+    c->sink.ctx = c;
+    if (backup != NULL)
+        return source_check_backup(backup, c->sink.job) && errand_verify(&c->errand, backup) &&
+               source_read_backup(backup, &c->sink);
+    bool ok = draft_open_temporary(c->sink.job, &copy) && errand_fetch(&c->errand, &copy) &&
+              source_read_backup(copy.path, &c->sink);
+    draft_close(&copy);
+    return ok;
+}
+
+/* Who means --backup FILE must not lose that file. */
+static bool may_replace(struct job *j, const char *path)
+{
+    struct stat st;
+    if (lstat(path, &st) != 0)
+        return true;
+    FILE *file = S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+    bool is_export = file != NULL && (st.st_size == 0 || fgetc(file) == '{');
+    if (file != NULL)
+        fclose(file);
+    return is_export || job_fail(j, JOB_OUTPUT,
+                                 "%s already exists and is not an export: choose another name. To export from a "
+                                 "backup, use --backup FILE",
+                                 path);
+}
+
+static bool export_to(struct carry *c, const char *named, const char *backup)
+{
+    struct draft draft;
+    char path[PATH_MAX];
+    if (!replace_find_target(c->sink.job, named, path) || !may_replace(c->sink.job, path) ||
+        !draft_open(c->sink.job, &draft, path))
+        return false;
+    cleanup_set_message("the export was incomplete, and has been removed");
+    c->out = draft.file;
+    c->out_name = named;
+    bool ok = export_lines(c, backup) && draft_publish(c->sink.job, &draft, path);
+    draft_close(&draft);
+    return ok;
+}
+
+/* Standard output cannot be taken back, so an incomplete export gets a last line that `import` rejects. */
+static bool export_to_stdout(struct carry *c, const char *backup)
+{
+    cleanup_set_message("the export is partial");
+    cleanup_set_last_output(JSON_INCOMPLETE_LINE);
+    bool ok = export_lines(c, backup) && (fflush(stdout) == 0 || job_fail_errno(c->sink.job, JOB_OUTPUT, c->out_name));
+    if (!ok && c->sink.n + c->sink.n_heads > 0)
+        fputs(JSON_INCOMPLETE_LINE, stdout);
+    return ok;
+}
+
+enum ctl_exit cmd_export(struct ctl *ctl)
+{
+    struct carry c = {.out = stdout, .out_name = "standard output"};
+    enum ctl_exit status = begin(&c, ctl, 0);
+    if (status != CTL_OK)
+        return status;
+    bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0 && strcmp(ctl->argv[0], "/dev/stdout") != 0;
+    bool ok = to_file ? export_to(&c, ctl->argv[0], ctl->options->backup) : export_to_stdout(&c, ctl->options->backup);
+    status = end(&c);
+    if (ok && to_file)
+        printf("exported %" PRIu64 " keys to %s\n", c.sink.n, ctl->argv[0]);
+    if (ok && to_file && c.sink.n_heads > 0)
+        printf(JOB_KINDS " exported: %" PRIu64 "\n", c.sink.n_heads);
+    fflush(stdout);
+    if (ok)
+        print_omissions(stderr, "left out:\n", &c.sink.omissions);
+    return status;
+}
+
+/* ---- import, restore ---- */
+
+#define MAY_LACK_VALUES "all values in the etcd output are empty, as they also are with 'etcdctl get --keys-only'"
+
+static bool import(struct carry *c, struct loader *l)
+{
+    const struct ctl *ctl = &c->errand.ctl;
+    const uint64_t given = ctl->options->given;
+    const struct source source = {.name = ctl->argv[0],
+                                  .lease_ms = ctl->options->ttl_ms,
+                                  .has_empty_values = (given & OPTION_EMPTY_VALUES) != 0,
+                                  .is_shard = (given & OPTION_SHARD) != 0,
+                                  .timeout_ms = ctl->timeout_ms,
+                                  .probe_ms = (given & OPTION_TIMEOUT) != 0 ? ctl->timeout_ms : PROBE_MS};
+    const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
+    if (!source_read(&source, &c->sink))
+        return false;
+    if (c->sink.may_lack_values && l->replaces)
+        return job_fail(c->sink.job, JOB_INPUT,
+                        MAY_LACK_VALUES
+                        ", so --replace could erase values. If they are empty in etcd, add --empty-values");
+    if (!l->is_dry)
+        operator_audit(l->client, "import", login_end != NULL ? login_end + 1 : source.name);
+    return loader_merge(l);
+}
+
+static bool restore(struct carry *c, struct loader *l)
+{
+    struct errand *e = &c->errand;
+    const char *path = e->ctl.argv[0];
+    if (source_is_url(path))
+        return job_fail(c->sink.job, JOB_INPUT,
+                        "restore reads a backup file, not a URL: use 'holdfast import' for Redis");
+    if (!source_check_backup(path, c->sink.job) || !errand_verify(e, path) || !source_read_backup(path, &c->sink))
+        return false;
+    if (!l->is_dry)
+        operator_audit(l->client, "restore", path);
+    if ((e->ctl.options->given & (OPTION_PREFIX | OPTION_MATCH | OPTION_DATABASE)) != 0)
+        return loader_merge(l);
+    return loader_fill(l, copy_next_revision(e->info.state.revision, time(NULL)));
+}
+
+static json_t *counts_json(uint64_t n, uint64_t n_written, uint64_t n_kept)
+{
+    return json_pack("{s:I, s:I, s:I}", "read", (json_int_t)n, "written", (json_int_t)n_written, "kept",
+                     (json_int_t)n_kept);
+}
+
+static uint64_t count_kept_jobs(const struct loader *l)
+{
+    return l->is_dry ? 0 : l->jobs.n - l->jobs.n_written;
+}
+
+static json_t *loaded_json(const struct loader *l)
+{
+    const struct omissions *o = &l->sink->omissions;
+    json_t *json = counts_json(l->n, l->n_written, loader_count_kept(l)), *left_out = omissions_json(o);
+    json_object_set_new(json, "skipped", json_integer((json_int_t)omissions_skipped(o)));
+    if (l->jobs.n > 0)
+        json_object_set_new(json, "jobs", counts_json(l->jobs.n, l->jobs.n_written, count_kept_jobs(l)));
+    if (json_array_size(left_out) > 0)
+        json_object_set(json, "left_out", left_out);
+    if (l->sink->has_source_been_written)
+        json_object_set_new(json, "source_changed", json_true());
+    if (l->sink->may_lack_values)
+        json_object_set_new(json, "all_values_empty", json_true());
+    if (l->sink->warning_code != NULL)
+        json_object_set_new(json, l->sink->warning_code, json_true());
+    json_decref(left_out);
+    return json;
+}
+
+static void print_loaded(const struct loader *l)
+{
+    const char *dry = l->is_dry ? " (dry run)" : "";
+    printf("keys read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->n, l->n_written, dry);
+    if (l->jobs.n > 0)
+        printf(JOB_KINDS " read: %" PRIu64 ", written: %" PRIu64 "%s\n", l->jobs.n, l->jobs.n_written, dry);
+    if (count_kept_jobs(l) > 0)
+        printf("existing " JOB_KINDS " kept: %" PRIu64 " (use --replace to overwrite them)\n", count_kept_jobs(l));
+    print_omissions(stdout, "left out:\n", &l->sink->omissions);
+}
+
+static enum ctl_exit show_loaded(const struct ctl *ctl, const struct loader *l)
+{
+    const struct sink *s = l->sink;
+    enum ctl_exit status = CTL_OK;
+    if (ctl->options->json)
+        status = ctl_print_json(loaded_json(l));
+    else
+        print_loaded(l);
+    if (s->has_source_been_written)
+        ctl_say(CTL_OK, "warning: the source executed writes while it was read, and the copy may lack some of them; "
+                        "stop its writers, then import with --replace");
+    if (s->warning_code != NULL)
+        ctl_say(CTL_OK, "warning: %s", s->warning);
+    if (s->may_lack_values)
+        ctl_say(CTL_OK, "warning: " MAY_LACK_VALUES "; if you used that option, import the full output with --replace");
+    if (l->n > 0 || l->jobs.n > 0)
+        return status;
+    if (omissions_skipped(&s->omissions) > 0)
+        return ctl_say(CTL_NO, "all matching keys were left out");
+    return ctl_say(CTL_NO, "the source has no matching keys%s",
+                   s->database >= 0 ? " (--database selects the source database, not the destination)" : "");
+}
+
+static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct loader *l))
+{
+    struct carry c = {.out = NULL};
+    enum ctl_exit status = begin(&c, ctl, LOADER_SESSION_MS);
+    if (status != CTL_OK)
+        return status;
+    struct loader l = {.job = c.sink.job,
+                       .client = c.errand.ctl.client,
+                       .replaces = (ctl->options->given & OPTION_REPLACE) != 0,
+                       .is_dry = (ctl->options->given & OPTION_DRY_RUN) != 0};
+    cleanup_set_message("no key was written");
+    bool ok = loader_open(&l, &c.sink) && how(&c, &l);
+    loader_close(&l);
+    status = end(&c);
+    if (ok)
+        return show_loaded(ctl, &l);
+    if (!c.sink.skips && c.sink.first_skip[0] != '\0')
+        print_omissions(stderr, "--skip would leave out:\n", &c.sink.omissions);
+    if (l.has_filled || l.jobs.has_begun)
+        return ctl_say(CTL_UNKNOWN,
+                       "the keys are in place, and at least %" PRIu64 " of %" PRIu64 " " JOB_KINDS
+                       " were written, each atomically; run the same command again%s to write the rest",
+                       l.jobs.n_written, l.jobs.n, l.has_filled ? " with --prefix ''" : "");
+    if (l.n_written == 0 && status != CTL_UNKNOWN)
+        return ctl_say(status, "no key was written");
+    return ctl_say(CTL_UNKNOWN,
+                   "at least %" PRIu64 " of %" PRIu64
+                   " keys were written, each atomically; run the same command again to write the rest",
+                   l.n_written, l.n);
+}
+
+enum ctl_exit cmd_import(struct ctl *ctl)
+{
+    return load(ctl, import);
+}
+
+enum ctl_exit cmd_restore(struct ctl *ctl)
+{
+    return load(ctl, restore);
+}

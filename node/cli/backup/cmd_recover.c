@@ -1,0 +1,311 @@
+/* cmd_recover.c - recover plan and apply: what node/cli/recover finds and does, for people and programs. */
+#include "node/cli/base/json.h"
+#include "node/cli/base/progress.h"
+#include "node/cli/cluster/report.h"
+#include "node/cli/setup/file.h"
+#include "node/cli/base/show.h"
+#include "node/cli/recover/rebuild.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct recovery {
+    const struct options *options;
+    struct remains *all;
+    size_t n;
+    struct plan plan;
+    struct rebuild rebuild;
+    struct progress progress;
+};
+
+/* ---- For people ---- */
+
+static void print_state(const struct remains *r)
+{
+    char when[SHOW_TIME_BYTES], contents[SHOW_CONTENTS_BYTES];
+    const struct copy_info *c = &r->copy;
+    if (!r->has_state) {
+        printf("  state    unusable: %s\n", r->state_trouble);
+        return;
+    }
+    printf(
+        "  state    intact: index %" PRIu64 ", term %" PRIu64 ", %s, hash %016" PRIx64 ", feature level %" PRIu64 "\n",
+        c->state.applied, c->state.applied_term, show_contents(c->keys, &c->jobs, contents), c->state.hash, c->level);
+    if (r->is_directory && strcmp(basename(r->state_path), STORE_FILE) != 0)
+        printf("  file     %s\n", basename(r->state_path));
+    if (c->made_s != 0 && r->log == NULL)
+        printf("  created  %s\n", show_time(c->made_s, when));
+    if (r->runs_index > c->state.applied)
+        printf("  runs     continue to index %" PRIu64 ", term %" PRIu64 "\n", r->runs_index, r->runs_term);
+}
+
+static void print_remains(const struct remains *r)
+{
+    char cluster[SHOW_CLUSTER_BYTES], who[32] = "a copy";
+    if (r->node_id != 0)
+        snprintf(who, sizeof who, "n%" PRIu64, r->node_id);
+    printf("%s\n", r->path);
+    if (remains_hold_anything(r))
+        printf("  source   %s of cluster %s\n", who, show_cluster(r->cluster_id, r->identity.value, cluster));
+    print_state(r);
+    if (r->log != NULL)
+        printf("  log      index %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "%s%s\n", log_first(r->log),
+               log_last(r->log), log_term_at(r->log, log_last(r->log)), r->log_trouble[0] != '\0' ? "; then " : "",
+               r->log_trouble);
+    else if (r->is_directory)
+        printf("  log      unusable: %s\n", r->log_trouble);
+    if (r->was_rejected)
+        puts("  note     other nodes rejected this directory, so it may lack writes that its node acknowledged");
+    for (size_t i = 0; i < r->n_members; i++)
+        printf("  %-7s  n%" PRIu64 " at %s%s\n", i == 0 ? "members" : "", r->members[i].id, r->members[i].address,
+               r->members[i].voter ? "" : ", a learner");
+    putchar('\n');
+}
+
+static void print_plan(const struct plan *p)
+{
+    if (p->state != NULL && p->state == p->log)
+        printf("Best: the state and the log of %s", p->state->path);
+    else
+        printf("Best: %s%s%s%s", p->state != NULL ? "the state of " : "an empty state",
+               p->state != NULL ? p->state->path : "", p->log != NULL ? " with the log of " : "",
+               p->log != NULL ? p->log->path : "");
+    printf(", up to index %" PRIu64 " of term %" PRIu64 ".\nMay be missing: %s.\n", p->index, p->term, p->words);
+}
+
+static void print_join(const char *id, const char *address)
+{
+    printf("       holdfastd --data-dir EMPTY --listen HOST:PORT%s --peer-listen %s \\\n"
+           "                 --join FIRST --join-token \"$(holdfast --nodes FIRST member token)\"\n",
+           id, address);
+}
+
+static void print_rebuilt(const struct rebuild *b)
+{
+    const struct join *j = &b->join;
+    char id[40], contents[SHOW_CONTENTS_BYTES];
+    printf("\n%s is n%" PRIu64 " of the new cluster %s, with %s. Sessions closed and their locks released: %" PRIu64
+           ".\n\n"
+           "What to do next (with systemd, TLS or 'holdfast setup', follow\n"
+           "docs/operating/runbook.md#most-nodes-are-lost instead):\n"
+           "  1. start this node, which serves requests on its own. FIRST is its client address (HOST:PORT):\n"
+           "       holdfastd --data-dir %s --listen FIRST\n"
+           "  2. join the other nodes. Without --join, they would bootstrap a second, empty cluster:\n",
+           b->into, j->node_id, j->cluster_id, show_contents(b->keys, &b->jobs, contents), b->sessions,
+           path_quote(b->into).text);
+    for (size_t i = 0; i < j->n_members; i++) {
+        snprintf(id, sizeof id, " --node-id %" PRIu64, j->members[i].id);
+        if (j->members[i].id != j->node_id)
+            print_join(id, j->members[i].address);
+    }
+    if (j->n_members == 1)
+        print_join("", "HOST:PORT");
+    puts(
+        "  3. unless this is a rehearsal: prevent the old nodes from starting, restart the clients, and take a backup");
+}
+
+/* ---- For programs ---- */
+
+static json_t *json_remains(const struct remains *r)
+{
+    char hex[STORE_CLUSTER_HEX_BYTES], identity[STORE_IDENTITY_HEX_BYTES];
+    json_t *members = json_array(), *log = json_null();
+    for (size_t i = 0; i < r->n_members; i++)
+        json_array_append_new(members,
+                              json_pack("{s:I, s:o, s:b}", "id", (json_int_t)r->members[i].id, "peer_address",
+                                        report_json_text(r->members[i].address), "voter", r->members[i].voter));
+    if (r->log != NULL)
+        log = json_pack("{s:I, s:I, s:I}", "first_index", (json_int_t)log_first(r->log), "last_index",
+                        (json_int_t)log_last(r->log), "term", (json_int_t)log_term_at(r->log, log_last(r->log)));
+    return json_pack("{s:o, s:s, s:o, s:I, s:o, s:o, s:o, s:o, s:o}", "path", report_json_text(r->path), "cluster_id",
+                     store_cluster_hex(r->cluster_id, hex), "cluster_identity",
+                     ctl_json_identity(store_identity_hex(r->identity.value, identity)), "id", (json_int_t)r->node_id,
+                     "state", r->has_state ? ctl_json_copy(&r->copy) : json_null(), "state_trouble",
+                     report_json_text(r->state_trouble), "log", log, "log_trouble", report_json_text(r->log_trouble),
+                     "members", members);
+}
+
+static json_t *json_path(const struct remains *r)
+{
+    return r != NULL ? report_json_text(r->path) : json_null();
+}
+
+static enum ctl_exit print_json(const struct recovery *v)
+{
+    const struct plan *p = &v->plan;
+    const struct rebuild *b = &v->rebuild;
+    json_t *copies = json_array();
+    for (size_t i = 0; i < v->n; i++)
+        json_array_append_new(copies, json_remains(&v->all[i]));
+    json_t *made = b->into == NULL ? json_null()
+                                   : json_pack("{s:s, s:I, s:I}", "cluster_id", b->join.cluster_id, "id",
+                                               (json_int_t)b->join.node_id, "keys", (json_int_t)b->keys);
+    return ctl_print_json(json_pack("{s:o, s:o, s:o, s:I, s:I, s:b, s:o, s:o}", "copies", copies, "state_from",
+                                    json_path(p->state), "log_from", json_path(p->log), "index", (json_int_t)p->index,
+                                    "term", (json_int_t)p->term, "complete", p->is_complete, "missing",
+                                    report_json_text(p->words), "made", made));
+}
+
+/* ---- Doing it ---- */
+
+static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
+{
+    char error[256];
+    for (int i = 0; i < n; i++) {
+        progress_say(&v->progress, "checking %s", paths[i]);
+        bool opened = remains_open(&v->all[v->n++], paths[i], error);
+        progress_end(&v->progress);
+        if (!opened)
+            return ctl_say(CTL_INPUT, "%s: %s", paths[i], error);
+        if (!v->options->json)
+            print_remains(&v->all[i]);
+    }
+    if (!plan_make(v->all, v->n, v->options->until != 0 ? (uint64_t)v->options->until : UINT64_MAX, &v->plan))
+        return ctl_say(CTL_INPUT, "%s", v->plan.words);
+    if (!v->options->json)
+        print_plan(&v->plan);
+    if (v->options->until != 0 && v->plan.committed < v->plan.index)
+        ctl_say(CTL_OK,
+                "warning: the copies do not show that the entries after index %" PRIu64
+                " were committed, so the result may contain writes that never took effect. To be sure, use the data "
+                "directory of a node that was up to date and shut down cleanly",
+                v->plan.committed);
+    return CTL_OK;
+}
+
+static enum ctl_exit read_members(const char *text, struct join *ret)
+{
+    static struct config config;
+    char error[CONFIG_ERROR_MAX] = "the list is empty; expected ID=HOST:PORT,...";
+    if (config_set(&config, config_setting_find("members", strlen("members")), text, error) != 0 ||
+        config.n_members == 0)
+        return ctl_say(CTL_USAGE, "--members: %s", error);
+    for (size_t i = 0; i < config.n_members; i++)
+        if (replica_address_is_any(config.members[i].address))
+            return ctl_say(CTL_USAGE,
+                           "--members: %s is a wildcard address; use an address that the other nodes can connect to",
+                           config.members[i].address);
+    memcpy(ret->members, config.members, sizeof ret->members);
+    ret->n_members = config.n_members;
+    ret->node_id = config.members[0].id;
+    return CTL_OK;
+}
+
+static uint64_t id_at(const struct remains *r, const char *address, size_t len)
+{
+    for (size_t i = 0; i < r->n_members; i++)
+        if (strlen(r->members[i].address) == len && memcmp(r->members[i].address, address, len) == 0)
+            return r->members[i].id;
+    return 0;
+}
+
+/* An address without an ID keeps the ID that it has in `source`, which is also the ID in its node's certificate. */
+static enum ctl_exit choose_members(const char *text, const struct remains *source, struct join *ret)
+{
+    char list[JOIN_TEXT_MAX] = "";
+    for (size_t at = 0, len; *(text += strspn(text, ", ")) != '\0'; text += len) {
+        char id[24] = "";
+        len = strcspn(text, ",");
+        bool has_id = memchr(text, '=', len) != NULL;
+        if (!has_id && id_at(source, text, len) == 0)
+            return ctl_say(CTL_USAGE,
+                           "--members: %s has no member at '%.*s'; use a listed peer address, or ID=HOST:PORT",
+                           source->path, (int)len, text);
+        if (!has_id)
+            snprintf(id, sizeof id, "%" PRIu64 "=", id_at(source, text, len));
+        at += (size_t)snprintf(list + at, sizeof list - at, "%s%s%.*s", at > 0 ? "," : "", id, (int)len, text);
+        if (at >= sizeof list)
+            return ctl_say(CTL_USAGE, "--members: the list is too long (limit: %zu bytes)", sizeof list - 1);
+    }
+    return read_members(list, ret);
+}
+
+/* Without --members it is the node that was named first, alone and where it was. */
+static enum ctl_exit keep_member(const struct remains *r, struct join *ret)
+{
+    for (size_t i = 0; i < r->n_members; i++) {
+        if (r->members[i].id != r->node_id)
+            continue;
+        ret->node_id = ret->members[0].id = r->node_id;
+        memcpy(ret->members[0].address, r->members[i].address, sizeof ret->members[0].address);
+        ret->n_members = 1;
+        return CTL_OK;
+    }
+    return ctl_say(CTL_USAGE, "%s does not identify a member: use --members ID=HOST:PORT,...", r->path);
+}
+
+static void on_progress(void *ctx, uint64_t index)
+{
+    struct recovery *v = ctx;
+    progress_say(&v->progress, "applying the log: index %" PRIu64 " of %" PRIu64, index, v->plan.index);
+}
+
+static enum ctl_exit apply(struct recovery *v)
+{
+    const char *members = v->options->members;
+    if ((members != NULL ? choose_members(members, plan_source(&v->plan), &v->rebuild.join)
+                         : keep_member(&v->all[0], &v->rebuild.join)) != CTL_OK)
+        return CTL_USAGE;
+    bool ok = rebuild_run(&v->rebuild);
+    progress_end(&v->progress);
+    if (!ok)
+        return ctl_say(CTL_OUTPUT, "%s; no cluster was created", v->rebuild.error);
+    if (!v->options->json && v->options->until != 0 && v->options->members == NULL)
+        printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",
+               path_quote(v->rebuild.into).text);
+    else if (!v->options->json)
+        print_rebuilt(&v->rebuild);
+    return CTL_OK;
+}
+
+static enum ctl_exit recover(struct ctl *ctl)
+{
+    const struct options *o = ctl->options;
+    struct recovery v = {.options = o,
+                         .rebuild = {.plan = &v.plan, .into = o->into, .progress = on_progress, .ctx = &v}};
+    v.rebuild.forgets_users = (o->given & OPTION_FORGET_USERS) != 0;
+    v.all = calloc((size_t)ctl->argc, sizeof *v.all);
+    progress_begin(&v.progress);
+    enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
+    if (status == CTL_OK && o->into != NULL)
+        status = apply(&v);
+    if (status == CTL_OK && o->json)
+        status = print_json(&v);
+    else if (status == CTL_OK && o->into == NULL)
+        puts("\nWhat to do next: run 'holdfast recover apply' with the same copies, --into DIR and --members "
+             "HOST:PORT,...");
+    while (v.n > 0)
+        remains_close(&v.all[--v.n]);
+    free(v.all);
+    return status;
+}
+
+static enum ctl_exit recover_apply(struct ctl *ctl)
+{
+    return ctl->options->into != NULL ? recover(ctl)
+                                      : ctl_say(CTL_USAGE, "--into DIR is required: it names the new data directory");
+}
+
+// clang-format off
+const struct ctl_verb recover_verbs[] = {
+    {"plan", "COPY...", 1, INT_MAX, recover, OPTION_UNTIL, .help = {
+         .summary = "Show what can be recovered",
+         .details = "Prints the contents of each COPY, the best combination of state and log, and which writes may be "
+                    "missing. Each COPY is a backup or the data directory of a stopped node.",
+         .examples = "holdfast recover plan backup.db"}},
+    {"apply", "COPY... --into DIR", 1, INT_MAX, recover_apply,
+     OPTION_UNTIL | OPTION_INTO | OPTION_MEMBERS | OPTION_FORGET_USERS, .help = {
+         .summary = "Create the first node of a new cluster",
+         .details = "Writes the best state that the copies provide to DIR, and prints how to start that node and join "
+                    "the other members. The new cluster has a new identity, so old members cannot rejoin it. All "
+                    "sessions are closed, all locks are released, and fencing tokens jump ahead.",
+         .examples = "holdfast recover apply backup.db --into data --members 1=192.0.2.1:7501"}},
+    {NULL},
+};
+// clang-format on
+
+enum ctl_exit cmd_recover(struct ctl *ctl)
+{
+    return ctl_run_verb(ctl, "recover", recover_verbs);
+}

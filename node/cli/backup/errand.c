@@ -1,0 +1,145 @@
+/* errand.c - a node that fails, or dies half-way, costs only time: the next one is asked. */
+#include "node/cli/backup/errand.h"
+#include "node/cli/base/operator.h"
+#include "node/cli/recover/bare_state.h"
+#include "node/cli/transfer/cleanup.h"
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ERRAND_LOOK_MS 5000 /* For finding out who leads: a silent node is not waited for longer. */
+#define ERRAND_AGAIN_MS 500
+
+static void on_progress(void *ctx, const char *text)
+{
+    progress_say(ctx, "%s", text);
+}
+
+void errand_begin(struct errand *e, const struct ctl *ctl)
+{
+    *e = (struct errand){.ctl = *ctl, .job = {.progress = on_progress, .ctx = &e->progress}};
+    progress_begin(&e->progress);
+}
+
+/* Its connections stay in database 0: --database only says which keys are meant. */
+enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms)
+{
+    enum ctl_exit status = CTL_OK;
+    struct options options = *e->ctl.options;
+    options.database = "0";
+    if (!cleanup_start(&e->job))
+        return ctl_say(CTL_OUTPUT, "%s", e->job.why);
+    e->ctl.client = ctl_open(&(struct ctl){.options = &options}, session_ttl_ms, e->ctl.timeout_ms, &status);
+    if (e->ctl.client != NULL)
+        operator_sign(e->ctl.client);
+    else
+        cleanup_stop();
+    return status;
+}
+
+/* ---- From which node ---- */
+
+/* The lower, the sooner it is asked. A leader has more to do than others, but is better than one that lags. */
+static int64_t rank_of(const struct report_node *n)
+{
+    if (n->leader_id == n->id)
+        return REPORT_LAG_WORTH_TELLING;
+    return n->lag + (n->leader_id == 0 || n->healing != 0 || n->short_of_disk ? 2 * REPORT_LAG_WORTH_TELLING : 0);
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    int64_t x = rank_of(*(const struct report_node *const *)a), y = rank_of(*(const struct report_node *const *)b);
+    return (x > y) - (x < y);
+}
+
+/* 0: it has failed. */
+static size_t list_sources(struct errand *e, const struct report_node *ret[CLIENT_NODES_MAX])
+{
+    struct ctl quick = e->ctl;
+    size_t n = 0;
+    quick.timeout_ms = quick.timeout_ms < ERRAND_LOOK_MS ? quick.timeout_ms : ERRAND_LOOK_MS;
+    if (report_gather(&quick, &e->report) != 0)
+        job_fail(&e->job, JOB_OUTPUT, "out of memory");
+    for (const struct report_node *node = e->report.nodes; node < e->report.nodes + e->report.n_nodes; node++) {
+        for (size_t i = 0; node->up && i < n && e->job.fault == JOB_FINE; i++)
+            if (!report_same_cluster(node, ret[i]))
+                job_fail(&e->job, JOB_REFUSED, "%s and %s belong to different clusters", ret[i]->address,
+                         node->address);
+        if (node->up)
+            ret[n++] = node;
+    }
+    if (n == 0)
+        job_fail(&e->job, e->report.is_denied ? JOB_REFUSED : JOB_UNAVAILABLE, "no node is available: %s %s",
+                 e->report.nodes[0].address, e->report.nodes[0].why);
+    qsort(ret, n, sizeof *ret, by_rank);
+    return e->job.fault == JOB_FINE ? n : 0;
+}
+
+static bool fetch_from(struct errand *e, const struct report_node *node, struct draft *into)
+{
+    struct fetch f = {.client = e->ctl.client,
+                      .timeout_ms = e->ctl.timeout_ms,
+                      .may_be_stale = (e->ctl.options->given & OPTION_FORCE) != 0 && !e->report.serves,
+                      .into = into};
+    while (strcmp(client_node_name(f.client, f.node), node->address) != 0)
+        f.node++;
+    if (e->job.fault != JOB_FINE && e->job.fault != JOB_BUSY) {
+        progress_end(&e->progress);
+        ctl_say(CTL_OK, "%s; trying %s", e->job.why, node->address);
+    }
+    e->job.fault = JOB_FINE;
+    bool ok = fetch_backup(&e->job, &f);
+    e->from = node->address;
+    e->info = f.info;
+    return ok;
+}
+
+bool errand_fetch(struct errand *e, struct draft *into)
+{
+    const struct report_node *sources[CLIENT_NODES_MAX];
+    size_t n = list_sources(e, sources);
+    bool is_busy = true;
+    for (unsigned waited_ms = 0; is_busy && waited_ms <= e->ctl.timeout_ms; waited_ms += ERRAND_AGAIN_MS) {
+        poll(NULL, 0, waited_ms > 0 ? ERRAND_AGAIN_MS : 0);
+        is_busy = n > 0;
+        for (size_t i = 0; i < n && e->job.fault != JOB_OUTPUT; i++) {
+            if (fetch_from(e, sources[i], into))
+                return true;
+            is_busy = is_busy && e->job.fault == JOB_BUSY;
+        }
+    }
+    if (n > 0 && !e->report.serves && (e->ctl.options->given & OPTION_FORCE) == 0)
+        ctl_say(
+            CTL_OK,
+            "the cluster is unavailable; 'holdfast backup --force' copies a node's local state, which may be stale");
+    return false;
+}
+
+bool errand_verify(struct errand *e, const char *path)
+{
+    char error[256];
+    if (!bare_state_is_current(path, error) || copy_look(path, true, error, &e->info) != 0)
+        return job_fail(&e->job, JOB_INPUT, "%s: %s", path, error);
+    if (e->info.made_s == 0) {
+        progress_end(&e->progress);
+        ctl_say(CTL_OK,
+                "warning: %s was not made by 'holdfast backup' and may lack recent writes. If the node's data "
+                "directory still exists, use 'holdfast recover' on it",
+                path);
+    }
+    return true;
+}
+
+enum ctl_exit errand_end(struct errand *e)
+{
+    static const enum ctl_exit statuses[] = {
+        [JOB_INPUT] = CTL_INPUT,     [JOB_OUTPUT] = CTL_OUTPUT,   [JOB_UNAVAILABLE] = CTL_UNAVAILABLE,
+        [JOB_UNKNOWN] = CTL_UNKNOWN, [JOB_REFUSED] = CTL_REFUSED, [JOB_BUSY] = CTL_REFUSED,
+        [JOB_USAGE] = CTL_USAGE};
+    cleanup_stop();
+    progress_end(&e->progress);
+    report_release(&e->report);
+    client_close(e->ctl.client);
+    return e->job.fault == JOB_FINE ? CTL_OK : ctl_say(statuses[e->job.fault], "%s", e->job.why);
+}

@@ -1,0 +1,25 @@
+/* errand.h - a job of node/cli/transfer at the command line: its progress, its exit status, and which node it takes a
+ * backup from. */
+#pragma once
+#include "node/cli/base/progress.h"
+#include "node/cli/cluster/report.h"
+#include "node/cli/transfer/fetch.h"
+
+struct errand {
+    struct ctl ctl; /* With a client of its own once errand_connect() was called. */
+    struct job job;
+    struct progress progress;
+    struct report report; /* Of errand_fetch(). */
+    const char *from;
+    struct copy_info info;
+};
+
+void errand_begin(struct errand *e, const struct ctl *ctl);
+/* session_ttl_ms: 0, none. Anything but CTL_OK has been told. Also starts the watchdog of cleanup.h. */
+enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms);
+/* From a follower if one can, else from the leader. Fills from and info. */
+bool errand_fetch(struct errand *e, struct draft *into);
+/* Check all of a backup that is there. Fills info. */
+bool errand_verify(struct errand *e, const char *path);
+/* Tells why it failed, if it did. */
+enum ctl_exit errand_end(struct errand *e);

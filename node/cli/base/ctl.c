@@ -1,0 +1,170 @@
+/* ctl.c - what all commands share: opening a client, reporting errors and printing usage. */
+#include "node/cli/base/ctl.h"
+#include "node/client/leader_conn.h"
+#include <limits.h>
+#include <stdarg.h>
+#include <string.h>
+
+enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
+{
+    return ctl_say(CTL_USAGE, "unknown subcommand '%s %s'; see 'holdfast help %s'", command, word, command);
+}
+
+enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs)
+{
+    const struct ctl_verb *v = find_verb(verbs, ctl->argv[0]);
+    if (v == NULL)
+        return ctl_unknown_verb(command, ctl->argv[0]);
+    uint64_t foreign = ctl->options->given & ~(v->options | OPTION_OUTPUT | OPTION_EVERYWHERE);
+    if (foreign == OPTION_JSON)
+        return ctl_say(CTL_USAGE, "'%s %s' does not accept --json; for JSON output, use --output json", command,
+                       v->name);
+    if (foreign != 0)
+        return ctl_say(CTL_USAGE, "'%s %s' does not accept --%s; see 'holdfast help %s %s'", command, v->name,
+                       options_name(foreign), command, v->name);
+    return ctl->argc - 1 >= v->args_min && ctl->argc - 1 <= v->args_max ? v->run(ctl) : ctl_usage(ctl->command, v);
+}
+
+enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
+{
+    va_list args;
+    fflush(stdout);
+    fputs("holdfast: ", stderr);
+    va_start(args, format);
+    vfprintf(stderr, format, args);
+    va_end(args);
+    fputc('\n', stderr);
+    return status;
+}
+
+enum ctl_exit ctl_failed(const struct ctl *ctl, int rc)
+{
+    fprintf(stderr, "holdfast: %s\n", rc == CLIENT_ENOMEM ? "out of memory" : client_message(ctl->client));
+    if (rc != CLIENT_ENOMEM && rc != CLIENT_EINVAL && rc != CLIENT_EUNKNOWN && rc != CLIENT_EDENIED &&
+        client_ignored_profile(ctl->client))
+        ctl_say(CTL_OK, "the client profile %s " CLIENT_PROFILE_IGNORED, client_ignored_profile(ctl->client));
+    switch (rc) {
+    case CLIENT_EINVAL:
+        return CTL_USAGE;
+    case CLIENT_EUNKNOWN:
+        return CTL_UNKNOWN;
+    case CLIENT_EDENIED:
+        return CTL_REFUSED;
+    case CLIENT_EPROTOCOL:
+        return CTL_PROTOCOL;
+    default:
+        return CTL_UNAVAILABLE;
+    }
+}
+
+enum ctl_exit ctl_error_status(const struct resp_value *error)
+{
+    if (leader_conn_reply_is(error, "UNKNOWN"))
+        return CTL_UNKNOWN;
+    if (leader_conn_reply_is(error, "CLUSTERDOWN"))
+        return CTL_UNAVAILABLE;
+    return cause_from_reply(error) == CAUSE_UNKNOWN_COMMAND ? CTL_PROTOCOL : CTL_REFUSED;
+}
+
+enum ctl_exit ctl_reply(struct resp_value **reply)
+{
+    if ((*reply)->type != RESP_ERROR)
+        return CTL_OK;
+    enum ctl_exit status = ctl_error_status(*reply);
+    fprintf(stderr, "holdfast: %s\n", (*reply)->bytes);
+    resp_value_free(*reply);
+    *reply = NULL;
+    return status;
+}
+
+enum ctl_exit ctl_ask(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
+                      struct resp_value **ret)
+{
+    enum ctl_exit status = ctl_call(ctl, is_write, argc, argv, lens, ret);
+    return status == CTL_OK ? ctl_reply(ret) : status;
+}
+
+enum ctl_exit ctl_surprised(void)
+{
+    fputs("holdfast: unexpected reply; check that --nodes lists Holdfast nodes of a compatible version\n", stderr);
+    return CTL_PROTOCOL;
+}
+
+unsigned effective_timeout_ms(const struct options *o, unsigned timeout_ms)
+{
+    if (o->timeout_ms != 0)
+        return o->timeout_ms < UINT_MAX ? (unsigned)o->timeout_ms : UINT_MAX;
+    return timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
+}
+
+int open_client(const struct options *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
+{
+    struct client_options client_options = {.nodes = o->nodes,
+                                            .user = o->user,
+                                            .database = o->database,
+                                            .timeout_ms = effective_timeout_ms(o, timeout_ms),
+                                            .session_ttl_ms = session_ttl_ms};
+    int rc = client_open(&client_options, ret);
+    if (rc == 0 && o->user != NULL && !client_has_password(*ret))
+        ctl_say(CTL_OK, "--user has no effect without a password; set HOLDFAST_PASSWORD or HOLDFAST_PASSWORD_FILE");
+    return rc;
+}
+
+struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned timeout_ms, enum ctl_exit *ret_status)
+{
+    struct ctl failing = *ctl;
+    failing.client = NULL;
+    int rc = open_client(ctl->options, timeout_ms, session_ttl_ms, &failing.client);
+    if (rc == 0)
+        return failing.client;
+    *ret_status = ctl_failed(&failing, rc);
+    client_close(failing.client);
+    return NULL;
+}
+
+const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name)
+{
+    for (const struct ctl_verb *v = verbs; v != NULL && v->name != NULL; v++)
+        if (strcmp(v->name, name) == 0)
+            return v;
+    return NULL;
+}
+
+const char *ctl_next_line(const char *line)
+{
+    const char *end = strchr(line, '\n');
+    return end != NULL ? end + 1 : NULL;
+}
+
+static void print_form(FILE *to, bool is_first, const char *command, const char *verb, const char *arguments)
+{
+    int len = (int)strcspn(arguments, "\n");
+    fprintf(to, "%s holdfast %s%s%s%s%.*s\n", is_first ? "Usage:" : "   or:", command, verb[0] != '\0' ? " " : "", verb,
+            len > 0 ? " " : "", len, arguments);
+}
+
+/* `forms` has one form on each line, and may be NULL. */
+static void print_forms(FILE *to, bool is_first, const char *command, const char *verb, const char *forms)
+{
+    for (const char *form = forms; form != NULL; form = ctl_next_line(form))
+        print_form(to, is_first && form == forms, command, verb, form);
+}
+
+void print_usage(FILE *to, const struct ctl_command *command, const struct ctl_verb *verb)
+{
+    if (verb != NULL) {
+        print_forms(to, true, command->name, verb->name, verb->usage);
+        return;
+    }
+    print_forms(to, true, command->name, "", command->usage);
+    for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
+        print_forms(to, command->usage == NULL && v == command->verbs, command->name, v->name, v->usage);
+}
+
+enum ctl_exit ctl_usage(const struct ctl_command *command, const struct ctl_verb *verb)
+{
+    print_usage(stderr, command, verb);
+    fprintf(stderr, "Run 'holdfast help %s%s%s' for details.\n", command->name, verb != NULL ? " " : "",
+            verb != NULL ? verb->name : "");
+    return CTL_USAGE;
+}

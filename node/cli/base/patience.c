@@ -1,0 +1,54 @@
+/* patience.c - a thread for each call, since clients block; it sleeps until the call is over, or a second is. */
+#include "node/cli/base/patience.h"
+#include "node/client/channel.h"
+#include <inttypes.h>
+#include <unistd.h>
+
+#define LOOK_MS 500
+
+static void *watch(void *arg)
+{
+    struct patience *p = arg;
+    while (thread_sleep_ms(&p->thread, LOOK_MS))
+        progress_say(&p->line, "waiting for a reply: %" PRId64 " of %u s", (channel_now_ms() - p->line.began_ms) / 1000,
+                     (p->timeout_ms + 999) / 1000);
+    return NULL;
+}
+
+void patience_begin(struct patience *p, const struct ctl *ctl, unsigned timeout_ms)
+{
+    *p = (struct patience){.timeout_ms = timeout_ms};
+    if (!isatty(STDERR_FILENO) || (ctl->options->given & OPTION_WATCH) != 0)
+        return;
+    progress_begin(&p->line);
+    thread_init(&p->thread);
+    if (!thread_start(&p->thread, watch, p))
+        thread_release(&p->thread);
+}
+
+void patience_end(struct patience *p)
+{
+    if (!p->thread.running)
+        return;
+    thread_release(&p->thread);
+    progress_end(&p->line);
+}
+
+enum ctl_exit ctl_call(const struct ctl *ctl, bool is_write, int argc, const char *const *argv, const size_t *lens,
+                       struct resp_value **ret)
+{
+    struct patience patience;
+    patience_begin(&patience, ctl, ctl->timeout_ms);
+    int rc = client_call(ctl->client, is_write, argc, argv, lens, ret);
+    patience_end(&patience);
+    return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+}
+
+int ctl_call_node(const struct ctl *ctl, int node, int argc, const char *const *argv, struct resp_value **ret)
+{
+    struct patience patience;
+    patience_begin(&patience, ctl, ctl->timeout_ms);
+    int rc = client_call_node(ctl->client, node, argc, argv, NULL, ret);
+    patience_end(&patience);
+    return rc;
+}

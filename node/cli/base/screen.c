@@ -1,0 +1,137 @@
+/* screen.c - the alternate screen of the terminal holds the picture, so that what was there before comes back in the
+ * end. It keeps nothing that has scrolled away, so a picture is drawn into memory first, and cut where the screen ends:
+ * what matters most is at the top. Signals end the wait between two pictures, and the loop sees that they came. */
+#include "node/cli/base/screen.h"
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <time.h>
+#include <unistd.h>
+
+#define ENTER "\033[?1049h\033[?25l" /* The alternate screen, without a cursor. */
+#define LEAVE "\033[?25h\033[?1049l"
+#define CLEAR "\033[H\033[2J"
+
+static volatile sig_atomic_t ended;
+static bool repeating, is_first;
+
+static bool is_terminal(void)
+{
+    const char *term = getenv("TERM");
+    return isatty(STDOUT_FILENO) && term != NULL && strcmp(term, "dumb") != 0;
+}
+
+const char *screen_color(enum screen_color color)
+{
+    static const char *const codes[] = {"\033[0m", "\033[32m", "\033[33m", "\033[1;31m", "\033[2m"};
+    const char *no_color = getenv("NO_COLOR");
+    return is_terminal() && (no_color == NULL || no_color[0] == '\0') ? codes[color] : "";
+}
+
+static void on_signal(int signum)
+{
+    (void)signum;
+    ended = 1;
+}
+
+static void watch_signals(void)
+{
+    struct sigaction action = {.sa_handler = on_signal}; /* Without SA_RESTART: waits end. */
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+}
+
+void screen_picture(void)
+{
+    char when[40];
+    time_t now = time(NULL);
+    struct tm tm;
+    if (!repeating)
+        return;
+    strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", localtime_r(&now, &tm));
+    if (is_terminal())
+        printf(CLEAR "%s%s, press Ctrl-C to stop%s\n", screen_color(SCREEN_FAINT), when, screen_color(SCREEN_PLAIN));
+    else
+        printf("%s%s\n", is_first ? "" : "\n", when);
+    is_first = false;
+}
+
+/* ---- What fits ---- */
+
+/* The lines of the screen that this line takes, by what is seen of it: no colours, and one column a character. */
+static size_t height_of(const char *line, size_t len, size_t columns)
+{
+    size_t width = 0;
+    for (size_t i = 0; i < len; i++) {
+        if (line[i] == '\033')
+            i += strcspn(line + i, "mHJ"); /* The last byte of all that we write. */
+        else
+            width += ((unsigned char)line[i] & 0xc0) != 0x80;
+    }
+    return width == 0 ? 1 : (width + columns - 1) / columns;
+}
+
+/* Without the end of the last line, which would push out the first. */
+static size_t length_that_fits(const char *text, size_t rows, size_t columns)
+{
+    size_t at = 0, end = 0;
+    while (text[at] != '\0') {
+        size_t len = strcspn(text + at, "\n"), height = height_of(text + at, len, columns);
+        if (height > rows)
+            break;
+        rows -= height;
+        end = at + len;
+        at = end + (text[end] == '\n');
+    }
+    return end;
+}
+
+static void put_picture(const char *text, size_t len)
+{
+    struct winsize size;
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0 && size.ws_col > 0)
+        len = length_that_fits(text, size.ws_row, size.ws_col);
+    fwrite(text, 1, len, stdout);
+}
+
+static enum ctl_exit draw_to_fit(struct ctl *ctl, enum ctl_exit (*draw)(struct ctl *ctl))
+{
+    FILE *terminal = stdout;
+    char *text = NULL;
+    size_t len = 0;
+    FILE *picture = open_memstream(&text, &len);
+    if (picture == NULL)
+        return draw(ctl);
+    stdout = picture; /* glibc's is a variable for this purpose. */
+    enum ctl_exit status = draw(ctl);
+    stdout = terminal;
+    if (fclose(picture) == 0)
+        put_picture(text, len);
+    free(text);
+    return status;
+}
+
+/* ---- Again and again ---- */
+
+enum ctl_exit screen_repeat(struct ctl *ctl, int64_t every_ms, enum ctl_exit (*draw)(struct ctl *ctl))
+{
+    enum ctl_exit status;
+    repeating = !ctl->options->json; /* JSON has a line for each. */
+    bool on_terminal = is_terminal() && repeating;
+    is_first = true;
+    watch_signals();
+    if (on_terminal)
+        fputs(ENTER, stdout);
+    do {
+        status = on_terminal ? draw_to_fit(ctl, draw) : draw(ctl);
+        if (fflush(stdout) != 0)
+            break; /* Nobody reads any more. */
+        poll(NULL, 0, (int)every_ms);
+    } while (!ended);
+    if (on_terminal)
+        fputs(LEAVE, stdout);
+    return status;
+}

@@ -1,0 +1,24 @@
+/* show.h - replies made of maps, as lists and maps of fields: for people as a table, for programs as JSON. */
+#pragma once
+#include "node/cli/base/ctl.h"
+
+/* A key on a line for people: it may hold anything, a terminal may not; control characters appear as \xNN. */
+void show_key(const char *bytes, size_t len);
+/* Unix time, in UTC. Returns text. */
+#define SHOW_TIME_BYTES 40
+const char *show_time(int64_t s, char text[SHOW_TIME_BYTES]);
+/* A map, one field a line. */
+enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map);
+/* An array of maps with the same fields, a row each; `none` when it is empty. */
+enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, const char *none);
+/* The pairs of a map, name before value in its parts; in RESP2, which has none, a flat array. -1: it is no map. */
+int64_t show_pairs(const struct resp_value *v);
+/* The value of a map's field, NULL when there is none. */
+const struct resp_value *show_field(const struct resp_value *map, const char *name);
+/* "CLUSTER-ID (identity IDENTITY)", or the cluster id alone for the identity 0. Returns ret. */
+#define SHOW_CLUSTER_BYTES 64
+const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[SHOW_CLUSTER_BYTES]);
+/* "N keys", followed by the numbers of queues, workflows and schedules if there are any. Returns ret. */
+#define SHOW_CONTENTS_BYTES 128
+struct copy_jobs;
+const char *show_contents(uint64_t keys, const struct copy_jobs *jobs, char ret[SHOW_CONTENTS_BYTES]);

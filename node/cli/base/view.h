@@ -1,0 +1,51 @@
+/* view.h - prints the maps that QUEUE, WORKFLOW and SCHEDULE return, as text for people or as JSON.
+ *
+ * The name of a field selects its format for people: a time, a duration, or yes and no. All text is escaped. JSON has
+ * every field, with underscores for the hyphens in its name. */
+#pragma once
+#include "node/cli/base/ctl.h"
+#include <jansson.h>
+#include <stdio.h>
+
+#define VIEW_COLUMNS_MAX 12
+
+/* Returns NULL if the field is missing or nil. */
+const struct resp_value *view_field(const struct resp_value *map, const char *name);
+/* A field as text, which is "" if the field is missing or nil. */
+const char *view_text(const struct resp_value *map, const char *field);
+/* A field as an integer, which is 0 if the field is missing or nil. */
+int64_t view_int(const struct resp_value *map, const char *field);
+/* Prints a field for people, or "-" if it is missing or nil. */
+void view_print(FILE *to, const struct resp_value *map, const char *field);
+/* Returns NULL if memory runs out. */
+json_t *view_json(const struct resp_value *value);
+
+/* Prints a map with one field on each line, without those that are nil. `fields` is a list that ends with NULL, and
+ * selects and orders the fields for people. */
+enum ctl_exit view_map(const struct ctl *ctl, const struct resp_value *map, const char *const *fields);
+
+struct view_column {
+    const char *title;                                     /* NULL ends a list of columns. */
+    const char *field;                                     /* NULL: the same as the title. */
+    size_t width_max;                                      /* 0: no limit. The last column is cut only on a terminal. */
+    void (*print)(FILE *to, const struct resp_value *map); /* Instead of `field`. It must escape users' text. */
+};
+
+/* A table that is printed about 1,000 rows at a time, so a long listing needs little memory. Columns widen when later
+ * rows need it. Initialize `columns` only, and always call view_end(). */
+struct view_table {
+    const struct view_column *columns;
+    size_t widths[VIEW_COLUMNS_MAX];
+    int64_t n_printed, n_buffered;
+    FILE *buffer; /* The cells of the buffered rows, each ended by a NUL. NULL if there are none. */
+    char *cells;
+    size_t cells_len;
+};
+
+/* Adds n maps as rows, or prints them as one JSON value a line. */
+enum ctl_exit view_rows(const struct ctl *ctl, struct view_table *table, const struct resp_value *maps, int64_t n);
+/* Prints the remaining rows. `status` is that of the listing, and is returned unless printing fails. If a successful
+ * listing for people has no rows, the text `none` goes to stderr. */
+enum ctl_exit view_end(const struct ctl *ctl, struct view_table *table, enum ctl_exit status, const char *none);
+/* Reports a successful write: "OK", or {"changed": ...} as JSON. */
+enum ctl_exit view_changed(const struct ctl *ctl, bool has_changed);

@@ -1,0 +1,32 @@
+/* handle.h - the bridge's side of one Lua client: a struct client, and the methods that lua/native/core.c has for it.
+ * A function with a `body` appends exactly one result to it (body.h). One thread at a time. */
+#pragma once
+#include "node/cli/bridge/host.h"
+#include "node/cli/bridge/pipes.h"
+#include "node/client/client.h"
+
+#define HANDLE_STATUS_MAX 384
+
+struct handle;
+
+/* `settings` are pairs of a name and a value. Returns NULL, with a failure in `body`, or else appends nothing.
+ * `pipes` and `host` are borrowed. */
+struct handle *handle_open(struct request settings, struct pipes *pipes, const struct host *host,
+                           struct resp_buf *body);
+/* Closes the session too. NULL is fine. */
+void handle_close(struct handle *h);
+struct client *handle_client(const struct handle *h);
+
+void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct request command, struct resp_buf *body);
+void handle_lengths(struct handle *h, struct request keys, struct resp_buf *body);
+/* Sets the command that is sent if the next call is interrupted. */
+void handle_on_interrupt(struct handle *h, struct request command);
+/* While on, all calls together get one second. */
+void handle_set_cleanup(struct handle *h, bool on);
+/* The session, the three counters and the last node, as one line. */
+void handle_status(struct handle *h, char ret[HANDLE_STATUS_MAX]);
+/* Closes the connection, and the session if it owns nothing. Returns whether the handle now has no session. */
+bool handle_rest(struct handle *h);
+
+/* A decimal number in a request. Returns 0 for anything else. */
+uint64_t handle_number(struct bytes digits);

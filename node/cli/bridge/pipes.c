@@ -1,0 +1,160 @@
+/* pipes.c - the bridge holds Lua's ends of the pipes too until the first input arrives. Without them, the request pipe
+ * would report end of file before Lua has opened it. */
+#include "node/cli/bridge/pipes.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define READ_BYTES 4096
+#define ARGS_MAX (1u << 24)
+
+enum { READ_END, WRITE_END };
+
+struct pipes {
+    int requests[2], replies[2]; /* -1: closed. */
+    int exit_fd;
+    struct resp_buf in; /* The first `taken` bytes are requests that were returned. */
+    size_t taken;
+    struct resp_parser parser;
+};
+
+static const struct resp_limits limits = {.inline_bytes_max = READ_BYTES,
+                                          .args_max = ARGS_MAX,
+                                          .bulk_bytes_max = PIPES_REQUEST_BYTES_MAX,
+                                          .request_bytes_max = PIPES_REQUEST_BYTES_MAX};
+
+struct pipes *pipes_open(int exit_fd)
+{
+    struct pipes *p = malloc(sizeof *p);
+    if (p == NULL)
+        return NULL;
+    *p = (struct pipes){.requests = {-1, -1}, .replies = {-1, -1}, .exit_fd = exit_fd};
+    resp_parser_init(&p->parser, &limits);
+    if (pipe2(p->requests, O_NONBLOCK) == 0 && pipe2(p->replies, O_NONBLOCK) == 0)
+        return p;
+    int error = errno;
+    pipes_close(p);
+    errno = error;
+    return NULL;
+}
+
+static void close_end(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
+static void close_lua_ends(struct pipes *p)
+{
+    close_end(&p->requests[WRITE_END]);
+    close_end(&p->replies[READ_END]);
+}
+
+void pipes_close(struct pipes *p)
+{
+    if (p == NULL)
+        return;
+    close_lua_ends(p);
+    close_end(&p->requests[READ_END]);
+    close_end(&p->replies[WRITE_END]);
+    resp_parser_release(&p->parser);
+    resp_buf_release(&p->in);
+    free(p);
+}
+
+int pipes_request_fd(const struct pipes *p)
+{
+    return p->requests[READ_END];
+}
+
+int pipes_reply_fd(const struct pipes *p)
+{
+    return p->replies[WRITE_END];
+}
+
+/* A user who has very many pipes gets small ones. The other half is for requests whose replies Lua has abandoned. */
+size_t pipes_capacity(const struct pipes *p)
+{
+    int bytes = fcntl(p->requests[READ_END], F_GETPIPE_SZ);
+    return (size_t)(bytes > PIPE_BUF ? bytes : PIPE_BUF) / 2;
+}
+
+static enum pipes_input wait_for(const struct pipes *p, int fd, short events, int timeout_ms)
+{
+    struct pollfd fds[] = {{.fd = fd, .events = events}, {.fd = p->exit_fd, .events = POLLIN}};
+    if (poll(fds, 2, timeout_ms) <= 0)
+        return PIPES_QUIET;
+    return fds[1].revents == 0 && (fds[0].revents & events) != 0 ? PIPES_INPUT : PIPES_ENDED;
+}
+
+enum pipes_input pipes_wait(struct pipes *p, int timeout_ms)
+{
+    return p->taken < p->in.len ? PIPES_INPUT : wait_for(p, p->requests[READ_END], POLLIN, timeout_ms);
+}
+
+static enum pipes_input read_more(struct pipes *p, int timeout_ms)
+{
+    enum pipes_input input = wait_for(p, p->requests[READ_END], POLLIN, timeout_ms);
+    if (input != PIPES_INPUT)
+        return input;
+    if (!resp_reserve(&p->in, READ_BYTES))
+        return PIPES_ENDED;
+    ssize_t len = read(p->requests[READ_END], p->in.base + p->in.len, p->in.cap - p->in.len);
+    if (len <= 0)
+        return len < 0 && errno == EAGAIN ? PIPES_INPUT : PIPES_ENDED;
+    p->in.len += (size_t)len;
+    close_lua_ends(p);
+    return PIPES_INPUT;
+}
+
+static bool take_request(const struct pipes *p, enum resp_parse result, struct request *ret)
+{
+    *ret = (struct request){p->parser.args, p->parser.n_args};
+    return result == RESP_REQUEST && ret->n > 0;
+}
+
+enum pipes_input pipes_receive(struct pipes *p, int timeout_ms, struct request *ret)
+{
+    if (p->taken == p->in.len)
+        p->taken = p->in.len = 0;
+    for (;;) {
+        size_t used = 0, len = p->in.len - p->taken;
+        enum resp_parse result = len > 0 ? resp_parse(&p->parser, p->in.base + p->taken, len, &used) : RESP_MORE;
+        if (result != RESP_MORE) {
+            p->taken += used;
+            return take_request(p, result, ret) ? PIPES_INPUT : PIPES_ENDED;
+        }
+        enum pipes_input input = read_more(p, timeout_ms);
+        if (input != PIPES_INPUT)
+            return input;
+    }
+}
+
+bool pipes_parse(struct pipes *p, const struct resp_buf *whole, struct request *ret)
+{
+    size_t used = 0;
+    return whole->len > 0 && take_request(p, resp_parse(&p->parser, whole->base, whole->len, &used), ret);
+}
+
+bool pipes_send(struct pipes *p, const void *bytes, size_t len)
+{
+    for (size_t sent = 0; sent < len;) {
+        ssize_t n = write(p->replies[WRITE_END], (const char *)bytes + sent, len - sent);
+        if (n >= 0)
+            sent += (size_t)n;
+        else if (errno != EAGAIN || wait_for(p, p->replies[WRITE_END], POLLOUT, -1) == PIPES_ENDED)
+            return false;
+    }
+    return true;
+}
+
+size_t pipes_unread(const struct pipes *p)
+{
+    int bytes = 0;
+    return ioctl(p->replies[WRITE_END], FIONREAD, &bytes) == 0 ? (size_t)bytes : 0;
+}

@@ -1,0 +1,361 @@
+/* cmd_member.c - the members of the cluster, shown and changed: the list before, the change, the list after. */
+#include "node/cli/cluster/members.h"
+#include "node/cli/cluster/moves.h"
+#include "node/cli/base/operator.h"
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define WORDS_MAX 8
+
+/* ---- Shown ---- */
+
+static enum ctl_exit print_json(json_t *json)
+{
+    int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_INDENT(2));
+    putchar('\n');
+    json_decref(json);
+    return rc == 0 ? CTL_OK : CTL_OUTPUT;
+}
+
+static enum ctl_exit member_list(struct ctl *ctl)
+{
+    struct members list;
+    enum ctl_exit status = members_get(ctl, &list);
+    if (status != CTL_OK)
+        return status;
+    if (ctl->options->json)
+        return print_json(members_json(&list));
+    members_print(&list);
+    return CTL_OK;
+}
+
+/* ---- Changes ---- */
+
+struct outcome {
+    int64_t id, index;
+    char note[256];
+};
+
+static void take_outcome(const struct resp_value *reply, struct outcome *ret)
+{
+    int64_t parts = reply->type == RESP_MAP ? 2 * reply->n : reply->type == RESP_ARRAY ? reply->n : 0;
+    for (int64_t k = 0; k + 1 < parts; k += 2) {
+        const struct resp_value *name = &reply->parts[k], *v = &reply->parts[k + 1];
+        if (name->type == RESP_BULK && strcmp(name->bytes, "id") == 0)
+            ret->id = v->n;
+        else if (name->type == RESP_BULK && strcmp(name->bytes, "index") == 0)
+            ret->index = v->n;
+        else if (name->type == RESP_BULK && strcmp(name->bytes, "note") == 0)
+            members_take_text(ret->note, sizeof ret->note, v);
+    }
+}
+
+static enum ctl_exit show(const struct ctl *ctl, const struct members *before, const struct members *after,
+                          const struct outcome *o)
+{
+    bool dry = (ctl->options->given & OPTION_DRY_RUN) != 0;
+    if (ctl->options->json)
+        return print_json(json_pack("{s:b, s:I, s:I, s:s, s:o, s:o}", "dry_run", dry, "id", (json_int_t)o->id, "index",
+                                    (json_int_t)o->index, "note", o->note, "before", members_json(before), "after",
+                                    members_json(after)));
+    puts("before:");
+    members_print(before);
+    if (dry) {
+        printf("dry run: the change would be accepted%s%s\n", o->note[0] != '\0' ? ": " : "", o->note);
+        return CTL_OK;
+    }
+    puts("after:");
+    members_print(after);
+    if (o->note[0] != '\0')
+        puts(o->note);
+    return CTL_OK;
+}
+
+/* The linked member but `leaves` that was heard last, as its place in the client's list; -1: there is none. The node
+ * that is to leave is not the one to ask: it may be gone before it has answered. Nor is one that hangs, whose links
+ * stay. */
+static int other_than(const struct ctl *ctl, const struct members *list, int64_t leaves)
+{
+    const struct member *best = NULL;
+    for (size_t i = 0; i < list->n; i++) {
+        const struct member *m = &list->all[i];
+        if (m->linked != 0 && m->id != leaves && members_place(ctl, m) >= 0 &&
+            (best == NULL || m->last_heard_ms < best->last_heard_ms))
+            best = m;
+    }
+    return best != NULL ? members_place(ctl, best) : -1;
+}
+
+/* At the node in that place of the client's list; -1, or when that one is not there: at any. */
+static enum ctl_exit ask_for_change(struct ctl *ctl, int *place, int argc, const char *const *argv,
+                                    struct resp_value **ret)
+{
+    int rc = *place >= 0 ? ctl_call_node(ctl, *place, argc, argv, ret) : CLIENT_EUNAVAILABLE;
+    if (rc != CLIENT_EUNAVAILABLE)
+        return rc == 0 ? ctl_reply(ret) : ctl_failed(ctl, rc);
+    *place = -1;
+    return ctl_ask(ctl, true, argc, argv, NULL, ret);
+}
+
+/* Words of ours are given as they are; options follow. leaves: whom it puts out; 0: nobody. */
+static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *const *words)
+{
+    const char *argv[WORDS_MAX + 2];
+    struct members before, after;
+    struct outcome outcome = {.id = 0};
+    struct resp_value *reply;
+    enum ctl_exit status = members_get(ctl, &before);
+    if (status != CTL_OK)
+        return status;
+    memcpy(argv, words, (size_t)n * sizeof *words);
+    if ((ctl->options->given & OPTION_FORCE) != 0)
+        argv[n++] = "FORCE";
+    if ((ctl->options->given & OPTION_DRY_RUN) != 0)
+        argv[n++] = "DRYRUN";
+    for (size_t i = 0; i < before.n; i++)
+        members_place(ctl, &before.all[i]); /* Whoever was asked until now may go. */
+    int place = leaves != 0 ? other_than(ctl, &before, leaves) : -1;
+    status = ask_for_change(ctl, &place, n, argv, &reply);
+    if (status != CTL_OK)
+        return status;
+    take_outcome(reply, &outcome);
+    resp_value_free(reply);
+    if (members_get_at(ctl, place, &after) != CTL_OK) { /* What was done stays done. */
+        fprintf(stderr, "holdfast: the change was applied, but the new member list is not available yet\n");
+        after.n = 0;
+    }
+    return show(ctl, &before, &after, &outcome);
+}
+
+static enum ctl_exit change_node(struct ctl *ctl, const char *verb)
+{
+    char node[MEMBERS_ID_MAX];
+    enum ctl_exit status = members_node(ctl, ctl->argv[1], node);
+    int64_t leaves = status == CTL_OK && strcmp(verb, "REMOVE") == 0 ? strtoll(node, NULL, 10) : 0;
+    return status == CTL_OK ? change(ctl, leaves, 3, (const char *const[]){"MEMBER", verb, node}) : status;
+}
+
+static enum ctl_exit member_add(struct ctl *ctl)
+{
+    enum ctl_exit status = change(ctl, 0, 3, (const char *const[]){"MEMBER", "ADD", ctl->argv[1]});
+    if (status == CTL_OK && (ctl->options->given & OPTION_DRY_RUN) == 0 && isatty(STDOUT_FILENO))
+        fprintf(stderr,
+                "The node was added. Start it with --peer-listen %s; 'holdfast member token' shows the full command.\n",
+                ctl->argv[1]);
+    return status;
+}
+
+static enum ctl_exit member_promote(struct ctl *ctl)
+{
+    return change_node(ctl, "PROMOTE");
+}
+
+static enum ctl_exit member_demote(struct ctl *ctl)
+{
+    return change_node(ctl, "DEMOTE");
+}
+
+static enum ctl_exit member_remove(struct ctl *ctl)
+{
+    return change_node(ctl, "REMOVE");
+}
+
+static enum ctl_exit member_update_address(struct ctl *ctl)
+{
+    char node[MEMBERS_ID_MAX];
+    enum ctl_exit status = members_node(ctl, ctl->argv[1], node);
+    if (status != CTL_OK)
+        return status;
+    return change(ctl, 0, 4, (const char *const[]){"MEMBER", "UPDATE-ADDRESS", node, ctl->argv[2]});
+}
+
+static enum ctl_exit ask_token(struct ctl *ctl, const char *ttl_s, struct resp_value **ret)
+{
+    const char *const argv[] = {"MEMBER", "TOKEN", ttl_s};
+    enum ctl_exit status = ctl_ask(ctl, true, ttl_s != NULL ? 3 : 2, argv, NULL, ret);
+    if (status != CTL_OK || (*ret)->type == RESP_BULK)
+        return status;
+    resp_value_free(*ret);
+    return ctl_surprised();
+}
+
+/* Converts a TIME to whole seconds, rounding up. Other text is returned unchanged, for the node to reject. */
+static const char *in_seconds(const char *text, char ret[24])
+{
+    int64_t ms;
+    if (!options_duration(text, &ms))
+        return text;
+    snprintf(ret, 24, "%" PRId64, ms / 1000 + (ms % 1000 != 0));
+    return ret;
+}
+
+static enum ctl_exit member_token(struct ctl *ctl)
+{
+    struct resp_value *reply;
+    char seconds[24];
+    enum ctl_exit status = ask_token(ctl, ctl->argc > 1 ? in_seconds(ctl->argv[1], seconds) : NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (ctl->options->json)
+        status = print_json(json_pack("{s:s}", "token", reply->bytes));
+    else
+        puts(reply->bytes);
+    if (isatty(STDOUT_FILENO))
+        fprintf(stderr,
+                "Every member accepts this token. Start the new node with:\n"
+                "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT \\\n"
+                "            --join %s --join-token %s\n",
+                client_node(ctl->client), reply->bytes);
+    resp_value_free(reply);
+    return status;
+}
+
+/* Nobody is there to take its place yet: say how to start it. */
+static enum ctl_exit explain_replace(struct ctl *ctl, const char *old)
+{
+    struct resp_value *reply;
+    enum ctl_exit status = ask_token(ctl, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    fprintf(stderr,
+            "holdfast: there is no learner to replace n%s. Start a new node with an empty data directory:\n"
+            "  holdfastd --data-dir DIR --listen HOST:PORT --peer-listen HOST:PORT --join %s --join-token %s \\\n"
+            "            --replace %s\n"
+            "The new node replaces n%s automatically when it has caught up. The token is valid for one hour.\n"
+            "If the cluster uses peer_tls, the new node needs a certificate for an unused node ID.\n"
+            "With systemd or 'holdfast setup', follow " RUNBOOK_ONE_LOST " instead.\n",
+            old, client_node(ctl->client), reply->bytes, old, old);
+    resp_value_free(reply);
+    return CTL_REFUSED;
+}
+
+/* How many there are; ret is the id of the last. */
+static size_t count_learners(const struct members *list, char ret[MEMBERS_ID_MAX])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < list->n; i++) {
+        if (strcmp(list->all[i].role, "learner") != 0)
+            continue;
+        snprintf(ret, MEMBERS_ID_MAX, "%" PRId64, list->all[i].id);
+        n++;
+    }
+    return n;
+}
+
+/* Nobody was named: the only learner there is. */
+static enum ctl_exit choose_new(struct ctl *ctl, const struct members *list, const char *old, char ret[MEMBERS_ID_MAX])
+{
+    size_t n = count_learners(list, ret);
+    if (n == 0)
+        return explain_replace(ctl, old);
+    if (n == 1)
+        return CTL_OK;
+    fprintf(stderr, "holdfast: there are %zu learners; choose one with: holdfast member replace %s NEW\n", n, old);
+    return CTL_REFUSED;
+}
+
+static enum ctl_exit member_replace(struct ctl *ctl)
+{
+    char old[MEMBERS_ID_MAX], new[MEMBERS_ID_MAX];
+    struct members list;
+    enum ctl_exit status = members_node(ctl, ctl->argv[1], old);
+    if (status == CTL_OK)
+        status = ctl->argc > 2 ? members_node(ctl, ctl->argv[2], new) : members_get(ctl, &list);
+    if (status != CTL_OK)
+        return status;
+    if (ctl->argc == 2 && members_find(&list, strtoll(old, NULL, 10)) == NULL) {
+        fprintf(stderr, "holdfast: n%s is not a member; see 'holdfast member list'\n", old);
+        return CTL_REFUSED;
+    }
+    if (ctl->argc == 2)
+        status = choose_new(ctl, &list, old, new);
+    if (status != CTL_OK)
+        return status;
+    return change(ctl, strtoll(old, NULL, 10), 4, (const char *const[]){"MEMBER", "REPLACE", old, new});
+}
+
+// clang-format off
+const struct ctl_verb member_verbs[] = {
+    {"list", "", 0, 0, member_list, .help = {
+         .summary = "List the members with their roles and addresses",
+         .examples = "holdfast member list"}},
+    {"token", "[TIME]", 0, 1, member_token, .help = {
+         .summary = "Create a token with which a new node can join",
+         .details = "Pass the token to 'holdfastd --join ADDRESS --join-token TOKEN'. Every member accepts it for "
+                    "TIME (default: 1h, at most 7d). Keep the token secret.",
+         .examples = "holdfast member token 10m"}},
+    {"add", "HOST:PORT", 1, 1, member_add, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Add a node as a learner, by its peer address",
+         .details = "A learner receives the log but does not vote. After adding the node, start it with a join token "
+                    "and this address as --peer-listen. A node that joins with a token also adds itself, so this "
+                    "step is optional.",
+         .examples = "holdfast member add 192.0.2.4:7501"}},
+    {"promote", "NODE", 1, 1, member_promote, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Make a learner a voter",
+         .details = "The learner must be reachable and must have caught up with the leader.\n" CTL_HELP_NODE,
+         .examples = "holdfast member promote n4"}},
+    {"demote", "NODE", 1, 1, member_demote, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Make a voter a learner",
+         .details = CTL_HELP_NODE,
+         .examples = "holdfast member demote n4"}},
+    {"remove", "NODE", 1, 1, member_remove, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Remove a node permanently",
+         .details = "The node exits when it learns of its removal.\n" CTL_HELP_NODE,
+         .examples = "holdfast member remove n4 --dry-run"}},
+    {"replace", "OLD [NEW]", 1, 2, member_replace, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Replace a member with a learner",
+         .details = "Removes the member OLD and promotes the learner NEW (default: the only learner). If there is no "
+                    "learner, the command prints how to start a replacement node and exits with status 5.\n"
+                    "OLD and NEW are node IDs, such as n1 or 1, or client or peer addresses as HOST:PORT.",
+         .examples = "holdfast member replace n2 n4"}},
+    {"update-address", "NODE HOST:PORT", 2, 2, member_update_address, OPTION_DRY_RUN | OPTION_FORCE, .help = {
+         .summary = "Change the peer address of a member",
+         .details = CTL_HELP_NODE,
+         .examples = "holdfast member update-address n2 192.0.2.12:7501"}},
+    {"relocate", "", 0, 0, moves_settle, OPTION_DRY_RUN | OPTION_WAIT, .help = {
+         .summary = "Update the peer addresses of all members that have moved",
+         .details = "List the new client addresses of all members in --nodes or HOLDFAST_NODES. The command works even "
+                    "if the cluster has no leader.",
+         .notes = {{OPTION_WAIT, "First wait at most TIME until all listed nodes respond (default: do not wait)."}},
+         .examples = "holdfast member relocate --dry-run"}},
+    {NULL},
+};
+// clang-format on
+
+enum ctl_exit cmd_member(struct ctl *ctl)
+{
+    operator_sign(ctl->client);
+    return ctl_run_verb(ctl, "member", member_verbs);
+}
+
+/* ---- Leadership ---- */
+
+static enum ctl_exit leader_transfer(struct ctl *ctl)
+{
+    char node[MEMBERS_ID_MAX];
+    enum ctl_exit status = ctl->argc > 1 ? members_node(ctl, ctl->argv[1], node) : CTL_OK;
+    if (status != CTL_OK)
+        return status;
+    return change(ctl, 0, ctl->argc > 1 ? 3 : 2, (const char *const[]){"MEMBER", "TRANSFER", node});
+}
+
+// clang-format off
+const struct ctl_verb leader_verbs[] = {
+    {"transfer", "[NODE]", 0, 1, leader_transfer, OPTION_DRY_RUN, .help = {
+         .summary = "Make another voter the leader",
+         .details = "Transfers leadership to NODE (default: the voter with the most up-to-date log), and prints the "
+                    "member list before and after the transfer.\n" CTL_HELP_NODE,
+         .examples = "holdfast leader transfer n2"}},
+    {NULL},
+};
+// clang-format on
+
+enum ctl_exit cmd_leader(struct ctl *ctl)
+{
+    operator_sign(ctl->client);
+    return ctl_run_verb(ctl, "leader", leader_verbs);
+}

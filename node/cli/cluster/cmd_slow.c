@@ -1,0 +1,173 @@
+/* cmd_slow.c - the slow requests of all nodes together, newest first, with what took the time. */
+#include "node/cli/cluster/ask.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/show.h"
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define SLOW_DEFAULT "10"
+#define SLOW_MAX 1000
+#define WORDS_SHOWN 60 /* Bytes of a request on a line for people. */
+
+struct entry {
+    const char *node;
+    const struct resp_value *map; /* As SLOWLOG PHASES tells it. */
+    int64_t time_s, id;
+};
+
+struct entries {
+    struct ask asks[CLIENT_NODES_MAX]; /* Their replies hold the maps. */
+    size_t n_asks;
+    int n_replies;
+    struct entry *list;
+    size_t n;
+};
+
+static int64_t number_of(const struct resp_value *map, const char *name)
+{
+    const struct resp_value *v = show_field(map, name);
+    return v != NULL && v->type == RESP_INT ? v->n : 0;
+}
+
+/* ---- Gathering ---- */
+
+static enum ctl_exit add_entries(const struct ctl *ctl, const struct ask *ask, struct entries *all)
+{
+    const struct resp_value *reply = ask->reply;
+    if (reply == NULL || ask_got_error(ask))
+        return ctl_say(cause_is_denial(ask->cause) ? CTL_REFUSED : CTL_UNAVAILABLE, "%s: %s", ask->address,
+                       reply != NULL ? reply->bytes : ask->why);
+    all->n_replies++;
+    if (reply->type != RESP_ARRAY)
+        return ctl_surprised();
+    struct entry *list = realloc(all->list, (all->n + (size_t)reply->n + 1) * sizeof *list);
+    if (list == NULL)
+        return ctl_failed(ctl, CLIENT_ENOMEM);
+    all->list = list;
+    for (int64_t i = 0; i < reply->n; i++) {
+        const struct resp_value *map = &reply->parts[i];
+        if (show_pairs(map) < 0)
+            return ctl_surprised();
+        list[all->n++] = (struct entry){ask->address, map, number_of(map, "time"), number_of(map, "id")};
+    }
+    return CTL_OK;
+}
+
+static int newest_first(const void *a, const void *b)
+{
+    const struct entry *x = a, *y = b;
+    if (x->time_s != y->time_s)
+        return x->time_s < y->time_s ? 1 : -1;
+    return x->id < y->id ? 1 : x->id > y->id ? -1 : 0;
+}
+
+static void release(struct entries *all)
+{
+    ask_release(all->asks, all->n_asks);
+    free(all->list);
+}
+
+/* ---- For programs ---- */
+
+static json_t *json_of(const struct resp_value *v)
+{
+    if (v->type == RESP_INT)
+        return json_integer(v->n);
+    if (v->type != RESP_ARRAY)
+        return ctl_json_bytes(v->bytes != NULL ? v->bytes : "", v->len);
+    json_t *array = json_array();
+    for (int64_t i = 0; i < v->n; i++)
+        json_array_append_new(array, json_of(&v->parts[i]));
+    return array;
+}
+
+static enum ctl_exit print_json(const struct entry *e)
+{
+    json_t *json = json_pack("{s:s}", "node", e->node);
+    for (int64_t i = 0; i < show_pairs(e->map); i++)
+        json_object_set_new(json, e->map->parts[2 * i].bytes, json_of(&e->map->parts[2 * i + 1]));
+    return ctl_print_json(json);
+}
+
+/* ---- For people ---- */
+
+static void print_words(const struct resp_value *words)
+{
+    size_t shown = 0;
+    for (int64_t i = 0; i < words->n && words->type == RESP_ARRAY; i++) {
+        const struct resp_value *word = &words->parts[i];
+        size_t room = WORDS_SHOWN - shown, len = word->len < room ? word->len : room;
+        printf("%s", i > 0 ? " " : "");
+        show_key(word->bytes != NULL ? word->bytes : "", word->bytes != NULL ? len : 0);
+        shown += len;
+        if (len < word->len || shown == WORDS_SHOWN) {
+            printf("...");
+            return;
+        }
+    }
+}
+
+/* "12:30:05     152.3 ms  sync         150.1 ms  127.0.0.1:7401  SET k v" */
+static void print_line(const struct entry *e)
+{
+    const struct resp_value *phase = show_field(e->map, "phase"), *words = show_field(e->map, "command");
+    const char *name = phase != NULL && phase->bytes != NULL ? phase->bytes : "?";
+    char when[32] = "?";
+    time_t at = (time_t)e->time_s;
+    struct tm local;
+    if (localtime_r(&at, &local) != NULL)
+        strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", &local);
+    printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", when, (double)number_of(e->map, "us") / 1e3, name,
+           (double)number_of(e->map, name) / 1e3, e->node);
+    if (words != NULL)
+        print_words(words);
+    putchar('\n');
+}
+
+static enum ctl_exit print_entries(const struct ctl *ctl, struct entries *all)
+{
+    enum ctl_exit status = CTL_OK;
+    if (all->n > 1)
+        qsort(all->list, all->n, sizeof *all->list, newest_first);
+    if (all->n == 0 && all->n_replies > 0 && !ctl->options->json)
+        fputs("no slow requests\n", stderr);
+    for (size_t i = 0; i < all->n && status == CTL_OK; i++) {
+        if (ctl->options->json)
+            status = print_json(&all->list[i]);
+        else
+            print_line(&all->list[i]);
+    }
+    return status;
+}
+
+static bool is_count(const char *text)
+{
+    char *end;
+    errno = 0;
+    long n = strtol(text, &end, 10);
+    return errno == 0 && *text >= '0' && *text <= '9' && *end == '\0' && n >= 1 && n <= SLOW_MAX;
+}
+
+enum ctl_exit cmd_slow(struct ctl *ctl)
+{
+    const char *count = ctl->argc > 0 ? ctl->argv[0] : SLOW_DEFAULT;
+    struct entries all = {.n = 0};
+    const char *const argv[] = {"SLOWLOG", "PHASES", count};
+    if (!is_count(count)) {
+        fprintf(stderr, "holdfast: invalid count '%s': expected an integer from 1 to %d\n", count, SLOW_MAX);
+        return CTL_USAGE;
+    }
+    int rc = ask_listed(ctl, 3, argv, all.asks, &all.n_asks);
+    enum ctl_exit worst = rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+    for (size_t i = 0; rc == 0 && i < all.n_asks; i++) {
+        enum ctl_exit status = add_entries(ctl, &all.asks[i], &all);
+        worst = status != CTL_OK ? status : worst;
+    }
+    enum ctl_exit status = print_entries(ctl, &all);
+    release(&all);
+    return status != CTL_OK ? status : worst;
+}

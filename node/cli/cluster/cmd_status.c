@@ -1,0 +1,282 @@
+/* cmd_status.c - the report for people, as a table, and for programs, as JSON whose names stay. */
+#include "node/cli/base/ctl.h"
+#include "node/cli/base/json.h"
+#include "node/cli/cluster/report.h"
+#include "node/cli/base/progress.h"
+#include "node/cli/base/screen.h"
+#include "store/base/thread.h"
+#include <inttypes.h>
+#include <jansson.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#define WAIT_POLL_MS 200
+
+/* ---- For people ---- */
+
+enum column { NODE, ROLE, ADDRESS, TERM, COMMIT, APPLIED, LAG, UPTIME, HEARD, FREE, N_COLUMNS };
+
+static const struct {
+    const char *title;
+    bool is_number; /* Set to the right. */
+} columns[N_COLUMNS] = {
+    {"NODE", false},   {"ROLE", false}, {"ADDRESS", false}, {"TERM", true},  {"COMMIT", true},
+    {"APPLIED", true}, {"LAG", true},   {"UPTIME", true},   {"HEARD", true}, {"FREE", true},
+};
+
+struct table_row {
+    char cells[N_COLUMNS][80];
+    enum screen_color color;
+};
+
+static void show_duration(char *cell, size_t size, int64_t s)
+{
+    if (s < 60)
+        snprintf(cell, size, "%" PRId64 "s", s);
+    else if (s < 3600)
+        snprintf(cell, size, "%" PRId64 "m%" PRId64 "s", s / 60, s % 60);
+    else if (s < 24 * 3600)
+        snprintf(cell, size, "%" PRId64 "h%" PRId64 "m", s / 3600, s / 60 % 60);
+    else
+        snprintf(cell, size, "%" PRId64 "d%" PRId64 "h", s / (24 * 3600), s / 3600 % 24);
+}
+
+static void show_bytes(char *cell, size_t size, int64_t bytes)
+{
+    static const char units[] = "BKMGT";
+    int unit = 0;
+    double shown = (double)bytes;
+    for (; shown >= 1024 && units[unit + 1] != '\0'; unit++)
+        shown /= 1024;
+    snprintf(cell, size, shown < 10 && unit > 0 ? "%.1f%c" : "%.0f%c", shown, units[unit]);
+}
+
+/* How long ago the leader heard from it. */
+static void show_heard(char *cell, size_t size, int64_t ms)
+{
+    if (ms < 10000)
+        snprintf(cell, size, "%.1fs", (double)ms / 1000);
+    else
+        show_duration(cell, size, ms / 1000);
+}
+
+static void fill_row(struct table_row *row, const struct report *r, const struct report_node *node)
+{
+    const size_t size = sizeof row->cells[0];
+    bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
+    snprintf(row->cells[NODE], size, "%s", node->id != 0 ? node->name : "-");
+    snprintf(row->cells[ROLE], size, "%s",
+             node->up                 ? node->role
+             : node->is_stray         ? "-"
+             : node->obstacle != NULL ? "unknown"
+                                      : "down");
+    snprintf(row->cells[ADDRESS], size, "%.79s", node->address);
+    row->color = node->is_stray           ? SCREEN_FAINT
+                 : node->obstacle != NULL ? SCREEN_WARN
+                 : !node->up              ? SCREEN_BAD
+                 : leads                  ? SCREEN_GOOD
+                                          : SCREEN_PLAIN;
+    for (int c = TERM; c < N_COLUMNS; c++)
+        strcpy(row->cells[c], "-");
+    if (node->heard_ms >= 0 && !leads)
+        show_heard(row->cells[HEARD], size, node->heard_ms);
+    if (!node->up)
+        return;
+    snprintf(row->cells[TERM], size, "%" PRId64, node->term);
+    snprintf(row->cells[COMMIT], size, "%" PRId64, node->commit_index);
+    snprintf(row->cells[APPLIED], size, "%" PRId64, node->applied_index);
+    snprintf(row->cells[LAG], size, "%" PRId64, node->lag);
+    show_duration(row->cells[UPTIME], size, node->uptime_s);
+    if (node->disk_free >= 0)
+        show_bytes(row->cells[FREE], size, node->disk_free);
+}
+
+static int column_width(const struct table_row *rows, int n, int column)
+{
+    int width = 0;
+    for (int i = 0; i < n; i++) {
+        int len = (int)strlen(rows[i].cells[column]);
+        width = len > width ? len : width;
+    }
+    return width;
+}
+
+static void print_table(const struct table_row *rows, int n)
+{
+    for (int r = 0; r < n; r++) {
+        fputs(rows[r].color != SCREEN_PLAIN ? screen_color(rows[r].color) : "", stdout);
+        for (int c = 0; c < N_COLUMNS; c++) {
+            int width = column_width(rows, n, c);
+            printf("%*s%s", columns[c].is_number ? width : -width, rows[r].cells[c], c + 1 < N_COLUMNS ? "  " : "");
+        }
+        printf("%s\n", rows[r].color != SCREEN_PLAIN ? screen_color(SCREEN_PLAIN) : "");
+    }
+}
+
+static void print_summary(const struct report *r)
+{
+    char summary[REPORT_SUMMARY_MAX];
+    enum ctl_exit status = report_status(r);
+    report_summary(r, summary);
+    printf("%s%s%s%s\n",
+           screen_color(status == CTL_OK   ? SCREEN_GOOD
+                        : status == CTL_NO ? SCREEN_WARN
+                                           : SCREEN_BAD),
+           summary, status == CTL_OK ? ": healthy" : "", screen_color(SCREEN_PLAIN));
+}
+
+static void print_report(const struct report *r)
+{
+    struct table_row rows[CLIENT_NODES_MAX + 1];
+    print_summary(r);
+    report_print_findings(r);
+    rows[0].color = SCREEN_FAINT;
+    for (int c = 0; c < N_COLUMNS; c++)
+        snprintf(rows[0].cells[c], sizeof rows[0].cells[c], "%s", columns[c].title);
+    for (int i = 0; i < r->n_nodes; i++)
+        fill_row(&rows[i + 1], r, &r->nodes[i]);
+    puts("");
+    print_table(rows, r->n_nodes + 1);
+    report_print_advice(r);
+}
+
+/* ---- For programs ---- */
+
+/* NULL where a number is not known. */
+static json_t *json_known(int64_t n)
+{
+    return n >= 0 ? json_integer(n) : json_null();
+}
+
+static json_t *json_node(const struct report_node *n)
+{
+    json_t *json = json_pack("{s:s, s:I, s:b, s:b, s:b, s:o}", "address", n->address, "id", (json_int_t)n->id, "up",
+                             (int)n->up, "refuses_login", !n->up && report_rejects_client(n), "voter", (int)n->voter,
+                             "last_heard_ms", json_known(n->heard_ms));
+    json_t *more = n->up ? json_pack("{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:b}", "role",
+                                     report_json_text(n->role), "ready", (int)n->ready, "term", (json_int_t)n->term,
+                                     "leader_id", (json_int_t)n->leader_id, "commit_index", (json_int_t)n->commit_index,
+                                     "applied_index", (json_int_t)n->applied_index, "lag", (json_int_t)n->lag,
+                                     "uptime_seconds", (json_int_t)n->uptime_s, "cluster_id",
+                                     report_json_text(n->cluster_id), "state_hash", report_json_text(n->state_hash),
+                                     "version", report_json_text(n->version), "short_of_disk", (int)n->short_of_disk)
+                         : json_pack("{s:o, s:b}", "why", report_json_text(n->why), "unknown", n->obstacle != NULL);
+    json_object_update_missing(json, more);
+    json_decref(more);
+    if (n->up)
+        json_object_set_new(json, "cluster_identity", ctl_json_identity(n->cluster_identity));
+    more = n->up ? json_pack("{s:o, s:I, s:b, s:b, s:I, s:I, s:b}", "disk_free_bytes", json_known(n->disk_free),
+                             "disk_reserve_bytes", (json_int_t)n->disk_reserve, "draining", (int)n->draining,
+                             "installing", (int)n->installing, "leaderless_ms", (json_int_t)n->leaderless_ms,
+                             "clock_ahead_ms", (json_int_t)(n->wall_us / 1000), "healing", (int)(n->healing != 0))
+                 : NULL;
+    json_object_update_missing(json, more);
+    json_decref(more);
+    return json;
+}
+
+static json_t *json_nodes(const struct report *r)
+{
+    json_t *nodes = json_array();
+    for (int i = 0; i < r->n_nodes; i++)
+        json_array_append_new(nodes, json_node(&r->nodes[i]));
+    return nodes;
+}
+
+static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
+{
+    char summary[REPORT_SUMMARY_MAX];
+    const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
+    bool repeated = (ctl->options->given & OPTION_WATCH) != 0; /* A line each. */
+    report_summary(r, summary);
+    json_t *json =
+        json_pack("{s:s, s:b, s:b, s:i, s:i, s:i, s:i, s:I, s:s, s:I, s:o, s:o, s:o}", "summary", summary, "well",
+                  report_status(r) == CTL_OK, "serves", (int)r->serves, "nodes_up", r->n_up, "nodes_listed", r->n_nodes,
+                  "voters", r->n_voters, "voters_reachable", r->n_reachable, "leader_id",
+                  (json_int_t)(leader ? leader->id : r->followed_id), "leader_address", leader ? leader->address : "",
+                  "term", (json_int_t)(leader ? leader->term : r->followed_term), "problems",
+                  report_json_findings(r, false), "notes", report_json_findings(r, true), "nodes", json_nodes(r));
+    json_object_set_new(json, "nodes_unknown", json_integer(r->n_unknown));
+    json_object_set_new(json, "next", report_json_advice(r));
+    int rc = json == NULL ? -1 : json_dumpf(json, stdout, repeated ? JSON_COMPACT : JSON_INDENT(2));
+    putchar('\n');
+    json_decref(json);
+    return rc == 0 ? CTL_OK : CTL_OUTPUT;
+}
+
+/* ---- The command ---- */
+
+/* Returns the ID of a learner that wants to vote, or that is not running and so may want to. 0: there is none. */
+static int64_t learner_to_promote(const struct report *r)
+{
+    for (const struct report_member *m = r->members; m < r->members + r->n_members; m++) {
+        const struct report_node *node = report_node_by_id(r, m->id);
+        if (!m->voter && (node != NULL && node->up ? node->wants_vote : !m->linked))
+            return m->id;
+    }
+    return 0;
+}
+
+static const char *first_problem(const struct report *r)
+{
+    for (int i = 0; i < r->n_findings; i++)
+        if (r->findings[i].weight != FINDING_NOTE)
+            return r->findings[i].text;
+    return "a learner is not a voter yet";
+}
+
+/* Gathers reports until the cluster is healthy and has no learner to promote, or wait_ms have passed. A
+ * rejected login ends the wait. */
+static int gather_settled(const struct ctl *ctl, int64_t wait_ms, struct report *ret)
+{
+    struct progress progress;
+    uint64_t deadline_ms = thread_now_ms() + (uint64_t)wait_ms;
+    int rc;
+    progress_begin(&progress);
+    while ((rc = report_gather(ctl, ret)) == 0 && thread_now_ms() < deadline_ms && report_status(ret) != CTL_REFUSED &&
+           (report_status(ret) != CTL_OK || learner_to_promote(ret) != 0)) {
+        progress_say(&progress, "waiting: %s", first_problem(ret));
+        report_release(ret);
+        poll(NULL, 0, WAIT_POLL_MS);
+    }
+    progress_end(&progress);
+    return rc;
+}
+
+static enum ctl_exit look(struct ctl *ctl)
+{
+    struct report report;
+    enum ctl_exit status = CTL_OK;
+    bool waits = (ctl->options->given & OPTION_WAIT) != 0;
+    int rc = gather_settled(ctl, waits ? ctl->options->wait_ms : 0, &report);
+    int64_t learner = rc == 0 && waits ? learner_to_promote(&report) : 0;
+    if (learner != 0) {
+        report_find(&report, FINDING_WRONG, "timed out waiting for n%" PRId64 " to become a voter", learner);
+        report_advise(&report, "check that n%" PRId64 " is running and catches up, and read its log", learner);
+    }
+    screen_picture();
+    if (rc != 0)
+        status = ctl_failed(ctl, rc);
+    else if (ctl->options->json)
+        status = print_json(ctl, &report);
+    else
+        print_report(&report);
+    if (status == CTL_OK)
+        status = report_status(&report);
+    report_release(&report);
+    return status;
+}
+
+/* "--watch=5", "--watch 5", or without a time. */
+enum ctl_exit cmd_status(struct ctl *ctl)
+{
+    int64_t every_ms = ctl->options->watch_ms;
+    if ((ctl->options->given & OPTION_WATCH) != 0 && (ctl->options->given & OPTION_WAIT) != 0)
+        return ctl_say(CTL_USAGE, "--wait and --watch cannot be used together");
+    if ((ctl->options->given & OPTION_WATCH) == 0 && ctl->argc == 0)
+        return look(ctl);
+    if (ctl->argc > 0 && ((ctl->options->given & OPTION_WATCH) == 0 || !options_duration(ctl->argv[0], &every_ms)))
+        return ctl_usage(ctl->command, NULL);
+    return screen_repeat(ctl, every_ms, look);
+}

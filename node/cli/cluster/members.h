@@ -1,0 +1,42 @@
+/* members.h - who the members of the cluster are, as a node tells it, for the commands that show or change them. */
+#pragma once
+#include "node/cli/base/ctl.h"
+#include <jansson.h>
+
+#define MEMBERS_MAX 16
+#define MEMBERS_ID_MAX 24 /* Bytes of an id in digits. */
+
+struct member {
+    int64_t id, leader, linked, last_heard_ms;
+    int64_t snapshot_percent; /* Of the one it takes in; -1: none. */
+    char role[16], peer_address[256], client_address[256];
+};
+
+struct members {
+    struct member all[MEMBERS_MAX];
+    size_t n;
+};
+
+/* Returns false if the reply is not that of MEMBER LIST. */
+bool members_from_reply(const struct resp_value *reply, struct members *ret);
+/* As the node tells it that the client talks to. Not CTL_OK: why was said. */
+enum ctl_exit members_get(const struct ctl *ctl, struct members *ret);
+/* As the node in this place of the client's list tells it; -1: as above. */
+enum ctl_exit members_get_at(const struct ctl *ctl, int place, struct members *ret);
+/* Likewise, but the leader's list replaces it if a leader can be reached. Only the leader knows who is up. */
+enum ctl_exit members_get_from_leader(const struct ctl *ctl, int place, struct members *ret);
+/* NULL: there is none with this id. */
+const struct member *members_find(const struct members *list, int64_t id);
+/* NULL: none serves clients or peers there. */
+const struct member *members_find_at(const struct members *list, const char *address);
+/* Its place in the client's list, where it is put if it is not there. -1: its address is not known. */
+int members_place(const struct ctl *ctl, const struct member *m);
+void members_print(const struct members *list);
+/* NULL: no memory. */
+json_t *members_json(const struct members *list);
+/* A text, cut to size - 1 bytes; what is none leaves `to` as it is. */
+void members_take_text(char *to, size_t size, const struct resp_value *v);
+/* The number of the node that text names: "n3", "3", or host:port, where a member serves clients or peers. The digits
+ * in ret. CTL_USAGE, or CTL_REFUSED when nobody has that address; why was said. With a client profile, "n3" is a usage
+ * error if the host n3 runs another member than node 3. */
+enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEMBERS_ID_MAX]);

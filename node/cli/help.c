@@ -1,0 +1,241 @@
+/* help.c - prints the help pages from the tables of commands and options, wrapped to 80 columns. */
+#include "node/cli/help.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#define WIDTH 80
+#define TERM_COLUMN 2
+#define TERM_GAP 2
+#define EXIT_COLUMN 9 /* Where the description starts, in each kind of list. */
+#define COMMAND_COLUMN 14
+#define DETAIL_COLUMN 18
+#define OPTION_COLUMN 26
+
+static const char *const group_titles[N_GROUPS] = {
+    [GROUP_KEYS] = "Key commands",
+    [GROUP_COORDINATION] = "Coordination commands",
+    [GROUP_JOBS] = "Job commands",
+    [GROUP_MONITORING] = "Monitoring commands",
+    [GROUP_ADMINISTRATION] = "Administration commands",
+    [GROUP_BACKUP] = "Backup and migration commands",
+    [GROUP_OTHER] = "Other commands",
+};
+
+static const char environment[] =
+    "HOLDFAST_PROFILE\tThe client profile, a file with the cluster's addresses, CA and login; or 'none' (default: "
+    "~/.config/holdfast/client.conf, then /etc/holdfast/client.conf). Options and the other variables override it.\n"
+    "HOLDFAST_NODES\tThe default for --nodes.\n"
+    "HOLDFAST_DATABASE\tThe default for --database. It does not apply to export, import and restore.\n"
+    "HOLDFAST_USER\tThe default for --user.\n"
+    "HOLDFAST_PASSWORD\tThe password to log in with.\n"
+    "HOLDFAST_PASSWORD_FILE\tA file with the password on one line. HOLDFAST_PASSWORD overrides it.\n"
+    "HOLDFAST_CA\tThe file with the cluster's CA certificate. Setting it enables TLS. An empty value or an unreadable "
+    "file is an error.\n"
+    "HOLDFAST_CERT\tThe file with the client certificate, for nodes that require one.\n"
+    "HOLDFAST_KEY\tThe file with the client certificate's private key (default: the file in HOLDFAST_CERT).\n"
+    "TMPDIR\tThe directory for the temporary files of export, import and restore (default: /var/tmp).\n"
+    "NO_COLOR\tAny nonempty value disables colors on a terminal.";
+
+static const char exit_statuses[] =
+    "0\tSuccess.\n"
+    "1\tThe key, job or other object does not exist, a condition was not met, or a health check found a problem.\n"
+    "2\tThe command line is invalid.\n"
+    "3\tThe cluster is unavailable. The request was not executed.\n"
+    "4\tThe outcome is unknown. The request may or may not have been executed.\n"
+    "5\tThe cluster rejected the request or the login.\n"
+    "6\tThe server is not a Holdfast node.\n"
+    "7\tThe output or a file could not be written.\n"
+    "8\tAn input file, directory or source is unusable. Nothing was changed.\n"
+    "9\tA job, batch or workflow did not finish within --timeout.\n"
+    "121-127\tSee 'holdfast help lock' and 'holdfast help queue work'.";
+
+/* ---- Layout ---- */
+
+/* A number stays on the same line as its unit, as in "10 s". */
+static int word_length(const char *text)
+{
+    size_t len = strcspn(text, " \n");
+    if (len > 0 && isdigit((unsigned char)text[len - 1]) && strncmp(text + len, " s)", 3) == 0)
+        len += 1 + strcspn(text + len + 1, " \n");
+    return (int)len;
+}
+
+/* Prints text up to its first newline. The cursor is at `column`, where every further line starts too. */
+static void print_wrapped(const char *text, int column)
+{
+    for (int at = column; *text != '\0' && *text != '\n'; text += strspn(text, " ")) {
+        int len = word_length(text);
+        if (at > column && at + 1 + len > WIDTH)
+            at = printf("\n%*s", column, "") - 1;
+        at += printf("%s%.*s", at > column ? " " : "", len, text);
+        text += len;
+    }
+    putchar('\n');
+}
+
+static void print_entry(const char *term, size_t term_len, const char *description, int column)
+{
+    int at = printf("%*s%.*s", TERM_COLUMN, "", (int)term_len, term);
+    if (at + TERM_GAP > column) {
+        putchar('\n');
+        at = 0;
+    }
+    printf("%*s", column - at, "");
+    print_wrapped(description, column);
+}
+
+/* Each line is a paragraph, or an entry if it has a tab. */
+static void print_text(const char *text, int column)
+{
+    for (const char *line = text; line != NULL; line = ctl_next_line(line)) {
+        size_t len = strcspn(line, "\t\n");
+        if (line[len] == '\t') {
+            print_entry(line, len, line + len + 1, column);
+        } else {
+            putchar('\n');
+            print_wrapped(line, 0);
+        }
+    }
+}
+
+static void print_example_lines(const char *examples)
+{
+    for (const char *line = examples; line != NULL; line = ctl_next_line(line))
+        printf("%*s%.*s\n", TERM_COLUMN, "", (int)strcspn(line, "\n"), line);
+}
+
+/* ---- Options ---- */
+
+static void print_option(const struct option_row *row, const char *description)
+{
+    char term[48], letter[] = {'-', row->letter, ',', ' ', '\0'};
+    snprintf(term, sizeof term, "%s--%s%s%s", row->letter != 0 ? letter : "", row->name, row->value != NULL ? " " : "",
+             row->value != NULL ? row->value : "");
+    print_entry(term, strlen(term), description, OPTION_COLUMN);
+}
+
+/* Returns NULL if the page omits the option. */
+static const char *describe_option(const struct option_row *row, const struct ctl_help *help, const char *standard)
+{
+    for (size_t i = 0; i < CTL_NOTES_MAX; i++)
+        if (help->notes[i].option == row->bit)
+            return help->notes[i].text;
+    return standard;
+}
+
+static void print_options(const struct ctl_command *command, const struct ctl_help *help, uint64_t options)
+{
+    char timeout[64];
+    const struct option_row *row;
+    options |= help->is_offline || command->help.is_offline ? 0 : OPTION_TIMEOUT;
+    if (options == 0)
+        return;
+    snprintf(timeout, sizeof timeout, "Give up after TIME (default: %g s).",
+             (command->timeout_ms != 0 ? command->timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT) / 1000.0);
+    puts("\nOptions:");
+    for (size_t i = 0; (row = options_row(i)) != NULL; i++) {
+        const char *description = describe_option(row, help, row->bit == OPTION_TIMEOUT ? timeout : row->help);
+        if ((row->bit & options) != 0 && description != NULL)
+            print_option(row, description);
+    }
+}
+
+/* ---- Pages ---- */
+
+void print_help(void)
+{
+    const struct option_row *row;
+    puts("Usage: holdfast [OPTION...] COMMAND [ARGUMENT...]");
+    print_text("Use and administer a Holdfast cluster. Run 'holdfast help COMMAND' for a command's arguments, options "
+               "and examples.",
+               0);
+    for (enum command_group group = 0; group < N_GROUPS; group++) {
+        printf("\n%s:\n", group_titles[group]);
+        for (const struct ctl_command *c = commands; c < commands + n_commands; c++)
+            if (c->group == group)
+                print_entry(c->name, strlen(c->name), c->help.summary, COMMAND_COLUMN);
+    }
+    puts("\nGlobal options:");
+    for (size_t i = 0; (row = options_row(i)) != NULL; i++)
+        if ((row->bit & OPTION_EVERYWHERE) != 0)
+            print_option(row, row->help);
+    print_text("Options may appear before or after the command. Everything after '--' is an argument. TIME is a number "
+               "of seconds or a number with a unit: 30, 1.5s, 500ms, 10m, 2h, 7d.",
+               0);
+    puts("\nEnvironment:");
+    print_text(environment, OPTION_COLUMN);
+    puts("\nExit status:");
+    print_text(exit_statuses, EXIT_COLUMN + TERM_GAP);
+}
+
+static void print_description(const struct ctl_help *help)
+{
+    printf("\n%s.\n", help->summary);
+    print_text(help->details, DETAIL_COLUMN);
+}
+
+static void print_ending(const char *exits)
+{
+    puts("\nExit status:");
+    print_text(exits, EXIT_COLUMN);
+    puts("\nRun 'holdfast help' for the global options and the other exit statuses.");
+}
+
+static void print_verb_page(const struct ctl_command *command, const struct ctl_verb *verb)
+{
+    print_usage(stdout, command, verb);
+    print_description(&verb->help);
+    print_options(command, &verb->help, verb->options | (command->options & OPTION_OUTPUT));
+    puts("\nExamples:");
+    print_example_lines(verb->help.examples);
+    print_ending(verb->help.exits != NULL ? verb->help.exits : command->help.exits);
+}
+
+static void print_verbs(const struct ctl_command *command)
+{
+    puts("\nSubcommands:");
+    for (const struct ctl_verb *v = command->verbs; v->name != NULL; v++)
+        print_entry(v->name, strlen(v->name), v->help.summary, DETAIL_COLUMN);
+    printf("\nRun 'holdfast help %s SUBCOMMAND' for a subcommand's details and options.\n", command->name);
+}
+
+static void print_command_page(const struct ctl_command *command)
+{
+    print_usage(stdout, command, NULL);
+    print_description(&command->help);
+    if (command->verbs != NULL)
+        print_verbs(command);
+    if (command->usage != NULL)
+        print_options(command, &command->help, command->options);
+    puts("\nExamples:");
+    print_example_lines(command->help.examples);
+    for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
+        print_example_lines(v->help.examples);
+    print_ending(command->help.exits);
+}
+
+void print_command_help(const struct ctl_command *command, const char *word)
+{
+    const struct ctl_verb *verb = word != NULL ? find_verb(command->verbs, word) : NULL;
+    if (verb != NULL)
+        print_verb_page(command, verb);
+    else
+        print_command_page(command);
+}
+
+enum ctl_exit cmd_help(struct ctl *ctl)
+{
+    if (ctl->argc == 0) {
+        print_help();
+        return CTL_OK;
+    }
+    const struct ctl_command *command = find_command(ctl->argv[0]);
+    if (command == NULL)
+        return CTL_USAGE;
+    if (ctl->argc > 1 && find_verb(command->verbs, ctl->argv[1]) == NULL)
+        return ctl_unknown_verb(command->name, ctl->argv[1]);
+    print_command_help(command, ctl->argv[1]);
+    return CTL_OK;
+}

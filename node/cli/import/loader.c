@@ -1,0 +1,521 @@
+/* loader.c - records wait in a file without a name, and go to the cluster as the arguments of one script, a few hundred
+ * at a time, under a lock's token. A value too large for one request grows under another name and is renamed.
+ * To fill a cluster they go to databases that are not in use, which then take their places (OP_STAGED). */
+#include "node/cli/import/loader_internal.h"
+#include "node/client/leader_conn.h"
+#include "node/settings/config.h"
+#include "node/client/channel.h"
+#include "node/cli/transfer/cleanup.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define LOCK_WAIT "15000" /* Longer than the session of a loader that was killed. */
+#define REQUEST_ARGS 4000
+#define REQUEST_BYTES (256 << 10)
+#define SCRIPT_KEY_BYTES (64 << 10)
+#define TTL_MS_MAX (INT64_MAX / 2)
+
+/* ARGV: replaces; then for each: database, key, type, ttl, is it the first and the last stretch, n, n pieces.
+ * Returns the number of keys written, followed by the names of the first few that were not.
+ * XCLAIM creates a pending entry only if the stream has the entry, but a pending entry may have outlived its entry. So
+ * groups are written while the stream is empty, each pending entry with a placeholder that is trimmed at once. */
+static const char write_script[] =
+    "local at, result, call = 2, {0}, redis.call\n"
+    "local function empty(to) call('XTRIM', to, 'MAXLEN', 0) call('XSETID', to, '0-0') end\n"
+    "local function add_items(to, i, last)\n"
+    "  if call('EXISTS', to) == 0 then call('XADD', to, '0-1', '', '') empty(to) end\n"
+    "  while i <= last do\n"
+    "    local item, n, a, b, c, d, e = unpack(ARGV, i, i + 6)\n"
+    "    if item == 'e' then call('XADD', to, unpack(ARGV, i + 2, i + 1 + n))\n"
+    "    elseif item == 'g' then call('XGROUP', 'CREATE', to, a, b, 'ENTRIESREAD', c)\n"
+    "    elseif item == 'c' then call('XGROUP', 'CREATECONSUMER', to, a, b)\n"
+    "    elseif item == 'n' then call('XSETID', to, a, 'ENTRIESADDED', b, 'MAXDELETEDID', c)\n"
+    "    else\n"
+    "      call('XADD', to, c, '', '')\n"
+    "      call('XCLAIM', to, a, b, 0, c, 'IDLE', d, 'RETRYCOUNT', e, 'FORCE', 'JUSTID')\n"
+    "      empty(to)\n"
+    "    end\n"
+    "    i = i + 2 + n\n"
+    "  end\n"
+    "end\n"
+    "local adds = {list = 'RPUSH', hash = 'HSET', set = 'SADD', zset = 'ZADD'}\n"
+    "local function add(kind, to, first, last)\n"
+    "  if kind == 'stream' then return add_items(to, first, last) end\n"
+    "  local parts = {unpack(ARGV, first, last)}\n"
+    "  for i = 1, kind == 'zset' and #parts or 0, 2 do parts[i], parts[i + 1] = parts[i + 1], parts[i] end\n"
+    "  call(adds[kind], to, unpack(parts))\n"
+    "end\n"
+    "while ARGV[at] do\n"
+    "  local database, key, kind, ttl, ends, n = unpack(ARGV, at, at + 5)\n"
+    "  call('SELECT', database)\n"
+    "  local to = ends == '[]' and key or KEYS[1]\n"
+    "  local wanted = ARGV[1] == '1' or call('EXISTS', key) == 0\n"
+    "  if kind ~= 'stream' and not adds[kind] then\n"
+    "    if wanted then call('VSET', key, ARGV[at + 6], 'TYPE', kind) end\n"
+    "  elseif wanted or ends ~= '[]' then\n"
+    "    if ends == '[]' or ends == '[-' then call('DEL', to)\n"
+    "    elseif call('EXISTS', to) == 0 then error(to .. ' was deleted during the load') end\n"
+    "    add(kind, to, at + 6, at + 5 + n)\n"
+    "    if ends == '-]' and wanted then call('PERSIST', to) call('RENAME', to, key)\n"
+    "    elseif ends == '-]' then call('DEL', to)\n"
+    "    elseif ends ~= '[]' then call('EXPIRE', to, 60) wanted = false end\n"
+    "  end\n"
+    "  if wanted and ttl ~= '0' then call('PEXPIRE', key, ttl) end\n"
+    "  if wanted then result[1] = result[1] + 1\n"
+    "  elseif #result < 4 and (ends == '[]' or ends == '-]') then result[#result + 1] = key end\n"
+    "  at = at + 6 + n\n"
+    "end\n"
+    "return result";
+
+/* Deletes the large value that an interrupted loader was building. Below feature level 2 there is only database 0.
+ * The value also expires, so an error reply, such as for a missing permission, is ignored. */
+static const char tidy_script[] = "for database = 0, 15 do\n"
+                                  "  if redis.pcall('SELECT', database).err then break end\n"
+                                  "  redis.call('DEL', KEYS[1])\n"
+                                  "end";
+
+/* The keys of the databases that are staged (ARGV[1] is 1), or of the others (0). */
+static const char count_script[] =
+    "local n = 0\n"
+    "for database = 0, 15 do\n"
+    "  redis.call('SELECT', database)\n"
+    "  if redis.call('EXISTS', '" STAGED_KEY "') == 0 + ARGV[1] then n = n + redis.call('DBSIZE') end\n"
+    "end\n"
+    "return n";
+
+/* ---- Requests ---- */
+
+void loader_add(struct loader *l, struct bytes arg)
+{
+    pieces_add(&l->request, arg);
+    l->n_args++;
+}
+
+void loader_add_words(struct loader *l, const char *const *words)
+{
+    for (; *words != NULL; words++)
+        loader_add(l, bytes_of_text(*words));
+}
+
+static void add_number(struct loader *l, int64_t n)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%" PRId64, n);
+    loader_add(l, bytes_of_text(text));
+}
+
+bool loader_ask(struct loader *l, bool is_write, unsigned wait_ms)
+{
+    const char *argv[REQUEST_ARGS + LOADER_SLACK_ARGS];
+    size_t lens[REQUEST_ARGS + LOADER_SLACK_ARGS], at = 0;
+    int argc = 0;
+    for (struct bytes arg; pieces_next(&l->request, &at, &arg); argc++) {
+        argv[argc] = (const char *)arg.base;
+        lens[argc] = arg.len;
+    }
+    l->request.len = 0;
+    l->n_args = 0;
+    resp_value_free(l->reply);
+    l->reply = NULL;
+    if (l->request.failed)
+        return job_fail(l->job, JOB_OUTPUT, "out of memory");
+    int rc = client_call_wait(l->client, is_write, wait_ms, argc, argv, lens, &l->reply);
+    if (rc != 0)
+        return job_fail(l->job,
+                        rc == CLIENT_EUNKNOWN  ? JOB_UNKNOWN
+                        : rc == CLIENT_EDENIED ? JOB_REFUSED
+                                               : JOB_UNAVAILABLE,
+                        "%s", client_message(l->client));
+    return l->reply->type != RESP_ERROR || job_fail(l->job, JOB_REFUSED, "%s", l->reply->bytes);
+}
+
+/* ---- Taking records in ---- */
+
+static bool read_limit(struct loader *l, const char *name, int64_t *ret)
+{
+    uint64_t n = 0;
+    ADD(l, "CONFIG", "GET", name);
+    if (!loader_ask(l, false, 0))
+        return false;
+    bool is_told = l->reply->type == RESP_ARRAY && l->reply->n == 2 && l->reply->parts[1].type == RESP_BULK &&
+                   config_bytes_from_text(l->reply->parts[1].bytes, &n);
+    *ret = (int64_t)n;
+    return is_told || job_fail(l->job, JOB_REFUSED, "%s is not a Holdfast node", client_node(l->client));
+}
+
+static bool is_past(int64_t n, int64_t most, const char *what, const char *limit, char why[160])
+{
+    if (n > most)
+        snprintf(why, 160, "%s %" PRId64 ", which exceeds %" PRId64 " (%s)", what, n, most, limit);
+    return n > most;
+}
+
+/* The n pieces at `at` must go into one request. */
+static bool is_unit_too_large(const struct loader *l, const struct record *r, size_t at, size_t n, char why[160])
+{
+    int64_t args_max = (l->args_max < REQUEST_ARGS ? l->args_max : REQUEST_ARGS) - 2 * LOADER_SLACK_ARGS;
+    size_t len = record_key(r).len;
+    struct bytes piece;
+    for (size_t i = 0; i < n && pieces_next(&r->pieces, &at, &piece); i++) {
+        len += piece.len;
+        if (is_past((int64_t)piece.len, l->value_max, "has a value of length", "max_value_bytes", why))
+            return true;
+    }
+    return is_past((int64_t)len, l->bytes_max - LOADER_SLACK_BYTES, "needs a request of length", "max_request_bytes",
+                   why) ||
+           (r->type == VALUE_STREAM && is_past((int64_t)n, args_max, "has an entry that needs an argument count of",
+                                               "max_args, at most 4000, minus 32", why));
+}
+
+static bool is_name_too_long(const struct record *r, size_t at, char why[160])
+{
+    enum stream_item item;
+    size_t n_parts;
+    struct bytes name;
+    if (!record_next_item(r, &at, &item, &n_parts) || item == STREAM_ITEM_ENTRY)
+        return false;
+    for (size_t i = 0; i < n_parts && pieces_next(&r->pieces, &at, &name); i++)
+        if (is_past((int64_t)name.len, STREAM_NAME_BYTES_MAX, "has a group or consumer name of length",
+                    "the limit for names", why))
+            return true;
+    return false;
+}
+
+static bool is_too_large(const struct loader *l, const struct record *r, char why[160])
+{
+    struct bytes key;
+    size_t at = 0;
+    pieces_next(&r->pieces, &at, &key);
+    for (size_t unit = at, n; (n = record_next_unit(r, &at)) > 0; unit = at)
+        if (is_unit_too_large(l, r, unit, n, why) || (r->type == VALUE_STREAM && is_name_too_long(r, unit, why)))
+            return true;
+    return is_past((int64_t)key.len, l->key_max < SCRIPT_KEY_BYTES ? l->key_max : SCRIPT_KEY_BYTES,
+                   "has a key length of", "max_key_bytes, at most 64 KiB", why) ||
+           is_past(r->database, DATABASES - 1, "is in database", "the highest database number", why);
+}
+
+bool loader_probe_level(struct loader *l)
+{
+    if (l->tree_support != TREES_UNKNOWN)
+        return true;
+    ADD(l, "SCARD", LOADER_NAME);
+    if (!loader_ask(l, false, 0) && (l->reply == NULL || leader_conn_reply_is(l->reply, "NOPERM")))
+        return false;
+    l->job->fault = JOB_FINE;
+    l->tree_support = leader_conn_reply_is(l->reply, "ERR") ? TREES_MISSING : TREES_SUPPORTED;
+    return true;
+}
+
+static bool take_record(void *ctx, const struct record *r)
+{
+    struct loader *l = ctx;
+    char why[160];
+    if (is_too_large(l, r, why))
+        return sink_skip(l->sink, OMIT_LIMIT, record_key(r), why);
+    if (value_has_trees(r->type) && !loader_probe_level(l))
+        return false;
+    if (value_has_trees(r->type) && l->tree_support == TREES_MISSING) {
+        snprintf(why, sizeof why, "is a %s, which requires feature level %d: finish the upgrade",
+                 record_type_name(r->type), LEVEL_THIRD);
+        return sink_skip(l->sink, OMIT_LEVEL, record_key(r), why);
+    }
+    const int64_t head[] = {r->database, r->type, r->ttl_ms < TTL_MS_MAX ? r->ttl_ms : TTL_MS_MAX,
+                            (int64_t)r->pieces.len, r->since_ms};
+    l->n++;
+    l->uses[r->database] = true;
+    return (fwrite(head, sizeof head, 1, l->spool.file) == 1 &&
+            fwrite(r->pieces.base, r->pieces.len, 1, l->spool.file) == 1) ||
+           draft_fail(l->job, &l->spool);
+}
+
+static bool read_back(struct loader *l, struct record *r)
+{
+    int64_t head[5];
+    r->pieces.len = 0;
+    if (fread(head, sizeof head, 1, l->spool.file) != 1 || !resp_reserve(&r->pieces, (size_t)head[3]) ||
+        fread(r->pieces.base, (size_t)head[3], 1, l->spool.file) != 1)
+        return job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
+    *r = (struct record){l->places[head[0]], (enum value_type)head[1], head[2], head[4], r->pieces};
+    r->pieces.len = (size_t)head[3];
+    return true;
+}
+
+static bool take_script(void *ctx, struct bytes source)
+{
+    struct loader *l = ctx;
+    pieces_add(&l->scripts, source);
+    return !l->scripts.failed || job_fail(l->job, JOB_OUTPUT, "out of memory");
+}
+
+bool loader_open(struct loader *l, struct sink *sink)
+{
+    l->sink = sink;
+    sink->put = take_record;
+    sink->put_script = take_script;
+    sink->put_item = loader_jobs_take;
+    sink->ctx = l;
+    return draft_open_unnamed(l->job, &l->spool) && read_limit(l, "max_key_bytes", &l->key_max) &&
+           read_limit(l, "max_value_bytes", &l->value_max) && read_limit(l, "max_request_bytes", &l->bytes_max) &&
+           read_limit(l, "max_args", &l->args_max);
+}
+
+void loader_close(struct loader *l)
+{
+    draft_close(&l->spool);
+    loader_jobs_close(l);
+    resp_buf_release(&l->scripts);
+    resp_buf_release(&l->request);
+    resp_value_free(l->reply);
+}
+
+/* ---- Writing them ---- */
+
+static bool flush(struct loader *l)
+{
+    if (l->n_args == 0)
+        return true;
+    if (!l->is_staging)
+        cleanup_set_message("the copy is partial: at least %" PRIu64 " of %" PRIu64
+                            " keys were written, each atomically; run the same command again to write the rest",
+                            l->n_written, l->n);
+    if (!loader_ask(l, true, 0))
+        return false;
+    if (l->reply->type != RESP_ARRAY || l->reply->n == 0)
+        return job_fail(l->job, JOB_UNKNOWN, "%s: unexpected reply to a write", client_node(l->client));
+    l->n_written += (uint64_t)l->reply->parts[0].n;
+    for (int64_t i = 1; i < l->reply->n; i++)
+        omissions_add_example(&l->sink->omissions, OMIT_EXISTS,
+                              bytes_at(l->reply->parts[i].bytes, l->reply->parts[i].len));
+    return true;
+}
+
+/* The cluster applies the request later than now, so a key expires at its original deadline or slightly after it. */
+static int64_t ttl_left_ms(const struct record *r)
+{
+    return r->since_ms == 0 ? r->ttl_ms : r->ttl_ms - (channel_now_ms() - r->since_ms);
+}
+
+bool loader_has_room(const struct loader *l, int args, size_t bytes)
+{
+    args += l->n_args + 2 * LOADER_SLACK_ARGS;
+    bytes += l->request.len;
+    return args <= REQUEST_ARGS && args <= l->args_max && bytes <= REQUEST_BYTES && (int64_t)bytes <= l->bytes_max / 2;
+}
+
+/* How many pieces from there on go into the request: at least one unit. */
+static int measure(const struct loader *l, const struct record *r, size_t from, size_t *ret_end)
+{
+    size_t at = from;
+    int fit = 0;
+    for (int n; (n = (int)record_next_unit(r, &at)) > 0; fit += n) {
+        if (fit > 0 && !loader_has_room(l, fit + n, record_key(r).len + at - from))
+            break;
+        *ret_end = at;
+    }
+    return fit;
+}
+
+static void add_stretch(struct loader *l, const struct record *r, bool is_first, size_t *at)
+{
+    size_t end = *at;
+    int n = measure(l, r, *at, &end);
+    if (l->n_args == 0)
+        ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", write_script, "1", LOADER_NAME, l->replaces ? "1" : "0");
+    add_number(l, r->database);
+    loader_add(l, record_key(r));
+    ADD(l, value_has_parts(r->type) ? record_type_name(r->type) : value_type_name(r->type));
+    int64_t left_ms = ttl_left_ms(r);
+    add_number(l, r->ttl_ms == 0 ? 0 : left_ms > 0 ? left_ms : 1);
+    loader_add(l, bytes_at((const char[]){is_first ? '[' : '-', end == r->pieces.len ? ']' : '-'}, 2));
+    add_number(l, n);
+    for (struct bytes piece; *at < end && pieces_next(&r->pieces, at, &piece);)
+        loader_add(l, piece);
+}
+
+static bool write_record(struct loader *l, const struct record *r)
+{
+    struct bytes piece;
+    size_t at = 0;
+    int n = 0;
+    if (r->ttl_ms != 0 && ttl_left_ms(r) < 0) {
+        l->n_expired++;
+        omissions_add(&l->sink->omissions, OMIT_EXPIRED, record_key(r));
+        return true;
+    }
+    while (n < REQUEST_ARGS && pieces_next(&r->pieces, &at, &piece))
+        n++;
+    at = 0;
+    pieces_next(&r->pieces, &at, &piece);
+    for (bool is_first = true; at < r->pieces.len; is_first = false) {
+        if (!(is_first && loader_has_room(l, n, r->pieces.len)) && !flush(l))
+            return false;
+        add_stretch(l, r, is_first, &at);
+    }
+    return true;
+}
+
+static bool write_all(struct loader *l)
+{
+    struct record *r = &l->sink->record;
+    bool ok = true;
+    for (uint64_t i = 0; ok && i < l->n; i++) {
+        job_tell(l->job, "%" PRIu64 " of %" PRIu64 " keys written", i, l->n);
+        ok = read_back(l, r) && write_record(l, r);
+    }
+    return ok && flush(l);
+}
+
+static bool take_lock(struct loader *l)
+{
+    if (fflush(l->spool.file) != 0 || fseek(l->spool.file, 0, SEEK_SET) != 0)
+        return draft_fail(l->job, &l->spool);
+    ADD(l, "LOCK", "ACQUIRE", LOADER_NAME, "-", "WAIT", LOCK_WAIT);
+    if (!loader_ask(l, true, (unsigned)atoi(LOCK_WAIT)))
+        return false;
+    snprintf(l->token, sizeof l->token, "%" PRId64, l->reply->n);
+    if (l->reply->type != RESP_INT)
+        return job_fail(l->job, JOB_BUSY,
+                        "another restore or import is in progress; see: holdfast lock info " LOADER_NAME);
+    ADD(l, "GUARD", LOADER_NAME, l->token, "EVAL", tidy_script, "1", LOADER_NAME);
+    if (!loader_ask(l, true, 0) && l->reply == NULL)
+        return false;
+    l->job->fault = JOB_FINE;
+    return true;
+}
+
+/* Any command of that level tells, and waits where the level is about to come. */
+static bool has_databases(struct loader *l)
+{
+    ADD(l, "GETBIT", STAGED_KEY, "0");
+    if (loader_ask(l, false, 0) || l->reply == NULL)
+        return l->reply != NULL;
+    l->job->fault = JOB_FINE;
+    return job_fail(l->job, JOB_REFUSED,
+                    "full restores and databases other than 0 require feature level %d: finish the upgrade, or load "
+                    "only database 0 with --database 0",
+                    LEVEL_DATABASES);
+}
+
+bool loader_merge(struct loader *l)
+{
+    bool uses_others = false;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        l->places[i] = i;
+        uses_others |= i > 0 && l->uses[i];
+    }
+    if (!loader_jobs_end(l) || (uses_others && !has_databases(l)))
+        return false;
+    bool ok = l->is_dry || (take_lock(l) && write_all(l) && loader_jobs_write(l, false));
+    omissions_add_count(&l->sink->omissions, OMIT_EXISTS, ok ? loader_count_kept(l) : 0);
+    return ok;
+}
+
+uint64_t loader_count_kept(const struct loader *l)
+{
+    return l->is_dry ? 0 : l->n - l->n_written - l->n_expired;
+}
+
+/* ---- All at one instant ---- */
+
+static bool choose_places(struct loader *l)
+{
+    unsigned spare = DATABASES;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        if (!l->uses[i])
+            continue;
+        while (--spare > 0 && l->uses[spare])
+            continue;
+        if (spare == 0)
+            return job_fail(l->job, JOB_REFUSED,
+                            "the backup uses too many databases for an atomic restore: use 'holdfast recover', or "
+                            "restore key by key with --prefix ''");
+        l->places[i] = spare;
+    }
+    return true;
+}
+
+static bool is_empty(struct loader *l)
+{
+    ADD(l, "EVAL_RO", count_script, "0", "0");
+    return loader_ask(l, false, 0) &&
+           (l->reply->n == 0 || job_fail(l->job, JOB_REFUSED,
+                                         "the cluster has %" PRId64
+                                         " keys, but a full restore requires an empty cluster. Select the keys to add "
+                                         "with --prefix, --match or --database; --prefix '' selects all keys",
+                                         l->reply->n));
+}
+
+/* Clients may have chosen one of those databases: what they wrote is neither dropped nor moved unasked. */
+static bool has_staged_at_most(struct loader *l, uint64_t n)
+{
+    ADD(l, "EVAL_RO", count_script, "0", "1");
+    return loader_ask(l, false, 0) &&
+           ((uint64_t)l->reply->n <= n ||
+            job_fail(l->job, JOB_BUSY,
+                     "the staging databases, which are marked by the key " STAGED_KEY ", hold %" PRIu64
+                     " keys from an interrupted restore or from other clients: "
+                     "use --replace to delete all keys in those databases",
+                     (uint64_t)l->reply->n - n));
+}
+
+static bool reset(struct loader *l, uint64_t revision)
+{
+    l->request.len = 0;
+    l->n_args = 0;
+    ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "RESET");
+    add_number(l, (int64_t)revision);
+    return loader_ask(l, true, 0);
+}
+
+static bool stage(struct loader *l)
+{
+    struct record *r = &l->sink->record;
+    struct bytes source;
+    char target[12];
+    bool ok = true;
+    for (size_t at = 0; ok && pieces_next(&l->scripts, &at, &source);) {
+        ADD(l, "SCRIPT", "LOAD");
+        loader_add(l, source);
+        ok = loader_ask(l, true, 0);
+    }
+    for (unsigned i = 0; ok && i < DATABASES; i++) {
+        snprintf(target, sizeof target, "%u", i);
+        record_begin(r, l->places[i], bytes_of_text(STAGED_KEY), VALUE_RAW, 0);
+        pieces_add(&r->pieces, bytes_of_text(target));
+        ok = !l->uses[i] || write_record(l, r);
+    }
+    return ok && write_all(l);
+}
+
+static bool adopt(struct loader *l)
+{
+    int64_t staged = 0;
+    for (unsigned i = 0; i < DATABASES; i++)
+        staged += l->uses[i];
+    cleanup_set_message("the restore may be partial: if the cluster has the keys, run it again with --prefix '', and "
+                        "otherwise with --replace");
+    ADD(l, "GUARD", LOADER_NAME, l->token, "STAGED", "ADOPT");
+    return loader_ask(l, true, 0) &&
+           ((l->reply->type == RESP_INT && l->reply->n == staged) ||
+            job_fail(l->job, JOB_REFUSED,
+                     "other clients wrote keys during the restore: stop those clients, or merge the "
+                     "backup with --prefix ''"));
+}
+
+bool loader_fill(struct loader *l, uint64_t revision)
+{
+    if (!has_databases(l) || !choose_places(l) || !(l->is_dry || take_lock(l)) || !is_empty(l))
+        return false;
+    if (!loader_jobs_end(l) || (!l->replaces && !(has_staged_at_most(l, 0) && loader_jobs_check_empty(l))))
+        return false;
+    if (l->is_dry)
+        return true;
+    l->is_staging = true;
+    cleanup_set_message("the restore is partial: its keys are staged, but not in place; run it again with --replace");
+    bool ok = reset(l, revision) && stage(l) && has_staged_at_most(l, l->n_written) && adopt(l);
+    if (!ok && l->job->fault == JOB_REFUSED)
+        reset(l, 0);
+    l->n_written = ok ? l->n - l->n_expired : 0;
+    l->has_filled = ok;
+    return ok && loader_jobs_write(l, true);
+}

@@ -1,0 +1,54 @@
+/* loader.h - records into a cluster that runs. All are read and held against its limits before the first is written.
+ * Each key is written whole and once, through changes of leader; one loader works at a time. */
+#pragma once
+#include "node/cli/import/sink.h"
+#include "node/cli/transfer/draft.h"
+
+/* Queues, workflows and schedules. Each is written atomically, after all keys. */
+struct loader_jobs {
+    uint64_t n, n_written;
+    bool has_begun; /* A request with some of them has been sent. */
+
+    struct draft spools[ITEM_HEADS];
+    uint64_t n_heads[ITEM_HEADS], n_records[ITEM_HEADS];
+    /* The head whose parts are being read. It has no fields if there is none. */
+    enum item_kind head;
+    int n_head_fields;
+    int64_t n_parts;
+    struct resp_buf head_fields, part_fields, record; /* Pieces. */
+};
+
+struct loader {
+    struct job *job;
+    struct client *client; /* With a session. */
+    bool replaces;         /* Keys that are there already. */
+    bool is_dry;           /* All is checked, and nothing written. */
+    uint64_t n, n_written; /* Records. */
+    uint64_t n_expired;    /* Records whose TTL ran out before they were written. */
+    bool is_staging;       /* For a full restore. */
+    bool has_filled;       /* A full restore has put all keys in place. */
+    struct loader_jobs jobs;
+
+    struct sink *sink;
+    struct draft spool;
+    struct resp_buf scripts; /* Pieces. */
+    bool uses[DATABASES];
+    unsigned places[DATABASES]; /* Where the keys of each database are written. */
+    int64_t key_max, value_max, args_max, bytes_max;
+    enum { TREES_UNKNOWN, TREES_MISSING, TREES_SUPPORTED } tree_support; /* And of jobs: feature level 3. */
+    char token[24];
+    struct resp_buf request; /* Pieces: */
+    int n_args;              /* so many. */
+    struct resp_value *reply;
+};
+
+/* Become where the sink puts its records. Close it, also when this fails. */
+bool loader_open(struct loader *l, struct sink *sink);
+/* The records that were not written because their keys exist. */
+uint64_t loader_count_kept(const struct loader *l);
+/* Add them to what the cluster has. Broken off, some keys are there, and doing it again brings the rest. */
+bool loader_merge(struct loader *l);
+/* Installs the loaded keys and the scripts atomically in a cluster without keys, which continues from that revision.
+ * Queues, workflows and schedules follow, so that no job runs without the keys. */
+bool loader_fill(struct loader *l, uint64_t revision);
+void loader_close(struct loader *l);

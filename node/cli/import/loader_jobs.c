@@ -1,0 +1,211 @@
+/* loader_jobs.c - queues, workflows and schedules on their way into a cluster. Each kind waits in a spool file of its
+ * own, so that the kinds are written in the order of enum item_kind. A spool holds the records of IMPORTJOBS, each as
+ * u64 number of arguments, u64 length, and the arguments as pieces. A head is spooled after its parts. */
+#include "node/cli/import/loader_internal.h"
+#include "node/cli/transfer/cleanup.h"
+#include "store/codec/level.h"
+#include "store/text/number.h"
+#include <inttypes.h>
+
+#define JOB_KINDS "queues, workflows and schedules"
+
+/* ---- Reading the source ---- */
+
+static void add_int(struct resp_buf *pieces, int64_t n)
+{
+    char text[NUMBER_INT_BYTES_MAX];
+    pieces_add(pieces, bytes_at(text, number_write_int(text, n)));
+}
+
+/* Replaces `ret` with the item's pairs of a field and a value. Returns the number of pairs. */
+static int encode_fields(const struct job_item *item, struct resp_buf *ret)
+{
+    int n = 0;
+    ret->len = 0;
+    for (const struct field_row *row = job_item_fields(item->kind); row->name != NULL; row++) {
+        if (!item->has[row->field])
+            continue;
+        n++;
+        pieces_add(ret, bytes_of_text(row->name));
+        if (row->type == FIELD_IS_TEXT)
+            pieces_add(ret, item->text[row->field]);
+        else if (row->type == FIELD_IS_CHOICE)
+            pieces_add(ret, bytes_of_text(row->choices[item->number[row->field]]));
+        else
+            add_int(ret, item->number[row->field]);
+    }
+    return n;
+}
+
+/* --skip does not apply, because a queue without one of its jobs is not a copy. */
+static bool check_size(struct loader *l, const struct job_item *item, const struct resp_buf *fields, int n_fields)
+{
+    const char *limit = NULL;
+    for (size_t i = 0; i < ITEM_FIELDS; i++)
+        if ((int64_t)item->text[i].len > l->value_max)
+            limit = "max_value_bytes";
+    if ((int64_t)fields->len > l->bytes_max - LOADER_SLACK_BYTES)
+        limit = "max_request_bytes";
+    if (2 * n_fields > l->args_max - LOADER_SLACK_ARGS)
+        limit = "max_args";
+    return limit == NULL || job_fail(l->job, JOB_INPUT, "a %s record of '%.*s' exceeds %s: raise that setting",
+                                     job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), limit);
+}
+
+static bool spool(struct loader *l, enum item_kind kind, const struct resp_buf *fields, int n_fields)
+{
+    struct loader_jobs *j = &l->jobs;
+    struct draft *d = &j->spools[j->head];
+    if (d->file == NULL && !draft_open_unnamed(l->job, d))
+        return false;
+    j->record.len = 0;
+    pieces_add(&j->record, bytes_of_text(job_item_kind_name(kind)));
+    add_int(&j->record, j->n_parts);
+    add_int(&j->record, n_fields);
+    resp_raw(&j->record, fields->base, fields->len);
+    if (j->record.failed || fields->failed)
+        return job_fail(l->job, JOB_OUTPUT, "out of memory");
+    const uint64_t head[] = {ITEM_FRAME_ARGS + 2 * (uint64_t)n_fields, j->record.len};
+    j->n_records[j->head]++;
+    return (fwrite(head, sizeof head, 1, d->file) == 1 && fwrite(j->record.base, j->record.len, 1, d->file) == 1) ||
+           draft_fail(l->job, d);
+}
+
+static bool end_head(struct loader *l)
+{
+    struct loader_jobs *j = &l->jobs;
+    bool ok = j->n_head_fields == 0 || spool(l, j->head, &j->head_fields, j->n_head_fields);
+    j->n_head_fields = 0;
+    j->n_parts = 0;
+    return ok;
+}
+
+static bool skip_below_level(struct loader *l, const struct job_item *item)
+{
+    char why[160];
+    snprintf(why, sizeof why, "is a %s record, which requires feature level %d: finish the upgrade",
+             job_item_kind_name(item->kind), LEVEL_THIRD);
+    return item->kind >= ITEM_HEADS || sink_skip(l->sink, OMIT_LEVEL, item->text[FIELD_NAME], why);
+}
+
+bool loader_jobs_take(void *ctx, const struct job_item *item)
+{
+    struct loader *l = ctx;
+    struct loader_jobs *j = &l->jobs;
+    if (!loader_probe_level(l))
+        return false;
+    if (l->tree_support == TREES_MISSING)
+        return skip_below_level(l, item);
+    if (item->kind < ITEM_HEADS) {
+        if (!end_head(l))
+            return false;
+        j->head = item->kind;
+        j->n_heads[j->head]++;
+        j->n++;
+        j->n_head_fields = encode_fields(item, &j->head_fields);
+        return check_size(l, item, &j->head_fields, j->n_head_fields);
+    }
+    int n_fields = encode_fields(item, &j->part_fields);
+    bool ok = check_size(l, item, &j->part_fields, n_fields) && spool(l, item->kind, &j->part_fields, n_fields);
+    j->n_parts++;
+    return ok;
+}
+
+/* ---- Writing ---- */
+
+bool loader_jobs_check_empty(struct loader *l)
+{
+    static const enum item_kind listed[] = {ITEM_QUEUE, ITEM_WORKFLOW, ITEM_SCHEDULE};
+    for (size_t i = 0; l->jobs.n > 0 && i < sizeof listed / sizeof *listed; i++) {
+        const char *kind = job_item_kind_name(listed[i]);
+        ADD(l, kind, "LIST", "COUNT", "1");
+        if (!loader_ask(l, false, 0))
+            return false;
+        if (l->reply->type != RESP_ARRAY || l->reply->n != 2 || l->reply->parts[1].n > 0)
+            return job_fail(l->job, JOB_REFUSED,
+                            "the cluster has a %s, but a full restore requires an empty cluster. Use --replace to "
+                            "overwrite the " JOB_KINDS " that the backup has, --prefix '' to keep them, or "
+                            "--database to restore only keys",
+                            kind);
+    }
+    return true;
+}
+
+static bool flush(struct loader *l)
+{
+    if (l->n_args == 0)
+        return true;
+    l->jobs.has_begun = true;
+    cleanup_set_message("the copy is partial: the keys are in place, but only some " JOB_KINDS
+                        "; run the same command again%s to write the rest",
+                        l->has_filled ? " with --prefix ''" : "");
+    bool ok = loader_ask(l, true, 0);
+    l->jobs.n_written += ok ? (uint64_t)l->reply->n : 0;
+    return ok;
+}
+
+static bool write_next(struct loader *l, struct draft *d)
+{
+    struct resp_buf *record = &l->jobs.record;
+    uint64_t head[2];
+    record->len = 0;
+    if (fread(head, sizeof head, 1, d->file) != 1 || !resp_reserve(record, head[1]) ||
+        fread(record->base, head[1], 1, d->file) != 1)
+        return job_fail_errno(l->job, JOB_OUTPUT, d->path);
+    record->len = head[1];
+    if (!loader_has_room(l, (int)head[0], record->len) && !flush(l))
+        return false;
+    if (l->n_args == 0)
+        ADD(l, "GUARD", LOADER_NAME, l->token, "IMPORTJOBS", l->replaces ? "REPLACE" : "KEEP");
+    struct bytes piece;
+    for (size_t at = 0; pieces_next(record, &at, &piece);)
+        loader_add(l, piece);
+    return true;
+}
+
+/* The spools are flushed before the first key is written, so that a full disk changes nothing. */
+bool loader_jobs_end(struct loader *l)
+{
+    if (!end_head(l))
+        return false;
+    for (struct draft *d = l->jobs.spools; d < l->jobs.spools + ITEM_HEADS; d++)
+        if (d->file != NULL && (fflush(d->file) != 0 || fseek(d->file, 0, SEEK_SET) != 0))
+            return draft_fail(l->job, d);
+    return true;
+}
+
+static bool write_kind(struct loader *l, enum item_kind kind)
+{
+    struct draft *d = &l->jobs.spools[kind];
+    uint64_t n = l->jobs.n_records[kind];
+    for (uint64_t i = 0; i < n; i++) {
+        job_tell(l->job, "%" PRIu64 " of %" PRIu64 " %s records written", i, n, job_item_kind_name(kind));
+        if (!write_next(l, d))
+            return false;
+    }
+    return flush(l);
+}
+
+/* A claim of SCHEDULE DUE that exists is newer than the backup's, so keeping it loses nothing. */
+bool loader_jobs_write(struct loader *l, bool is_full)
+{
+    for (enum item_kind kind = 0; kind < ITEM_HEADS; kind++) {
+        uint64_t expected = l->jobs.n_written + l->jobs.n_heads[kind];
+        if (!write_kind(l, kind))
+            return false;
+        if (is_full && kind != ITEM_DUE && l->jobs.n_written < expected)
+            return job_fail(l->job, JOB_REFUSED,
+                            "during the restore, another client created a %s that the backup has too: stop that client",
+                            job_item_kind_name(kind));
+    }
+    return true;
+}
+
+void loader_jobs_close(struct loader *l)
+{
+    for (size_t i = 0; i < ITEM_HEADS; i++)
+        draft_close(&l->jobs.spools[i]);
+    resp_buf_release(&l->jobs.head_fields);
+    resp_buf_release(&l->jobs.part_fields);
+    resp_buf_release(&l->jobs.record);
+}

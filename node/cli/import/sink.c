@@ -1,0 +1,121 @@
+/* sink.c - selects records, passes them on, and counts the rest. */
+#include "node/cli/import/sink.h"
+#include "store/text/glob.h"
+#include <inttypes.h>
+#include <stdarg.h>
+
+static bool name_matches(const struct sink *s, struct bytes name)
+{
+    if (s->prefix != NULL)
+        return bytes_have_prefix(name, bytes_of_text(s->prefix));
+    return s->match == NULL || glob_match((const uint8_t *)s->match, strlen(s->match), name.base, name.len);
+}
+
+void sink_omit_database(struct sink *s, unsigned database, uint64_t n_keys)
+{
+    char name[16];
+    snprintf(name, sizeof name, "db%u", database);
+    omissions_add_count(&s->omissions, OMIT_DATABASE, n_keys);
+    omissions_add_example(&s->omissions, OMIT_DATABASE, bytes_of_text(name));
+}
+
+bool sink_select(struct sink *s, unsigned database, struct bytes key)
+{
+    if (!name_matches(s, key))
+        return false;
+    if (s->database >= 0 && (unsigned)s->database != database) {
+        sink_omit_database(s, database, 1);
+        return false;
+    }
+    bool is_reserved = bytes_equal(key, bytes_of_text(STAGED_KEY)) || bytes_equal(key, bytes_of_text(LOADER_NAME));
+    if (is_reserved)
+        omissions_add(&s->omissions, OMIT_RESERVED, key);
+    return !is_reserved;
+}
+
+static bool wants_job(const struct sink *s, struct bytes name)
+{
+    return s->database < 0 && name_matches(s, name);
+}
+
+bool sink_select_job(struct sink *s, struct bytes name)
+{
+    if (s->database >= 0 && name_matches(s, name))
+        omissions_add(&s->omissions, OMIT_JOBS, name);
+    return wants_job(s, name);
+}
+
+bool sink_put_item(struct sink *s, const struct job_item *item)
+{
+    struct bytes name = item->text[FIELD_NAME];
+    if (!(item->kind < ITEM_HEADS ? sink_select_job(s, name) : wants_job(s, name)))
+        return true;
+    s->n_heads += item->kind < ITEM_HEADS;
+    job_tell(s->job, "%" PRIu64 " queues, workflows and schedules read", s->n_heads);
+    return s->put_item(s->ctx, item);
+}
+
+bool sink_put(struct sink *s)
+{
+    const struct record *r = &s->record;
+    struct bytes key;
+    size_t at = 0;
+    if (!pieces_next(&r->pieces, &at, &key))
+        return job_fail(s->job, JOB_OUTPUT, "out of memory");
+    if (at == r->pieces.len) {
+        omissions_add(&s->omissions, OMIT_EMPTY, key);
+        return true;
+    }
+    job_tell(s->job, "%" PRIu64 " keys read", ++s->n);
+    return s->put(s->ctx, r);
+}
+
+bool sink_put_from_file(struct sink *s)
+{
+    const struct record *r = &s->record;
+    struct bytes key = record_key(r);
+    unsigned kind = 2 * (unsigned)r->type + (r->ttl_ms != 0);
+    enum key_set_result result = key_set_add(&s->seen, r->database, key, bytes_at(r->pieces.base, r->pieces.len), kind);
+    if (result == KEY_SET_NO_MEMORY)
+        return job_fail(s->job, JOB_OUTPUT, "out of memory");
+    if (result == KEY_SET_OTHER_CONTENT)
+        omissions_add(&s->omissions, OMIT_CONFLICT, key);
+    return sink_put(s);
+}
+
+bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why)
+{
+    omissions_add(&s->omissions, reason, key);
+    if (s->first_skip[0] == '\0')
+        snprintf(s->first_skip, sizeof s->first_skip, "'%.*s' %s", RECORD_SHOWN(key), why);
+    return true;
+}
+
+void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const char *why)
+{
+    omissions_add_count(&s->omissions, reason, n);
+    if (s->first_skip[0] == '\0')
+        snprintf(s->first_skip, sizeof s->first_skip, "%s", why);
+}
+
+void sink_warn(struct sink *s, const char *code, const char *format, ...)
+{
+    va_list args;
+    s->warning_code = code;
+    va_start(args, format);
+    vsnprintf(s->warning, sizeof s->warning, format, args);
+    va_end(args);
+}
+
+bool sink_end(struct sink *s)
+{
+    key_set_release(&s->seen);
+    return s->skips || s->first_skip[0] == '\0' ||
+           job_fail(s->job, JOB_INPUT, "%s; use --skip to omit such keys", s->first_skip);
+}
+
+void sink_release(struct sink *s)
+{
+    resp_buf_release(&s->record.pieces);
+    key_set_release(&s->seen);
+}

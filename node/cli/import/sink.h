@@ -1,0 +1,54 @@
+/* sink.h - where a source puts its records. The sink selects keys, and counts the ones that are left out. */
+#pragma once
+#include "node/cli/import/key_set.h"
+#include "node/cli/import/omissions.h"
+#include "node/cli/import/record.h"
+
+#define LOADER_NAME "holdfast:loading" /* Of the loader's lock, and of the key in which it builds a large value. */
+
+struct sink {
+    struct job *job;
+    const char *prefix, *match; /* NULL: any key. */
+    int database;               /* -1: any. */
+    bool skips;                 /* What Holdfast cannot hold is left out, instead of failing. */
+    bool (*put)(void *ctx, const struct record *r);
+    bool (*put_script)(void *ctx, struct bytes source); /* NULL: they are not wanted. */
+    bool (*put_item)(void *ctx, const struct job_item *item);
+    void *ctx;
+
+    int64_t began_ms;     /* When a file began to arrive; its TTLs count from then. */
+    struct record record; /* The source fills it. */
+    struct key_set seen;  /* For sources that can repeat a key. */
+    uint64_t n;
+    uint64_t n_heads; /* Queues, workflows and schedules; `n` counts only keys. */
+    struct omissions omissions;
+    char first_skip[400];         /* The reason for the first call of sink_skip(). */
+    bool has_source_been_written; /* A running Redis server executed writes while it was read. */
+    bool may_lack_values;         /* All values of an etcd output are empty, as they are with --keys-only. */
+    const char *warning_code;     /* Of sink_warn(); NULL: none. */
+    char warning[800];
+};
+
+/* Is the key wanted? Call it once for each key, because it counts some of those that are not. */
+bool sink_select(struct sink *s, unsigned database, struct bytes key);
+/* Counts the keys of a database that was not selected. */
+void sink_omit_database(struct sink *s, unsigned database, uint64_t n_keys);
+/* Passes s->record on, unless it is an empty list, hash, set or sorted set. Its key has been selected. */
+bool sink_put(struct sink *s);
+/* The same for a source that can repeat a key. Each record is passed on, and one with another value is counted. */
+bool sink_put_from_file(struct sink *s);
+/* The same as sink_select() for a queue, workflow or schedule. These are in no database. */
+bool sink_select_job(struct sink *s, struct bytes name);
+/* Passes the item on if it is wanted. */
+bool sink_put_item(struct sink *s, const struct job_item *item);
+/* Leaves out a selected key that cannot be copied intact. why: "is in database 20, ...". Returns true, so that the
+ * source goes on and all such keys are counted. */
+bool sink_skip(struct sink *s, enum omission reason, struct bytes key, const char *why);
+/* The same for keys whose names are unknown. `why` is a whole sentence. */
+void sink_skip_unnamed(struct sink *s, enum omission reason, uint64_t n, const char *why);
+/* The source may lack data, but cannot be shown to. `code` is a literal, and becomes a field of the JSON output. A
+ * source has at most one such warning. */
+void sink_warn(struct sink *s, const char *code, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* The source has ended. Fails if keys were skipped without permission. */
+bool sink_end(struct sink *s);
+void sink_release(struct sink *s);

@@ -1,0 +1,234 @@
+/* sources.c - a file is known by its first bytes, never by its name. */
+#include "node/cli/import/sources.h"
+#include "node/client/channel.h"
+#include <iconv.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define READ_BYTES (64u << 10)
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define BBOLT_MAGIC "\xed\xda\x0c\xed"
+#define BBOLT_MAGIC_OFFSET 16
+#define TAR_MAGIC "ustar"
+#define TAR_MAGIC_OFFSET 257
+#define SQLITE_MAGIC "SQLite format"
+
+/* ---- Formats ---- */
+
+static bool has_at(struct bytes head, size_t offset, const char *magic)
+{
+    return head.len >= offset + strlen(magic) && memcmp(head.base + offset, magic, strlen(magic)) == 0;
+}
+
+static bool is_redis_data(struct bytes head)
+{
+    return has_at(head, 0, "REDIS") || has_at(head, 0, "VALKEY") || has_at(head, 0, "*") || has_at(head, 0, "#TS:");
+}
+
+static bool check_unpacked(const char *name, struct bytes head, struct job *j)
+{
+    static const struct {
+        const char *magic, *program;
+    } formats[] = {{"\x1f\x8b", "gzip"}, {"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd\x37zXZ", "xz"},
+                   {"BZh", "bzip2"},     {"\x04\x22\x4d\x18", "lz4"},  {"PK\x03\x04", "zip"}};
+    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+        if (has_at(head, 0, formats[i].magic))
+            return job_fail(j, JOB_INPUT, "%s is compressed with %s: decompress it first", name, formats[i].program);
+    /* A tar header pads the name with zero bytes, which text in UTF-8 does not have. */
+    bool is_tar = has_at(head, TAR_MAGIC_OFFSET, TAR_MAGIC) && head.base[TAR_MAGIC_OFFSET - 1] == '\0';
+    return !is_tar || job_fail(j, JOB_INPUT, "%s is a tar archive: extract it first", name);
+}
+
+/* ---- A backup ---- */
+
+bool source_check_backup(const char *path, struct job *j)
+{
+    char buffer[TAR_MAGIC_OFFSET + sizeof TAR_MAGIC];
+    struct stat st = {0};
+    if (stat(path, &st) != 0 && strcmp(path, "-") == 0)
+        return job_fail(j, JOB_INPUT, "a backup cannot be read from standard input: save it to a file first");
+    FILE *file = S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+    if (file == NULL)
+        return true;
+    struct bytes head = bytes_at(buffer, fread(buffer, 1, sizeof buffer, file));
+    fclose(file);
+    if (is_redis_data(head) || has_at(head, 0, "{\""))
+        return job_fail(j, JOB_INPUT, "%s is not a Holdfast backup: use 'holdfast import' for JSON and Redis files",
+                        path);
+    return has_at(head, 0, SQLITE_MAGIC) || check_unpacked(path, head, j);
+}
+
+static bool on_key(void *ctx, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms)
+{
+    struct sink *s = ctx;
+    bool is_held = record_can_hold(type);
+    if (!sink_select(s, database, key))
+        return false;
+    if (!is_held)
+        omissions_add(&s->omissions, OMIT_RATE_LIMIT, key);
+    record_begin(&s->record, database, key, type, ttl_ms);
+    s->record.since_ms = s->began_ms;
+    return is_held;
+}
+
+static void on_part(void *ctx, struct bytes part)
+{
+    struct sink *s = ctx;
+    pieces_add(&s->record.pieces, part);
+}
+
+static void on_item(void *ctx, enum stream_item item, size_t n_parts)
+{
+    struct sink *s = ctx;
+    record_add_item(&s->record, item, n_parts);
+}
+
+static bool on_end(void *ctx)
+{
+    return sink_put(ctx);
+}
+
+static bool on_script(void *ctx, struct bytes source)
+{
+    const struct sink *s = ctx;
+    return s->put_script != NULL && s->put_script(s->ctx, source);
+}
+
+static bool on_job_name(void *ctx, struct bytes name)
+{
+    return sink_select_job(ctx, name);
+}
+
+static bool on_job_item(void *ctx, const struct job_item *item)
+{
+    return sink_put_item(ctx, item);
+}
+
+static void on_ephemeral_key(void *ctx, unsigned database, struct bytes key)
+{
+    struct sink *s = ctx;
+    if (sink_select(s, database, key))
+        omissions_add(&s->omissions, OMIT_EPHEMERAL, key);
+}
+
+bool source_read_backup(const char *path, struct sink *s)
+{
+    char error[256];
+    const struct dump_calls calls = {s,         on_key,      on_part,     on_item,         on_end,
+                                     on_script, on_job_name, on_job_item, on_ephemeral_key};
+    s->began_ms = channel_now_ms();
+    if (dump_file(path, &calls, error) != 0)
+        job_fail(s->job, JOB_INPUT, "%s: %s", path, error);
+    return s->job->fault == JOB_FINE && sink_end(s);
+}
+
+/* ---- Any file ---- */
+
+static bool begins(const struct resp_buf *text, const char *with)
+{
+    return has_at(bytes_at(text->base, text->len), 0, with);
+}
+
+static bool read_more(FILE *file, struct resp_buf *text)
+{
+    if (feof(file) || ferror(file) || !resp_reserve(text, READ_BYTES))
+        return false;
+    size_t n = fread(text->base + text->len, 1, READ_BYTES, file);
+    text->len += n;
+    return n > 0;
+}
+
+/* As a redirection in PowerShell leaves it. */
+static bool from_utf16(struct resp_buf *text)
+{
+    struct resp_buf utf8 = {0};
+    iconv_t converter = iconv_open("UTF-8", "UTF-16");
+    if (converter == (iconv_t)-1)
+        return false;
+    bool ok = resp_reserve(&utf8, 2 * text->len);
+    char *in = text->base, *out = utf8.base;
+    size_t room = utf8.cap;
+    ok = ok && iconv(converter, &in, &text->len, &out, &room) != (size_t)-1;
+    iconv_close(converter);
+    utf8.len = utf8.cap - room;
+    resp_buf_release(text);
+    *text = utf8;
+    return ok;
+}
+
+static bool read_text(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
+{
+    while (read_more(file, text))
+        continue;
+    if (ferror(file) || text->failed)
+        return job_fail_errno(s->job, JOB_INPUT, source->name);
+    if ((begins(text, "\xff\xfe") || begins(text, "\xfe\xff")) && !from_utf16(text))
+        return job_fail(s->job, JOB_INPUT, "%s starts with a UTF-16 byte order mark but is not valid UTF-16",
+                        source->name);
+    size_t at = begins(text, BYTE_ORDER_MARK) ? strlen(BYTE_ORDER_MARK) : 0;
+    return source_read_json(source, bytes_at(text->base + at, text->len - at), s);
+}
+
+static bool read_file(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
+{
+    struct stat st = {0};
+    fstat(fileno(file), &st);
+    read_more(file, text);
+    s->began_ms = channel_now_ms();
+    const struct source_file opened = {.file = file,
+                                       .head = bytes_at(text->base, text->len),
+                                       .is_directory = S_ISDIR(st.st_mode) && file != stdin,
+                                       .is_manifest = begins(text, "file ") || begins(text, BYTE_ORDER_MARK "file "),
+                                       .has_path = file != stdin && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))};
+    if (opened.is_directory || opened.is_manifest || is_redis_data(opened.head))
+        return source_read_redis_files(source, &opened, s);
+    if (has_at(opened.head, BBOLT_MAGIC_OFFSET, BBOLT_MAGIC))
+        return job_fail(s->job, JOB_INPUT,
+                        "%s is an etcd snapshot: import the output of \"etcdctl get --prefix '' -w json\" instead",
+                        source->name);
+    if (begins(text, SQLITE_MAGIC))
+        return job_fail(s->job, JOB_INPUT, "%s is an SQLite file: use 'holdfast restore' for backups", source->name);
+    return check_unpacked(source->name, opened.head, s->job) && read_text(source, file, text, s);
+}
+
+bool source_check_options(const struct source *source, enum source_kind kind, struct job *j)
+{
+    if (source->lease_ms != 0 && kind != SOURCE_ETCD)
+        return job_fail(j, JOB_USAGE,
+                        "--ttl applies only to the leases in etcd output, but the keys of this source keep their own "
+                        "TTLs: remove the option");
+    if (source->has_empty_values && kind != SOURCE_ETCD)
+        return job_fail(j, JOB_USAGE, "--empty-values applies only to etcd output: remove the option");
+    if (source->is_shard && kind != SOURCE_REDIS_FILES)
+        return job_fail(j, JOB_USAGE, "--shard applies only to RDB and AOF files: remove the option");
+    return true;
+}
+
+bool source_is_url(const char *name)
+{
+    return strstr(name, "://") != NULL && access(name, F_OK) != 0;
+}
+
+static bool may_have_password(const char *name)
+{
+    const char *colon = strchr(name, ':');
+    return colon != NULL && strchr(colon, '@') != NULL;
+}
+
+bool source_read(const struct source *source, struct sink *s)
+{
+    struct resp_buf text = {0};
+    if (source_is_url(source->name))
+        return source_read_redis(source, s) && sink_end(s);
+    FILE *file = strcmp(source->name, "-") == 0 ? stdin : fopen(source->name, "re");
+    if (file == NULL)
+        return job_fail_errno(s->job, JOB_INPUT,
+                              may_have_password(source->name)
+                                  ? "the source (not shown, because it may be a mistyped redis:// URL with a password)"
+                                  : source->name);
+    bool ok = read_file(source, file, &text, s);
+    resp_buf_release(&text);
+    fclose(file);
+    return ok && sink_end(s);
+}

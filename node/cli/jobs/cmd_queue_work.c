@@ -1,0 +1,336 @@
+/* cmd_queue_work.c - `holdfast queue work`: takes a job, runs a command for it, reports the outcome, and again.
+ * A write without a reply is repeated under the same serial number until it gets one, so no job is taken or finished
+ * twice, and the worker never holds a job that it does not know. With --parallel, each worker is a process with its own
+ * guard and session, because the supervisor treats all descendants of its process as one command. */
+#include "node/cli/bridge/host.h"
+#include "node/client/channel.h"
+#include "node/client/codes.h"
+#include "node/client/leader_conn.h"
+#include "node/cli/jobs/job_call.h"
+#include "node/cli/jobs/taken_job.h"
+#include "node/cli/base/ctl.h"
+#include "node/cli/process/guard.h"
+#include "node/cli/process/pool.h"
+#include "node/cli/process/stop_request.h"
+#include "store/codec/job_args.h"
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define TTL_MS_DEFAULT 10000
+#define TTL_MS_MIN 100
+#define TTL_MS_MAX (24 * 3600 * 1000)
+#define TAKE_WAIT_MS 10000
+#define RETRY_PAUSE_MS 100
+#define WATCH_PAUSE_MS 100 /* A shorter command needs no request to learn of a cancellation. */
+#define LATE_MS 50         /* After a slower take, the cluster is asked when the attempt times out. */
+
+struct worker {
+    struct ctl *ctl;        /* Its client holds the jobs. */
+    struct client *watcher; /* Waits for the loss of the current job. */
+    const char *queue;
+    char **command;
+    int64_t ttl_ms, grace_ms;
+    int64_t n_left;     /* Commands still to run. */
+    bool is_unanswered; /* The last write got no reply. */
+    bool is_cut_off;    /* An outage has been reported, and has not ended. */
+};
+
+/* ---- Requests ---- */
+
+static int write_once(struct worker *w, unsigned wait_ms, const struct client_request *r, struct resp_value **ret)
+{
+    if (w->is_unanswered)
+        client_repeat_write(w->ctl->client);
+    int rc = client_call_wait(w->ctl->client, true, wait_ms, r->argc, r->argv, r->lens, ret);
+    w->is_unanswered = rc != 0;
+    return rc;
+}
+
+static void note_outage(struct worker *w, const char *message)
+{
+    if (!w->is_cut_off)
+        ctl_say(CTL_OK, "the cluster is unavailable, retrying: %s", message);
+    w->is_cut_off = true;
+    channel_pause(RETRY_PAUSE_MS);
+}
+
+/* Retries through any outage. After a request to stop, it tries only once. Returns an error of the client. */
+static int write_until_replied(struct worker *w, unsigned wait_ms, const struct client_request *r,
+                               struct resp_value **ret)
+{
+    for (;;) {
+        int rc = write_once(w, wait_ms, r, ret);
+        bool is_put_off =
+            rc == 0 && (*ret)->type == RESP_ERROR && strcmp(code_from_error((*ret)->bytes), "unavailable") == 0;
+        bool may_retry = is_put_off || rc == CLIENT_EUNAVAILABLE || rc == CLIENT_EUNKNOWN;
+        if (rc == 0 && !is_put_off && w->is_cut_off) {
+            ctl_say(CTL_OK, "the cluster is available again");
+            w->is_cut_off = false;
+        }
+        if (!may_retry || stop_request_signal() != 0)
+            return rc;
+        note_outage(w, is_put_off ? (*ret)->bytes : client_message(w->ctl->client));
+        if (is_put_off)
+            resp_value_free(*ret);
+    }
+}
+
+/* A signal may interrupt the wait just as the cluster hands out a job. The same request without the wait finds that
+ * job, which the caller then releases. *ret stays NULL if the worker is to stop and has no reply. */
+static enum ctl_exit take(struct worker *w, struct resp_value **ret)
+{
+    char wait[24];
+    const char *argv[7] = {"QUEUE", "TAKE", w->queue, "-", "UNTILEMPTY"};
+    int argc = (w->ctl->options->given & OPTION_UNTIL_EMPTY) != 0 ? 5 : 4;
+    snprintf(wait, sizeof wait, "%d", TAKE_WAIT_MS);
+    argv[argc] = "WAIT";
+    argv[argc + 1] = wait;
+    stop_request_interrupts(w->ctl->client);
+    int rc = write_until_replied(w, TAKE_WAIT_MS, &(struct client_request){argc + 2, argv, NULL}, ret);
+    stop_request_interrupts(NULL);
+    if (stop_request_signal() != 0) {
+        client_disconnect(w->ctl->client);
+        client_resume(w->ctl->client);
+    }
+    if (rc != 0 && stop_request_signal() != 0 && client_session(w->ctl->client) != 0)
+        rc = write_once(w, 0, &(struct client_request){argc, argv, NULL}, ret);
+    if (rc == 0)
+        return ctl_reply(ret);
+    *ret = NULL;
+    return stop_request_signal() != 0 ? CTL_OK : ctl_failed(w->ctl, rc);
+}
+
+/* ---- The end of an attempt ---- */
+
+static void tell(const struct taken_job *job, const char *what)
+{
+    char id[JOB_ID_BYTES_MAX + 1] = "";
+    for (size_t i = 0; i < job->id->len && i < JOB_ID_BYTES_MAX; i++)
+        id[i] = iscntrl((unsigned char)job->id->bytes[i]) ? '?' : job->id->bytes[i];
+    job_say(CTL_OK, "job '%s', attempt %" PRId64 ": %s", id, job->attempt, what);
+}
+
+/* Sends QUEUE `verb` for the job, followed by `option` and `text` where they are not NULL. */
+static enum ctl_exit finish(struct worker *w, const struct taken_job *job, const char *verb, const char *option,
+                            const char *text, size_t text_len)
+{
+    const char *argv[7] = {"QUEUE", verb, job->queue, job->id->bytes, job->token, option};
+    size_t lens[7] = {5, strlen(verb), strlen(job->queue), job->id->len, strlen(job->token)};
+    int argc = 5;
+    if (option != NULL)
+        lens[argc++] = strlen(option);
+    if (text != NULL) {
+        argv[argc] = text;
+        lens[argc++] = text_len;
+    }
+    struct resp_value *reply;
+    int rc = write_until_replied(w, 0, &(struct client_request){argc, argv, lens}, &reply);
+    if (rc != 0)
+        return ctl_failed(w->ctl, rc);
+    if (leader_conn_reply_is(reply, "STALETOKEN"))
+        tell(job, "the job was lost, so the outcome was not recorded");
+    else if (!leader_conn_reply_is(reply, "COMPLETED") && reply->type == RESP_ERROR)
+        return ctl_reply(&reply);
+    resp_value_free(reply);
+    return CTL_OK;
+}
+
+static enum ctl_exit release(struct worker *w, const struct taken_job *job)
+{
+    return finish(w, job, "RELEASE", NULL, NULL, 0);
+}
+
+static enum ctl_exit complete(struct worker *w, const struct taken_job *job, const struct capture *output)
+{
+    if (output->is_truncated)
+        tell(job, "the output exceeds 256 KiB, so only its end is stored as the result");
+    if (output->len == 0)
+        return finish(w, job, "COMPLETE", NULL, NULL, 0);
+    return finish(w, job, "COMPLETE", "RESULT", output->bytes, output->len);
+}
+
+/* `how` is NULL if the command ended by itself. Its stderr has been printed already. */
+static enum ctl_exit fail(struct worker *w, const struct taken_job *job, const struct execution *e, const char *how)
+{
+    char reason[EXECUTION_FAILURE_BYTES];
+    size_t len = execution_describe(e, how, reason);
+    char summary[EXECUTION_FAILURE_BYTES];
+    snprintf(summary, sizeof summary, "%.*s", (int)strcspn(reason, ":"), reason);
+    tell(job, summary);
+    return finish(w, job, "FAIL", NULL, reason, len);
+}
+
+/* The end of the session fails the attempt, and makes the job available without a backoff. */
+static enum ctl_exit abandon(struct worker *w, const struct taken_job *job, const char *why)
+{
+    client_end_session(w->ctl->client);
+    tell(job, why);
+    return CTL_OK;
+}
+
+/* A command may exit with 0 when it is asked to end, so its status then says nothing about the job. */
+static enum ctl_exit report(struct worker *w, const struct taken_job *job, const struct execution *e)
+{
+    const struct supervisor *s = &e->supervisor;
+    if (s->child.error != 0) {
+        tell(job, "the command cannot be executed, so the worker releases the job and exits");
+        release(w, job);
+        return (enum ctl_exit)e->status;
+    }
+    if (!s->was_started && s->cause != STOP_TIMEOUT)
+        return release(w, job);
+    if (stop_request_signal() == GUARD_GONE)
+        return abandon(w, job, "the command was stopped because the worker was killed");
+    if (s->cause == STOP_EXPIRING)
+        return abandon(w, job, "the command was stopped because the session was not renewed in time");
+    if (s->cause == STOP_TIMEOUT)
+        return fail(w, job, e, "the command was stopped because of the job's timeout");
+    if (s->cause == STOP_REVOKED) {
+        tell(job, "the command was stopped because the job was canceled or lost");
+        return CTL_OK;
+    }
+    if (stop_request_signal() != 0) {
+        tell(job, "the worker is shutting down, and releases the job");
+        return release(w, job);
+    }
+    return e->status == 0 ? complete(w, job, &e->output) : fail(w, job, e, NULL);
+}
+
+/* ---- The loop ---- */
+
+/* The supervisor's timer resumes only this process. The worker as a whole stays paused until its guard is resumed. */
+static void wait_while_guard_is_stopped(void)
+{
+    struct host guard;
+    if (!host_open(&guard, getppid()))
+        return;
+    while (stop_request_signal() == 0 && host_state(&guard) == HOST_STOPPED)
+        channel_pause(RETRY_PAUSE_MS);
+    host_close(&guard);
+}
+
+static enum ctl_exit run_job(struct worker *w, struct taken_job *job)
+{
+    struct execution e;
+    job->watch = holdwatch_start(w->watcher, taken_job_ask_lost, job, WATCH_PAUSE_MS);
+    if (job->watch == NULL) {
+        release(w, job);
+        return ctl_say(CTL_NOT_RUN, "cannot start a thread (see ulimit -u)");
+    }
+    taken_job_run(job, w->command, &e);
+    if (e.supervisor.child.stop_signal != 0)
+        stop_request_set(e.supervisor.child.stop_signal);
+    if (e.supervisor.child.unguarded)
+        stop_request_set(GUARD_GONE);
+    child_unblock_signals();
+    enum ctl_exit status = report(w, job, &e);
+    holdwatch_stop(job->watch);
+    w->n_left -= e.supervisor.was_started;
+    if (e.supervisor.was_paused)
+        wait_while_guard_is_stopped();
+    execution_release(&e);
+    return status;
+}
+
+/* After a long wait, an outage or a pause, the session may be close to its end, and the reply does not say when the
+ * attempt began. A job whose time is in doubt goes back, which costs no attempt and renews the session. */
+static enum ctl_exit work_on(struct worker *w, const struct resp_value *reply, int64_t sent_ms)
+{
+    struct client *client = w->ctl->client;
+    struct taken_job job = {.queue = w->queue,
+                            .client = client,
+                            .session = client_session(client),
+                            .ttl_ms = w->ttl_ms,
+                            .grace_ms = w->grace_ms};
+    if (!taken_job_read(&job, reply))
+        return ctl_surprised();
+    bool is_timed = job.timeout_ms == 0 || channel_now_ms() - sent_ms <= LATE_MS;
+    if (is_timed)
+        job.timeout_at_ms = sent_ms + job.timeout_ms;
+    bool is_usable =
+        (is_timed || taken_job_ask_timeout(&job)) && client_session_left_ms(client, job.session) > w->ttl_ms / 2;
+    child_block_signals();
+    if (is_usable && stop_request_signal() == 0)
+        return run_job(w, &job);
+    child_unblock_signals();
+    return release(w, &job);
+}
+
+static enum ctl_exit work(struct worker *w)
+{
+    enum ctl_exit status = CTL_OK;
+    bool is_empty = false;
+    while (status == CTL_OK && !is_empty && w->n_left > 0 && stop_request_signal() == 0) {
+        struct resp_value *reply = NULL;
+        int64_t sent_ms = channel_now_ms();
+        status = take(w, &reply);
+        is_empty = reply != NULL && reply->type == RESP_SIMPLE;
+        if (reply != NULL && reply->type != RESP_NIL && !is_empty)
+            status = work_on(w, reply, sent_ms);
+        resp_value_free(reply);
+    }
+    return status;
+}
+
+/* SIGUSR1 and SIGUSR2 are meant for a command. SIG_IGN would be inherited by the commands. */
+static void on_user_signal(int signum)
+{
+    (void)signum;
+}
+
+static enum ctl_exit run_worker(struct worker *w)
+{
+    struct ctl own = *w->ctl;
+    enum ctl_exit status = CTL_OK;
+    if (!guard_begin())
+        return ctl_say(CTL_NOT_RUN, "cannot create a process: %s", strerror(errno));
+    stop_request_watch();
+    signal(SIGUSR1, on_user_signal);
+    signal(SIGUSR2, on_user_signal);
+    own.client = ctl_open(&own, (unsigned)w->ttl_ms, 0, &status);
+    w->watcher = ctl_open(&own, 0, 0, &status);
+    w->ctl = &own;
+    if (status == CTL_OK)
+        status = work(w);
+    client_close(own.client);
+    client_close(w->watcher);
+    w->ctl = NULL;
+    stop_request_obey();
+    return status;
+}
+
+static enum ctl_exit check_arguments(const struct ctl *ctl)
+{
+    const struct options *o = ctl->options;
+    if (o->n_before != 3)
+        return ctl_say(CTL_USAGE, "expected QUEUE, then '--' and the command; see 'holdfast help queue work'");
+    if ((o->given & OPTION_TTL) != 0 && (o->ttl_ms < TTL_MS_MIN || o->ttl_ms > TTL_MS_MAX))
+        return ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", o->ttl_ms);
+    if (o->parallel > POOL_MAX)
+        return ctl_say(CTL_USAGE, "--parallel of %" PRId64 " is too high (limit: %d)", o->parallel, POOL_MAX);
+    int error = child_find_program(ctl->argv[2]);
+    if (error != 0)
+        return ctl_say(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN, "%s: %s", ctl->argv[2], strerror(error));
+    return CTL_OK;
+}
+
+enum ctl_exit cmd_queue_work(struct ctl *ctl)
+{
+    const struct options *o = ctl->options;
+    enum ctl_exit status = check_arguments(ctl);
+    if (status != CTL_OK)
+        return status;
+    struct worker w = {.ctl = ctl, .queue = ctl->argv[1], .command = ctl->argv + 2};
+    w.ttl_ms = o->ttl_ms != 0 ? o->ttl_ms : TTL_MS_DEFAULT;
+    w.grace_ms = o->grace_ms != 0 ? o->grace_ms : deadline_default_grace_ms(w.ttl_ms);
+    w.n_left = o->stop_after != 0 ? o->stop_after : INT64_MAX;
+    if (o->parallel > 1) {
+        int number = pool_begin((int)o->parallel);
+        w.n_left = w.n_left / o->parallel + (number < w.n_left % o->parallel);
+    }
+    return run_worker(&w);
+}

@@ -1,0 +1,188 @@
+/* cmd_schedule.c - the verbs of `holdfast schedule`, with their help. ctl->argv[1] is the name of the schedule. */
+#include "node/cli/base/payload.h"
+#include "node/cli/jobs/queue.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/show.h"
+#include "store/codec/job_args.h"
+#include <limits.h>
+
+#define SET_ARGS_MAX 4
+
+static enum ctl_exit schedule_show(struct ctl *ctl)
+{
+    static const char *const fields[] = {"name",         "cron",
+                                         "zone",         "queue",
+                                         "payload",      "type",
+                                         "paused",       "next-at",
+                                         "error",        "last-at",
+                                         "last-job",     "missed",
+                                         "overlap",      "delay",
+                                         "priority",     "group",
+                                         "batch",        "attempts",
+                                         "timeout",      "total-put",
+                                         "total-missed", "total-overlapped",
+                                         "skipped-at",   NULL};
+    struct job_call call;
+    job_call_init(&call, "SCHEDULE", "GET", ctl->argv[1]);
+    return job_call_show(ctl, &call, "schedule", ctl->argv[1], fields);
+}
+
+static enum ctl_exit send_definition(const struct ctl *ctl, const struct resp_buf *payload)
+{
+    const struct options *o = ctl->options;
+    struct job_call call;
+    int64_t has_changed = 0;
+    job_call_init(&call, "SCHEDULE", "SET", ctl->argv[1]);
+    job_call_text(&call, ctl->argv[2]);
+    job_call_text(&call, ctl->argv[3]);
+    job_call_text(&call, "PAYLOAD");
+    job_call_bytes(&call, payload->base, payload->len);
+    job_call_option(&call, "TYPE", o->type);
+    job_call_option(&call, "ZONE", o->zone);
+    job_call_option(&call, "MISSED", o->missed);
+    if ((o->given & OPTION_NO_OVERLAP) != 0)
+        job_call_text(&call, "NOOVERLAP");
+    queue_add_job_options(&call, o);
+    enum ctl_exit status = job_call_write(ctl, &call, &has_changed);
+    return status == CTL_OK ? view_changed(ctl, has_changed != 0) : status;
+}
+
+static enum ctl_exit schedule_set(struct ctl *ctl)
+{
+    struct resp_buf payload = {0};
+    if (ctl->argc - 1 > SET_ARGS_MAX)
+        return ctl_say(CTL_USAGE, "too many arguments; put CRON in quotes, as in '30 2 * * *'");
+    const char *source = ctl->argc - 1 == SET_ARGS_MAX ? ctl->argv[SET_ARGS_MAX] : "";
+    enum ctl_exit status = payload_read_at_most(source, JOB_PAYLOAD_BYTES_MAX, &payload);
+    if (status == CTL_OK)
+        status = send_definition(ctl, &payload);
+    resp_buf_release(&payload);
+    return status;
+}
+
+static void print_next(FILE *to, const struct resp_value *schedule)
+{
+    if (view_int(schedule, "paused") != 0)
+        fputs("paused", to);
+    else
+        view_print(to, schedule, "next-at");
+}
+
+static enum ctl_exit schedule_list(struct ctl *ctl)
+{
+    static const struct view_column columns[] = {
+        {"schedule", "name"},       {"cron"}, {"zone"}, {"queue"}, {"next", .print = print_next}, {"last", "last-at"},
+        {"error", .width_max = 60}, {NULL},
+    };
+    struct job_call call;
+    job_call_init(&call, "SCHEDULE", "LIST", NULL);
+    return job_call_list(ctl, &call, columns, "no schedules");
+}
+
+static enum ctl_exit schedule_pause(struct ctl *ctl)
+{
+    return job_call_change(ctl, "SCHEDULE", "PAUSE");
+}
+
+static enum ctl_exit schedule_resume(struct ctl *ctl)
+{
+    return job_call_change(ctl, "SCHEDULE", "RESUME");
+}
+
+static enum ctl_exit schedule_delete(struct ctl *ctl)
+{
+    return job_call_delete(ctl, "schedule");
+}
+
+/* It prints nothing for people, because cron mails all output. */
+static enum ctl_exit schedule_due(struct ctl *ctl)
+{
+    struct job_call call;
+    int64_t period_ms, is_due = 0;
+    if (!options_duration(ctl->argv[2], &period_ms))
+        return job_say(CTL_USAGE, "invalid PERIOD '%s': expected a duration such as 60, 15m or 1d", ctl->argv[2]);
+    job_call_init(&call, "SCHEDULE", "DUE", ctl->argv[1]);
+    job_call_int(&call, period_ms);
+    job_call_int_option(&call, ctl->options, OPTION_EARLY, "EARLY", ctl->options->early_ms);
+    enum ctl_exit status = job_call_write(ctl, &call, &is_due);
+    if (status == CTL_OK && ctl->options->json)
+        status = ctl_print_json(json_pack("{s:b}", "due", is_due != 0));
+    return status == CTL_OK && is_due == 0 ? CTL_NO : status;
+}
+
+static enum ctl_exit schedule_now(struct ctl *ctl)
+{
+    char text[SHOW_TIME_BYTES];
+    struct job_call call;
+    struct resp_value *now;
+    job_call_init(&call, "SCHEDULE", "NOW", NULL);
+    enum ctl_exit status = job_call_send(ctl, false, &call, &now);
+    if (status != CTL_OK)
+        return status;
+    if (now->type != RESP_INT)
+        status = ctl_surprised();
+    else if (ctl->options->json)
+        status = ctl_print_json(json_pack("{s:I}", "now_ms", (json_int_t)now->n));
+    else
+        puts(show_time(now->n / 1000, text));
+    resp_value_free(now);
+    return status;
+}
+
+// clang-format off
+const struct ctl_verb schedule_verbs[] = {
+    {"set", "NAME CRON QUEUE [PAYLOAD] [OPTION...]", 3, INT_MAX, schedule_set,
+     OPTION_OF_JOBS | OPTION_ZONE | OPTION_MISSED | OPTION_NO_OVERLAP, .help = {
+         .summary = "Create a schedule, or replace its definition",
+         .details = "The cluster puts one job into QUEUE for each slot, which is a time that CRON matches. CRON has "
+                    "five fields, or six with leading seconds, or is a shorthand such as '@daily'. PAYLOAD is the "
+                    "payload of each job (default: empty). If it is '-', it is read from standard input.\n"
+                    "Options that you omit return to their defaults. An unchanged definition changes nothing, so "
+                    "every host can run the command. A paused schedule stays paused.",
+         .notes = {{OPTION_TYPE, HELP_PAYLOAD_TYPE}, {OPTION_BATCH, "Add each job to BATCH."}},
+         .examples = "holdfast schedule set nightly '30 2 * * *' reports sales --no-overlap\n"
+                     "holdfast schedule set cleanup @hourly chores '{\"days\": 7}' --json",
+         .exits = "0\tThe schedule has this definition.\n"
+                  "5\tThe cluster rejected the definition, for example because CRON or the zone is invalid."}},
+    {"list", "[PREFIX]", 0, 1, schedule_list, .help = {
+         .summary = "List the schedules with their next slots",
+         .details = "PREFIX selects the schedules whose names start with it. ERROR is the reason why a slot is still "
+                    "waiting for its job, such as a full queue.",
+         .examples = "holdfast schedule list"}},
+    {"show", "NAME", 1, 1, schedule_show, .help = {
+         .summary = "Show a schedule and count its slots",
+         .examples = "holdfast schedule show nightly"}},
+    {"pause", "NAME", 1, 1, schedule_pause, .help = {
+         .summary = "Stop putting the jobs of a schedule",
+         .details = "Slots that pass during the pause get no job.",
+         .examples = "holdfast schedule pause nightly"}},
+    {"resume", "NAME", 1, 1, schedule_resume, .help = {
+         .summary = "Continue a paused schedule with its next slot",
+         .examples = "holdfast schedule resume nightly"}},
+    {"delete", "NAME", 1, 1, schedule_delete, .help = {
+         .summary = "Delete a schedule",
+         .details = "Jobs that the schedule has put stay in their queue.",
+         .examples = "holdfast schedule delete cleanup"}},
+    {"due", "NAME PERIOD", 2, 2, schedule_due, OPTION_EARLY, .help = {
+         .summary = "Succeed for one caller in each period",
+         .details = "Use this command when crontab starts the same task on several hosts. It needs no schedule, and "
+                    "prints only errors. PERIOD is a TIME, and periods are aligned to the cluster's Unix time.\n"
+                    "The task runs at most once per period: no other host repeats it if the caller crashes. For "
+                    "retries, use 'holdfast schedule set' with 'holdfast queue work'.",
+         .examples = "holdfast schedule due report 1h && echo 'run the report'",
+         .exits = "0\tThe task is due, and this caller must run it.\n"
+                  "1\tThe task is not due, because an earlier call has claimed this period.\n"
+                  "3\tThe cluster is unavailable. The period was not claimed.\n"
+                  "4\tThe outcome is unknown. If this call has claimed the period, no host runs the task."}},
+    {"now", "", 0, 0, schedule_now, .help = {
+         .summary = "Print the cluster's time",
+         .details = "Schedules use this clock. JSON output has it as a Unix time in ms.",
+         .examples = "holdfast schedule now"}},
+    {NULL},
+};
+// clang-format on
+
+enum ctl_exit cmd_schedule(struct ctl *ctl)
+{
+    return ctl_run_verb(ctl, "schedule", schedule_verbs);
+}

@@ -1,0 +1,273 @@
+/* job_call.c - requests, error replies and pagination for the job commands. */
+#include "node/cli/jobs/job_call.h"
+#include "node/client/channel.h"
+#include "node/cli/base/outage.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/operator.h"
+#include "node/client/leader_conn.h"
+#include "node/cli/base/show.h"
+#include "node/cli/base/text.h"
+#include <assert.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+
+#define MESSAGE_BYTES_MAX 8192 /* Enough for two names and the reason of a failure. */
+/* A node that is cut off cannot wake its clients, so a long wait is split into requests that can change nodes. */
+#define BLOCK_MS_MAX 10000
+
+/* ---- Building ---- */
+
+void job_call_init(struct job_call *call, const char *command, const char *subcommand, const char *name)
+{
+    call->argc = 0;
+    job_call_text(call, command);
+    job_call_text(call, subcommand);
+    if (name != NULL)
+        job_call_text(call, name);
+}
+
+void job_call_bytes(struct job_call *call, const char *bytes, size_t len)
+{
+    assert(call->argc < JOB_CALL_ARGS_MAX);
+    call->argv[call->argc] = bytes;
+    call->lens[call->argc++] = len;
+}
+
+void job_call_text(struct job_call *call, const char *text)
+{
+    job_call_bytes(call, text, strlen(text));
+}
+
+void job_call_int(struct job_call *call, int64_t n)
+{
+    assert(call->argc < JOB_CALL_ARGS_MAX);
+    snprintf(call->numbers[call->argc], sizeof *call->numbers, "%" PRId64, n);
+    job_call_text(call, call->numbers[call->argc]);
+}
+
+void job_call_option(struct job_call *call, const char *word, const char *value)
+{
+    if (value == NULL)
+        return;
+    job_call_text(call, word);
+    job_call_text(call, value);
+}
+
+void job_call_int_option(struct job_call *call, const struct options *o, uint64_t bit, const char *word, int64_t n)
+{
+    if ((o->given & bit) == 0)
+        return;
+    job_call_text(call, word);
+    job_call_int(call, n);
+}
+
+/* ---- Sending ---- */
+
+enum ctl_exit job_say(enum ctl_exit status, const char *format, ...)
+{
+    char message[MESSAGE_BYTES_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(message, sizeof message, format, args);
+    va_end(args);
+    fflush(stdout);
+    fputs("holdfast: ", stderr);
+    text_print(stderr, message, strlen(message), TEXT_UNLIMITED);
+    fputc('\n', stderr);
+    return status;
+}
+
+enum ctl_exit job_call_check(struct resp_value **reply)
+{
+    const struct resp_value *error = *reply;
+    enum ctl_exit status;
+    if (error->type != RESP_ERROR)
+        return CTL_OK;
+    if (cause_from_reply(error) == CAUSE_UNKNOWN_COMMAND)
+        status = job_say(CTL_PROTOCOL, "the node does not support queues, workflows and schedules, which need feature "
+                                       "level 3; upgrade all nodes of the cluster");
+    else
+        status =
+            job_say(leader_conn_reply_is(error, "NOTFOUND") ? CTL_NO : ctl_error_status(error), "%s", error->bytes);
+    resp_value_free(*reply);
+    *reply = NULL;
+    return status;
+}
+
+enum ctl_exit job_call_send(const struct ctl *ctl, bool is_write, const struct job_call *call, struct resp_value **ret)
+{
+    enum ctl_exit status = ctl_call(ctl, is_write, call->argc, call->argv, call->lens, ret);
+    return status == CTL_OK ? job_call_check(ret) : status;
+}
+
+enum ctl_exit job_call_write(const struct ctl *ctl, const struct job_call *call, int64_t *ret)
+{
+    struct resp_value *reply;
+    enum ctl_exit status = job_call_send(ctl, true, call, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (reply->type == RESP_INT || reply->type == RESP_SIMPLE)
+        *ret = reply->type == RESP_INT ? reply->n : 1;
+    else
+        status = ctl_surprised();
+    resp_value_free(reply);
+    return status;
+}
+
+enum ctl_exit job_call_change(const struct ctl *ctl, const char *command, const char *subcommand)
+{
+    struct job_call call;
+    int64_t n = 0;
+    job_call_init(&call, command, subcommand, ctl->argv[1]);
+    enum ctl_exit status = job_call_write(ctl, &call, &n);
+    return status == CTL_OK ? view_changed(ctl, n != 0) : status;
+}
+
+enum ctl_exit job_call_delete(const struct ctl *ctl, const char *command)
+{
+    char action[32];
+    struct job_call call;
+    struct resp_value *reply;
+    snprintf(action, sizeof action, "%s delete", command);
+    operator_sign(ctl->client);
+    operator_audit(ctl->client, action, ctl->argv[1]);
+    job_call_init(&call, command, "DELETE", ctl->argv[1]);
+    if ((ctl->options->given & OPTION_FORCE) != 0)
+        job_call_text(&call, "FORCE");
+    enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (leader_conn_reply_is(reply, "REFUSED"))
+        status = job_say(CTL_REFUSED, "REFUSED %s '%s' has unfinished work; use --force to delete it anyway", command,
+                         ctl->argv[1]);
+    else if ((status = job_call_check(&reply)) == CTL_OK)
+        status = reply->n != 0 ? view_changed(ctl, true) : job_say(CTL_NO, "no such %s: '%s'", command, ctl->argv[1]);
+    resp_value_free(reply);
+    return status;
+}
+
+enum ctl_exit job_call_get(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
+                           struct resp_value **ret)
+{
+    struct resp_value *reply;
+    enum ctl_exit status = job_call_send(ctl, false, call, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (show_pairs(reply) > 0) {
+        *ret = reply;
+        return CTL_OK;
+    }
+    status = reply->type == RESP_NIL ? job_say(CTL_NO, "no such %s: '%s'", kind, name) : ctl_surprised();
+    resp_value_free(reply);
+    return status;
+}
+
+enum ctl_exit job_call_show(const struct ctl *ctl, const struct job_call *call, const char *kind, const char *name,
+                            const char *const *fields)
+{
+    struct resp_value *map = NULL;
+    enum ctl_exit status = job_call_get(ctl, call, kind, name, &map);
+    if (status == CTL_OK)
+        status = view_map(ctl, map, fields);
+    resp_value_free(map);
+    return status;
+}
+
+/* ---- Waiting ---- */
+
+/* Returns 0 or an enum client_err. Waiting changes nothing, so the request is retried like a read. */
+static int wait_once(const struct ctl *ctl, struct job_call *call, int64_t wait_ms, struct resp_value **ret)
+{
+    job_call_int(call, wait_ms);
+    int rc = client_call_wait(ctl->client, false, (unsigned)wait_ms, call->argc, call->argv, call->lens, ret);
+    call->argc--;
+    return rc;
+}
+
+/* The first request does not block, so that a wrong address is reported soon. Outages do not end the wait. */
+enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
+                            struct resp_value **ret)
+{
+    const struct options *o = ctl->options;
+    struct outage outage = {(o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX};
+    client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT); /* --timeout limits the wait, not each request. */
+    int rc = wait_once(ctl, call, 0, ret);
+    while (outage_should_retry(&outage, ctl->client, rc) || (rc == 0 && (*ret)->type == RESP_NIL)) {
+        int64_t left_ms = outage.deadline_ms - channel_now_ms();
+        if (rc == 0)
+            resp_value_free(*ret);
+        if (left_ms <= 0)
+            return rc == 0 ? job_say(CTL_TIMED_OUT, "timed out waiting for %s '%s'", kind, name) : ctl_failed(ctl, rc);
+        rc = wait_once(ctl, call, left_ms < BLOCK_MS_MAX ? left_ms : BLOCK_MS_MAX, ret);
+    }
+    enum ctl_exit status = rc == 0 ? job_call_check(ret) : ctl_failed(ctl, rc);
+    if (status != CTL_OK || show_pairs(*ret) > 0)
+        return status;
+    resp_value_free(*ret);
+    return ctl_surprised();
+}
+
+enum ctl_exit job_print_outcome(const struct ctl *ctl, const struct resp_value *map, const char *kind, const char *name)
+{
+    const char *state = view_text(map, "state"), *error = view_text(map, "error");
+    const struct resp_value *result = view_field(map, "result");
+    if (ctl->options->json && ctl_print_json(view_json(map)) != CTL_OK)
+        return CTL_OUTPUT;
+    if (strcmp(state, "done") != 0)
+        return job_say(CTL_NO, "%s '%s' is in state %s%s%s", kind, name, state,
+                       error[0] != '\0' ? "; last error: " : "", error);
+    if (!ctl->options->json && result != NULL && result->bytes != NULL)
+        text_print_value(result->bytes, result->len);
+    return CTL_OK;
+}
+
+/* ---- Listings ---- */
+
+static bool is_page(const struct resp_value *reply)
+{
+    return reply->type == RESP_ARRAY && reply->n == 2 && reply->parts[1].type == RESP_ARRAY;
+}
+
+/* A listing ends with the CURSOR "0", or with a FROM that is nil: "0" is a valid name. */
+static bool has_next_page(const struct resp_value *cursor, const char *cursor_word)
+{
+    return cursor->bytes != NULL && (strcmp(cursor_word, "CURSOR") != 0 || strcmp(cursor->bytes, "0") != 0);
+}
+
+enum ctl_exit job_call_pages(const struct ctl *ctl, struct job_call *call, const char *cursor_word, job_page_fn *visit,
+                             void *context)
+{
+    job_call_text(call, "COUNT");
+    job_call_int(call, JOB_CALL_PAGE);
+    const int argc = call->argc;
+    for (struct resp_value *previous = NULL;;) {
+        struct resp_value *page;
+        enum ctl_exit status = job_call_send(ctl, false, call, &page);
+        call->argc = argc;
+        resp_value_free(previous); /* The request pointed to its cursor. */
+        if (status != CTL_OK)
+            return status;
+        status = is_page(page) ? visit(ctl, page->parts[1].parts, page->parts[1].n, context) : ctl_surprised();
+        if (status != CTL_OK || !has_next_page(&page->parts[0], cursor_word)) {
+            resp_value_free(page);
+            return status;
+        }
+        job_call_text(call, cursor_word);
+        job_call_bytes(call, page->parts[0].bytes, page->parts[0].len);
+        previous = page;
+    }
+}
+
+enum ctl_exit job_call_print_page(const struct ctl *ctl, struct resp_value *maps, int64_t n, void *table)
+{
+    return view_rows(ctl, table, maps, n);
+}
+
+enum ctl_exit job_call_list(const struct ctl *ctl, struct job_call *call, const struct view_column *columns,
+                            const char *none)
+{
+    struct view_table table = {.columns = columns};
+    job_call_option(call, "PREFIX", ctl->argc > 1 ? ctl->argv[1] : NULL);
+    return view_end(ctl, &table, job_call_pages(ctl, call, "FROM", job_call_print_page, &table), none);
+}

@@ -1,0 +1,179 @@
+/* queue_put.c - `holdfast queue put`: one job, or one job for each line of standard input. */
+#include "node/server/commands/value_text.h"
+#include "node/cli/base/payload.h"
+#include "node/cli/jobs/queue.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/text.h"
+#include "store/codec/job_args.h"
+#include <stdlib.h>
+#include <string.h>
+
+#define CHUNK_BYTES_MAX (4u << 20) /* Of the payloads in one request. */
+#define CHUNK_ARGS_MAX (JOB_CALL_ARGS_MAX + 2 * QUEUE_PUT_MANY_MAX)
+
+void queue_add_job_options(struct job_call *call, const struct options *o)
+{
+    job_call_int_option(call, o, OPTION_DELAY, "DELAY", o->delay_ms);
+    job_call_int_option(call, o, OPTION_PRIORITY, "PRIORITY", o->priority);
+    job_call_option(call, "GROUP", o->group);
+    job_call_option(call, "BATCH", o->batch);
+    job_call_int_option(call, o, OPTION_ATTEMPTS, "ATTEMPTS", o->attempts);
+    job_call_int_option(call, o, OPTION_JOB_TIMEOUT, "TIMEOUT", o->job_timeout_ms);
+}
+
+static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id, bool is_new)
+{
+    if (id->bytes == NULL)
+        return ctl_surprised();
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:o, s:b}", "id", ctl_json_bytes(id->bytes, id->len), "created", is_new));
+    text_print_value(id->bytes, id->len);
+    return is_new ? CTL_OK : job_say(CTL_OK, "job '%s' already exists, so nothing was added", id->bytes);
+}
+
+/* ---- One job ---- */
+
+static enum ctl_exit put_one(const struct ctl *ctl, const struct resp_buf *payload)
+{
+    struct job_call call;
+    struct resp_value *reply;
+    job_call_init(&call, "QUEUE", "PUT", ctl->argv[1]);
+    job_call_bytes(&call, payload->base, payload->len);
+    job_call_option(&call, "TYPE", ctl->options->type);
+    job_call_option(&call, "ID", ctl->options->id);
+    queue_add_job_options(&call, ctl->options);
+    enum ctl_exit status = job_call_send(ctl, true, &call, &reply);
+    if (status != CTL_OK)
+        return status;
+    bool is_pair = reply->type == RESP_ARRAY && reply->n == 2;
+    status = is_pair ? print_id(ctl, &reply->parts[0], reply->parts[1].n != 0) : ctl_surprised();
+    resp_value_free(reply);
+    return status;
+}
+
+/* ---- One job for each line ---- */
+
+struct lines {
+    const struct resp_buf *input;
+    size_t at;
+    size_t number; /* Of the line that was returned last. */
+};
+
+/* A line ends with LF or CRLF. Skips empty lines. */
+static bool next_line(struct lines *lines, struct bytes *ret)
+{
+    while (lines->at < lines->input->len) {
+        const char *start = lines->input->base + lines->at;
+        const char *end = memchr(start, '\n', lines->input->len - lines->at);
+        size_t len = end != NULL ? (size_t)(end - start) : lines->input->len - lines->at;
+        lines->at += len + 1;
+        lines->number++;
+        if (len > 0 && start[len - 1] == '\r')
+            len--;
+        if (len > 0) {
+            *ret = bytes_at(start, len);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Large input takes several requests, so a bad line must be found before the first. */
+static enum ctl_exit check_lines(const struct resp_buf *input, const char *type_name)
+{
+    struct lines lines = {.input = input};
+    int type = value_type_from_name(type_name, strlen(type_name));
+    if (type < 0)
+        return job_say(CTL_USAGE, "invalid value '%s' for --type: expected str, int, float, bool or json", type_name);
+    for (struct bytes line; next_line(&lines, &line);) {
+        if (line.len > JOB_PAYLOAD_BYTES_MAX)
+            return ctl_say(CTL_INPUT, "line %zu has %zu bytes (limit: %d); no job was put", lines.number, line.len,
+                           JOB_PAYLOAD_BYTES_MAX);
+        if (!value_text_fits(type, &line))
+            return ctl_say(CTL_INPUT, "line %zu is not a valid value of type %s; no job was put", lines.number,
+                           type_name);
+    }
+    return CTL_OK;
+}
+
+/* One QUEUE PUTMANY. */
+struct chunk {
+    int argc;
+    const char *argv[CHUNK_ARGS_MAX];
+    size_t lens[CHUNK_ARGS_MAX];
+};
+
+/* Returns the number of jobs, which is 0 at the end of the input. */
+static int fill_chunk(struct chunk *chunk, const struct job_call *head, const char *type, struct lines *lines)
+{
+    int n = 0;
+    size_t bytes = 0;
+    chunk->argc = head->argc;
+    memcpy(chunk->argv, head->argv, (size_t)head->argc * sizeof *head->argv);
+    memcpy(chunk->lens, head->lens, (size_t)head->argc * sizeof *head->lens);
+    for (struct bytes line; n < QUEUE_PUT_MANY_MAX && bytes < CHUNK_BYTES_MAX && next_line(lines, &line); n++) {
+        chunk->argv[chunk->argc] = type;
+        chunk->lens[chunk->argc++] = strlen(type);
+        chunk->argv[chunk->argc] = (const char *)line.base;
+        chunk->lens[chunk->argc++] = line.len;
+        bytes += line.len;
+    }
+    return n;
+}
+
+static enum ctl_exit send_chunk(const struct ctl *ctl, const struct chunk *chunk)
+{
+    struct resp_value *ids;
+    enum ctl_exit status = ctl_call(ctl, true, chunk->argc, chunk->argv, chunk->lens, &ids);
+    if (status == CTL_OK)
+        status = job_call_check(&ids);
+    if (status != CTL_OK)
+        return status;
+    status = ids->type == RESP_ARRAY ? CTL_OK : ctl_surprised();
+    for (int64_t i = 0; status == CTL_OK && i < ids->n; i++)
+        status = print_id(ctl, &ids->parts[i], true);
+    resp_value_free(ids);
+    return status;
+}
+
+static enum ctl_exit put_lines(const struct ctl *ctl, const struct resp_buf *input)
+{
+    const char *type = ctl->options->type != NULL ? ctl->options->type : "raw";
+    struct lines lines = {.input = input};
+    struct job_call head;
+    enum ctl_exit status = check_lines(input, type);
+    if (status != CTL_OK)
+        return status;
+    struct chunk *chunk = malloc(sizeof *chunk);
+    if (chunk == NULL)
+        return ctl_failed(ctl, CLIENT_ENOMEM);
+    job_call_init(&head, "QUEUE", "PUTMANY", ctl->argv[1]);
+    queue_add_job_options(&head, ctl->options);
+    job_call_text(&head, "JOBS");
+    for (size_t n_put = 0; status == CTL_OK && fill_chunk(chunk, &head, type, &lines) > 0; n_put = lines.number) {
+        status = send_chunk(ctl, chunk);
+        if (status != CTL_OK && n_put > 0)
+            ctl_say(status, "the jobs of lines 1 to %zu were put; the error concerns lines %zu to %zu", n_put,
+                    n_put + 1, lines.number);
+    }
+    free(chunk);
+    return status;
+}
+
+enum ctl_exit queue_put(struct ctl *ctl)
+{
+    bool by_lines = (ctl->options->given & OPTION_LINES) != 0;
+    const char *source = ctl->argc > 2 ? ctl->argv[2] : "-";
+    if (!by_lines && ctl->argc == 2)
+        return ctl_say(CTL_USAGE, "PAYLOAD is missing; use '-' to read it from standard input");
+    if (by_lines && strcmp(source, "-") != 0)
+        return ctl_say(CTL_USAGE, "--lines reads the payloads from standard input; omit PAYLOAD");
+    if (by_lines && ctl->options->id != NULL)
+        return ctl_say(CTL_USAGE, "--id names a single job and cannot be used with --lines");
+    struct resp_buf input = {0};
+    enum ctl_exit status = payload_read_at_most(source, by_lines ? SIZE_MAX : JOB_PAYLOAD_BYTES_MAX, &input);
+    if (status == CTL_OK)
+        status = by_lines ? put_lines(ctl, &input) : put_one(ctl, &input);
+    resp_buf_release(&input);
+    return status;
+}

@@ -1,0 +1,110 @@
+/* queue_settings.c - shows and changes the settings of a queue, and pauses and resumes it. */
+#include "node/cli/jobs/queue.h"
+#include "store/codec/job_args.h"
+#include <inttypes.h>
+#include <string.h>
+
+static const struct setting {
+    const char *name; /* As in QUEUE INFO. */
+    const char *word; /* As in QUEUE CONFIG. */
+    int64_t min, max; /* Both are 0 for a duration. */
+} settings[] = {
+    {"attempts", "ATTEMPTS", 1, JOB_ATTEMPTS_MAX},
+    {"backoff", "BACKOFF"},
+    {"max-backoff", "MAXBACKOFF"},
+    {"timeout", "TIMEOUT"},
+    {"per-group", "PERGROUP", 1, QUEUE_ACTIVE_MAX},
+    {"concurrency", "CONCURRENCY", 1, QUEUE_ACTIVE_MAX},
+    {"max-jobs", "MAXJOBS", 1, QUEUE_JOBS_MAX},
+    {"keep", "KEEP"},
+    {"keep-count", "KEEPCOUNT", 0, QUEUE_JOBS_MAX},
+    {"keep-dead", "KEEPDEAD"},
+    {"keep-dead-count", "KEEPDEADCOUNT", 0, QUEUE_JOBS_MAX},
+};
+#define N_SETTINGS (sizeof settings / sizeof *settings)
+
+enum ctl_exit queue_require(const struct ctl *ctl)
+{
+    struct job_call call;
+    struct resp_value *info = NULL;
+    job_call_init(&call, "QUEUE", "INFO", ctl->argv[1]);
+    enum ctl_exit status = job_call_get(ctl, &call, "queue", ctl->argv[1], &info);
+    resp_value_free(info);
+    return status;
+}
+
+enum ctl_exit queue_print_info(const struct ctl *ctl, const char *const *fields)
+{
+    struct job_call call;
+    job_call_init(&call, "QUEUE", "INFO", ctl->argv[1]);
+    return job_call_show(ctl, &call, "queue", ctl->argv[1], fields);
+}
+
+/* ---- config ---- */
+
+static const struct setting *find_setting(const char *assignment)
+{
+    size_t len = strcspn(assignment, "=");
+    for (const struct setting *s = settings; s < settings + N_SETTINGS; s++)
+        if (assignment[len] == '=' && strlen(s->name) == len && memcmp(s->name, assignment, len) == 0)
+            return s;
+    return NULL;
+}
+
+static enum ctl_exit add_setting(struct job_call *call, const char *assignment, bool is_given[N_SETTINGS])
+{
+    const struct setting *s = find_setting(assignment);
+    int64_t n;
+    if (s == NULL)
+        return job_say(CTL_USAGE, "'%s' is not SETTING=VALUE with a known setting; see 'holdfast help queue config'",
+                       assignment);
+    if (is_given[s - settings])
+        return ctl_say(CTL_USAGE, "the setting %s is given twice", s->name);
+    is_given[s - settings] = true;
+    const char *value = assignment + strlen(s->name) + 1;
+    if (s->max == 0 && !options_duration_or_zero(value, &n))
+        return job_say(CTL_USAGE, "invalid value '%s' for %s: expected 0 or a duration such as 30, 500ms or 2h", value,
+                       s->name);
+    if (s->max != 0 && !options_integer(value, s->min, s->max, &n))
+        return job_say(CTL_USAGE, "invalid value '%s' for %s: expected an integer from %" PRId64 " to %" PRId64, value,
+                       s->name, s->min, s->max);
+    job_call_text(call, s->word);
+    job_call_int(call, n);
+    return CTL_OK;
+}
+
+enum ctl_exit queue_config(struct ctl *ctl)
+{
+    const char *names[N_SETTINGS + 1] = {NULL};
+    bool is_given[N_SETTINGS] = {false};
+    struct job_call call;
+    enum ctl_exit status = CTL_OK;
+    int64_t unused;
+    job_call_init(&call, "QUEUE", "CONFIG", ctl->argv[1]);
+    for (int i = 2; i < ctl->argc && status == CTL_OK; i++)
+        status = add_setting(&call, ctl->argv[i], is_given);
+    if (status == CTL_OK && ctl->argc > 2)
+        status = job_call_write(ctl, &call, &unused);
+    for (size_t i = 0; i < N_SETTINGS; i++)
+        names[i] = settings[i].name;
+    return status == CTL_OK ? queue_print_info(ctl, names) : status;
+}
+
+/* ---- pause and resume ---- */
+
+/* QUEUE PAUSE would create a queue with a misspelled name, and the intended queue would keep running. */
+static enum ctl_exit set_paused(const struct ctl *ctl, const char *subcommand)
+{
+    enum ctl_exit status = queue_require(ctl);
+    return status == CTL_OK ? job_call_change(ctl, "QUEUE", subcommand) : status;
+}
+
+enum ctl_exit queue_pause(struct ctl *ctl)
+{
+    return set_paused(ctl, "PAUSE");
+}
+
+enum ctl_exit queue_resume(struct ctl *ctl)
+{
+    return set_paused(ctl, "RESUME");
+}

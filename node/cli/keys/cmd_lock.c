@@ -1,0 +1,354 @@
+/* cmd_lock.c - a command run under a lock, and the locks shown and broken.
+ * The lock belongs to a session that the client keeps alive from a thread. The supervisor ends the command before that
+ * session can expire. A signal during the wait for the lock ends the session, which leaves the wait queue. */
+#include "node/client/channel.h"
+#include "node/cli/base/outage.h"
+#include "node/cli/process/guard.h"
+#include "node/cli/process/holdwatch.h"
+#include "node/cli/base/json.h"
+#include "node/cli/process/stop_request.h"
+#include "node/cli/process/supervisor.h"
+#include "node/cli/base/operator.h"
+#include "node/cli/base/patience.h"
+#include "node/cli/base/show.h"
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LOCK_TTL_MS_DEFAULT 10000
+#define LOCK_TTL_MS_MIN 100
+#define LOCK_TTL_MS_MAX (24 * 3600 * 1000)
+#define LOCK_WAIT_MS_DEFAULT 30000
+#define LOCK_WAIT_MS_MAX INT32_MAX
+#define ASK_TIMEOUT_MS 1000 /* Whether the lock was broken. */
+#define LATE_MS 50          /* A grant whose reply took longer is confirmed before the command starts. */
+#define ROUNDS_MAX 6        /* Requests for one lock. */
+
+struct hold {
+    struct client *client;
+    const char *name;
+    uint64_t session;
+    int64_t token;
+    unsigned ttl_ms;
+    int depth; /* How often the hold was entered. */
+    struct holdwatch *watch;
+    bool interrupted;
+};
+
+/* ---- Got and given back ---- */
+
+static int request_lock(const struct ctl *ctl, int64_t wait_ms, bool again, struct resp_value **ret)
+{
+    const struct options *o = ctl->options;
+    char wait[24], permits[16], of[16];
+    const char *argv[12] = {"LOCK", "ACQUIRE", ctl->argv[0], "-"};
+    int argc = 4;
+    snprintf(wait, sizeof wait, "%" PRId64, wait_ms);
+    snprintf(permits, sizeof permits, "%u", o->permits);
+    snprintf(of, sizeof of, "%u", o->permits_of);
+    const char *const words[] = {"WAIT", wait, "PERMITS", permits, "OF", of};
+    for (int i = 0; i < 6; i++)
+        if (i < 2 ? wait_ms > 0 : (o->given & OPTION_PERMITS) != 0)
+            argv[argc++] = words[i];
+    if ((o->given & OPTION_SHARED) != 0)
+        argv[argc++] = "SHARED";
+    if (again)
+        argv[argc++] = "REENTRANT";
+    struct patience patience;
+    patience_begin(&patience, ctl, ctl->timeout_ms + (unsigned)wait_ms);
+    int rc = client_call_wait(ctl->client, true, (unsigned)wait_ms, argc, argv, NULL, ret);
+    patience_end(&patience);
+    return rc;
+}
+
+/* A session that has ended holds nothing and has left the queue, so the request is repeated with a new session. Without
+ * --wait, a --timeout bounds the wait for the cluster. */
+static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bool again, struct resp_value **ret)
+{
+    bool is_impatient = (ctl->options->given & (OPTION_TIMEOUT | OPTION_WAIT)) == OPTION_TIMEOUT;
+    struct outage outage = {.deadline_ms = is_impatient ? 0 : deadline_ms};
+    uint64_t sessions_lost = client_sessions_lost(ctl->client);
+    bool is_requeued;
+    int rc;
+    do {
+        int64_t left_ms = deadline_ms - channel_now_ms();
+        rc = request_lock(ctl, left_ms > 0 ? left_ms : 0, again, ret);
+        is_requeued = (rc == CLIENT_EUNKNOWN || rc == CLIENT_EUNAVAILABLE) && left_ms > 0 &&
+                      client_session(ctl->client) == 0 && client_sessions_lost(ctl->client) > sessions_lost;
+    } while (stop_request_signal() == 0 && (outage_should_retry(&outage, ctl->client, rc) || is_requeued));
+    if (rc != 0 && stop_request_signal() != 0)
+        return CTL_LOCK_FAILED; /* Who told us to end knows why. */
+    return rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
+}
+
+static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value *reply, struct hold *h)
+{
+    if (reply->type == RESP_NIL) {
+        fprintf(stderr, "holdfast: lock '%s' is held by another client and was not acquired in time (see --wait)\n",
+                ctl->argv[0]);
+        return CTL_LOCK_TAKEN;
+    }
+    if (reply->type == RESP_ERROR) {
+        fprintf(stderr, "holdfast: %s\n", reply->bytes);
+        return CTL_LOCK_FAILED;
+    }
+    if (reply->type != RESP_INT) {
+        ctl_surprised();
+        return CTL_LOCK_FAILED;
+    }
+    h->depth = reply->n == h->token ? h->depth + 1 : 1;
+    h->token = reply->n;
+    h->session = client_session(ctl->client);
+    return CTL_OK;
+}
+
+/* After a wait, a failover or a pause, the grant may be gone or the session close to its deadline. Repeating the
+ * request with REENTRANT confirms the grant and renews the session. If the grant is gone, that request joins the queue
+ * again for the rest of the wait. */
+static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h, unsigned ttl_ms)
+{
+    const struct options *o = ctl->options;
+    int64_t wait_ms = (o->given & OPTION_WAIT) != 0 ? o->wait_ms : LOCK_WAIT_MS_DEFAULT;
+    int64_t sent_ms = channel_now_ms(), deadline_ms = sent_ms + wait_ms;
+    for (int round = 0; round < ROUNDS_MAX && stop_request_signal() == 0; round++) {
+        struct resp_value *reply;
+        if (ask_for_lock(ctl, deadline_ms, round > 0, &reply) != CTL_OK)
+            return CTL_LOCK_FAILED;
+        enum ctl_exit status = judge_answer(ctl, reply, h);
+        resp_value_free(reply);
+        if (status != CTL_OK)
+            return status;
+        bool is_fresh = h->depth > 1 || channel_now_ms() - sent_ms <= LATE_MS;
+        if (is_fresh && client_session_left_ms(h->client, h->session) > ttl_ms / 2)
+            break;
+        sent_ms = channel_now_ms();
+    }
+    return CTL_OK;
+}
+
+/* If the cluster cannot be reached, the end of the session releases the lock. */
+static void release(const struct hold *h)
+{
+    char token[24];
+    const char *const argv[] = {"LOCK", "RELEASE", h->name, "-", "TOKEN", token};
+    int rc = 0;
+    snprintf(token, sizeof token, "%" PRId64, h->token);
+    for (int i = 0; rc == 0 && i < h->depth; i++) {
+        struct resp_value *reply = NULL;
+        rc = client_call(h->client, true, 6, argv, NULL, &reply);
+        resp_value_free(reply);
+    }
+}
+
+/* ---- The command under it ---- */
+
+static bool is_among(const struct resp_value *holders, int64_t token)
+{
+    for (int64_t i = 0; holders != NULL && holders->type == RESP_ARRAY && i < holders->n; i++) {
+        const struct resp_value *held = show_field(&holders->parts[i], "token");
+        if (held != NULL && held->type == RESP_INT && held->n == token)
+            return true;
+    }
+    return false;
+}
+
+static bool ask_broken(struct client *client, const void *hold)
+{
+    const struct hold *h = hold;
+    const char *const argv[] = {"LOCK", "INFO", h->name};
+    struct resp_value *reply;
+    if (client_call(client, false, 3, argv, NULL, &reply) != 0)
+        return false;
+    bool answered = reply->type == RESP_NIL || show_pairs(reply) > 0;
+    bool gone = answered && (reply->type == RESP_NIL || !is_among(show_field(reply, "holders"), h->token));
+    resp_value_free(reply);
+    return gone;
+}
+
+static struct deadline lock_deadline(void *hold)
+{
+    const struct hold *h = hold;
+    int64_t now_ms = channel_now_ms(), grace_ms = deadline_default_grace_ms(h->ttl_ms);
+    if (holdwatch_gone(h->watch))
+        return deadline_now(STOP_REVOKED, grace_ms);
+    return deadline_before(STOP_EXPIRING, now_ms + client_session_left_ms(h->client, h->session), h->ttl_ms, grace_ms);
+}
+
+static int run_held(struct hold *h, struct client *asker, char **argv)
+{
+    char token[24];
+    snprintf(token, sizeof token, "%" PRId64, h->token);
+    if (setenv("HOLDFAST_TOKEN", token, 1) != 0 || setenv("HOLDFAST_LOCK", h->name, 1) != 0)
+        return CTL_LOCK_FAILED;
+    h->watch = holdwatch_start(asker, ask_broken, h, h->ttl_ms / 3);
+    if (h->watch == NULL) {
+        fputs("holdfast: out of memory\n", stderr);
+        return CTL_LOCK_FAILED;
+    }
+    struct supervisor s = {
+        .deadline = lock_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
+    int status = supervisor_run(&s, &(struct child_command){.argv = argv});
+    h->interrupted = s.child.interrupted && s.cause == STOP_NONE;
+    if (s.cause != STOP_NONE)
+        fprintf(stderr, "holdfast: lock '%s' was lost: %s\n", h->name,
+                s.cause == STOP_REVOKED ? "it was broken" : "the session could not be renewed");
+    holdwatch_stop(h->watch);
+    return s.cause != STOP_NONE ? CTL_LOCK_LOST : status;
+}
+
+static bool check_limits(const struct options *o)
+{
+
+    if ((o->given & OPTION_TTL) != 0 && (o->ttl_ms < LOCK_TTL_MS_MIN || o->ttl_ms > LOCK_TTL_MS_MAX))
+        ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", o->ttl_ms);
+    else if (o->wait_ms > LOCK_WAIT_MS_MAX)
+        ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", o->wait_ms,
+                LOCK_WAIT_MS_MAX);
+    else if ((o->given & OPTION_SHARED) != 0 && (o->given & OPTION_PERMITS) != 0)
+        ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
+    else if ((o->given & OPTION_REASON) != 0)
+        ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
+    else
+        return true;
+    return false;
+}
+
+/* argv: the name, and behind it the command. */
+static int run_under_lock(struct ctl *ctl)
+{
+    const struct options *o = ctl->options;
+    unsigned ttl_ms = (o->given & OPTION_TTL) != 0 ? (unsigned)o->ttl_ms : LOCK_TTL_MS_DEFAULT;
+    struct hold h = {.name = ctl->argv[0], .ttl_ms = ttl_ms};
+    enum ctl_exit ignored; /* Told on stderr. */
+    int status = CTL_LOCK_FAILED;
+    if (!guard_begin()) {
+        fprintf(stderr, "holdfast: cannot create a process: %s\n", strerror(errno));
+        return CTL_LOCK_FAILED;
+    }
+    struct client *asker = ctl_open(ctl, 0, ASK_TIMEOUT_MS, &ignored);
+    h.client = ctl->client = ctl_open(ctl, ttl_ms, 0, &ignored);
+    stop_request_interrupts(h.client);
+    stop_request_watch();
+    if (asker != NULL && h.client != NULL && stop_request_signal() == 0)
+        status = acquire(ctl, &h, ttl_ms);
+    child_block_signals();
+    if (status == CTL_OK && stop_request_signal() == 0) {
+        status = run_held(&h, asker, ctl->argv + 1);
+        if (status != CTL_LOCK_LOST)
+            release(&h);
+        stop_request_set(h.interrupted ? SIGINT : 0); /* As it would have been without us: a shell ends its loop. */
+    }
+    stop_request_interrupts(NULL);
+    client_close(h.client);
+    client_close(asker);
+    stop_request_obey();
+    return status;
+}
+
+/* ---- Locks shown and broken ---- */
+
+static enum ctl_exit lock_list(struct ctl *ctl)
+{
+    const char *const argv[] = {"LOCK", "LIST", "MATCH", ctl->argc > 1 ? ctl->argv[1] : "*"};
+    struct resp_value *reply;
+    enum ctl_exit status = ctl_ask(ctl, false, 4, argv, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    status = show_maps(ctl, reply, "no locks are held");
+    resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit lock_info(struct ctl *ctl)
+{
+    const char *const argv[] = {"LOCK", "INFO", ctl->argv[1]};
+    struct resp_value *reply;
+    enum ctl_exit status = ctl_ask(ctl, false, 3, argv, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (reply->type == RESP_NIL) {
+        fprintf(stderr, "holdfast: lock '%s' is free\n", ctl->argv[1]);
+        status = CTL_NO;
+    } else {
+        status = show_map(ctl, reply);
+    }
+    resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit lock_break(struct ctl *ctl)
+{
+    operator_sign(ctl->client);
+    const char *reason = ctl->options->reason;
+    const char *const argv[] = {"LOCK", "BREAK", ctl->argv[1], "REASON", reason};
+    struct resp_value *reply;
+    enum ctl_exit status = ctl_ask(ctl, true, reason != NULL ? 5 : 3, argv, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    if (reply->type != RESP_INT)
+        status = ctl_surprised();
+    else if (ctl->options->json)
+        status = ctl_print_json(json_pack("{s:I}", "broken", (json_int_t)reply->n));
+    else
+        printf("%" PRId64 "\n", reply->n);
+    if (status == CTL_OK && reply->n == 0)
+        status = CTL_NO;
+    resp_value_free(reply);
+    return status;
+}
+
+// clang-format off
+const struct ctl_verb lock_verbs[] = {
+    {"list", "[PATTERN]", 0, 1, lock_list, .help = {
+         .summary = "List the locks that are held",
+         .details = "PATTERN is a glob pattern for the names (default: all locks).",
+         .examples = "holdfast lock list 'deploy*'",
+         .exits = "0\tThe locks were listed, even if none is held."}},
+    {"info", "NAME", 1, 1, lock_info, .help = {
+         .summary = "Show the holders and waiters of a lock",
+         .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit.",
+         .examples = "holdfast lock info deploy",
+         .exits = "0\tThe lock is held.\n"
+                  "1\tThe lock is free."}},
+    {"break", "NAME [--reason TEXT]", 1, 1, lock_break, OPTION_REASON, .help = {
+         .summary = "Release a lock by force",
+         .details = "Removes all holders of the lock, and prints how many there were. A holder may keep working until "
+                    "it notices the loss, so protect shared resources with the fencing token.",
+         .examples = "holdfast lock break deploy --reason 'the build host is down'",
+         .exits = "0\tAt least one holder was removed.\n"
+                  "1\tThe lock was free."}},
+    {NULL},
+};
+// clang-format on
+
+static bool is_verb(const char *word)
+{
+    return find_verb(lock_verbs, word) != NULL;
+}
+
+bool cmd_lock_has_begun(int argc, char **argv)
+{
+    return argc == 3 && strcmp(argv[0], "lock") == 0 && !is_verb(argv[1]);
+}
+
+static enum ctl_exit run_verb(struct ctl *ctl)
+{
+    enum ctl_exit status = CTL_OK;
+    ctl->client = ctl_open(ctl, 0, 0, &status);
+    if (ctl->client != NULL)
+        status = ctl_run_verb(ctl, "lock", lock_verbs);
+    client_close(ctl->client);
+    return status;
+}
+
+enum ctl_exit cmd_lock(struct ctl *ctl)
+{
+    if (is_verb(ctl->argv[0]) && (ctl->options->n_before < 0 || ctl->argc <= 2))
+        return run_verb(ctl);
+    if (ctl->options->n_before != 2 || ctl->argc < 2) /* "lock" and the name; or the "--" was forgotten. */
+        return ctl_usage(ctl->command, NULL);
+    return check_limits(ctl->options) ? (enum ctl_exit)run_under_lock(ctl) : CTL_USAGE;
+}

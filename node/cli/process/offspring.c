@@ -1,0 +1,144 @@
+/* offspring.c - the tree of processes as /proc has it. */
+#include "node/cli/process/offspring.h"
+#include <dirent.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define KILL_ROUNDS 500 /* Of 10 ms. */
+
+struct process {
+    pid_t pid, parent;
+    bool is_ours, has_ended;
+};
+
+struct processes {
+    struct process *all;
+    size_t n, cap;
+};
+
+void offspring_adopt(void)
+{
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+/* "PID (NAME) STATE PARENT ...", where the name may have anything in it. */
+static bool read_process(const char *pid, struct process *ret)
+{
+    char path[64], text[512];
+    snprintf(path, sizeof path, "/proc/%.20s/stat", pid);
+    FILE *f = fopen(path, "re");
+    if (f == NULL)
+        return false;
+    text[fread(text, 1, sizeof text - 1, f)] = '\0';
+    fclose(f);
+    const char *behind = strrchr(text, ')');
+    char state = '\0';
+    int parent = 0;
+    if (behind == NULL || sscanf(behind + 1, " %c %d", &state, &parent) != 2)
+        return false;
+    *ret = (struct process){.pid = (pid_t)atoi(pid), .parent = parent, .has_ended = state == 'Z' || state == 'X'};
+    return true;
+}
+
+static bool add(struct processes *p, const struct process *one)
+{
+    if (p->n == p->cap) {
+        size_t cap = 2 * p->cap + 64;
+        struct process *more = realloc(p->all, cap * sizeof *more);
+        if (more == NULL)
+            return false;
+        p->all = more;
+        p->cap = cap;
+    }
+    p->all[p->n++] = *one;
+    return true;
+}
+
+static void list(struct processes *ret)
+{
+    DIR *proc = opendir("/proc");
+    struct process one;
+    if (proc == NULL)
+        return;
+    for (struct dirent *e; (e = readdir(proc)) != NULL;)
+        if (e->d_name[0] >= '1' && e->d_name[0] <= '9' && read_process(e->d_name, &one) && !add(ret, &one))
+            break;
+    closedir(proc);
+}
+
+static bool is_ours(const struct processes *p, pid_t pid)
+{
+    for (size_t i = 0; i < p->n; i++)
+        if (p->all[i].pid == pid)
+            return p->all[i].is_ours;
+    return false;
+}
+
+/* Children first, then theirs, until nobody is new. */
+static void find_ours(struct processes *p)
+{
+    pid_t self = getpid();
+    for (bool found = true; found;) {
+        found = false;
+        for (size_t i = 0; i < p->n; i++) {
+            struct process *one = &p->all[i];
+            if (one->is_ours || (one->parent != self && !is_ours(p, one->parent)))
+                continue;
+            one->is_ours = found = true;
+        }
+    }
+}
+
+size_t offspring_signal(int signal)
+{
+    struct processes p = {0};
+    size_t n = 0;
+    siginfo_t info;
+    if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 && errno == ECHILD)
+        return 0; /* Without a child there is no descendant, and /proc need not be read. */
+    list(&p);
+    find_ours(&p);
+    for (size_t i = 0; i < p.n; i++) {
+        if (!p.all[i].is_ours || p.all[i].has_ended)
+            continue;
+        n++;
+        kill(p.all[i].pid, signal);
+    }
+    free(p.all);
+    return n;
+}
+
+void offspring_catch_up(pid_t child)
+{
+    sigset_t pending;
+    sigpending(&pending);
+    for (int signal = 1; signal < SIGRTMIN; signal++)
+        if (signal != SIGCHLD && sigismember(&pending, signal) == 1)
+            kill(child, signal);
+}
+
+void offspring_reap(pid_t but)
+{
+    siginfo_t info = {0};
+    while (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid != 0 && info.si_pid != but) {
+        waitpid(info.si_pid, NULL, 0);
+        info.si_pid = 0;
+    }
+}
+
+void offspring_kill(pid_t but)
+{
+    const struct timespec pause = {.tv_nsec = 10 * 1000000L};
+    for (int i = 0; i < KILL_ROUNDS && offspring_signal(SIGKILL) > 0; i++) {
+        nanosleep(&pause, NULL);
+        offspring_reap(but);
+    }
+}

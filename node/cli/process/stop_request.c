@@ -1,0 +1,44 @@
+/* stop_request.c - the handler only sets a flag and interrupts a client. */
+#include "node/cli/process/stop_request.h"
+#include "node/cli/process/guard.h"
+#include <signal.h>
+
+static struct client *volatile waiting;
+static volatile sig_atomic_t received;
+
+static void on_signal(int signum)
+{
+    received = signum;
+    if (waiting != NULL)
+        client_interrupt(waiting);
+}
+
+void stop_request_watch(void)
+{
+    const int ends[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_GONE};
+    struct sigaction now, then = {.sa_handler = on_signal};
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
+        if (sigaction(ends[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
+            sigaction(ends[i], &then, NULL);
+}
+
+void stop_request_interrupts(struct client *client)
+{
+    waiting = client;
+}
+
+int stop_request_signal(void)
+{
+    return received;
+}
+
+void stop_request_set(int signum)
+{
+    received = signum;
+}
+
+void stop_request_obey(void)
+{
+    if (received != 0)
+        guard_end_by(received);
+}

@@ -1,0 +1,22 @@
+/* plan.h - of all that is left of a cluster, the state and the log that lead furthest together. */
+#pragma once
+#include "node/cli/recover/remains.h"
+
+#define PLAN_WORDS_BYTES 600
+
+struct plan {
+    const struct remains *state; /* NULL: an empty one, as the log has all from the beginning. */
+    bool with_runs;
+    uint64_t from;                /* The index that it stands at. */
+    const struct remains *log;    /* NULL: none goes on from there. */
+    uint64_t index, term;         /* Where they lead. */
+    uint64_t committed;           /* With `until`: the entries up to this index are known to be committed. */
+    bool is_complete;             /* Every write that was acknowledged is in it. */
+    char words[PLAN_WORDS_BYTES]; /* What might be missing; or why there is no plan. */
+};
+
+/* Plans the state at exactly the index `until`, or the latest state if `until` is UINT64_MAX. Returns false if the
+ * copies cannot provide that state; `words` then says why. */
+bool plan_make(const struct remains *all, size_t n, uint64_t until, struct plan *ret);
+/* The one whose last entry it ends with. */
+const struct remains *plan_source(const struct plan *p);

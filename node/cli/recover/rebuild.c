@@ -1,0 +1,277 @@
+/* rebuild.c - the state is copied into a folder of the new directory, the log is applied to it there, and it is made a
+ * new cluster's. The result is a state file and a file `join`, as of a node that was given a snapshot. The folder goes
+ * last, and no node starts while it is there. */
+#include "node/cli/recover/rebuild.h"
+#include "node/server/commands/scripts.h"
+#include "raft/io_uv.h"
+#include "raft/member_list.h"
+#include "store/store.h"
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define REBUILD_CACHE_BYTES (256u << 20)
+#define REBUILD_PROGRESS_ENTRIES 1000
+#define SERVICE_USER "holdfast"
+#define PATH_BYTES (PATH_MAX + 300)
+
+static bool failed(struct rebuild *b, const char *what, const char *path)
+{
+    snprintf(b->error, sizeof b->error, "%s %.160s: %s", what, path, strerror(errno));
+    return false;
+}
+
+static const char *path_in(const char *dir, const char *name, char path[PATH_BYTES])
+{
+    snprintf(path, PATH_BYTES, "%.*s/%.255s", PATH_MAX, dir, name);
+    return path;
+}
+
+/* ---- Files ---- */
+
+/* Until one says no. */
+static bool each_name(struct rebuild *b, const char *dir,
+                      bool (*each)(struct rebuild *b, const char *dir, const char *name))
+{
+    DIR *d = opendir(dir);
+    bool ok = true;
+    if (d == NULL)
+        return failed(b, "cannot list", dir);
+    for (const struct dirent *e; ok && (e = readdir(d)) != NULL;)
+        ok = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || each(b, dir, e->d_name);
+    closedir(d);
+    return ok;
+}
+
+static const char *work_path(const struct rebuild *b, const char *name, char path[PATH_BYTES])
+{
+    char work[PATH_BYTES];
+    return path_in(path_in(b->into, JOIN_RECOVERING, work), name, path);
+}
+
+static bool is_no_obstacle(struct rebuild *b, const char *dir, const char *name)
+{
+    char path[PATH_BYTES];
+    bool is_ours = strcmp(name, JOIN_RECOVERING) == 0 || strcmp(name, STORE_FILE) == 0 ||
+                   strncmp(name, JOIN_FILE, strlen(JOIN_FILE)) == 0;
+    if (strcmp(name, "lock") == 0 || strcmp(name, "lost+found") == 0 ||
+        (is_ours && access(work_path(b, "", path), F_OK) == 0))
+        return true;
+    snprintf(b->error, sizeof b->error, "%.150s is not empty (%.40s): move it away, or choose another directory", dir,
+             name);
+    return false;
+}
+
+static bool remove_file(struct rebuild *b, const char *dir, const char *name)
+{
+    char path[PATH_BYTES];
+    return unlink(path_in(dir, name, path)) == 0 || errno == ENOENT || failed(b, "cannot remove", path);
+}
+
+/* Root recovers for the user whose directory it is. */
+static bool give_to_owner(struct rebuild *b, const char *dir, const char *name)
+{
+    char path[PATH_BYTES];
+    struct stat st;
+    if (geteuid() != 0 || stat(dir, &st) != 0 || strcmp(name, "lost+found") == 0)
+        return true;
+    return lchown(path_in(dir, name, path), st.st_uid, st.st_gid) == 0 || failed(b, "cannot change the owner of", path);
+}
+
+/* A directory that root creates goes to the owner of the old data directory, or else to the user of the service. */
+static bool choose_owner(struct rebuild *b)
+{
+    const struct remains *source = plan_source(b->plan);
+    struct stat owner;
+    if (!source->is_directory || stat(source->path, &owner) != 0 || owner.st_uid == 0) {
+        const struct passwd *user = getpwnam(SERVICE_USER);
+        if (user == NULL)
+            return true;
+        owner = (struct stat){.st_uid = user->pw_uid, .st_gid = user->pw_gid};
+    }
+    return lchown(b->into, owner.st_uid, owner.st_gid) == 0 || failed(b, "cannot change the owner of", b->into);
+}
+
+static bool copy_file(struct rebuild *b, const char *source, const char *name)
+{
+    char path[PATH_BYTES];
+    return copy_bytes(source, work_path(b, name, path), b->error) == 0;
+}
+
+static bool copy_run(struct rebuild *b, const char *dir, const char *name)
+{
+    char path[PATH_BYTES];
+    return strncmp(name, "run-", strlen("run-")) != 0 || copy_file(b, path_in(dir, name, path), name);
+}
+
+static bool copy_state(struct rebuild *b)
+{
+    const struct remains *from = b->plan->state;
+    char wal[PATH_BYTES];
+    if (from == NULL)
+        return true;
+    snprintf(wal, sizeof wal, "%s-wal", from->state_path);
+    return copy_file(b, from->state_path, STORE_FILE) &&
+           (access(wal, F_OK) != 0 || copy_file(b, wal, STORE_FILE "-wal")) &&
+           (!b->plan->with_runs || each_name(b, from->path, copy_run));
+}
+
+/* ---- The state ---- */
+
+static bool store_ok(struct rebuild *b, const struct store *s, int rc)
+{
+    if (rc != 0)
+        snprintf(b->error, sizeof b->error, "%s", store_error(s));
+    return rc == 0;
+}
+
+static int apply_entry(struct store *s, uint64_t index, const struct log_entry *e)
+{
+    struct outcome_buf outcomes = {0};
+    enum store_applied applied;
+    if (e->type != LOG_COMMAND) { /* The old members are of no concern. */
+        store_skip(s, index, e->term);
+        return 0;
+    }
+    int rc = store_apply(s, index, e->term, e->blob->bytes + e->offset, e->len, &outcomes, &applied);
+    outcome_buf_release(&outcomes);
+    if (rc == 0 && store_dirty_bytes(s) > REBUILD_CACHE_BYTES)
+        rc = store_flush_now(s);
+    return rc == 0 ? store_poll(s, 0) : rc;
+}
+
+static bool replay(struct rebuild *b, struct store *s)
+{
+    const struct plan *p = b->plan;
+    int rc = 0;
+    if (store_applied(s) > p->index) {
+        snprintf(b->error, sizeof b->error,
+                 "the state is at index %" PRIu64 ", after the planned index %" PRIu64 ": check the disk for errors",
+                 store_applied(s), p->index);
+        return false;
+    }
+    for (uint64_t index = store_applied(s) + 1; rc == 0 && index <= p->index; index++) {
+        struct log_entry e;
+        if (p->log == NULL || log_read(p->log->log, index, &e) != 0) {
+            snprintf(b->error, sizeof b->error, "entry %" PRIu64 " can no longer be read: check the disk for errors",
+                     index);
+            return false;
+        }
+        rc = apply_entry(s, index, &e);
+        blob_unref(e.blob);
+        if (index % REBUILD_PROGRESS_ENTRIES == 0)
+            b->progress(b->ctx, index);
+    }
+    return store_ok(b, s, rc);
+}
+
+static bool refound(struct rebuild *b, struct store *s)
+{
+    struct replica_member members[CONFIG_MEMBERS_MAX];
+    struct blob *conf;
+    uint64_t identity;
+    if (getrandom(&identity, sizeof identity, 0) != sizeof identity)
+        return failed(b, "cannot generate", "a random cluster identity");
+    for (size_t i = 0; i < b->join.n_members; i++) {
+        members[i].id = b->join.members[i].id;
+        members[i].voter = members[i].id == b->join.node_id;
+        memcpy(members[i].address, b->join.members[i].address, sizeof members[i].address);
+    }
+    if (member_list_encode(members, b->join.n_members, b->error, &conf) != 0)
+        return false;
+    b->sessions = store_sessions(s);
+    if (b->forgets_users)
+        store_forget_users(s);
+    int rc = store_refound(s, copy_next_revision(store_revision(s), time(NULL)), identity | 1, conf->bytes, conf->len);
+    blob_unref(conf);
+    return store_ok(b, s, rc == 0 ? store_flush_now(s) : rc);
+}
+
+static bool make_state(struct rebuild *b, const char *work)
+{
+    const struct store_options o = {.dir = work,
+                                    .cluster_id = plan_source(b->plan)->cluster_id,
+                                    .cache_bytes = REBUILD_CACHE_BYTES,
+                                    .checkpoint_bytes = REBUILD_CACHE_BYTES,
+                                    .script_host = &scripts_host};
+    struct store *s = NULL;
+    bool ok = copy_state(b) && store_open(&o, b->error, &s) == 0 && replay(b, s) && refound(b, s);
+    store_abandon(s);
+    return ok;
+}
+
+static bool put_in_place(struct rebuild *b)
+{
+    char made[PATH_BYTES], path[PATH_BYTES];
+    uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
+    struct copy_info info;
+    if (getrandom(cluster_id, sizeof cluster_id, 0) != sizeof cluster_id)
+        return failed(b, "cannot generate", "a random cluster identity");
+    store_cluster_hex(cluster_id, b->join.cluster_id);
+    if (copy_hand_over(work_path(b, STORE_FILE, made), cluster_id, b->error) != 0 ||
+        copy_look(made, true, b->error, &info) != 0)
+        return false;
+    b->keys = info.keys;
+    b->jobs = info.jobs;
+    if (rename(made, path_in(b->into, STORE_FILE, path)) != 0)
+        return failed(b, "cannot write", path);
+    return join_store(b->into, &b->join, b->error) == 0 && each_name(b, b->into, give_to_owner);
+}
+
+/* ---- All of it ---- */
+
+/* Callers see only EIO or SQLite's "disk I/O error". The real error is kept here. No other thread does I/O. */
+static void on_disk_failure(void *ctx, const char *why)
+{
+    struct rebuild *b = ctx;
+    size_t len = strlen(why), cut = len < sizeof b->disk_failure ? 0 : len - sizeof b->disk_failure + 1;
+    if (b->disk_failure[0] == '\0')
+        snprintf(b->disk_failure, sizeof b->disk_failure, "%s", why + cut); /* The end has the file and the error. */
+}
+
+static bool sync_directory(struct rebuild *b, struct io *io)
+{
+    return io->ops->sync_dir(io) == 0 || failed(b, "cannot fsync", b->into);
+}
+
+static bool build(struct rebuild *b, struct io *io)
+{
+    char work[PATH_BYTES];
+    if (mkdir(path_in(b->into, JOIN_RECOVERING, work), 0700) != 0 && errno != EEXIST)
+        return failed(b, "cannot create", work);
+    bool ok = sync_directory(b, io) && each_name(b, work, remove_file) && make_state(b, work) && put_in_place(b) &&
+              b->disk_failure[0] == '\0';
+    if (!ok && !(remove_file(b, b->into, STORE_FILE) && remove_file(b, b->into, JOIN_FILE) &&
+                 remove_file(b, b->into, JOIN_FILE ".new")))
+        return false;
+    return each_name(b, work, remove_file) && (rmdir(work) == 0 || failed(b, "cannot remove", work)) &&
+           sync_directory(b, io) && ok;
+}
+
+/* It is looked into before it is locked, which leaves a file; and again, when nobody else can be at work there. */
+bool rebuild_run(struct rebuild *b)
+{
+    uv_loop_t loop;
+    struct io *io = NULL;
+    bool is_new = access(b->into, F_OK) != 0;
+    if (!is_new && !each_name(b, b->into, is_no_obstacle))
+        return false;
+    if (uv_loop_init(&loop) != 0)
+        return failed(b, "cannot open", b->into);
+    disk_on_failure(on_disk_failure, b);
+    bool ok = io_uv_open(&(struct io_uv_options){.directory = b->into, .loop = &loop}, b->error, &io) == 0 &&
+              each_name(b, b->into, is_no_obstacle) && (!is_new || geteuid() != 0 || choose_owner(b)) && build(b, io);
+    disk_on_failure(NULL, NULL);
+    if (!ok && b->disk_failure[0] != '\0')
+        memcpy(b->error, b->disk_failure, sizeof b->error);
+    io_uv_close(io);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    uv_loop_close(&loop);
+    return ok;
+}

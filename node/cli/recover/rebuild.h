@@ -1,0 +1,21 @@
+/* rebuild.h - carry out a plan: the data directory of the first node of a new cluster. */
+#pragma once
+#include "node/server/member/join.h"
+#include "node/cli/recover/plan.h"
+
+struct rebuild {
+    const struct plan *plan;
+    const char *into; /* Empty, not there, or left by a rebuild that was broken off. */
+    struct join join; /* node_id is the only voter, the other members are learners. cluster_id is filled in. */
+    bool forgets_users;
+    void (*progress)(void *ctx, uint64_t index);
+    void *ctx;
+
+    uint64_t keys, sessions; /* That it has; that were ended. */
+    struct copy_jobs jobs;
+    char error[256];
+    char disk_failure[256]; /* The first sync or read that failed, or "". */
+};
+
+/* False, with a sentence: nothing of it is left in the directory. */
+bool rebuild_run(struct rebuild *b);

@@ -1,0 +1,194 @@
+/* admission.c - `setup install` joins the cluster on the node's behalf. It logs in, creates a join token and uses it at
+ * once. No token can therefore expire in a bundle, and the node's settings never contain anything temporary. */
+#include "node/cli/setup/admission.h"
+#include "node/client/leader_conn.h"
+#include "node/cli/cluster/ask.h"
+#include "node/cli/cluster/members.h"
+#include "node/cli/base/operator.h"
+#include "store/base/thread.h"
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PROBE_MS 1000
+#define RETRY_MS 200
+#define TOKEN_TTL_S "60"
+
+void admission_advise_replacing(const struct machine *m)
+{
+    fprintf(stderr,
+            "To start a new node on this machine, run 'holdfast setup replace DIR %s', and install the new bundle.\n",
+            machine_name(m).text);
+}
+
+static enum ctl_exit reject_used_id(const struct machine *m)
+{
+    ctl_say(CTL_REFUSED,
+            "node %" PRId64 " has run before or was replaced, so it cannot start with an empty data directory", m->id);
+    admission_advise_replacing(m);
+    return CTL_REFUSED;
+}
+
+enum id_state { ID_UNUSED, ID_RESERVED, ID_USED };
+
+/* A member learns another's client address from their first connection. Initial members are voters from the start, so
+ * only a recovery lists one as a learner that has never connected. */
+static enum id_state reported_state(const struct resp_value *reply, int64_t id)
+{
+    struct members list;
+    if (reply == NULL || !members_from_reply(reply, &list))
+        return ID_UNUSED;
+    const struct member *m = members_find(&list, id);
+    if (m == NULL || m->client_address[0] != '\0')
+        return ID_USED;
+    return strcmp(m->role, "voter") == 0 ? ID_UNUSED : ID_RESERVED;
+}
+
+enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle *b, bool *ret_must_join)
+{
+    struct machine_text addresses[MACHINES_MAX];
+    struct ask asks[MACHINES_MAX];
+    struct ctl briefly = *ctl;
+    size_t n = 0;
+    bool is_used = false, is_reserved = false;
+    briefly.timeout_ms = PROBE_MS;
+    for (const struct machine *m = b->roster.machines.all; m < b->roster.machines.all + b->roster.machines.n; m++) {
+        addresses[n] = machine_address(m, PORT_CLIENT);
+        asks[n] = (struct ask){.address = addresses[n].text};
+        n += m != b->node;
+    }
+    ask_all(&briefly, asks, n, 2, (const char *const[]){"MEMBER", "LIST"});
+    for (size_t i = 0; i < n; i++) {
+        enum id_state state = reported_state(asks[i].reply, b->node->id);
+        is_used |= state == ID_USED;
+        is_reserved |= state == ID_RESERVED;
+    }
+    *ret_must_join = is_reserved;
+    ask_release(asks, n);
+    return is_used ? reject_used_id(b->node) : CTL_OK;
+}
+
+/* ---- Joining ---- */
+
+static enum ctl_exit advise_on_login(enum ctl_exit status)
+{
+    if (status == CTL_REFUSED)
+        fputs("The node was not started. If the password has changed, write it to DIR/password, run 'holdfast setup "
+              "renew DIR', and install the new bundle.\n"
+              "To log in as another administrator, set HOLDFAST_USER and HOLDFAST_PASSWORD_FILE.\n",
+              stderr);
+    return status;
+}
+
+/* Returns the ID of the member that the node replaces, or 0. */
+static int64_t find_replaced(const struct members *list, const struct machine *m)
+{
+    const struct member *old = members_find_at(list, machine_address(m, PORT_PEER).text);
+    if (old != NULL && old->id != m->id)
+        return old->id;
+    for (size_t i = 0; i < list->n; i++)
+        if (machine_succeeds(m, list->all[i].id))
+            return list->all[i].id;
+    return 0;
+}
+
+static int64_t highest_id(const struct members *list)
+{
+    int64_t id = 0;
+    for (size_t i = 0; i < list->n; i++)
+        id = list->all[i].id > id ? list->all[i].id : id;
+    return id;
+}
+
+/* A learner with this ID may be left from an earlier attempt. The cluster decides about that case. */
+static enum ctl_exit check_id(const struct members *list, const struct machine *m)
+{
+    const struct member *own = members_find(list, m->id);
+    if (own != NULL ? strcmp(own->role, "voter") != 0 : highest_id(list) < m->id)
+        return CTL_OK;
+    if (own != NULL && strcmp(own->peer_address, machine_address(m, PORT_PEER).text) == 0)
+        return reject_used_id(m);
+    if (own != NULL)
+        ctl_say(CTL_REFUSED,
+                "node %" PRId64
+                " is a member at %s, and this machine does not have its data; either 'setup move' named "
+                "another machine, or this bundle comes from an old copy of the cluster's directory",
+                m->id, own->peer_address);
+    else
+        ctl_say(CTL_REFUSED,
+                "node %" PRId64 " cannot join, because the cluster already has the higher ID %" PRId64 "; this bundle "
+                "is outdated, or a later bundle was installed first",
+                m->id, highest_id(list));
+    admission_advise_replacing(m);
+    return CTL_REFUSED;
+}
+
+/* Sets *ret_retry if the cluster may accept the same request soon. A token is valid at the node that created it at
+ * once, and at the other nodes a moment later. */
+static enum ctl_exit try_join(const struct ctl *ctl, const struct machine *m, int64_t replaced, bool *ret_retry,
+                              struct join *ret)
+{
+    char id[MEMBERS_ID_MAX], old[MEMBERS_ID_MAX];
+    struct resp_value *token = NULL, *reply = NULL;
+    struct machine_text address = machine_address(m, PORT_PEER);
+    bool may_retry = *ret_retry;
+    *ret_retry = false;
+    snprintf(id, sizeof id, "%" PRId64, m->id);
+    snprintf(old, sizeof old, "%" PRId64, replaced);
+    enum ctl_exit status = ctl_ask(ctl, false, 3, (const char *const[]){"MEMBER", "TOKEN", TOKEN_TTL_S}, NULL, &token);
+    if (status != CTL_OK)
+        return advise_on_login(status);
+    const char *const argv[] = {"MEMBER", "JOIN", token->bytes, address.text, "ID", id, "REPLACES", old};
+    status =
+        token->type == RESP_BULK ? ctl_call(ctl, false, replaced != 0 ? 8 : 6, argv, NULL, &reply) : ctl_surprised();
+    resp_value_free(token);
+    if (status != CTL_OK)
+        return status;
+    if (may_retry && (leader_conn_reply_is(reply, "INPROGRESS") || leader_conn_reply_is(reply, "UNKNOWN")))
+        *ret_retry = true;
+    else if ((status = ctl_reply(&reply)) == CTL_OK &&
+             ((reply->type != RESP_BULK && reply->type != RESP_VERBATIM) || !join_parse(reply->bytes, reply->len, ret)))
+        status = ctl_surprised();
+    resp_value_free(reply);
+    return status;
+}
+
+static enum ctl_exit join(const struct ctl *ctl, const struct machine *m, struct join *ret)
+{
+    struct members list;
+    uint64_t deadline_ms = thread_now_ms() + ctl->timeout_ms;
+    enum ctl_exit status = members_get_from_leader(ctl, -1, &list);
+    if (status != CTL_OK)
+        return advise_on_login(status);
+    if (check_id(&list, m) != CTL_OK)
+        return CTL_REFUSED;
+    int64_t replaced = find_replaced(&list, m);
+    for (bool retry = true; retry; poll(NULL, 0, retry ? RETRY_MS : 0)) {
+        retry = thread_now_ms() < deadline_ms;
+        status = try_join(ctl, m, replaced, &retry, ret);
+    }
+    ret->wants_vote = true;
+    ret->replaces = (uint64_t)replaced;
+    return status;
+}
+
+enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, struct join *ret)
+{
+    enum ctl_exit status = CTL_OK;
+    struct ctl asking = *ctl;
+    asking.client = ctl_open(ctl, 0, ctl->timeout_ms, &status);
+    if (asking.client == NULL)
+        return status;
+    operator_sign(asking.client);
+    printf("Asking the cluster to admit node %" PRId64 " (timeout: %g s).\n", b->node->id, ctl->timeout_ms / 1000.0);
+    fflush(stdout);
+    status = join(&asking, b->node, ret);
+    client_close(asking.client);
+    if (status == CTL_UNAVAILABLE)
+        fputs("The node was not started: this bundle joins a running cluster, which needs a quorum.\n"
+              "Run 'holdfast status', fix the cause, and install the bundle again. If the cluster has never run, use "
+              "'holdfast setup create' with a new directory.\n",
+              stderr);
+    return status;
+}

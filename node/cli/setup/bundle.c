@@ -1,0 +1,197 @@
+/* bundle.c - converts bundles and rosters to and from JSON. A checksum of the values detects a damaged copy, and still
+ * holds after a transfer has changed the line ends. */
+#include "node/cli/setup/bundle.h"
+#include "node/cli/setup/file.h"
+#include <errno.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define FORMAT_FIELD "holdfast_setup"
+#define FORMAT 1
+#define CLUSTER_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
+#define CHECKSUM_BYTES 16
+
+struct checksum {
+    char hex[2 * CHECKSUM_BYTES + 1];
+};
+
+static struct checksum checksum_of(const json_t *json)
+{
+    struct checksum sum = {""};
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    if (text != NULL && EVP_Digest(text, strlen(text), digest, NULL, EVP_sha256(), NULL) == 1)
+        for (size_t i = 0; i < CHECKSUM_BYTES; i++)
+            snprintf(sum.hex + 2 * i, 3, "%02x", digest[i]);
+    free(text);
+    return sum;
+}
+
+/* ---- Writing ---- */
+
+static json_t *machine_to_json(const struct machine *m)
+{
+    json_t *replaces = json_array();
+    for (size_t i = 0; i < MACHINE_PREDECESSORS_MAX && m->predecessors[i] != 0; i++)
+        json_array_append_new(replaces, json_integer(m->predecessors[i]));
+    return json_pack("{s:I, s:s, s:i, s:o}", "id", (json_int_t)m->id, "address", machine_address(m, PORT_CLIENT).text,
+                     "instance", (int)m->instance, "replaces", replaces);
+}
+
+static json_t *roster_to_json(const struct roster *r)
+{
+    json_t *machines = json_array();
+    for (size_t i = 0; i < r->machines.n; i++)
+        json_array_append_new(machines, machine_to_json(&r->machines.all[i]));
+    return json_pack("{s:i, s:s, s:I, s:o}", FORMAT_FIELD, FORMAT, "cluster", r->cluster, "serial",
+                     (json_int_t)r->serial, "machines", machines);
+}
+
+static enum ctl_exit write_json(json_t *json, const char *path)
+{
+    char *text = json != NULL ? json_dumps(json, JSON_INDENT(2)) : NULL, *line = NULL;
+    json_decref(json);
+    bool is_made = text != NULL && asprintf(&line, "%s\n", text) >= 0;
+    free(text);
+    if (!is_made)
+        return ctl_say(CTL_OUTPUT, "cannot write %s: the password or the CA's certificate is not UTF-8 text", path);
+    enum ctl_exit status = file_write(path, line, FILE_PRIVATE);
+    free(line);
+    return status;
+}
+
+enum ctl_exit roster_write(const struct roster *r, const char *path)
+{
+    return write_json(roster_to_json(r), path);
+}
+
+enum ctl_exit bundle_write(const struct bundle *b, const char *path)
+{
+    json_t *json = roster_to_json(&b->roster);
+    int rc = json_object_update_new(json, json_pack("{s:s, s:s}", "ca", b->ca, "password", b->password));
+    if (b->node != NULL)
+        rc |= json_object_update_new(json, json_pack("{s:I, s:b, s:s, s:s}", "node", (json_int_t)b->node->id,
+                                                     "bootstraps", b->bootstraps, "cert", b->cert, "key", b->key));
+    if (rc != 0 || json_object_set_new(json, "checksum", json_string(checksum_of(json).hex)) != 0) {
+        json_decref(json);
+        json = NULL;
+    }
+    return write_json(json, path);
+}
+
+/* ---- Reading ---- */
+
+static bool machine_from_json(json_t *json, struct machine *ret)
+{
+    json_int_t id;
+    int instance;
+    const char *address;
+    json_t *replaces;
+    if (json_unpack(json, "{s:I, s:s, s:i, s:o}", "id", &id, "address", &address, "instance", &instance, "replaces",
+                    &replaces) != 0 ||
+        machine_parse(address, ret) != NULL || id < 1 || id > UINT32_MAX || instance < 0)
+        return false;
+    ret->id = id;
+    ret->instance = (unsigned)instance;
+    for (size_t i = 0; i < MACHINE_PREDECESSORS_MAX; i++)
+        ret->predecessors[i] = json_integer_value(json_array_get(replaces, i));
+    return true;
+}
+
+static bool roster_from_json(json_t *json, struct roster *ret)
+{
+    const char *cluster;
+    json_int_t serial;
+    json_t *machines;
+    if (json_unpack(json, "{s:s, s:I, s:o}", "cluster", &cluster, "serial", &serial, "machines", &machines) != 0 ||
+        cluster[0] == '\0' || strlen(cluster) >= sizeof ret->cluster ||
+        cluster[strspn(cluster, CLUSTER_CHARACTERS)] != '\0' || json_array_size(machines) == 0 ||
+        json_array_size(machines) > MACHINES_MAX || serial == INT64_MAX)
+        return false;
+    strcpy(ret->cluster, cluster);
+    ret->serial = serial;
+    for (ret->machines.n = 0; ret->machines.n < json_array_size(machines); ret->machines.n++)
+        if (!machine_from_json(json_array_get(machines, ret->machines.n), &ret->machines.all[ret->machines.n]))
+            return false;
+    return true;
+}
+
+static bool has_valid_checksum(json_t *json)
+{
+    json_t *stored = json_incref(json_object_get(json, "checksum"));
+    json_object_del(json, "checksum");
+    bool is_valid = json_is_string(stored) && strcmp(json_string_value(stored), checksum_of(json).hex) == 0;
+    json_decref(stored);
+    return is_valid;
+}
+
+static bool bundle_from_json(struct bundle *b)
+{
+    json_int_t id = 0;
+    int bootstraps = 0;
+    if (!has_valid_checksum(b->json) || !roster_from_json(b->json, &b->roster) ||
+        json_unpack(b->json, "{s:s, s:s, s?I, s?b, s?s, s?s}", "ca", &b->ca, "password", &b->password, "node", &id,
+                    "bootstraps", &bootstraps, "cert", &b->cert, "key", &b->key) != 0)
+        return false;
+    b->bootstraps = bootstraps != 0;
+    for (size_t i = 0; i < b->roster.machines.n; i++)
+        if (b->roster.machines.all[i].id == id)
+            b->node = &b->roster.machines.all[i];
+    return id == 0 || (b->node != NULL && b->cert != NULL && b->key != NULL);
+}
+
+/* Sets *ret to NULL if the file is not JSON. The parser's message is not shown, because it may quote a secret. */
+static enum ctl_exit read_json(const char *path, const char *name, json_t **ret)
+{
+    char *text = file_read(path);
+    if (text == NULL && errno != EILSEQ && errno != EFBIG)
+        return ctl_say(CTL_INPUT, "cannot read %s: %s", name, strerror(errno));
+    *ret = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    free(text);
+    json_int_t format = json_integer_value(json_object_get(*ret, FORMAT_FIELD));
+    if (format > FORMAT)
+        return ctl_say(CTL_INPUT, "%s has format %lld, but this version of holdfast reads format %d; upgrade it", name,
+                       format, FORMAT);
+    return CTL_OK;
+}
+
+enum ctl_exit bundle_read(struct bundle *b, const char *path)
+{
+    *b = (struct bundle){0};
+    bool is_input = strcmp(path, "-") == 0;
+    if (is_input && isatty(STDIN_FILENO))
+        return ctl_say(CTL_USAGE, "standard input is a terminal; redirect it from a bundle, or name the bundle's file");
+    const char *name = is_input ? "standard input" : path;
+    enum ctl_exit status = read_json(is_input ? NULL : path, name, &b->json);
+    if (status == CTL_OK && (b->json == NULL || !bundle_from_json(b)))
+        return ctl_say(CTL_INPUT,
+                       "%s is not a bundle, or it is truncated or corrupt; copy the .bundle file again from the "
+                       "directory that 'holdfast setup create' made",
+                       name);
+    return status;
+}
+
+enum ctl_exit bundle_read_node(struct bundle *b, const char *path)
+{
+    enum ctl_exit status = bundle_read(b, path);
+    return status == CTL_OK && b->node == NULL ? ctl_say(CTL_INPUT, "%s is not the bundle of a node", path) : status;
+}
+
+void bundle_release(struct bundle *b)
+{
+    json_decref(b->json);
+    b->json = NULL;
+}
+
+enum ctl_exit roster_read(struct roster *r, const char *path)
+{
+    json_t *json = NULL;
+    enum ctl_exit status = read_json(path, path, &json);
+    if (status == CTL_OK && (json == NULL || !roster_from_json(json, r)))
+        status = ctl_say(CTL_INPUT, "%s is corrupt; restore it from a backup of the directory", path);
+    json_decref(json);
+    return status;
+}

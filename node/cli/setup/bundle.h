@@ -1,0 +1,35 @@
+/* bundle.h - a bundle: everything that one machine needs, as a JSON file. docs/internals/disk-formats.md has the
+ * format. A function that returns an exit status has reported its failure on standard error. */
+#pragma once
+#include "node/cli/base/ctl.h"
+#include "node/cli/setup/machine.h"
+#include <jansson.h>
+
+#define BUNDLE_CLUSTER_NAME_BYTES 64
+
+/* The part of a bundle that is the same for all machines, and holds no secret. */
+struct roster {
+    char cluster[BUNDLE_CLUSTER_NAME_BYTES]; /* Random, so it also identifies the cluster. */
+    int64_t serial;                          /* Grows with every change. */
+    struct machines machines;
+};
+
+struct bundle {
+    struct roster roster;
+    const char *ca, *password;
+    const struct machine *node; /* An element of the roster, or NULL in the bundle for clients. */
+    const char *cert, *key;
+    bool bootstraps; /* With an empty data directory, the node is an initial member. Otherwise it joins. */
+    json_t *json;    /* Owns the strings of a bundle that was read. NULL: nothing was read. */
+};
+
+/* Reads a file, or standard input if the path is "-". Call bundle_release() in every case. */
+enum ctl_exit bundle_read(struct bundle *b, const char *path);
+/* The same, but fails for the bundle of clients. */
+enum ctl_exit bundle_read_node(struct bundle *b, const char *path);
+/* Only the file's owner can read it. */
+enum ctl_exit bundle_write(const struct bundle *b, const char *path);
+void bundle_release(struct bundle *b);
+
+enum ctl_exit roster_read(struct roster *r, const char *path);
+enum ctl_exit roster_write(const struct roster *r, const char *path);

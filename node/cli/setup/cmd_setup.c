@@ -1,0 +1,460 @@
+/* cmd_setup.c - `holdfast setup`: the verbs that make bundles in a cluster's directory, and the verbs that install a
+ * bundle and run its node. The parts are in node/cli/setup/. */
+#include "node/cli/setup/certificate.h"
+#include "node/cli/setup/admission.h"
+#include "node/cli/setup/install.h"
+#include "node/cli/setup/inventory.h"
+#include "node/cli/setup/startup.h"
+#include "node/cli/setup/data_dir.h"
+#include "raft/tls/context.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define DAY_S 86400
+
+/* ---- Certificates and bundles ---- */
+
+/* A directory may already have a CA, such as an intermediate CA of the operator's organization. */
+static enum ctl_exit make_authority(const struct inventory *v)
+{
+    struct certificate ca = {0};
+    if (file_exists(inventory_path(v, "ca.crt").text) || file_exists(inventory_path(v, "ca.key").text)) {
+        printf("Using the existing CA in %s.\n", v->dir);
+        return CTL_OK;
+    }
+    const struct certificate_wish wish = {.name = v->roster.cluster, .days = CERTIFICATE_AUTHORITY_DAYS};
+    bool ok = certificate_make(&ca, &wish, NULL) && certificate_store(&ca, inventory_path(v, "ca").text);
+    certificate_release(&ca);
+    return ok ? CTL_OK : CTL_OUTPUT;
+}
+
+static int certificate_days(const struct ctl *ctl)
+{
+    return ctl->options->days != 0 ? (int)ctl->options->days : CERTIFICATE_DAYS;
+}
+
+/* No certificate outlives its CA, so a renewal may gain little or no time. */
+static void warn_if_shortened(const struct ctl *ctl, const struct certificate *ca)
+{
+    struct tm end;
+    char day[32];
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(ca->x509), &end) != 1 ||
+        (timegm(&end) - time(NULL)) / DAY_S + 1 >= certificate_days(ctl))
+        return;
+    strftime(day, sizeof day, "%Y-%m-%d", &end);
+    ctl_say(CTL_OK,
+            "warning: the CA expires on %s, and so do the new certificates; rotate the CA before then, as in "
+            "docs/operating/setup.md#renew-the-certificates",
+            day);
+}
+
+static enum ctl_exit issue(const struct ctl *ctl, const struct inventory *v, const struct machine *m,
+                           const struct certificate *ca)
+{
+    struct certificate c = {0};
+    struct path name = path_format("node-%" PRId64, m->id);
+    struct path names =
+        path_format("URI:" TLS_NODE_URI "%" PRId64 ",%s:%s", m->id, machine_has_ip_address(m) ? "IP" : "DNS", m->host);
+    const struct certificate_wish wish = {.name = name.text,
+                                          .purposes = "serverAuth,clientAuth",
+                                          .other_names = names.text,
+                                          .days = certificate_days(ctl)};
+    enum ctl_exit status = !certificate_make(&c, &wish, ca)                           ? CTL_INPUT
+                           : certificate_store(&c, inventory_path(v, name.text).text) ? CTL_OK
+                                                                                      : CTL_OUTPUT;
+    certificate_release(&c);
+    return status;
+}
+
+/* Gives `n` machines of the inventory new certificates and bundles, and saves the inventory. */
+static enum ctl_exit make_bundles(const struct ctl *ctl, const struct inventory *v, const struct machine *machines,
+                                  size_t n, bool bootstraps)
+{
+    struct certificate ca = {0};
+    enum ctl_exit status = certificate_load_authority(&ca, inventory_path(v, "ca").text) ? CTL_OK : CTL_INPUT;
+    for (size_t i = 0; status == CTL_OK && i < n; i++) {
+        status = issue(ctl, v, &machines[i], &ca);
+        if (status == CTL_OK)
+            status = inventory_write_bundle(v, &machines[i], bootstraps);
+    }
+    if (status == CTL_OK)
+        warn_if_shortened(ctl, &ca);
+    certificate_release(&ca);
+    return status == CTL_OK ? inventory_save(v) : status;
+}
+
+static void delete_bundle(const struct inventory *v, const struct machine *m)
+{
+    unlink(inventory_path(v, machine_bundle_name(m).text).text);
+}
+
+static void print_install(const struct inventory *v, const char *host, const char *bundle)
+{
+    printf("  ssh %s sudo holdfast setup install - <%s\n", host, path_quote(inventory_path(v, bundle).text).text);
+}
+
+static void print_installs(const struct inventory *v, const struct machine *machines, size_t n)
+{
+    puts(n > 1 ? "Next: install each bundle on its machine:" : "Next: install the bundle on its machine:");
+    for (size_t i = 0; i < n; i++)
+        print_install(v, machines[i].host, machine_bundle_name(&machines[i]).text);
+}
+
+static void print_profile_update(const struct inventory *v)
+{
+    puts("Then update the client profile on the other nodes and on each worker host:");
+    print_install(v, "HOST", MACHINE_CLIENT_BUNDLE);
+}
+
+static void print_tolerance(const struct inventory *v)
+{
+    size_t n = v->roster.machines.n;
+    if (n < 3)
+        printf("Note: %s no failure. Three nodes tolerate one.\n",
+               n == 1 ? "one node tolerates" : "two nodes tolerate");
+    else if (n % 2 == 0)
+        printf("Note: %zu nodes tolerate no more failures than %zu. An odd number is better.\n", n, n - 1);
+}
+
+/* ---- Verbs for the cluster's directory ---- */
+
+static enum ctl_exit list_machines(const struct ctl *ctl, struct inventory *v)
+{
+    struct machines *list = &v->roster.machines;
+    for (int i = 2; i < ctl->argc; i++) {
+        struct machine m;
+        if (inventory_parse_new(v, ctl->argv[i], NULL, &m) != CTL_OK)
+            return CTL_USAGE;
+        m.id = i - 1;
+        if (inventory_add(v, &m) != CTL_OK)
+            return CTL_USAGE;
+    }
+    for (struct machine *m = list->all; m < list->all + list->n; m++)
+        m->instance = inventory_shares_host(v, m) ? m->port : 0;
+    return CTL_OK;
+}
+
+static enum ctl_exit run_create(struct ctl *ctl)
+{
+    struct inventory v;
+    const struct machines *list = &v.roster.machines;
+    inventory_init(&v, ctl->argv[1]);
+    if (path_check_directory(v.dir) != CTL_OK || list_machines(ctl, &v) != CTL_OK)
+        return CTL_USAGE;
+    enum ctl_exit status = inventory_create(&v);
+    if (status == CTL_OK)
+        status = make_authority(&v);
+    if (status == CTL_OK)
+        status = make_bundles(ctl, &v, list->all, list->n, true);
+    if (status != CTL_OK)
+        return status;
+    printf("Created the directory %s for the nodes %s.\n", v.dir, machines_client_addresses(list).text);
+    puts("It holds the CA's key and the password. Keep it private, and back it up.");
+    print_tolerance(&v);
+    print_installs(&v, list->all, list->n);
+    puts("Then install the client profile on each worker host:");
+    print_install(&v, "HOST", MACHINE_CLIENT_BUNDLE);
+    return CTL_OK;
+}
+
+/* Parses the address of a node that is new in the cluster. */
+static enum ctl_exit parse_newcomer(const struct inventory *v, const char *text, const struct machine *leaving,
+                                    struct machine *ret)
+{
+    enum ctl_exit status = inventory_parse_new(v, text, leaving, ret);
+    ret->id = inventory_next_id(v);
+    ret->instance = inventory_shares_host(v, ret) ? ret->port : 0;
+    return status;
+}
+
+/* Appends the machine to the inventory, and makes its bundle. */
+static enum ctl_exit enroll(const struct ctl *ctl, struct inventory *v, const struct machine *m)
+{
+    enum ctl_exit status = inventory_add(v, m);
+    return status == CTL_OK ? make_bundles(ctl, v, &v->roster.machines.all[v->roster.machines.n - 1], 1, false)
+                            : status;
+}
+
+static enum ctl_exit run_add(struct ctl *ctl)
+{
+    struct inventory v;
+    struct machine m;
+    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    if (status == CTL_OK)
+        status = parse_newcomer(&v, ctl->argv[2], NULL, &m);
+    if (status == CTL_OK)
+        status = enroll(ctl, &v, &m);
+    if (status != CTL_OK)
+        return status;
+    printf("Made a bundle for the new node %" PRId64 " at %s.\n", m.id, machine_address(&m, PORT_CLIENT).text);
+    print_tolerance(&v);
+    print_installs(&v, &m, 1);
+    print_profile_update(&v);
+    return CTL_OK;
+}
+
+static bool names_address(const char *text, const struct machine *m)
+{
+    struct machine named;
+    return machine_parse(text, &named) == NULL && machine_same_address(&named, m);
+}
+
+static enum ctl_exit run_replace(struct ctl *ctl)
+{
+    struct inventory v;
+    struct machine *listed = NULL;
+    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    if (status != CTL_OK || (status = inventory_find(&v, ctl->argv[2], &listed)) != CTL_OK)
+        return status;
+    struct machine old = *listed, m = old;
+    bool moves = ctl->argc > 3 && !names_address(ctl->argv[3], &old);
+    m.id = inventory_next_id(&v);
+    if (moves && parse_newcomer(&v, ctl->argv[3], NULL, &m) != CTL_OK)
+        return CTL_USAGE;
+    machine_succeed(&m, &old);
+    inventory_remove(&v, listed);
+    if ((status = enroll(ctl, &v, &m)) != CTL_OK)
+        return status;
+    printf("Made a bundle for node %" PRId64 " at %s, which will replace node %" PRId64 ".\n", m.id,
+           machine_address(&m, PORT_CLIENT).text, old.id);
+    print_installs(&v, &m, 1);
+    if (moves) {
+        delete_bundle(&v, &old);
+        print_profile_update(&v);
+    }
+    return CTL_OK;
+}
+
+static enum ctl_exit run_move(struct ctl *ctl)
+{
+    struct inventory v;
+    struct machine *listed = NULL, to;
+    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    if (status != CTL_OK || (status = inventory_find(&v, ctl->argv[2], &listed)) != CTL_OK ||
+        (status = inventory_parse_new(&v, ctl->argv[3], listed, &to)) != CTL_OK)
+        return status;
+    struct machine old = *listed;
+    strcpy(listed->host, to.host);
+    listed->port = to.port;
+    if ((status = make_bundles(ctl, &v, listed, 1, false)) != CTL_OK)
+        return status;
+    if (strcmp(machine_bundle_name(&old).text, machine_bundle_name(listed).text) != 0)
+        delete_bundle(&v, &old);
+    printf("Made a bundle for node %" PRId64 " at its new address %s.\n", old.id,
+           machine_address(listed, PORT_CLIENT).text);
+    print_installs(&v, listed, 1);
+    print_profile_update(&v);
+    return CTL_OK;
+}
+
+static enum ctl_exit run_remove(struct ctl *ctl)
+{
+    struct inventory v;
+    struct machine *listed = NULL;
+    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    if (status != CTL_OK || (status = inventory_find(&v, ctl->argv[2], &listed)) != CTL_OK)
+        return status;
+    if (v.roster.machines.n == 1)
+        return ctl_say(CTL_INPUT, "%s is the last machine in %s, and cannot be removed", ctl->argv[2], v.dir);
+    struct machine old = *listed;
+    inventory_remove(&v, listed);
+    if ((status = inventory_save(&v)) != CTL_OK)
+        return status;
+    delete_bundle(&v, &old);
+    printf("Removed %s from the directory %s. The cluster itself was not changed.\n", machine_name(&old).text, v.dir);
+    print_tolerance(&v);
+    printf("Next: if node %" PRId64 " is still a member, run on another node: sudo holdfast member remove %" PRId64
+           "\n",
+           old.id, old.id);
+    print_profile_update(&v);
+    return CTL_OK;
+}
+
+static enum ctl_exit run_renew(struct ctl *ctl)
+{
+    struct inventory v;
+    const struct machines *list = &v.roster.machines;
+    enum ctl_exit status = inventory_open(&v, ctl->argv[1]);
+    if (status == CTL_OK)
+        status = make_bundles(ctl, &v, list->all, list->n, false);
+    if (status != CTL_OK)
+        return status;
+    puts("Made bundles with new certificates. Installing them restarts no node.");
+    print_installs(&v, list->all, list->n);
+    return CTL_OK;
+}
+
+/* ---- Verbs for a machine ---- */
+
+static enum ctl_exit run_install(struct ctl *ctl)
+{
+    struct bundle b;
+    enum ctl_exit status = bundle_read(&b, ctl->argv[1]);
+    if (status == CTL_OK)
+        status = b.node != NULL ? install_node(ctl, &b) : install_client(ctl, &b);
+    bundle_release(&b);
+    return status;
+}
+
+static enum ctl_exit open_service(const struct ctl *ctl, struct layout *l, struct service *s)
+{
+    int64_t instance = 0;
+    if (ctl->argc > 1 && !options_integer(ctl->argv[1], 1, UINT16_MAX, &instance))
+        return ctl_say(CTL_USAGE, "invalid instance '%s': expected a port, such as 7402", ctl->argv[1]);
+    enum ctl_exit status = layout_for_node(l, ctl->options->into, (unsigned)instance);
+    if (status != CTL_OK)
+        return status;
+    if (!file_exists(l->receipt.text))
+        return ctl_say(CTL_INPUT,
+                       "'holdfast setup install' has not installed the node %s in %s; on a machine with several "
+                       "nodes, give the node's port",
+                       l->unit, l->dir.text);
+    status = layout_open(l);
+    service_init(s, l);
+    return status;
+}
+
+static enum ctl_exit stop(const struct service *s)
+{
+    struct data_dir data;
+    enum ctl_exit status = service_stop(s);
+    if (status == CTL_OK)
+        status = data_dir_inspect(s->layout, &data);
+    if (status == CTL_OK && data.is_locked)
+        return ctl_say(CTL_INPUT, "a node that was started by other means is using %s; stop it by the same means",
+                       s->layout->data_dir.text);
+    return status;
+}
+
+static enum ctl_exit run_stop(struct ctl *ctl)
+{
+    struct layout l;
+    struct service s = {.layout = &l};
+    enum ctl_exit status = open_service(ctl, &l, &s);
+    if (status == CTL_OK)
+        status = stop(&s);
+    if (status == CTL_OK)
+        printf("The node is stopped. To start it, run: holdfast setup start%s\n", l.arguments.text);
+    return status;
+}
+
+/* The settings of every node list `members`, so a node that should join would bootstrap a second cluster instead. */
+static enum ctl_exit check_has_data(const struct layout *l, const struct bundle *b)
+{
+    struct data_dir data;
+    enum ctl_exit status = data_dir_inspect(l, &data);
+    if (status != CTL_OK || data.has_data || b->bootstraps)
+        return status;
+    ctl_say(CTL_INPUT,
+            "node %" PRId64 " was not started, because %s is empty; mount its disk, or repeat 'holdfast setup install' "
+            "if that command failed",
+            b->node->id, l->data_dir.text);
+    admission_advise_replacing(b->node);
+    return CTL_INPUT;
+}
+
+/* Also runs the verb restart. */
+static enum ctl_exit run_start(struct ctl *ctl)
+{
+    struct layout l;
+    struct service s = {.layout = &l};
+    struct bundle b = {0};
+    enum ctl_exit status = open_service(ctl, &l, &s);
+    if (status == CTL_OK)
+        status = bundle_read_node(&b, l.receipt.text);
+    if (status == CTL_OK)
+        status = check_has_data(&l, &b);
+    if (status == CTL_OK && strcmp(ctl->argv[0], "restart") == 0)
+        status = (status = service_check(&s)) == CTL_OK ? stop(&s) : status;
+    if (status == CTL_OK)
+        status = service_start(&s);
+    if (status == CTL_OK) {
+        startup_use_profile(&l);
+        status = startup_await(ctl, &s, &b, STARTUP_READY, 0);
+    }
+    bundle_release(&b);
+    return status;
+}
+
+#define INTO_NOTE "Select the node that was installed with --into DIR."
+#define WAIT_NOTE "Wait at most TIME for the cluster and for the node (default: 60 s)."
+#define INSTANCE_HELP "On a machine with several nodes, PORT selects the node by the port that it was installed with."
+
+// clang-format off
+const struct ctl_verb setup_verbs[] = {
+    {"create", "DIR HOST...", 2, INT_MAX, run_create, OPTION_DAYS, .help = {
+         .summary = "Create the CA, the password and the bundles of a new cluster",
+         .details = "Writes HOST.bundle for each machine, and client.bundle for worker hosts. If DIR already has "
+                    "ca.crt and ca.key, that CA is used. A cluster's directory is never overwritten.",
+         .is_offline = true,
+         .examples = "holdfast setup create cluster n1 n2 n3\n"
+                     "holdfast setup create lab 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379"}},
+    {"install", "BUNDLE", 1, 1, run_install, OPTION_INTO | OPTION_FORCE, .help = {
+         .summary = "Install a bundle on this machine, and start its node",
+         .details = "If BUNDLE is '-', it is read from standard input. A node's bundle needs root. Without root, "
+                    "client.bundle installs the profile for the current user.\n"
+                    "The command waits until the node serves clients, unless too few nodes are running for a quorum. "
+                    "A node that joins logs in with the bundle's password, or as HOLDFAST_USER with "
+                    "HOLDFAST_PASSWORD_FILE. Installing a bundle again is harmless.",
+         .notes = {{OPTION_INTO, "Put all files and the data into DIR, and run the node as the current user, without "
+                                 "systemd."},
+                   {OPTION_FORCE, "Move other data and conflicting files aside, and accept an address that is not on "
+                                  "this machine."},
+                   {OPTION_TIMEOUT, WAIT_NOTE}},
+         .examples = "holdfast setup install cluster/client.bundle --into profile"}},
+    {"add", "DIR HOST", 2, 2, run_add, OPTION_DAYS, .help = {
+         .summary = "Make the bundle of an additional machine",
+         .details = "The node joins when you install the bundle. Install several new bundles in the order in which you "
+                    "made them.",
+         .is_offline = true,
+         .examples = "holdfast setup add cluster n4"}},
+    {"replace", "DIR HOST [NEW-HOST]", 2, 3, run_replace, OPTION_DAYS, .help = {
+         .summary = "Make the bundle of a new node that replaces another",
+         .details = "The new node has a new ID, and runs on NEW-HOST (default: HOST). The cluster removes the old node "
+                    "when you install the bundle.",
+         .is_offline = true,
+         .examples = "holdfast setup replace cluster n3\n"
+                     "holdfast setup replace cluster n2 n5"}},
+    {"move", "DIR HOST NEW-HOST", 3, 3, run_move, OPTION_DAYS, .help = {
+         .summary = "Make a bundle that gives a node a new address",
+         .details = "The node keeps its ID and its data. After installing the bundle, run 'holdfast member relocate'.",
+         .is_offline = true,
+         .examples = "holdfast setup move cluster n1 m1"}},
+    {"remove", "DIR HOST", 2, 2, run_remove, 0, .help = {
+         .summary = "Remove a machine from the directory and from client.bundle",
+         .details = "To remove the node from the cluster itself, use 'holdfast member remove'.",
+         .is_offline = true,
+         .examples = "holdfast setup remove cluster n4"}},
+    {"renew", "DIR", 1, 1, run_renew, OPTION_DAYS, .help = {
+         .summary = "Make bundles with new certificates for all machines",
+         .is_offline = true,
+         .examples = "holdfast setup renew cluster"}},
+    {"start", "[PORT]", 0, 1, run_start, OPTION_INTO, .help = {
+         .summary = "Start this machine's node, with or without systemd",
+         .details = INSTANCE_HELP,
+         .notes = {{OPTION_INTO, INTO_NOTE}, {OPTION_TIMEOUT, WAIT_NOTE}},
+         .examples = "holdfast setup start --into node"}},
+    {"stop", "[PORT]", 0, 1, run_stop, OPTION_INTO, .help = {
+         .summary = "Stop this machine's node",
+         .details = INSTANCE_HELP,
+         .notes = {{OPTION_INTO, INTO_NOTE}},
+         .is_offline = true,
+         .examples = "holdfast setup stop --into node"}},
+    {"restart", "[PORT]", 0, 1, run_start, OPTION_INTO, .help = {
+         .summary = "Stop this machine's node, and start it again",
+         .details = INSTANCE_HELP,
+         .notes = {{OPTION_INTO, INTO_NOTE}, {OPTION_TIMEOUT, WAIT_NOTE}},
+         .examples = "holdfast setup restart 7402 --into nodes"}},
+    {NULL},
+};
+// clang-format on
+
+enum ctl_exit cmd_setup(struct ctl *ctl)
+{
+    if ((ctl->options->given & OPTION_NODES) != 0)
+        return ctl_say(CTL_USAGE, "'setup' does not accept --nodes; see 'holdfast help setup'");
+    return ctl_run_verb(ctl, "setup", setup_verbs);
+}

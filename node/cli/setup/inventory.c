@@ -1,0 +1,224 @@
+/* inventory.c - the list of machines is written last, so an interrupted command can be repeated. The certificates of
+ * former nodes stay in the directory: their names record which IDs have been used. */
+#include "node/cli/setup/inventory.h"
+#include "node/cli/setup/client_files.h"
+#include "node/settings/settings_file.h"
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define ROSTER_FILE "cluster.json"
+#define PASSWORD_BYTES 32
+#define PASSWORD_LEN_MAX 1024
+
+struct path inventory_path(const struct inventory *v, const char *name)
+{
+    return path_format("%s%s%s", v->dir, v->dir[strlen(v->dir) - 1] == '/' ? "" : "/", name);
+}
+
+/* The serial follows the clock, so that it also grows in a directory that was restored from a backup. */
+static void advance_serial(struct roster *r)
+{
+    int64_t now = time(NULL);
+    r->serial = now > r->serial ? now : r->serial + 1;
+}
+
+void inventory_init(struct inventory *v, const char *dir)
+{
+    *v = (struct inventory){.dir = dir};
+    snprintf(v->roster.cluster, sizeof v->roster.cluster, "holdfast-%08x", arc4random());
+    advance_serial(&v->roster);
+}
+
+static int64_t highest_certified_id(const struct inventory *v)
+{
+    int64_t highest = 0;
+    DIR *dir = opendir(v->dir);
+    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+        int64_t id = strncmp(e->d_name, "node-", 5) == 0 ? strtoll(e->d_name + 5, NULL, 10) : 0;
+        highest = id > highest && id < UINT32_MAX ? id : highest;
+    }
+    if (dir != NULL)
+        closedir(dir);
+    return highest;
+}
+
+static enum ctl_exit make_password(const struct inventory *v)
+{
+    uint8_t random[PASSWORD_BYTES];
+    char text[2 * PASSWORD_BYTES + 2];
+    if (file_exists(inventory_path(v, CLIENT_PASSWORD_FILE).text))
+        return CTL_OK;
+    arc4random_buf(random, sizeof random);
+    for (size_t i = 0; i < PASSWORD_BYTES; i++)
+        snprintf(text + 2 * i, sizeof "00\n", "%02x\n", random[i]);
+    return file_write(inventory_path(v, CLIENT_PASSWORD_FILE).text, text, FILE_PRIVATE);
+}
+
+enum ctl_exit inventory_create(struct inventory *v)
+{
+    enum ctl_exit status = file_make_directory(v->dir, (struct file_access){0700, FILE_OWN, FILE_OWN});
+    if (status == CTL_OK)
+        status = file_lock_directory(v->dir);
+    if (status != CTL_OK)
+        return status;
+    if (file_exists(inventory_path(v, ROSTER_FILE).text))
+        return ctl_say(CTL_INPUT,
+                       "%s already holds a cluster, and nothing was changed; use 'holdfast setup add' to add a "
+                       "machine, or another directory for a new cluster",
+                       v->dir);
+    if (highest_certified_id(v) > 0 || file_exists(inventory_path(v, CLIENT_PROFILE_FILE).text))
+        return ctl_say(CTL_INPUT, "%s already holds node certificates or a client profile; use another directory",
+                       v->dir);
+    return make_password(v);
+}
+
+enum ctl_exit inventory_open(struct inventory *v, const char *dir)
+{
+    *v = (struct inventory){.dir = dir};
+    enum ctl_exit status = path_check_directory(dir);
+    if (status != CTL_OK)
+        return status;
+    if (!file_exists(inventory_path(v, ROSTER_FILE).text))
+        return ctl_say(CTL_INPUT, "%s: %s; name the directory that 'holdfast setup create' made",
+                       inventory_path(v, ROSTER_FILE).text, strerror(errno));
+    status = file_lock_directory(dir);
+    if (status == CTL_OK)
+        status = roster_read(&v->roster, inventory_path(v, ROSTER_FILE).text);
+    advance_serial(&v->roster);
+    return status;
+}
+
+/* ---- Machines ---- */
+
+int64_t inventory_next_id(const struct inventory *v)
+{
+    int64_t highest = highest_certified_id(v);
+    for (size_t i = 0; i < v->roster.machines.n; i++)
+        if (v->roster.machines.all[i].id > highest)
+            highest = v->roster.machines.all[i].id;
+    return highest + 1;
+}
+
+static enum ctl_exit parse(const char *text, struct machine *ret)
+{
+    const char *fault = machine_parse(text, ret);
+    return fault == NULL ? CTL_OK : ctl_say(CTL_USAGE, "invalid machine '%s': %s", text, fault);
+}
+
+enum ctl_exit inventory_find(struct inventory *v, const char *text, struct machine **ret)
+{
+    struct machine wanted;
+    size_t n_found = 0;
+    if (parse(text, &wanted) != CTL_OK)
+        return CTL_USAGE;
+    for (size_t i = 0; i < v->roster.machines.n; i++) {
+        struct machine *m = &v->roster.machines.all[i];
+        if (strcmp(m->host, wanted.host) == 0 && (!wanted.has_port || m->port == wanted.port)) {
+            *ret = m;
+            n_found++;
+        }
+    }
+    if (n_found == 1)
+        return CTL_OK;
+    return ctl_say(CTL_INPUT, "%s has %s '%s'; name one of %s", v->dir,
+                   n_found == 0 ? "no machine" : "several nodes on", text,
+                   machines_client_addresses(&v->roster.machines).text);
+}
+
+enum ctl_exit inventory_parse_new(const struct inventory *v, const char *text, const struct machine *leaving,
+                                  struct machine *ret)
+{
+    if (parse(text, ret) != CTL_OK)
+        return CTL_USAGE;
+    for (size_t i = 0; i < v->roster.machines.n; i++) {
+        const struct machine *m = &v->roster.machines.all[i];
+        if (m == leaving || !machine_collides(m, ret))
+            continue;
+        if (m->port == ret->port)
+            return ctl_say(CTL_USAGE,
+                           "%s is already listed; name each machine once, and use 'holdfast setup replace' for a "
+                           "node that has lost its data",
+                           machine_address(m, PORT_CLIENT).text);
+        return ctl_say(CTL_USAGE, "%s collides with %s, because a node also uses its port plus 100 and plus 200",
+                       machine_address(ret, PORT_CLIENT).text, machine_address(m, PORT_CLIENT).text);
+    }
+    return CTL_OK;
+}
+
+bool inventory_shares_host(const struct inventory *v, const struct machine *m)
+{
+    for (size_t i = 0; i < v->roster.machines.n; i++)
+        if (&v->roster.machines.all[i] != m && strcmp(v->roster.machines.all[i].host, m->host) == 0)
+            return true;
+    return false;
+}
+
+enum ctl_exit inventory_add(struct inventory *v, const struct machine *m)
+{
+    struct machines *list = &v->roster.machines;
+    if (list->n == MACHINES_MAX)
+        return ctl_say(CTL_USAGE, "too many machines (limit: %d)", MACHINES_MAX);
+    list->all[list->n++] = *m;
+    return CTL_OK;
+}
+
+void inventory_remove(struct inventory *v, struct machine *m)
+{
+    struct machines *list = &v->roster.machines;
+    list->n--;
+    memmove(m, m + 1, (size_t)(list->all + list->n - m) * sizeof *m);
+}
+
+/* ---- Bundles ---- */
+
+static char *read_part(const struct inventory *v, const char *name)
+{
+    char *text = file_read(inventory_path(v, name).text);
+    if (text == NULL)
+        ctl_say(CTL_INPUT, "cannot read %s: %s", inventory_path(v, name).text, strerror(errno));
+    return text;
+}
+
+/* Adds the parts that all bundles share. */
+static enum ctl_exit write_bundle(const struct inventory *v, struct bundle b, const char *name)
+{
+    char password[PASSWORD_LEN_MAX + 1], why[SETTINGS_WHY_MAX];
+    if (!settings_read_secret(inventory_path(v, CLIENT_PASSWORD_FILE).text, password, sizeof password, why))
+        return ctl_say(CTL_INPUT, "cannot use %s: %s", inventory_path(v, CLIENT_PASSWORD_FILE).text, why);
+    char *ca = read_part(v, CLIENT_CA_FILE);
+    enum ctl_exit status = ca != NULL ? CTL_OK : CTL_INPUT;
+    if (ca != NULL && strstr(ca, "PRIVATE KEY-----") != NULL)
+        status = ctl_say(CTL_INPUT, "%s contains a private key, which must not go to other machines; remove the key",
+                         inventory_path(v, CLIENT_CA_FILE).text);
+    b.roster = v->roster;
+    b.ca = ca;
+    b.password = password;
+    if (status == CTL_OK)
+        status = bundle_write(&b, inventory_path(v, name).text);
+    free(ca);
+    return status;
+}
+
+enum ctl_exit inventory_write_bundle(const struct inventory *v, const struct machine *m, bool bootstraps)
+{
+    char *cert = read_part(v, path_format("node-%" PRId64 ".crt", m->id).text);
+    char *key = cert != NULL ? read_part(v, path_format("node-%" PRId64 ".key", m->id).text) : NULL;
+    const struct bundle b = {.node = m, .cert = cert, .key = key, .bootstraps = bootstraps};
+    enum ctl_exit status = key != NULL ? write_bundle(v, b, machine_bundle_name(m).text) : CTL_INPUT;
+    free(cert);
+    free(key);
+    return status;
+}
+
+enum ctl_exit inventory_save(const struct inventory *v)
+{
+    enum ctl_exit status = write_bundle(v, (struct bundle){0}, MACHINE_CLIENT_BUNDLE);
+    if (status == CTL_OK)
+        status = client_files_write_profile(v->dir, &v->roster.machines);
+    return status == CTL_OK ? roster_write(&v->roster, inventory_path(v, ROSTER_FILE).text) : status;
+}

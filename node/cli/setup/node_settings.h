@@ -1,0 +1,16 @@
+/* node_settings.h - the settings that `holdfast setup` gives a node. A function that fails has reported why on standard
+ * error. */
+#pragma once
+#include "node/cli/setup/bundle.h"
+#include "node/cli/setup/layout.h"
+
+/* Each extent includes the ones before it. */
+enum node_settings_extent { NODE_SETTINGS_IDENTITY, NODE_SETTINGS_ADDRESSES, NODE_SETTINGS_ALL };
+
+/* True if the settings file was written for the bundle's cluster. */
+bool node_settings_match_cluster(const struct layout *l, const struct bundle *b);
+/* Fails if writing all settings would change or remove one that the operator has made. */
+enum ctl_exit node_settings_check(const struct layout *l, const struct bundle *b, const char *listen_host);
+/* Keeps all other lines. Before NODE_SETTINGS_ALL overrides a line of the operator, the file is saved. */
+enum ctl_exit node_settings_write(const struct layout *l, const struct bundle *b, const char *listen_host,
+                                  enum node_settings_extent extent);

@@ -1,0 +1,18 @@
+/* startup.h - waits for a node that was started, and prints its state and the next step. */
+#pragma once
+#include "node/cli/setup/bundle.h"
+#include "node/cli/setup/service.h"
+
+/* Makes this process's clients use the layout's profile, whatever cluster the environment names. */
+void startup_use_profile(const struct layout *l);
+
+enum startup_goal {
+    STARTUP_READY,     /* The node serves clients. Not awaited while too few nodes run for a quorum. */
+    STARTUP_VOTER,     /* The node also votes, and the node that it replaces has left. */
+    STARTUP_LISTENING, /* The node has moved, so the other nodes may not find it yet. */
+};
+
+/* Waits at most ctl->timeout_ms. `replaced` is the ID of the node that must leave, or 0. Fails if the node exits or the
+ * time is over, and has then reported why on standard error. */
+enum ctl_exit startup_await(const struct ctl *ctl, const struct service *s, const struct bundle *b,
+                            enum startup_goal goal, int64_t replaced);

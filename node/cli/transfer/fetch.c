@@ -1,0 +1,74 @@
+/* fetch.c - the client's side of BACKUP (node/server/commands/backup.c). */
+#include "node/cli/transfer/fetch.h"
+#include "node/client/leader_conn.h"
+#include "node/cli/transfer/dialog.h"
+#include <inttypes.h>
+#include <poll.h>
+#include <unistd.h>
+
+#define FETCH_POLL_MS 50
+
+static bool start(struct dialog *d, bool may_be_stale)
+{
+    dialog_add(d, may_be_stale ? "BACKUP START STALE" : "BACKUP START", DIALOG_NO_ARG);
+    if (!dialog_next(d))
+        return false;
+    if (leader_conn_reply_is(d->reply, "INPROGRESS"))
+        return job_fail(d->job, JOB_BUSY, "%s is busy with another backup", d->name);
+    if (cause_from_reply(d->reply) == CAUSE_UNKNOWN_COMMAND)
+        return job_fail(d->job, JOB_REFUSED, "%s runs a version that does not support backups: upgrade one node first",
+                        d->name);
+    return dialog_is(d, RESP_INT);
+}
+
+static bool await_size(struct dialog *d, int64_t id)
+{
+    while (dialog_ask(d, RESP_INT, DIALOG_NO_ARG, "BACKUP SIZE %" PRId64, id)) {
+        if (d->reply->n > 0)
+            return true;
+        job_tell(d->job, "%s is copying and verifying its state", d->name);
+        poll(NULL, 0, FETCH_POLL_MS);
+    }
+    return false;
+}
+
+static bool read_all(struct dialog *d, int64_t id, struct draft *into)
+{
+    const int64_t bytes = d->reply->n;
+    rewind(into->file);
+    for (int64_t at = 0; at < bytes; at += (int64_t)d->reply->len) {
+        job_tell(d->job, "from %s: %" PRId64 " of %" PRId64 " MiB", d->name, at >> 20, bytes >> 20);
+        if (!dialog_ask(d, RESP_BULK, DIALOG_NO_ARG, "BACKUP READ %" PRId64 " %" PRId64, id, at))
+            return false;
+        if (d->reply->len == 0)
+            return job_fail(d->job, d->fault, "%s: the backup is truncated", d->name);
+        if (fwrite(d->reply->bytes, d->reply->len, 1, into->file) != 1)
+            return draft_fail(d->job, into);
+    }
+    return (fflush(into->file) == 0 && ftruncate(fileno(into->file), bytes) == 0) || draft_fail(d->job, into);
+}
+
+static bool receive(struct dialog *d, struct fetch *f)
+{
+    if (!start(d, f->may_be_stale))
+        return false;
+    int64_t id = d->reply->n;
+    bool ok = await_size(d, id) && read_all(d, id, f->into);
+    return d->reply != NULL && dialog_ask(d, RESP_SIMPLE, DIALOG_NO_ARG, "BACKUP END %" PRId64, id) && ok;
+}
+
+bool fetch_backup(struct job *j, struct fetch *f)
+{
+    char error[256];
+    struct dialog d = {
+        .job = j, .name = client_node_name(f->client, f->node), .fault = JOB_UNAVAILABLE, .timeout_ms = f->timeout_ms};
+    if (client_dial(f->client, f->node, &d.channel) != 0)
+        return job_fail(j, JOB_UNAVAILABLE, "%s", client_message(f->client));
+    bool ok = receive(&d, f);
+    dialog_close(&d);
+    if (!ok)
+        return false;
+    j->progress(j->ctx, "verifying the backup");
+    return copy_look(f->into->path, true, error, &f->info) == 0 ||
+           job_fail(j, JOB_UNAVAILABLE, "the backup from %s failed verification: %s", d.name, error);
+}

@@ -1,6 +1,0 @@
-/* workflow_show.h - `holdfast workflow show`. */
-#pragma once
-#include "node/ctl/ctl.h"
-
-/* ctl->argv[1] is the name of the run. */
-enum ctl_exit workflow_show(struct ctl *ctl);

@@ -1,0 +1,114 @@
+/* apply.c - applies each committed entry to the store. The results go to the waiting connections (requests.c), or to
+ * the node that sent the batch. */
+#include "node/server/cluster/cluster_internal.h"
+#include <endian.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define EVENT_BYTES 16
+
+/* ---- Events: those who wait here are told at once, and those who wait elsewhere by a frame ---- */
+
+/* Without memory the others find out with their next entry. */
+static void note_event(struct cluster *c, const struct store_event *e)
+{
+    if (replica_leader(c->replica) != c->id)
+        return;
+    if (c->events_cap - c->events_len < EVENT_BYTES) {
+        size_t cap = c->events_cap == 0 ? 16 * EVENT_BYTES : 2 * c->events_cap;
+        uint8_t *grown = realloc(c->events, cap);
+        if (grown == NULL)
+            return;
+        c->events = grown;
+        c->events_cap = cap;
+    }
+    uint64_t event[2] = {htole64((uint64_t)e->kind), htole64(e->token)};
+    memcpy(c->events + c->events_len, event, sizeof event);
+    c->events_len += sizeof event;
+}
+
+void apply_event(void *ctx, const struct store_event *e)
+{
+    struct cluster *c = ctx;
+    char text[640];
+    if (e->kind != STORE_LOCK_BROKEN) {
+        lock_waiters_changed(&c->requests.lock_waiters, e);
+        if (e->kind != STORE_ASKED_AGAIN)
+            note_event(c, e);
+        return;
+    }
+    snprintf(text, sizeof text, "lock %.*s was force-released by %.*s%s%.*s",
+             (int)(e->name.len < 128 ? e->name.len : 128), (const char *)e->name.base,
+             (int)(e->who.len < 128 ? e->who.len : 128), (const char *)e->who.base, e->reason.len > 0 ? ": " : "",
+             (int)(e->reason.len < 200 ? e->reason.len : 200), (const char *)e->reason.base);
+    c->owner.log(c->owner.ctx, 1, text);
+}
+
+/* ---- Applying ---- */
+
+static void log_level_risen(struct cluster *c)
+{
+    char text[128];
+    snprintf(text, sizeof text, "the feature level is now %u: nodes that run an older version can no longer be members",
+             store_level(c->store));
+    c->owner.log(c->owner.ctx, 2, text);
+}
+
+static void apply_batch(struct cluster *c, uint64_t index, uint64_t term, const uint8_t *payload, size_t len)
+{
+    struct batch_header h;
+    enum store_applied became = STORE_APPLIED;
+    c->outcomes.len = 0;
+    c->outcomes.failed = false;
+    c->events_len = 0;
+    if (batch_header_decode(payload, len, &h) != 0) {
+        c->owner.die(c->owner.ctx, NODE_EXIT_DATA_DIR,
+                     "cannot decode a committed log entry: the entry is corrupt, or a newer version wrote it");
+        return;
+    }
+    listeners_begin(&c->listeners);
+    uint64_t begun_us = cluster_now_us(c);
+    trace_committed(&c->requests, index, begun_us);
+    int rc = store_apply(c->store, index, term, payload, len, &c->outcomes, &became);
+    uint64_t done_us = cluster_now_us(c);
+    histogram_record(&c->requests.apply_times, done_us - begun_us);
+    if (rc != 0 || c->outcomes.failed) {
+        cluster_store_failed(c, rc != 0 ? rc : STORE_ENOMEM);
+        return;
+    }
+    if (h.level != 0)
+        log_level_risen(c);
+    if (h.identity != 0)
+        replica_set_identity(c->replica, store_identity(c->store));
+    backlog_entry_applied(&c->requests, h.node, begun_us, done_us);
+    bool ours = h.node == c->id && h.start == c->start;
+    if (ours && became == STORE_APPLIED)
+        requests_applied(&c->requests, h.seq, c->outcomes.base, c->outcomes.len, begun_us, done_us);
+    else if (ours && became == STORE_OUT_OF_ORDER)
+        route_gap(&c->requests);
+    else if (h.node != 0 && became == STORE_APPLIED && replica_leader(c->replica) == c->id)
+        route_answer(&c->requests, &h, index, done_us, &c->outcomes);
+    if (c->events_len > 0)
+        route_events(&c->requests, c->events, c->events_len);
+    listeners_end(&c->listeners);
+    c->requests.duplicates += became == STORE_DUPLICATE;
+}
+
+void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_type type, const uint8_t *payload,
+                           size_t len)
+{
+    struct cluster *c = ctx;
+    if (type == LOG_COMMAND)
+        apply_batch(c, index, term, payload, len);
+    else if (type == LOG_BARRIER)
+        store_skip(c->store, index, term);
+    else if (store_configure(c->store, index, term, payload, len) != 0)
+        cluster_store_failed(c, STORE_ENOMEM);
+    if (c->damaged)
+        return;
+    compare_applied(&c->compare, index, store_fingerprint(c->store));
+    marks_note(&c->marks, index, store_hash(c->store));
+    if (type == LOG_COMMAND)
+        clock_applied(&c->clock, store_clock_ms(c->store), term, timekeeping_now_ms(c));
+}

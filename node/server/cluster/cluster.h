@@ -1,0 +1,121 @@
+/* cluster.h - one member's share of the cluster: its replica, its state, and the requests between them. Where raft
+ * meets store. Free of libuv: time, randomness and disks come through struct io and the owner's functions, so that a
+ * simulated node runs this very code. Loop thread. */
+#pragma once
+#include "node/server/requests/barriers.h"
+#include "node/server/cluster/clock.h"
+#include "node/server/cluster/compare.h"
+#include "node/server/cluster/levels.h"
+#include "node/server/cluster/member_changes.h"
+#include "node/server/cluster/promotion.h"
+#include "node/server/requests/requests_internal.h"
+#include "node/server/cluster/tokens.h"
+#include "node/server/cluster/wall_clocks.h"
+#include "node/server/logging/exit.h"
+
+/* What the owner (node.c, or a simulator) provides. */
+struct cluster_owner {
+    void *ctx;
+    uint64_t (*now_ms)(void *ctx); /* monotonic */
+    void (*log)(void *ctx, int level, const char *text);
+    /* The node must stop at once: nothing that was acknowledged is lost by it. Does not return, or calls nothing here
+     * again. */
+    void (*die)(void *ctx, enum node_exit status, const char *why);
+    /* The state is wrong, and nothing is made of it any more. Hand over leadership (replica_transfer()) for as long as
+     * that takes, close, quarantine the state (store_quarantine()) and open again: the replica then gets another
+     * one. */
+    void (*damaged)(void *ctx, const char *why);
+    /* Off the loop: snapshot_make() into REPLICA_SNAPSHOT_FILE, then cluster_snapshot_made(). 0, or it could not be
+     * begun. */
+    int (*make_snapshot)(void *ctx);
+    /* Off the loop: snapshot_check() of STORE_INCOMING, then cluster_snapshot_checked(). 0, or it could not be
+     * begun. */
+    int (*check_snapshot)(void *ctx);
+};
+
+struct cluster_options {
+    struct io *io;
+    struct store_options store;     /* Its notify is the owner's. */
+    struct replica_options replica; /* io, place of the state and owner are filled in. */
+    bool wants_vote;                /* A learner by now, this node asks to be promoted once it has caught up, */
+    uint64_t replaces;              /* and for this one to go (0: nobody). */
+    size_t value_bytes_max, queue_bytes_max, dirty_bytes_max;
+    size_t history_bytes, history_value_bytes; /* listeners_keep() */
+    bool reads_by_lease;
+    unsigned level_max;       /* levels_limit() */
+    bool reuses_state;        /* An intact quarantined file may become the state again (reuse_state.h), */
+    const char *never_reused; /* except the one of this name. */
+    const struct conn_calls *conns;
+    struct cluster_owner owner;
+};
+
+/* What unix_time.c keeps during one term as the leader. */
+struct unix_time {
+    struct wall_clocks clocks;
+    bool is_inherited;                 /* The state had job records when the term began. */
+    uint64_t first_asked_ms, asked_ms; /* Monotonic times of the first and the latest request for the clocks. */
+    uint64_t proposed_index;           /* Of the latest correction. */
+};
+
+struct cluster {
+    struct cluster_owner owner;
+    struct io *io;
+    struct store *store;
+    struct replica *replica;
+    struct requests requests;
+    struct listeners listeners;
+    struct member_changes member_changes;
+    struct barriers barriers;
+    struct promotion promotion;
+    struct levels levels;
+    bool reads_by_lease;
+    uint64_t users_heard; /* The highest PEER_USERS. */
+    struct marks marks;
+    struct tokens tokens;
+    uint64_t id, start;
+    struct compare compare;
+    bool damaged;
+    bool diverged; /* Damaged because the state differs from the majority's. */
+    /* The last state that opening has quarantined: as what, and why. "": none. */
+    char quarantine_name[STORE_QUARANTINE_NAME_MAX], quarantine_why[256];
+    char reused_name[STORE_QUARANTINE_NAME_MAX]; /* The quarantined file that opening took back, or "". */
+
+    struct clock clock;
+    uint64_t clock_told_ms; /* When this node, leading, last told the others. */
+    struct unix_time unix_time;
+    bool was_ready;
+    uint64_t own_index;      /* The last entry of the leader's own: the next waits until it is applied. */
+    uint64_t checkpointed;   /* Last durable index told to the replica. */
+    uint64_t synced_before;  /* The state, by an earlier process: as far as it cut the log, at least. */
+    uint64_t snapshot_least; /* One is made as soon as the state file has reached this index; 0: none is wanted. */
+    struct outcome_buf outcomes;
+    uint8_t *events; /* Of the entry being applied, as PEER_EVENTS has them. */
+    size_t events_len, events_cap;
+};
+
+/* Open state and log and start the replica. Failure: an enum node_exit and a sentence; cluster_close() is safe then,
+ * too. */
+int cluster_open(struct cluster *c, const struct cluster_options *options, char error[256]);
+/* As replica_stop(), replica_busy(): stop, let the loop run until not busy, then close. */
+void cluster_close(struct cluster *c);
+/* Once a turn of the loop, when what has come is read: entries that had no time yet are applied. */
+void cluster_apply(struct cluster *c);
+/* And then: what has gathered leaves. */
+void cluster_flush(struct cluster *c);
+/* Every 100 ms or so, and when the store asks: flushes, checkpoints, the log's cut, expiry. */
+void cluster_housekeep(struct cluster *c);
+/* Take in what the store's flusher has done. */
+void cluster_poll_store(struct cluster *c);
+/* Leader: name keys that are due now. */
+void cluster_expire(struct cluster *c);
+/* When cluster_expire() next has something to do, as time from now; UINT64_MAX: not before housekeeping comes by. */
+uint64_t cluster_next_expiry_in_ms(const struct cluster *c);
+/* Tell the other members of the join tokens that are still good. */
+void cluster_tell_tokens(struct cluster *c);
+/* Best guess of the replicated clock now. */
+uint64_t cluster_clock_ms(const struct cluster *c);
+
+/* The state was found to be wrong, by whomever. Once. */
+void cluster_condemn(struct cluster *c, const char *why);
+void cluster_snapshot_made(struct cluster *c, bool ok, const struct snapshot_info *made);
+void cluster_snapshot_checked(struct cluster *c, bool ok);

@@ -1,0 +1,31 @@
+/* cluster_internal.h - functions that the files behind cluster.h share. Each ctx is the struct cluster. */
+#pragma once
+#include "node/server/cluster/cluster.h"
+
+/* cluster.c */
+void cluster_store_failed(struct cluster *c, int rc);
+uint64_t cluster_now_ms(const struct cluster *c);
+uint64_t cluster_now_us(void *ctx);
+
+/* timekeeping.c */
+void timekeeping_follow_state(struct cluster *c);
+void timekeeping_send(struct cluster *c, uint64_t peer);
+void timekeeping_tick(struct cluster *c);
+void timekeeping_receive(struct cluster *c, const uint8_t *payload, size_t len);
+void timekeeping_stamp(void *ctx, uint8_t *payload, size_t len);
+uint64_t timekeeping_now_ms(const struct cluster *c);
+
+/* unix_time.c */
+void unix_time_begin_term(struct cluster *c);
+void unix_time_tick(struct cluster *c);
+void unix_time_message(struct cluster *c, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
+
+/* apply.c */
+void apply_event(void *ctx, const struct store_event *e);
+void apply_committed_entry(void *ctx, uint64_t index, uint64_t term, enum log_type type, const uint8_t *payload,
+                           size_t len);
+
+/* proposals.c */
+void proposals_raise_level(struct cluster *c);
+/* Proposes OP_JOBS_TIME. False: it could not be proposed now. */
+bool proposals_set_time(struct cluster *c, int64_t offset_ms);

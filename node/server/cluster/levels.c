@@ -1,0 +1,82 @@
+/* levels.c - what was heard may be old by the time the entry is committed. That costs no safety: an older program
+ * cannot read that entry, and ends there. */
+#include "node/server/cluster/levels.h"
+#include "node/server/requests/requests_internal.h"
+#include "store/base/little.h"
+
+#define LEVELS_TELL_MS 1000
+#define LEVELS_BELIEVED_MS 3000
+
+void levels_limit(struct levels *l, unsigned most)
+{
+    l->own = most == 0 || most > LEVEL_NEWEST ? LEVEL_NEWEST : most;
+    l->tell_ms = 0;
+}
+
+static void tell(struct levels *l, uint64_t peer)
+{
+    uint8_t head[8];
+    little_put_u64(head, l->own);
+    replica_send(l->replica, peer, PEER_LEVEL, head, sizeof head, NULL, 0);
+}
+
+void levels_tick(struct levels *l, uint64_t now_ms)
+{
+    struct replica_status s;
+    if (now_ms < l->tell_ms)
+        return;
+    l->tell_ms = now_ms + LEVELS_TELL_MS;
+    replica_status(l->replica, &s);
+    for (size_t i = 0; i < s.n_members; i++)
+        if (s.members[i].member.id != s.id && s.members[i].link_up)
+            tell(l, s.members[i].member.id);
+}
+
+/* The place of that peer, else the one heard from longest ago. */
+static size_t place_of(const struct levels *l, uint64_t peer)
+{
+    size_t oldest = 0;
+    for (size_t i = 0; i < REPLICA_MEMBERS_MAX; i++) {
+        if (l->heard[i].peer == peer)
+            return i;
+        if (l->heard[i].until_ms < l->heard[oldest].until_ms)
+            oldest = i;
+    }
+    return oldest;
+}
+
+void levels_link(struct levels *l, uint64_t peer, bool up)
+{
+    if (up)
+        tell(l, peer);
+    else
+        l->heard[place_of(l, peer)] = (struct level_heard){0};
+}
+
+void levels_hear(struct levels *l, uint64_t from, const uint8_t *payload, size_t len, uint64_t now_ms)
+{
+    if (len >= 8)
+        l->heard[place_of(l, from)] = (struct level_heard){from, little_u64(payload), now_ms + LEVELS_BELIEVED_MS};
+}
+
+static uint64_t allowed_by(const struct levels *l, uint64_t peer, uint64_t now_ms)
+{
+    const struct level_heard *h = &l->heard[place_of(l, peer)];
+    return h->peer == peer && now_ms < h->until_ms ? h->level : LEVEL_FIRST;
+}
+
+unsigned levels_agreed(const struct levels *l, uint64_t now_ms, uint64_t *ret_holder)
+{
+    struct replica_status s;
+    unsigned agreed = l->own;
+    replica_status(l->replica, &s);
+    *ret_holder = agreed < LEVEL_NEWEST ? s.id : 0;
+    for (size_t i = 0; i < s.n_members; i++) {
+        uint64_t id = s.members[i].member.id, allowed = allowed_by(l, id, now_ms);
+        if (id == s.id || !s.members[i].was_met || allowed >= agreed)
+            continue;
+        agreed = (unsigned)allowed;
+        *ret_holder = id;
+    }
+    return agreed;
+}

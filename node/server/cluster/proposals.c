@@ -1,0 +1,91 @@
+/* proposals.c - the entries that a leader proposes by itself: expiry, clock ticks, the Unix time and a new feature
+ * level. */
+#include "node/server/cluster/cluster_internal.h"
+
+#define CLUSTER_TICK_MS 1000   /* Without traffic the clock still moves, so that far expiries come into view. */
+#define CLUSTER_DUE_BATCH 1000 /* Rows named by one expiry entry: more would hold up the commands behind it. */
+
+/* ---- Deadlines: the leader names what is due; the state decides ---- */
+
+static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
+{
+    batch_set_count(buf->base, n);
+    struct blob *blob = blob_own(buf->base, buf->len);
+    if (blob == NULL)
+        return; /* Tried again at the next turn. */
+    *buf = (struct command_buf){0};
+    struct replica_status status;
+    if (replica_propose(c->replica, &blob, 1) == 0) {
+        replica_status(c->replica, &status);
+        c->own_index = status.last;
+    }
+    blob_unref(blob);
+}
+
+static bool may_propose_own(const struct cluster *c)
+{
+    return replica_ready(c->replica) && !c->requests.is_held && store_applied(c->store) >= c->own_index;
+}
+
+void cluster_expire(struct cluster *c)
+{
+    uint64_t clock = cluster_clock_ms(c);
+    if (!may_propose_own(c))
+        return;
+    bool due = store_next_due_ms(c->store) <= clock;
+    if (!due && (!store_has_deadlines(c->store) || clock < store_clock_ms(c->store) + CLUSTER_TICK_MS))
+        return;
+    struct command_buf buf = {0};
+    batch_begin(&buf, 0, 0, 0);
+    uint32_t n = due ? store_due(c->store, clock, CLUSTER_DUE_BATCH, &buf) : 1;
+    if (!due)
+        command_add(&buf, OP_TICK, 0, NULL, 0, NULL, 0);
+    if (n > 0 && !buf.failed)
+        propose_own(c, &buf, n); /* Otherwise the state has only moved its view of the future; ask again. */
+    command_buf_release(&buf);
+}
+
+uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
+{
+    if (!may_propose_own(c))
+        return UINT64_MAX;
+    uint64_t at = store_next_due_ms(c->store), clock = cluster_clock_ms(c);
+    return at == UINT64_MAX ? UINT64_MAX : at > clock ? at - clock : 0;
+}
+
+/* ---- The Unix time ---- */
+
+/* It does not wait for other entries of the leader, because a stream of expiries could delay it for long. */
+bool proposals_set_time(struct cluster *c, int64_t offset_ms)
+{
+    struct command_buf buf = {0};
+    const int64_t nums[] = {offset_ms, c->unix_time.is_inherited};
+    uint64_t before = c->own_index;
+    batch_begin(&buf, 0, 0, 0);
+    command_add(&buf, OP_JOBS_TIME, 0, nums, 2, NULL, 0);
+    if (!buf.failed)
+        propose_own(c, &buf, 1);
+    command_buf_release(&buf);
+    return c->own_index != before;
+}
+
+/* ---- The feature level ---- */
+
+void proposals_raise_level(struct cluster *c)
+{
+    uint64_t holder;
+    if (store_level(c->store) >= c->levels.own || !may_propose_own(c))
+        return;
+    unsigned level = levels_agreed(&c->levels, cluster_now_ms(c), &holder);
+    if (level <= store_level(c->store))
+        return;
+    struct command_buf buf = {0};
+    batch_begin(&buf, 0, 0, 0);
+    if (!buf.failed) {
+        batch_set_level(buf.base, level);
+        if (level >= LEVEL_THIRD)
+            batch_set_identity(buf.base, c->io->ops->random(c->io) | 1);
+        propose_own(c, &buf, 0);
+    }
+    command_buf_release(&buf);
+}

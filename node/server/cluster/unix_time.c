@@ -1,0 +1,116 @@
+/* unix_time.c - the leader keeps the cluster's Unix time (store/jobs/job_time.h) close to the voters' wall clocks.
+ *
+ * Once the state has job records, the leader reads the wall clocks every second, and proposes a new offset if
+ * wall_clocks.h calls for one. The replicated clock stalls while all nodes are down, so the time may be far behind when
+ * a term begins. A new leader therefore holds requests and timers back until the time is known to be right, or until
+ * HOLD_MS have passed. */
+#include "node/server/cluster/cluster_internal.h"
+#include "store/base/little.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+#define ASK_EVERY_MS 1000
+#define ASK_AGAIN_MS 50       /* While requests are held back. */
+#define AGREEMENT_WAIT_MS 200 /* For more replies, if the first majority disagrees. */
+#define HOLD_MS 1000
+#define LOGGED_STEP_MS 2000
+
+static uint64_t wall_ms(const struct cluster *c)
+{
+    return c->io->ops->wall_ms(c->io);
+}
+
+/* ---- Reading the clocks ---- */
+
+static void ask_voters(struct cluster *c, const struct replica_status *s)
+{
+    struct unix_time *t = &c->unix_time;
+    uint8_t head[16];
+    uint64_t before_ms = cluster_clock_ms(c), own_ms = wall_ms(c);
+    wall_clocks_note(&t->clocks, c->id, own_ms, before_ms, cluster_clock_ms(c));
+    t->asked_ms = timekeeping_now_ms(c);
+    if (t->first_asked_ms == 0)
+        t->first_asked_ms = t->asked_ms;
+    little_put_u64(head, s->term);
+    little_put_u64(head + 8, before_ms);
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i].member.id != c->id && s->members[i].member.voter && s->members[i].link_up)
+            replica_send(c->replica, s->members[i].member.id, PEER_WALL_WANTED, head, sizeof head, NULL, 0);
+}
+
+void unix_time_message(struct cluster *c, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
+{
+    uint8_t head[24];
+    if (kind == PEER_WALL_WANTED && len == 16) {
+        memcpy(head, payload, 16);
+        little_put_u64(head + 16, wall_ms(c));
+        replica_send(c->replica, from, PEER_WALL, head, sizeof head, NULL, 0);
+    } else if (kind == PEER_WALL && len == 24 && replica_ready(c->replica) &&
+               little_u64(payload) == replica_term(c->replica)) {
+        wall_clocks_note(&c->unix_time.clocks, from, little_u64(payload + 16), little_u64(payload + 8),
+                         cluster_clock_ms(c));
+    }
+}
+
+/* ---- Correcting the time ---- */
+
+static struct wall_verdict judge(const struct cluster *c, const struct replica_status *s, int64_t offset_ms)
+{
+    uint64_t voters[REPLICA_MEMBERS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i].member.voter)
+            voters[n++] = s->members[i].member.id;
+    return wall_clocks_judge(&c->unix_time.clocks, voters, n, offset_ms, cluster_clock_ms(c));
+}
+
+static void propose_offset(struct cluster *c, int64_t offset_ms, int64_t step_ms)
+{
+    char text[160];
+    if (!proposals_set_time(c, offset_ms))
+        return;
+    c->unix_time.proposed_index = c->own_index;
+    if (step_ms > -LOGGED_STEP_MS && step_ms < LOGGED_STEP_MS)
+        return;
+    snprintf(text, sizeof text, "moving the cluster's Unix time by %+" PRId64 " s to match the voters' wall clocks",
+             step_ms / 1000);
+    c->owner.log(c->owner.ctx, 2, text);
+}
+
+/* Returns whether the time in the state is as right as the voters can make it. */
+static bool correct(struct cluster *c, const struct replica_status *s)
+{
+    int64_t offset_ms;
+    if (store_applied(c->store) < c->unix_time.proposed_index)
+        return false;
+    bool is_confirmed = store_time_offset(c->store, &offset_ms);
+    struct wall_verdict v = judge(c, s, offset_ms);
+    if (!v.is_agreed && (!v.has_majority || timekeeping_now_ms(c) < c->unix_time.first_asked_ms + AGREEMENT_WAIT_MS))
+        return false;
+    if (is_confirmed && v.offset_ms == offset_ms)
+        return true;
+    propose_offset(c, v.offset_ms, v.offset_ms - offset_ms);
+    return false;
+}
+
+void unix_time_begin_term(struct cluster *c)
+{
+    c->unix_time = (struct unix_time){.is_inherited = store_has_jobs(c->store)};
+    c->requests.is_held = c->unix_time.is_inherited;
+}
+
+void unix_time_tick(struct cluster *c)
+{
+    struct replica_status s;
+    bool *is_held = &c->requests.is_held;
+    if (c->damaged || !replica_ready(c->replica) || !store_has_jobs(c->store)) {
+        *is_held = false;
+        return;
+    }
+    replica_status(c->replica, &s);
+    uint64_t now_ms = timekeeping_now_ms(c);
+    if (c->unix_time.first_asked_ms == 0 || now_ms >= c->unix_time.asked_ms + (*is_held ? ASK_AGAIN_MS : ASK_EVERY_MS))
+        ask_voters(c, &s);
+    if (correct(c, &s) || now_ms >= c->unix_time.first_asked_ms + HOLD_MS)
+        *is_held = false;
+}

@@ -1,0 +1,53 @@
+/* import_jobs.c - IMPORTJOBS, with which `holdfast import` and `holdfast restore` write queues, workflows and
+ * schedules. */
+#include "node/server/commands/import_jobs.h"
+#include "node/server/commands/commands_internal.h"
+#include "node/server/commands/value_text.h"
+#include <stdio.h>
+
+#define RECORDS_MAX 1000 /* In one command. */
+
+bool import_jobs_check_types(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
+{
+    static const struct {
+        const char *noun;
+        enum item_field value, type;
+    } pairs[] = {{"payload", FIELD_PAYLOAD, FIELD_TYPE},
+                 {"result", FIELD_RESULT, FIELD_RESULT_TYPE},
+                 {"checkpoint", FIELD_CHECKPOINT, FIELD_CHECKPOINT_TYPE}};
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        int type = (int)item->number[pairs[i].type];
+        if (item->has[pairs[i].value] && !value_text_fits(type, &item->text[pairs[i].value])) {
+            snprintf(error, JOB_ERROR_TEXT_BYTES, "the %s is not a valid %s", pairs[i].noun, value_type_name(type));
+            return false;
+        }
+    }
+    return true;
+}
+
+static int encode_import_jobs(struct encoding *e)
+{
+    struct job_item item;
+    char error[JOB_ERROR_TEXT_BYTES];
+    int64_t earlier_parts;
+    e->flags = arg_is(&e->argv[1], "keep") ? CMD_NX : 0;
+    if (e->flags == 0 && !arg_is(&e->argv[1], "replace"))
+        return encode_refuse(e, REPLY_SYNTAX);
+    for (size_t at = 2, n, n_records = 0; at < e->argc; at += n) {
+        if (++n_records > RECORDS_MAX)
+            return encode_refuse(e, "TOOLARGE the command has too many records (limit: %d)", RECORDS_MAX);
+        n = job_item_read(e->argv + at, (uint32_t)(e->argc - at), &item, &earlier_parts, error);
+        if (n == 0 || !import_jobs_check_types(&item, error))
+            return encode_refuse(e, "ERR %s", error);
+    }
+    encode_num(e, encoding_wall_ms(e));
+    encode_num(e, 0);
+    return encode_args(e, OP_JOBS_IMPORT, 2, e->argc - 2);
+}
+
+const struct command_row import_jobs_commands[] = {
+    {"importjobs", -7, WRITE | OOM | ADMIN | ROW_NO_MULTI, NO_KEYS, DATA(encode_import_jobs), "server", "7.2.0",
+     "O(log N) for each record", "Recreate queues, workflows and schedules from the records of an export",
+     "(KEEP | REPLACE) (kind parts:int n:int (field value)...)...", .level = LEVEL_THIRD, .reach = REACH_ALL_KEYS},
+    {NULL},
+};

@@ -1,0 +1,20 @@
+/* info.c - INFO. Its sections are in node/server/monitor/info.c. */
+#include "node/server/commands/commands_internal.h"
+#include "node/server/monitor/info.h"
+
+static void run_info(struct call *call)
+{
+    struct resp_buf text = {0};
+    info_write(call->server, call->args + 1, call->n - 1, &text);
+    if (text.failed)
+        resp_error(call->out, REPLY_NO_MEMORY);
+    else
+        resp_verbatim(call->out, call->proto, text.base, text.len);
+    resp_buf_release(&text);
+}
+
+const struct command_row info_commands[] = {
+    {"info", -1, ANYTIME | ROW_DANGEROUS, NO_KEYS, LOCAL(run_info), "server", "1.0.0", "O(1)",
+     "Return status fields and counters of this node and its cluster", "[section...]"},
+    {NULL},
+};

@@ -1,0 +1,66 @@
+/* audit_file.c - the file is opened for each line, so it may be moved away at any time. A line that it does not take
+ * goes to the node's log. */
+#include "node/server/conn/audit_file.h"
+#include "node/server/logging/log.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#define AUDIT_TEXT_BYTES 256
+
+static int append(const char *path, const char *line, size_t len)
+{
+    int fd = strcmp(path, "-") == 0 ? STDERR_FILENO
+                                    : open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0600);
+    ssize_t written = fd < 0 ? -1 : len > 0 ? write(fd, line, len) : 0;
+    int err = written < 0 ? errno : (size_t)written < len ? ENOSPC : 0;
+    if (fd > STDERR_FILENO)
+        close(fd);
+    return err;
+}
+
+int audit_file_check(const struct config *config)
+{
+    return config->audit_file[0] == '\0' ? 0 : append(config->audit_file, "", 0);
+}
+
+json_t *audit_file_text(struct bytes text)
+{
+    char escaped[4 * AUDIT_TEXT_BYTES + 1] = "";
+    size_t len = text.len < AUDIT_TEXT_BYTES ? text.len : AUDIT_TEXT_BYTES;
+    json_t *plain = json_stringn((const char *)text.base, len);
+    for (size_t i = 0, at = 0; plain == NULL && i < len; i++)
+        at += (size_t)snprintf(escaped + at, sizeof escaped - at,
+                               text.base[i] < ' ' || text.base[i] > '~' ? "\\x%02x" : "%c", text.base[i]);
+    return plain != NULL ? plain : json_string(escaped);
+}
+
+static json_t *time_now(void)
+{
+    char text[32];
+    struct timespec now;
+    struct tm utc;
+    clock_gettime(CLOCK_REALTIME, &now);
+    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &utc));
+    return json_sprintf("%s.%03ldZ", text, now.tv_nsec / 1000000);
+}
+
+void audit_file_write(const struct config *config, const char *event, json_t *fields)
+{
+    json_t *all = json_pack("{so sI ss}", "time", time_now(), "node", (json_int_t)config->node_id, "event", event);
+    char *line = json_object_update_new(all, fields) == 0 ? json_dumps(all, JSON_COMPACT) : NULL;
+    json_decref(all);
+    if (line == NULL) {
+        log_error("audit_file: out of memory; a '%s' event was not recorded", event);
+        return;
+    }
+    size_t len = strlen(line);
+    line[len] = '\n';
+    int err = append(config->audit_file, line, len + 1);
+    if (err != 0)
+        log_error("audit_file: cannot write to %s (%s): %.*s", config->audit_file, strerror(err), (int)len, line);
+    free(line);
+}

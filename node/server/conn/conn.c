@@ -1,0 +1,505 @@
+/* conn.c - how one connection's requests stay in order while the cluster answers them out of line; and its life.
+ *
+ *     on_read --> run_requests --> run_request --+--> local command: replies at once, when nothing is unanswered
+ *                     ^                          `--> submit --> requests.c ... conn_answer / conn_fail
+ *                     |                                                            |
+ *                 conn_tick (end of the loop iteration) <---- server_mark_dirty ---'
+ *                     `--> write_out
+ *
+ * Bytes are read into a buffer that all connections share and parsed there; only an unfinished or held-back request is
+ * copied into the connection's own buffer. So an idle connection costs no buffer and a busy one no copy.
+ *
+ * Order. All unanswered requests of a connection are in one of the two queues of requests.h. What cannot join that
+ * queue (a local command, a write behind reads, a refusal) is held back at the start of `in` and parsed again when
+ * nothing is unanswered. MULTI is a local command, so inside it nothing is unanswered and QUEUED overtakes nothing;
+ * what WATCH and EXEC ask of the cluster is the only unanswered request while it is.
+ *
+ * Invariants: unanswered counts the calls of conn_answer() and conn_fail() still to come; while the last of them may
+ * wait for a lock, no request behind it is run; stalled means that `in` may hold a whole request that nobody has run;
+ * output is written only by conn_tick(), once an iteration.
+ *
+ * Failure: a connection that breaks is closed and its answers are dropped as they come. One that ends (EOF, QUIT, a
+ * protocol error) is closed only when everything it asked for has been answered: a client that sees a closed
+ * connection may send its commands again elsewhere. */
+#include "node/server/conn/conn_internal.h"
+#include "node/server/conn/monitors.h"
+#include "node/server/dispatch/reply.h"
+#include "node/server/events/listeners.h"
+#include "node/server/logging/log.h"
+#include "node/server/member/node.h"
+#include "store/base/pulse.h"
+#include <assert.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+
+#define CONN_REPLY_GUESS (128u << 10) /* How long a reply may be before any has been seen. */
+#define CONN_IDLE_SHRINK_MS 2000      /* Idle for so long, a connection gives back its buffers. */
+#define CONN_ENDING_MS 30000          /* How long a client that is done may take to read its last replies. */
+#define CONN_LINGER_MS 1000           /* How long the client may take to read the reason for which it is closed. */
+#define CONN_REFUSED_MAX 64           /* Past max_clients, who are told so; more could take the log's descriptors. */
+#define CONN_DESCRIPTION_MAX 2048
+
+/* ---- What others may ask ---- */
+
+struct conn_facts *conn_facts(struct conn *c)
+{
+    return &c->facts;
+}
+
+struct server_link *conn_link(struct conn *c)
+{
+    return &c->link;
+}
+
+struct server *conn_server(const struct conn *c)
+{
+    return c->server;
+}
+
+struct subscriptions *conn_subscriptions(struct conn *c)
+{
+    return &c->subscriptions;
+}
+
+bool conn_only_listens(const struct conn *c)
+{
+    return c->facts.proto == 2 && pubsub_is_subscribed(&c->subscriptions);
+}
+
+int conn_fd(const struct conn *c)
+{
+    uv_os_fd_t fd;
+    return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 ? fd : -1;
+}
+
+size_t conn_input_bytes(const struct conn *c)
+{
+    return c->in_len;
+}
+
+size_t conn_input_cap(const struct conn *c)
+{
+    return c->in_cap;
+}
+
+size_t conn_output_bytes(const struct conn *c)
+{
+    return c->out.len + c->sending.len + (c->tls != NULL ? tls_stream_backlog(c->tls) : 0);
+}
+
+size_t conn_output_cap(const struct conn *c)
+{
+    return c->out.cap + c->sending.cap;
+}
+
+bool conn_is_closing(const struct conn *c)
+{
+    return c->life != CONN_OPEN;
+}
+
+bool conn_is_authenticated(struct conn *c)
+{
+    return c->wire != WIRE_HANDSHAKE && login_holds(c);
+}
+
+bool conn_has_unread_input(const struct conn *c)
+{
+    int n = 0;
+    return c->is_reading && ioctl(conn_fd(c), FIONREAD, &n) == 0 && n > 0;
+}
+
+long conn_multi_commands(const struct conn *c)
+{
+    return c->tx.queueing ? (long)c->tx.n_commands : -1;
+}
+
+size_t conn_multi_bytes(const struct conn *c)
+{
+    return c->tx.bytes;
+}
+
+/* In Redis's fields; those of things there are none of are zero. */
+int conn_describe(struct conn *c, char *line, size_t cap)
+{
+    struct server *s = conn_server(c);
+    const struct conn_facts *f = conn_facts(c);
+    uint64_t now = uv_now(server_loop(s));
+    char flags[8];
+    pulse_add(PULSE_CONNECTION + cap / WORK_BYTES_A_UNIT);
+    const struct subscriptions *subs = conn_subscriptions(c);
+    snprintf(flags, sizeof flags, "%s%s%s%s%s", f->is_monitor ? "O" : "", pubsub_is_subscribed(subs) ? "P" : "",
+             conn_is_waiting(c) ? "b" : "", f->readonly ? "r" : "", conn_multi_commands(c) >= 0 ? "x" : "");
+    size_t out = conn_output_bytes(c), out_cap = conn_output_cap(c), in = conn_input_bytes(c),
+           in_cap = conn_input_cap(c);
+    return snprintf(
+        line, cap,
+        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%zu psub=%zu ssub=%zu multi=%ld "
+        "qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=0 omem=0 tot-mem=%zu events=r "
+        "cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s tot-cmds=%llu node=%llu",
+        (unsigned long long)f->id, f->address, f->local_address, conn_fd(c), f->name,
+        (unsigned long long)(now - f->created_ms) / 1000, (unsigned long long)(now - f->last_ms) / 1000,
+        *flags != '\0' ? flags : "N", f->database, subs->n[TOPIC_CHANNEL], subs->n[TOPIC_PATTERN], subs->n[TOPIC_SHARD],
+        conn_multi_commands(c), in, in_cap - in, conn_multi_bytes(c), out_cap, out_cap, out, in_cap + out_cap,
+        f->last_row != NULL ? f->last_row->name : "NULL", login_user(c), f->proto, f->lib_name, f->lib_version,
+        (unsigned long long)f->commands, (unsigned long long)server_node_id(s));
+}
+
+void conn_put_description(struct conn *c, struct resp_buf *out)
+{
+    char line[CONN_DESCRIPTION_MAX];
+    conn_describe(c, line, sizeof line);
+    resp_raw(out, line, strlen(line));
+    resp_raw(out, "\n", 1);
+}
+
+/* ---- Its life ---- */
+
+struct conn *conn_ref(struct conn *c)
+{
+    assert(c->refs > 0);
+    c->refs++;
+    return c;
+}
+
+void conn_unref(struct conn *c)
+{
+    assert(c->refs > 0);
+    if (--c->refs > 0)
+        return;
+    assert(c->life == CONN_CLOSED);
+    free(c);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct conn *c = container_of(handle, struct conn, tcp);
+    resp_parser_release(&c->parser);
+    resp_buf_release(&c->out);
+    resp_buf_release(&c->sending);
+    tx_reset(&c->tx);
+    slow_args_release(&c->slow_args);
+    tls_stream_close(c->tls);
+    c->tls = NULL;
+    free(c->in);
+    c->in = NULL;
+    server_conn_gone(c->server);
+    c->server = NULL;
+    conn_unref(c);
+}
+
+void conn_close_because(struct conn *c, const char *why)
+{
+    if (c->life == CONN_CLOSED)
+        return;
+    log_debug("client %s (id %llu) closed: %s", c->facts.address, (unsigned long long)c->facts.id,
+              c->life == CONN_OPEN ? why : c->end_reason);
+    pulse_add(PULSE_SYSTEM_CALL);
+    c->life = CONN_CLOSED;
+    conn_secure_end(c);
+    conn_forget_wait(c);
+    if (c->is_blocked)
+        requests_gone(c->requests, c);
+    pubsub_drop(&node_listeners(c->node)->pubsub, &c->subscriptions);
+    monitors_remove(c);
+    server_remove_conn(c->server, c);
+    uv_close((uv_handle_t *)&c->tcp, on_closed);
+    struct conn_owner *owner = c->owner;
+    c->owner = NULL;
+    if (owner != NULL)
+        owner->on_closed(owner);
+}
+
+void conn_close(struct conn *c)
+{
+    conn_close_because(c, "CLIENT KILL");
+}
+
+void conn_begin_ending(struct conn *c, const char *why)
+{
+    assert(c->life == CONN_OPEN);
+    c->end_reason = why;
+    c->life = CONN_ENDING;
+    c->closing_since_ms = conn_now_ms(c);
+}
+
+void conn_end_because(struct conn *c, const char *why)
+{
+    if (c->life != CONN_OPEN)
+        return;
+    conn_begin_ending(c, why);
+    server_mark_dirty(c->server, c);
+}
+
+void conn_close_after_output(struct conn *c)
+{
+    conn_end_because(c, "the client sent QUIT or CLIENT KILL");
+}
+
+void conn_cut_off(struct conn *c, const char *why)
+{
+    log_warning("client %s (id %llu%s%s) disconnected: %s", c->facts.address, (unsigned long long)c->facts.id,
+                c->facts.name[0] != '\0' ? ", " : "", c->facts.name, why);
+    conn_close_because(c, why);
+}
+
+void conn_finish(struct conn *c, const char *why)
+{
+    if (c->life != CONN_CLOSED && c->tls != NULL) {
+        conn_write_out(c);
+    } else if (c->life != CONN_CLOSED && !c->is_writing && c->out.len > 0) {
+        uv_buf_t buf = uv_buf_init(c->out.base, (unsigned)c->out.len);
+        uv_try_write(conn_stream(c), &buf, 1);
+    }
+    conn_close_because(c, why);
+}
+
+static void address_text(char *text, size_t cap, const struct sockaddr_storage *sa)
+{
+    char host[INET6_ADDRSTRLEN] = "?";
+    if (sa->ss_family == AF_INET6) {
+        const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)sa;
+        uv_ip6_name(in6, host, sizeof host);
+        snprintf(text, cap, "[%s]:%u", host, ntohs(in6->sin6_port));
+    } else {
+        const struct sockaddr_in *in4 = (const struct sockaddr_in *)sa;
+        uv_ip4_name(in4, host, sizeof host);
+        snprintf(text, cap, "%s:%u", host, ntohs(in4->sin_port));
+    }
+}
+
+static void note_addresses(struct conn *c)
+{
+    struct sockaddr_storage sa = {.ss_family = AF_INET};
+    int len = sizeof sa;
+    uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len);
+    address_text(c->facts.address, sizeof c->facts.address, &sa);
+    len = sizeof sa;
+    uv_tcp_getsockname(&c->tcp, (struct sockaddr *)&sa, &len);
+    address_text(c->facts.local_address, sizeof c->facts.local_address, &sa);
+}
+
+static struct conn *conn_make(struct server *s)
+{
+    struct conn *c = calloc(1, sizeof *c);
+    if (c == NULL)
+        return NULL;
+    if (uv_tcp_init(server_loop(s), &c->tcp) != 0) {
+        free(c);
+        return NULL;
+    }
+    c->server = s;
+    c->node = server_node(s);
+    c->requests = node_requests(c->node);
+    c->refs = 1;
+    c->broken = RESP_REQUEST;
+    c->reply_guess = CONN_REPLY_GUESS;
+    c->facts.proto = 2;
+    c->facts.created_ms = c->facts.last_ms = conn_now_ms(c);
+    resp_parser_init(&c->parser, server_resp_limits(s));
+    c->facts.id = server_add_conn(s, c);
+    login_reset(c);
+    return c;
+}
+
+/* Closes the oldest unauthenticated connection, so that such connections cannot lock out clients that know the
+ * password. One with unread input is waiting for the node and stays. False: no connection was closed. */
+static bool make_place_for(struct conn *c)
+{
+    struct conn *oldest = server_oldest_unauthenticated(c->server);
+    if (oldest == NULL || oldest == c || conn_has_unread_input(oldest))
+        return false;
+    if (oldest->wire != WIRE_HANDSHAKE)
+        resp_error(&oldest->out, REPLY_MAXCLIENTS);
+    conn_finish(oldest, "max_clients is reached, and this client has not authenticated");
+    return true;
+}
+
+static void refuse_when_full(struct conn *c)
+{
+    struct server *s = c->server;
+    if (server_n_clients(s) <= server_config(s)->max_clients)
+        return;
+    server_stats(s)->rejected_connections++;
+    if (make_place_for(c))
+        return;
+    if (server_n_clients(s) > server_config(s)->max_clients + CONN_REFUSED_MAX) {
+        conn_close_because(c, "max_clients is reached");
+        return;
+    }
+    resp_error(&c->out, REPLY_MAXCLIENTS);
+    c->lingers = true;
+    conn_end_because(c, "max_clients is reached");
+}
+
+int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only)
+{
+    struct conn *c = conn_make(s);
+    if (c == NULL)
+        return UV_ENOMEM;
+    server_stats(s)->connections++;
+    if (uv_accept(listener, conn_stream(c)) != 0) {
+        conn_close_because(c, "accept failed");
+        return 0;
+    }
+    note_addresses(c);
+    log_debug("client %s (id %llu) connected to %s", c->facts.address, (unsigned long long)c->facts.id,
+              c->facts.local_address);
+    uv_tcp_nodelay(&c->tcp, 1);
+    if (server_config(s)->tcp_keepalive_s > 0)
+        uv_tcp_keepalive(&c->tcp, 1, server_config(s)->tcp_keepalive_s);
+    refuse_when_full(c);
+    if (c->life == CONN_OPEN)
+        conn_secure_begin(c, tls_only);
+    conn_update_reading(c);
+    return 0;
+}
+
+/* ---- In-process connections: the handle never gets a socket ---- */
+
+struct conn *conn_open_owned(struct server *s, const struct sockaddr_storage *remote,
+                             const struct sockaddr_storage *local, struct conn_owner *owner)
+{
+    struct conn *c = conn_make(s);
+    if (c == NULL)
+        return NULL;
+    server_stats(s)->connections++;
+    address_text(c->facts.address, sizeof c->facts.address, remote);
+    address_text(c->facts.local_address, sizeof c->facts.local_address, local);
+    refuse_when_full(c);
+    if (c->life != CONN_OPEN) {
+        conn_close_because(c, "max_clients is reached");
+        return NULL;
+    }
+    c->owner = owner;
+    return c;
+}
+
+void conn_send_owned(struct conn *c, struct bytes requests)
+{
+    assert(c->owner != NULL);
+    server_mark_dirty(c->server, c);
+    conn_take_input(c, (const char *)requests.base, requests.len);
+}
+
+void conn_close_owned(struct conn *c)
+{
+    c->owner = NULL;
+    conn_close_because(c, "its web UI login ended");
+}
+
+/* ---- Its end, and the end of an iteration ---- */
+
+/* The client's stream is broken and everything before that is answered: say why. */
+static void end_broken(struct conn *c)
+{
+    size_t mark = c->out.len;
+    enum resp_parse why = c->broken;
+    log_info("client %s disconnected: %s", c->facts.address,
+             why == RESP_HANGUP  ? "the client sent an HTTP request to the Redis protocol port"
+             : why == RESP_NOMEM ? "out of memory for the request"
+                                 : c->parser.error);
+    if (why == RESP_HANGUP) {
+        conn_close_because(c, "HTTP request");
+        return;
+    }
+    if (why == RESP_BROKEN)
+        resp_errorf(&c->out, "ERR %s", c->parser.error);
+    else if (why == RESP_OVERSIZE)
+        resp_errorf(&c->out, REPLY_REQUEST_TOO_LARGE, c->parser.error);
+    else
+        resp_error(&c->out, REPLY_NO_MEMORY);
+    c->lingers = true;
+    conn_seal(c, mark);
+    if (c->life == CONN_OPEN)
+        conn_begin_ending(c, "invalid or oversized request");
+}
+
+/* Everything is answered and sent: the connection may end. */
+static void end_quietly(struct conn *c)
+{
+    if (!c->lingers || c->at_eof) {
+        conn_close_because(c, c->end_reason);
+        return;
+    }
+    c->life = CONN_LINGERING;
+    c->closing_since_ms = conn_now_ms(c);
+    c->in_len = 0;
+    conn_secure_end(c);
+    int fd = conn_fd(c);
+    if (fd >= 0)
+        shutdown(fd, SHUT_WR);
+}
+
+static void advance_end(struct conn *c)
+{
+    if (c->unanswered > 0 || c->awaits_peers)
+        return;
+    if (c->life == CONN_OPEN && c->broken != RESP_REQUEST)
+        end_broken(c);
+    if (c->life == CONN_OPEN && c->at_eof && !c->stalled)
+        conn_begin_ending(c, "the client closed the connection");
+}
+
+bool conn_tick(struct conn *c)
+{
+    bool ran = false;
+    if (c->life == CONN_OPEN && c->stalled && conn_may_run(c)) {
+        conn_run_own_input(c);
+        ran = true;
+    }
+    if (c->life != CONN_CLOSED)
+        advance_end(c);
+    if (c->life != CONN_CLOSED && !conn_is_delayed(c))
+        conn_write_out(c);
+    if (c->life == CONN_ENDING && c->unanswered == 0 && c->out.len == 0 && !c->is_writing)
+        end_quietly(c);
+    if (c->life == CONN_CLOSED)
+        return ran;
+    if (c->stalled && conn_may_run(c)) /* Output has made room. */
+        server_mark_dirty(c->server, c);
+    conn_update_reading(c);
+    return ran;
+}
+
+void conn_cron(struct conn *c, uint64_t now_ms)
+{
+    uint64_t idle_ms = now_ms - c->facts.last_ms;
+    unsigned limit_s = server_config(c->server)->client_idle_s;
+    uint64_t closing_ms = c->life == CONN_LINGERING ? CONN_LINGER_MS : CONN_ENDING_MS;
+    if (c->life != CONN_OPEN && now_ms - c->closing_since_ms >= closing_ms) {
+        conn_close_because(c, c->end_reason);
+        return;
+    }
+    login_enforce(c); /* login_watch() skips a connection that is delayed. */
+    if (c->life == CONN_CLOSED)
+        return;
+    if (limit_s > 0 && idle_ms > 1000ull * limit_s && c->unanswered == 0 && !c->is_waiting && !c->facts.is_monitor &&
+        !pubsub_is_subscribed(&c->subscriptions)) {
+        log_info("client %s disconnected: idle for more than %u s (client_idle_s)", c->facts.address, limit_s);
+        conn_close_because(c, "idle timeout");
+        return;
+    }
+    conn_secure_cron(c, now_ms);
+    if (idle_ms < CONN_IDLE_SHRINK_MS)
+        return;
+    if (c->in_len == 0)
+        conn_release_input(c);
+    slow_args_shrink(&c->slow_args);
+    if (c->out.len == 0)
+        resp_buf_release(&c->out);
+    if (!c->is_writing)
+        resp_buf_release(&c->sending);
+}
+
+const struct conn_calls conn_calls = {
+    .answer = conn_answer,
+    .fail = conn_fail,
+    .turn_ends_ms = conn_turn_ends_ms,
+    .message = conn_message,
+    .waits = conn_waits,
+    .ref = conn_ref,
+    .unref = conn_unref,
+};

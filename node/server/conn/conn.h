@@ -1,0 +1,163 @@
+/* conn.h - one client connection: bytes in, requests in order, replies in order, bytes out. Loop thread.
+ *
+ * Its life (enum conn_life):
+ *
+ *     state      event                                                             then
+ *     OPEN       QUIT; CLIENT KILL of itself; it is past max_clients               ENDING
+ *                end of input, or broken protocol, and all before is answered      ENDING
+ *                its login has lapsed (login.h)                                    ENDING
+ *                end of input while it waits; HTTP; far past max_clients           CLOSED
+ *     ENDING     all is answered and sent                                          CLOSED
+ *                the same, but it was told of an error and may still be sending    LINGERING
+ *                CONN_ENDING_MS pass                                               CLOSED
+ *     LINGERING  end of input; CONN_LINGER_MS pass                                 CLOSED
+ *     any        a read or write fails; max_output_bytes; no memory                CLOSED
+ *                client_idle_s; CLIENT KILL; the node stops                        CLOSED
+ *                it has not authenticated, and a new client needs its place        CLOSED
+ *     CLOSED     the handle is closed and the last answer dropped                  freed
+ *
+ * While OPEN its next request may be held back (enum conn_hold), and is parsed again afterwards:
+ *
+ *     state    event                                              then
+ *     NONE     it may not join the requests that are unanswered   ANSWERS
+ *              CLIENT PAUSE covers it                             PAUSE
+ *              a write, and the state file has too much to take   FLOOD
+ *              it needs a feature level that is about to come     LEVEL
+ *     LEVEL    it has come, or is held back; or its deadline      NONE
+ *     ANSWERS  the last answer                                    NONE
+ *     PAUSE    the pause ends                                     NONE
+ *     FLOOD    there is room; or its deadline, and it is refused  NONE */
+#pragma once
+#include "node/server/requests/requests.h"
+#include "node/server/conn/server.h"
+#include "node/resp/resp.h"
+#include <uv.h>
+
+struct command_row;
+struct encoding;
+
+#define CONN_NAME_MAX 256
+
+enum conn_reply_mode { CONN_REPLY_ON, CONN_REPLY_OFF, CONN_REPLY_SKIP };
+
+/* What a client has set up or may ask about its connection. */
+struct conn_facts {
+    uint64_t id;
+    char address[64], local_address[64]; /* host:port */
+    char name[CONN_NAME_MAX], lib_name[CONN_NAME_MAX], lib_version[CONN_NAME_MAX];
+    int proto;     /* 2 or 3 */
+    bool readonly; /* READONLY: reads from this node's own state. */
+    unsigned database;
+    bool no_evict, no_touch, capa_redirect;
+    bool is_monitor; /* Set by monitors.h. */
+    enum conn_reply_mode reply_mode;
+    unsigned deadline_ms;         /* CLIENT DEADLINE; 0: the setting. */
+    uint64_t created_ms, last_ms; /* loop clock */
+    uint64_t commands;
+    const struct command_row *last_row; /* NULL before the first command. */
+};
+
+/* How the cluster side answers connections. */
+extern const struct conn_calls conn_calls;
+
+/* Take the next connection off the listener. UV_ENOMEM: it is still there. */
+int conn_accept(struct server *s, uv_stream_t *listener, bool tls_only);
+struct conn_facts *conn_facts(struct conn *c);
+struct server_link *conn_link(struct conn *c);
+struct server *conn_server(const struct conn *c);
+/* Its line of CLIENT LIST, as snprintf() writes. */
+int conn_describe(struct conn *c, char *line, size_t cap);
+/* The same, appended with its newline. */
+void conn_put_description(struct conn *c, struct resp_buf *out);
+int conn_fd(const struct conn *c);
+size_t conn_input_bytes(const struct conn *c);
+size_t conn_input_cap(const struct conn *c);
+size_t conn_output_bytes(const struct conn *c);
+size_t conn_output_cap(const struct conn *c);
+bool conn_is_closing(const struct conn *c);
+/* Commands queued since MULTI and the bytes they take; -1 outside of MULTI. */
+long conn_multi_commands(const struct conn *c);
+size_t conn_multi_bytes(const struct conn *c);
+/* For local commands: ask the cluster something, whose answer is the reply or goes to tx_answered(),
+ * perhaps before this returns. Nothing may be unanswered. may_be_stale: READONLY may answer it from this node's own
+ * state. Errors: enum requests_err. */
+int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale);
+
+/* Its requests that the cluster has yet to answer. */
+struct conn_pending {
+    size_t n;
+    bool writes;       /* In that queue; else in that of reads. */
+    uint64_t since_us; /* When the oldest was read, by requests_now_us(). */
+};
+struct conn_pending conn_pending(const struct conn *c);
+
+struct subscriptions *conn_subscriptions(struct conn *c);
+/* Is it a RESP2 connection with a subscription, which may do little else? */
+bool conn_only_listens(const struct conn *c);
+
+/* The next two are for commands (QUIT, CLIENT KILL), and the debug log says so.
+ * Close at once, dropping output. Requests under way stay so; their answers are dropped. Idempotent. */
+void conn_close(struct conn *c);
+/* Take no further requests; close when what is in the output buffer has been sent. */
+void conn_close_after_output(struct conn *c);
+
+/* WAIT: the connection takes no requests until at least n replicas hold what is applied now, or timeout_ms have passed
+ * (0: never), and then answers how many do. is_aof: in the form of WAITAOF. */
+void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms, bool is_aof);
+/* A change of membership (member_changes.h): the connection takes no requests until its answer is there, which reply()
+ * puts into words. */
+struct change_answer;
+typedef void (*conn_change_reply)(struct resp_buf *out, int proto, struct node *node, const struct change_answer *a);
+void conn_wait_change(struct conn *c, uint64_t ticket, uint64_t deadline_ms, conn_change_reply reply);
+/* Anything else: the connection takes no requests until answer() has put its answer into words and said so; it is asked
+ * each turn of the loop, with now set when timeout_ms have passed (0: never). ctx comes from malloc() and becomes the
+ * connection's. */
+typedef bool (*conn_wait_answer)(void *ctx, struct resp_buf *out, int proto, struct node *node, bool now);
+void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void *ctx);
+/* Like conn_wait_for(), but answer() is called only after conn_wake() and at the timeout, so waiting costs no CPU.
+ * release() frees ctx. */
+void conn_sleep_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void (*release)(void *ctx),
+                    void *ctx);
+/* Like conn_sleep_for(), until the request timeout, for a command that does not block in Redis. The connection is not
+ * reported as blocked, cannot be unblocked, and gets its reply even if the client has finished sending. */
+void conn_await_peers(struct conn *c, conn_wait_answer answer, void (*release)(void *ctx), void *ctx);
+void conn_wake(struct conn *c);
+bool conn_is_waiting(const struct conn *c);        /* Or for a lock. */
+bool conn_is_paused(const struct conn *c);         /* Its next request waits for the end of CLIENT PAUSE. */
+uint64_t conn_wait_until_ms(const struct conn *c); /* UINT64_MAX: for ever */
+/* CLIENT UNBLOCK: answer a WAIT, or a wait for a lock, now, with an error or as if it timed out. False when it was not
+ * waiting. */
+bool conn_unblock(struct conn *c, bool with_error);
+
+/* ---- In-process connections ---- */
+
+/* The client of a connection that has no socket. The connection is a client like any other, with one exception: its
+ * owner, not the connection, must enforce the TLS settings. */
+struct conn_owner {
+    /* One or more complete replies, borrowed for this call. It may send requests, or close the connection. */
+    void (*on_replies)(struct conn_owner *owner, struct bytes replies);
+    /* The node has closed the connection, which must not be used again. */
+    void (*on_closed)(struct conn_owner *owner);
+};
+
+/* The addresses are those that logs and CLIENT LIST show. NULL: max_clients is reached, or out of memory. */
+struct conn *conn_open_owned(struct server *s, const struct sockaddr_storage *remote,
+                             const struct sockaddr_storage *local, struct conn_owner *owner);
+/* Runs or queues requests. Replies arrive later, but on_closed may be called before this returns. */
+void conn_send_owned(struct conn *c, struct bytes requests);
+/* Closes the connection without a call of on_closed. */
+void conn_close_owned(struct conn *c);
+
+/* ---- For server.c ---- */
+
+struct conn *conn_ref(struct conn *c);
+void conn_unref(struct conn *c);
+/* True when it is not in a TLS handshake, and has logged in or needs no password. */
+bool conn_is_authenticated(struct conn *c);
+/* End of a loop iteration: take up held-back requests, write what there is. True when it took up requests. */
+bool conn_tick(struct conn *c);
+void conn_check_blocked(struct conn *c, uint64_t now_ms);
+/* Once a second: give back the memory of an idle connection, close one that is idle or lingers for too long. */
+void conn_cron(struct conn *c, uint64_t now_ms);
+/* The server ends: send what is there without waiting, then close. */
+void conn_finish(struct conn *c, const char *why);

@@ -1,0 +1,303 @@
+/* login.c - users are looked up in this node's own state, for each request. What goes to the cluster is stamped, and
+ * judged once more there (store/codec/user.h). */
+#include "node/server/conn/login.h"
+#include "node/server/conn/conn_internal.h"
+#include "node/server/conn/denials.h"
+#include "node/server/dispatch/reply.h"
+#include "node/server/dispatch/rules.h"
+#include "node/server/logging/log.h"
+#include "node/server/member/node.h"
+#include "store/base/little.h"
+#include <openssl/crypto.h>
+#include <stdio.h>
+
+#define LOGIN_WRONG_MS 100 /* What a wrong password costs. */
+
+static bool find(struct conn *c, struct user *ret)
+{
+    return node_user(c->node, bytes_of_text(c->login.user), ret);
+}
+
+/* The setting requirepass stands in for a password of the default user while the cluster has none. */
+static bool opens(struct server *s, const struct login *l, const struct user *u)
+{
+    const char *required = server_password_hash(s);
+    if (l->changed_itself || !u->on)
+        return l->changed_itself;
+    if (!u->nopass)
+        return user_has_hash(u, bytes_at(l->hash, USER_HASH_CHARS));
+    return *required == '\0' || strcmp(l->user, USER_DEFAULT) != 0 ||
+           CRYPTO_memcmp(required, l->hash, USER_HASH_CHARS) == 0;
+}
+
+bool login_holds(struct conn *c)
+{
+    struct user u;
+    return find(c, &u) && opens(c->server, &c->login, &u);
+}
+
+bool login_needed_password(struct conn *c)
+{
+    struct user u;
+    struct login without = c->login;
+    memset(without.hash, 0, sizeof without.hash);
+    return find(c, &u) && !opens(c->server, &without, &u);
+}
+
+bool login_is_needless(struct server *s)
+{
+    static const struct login stranger = {.user = USER_DEFAULT};
+    struct user u;
+    return node_knows_users(server_node(s)) && node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) &&
+           opens(s, &stranger, &u);
+}
+
+const char *login_user(const struct conn *c)
+{
+    return c->login.user;
+}
+
+/* ---- Logging in ---- */
+
+/* Strangers get no memory to speak of. */
+static void limit_requests(struct conn *c, bool is_known)
+{
+    static const struct resp_limits stranger = {.inline_bytes_max = 64 << 10,
+                                                .args_max = 10,
+                                                .bulk_bytes_max = 16 << 10,
+                                                .request_bytes_max = SIZE_MAX,
+                                                .before_auth = true};
+    c->parser.limits = is_known ? server_resp_limits(c->server) : &stranger;
+}
+
+void login_reset(struct conn *c)
+{
+    c->login = (struct login){.user = USER_DEFAULT, .next_try_ms = c->login.next_try_ms};
+    limit_requests(c, login_holds(c));
+}
+
+void login_refuse(struct conn *c, struct bytes user, const char *command)
+{
+    c->login.next_try_ms = conn_now_ms(c) + LOGIN_WRONG_MS;
+    conn_delay(c, LOGIN_WRONG_MS);
+    denials_note(c, user, &(struct denial){DENIED_AUTH, bytes_of_text(command)}, c->tx.queueing ? "multi" : "toplevel");
+}
+
+bool login_try(struct conn *c, struct bytes user, struct bytes password)
+{
+    struct login l = {0};
+    struct user u;
+    bool is_right = conn_now_ms(c) >= c->login.next_try_ms && /* A transaction could hold many tries. */
+                    user.len <= USER_NAME_BYTES_MAX && password_hash(password, l.hash) && node_user(c->node, user, &u);
+    if (is_right)
+        memcpy(l.user, user.base, user.len);
+    if (!is_right || !opens(c->server, &l, &u)) {
+        /* A name that is nobody's may be the password. */
+        login_refuse(c, node_user(c->node, user, &u) ? user : bytes_of_text("(unknown)"), "AUTH");
+        return false;
+    }
+    if (denials_suspect(c))
+        conn_delay(c, LOGIN_WRONG_MS); /* Else who guesses need not wait for the answer to know it. */
+    c->login = l;
+    limit_requests(c, true);
+    audit_login(c);
+    return true;
+}
+
+/* ---- Requests ---- */
+
+static bool has_rights(struct conn *c, const struct denial *d, char error[ENCODING_ERROR_MAX])
+{
+    if (d->reason == DENIED_NOTHING)
+        return true;
+    denial_reply(d, error);
+    if (c->unanswered == 0) /* Else it is held back, and comes again. */
+        denials_note(c, bytes_of_text(c->login.user), d, c->tx.queueing ? "multi" : "toplevel");
+    return false;
+}
+
+static bool lacks_setting(struct conn *c, const char *name)
+{
+    const char *missing = node_missing_setting(c->node);
+    return missing != NULL && strcmp(missing, name) == 0;
+}
+
+/* The listener enforces the node's own TLS settings. Inherited ones can begin at any time, so they are checked here. */
+/* The 0.2 command line recognizes the first error by the words "TLS only". */
+static bool has_required_tls(struct conn *c, char error[ENCODING_ERROR_MAX])
+{
+    unsigned inherited = node_inherited(c->node);
+    if (c->tls == NULL && (inherited & PROTECT_TLS_ONLY) != 0)
+        snprintf(error, ENCODING_ERROR_MAX, "NOAUTH this cluster accepts TLS only: %s",
+                 lacks_setting(c, "tls_cert_file") ? "set tls_cert_file and tls_only on this node"
+                                                   : "connect with TLS");
+    else if (c->tls != NULL && (inherited & PROTECT_CLIENT_CERTS) != 0 &&
+             c->facts.created_ms <= node_asks_certificates_since_ms(c->node))
+        snprintf(error, ENCODING_ERROR_MAX,
+                 "NOAUTH this cluster requires client certificates: reconnect, or set tls_ca_file and tls_client_certs "
+                 "on this node");
+    else
+        return true;
+    return false;
+}
+
+bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
+                  char error[ENCODING_ERROR_MAX])
+{
+    struct login *l = &c->login;
+    struct user u;
+    if (c->owner == NULL && !has_required_tls(c, error))
+        return false;
+    if (!node_knows_users(c->node) && strcmp(row->name, "reset") != 0 && strcmp(row->name, "quit") != 0) {
+        snprintf(error, ENCODING_ERROR_MAX, "%s",
+                 lacks_setting(c, "requirepass") ? REPLY_PASSWORD_UNKNOWN : REPLY_USERS_UNKNOWN);
+        return false;
+    }
+    if ((row->flags & ROW_NO_AUTH) != 0)
+        return true;
+    if (!find(c, &u) || !opens(c->server, l, &u)) {
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_NOAUTH);
+        if (c->unanswered == 0)
+            audit_denial(c, bytes_of_text(l->user), "noauth", bytes_of_text(row->name));
+        return false;
+    }
+    limit_requests(c, true);
+    l->version = u.version;
+    if (user_may_all(&u))
+        return true;
+    const struct denial d = rights_judge(u.rights, row, args, n);
+    return has_rights(c, &d, error);
+}
+
+bool login_stamp(struct conn *c, struct command_buf *buf, size_t at)
+{
+    const struct login *l = &c->login;
+    uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX];
+    if (l->version == 0 && l->hash[0] == '\0' && !l->changed_itself)
+        return true;
+    if (node_level(c->node) < LEVEL_DATABASES)
+        return true;
+    struct bytes name = bytes_of_text(l->user);
+    little_put_u64(stamp, l->version);
+    memcpy(stamp + 8, l->changed_itself ? USER_PROOF_SELF : l->hash, USER_PROOF_CHARS);
+    memcpy(stamp + USER_STAMP_HEAD, name.base, name.len);
+    return command_stamp(buf, at, bytes_at(stamp, USER_STAMP_HEAD + name.len));
+}
+
+void login_describe_password(struct conn *c, struct encoding *e)
+{
+    struct user u;
+    const char *hash = server_password_hash(c->server);
+    bool is_needed = arg_is(&c->parser.args[0], "acl") && strlen(hash) == USER_HASH_CHARS;
+    e->node_password = is_needed ? hash : NULL;
+    e->uses_node_password = is_needed && node_user(c->node, bytes_of_text(USER_DEFAULT), &u) && u.nopass;
+}
+
+void login_changes_users(struct conn *c, const struct encoding *e)
+{
+    bool is_own = e->op == OP_USER_SET && bytes_equal(e->args[0], bytes_of_text(c->login.user));
+    c->login.changes = is_own ? CHANGES_ITSELF : CHANGES_OTHERS;
+}
+
+/* The other nodes hear with the next heartbeat that a change holds: its client may go to any of them then. */
+void login_answered(struct conn *c, bool is_done)
+{
+    c->login.changed_itself |= is_done && c->login.changes == CHANGES_ITSELF;
+    c->login.changes = CHANGES_NOBODY;
+    if (is_done && c->life != CONN_CLOSED)
+        conn_delay(c, 2 * server_config(c->server)->heartbeat_ms);
+}
+
+/* ---- Between requests ---- */
+
+bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name)
+{
+    static const char *const commands[TOPIC_KINDS] = {"subscribe", "psubscribe", "ssubscribe"};
+    struct user u;
+    if (!find(c, &u) || !opens(c->server, &c->login, &u))
+        return false;
+    const struct bytes args[] = {bytes_of_text(commands[kind]), name};
+    return user_may_all(&u) || rights_judge(u.rights, commands_match(args, 2), args, 2).reason == DENIED_NOTHING;
+}
+
+bool login_may_monitor(struct conn *c, struct user *ret)
+{
+    const struct bytes name = bytes_of_text("monitor");
+    if (!find(c, ret) || !opens(c->server, &c->login, ret))
+        return false;
+    return user_may_all(ret) || rights_judge(ret->rights, commands_match(&name, 1), &name, 1).reason == DENIED_NOTHING;
+}
+
+static bool begins_with(struct bytes text, const char *prefix)
+{
+    return text.len >= strlen(prefix) && memcmp(text.base, prefix, strlen(prefix)) == 0;
+}
+
+bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message)
+{
+    struct bytes key = message;
+    const uint8_t *colon = begins_with(channel, "__keyspace@") ? memchr(channel.base, ':', channel.len) : NULL;
+    if (colon != NULL)
+        key = bytes_at(colon + 1, (size_t)(channel.base + channel.len - colon - 1));
+    else if (!begins_with(channel, "__keyevent@"))
+        return true;
+    return login_reads_key(c, key);
+}
+
+bool login_reads_key(struct conn *c, struct bytes key)
+{
+    struct user u;
+    return find(c, &u) && user_may_read(u.rights, key);
+}
+
+bool login_reads_all_keys(struct conn *c)
+{
+    struct user u;
+    return find(c, &u) && user_may_read_all(u.rights);
+}
+
+static bool has_lapsed(struct conn *c)
+{
+    struct user u;
+    if (!find(c, &u))
+        return true;
+    bool waits = conn_is_waiting(c) && (c->facts.last_row == NULL || (c->facts.last_row->flags & ROW_NO_AUTH) == 0);
+    if (!opens(c->server, &c->login, &u))
+        return waits || pubsub_is_subscribed(&c->subscriptions);
+    return waits && c->login.version < u.narrowed;
+}
+
+void login_enforce(struct conn *c)
+{
+    if (c->life != CONN_OPEN || conn_is_delayed(c) || !has_lapsed(c))
+        return;
+    log_warning(
+        "client %s (id %llu) disconnected: its user was deleted, or lost permissions while the client was blocked",
+        c->facts.address, (unsigned long long)c->facts.id);
+    size_t mark = c->out.len;
+    if (c->is_blocked)
+        requests_gone(c->requests, c);
+    else
+        conn_unblock(c, true);
+    c->out.len = mark; /* The wait ends without a reply. */
+    conn_end_because(c, "its user was deleted or lost permissions");
+}
+
+bool login_withholds_reply(struct conn *c)
+{
+    return c->is_blocked && c->unanswered == 1 && c->queue == QUEUE_READS && c->life != CONN_CLOSED && has_lapsed(c);
+}
+
+void login_watch(struct server *s, struct login_watch *w)
+{
+    struct user u; /* Every change of any user raises the version of the default user. */
+    if (!node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) ||
+        (u.version == w->users_version && strcmp(server_password_hash(s), w->password_hash) == 0))
+        return;
+    w->users_version = u.version;
+    snprintf(w->password_hash, sizeof w->password_hash, "%s", server_password_hash(s));
+    for (struct conn *c = server_first_conn(s), *next; c != NULL; c = next) {
+        next = server_next_conn(c);
+        login_enforce(c);
+    }
+}

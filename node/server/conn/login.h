@@ -1,0 +1,59 @@
+/* login.h - who is at the other end of a connection, and whether they may. A connection keeps a name and the hash of a
+ * password, at first "default" and none; it is logged in while those would log it in. Loop thread. */
+#pragma once
+#include "node/server/conn/conn.h"
+#include "node/server/dispatch/rights.h"
+
+struct login {
+    char user[USER_NAME_BYTES_MAX + 1];
+    char hash[USER_HASH_CHARS + 1]; /* "": none was given. */
+    uint64_t version;               /* Of the user, when its last request was admitted. */
+    bool changed_itself;            /* Its own user: it is not logged out by that, and can mend a mistake. */
+    enum { CHANGES_NOBODY, CHANGES_OTHERS, CHANGES_ITSELF } changes; /* Its unanswered request. */
+    uint64_t next_try_ms;
+};
+
+/* As a new connection is. */
+void login_reset(struct conn *c);
+/* AUTH. False: it is who it was, and the answer is late. */
+bool login_try(struct conn *c, struct bytes user, struct bytes password);
+/* It has given a wrong secret with this command. */
+void login_refuse(struct conn *c, struct bytes user, const char *command);
+bool login_holds(struct conn *c);
+/* False if any password would log its user in. */
+bool login_needed_password(struct conn *c);
+const char *login_user(const struct conn *c);
+/* Is whoever connects logged in? */
+bool login_is_needless(struct server *s);
+
+/* Before a request is run or queued, and again at EXEC. False: the error, and it is noted. */
+bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
+                  char error[ENCODING_ERROR_MAX]);
+/* The command that was admitted last, as command_stamp() does. */
+bool login_stamp(struct conn *c, struct command_buf *buf, size_t at);
+/* Fill in the fields of an encoding that describe the node's password. */
+void login_describe_password(struct conn *c, struct encoding *e);
+/* That command changes users, and is on its way. */
+void login_changes_users(struct conn *c, const struct encoding *e);
+/* It has its answer. */
+void login_answered(struct conn *c, bool is_done);
+/* May it still hear this channel, or pattern? */
+bool login_hears(struct conn *c, enum topic_kind kind, struct bytes name);
+/* Is it still logged in as a user who may run MONITOR? If so, *ret is that user. */
+bool login_may_monitor(struct conn *c, struct user *ret);
+/* False for a keyspace notification about a key that the user may not read. */
+bool login_sees_message(struct conn *c, struct bytes channel, struct bytes message);
+bool login_reads_key(struct conn *c, struct bytes key);
+bool login_reads_all_keys(struct conn *c);
+/* Close the connection if its user is deleted, or if it waits and its user has lost a permission or its login. Replies
+ * that are under way are still sent, so a popped list element is not lost. */
+void login_enforce(struct conn *c);
+/* Call before a reply is written. True: it ends a blocking read that the user may no longer make. */
+bool login_withholds_reply(struct conn *c);
+
+/* Call in each loop iteration, before waiters are served: login_enforce() for all, if a user or password changed. */
+struct login_watch {
+    uint64_t users_version;
+    char password_hash[USER_HASH_CHARS + 1];
+};
+void login_watch(struct server *s, struct login_watch *w);

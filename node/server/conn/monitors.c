@@ -1,0 +1,153 @@
+/* monitors.c - a command is formatted and checked for each monitor, with the permissions that its user has then.
+ * All monitors share one max_output_bytes. That bounds their memory, and also the time that one large transaction can
+ * spend on them. */
+#include "node/server/conn/monitors.h"
+#include "node/server/conn/conn_internal.h"
+#include "node/server/member/node.h"
+#include "store/base/pulse.h"
+#include <stdio.h>
+
+#define REDACTED "(redacted)"
+
+struct report {
+    const struct command_row *row;
+    const struct bytes *args;
+    size_t n;
+    const struct command_row *inner; /* The command inside ONCE or GUARD; otherwise `row`. */
+    size_t inner_at;                 /* The position of its name. */
+    size_t backlog_max;              /* The unread bytes that each monitor may have. */
+    char head[128];                  /* The time, the database and the client's address. */
+};
+
+bool monitors_add(struct conn *c)
+{
+    struct monitors *m = server_monitors(c->server);
+    if (!c->facts.is_monitor && m->n < MONITORS_MAX) {
+        m->conns[m->n++] = c;
+        c->facts.is_monitor = true;
+    }
+    return c->facts.is_monitor;
+}
+
+void monitors_remove(struct conn *c)
+{
+    if (!c->facts.is_monitor)
+        return;
+    struct monitors *m = server_monitors(c->server);
+    size_t i = 0;
+    while (m->conns[i] != c)
+        i++;
+    m->conns[i] = m->conns[--m->n];
+    c->facts.is_monitor = false;
+}
+
+/* ---- The line ---- */
+
+static void put_escaped(struct resp_buf *out, uint8_t byte)
+{
+    static const char special[] = "\\\"\n\r\t\a\b", names[] = "\\\"nrtab", hex[] = "0123456789abcdef";
+    const char *at = memchr(special, byte, sizeof special - 1);
+    if (at != NULL)
+        resp_raw(out, (char[]){'\\', names[at - special]}, 2);
+    else if (byte < ' ' || byte > '~')
+        resp_raw(out, (char[]){'\\', 'x', hex[byte >> 4], hex[byte & 15]}, 4);
+    else
+        resp_raw(out, &byte, 1);
+}
+
+/* Stops when the buffer has grown to `limit`. */
+static void put_argument(struct resp_buf *out, struct bytes arg, size_t limit)
+{
+    char rest[48];
+    size_t i = 0;
+    resp_raw(out, " \"", 2);
+    for (; i < arg.len && out->len < limit; i++)
+        put_escaped(out, arg.base[i]);
+    if (i < arg.len)
+        resp_raw(out, rest, (size_t)snprintf(rest, sizeof rest, "... (%zu more bytes)", arg.len - i));
+    resp_raw(out, "\"", 1);
+}
+
+/* The arguments from n_shown on are redacted. */
+static void put_line(struct resp_buf *out, const struct report *r, size_t n_shown)
+{
+    char rest[48];
+    size_t i = 0, start = out->len, limit = start + MONITOR_LINE_BYTES_MAX;
+    resp_raw(out, r->head, strlen(r->head));
+    for (; i < r->n && out->len < limit; i++)
+        put_argument(out, i < n_shown ? r->args[i] : bytes_of_text(REDACTED), limit);
+    if (i < r->n)
+        resp_raw(out, rest, (size_t)snprintf(rest, sizeof rest, " \"... (%zu more arguments)\"", r->n - i));
+    resp_raw(out, "\r\n", 2);
+    pulse_add(out->len - start);
+}
+
+/* ---- Permissions ---- */
+
+/* Any argument of a login may be a password, above all if the request is malformed. */
+static size_t count_public_login_args(const struct report *r)
+{
+    if (strcmp(r->row->name, "hello") != 0 || r->n < 2 || !(arg_is(&r->args[1], "2") || arg_is(&r->args[1], "3")))
+        return 1;
+    return r->n > 2 && arg_is(&r->args[2], "auth") ? 3 : 2;
+}
+
+/* The arguments of a script, and of a command such as KEYS, can contain keys and values that no permission check sees. */
+static bool names_its_targets(const struct command_row *row)
+{
+    return (row->flags & ROW_SCRIPTING) == 0 && (row->key_use != KEYS_NONE || row->reach != REACH_KEYS);
+}
+
+/* How many of the first arguments the user may see. 0: the command is not reported. */
+static size_t count_visible_args(const struct report *r, const struct user *u)
+{
+    if ((r->row->flags & ROW_NO_AUTH) != 0)
+        return count_public_login_args(r);
+    if (user_may_all(u))
+        return r->n;
+    if (!rights_may_observe(u->rights, r->row, r->args, r->n))
+        return 0;
+    if (names_its_targets(r->inner) || user_may_read_all(u->rights))
+        return r->n;
+    return r->inner_at + (command_row_is_sub(r->inner) ? 2 : 1);
+}
+
+static void report_to(struct conn *c, const struct report *r)
+{
+    struct user u;
+    pulse_add(PULSE_CONNECTION);
+    if (!login_may_monitor(c, &u)) {
+        conn_cut_off(c, "its user lost permission for MONITOR");
+        return;
+    }
+    size_t n_shown = count_visible_args(r, &u);
+    if (n_shown == 0)
+        return;
+    put_line(&c->out, r, n_shown);
+    if (conn_output_bytes(c) > r->backlog_max) {
+        server_stats(c->server)->output_cut_off++;
+        conn_cut_off(c, "the monitor reads too slowly, and has used up its share of max_output_bytes");
+        return;
+    }
+    conn_pushed(c);
+}
+
+void monitors_report(struct conn *from, unsigned database, const struct command_row *row, const struct bytes *args,
+                     size_t n)
+{
+    struct monitors *m = server_monitors(from->server);
+    if (m->n == 0)
+        return;
+    struct report r = {
+        .row = row, .args = args, .n = n, .backlog_max = server_config(from->server)->max_output_bytes / m->n};
+    uv_timeval64_t now = {0};
+    r.inner = command_row_innermost(row, args, n, &r.inner_at);
+    if (r.inner == NULL || (r.inner->flags & (ROW_ADMIN | ROW_SECRET)) != 0)
+        return;
+    uv_gettimeofday(&now);
+    snprintf(r.head, sizeof r.head, "+%lld.%06d [%u %s]", (long long)now.tv_sec, (int)now.tv_usec, database,
+             from->facts.address);
+    for (size_t i = m->n; i-- > 0;) /* Backwards, because a monitor that is closed gives its place to the last. */
+        if (m->conns[i] != from && m->conns[i]->life == CONN_OPEN)
+            report_to(m->conns[i], &r);
+}

@@ -1,0 +1,373 @@
+/* reply.c - outcomes come from the store of this node or over a peer link; either way their bytes are checked as they
+ * are read. The nesting is bounded by outcome_span(), which refuses anything deeper than its limit. */
+#include "node/server/dispatch/reply.h"
+#include "node/server/dispatch/old_wording.h"
+#include "store/codec/level.h"
+#include "store/codec/outcome.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define UNKNOWN_NAME_MAX 128 /* Redis's bounds for what it repeats of an unknown command */
+#define UNKNOWN_ARGS_MAX 128
+#define STALE_NAME_MAX 600
+#define DOUBLE_TEXT_MAX 63
+#define UNKNOWN_DETAIL_MAX 200
+#define DETAIL_MAX 4096 /* More than any node sends. */
+
+/* The format of a refusal. Its only conversion, if it has one, is %.*s for the detail. The switch has no default, so
+ * that no refusal is forgotten. */
+static const char *refusal_format(const struct outcome *o)
+{
+    switch ((enum refusal)o->n) {
+    case REFUSAL_WRONGTYPE:
+        return REPLY_WRONGTYPE;
+    case REFUSAL_NOT_INTEGER:
+        return REPLY_NOT_INTEGER;
+    case REFUSAL_NOT_FLOAT:
+        return REPLY_NOT_FLOAT;
+    case REFUSAL_OVERFLOW:
+        return REPLY_OVERFLOW;
+    case REFUSAL_NAN_OR_INFINITY:
+        return REPLY_NAN_OR_INFINITY;
+    case REFUSAL_NO_SUCH_KEY:
+        return REPLY_NO_SUCH_KEY;
+    case REFUSAL_VALUE_TOO_LONG:
+        return REPLY_VALUE_GROWS_TOO_LONG;
+    case REFUSAL_INVALID_CURSOR:
+        return REPLY_INVALID_CURSOR;
+    case REFUSAL_UNKNOWN_COMMAND:
+        return REPLY_NEWER_COMMAND;
+    case REFUSAL_NO_SORT:
+        return REPLY_NO_SORT;
+    case REFUSAL_BATCH_TOO_LARGE:
+        return REPLY_BATCH_TOO_LARGE;
+    case REFUSAL_SESSION_EXPIRED:
+        return REPLY_SESSION_EXPIRED;
+    case REFUSAL_ANSWER_NOT_KEPT:
+        return REPLY_ANSWER_NOT_KEPT;
+    case REFUSAL_TOO_MANY_LOCKS:
+        return REPLY_TOO_MANY_LOCKS;
+    case REFUSAL_QUEUE_FULL:
+        return o->len > 0 ? REPLY_NAMED_QUEUE_FULL : REPLY_QUEUE_FULL;
+    case REFUSAL_TOO_MANY_WAIT_KEYS:
+        return REPLY_TOO_MANY_WAIT_KEYS;
+    case REFUSAL_TOO_MANY_DRAWS:
+        return REPLY_TOO_MANY_DRAWS;
+    case REFUSAL_TOO_MANY_MEMBERS_DRAWN:
+        return REPLY_TOO_MANY_MEMBERS_DRAWN;
+    case REFUSAL_RESULT_TOO_LARGE:
+        return REPLY_RESULT_TOO_LARGE;
+    case REFUSAL_SCORE_NAN:
+        return REPLY_SCORE_NAN;
+    case REFUSAL_SORT_NOT_NUMBERS:
+        return REPLY_SORT_NOT_NUMBERS;
+    case REFUSAL_SORT_TOO_LARGE:
+        return REPLY_SORT_TOO_LARGE;
+    case REFUSAL_NOT_HLL:
+        return REPLY_NOT_HLL;
+    case REFUSAL_CORRUPT_HLL:
+        return REPLY_CORRUPT_HLL;
+    case REFUSAL_LCS_TOO_LARGE:
+        return REPLY_LCS_TOO_LARGE;
+    case REFUSAL_NOT_JSON_ITEM:
+        return REPLY_NOT_JSON_ITEM;
+    case REFUSAL_ITEM_TOO_LARGE:
+        return REPLY_ITEM_TOO_LARGE;
+    case REFUSAL_TOO_MANY_SESSIONS:
+        return REPLY_TOO_MANY_SESSIONS;
+    case REFUSAL_INDEX:
+        return REPLY_INDEX;
+    case REFUSAL_HASH_NOT_INTEGER:
+        return REPLY_HASH_NOT_INTEGER;
+    case REFUSAL_HASH_NOT_FLOAT:
+        return REPLY_HASH_NOT_FLOAT;
+    case REFUSAL_VALUE_NAN_OR_INFINITY:
+        return REPLY_VALUE_NAN_OR_INFINITY;
+    case REFUSAL_TOO_COSTLY:
+        return REPLY_TOO_COSTLY;
+    case REFUSAL_WORK_LIMIT:
+    case REFUSAL_BATCH_CUT: /* These two are handled before a reply is written. */
+    case REFUSAL_LONG_READ:
+        return REPLY_WORK_LIMIT;
+    case REFUSAL_NOT_STRINGS:
+        return REPLY_NOT_STRINGS;
+    case REFUSAL_LIMIT_ALGO:
+        return REPLY_LIMIT_ALGO;
+    case REFUSAL_UNBLOCKED:
+        return REPLY_FORCED;
+    case REFUSAL_ANSWER_TOO_LARGE:
+        return REPLY_ANSWER_TOO_LARGE;
+    case REFUSAL_REPLY_TOO_LARGE:
+        return REPLY_REPLY_TOO_LARGE;
+    case REFUSAL_GROWN_TOO_LARGE:
+        return REPLY_GROWN_TOO_LARGE;
+    case REFUSAL_SERIAL_PAST:
+        return REPLY_SERIAL_PAST;
+    case REFUSAL_STALE_TOKEN:
+        return REPLY_STALE_TOKEN;
+    case REFUSAL_TOO_MANY_SESSION_KEYS:
+        return REPLY_TOO_MANY_SESSION_KEYS;
+    case REFUSAL_LOCK_PERMITS:
+        return REPLY_LOCK_PERMITS;
+    case REFUSAL_STREAM_INVALID_ID:
+        return REPLY_STREAM_INVALID_ID;
+    case REFUSAL_STREAM_ID_TOO_SMALL:
+        return REPLY_STREAM_ID_TOO_SMALL;
+    case REFUSAL_STREAM_EXHAUSTED:
+        return REPLY_STREAM_EXHAUSTED;
+    case REFUSAL_STREAM_SETID_BELOW_DELETED:
+        return REPLY_STREAM_SETID_BELOW_DELETED;
+    case REFUSAL_STREAM_SETID_BELOW_TOP:
+        return REPLY_STREAM_SETID_BELOW_TOP;
+    case REFUSAL_STREAM_SETID_FEW_ADDED:
+        return REPLY_STREAM_SETID_FEW_ADDED;
+    case REFUSAL_STREAM_ID_NEEDS_GROUP:
+        return REPLY_STREAM_ID_NEEDS_GROUP;
+    case REFUSAL_STREAM_ID_NOT_FOR_GROUP:
+        return REPLY_STREAM_ID_NOT_FOR_GROUP;
+    case REFUSAL_STREAM_KEY_REQUIRED:
+        return REPLY_STREAM_KEY_REQUIRED;
+    case REFUSAL_STREAM_NO_GROUP:
+        return REPLY_STREAM_NO_GROUP;
+    case REFUSAL_STREAM_BUSY_GROUP:
+        return REPLY_STREAM_BUSY_GROUP;
+    case REFUSAL_STREAM_CLAIM_ARGUMENT:
+        return REPLY_STREAM_CLAIM_ARGUMENT;
+    case REFUSAL_STREAM_CLAIM_OPTION:
+        return REPLY_STREAM_CLAIM_OPTION;
+    case REFUSAL_STREAM_ENTRY_TOO_LARGE:
+        return REPLY_STREAM_ENTRY_TOO_LARGE;
+    case REFUSAL_STREAM_NAME_TOO_LONG:
+        return REPLY_STREAM_NAME_TOO_LONG;
+    case REFUSAL_STREAM_TOO_MANY_IDS:
+        return REPLY_STREAM_TOO_MANY_IDS;
+    case REFUSAL_STREAM_TOO_MANY_KEYS:
+        return REPLY_STREAM_TOO_MANY_KEYS;
+    case REFUSAL_STREAM_TOO_MANY_PENDING:
+        return REPLY_STREAM_TOO_MANY_PENDING;
+    case REFUSAL_USER_RULE:
+        return REPLY_USER_RULE;
+    case REFUSAL_SCRIPT:
+    case REFUSAL_JOBS:
+        return "%.*s";
+    case REFUSAL_LOGGED_OUT:
+        return REPLY_NOAUTH;
+    case REFUSAL_RIGHTS_CHANGED:
+        return REPLY_RIGHTS_CHANGED;
+    case REFUSAL_FOREIGN_SESSION:
+        return REPLY_FOREIGN_SESSION;
+    }
+    return NULL; /* A newer node knows it. */
+}
+
+static void put_with_detail(struct resp_buf *b, const char *format, const char *detail, int len)
+{
+    static const char conversion[] = "%.*s";
+    const char *at = strstr(format, conversion);
+    if (at == NULL)
+        resp_error(b, format);
+    else
+        resp_errorf(b, "%.*s%.*s%s", (int)(at - format), format, len, detail, at + strlen(conversion));
+}
+
+void reply_refusal(struct resp_buf *b, const struct outcome *o, unsigned level)
+{
+    const char *format = refusal_format(o);
+    size_t max = format == NULL ? UNKNOWN_DETAIL_MAX : o->n == REFUSAL_STALE_TOKEN ? STALE_NAME_MAX : DETAIL_MAX;
+    int len = (int)(o->len < max ? o->len : max);
+    if (format == NULL)
+        resp_errorf(b, "ERR refused (%d)%s%.*s", (int)o->n, len > 0 ? ": " : "", len, o->bytes);
+    else
+        put_with_detail(b, old_wording(format, level), o->bytes, len);
+}
+
+/* A word that came from a peer may have line breaks, which would put the client out of step. */
+static void put_simple(struct resp_buf *b, const struct outcome *o)
+{
+    if (!resp_reserve(b, o->len + 3))
+        return;
+    resp_raw(b, "+", 1);
+    resp_raw(b, o->bytes, o->len);
+    for (char *at = b->base + b->len - o->len; at < b->base + b->len; at++)
+        if (*at == '\r' || *at == '\n')
+            *at = ' ';
+    resp_raw(b, "\r\n", 2);
+}
+
+/* A sign, perhaps, and digits. */
+static bool is_big_number(const struct outcome *o)
+{
+    size_t i = o->len > 0 && (*o->bytes == '-' || *o->bytes == '+'), first = i;
+    while (i < o->len && o->bytes[i] >= '0' && o->bytes[i] <= '9')
+        i++;
+    return i == o->len && i > first;
+}
+
+/* As numbers and the infinities are written; not what else strtod() takes. */
+static bool is_double(const struct outcome *o)
+{
+    char text[DOUBLE_TEXT_MAX + 1], *end;
+    if (o->len == 0 || o->len > DOUBLE_TEXT_MAX)
+        return false;
+    memcpy(text, o->bytes, o->len);
+    text[o->len] = '\0';
+    strtod(text, &end);
+    return end == text + o->len && text[strspn(text, "+-.0123456789aefin")] == '\0';
+}
+
+/* A number as text, of a type that only RESP3 has. What a script calls one and is none goes as the text it is. */
+static void put_number(struct resp_buf *b, int proto, char type, const struct outcome *o)
+{
+    if (proto == 2 || !(type == ',' ? is_double(o) : is_big_number(o))) {
+        resp_bulk(b, o->bytes, o->len);
+        return;
+    }
+    if (!resp_reserve(b, o->len + 3))
+        return;
+    resp_raw(b, &type, 1);
+    resp_raw(b, o->bytes, o->len);
+    resp_raw(b, "\r\n", 2);
+}
+
+/* One head. Returns how many further values belong to it. */
+static size_t put_head(struct resp_buf *b, int proto, const struct outcome *o)
+{
+    switch (o->tag) {
+    case OUTCOME_NIL:
+        resp_nil(b, proto);
+        return 0;
+    case OUTCOME_NIL_ARRAY:
+        resp_nil_array(b, proto);
+        return 0;
+    case OUTCOME_OK:
+        resp_ok(b);
+        return 0;
+    case OUTCOME_INT:
+        resp_int(b, o->n);
+        return 0;
+    case OUTCOME_BULK:
+        resp_bulk(b, o->bytes, o->len);
+        return 0;
+    case OUTCOME_SIMPLE:
+        put_simple(b, o);
+        return 0;
+    case OUTCOME_BOOL:
+        resp_bool(b, proto, o->n != 0);
+        return 0;
+    case OUTCOME_DOUBLE:
+        put_number(b, proto, ',', o);
+        return 0;
+    case OUTCOME_BIG_NUMBER:
+        put_number(b, proto, '(', o);
+        return 0;
+    case OUTCOME_SET:
+        resp_set(b, proto, (size_t)o->n);
+        return (size_t)o->n;
+    case OUTCOME_ARRAY:
+        resp_array(b, (size_t)o->n);
+        return (size_t)o->n;
+    case OUTCOME_MAP:
+        resp_map(b, proto, (size_t)o->n);
+        return 2 * (size_t)o->n;
+    case OUTCOME_REFUSAL:
+        reply_refusal(b, o, LEVEL_NEWEST);
+        return 0;
+    case OUTCOME_LATER: /* Of a request for which nobody expected to wait. */
+        resp_error(b, REPLY_OUTCOME_UNKNOWN);
+        return 0;
+    }
+    return 0;
+}
+
+void reply_outcome(struct resp_buf *b, int proto, const uint8_t *outcome, size_t len)
+{
+    size_t start = b->len, at = 0, left = 1;
+    while (left > 0) {
+        struct outcome o;
+        size_t took = outcome_next(outcome + at, len - at, &o);
+        if (took == 0) {
+            b->len = start; /* Half a reply would put the client out of step. */
+            resp_error(b, REPLY_UNREADABLE_OUTCOME);
+            return;
+        }
+        at += took;
+        left += put_head(b, proto, &o) - 1;
+    }
+}
+
+static const char *failure_words(enum request_failure why)
+{
+    switch (why) {
+    case REQUEST_NO_LEADER:
+        return REPLY_NO_LEADER;
+    case REQUEST_NO_QUORUM:
+        return REPLY_NO_QUORUM;
+    case REQUEST_NO_LINK:
+        return REPLY_NO_LINK;
+    case REQUEST_UNKNOWN:
+        return REPLY_OUTCOME_UNKNOWN;
+    case REQUEST_NO_SPACE:
+        return REPLY_NO_SPACE;
+    case REQUEST_STOPPING:
+        return REPLY_STOPPING;
+    case REQUEST_UNBLOCKED:
+        return REPLY_FORCED;
+    case REQUEST_UNBLOCKED_BY_CLIENT:
+        return REPLY_UNBLOCKED;
+    case REQUEST_OVERLOADED:
+        return REPLY_OVERLOADED;
+    }
+    return REPLY_OUTCOME_UNKNOWN; /* The safe side: nobody re-sends it. */
+}
+
+void reply_failure(struct resp_buf *b, enum request_failure why)
+{
+    resp_error(b, failure_words(why));
+}
+
+void reply_refused(struct resp_buf *b, int err)
+{
+    if (err == REQUESTS_ENOSPC)
+        resp_error(b, REPLY_NO_SPACE);
+    else if (err == REQUESTS_ENOMEM)
+        resp_error(b, REPLY_NO_MEMORY);
+    else if (err == REQUESTS_ESTOPPING)
+        resp_error(b, REPLY_STOPPING);
+    else if (err == REQUESTS_EHEALING)
+        resp_error(b, REPLY_HEALING);
+    else if (err == REQUESTS_ETOOLARGE)
+        resp_error(b, REPLY_COMMAND_TOO_LARGE);
+    else if (err == REQUESTS_EFLOODED)
+        resp_error(b, REPLY_FLOODED);
+    else
+        resp_error(b, REPLY_QUEUE_BYTES);
+}
+
+void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n)
+{
+    int name_len = (int)(args[0].len < UNKNOWN_NAME_MAX ? args[0].len : UNKNOWN_NAME_MAX);
+    size_t len =
+        (size_t)snprintf(text, cap, "ERR unknown command '%.*s', with args beginning with: ", name_len, args[0].base);
+    size_t first = len;
+    for (size_t i = 1; i < n && len - first < UNKNOWN_ARGS_MAX && len < cap; i++) {
+        size_t room = UNKNOWN_ARGS_MAX - (len - first);
+        int arg_len = (int)(args[i].len < room ? args[i].len : room);
+        len += (size_t)snprintf(text + len, cap - len, "'%.*s' ", arg_len, args[i].base);
+    }
+}
+
+void reply_help(struct resp_buf *b, const char *command, const char *const *lines)
+{
+    size_t n = 0;
+    while (lines[n] != NULL)
+        n++;
+    char head[128];
+    snprintf(head, sizeof head, "%s <subcommand> [<arg> [value] [opt] ...]. Subcommands are:", command);
+    resp_array(b, n + 3);
+    resp_simple(b, head);
+    for (size_t i = 0; i < n; i++)
+        resp_simple(b, lines[i]);
+    resp_simple(b, "HELP");
+    resp_simple(b, "    Prints this help.");
+}

@@ -1,0 +1,352 @@
+/* reply.h - what clients are told: outcomes as RESP, and the only list of error words.
+ *
+ * The word an error begins with decides what client libraries do with it: some re-send a command that got CLUSTERDOWN,
+ * TRYAGAIN, LOADING, READONLY or MASTERDOWN, so those are sent only when the command was certainly not executed; nobody
+ * re-sends UNKNOWN. Redis's own sentences are Redis 7.0's bytes. Those with % are formats for resp_errorf(). */
+#pragma once
+#include "node/server/requests/requests.h"
+#include "node/resp/resp.h"
+
+/* Redis's words. */
+#define REPLY_SYNTAX "ERR syntax error"
+#define REPLY_NOT_INTEGER "ERR value is not an integer or out of range"
+#define REPLY_NOT_FLOAT "ERR value is not a valid float"
+#define REPLY_WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
+#define REPLY_OVERFLOW "ERR increment or decrement would overflow"
+#define REPLY_DECR_OVERFLOW "ERR decrement would overflow"
+#define REPLY_NAN_OR_INFINITY "ERR increment would produce NaN or Infinity"
+#define REPLY_NO_SUCH_KEY "ERR no such key"
+#define REPLY_INDEX "ERR index out of range"
+#define REPLY_HASH_NOT_INTEGER "ERR hash value is not an integer"
+#define REPLY_HASH_NOT_FLOAT "ERR hash value is not a float"
+#define REPLY_VALUE_NAN_OR_INFINITY "ERR value is NaN or Infinity"
+#define REPLY_NOT_STRINGS "ERR The specified keys must contain string values"
+#define REPLY_NUMKEYS "ERR numkeys should be greater than 0"
+#define REPLY_COUNT "ERR count should be greater than 0"
+#define REPLY_LPOS_RANK                                                                                                \
+    "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start "     \
+    "from the end of the list"
+#define REPLY_LONG_RANGE "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
+#define REPLY_INT_RANGE "ERR value is out of range, value must between -2147483648 and 2147483647"
+#define REPLY_LPOS_COUNT "ERR COUNT can't be negative"
+#define REPLY_LIMIT_NEGATIVE "ERR LIMIT can't be negative"
+#define REPLY_LPOS_MAXLEN "ERR MAXLEN can't be negative"
+#define REPLY_TIMEOUT_NOT_FLOAT "ERR timeout is not a float or out of range"
+#define REPLY_TIMEOUT_RANGE "ERR timeout is out of range"
+#define REPLY_VALUE_RANGE "ERR value is out of range"
+#define REPLY_ZADD_NX_XX "ERR XX and NX options at the same time are not compatible"
+#define REPLY_ZADD_GT_LT_NX "ERR GT, LT, and/or NX options at the same time are not compatible"
+#define REPLY_ZADD_INCR "ERR INCR option supports a single increment-element pair"
+#define REPLY_SCORE_NAN "ERR resulting score is not a number (NaN)"
+#define REPLY_SCORE_RANGE "ERR min or max is not a float"
+#define REPLY_LEX_RANGE "ERR min or max not valid string range item"
+#define REPLY_ZRANGE_LIMIT "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX"
+#define REPLY_ZRANGE_LEX_SCORES "ERR syntax error, WITHSCORES not supported in combination with BYLEX"
+#define REPLY_WEIGHT "ERR weight value is not a float"
+#define REPLY_NO_INPUT_KEY "ERR at least 1 input key is needed for '%s' command"
+#define REPLY_STRING_TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+#define REPLY_BIT_OFFSET "ERR bit offset is not an integer or out of range"
+#define REPLY_BIT_VALUE "ERR bit is not an integer or out of range"
+#define REPLY_BITPOS_BIT "ERR The bit argument must be 1 or 0."
+#define REPLY_BITOP_NOT "ERR BITOP NOT must be called with a single source key."
+#define REPLY_BITFIELD_OVERFLOW "ERR Invalid OVERFLOW type specified"
+#define REPLY_BITFIELD_TYPE                                                                                            \
+    "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
+#define REPLY_BITFIELD_RO "ERR BITFIELD_RO only supports the GET subcommand"
+#define REPLY_SORT_NOT_NUMBERS "ERR One or more scores can't be converted into double"
+#define REPLY_SORT_BY_DENIED "ERR BY option of SORT denied due to insufficient ACL permissions."
+#define REPLY_SORT_GET_DENIED "ERR GET option of SORT denied due to insufficient ACL permissions."
+#define REPLY_NOT_HLL "WRONGTYPE Key is not a valid HyperLogLog string value."
+#define REPLY_CORRUPT_HLL "INVALIDOBJ Corrupted HLL object detected"
+#define REPLY_OFFSET "ERR offset is out of range"
+#define REPLY_INVALID_CURSOR "ERR invalid cursor"
+#define REPLY_INVALID_EXPIRE "ERR invalid expire time in '%s' command"
+#define REPLY_EXPIRE_NX "ERR NX and XX, GT or LT options at the same time are not compatible"
+#define REPLY_EXPIRE_GT_LT "ERR GT and LT options at the same time are not compatible"
+#define REPLY_EXPIRE_OPTION "ERR Unsupported option %.*s"
+#define REPLY_SAME_OBJECT "ERR source and destination objects are the same"
+#define REPLY_DB_INDEX "ERR DB index is out of range"
+#define REPLY_DB_FIRST "ERR invalid first DB index"
+#define REPLY_DB_SECOND "ERR invalid second DB index"
+#define REPLY_DB_CLUSTER "ERR SELECT is not allowed in cluster mode"
+#define REPLY_SAVE_BUSY "ERR Background save already in progress"
+#define REPLY_SAVE_GOES_ON "ERR the save did not finish in time and continues in the background; check LASTSAVE"
+#define REPLY_BACKUP_BUSY "INPROGRESS this node is already making a backup; retry when that one has finished"
+#define REPLY_BACKUP_FAILED "ERR the backup failed: %s"
+#define REPLY_BACKUP_GONE "ERR no such backup: it was ended, or expired after %d s without a request"
+#define REPLY_BACKUP_OFFSET "ERR the backup is not ready or the offset is out of range; check BACKUP SIZE"
+#define REPLY_LEVEL_HELD                                                                                               \
+    "ERR %s needs feature level %u, and the cluster stays at %u until node %llu is up, runs this version "             \
+    "and is not held back by feature_level_max"
+#define REPLY_LEVEL_UNKNOWN "LOADING %s needs feature level %u, which this node has not reached yet; nothing was done"
+#define REPLY_LCS_BOTH "ERR If you want both the length and indexes, please just use IDX."
+#define REPLY_ARITY "ERR wrong number of arguments for '%s' command"
+#define REPLY_UNKNOWN_SUBCOMMAND "ERR unknown subcommand '%.128s'. Try %s HELP."
+#define REPLY_NOT_IN_RANGE "ERR value is out of range, must be positive"
+#define REPLY_WAITAOF_LOCAL "ERR value is out of range, value must between 0 and 1"
+#define REPLY_TIMEOUT_NEGATIVE "ERR timeout is negative"
+#define REPLY_TIMEOUT_NOT_INTEGER "ERR timeout is not an integer or out of range"
+#define REPLY_NOPROTO "NOPROTO unsupported protocol version"
+#define REPLY_PROTO_NOT_INTEGER "ERR Protocol version is not an integer or out of range"
+#define REPLY_HELLO_OPTION "ERR Syntax error in HELLO option '%.*s'"
+#define REPLY_CLIENT_NAME "ERR Client names cannot contain spaces, newlines or special characters."
+#define REPLY_CLIENT_INFO_FIELD "ERR %s cannot contain spaces, newlines or special characters."
+#define REPLY_NO_SUCH_CLIENT "ERR No such client"
+#define REPLY_CLIENT_ID "ERR client-id should be greater than 0"
+#define REPLY_CLIENT_INVALID_ID "ERR Invalid client ID"
+#define REPLY_CLIENT_TYPE "ERR Unknown client type '%.*s'"
+#define REPLY_CLIENT_USER "ERR No such user '%.*s'"
+#define REPLY_MONITORS_FULL "ERR too many MONITOR connections on this node (limit: %d): close one first"
+#define REPLY_CLIENT_SETINFO "ERR Unrecognized option '%.*s'"
+#define REPLY_UNBLOCK_REASON "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
+#define REPLY_PAUSE_MODE "ERR CLIENT PAUSE mode must be WRITE or ALL"
+#define REPLY_CACHING                                                                                                  \
+    "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
+#define REPLY_NO_PASSWORD                                                                                              \
+    "ERR AUTH <password> called without any password configured for the default user. Are you sure your "              \
+    "configuration is correct?"
+#define REPLY_WRONGPASS "WRONGPASS invalid username-password pair or user is disabled."
+#define REPLY_MAXCLIENTS "ERR max number of clients reached"
+#define REPLY_NO_CLUSTER "ERR This instance has cluster support disabled"
+#define REPLY_NO_NODE "ERR Unknown node %.*s"
+#define REPLY_NOT_A_MASTER "ERR The specified node is not a master"
+#define REPLY_NO_MASTER "ERR No such master with that name"
+#define REPLY_NO_SENTINELS                                                                                             \
+    "NOQUORUM %zu usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover"
+#define REPLY_DEBUG                                                                                                    \
+    "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a "    \
+    "local connection, otherwise you need to set this option in the configuration file, and then restart the server."
+#define REPLY_GETKEYS_COMMAND "ERR Invalid command specified"
+#define REPLY_GETKEYS_NONE "ERR The command has no key arguments"
+#define REPLY_GETKEYS_ARGS "ERR Invalid arguments specified for command"
+#define REPLY_GETKEYS_ARITY "ERR Invalid number of arguments specified for command"
+#define REPLY_CONFIG_UNKNOWN "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'"
+#define REPLY_CONFIG_SET "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s"
+#define REPLY_CONFIG_NO_FILE "ERR The server is running without a config file"
+#define REPLY_FUNCTION_FLUSH "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"
+#define REPLY_SLOWLOG_COUNT "ERR count should be greater than or equal to -1"
+#define REPLY_KEYS_MORE_THAN_ARGS "ERR Number of keys can't be greater than number of args"
+#define REPLY_KEYS_NEGATIVE "ERR Number of keys can't be negative"
+#define REPLY_SCRIPT_FLUSH "ERR SCRIPT FLUSH only support SYNC|ASYNC option"
+#define REPLY_NOTBUSY "NOTBUSY No scripts in execution right now."
+#define REPLY_MULTI_NESTED "ERR MULTI calls can not be nested"
+#define REPLY_WATCH_IN_MULTI "ERR WATCH inside MULTI is not allowed"
+#define REPLY_EXEC_WITHOUT_MULTI "ERR EXEC without MULTI"
+#define REPLY_DISCARD_WITHOUT_MULTI "ERR DISCARD without MULTI"
+#define REPLY_EXECABORT "EXECABORT Transaction discarded because of previous errors."
+#define REPLY_EXECABORT_BY "EXECABORT Transaction discarded because of: %s"
+#define REPLY_ONLY_LISTENS                                                                                             \
+    "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+#define REPLY_NOT_IN_MULTI "ERR Command not allowed inside a transaction"
+
+/* Holdfast's own messages. Scripts can store the ones that they see, so rewording one of those needs an entry in
+ * old_wording.c. */
+#define REPLY_COMPACTED                                                                                                \
+    "COMPACTED %llu is the oldest revision in this node's history; read the keys again, and watch from the present"
+#define REPLY_FUTURE_REVISION                                                                                          \
+    "FUTUREREV revision %llu is ahead of this cluster, which is at revision %llu. It may be from another cluster: "    \
+    "read the keys again, and watch from 0"
+#define REPLY_VLIST_COUNT "ERR invalid COUNT %lld: expected 1 to %d"
+#define REPLY_HISTORY_OFF "ERR history is disabled on this node; set history_bytes to enable it"
+#define REPLY_HISTORY_FROM "ERR FROM must be a revision, or 0 to start at the present"
+#define REPLY_HISTORY_OPTION                                                                                           \
+    "ERR the options of HISTORY are COUNT (1 to 10000), BLOCK (0 or more milliseconds) and WITHVALUES"
+#define REPLY_KEY_TOO_LARGE "TOOLARGE key of %zu bytes; the limit is %zu (max_key_bytes)"
+#define REPLY_VALUE_TOO_LARGE "TOOLARGE value of %zu bytes; the limit is %zu (max_value_bytes)"
+#define REPLY_VALUE_GROWS_TOO_LONG REPLY_STRING_TOO_LONG ": the limit is %.*s bytes (max_value_bytes)"
+#define REPLY_REQUEST_TOO_LARGE "TOOLARGE %s"
+#define REPLY_COMMAND_TOO_LARGE "TOOLARGE the command is larger than a log entry (limit: 63 MiB); split it up"
+#define REPLY_REPLY_TOO_LARGE "TOOLARGE the reply would be too large (limit: %.*s bytes); request less at a time"
+#define REPLY_TOO_MANY_DRAWS "TOOLARGE the negative count of HRANDFIELD is too large (limit: %.*s fields)"
+#define REPLY_TOO_MANY_MEMBERS_DRAWN "TOOLARGE the negative count is too large (limit: %.*s members)"
+#define REPLY_RESULT_TOO_LARGE "TOOLARGE the result is too large to store in one command (limit: %.*s bytes)"
+#define REPLY_GROWN_TOO_LARGE                                                                                          \
+    "TOOLARGE earlier commands have created too much data in this transaction or script (limit: %.*s bytes); this "    \
+    "command was not run"
+#define REPLY_TOO_COSTLY                                                                                               \
+    "TOOLARGE the transaction has reached the work limit of about half a second; this command was not run"
+#define REPLY_WORK_LIMIT                                                                                               \
+    "TOOLARGE the command exceeds the work limit of about half a second; use SCAN, a smaller range or a simpler "      \
+    "pattern"
+#define REPLY_BATCH_TOO_LARGE                                                                                          \
+    "OVERLOADED the replies to earlier commands in the same log entry are too large (limit: 64 MiB); nothing was "     \
+    "done, try again later"
+#define REPLY_OVERLOADED                                                                                               \
+    "OVERLOADED this node has more requests than it can serve within request_timeout_ms; nothing was done, try again " \
+    "later"
+#define REPLY_QUEUE_BYTES                                                                                              \
+    "OVERLOADED this node's request queue is full (max_queue_bytes); nothing was done, try again later"
+#define REPLY_FLOODED "OVERLOADED the disk cannot keep up with the writes; nothing was done, try again later"
+#define REPLY_NO_MEMORY "OVERLOADED this node is out of memory; nothing was done, try again later"
+#define REPLY_NO_SPACE                                                                                                 \
+    "MISCONF no space: free disk space is below the reserve; writes are rejected until space is freed, but reads and " \
+    "deletes still work"
+#define REPLY_HEALING "CLUSTERDOWN this node is fetching its state from another node; nothing was done"
+#define REPLY_NO_MEMBERS "CLUSTERDOWN this node has not received the member list yet; use another node"
+#define REPLY_NO_LEADER "CLUSTERDOWN no leader within the deadline; nothing was done"
+#define REPLY_NO_QUORUM                                                                                                \
+    "CLUSTERDOWN no quorum: no leader could confirm its leadership within the deadline; nothing was done"
+#define REPLY_NO_LINK "TRYAGAIN this node has no connection to the leader; nothing was done"
+#define REPLY_OUTCOME_UNKNOWN "UNKNOWN outcome not known: the command was proposed and may or may not have been applied"
+#define REPLY_STOPPING "CLUSTERDOWN this node is shutting down; nothing was done, use another node"
+#define REPLY_UNREADABLE_OUTCOME "UNKNOWN outcome not known: the command was applied, but its reply could not be read"
+#define REPLY_NEWER_COMMAND "ERR this node's version does not support the command; nothing was done"
+#define REPLY_ANSWER_TOO_LARGE                                                                                         \
+    "ERR the command was applied, but the transaction's replies are too large (limit: 32 MiB)"
+#define REPLY_TX_TOO_LARGE "TOOLARGE the transaction is too large (limit: %zu bytes, max_request_bytes)"
+#define REPLY_TX_TOO_MANY "TOOLARGE the transaction has too many commands (limit: %u)"
+#define REPLY_TYPE_NAME "ERR unknown value type '%.32s'"
+#define REPLY_NOT_OF_TYPE "ERR the value is not a valid %s"
+#define REPLY_NOT_JSON_ITEM                                                                                            \
+    "ERR an item of a JSON array must be UTF-8 text, a finite number, a boolean, or JSON nested at most %.*s deep"
+#define REPLY_ITEM_TOO_LARGE                                                                                           \
+    "TOOLARGE the item is too large for a session to repeat the reply (limit: %.*s bytes); nothing was done, use "     \
+    "VGET and VSET with IFVER"
+#define REPLY_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+#define REPLY_NO_TRACKING "ERR client tracking is not supported"
+#define REPLY_LCS_IDX "ERR LCS with IDX is not supported"
+#define REPLY_LCS_TOO_LARGE "ERR the strings are too long for LCS (limit: (length1 + 1) * (length2 + 1) <= %.*s)"
+#define REPLY_NO_SORT "ERR SORT needs feature level 3; retry when all nodes have reached it"
+#define REPLY_SORT_STORE "ERR SORT with STORE is not supported"
+#define REPLY_SORT_TOO_LARGE "TOOLARGE the elements and weights are too large for SORT (limit: %.*s bytes)"
+#define REPLY_DEADLINE_RANGE "ERR the deadline must be from 1 to %u milliseconds, or 0 for request_timeout_ms"
+#define REPLY_NAME_TOO_LONG "ERR %s is %zu bytes long (limit: %d)"
+#define REPLY_SESSION_EXPIRED "SESSIONEXPIRED the session has expired, was closed or never existed; nothing was done"
+#define REPLY_SERIAL_PAST                                                                                              \
+    "SERIALPAST this session's replies up to sequence number %.*s were acknowledged or discarded; the command was "    \
+    "not run again"
+#define REPLY_ANSWER_NOT_KEPT                                                                                          \
+    "ANSWERNOTKEPT the command was applied earlier, but its reply was too large to keep (limit: 1 MiB)"
+#define REPLY_TOO_MANY_SESSION_KEYS                                                                                    \
+    "ERR the session owns too many keys (limit: %.*s); delete some, or use another session"
+#define REPLY_TOO_MANY_SESSIONS "OVERLOADED the cluster has too many sessions (limit: 200000); nothing was done"
+#define REPLY_STALE_TOKEN "STALETOKEN %.*s"
+#define REPLY_OPTION_RANGE "ERR %s must be an integer from %lld to %lld"
+#define REPLY_LIMIT_ALGO_WORD "ERR expected ALGO gcra or ALGO window after the key"
+#define REPLY_LIMIT_RATE "ERR RATE and PER are required"
+#define REPLY_LIMIT_WINDOW "ERR ALGO window requires RATE and PER, and does not accept BURST"
+#define REPLY_LIMIT_COST "ERR COST %lld could never be allowed; the limit is %lld (BURST, or RATE without it)"
+#define REPLY_LIMIT_BURST "ERR BURST is too large: refilling it at this rate would take more than 10 years"
+#define REPLY_LIMIT_ALGO "ERR the key holds a rate limit with a different ALGO; delete the key to change the algorithm"
+#define REPLY_BREAKER_VERB "ERR expected ALLOW, SUCCESS, FAILURE, STATE or RESET after the name"
+/* The Lua clients of 0.1 and 0.2 look for "another number of permits". */
+#define REPLY_LOCK_PERMITS "ERR the lock is in use with another number of permits: %.*s"
+#define REPLY_TOO_MANY_LOCKS "ERR the session holds or waits for too many locks (limit: 1024)"
+#define REPLY_QUEUE_FULL                                                                                               \
+    "OVERLOADED the wait queue is full (limit: 20000 waiters), or the command has too many keys (limit: 1024); "       \
+    "nothing was done"
+#define REPLY_TOO_MANY_WAIT_KEYS "OVERLOADED cannot wait for %.*s keys in one command (limit: 1024); nothing was done"
+#define REPLY_NAMED_QUEUE_FULL "OVERLOADED the wait queue of '%.*s' is full (limit: 20000 waiters); nothing was done"
+#define REPLY_LOCK_NAME "ERR a lock name must be 1 to %d bytes long, not %zu"
+#define REPLY_LOCK_TIME "ERR invalid expire time in '%s' command: %s must be from %lld to %lld milliseconds"
+#define REPLY_TOKEN "ERR the fencing token must be a positive integer"
+#define REPLY_PERMITS "ERR PERMITS n OF m requires 1 <= n <= m <= %d"
+#define REPLY_REASON "ERR REASON is too long (limit: %d bytes)"
+#define REPLY_FORCED "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
+#define REPLY_CHANGE_BUSY "INPROGRESS %s"
+#define REPLY_TOO_MANY_CHANGES                                                                                         \
+    "OVERLOADED too many membership requests are in progress on this node (limit: %d); nothing was done"
+#define REPLY_JOIN_ALIVE "INPROGRESS node %llu is still running at that address; stop it first"
+#define REPLY_CHANGE_REFUSED "REFUSED %s"
+#define REPLY_CHANGE_UNKNOWN "UNKNOWN %s"
+#define REPLY_MEMBER_ID "ERR a node id must be an integer from 1 to 4294967295"
+#define REPLY_MEMBER_ADDRESS "ERR the address must be host:port of the node's peer listener"
+#define REPLY_JOIN_TOKEN                                                                                               \
+    "NOPERM the join token is unknown to this node or has expired; create one with 'holdfast member token'"
+#define REPLY_TOKEN_TTL "ERR the lifetime of a join token must be from 1 to %d seconds"
+#define REPLY_NO_CHANCE "ERR the system's random number generator failed"
+#define REPLY_NOT_NESTED "ERR '%s' cannot be used inside '%s'"
+#define REPLY_ONCE_NEEDS_WRITE "ERR ONCE requires a write command; reads and SESSION commands cannot be used inside it"
+#define REPLY_SESSION_ID "ERR the session id must be a positive integer"
+#define REPLY_SERIAL "ERR the sequence number must be a positive integer, and ACK must be from 0 to one less than it"
+#define REPLY_SESSION_TTL "ERR the session TTL must be from %d to %d milliseconds"
+#define REPLY_SESSION_NAME "ERR the session name is too long (limit: %d bytes)"
+#define REPLY_SHUTDOWN_ABORT "ERR No shutdown in progress."
+
+/* Append the RESP form of one outcome value. A malformed one answers REPLY_UNREADABLE_OUTCOME. */
+void reply_outcome(struct resp_buf *b, int proto, const uint8_t *outcome, size_t len);
+/* A refusal alone, in the wording of a feature level. Clients always get LEVEL_NEWEST. */
+struct outcome;
+void reply_refusal(struct resp_buf *b, const struct outcome *o, unsigned level);
+/* Why a request has no outcome. */
+void reply_failure(struct resp_buf *b, enum request_failure why);
+/* Why a request was not taken: an enum requests_err. */
+void reply_refused(struct resp_buf *b, int err);
+/* "unknown command 'NAME', with args beginning with: ...", as Redis words it, into text. */
+void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
+/* A HELP array: the usual head and tail around lines, which ends with NULL. */
+void reply_help(struct resp_buf *b, const char *command, const char *const *lines);
+
+/* ---- Streams ---- */
+
+/* Redis's words. */
+#define REPLY_STREAM_INVALID_ID "ERR Invalid stream ID specified as stream command argument"
+#define REPLY_STREAM_ID_TOO_SMALL "ERR The ID specified in XADD is equal or smaller than the target stream top item"
+#define REPLY_STREAM_EXHAUSTED "ERR The stream has exhausted the last possible ID, unable to add more items"
+#define REPLY_STREAM_SETID_BELOW_DELETED "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"
+#define REPLY_STREAM_SETID_BELOW_TOP "ERR The ID specified in XSETID is smaller than the target stream top item"
+#define REPLY_STREAM_SETID_FEW_ADDED                                                                                   \
+    "ERR The entries_added specified in XSETID is smaller than the target stream length"
+#define REPLY_STREAM_ID_NEEDS_GROUP                                                                                    \
+    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+#define REPLY_STREAM_ID_NOT_FOR_GROUP                                                                                  \
+    "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "      \
+    "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
+#define REPLY_STREAM_KEY_REQUIRED                                                                                      \
+    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM "      \
+    "option to create an empty stream automatically."
+#define REPLY_STREAM_NO_GROUP "NOGROUP %.*s"
+#define REPLY_STREAM_BUSY_GROUP "BUSYGROUP Consumer Group name already exists"
+#define REPLY_STREAM_CLAIM_ARGUMENT "ERR Invalid %.*s argument for XCLAIM"
+#define REPLY_STREAM_CLAIM_OPTION "ERR Unrecognized XCLAIM option '%.*s'"
+#define REPLY_STREAM_ID_ZERO "ERR The ID specified in XADD must be greater than 0-0"
+#define REPLY_STREAM_INTERVAL "ERR invalid %s ID for the interval"
+#define REPLY_STREAM_NEGATIVE "ERR The %s argument must be >= 0."
+#define REPLY_STREAM_TWO_STRATEGIES "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+#define REPLY_STREAM_NO_STRATEGY "ERR syntax error, XTRIM must be called with a trimming strategy"
+#define REPLY_STREAM_LIMIT_ALONE "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
+#define REPLY_STREAM_LIMIT_EXACT "ERR syntax error, LIMIT cannot be used without the special ~ option"
+#define REPLY_STREAM_ADDED_NEGATIVE "ERR entries_added must be positive"
+#define REPLY_STREAM_SETID_BELOW_GIVEN                                                                                 \
+    "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
+#define REPLY_STREAM_GROUP_OPTION "ERR The %s option is only supported by XREADGROUP. You called XREAD instead."
+#define REPLY_STREAM_UNBALANCED                                                                                        \
+    "ERR Unbalanced '%s' list of streams: for each stream key an ID or '%c' must be specified."
+#define REPLY_STREAM_MISSING_GROUP "ERR Missing GROUP option for XREADGROUP"
+#define REPLY_STREAM_SUBCOMMAND "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP."
+#define REPLY_STREAM_ENTRIES_READ "ERR value for ENTRIESREAD must be positive or -1"
+#define REPLY_STREAM_AUTOCLAIM_IDLE "ERR Invalid min-idle-time argument for XAUTOCLAIM"
+#define REPLY_STREAM_AUTOCLAIM_COUNT "ERR COUNT must be > 0"
+/* Holdfast's limits. */
+#define REPLY_STREAM_ENTRY_TOO_LARGE                                                                                   \
+    "TOOLARGE the fields and values of the stream entry are too large together (limit: %.*s bytes)"
+#define REPLY_STREAM_NAME_TOO_LONG "TOOLARGE the name of the group or consumer is too long (limit: %.*s bytes)"
+#define REPLY_STREAM_TOO_MANY_IDS "TOOLARGE the command has too many stream IDs (limit: %.*s); split it up"
+#define REPLY_STREAM_TOO_MANY_KEYS "TOOLARGE XREADGROUP has too many streams (limit: %.*s); split it up"
+#define REPLY_STREAM_TOO_MANY_PENDING                                                                                  \
+    "TOOLARGE the consumer has too many pending entries to be deleted (limit: %.*s); acknowledge or claim some first"
+
+/* ---- Users ---- */
+
+#define REPLY_NOAUTH "NOAUTH Authentication required."
+#define REPLY_NOAUTH_HELLO                                                                                             \
+    "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> "       \
+    "option can be used to authenticate the client and select the RESP protocol version at the same time"
+#define REPLY_NOPERM_COMMAND "NOPERM this user has no permissions to run the '%.*s' command"
+#define REPLY_NOPERM_KEY "NOPERM this user has no permissions to access one of the keys used as arguments"
+#define REPLY_NOPERM_CHANNEL "NOPERM this user has no permissions to access one of the channels used as arguments"
+#define REPLY_NOPERM_ALL_KEYS "NOPERM this command requires permission to access all keys"
+#define REPLY_SCRIPT_MAY_NOT "ERR The user executing the script can't "
+#define REPLY_FOREIGN_SESSION "NOPERM another user has opened that session"
+#define REPLY_RIGHTS_CHANGED "TRYAGAIN this user's permissions have just changed; nothing was done"
+#define REPLY_USERS_UNKNOWN "LOADING this node has not received the cluster's users yet; nothing was done"
+#define REPLY_PASSWORD_UNKNOWN "LOADING this node lacks the cluster's password: set requirepass on it; nothing was done"
+#define REPLY_USER_RULE "ERR Error in ACL SETUSER: %.*s"
+#define REPLY_USER_MODIFIER "ERR Error in ACL SETUSER modifier '%.*s': %s"
+#define REPLY_USER_NAME "ERR Usernames can't contain spaces or null characters"
+#define REPLY_USER_NAME_LENGTH "ERR a user name must be 1 to %d bytes long"
+
+static inline bool reply_is_loading(const char *error)
+{
+    return strncmp(error, "LOADING ", 8) == 0;
+}

@@ -1,0 +1,401 @@
+/* rights.c - of the words about commands the last that fits decides; of those about keys and channels any. */
+#include "node/server/dispatch/rights.h"
+#include "node/server/dispatch/reply.h"
+#include "store/codec/bitfield.h"
+#include "store/text/glob.h"
+#include "store/codec/sort_options.h"
+#include <stdio.h>
+
+/* ---- Categories ---- */
+
+/* Redis's, in its order, and then our own. Some have no commands here. */
+static const struct {
+    const char *name;
+    uint64_t flag, unless; /* Without the first: all but those. */
+    const char *group;     /* Instead of flags: the commands of this group. */
+} categories[] = {
+    {"@keyspace", ROW_KEYSPACE},
+    {"@read", ROW_READONLY, ROW_SCRIPTING},
+    {"@write", ROW_WRITE},
+    {"@set", ROW_SET},
+    {"@sortedset", ROW_SORTEDSET},
+    {"@list", ROW_LIST},
+    {"@hash", ROW_HASH},
+    {"@string", ROW_STRING},
+    {"@bitmap", ROW_BITMAP},
+    {"@hyperloglog", ROW_HYPERLOGLOG},
+    {"@geo", 0},
+    {"@stream", ROW_STREAM},
+    {"@pubsub", ROW_PUBSUB},
+    {"@admin", ROW_ADMIN},
+    {"@fast", ROW_FAST},
+    {"@slow", 0, ROW_FAST},
+    {"@blocking", ROW_BLOCKING},
+    {"@dangerous", ROW_DANGEROUS},
+    {"@connection", ROW_CONNECTION},
+    {"@transaction", ROW_TRANSACTION},
+    {"@scripting", ROW_SCRIPTING},
+    {"@jobs", .group = "jobs"},
+};
+
+const char *category_name(size_t category)
+{
+    return category < sizeof categories / sizeof *categories ? categories[category].name : NULL;
+}
+
+bool category_find(struct bytes name, size_t *ret)
+{
+    for (*ret = 0; category_name(*ret) != NULL; ++*ret)
+        if (arg_is(&name, category_name(*ret) + 1))
+            return true;
+    return false;
+}
+
+bool category_has(size_t category, const struct command_row *row)
+{
+    if (categories[category].group != NULL)
+        return strcmp(row->group, categories[category].group) == 0;
+    uint64_t flag = categories[category].flag, unless = categories[category].unless;
+    return (flag != 0 ? (row->flags & flag) != 0 : unless != 0) && (row->flags & unless) == 0;
+}
+
+/* ---- Denials ---- */
+
+const char *denial_reason_name(enum denial_reason reason)
+{
+    static const char *const names[DENIED_N] = {"", "auth", "command", "key", "channel"};
+    return names[reason];
+}
+
+void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX])
+{
+    if (d->reason == DENIED_COMMAND)
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_NOPERM_COMMAND, (int)d->object.len, (const char *)d->object.base);
+    else if (d->reason == DENIED_CHANNEL)
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_NOPERM_CHANNEL);
+    else
+        snprintf(error, ENCODING_ERROR_MAX, "%s", d->error != NULL ? d->error : REPLY_NOPERM_KEY);
+}
+
+/* ---- Commands ---- */
+
+/* A command that works on both lists and strings is not granted by the category of only one of them. */
+static bool exceeds_category(size_t category, const struct command_row *row)
+{
+    const uint32_t both = ROW_LIST | ROW_STRING;
+    return (row->flags & both) == both && (categories[category].flag & both) != 0;
+}
+
+/* Running the cluster is a right of its own, which does not come with +@slow or +@write. */
+static bool names_row(struct bytes word, const struct command_row *row)
+{
+    size_t category, len = word.len - 1;
+    if (word.base[1] != '@')
+        return strncmp(row->name, (const char *)word.base + 1, len) == 0 &&
+               (row->name[len] == '\0' || row->name[len] == '|');
+    struct bytes name = bytes_at(word.base + 2, word.len - 2);
+    if (arg_is(&name, "all"))
+        return true;
+    if (word.base[0] == '+' && (row->flags & ROW_ADMIN) != 0)
+        return arg_is(&name, "admin");
+    if (!category_find(name, &category) || !category_has(category, row))
+        return false;
+    return word.base[0] == '-' || !exceeds_category(category, row);
+}
+
+static bool allows_command(struct bytes rights, const struct command_row *row)
+{
+    bool allowed = false;
+    for (struct bytes word; user_next_word(&rights, &word);)
+        if (word.base[0] == (allowed ? '-' : '+') && names_row(word, row))
+            allowed = !allowed;
+    return allowed || (row->flags & ROW_NO_AUTH) != 0;
+}
+
+/* ---- Keys ---- */
+
+enum { MAY_SEE = 1, MAY_READ = 2, MAY_WRITE = 4, OF_PREFIX = 8 /* For all keys that begin so. */ };
+
+static bool is_open_ended(struct bytes pattern)
+{
+    return pattern.len > 0 && pattern.base[pattern.len - 1] == '*' && memchr(pattern.base, '\\', pattern.len) == NULL &&
+           memchr(pattern.base, '[', pattern.len) == NULL;
+}
+
+static struct denial judge_key(struct bytes rights, struct bytes key, unsigned needs)
+{
+    unsigned has = OF_PREFIX;
+    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
+        size_t head = word.base[0] == '~' ? 1 : 3;
+        struct bytes pattern = bytes_at(word.base + head, word.len - head);
+        bool is_all = pattern.len == 1 && pattern.base[0] == '*';
+        if ((needs & OF_PREFIX) != 0 && !is_open_ended(pattern))
+            continue;
+        if (is_all || glob_match(pattern.base, pattern.len, key.base, key.len))
+            has |= MAY_SEE | (head == 1 ? MAY_READ | MAY_WRITE : word.base[1] == 'R' ? MAY_READ : MAY_WRITE);
+        if ((needs & ~has) == 0)
+            return (struct denial){DENIED_NOTHING};
+    }
+    bool of_all = (needs & OF_PREFIX) != 0 && key.len == 0;
+    return (struct denial){DENIED_KEY, of_all ? bytes_of_text("*") : key, of_all ? REPLY_NOPERM_ALL_KEYS : NULL};
+}
+
+static unsigned needs_of_bitfield(const struct bytes *args, size_t n)
+{
+    struct bitfield_summary summary;
+    bool only_reads = bitfield_check(args + 2, n - 2, &summary) == BITFIELD_END && summary.written_len == 0;
+    return only_reads ? MAY_READ : MAY_READ | MAY_WRITE;
+}
+
+static unsigned needs_of(const struct command_row *row, const struct bytes *args, size_t n)
+{
+    switch (row->key_use) {
+    case KEYS_RO:
+        return MAY_SEE;
+    case KEYS_RO_ACCESS:
+        return MAY_READ;
+    case KEYS_RW_ACCESS_UPDATE:
+    case KEYS_RW_ACCESS_DELETE:
+    case KEYS_RW_ACCESS_INSERT:
+        return MAY_READ | MAY_WRITE;
+    case KEYS_RW_VARIABLE:
+        if ((row->flags & ROW_BITMAP) != 0)
+            return needs_of_bitfield(args, n);
+        for (size_t i = 3; i < n; i++)
+            if (arg_is(&args[i], "get") || arg_is(&args[i], "ifeq") || arg_is(&args[i], "ifne"))
+                return MAY_READ | MAY_WRITE;
+        return MAY_WRITE;
+    default:
+        return MAY_WRITE;
+    }
+}
+
+static unsigned needs_of_later_keys(const struct command_row *row, unsigned needs_of_first)
+{
+    return row->reach == REACH_TARGET ? MAY_WRITE : row->reach == REACH_STORE ? MAY_READ : needs_of_first;
+}
+
+/* The encoder rejects an invalid count of keys. */
+static struct denial judge_keys(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    struct denial d = {DENIED_NOTHING};
+    size_t first = (size_t)row->first_key, last = command_row_last_key(row, n), count_at = (size_t)row->key_count_at;
+    unsigned needs = needs_of(row, args, n), later = needs_of_later_keys(row, needs);
+    int64_t count;
+    for (size_t i = first; i > 0 && i <= last && i < n && d.reason == DENIED_NOTHING; i += (size_t)row->key_step)
+        d = judge_key(rights, args[i], i > first ? later : needs);
+    if (count_at == 0 || !arg_int(&args[count_at], &count) || count <= 0)
+        return d;
+    for (size_t i = count_at + 1; i <= count_at + (size_t)count && i < n && d.reason == DENIED_NOTHING; i++)
+        d = judge_key(rights, args[i], later);
+    return d;
+}
+
+/* XREADGROUP changes the group, so it needs the permission to write, although its key specification is read-only. */
+static struct denial judge_stream_keys(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                       size_t n)
+{
+    struct denial d = {DENIED_NOTHING};
+    size_t first, count = command_stream_keys(args, n, &first);
+    for (size_t i = 0; i < count && d.reason == DENIED_NOTHING; i++)
+        d = judge_key(rights, args[first + i], (row->flags & ROW_WRITE) != 0 ? MAY_READ | MAY_WRITE : MAY_READ);
+    return d;
+}
+
+/* ---- Queues, workflows and schedules ---- */
+
+/* Only a command that adds something works without the permission to read. Other writes return or compare stored data,
+ * and a producer must not be able to complete or cancel the jobs of others. */
+static unsigned needs_of_job_command(const struct command_row *row)
+{
+    if ((row->flags & ROW_WRITE) == 0)
+        return MAY_READ;
+    bool only_adds = row->op == OP_QUEUE_PUT || row->op == OP_QUEUE_PUTMANY || row->op == OP_WORKFLOW_SIGNAL;
+    return only_adds ? MAY_WRITE : MAY_READ | MAY_WRITE;
+}
+
+/* A schedule puts jobs on behalf of the user who sets it. A run can release and retry the job that it is tied to. Each
+ * option of WORKFLOW START has one value. */
+static struct denial judge_job_command(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                       size_t n)
+{
+    struct denial d = judge_key(rights, args[2], needs_of_job_command(row));
+    if (row->op == OP_SCHEDULE_SET && n > 4 && d.reason == DENIED_NOTHING)
+        return judge_key(rights, args[4], MAY_WRITE);
+    for (size_t i = 4; row->op == OP_WORKFLOW_START && i + 1 < n && d.reason == DENIED_NOTHING; i += 2)
+        if (arg_is(&args[i], "queue"))
+            d = judge_key(rights, args[i + 1], MAY_READ | MAY_WRITE);
+    return d;
+}
+
+/* ---- Channels ---- */
+
+static bool rights_allow_channel(struct bytes rights, struct bytes channel, bool is_pattern)
+{
+    for (struct bytes word; user_next_word(&rights, &word);) {
+        struct bytes own = bytes_at(word.base + 1, word.len - 1);
+        if (word.base[0] != '&')
+            continue;
+        if (arg_is(&own, "*") ||
+            (is_pattern ? bytes_equal(own, channel) : glob_match(own.base, own.len, channel.base, channel.len)))
+            return true;
+    }
+    return false;
+}
+
+static struct denial judge_channels(struct bytes rights, const struct bytes *channels, size_t n, bool are_patterns)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!rights_allow_channel(rights, channels[i], are_patterns))
+            return (struct denial){DENIED_CHANNEL, channels[i]};
+    return (struct denial){DENIED_NOTHING};
+}
+
+/* ---- Requests ---- */
+
+static struct denial judge_reach(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    unsigned needs = (row->flags & ROW_WRITE) != 0 ? MAY_WRITE : MAY_READ;
+    switch (row->reach) {
+    case REACH_ALL_KEYS:
+        return judge_key(rights, bytes_of_text(""), needs | OF_PREFIX);
+    case REACH_PREFIX:
+        return judge_key(rights, args[1], needs | OF_PREFIX);
+    case REACH_LOCK:
+        return judge_key(rights, args[2], needs);
+    case REACH_JOB:
+        return judge_job_command(rights, row, args, n);
+    case REACH_CHANNEL:
+        return judge_channels(rights, args + 1, 1, false);
+    case REACH_CHANNELS:
+    case REACH_PATTERNS:
+        return judge_channels(rights, args + 1, n - 1, row->reach == REACH_PATTERNS);
+    default:
+        return row->streams_from > 0 ? judge_stream_keys(rights, row, args, n) : judge_keys(rights, row, args, n);
+    }
+}
+
+/* With INCR, ZADD returns the score, as ZINCRBY does. The options end at the first score. */
+static bool is_zadd_incr(const struct command_row *row, const struct bytes *args, size_t n)
+{
+    if (strcmp(row->name, "zadd") != 0)
+        return false;
+    size_t i = 2;
+    while (i < n && (arg_is(&args[i], "nx") || arg_is(&args[i], "xx") || arg_is(&args[i], "gt") ||
+                     arg_is(&args[i], "lt") || arg_is(&args[i], "ch")))
+        i++;
+    return i < n && arg_is(&args[i], "incr");
+}
+
+/* These writes compare or report a stored value, so they need the permission to read, like SET with IFEQ. */
+static struct denial judge_value_test(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                      size_t n)
+{
+    static const char *const names[] = {"delifeq", "lrem", "linsert", "xclaim", "xautoclaim", "limit", "breaker"};
+    bool tests_value = (n > 2 && strcmp(row->name, "delex") == 0) || is_zadd_incr(row, args, n);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        tests_value |= strcmp(row->name, names[i]) == 0;
+    return tests_value && n > 1 ? judge_key(rights, args[1], MAY_READ) : (struct denial){DENIED_NOTHING};
+}
+
+/* As in Redis, a pattern needs the permission to read all keys, because the elements decide which keys it names. */
+static struct denial judge_sort_options(struct bytes rights, const struct bytes *args, size_t n)
+{
+    struct sort_options o;
+    struct denial d = {DENIED_NOTHING};
+    if (sort_options_parse(args + 2, n - 2, &o) != SORT_OPTIONS_OK)
+        return d; /* The encoder rejects it. */
+    if (o.store != NULL)
+        d = judge_key(rights, *o.store, MAY_WRITE);
+    if (d.reason != DENIED_NOTHING || (!o.by_reads_keys && o.n_gets == 0))
+        return d;
+    d = judge_key(rights, bytes_of_text(""), MAY_READ | OF_PREFIX);
+    d.error = o.by_reads_keys ? REPLY_SORT_BY_DENIED : REPLY_SORT_GET_DENIED;
+    return d;
+}
+
+/* A user who may follow changes, but may not run VGET, must not get values from HISTORY either. */
+static struct denial judge_history_values(struct bytes rights, const struct bytes *args, size_t n)
+{
+    for (size_t i = 4; i < n; i++)
+        if (arg_is(&args[i], "withvalues") && !allows_command(rights, commands_find("vget", 4)))
+            return (struct denial){DENIED_COMMAND, bytes_of_text("vget")};
+    return (struct denial){DENIED_NOTHING};
+}
+
+/* VLIST must not show names to a user who may not run SCAN, nor values to one who may not run VGET. */
+static struct denial judge_listing(struct bytes rights, const struct bytes *args, size_t n)
+{
+    bool keys_only = false;
+    for (size_t i = 2; i < n && !keys_only; i += 2) /* The other options have a value. */
+        keys_only = arg_is(&args[i], "keysonly");
+    if (!allows_command(rights, commands_find("scan", 4)))
+        return (struct denial){DENIED_COMMAND, bytes_of_text("scan")};
+    if (!keys_only && !allows_command(rights, commands_find("vget", 4)))
+        return (struct denial){DENIED_COMMAND, bytes_of_text("vget")};
+    return (struct denial){DENIED_NOTHING};
+}
+
+/* The result of GUARD reveals whether a token is current, so it needs some permission on its lock. */
+static struct denial judge_guard(struct bytes rights, const struct command_row *row, const struct bytes *args)
+{
+    return strcmp(row->name, "guard") == 0 ? judge_key(rights, args[1], MAY_SEE) : (struct denial){DENIED_NOTHING};
+}
+
+/* Scripts in the log must replay as before, so below level 3 they run without the checks that it added. */
+static struct denial judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n,
+                           bool has_level_3_checks)
+{
+    for (; row != NULL; row = commands_match(args, n)) {
+        if (!allows_command(rights, row))
+            return (struct denial){DENIED_COMMAND, bytes_of_text(row->name)};
+        if ((row->flags & ROW_FRAMED) == 0) {
+            struct denial d = judge_reach(rights, row, args, n);
+            if (d.reason == DENIED_NOTHING && strcmp(row->name, "history") == 0)
+                return judge_history_values(rights, args, n);
+            if (d.reason == DENIED_NOTHING && strcmp(row->name, "vlist") == 0)
+                return judge_listing(rights, args, n);
+            if (!has_level_3_checks || d.reason != DENIED_NOTHING)
+                return d;
+            return row->reach == REACH_SORT ? judge_sort_options(rights, args, n)
+                                            : judge_value_test(rights, row, args, n);
+        }
+        struct denial d = judge_guard(rights, row, args);
+        if (has_level_3_checks && d.reason != DENIED_NOTHING)
+            return d;
+        size_t words = command_row_frame_words(row, args, n);
+        args += words;
+        n -= words;
+    }
+    return (struct denial){DENIED_NOTHING}; /* A frame around what is no command: its encoder says so. */
+}
+
+struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    return judge(rights, row, args, n, true);
+}
+
+struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                  size_t n, unsigned level)
+{
+    return judge(rights, row, args, n, level >= LEVEL_THIRD);
+}
+
+/* The request is judged as if the user could run every command, and write exactly the keys that the user may read. */
+bool rights_may_observe(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n)
+{
+    static const char all_commands[] = "+@all";
+    uint8_t derived[USER_BYTES_MAX + sizeof all_commands];
+    size_t len = 0;
+    for (struct bytes word; user_next_word(&rights, &word);) {
+        if (bytes_begin(word, "%R~"))
+            word = bytes_at(word.base + 2, word.len - 2);
+        if (word.base[0] != '~' && word.base[0] != '&')
+            continue;
+        memcpy(derived + len, word.base, word.len);
+        len += word.len;
+        derived[len++] = ' ';
+    }
+    memcpy(derived + len, all_commands, sizeof all_commands);
+    return rights_judge(bytes_at(derived, len + strlen(all_commands)), row, args, n).reason == DENIED_NOTHING;
+}

@@ -1,0 +1,29 @@
+/* rights.h - what a user's rights (store/codec/user.h) allow. Scripts are judged by this inside the state: so the
+ * categories, keys and reach of a command that they can call are for ever, as its encoder is. */
+#pragma once
+#include "node/server/dispatch/table.h"
+#include "store/codec/user.h"
+
+/* The categories of commands, "@read" and so on, by number from 0; NULL past the last. */
+const char *category_name(size_t category);
+/* By its name without the @, in any case. */
+bool category_find(struct bytes name, size_t *ret);
+bool category_has(size_t category, const struct command_row *row);
+
+enum denial_reason { DENIED_NOTHING, DENIED_AUTH, DENIED_COMMAND, DENIED_KEY, DENIED_CHANNEL, DENIED_N };
+struct denial {
+    enum denial_reason reason;
+    struct bytes object; /* The command's name, the key or the channel. */
+    const char *error;   /* For DENIED_KEY: the reply, if it is not the usual one. */
+};
+const char *denial_reason_name(enum denial_reason reason);
+/* The error that a client gets. */
+void denial_reply(const struct denial *d, char error[ENCODING_ERROR_MAX]);
+
+/* Of a request that has the arguments its row demands; of what stands in its frames, too. */
+struct denial rights_judge(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);
+/* The same inside a script, where the result must be that of the versions at this feature level. */
+struct denial rights_judge_script(struct bytes rights, const struct command_row *row, const struct bytes *args,
+                                  size_t n, unsigned level);
+/* May the user read all keys, locks and channels that another client's request names? For MONITOR. */
+bool rights_may_observe(struct bytes rights, const struct command_row *row, const struct bytes *args, size_t n);

@@ -1,0 +1,86 @@
+/* listeners.c - the feed of an entry, filled only while somebody listens, and handed out in its order. */
+#include "node/server/events/listeners.h"
+#include "store/base/pulse.h"
+
+static uint32_t receivers(void *ctx, struct bytes channel, bool is_shard)
+{
+    struct listeners *l = ctx;
+    enum topic_kind kind = is_shard ? TOPIC_SHARD : TOPIC_CHANNEL;
+    return pubsub_receivers(&l->pubsub, kind, channel) + audience_receivers(&l->audience, kind, channel);
+}
+
+static void audience_changed(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n)
+{
+    struct listeners *l = ctx;
+    audience_note(&l->audience, kind, name, n);
+}
+
+void listeners_init(struct listeners *l, struct store *store, const struct conn_calls *conns)
+{
+    *l = (struct listeners){
+        .store = store,
+        .feed = {.receivers = receivers, .ctx = l},
+        .pubsub = {.conns = conns, .changed = audience_changed, .ctx = l, .key_events = KEY_EVENTS_ALL}};
+    key_waiters_init(&l->key_waiters, store, conns);
+}
+
+void listeners_keep(struct listeners *l, size_t bytes, size_t value_bytes)
+{
+    history_init(&l->history, bytes, store_revision(l->store));
+    l->history.values.bytes_max = value_bytes;
+    l->feed.wants_values = bytes > 0 && value_bytes > 0;
+}
+
+void listeners_release(struct listeners *l)
+{
+    history_release(&l->history);
+    key_waiters_release(&l->key_waiters);
+    pubsub_release(&l->pubsub);
+    audience_release(&l->audience);
+    feed_release(&l->feed);
+}
+
+void listeners_begin(struct listeners *l)
+{
+    bool listens = pubsub_listens(&l->pubsub) || l->key_waiters.by_conn.n > 0 || history_on(&l->history) ||
+                   audience_is_there(&l->audience);
+    feed_clear(&l->feed);
+    store_feed(l->store, listens ? &l->feed : NULL);
+}
+
+static void hand_out(struct listeners *l, const struct feed_item *item)
+{
+    pulse_add(WORK_ROW_CHANGED + item->key.len);
+    if (item->kind == FEED_VALUE) {
+        history_values_add(&l->history.values, item);
+        return;
+    }
+    if (item->kind == FEED_MESSAGE)
+        pubsub_message(&l->pubsub, item->is_shard ? TOPIC_SHARD : TOPIC_CHANNEL, item->key, item->message);
+    else if (item->kind == FEED_TOLD || (item->kind == FEED_CHANGE && !item->quiet))
+        pubsub_change(&l->pubsub, item);
+    if (item->kind == FEED_MESSAGE || item->kind == FEED_TOLD)
+        return;
+    key_waiters_changed(&l->key_waiters, item);
+    if (history_on(&l->history))
+        history_add(&l->history, item);
+}
+
+void listeners_recheck(struct listeners *l)
+{
+    history_reset(&l->history, store_revision(l->store));
+    key_waiters_recheck(&l->key_waiters);
+}
+
+void listeners_end(struct listeners *l)
+{
+    struct feed_item item;
+    size_t at = 0;
+    l->pubsub.at = (struct log_place){store_applied(l->store), store_applied_term(l->store)};
+    while (feed_next(&l->feed, &at, &item))
+        hand_out(l, &item);
+    l->pubsub.at = (struct log_place){0};
+    if (l->feed.failed) /* Something is missing: messages are told at most once, waits must not be forgotten. */
+        listeners_recheck(l);
+    history_told(&l->history, store_revision(l->store));
+}

@@ -1,0 +1,365 @@
+/* lock_waiters.c - a hash table by token, for events, with a second one by connection, for those that hang up.
+ * Invariants: each waiting is in both tables and holds a reference to its connection; a connection waits
+ * once at most. Whoever takes a waiting out answers or fails its connection, or knows that it is closed. A request that
+ * a session remembers (ONCE) does not leave the queue as soon as its connection is lost: its client may ask again,
+ * through another node; until then it is a stray. When it has asked more than once, nobody knows which of its
+ * connections is the last, and the request waits until its session ends. */
+#include "node/server/events/lock_waiters.h"
+#include "store/base/hashtable.h"
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct waiting {
+    struct hashtable_link by_token, by_conn;
+    struct min_heap_link by_deadline;
+    struct conn *conn;
+    uint64_t token, session;
+    bool kept;
+    bool again; /* It has been asked for more than once. */
+    size_t name_len;
+    uint8_t name[];
+};
+
+/* The name of a lock is not empty. */
+static bool waits_for_list(size_t name_len)
+{
+    return name_len == 0;
+}
+
+static struct bytes name_of(const struct waiting *x)
+{
+    return (struct bytes){.base = x->name, .len = x->name_len};
+}
+
+/* ---- The tables ---- */
+
+static struct waiting *of_token(struct hashtable_link *link)
+{
+    return hashtable_entry(link, struct waiting, by_token);
+}
+
+static struct waiting *find_token(const struct lock_waiters *w, uint64_t token)
+{
+    struct hashtable_link *x = hashtable_first(&w->by_token, hash_of_number(token));
+    while (x != NULL && of_token(x)->token != token)
+        x = hashtable_next(x);
+    return of_token(x);
+}
+
+static struct waiting *find_conn(const struct lock_waiters *w, const struct conn *conn)
+{
+    struct hashtable_link *x = hashtable_first(&w->by_conn, hash_of_pointer(conn));
+    while (x != NULL && hashtable_entry(x, struct waiting, by_conn)->conn != conn)
+        x = hashtable_next(x);
+    return hashtable_entry(x, struct waiting, by_conn);
+}
+
+bool lock_waiters_has(const struct lock_waiters *w, const struct conn *conn, bool *ret_for_list)
+{
+    const struct waiting *x = find_conn(w, conn);
+    if (x != NULL)
+        *ret_for_list = waits_for_list(x->name_len);
+    return x != NULL;
+}
+
+static void unlink_waiting(struct lock_waiters *w, struct waiting *x)
+{
+    hashtable_remove(&w->by_token, &x->by_token);
+    hashtable_remove(&w->by_conn, &x->by_conn);
+    min_heap_remove(&w->by_deadline, &x->by_deadline);
+}
+
+/* ---- How a wait ends ---- */
+
+static void answer(const struct lock_waiters *w, struct conn *conn, const struct outcome_buf *out)
+{
+    if (out->failed)
+        w->conns->fail(conn, REQUEST_UNKNOWN);
+    else
+        w->conns->answer(conn, out->base, out->len);
+    w->conns->unref(conn);
+}
+
+static void answer_number(const struct lock_waiters *w, struct conn *conn, uint64_t token)
+{
+    uint8_t bytes[16];
+    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
+    outcome_int(&out, (int64_t)token);
+    answer(w, conn, &out);
+}
+
+/* Redis tells those who waited for a list with a null array. */
+static void answer_nothing(const struct lock_waiters *w, struct conn *conn, size_t name_len)
+{
+    uint8_t bytes[16];
+    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
+    if (waits_for_list(name_len))
+        outcome_nil_array(&out);
+    else
+        outcome_nil(&out);
+    answer(w, conn, &out);
+}
+
+static void answer_refusal(const struct lock_waiters *w, struct conn *conn, enum refusal code)
+{
+    uint8_t bytes[16];
+    struct outcome_buf out = {.base = bytes, .cap = sizeof bytes};
+    outcome_refusal(&out, code, NULL, 0);
+    answer(w, conn, &out);
+}
+
+static void fail(const struct lock_waiters *w, struct conn *conn, enum request_failure why)
+{
+    w->conns->fail(conn, why);
+    w->conns->unref(conn);
+}
+
+static void leave(struct lock_waiters *w, const struct waiting *x)
+{
+    if (!x->kept)
+        w->leave(w->ctx, name_of(x), x->session, x->token);
+}
+
+static void stray(struct lock_waiters *w, const struct waiting *x)
+{
+    if (x->kept && !x->again)
+        strays_add(&w->strays, name_of(x), x->session, x->token);
+}
+
+static void end_wait(struct lock_waiters *w, const struct waiting *x, enum store_event_kind why)
+{
+    switch (why) {
+    case STORE_LOCK_GRANTED:
+        answer_number(w, x->conn, x->token);
+        return;
+    case STORE_WAIT_OFFERED:
+        w->take(w->ctx, x->conn, x->token);
+        return;
+    case STORE_LOCK_ORPHANED:
+        answer_refusal(w, x->conn, REFUSAL_SESSION_EXPIRED);
+        return;
+    case STORE_WAIT_ENDED:
+        fail(w, x->conn, REQUEST_UNBLOCKED);
+        return;
+    case STORE_LOCK_TIMED_OUT:
+    case STORE_LOCK_WITHDRAWN:
+    case STORE_LOCK_BROKEN:
+    case STORE_WAIT_TIMED_OUT:
+        answer_nothing(w, x->conn, x->name_len);
+        return;
+    case STORE_ASKED_AGAIN:
+        return;
+    }
+}
+
+static void note_again(const struct lock_waiters *w, uint64_t token)
+{
+    for (struct hashtable_link *x = hashtable_first(&w->by_token, hash_of_number(token)); x != NULL;
+         x = hashtable_next(x))
+        of_token(x)->again |= of_token(x)->token == token;
+}
+
+/* More than one waits only where a client has asked again, through ONCE, for what it still waits for. */
+void lock_waiters_changed(struct lock_waiters *w, const struct store_event *event)
+{
+    struct waiting *x;
+    if (event->kind == STORE_ASKED_AGAIN) {
+        note_again(w, event->token);
+        return;
+    }
+    while (event->kind != STORE_LOCK_BROKEN && (x = find_token(w, event->token)) != NULL) {
+        unlink_waiting(w, x);
+        end_wait(w, x, event->kind);
+        free(x);
+    }
+}
+
+void lock_waiters_gone(struct lock_waiters *w, struct conn *conn)
+{
+    struct waiting *x = find_conn(w, conn);
+    if (x == NULL)
+        return;
+    unlink_waiting(w, x);
+    leave(w, x);
+    stray(w, x);
+    fail(w, conn, REQUEST_UNBLOCKED); /* Nobody hears it, but the connection counts its answers. */
+    free(x);
+}
+
+bool lock_waiters_unblock(struct lock_waiters *w, struct conn *conn, bool with_error)
+{
+    struct waiting *x = find_conn(w, conn);
+    if (x == NULL)
+        return false;
+    unlink_waiting(w, x);
+    w->leave(w->ctx, name_of(x), x->session, x->token); /* For good: its client is told so. */
+    if (with_error)
+        fail(w, conn, REQUEST_UNBLOCKED_BY_CLIENT);
+    else
+        answer_nothing(w, conn, x->name_len);
+    free(x);
+    return true;
+}
+
+/* ---- Beginning ---- */
+
+static bool wait_on(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+{
+    if (!hashtable_reserve(&w->by_token) || !hashtable_reserve(&w->by_conn))
+        return false;
+    struct waiting *x = malloc(sizeof *x + later->len);
+    if (x == NULL)
+        return false;
+    *x = (struct waiting){.conn = conn,
+                          .token = (uint64_t)later->n,
+                          .session = later->session,
+                          .kept = later->kept,
+                          .again = later->again,
+                          .name_len = later->len};
+    if (later->len > 0)
+        memcpy(x->name, later->bytes, later->len);
+    hashtable_add(&w->by_token, &x->by_token, hash_of_number(x->token));
+    hashtable_add(&w->by_conn, &x->by_conn, hash_of_pointer(conn));
+    min_heap_add(&w->by_deadline, &x->by_deadline, deadline_ms);
+    return true;
+}
+
+static uint64_t plus(uint64_t a, uint64_t b)
+{
+    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+static void leave_later(struct lock_waiters *w, const struct outcome *later)
+{
+    struct bytes name = {.base = (const uint8_t *)later->bytes, .len = later->len};
+    if (!later->kept)
+        w->leave(w->ctx, name, later->session, (uint64_t)later->n);
+}
+
+/* session: 0 where no session remembers the request. */
+static int standing_now(const struct lock_waiters *w, struct bytes name, uint64_t token, uint64_t session,
+                        enum store_standing *ret, uint64_t *ret_left_ms)
+{
+    if (waits_for_list(name.len))
+        return store_wait_standing(w->store, token, session, ret, ret_left_ms);
+    return store_lock_standing(w->store, name.base, name.len, token, ret, ret_left_ms);
+}
+
+/* It waits no more: it holds the lock, or there is something to be taken; or it was in vain; or it has been answered
+ * on another connection, and only the session knows what: its client must ask once more. */
+static void end_decided(struct lock_waiters *w, struct conn *conn, size_t name_len, uint64_t token,
+                        enum store_standing standing)
+{
+    if (standing == STORE_ANSWERED)
+        fail(w, conn, REQUEST_UNKNOWN);
+    else if (standing == STORE_GONE)
+        answer_nothing(w, conn, name_len);
+    else if (waits_for_list(name_len))
+        w->take(w->ctx, conn, token);
+    else
+        answer_number(w, conn, token);
+}
+
+void lock_waiters_add(struct lock_waiters *w, struct conn *conn, const struct outcome *later, uint64_t deadline_ms)
+{
+    enum store_standing standing = STORE_GONE;
+    uint64_t left_ms = 0;
+    if (conn == NULL) {
+        leave_later(w, later);
+        return;
+    }
+    const struct bytes name = {.base = (const uint8_t *)later->bytes, .len = later->len};
+    uint64_t token = (uint64_t)later->n;
+    int rc = standing_now(w, name, token, later->kept ? later->session : 0, &standing, &left_ms);
+    if (rc == 0 && standing != STORE_WAITING) {
+        end_decided(w, conn, later->len, token, standing);
+    } else if (w->ended) {
+        leave_later(w, later);
+        fail(w, conn, REQUEST_UNBLOCKED);
+    } else if (rc != 0 || !w->conns->waits(conn) || !wait_on(w, conn, later, plus(deadline_ms, left_ms))) {
+        leave_later(w, later);
+        fail(w, conn, REQUEST_UNKNOWN);
+    }
+}
+
+/* ---- All of them ---- */
+
+/* Takes out a waiter whose deadline is at most limit_ms; NULL when there is none. */
+static struct waiting *take_up_to(struct lock_waiters *w, uint64_t limit_ms)
+{
+    struct min_heap_link *link = min_heap_up_to(&w->by_deadline, limit_ms);
+    if (link == NULL)
+        return NULL;
+    struct waiting *x = min_heap_entry(link, struct waiting, by_deadline);
+    unlink_waiting(w, x);
+    return x;
+}
+
+static enum store_standing standing_of(const struct lock_waiters *w, const struct waiting *x)
+{
+    enum store_standing standing = STORE_WAITING;
+    uint64_t left_ms;
+    standing_now(w, name_of(x), x->token, x->kept ? x->session : 0, &standing, &left_ms);
+    return standing;
+}
+
+/* Takes out a waiter that the state has decided; NULL when there is none. *chain is where the search continues. */
+static struct waiting *take_decided(struct lock_waiters *w, size_t *chain)
+{
+    for (; *chain < w->by_token.cap; ++*chain)
+        for (struct hashtable_link *x = w->by_token.list[*chain]; x != NULL; x = x->next)
+            if (standing_of(w, of_token(x)) != STORE_WAITING) {
+                unlink_waiting(w, of_token(x));
+                return of_token(x);
+            }
+    return NULL;
+}
+
+void lock_waiters_recheck(struct lock_waiters *w)
+{
+    size_t chain = 0;
+    for (struct waiting *x; (x = take_decided(w, &chain)) != NULL; free(x))
+        end_decided(w, x->conn, x->name_len, x->token, standing_of(w, x));
+    for (size_t i = 0; i < w->by_token.cap; i++) /* Perhaps it has. */
+        for (struct hashtable_link *x = w->by_token.list[i]; x != NULL; x = x->next)
+            of_token(x)->again = true;
+}
+
+void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms)
+{
+    strays_expire(&w->strays, now_ms, w->stray, w->ctx);
+    for (struct waiting *x; (x = take_up_to(w, now_ms)) != NULL; free(x)) {
+        leave(w, x);
+        fail(w, x->conn, REQUEST_UNKNOWN);
+    }
+}
+
+void lock_waiters_end(struct lock_waiters *w)
+{
+    w->ended = true;
+    for (struct waiting *x; (x = take_up_to(w, UINT64_MAX)) != NULL; free(x)) {
+        leave(w, x);
+        fail(w, x->conn, REQUEST_UNBLOCKED);
+    }
+}
+
+void lock_waiters_init(struct lock_waiters *w, struct store *store, const struct lock_waiters *with)
+{
+    *w = (struct lock_waiters){.store = store,
+                               .conns = with->conns,
+                               .leave = with->leave,
+                               .take = with->take,
+                               .stray = with->stray,
+                               .ctx = with->ctx,
+                               .strays = {.store = store}};
+}
+
+void lock_waiters_release(struct lock_waiters *w)
+{
+    lock_waiters_end(w);
+    strays_release(&w->strays);
+    hashtable_release(&w->by_token);
+    hashtable_release(&w->by_conn);
+    *w = (struct lock_waiters){0};
+}

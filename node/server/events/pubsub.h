@@ -1,0 +1,66 @@
+/* pubsub.h - who listens to which channels and patterns at this node, and handing them what applied entries say: the
+ * messages of PUBLISH, and Redis's keyspace notifications. Loop thread. */
+#pragma once
+#include "node/server/events/conn_calls.h"
+#include "store/base/hashtable.h"
+#include "node/server/events/key_events.h"
+#include "node/server/events/pattern_index.h"
+#include "store/codec/feed.h"
+#include <stddef.h>
+
+struct subscription;
+
+/* Other nodes hear of topics only up to this size in total, so that the list always fits into the queue of a link. */
+#define PUBSUB_ANNOUNCED_BYTES_MAX ((size_t)16 << 20)
+
+/* A place in the log. */
+struct log_place {
+    uint64_t index, term;
+};
+
+struct pubsub {
+    const struct conn_calls *conns;
+    struct hashtable topics[TOPIC_KINDS]; /* By name. */
+    struct pattern_index pattern_index;
+    struct log_place at; /* Of the entry whose messages are told; 0: they are of the node itself. */
+    /* So many listen to this announced name now; NULL: nobody wants to know. */
+    void (*changed)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n);
+    void *ctx;
+    char key_events[KEY_EVENTS_LETTERS_MAX]; /* The keyspace notifications to send. */
+    size_t announced_bytes;
+    size_t n_key_channels;      /* Channels that may name keyspace notifications. */
+    bool is_telling, has_empty; /* Topics without listeners stay until the telling is over. */
+};
+
+/* A connection's side; zero-initialise. */
+struct subscriptions {
+    struct subscription *first[TOPIC_KINDS];
+    size_t n[TOPIC_KINDS];
+};
+
+static inline bool pubsub_is_subscribed(const struct subscriptions *of)
+{
+    return of->n[TOPIC_CHANNEL] + of->n[TOPIC_PATTERN] + of->n[TOPIC_SHARD] > 0;
+}
+
+void pubsub_release(struct pubsub *p); /* No connection may be subscribed any more. */
+/* since: where this node's log ends. What stands there was said before, though it may be applied here only later, and
+ * is not for the new listener. 0 (also when it was subscribed already), or -1 without memory. */
+int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, enum topic_kind kind,
+                     struct bytes name, struct log_place since);
+void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, enum topic_kind kind, struct bytes name);
+/* Any name it is subscribed to, valid until it is not; false when there is none of that kind. */
+bool pubsub_any(const struct subscriptions *of, enum topic_kind kind, struct bytes *ret);
+void pubsub_drop(struct pubsub *p, struct subscriptions *of);
+/* Does anybody listen to anything? */
+bool pubsub_listens(const struct pubsub *p);
+/* The subscriptions that a message to this channel or shard channel would reach. */
+uint32_t pubsub_receivers(const struct pubsub *p, enum topic_kind kind, struct bytes channel);
+/* Each channel and pattern somebody listens to. */
+void pubsub_each_topic(const struct pubsub *p, bool only_announced,
+                       void (*each)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n), void *ctx);
+uint32_t pubsub_n_listeners(const struct pubsub *p, enum topic_kind kind, struct bytes name);
+/* Deliver a message to the subscribers of a channel or shard channel. */
+void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel, struct bytes message);
+/* The notifications of one change. */
+void pubsub_change(struct pubsub *p, const struct feed_item *item);

@@ -1,0 +1,139 @@
+/* join.c - the file is written anew and renamed: a crash leaves all of it or nothing, and then the cluster is asked
+ * once more; it knows the address again, and gives the learner that never came another id. */
+#include "node/server/member/join.h"
+#include "raft/io/directory.h"
+#include "store/store.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+size_t join_format(const struct join *join, char text[JOIN_TEXT_MAX])
+{
+    size_t len = (size_t)snprintf(text, JOIN_TEXT_MAX, "cluster %s\nnode %" PRIu64 "\nvote %d\nreplaces %" PRIu64 "\n",
+                                  join->cluster_id, join->node_id, join->wants_vote, join->replaces);
+    if (join->since != 0)
+        len += (size_t)snprintf(text + len, JOIN_TEXT_MAX - len, "since %" PRIu64 "\n", join->since);
+    for (size_t i = 0; i < join->n_members; i++)
+        len += (size_t)snprintf(text + len, JOIN_TEXT_MAX - len, "member %" PRIu64 " %s\n", join->members[i].id,
+                                join->members[i].address);
+    return len;
+}
+
+static bool parse_member(const char *value, struct join *ret)
+{
+    struct config_member *m = &ret->members[ret->n_members];
+    char host[256], port[16];
+    if (ret->n_members == CONFIG_MEMBERS_MAX || sscanf(value, "%" SCNu64 " %255s", &m->id, m->address) != 2 ||
+        m->id == 0 || !config_split_address(m->address, host, sizeof host, port, sizeof port))
+        return false;
+    ret->n_members++;
+    return true;
+}
+
+static bool parse_line(const char *line, struct join *ret)
+{
+    unsigned flag;
+    if (strncmp(line, "member ", 7) == 0)
+        return parse_member(line + 7, ret);
+    if (sscanf(line, "cluster %32[0-9a-f]", ret->cluster_id) == 1)
+        return strlen(ret->cluster_id) == 32;
+    if (sscanf(line, "vote %u", &flag) == 1) {
+        ret->wants_vote = flag != 0;
+        return flag <= 1;
+    }
+    return sscanf(line, "node %" SCNu64, &ret->node_id) == 1 ||
+           sscanf(line, "replaces %" SCNu64, &ret->replaces) == 1 || sscanf(line, "since %" SCNu64, &ret->since) == 1;
+}
+
+bool join_parse(const char *text, size_t len, struct join *ret)
+{
+    struct join join = {.node_id = 0};
+    while (len > 0) {
+        char line[320];
+        const char *end = memchr(text, '\n', len);
+        size_t n = end != NULL ? (size_t)(end - text) : len;
+        if (end == NULL || n >= sizeof line)
+            return false;
+        memcpy(line, text, n);
+        line[n] = '\0';
+        if (!parse_line(line, &join))
+            return false;
+        text += n + 1;
+        len -= n + 1;
+    }
+    if (join.node_id == 0 || join.cluster_id[0] == '\0' || join.n_members == 0)
+        return false;
+    *ret = join;
+    return true;
+}
+
+/* ---- The file ---- */
+
+static int say(char error[256], const char *what, const char *path)
+{
+    disk_report_eio("access", path);
+    snprintf(error, 256, "%s %.160s: %s", what, path, strerror(errno));
+    return -1;
+}
+
+int join_load(const char *data_dir, struct join *ret, char error[256])
+{
+    char path[4200], text[JOIN_TEXT_MAX + 1];
+    snprintf(path, sizeof path, "%s/" JOIN_FILE, data_dir);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT ? 0 : say(error, "cannot read", path);
+    ssize_t n = read(fd, text, sizeof text);
+    if (n < 0)
+        disk_report_failure("read", path);
+    close(fd);
+    if (n < 0)
+        return say(error, "cannot read", path);
+    if (join_parse(text, (size_t)n, ret))
+        return 1;
+    snprintf(error, 256, "the file %.160s is corrupt; it records the node ID and cluster of this data directory", path);
+    return -1;
+}
+
+static int write_all(int fd, const char *text, size_t len)
+{
+    while (len > 0) {
+        ssize_t n = write(fd, text, len);
+        if (n < 0 && errno != EINTR)
+            return -1;
+        text += n > 0 ? n : 0;
+        len -= n > 0 ? (size_t)n : 0;
+    }
+    return disk_sync(fd, "the file " JOIN_FILE ".new") ? 0 : -1;
+}
+
+int join_store(const char *data_dir, const struct join *join, char error[256])
+{
+    char path[4200], fresh[4210], text[JOIN_TEXT_MAX];
+    size_t len = join_format(join, text);
+    snprintf(path, sizeof path, "%s/" JOIN_FILE, data_dir);
+    snprintf(fresh, sizeof fresh, "%s.new", path);
+    if (!directory_create_parents(data_dir))
+        return say(error, "cannot create the parent directories of", data_dir);
+    bool is_new = mkdir(data_dir, 0700) == 0;
+    if (!is_new && errno != EEXIST)
+        return say(error, "cannot create", data_dir);
+    if (is_new) {
+        char above[4200];
+        snprintf(above, sizeof above, "%s/..", data_dir);
+        disk_sync_path(above); /* One that may not be read cannot be synced. */
+    }
+    int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return say(error, "cannot write", fresh);
+    int rc = write_all(fd, text, len);
+    close(fd);
+    if (rc != 0 || rename(fresh, path) != 0 || !disk_sync_path(data_dir))
+        return say(error, "cannot write", path);
+    return 0;
+}

@@ -1,0 +1,184 @@
+/* node.h - the daemon: where raft meets store, and what the rest of node/ may ask about both. Loop thread. */
+#pragma once
+#include "node/server/member/protection.h"
+#include "node/server/requests/requests.h"
+#include "node/server/member/damage.h"
+#include "node/settings/config.h"
+#include "store/codec/key_index_status.h"
+#include "store/codec/user.h"
+#include <uv.h>
+
+struct node;
+struct script_host;
+
+/* What the client side lends to the cluster side, for good. */
+struct node_clients {
+    const struct conn_calls *conns;
+    const struct script_host *scripts;
+};
+
+/* Start everything of the cluster side: open the store and the log, start the replica and the peer listener.
+ * The RESP server is started by main.c after it. Failure: an error sentence, and an exit code (see main.c). */
+int node_open(uv_loop_t *loop, const struct config *config, const struct node_clients *clients, char error[256],
+              struct node **ret);
+/* Do the settings, the certificate and the data directory agree on which node this is? As node_open() decides it, but
+ * without a change to the directory, which may be in use. Completes config->peer_listen, or empties it if only the Raft
+ * log has it. 0, or an exit code and an error sentence. */
+int node_check_identity(struct config *config, char error[256]);
+/* Hand leadership over if this node leads, finish what is in flight (at most the request deadline), then call
+ * on_drained once. New writes and reads are refused with REQUEST_STOPPING meanwhile. */
+void node_drain(struct node *n, void (*on_drained)(void *ctx), void *ctx);
+/* After on_drained and after the server is closed: flush the store, close everything. NULL is fine. */
+void node_close(struct node *n);
+
+/* Whom to tell that the state of this node is damaged. It then drains and ends as if told to; node_close() quarantines
+ * the damaged state, and a node that is opened again gets another one. */
+void node_on_damaged(struct node *n, void (*damaged)(void *ctx), void *ctx);
+
+struct requests *node_requests(const struct node *n);
+uv_loop_t *node_loop(const struct node *n);
+const struct config *node_config(const struct node *n);
+/* The loop's monotonic clock, as of this iteration. */
+uint64_t node_now_ms(const struct node *n);
+/* Call this between pieces of work that may add up to a long iteration. It sends heartbeats if they are overdue. */
+void node_keep_alive(struct node *n);
+
+#define NODE_MEMBERS_MAX 16
+struct node_member {
+    uint64_t id;
+    char peer_address[256];   /* host:port of the peer listener */
+    char client_address[256]; /* host:port told at the handshake, or "" when never heard */
+    bool voter, linked;       /* linked: both directions are up (self: true) */
+    bool was_met;             /* Its data directory is known here: no other may have its id. */
+    bool is_there;            /* This node has dialled it at peer_address, and is linked. */
+    uint64_t match_index;     /* leader only, else 0 */
+    uint64_t last_heard_ms;   /* since anything came from it; UINT64_MAX never; self: 0 */
+    uint64_t round_trip_us;   /* 0: not known */
+    char trouble[192];        /* Why we cannot send to it; "": we can, or have yet to try. */
+};
+
+/* How long things took since the start. */
+struct node_times {
+    const struct histogram *sync;   /* of the log to the disk */
+    const struct histogram *commit; /* batches of writes gathered here: sent until answered */
+    const struct histogram *queue;  /* batches gathered here: first command until sent */
+    const struct histogram *apply;  /* entries to the state */
+    /* While it led: */
+    const struct histogram *replication; /* entries proposed until a majority held them */
+    const struct histogram *round;       /* batches of reads until leadership was confirmed */
+};
+void node_times(const struct node *n, struct node_times *ret);
+/* node_drain() was called. */
+bool node_is_draining(const struct node *n);
+
+/* A snapshot on its way to or from a peer. */
+struct node_stream {
+    uint64_t peer;         /* 0: none is. */
+    uint64_t bytes, total; /* total 0: it is being made. */
+};
+
+struct node_status {
+    uint64_t id, start, term, leader; /* leader 0: none known, */
+    uint64_t leaderless_ms;           /* for so long; else 0 */
+    uint64_t leader_changes;          /* seen since the start */
+    const char *role;                 /* "leader", "follower", "candidate" */
+    bool ready;                       /* leader: has committed and applied an entry of its own term */
+    uint64_t commit_index, applied_index, last_index, first_index, durable_index;
+    uint64_t behind; /* Committed entries not applied here, as far as this node has heard. */
+    bool caught_up;  /* It had them all, or nearly, at some time since its start. */
+    uint64_t revision, clock_ms, state_hash, keys, keys_with_ttl, expired_total, sessions, locks;
+    struct {
+        uint64_t keys, keys_with_ttl;
+    } databases[DATABASES];
+    uint64_t cache_bytes, cache_limit_bytes, dirty_bytes, file_bytes, log_bytes, checkpoint_index;
+    struct key_index_status key_index;
+    uint64_t syncs, sync_us_median;
+    uint64_t read_rounds_saved, follower_reads, forwarded_reads;
+    uint64_t batches_proposed, batches_forwarded, batches_resent, batches_duplicate, reads_rounds, snapshots_sent,
+        snapshots_installed, elections;
+    uint64_t writes_waiting, reads_waiting; /* requests queued or in flight */
+    char cluster_id[33];                    /* hex */
+    char cluster_identity[17];              /* hex; "": none yet */
+    uint64_t disputed_by;                   /* replica_disputed_by() */
+    char peer_address[256];                 /* Where it is by its settings. */
+    bool has_disk_reserve;
+    uint64_t disk_free_bytes, disk_reserve_bytes; /* free UINT64_MAX: not known */
+    uint64_t change_index;                        /* Of a change of members that is not committed yet; 0: none. */
+    bool installing;                              /* Taking in a snapshot. */
+    bool wants_vote;                              /* It joined, and asks for its vote once it has caught up. */
+    bool draining;
+    /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
+    bool awaits_state;
+    uint64_t awaits_from, awaits_bytes, awaits_of;
+    char awaits_words[128];
+    uint64_t compares, compared_index; /* Leader: how often states of nodes were compared, where all agreed last, */
+    size_t compared_nodes;             /* and how many. */
+    const char *missing_setting;       /* The node serves no client until it has this setting; or NULL. */
+    bool split;                        /* They differ, and no majority is right. */
+    bool damaged;                      /* Its state is not to be trusted: it is about to start again without. */
+    struct damage damage;              /* The last time. */
+    struct node_stream sending, receiving;
+    size_t n_members;
+    struct node_member members[NODE_MEMBERS_MAX];
+};
+void node_status(const struct node *n, struct node_status *ret);
+/* The feature level (store/codec/level.h), as far as this node has applied the log. */
+unsigned node_level(const struct node *n);
+/* A member that keeps it from rising. 0: it is the newest, is about to rise, or this node cannot tell yet. */
+uint64_t node_level_holder(const struct node *n);
+/* The setting feature_level_max has changed. */
+void node_limit_level(struct node *n, unsigned most);
+/* The setting max_value_bytes has changed. Batches that are sent from now on carry the new limit. */
+void node_limit_values(struct node *n, size_t bytes);
+/* The users as far as this node has applied the log: store_user(), store_each_user(). */
+bool node_user(const struct node *n, struct bytes name, struct user *ret);
+void node_each_user(const struct node *n, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
+/* False while it has lost them, lacks changes that a peer had when their link came up, or has yet to learn the
+ * cluster's password. */
+bool node_knows_users(const struct node *n);
+/* The hash of this node's requirepass, or "". Call before the loop runs, and after each change. */
+void node_set_password(struct node *n, const char *hash);
+/* The requirements (enum protection_flag) that this node enforces although its settings lack them. */
+unsigned node_inherited(const struct node *n);
+/* The hash of an inherited password; "" while it is not known; NULL if none is inherited. */
+const char *node_inherited_password(const struct node *n);
+/* The setting without which this node cannot meet its cluster's requirements, and serves no client; or NULL. */
+const char *node_missing_setting(const struct node *n);
+/* With PROTECT_CLIENT_CERTS inherited: TLS clients that connected later showed a certificate. UINT64_MAX: none did. */
+uint64_t node_asks_certificates_since_ms(const struct node *n);
+/* The state file was deleted, or moved, under this node: SQLite goes on with what no longer has a name. Asks the
+ * disk. */
+bool node_lost_state_file(const struct node *n);
+/* How many members besides the leader are known to hold log index `index`; a follower's answer counts itself if it
+ * applied it, and the rest of the majority that committed it. For WAIT. */
+unsigned node_replicas_at(const struct node *n, uint64_t index);
+/* links_seek() */
+bool node_seek(struct node *n, uint64_t id, const char *address);
+/* Changes of membership asked for at this node; the join tokens it has made. */
+struct member_changes *node_member_changes(const struct node *n);
+/* barriers.h */
+struct barriers;
+struct barriers *node_barriers(struct node *n);
+/* listeners.h */
+struct listeners;
+struct listeners *node_listeners(struct node *n);
+/* Where this node's log ends. */
+struct log_place;
+struct log_place node_log_end(const struct node *n);
+/* compare.h */
+struct marks;
+const struct marks *node_marks(const struct node *n);
+/* refused_peers.h */
+struct refused_peers;
+const struct refused_peers *node_refused_peers(const struct node *n);
+struct tokens *node_tokens(const struct node *n);
+/* Tell the other members of the tokens made here. */
+void node_tell_tokens(struct node *n);
+/* What the looks at the whole state file have found (scrubber.h); look now. False: no memory. */
+struct scrubber;
+const struct scrubber *node_scrubber(const struct node *n);
+bool node_scrub(struct node *n);
+/* saver.h */
+struct saver *node_saver(struct node *n);
+/* Best guess of the replicated clock now. */
+uint64_t node_clock_ms(const struct node *n);

@@ -1,0 +1,138 @@
+/* node_internal.h - struct node as the parts of it see it: node.c runs it, snapshot.c makes and judges snapshots,
+ * status.c tells how it is, identity.c who it is. */
+#pragma once
+#include "node/server/cluster/cluster.h"
+#include "node/server/member/diskwatch.h"
+#include "node/server/member/facade.h"
+#include "node/server/member/join.h"
+#include "node/server/member/leaders.h"
+#include "node/server/member/node.h"
+#include "node/server/member/client_frames.h"
+#include "node/server/member/onlooker.h"
+#include "node/server/member/refused_peers.h"
+#include "node/server/member/saver.h"
+#include "node/server/member/round_trips.h"
+#include "node/server/member/scrubber.h"
+#include "raft/link/link.h"
+#include <stdatomic.h>
+
+#define NODE_PATH_BYTES (4096 + 64)
+
+enum node_work { WORK_NONE, WORK_MAKING, WORK_CHECKING };
+
+/* node_protection.c */
+struct node_access {
+    struct protection protection;
+    struct protection_level stored, applied; /* What the file holds; what is enforced and reported. */
+    uint64_t asks_certificates_since_ms;
+    bool is_first_startup; /* The directory was empty. */
+    bool awaits_cluster;   /* The node has joined, and has not had contact with a peer yet. */
+    bool store_failed;
+    const char *logged_missing; /* The last result of node_missing_setting(). */
+};
+
+struct node {
+    uv_loop_t *loop;
+    uint64_t woke_ms; /* When the loop last had something to read. */
+    struct config config;
+    struct io *io;
+    struct links *links;
+    struct cluster cluster;
+    uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
+    char cluster_name[LOG_CLUSTER_NAME_BYTES]; /* "": not known. */
+    bool founded_otherwise;                    /* With other members than the settings name. */
+    bool is_placed;                            /* Where the others look for it has been looked at, */
+    uint64_t place_ticket;                     /* and is being changed. */
+    bool only_checks; /* For node_check_identity(): nothing is open, and nobody may be asked. */
+    bool joined;      /* Not one of the first members: `join` says who it is. */
+    struct join join;
+    struct refused_peers refused_peers;
+
+    uv_prepare_t prepare;
+    uv_check_t check;
+    uv_timer_t tick, housekeeping, due;
+    uv_async_t store_ready;
+    unsigned open_handles; /* Of the six above. */
+    struct facade_watch watch;
+    bool serves;       /* It has begun to, */
+    uint64_t began_ms; /* then. */
+    struct leaders leaders;
+    struct round_trips round_trips;
+    struct node_accounts accounts;
+    struct node_info_listener info_listener;
+    struct node_client_frames client_frames;
+    bool closing, links_closed;
+
+    struct diskwatch *diskwatch; /* NULL: none was asked for. */
+    uv_work_t work;
+    enum node_work working;
+    bool check_waits; /* Until what is made has been. */
+    struct snapshot_info made;
+    char work_error[256];
+    int work_rc;
+    atomic_bool stop_work;
+
+    struct scrubber scrubber;
+    struct saver saver;
+    struct damage damage;
+    struct node_access access;
+    bool has_users_mark, awaits_users;
+    bool caught_up;
+    uint64_t caught_up_index; /* The cluster's commit index at that moment. */
+    void (*on_damaged)(void *ctx);
+    void *damaged_ctx;
+
+    bool draining, drained;
+    uint64_t drain_until_ms;
+    void (*on_drained)(void *ctx);
+    void *drain_ctx;
+};
+
+/* Whose directory is this, and of which cluster? Fills in the config's node_id. */
+int node_find_identity(struct node *n, char error[256]);
+/* Is it the node that its peers will take it for? */
+int node_check_certificate(const struct node *n, char error[256]);
+/* After cluster_open(): do the settings name nodes that were never taken in? These would begin a cluster of their
+ * own. */
+int node_check_members(const struct node *n, char error[256]);
+/* After cluster_open(), before the links. */
+void node_choose_place(struct node *n);
+/* Where it listens by its own setting, unless that is no place to be found at. */
+const char *node_own_place(const struct node *n);
+/* For a greeting: where this node is. */
+void node_introduce(const struct node *n, struct frame_greeting *g);
+/* Is it a learner that has never come? So are the other members of a cluster that was just recovered. */
+bool node_awaits(void *ctx, uint64_t id);
+/* Does that node answer there? */
+bool node_is_at(void *ctx, uint64_t id, const char *address);
+/* Where the settings say that a node is, for the links; NULL: they do not. */
+const char *node_place_by_settings(void *ctx, uint64_t id);
+/* Once this node knows its cluster: do the others look for it where it is? Now and then. */
+void node_settle_place(struct node *n);
+/* A PEER_INFO_WANTED or PEER_INFO. */
+void node_receive_info(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
+/* A PEER_ACCOUNT_WANTED or PEER_ACCOUNT. */
+void node_hear_account(struct node *n, uint64_t peer, uint8_t kind, struct bytes payload);
+/* A file of the data directory. */
+void node_path_in(const struct node *n, const char *name, char path[NODE_PATH_BYTES]);
+/* Begin it on a thread; the cluster is told how it ended. -1: one is under way, or no memory. ctx: the node. */
+int node_make_snapshot(void *ctx);
+/* The same for one that has arrived. It waits for one that is being made. */
+int node_check_snapshot(void *ctx);
+/* Now and then. */
+void node_tick_saver(struct node *n);
+
+/* node_protection.c. Load after cluster_open(); keep periodically. */
+int node_load_protection(struct node *n, char error[256]);
+void node_keep_protection(struct node *n);
+void node_report_protection(struct node *n, uint64_t peer);
+void node_hear_protection(struct node *n, uint64_t peer, struct bytes report);
+/* False while the node cannot tell which password to require. */
+bool node_knows_protection(const struct node *n);
+
+/* users_mark.c */
+void node_read_users_mark(struct node *n);
+void node_keep_users_mark(struct node *n);
+
+/* client_frames.c: PEER_CLIENTS_QUERY or PEER_CLIENTS has arrived. */
+void node_receive_client_frame(struct node *n, uint64_t peer, uint8_t kind, struct bytes frame);

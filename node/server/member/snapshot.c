@@ -1,0 +1,135 @@
+/* snapshot.c - snapshots, made and judged on libuv's threads, one after another: a large one takes minutes.
+ * And the moment at which a backup is copied. */
+#include "node/server/member/node_internal.h"
+#include "node/server/logging/log.h"
+
+static void make_work(uv_work_t *work)
+{
+    struct node *n = work->data;
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, REPLICA_SNAPSHOT_FILE, path);
+    struct snapshot_pace pace = {n->config.snapshot_bytes_per_s, n->config.disk_reserve_bytes, &n->stop_work};
+    n->work_rc = snapshot_make(n->config.data_dir, path, &pace, n->work_error, &n->made);
+}
+
+static void check_work(uv_work_t *work)
+{
+    struct node *n = work->data;
+    char path[NODE_PATH_BYTES];
+    node_path_in(n, STORE_INCOMING, path);
+    struct snapshot_pace pace = {.stop = &n->stop_work};
+    n->work_rc = snapshot_check(path, n->cluster_id, &pace, n->work_error, &n->made);
+}
+
+static int begin_work(struct node *n, enum node_work what);
+
+/* One that came whole while another one was made. Before what was made is taken in: that may want the next made. */
+static void check_next(struct node *n)
+{
+    if (n->check_waits && begin_work(n, WORK_CHECKING) != 0)
+        cluster_snapshot_checked(&n->cluster, false);
+    n->check_waits = false;
+}
+
+static void work_done(uv_work_t *work, int status)
+{
+    struct node *n = work->data;
+    enum node_work was = n->working;
+    struct snapshot_info made = n->made;
+    bool ok = status == 0 && n->work_rc == 0;
+    n->working = WORK_NONE;
+    if (n->closing)
+        return;
+    if (was == WORK_MAKING && n->work_rc == STORE_ECORRUPT)
+        cluster_condemn(&n->cluster, n->work_error);
+    if (!ok)
+        log_error("cannot %s snapshot: %s", was == WORK_MAKING ? "create a" : "accept the received", n->work_error);
+    check_next(n);
+    if (was == WORK_MAKING)
+        cluster_snapshot_made(&n->cluster, ok, &made);
+    else
+        cluster_snapshot_checked(&n->cluster, ok);
+}
+
+static int begin_work(struct node *n, enum node_work what)
+{
+    if (n->working != WORK_NONE)
+        return -1;
+    n->work.data = n;
+    if (uv_queue_work(n->loop, &n->work, what == WORK_MAKING ? make_work : check_work, work_done) != 0)
+        return -1;
+    n->working = what;
+    return 0;
+}
+
+int node_make_snapshot(void *ctx)
+{
+    return begin_work(ctx, WORK_MAKING);
+}
+
+int node_check_snapshot(void *ctx)
+{
+    struct node *n = ctx;
+    n->check_waits = n->working == WORK_MAKING;
+    return n->check_waits ? 0 : begin_work(n, WORK_CHECKING);
+}
+
+/* ---- Backups: the table of saver.h ---- */
+
+struct saver *node_saver(struct node *n)
+{
+    return &n->saver;
+}
+
+/* A backup from a node that is cut off would look like any other, for weeks. */
+static bool is_confirmed(struct cluster *c, struct saver *s)
+{
+    uint64_t start, seq;
+    /* A cut skips sequence numbers, so the state may have reached `awaited` without such a batch. */
+    bool was_cut = c->requests.cut_seq != 0 && c->requests.cut_seq + BATCH_CUT_SKIP >= s->awaited;
+    if (was_cut && c->requests.next_seq <= s->awaited + BATCH_CUT_SKIP)
+        s->state = SAVER_ASKED;
+    if (s->state == SAVER_ASKED && replica_leader(c->replica) != 0) {
+        s->awaited = c->requests.next_seq; /* No batch of this number has left yet. */
+        requests_post(&c->requests, OP_NOP, NULL, 0, bytes_of_text(""));
+        s->state = SAVER_CONFIRMING;
+    }
+    store_origin(c->store, c->id, &start, &seq);
+    return s->state == SAVER_CONFIRMING && start == c->start && seq >= s->awaited + (was_cut ? BATCH_CUT_SKIP : 0);
+}
+
+static void confirm(struct cluster *c, struct saver *s, uint64_t now_ms)
+{
+    if (s->kind == SAVER_FETCHED_STALE ? store_applied(c->store) > 0 : is_confirmed(c, s)) {
+        s->awaited = store_applied(c->store);
+        s->state = SAVER_FLUSHING;
+    } else if (now_ms >= s->began_ms + SAVER_CONFIRM_MS) {
+        saver_fail(
+            s, "cannot confirm that this node has every committed write: the node has no leader or lags far behind");
+    }
+}
+
+static void flush_for_backup(struct store *store, struct saver *s)
+{
+    if (store_durable(store) >= s->awaited)
+        saver_copy(s);
+    else if (store_lacks_space(store))
+        saver_fail(s, "the disk is full");
+    else
+        store_checkpoint_soon(store);
+}
+
+void node_tick_saver(struct node *n)
+{
+    struct saver *s = &n->saver;
+    saver_tick(s, node_now_ms(n));
+    if (s->state == SAVER_IDLE || s->state > SAVER_FLUSHING)
+        return;
+    if (n->draining || replica_awaits_state(n->cluster.replica))
+        saver_fail(s, n->draining ? "this node is shutting down"
+                                  : "this node is waiting for a snapshot from another node");
+    else if (s->state != SAVER_FLUSHING)
+        confirm(&n->cluster, s, node_now_ms(n));
+    if (s->state == SAVER_FLUSHING)
+        flush_for_backup(n->cluster.store, s);
+}

@@ -1,0 +1,27 @@
+/* phases.c - the names are told to clients and scrapers, and are for ever. */
+#include "node/server/requests/phases.h"
+
+const char *phase_name(enum phase phase)
+{
+    static const char *const names[PHASES_N] = {
+        [PHASE_QUEUE] = "queue", [PHASE_LEADER] = "leader", [PHASE_FORWARD] = "forward",
+        [PHASE_SYNC] = "sync",   [PHASE_APPLY] = "apply",   [PHASE_REPLICATION] = "replication",
+        [PHASE_ROUND] = "round", [PHASE_READ] = "read"};
+    return names[phase];
+}
+
+void phases_take(struct phases *p, enum phase phase, uint64_t us, uint64_t *left)
+{
+    uint64_t took = us < *left ? us : *left;
+    p->us[phase] += took;
+    *left -= took;
+}
+
+enum phase phases_longest(const struct phases *p)
+{
+    unsigned longest = 0;
+    for (unsigned i = 1; i < PHASES_N; i++)
+        if (p->us[i] > p->us[longest])
+            longest = i;
+    return (enum phase)longest;
+}

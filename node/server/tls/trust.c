@@ -1,0 +1,215 @@
+/* trust.c - all files are read into new contexts, which replace the old ones together or not at all. Changes are found
+ * by stat(), which also sees a symbolic link that was turned; they are noted before reading, so that one made meanwhile
+ * is found next time. */
+#include "node/server/tls/trust.h"
+#include "node/server/logging/log.h"
+#include "raft/tls/secrets.h"
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define RETRY_TICKS 60 /* Bad files may become good unchanged: a certificate's time begins. */
+
+enum { FILE_CA, FILE_CERT, FILE_KEY, FILE_SECRET, FILES_N };
+
+struct stamp {
+    int64_t inode, bytes, changed_s, changed_ns;
+};
+
+struct contexts {
+    struct tls_context *clients, *peers;
+};
+
+static struct {
+    char paths[FILES_N][PATH_MAX];
+    struct stamp stamps[FILES_N];
+    enum config_step peer_tls, peer_secret;
+    bool asks_clients;
+    unsigned retry_ticks; /* 0: the last reading was good. */
+    struct contexts now;
+} trust;
+
+static const char *path_of(int file)
+{
+    return trust.paths[file][0] != '\0' ? trust.paths[file] : NULL;
+}
+
+static struct tls_files own_files(const char *ca)
+{
+    return (struct tls_files){.ca = ca, .cert = path_of(FILE_CERT), .key = path_of(FILE_KEY)};
+}
+
+/* ---- Reading ---- */
+
+static bool note_changes(void)
+{
+    struct stamp stamps[FILES_N] = {0};
+    struct stat s;
+    for (int i = 0; i < FILES_N; i++)
+        if (trust.paths[i][0] != '\0' && stat(trust.paths[i], &s) == 0)
+            stamps[i] = (struct stamp){(int64_t)s.st_ino, s.st_size, s.st_ctim.tv_sec, s.st_ctim.tv_nsec};
+    bool changed = memcmp(stamps, trust.stamps, sizeof stamps) != 0;
+    memcpy(trust.stamps, stamps, sizeof stamps);
+    return changed;
+}
+
+static int check_node(uint64_t named, uint64_t id, char why[TLS_WHY_MAX])
+{
+    if (named == 0 || id == 0 || named == id)
+        return 0;
+    snprintf(why, TLS_WHY_MAX,
+             "the certificate %.110s was issued for node %llu, but this is node %llu: check tls_cert_file, node_id and "
+             "data_dir",
+             trust.paths[FILE_CERT], (unsigned long long)named, (unsigned long long)id);
+    return -1;
+}
+
+static int open_for_peers(char why[TLS_WHY_MAX], struct tls_context **ret)
+{
+    struct tls_files files = trust.peer_tls != STEP_NO ? own_files(path_of(FILE_CA)) : (struct tls_files){0};
+    struct tls_secrets secrets = {.n = 0};
+    int rc = trust.peer_secret != STEP_NO ? tls_secrets_load(path_of(FILE_SECRET), why, &secrets) : 0;
+    if (rc == 0)
+        rc = tls_context_open(TLS_PEER, &files, &secrets, why, ret);
+    explicit_bzero(&secrets, sizeof secrets);
+    return rc == 0 ? check_node(tls_context_node(*ret), trust_node(), why) : rc;
+}
+
+static int read_all(char why[TLS_WHY_MAX])
+{
+    struct tls_files files = own_files(trust.asks_clients ? path_of(FILE_CA) : NULL);
+    struct contexts fresh = {0};
+    note_changes();
+    int rc = files.cert != NULL ? tls_context_open(TLS_SERVER, &files, NULL, why, &fresh.clients) : 0;
+    if (fresh.clients != NULL) /* Peers get the same certificate. */
+        tls_context_find_expiry(fresh.clients, path_of(FILE_CA));
+    if (rc == 0 && (trust.peer_tls != STEP_NO || trust.peer_secret != STEP_NO))
+        rc = open_for_peers(why, &fresh.peers);
+    struct contexts unused = rc == 0 ? trust.now : fresh;
+    if (rc == 0)
+        trust.now = fresh;
+    tls_context_close(unused.clients);
+    tls_context_close(unused.peers);
+    return rc;
+}
+
+static void find_secret(const struct config *config)
+{
+    const char *folder = getenv("CREDENTIALS_DIRECTORY");
+    char *path = trust.paths[FILE_SECRET];
+    snprintf(path, PATH_MAX, "%s", config->peer_secret_file);
+    if (path[0] != '\0' || folder == NULL)
+        return;
+    if (snprintf(path, PATH_MAX, "%s/peer_secret", folder) >= PATH_MAX || lstat(path, &(struct stat){0}) != 0)
+        path[0] = '\0';
+}
+
+int trust_check_node(uint64_t id, char why[TLS_WHY_MAX])
+{
+    return check_node(trust_node(), id, why);
+}
+
+int trust_begin(const struct config *config, char why[TLS_WHY_MAX])
+{
+    snprintf(trust.paths[FILE_CA], PATH_MAX, "%s", config->tls_ca_file);
+    snprintf(trust.paths[FILE_CERT], PATH_MAX, "%s", config->tls_cert_file);
+    snprintf(trust.paths[FILE_KEY], PATH_MAX, "%s", config->tls_key_file);
+    find_secret(config);
+    bool has_secret = path_of(FILE_SECRET) != NULL, is_said = config->peer_secret_use[0] != '\0';
+    trust.asks_clients = config->tls_client_certs;
+    trust.peer_tls = config_step_named(config->peer_tls);
+    trust.peer_secret = is_said ? config_step_named(config->peer_secret_use) : has_secret ? STEP_REQUIRE : STEP_NO;
+    if (trust.peer_tls == STEP_REQUIRE)
+        trust.peer_secret = STEP_NO;
+    if (trust.peer_secret == STEP_NO || has_secret)
+        return read_all(why);
+    snprintf(why, TLS_WHY_MAX,
+             "peer_secret_use requires a secret: set peer_secret_file, or provide the systemd credential peer_secret");
+    return -1;
+}
+
+void trust_reread(void)
+{
+    char why[TLS_WHY_MAX];
+    if (trust.now.clients == NULL && trust.now.peers == NULL)
+        return;
+    trust.retry_ticks = read_all(why) == 0 ? 0 : RETRY_TICKS;
+    if (trust.retry_ticks == 0)
+        log_info("reloaded certificates and secrets");
+    else
+        log_warning("cannot reload certificates and secrets; the previous ones stay in use: %s", why);
+}
+
+bool trust_ask_clients(bool asks)
+{
+    if (path_of(FILE_CA) == NULL || path_of(FILE_CERT) == NULL)
+        return false;
+    trust.asks_clients = asks;
+    trust_reread();
+    return asks && trust.retry_ticks == 0;
+}
+
+void trust_tick(void)
+{
+    if (note_changes() || (trust.retry_ticks > 0 && --trust.retry_ticks == 0))
+        trust_reread();
+}
+
+/* ---- Asking ---- */
+
+struct tls_context *trust_for_clients(void)
+{
+    return trust.now.clients;
+}
+
+struct tls_context *trust_for_peers(void)
+{
+    return trust.now.peers;
+}
+
+struct tls_files trust_as_client(void)
+{
+    const char *ca = getenv("HOLDFAST_CA");
+    return own_files(ca != NULL ? ca : path_of(FILE_CA));
+}
+
+enum config_step trust_peer_tls(void)
+{
+    return trust.peer_tls;
+}
+
+enum config_step trust_peer_secret(void)
+{
+    return trust.peer_secret;
+}
+
+const char *trust_peer_auth(void)
+{
+    if (trust.now.peers == NULL)
+        return "none";
+    return trust.peer_tls == STEP_REQUIRE ? "tls" : trust.peer_secret == STEP_REQUIRE ? "secret" : "optional";
+}
+
+uint64_t trust_node(void)
+{
+    return trust.now.peers != NULL ? tls_context_node(trust.now.peers) : 0;
+}
+
+const struct tls_expiry *trust_expiry(void)
+{
+    static const struct tls_expiry none;
+    return trust.now.clients != NULL ? tls_context_expiry(trust.now.clients) : &none;
+}
+
+const char *trust_expiring(void)
+{
+    static const char *const names[] = {[TLS_KIND_NONE] = "none",
+                                        [TLS_KIND_OWN] = "node",
+                                        [TLS_KIND_INTERMEDIATE] = "intermediate",
+                                        [TLS_KIND_CA] = "ca",
+                                        [TLS_KIND_CLIENT_CA] = "client_ca"};
+    return names[trust_expiry()->kind];
+}

@@ -1,0 +1,91 @@
+/* api.c - every request passes the checks of access.h before its token or password is used. */
+#include "node/server/web/api.h"
+#include "node/server/conn/login.h"
+#include "node/server/dispatch/arg.h"
+#include "node/server/member/node.h"
+#include "node/server/web/access.h"
+
+#define STRANGER_BODY_BYTES_MAX ((size_t)16 << 10)
+#define BODY_BYTES_MAX ((size_t)256 << 10)
+
+static struct web_login *login_of(struct logins *logins, const struct http_post *request)
+{
+    return logins_find(logins, http_post_header(request, "X-Holdfast-Token"));
+}
+
+size_t api_body_max(struct logins *logins, const struct http_post *request)
+{
+    return login_of(logins, request) != NULL ? BODY_BYTES_MAX : STRANGER_BODY_BYTES_MAX;
+}
+
+/* passwordless: nil if the default user needs a password, OK if it may log in without one, or else the error. */
+static void serve_access(struct server *s, struct http_post *request)
+{
+    struct resp_buf body = {0};
+    const char *error = access_check_passwordless(s, request);
+    resp_map(&body, 3, 2);
+    resp_text(&body, "without_tls");
+    resp_bool(&body, 3, server_config(s)->web_login_without_tls);
+    resp_text(&body, "passwordless");
+    if (!login_is_needless(s))
+        resp_nil(&body, 3);
+    else if (error != NULL)
+        resp_error(&body, error);
+    else
+        resp_ok(&body);
+    http_post_respond(request, MHD_HTTP_OK, &body);
+}
+
+static void serve_login(struct logins *logins, struct http_post *request)
+{
+    const struct resp_buf *body = &request->body;
+    const struct resp_limits limits = {body->len, body->len, body->len, body->len, false};
+    struct resp_parser parser;
+    resp_parser_init(&parser, &limits);
+    if (body->len > 0 && resp_parse(&parser, body->base, body->len, &(size_t){0}) == RESP_REQUEST && parser.n_args == 2)
+        logins_open(logins, request, parser.args[0], parser.args[1]);
+    else
+        http_post_fail(request, MHD_HTTP_BAD_REQUEST, "ERR a login is a RESP array of a user name and a password");
+    resp_parser_release(&parser);
+}
+
+static void serve_logout(struct logins *logins, struct http_post *request)
+{
+    struct resp_buf body = {0};
+    struct web_login *l = login_of(logins, request);
+    if (l != NULL)
+        logins_end(l);
+    resp_ok(&body);
+    http_post_respond(request, MHD_HTTP_OK, &body);
+}
+
+static void serve_read(struct logins *logins, struct http_post *request, struct bytes number)
+{
+    int64_t database;
+    struct web_login *l = login_of(logins, request);
+    if (l == NULL)
+        http_post_fail(request, MHD_HTTP_FORBIDDEN, "NOAUTH the request has no valid token: log in");
+    else if (!arg_int(&number, &database) || database < 0 || database >= DATABASES)
+        http_post_fail(request, MHD_HTTP_BAD_REQUEST, "ERR invalid database: expected a number from 0 to 15");
+    else
+        logins_read(l, request, (unsigned)database);
+}
+
+void api_serve(struct logins *logins, struct http_post *request)
+{
+    const char *name = request->name, *error = access_check_origin(request);
+    if (error == NULL)
+        error = access_check_transport(logins->server, request);
+    if (error != NULL)
+        http_post_fail(request, MHD_HTTP_FORBIDDEN, error);
+    else if (strcmp(name, "access") == 0)
+        serve_access(logins->server, request);
+    else if (strcmp(name, "login") == 0)
+        serve_login(logins, request);
+    else if (strcmp(name, "logout") == 0)
+        serve_logout(logins, request);
+    else if (strncmp(name, "read/", strlen("read/")) == 0)
+        serve_read(logins, request, bytes_of_text(name + strlen("read/")));
+    else
+        http_post_fail(request, MHD_HTTP_NOT_FOUND, "ERR the web UI has no such request");
+}

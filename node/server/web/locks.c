@@ -1,0 +1,132 @@
+/* locks.c - a walk in steps with rests between them, so that many locks make the panel older and no request slower.
+ * Names are left out unless page_lock_names is set: a lock is often named after the key that it guards, and those of
+ * the Lua client's cached() and once() always are. */
+#include "node/server/web/locks.h"
+#include "node/server/conn/login.h"
+#include "node/server/conn/server.h"
+
+#define LOCKS_STEP 500
+#define LOCKS_REST_MS 10
+#define LOCKS_STALE_MS 10000 /* What was found so long before a walk begins is not shown meanwhile. */
+
+static bool comes_before(const struct lock_view *a, const struct lock_view *b)
+{
+    return a->n_waiters != b->n_waiters ? a->n_waiters > b->n_waiters : a->holders[0].since_ms < b->holders[0].since_ms;
+}
+
+static void rank(struct locks_found *f, const struct lock_view *lock)
+{
+    size_t at = f->n_top;
+    while (at > 0 && comes_before(lock, &f->top[at - 1].view))
+        at--;
+    if (at == LOCKS_SHOWN)
+        return;
+    f->n_top += f->n_top < LOCKS_SHOWN;
+    struct locks_entry *e = &f->top[at];
+    memmove(e + 1, e, (f->n_top - 1 - at) * sizeof *e);
+    e->view = *lock;
+    e->view.name = bytes_at(NULL, lock->name.len < sizeof e->name ? lock->name.len : sizeof e->name);
+    memcpy(e->name, lock->name.base, e->view.name.len);
+}
+
+static void on_lock(void *ctx, const struct lock_view *lock)
+{
+    struct locks_found *f = ctx;
+    f->n++;
+    f->n_waiters += lock->n_waiters;
+    if (lock->n_waiters > 0 && lock->waiters[0].since_ms < f->oldest_wait_ms)
+        f->oldest_wait_ms = lock->waiters[0].since_ms;
+    rank(f, lock);
+}
+
+static json_t *parties_json(struct node *node, const struct lock_party *parties, size_t n, bool shows_tokens)
+{
+    char room[STORE_SESSION_NAME_MAX];
+    json_t *list = json_array();
+    for (size_t i = 0; i < n && i < LOCK_VIEW_PARTIES; i++) {
+        const struct lock_party *p = &parties[i];
+        json_array_append_new(list, json_pack("{sI so so sI sb}", "session", (json_int_t)p->session, "name",
+                                              panel_text(node_session_name(node, p->session, room)), "token",
+                                              shows_tokens ? json_integer((json_int_t)p->token) : json_null(), "ms",
+                                              panel_age(p->since_ms, node_clock_ms(node)), "shared", p->shared));
+    }
+    return list;
+}
+
+static json_t *entry_json(struct node *node, const struct locks_entry *e, bool named, bool shows_tokens)
+{
+    const struct lock_view *v = &e->view;
+    return json_pack("{so si si si so so}", "name", named ? panel_text(bytes_at(e->name, v->name.len)) : json_null(),
+                     "permits", (int)v->permits, "n_holders", (int)v->n_holders, "n_waiters", (int)v->n_waiters,
+                     "holders", parties_json(node, v->holders, v->n_holders, shows_tokens), "waiters",
+                     parties_json(node, v->waiters, v->n_waiters, shows_tokens));
+}
+
+static json_t *found_json(struct node *node, const struct locks_found *f, bool named, bool shows_tokens)
+{
+    json_t *top = json_array();
+    for (size_t i = 0; i < f->n_top; i++)
+        json_array_append_new(top, entry_json(node, &f->top[i], named, shows_tokens));
+    return json_pack("{sI sI sI so}", "n", (json_int_t)f->n, "n_waiters", (json_int_t)f->n_waiters, "oldest_wait_ms",
+                     panel_age(f->oldest_wait_ms, node_clock_ms(node)), "top", top);
+}
+
+/* This panel needs no login, so it shows fencing tokens only where a client without a login may read them too. */
+static bool is_public(struct server *s)
+{
+    struct user u;
+    return login_is_needless(s) && node_user(server_node(s), bytes_of_text(USER_DEFAULT), &u) && user_may_all(&u);
+}
+
+static void forget(struct locks *l)
+{
+    json_decref(l->found);
+    l->found = NULL;
+}
+
+static void on_step(uv_timer_t *timer)
+{
+    struct locks *l = timer->data;
+    struct node *node = server_node(l->server);
+    bool has_state = node_locks_step(node, &l->walk, LOCKS_STEP);
+    if (has_state && l->walk.cursor != STORE_LOCKS_END) {
+        uv_timer_start(timer, on_step, LOCKS_REST_MS, 0);
+        return;
+    }
+    forget(l);
+    l->found_ms = uv_now(timer->loop);
+    l->found_names = server_config(l->server)->page_lock_names;
+    if (has_state)
+        l->found = found_json(node, &l->finding, l->found_names, l->found_names || is_public(l->server));
+}
+
+static void begin_walk(struct locks *l)
+{
+    if (uv_now(l->timer.loop) - l->found_ms > LOCKS_STALE_MS)
+        forget(l);
+    l->finding = (struct locks_found){.oldest_wait_ms = UINT64_MAX};
+    l->walk = (struct store_locks_walk){.each = on_lock, .ctx = &l->finding};
+    on_step(&l->timer);
+}
+
+json_t *locks_look(struct locks *l)
+{
+    if (l->found_names != server_config(l->server)->page_lock_names)
+        forget(l);
+    if (!uv_is_active((uv_handle_t *)&l->timer))
+        begin_walk(l);
+    return l->found != NULL ? json_incref(l->found) : json_null();
+}
+
+void locks_init(struct locks *l, struct server *server)
+{
+    *l = (struct locks){.server = server};
+    uv_timer_init(server_loop(server), &l->timer);
+    l->timer.data = l;
+}
+
+void locks_release(struct locks *l)
+{
+    forget(l);
+    uv_close((uv_handle_t *)&l->timer, NULL);
+}

@@ -1,0 +1,328 @@
+/* logins.c - `request` is set in every state but IDLE, and each way out of such a state responds to it. A call into
+ * the connection may close it and thereby free the login, so such a call is always the last use of the login. */
+#include "node/server/web/logins.h"
+#include "node/server/conn/login.h"
+#include "node/server/web/access.h"
+#include "node/server/web/reads.h"
+#include "node/resp/value.h"
+#include <assert.h>
+#include <openssl/crypto.h>
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TOKEN_BYTES 32
+#define TOKEN_CHARS ((size_t)2 * TOKEN_BYTES)
+#define OF_USER_MAX 16 /* A further login of the user replaces the one that has been idle for longest. */
+#define AUTHENTICATING_MAX 12
+#define AUTHENTICATING_OF_HOST_MAX 4 /* So that one host that guesses passwords does not lock out the others. */
+#define READING_MAX 8
+#define SWEEP_MS 1000
+#define ERROR_ENDED "NOAUTH the login has ended: log in again"
+
+static_assert(AUTHENTICATING_MAX + READING_MAX < HTTP_CONNECTIONS_MIN, "probes always find a connection");
+
+enum login_state { AUTHENTICATING, IDLE, SELECTING, READING };
+
+struct web_login {
+    struct conn_owner owner; /* First, so that the two pointers convert. */
+    struct logins *all;
+    struct conn *conn; /* NULL: the node has closed it. */
+    enum login_state state;
+    char host[INET6_ADDRSTRLEN];
+    char token[TOKEN_CHARS + 1];
+    uint64_t began_ms, used_ms;
+    struct http_post *request;
+    struct resp_buf commands; /* To be sent after SELECT. */
+    struct reads reads;
+};
+
+static uint64_t now_ms(const struct logins *all)
+{
+    return uv_now(all->timer.loop);
+}
+
+/* ---- The end of a request, and of a login ---- */
+
+static struct http_post *take_request(struct web_login *l)
+{
+    struct http_post *request = l->request;
+    l->request = NULL;
+    l->state = IDLE;
+    resp_buf_release(&l->commands);
+    return request;
+}
+
+static void respond_with(struct web_login *l, unsigned status, struct bytes reply)
+{
+    struct resp_buf body = {0};
+    resp_raw(&body, reply.base, reply.len);
+    http_post_respond(take_request(l), status, &body);
+}
+
+void logins_end(struct web_login *l)
+{
+    struct logins *all = l->all;
+    size_t at = 0;
+    while (all->all[at] != l)
+        at++;
+    all->all[at] = all->all[--all->n];
+    if (all->n == 0)
+        uv_timer_stop(&all->timer);
+    if (l->request != NULL)
+        http_post_fail(take_request(l), MHD_HTTP_FORBIDDEN, ERROR_ENDED);
+    if (l->conn != NULL)
+        conn_close_owned(l->conn);
+    reads_release(&l->reads);
+    explicit_bzero(l, sizeof *l);
+    free(l);
+}
+
+static void on_closed(struct conn_owner *owner)
+{
+    struct web_login *l = (struct web_login *)owner;
+    l->conn = NULL;
+    logins_end(l);
+}
+
+static bool is_valid(const struct web_login *l)
+{
+    const struct config *config = server_config(l->all->server);
+    uint64_t now = now_ms(l->all);
+    if (!config->web_login || now - l->used_ms >= 1000ull * config->web_login_idle_s ||
+        now - l->began_ms >= 1000ull * config->web_login_max_s)
+        return false;
+    return l->state == AUTHENTICATING ||
+           (login_holds(l->conn) && (config->web_login_without_password || login_needed_password(l->conn)));
+}
+
+static void on_sweep(uv_timer_t *timer)
+{
+    struct logins *all = timer->data;
+    for (size_t i = all->n; i-- > 0;)
+        if (!is_valid(all->all[i]))
+            logins_end(all->all[i]);
+}
+
+/* ---- Commands and replies ---- */
+
+static void send_commands(struct web_login *l, struct resp_buf commands)
+{
+    if (commands.failed)
+        logins_end(l);
+    else
+        conn_send_owned(l->conn, bytes_at(commands.base, commands.len));
+    if (commands.len > 0)
+        explicit_bzero(commands.base, commands.len); /* They may hold a password. */
+    resp_buf_release(&commands);
+}
+
+static void begin_reading(struct web_login *l)
+{
+    struct resp_buf commands = l->commands;
+    l->commands = (struct resp_buf){0};
+    l->state = READING;
+    send_commands(l, commands);
+}
+
+static bool make_token(char token[TOKEN_CHARS + 1])
+{
+    uint8_t random[TOKEN_BYTES];
+    return RAND_bytes(random, sizeof random) == 1 &&
+           OPENSSL_buf2hexstr_ex(token, TOKEN_CHARS + 1, NULL, random, sizeof random, '\0') == 1;
+}
+
+/* Call while `fresh` is still AUTHENTICATING. */
+static void limit_logins_of_user(const struct web_login *fresh)
+{
+    struct web_login *oldest = NULL;
+    size_t n = 0;
+    for (size_t i = 0; i < fresh->all->n; i++) {
+        struct web_login *l = fresh->all->all[i];
+        if (l->state == AUTHENTICATING || strcmp(login_user(l->conn), login_user(fresh->conn)) != 0)
+            continue;
+        n++;
+        if (oldest == NULL || l->used_ms < oldest->used_ms)
+            oldest = l;
+    }
+    if (n >= OF_USER_MAX)
+        logins_end(oldest);
+}
+
+static void on_hello(struct web_login *l, struct bytes reply)
+{
+    struct resp_buf body = {0};
+    if (reply.base[0] == '-') {
+        respond_with(l, MHD_HTTP_FORBIDDEN, reply);
+        logins_end(l);
+        return;
+    }
+    const char *error = login_needed_password(l->conn) ? NULL : access_check_passwordless(l->all->server, l->request);
+    if (error == NULL && !make_token(l->token))
+        error = "ERR the random number generator failed";
+    if (error != NULL) {
+        http_post_fail(take_request(l), MHD_HTTP_FORBIDDEN, error);
+        logins_end(l);
+        return;
+    }
+    limit_logins_of_user(l);
+    resp_text(&body, l->token);
+    http_post_respond(take_request(l), MHD_HTTP_OK, &body);
+}
+
+static void on_selected(struct web_login *l, struct bytes reply)
+{
+    if (reply.base[0] == '-')
+        respond_with(l, MHD_HTTP_BAD_REQUEST, reply);
+    else
+        begin_reading(l);
+}
+
+static void on_read_replies(struct web_login *l, struct bytes replies)
+{
+    while (replies.len > 0) {
+        struct resp_scan scan = {0};
+        if (l->reads.n_answered == l->reads.n ||
+            resp_value_scan(&scan, (const char *)replies.base, replies.len) != RESP_VALUE_DONE) {
+            logins_end(l); /* Requests and replies no longer match. */
+            return;
+        }
+        reads_add_reply(&l->reads, l->conn, bytes_at(replies.base, scan.pos));
+        replies = bytes_at(replies.base + scan.pos, replies.len - scan.pos);
+    }
+    if (l->reads.n_answered == l->reads.n)
+        http_post_respond(take_request(l), MHD_HTTP_OK, &l->reads.replies);
+}
+
+static void on_replies(struct conn_owner *owner, struct bytes replies)
+{
+    struct web_login *l = (struct web_login *)owner;
+    if (l->state == IDLE || !is_valid(l))
+        logins_end(l);
+    else if (l->state == AUTHENTICATING)
+        on_hello(l, replies);
+    else if (l->state == SELECTING)
+        on_selected(l, replies);
+    else
+        on_read_replies(l, replies);
+}
+
+/* ---- Requests ---- */
+
+/* host NULL: from any host. */
+static size_t count_logins(const struct logins *all, enum login_state state, const char *host)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < all->n; i++)
+        n += all->all[i]->state == state && (host == NULL || strcmp(all->all[i]->host, host) == 0);
+    return n;
+}
+
+/* Returns NULL, or a RESP error. */
+static const char *connect_login(struct logins *all, struct web_login *l)
+{
+    uv_ip_name((const struct sockaddr *)&l->request->remote, l->host, sizeof l->host);
+    if (all->n == LOGINS_MAX)
+        return "OVERLOADED this node has too many web UI logins (limit: 128); use another node";
+    if (count_logins(all, AUTHENTICATING, NULL) >= AUTHENTICATING_MAX ||
+        count_logins(all, AUTHENTICATING, l->host) >= AUTHENTICATING_OF_HOST_MAX)
+        return "OVERLOADED too many logins are in progress (limit: 12, and 4 from one host); retry later";
+    l->conn = conn_open_owned(all->server, &l->request->remote, &l->request->local, &l->owner);
+    if (l->conn == NULL)
+        return "OVERLOADED this node has reached max_clients; use another node";
+    all->all[all->n++] = l;
+    if (all->n == 1)
+        uv_timer_start(&all->timer, on_sweep, SWEEP_MS, SWEEP_MS);
+    return NULL;
+}
+
+static struct resp_buf hello_command(struct bytes user, struct bytes password)
+{
+    const struct bytes args[] = {
+        bytes_of_text("HELLO"),   bytes_of_text("3"),     bytes_of_text("AUTH"), user, password,
+        bytes_of_text("SETNAME"), bytes_of_text("web-ui")};
+    struct resp_buf command = {0};
+    resp_array(&command, sizeof args / sizeof *args);
+    for (size_t i = 0; i < sizeof args / sizeof *args; i++)
+        resp_bulk(&command, args[i].base, args[i].len);
+    return command;
+}
+
+void logins_open(struct logins *all, struct http_post *request, struct bytes user, struct bytes password)
+{
+    struct web_login *l = malloc(sizeof *l);
+    if (l == NULL) {
+        http_post_fail(request, MHD_HTTP_SERVICE_UNAVAILABLE, "ERR out of memory");
+        return;
+    }
+    *l = (struct web_login){.owner = {on_replies, on_closed}, .all = all, .state = AUTHENTICATING, .request = request};
+    l->began_ms = l->used_ms = now_ms(all);
+    const char *error = connect_login(all, l);
+    if (error != NULL) {
+        free(l);
+        http_post_fail(request, MHD_HTTP_TOO_MANY_REQUESTS, error);
+        return;
+    }
+    send_commands(l, hello_command(user, password));
+}
+
+struct web_login *logins_find(struct logins *all, const char *token)
+{
+    if (token == NULL || strlen(token) != TOKEN_CHARS)
+        return NULL;
+    for (size_t i = 0; i < all->n; i++) {
+        struct web_login *l = all->all[i];
+        if (l->state == AUTHENTICATING || CRYPTO_memcmp(l->token, token, TOKEN_CHARS) != 0)
+            continue;
+        if (is_valid(l))
+            return l;
+        logins_end(l);
+        break;
+    }
+    return NULL;
+}
+
+static void begin_selecting(struct web_login *l, unsigned database)
+{
+    char number[16];
+    struct resp_buf command = {0};
+    snprintf(number, sizeof number, "%u", database);
+    resp_array(&command, 2);
+    resp_text(&command, "SELECT");
+    resp_text(&command, number);
+    l->state = SELECTING;
+    send_commands(l, command);
+}
+
+void logins_read(struct web_login *l, struct http_post *request, unsigned database)
+{
+    if (l->state != IDLE ||
+        count_logins(l->all, SELECTING, NULL) + count_logins(l->all, READING, NULL) >= READING_MAX) {
+        http_post_fail(request, MHD_HTTP_TOO_MANY_REQUESTS,
+                       "OVERLOADED too many reads are in progress (limit: 8, and 1 for each login); retry later");
+        return;
+    }
+    l->used_ms = now_ms(l->all);
+    l->request = request;
+    const char *error = reads_init(&l->reads, bytes_at(request->body.base, request->body.len), &l->commands);
+    if (error != NULL)
+        http_post_fail(take_request(l), MHD_HTTP_BAD_REQUEST, error);
+    else if (conn_facts(l->conn)->database != database)
+        begin_selecting(l, database);
+    else
+        begin_reading(l);
+}
+
+void logins_init(struct logins *all, struct server *server)
+{
+    *all = (struct logins){.server = server};
+    uv_timer_init(server_loop(server), &all->timer);
+    all->timer.data = all;
+}
+
+void logins_release(struct logins *all)
+{
+    for (size_t i = all->n; i-- > 0;)
+        logins_end(all->all[i]);
+    uv_close((uv_handle_t *)&all->timer, NULL);
+}

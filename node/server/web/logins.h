@@ -1,0 +1,38 @@
+/* logins.h - the logins to the web UI. Each login is a token and an in-process client connection that has
+ * authenticated as the user. Permissions, limits, the audit log and linearizable reads are those of any client.
+ * A login serves one HTTP request at a time. Loop thread.
+ *
+ *     state           event                                                         then
+ *     AUTHENTICATING  the password is right                                         IDLE
+ *                     it is wrong                                                   freed
+ *     IDLE            logins_read() in the connection's database                    READING
+ *                     logins_read() in another database                             SELECTING
+ *     SELECTING       the reply to SELECT                                           READING, or IDLE after an error
+ *     READING         the last reply                                                IDLE
+ *     any             logout; expiry; the password no longer logs the user in;      freed
+ *                     the node closes the connection */
+#pragma once
+#include "node/server/conn/server.h"
+#include "node/server/monitor/http_post.h"
+
+#define LOGINS_MAX 128
+
+struct web_login;
+
+struct logins {
+    struct server *server;
+    uv_timer_t timer; /* Active while there are logins. */
+    struct web_login *all[LOGINS_MAX];
+    size_t n;
+};
+
+void logins_init(struct logins *all, struct server *server);
+/* Ends all logins and responds to their requests. The loop has to turn once more before `all` is freed. */
+void logins_release(struct logins *all);
+/* Responds to the request, now or later, with a new token or an error. */
+void logins_open(struct logins *all, struct http_post *request, struct bytes user, struct bytes password);
+/* The login that has this token and is still valid, or NULL. Accepts NULL. */
+struct web_login *logins_find(struct logins *all, const char *token);
+/* Runs the commands in the request's body (reads.h), and responds now or later. */
+void logins_read(struct web_login *l, struct http_post *request, unsigned database);
+void logins_end(struct web_login *l);

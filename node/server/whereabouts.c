@@ -1,0 +1,63 @@
+/* whereabouts.c - each address is looked up and bound to with any port: whether the right one is free is for those who
+ * listen to find out. */
+#include "node/server/whereabouts.h"
+#include "node/server/logging/log.h"
+#include <errno.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LOOK_MS 200
+#define SAY_MS 30000
+
+/* Why time may mend it; "": it is there, or has another fault, which whoever listens will tell. */
+static void try_address(const struct addrinfo *a, char why[128])
+{
+    int fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
+    why[0] = '\0';
+    if (fd >= 0 && bind(fd, a->ai_addr, a->ai_addrlen) != 0 && errno == EADDRNOTAVAIL)
+        snprintf(why, 128, "this machine does not have that address yet");
+    if (fd >= 0)
+        close(fd);
+}
+
+static void look_up(const char *address, char why[128])
+{
+    char host[256], port[16];
+    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
+    struct addrinfo *found = NULL;
+    why[0] = '\0';
+    if (address[0] == '\0' || !config_split_address(address, host, sizeof host, port, sizeof port))
+        return;
+    int rc = getaddrinfo(host[0] != '\0' ? host : NULL, "0", &hints, &found);
+    if (rc == 0)
+        try_address(found, why);
+    else if (rc == EAI_NONAME || rc == EAI_AGAIN || rc == EAI_FAIL || rc == EAI_NODATA)
+        snprintf(why, 128, "the host name does not resolve yet (%s)", gai_strerror(rc));
+    if (rc == 0)
+        freeaddrinfo(found);
+}
+
+static void await(const char *setting, const char *address)
+{
+    const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
+    char why[128];
+    for (unsigned ms = 0;; ms += LOOK_MS) {
+        look_up(address, why);
+        if (why[0] == '\0')
+            return;
+        if (ms % SAY_MS == 0)
+            log_warning("waiting to start: %s %s: %s", setting, address, why);
+        nanosleep(&pause, NULL);
+    }
+}
+
+void whereabouts_await(const struct config *config)
+{
+    await("peer_listen", config->peer_listen);
+    await("listen", config->listen);
+    await("metrics_listen", config->metrics_listen);
+}

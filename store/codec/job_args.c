@@ -1,0 +1,260 @@
+/* job_args.c - one table describes each argument, and another says which of them each op takes. */
+#include "store/codec/job_args.h"
+#include "store/codec/cron.h"
+#include "store/text/number.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+#define POSITIONS_MAX 6
+#define OPTIONS_MAX 16
+#define SHOWN_BYTES_MAX 40
+
+enum arg_kind { TEXT, INTEGER, FLAG, TYPE_NAME, CHOICE, REST };
+
+struct arg_row {
+    const char *word; /* As an option. */
+    const char *noun; /* In errors. */
+    enum arg_kind kind;
+    int64_t min, max;    /* Of an integer, or of the length of a text. */
+    const char *choices; /* Separated by a comma and a space. */
+};
+
+static const struct arg_row arg_rows[ARG_N] = {
+    [ARG_NAME] = {"NAME", "the name", TEXT, 1, JOB_NAME_BYTES_MAX},
+    [ARG_SESSION] = {"SESSION", "the session", TEXT, 0, INT64_MAX}, /* The encoder checks it. */
+    [ARG_TOKEN] = {"TOKEN", "the token", INTEGER, 1, INT64_MAX},
+    [ARG_TYPE] = {"TYPE", "the type", TYPE_NAME},
+    [ARG_PAYLOAD] = {"PAYLOAD", "the payload", TEXT, 0, JOB_PAYLOAD_BYTES_MAX},
+    [ARG_RESULT] = {"RESULT", "the result", TEXT, 0, JOB_RESULT_BYTES_MAX},
+    [ARG_REASON] = {"REASON", "the reason", TEXT, 0, INT64_MAX}, /* A long one is truncated. */
+    [ARG_ATTEMPTS] = {"ATTEMPTS", "ATTEMPTS", INTEGER, 1, JOB_ATTEMPTS_MAX},
+    [ARG_TIMEOUT] = {"TIMEOUT", "the timeout in ms", INTEGER, 0, JOB_MS_MAX},
+    [ARG_WAIT] = {"WAIT", "the time to wait in ms", INTEGER, 0, JOB_MS_MAX},
+    [ARG_KEEP] = {"KEEP", "KEEP", INTEGER, 0, JOB_MS_MAX},
+    [ARG_PREFIX] = {"PREFIX", "the prefix", TEXT, 0, JOB_NAME_BYTES_MAX},
+    [ARG_FROM] = {"FROM", "the name after FROM", TEXT, 0, JOB_NAME_BYTES_MAX},
+    [ARG_COUNT] = {"COUNT", "COUNT", INTEGER, 1, JOB_PAGE_MAX},
+    [ARG_BRIEF] = {"BRIEF", "BRIEF", FLAG},
+    [ARG_FORCE] = {"FORCE", "FORCE", FLAG},
+
+    /* QUEUE */
+    [ARG_ID] = {"ID", "the job ID", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_DELAY] = {"DELAY", "the delay in ms", INTEGER, 0, JOB_MS_MAX},
+    [ARG_PRIORITY] = {"PRIORITY", "the priority", INTEGER, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX},
+    [ARG_GROUP] = {"GROUP", "the name of the group", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_BATCH] = {"BATCH", "the name of the batch", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_JOBS] = {"JOBS", "JOBS", REST},
+    [ARG_UNTILEMPTY] = {"UNTILEMPTY", "UNTILEMPTY", FLAG},
+    [ARG_NEXT] = {"NEXT", "NEXT", FLAG},
+    [ARG_DEAD] = {"DEAD", "DEAD", FLAG},
+    [ARG_PROGRESS] = {"PROGRESS", "the progress", TEXT, 0, JOB_PROGRESS_BYTES_MAX},
+    /* In the order of enum job_state. */
+    [ARG_STATE] = {"STATE", "the state", CHOICE, .choices = "waiting, delayed, active, done, dead, canceled"},
+    [ARG_CURSOR] = {"CURSOR", "the cursor", TEXT, 1, 2 * NUMBER_INT_BYTES_MAX + 1},
+    [ARG_BACKOFF] = {"BACKOFF", "BACKOFF", INTEGER, 0, JOB_MS_MAX},
+    [ARG_MAXBACKOFF] = {"MAXBACKOFF", "MAXBACKOFF", INTEGER, 0, JOB_MS_MAX},
+    [ARG_PERGROUP] = {"PERGROUP", "PERGROUP", INTEGER, 1, QUEUE_ACTIVE_MAX},
+    [ARG_CONCURRENCY] = {"CONCURRENCY", "CONCURRENCY", INTEGER, 1, QUEUE_ACTIVE_MAX},
+    [ARG_MAXJOBS] = {"MAXJOBS", "MAXJOBS", INTEGER, 1, QUEUE_JOBS_MAX},
+    [ARG_KEEPCOUNT] = {"KEEPCOUNT", "KEEPCOUNT", INTEGER, 0, QUEUE_JOBS_MAX},
+    [ARG_KEEPDEAD] = {"KEEPDEAD", "KEEPDEAD", INTEGER, 0, JOB_MS_MAX},
+    [ARG_KEEPDEADCOUNT] = {"KEEPDEADCOUNT", "KEEPDEADCOUNT", INTEGER, 0, QUEUE_JOBS_MAX},
+
+    /* WORKFLOW */
+    [ARG_POSITION] = {"POSITION", "the position of the step", INTEGER, 1, WORKFLOW_STEPS_MAX},
+    [ARG_FROMSTEP] = {"FROMSTEP", "FROMSTEP", INTEGER, 1, WORKFLOW_STEPS_MAX + 1},
+    [ARG_STEPS] = {"STEPS", "the number of steps", INTEGER, 0, WORKFLOW_STEPS_MAX},
+    [ARG_STEP] = {"STEP", "the name of the step", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_SIGNAL] = {"SIGNAL", "the name of the signal", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_SIGNAL_PAYLOAD] = {"PAYLOAD", "the payload", TEXT, 0, JOB_RESULT_BYTES_MAX},
+    [ARG_CHECKPOINT] = {"CHECKPOINT", "the checkpoint", TEXT, 0, JOB_RESULT_BYTES_MAX},
+    [ARG_DURATION] = {"DURATION", "the time to sleep in ms", INTEGER, 0, JOB_MS_MAX},
+    [ARG_IFINTERRUPTED] = {"IFINTERRUPTED", "IFINTERRUPTED", CHOICE, .choices = "retry, stop"},
+    [ARG_FINAL] = {"FINAL", "FINAL", FLAG},
+    [ARG_SUSPEND] = {"SUSPEND", "SUSPEND", FLAG},
+    [ARG_RECENT] = {"RECENT", "RECENT", FLAG},
+    /* In the order of enum workflow_state. */
+    [ARG_RUN_STATE] = {"STATE", "the state", CHOICE,
+                       .choices = "pending, running, idle, stopped, done, failed, canceled"},
+    [ARG_QUEUE] = {"QUEUE", "the name of the queue", TEXT, 1, JOB_NAME_BYTES_MAX},
+
+    /* SCHEDULE */
+    [ARG_CRON] = {"CRON", "the cron expression", TEXT, 1, CRON_BYTES_MAX},
+    [ARG_TARGET_QUEUE] = {"QUEUE", "the name of the queue", TEXT, 1, JOB_NAME_BYTES_MAX},
+    [ARG_ZONE] = {"ZONE", "the name of the time zone", TEXT, 1, JOB_ID_BYTES_MAX},
+    [ARG_MISSED] = {"MISSED", "MISSED", CHOICE, .choices = "last, all, skip"}, /* As in enum schedule_missed. */
+    [ARG_NOOVERLAP] = {"NOOVERLAP", "NOOVERLAP", FLAG},
+    [ARG_PERIOD] = {"PERIOD", "the period in ms", INTEGER, 1, JOB_MS_MAX},
+    [ARG_EARLY] = {"EARLY", "EARLY", INTEGER, 0, JOB_MS_MAX},
+};
+
+/* Both lists end at ARG_END. */
+struct syntax {
+    uint8_t positions[POSITIONS_MAX + 1];
+    uint8_t options[OPTIONS_MAX + 1];
+};
+
+static const struct syntax syntaxes[UINT8_MAX + 1] = {
+    /* QUEUE */
+    [OP_QUEUE_PUT] = {{ARG_NAME, ARG_PAYLOAD},
+                      {ARG_TYPE, ARG_ID, ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT}},
+    [OP_QUEUE_PUTMANY] = {{ARG_NAME},
+                          {ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT, ARG_JOBS}},
+    [OP_QUEUE_TAKE] = {{ARG_NAME, ARG_SESSION}, {ARG_WAIT, ARG_UNTILEMPTY}},
+    [OP_QUEUE_COMPLETE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_RESULT, ARG_TYPE, ARG_NEXT}},
+    [OP_QUEUE_FAIL] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_REASON}, {ARG_DELAY, ARG_DEAD}},
+    [OP_QUEUE_RELEASE] = {{ARG_NAME, ARG_ID, ARG_TOKEN}, {ARG_DELAY}},
+    [OP_QUEUE_PROGRESS] = {{ARG_NAME, ARG_ID, ARG_TOKEN, ARG_PROGRESS}},
+    [OP_QUEUE_CANCEL] = {{ARG_NAME, ARG_ID}},
+    [OP_QUEUE_RETRY] = {{ARG_NAME, ARG_ID}},
+    [OP_QUEUE_REMOVE] = {{ARG_NAME, ARG_ID}},
+    [OP_QUEUE_PAUSE] = {{ARG_NAME}},
+    [OP_QUEUE_RESUME] = {{ARG_NAME}},
+    [OP_QUEUE_CONFIG] = {{ARG_NAME},
+                         {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_PERGROUP, ARG_CONCURRENCY,
+                          ARG_MAXJOBS, ARG_KEEP, ARG_KEEPCOUNT, ARG_KEEPDEAD, ARG_KEEPDEADCOUNT}},
+    [OP_QUEUE_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
+    [OP_QUEUE_WAIT] = {{ARG_NAME, ARG_ID, ARG_WAIT}, {ARG_TOKEN}},
+    [OP_QUEUE_WAITBATCH] = {{ARG_NAME, ARG_BATCH, ARG_WAIT}},
+    [OP_QUEUE_GET] = {{ARG_NAME, ARG_ID}, {ARG_BRIEF}},
+    [OP_QUEUE_BATCH] = {{ARG_NAME, ARG_BATCH}},
+    [OP_QUEUE_JOBS] = {{ARG_NAME}, {ARG_STATE, ARG_BATCH, ARG_CURSOR, ARG_COUNT, ARG_BRIEF}},
+    [OP_QUEUE_INFO] = {{ARG_NAME}},
+    [OP_QUEUE_LIST] = {{ARG_END}, {ARG_PREFIX, ARG_FROM, ARG_COUNT}},
+
+    /* WORKFLOW */
+    [OP_WORKFLOW_START] = {{ARG_NAME, ARG_SESSION}, {ARG_WAIT, ARG_KEEP, ARG_QUEUE, ARG_ID, ARG_TOKEN}},
+    [OP_WORKFLOW_STEP] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_STEP},
+                          {ARG_ATTEMPTS, ARG_BACKOFF, ARG_MAXBACKOFF, ARG_TIMEOUT, ARG_IFINTERRUPTED, ARG_WAIT}},
+    [OP_WORKFLOW_CHECKPOINT] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_CHECKPOINT}, {ARG_TYPE}},
+    [OP_WORKFLOW_COMPLETE] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION}, {ARG_RESULT, ARG_TYPE}},
+    [OP_WORKFLOW_FAIL] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_REASON}, {ARG_DELAY, ARG_FINAL}},
+    [OP_WORKFLOW_SLEEP] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_STEP, ARG_DURATION}, {ARG_WAIT}},
+    [OP_WORKFLOW_AWAIT] = {{ARG_NAME, ARG_TOKEN, ARG_POSITION, ARG_SIGNAL}, {ARG_TIMEOUT, ARG_WAIT}},
+    [OP_WORKFLOW_SIGNAL] = {{ARG_NAME, ARG_SIGNAL}, {ARG_SIGNAL_PAYLOAD, ARG_TYPE, ARG_KEEP}},
+    [OP_WORKFLOW_FINISH] = {{ARG_NAME, ARG_TOKEN, ARG_STEPS}, {ARG_RESULT, ARG_TYPE}},
+    [OP_WORKFLOW_ABORT] = {{ARG_NAME, ARG_TOKEN, ARG_REASON}},
+    [OP_WORKFLOW_RELEASE] = {{ARG_NAME, ARG_TOKEN}, {ARG_REASON, ARG_SUSPEND}},
+    [OP_WORKFLOW_CANCEL] = {{ARG_NAME}},
+    [OP_WORKFLOW_RETRY] = {{ARG_NAME}, {ARG_FROMSTEP}},
+    [OP_WORKFLOW_SKIP] = {{ARG_NAME}, {ARG_RESULT, ARG_TYPE}},
+    [OP_WORKFLOW_DELETE] = {{ARG_NAME}, {ARG_FORCE}},
+    [OP_WORKFLOW_WAIT] = {{ARG_NAME, ARG_WAIT}, {ARG_TOKEN}},
+    [OP_WORKFLOW_GET] = {{ARG_NAME}, {ARG_BRIEF, ARG_FROMSTEP, ARG_COUNT}},
+    [OP_WORKFLOW_LIST] = {{ARG_END}, {ARG_RUN_STATE, ARG_PREFIX, ARG_FROM, ARG_COUNT, ARG_RECENT}},
+
+    /* SCHEDULE */
+    [OP_SCHEDULE_SET] = {{ARG_NAME, ARG_CRON, ARG_TARGET_QUEUE},
+                         {ARG_PAYLOAD, ARG_TYPE, ARG_ZONE, ARG_MISSED, ARG_NOOVERLAP, ARG_DELAY, ARG_PRIORITY,
+                          ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT}},
+    [OP_SCHEDULE_PAUSE] = {{ARG_NAME}},
+    [OP_SCHEDULE_RESUME] = {{ARG_NAME}},
+    [OP_SCHEDULE_DELETE] = {{ARG_NAME}},
+    [OP_SCHEDULE_DUE] = {{ARG_NAME, ARG_PERIOD}, {ARG_EARLY}},
+    [OP_SCHEDULE_GET] = {{ARG_NAME}, {ARG_BRIEF}},
+    [OP_SCHEDULE_LIST] = {{ARG_END}, {ARG_PREFIX, ARG_FROM, ARG_COUNT}},
+};
+
+__attribute__((format(printf, 2, 3))) static bool reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(error, JOB_ERROR_TEXT_BYTES, format, args);
+    va_end(args);
+    return false;
+}
+
+static int shown(struct bytes text)
+{
+    return (int)(text.len < SHOWN_BYTES_MAX ? text.len : SHOWN_BYTES_MAX);
+}
+
+static bool check_length(const struct arg_row *row, size_t len, char error[JOB_ERROR_TEXT_BYTES])
+{
+    if ((int64_t)len < row->min)
+        return reject(error, "ERR %s must not be empty", row->noun);
+    return (int64_t)len <= row->max ||
+           reject(error, "TOOLARGE %s has %zu bytes (limit: %lld)", row->noun, len, (long long)row->max);
+}
+
+static bool read_choice(const char *choices, struct bytes text, int64_t *ret)
+{
+    for (*ret = 0; *choices != '\0'; ++*ret) {
+        size_t len = strcspn(choices, ",");
+        if (len == text.len && strncasecmp(choices, (const char *)text.base, len) == 0)
+            return true;
+        choices += len + strspn(choices + len, ", ");
+    }
+    return false;
+}
+
+bool job_args_read_one(enum job_arg arg, struct bytes text, struct job_args *ret, char error[JOB_ERROR_TEXT_BYTES])
+{
+    const struct arg_row *row = &arg_rows[arg];
+    int64_t *n = &ret->number[arg];
+    ret->has[arg] = true;
+    ret->text[arg] = text;
+    if (row->kind == TEXT)
+        return check_length(row, text.len, error);
+    if (row->kind == INTEGER)
+        return (number_read_int(text.base, text.len, n) && *n >= row->min && *n <= row->max) ||
+               reject(error, "ERR %s must be an integer from %lld to %lld, not '%.*s'", row->noun, (long long)row->min,
+                      (long long)row->max, shown(text), text.base);
+    const char *choices = row->kind == TYPE_NAME ? "raw, int, float, bool, json, str" : row->choices;
+    return read_choice(choices, text, n) ||
+           reject(error, "ERR %s must be one of %s, not '%.*s'", row->noun, choices, shown(text), text.base);
+}
+
+/* Pairs of a type and a payload. */
+static bool read_jobs(const struct bytes *args, uint32_t n, struct job_args *ret, char error[JOB_ERROR_TEXT_BYTES])
+{
+    if (n == 0 || n % 2 != 0)
+        return reject(error, "ERR JOBS must be followed by pairs of a type and a payload");
+    if (n / 2 > QUEUE_PUT_MANY_MAX)
+        return reject(error, "TOOLARGE the command has %u jobs (limit: %d)", n / 2, QUEUE_PUT_MANY_MAX);
+    for (uint32_t i = 0; i < n; i++)
+        if (!job_args_read_one(i % 2 == 0 ? ARG_TYPE : ARG_PAYLOAD, args[i], ret, error))
+            return false;
+    ret->has[ARG_JOBS] = true;
+    ret->rest = args;
+    ret->n_rest = n;
+    return true;
+}
+
+static enum job_arg find_option(const struct syntax *syntax, struct bytes word)
+{
+    const uint8_t *option = syntax->options;
+    while (*option != ARG_END && !bytes_is_word(word, arg_rows[*option].word))
+        option++;
+    return (enum job_arg)option[0];
+}
+
+bool job_args_read(enum command_op op, const struct bytes *args, uint32_t n, struct job_args *ret,
+                   char error[JOB_ERROR_TEXT_BYTES])
+{
+    const struct syntax *syntax = &syntaxes[op];
+    uint32_t i = 0;
+    *ret = (struct job_args){0};
+    for (; syntax->positions[i] != ARG_END; i++) {
+        if (i == n)
+            return reject(error, "ERR %s is missing", arg_rows[syntax->positions[i]].noun);
+        if (!job_args_read_one((enum job_arg)syntax->positions[i], args[i], ret, error))
+            return false;
+    }
+    for (; i < n; i++) {
+        enum job_arg arg = find_option(syntax, args[i]);
+        const struct arg_row *row = &arg_rows[arg];
+        if (arg == ARG_END)
+            return reject(error, "ERR syntax error: unknown option '%.*s'", shown(args[i]), args[i].base);
+        if (ret->has[arg])
+            return reject(error, "ERR syntax error: %s is given twice", row->word);
+        if (row->kind == REST)
+            return read_jobs(args + i + 1, n - i - 1, ret, error);
+        ret->has[arg] = true;
+        if (row->kind != FLAG && ++i == n)
+            return reject(error, "ERR syntax error: %s needs a value", row->word);
+        if (row->kind != FLAG && !job_args_read_one(arg, args[i], ret, error))
+            return false;
+    }
+    return true;
+}

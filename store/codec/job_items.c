@@ -1,0 +1,352 @@
+/* job_items.c - one table of fields for each kind of item. docs/internals/disk-formats.md describes them. */
+#include "store/codec/job_items.h"
+#include "store/text/calendar.h"
+#include "store/codec/cron.h"
+#include "store/text/number.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+#define SHOWN_BYTES_MAX 40
+#define TOTAL_MAX (1ll << 53) /* Any JSON reader represents it exactly. */
+#define UNIX_MS_MAX (CALENDAR_END_S * 1000)
+
+#define TEXT(min, max) FIELD_IS_TEXT, min, max
+#define INTEGER(min, max) FIELD_IS_INTEGER, min, max
+#define BOOLEAN FIELD_IS_BOOLEAN, 0, 1
+#define CHOICE(words) FIELD_IS_CHOICE, .choices = (words)
+#define REQUIRED .is_required = true
+#define NAME(word) {word, FIELD_NAME, TEXT(1, JOB_NAME_BYTES_MAX), REQUIRED}
+#define ID TEXT(1, JOB_ID_BYTES_MAX)
+#define DURATION INTEGER(0, JOB_MS_MAX)
+#define UNIX_TIME INTEGER(0, UNIX_MS_MAX)
+#define TOTAL INTEGER(0, TOTAL_MAX)
+
+/* Each list is in the order of its enum. */
+static const char *const types[] = {"raw", "int", "float", "bool", "json", "str", NULL};
+static const char *const job_states[] = {"waiting", "delayed", "active", "done", "dead", "canceled", NULL};
+static const char *const run_states[] = {"pending", "running", "idle", "stopped", "done", "failed", "canceled", NULL};
+static const char *const step_kinds[] = {"step", "sleep", "wait", NULL};
+static const char *const step_states[] = {"running", "backoff", "ready",   "interrupted", "sleeping", "waiting",
+                                          "done",    "failed",  "skipped", "expired",     NULL};
+static const char *const missed_policies[] = {"last", "all", "skip", NULL};
+
+/* The states that each of step_kinds can have. No state's name is part of another's. */
+static const char *const states_of_kind[] = {"running, backoff, ready, interrupted, done, failed, skipped",
+                                             "sleeping, done, skipped", "waiting, done, skipped, expired"};
+static const char finished_step_states[] = "done, failed, skipped, expired";
+
+static const struct field_row queue_fields[] = {
+    NAME("name"),
+    {"paused", FIELD_PAUSED, BOOLEAN},
+    {"attempts", FIELD_ATTEMPTS, INTEGER(1, JOB_ATTEMPTS_MAX)},
+    {"backoff_ms", FIELD_BACKOFF, DURATION},
+    {"max_backoff_ms", FIELD_MAX_BACKOFF, DURATION},
+    {"timeout_ms", FIELD_TIMEOUT, DURATION},
+    {"per_group", FIELD_PER_GROUP, INTEGER(1, QUEUE_ACTIVE_MAX)},
+    {"concurrency", FIELD_CONCURRENCY, INTEGER(1, QUEUE_ACTIVE_MAX)},
+    {"max_jobs", FIELD_MAX_JOBS, INTEGER(1, QUEUE_JOBS_MAX)},
+    {"keep_ms", FIELD_KEEP, DURATION},
+    {"keep_count", FIELD_KEEP_COUNT, INTEGER(0, QUEUE_JOBS_MAX)},
+    {"keep_dead_ms", FIELD_KEEP_DEAD, DURATION},
+    {"keep_dead_count", FIELD_KEEP_DEAD_COUNT, INTEGER(0, QUEUE_JOBS_MAX)},
+    {"total_put", FIELD_TOTAL_PUT, TOTAL},
+    {"total_done", FIELD_TOTAL_DONE, TOTAL},
+    {"total_failed", FIELD_TOTAL_FAILED, TOTAL},
+    {"total_dead", FIELD_TOTAL_DEAD, TOTAL},
+    {NULL},
+};
+
+static const struct field_row job_fields[] = {
+    NAME("queue"),
+    {"id", FIELD_ID, ID, REQUIRED},
+    {"state", FIELD_STATE, CHOICE(job_states)},
+    {"payload", FIELD_PAYLOAD, TEXT(0, JOB_PAYLOAD_BYTES_MAX), REQUIRED},
+    {"type", FIELD_TYPE, CHOICE(types)},
+    {"priority", FIELD_PRIORITY, INTEGER(-JOB_PRIORITY_MAX, JOB_PRIORITY_MAX)},
+    {"group", FIELD_GROUP, ID},
+    {"batch", FIELD_BATCH, ID},
+    {"attempt", FIELD_ATTEMPT, INTEGER(0, 2ll * JOB_ATTEMPTS_MAX)},
+    {"attempts", FIELD_ATTEMPTS, INTEGER(1, JOB_ATTEMPTS_MAX)},
+    {"timeout_ms", FIELD_TIMEOUT, DURATION},
+    {"due_in_ms", FIELD_DUE_IN, DURATION},
+    {"age_ms", FIELD_AGE, DURATION},
+    {"created_at", FIELD_CREATED_AT, UNIX_TIME},
+    {"started_at", FIELD_STARTED_AT, UNIX_TIME},
+    {"finished_at", FIELD_FINISHED_AT, UNIX_TIME},
+    {"progress", FIELD_PROGRESS, TEXT(0, JOB_PROGRESS_BYTES_MAX)},
+    {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},
+    {"result", FIELD_RESULT, TEXT(0, JOB_RESULT_BYTES_MAX)},
+    {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
+    {NULL},
+};
+
+static const struct field_row batch_fields[] = {
+    NAME("queue"),
+    {"batch", FIELD_BATCH, ID, REQUIRED},
+    {"removed_done", FIELD_TOTAL_DONE, TOTAL},
+    {"removed_dead", FIELD_TOTAL_DEAD, TOTAL},
+    {"removed_canceled", FIELD_TOTAL_CANCELED, TOTAL},
+    {NULL},
+};
+
+static const struct field_row workflow_fields[] = {
+    NAME("name"),
+    {"state", FIELD_STATE, CHOICE(run_states), REQUIRED},
+    {"starts", FIELD_STARTS, TOTAL},
+    {"keep_ms", FIELD_KEEP, DURATION},
+    {"removed_in_ms", FIELD_DUE_IN, DURATION},
+    {"queue", FIELD_QUEUE, TEXT(1, JOB_NAME_BYTES_MAX)},
+    {"job", FIELD_ID, ID},
+    {"created_at", FIELD_CREATED_AT, UNIX_TIME},
+    {"changed_at", FIELD_CHANGED_AT, UNIX_TIME},
+    {"finished_at", FIELD_FINISHED_AT, UNIX_TIME},
+    {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},
+    {"result", FIELD_RESULT, TEXT(0, JOB_RESULT_BYTES_MAX)},
+    {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
+    {NULL},
+};
+
+static const struct field_row step_fields[] = {
+    NAME("workflow"),
+    {"name", FIELD_ID, ID, REQUIRED},
+    {"kind", FIELD_KIND, CHOICE(step_kinds)},
+    {"state", FIELD_STATE, CHOICE(step_states), REQUIRED},
+    {"attempt", FIELD_ATTEMPT, INTEGER(0, INT32_MAX)},
+    {"failures", FIELD_FAILURES, INTEGER(0, INT32_MAX)},
+    {"interruptions", FIELD_INTERRUPTIONS, INTEGER(0, INT32_MAX)},
+    {"attempts", FIELD_ATTEMPTS, INTEGER(1, JOB_ATTEMPTS_MAX)},
+    {"stops_if_interrupted", FIELD_STOPS, BOOLEAN},
+    {"due_in_ms", FIELD_DUE_IN, DURATION},
+    {"started_at", FIELD_STARTED_AT, UNIX_TIME},
+    {"finished_at", FIELD_FINISHED_AT, UNIX_TIME},
+    {"error", FIELD_ERROR, TEXT(0, JOBS_ERROR_BYTES_MAX)},
+    {"result", FIELD_RESULT, TEXT(0, JOB_RESULT_BYTES_MAX)},
+    {"result_type", FIELD_RESULT_TYPE, CHOICE(types)},
+    {"checkpoint", FIELD_CHECKPOINT, TEXT(0, JOB_RESULT_BYTES_MAX)},
+    {"checkpoint_type", FIELD_CHECKPOINT_TYPE, CHOICE(types)},
+    {NULL},
+};
+
+static const struct field_row signal_fields[] = {
+    NAME("workflow"),
+    {"name", FIELD_ID, ID, REQUIRED},
+    {"payload", FIELD_PAYLOAD, TEXT(0, JOB_RESULT_BYTES_MAX)},
+    {"type", FIELD_TYPE, CHOICE(types)},
+    {NULL},
+};
+
+static const struct field_row schedule_fields[] = {
+    {"name", FIELD_NAME, TEXT(1, SCHEDULE_NAME_BYTES_MAX), REQUIRED},
+    {"cron", FIELD_CRON, TEXT(1, CRON_BYTES_MAX), REQUIRED},
+    {"queue", FIELD_QUEUE, TEXT(1, JOB_NAME_BYTES_MAX), REQUIRED},
+    {"zone", FIELD_ZONE, ID},
+    {"zone_rule", FIELD_ZONE_RULE, TEXT(1, ZONE_RULE_BYTES - 1)},
+    {"missed", FIELD_MISSED, CHOICE(missed_policies)},
+    {"no_overlap", FIELD_NO_OVERLAP, BOOLEAN},
+    {"paused", FIELD_PAUSED, BOOLEAN},
+    {"payload", FIELD_PAYLOAD, TEXT(0, JOB_PAYLOAD_BYTES_MAX)},
+    {"type", FIELD_TYPE, CHOICE(types)},
+    {"delay_ms", FIELD_DELAY, DURATION},
+    {"priority", FIELD_PRIORITY, INTEGER(-JOB_PRIORITY_MAX, JOB_PRIORITY_MAX)},
+    {"group", FIELD_GROUP, ID},
+    {"batch", FIELD_BATCH, ID},
+    {"attempts", FIELD_ATTEMPTS, INTEGER(1, JOB_ATTEMPTS_MAX)},
+    {"timeout_ms", FIELD_TIMEOUT, DURATION},
+    {"handled_at", FIELD_HANDLED_AT, UNIX_TIME},
+    {"last_at", FIELD_LAST_AT, UNIX_TIME},
+    {"skipped_at", FIELD_SKIPPED_AT, UNIX_TIME},
+    {"ran", FIELD_RANGES, ID},
+    {"total_put", FIELD_TOTAL_PUT, INTEGER(0, CALENDAR_END_S)},
+    {"total_missed", FIELD_TOTAL_MISSED, INTEGER(0, CALENDAR_END_S)},
+    {"total_overlapped", FIELD_TOTAL_OVERLAPPED, INTEGER(0, CALENDAR_END_S)},
+    {NULL},
+};
+
+static const struct field_row due_fields[] = {
+    NAME("name"),
+    {"period_at", FIELD_STARTED_AT, UNIX_TIME, REQUIRED},
+    {"keep_ms", FIELD_KEEP, INTEGER(0, 2 * JOB_MS_MAX), REQUIRED},
+    {NULL},
+};
+
+static const struct {
+    const char *name;
+    enum item_kind head;
+    const struct field_row *fields;
+} kinds[ITEM_KINDS] = {
+    [ITEM_QUEUE] = {"queue", ITEM_QUEUE, queue_fields},
+    [ITEM_JOB] = {"job", ITEM_QUEUE, job_fields},
+    [ITEM_BATCH] = {"batch", ITEM_QUEUE, batch_fields},
+    [ITEM_WORKFLOW] = {"workflow", ITEM_WORKFLOW, workflow_fields},
+    [ITEM_STEP] = {"step", ITEM_WORKFLOW, step_fields},
+    [ITEM_SIGNAL] = {"signal", ITEM_WORKFLOW, signal_fields},
+    [ITEM_SCHEDULE] = {"schedule", ITEM_SCHEDULE, schedule_fields},
+    [ITEM_DUE] = {"due", ITEM_DUE, due_fields},
+};
+
+const char *job_item_kind_name(enum item_kind kind)
+{
+    return kinds[kind].name;
+}
+
+enum item_kind job_item_head(enum item_kind kind)
+{
+    return kinds[kind].head;
+}
+
+const struct field_row *job_item_fields(enum item_kind kind)
+{
+    return kinds[kind].fields;
+}
+
+const struct field_row *job_item_find_field(enum item_kind kind, struct bytes name)
+{
+    for (const struct field_row *row = kinds[kind].fields; row->name != NULL; row++)
+        if (bytes_equal(name, bytes_of_text(row->name)))
+            return row;
+    return NULL;
+}
+
+/* ---- Reading ---- */
+
+__attribute__((format(printf, 2, 3))) static bool reject(char error[JOB_ERROR_TEXT_BYTES], const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(error, JOB_ERROR_TEXT_BYTES, format, args);
+    va_end(args);
+    return false;
+}
+
+static int shown(struct bytes text)
+{
+    return (int)(text.len < SHOWN_BYTES_MAX ? text.len : SHOWN_BYTES_MAX);
+}
+
+bool job_item_begin(struct bytes kind, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES])
+{
+    for (*ret = (struct job_item){0}; ret->kind < ITEM_KINDS; ret->kind++)
+        if (bytes_is_word(kind, kinds[ret->kind].name))
+            return true;
+    return reject(error, "unknown record '%.*s': expected queue, job, batch, workflow, step, signal, schedule or due",
+                  shown(kind), kind.base);
+}
+
+static bool read_choice(const struct field_row *row, struct bytes text, int64_t *ret, char error[JOB_ERROR_TEXT_BYTES])
+{
+    for (*ret = 0; row->choices[*ret] != NULL; ++*ret)
+        if (bytes_equal(text, bytes_of_text(row->choices[*ret])))
+            return true;
+    reject(error, "invalid %s '%.*s': expected one of", row->name, shown(text), text.base);
+    for (const char *const *word = row->choices; *word != NULL; word++)
+        snprintf(error + strlen(error), JOB_ERROR_TEXT_BYTES - strlen(error), "%s %s", word == row->choices ? "" : ",",
+                 *word);
+    return false;
+}
+
+bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, char error[JOB_ERROR_TEXT_BYTES])
+{
+    const struct field_row *row = job_item_find_field(item->kind, name);
+    if (row == NULL)
+        return reject(error, "a %s record has no field '%.*s'", kinds[item->kind].name, shown(name), name.base);
+    if (item->has[row->field])
+        return reject(error, "the field %s is given twice", row->name);
+    int64_t *n = &item->number[row->field];
+    item->has[row->field] = true;
+    item->text[row->field] = value;
+    if (row->type == FIELD_IS_CHOICE)
+        return read_choice(row, value, n, error);
+    if (row->type == FIELD_IS_TEXT)
+        return ((int64_t)value.len >= row->min && (int64_t)value.len <= row->max) ||
+               reject(error, "%s must have from %lld to %lld bytes, not %zu", row->name, (long long)row->min,
+                      (long long)row->max, value.len);
+    return (number_read_int(value.base, value.len, n) && *n >= row->min && *n <= row->max) ||
+           reject(error, "%s must be an integer from %lld to %lld, not '%.*s'", row->name, (long long)row->min,
+                  (long long)row->max, shown(value), value.base);
+}
+
+static bool check_step(const struct job_item *step, char error[JOB_ERROR_TEXT_BYTES])
+{
+    const char *state = step_states[step->number[FIELD_STATE]], *allowed = states_of_kind[step->number[FIELD_KIND]];
+    return strstr(allowed, state) != NULL || reject(error, "invalid state '%s' for the kind '%s': expected one of %s",
+                                                    state, step_kinds[step->number[FIELD_KIND]], allowed);
+}
+
+static bool check_schedule(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
+{
+    char why[CRON_ERROR_BYTES];
+    int64_t ranges[2 * ITEM_RANGES_MAX];
+    if (!cron_parse(item->text[FIELD_CRON], &(struct cron){0}, why))
+        return reject(error, "%s", strchr(why, ' ') + 1); /* Without its code. */
+    if (!job_item_zone(item, &(struct zone){0}))
+        return reject(error, "a zone other than UTC needs a valid zone_rule, such as CET-1CEST,M3.5.0,M10.5.0/3");
+    if (item->number[FIELD_TYPE] != VALUE_RAW && item->number[FIELD_TYPE] != VALUE_STR && !item->has[FIELD_PAYLOAD])
+        return reject(error, "a schedule with the type %s needs a payload", types[item->number[FIELD_TYPE]]);
+    return job_item_ranges(item, ranges) >= 0 ||
+           reject(error, "ran must be up to %d ascending ranges of Unix seconds, such as 60-120,600-600",
+                  ITEM_RANGES_MAX);
+}
+
+bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES])
+{
+    for (const struct field_row *row = kinds[item->kind].fields; row->name != NULL; row++)
+        if (row->is_required && !item->has[row->field])
+            return reject(error, "a %s record must have the field %s", kinds[item->kind].name, row->name);
+    if (item->kind == ITEM_STEP)
+        return check_step(item, error);
+    return item->kind != ITEM_SCHEDULE || check_schedule(item, error);
+}
+
+uint32_t job_item_read(const struct bytes *args, uint32_t n, struct job_item *ret, int64_t *ret_earlier_parts,
+                       char error[JOB_ERROR_TEXT_BYTES])
+{
+    int64_t n_fields;
+    if (n < ITEM_FRAME_ARGS || !number_read_int(args[1].base, args[1].len, ret_earlier_parts) ||
+        !number_read_int(args[2].base, args[2].len, &n_fields) || *ret_earlier_parts < 0 || n_fields < 0 ||
+        n_fields > (n - ITEM_FRAME_ARGS) / 2)
+        return reject(error, "syntax error: a record is its kind, two counts, and pairs of a field and a value");
+    uint32_t end = ITEM_FRAME_ARGS + 2 * (uint32_t)n_fields;
+    bool ok = job_item_begin(args[0], ret, error);
+    for (uint32_t i = ITEM_FRAME_ARGS; ok && i < end; i += 2)
+        ok = job_item_set(ret, args[i], args[i + 1], error);
+    return ok && job_item_end(ret, error) ? end : 0;
+}
+
+/* ---- Rules beyond single fields ---- */
+
+bool job_item_add_to_run(struct run_parts *run, const struct job_item *part, char error[JOB_ERROR_TEXT_BYTES])
+{
+    if (part->kind == ITEM_SIGNAL)
+        return ++run->n_signals <= WORKFLOW_SIGNALS_MAX ||
+               reject(error, "there are too many signals (limit: %d)", WORKFLOW_SIGNALS_MAX);
+    if (run->has_open_step)
+        return reject(error, "step %u has not finished, so it must be the last step", run->n_steps);
+    run->has_open_step = strstr(finished_step_states, step_states[part->number[FIELD_STATE]]) == NULL;
+    return ++run->n_steps <= WORKFLOW_STEPS_MAX ||
+           reject(error, "there are too many steps (limit: %d)", WORKFLOW_STEPS_MAX);
+}
+
+int job_item_ranges(const struct job_item *schedule, int64_t ret[2 * ITEM_RANGES_MAX])
+{
+    struct bytes text = schedule->text[FIELD_RANGES];
+    int n = 0;
+    for (size_t at = 0, end = 0; end < text.len; at = end + 1, n++) {
+        for (end = at; end < text.len && text.base[end] != (n % 2 == 0 ? '-' : ',');)
+            end++;
+        if (n == 2 * ITEM_RANGES_MAX || !number_read_int(text.base + at, end - at, &ret[n]) ||
+            ret[n] < (n > 0 ? ret[n - 1] : 0) || ret[n] > CALENDAR_END_S)
+            return -1;
+    }
+    return n % 2 == 0 ? n / 2 : -1;
+}
+
+bool job_item_zone(const struct job_item *schedule, struct zone *ret)
+{
+    char rule[ZONE_RULE_BYTES];
+    struct bytes text = schedule->text[FIELD_ZONE_RULE];
+    *ret = (struct zone){0};
+    if (text.len == 0)
+        return !schedule->has[FIELD_ZONE] || bytes_is_word(schedule->text[FIELD_ZONE], "UTC");
+    snprintf(rule, sizeof rule, "%.*s", (int)text.len, (const char *)text.base);
+    return zone_parse(rule, ret);
+}

@@ -1,0 +1,139 @@
+/* job_items.h - queues, workflows and schedules as flat records, called items. An item is one line of an export, and
+ * one record of IMPORTJOBS, whose arguments the log holds as written. The tables in job_items.c are therefore
+ * replicated behavior.
+ *
+ * A queue or a workflow consists of a head and any number of parts. All its items have its name. */
+#pragma once
+#include "store/codec/job_args.h"
+#include "store/text/zone.h"
+
+/* The heads are in the order in which they are imported. A workflow comes before the job that resumes it, and a queue
+ * before the schedule that would create it. */
+enum item_kind {
+    ITEM_WORKFLOW,
+    ITEM_DUE,
+    ITEM_QUEUE,
+    ITEM_SCHEDULE,
+    ITEM_HEADS,
+    ITEM_STEP = ITEM_HEADS,
+    ITEM_SIGNAL,
+    ITEM_JOB,
+    ITEM_BATCH,
+    ITEM_KINDS
+};
+
+enum item_field {
+    FIELD_NAME, /* Of the queue, workflow or schedule. */
+    FIELD_ID,   /* Of a job, also of a workflow's; or the name of a step or a signal. */
+    FIELD_STATE,
+    FIELD_PAYLOAD,
+    FIELD_TYPE,
+    FIELD_RESULT,
+    FIELD_RESULT_TYPE,
+    FIELD_ERROR,
+    FIELD_ATTEMPT,
+    FIELD_ATTEMPTS,
+    FIELD_TIMEOUT,
+    FIELD_BACKOFF,
+    FIELD_KEEP,
+    FIELD_PAUSED,
+    FIELD_DUE_IN,
+    FIELD_CREATED_AT,
+    FIELD_STARTED_AT,
+    FIELD_FINISHED_AT,
+    FIELD_TOTAL_PUT,
+    /* Queues */
+    FIELD_PRIORITY,
+    FIELD_GROUP,
+    FIELD_BATCH,
+    FIELD_PROGRESS,
+    FIELD_AGE,
+    FIELD_TOTAL_DONE,
+    FIELD_TOTAL_FAILED,
+    FIELD_TOTAL_DEAD,
+    FIELD_TOTAL_CANCELED,
+    FIELD_MAX_BACKOFF,
+    FIELD_PER_GROUP,
+    FIELD_CONCURRENCY,
+    FIELD_MAX_JOBS,
+    FIELD_KEEP_COUNT,
+    FIELD_KEEP_DEAD,
+    FIELD_KEEP_DEAD_COUNT,
+    /* Workflows */
+    FIELD_QUEUE,
+    FIELD_STARTS,
+    FIELD_CHANGED_AT,
+    FIELD_KIND,
+    FIELD_CHECKPOINT,
+    FIELD_CHECKPOINT_TYPE,
+    FIELD_FAILURES,
+    FIELD_INTERRUPTIONS,
+    FIELD_STOPS,
+    /* Schedules */
+    FIELD_CRON,
+    FIELD_ZONE,
+    FIELD_ZONE_RULE,
+    FIELD_MISSED,
+    FIELD_NO_OVERLAP,
+    FIELD_DELAY,
+    FIELD_HANDLED_AT,
+    FIELD_LAST_AT,
+    FIELD_SKIPPED_AT,
+    FIELD_RANGES,
+    FIELD_TOTAL_MISSED,
+    FIELD_TOTAL_OVERLAPPED,
+    ITEM_FIELDS
+};
+
+enum field_type { FIELD_IS_TEXT, FIELD_IS_INTEGER, FIELD_IS_BOOLEAN, FIELD_IS_CHOICE };
+
+struct field_row {
+    const char *name; /* NULL ends a list. */
+    enum item_field field;
+    enum field_type type;
+    int64_t min, max;           /* Of an integer, or of the length of a text. */
+    const char *const *choices; /* Ends with NULL. */
+    bool is_required;
+};
+
+/* A field that is absent has an empty text and the number 0. */
+struct job_item {
+    enum item_kind kind;
+    bool has[ITEM_FIELDS];
+    struct bytes text[ITEM_FIELDS];
+    int64_t number[ITEM_FIELDS]; /* An integer, 1 or 0, or the position of a choice. */
+};
+
+#define ITEM_FRAME_ARGS 3 /* In IMPORTJOBS: the kind, the number of earlier parts, and the number of fields. */
+
+const char *job_item_kind_name(enum item_kind kind);
+/* A head is its own head. */
+enum item_kind job_item_head(enum item_kind kind);
+const struct field_row *job_item_fields(enum item_kind kind);
+/* NULL: that kind has no such field. */
+const struct field_row *job_item_find_field(enum item_kind kind, struct bytes name);
+
+/* These three read an item. False: `error` says why, without an error code. The item borrows the texts. */
+bool job_item_begin(struct bytes kind, struct job_item *ret, char error[JOB_ERROR_TEXT_BYTES]);
+bool job_item_set(struct job_item *item, struct bytes name, struct bytes value, char error[JOB_ERROR_TEXT_BYTES]);
+bool job_item_end(const struct job_item *item, char error[JOB_ERROR_TEXT_BYTES]);
+
+/* Reads the record of IMPORTJOBS that args begins with. Returns the number of its arguments, or 0 with the error. */
+uint32_t job_item_read(const struct bytes *args, uint32_t n, struct job_item *ret, int64_t *ret_earlier_parts,
+                       char error[JOB_ERROR_TEXT_BYTES]);
+
+/* ---- Rules beyond single fields ---- */
+
+/* The parts of a workflow so far. */
+struct run_parts {
+    uint32_t n_steps, n_signals;
+    bool has_open_step; /* The last step has not finished. */
+};
+/* Counts a step or a signal. False: it cannot follow those parts, and `error` says why. */
+bool job_item_add_to_run(struct run_parts *run, const struct job_item *part, char error[JOB_ERROR_TEXT_BYTES]);
+
+#define ITEM_RANGES_MAX 4
+/* Parses the ranges of a schedule's slots that have run. Returns their number, or -1 if they are invalid. */
+int job_item_ranges(const struct job_item *schedule, int64_t ret[2 * ITEM_RANGES_MAX]);
+/* False: the rule is invalid, or it is missing although the zone is not UTC. */
+bool job_item_zone(const struct job_item *schedule, struct zone *ret);

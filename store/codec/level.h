@@ -1,0 +1,15 @@
+/* level.h - feature levels: what may stand in the log. A cluster's level is part of its state, and only rises: by an
+ * entry that the leader appends when every member can follow (node/server/cluster/levels.h). Whatever an earlier program
+ * would apply in another way waits for its level. docs/operating/upgrading.md has the policy. */
+#pragma once
+
+enum feature_level {
+    LEVEL_FIRST = 1, /* Version 0.1. */
+    /* Version 0.2: other databases than 0, users; ops 22 to 26, 35 and 145, CMD_STAMPED, CMD_NX of EVAL and VINCR. */
+    LEVEL_DATABASES = 2,
+    /* Version 0.3: the cluster identity, work limits and cut batches, long queues in many rows, full names of session
+     * owners, permission checks for waiters and listings, reworded errors in scripts, LOCK EXTEND and ephemeral
+     * keys. */
+    LEVEL_THIRD = 3,
+    LEVEL_NEWEST = LEVEL_THIRD,
+};

@@ -1,0 +1,198 @@
+/* user.c - a rule drops the words that it makes pointless, and is appended. Logs are replayed: what a rule does is for
+ * ever. */
+#include "store/codec/user.h"
+#include "store/text/glob.h"
+#include "store/base/pulse.h"
+
+static bool is(struct bytes word, const char *text)
+{
+    return bytes_equal(word, bytes_of_text(text));
+}
+
+static struct bytes rest_of(struct bytes word, size_t from)
+{
+    return bytes_at(word.base + from, word.len - from);
+}
+
+bool user_next_word(struct bytes *text, struct bytes *ret)
+{
+    while (text->len > 0 && text->base[0] <= ' ')
+        *text = rest_of(*text, 1);
+    *ret = bytes_at(text->base, 0);
+    while (ret->len < text->len && text->base[ret->len] > ' ')
+        ret->len++;
+    if (ret->len > 0)
+        *text = rest_of(*text, ret->len);
+    pulse_add(1 + ret->len / 4);
+    return ret->len > 0;
+}
+
+enum user_word user_word_kind(struct bytes word)
+{
+    switch (word.base[0]) {
+    case '#':
+        return word.len == 1 + USER_HASH_CHARS ? WORD_HASH : WORD_OTHER;
+    case '%':
+        return word.len >= 3 && word.base[2] == '~' ? WORD_KEYS : WORD_OTHER;
+    case '~':
+        return WORD_KEYS;
+    case '&':
+        return WORD_CHANNELS;
+    case '+':
+    case '-':
+        return word.len > 1 ? WORD_COMMANDS : WORD_OTHER;
+    default:
+        return is(word, "on") || is(word, "off") ? WORD_SWITCH : is(word, "nopass") ? WORD_NOPASS : WORD_OTHER;
+    }
+}
+
+struct user user_parse(struct bytes text)
+{
+    const uint8_t *end = memchr(text.base, '\n', text.len);
+    size_t first = end != NULL ? (size_t)(end - text.base) : 0;
+    return (struct user){.text = text,
+                         .rights = rest_of(text, end != NULL ? first + 1 : text.len),
+                         .on = first >= 2 && text.base[1] == 'n',
+                         .nopass = first > 0 && end[-1] == 's'};
+}
+
+bool user_has_hash(const struct user *u, struct bytes hex)
+{
+    bool found = false;
+    size_t first_line = u->text.len - u->rights.len;
+    for (size_t at = strlen(u->on ? "on #" : "off #"); at + USER_HASH_CHARS < first_line; at += USER_HASH_CHARS + 2) {
+        unsigned differs = 0;
+        for (size_t i = 0; i < hex.len; i++)
+            differs |= u->text.base[at + i] ^ hex.base[i];
+        found |= differs == 0;
+    }
+    return found;
+}
+
+bool user_may_all(const struct user *u)
+{
+    return is(u->rights, USER_ALL_RIGHTS);
+}
+
+/* name NULL: every name. */
+static bool may_read(struct bytes rights, const struct bytes *name)
+{
+    for (struct bytes word; user_next_word(&rights, &word) && user_word_kind(word) == WORD_KEYS;) {
+        struct bytes pattern = rest_of(word, word.base[0] == '~' ? 1 : 3);
+        if (word.base[0] == '%' && word.base[1] != 'R')
+            continue;
+        if (is(pattern, "*") || (name != NULL && glob_match(pattern.base, pattern.len, name->base, name->len)))
+            return true;
+    }
+    return false;
+}
+
+bool user_may_read(struct bytes rights, struct bytes name)
+{
+    return may_read(rights, &name);
+}
+
+bool user_may_read_all(struct bytes rights)
+{
+    return may_read(rights, NULL);
+}
+
+/* ---- Changing: in a draft a blank follows each word ---- */
+
+static bool append(struct user_draft *d, struct bytes words)
+{
+    if (words.len >= sizeof d->text - d->len)
+        return false;
+    memmove(d->text + d->len, words.base, words.len);
+    d->len += words.len;
+    d->text[d->len++] = ' ';
+    return true;
+}
+
+/* The words of a kind: all, or those like this one. Of hashes and commands the sign does not count. */
+static bool drop(struct user_draft *d, enum user_word kind, const struct bytes *like)
+{
+    size_t before = d->len, sign = kind == WORD_HASH || kind == WORD_COMMANDS;
+    struct bytes text = bytes_at(d->text, d->len), word;
+    for (d->len = 0; user_next_word(&text, &word);)
+        if (user_word_kind(word) != kind || (like != NULL && !bytes_equal(rest_of(word, sign), rest_of(*like, sign))))
+            append(d, word);
+    return d->len < before;
+}
+
+static const char *take_away(struct user_draft *d, struct bytes rule)
+{
+    if (rule.base[0] == '!')
+        return drop(d, WORD_HASH, &rule) ? NULL : "The password you are trying to remove from the user does not exist";
+    if (is(rule, "resetpass")) {
+        drop(d, WORD_NOPASS, NULL);
+        drop(d, WORD_HASH, NULL);
+        return NULL;
+    }
+    d->narrows = true;
+    if (is(rule, "reset")) {
+        d->len = 0;
+        append(d, bytes_of_text(USER_TEXT_NEW));
+    } else if (is(rule, "resetkeys") || is(rule, "resetchannels")) {
+        drop(d, is(rule, "resetkeys") ? WORD_KEYS : WORD_CHANNELS, NULL);
+    } else {
+        return "Syntax error";
+    }
+    return NULL;
+}
+
+static bool has_word(const struct user_draft *d, const char *wanted)
+{
+    for (struct bytes text = bytes_at(d->text, d->len), word; user_next_word(&text, &word);)
+        if (is(word, wanted))
+            return true;
+    return false;
+}
+
+static const char *apply(struct user_draft *d, struct bytes rule)
+{
+    if (rule.base[0] == USER_RULE_IF_NOPASS && rule.len == 2 + USER_HASH_CHARS) {
+        if (!has_word(d, "nopass"))
+            return NULL;
+        rule = rest_of(rule, 1);
+    }
+    enum user_word kind = user_word_kind(rule);
+    if (kind == WORD_OTHER)
+        return take_away(d, rule);
+    bool is_all = kind == WORD_SWITCH || is(rule, "~*") || is(rule, "&*") || is(rule, "+@all") || is(rule, "-@all");
+    if (kind == WORD_KEYS && !is_all && has_word(d, "~*"))
+        return "the user already has access to all keys; put 'resetkeys' before the pattern to restrict it";
+    if (kind == WORD_CHANNELS && !is_all && has_word(d, "&*"))
+        return "the user already has access to all channels; put 'resetchannels' before the pattern to restrict it";
+    if (kind == WORD_NOPASS || kind == WORD_HASH)
+        drop(d, kind == WORD_HASH ? WORD_NOPASS : WORD_HASH, NULL);
+    drop(d, kind, is_all ? NULL : &rule);
+    d->narrows |= rule.base[0] == '-';
+    return append(d, rule) ? NULL : USER_TOO_LONG;
+}
+
+static void put_in_order(const struct user_draft *d, struct user_draft *ret)
+{
+    ret->len = 0;
+    for (enum user_word kind = WORD_SWITCH; kind < WORD_OTHER; kind++) {
+        for (struct bytes text = bytes_at(d->text, d->len), word; user_next_word(&text, &word);)
+            if (user_word_kind(word) == kind)
+                append(ret, word);
+        if (kind == WORD_HASH)
+            ret->text[ret->len - 1] = '\n';
+    }
+    ret->len--;
+}
+
+const char *user_change(struct bytes text, struct bytes rules, struct user_draft *ret)
+{
+    struct user_draft d = {0};
+    const char *why = rules.len <= USER_BYTES_MAX && append(&d, text) ? NULL : USER_TOO_LONG;
+    for (struct bytes rule; why == NULL && user_next_word(&rules, &rule);)
+        why = apply(&d, rule);
+    if (why != NULL)
+        return why;
+    put_in_order(&d, ret);
+    ret->narrows = d.narrows && !bytes_equal(user_parse(text).rights, user_parse(bytes_at(ret->text, ret->len)).rights);
+    return NULL;
+}

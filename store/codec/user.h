@@ -1,0 +1,61 @@
+/* user.h - a user as the state keeps one: two lines in the words of Redis's ACL SETUSER, passwords as their SHA-256.
+ *
+ *     on #5e884898...
+ *     ~jobs:* %R~flags:* &news -@all +@read +set
+ *
+ * What the second line allows says node/server/dispatch/rights.h, which knows the commands. Any thread. */
+#pragma once
+#include "store/base/bytes.h"
+
+#define USERS_MAX 10000
+#define USER_NAME_BYTES_MAX 128
+#define USER_BYTES_MAX 16384
+#define USER_TOO_LONG "the user's rules are too long (limit: 16384 bytes)"
+#define USER_HASH_CHARS 64
+#define USER_DEFAULT "default" /* Who has not logged in. */
+#define USER_ALL_RIGHTS "~* &* +@all"
+#define USER_TEXT_DEFAULT "on nopass\n" USER_ALL_RIGHTS
+#define USER_TEXT_NEW "off\n-@all"
+
+struct user {
+    struct bytes text, rights; /* Both lines; the second. */
+    bool on, nopass;
+    uint64_t version;  /* Of its row; 0: the default user of a cluster that never had another. */
+    uint64_t narrowed; /* The version that made it, or last took a right away. */
+    uint64_t created;  /* The version that created it; 0 for the default user, and for users from before level 3. */
+};
+
+/* In the order in which they stand. */
+enum user_word { WORD_SWITCH, WORD_NOPASS, WORD_HASH, WORD_KEYS, WORD_CHANNELS, WORD_COMMANDS, WORD_OTHER };
+
+struct user user_parse(struct bytes text);
+/* Take the first word off a text. False: there is none. */
+bool user_next_word(struct bytes *text, struct bytes *ret);
+enum user_word user_word_kind(struct bytes word);
+/* Has it a password whose hash begins so? The time this takes does not tell how much of it was right. */
+bool user_has_hash(const struct user *u, struct bytes hex);
+bool user_may_all(const struct user *u);
+/* Do these rights allow reading the key or lock of this name? Reading all keys? */
+bool user_may_read(struct bytes rights, struct bytes name);
+bool user_may_read_all(struct bytes rights);
+
+struct user_draft {
+    size_t len;
+    bool narrows; /* It may allow less than before. */
+    uint8_t text[USER_BYTES_MAX];
+};
+
+/* From feature level 3, the rule "?#hash" adds the hash only to a user that has nopass. */
+#define USER_RULE_IF_NOPASS '?'
+
+/* Apply rules: the words that a user consists of, and !hash, resetpass, resetkeys, resetchannels, reset. NULL, or why
+ * not. */
+const char *user_change(struct bytes text, struct bytes rules, struct user_draft *ret);
+
+/* A node judges a client's command by the users as it knows them, and stamps it. The state runs the command only if
+ * that judgement still holds: so what is taken away is gone at once, at a node that is behind, too.
+ *
+ *     u64 version of the user    the first USER_PROOF_CHARS of the hash of the client's password    the name */
+#define USER_PROOF_CHARS 8
+#define USER_PROOF_SELF "********" /* The client has changed its own user, and stays logged in. */
+#define USER_STAMP_HEAD (8 + USER_PROOF_CHARS)

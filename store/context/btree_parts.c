@@ -1,0 +1,149 @@
+/* btree_parts.c - a depth-first walk over the parts of trees, with a stack of the parts still to visit.
+ *
+ * The stack holds at most one node's links for each level, so it fits into a row of SPACE_TRASH: u64 0, u64 the value's
+ * id, u64 2, then the part numbers. The row's key is a new id, because one value can have many such rows. Part numbers
+ * are never used again, so the value can change or be deleted while its old subtrees wait there. */
+#include "store/context/btree_parts.h"
+#include "store/base/little.h"
+#include "store/context/parts.h"
+#include <stdlib.h>
+
+#define TRASH_HEAD_BYTES 24
+#define TRASH_OF_TREE 2
+#define BYTES_A_PART 4096 /* A long entry counts as one more part for so many bytes. */
+
+/* Its bytes are the value of the trash row, once the head is filled in. */
+struct walk {
+    struct family *f;
+    uint64_t id;
+    uint8_t *base;
+    size_t len, cap;
+};
+
+static struct walk walk_of(struct family *f, uint64_t id)
+{
+    return (struct walk){.f = f, .id = id, .len = TRASH_HEAD_BYTES};
+}
+
+static void push(struct walk *w, uint64_t number)
+{
+    if (w->len + 8 > w->cap) {
+        size_t cap = 2 * w->len + 256;
+        uint8_t *base = realloc(w->base, cap);
+        w->f->out->failed = w->f->out->failed || base == NULL;
+        if (base == NULL)
+            return;
+        w->base = base;
+        w->cap = cap;
+    }
+    little_put_u64(w->base + w->len, number);
+    w->len += 8;
+}
+
+static void push_cells(struct walk *w, const struct btree_node *node, unsigned at, unsigned n)
+{
+    for (unsigned i = at; i < at + n; i++) {
+        uint64_t overflow = btree_node_cell(node, i).overflow;
+        if (overflow != 0)
+            push(w, overflow);
+        if (btree_node_height(node) > 0)
+            push(w, btree_node_link(node, i).child);
+    }
+    work_add(&w->f->work, n);
+}
+
+static void push_roots(struct walk *w)
+{
+    for (uint64_t root = 1; root <= PARTS_TREES_MAX; root++)
+        push(w, root);
+}
+
+/* The next part, or NULL at the end. */
+static const struct row *walk_next(struct walk *w, uint64_t *ret_number)
+{
+    const struct row *row = NULL;
+    while (row == NULL && w->len > TRASH_HEAD_BYTES) {
+        w->len -= 8;
+        *ret_number = little_u64(w->base + w->len);
+        row = parts_get(w->f, w->id, *ret_number);
+    }
+    if (row != NULL && row->value[0] != BTREE_OVERFLOW) {
+        struct btree_node node;
+        btree_node_load(&node, family_value(row));
+        push_cells(w, &node, 0, btree_node_n(&node));
+    }
+    return row;
+}
+
+/* True: none is left. */
+static bool delete_some(struct walk *w, size_t max)
+{
+    const struct row *row;
+    uint64_t number;
+    for (size_t n = 0; n < max && (row = walk_next(w, &number)) != NULL;) {
+        n += 1 + row->value_len / BYTES_A_PART;
+        parts_delete(w->f, w->id, number);
+    }
+    return w->len == TRASH_HEAD_BYTES;
+}
+
+static void save(struct walk *w, struct bytes key)
+{
+    little_put_u64(w->base, 0);
+    little_put_u64(w->base + 8, w->id);
+    little_put_u64(w->base + 16, TRASH_OF_TREE);
+    family_put_in(w->f, parts_space(w->id, SPACE_TRASH), key, NULL, VALUE_RAW, bytes_at(w->base, w->len),
+                  family_expiry(w->f, 1, 0));
+}
+
+static void discard(struct walk *w)
+{
+    uint8_t key[8];
+    if (!delete_some(w, PARTS_AT_ONCE)) {
+        little_put_u64(key, parts_new_id(w->f));
+        save(w, bytes_at(key, sizeof key));
+    }
+    free(w->base);
+}
+
+void btree_parts_discard(struct family *f, uint64_t id)
+{
+    struct walk w = walk_of(f, id);
+    push_roots(&w);
+    discard(&w);
+}
+
+void btree_parts_discard_cells(struct family *f, uint64_t id, const struct btree_node *node, unsigned at, unsigned n)
+{
+    struct walk w = walk_of(f, id);
+    push_cells(&w, node, at, n);
+    discard(&w);
+}
+
+bool btree_parts_is_trash(struct bytes value)
+{
+    return little_u64(value.base + 16) == TRASH_OF_TREE;
+}
+
+void btree_parts_collect(struct family *f, struct bytes key, struct bytes value)
+{
+    struct walk w = walk_of(f, little_u64(value.base + 8));
+    for (size_t at = TRASH_HEAD_BYTES; at < value.len; at += 8)
+        push(&w, little_u64(value.base + at));
+    enum space space = parts_space(w.id, SPACE_TRASH);
+    if (delete_some(&w, PARTS_A_TURN))
+        family_delete_in(f, space, key, rows_get_in(f->rows, space, key.base, key.len));
+    else
+        save(&w, key);
+    free(w.base);
+}
+
+void btree_parts_copy(struct family *f, uint64_t id, uint64_t to)
+{
+    struct walk w = walk_of(f, id);
+    uint64_t number;
+    push_roots(&w);
+    for (const struct row *row; (row = walk_next(&w, &number)) != NULL;)
+        parts_put(f, to, number, family_value(row));
+    free(w.base);
+}

@@ -1,0 +1,150 @@
+/* notify.c - what a change of a key is called, by the command that makes it; and messages, which change nothing. */
+#include "store/codec/feed.h"
+#include "store/context/notify.h"
+
+static const char *end_name(int64_t where, const char *head, const char *tail)
+{
+    return where == 0 ? head : tail;
+}
+
+const char *notify_name_push(const struct command *c, struct bytes key)
+{
+    (void)key;
+    return end_name(c->nums[0], "lpush", "rpush");
+}
+
+const char *notify_name_pop(const struct command *c, struct bytes key)
+{
+    (void)key;
+    return end_name(c->nums[0], "lpop", "rpop");
+}
+
+/* It pops from its first key and pushes to its second. */
+const char *notify_name_move(const struct command *c, struct bytes key)
+{
+    return bytes_equal(key, c->args[1]) ? end_name(c->nums[1], "lpush", "rpush") : notify_name_pop(c, key);
+}
+
+static const char *event_name(const struct family *f, const struct command *c, struct bytes key)
+{
+    const struct op_row *op = &f->ops[c->op];
+    if (op->event_of != NULL)
+        return op->event_of(c, key);
+    return op->event != NULL ? op->event : "set";
+}
+
+static void put(struct family *f, enum feed_kind kind, unsigned database, const char *event, struct bytes key,
+                bool quiet)
+{
+    const struct feed_item item = {.kind = kind,
+                                   .database = (uint8_t)database,
+                                   .quiet = quiet,
+                                   .revision = *f->revision,
+                                   .event = event,
+                                   .key = key};
+    feed_put(f->feed, &item);
+}
+
+/* Are its events told by notify_moved() and notify_set_past()? */
+static bool is_told_apart(const struct command *c)
+{
+    return c->op == OP_LMOVE || c->op == OP_BMOVE ||
+           (c->op == OP_SET && (c->flags & CMD_EXPIRE) != 0 && c->nums[0] <= 0);
+}
+
+static void note(struct family *f, const char *event, struct bytes key)
+{
+    put(f, FEED_CHANGE, f->database, event, key,
+        is_told_apart(f->command) || op_row_is(&f->ops[f->command->op], TRAIT_QUIET));
+}
+
+void notify_told(struct family *f, const char *event, struct bytes key)
+{
+    if (f->feed != NULL)
+        put(f, FEED_TOLD, f->database, event, key, false);
+}
+
+/* The other way round than it is done. */
+void notify_moved(struct family *f, const struct command *c)
+{
+    notify_told(f, end_name(c->nums[1], "lpush", "rpush"), c->args[1]);
+    notify_told(f, end_name(c->nums[0], "lpop", "rpop"), c->args[0]);
+    if (family_live(f, c->args[0]) == NULL)
+        notify_told(f, "del", c->args[0]);
+}
+
+void notify_set_past(struct family *f, struct bytes key)
+{
+    notify_told(f, "set", key);
+    notify_told(f, "expire", key);
+    notify_told(f, "expired", key);
+}
+
+void notify_value(struct family *f, enum value_type type, struct bytes value)
+{
+    if (f->feed == NULL || !f->feed->wants_values || value_kind(type) != KIND_STRING)
+        return;
+    bool is_too_large = value.len > FEED_VALUE_BYTES_MAX || f->feed->len > FEED_VALUES_BYTES_MAX;
+    const struct feed_item item = {.kind = FEED_VALUE,
+                                   .type = (uint8_t)type,
+                                   .is_too_large = is_too_large,
+                                   .revision = *f->revision,
+                                   .message = bytes_at(value.base, is_too_large ? 0 : value.len)};
+    feed_put(f->feed, &item);
+}
+
+void notify_put(struct family *f, struct bytes key, bool ends)
+{
+    const struct command *c = f->command;
+    if (f->feed == NULL || c == NULL)
+        return;
+    if (c->op == OP_RENAME)
+        note(f, "rename_from", c->args[0]);
+    if (c->op == OP_MOVE)
+        put(f, FEED_CHANGE, (unsigned)c->nums[0], "move_from", key, false);
+    note(f, event_name(f, c, key), key);
+    if (ends && (c->flags & CMD_EXPIRE) != 0)
+        note(f, "expire", key);
+}
+
+void notify_expiry(struct family *f, struct bytes key, bool ends)
+{
+    if (f->feed != NULL && f->command != NULL)
+        note(f, ends ? "expire" : "persist", key);
+}
+
+/* A list or hash that has lost its last element goes, and that is told, too. RENAME and MOVE have told it already. */
+void notify_delete(struct family *f, struct bytes key, bool expired)
+{
+    const struct command *c = f->command;
+    if (f->feed == NULL || c == NULL || ((c->op == OP_RENAME || c->op == OP_MOVE) && !expired))
+        return;
+    if (!expired && op_row_is(&f->ops[c->op], TRAIT_ELEMENTS))
+        note(f, event_name(f, c, key), key);
+    if (expired)
+        put(f, FEED_CHANGE, f->database, "expired", key, false);
+    else
+        note(f, "del", key);
+}
+
+void notify_cleared(struct family *f, bool all)
+{
+    const struct feed_item item = {
+        .kind = FEED_CLEARED, .database = all ? FEED_ALL_DATABASES : (uint8_t)f->database, .revision = *f->revision};
+    if (f->feed != NULL)
+        feed_put(f->feed, &item);
+}
+
+/* How many hear it is no part of the state: where the answer could become one, inside ONCE or a script, it is 0. */
+void notify_publish(struct family *f, const struct command *c)
+{
+    const struct feed_item item = {.kind = FEED_MESSAGE,
+                                   .is_shard = c->op == OP_SPUBLISH,
+                                   .revision = *f->revision,
+                                   .key = c->args[0],
+                                   .message = c->args[1]};
+    bool counts = f->feed != NULL && f->feed->receivers != NULL && f->depth == 0;
+    if (f->feed != NULL)
+        feed_put(f->feed, &item);
+    outcome_int(f->out, counts ? f->feed->receivers(f->feed->ctx, c->args[0], item.is_shard) : 0);
+}

@@ -1,0 +1,50 @@
+/* op_row.h - the description of one op: its function, its arguments and its traits. */
+#pragma once
+#include "store/codec/command.h"
+#include <stdbool.h>
+
+struct family;
+
+enum op_trait {
+    TRAIT_READS = 1 << 0,          /* Changes nothing. Any other op is a write, an unknown one too. */
+    TRAIT_ANSWERS_VALUES = 1 << 1, /* A write whose answer may be as long as what is stored. */
+    TRAIT_FREES_SPACE = 1 << 2, /* A write that goes on a full disk: it deletes, or a client needs it to get there. */
+    TRAIT_REBUILDS = 1 << 3,    /* Takes as long as the stored value is, however short the command. */
+    TRAIT_ALONE = 1 << 4,       /* Never nested: it ends or renews sessions, or only nodes propose it. */
+    TRAIT_NO_SCRIPT = 1 << 5,   /* Not from a script: it holds other commands, or cannot be undone. */
+    TRAIT_NO_EXEC = 1 << 6,     /* Not in a transaction. */
+    TRAIT_FRAME = 1 << 7,       /* args[0] is another command, by which space and effort are judged. */
+    TRAIT_PROGRAM = 1 << 8,     /* A write that runs any number of commands. */
+    TRAIT_ELEMENTS = 1 << 9,    /* Changes elements: its event is told even when the key goes with the last. */
+    TRAIT_NO_USER = 1 << 10,    /* A node's own sequel to a request that was admitted before. */
+    TRAIT_USERS = 1 << 11,      /* Changes who may do what. */
+    TRAIT_HEAVY = 1 << 12,      /* May touch many elements or bytes, however short the command. */
+    TRAIT_QUIET = 1 << 13,      /* Redis has no keyspace notification for its change. Only HISTORY shows its event. */
+    TRAIT_ALL_OR_NOTHING = 1 << 14, /* A transaction or script with it is rolled back if any part fails. */
+};
+
+#define ANY_KIND (-1)
+
+struct op_row {
+    void (*run)(struct family *f, const struct command *c); /* NULL: there is no such op. */
+    uint32_t args_min, args_max;
+    uint8_t nums_min;
+    int8_t kind; /* The enum value_kind that args[0] must hold, if anything; ANY_KIND: `run` looks itself. */
+    uint16_t traits;
+    uint8_t nums_expiring;                                       /* nums at least with CMD_EXPIRE. */
+    uint64_t (*cost)(struct family *f, const struct command *c); /* cost.h; NULL: as any command. */
+    /* What listeners are told of a key that it writes. Neither: "set". */
+    const char *event;
+    const char *(*event_of)(const struct command *c, struct bytes key);
+};
+
+static inline bool op_row_is(const struct op_row *op, unsigned any_of_traits)
+{
+    return (op->traits & any_of_traits) != 0;
+}
+
+/* May the reply be as long as what is stored? `flags` are those of the command. */
+static inline bool op_row_answers_values(const struct op_row *op, uint16_t flags)
+{
+    return op_row_is(op, TRAIT_READS | TRAIT_ANSWERS_VALUES) || (flags & CMD_GET) != 0;
+}

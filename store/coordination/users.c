@@ -1,0 +1,205 @@
+/* users.c - a user is one row: its key the name, its value the text, wall_ms when it was narrowed. Every change of any
+ * user writes the default user's row, too: so that is there if any is, and its version is that of them all.
+ *
+ * If the user was created at level 3 or later, the text is preceded by "@", that revision in decimal, and a space. */
+#include "store/coordination/users.h"
+#include "store/base/little.h"
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <xxhash.h>
+
+#define CREATED_MARK '@'
+#define CREATED_BYTES_MAX 24
+
+static bool is_default(struct bytes name)
+{
+    return bytes_equal(name, bytes_of_text(USER_DEFAULT));
+}
+
+/* Removes the creation revision from the front of a row's value. Returns 0 if the value has none. */
+static uint64_t take_created(struct bytes *value)
+{
+    uint64_t created = 0;
+    size_t at = 1;
+    if (value->len == 0 || value->base[0] != CREATED_MARK)
+        return 0;
+    for (; at + 1 < value->len && value->base[at] != ' '; at++)
+        created = created * 10 + (uint64_t)(value->base[at] - '0');
+    *value = bytes_at(value->base + at + 1, value->len - at - 1);
+    return created;
+}
+
+static struct user user_of(const struct row *row)
+{
+    struct bytes text = family_value(row);
+    uint64_t created = take_created(&text);
+    struct user u = user_parse(text);
+    u.created = created;
+    u.version = row->version;
+    u.narrowed = (uint64_t)row->wall_ms;
+    return u;
+}
+
+bool users_find(struct rows *rows, struct bytes name, struct user *ret)
+{
+    if (rows_total(rows, SPACE_USERS).count == 0) {
+        *ret = user_parse(bytes_of_text(USER_TEXT_DEFAULT));
+        return is_default(name);
+    }
+    const struct row *row = rows_get_in(rows, SPACE_USERS, name.base, name.len);
+    if (row != NULL)
+        *ret = user_of(row);
+    return row != NULL;
+}
+
+struct visit {
+    void (*each)(void *ctx, struct bytes name, const struct user *u);
+    void *ctx;
+};
+
+static bool visit_row(void *ctx, const struct row *row)
+{
+    const struct visit *v = ctx;
+    const struct user u = user_of(row);
+    v->each(v->ctx, bytes_at(row->key, row->key_len), &u);
+    return true;
+}
+
+void users_each(struct rows *rows, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx)
+{
+    const struct user first = user_parse(bytes_of_text(USER_TEXT_DEFAULT));
+    if (rows_total(rows, SPACE_USERS).count == 0)
+        each(ctx, bytes_of_text(USER_DEFAULT), &first);
+    else
+        rows_walk_in(rows, SPACE_USERS, 0, visit_row, &(struct visit){each, ctx});
+}
+
+/* ---- Stamps ---- */
+
+static bool is_logged_in(const struct user *u, struct bytes proof)
+{
+    return bytes_equal(proof, bytes_of_text(USER_PROOF_SELF)) || (u->on && (u->nopass || user_has_hash(u, proof)));
+}
+
+static struct bytes stamp_or_default(struct bytes stamp)
+{
+    static const char unstamped[] = "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0" USER_DEFAULT;
+    return stamp.len >= USER_STAMP_HEAD ? stamp : bytes_at(unstamped, sizeof unstamped - 1);
+}
+
+static struct bytes name_in(struct bytes stamp)
+{
+    return bytes_at(stamp.base + USER_STAMP_HEAD, stamp.len - USER_STAMP_HEAD);
+}
+
+static bool stamp_holds(struct rows *rows, struct bytes stamp, struct user *ret, enum refusal *ret_why)
+{
+    *ret_why = REFUSAL_LOGGED_OUT;
+    if (!users_find(rows, name_in(stamp), ret) || !is_logged_in(ret, bytes_at(stamp.base + 8, USER_PROOF_CHARS)))
+        return false;
+    *ret_why = REFUSAL_RIGHTS_CHANGED;
+    return little_u64(stamp.base) >= ret->narrowed;
+}
+
+bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_why)
+{
+    struct user u;
+    return stamp_holds(rows, stamp_or_default(stamp), &u, ret_why);
+}
+
+bool users_admit(struct family *f, const struct command *c)
+{
+    struct user u;
+    enum refusal why;
+    f->caller = (struct caller){0};
+    if (op_row_is(&f->ops[c->op], TRAIT_NO_USER) || (c->stamp.len == 0 && rows_total(f->rows, SPACE_USERS).count == 0))
+        return true;
+    struct bytes stamp = stamp_or_default(c->stamp), name = name_in(stamp);
+    if (!stamp_holds(f->rows, stamp, &u, &why)) {
+        family_refuse(f, why);
+        return false;
+    }
+    f->caller.stamp = c->stamp;
+    if (!is_default(name)) {
+        f->caller.name = name;
+        f->caller.created = u.created;
+        f->caller.tag = (uint32_t)(XXH3_64bits(name.base, name.len) % CALLER_TAG_MAX) + 1;
+    }
+    if (!user_may_all(&u))
+        f->caller.rights = family_kept_copy(f, KEEP_RIGHTS, u.rights);
+    return true;
+}
+
+/* ---- What the caller may see ---- */
+
+static bool sees_everything(const struct family *f)
+{
+    return f->level < LEVEL_THIRD || f->caller.rights.len == 0;
+}
+
+bool users_caller_sees(const struct family *f, struct bytes name)
+{
+    return sees_everything(f) || user_may_read(f->caller.rights, name);
+}
+
+bool users_caller_sees_all(const struct family *f)
+{
+    return sees_everything(f) || user_may_read_all(f->caller.rights);
+}
+
+/* ---- Changes ---- */
+
+static void put(struct family *f, struct bytes name, struct bytes text, uint64_t narrowed, uint64_t created)
+{
+    char value[CREATED_BYTES_MAX + USER_BYTES_MAX];
+    size_t head =
+        created == 0 ? 0 : (size_t)snprintf(value, CREATED_BYTES_MAX, "%c%" PRIu64 " ", CREATED_MARK, created);
+    assert(text.len <= USER_BYTES_MAX);
+    memcpy(value + head, text.base, text.len);
+    rows_put_in(f->rows, SPACE_USERS, name.base, name.len, 0, value, head + text.len, ++*f->revision, ROW_NO_EXPIRY,
+                (int64_t)narrowed);
+}
+
+static void note_change(struct family *f)
+{
+    struct user u;
+    if (users_find(f->rows, bytes_of_text(USER_DEFAULT), &u))
+        put(f, bytes_of_text(USER_DEFAULT), u.text, u.narrowed, 0);
+}
+
+void users_set(struct family *f, const struct command *c)
+{
+    struct user old;
+    struct user_draft draft;
+    if (f->level < LEVEL_DATABASES || c->args[0].len > USER_NAME_BYTES_MAX) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
+    bool is_new = !users_find(f->rows, c->args[0], &old);
+    const char *why = user_change(is_new ? bytes_of_text(USER_TEXT_NEW) : old.text, c->args[1], &draft);
+    _Static_assert(USERS_MAX == 10000, "as is said here");
+    if (is_new && rows_total(f->rows, SPACE_USERS).count >= USERS_MAX)
+        why = "too many users (limit: 10000)";
+    if (why != NULL) {
+        outcome_refusal(f->out, REFUSAL_USER_RULE, why, strlen(why));
+        return;
+    }
+    note_change(f);
+    uint64_t version = *f->revision + 1;
+    uint64_t created = !is_new ? old.created : f->level >= LEVEL_THIRD ? version : 0;
+    put(f, c->args[0], bytes_at(draft.text, draft.len), is_new || draft.narrows ? version : old.narrowed, created);
+    outcome_ok(f->out);
+}
+
+void users_delete(struct family *f, const struct command *c)
+{
+    struct user u;
+    int64_t n = 0;
+    for (uint32_t i = 0; i < c->n_args; i++)
+        if (!is_default(c->args[i]) && users_find(f->rows, c->args[i], &u))
+            n += rows_delete_in(f->rows, SPACE_USERS, c->args[i].base, c->args[i].len);
+    if (n > 0)
+        note_change(f);
+    outcome_int(f->out, n);
+}

@@ -1,0 +1,19 @@
+/* users.h - the users of the state (store/codec/user.h), and whether a client's command may still run. */
+#pragma once
+#include "store/codec/user.h"
+#include "store/context/family.h"
+
+/* Borrowed as a row is. False: there is none of that name. */
+bool users_find(struct rows *rows, struct bytes name, struct user *ret);
+void users_each(struct rows *rows, void (*each)(void *ctx, struct bytes name, const struct user *u), void *ctx);
+/* Before a command that came from a node's client side: sets f->caller. False: the refusal is answered. */
+bool users_admit(struct family *f, const struct command *c);
+/* Would a command with this stamp, which may be empty, still be admitted? If not, *ret_why is the refusal. */
+bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_why);
+/* May a reply show the caller details of this key or lock? Of every key? Always true below feature level 3. */
+bool users_caller_sees(const struct family *f, struct bytes name);
+bool users_caller_sees_all(const struct family *f);
+
+/* For the table of ops. */
+void users_set(struct family *f, const struct command *c);
+void users_delete(struct family *f, const struct command *c);

@@ -1,0 +1,364 @@
+/* wakeup.c - a key has one row_queue of waiters for its sorted set, and one for each consumer group. Another row_queue
+ * lists the ids of those that are not empty.
+ *
+ * The tail of a waiter's row is: u64 time of arrival, i64 deadline, u32 length and name of the group, the encoded
+ * command.
+ *
+ *     ASLEEP --its turn--> WOKEN --taken--> deleted, or ASLEEP if there was nothing
+ *                            `--not taken in WAIT_OFFER_MS--> dropped with its node, or PASSED_OVER if it has a session
+ *
+ * A waiter is in the queue of each of its keys unless it is PASSED_OVER. Invariant: after each command, the first
+ * waiter of a queue is WOKEN if the key has something for it. A woken waiter counts against each of its keys, so its
+ * departure wakes the next waiters of all of them. */
+#include "store/coordination/wakeup.h"
+#include "store/base/little.h"
+#include "store/coordination/users.h"
+#include <stdlib.h>
+#include <xxhash.h>
+
+#define TIMES_BYTES 16
+#define ID_ZSET 0x10u  /* The low four bits of a queue's id are the database. */
+#define ID_GROUP 0x20u /* The bits above this one are a hash of the group's name. */
+#define ID_JOBS 0x40u  /* The whole id. The key is a topic. */
+#define ID_HASH_SHIFT 6
+
+enum sleep_state { ASLEEP, WOKEN, PASSED_OVER }; /* At AT_OFFERED. */
+
+struct tail {
+    uint64_t since_ms;
+    int64_t until_ms;
+    struct bytes group, command;
+};
+
+static struct tail tail_of(const struct waiter *w)
+{
+    size_t at = w->send_at + TIMES_BYTES;
+    struct bytes group = waiter_next_key(w->value, &at);
+    return (struct tail){.since_ms = little_u64(w->value.base + w->send_at),
+                         .until_ms = (int64_t)little_u64(w->value.base + w->send_at + 8),
+                         .group = group,
+                         .command = bytes_at(w->value.base + at, w->value.len - at)};
+}
+
+static enum sleep_state state_of(const struct waiter *w)
+{
+    return (enum sleep_state)w->value.base[AT_OFFERED];
+}
+
+static void set_state(struct family *f, const struct waiter *w, enum sleep_state state, int64_t until_ms)
+{
+    ((uint8_t *)w->value.base)[AT_OFFERED] = (uint8_t)state; /* The bytes are a copy. */
+    waiter_put(f, w->token, w->value, until_ms);
+}
+
+/* ---- Queues ---- */
+
+static uint64_t queue_id(const struct family *f, enum wait_kind kind, struct bytes group)
+{
+    if (kind == WAIT_FOR_JOBS)
+        return ID_JOBS;
+    if (kind == WAIT_FOR_ZSET)
+        return ID_ZSET | f->database;
+    return XXH3_64bits_withSeed(group.base, group.len, f->identity) << ID_HASH_SHIFT | ID_GROUP | f->database;
+}
+
+static struct row_queue waiters_of(struct bytes key, uint64_t id)
+{
+    return (struct row_queue){.kind = QUEUE_WAKEUP_WAITERS, .owner = id, .name = key};
+}
+
+static struct row_queue ids_of(const struct family *f, struct bytes key)
+{
+    return (struct row_queue){.kind = QUEUE_WAKEUP_IDS, .owner = f->database, .name = key};
+}
+
+static void join_queues(struct family *f, const struct waiter *w)
+{
+    uint64_t id = queue_id(f, w->kind, tail_of(w).group);
+    size_t at = WAITER_HEAD_BYTES;
+    for (uint32_t i = 0; i < w->n_keys; i++) {
+        struct bytes key = waiter_next_key(w->value, &at);
+        uint64_t last = row_queue_last(f, waiters_of(key, id));
+        if (last == 0)
+            row_queue_push(f, ids_of(f, key), id);
+        if (last != w->token) /* A key may be named twice. */
+            row_queue_push(f, waiters_of(key, id), w->token);
+    }
+}
+
+static void leave_queues(struct family *f, const struct waiter *w)
+{
+    uint64_t id = queue_id(f, w->kind, tail_of(w).group);
+    size_t at = WAITER_HEAD_BYTES;
+    for (uint32_t i = 0; i < w->n_keys; i++) {
+        struct bytes key = waiter_next_key(w->value, &at);
+        row_queue_remove(f, waiters_of(key, id), w->token);
+        if (row_queue_length(f, waiters_of(key, id)) == 0)
+            row_queue_remove(f, ids_of(f, key), id);
+    }
+}
+
+bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes key)
+{
+    uint32_t n = row_queue_length(f, waiters_of(key, queue_id(f, want->kind, want->group)));
+    return (n > 0 ? n : row_queue_length(f, ids_of(f, key))) >= WAIT_QUEUE_MAX;
+}
+
+/* Inside GUARD it is the whole GUARD command, so that the token is checked again when the elements are taken. */
+static void encode_running(struct family *f, struct command_buf *ret)
+{
+    const struct command *c = f->guard != NULL ? f->guard : f->command;
+    if (command_add(ret, c->op, c->flags, c->nums, c->n_nums, c->args, c->n_args) < 0)
+        f->out->failed = true;
+    else
+        command_set_database(ret->base, c->database);
+}
+
+void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int64_t until_ms)
+{
+    struct command_buf command = {0};
+    encode_running(f, &command);
+    size_t tail_len = TIMES_BYTES + WAITER_LENGTH_BYTES + want->group.len + command.len;
+    struct bytes value = waiter_build(f, want, tail_len);
+    if (!f->out->failed) {
+        struct waiter w;
+        uint8_t *at = (uint8_t *)value.base + value.len - tail_len;
+        little_put_u64(at, f->clock_ms);
+        little_put_u64(at + 8, (uint64_t)until_ms);
+        at += TIMES_BYTES + waiter_put_key(at + TIMES_BYTES, want->group);
+        memcpy(at, command.base, command.len);
+        waiter_put(f, token, value, until_ms);
+        waiter_parse(value, token, &w);
+        join_queues(f, &w);
+    }
+    command_buf_release(&command);
+}
+
+/* ---- Waking ---- */
+
+static uint64_t supply_for(struct family *f, const struct waiter *w, struct bytes key)
+{
+    if (w->kind == WAIT_FOR_JOBS)
+        return f->hooks->jobs_supply(f, key);
+    if (w->kind == WAIT_FOR_ZSET)
+        return f->hooks->blocking_zset_supply(f, key);
+    return f->hooks->blocking_group_supply(f, key, tail_of(w).group);
+}
+
+/* The waiter is not loaded: one with many long keys would be copied once for each of them. */
+static uint64_t supply_for_queue(struct family *f, struct bytes key, uint64_t id, uint64_t first_token)
+{
+    struct waiter first;
+    if (id == ID_JOBS)
+        return f->hooks->jobs_supply(f, key);
+    if ((id & ID_GROUP) == 0)
+        return f->hooks->blocking_zset_supply(f, key);
+    const struct row *row = waiter_row(f->rows, first_token);
+    if (row == NULL)
+        return 0; /* A read has failed, and the store stops. */
+    waiter_parse(family_value(row), first_token, &first);
+    work_add(&f->work, (uint64_t)first.n_keys * WORK_ELEMENT);
+    struct bytes group = family_kept_copy(f, KEEP_WAITER, tail_of(&first).group);
+    return f->out->failed ? 0 : f->hooks->blocking_group_supply(f, key, group);
+}
+
+static void wake(struct family *f, uint64_t token)
+{
+    struct waiter w;
+    if (!waiter_load(f, token, &w))
+        return;
+    set_state(f, &w, WOKEN, waiter_deadline_ms(f, WAIT_OFFER_MS));
+    waiter_report(f, STORE_WAIT_OFFERED, token);
+}
+
+/* Woken waiters on different nodes take in any order. A waiter that wants more than is left for it would deprive those
+ * before it, so it sleeps until they are gone. Overwrites the loaded waiter. */
+static void wake_queue(struct family *f, struct bytes key, uint64_t id)
+{
+    uint64_t token = row_queue_first(f, waiters_of(key, id));
+    if (token == 0)
+        return;
+    work_add(&f->work, 2 * WORK_ROW_WALKED + key.len / WORK_BYTES_A_UNIT);
+    uint64_t supply = supply_for_queue(f, key, id, token);
+    for (unsigned n = 0; n < WAKEUP_WOKEN_MAX && token != 0 && supply > 0; n++) {
+        const struct row *row = waiter_row(f->rows, token);
+        if (row == NULL)
+            return; /* A read has failed, and the store stops. */
+        uint64_t demand = little_u64(row->value + AT_COUNT);
+        if (n > 0 && demand > supply)
+            return;
+        if (row->value[AT_OFFERED] == ASLEEP)
+            wake(f, token);
+        if (supply != WAKEUP_EVERYBODY)
+            supply -= demand < supply ? demand : supply;
+        work_add(&f->work, 2 * WORK_ROW_WALKED + key.len / WORK_BYTES_A_UNIT);
+        token = row_queue_next(f, waiters_of(key, id), token);
+    }
+}
+
+static void wake_key(struct family *f, struct bytes key)
+{
+    for (uint64_t id = 0; (id = row_queue_next(f, ids_of(f, key), id)) != 0;)
+        wake_queue(f, key, id);
+}
+
+void wakeup_note(struct family *f, struct bytes key)
+{
+    if (f->ready == NULL || rows_total(f->rows, SPACE_WAITS).count == 0)
+        return;
+    struct noted_keys *noted = &f->ready->wakeups;
+    size_t before = noted->len;
+    noted_keys_add(f, noted, f->database, key); /* First, because the lookup may evict the bytes of the key. */
+    if (row_queue_length(f, ids_of(f, key)) == 0)
+        noted->len = before;
+}
+
+struct noting {
+    struct family *f;
+    unsigned database;
+};
+
+static bool note_row(void *ctx, const struct row *row)
+{
+    struct noting *n = ctx;
+    struct row_queue q;
+    work_add(&n->f->work, WORK_ROW_WALKED + row->key_len / WORK_BYTES_A_UNIT);
+    if (row_queue_is_head(row, QUEUE_WAKEUP_IDS, &q) && (n->database == DATABASES || q.owner == n->database))
+        noted_keys_add(n->f, &n->f->ready->wakeups, (unsigned)q.owner, q.name);
+    return !n->f->out->failed;
+}
+
+void wakeup_note_all(struct family *f, unsigned database)
+{
+    if (f->level >= LEVEL_THIRD && noted_keys_begin_database(f, &f->ready->wakeups, database))
+        rows_walk_in(f->rows, SPACE_WAITS, 0, note_row, &(struct noting){f, database});
+}
+
+static int compare_notes(const void *a, const void *b)
+{
+    const struct noted_key *x = a, *y = b;
+    if (x->database != y->database)
+        return x->database < y->database ? -1 : 1;
+    if (x->key.len != y->key.len)
+        return x->key.len < y->key.len ? -1 : 1;
+    return memcmp(x->key.base, y->key.base, x->key.len);
+}
+
+/* A transaction may have noted one key thousands of times. Sorting finds the repeats. */
+void wakeup_serve(struct family *f)
+{
+    struct noted_keys *noted = &f->ready->wakeups;
+    struct noted_key note;
+    size_t n = 0;
+    for (size_t at = 0; noted_keys_next(noted, &at, &note);)
+        n++;
+    struct noted_key *notes = n == 0 ? NULL : family_scratch(f, n * sizeof *notes);
+    if (notes == NULL)
+        return;
+    for (size_t i = 0, at = 0; i < n; i++)
+        noted_keys_next(noted, &at, &notes[i]);
+    qsort(notes, n, sizeof *notes, compare_notes);
+    unsigned database = f->database;
+    for (size_t i = 0; i < n && !f->out->failed; i++) {
+        work_add(&f->work, WORK_ARGUMENT);
+        family_enter(f, notes[i].database);
+        if (i == 0 || compare_notes(&notes[i - 1], &notes[i]) != 0)
+            wake_key(f, notes[i].key);
+    }
+    family_enter(f, database);
+    free(notes);
+    noted->len = 0;
+}
+
+/* ---- Leaving ---- */
+
+/* Removes the waiter from its queues. If it was woken, what was meant for it is now for the next waiters. */
+static void give_way(struct family *f, const struct waiter *loaded)
+{
+    leave_queues(f, loaded);
+    uint8_t *copy = loaded->offered ? family_scratch(f, loaded->value.len) : NULL;
+    if (copy == NULL)
+        return;
+    struct waiter w;
+    memcpy(copy, loaded->value.base, loaded->value.len);
+    waiter_parse(bytes_at(copy, loaded->value.len), loaded->token, &w);
+    uint64_t id = queue_id(f, w.kind, tail_of(&w).group);
+    size_t at = WAITER_HEAD_BYTES;
+    for (uint32_t i = 0; i < w.n_keys; i++)
+        wake_queue(f, waiter_next_key(w.value, &at), id);
+    free(copy);
+}
+
+void wakeup_leave(struct family *f, const struct waiter *w)
+{
+    waiter_delete(f, w->token);
+    give_way(f, w);
+}
+
+void wakeup_pass_over(struct family *f, const struct waiter *w)
+{
+    set_state(f, w, PASSED_OVER, ROW_NO_EXPIRY);
+    give_way(f, w);
+}
+
+/* ---- Taking ---- */
+
+static bool has_supply(struct family *f, const struct waiter *w)
+{
+    size_t at = WAITER_HEAD_BYTES;
+    for (uint32_t i = 0; i < w->n_keys; i++)
+        if (supply_for(f, w, waiter_next_key(w->value, &at)) > 0)
+            return true;
+    return false;
+}
+
+/* Runs the command as its user, who may have lost the permission by now. */
+static void run_again(struct family *f, const struct waiter *w)
+{
+    struct command c = {0};
+    struct bytes encoded = tail_of(w).command;
+    size_t used;
+    if (command_decode(encoded.base, encoded.len, &c, &used) != 0) {
+        f->out->failed = true;
+    } else {
+        c.stamp = w->stamp;
+        f->at_once = true;
+        f->waited_ms = f->clock_ms - tail_of(w).since_ms;
+        if (users_admit(f, &c))
+            family_run(f, &c);
+        f->at_once = false;
+        f->waited_ms = 0;
+        f->caller = (struct caller){0};
+    }
+    command_release(&c);
+}
+
+/* The client may have connections to several nodes, and this one cannot know. So a session's waiter counts as asked for
+ * again, and is not withdrawn when this connection closes. */
+static void reply_later(struct family *f, const struct waiter *w)
+{
+    size_t mark = f->out->len;
+    outcome_later(f->out, w->token, w->session, "", 0);
+    if (w->session != 0)
+        outcome_later_again(f->out, mark);
+}
+
+static void sleep_again(struct family *f, const struct waiter *w)
+{
+    if (state_of(w) == PASSED_OVER)
+        join_queues(f, w);
+    set_state(f, w, ASLEEP, tail_of(w).until_ms);
+}
+
+bool wakeup_take(struct family *f, const struct waiter *w)
+{
+    if (w->offered && has_supply(f, w)) {
+        run_again(f, w);
+        wakeup_leave(f, w);
+        return true;
+    }
+    if (w->offered) /* If not, a node has received the same wake-up twice: from the leader and from the log. */
+        sleep_again(f, w);
+    reply_later(f, w);
+    return false;
+}

@@ -1,0 +1,15 @@
+/* job_holds.h - the jobs and workflows that each session holds, so that they are freed when the session ends. */
+#pragma once
+#include "store/jobs/jobs.h"
+
+#define SESSION_JOBS_MAX 1024
+
+/* False: the session holds SESSION_JOBS_MAX already, and the error has been replied. */
+bool job_holds_have_room(struct family *f, uint64_t session);
+/* `token` identifies the hold. `id` is that of a job, and empty for a workflow. */
+void job_holds_add(struct family *f, uint64_t session, uint64_t token, enum job_kind kind, struct bytes name,
+                   struct bytes id);
+void job_holds_remove(struct family *f, uint64_t session, uint64_t token);
+uint64_t job_holds_count(struct family *f, uint64_t session);
+/* The session has ended. Calls the module of each hold, after removing that hold. */
+void job_holds_drop_session(struct family *f, uint64_t session);

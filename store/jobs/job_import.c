@@ -1,0 +1,161 @@
+/* job_import.c - the stage is one record: u8 kind of its head, u64 number of parts, u64 hash of the name, the numbers,
+ * the references. */
+#include "store/jobs/job_import.h"
+#include "store/base/little.h"
+#include "store/jobs/queue_copy.h"
+#include "store/jobs/schedule_copy.h"
+#include "store/jobs/workflow_copy.h"
+#include <xxhash.h>
+
+#define STAGE_NAME bytes_of_text("stage")
+#define AT_NUMBERS 17
+#define AT_REFS (AT_NUMBERS + (size_t)8 * QUEUE_FIELDS)
+#define STAGE_BYTES (AT_REFS + (size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
+
+/* Both functions return false after replying with an error, and then leave the stage's trees to the caller. */
+static const struct {
+    enum job_kind kind;
+    size_t n_trees;
+    bool (*add_part)(struct family *f, struct job_stage *stage, const struct job_item *part);
+    /* Replaces what has that name. Takes over the stage's trees, if it has any. */
+    bool (*commit)(struct family *f, const struct job_stage *stage, const struct job_item *head);
+} importers[ITEM_HEADS] = {
+    [ITEM_QUEUE] = {JOB_KIND_QUEUE, QUEUE_TREES, queue_import_part, queue_import_commit},
+    [ITEM_WORKFLOW] = {JOB_KIND_WORKFLOW, 1, workflow_import_part, workflow_import_commit},
+    [ITEM_SCHEDULE] = {JOB_KIND_SCHEDULE, .commit = schedule_import},
+    [ITEM_DUE] = {JOB_KIND_CLAIM, .commit = period_claim_import},
+};
+
+/* ---- The stage ---- */
+
+static void load_stage(struct family *f, struct job_stage *ret)
+{
+    const struct row *row = jobs_record(f, JOB_KIND_STAGE, STAGE_NAME);
+    *ret = (struct job_stage){0};
+    if (row == NULL)
+        return;
+    ret->head = (enum item_kind)row->value[0];
+    ret->n_parts = (int64_t)little_u64(row->value + 1);
+    ret->name_hash = little_u64(row->value + 9);
+    for (size_t i = 0; i < QUEUE_FIELDS; i++)
+        ret->numbers[i] = (int64_t)little_u64(row->value + AT_NUMBERS + 8 * i);
+    memcpy(ret->refs, row->value + AT_REFS, sizeof ret->refs);
+}
+
+static void save_stage(struct family *f, const struct job_stage *stage)
+{
+    uint8_t value[STAGE_BYTES] = {(uint8_t)stage->head};
+    little_put_u64(value + 1, (uint64_t)stage->n_parts);
+    little_put_u64(value + 9, stage->name_hash);
+    for (size_t i = 0; i < QUEUE_FIELDS; i++)
+        little_put_u64(value + AT_NUMBERS + 8 * i, (uint64_t)stage->numbers[i]);
+    memcpy(value + AT_REFS, stage->refs, sizeof stage->refs);
+    if (stage->n_parts > 0)
+        jobs_put_record(f, JOB_KIND_STAGE, STAGE_NAME, bytes_at(value, sizeof value),
+                        jobs_after_ms(f, IMPORT_STAGED_MS));
+    else if (jobs_record(f, JOB_KIND_STAGE, STAGE_NAME) != NULL)
+        jobs_delete_record(f, JOB_KIND_STAGE, STAGE_NAME);
+}
+
+static void create_trees(struct family *f, struct job_stage *stage)
+{
+    struct job_tree t;
+    for (size_t i = 0; i < importers[stage->head].n_trees; i++) {
+        job_tree_create(f, &t);
+        job_tree_close(&t, stage->refs[i]);
+    }
+}
+
+static void discard_stage(struct family *f, struct job_stage *stage)
+{
+    struct job_tree t;
+    for (size_t i = 0; stage->n_parts > 0 && i < importers[stage->head].n_trees; i++) {
+        job_tree_open(f, stage->refs[i], &t);
+        job_tree_discard(&t);
+    }
+    *stage = (struct job_stage){0};
+}
+
+void job_import_timer(struct family *f)
+{
+    struct job_stage stage;
+    load_stage(f, &stage);
+    discard_stage(f, &stage);
+    save_stage(f, &stage);
+}
+
+/* ---- The command ---- */
+
+struct import {
+    struct family *f;
+    struct job_stage stage;
+    bool replaces;
+    int64_t n_written;
+};
+
+/* A record without earlier parts begins anew. Any other must find exactly its earlier parts, so none is ever missing. */
+static bool continues_stage(struct import *im, const struct job_item *item, int64_t earlier_parts)
+{
+    uint64_t name_hash = XXH3_64bits(item->text[FIELD_NAME].base, item->text[FIELD_NAME].len);
+    if (earlier_parts == 0) {
+        discard_stage(im->f, &im->stage);
+        im->stage.head = job_item_head(item->kind);
+        im->stage.name_hash = name_hash;
+    }
+    int64_t n = im->stage.head == job_item_head(item->kind) && im->stage.name_hash == name_hash ? im->stage.n_parts : 0;
+    if (n != earlier_parts)
+        jobs_refuse(
+            im->f, "REFUSED the %s record of '%.*s' expects %lld earlier parts, but %lld are staged; import again",
+            job_item_kind_name(item->kind), SHOW(item->text[FIELD_NAME]), (long long)earlier_parts, (long long)n);
+    return n == earlier_parts;
+}
+
+static bool import_item(struct import *im, const struct job_item *item)
+{
+    struct job_stage *stage = &im->stage;
+    if (item->kind >= ITEM_HEADS) {
+        if (stage->n_parts++ == 0)
+            create_trees(im->f, stage);
+        return importers[stage->head].add_part(im->f, stage, item);
+    }
+    if (!im->replaces && jobs_record(im->f, importers[item->kind].kind, item->text[FIELD_NAME]) != NULL) {
+        discard_stage(im->f, stage);
+        return true;
+    }
+    if (!importers[item->kind].commit(im->f, stage, item))
+        return false;
+    *stage = (struct job_stage){0};
+    im->n_written++;
+    return true;
+}
+
+static bool import_all(struct import *im, const struct command *c)
+{
+    struct job_item item;
+    char error[JOB_ERROR_TEXT_BYTES];
+    int64_t earlier_parts;
+    for (uint32_t at = 0, n; at < c->n_args; at += n) {
+        if (work_is_over_limit(&im->f->work)) {
+            family_refuse(im->f, REFUSAL_TOO_COSTLY);
+            return false;
+        }
+        n = job_item_read(c->args + at, c->n_args - at, &item, &earlier_parts, error);
+        work_add(&im->f->work, (uint64_t)n * WORK_ARGUMENT);
+        if (n == 0)
+            jobs_refuse(im->f, "ERR %s", error);
+        if (n == 0 || !continues_stage(im, &item, earlier_parts) || !import_item(im, &item))
+            return false;
+    }
+    return true;
+}
+
+void job_import_op(struct family *f, const struct command *c)
+{
+    struct import im = {.f = f, .replaces = (c->flags & CMD_NX) == 0};
+    load_stage(f, &im.stage);
+    if (import_all(&im, c))
+        outcome_int(f->out, im.n_written);
+    else
+        discard_stage(f, &im.stage);
+    save_stage(f, &im.stage);
+}

@@ -1,0 +1,155 @@
+/* job_queue.h - a queue and its jobs.
+ *
+ *     put --> DELAYED --its time--> WAITING --take--> ACTIVE --complete--> DONE
+ *                ^                     ^                 |
+ *                `-------- backoff ----+-- a failure, a timeout, or the end of the session
+ *                                      |                 `--no attempt left--> DEAD
+ *                                      `--retry-- DEAD or CANCELED
+ *
+ * Every operation costs O(log n), however many jobs are delayed or wait in groups that are at their limit.
+ *
+ * struct job_queue is large and refers to itself: declare it without an initializer, and never copy it. A queue that
+ * was only read needs no closing. A queue may be open several times only for reading. */
+#pragma once
+#include "store/jobs/job_tree.h"
+
+#define QUEUES_MAX 10000
+#define JOB_AUTO_ID_PREFIX "auto-"
+#define JOB_KEPT_MS_MIN 5000 /* A finished job stays at least so long, so that its waiters can fetch it. */
+
+enum job_state { JOB_WAITING, JOB_DELAYED, JOB_ACTIVE, JOB_DONE, JOB_DEAD, JOB_CANCELED, JOB_STATES }; /* Stored. */
+const char *job_state_name(enum job_state state);
+static inline bool job_state_is_finished(enum job_state state)
+{
+    return state >= JOB_DONE;
+}
+
+/* A copy of an ID, or of the name of a group or a batch. */
+struct job_name {
+    uint8_t len;
+    uint8_t base[JOB_ID_BYTES_MAX];
+};
+void job_name_set(struct job_name *name, struct bytes text);
+static inline struct bytes job_name_bytes(const struct job_name *name)
+{
+    return bytes_at(name->base, name->len);
+}
+
+struct job {
+    enum job_state state;
+    enum value_type payload_type, result_type;
+    int32_t priority;
+    uint32_t attempt;   /* How often it has been taken. */
+    uint32_t attempts;  /* 0: the queue's limit. */
+    int64_t timeout_ms; /* -1: the queue's. 0: none. */
+    uint64_t sequence;  /* The order of arrival. */
+    /* On the replicated clock. WAITING: since when. DELAYED: until when. ACTIVE: the deadline, or ROW_NO_EXPIRY.
+     * Finished: when it finished. */
+    int64_t at_ms;
+    uint64_t token, session;                     /* Of the latest attempt. */
+    int64_t created_ms, started_ms, finished_ms; /* Unix times; 0: not yet. */
+    struct job_name id, group, batch;
+};
+
+/* Texts are stored next to the job, so that a change of state does not rewrite them. */
+enum job_text { JOB_PAYLOAD = 1, JOB_RESULT, JOB_ERROR, JOB_PROGRESS };
+
+/* The counts include jobs that retention has removed. */
+struct job_batch {
+    uint64_t total, done, dead, canceled;
+    uint64_t kept; /* The batch is deleted with its last job. */
+};
+static inline uint64_t job_batch_pending(const struct job_batch *b)
+{
+    return b->total - b->done - b->dead - b->canceled;
+}
+
+/* The numbers in a queue's record, in their stored order. */
+enum queue_field {
+    /* JOB_STATES counts of jobs come first, each at its enum job_state. */
+    QUEUE_UNGROUPED = JOB_STATES, /* Waiting jobs without a group. */
+    QUEUE_READY_GROUPS,           /* Groups with a job that can be taken. The jobs without a group count as one. */
+    QUEUE_SEQUENCE,               /* Of the latest job. */
+    QUEUE_TOTAL_DONE,
+    QUEUE_TOTAL_FAILED, /* Attempts. */
+    QUEUE_TOTAL_DEAD,
+    QUEUE_PAUSED,
+    /* Settings. */
+    QUEUE_ATTEMPTS,
+    QUEUE_BACKOFF_MS,
+    QUEUE_MAX_BACKOFF_MS,
+    QUEUE_TIMEOUT_MS,
+    QUEUE_PER_GROUP,
+    QUEUE_CONCURRENCY,
+    QUEUE_MAX_JOBS,
+    QUEUE_KEEP_MS,
+    QUEUE_KEEP_COUNT,
+    QUEUE_KEEP_DEAD_MS,
+    QUEUE_KEEP_DEAD_COUNT,
+    QUEUE_FIELDS
+};
+
+enum queue_tree { TREE_JOBS, TREE_WAITING, TREE_LIVE, TREE_REST, QUEUE_TREES };
+
+struct job_queue {
+    struct family *f;
+    struct bytes name; /* Must stay valid until the queue is closed. */
+    bool exists;
+    int64_t fields[QUEUE_FIELDS];
+    int64_t due_ms; /* No timer of a job expires earlier. */
+    struct job_tree trees[QUEUE_TREES];
+};
+
+/* Returns whether the queue exists. If not, it reads as empty, and must be created before it is changed. */
+bool job_queue_open(struct family *f, struct bytes name, struct job_queue *ret);
+/* False: the cluster has QUEUES_MAX queues. Does nothing if the queue exists. */
+bool job_queue_create(struct job_queue *q);
+/* Writes the queue, and wakes its waiters after the command. */
+void job_queue_close(struct job_queue *q);
+/* Instead of closing: deletes the queue with all its jobs. */
+void job_queue_delete(struct job_queue *q);
+void job_queue_configure(struct job_queue *q, enum queue_field setting, int64_t value);
+
+static inline int64_t job_queue_unfinished(const struct job_queue *q)
+{
+    return q->fields[JOB_WAITING] + q->fields[JOB_DELAYED] + q->fields[JOB_ACTIVE];
+}
+/* An upper bound of the jobs that can be taken now. It is 0 exactly if there is none. */
+uint64_t job_queue_available(const struct job_queue *q);
+
+bool job_queue_find(struct job_queue *q, struct bytes id, struct job *ret);
+/* The job that a worker gets next. False: none can be taken now. */
+bool job_queue_next(struct job_queue *q, struct job *ret);
+/* The bytes are borrowed, like those of a tree's entry. */
+bool job_queue_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes *ret);
+void job_queue_set_text(struct job_queue *q, const struct job *job, enum job_text which, struct bytes text);
+void job_queue_clear_text(struct job_queue *q, const struct job *job, enum job_text which);
+bool job_queue_batch(struct job_queue *q, struct bytes name, struct job_batch *ret);
+/* Adds finished jobs that are no longer stored to the counts of a batch. Does nothing if the batch has no job. */
+void job_queue_count_removed(struct job_queue *q, struct bytes name, struct job_batch removed);
+
+/* A position in a listing. Zero is before the first job. */
+struct job_cursor {
+    int64_t at_ms;
+    uint64_t sequence;
+};
+/* The first job at or after the cursor: of a state in the order of at_ms, or of a batch in the order of arrival. */
+bool job_queue_seek(struct job_queue *q, enum job_state state, struct job_cursor from, struct job *ret);
+bool job_queue_seek_batch(struct job_queue *q, struct bytes batch, struct job_cursor from, struct job *ret);
+/* The job of a state that has n_newer jobs after it in the order of at_ms. */
+bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n_newer, struct job *ret);
+
+/* Adds a job whose ID is new, in any state but ACTIVE. Sets its sequence number, and its ID if that is empty. */
+void job_queue_add(struct job_queue *q, struct job *job, struct bytes payload);
+/* Changes the state of a job as it was found, and stores it with its other fields. `session` and `token` must be new
+ * for ACTIVE, and otherwise unchanged. */
+void job_queue_move(struct job_queue *q, struct job *job, enum job_state state, int64_t at_ms);
+/* Moves it to DELAYED, or to WAITING if the delay is 0. */
+void job_queue_requeue(struct job_queue *q, struct job *job, int64_t delay_ms);
+/* Moves it to a finished state. */
+void job_queue_finish(struct job_queue *q, struct job *job, enum job_state state);
+/* Removes a finished job. */
+void job_queue_remove(struct job_queue *q, const struct job *job);
+
+/* When the oldest job of a finished state is to be removed, given the time at which it finished. */
+int64_t job_queue_removal_ms(const struct job_queue *q, enum job_state state, int64_t finished_ms);

@@ -1,0 +1,81 @@
+/* job_record.c - numbers are big-endian. A job's record keeps its length, so that a change of state rewrites one leaf
+ * of the tree and none of its parents. */
+#include "store/jobs/job_record.h"
+#include <assert.h>
+
+#define TIME_BYTES 6 /* Enough for a Unix time in ms, and for JOB_MS_MAX. */
+
+const char *job_state_name(enum job_state state)
+{
+    static const char *const names[JOB_STATES] = {"waiting", "delayed", "active", "done", "dead", "canceled"};
+    return names[state];
+}
+
+void job_name_set(struct job_name *name, struct bytes text)
+{
+    assert(text.len <= sizeof name->base);
+    name->len = (uint8_t)text.len;
+    if (text.len > 0)
+        memmove(name->base, text.base, text.len);
+}
+
+struct bytes job_record_encode(const struct job *job, struct job_key *ret)
+{
+    job_key_begin(ret, (uint8_t)job->state);
+    job_key_add_number(ret, job->payload_type, 1);
+    job_key_add_number(ret, job->result_type, 1);
+    job_key_add_number(ret, (uint64_t)(JOB_PRIORITY_MAX - job->priority), 3);
+    job_key_add_number(ret, job->attempt, 3);
+    job_key_add_number(ret, job->attempts, 3);
+    job_key_add_number(ret, (uint64_t)(job->timeout_ms + 1), TIME_BYTES);
+    job_key_add_number(ret, job->sequence, 8);
+    job_key_add_number(ret, (uint64_t)job->at_ms, 8);
+    job_key_add_number(ret, job->token, 8);
+    job_key_add_number(ret, job->session, 8);
+    job_key_add_number(ret, (uint64_t)job->created_ms, TIME_BYTES);
+    job_key_add_number(ret, (uint64_t)job->started_ms, TIME_BYTES);
+    job_key_add_number(ret, (uint64_t)job->finished_ms, TIME_BYTES);
+    job_key_add_counted(ret, job_name_bytes(&job->group));
+    job_key_add_counted(ret, job_name_bytes(&job->batch));
+    return job_key_bytes(ret);
+}
+
+void job_record_decode(struct bytes value, struct job *ret)
+{
+    const uint8_t *at = value.base;
+    ret->state = (enum job_state)job_key_take_number(&at, 1);
+    ret->payload_type = (enum value_type)job_key_take_number(&at, 1);
+    ret->result_type = (enum value_type)job_key_take_number(&at, 1);
+    ret->priority = JOB_PRIORITY_MAX - (int32_t)job_key_take_number(&at, 3);
+    ret->attempt = (uint32_t)job_key_take_number(&at, 3);
+    ret->attempts = (uint32_t)job_key_take_number(&at, 3);
+    ret->timeout_ms = (int64_t)job_key_take_number(&at, TIME_BYTES) - 1;
+    ret->sequence = job_key_take_number(&at, 8);
+    ret->at_ms = (int64_t)job_key_take_number(&at, 8);
+    ret->token = job_key_take_number(&at, 8);
+    ret->session = job_key_take_number(&at, 8);
+    ret->created_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->started_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->finished_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    job_name_set(&ret->group, bytes_at(at + 1, at[0]));
+    at += 1 + ret->group.len;
+    job_name_set(&ret->batch, bytes_at(at + 1, at[0]));
+    assert(at + 1 + ret->batch.len == value.base + value.len);
+}
+
+struct bytes job_record_encode_batch(const struct job_batch *batch, struct job_key *ret)
+{
+    const uint64_t counts[] = {batch->total, batch->done, batch->dead, batch->canceled, batch->kept};
+    ret->len = 0;
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
+        job_key_add_number(ret, counts[i], 8);
+    return job_key_bytes(ret);
+}
+
+void job_record_decode_batch(struct bytes value, struct job_batch *ret)
+{
+    uint64_t *const counts[] = {&ret->total, &ret->done, &ret->dead, &ret->canceled, &ret->kept};
+    const uint8_t *at = value.base;
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
+        *counts[i] = job_key_take_number(&at, 8);
+}

@@ -1,0 +1,25 @@
+/* job_time.h - the cluster's Unix time: the replicated clock plus an offset, which one shared record holds.
+ *
+ * The first record that a command stores starts the time from the wall clock of the receiving node. That time is
+ * provisional until the leader sets the offset with OP_JOBS_TIME (node/server/cluster/wall_clocks.h). The leader also corrects
+ * the offset later, so the time can step in both directions. jobs_time_ms() in jobs.h reads it. */
+#pragma once
+#include "store/text/calendar.h"
+#include "store/jobs/jobs.h"
+
+#define JOB_TIME_MS_MAX (CALENDAR_END_S * 1000 - 1)
+
+/* Starts the time from the running command, unless it has been started. Invalidates borrowed rows. */
+void job_time_start(struct family *f);
+/* False: the time has not been started, or is provisional. */
+bool job_time_offset(struct family *f, int64_t *ret_ms);
+bool job_time_is_provisional(struct family *f);
+/* Converts a reading of the provisional time to what the confirmed time was at that moment. */
+int64_t job_time_confirmed_ms(struct family *f, int64_t provisional_ms);
+/* The timer of a record that is to expire at this Unix time. */
+int64_t job_time_timer_ms(struct family *f, int64_t unix_ms);
+
+/* OP_JOBS_TIME. */
+void job_time_op_set(struct family *f, const struct command *c);
+/* The timer of the shared record, which moves the timers of the schedules after a correction. */
+void job_time_timer(struct family *f);

@@ -1,0 +1,265 @@
+/* jobs.c - SPACE_JOBS has three forms of keys:
+ *
+ *     u64 0, u8 kind, name    a record
+ *     u64 id, u64 number      a part of a tree (parts.c); an id is never 0
+ *     u64 id                  a deleted subtree that is being freed (btree_parts.c)
+ *
+ * A topic is encoded as u8 kind, u64 number, u16 length of the name, the name, the detail. */
+#include "store/jobs/jobs.h"
+#include "store/base/little.h"
+#include "store/context/btree_parts.h"
+#include "store/jobs/job_import.h"
+#include "store/jobs/job_time.h"
+#include "store/jobs/period_claims.h"
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/schedule.h"
+#include "store/coordination/wakeup.h"
+#include "store/jobs/workflow_ops.h"
+#include "store/jobs/workflow_rules.h"
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define RECORD_HEAD_BYTES 9
+#define RECORD_KEY_BYTES_MAX (RECORD_HEAD_BYTES + JOB_NAME_BYTES_MAX)
+#define TRASH_KEY_BYTES 8
+#define TOPIC_HEAD_BYTES 11
+#define TOPIC_BYTES_MAX (TOPIC_HEAD_BYTES + JOB_NAME_BYTES_MAX + JOB_ID_BYTES_MAX)
+#define REFUSAL_BYTES_MAX 2048
+#define UTF8_CONTINUES(byte) (((byte) & 0xc0) == 0x80)
+#define DUE_WORK_MAX (5000 * WORK_A_US) /* After so much, the other timers of an entry are left for the next one. */
+
+/* ---- Records ---- */
+
+static struct bytes record_key(enum job_kind kind, struct bytes name, uint8_t key[RECORD_KEY_BYTES_MAX])
+{
+    assert(name.len > 0 && name.len <= JOB_NAME_BYTES_MAX);
+    little_put_u64(key, 0);
+    key[RECORD_HEAD_BYTES - 1] = (uint8_t)kind;
+    memcpy(key + RECORD_HEAD_BYTES, name.base, name.len);
+    return bytes_at(key, RECORD_HEAD_BYTES + name.len);
+}
+
+static const struct row *row_of(struct family *f, struct bytes key)
+{
+    const struct row *row = rows_get_in(f->rows, SPACE_JOBS, key.base, key.len);
+    work_add(&f->work, WORK_PART_READ + (row == NULL ? 0 : row->value_len) / WORK_PART_BYTES_A_UNIT);
+    return row;
+}
+
+const struct row *jobs_record(struct family *f, enum job_kind kind, struct bytes name)
+{
+    uint8_t key[RECORD_KEY_BYTES_MAX];
+    return row_of(f, record_key(kind, name, key));
+}
+
+void jobs_put_record(struct family *f, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms)
+{
+    uint8_t buffer[RECORD_KEY_BYTES_MAX];
+    struct bytes key = record_key(kind, name, buffer);
+    family_put_in(f, SPACE_JOBS, key, row_of(f, key), VALUE_RAW, value, (struct expiry){.ms = due_ms});
+    if (kind != JOB_KIND_SHARED)
+        job_time_start(f);
+}
+
+void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name)
+{
+    uint8_t buffer[RECORD_KEY_BYTES_MAX];
+    struct bytes key = record_key(kind, name, buffer);
+    family_delete_in(f, SPACE_JOBS, key, row_of(f, key));
+}
+
+/* ---- Timers ---- */
+
+int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n)
+{
+    int64_t ms = first_ms;
+    for (uint32_t i = 1; i < n && ms > 0 && ms < max_ms; i++)
+        ms = 2 * ms < max_ms ? 2 * ms : max_ms;
+    return ms;
+}
+
+static void run_timer(struct family *f, struct bytes key, const struct row *row)
+{
+    if (key.len == TRASH_KEY_BYTES) {
+        btree_parts_collect(f, key, family_value(row));
+        return;
+    }
+    struct bytes name = bytes_at(key.base + RECORD_HEAD_BYTES, key.len - RECORD_HEAD_BYTES);
+    switch ((enum job_kind)key.base[RECORD_HEAD_BYTES - 1]) {
+    case JOB_KIND_STAGE:
+        job_import_timer(f);
+        break;
+    case JOB_KIND_QUEUE:
+        queue_timer(f, name);
+        break;
+    case JOB_KIND_WORKFLOW:
+        workflow_timer(f, name);
+        break;
+    case JOB_KIND_SCHEDULE_PAYLOAD:
+        break;
+    case JOB_KIND_SCHEDULE:
+        schedule_timer(f, name);
+        break;
+    case JOB_KIND_CLAIM:
+        period_claim_timer(f, name);
+        break;
+    case JOB_KIND_SHARED: /* No other shared record has a timer. */
+        job_time_timer(f);
+        break;
+    }
+}
+
+void jobs_op_due(struct family *f, const struct command *c)
+{
+    uint64_t before = f->work.done;
+    int64_t n = 0;
+    for (uint32_t i = 0; i < c->n_args; i++) {
+        const struct row *row = row_of(f, c->args[i]);
+        if (row != NULL && family_row_due(f, row) && f->work.done - before < DUE_WORK_MAX) {
+            run_timer(f, c->args[i], row);
+            row = row_of(f, c->args[i]);
+            n++;
+        }
+        if (row != NULL)
+            family_note_in(f, SPACE_JOBS, c->args[i], row->expire_ms);
+    }
+    outcome_int(f->out, n);
+}
+
+/* ---- Commands ---- */
+
+bool jobs_read_args(struct family *f, const struct command *c, struct job_args *ret)
+{
+    char error[JOB_ERROR_TEXT_BYTES];
+    if (job_args_read((enum command_op)c->op, c->args, c->n_args, ret, error))
+        return true;
+    jobs_refuse(f, "%s", error);
+    return false;
+}
+
+void jobs_refuse(struct family *f, const char *format, ...)
+{
+    char text[REFUSAL_BYTES_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    outcome_refusal(f->out, REFUSAL_JOBS, text, strlen(text));
+}
+
+struct bytes jobs_truncate_reason(struct bytes reason)
+{
+    if (reason.len <= JOBS_ERROR_BYTES_MAX)
+        return reason;
+    size_t len = JOBS_ERROR_BYTES_MAX;
+    while (len > JOBS_ERROR_BYTES_MAX - 3 && UTF8_CONTINUES(reason.base[len]))
+        len--;
+    return bytes_at(reason.base, len);
+}
+
+void jobs_reply_name(struct family *f, const char *name)
+{
+    outcome_bulk(f->out, name, strlen(name));
+}
+
+void jobs_reply_int(struct family *f, const char *name, int64_t n)
+{
+    jobs_reply_name(f, name);
+    outcome_int(f->out, n);
+}
+
+void jobs_reply_text(struct family *f, const char *name, struct bytes text)
+{
+    jobs_reply_name(f, name);
+    outcome_bulk(f->out, text.base, text.len);
+}
+
+void jobs_reply_int_or_nil(struct family *f, const char *name, int64_t n)
+{
+    jobs_reply_name(f, name);
+    if (n == 0)
+        outcome_nil(f->out);
+    else
+        outcome_int(f->out, n);
+}
+
+void jobs_reply_text_or_nil(struct family *f, const char *name, struct bytes text)
+{
+    jobs_reply_name(f, name);
+    if (text.len == 0)
+        outcome_nil(f->out);
+    else
+        outcome_bulk(f->out, text.base, text.len);
+}
+
+/* ---- Blocking ---- */
+
+static struct bytes topic_encode(struct job_topic topic, uint8_t to[TOPIC_BYTES_MAX])
+{
+    assert(topic.name.len <= JOB_NAME_BYTES_MAX && topic.detail.len <= JOB_ID_BYTES_MAX);
+    to[0] = (uint8_t)topic.kind;
+    little_put_u64(to + 1, topic.number);
+    little_put_u16(to + 9, (uint16_t)topic.name.len);
+    memcpy(to + TOPIC_HEAD_BYTES, topic.name.base, topic.name.len);
+    if (topic.detail.len > 0)
+        memcpy(to + TOPIC_HEAD_BYTES + topic.name.len, topic.detail.base, topic.detail.len);
+    return bytes_at(to, TOPIC_HEAD_BYTES + topic.name.len + topic.detail.len);
+}
+
+static struct job_topic topic_decode(struct bytes encoded)
+{
+    struct bytes name = bytes_at(encoded.base + TOPIC_HEAD_BYTES, little_u16(encoded.base + 9));
+    return (struct job_topic){.kind = (enum job_topic_kind)encoded.base[0],
+                              .number = little_u64(encoded.base + 1),
+                              .name = name,
+                              .detail = bytes_at(name.base + name.len, encoded.len - TOPIC_HEAD_BYTES - name.len)};
+}
+
+/* Waiters are filed by database. All topics are filed under database 0. */
+void jobs_wait(struct family *f, struct job_topic topic, int64_t wait_ms)
+{
+    uint8_t buffer[TOPIC_BYTES_MAX];
+    if (f->at_once || wait_ms == 0) {
+        outcome_nil_array(f->out);
+        return;
+    }
+    struct bytes key = topic_encode(topic, buffer);
+    const struct wait want = {.kind = WAIT_FOR_JOBS, .count = 1, .keys = &key, .n_keys = 1};
+    unsigned database = family_enter(f, 0);
+    if (wakeup_queue_full(f, &want, key))
+        family_refuse_queue_full(f, topic.name);
+    else
+        wait_begin(f, &want, wait_ms);
+    family_enter(f, database);
+}
+
+void jobs_wake(struct family *f, struct job_topic topic)
+{
+    uint8_t buffer[TOPIC_BYTES_MAX];
+    unsigned database = family_enter(f, 0);
+    wakeup_note(f, topic_encode(topic, buffer));
+    family_enter(f, database);
+}
+
+void jobs_wake_all(struct family *f)
+{
+    wakeup_note_all(f, 0);
+}
+
+uint64_t jobs_supply(struct family *f, struct bytes encoded)
+{
+    struct job_topic topic = topic_decode(encoded);
+    switch (topic.kind) {
+    case TOPIC_TAKE:
+    case TOPIC_TAKE_OR_EMPTY:
+    case TOPIC_JOB:
+    case TOPIC_BATCH:
+        return queue_supply(f, topic);
+    case TOPIC_WORKFLOW_START:
+    case TOPIC_WORKFLOW_STEP:
+    case TOPIC_WORKFLOW_END:
+        return workflow_supply(f, topic);
+    }
+    return WAKEUP_EVERYBODY;
+}

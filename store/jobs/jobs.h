@@ -1,0 +1,91 @@
+/* jobs.h - what queues, workflows and schedules have in common. Feature level 3.
+ *
+ * Like locks, they have names of their own, outside the keys and the databases. Each is one row of SPACE_JOBS, its
+ * record, and may own B+ trees (job_tree.h). The expiry of a record is its timer: the leader then proposes OP_JOBS_DUE,
+ * which calls the record's module. Nothing is deleted by that alone. */
+#pragma once
+#include "store/codec/job_args.h"
+#include "store/context/family.h"
+
+/* For "%.*s". */
+#define SHOW(bytes) (int)(bytes).len, (const char *)(bytes).base
+
+/* Stored in the keys of rows. workflow.c uses capital letters in the tree of names. */
+enum job_kind {
+    JOB_KIND_QUEUE = 'q',
+    JOB_KIND_WORKFLOW = 'w',
+    JOB_KIND_SCHEDULE = 's',
+    JOB_KIND_SCHEDULE_PAYLOAD = 'p',
+    JOB_KIND_CLAIM = 'c',
+    JOB_KIND_SHARED = 'x',
+    JOB_KIND_STAGE = 'i', /* Of an import. */
+};
+
+/* ---- Records ---- */
+
+/* NULL: there is none. A record whose timer has expired is returned, too. */
+const struct row *jobs_record(struct family *f, enum job_kind kind, struct bytes name);
+/* due_ms: when to call the module, on the replicated clock, or ROW_NO_EXPIRY. `name` must not point into a row. */
+void jobs_put_record(struct family *f, enum job_kind kind, struct bytes name, struct bytes value, int64_t due_ms);
+void jobs_delete_record(struct family *f, enum job_kind kind, struct bytes name);
+/* The replicated clock after so many ms. */
+static inline int64_t jobs_after_ms(const struct family *f, int64_t ms)
+{
+    return family_expiry(f, ms, 0).ms;
+}
+/* The cluster's Unix time in ms (job_time.h). It can step, so durations use the replicated clock. Invalidates borrowed
+ * rows. */
+int64_t jobs_time_ms(struct family *f);
+
+/* The delay after the n-th failure, counted from 1. It doubles up to max_ms, but is never below first_ms. */
+int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n);
+
+/* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */
+void jobs_op_due(struct family *f, const struct command *c);
+
+/* ---- Commands ---- */
+
+/* Reads the arguments of the command. False: the error has been replied. */
+bool jobs_read_args(struct family *f, const struct command *c, struct job_args *ret);
+/* Replies with an error. The text begins with the error code. */
+void jobs_refuse(struct family *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The first JOBS_ERROR_BYTES_MAX bytes. Does not split a UTF-8 character. */
+struct bytes jobs_truncate_reason(struct bytes reason);
+
+/* Each appends a name and a value to a MAP. */
+void jobs_reply_name(struct family *f, const char *name);
+void jobs_reply_int(struct family *f, const char *name, int64_t n);
+void jobs_reply_text(struct family *f, const char *name, struct bytes text);
+/* These reply nil for 0 and for an empty text. */
+void jobs_reply_int_or_nil(struct family *f, const char *name, int64_t n);
+void jobs_reply_text_or_nil(struct family *f, const char *name, struct bytes text);
+
+/* ---- Blocking ----
+ * A blocked command waits for a topic, in a replicated queue of wakeup.h. When the topic has a supply, the command is
+ * run again with f->at_once set. */
+
+enum job_topic_kind { /* Stored in rows. */
+                      TOPIC_TAKE,
+                      TOPIC_TAKE_OR_EMPTY,
+                      TOPIC_JOB,
+                      TOPIC_BATCH,
+                      TOPIC_WORKFLOW_START,
+                      TOPIC_WORKFLOW_STEP,
+                      TOPIC_WORKFLOW_END,
+};
+
+struct job_topic {
+    enum job_topic_kind kind;
+    struct bytes name;   /* Of the queue or workflow. */
+    struct bytes detail; /* At most JOB_ID_BYTES_MAX. */
+    uint64_t number;
+};
+
+/* Replies LATER. If the command may not block or wait_ms is 0, replies with the null array, as a timeout does. */
+void jobs_wait(struct family *f, struct job_topic topic, int64_t wait_ms);
+/* The topic may have a supply now. Its waiters are woken after the command. Invalidates borrowed rows. */
+void jobs_wake(struct family *f, struct job_topic topic);
+/* The same for all topics, at the cost of a walk over all waiters. */
+void jobs_wake_all(struct family *f);
+/* For wakeup.c: how many waiters of the encoded topic can continue; WAKEUP_EVERYBODY if all. */
+uint64_t jobs_supply(struct family *f, struct bytes topic);

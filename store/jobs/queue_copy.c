@@ -1,0 +1,236 @@
+/* queue_copy.c - jobs are exported in their order of arrival, and get new sequence numbers when they are imported.
+ * Sessions are not copied, so an active job becomes a waiting one, and gets its attempt back. */
+#include "store/jobs/queue_copy.h"
+#include "store/text/number.h"
+#include "store/jobs/queue_ops.h"
+#include <stdlib.h>
+
+#define AUTO_ID_MAX (1ll << 53) /* No queue counts that far by itself. */
+
+/* The numbers from QUEUE_SEQUENCE on. The earlier ones follow from the jobs. */
+static const enum item_field head_fields[QUEUE_FIELDS] = {
+    [QUEUE_SEQUENCE] = FIELD_TOTAL_PUT,
+    [QUEUE_TOTAL_DONE] = FIELD_TOTAL_DONE,
+    [QUEUE_TOTAL_FAILED] = FIELD_TOTAL_FAILED,
+    [QUEUE_TOTAL_DEAD] = FIELD_TOTAL_DEAD,
+    [QUEUE_PAUSED] = FIELD_PAUSED,
+    [QUEUE_ATTEMPTS] = FIELD_ATTEMPTS,
+    [QUEUE_BACKOFF_MS] = FIELD_BACKOFF,
+    [QUEUE_MAX_BACKOFF_MS] = FIELD_MAX_BACKOFF,
+    [QUEUE_TIMEOUT_MS] = FIELD_TIMEOUT,
+    [QUEUE_PER_GROUP] = FIELD_PER_GROUP,
+    [QUEUE_CONCURRENCY] = FIELD_CONCURRENCY,
+    [QUEUE_MAX_JOBS] = FIELD_MAX_JOBS,
+    [QUEUE_KEEP_MS] = FIELD_KEEP,
+    [QUEUE_KEEP_COUNT] = FIELD_KEEP_COUNT,
+    [QUEUE_KEEP_DEAD_MS] = FIELD_KEEP_DEAD,
+    [QUEUE_KEEP_DEAD_COUNT] = FIELD_KEEP_DEAD_COUNT,
+};
+
+static const enum item_field text_fields[] = {[JOB_PAYLOAD] = FIELD_PAYLOAD,
+                                              [JOB_RESULT] = FIELD_RESULT,
+                                              [JOB_ERROR] = FIELD_ERROR,
+                                              [JOB_PROGRESS] = FIELD_PROGRESS};
+
+/* ---- Export ---- */
+
+static bool export_job(struct job_export *e, struct job_queue *q, const struct job *job)
+{
+    bool is_active = job->state == JOB_ACTIVE;
+    int64_t age_ms = (int64_t)e->f->clock_ms - job->at_ms;
+    struct bytes text;
+    job_export_begin(e, ITEM_JOB, q->name);
+    job_export_text(e, FIELD_ID, job_name_bytes(&job->id));
+    job_export_number(e, FIELD_STATE, is_active ? JOB_WAITING : job->state);
+    job_export_nonzero(e, FIELD_TYPE, job->payload_type);
+    job_export_nonzero(e, FIELD_RESULT_TYPE, job->result_type);
+    job_export_nonzero(e, FIELD_PRIORITY, job->priority);
+    job_export_nonempty(e, FIELD_GROUP, job_name_bytes(&job->group));
+    job_export_nonempty(e, FIELD_BATCH, job_name_bytes(&job->batch));
+    job_export_nonzero(e, FIELD_ATTEMPT, job->attempt - is_active);
+    job_export_nonzero(e, FIELD_ATTEMPTS, job->attempts);
+    if (job->timeout_ms >= 0)
+        job_export_number(e, FIELD_TIMEOUT, job->timeout_ms);
+    if (job->state == JOB_DELAYED)
+        job_export_time_left(e, FIELD_DUE_IN, job->at_ms);
+    else if (!is_active && age_ms > 0)
+        job_export_number(e, FIELD_AGE, age_ms < JOB_MS_MAX ? age_ms : JOB_MS_MAX);
+    job_export_nonzero(e, FIELD_CREATED_AT, job->created_ms);
+    job_export_nonzero(e, FIELD_STARTED_AT, job->started_ms);
+    job_export_nonzero(e, FIELD_FINISHED_AT, job->finished_ms);
+    for (enum job_text which = JOB_PAYLOAD; which <= JOB_PROGRESS; which++)
+        if (job_queue_text(q, job, which, &text))
+            job_export_text(e, text_fields[which], text);
+    return job_export_end(e);
+}
+
+/* A batch needs an item only if it counts jobs that were removed. That item follows the batch's first job. */
+static bool export_batch_of(struct job_export *e, struct job_queue *q, const struct job *job)
+{
+    struct bytes name = job_name_bytes(&job->batch);
+    struct job_cursor at = {0};
+    struct job_batch b;
+    struct job member;
+    if (name.len == 0 || !job_queue_batch(q, name, &b) || b.kept == b.total ||
+        !job_queue_seek_batch(q, name, at, &member) || member.sequence != job->sequence)
+        return true;
+    for (; job_queue_seek_batch(q, name, at, &member); at.sequence = member.sequence + 1) {
+        b.done -= member.state == JOB_DONE;
+        b.dead -= member.state == JOB_DEAD;
+        b.canceled -= member.state == JOB_CANCELED;
+    }
+    job_export_begin(e, ITEM_BATCH, q->name);
+    job_export_text(e, FIELD_BATCH, name);
+    job_export_number(e, FIELD_TOTAL_DONE, (int64_t)b.done);
+    job_export_number(e, FIELD_TOTAL_DEAD, (int64_t)b.dead);
+    job_export_number(e, FIELD_TOTAL_CANCELED, (int64_t)b.canceled);
+    return job_export_end(e);
+}
+
+struct place {
+    struct job_cursor at;
+    enum job_state state;
+};
+
+static int compare_arrival(const void *a, const void *b)
+{
+    uint64_t x = ((const struct place *)a)->at.sequence, y = ((const struct place *)b)->at.sequence;
+    return (x > y) - (x < y);
+}
+
+/* No tree has the order of arrival. Returns the number of places, at most `max`. */
+static size_t sort_jobs(struct job_queue *q, struct place *places, size_t max)
+{
+    struct job job;
+    size_t n = 0;
+    for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++) {
+        for (struct job_cursor at = {0}; n < max && job_queue_seek(q, state, at, &job); at.sequence++) {
+            at = (struct job_cursor){job.at_ms, job.sequence};
+            places[n++] = (struct place){at, state};
+        }
+    }
+    qsort(places, n, sizeof *places, compare_arrival);
+    return n;
+}
+
+bool queue_export(struct job_export *e, struct bytes name)
+{
+    struct job_queue q;
+    struct job job;
+    size_t n = 0;
+    job_queue_open(e->f, name, &q);
+    job_export_begin(e, ITEM_QUEUE, name);
+    for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_FIELDS; i++)
+        job_export_number(e, head_fields[i], q.fields[i]);
+    for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
+        n += (size_t)q.fields[state];
+    struct place *places = family_scratch(e->f, (n + 1) * sizeof *places);
+    bool ok = places != NULL && job_export_end(e);
+    n = ok ? sort_jobs(&q, places, n) : 0;
+    for (size_t i = 0; ok && i < n; i++)
+        ok = job_queue_seek(&q, places[i].state, places[i].at, &job) && export_job(e, &q, &job) &&
+             export_batch_of(e, &q, &job);
+    free(places);
+    return ok;
+}
+
+/* ---- Import ---- */
+
+/* Gives the staged jobs to a queue that has none. */
+static void take_stage(struct job_queue *q, const struct job_stage *stage)
+{
+    memcpy(q->fields, stage->numbers, (QUEUE_SEQUENCE + 1) * sizeof *q->fields);
+    for (size_t i = 0; i < QUEUE_TREES; i++)
+        job_tree_open(q->f, stage->refs[i], &q->trees[i]);
+}
+
+/* A later QUEUE PUT must not generate the ID of an imported job. */
+static void reserve_auto_id(struct job_queue *q, struct bytes id)
+{
+    size_t len = strlen(JOB_AUTO_ID_PREFIX);
+    int64_t n;
+    if (bytes_begin(id, JOB_AUTO_ID_PREFIX) && number_read_int(id.base + len, id.len - len, &n) && n <= AUTO_ID_MAX &&
+        n > q->fields[QUEUE_SEQUENCE])
+        q->fields[QUEUE_SEQUENCE] = n - 1;
+}
+
+/* The replicated clock has no times before 0, so an age is at most that of the clock. */
+static void describe_job(struct family *f, const struct job_item *item, struct job *ret)
+{
+    const int64_t *n = item->number;
+    int64_t since_ms = jobs_after_ms(f, 0) - n[FIELD_AGE];
+    bool is_active = n[FIELD_STATE] == JOB_ACTIVE;
+    *ret = (struct job){.state = is_active ? JOB_WAITING : (enum job_state)n[FIELD_STATE],
+                        .payload_type = (enum value_type)n[FIELD_TYPE],
+                        .result_type = (enum value_type)n[FIELD_RESULT_TYPE],
+                        .priority = (int32_t)n[FIELD_PRIORITY],
+                        .attempt = (uint32_t)n[FIELD_ATTEMPT],
+                        .attempts = (uint32_t)n[FIELD_ATTEMPTS],
+                        .timeout_ms = item->has[FIELD_TIMEOUT] ? n[FIELD_TIMEOUT] : -1,
+                        .at_ms = since_ms > 0 ? since_ms : 0,
+                        .created_ms = n[FIELD_CREATED_AT],
+                        .started_ms = n[FIELD_STARTED_AT],
+                        .finished_ms = n[FIELD_FINISHED_AT]};
+    if (ret->state == JOB_DELAYED)
+        ret->at_ms = jobs_after_ms(f, n[FIELD_DUE_IN]);
+    job_name_set(&ret->id, item->text[FIELD_ID]);
+    job_name_set(&ret->group, item->text[FIELD_GROUP]);
+    job_name_set(&ret->batch, item->text[FIELD_BATCH]);
+}
+
+static bool import_job(struct job_queue *q, const struct job_item *item)
+{
+    struct job job;
+    if (job_queue_find(q, item->text[FIELD_ID], &job)) {
+        jobs_refuse(q->f, "ERR queue '%.*s' has two jobs with the ID '%.*s'", SHOW(q->name), SHOW(job.id));
+        return false;
+    }
+    describe_job(q->f, item, &job);
+    reserve_auto_id(q, item->text[FIELD_ID]);
+    job_queue_add(q, &job, item->text[FIELD_PAYLOAD]);
+    for (enum job_text which = JOB_RESULT; which <= JOB_PROGRESS; which++)
+        if (item->has[text_fields[which]])
+            job_queue_set_text(q, &job, which, item->text[text_fields[which]]);
+    return true;
+}
+
+bool queue_import_part(struct family *f, struct job_stage *stage, const struct job_item *part)
+{
+    struct job_queue q;
+    job_queue_open(f, part->text[FIELD_NAME], &q); /* For valid settings. The queue of that name is not changed. */
+    q.exists = true;
+    take_stage(&q, stage);
+    if (part->kind == ITEM_BATCH)
+        job_queue_count_removed(&q, part->text[FIELD_BATCH],
+                                (struct job_batch){.done = (uint64_t)part->number[FIELD_TOTAL_DONE],
+                                                   .dead = (uint64_t)part->number[FIELD_TOTAL_DEAD],
+                                                   .canceled = (uint64_t)part->number[FIELD_TOTAL_CANCELED]});
+    else if (!import_job(&q, part))
+        return false;
+    memcpy(stage->numbers, q.fields, (QUEUE_SEQUENCE + 1) * sizeof *q.fields);
+    for (size_t i = 0; i < QUEUE_TREES; i++)
+        job_tree_close(&q.trees[i], stage->refs[i]);
+    return true;
+}
+
+bool queue_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head)
+{
+    struct job_queue q;
+    if (job_queue_open(f, head->text[FIELD_NAME], &q)) {
+        job_queue_delete(&q);
+        job_queue_open(f, head->text[FIELD_NAME], &q);
+    }
+    if (!queue_demand(&q))
+        return false;
+    if (stage->n_parts > 0)
+        take_stage(&q, stage);
+    int64_t sequence = q.fields[QUEUE_SEQUENCE];
+    for (enum queue_field i = QUEUE_SEQUENCE; i < QUEUE_FIELDS; i++)
+        if (head->has[head_fields[i]])
+            q.fields[i] = head->number[head_fields[i]];
+    if (q.fields[QUEUE_SEQUENCE] < sequence)
+        q.fields[QUEUE_SEQUENCE] = sequence;
+    q.due_ms = jobs_after_ms(f, 0); /* The timer then finds the real deadline. */
+    job_queue_close(&q);
+    return true;
+}

@@ -1,0 +1,8 @@
+/* queue_copy.h - a queue as items, and back. job_export.c and job_import.c call these. */
+#pragma once
+#include "store/jobs/job_export.h"
+#include "store/jobs/job_import.h"
+
+bool queue_export(struct job_export *e, struct bytes name);
+bool queue_import_part(struct family *f, struct job_stage *stage, const struct job_item *part);
+bool queue_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head);

@@ -1,0 +1,247 @@
+/* queue_ops.c - the commands that put jobs and manage a queue. Each checks everything before its first change. */
+#include "store/jobs/queue_ops.h"
+#include "store/jobs/workflow_rules.h"
+
+#define DELETED_HOLDS_MAX 2000
+
+bool queue_demand(struct job_queue *q)
+{
+    if (job_queue_create(q))
+        return true;
+    jobs_refuse(q->f, "REFUSED cannot create queue '%.*s': the cluster has too many queues (limit: %d)", SHOW(q->name),
+                QUEUES_MAX);
+    return false;
+}
+
+static bool demand_room(struct job_queue *q, uint32_t n)
+{
+    if (job_queue_unfinished(q) + n <= q->fields[QUEUE_MAX_JOBS])
+        return queue_demand(q);
+    jobs_refuse(q->f,
+                "QUEUEFULL queue '%.*s' has %lld unfinished jobs and no room for %u more (limit: %lld); add workers or "
+                "raise MAXJOBS",
+                SHOW(q->name), (long long)job_queue_unfinished(q), n, (long long)q->fields[QUEUE_MAX_JOBS]);
+    return false;
+}
+
+bool queue_demand_job(struct family *f, const struct job_args *a, struct job_queue *ret_queue, struct job *ret)
+{
+    job_queue_open(f, a->text[ARG_NAME], ret_queue);
+    if (job_queue_find(ret_queue, a->text[ARG_ID], ret))
+        return true;
+    jobs_refuse(f, "NOTFOUND queue '%.*s' has no job '%.*s'", SHOW(a->text[ARG_NAME]), SHOW(a->text[ARG_ID]));
+    return false;
+}
+
+/* ---- Putting ---- */
+
+void queue_describe_job(struct family *f, const struct job_args *a, struct job *ret)
+{
+    *ret = (struct job){.state = a->number[ARG_DELAY] > 0 ? JOB_DELAYED : JOB_WAITING,
+                        .payload_type = (enum value_type)a->number[ARG_TYPE],
+                        .priority = (int32_t)a->number[ARG_PRIORITY],
+                        .attempts = (uint32_t)a->number[ARG_ATTEMPTS],
+                        .timeout_ms = a->has[ARG_TIMEOUT] ? a->number[ARG_TIMEOUT] : -1,
+                        .at_ms = jobs_after_ms(f, a->number[ARG_DELAY]),
+                        .created_ms = jobs_time_ms(f)};
+    job_name_set(&ret->id, a->text[ARG_ID]);
+    job_name_set(&ret->group, a->text[ARG_GROUP]);
+    job_name_set(&ret->batch, a->text[ARG_BATCH]);
+}
+
+static void reply_put(struct family *f, const struct job *job, bool is_new)
+{
+    outcome_array(f->out, 2);
+    outcome_bulk(f->out, job->id.base, job->id.len);
+    outcome_int(f->out, is_new);
+}
+
+void queue_op_put(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    job_queue_open(f, a.text[ARG_NAME], &q);
+    if (a.has[ARG_ID] && bytes_begin(a.text[ARG_ID], JOB_AUTO_ID_PREFIX)) {
+        jobs_refuse(f,
+                    "ERR the job ID '%.*s' begins with '" JOB_AUTO_ID_PREFIX "', which is reserved for generated IDs; "
+                    "add a prefix, such as the name of a queue",
+                    SHOW(a.text[ARG_ID]));
+    } else if (a.has[ARG_ID] && job_queue_find(&q, a.text[ARG_ID], &job)) {
+        reply_put(f, &job, false);
+    } else if (demand_room(&q, 1)) {
+        queue_describe_job(f, &a, &job);
+        job_queue_add(&q, &job, a.text[ARG_PAYLOAD]);
+        job_queue_close(&q);
+        reply_put(f, &job, true);
+    }
+}
+
+void queue_op_put_many(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    if (!a.has[ARG_JOBS]) {
+        jobs_refuse(f, "ERR syntax error: JOBS is missing");
+        return;
+    }
+    job_queue_open(f, a.text[ARG_NAME], &q);
+    if (!demand_room(&q, a.n_rest / 2))
+        return;
+    queue_describe_job(f, &a, &job);
+    outcome_array(f->out, a.n_rest / 2);
+    for (uint32_t i = 0; i < a.n_rest; i += 2) {
+        job.id.len = 0;
+        job.payload_type = (enum value_type)value_type_from_name(a.rest[i].base, a.rest[i].len);
+        job_queue_add(&q, &job, a.rest[i + 1]);
+        outcome_bulk(f->out, job.id.base, job.id.len);
+    }
+    job_queue_close(&q);
+}
+
+/* ---- Managing jobs ---- */
+
+void queue_op_cancel(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
+        return;
+    outcome_int(f->out, !job_state_is_finished(job.state));
+    if (job_state_is_finished(job.state))
+        return;
+    job_queue_finish(&q, &job, JOB_CANCELED);
+    job_queue_close(&q);
+}
+
+/* A job that is done stays done, so that its effects happen once. */
+void queue_op_retry(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
+        return;
+    bool starts_over = job.state == JOB_DEAD || job.state == JOB_CANCELED;
+    if (!starts_over && job.state != JOB_DELAYED) {
+        outcome_int(f->out, 0);
+        return;
+    }
+    if (starts_over && !demand_room(&q, 1))
+        return;
+    if (starts_over) {
+        job.attempt = 0;
+        job.finished_ms = 0;
+    }
+    job_queue_requeue(&q, &job, 0);
+    job_queue_close(&q);
+    outcome_int(f->out, 1);
+}
+
+void queue_op_remove(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
+        return;
+    if (!job_state_is_finished(job.state)) {
+        jobs_refuse(f, "REFUSED job '%.*s' of queue '%.*s' is %s; cancel it before removing it", SHOW(job.id),
+                    SHOW(q.name), job_state_name(job.state));
+        return;
+    }
+    job_queue_remove(&q, &job);
+    job_queue_close(&q);
+    outcome_ok(f->out);
+}
+
+/* ---- Managing queues ---- */
+
+void queue_op_pause(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    job_queue_open(f, a.text[ARG_NAME], &q);
+    int64_t paused = c->op == OP_QUEUE_PAUSE;
+    if (q.fields[QUEUE_PAUSED] == paused) {
+        outcome_int(f->out, 0);
+    } else if (queue_demand(&q)) {
+        q.fields[QUEUE_PAUSED] = paused;
+        job_queue_close(&q);
+        outcome_int(f->out, 1);
+    }
+}
+
+void queue_op_config(struct family *f, const struct command *c)
+{
+    static const enum job_arg options[QUEUE_FIELDS] = {
+        [QUEUE_ATTEMPTS] = ARG_ATTEMPTS,
+        [QUEUE_BACKOFF_MS] = ARG_BACKOFF,
+        [QUEUE_MAX_BACKOFF_MS] = ARG_MAXBACKOFF,
+        [QUEUE_TIMEOUT_MS] = ARG_TIMEOUT,
+        [QUEUE_PER_GROUP] = ARG_PERGROUP,
+        [QUEUE_CONCURRENCY] = ARG_CONCURRENCY,
+        [QUEUE_MAX_JOBS] = ARG_MAXJOBS,
+        [QUEUE_KEEP_MS] = ARG_KEEP,
+        [QUEUE_KEEP_COUNT] = ARG_KEEPCOUNT,
+        [QUEUE_KEEP_DEAD_MS] = ARG_KEEPDEAD,
+        [QUEUE_KEEP_DEAD_COUNT] = ARG_KEEPDEADCOUNT,
+    };
+    struct job_args a;
+    struct job_queue q;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    job_queue_open(f, a.text[ARG_NAME], &q);
+    if (!queue_demand(&q))
+        return;
+    for (enum queue_field setting = QUEUE_ATTEMPTS; setting < QUEUE_FIELDS; setting++)
+        if (a.has[options[setting]])
+            job_queue_configure(&q, setting, a.number[options[setting]]);
+    job_queue_close(&q);
+    outcome_ok(f->out);
+}
+
+/* Each hold is ended in the same entry, whereas the other jobs are freed incrementally. */
+static bool has_too_many_holds(struct job_queue *q)
+{
+    struct job job;
+    struct job_key workflow;
+    uint64_t n = 0;
+    for (struct job_cursor at = {0}; n <= DELETED_HOLDS_MAX && job_queue_seek(q, JOB_ACTIVE, at, &job);) {
+        n += 1 + workflows_of_job(q->f, job.token, &workflow);
+        at = (struct job_cursor){job.at_ms, job.sequence + 1};
+    }
+    return n > DELETED_HOLDS_MAX;
+}
+
+void queue_op_delete(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    bool exists = job_queue_open(f, a.text[ARG_NAME], &q);
+    if (job_queue_unfinished(&q) > 0 && !a.has[ARG_FORCE]) {
+        jobs_refuse(f, "REFUSED queue '%.*s' has %lld unfinished jobs; use FORCE to delete them too", SHOW(q.name),
+                    (long long)job_queue_unfinished(&q));
+        return;
+    }
+    if (has_too_many_holds(&q)) {
+        jobs_refuse(f,
+                    "REFUSED queue '%.*s' has too many active jobs and workflows to be deleted (limit: %d); pause the "
+                    "queue, and cancel the jobs or wait for them",
+                    SHOW(q.name), DELETED_HOLDS_MAX);
+        return;
+    }
+    if (exists)
+        job_queue_delete(&q);
+    outcome_int(f->out, exists);
+}

@@ -1,0 +1,288 @@
+/* queue_read_ops.c - the commands that describe queues, jobs and batches, or wait for them. */
+#include "store/text/number.h"
+#include "store/jobs/queue_ops.h"
+#include "store/coordination/session.h"
+#include "store/coordination/wakeup.h"
+#include <stdio.h>
+
+#define PAGE_DEFAULT 100
+#define PAGE_BYTES_MAX ((size_t)4 << 20) /* A page ends with the job that exceeds it. */
+#define CURSOR_BYTES_MAX (2 * NUMBER_INT_BYTES_MAX + 2)
+
+/* ---- Jobs ---- */
+
+static void reply_stored(struct job_queue *q, const struct job *job, const char *name, enum job_text which)
+{
+    struct bytes text;
+    jobs_reply_name(q->f, name);
+    if (job_queue_text(q, job, which, &text))
+        outcome_bulk(q->f->out, text.base, text.len);
+    else
+        outcome_nil(q->f->out);
+    work_add(&q->f->work, text.len / WORK_BYTES_A_UNIT);
+}
+
+static void reply_payload(struct job_queue *q, const struct job *job)
+{
+    reply_stored(q, job, "payload", JOB_PAYLOAD);
+    jobs_reply_text(q->f, "type", bytes_of_text(value_type_name(job->payload_type)));
+}
+
+/* Seven pairs. */
+static void reply_attempt(struct job_queue *q, const struct job *job)
+{
+    struct family *f = q->f;
+    jobs_reply_text(f, "id", job_name_bytes(&job->id));
+    jobs_reply_int_or_nil(f, "token", (int64_t)job->token);
+    jobs_reply_int(f, "attempt", job->attempt);
+    jobs_reply_int(f, "attempts", queue_attempts_of(q, job));
+    jobs_reply_int_or_nil(f, "timeout", queue_timeout_ms_of(q, job));
+    jobs_reply_text_or_nil(f, "group", job_name_bytes(&job->group));
+    jobs_reply_text_or_nil(f, "batch", job_name_bytes(&job->batch));
+}
+
+void queue_reply_taken(struct job_queue *q, const struct job *job)
+{
+    outcome_map(q->f->out, 9);
+    reply_attempt(q, job);
+    reply_payload(q, job);
+}
+
+/* The time until a delayed job can be taken, or until an active one times out. */
+static void reply_time_left(struct family *f, const struct job *job)
+{
+    int64_t left_ms = job->at_ms - (int64_t)f->now_ms;
+    jobs_reply_name(f, "due-in");
+    if (job->state == JOB_DELAYED || (job->state == JOB_ACTIVE && job->at_ms != ROW_NO_EXPIRY))
+        outcome_int(f->out, left_ms > 0 ? left_ms : 0);
+    else
+        outcome_nil(f->out);
+}
+
+static void reply_job(struct job_queue *q, const struct job *job, bool is_brief)
+{
+    struct family *f = q->f;
+    outcome_map(f->out, is_brief ? 16 : 20);
+    reply_attempt(q, job);
+    jobs_reply_text(f, "state", bytes_of_text(job_state_name(job->state)));
+    jobs_reply_int(f, "priority", job->priority);
+    jobs_reply_name(f, "worker");
+    if (job->state == JOB_ACTIVE)
+        session_put_name(f, job->session);
+    else
+        outcome_nil(f->out);
+    reply_time_left(f, job);
+    jobs_reply_int_or_nil(f, "created-at", job->created_ms);
+    jobs_reply_int_or_nil(f, "started-at", job->started_ms);
+    jobs_reply_int_or_nil(f, "finished-at", job->finished_ms);
+    reply_stored(q, job, "progress", JOB_PROGRESS);
+    reply_stored(q, job, "error", JOB_ERROR);
+    if (is_brief)
+        return;
+    reply_payload(q, job);
+    reply_stored(q, job, "result", JOB_RESULT);
+    jobs_reply_text(f, "result-type", bytes_of_text(value_type_name(job->result_type)));
+}
+
+void queue_op_get(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    job_queue_open(f, a.text[ARG_NAME], &q);
+    if (job_queue_find(&q, a.text[ARG_ID], &job))
+        reply_job(&q, &job, a.has[ARG_BRIEF]);
+    else
+        outcome_nil(f->out);
+}
+
+/* token: 0 waits for the job to finish, and another number for that attempt to end. */
+static bool wait_is_over(const struct job *job, uint64_t token)
+{
+    return token == 0 ? job_state_is_finished(job->state) : !queue_job_is_held(job, token);
+}
+
+void queue_op_wait(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job job;
+    if (!jobs_read_args(f, c, &a) || !queue_demand_job(f, &a, &q, &job))
+        return;
+    uint64_t token = (uint64_t)a.number[ARG_TOKEN];
+    if (wait_is_over(&job, token))
+        reply_job(&q, &job, token != 0);
+    else
+        jobs_wait(f, (struct job_topic){TOPIC_JOB, q.name, a.text[ARG_ID], token}, a.number[ARG_WAIT]);
+}
+
+/* ---- Listing jobs ---- */
+
+/* "0", or two numbers with a hyphen between them. */
+static bool read_cursor(struct bytes text, struct job_cursor *ret)
+{
+    *ret = (struct job_cursor){0};
+    if (text.len == 0 || bytes_equal(text, bytes_of_text("0")))
+        return true;
+    const uint8_t *hyphen = memchr(text.base, '-', text.len);
+    size_t len = hyphen == NULL ? 0 : (size_t)(hyphen - text.base);
+    int64_t sequence = 0;
+    bool is_valid = len > 0 && number_read_int(text.base, len, &ret->at_ms) &&
+                    number_read_int(hyphen + 1, text.len - len - 1, &sequence) && sequence >= 0;
+    ret->sequence = (uint64_t)sequence;
+    return is_valid;
+}
+
+static bool seek(struct job_queue *q, const struct job_args *a, struct job_cursor from, struct job *ret)
+{
+    if (a->has[ARG_BATCH])
+        return job_queue_seek_batch(q, a->text[ARG_BATCH], from, ret);
+    return job_queue_seek(q, (enum job_state)a->number[ARG_STATE], from, ret);
+}
+
+/* Appends the jobs to f->out and counts them. Returns whether there are more, from *at on. */
+static bool reply_page(struct job_queue *q, const struct job_args *a, struct job_cursor *at, uint32_t *n)
+{
+    struct job job;
+    int64_t count = a->has[ARG_COUNT] ? a->number[ARG_COUNT] : PAGE_DEFAULT;
+    for (; family_step(q->f, WORK_ROW_WALKED) && seek(q, a, *at, &job); ++*n) {
+        if (*n == count || q->f->out->len > PAGE_BYTES_MAX)
+            return true;
+        reply_job(q, &job, a->has[ARG_BRIEF]);
+        *at = (struct job_cursor){job.at_ms, job.sequence + 1};
+    }
+    return false;
+}
+
+void queue_op_jobs(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job_cursor at;
+    struct outcome_buf page = {0}, *out = f->out;
+    char cursor[CURSOR_BYTES_MAX] = "0";
+    uint32_t n = 0;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    if (a.has[ARG_STATE] == a.has[ARG_BATCH]) {
+        jobs_refuse(f, "ERR syntax error: give either STATE or BATCH");
+        return;
+    }
+    if (!read_cursor(a.text[ARG_CURSOR], &at)) {
+        family_refuse(f, REFUSAL_INVALID_CURSOR);
+        return;
+    }
+    job_queue_open(f, a.text[ARG_NAME], &q);
+    f->out = &page;
+    if (reply_page(&q, &a, &at, &n))
+        snprintf(cursor, sizeof cursor, "%lld-%llu", (long long)at.at_ms, (unsigned long long)at.sequence);
+    f->out = out;
+    outcome_array(out, 2);
+    outcome_bulk(out, cursor, strlen(cursor));
+    outcome_array(out, n);
+    outcome_append(out, page.base, page.len);
+    out->failed = out->failed || page.failed;
+    outcome_buf_release(&page);
+}
+
+/* ---- Batches ---- */
+
+/* QUEUE BATCH and QUEUE WAITBATCH. */
+void queue_op_batch(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct job_queue q;
+    struct job_batch b;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    job_queue_open(f, a.text[ARG_NAME], &q);
+    if (!job_queue_batch(&q, a.text[ARG_BATCH], &b)) {
+        jobs_refuse(f, "NOTFOUND queue '%.*s' has no batch '%.*s'", SHOW(q.name), SHOW(a.text[ARG_BATCH]));
+    } else if (a.has[ARG_WAIT] && job_batch_pending(&b) > 0) {
+        jobs_wait(f, (struct job_topic){TOPIC_BATCH, q.name, a.text[ARG_BATCH], 0}, a.number[ARG_WAIT]);
+    } else {
+        outcome_map(f->out, 5);
+        jobs_reply_int(f, "total", (int64_t)b.total);
+        jobs_reply_int(f, "pending", (int64_t)job_batch_pending(&b));
+        jobs_reply_int(f, "done", (int64_t)b.done);
+        jobs_reply_int(f, "dead", (int64_t)b.dead);
+        jobs_reply_int(f, "canceled", (int64_t)b.canceled);
+    }
+}
+
+/* ---- Queues ---- */
+
+static int64_t oldest_waiting_ms(struct job_queue *q)
+{
+    struct job job;
+    int64_t now_ms = (int64_t)q->f->now_ms;
+    bool has_job = job_queue_seek(q, JOB_WAITING, (struct job_cursor){0}, &job);
+    return has_job && now_ms > job.at_ms ? now_ms - job.at_ms : 0;
+}
+
+static bool reply_queue(struct family *f, struct bytes name, const struct job_args *unused)
+{
+    static const char *const names[QUEUE_FIELDS] = {
+        [QUEUE_SEQUENCE] = "total-put",
+        [QUEUE_TOTAL_DONE] = "total-done",
+        [QUEUE_TOTAL_FAILED] = "total-failed",
+        [QUEUE_TOTAL_DEAD] = "total-dead",
+        [QUEUE_PAUSED] = "paused",
+        [QUEUE_ATTEMPTS] = "attempts",
+        [QUEUE_BACKOFF_MS] = "backoff",
+        [QUEUE_MAX_BACKOFF_MS] = "max-backoff",
+        [QUEUE_TIMEOUT_MS] = "timeout",
+        [QUEUE_PER_GROUP] = "per-group",
+        [QUEUE_CONCURRENCY] = "concurrency",
+        [QUEUE_MAX_JOBS] = "max-jobs",
+        [QUEUE_KEEP_MS] = "keep",
+        [QUEUE_KEEP_COUNT] = "keep-count",
+        [QUEUE_KEEP_DEAD_MS] = "keep-dead",
+        [QUEUE_KEEP_DEAD_COUNT] = "keep-dead-count",
+    };
+    struct job_queue q;
+    (void)unused;
+    if (!job_queue_open(f, name, &q))
+        return false;
+    outcome_map(f->out, 2 + JOB_STATES + QUEUE_FIELDS - QUEUE_SEQUENCE);
+    jobs_reply_text(f, "name", name);
+    for (enum job_state state = JOB_WAITING; state < JOB_STATES; state++)
+        jobs_reply_int(f, job_state_name(state), q.fields[state]);
+    jobs_reply_int(f, "oldest", oldest_waiting_ms(&q));
+    for (enum queue_field field = QUEUE_SEQUENCE; field < QUEUE_FIELDS; field++)
+        jobs_reply_int(f, names[field], q.fields[field]);
+    return true;
+}
+
+void queue_op_info(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    if (jobs_read_args(f, c, &a) && !reply_queue(f, a.text[ARG_NAME], &a))
+        outcome_nil(f->out);
+}
+
+void queue_op_list(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    if (jobs_read_args(f, c, &a))
+        job_names_reply(f, JOB_KIND_QUEUE, &a, reply_queue);
+}
+
+/* ---- Waiters ---- */
+
+uint64_t queue_supply(struct family *f, struct job_topic topic)
+{
+    struct job_queue q;
+    struct job job;
+    struct job_batch batch;
+    job_queue_open(f, topic.name, &q);
+    if (topic.kind == TOPIC_JOB)
+        return !job_queue_find(&q, topic.detail, &job) || wait_is_over(&job, topic.number) ? WAKEUP_EVERYBODY : 0;
+    if (topic.kind == TOPIC_BATCH)
+        return !job_queue_batch(&q, topic.detail, &batch) || job_batch_pending(&batch) == 0 ? WAKEUP_EVERYBODY : 0;
+    if (topic.kind == TOPIC_TAKE_OR_EMPTY && job_queue_unfinished(&q) == 0)
+        return WAKEUP_EVERYBODY;
+    return job_queue_available(&q);
+}

@@ -1,0 +1,90 @@
+/* schedule.h - a schedule and its record. schedule_timer.c puts the jobs, and schedule_ops.c has the commands.
+ *
+ * A slot is a Unix time in seconds. Every slot up to `cursor_s` has been handled. The cursor moves back when the time
+ * does, so the record also keeps a few ranges that cover all slots that were ever run. Those slots never run again. */
+#pragma once
+#include "store/codec/cron.h"
+#include "store/jobs/job_queue.h"
+
+#define SCHEDULES_MAX 10000
+#define SCHEDULE_LATE_S_MAX 60    /* A slot that is later than this has been missed. */
+#define SCHEDULE_CATCH_UP_MAX 100 /* Missed slots that MISSED_ALL runs. */
+#define SCHEDULE_RANGES_MAX 4
+
+enum schedule_missed { MISSED_LAST, MISSED_ALL, MISSED_SKIP };                           /* Stored. */
+enum schedule_obstacle { OBSTACLE_NONE, OBSTACLE_QUEUE_FULL, OBSTACLE_TOO_MANY_QUEUES }; /* Stored. */
+
+/* The numbers in a schedule's record, in their stored order. A slot of 0 is none. */
+enum schedule_field {
+    /* The definition. */
+    SCHEDULE_ZONE_RULE, /* ZONE_NUMS numbers. */
+    SCHEDULE_MISSED = SCHEDULE_ZONE_RULE + ZONE_NUMS,
+    SCHEDULE_NO_OVERLAP,
+    SCHEDULE_PAYLOAD_TYPE,
+    SCHEDULE_DELAY_MS,
+    SCHEDULE_PRIORITY,
+    SCHEDULE_ATTEMPTS,   /* 0: the queue's limit. */
+    SCHEDULE_TIMEOUT_MS, /* -1: the queue's. */
+    /* The state. */
+    SCHEDULE_PAUSED,
+    SCHEDULE_CURSOR_S,
+    SCHEDULE_PROVISIONAL, /* The cursor is a reading of the provisional time (job_time.h). */
+    SCHEDULE_OBSTACLE,    /* Why the next slot waits. */
+    SCHEDULE_LAST_S,      /* The latest slot that got a job, */
+    SCHEDULE_SKIPPED_S,   /* and the latest that got none. */
+    SCHEDULE_TOTAL_PUT,
+    SCHEDULE_TOTAL_MISSED,
+    SCHEDULE_TOTAL_OVERLAPPED,
+    SCHEDULE_N_RANGES,
+    SCHEDULE_RANGES, /* The first and the last slot of each range, in ascending order. */
+    SCHEDULE_FIELDS = SCHEDULE_RANGES + 2 * SCHEDULE_RANGES_MAX
+};
+#define SCHEDULE_DEFINITION_FIELDS SCHEDULE_PAUSED
+
+/* The texts in the record. The payload has a record of its own, so that a slot does not rewrite it. */
+enum schedule_text { SCHEDULE_CRON, SCHEDULE_QUEUE, SCHEDULE_ZONE, SCHEDULE_GROUP, SCHEDULE_BATCH, SCHEDULE_TEXTS };
+
+struct schedule {
+    struct bytes name; /* Must not point into a row. */
+    int64_t fields[SCHEDULE_FIELDS];
+    struct job_key texts[SCHEDULE_TEXTS];
+    struct cron cron; /* Parsed from the texts and fields. */
+    struct zone zone;
+};
+
+static inline struct bytes schedule_text(const struct schedule *s, enum schedule_text which)
+{
+    return job_key_bytes(&s->texts[which]);
+}
+
+/* False: there is no such schedule. The cursor of the result is not after the current time. */
+bool schedule_load(struct family *f, struct bytes name, struct schedule *ret);
+/* Borrowed from a row. */
+struct bytes schedule_payload(struct family *f, struct bytes name);
+/* Writes a schedule that exists, and sets its timer. */
+void schedule_store(struct family *f, const struct schedule *s);
+/* Creates or replaces a schedule from its name, fields and texts, which may come from outside, as in an import. False:
+ * they are invalid or there are too many schedules, nothing has changed, and the error has been replied. */
+bool schedule_define(struct family *f, struct schedule *s, struct bytes payload);
+void schedule_delete(struct family *f, struct bytes name);
+/* Moves the cursor to the current time. */
+void schedule_begin_now(struct family *f, struct schedule *s);
+/* The time has been corrected. */
+void schedule_retime(struct family *f, struct bytes name);
+
+/* The first slot after after_s that has never run, or CRON_NEVER. */
+int64_t schedule_next_s(struct family *f, const struct schedule *s, int64_t after_s);
+/* Records that the slot has run, and moves the cursor to it. */
+void schedule_mark_run(struct schedule *s, int64_t slot_s);
+void schedule_job_id(const struct schedule *s, int64_t slot_s, struct job_name *ret);
+
+/* schedule_timer.c */
+void schedule_timer(struct family *f, struct bytes name);
+
+/* schedule_ops.c: node/server/commands/docs/schedules.md describes the replies. */
+void schedule_op_set(struct family *f, const struct command *c);
+void schedule_op_pause(struct family *f, const struct command *c);
+void schedule_op_delete(struct family *f, const struct command *c);
+void schedule_op_get(struct family *f, const struct command *c);
+void schedule_op_list(struct family *f, const struct command *c);
+void schedule_op_now(struct family *f, const struct command *c);

@@ -1,0 +1,113 @@
+/* schedule_copy.c - a copy keeps its place among the slots. The slots that pass between the export and the import are
+ * therefore missed, as in an outage, and no slot runs twice. */
+#include "store/jobs/schedule_copy.h"
+#include "store/jobs/period_claims.h"
+#include "store/jobs/schedule.h"
+#include <stdio.h>
+
+#define RANGE_BYTES_MAX 32
+
+_Static_assert(ITEM_RANGES_MAX == SCHEDULE_RANGES_MAX, "an item holds the ranges of a schedule");
+
+/* A field that is 0 is left out of the item. Items have Unix times in ms. */
+static const struct {
+    enum schedule_field number;
+    enum item_field field;
+    int64_t factor;
+} numbers[] = {
+    {SCHEDULE_MISSED, FIELD_MISSED, 1},
+    {SCHEDULE_NO_OVERLAP, FIELD_NO_OVERLAP, 1},
+    {SCHEDULE_PAYLOAD_TYPE, FIELD_TYPE, 1},
+    {SCHEDULE_DELAY_MS, FIELD_DELAY, 1},
+    {SCHEDULE_PRIORITY, FIELD_PRIORITY, 1},
+    {SCHEDULE_ATTEMPTS, FIELD_ATTEMPTS, 1},
+    {SCHEDULE_PAUSED, FIELD_PAUSED, 1},
+    {SCHEDULE_CURSOR_S, FIELD_HANDLED_AT, 1000},
+    {SCHEDULE_LAST_S, FIELD_LAST_AT, 1000},
+    {SCHEDULE_SKIPPED_S, FIELD_SKIPPED_AT, 1000},
+    {SCHEDULE_TOTAL_PUT, FIELD_TOTAL_PUT, 1},
+    {SCHEDULE_TOTAL_MISSED, FIELD_TOTAL_MISSED, 1},
+    {SCHEDULE_TOTAL_OVERLAPPED, FIELD_TOTAL_OVERLAPPED, 1},
+};
+
+static const enum item_field text_fields[SCHEDULE_TEXTS] = {[SCHEDULE_CRON] = FIELD_CRON,
+                                                            [SCHEDULE_QUEUE] = FIELD_QUEUE,
+                                                            [SCHEDULE_ZONE] = FIELD_ZONE,
+                                                            [SCHEDULE_GROUP] = FIELD_GROUP,
+                                                            [SCHEDULE_BATCH] = FIELD_BATCH};
+
+/* ---- Schedules ---- */
+
+static void export_ranges(struct job_export *e, const struct schedule *s)
+{
+    char text[SCHEDULE_RANGES_MAX * RANGE_BYTES_MAX];
+    size_t len = 0;
+    for (int64_t i = 0; i < 2 * s->fields[SCHEDULE_N_RANGES]; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%s%lld",
+                                i == 0       ? ""
+                                : i % 2 == 0 ? ","
+                                             : "-",
+                                (long long)s->fields[SCHEDULE_RANGES + i]);
+    job_export_nonempty(e, FIELD_RANGES, bytes_at(text, len));
+}
+
+bool schedule_export(struct job_export *e, struct bytes name)
+{
+    struct schedule s;
+    char rule[ZONE_RULE_BYTES];
+    if (!schedule_load(e->f, name, &s))
+        return false; /* A read has failed. */
+    job_export_begin(e, ITEM_SCHEDULE, name);
+    for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
+        job_export_nonempty(e, text_fields[which], schedule_text(&s, which));
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        job_export_nonzero(e, numbers[i].field, s.fields[numbers[i].number] * numbers[i].factor);
+    if (s.fields[SCHEDULE_TIMEOUT_MS] >= 0)
+        job_export_number(e, FIELD_TIMEOUT, s.fields[SCHEDULE_TIMEOUT_MS]);
+    if (!bytes_is_word(schedule_text(&s, SCHEDULE_ZONE), "UTC"))
+        job_export_text(e, FIELD_ZONE_RULE, bytes_of_text(zone_format(&s.zone, rule)));
+    export_ranges(e, &s);
+    job_export_nonempty(e, FIELD_PAYLOAD, schedule_payload(e->f, name));
+    return job_export_end(e);
+}
+
+bool schedule_import(struct family *f, const struct job_stage *unused, const struct job_item *item)
+{
+    struct schedule s = {.name = item->text[FIELD_NAME]};
+    (void)unused;
+    for (enum schedule_text which = 0; which < SCHEDULE_TEXTS; which++)
+        job_key_add(&s.texts[which], item->text[text_fields[which]]);
+    if (!item->has[FIELD_ZONE])
+        job_key_add(&s.texts[SCHEDULE_ZONE], bytes_of_text("UTC"));
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        s.fields[numbers[i].number] = item->number[numbers[i].field] / numbers[i].factor;
+    s.fields[SCHEDULE_TIMEOUT_MS] = item->has[FIELD_TIMEOUT] ? item->number[FIELD_TIMEOUT] : -1;
+    job_item_zone(item, &s.zone); /* job_item_end() has checked the zone and the ranges. */
+    zone_pack(&s.zone, &s.fields[SCHEDULE_ZONE_RULE]);
+    s.fields[SCHEDULE_N_RANGES] = job_item_ranges(item, &s.fields[SCHEDULE_RANGES]);
+    if (!item->has[FIELD_HANDLED_AT])
+        schedule_begin_now(f, &s);
+    return schedule_define(f, &s, item->text[FIELD_PAYLOAD]);
+}
+
+/* ---- Claims ---- */
+
+bool period_claim_export(struct job_export *e, struct bytes name)
+{
+    struct period_claim claim;
+    if (!period_claim_load(e->f, name, &claim))
+        return true; /* It has expired. */
+    job_export_begin(e, ITEM_DUE, name);
+    job_export_number(e, FIELD_STARTED_AT, claim.start_ms);
+    job_export_number(e, FIELD_KEEP, claim.keep_ms);
+    return job_export_end(e);
+}
+
+/* The claim of a later period is never replaced, because its task would then run again. */
+bool period_claim_import(struct family *f, const struct job_stage *unused, const struct job_item *item)
+{
+    struct period_claim own, claim = {.start_ms = item->number[FIELD_STARTED_AT], .keep_ms = item->number[FIELD_KEEP]};
+    (void)unused;
+    return (period_claim_load(f, item->text[FIELD_NAME], &own) && own.start_ms > claim.start_ms) ||
+           period_claim_restore(f, item->text[FIELD_NAME], &claim);
+}

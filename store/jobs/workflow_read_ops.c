@@ -1,0 +1,232 @@
+/* workflow_read_ops.c - the commands that describe runs, or wait for them. */
+#include "store/coordination/session.h"
+#include "store/coordination/users.h"
+#include "store/coordination/wakeup.h"
+#include "store/jobs/workflow_ops.h"
+
+#define RUNS_PAGE_DEFAULT 100
+#define STEPS_BYTES_MAX ((size_t)4 << 20) /* A page ends with the step that exceeds it. */
+
+/* ---- Steps and runs ---- */
+
+static void reply_stored(struct workflow *w, const char *name, uint32_t position, enum workflow_text which)
+{
+    struct bytes text;
+    jobs_reply_name(w->f, name);
+    if (workflow_text(w, position, which, &text))
+        outcome_bulk(w->f->out, text.base, text.len);
+    else
+        outcome_nil(w->f->out);
+    work_add(&w->f->work, text.len / WORK_BYTES_A_UNIT);
+}
+
+static void reply_word(struct family *f, const char *name, const char *word)
+{
+    jobs_reply_text(f, name, bytes_of_text(word));
+}
+
+void workflow_reply_step(struct workflow *w, const struct workflow_step *step, bool is_brief)
+{
+    struct family *f = w->f;
+    outcome_map(f->out, is_brief ? 11 : 15);
+    jobs_reply_int(f, "position", step->position);
+    jobs_reply_text(f, "name", job_name_bytes(&step->name));
+    reply_word(f, "kind", workflow_step_kind_name(step->kind));
+    reply_word(f, "state", workflow_step_state_name(step->state));
+    jobs_reply_int(f, "attempt", step->attempt);
+    jobs_reply_int(f, "failures", step->failures);
+    jobs_reply_int_or_nil(f, "attempts", step->attempts);
+    jobs_reply_int_or_nil(f, "started-at", step->started_ms);
+    jobs_reply_int_or_nil(f, "finished-at", step->finished_ms);
+    jobs_reply_name(f, "due-in");
+    if (step->due_ms == ROW_NO_EXPIRY)
+        outcome_nil(f->out);
+    else
+        outcome_int(f->out, step->due_ms > (int64_t)f->now_ms ? step->due_ms - (int64_t)f->now_ms : 0);
+    reply_stored(w, "error", step->position, WORKFLOW_ERROR);
+    if (is_brief)
+        return;
+    reply_stored(w, "result", step->position, WORKFLOW_RESULT);
+    reply_word(f, "result-type", value_type_name(step->result_type));
+    reply_stored(w, "checkpoint", step->position, WORKFLOW_CHECKPOINT);
+    reply_word(f, "checkpoint-type", value_type_name(step->checkpoint_type));
+}
+
+/* The caller appends n_more pairs. */
+static void reply_run(struct workflow *w, bool is_brief, uint32_t n_more)
+{
+    struct family *f = w->f;
+    const struct workflow_run *run = &w->run;
+    struct workflow_step last;
+    outcome_map(f->out, (is_brief ? 15 : 17) + n_more);
+    jobs_reply_text(f, "name", w->name);
+    reply_word(f, "state", workflow_state_name(run->state));
+    jobs_reply_int_or_nil(f, "token", (int64_t)run->token);
+    jobs_reply_name(f, "worker");
+    if (run->state == WORKFLOW_RUNNING)
+        session_put_name(f, run->session);
+    else
+        outcome_nil(f->out);
+    bool sees_job = users_caller_sees(f, workflow_queue_name(run));
+    jobs_reply_text_or_nil(f, "queue", sees_job ? workflow_queue_name(run) : bytes_of_text(""));
+    jobs_reply_text_or_nil(f, "job", sees_job ? job_name_bytes(&run->job_id) : bytes_of_text(""));
+    jobs_reply_int(f, "starts", (int64_t)run->starts);
+    jobs_reply_int_or_nil(f, "created-at", run->created_ms);
+    jobs_reply_int_or_nil(f, "changed-at", run->changed_ms);
+    jobs_reply_int_or_nil(f, "finished-at", run->finished_ms);
+    jobs_reply_int(f, "keep", run->keep_ms);
+    reply_stored(w, "error", 0, WORKFLOW_ERROR);
+    jobs_reply_int(f, "step-count", run->n_steps);
+    jobs_reply_int(f, "signal-count", run->n_signals);
+    jobs_reply_name(f, "step");
+    if (workflow_step(w, run->n_steps, &last))
+        workflow_reply_step(w, &last, true);
+    else
+        outcome_nil(f->out);
+    if (is_brief)
+        return;
+    reply_stored(w, "result", 0, WORKFLOW_RESULT);
+    reply_word(f, "result-type", value_type_name(run->result_type));
+}
+
+void workflow_reply_run(struct workflow *w, bool is_brief)
+{
+    reply_run(w, is_brief, 0);
+}
+
+/* Appends an array of the n values in `items`, and releases that buffer. */
+static void reply_items(struct outcome_buf *out, struct outcome_buf *items, uint32_t n)
+{
+    outcome_array(out, n);
+    outcome_append(out, items->base, items->len);
+    out->failed = out->failed || items->failed;
+    outcome_buf_release(items);
+}
+
+static void reply_steps(struct workflow *w, const struct job_args *a)
+{
+    struct family *f = w->f;
+    struct workflow_step step;
+    struct outcome_buf items = {0}, *out = f->out;
+    uint32_t first = a->has[ARG_FROMSTEP] ? (uint32_t)a->number[ARG_FROMSTEP] : 1, n = 0;
+    int64_t count = a->has[ARG_COUNT] ? a->number[ARG_COUNT] : JOB_PAGE_MAX;
+    jobs_reply_name(f, "steps");
+    f->out = &items;
+    for (; n < count && items.len <= STEPS_BYTES_MAX && family_step(f, WORK_ROW_WALKED) &&
+           workflow_step(w, first + n, &step);
+         n++)
+        workflow_reply_step(w, &step, a->has[ARG_BRIEF]);
+    f->out = out;
+    reply_items(out, &items, n);
+}
+
+static void reply_signals(struct workflow *w)
+{
+    struct workflow_signal signal;
+    struct outcome_buf items = {0};
+    uint32_t n = 0;
+    jobs_reply_name(w->f, "signals");
+    for (; !family_page_is_full(w->f) && family_step(w->f, WORK_ROW_WALKED) && workflow_signal_at(w, n, &signal); n++)
+        outcome_bulk(&items, signal.name.base, signal.name.len);
+    reply_items(w->f->out, &items, n);
+}
+
+void workflow_op_get(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct workflow w;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    if (!workflow_open(f, a.text[ARG_NAME], &w)) {
+        outcome_nil(f->out);
+        return;
+    }
+    reply_run(&w, a.has[ARG_BRIEF], 2);
+    reply_steps(&w, &a);
+    reply_signals(&w);
+}
+
+/* ---- All runs ---- */
+
+static bool describe(struct family *f, struct bytes name, const struct job_args *unused)
+{
+    struct workflow w;
+    (void)unused;
+    if (workflow_open(f, name, &w))
+        workflow_reply_run(&w, true);
+    return w.exists;
+}
+
+static void reply_recent(struct family *f, enum workflow_state state, const struct job_args *a)
+{
+    struct job_key name;
+    struct outcome_buf items = {0}, *out = f->out;
+    uint64_t revision = UINT64_MAX;
+    uint32_t n = 0, count = a->has[ARG_COUNT] ? (uint32_t)a->number[ARG_COUNT] : RUNS_PAGE_DEFAULT;
+    f->out = &items;
+    while (n < count && !family_page_is_full(f) && family_step(f, WORK_ROW_WALKED) &&
+           workflows_recent(f, state, &revision, &name))
+        n += users_caller_sees(f, job_key_bytes(&name)) && describe(f, job_key_bytes(&name), a);
+    f->out = out;
+    outcome_array(out, 2);
+    outcome_nil(out);
+    reply_items(out, &items, n);
+}
+
+void workflow_op_list(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    if (!jobs_read_args(f, c, &a))
+        return;
+    enum workflow_state state = a.has[ARG_RUN_STATE] ? (enum workflow_state)a.number[ARG_RUN_STATE] : WORKFLOW_STATES;
+    if (!a.has[ARG_RECENT])
+        job_names_reply(f, a.has[ARG_RUN_STATE] ? workflows_names_kind(state) : JOB_KIND_WORKFLOW, &a, describe);
+    else if (a.has[ARG_PREFIX] || a.has[ARG_FROM])
+        jobs_refuse(f, "ERR syntax error: RECENT cannot be combined with PREFIX or FROM");
+    else
+        reply_recent(f, state, &a);
+}
+
+void workflow_op_counts(struct family *f, const struct command *c)
+{
+    (void)c;
+    outcome_map(f->out, WORKFLOW_STATES);
+    for (enum workflow_state state = WORKFLOW_PENDING; state < WORKFLOW_STATES; state++)
+        jobs_reply_int(f, workflow_state_name(state), (int64_t)workflows_count(f, state));
+}
+
+/* ---- Waiters ---- */
+
+/* token: 0 waits for an outcome, and another number for that hold to end. */
+static bool wait_is_over(const struct workflow *w, uint64_t token)
+{
+    return token == 0 ? workflow_state_is_outcome(w->run.state) : !workflow_is_held(w, token);
+}
+
+void workflow_op_wait(struct family *f, const struct command *c)
+{
+    struct job_args a;
+    struct workflow w;
+    if (!jobs_read_args(f, c, &a) || !workflow_demand(f, &a, &w))
+        return;
+    uint64_t token = (uint64_t)a.number[ARG_TOKEN];
+    if (wait_is_over(&w, token))
+        workflow_reply_run(&w, token != 0);
+    else
+        jobs_wait(f, (struct job_topic){.kind = TOPIC_WORKFLOW_END, .name = w.name, .number = token},
+                  a.number[ARG_WAIT]);
+}
+
+uint64_t workflow_supply(struct family *f, struct job_topic topic)
+{
+    struct workflow w;
+    struct workflow_step last;
+    bool exists = workflow_open(f, topic.name, &w);
+    if (topic.kind == TOPIC_WORKFLOW_START)
+        return workflow_state_is_outcome(w.run.state) ? WAKEUP_EVERYBODY : w.run.state != WORKFLOW_RUNNING;
+    if (!exists || wait_is_over(&w, topic.number))
+        return WAKEUP_EVERYBODY;
+    if (topic.kind == TOPIC_WORKFLOW_END)
+        return 0;
+    return workflow_step(&w, w.run.n_steps, &last) && workflow_step_blocks(&last) ? 0 : WAKEUP_EVERYBODY;
+}

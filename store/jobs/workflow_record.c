@@ -1,0 +1,113 @@
+/* workflow_record.c - numbers are big-endian. */
+#include "store/jobs/workflow_record.h"
+#include <assert.h>
+
+#define TIME_BYTES 6 /* Enough for a Unix time in ms, and for JOB_MS_MAX. */
+
+const char *workflow_state_name(enum workflow_state state)
+{
+    static const char *const names[WORKFLOW_STATES] = {"pending", "running", "idle",    "stopped",
+                                                       "done",    "failed",  "canceled"};
+    return names[state];
+}
+
+const char *workflow_step_kind_name(enum workflow_step_kind kind)
+{
+    static const char *const names[STEP_KINDS] = {"step", "sleep", "wait"};
+    return names[kind];
+}
+
+const char *workflow_step_state_name(enum workflow_step_state state)
+{
+    static const char *const names[STEP_STATES] = {"running", "backoff", "ready",  "interrupted", "sleeping",
+                                                   "waiting", "done",    "failed", "skipped",     "expired"};
+    return names[state];
+}
+
+struct bytes workflow_record_encode(const struct workflow_run *run, uint8_t ret[WORKFLOW_RECORD_BYTES_MAX])
+{
+    struct job_key head;
+    job_key_begin(&head, (uint8_t)run->state);
+    job_key_add_number(&head, run->result_type, 1);
+    job_key_add_number(&head, run->n_steps, 4);
+    job_key_add_number(&head, run->n_signals, 4);
+    job_key_add_number(&head, run->starts, 8);
+    job_key_add_number(&head, run->token, 8);
+    job_key_add_number(&head, run->session, 8);
+    job_key_add_number(&head, run->job_token, 8);
+    job_key_add_number(&head, run->revision, 8);
+    job_key_add_number(&head, (uint64_t)run->keep_ms, TIME_BYTES);
+    job_key_add_number(&head, (uint64_t)run->removal_ms, 8);
+    job_key_add_number(&head, (uint64_t)run->created_ms, TIME_BYTES);
+    job_key_add_number(&head, (uint64_t)run->changed_ms, TIME_BYTES);
+    job_key_add_number(&head, (uint64_t)run->finished_ms, TIME_BYTES);
+    job_key_add_counted(&head, job_name_bytes(&run->job_id));
+    size_t len = JOB_TREE_REF_BYTES + head.len;
+    assert(len + run->queue_len <= WORKFLOW_RECORD_BYTES_MAX);
+    memcpy(ret + JOB_TREE_REF_BYTES, head.base, head.len);
+    memcpy(ret + len, run->queue, run->queue_len);
+    return bytes_at(ret, len + run->queue_len);
+}
+
+void workflow_record_decode(struct bytes value, struct workflow_run *ret)
+{
+    const uint8_t *at = value.base + JOB_TREE_REF_BYTES;
+    ret->state = (enum workflow_state)job_key_take_number(&at, 1);
+    ret->result_type = (enum value_type)job_key_take_number(&at, 1);
+    ret->n_steps = (uint32_t)job_key_take_number(&at, 4);
+    ret->n_signals = (uint32_t)job_key_take_number(&at, 4);
+    ret->starts = job_key_take_number(&at, 8);
+    ret->token = job_key_take_number(&at, 8);
+    ret->session = job_key_take_number(&at, 8);
+    ret->job_token = job_key_take_number(&at, 8);
+    ret->revision = job_key_take_number(&at, 8);
+    ret->keep_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->removal_ms = (int64_t)job_key_take_number(&at, 8);
+    ret->created_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->changed_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->finished_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    job_name_set(&ret->job_id, bytes_at(at + 1, at[0]));
+    at += 1 + ret->job_id.len;
+    size_t queue_len = (size_t)(value.base + value.len - at);
+    assert(queue_len <= sizeof ret->queue);
+    ret->queue_len = (uint16_t)queue_len;
+    memcpy(ret->queue, at, queue_len);
+}
+
+struct bytes workflow_record_encode_step(const struct workflow_step *step, struct job_key *ret)
+{
+    job_key_begin(ret, (uint8_t)step->kind);
+    job_key_add_number(ret, step->state, 1);
+    job_key_add_number(ret, step->result_type, 1);
+    job_key_add_number(ret, step->checkpoint_type, 1);
+    job_key_add_number(ret, step->stops_if_interrupted, 1);
+    job_key_add_number(ret, step->attempt, 4);
+    job_key_add_number(ret, step->failures, 4);
+    job_key_add_number(ret, step->interruptions, 4);
+    job_key_add_number(ret, step->attempts, 4);
+    job_key_add_number(ret, (uint64_t)step->backoff_ms, TIME_BYTES);
+    job_key_add_number(ret, (uint64_t)step->due_ms, 8);
+    job_key_add_number(ret, (uint64_t)step->started_ms, TIME_BYTES);
+    job_key_add_number(ret, (uint64_t)step->finished_ms, TIME_BYTES);
+    job_key_add(ret, job_name_bytes(&step->name));
+    return job_key_bytes(ret);
+}
+
+void workflow_record_decode_step(struct bytes value, struct workflow_step *ret)
+{
+    const uint8_t *at = value.base;
+    ret->kind = (enum workflow_step_kind)job_key_take_number(&at, 1);
+    ret->state = (enum workflow_step_state)job_key_take_number(&at, 1);
+    ret->result_type = (enum value_type)job_key_take_number(&at, 1);
+    ret->checkpoint_type = (enum value_type)job_key_take_number(&at, 1);
+    ret->stops_if_interrupted = job_key_take_number(&at, 1) != 0;
+    ret->attempt = (uint32_t)job_key_take_number(&at, 4);
+    ret->failures = (uint32_t)job_key_take_number(&at, 4);
+    ret->interruptions = (uint32_t)job_key_take_number(&at, 4);
+    ret->attempts = (uint32_t)job_key_take_number(&at, 4);
+    ret->backoff_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->due_ms = (int64_t)job_key_take_number(&at, 8);
+    ret->started_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    ret->finished_ms = (int64_t)job_key_take_number(&at, TIME_BYTES);
+    job_name_set(&ret->name, bytes_at(at, (size_t)(value.base + value.len - at)));
+}

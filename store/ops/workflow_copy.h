@@ -1,8 +1,0 @@
-/* workflow_copy.h - a run of a workflow as items, and back. job_export.c and job_import.c call these. */
-#pragma once
-#include "store/ops/job_export.h"
-#include "store/ops/job_import.h"
-
-bool workflow_export(struct job_export *e, struct bytes name);
-bool workflow_import_part(struct family *f, struct job_stage *stage, const struct job_item *part);
-bool workflow_import_commit(struct family *f, const struct job_stage *stage, const struct job_item *head);

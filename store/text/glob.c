@@ -1,0 +1,115 @@
+/* glob.c - matching by going back to the last star only.
+ * When what follows a star has matched once, giving an earlier star more text can find nothing that giving it to the
+ * last one does not: so there is one point of return, no recursion, and no blow-up. Spellings that leave something out
+ * mean what they mean in Redis: a class that is never closed ends with the pattern, "[]" matches nothing and "[^]"
+ * anything, a backslash at the very end is itself, a range may be the wrong way round. */
+#include "store/text/glob.h"
+#include "store/base/pulse.h"
+
+#define GLOB_CHARGE_STEPS 4096 /* The meter is charged after this many. */
+
+/* Does c fit the class whose text begins at *at, behind the bracket? Moves *at behind the class. */
+static bool glob_class(const uint8_t **at, const uint8_t *end, uint8_t c)
+{
+    const uint8_t *p = *at;
+    bool negated = p < end && *p == '^';
+    p += negated;
+    bool found = false;
+    for (; p < end && *p != ']'; p++) {
+        uint8_t low = *p;
+        uint8_t high = *p;
+        if (*p == '\\' && end - p >= 2) {
+            low = high = *++p;
+        } else if (end - p >= 3 && p[1] == '-') {
+            low = p[0] < p[2] ? p[0] : p[2];
+            high = p[0] < p[2] ? p[2] : p[0];
+            p += 2;
+        }
+        found = found || (low <= c && c <= high);
+    }
+    *at = p < end ? p + 1 : p;
+    return found != negated;
+}
+
+/* Does c fit the one element at *at (anything but a star)? Moves *at behind it. */
+static bool glob_one(const uint8_t **at, const uint8_t *end, uint8_t c)
+{
+    const uint8_t *p = (*at)++;
+    switch (*p) {
+    case '?':
+        return true;
+    case '[':
+        return glob_class(at, end, c);
+    case '\\':
+        if (*at < end)
+            return *(*at)++ == c;
+        return c == '\\';
+    default:
+        return *p == c;
+    }
+}
+
+static bool charge(const struct glob_meter *meter, uint64_t *steps)
+{
+    pulse_add(*steps + 1);
+    bool may_continue = meter == NULL || meter->charge(meter->ctx, *steps);
+    *steps = 0;
+    return may_continue;
+}
+
+bool glob_match_metered(struct bytes pattern, struct bytes text, const struct glob_meter *meter)
+{
+    const uint8_t *p = pattern.base, *p_end = pattern.base + pattern.len;
+    const uint8_t *t = text.base, *t_end = text.base + text.len;
+    const uint8_t *after_star = NULL; /* Where to go on in the pattern ... */
+    const uint8_t *star_text = NULL;  /* ... once the last star has swallowed up to here. */
+    uint64_t steps = 0;
+    while (t < t_end) {
+        const uint8_t *element = p;
+        bool is_star = p < p_end && *p == '*', fits = !is_star && p < p_end && glob_one(&p, p_end, *t);
+        steps += p > element ? (uint64_t)(p - element) : 1; /* A class takes as long as its text is. */
+        if (is_star && p + 1 == p_end) {
+            t = t_end; /* It matches the rest, however long that is. */
+        } else if (is_star) {
+            after_star = ++p;
+            star_text = t;
+        } else if (fits) {
+            t++;
+        } else if (after_star != NULL) {
+            p = after_star;
+            t = ++star_text;
+        } else {
+            break;
+        }
+        if (steps >= GLOB_CHARGE_STEPS && !charge(meter, &steps))
+            return false;
+    }
+    for (; t == t_end && p < p_end && *p == '*'; p++)
+        steps++;
+    return charge(meter, &steps) && t == t_end && p == p_end;
+}
+
+bool glob_match(const uint8_t *pattern, size_t pattern_len, const uint8_t *text, size_t text_len)
+{
+    return glob_match_metered(bytes_at(pattern, pattern_len), bytes_at(text, text_len), NULL);
+}
+
+static bool is_wildcard(uint8_t c)
+{
+    return c == '*' || c == '?' || c == '[';
+}
+
+bool glob_has_prefix(struct bytes pattern)
+{
+    return pattern.len > 0 && !is_wildcard(pattern.base[0]);
+}
+
+size_t glob_prefix(struct bytes pattern, uint8_t *ret)
+{
+    size_t len = 0;
+    for (size_t i = 0; i < pattern.len && !is_wildcard(pattern.base[i]); i++) {
+        i += pattern.base[i] == '\\' && i + 1 < pattern.len;
+        ret[len++] = pattern.base[i];
+    }
+    return len;
+}

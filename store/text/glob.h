@@ -1,0 +1,22 @@
+/* glob.h - Redis's patterns over bytes: * ? [a-z] [^x] \x. Case counts. */
+#pragma once
+#include "store/base/bytes.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Does the whole text match? Takes at most about pattern_len * text_len steps, however many stars there are. */
+bool glob_match(const uint8_t *pattern, size_t pattern_len, const uint8_t *text, size_t text_len);
+
+/* Is charged with the steps of a match while it runs. Returning false ends the match. */
+struct glob_meter {
+    bool (*charge)(void *ctx, uint64_t steps);
+    void *ctx;
+};
+/* As glob_match(), but also false if the meter ended the match. meter may be NULL. */
+bool glob_match_metered(struct bytes pattern, struct bytes text, const struct glob_meter *meter);
+
+/* Does the pattern start with a byte that matches only itself? */
+bool glob_has_prefix(struct bytes pattern);
+/* Writes the bytes with which every match starts, at most pattern.len. Returns their number. */
+size_t glob_prefix(struct bytes pattern, uint8_t *ret);
