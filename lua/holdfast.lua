@@ -99,36 +99,36 @@
 -- - `increment` and `decrement` raise an error for a plain number beyond that range.
 
 local core = require "state.transport"
-local api = require "state.api"
-local client_options = require "state.options"
-local compat = require "state.compat"
+local api = require "state.session.api"
+local client_options = require "state.session.options"
+local compat = require "state.runtime.compat"
 
 local ipairs, setmetatable = ipairs, setmetatable
 
 -- Each page adds its calls to a client.
 local PAGES = {
-  "values",
-  "changes",
-  "counters",
-  "lists",
-  "ttl",
-  "waiting",
-  "watching",
-  "keys",
-  "batches",
-  "command",
-  "transaction",
-  "locks",
-  "semaphores",
-  "elections",
-  "gates",
-  "limits",
-  "results",
-  "queues",
-  "workflows",
-  "workflow_controls",
-  "schedules",
-  "client",
+  "data.values",
+  "data.changes",
+  "data.counters",
+  "data.lists",
+  "data.ttl",
+  "data.waiting",
+  "data.watching",
+  "data.keys",
+  "data.batches",
+  "session.command",
+  "data.transaction",
+  "sync.locks",
+  "sync.semaphores",
+  "sync.elections",
+  "sync.gates",
+  "sync.limits",
+  "cache.results",
+  "jobs.queues",
+  "jobs.workflows",
+  "jobs.workflow_controls",
+  "jobs.schedules",
+  "session.client",
 }
 
 local binds = {}
@@ -187,7 +187,7 @@ end
 local module_conn = client_options.conn_new({})
 module_conn.reopens = true
 if compat.IS_GOPHER_LUA then
-  require("state.task_states").follow(module_conn)
+  require("state.runtime.task_states").follow(module_conn)
 end
 
 return bind(module, module_conn)

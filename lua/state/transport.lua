@@ -1,6 +1,6 @@
 --- state/transport.lua - chooses how the client reaches the cluster: through the C module `state.core` if it loads, and
 --- otherwise through a `holdfast bridge` process. Both have the same interface.
-local integers = require "state.integers"
+local integers = require "state.runtime.integers"
 
 ---@return table core
 ---@return any? path Lua 5.4 also returns where it found the module

@@ -68,7 +68,7 @@ def start_step(c, result):
 
 
 LOSES_A_REPLY = """
-local records, other = require "state.records", state.connect({})
+local records, other = require "state.cache.records", state.connect({})
 local store = records.store
 for key, case in ipairs({ { 1, true }, { 2, true }, { 1, false } }) do
   function records.store()

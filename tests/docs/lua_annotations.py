@@ -92,6 +92,7 @@ def read_file(path: Path, module: Module) -> None:
 
 def read_module(directory: Path) -> Module:
     module = Module()
-    for path in [directory / "holdfast.lua", *sorted(directory.glob("state/*.lua"))]:
+    paths = [path for path in directory.glob("state/**/*.lua") if path.parent.name != "transport"]
+    for path in [directory / "holdfast.lua", *sorted(paths, key=lambda path: path.name)]:
         read_file(path, module)
     return module

@@ -32,7 +32,7 @@ cp -r lua "$work/"
 cp tests/lint/lua_types.json "$work/lua/.luarc.json"
 # The other files use the types that these files declare, so they stay in the copy.
 grep -v '^#' tests/lint/lua_untyped.txt | (cd "$work" && xargs sed -i '1i ---@diagnostic disable')
-echo 'return require("state.integers").from_text({})' >"$work/lua/state/planted.lua"
+echo 'return require("state.runtime.integers").from_text({})' >"$work/lua/state/planted.lua"
 
 # The program's exit status only says that there are findings.
 lua-language-server --check "$work/lua" --checklevel Warning --check_format json --check_out_path "$work/findings.json" \

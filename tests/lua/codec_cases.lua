@@ -1,6 +1,6 @@
 --- codec_cases.lua - seeded inputs for a value codec. `run(codec)` describes each input and its results in one line.
 -- The lines are the same in Lua 5.1 and in gopher-lua, so that one can check the other.
-local integers = require "state.integers"
+local integers = require "state.runtime.integers"
 
 local SEED, ROUNDS = 20240611, 250
 local INFINITY = 1 / 0

@@ -64,7 +64,7 @@ end
 
 -- The 64-bit integer with this decimal text. Where Lua has no integers, a large one is a big integer.
 function runtime.integer(text)
-  local n = math_type and math_type(tonumber(text)) == "integer" and tonumber(text) or require("state.integers").from_text(text)
+  local n = math_type and math_type(tonumber(text)) == "integer" and tonumber(text) or require("state.runtime.integers").from_text(text)
   assert(n, text)
   return n
 end

@@ -156,7 +156,7 @@ add("coroutines share a failure, or take turns", function(_, namespace)
   for _, shares in ipairs({ true, false }) do
     local seen = { runs = 0 }
     round_robin.run(10, function()
-      local outcome = require("state.threads").call(function()
+      local outcome = require("state.runtime.threads").call(function()
         s.cached("k", 600, function()
           seen.runs = seen.runs + 1
           s.sleep(0.001)

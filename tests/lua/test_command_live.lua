@@ -37,7 +37,7 @@ add("numbers keep all their digits", function(s)
   check.returns({ 1 }, s.command("EXPIRE", s.key("n"), 600 / 60))
   check.returns({ "9007199254740992" }, s.command("ECHO", 2 ^ 53))
   for _, number in ipairs({ 0.1 + 0.2, 1 / 3, -1.5e-300, 1.2345678901234567e+300 }) do
-    check.equal(require("state.compat").number(s.command("ECHO", number)), number)
+    check.equal(require("state.runtime.compat").number(s.command("ECHO", number)), number)
   end
   check.returns({ "-inf" }, s.command("ECHO", -runtime.INFINITY))
 end)
@@ -132,7 +132,7 @@ add("a step of once may write its own key", function(s)
 end)
 
 add("every blocking command of the server gets its wait", function(s)
-  local routes, key = require "state.routes", s.key("k")
+  local routes, key = require "state.session.routes", s.key("k")
   local samples = {
     blpop = { key, "1.5" }, brpop = { key, key, "1.5" }, blmove = { key, key, "LEFT", "LEFT", "1.5" },
     brpoplpush = { key, key, "1.5" }, blmpop = { "1.5", "1", key, "LEFT" }, wait = { "1", "1500" },

@@ -198,7 +198,7 @@ add("the rockspec names every page and source", function()
       named[file] = name
     end
   end
-  local listed = assert(io.popen("cd '" .. top .. "' && ls lua/native/*.c lua/state/*.lua node/client/*.c"))
+  local listed = assert(io.popen("cd '" .. top .. "' && ls lua/native/*.c lua/state/*.lua lua/state/*/*.lua node/client/*.c"))
   for file in listed:lines() do
     check.truthy(named[file], file .. " in the rockspec")
   end

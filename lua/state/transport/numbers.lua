@@ -1,5 +1,5 @@
 --- state/transport/numbers.lua - numbers as text, and back. The results are those of number.c, in any locale.
-local integers = require "state.integers"
+local integers = require "state.runtime.integers"
 
 local tonumber = tonumber
 local find, format, gsub, lower, match = string.find, string.format, string.gsub, string.lower, string.match

@@ -1,0 +1,82 @@
+--- state/cache/flights.lua - lets the coroutines of one client take turns with a key of `once` or `cached`.
+--
+-- With an event loop, a wait for a lock costs a connection, a session and threads. Only one coroutine at a time
+-- therefore asks the cluster for the lock of a key. That attempt is a flight, and the other coroutines poll in memory
+-- for its end. The lock still provides the mutual exclusion, so ignoring a flight is always safe.
+local core = require "state.transport"
+local errors = require "state.runtime.errors"
+local loop = require "state.session.loop"
+local owners = require "state.session.owners"
+local threads = require "state.runtime.threads"
+
+local max, min = math.max, math.min
+
+local POLL_MS_MIN, POLL_MS_MAX = 4, 200 -- Between these bounds, a waiter sleeps for up to a quarter of its wait so far.
+local WEAK_VALUES = { __mode = "v" }
+
+---@class holdfast.Flight
+---@field thread thread[] a weak reference to the coroutine
+---@field has_ended? boolean
+---@field function_failed? boolean set by the coroutine: the user's function failed, so there is no new value
+
+local flights = {}
+
+---@param flight holdfast.Flight
+---@return boolean
+local function is_active(flight)
+  local thread = flight.thread[1]
+  return not flight.has_ended and thread ~= nil and coroutine.status(thread) ~= "dead"
+end
+
+--- The flight that the caller should wait for. A caller that holds the key's lock would wait for itself.
+---@param conn table
+---@param full string
+---@return holdfast.Flight?
+function flights.ahead(conn, full)
+  local flight = conn.flights[full]
+  if not flight or not is_active(flight) or flight.thread[1] == threads.current() or not loop.yields(conn) then
+    return nil
+  end
+  local owner = owners.find(conn)
+  return not (owner and owner.held[full]) and flight or nil
+end
+
+---@param conn table
+---@param flight holdfast.Flight
+---@param started_ms number when the caller began to wait
+---@param deadline_ms number
+---@return boolean has_ended false at the deadline
+function flights.await(conn, flight, started_ms, deadline_ms)
+  while is_active(flight) do
+    local now = core.now_ms()
+    if now >= deadline_ms then
+      return false
+    end
+    local ms = min(max((now - started_ms) / 4, POLL_MS_MIN), POLL_MS_MAX)
+    loop.sleep(conn, min(ms * (1 + core.random()) / 2, deadline_ms - now))
+  end
+  return true
+end
+
+--- Calls `body` as the flight of this key, unless the key has one.
+---@param conn table
+---@param full string
+---@param body fun(flight: holdfast.Flight): ...
+---@return any ... the results of body
+function flights.lead(conn, full, body)
+  local flight, current = { thread = setmetatable({ threads.current() }, WEAK_VALUES) }, conn.flights[full]
+  if not loop.yields(conn) or current and is_active(current) then
+    return body(flight)
+  end
+  conn.flights[full] = flight
+  return errors.finally(function()
+    return body(flight)
+  end, function()
+    flight.has_ended = true
+    if conn.flights[full] == flight then
+      conn.flights[full] = nil
+    end
+  end)
+end
+
+return flights

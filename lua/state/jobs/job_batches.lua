@@ -1,0 +1,105 @@
+--- state/jobs/job_batches.lua - the object that `queue.batch` returns.
+local api = require "state.session.api"
+local job_link = require "state.session.job_link"
+local job_listing = require "state.jobs.job_listing"
+local job_options = require "state.session.job_options"
+
+---@class holdfast.BatchCounts
+---@field total integer jobs that were put into the batch
+---@field pending integer jobs that have not finished
+---@field done integer completed jobs
+---@field failed integer dead jobs
+---@field canceled integer canceled jobs
+---@field results? table<string, any> from `batch.wait`: the results of the completed jobs, by job ID
+---@field errors? table<string, string> from `batch.wait`: the last errors of the dead jobs, by job ID
+
+--- The server knows only batches that have a job, so the queue object remembers those that got an empty list.
+---@param queue holdfast.QueueState
+---@param name string
+---@param reply any[]? of QUEUE BATCH
+---@param message? string
+---@param code? holdfast.Code
+---@return holdfast.BatchCounts? counts
+---@return string? message
+---@return holdfast.Code? code
+local function counts_of(queue, name, reply, message, code)
+  if not reply and not (code == "not_found" and queue.empty_batches[name]) then
+    return nil, message, code
+  end
+  local info = job_link.fields(reply or {})
+  return { total = info.total or 0, pending = info.pending or 0, done = info.done or 0, failed = info.dead or 0,
+    canceled = info.canceled or 0 }
+end
+
+---@param queue holdfast.QueueState
+---@param name string
+---@param counts holdfast.BatchCounts
+---@return holdfast.BatchCounts? counts
+---@return string? message
+---@return holdfast.Code? code
+local function add_results(queue, name, counts)
+  counts.results, counts.errors = {}, {}
+  local ok, message, code = job_listing.each(queue, "BATCH", name, nil, function(job)
+    counts.results[job.id] = job.result
+    counts.errors[job.id] = job.state == "dead" and job.error or nil
+  end)
+  if not ok then
+    return nil, message, code
+  end
+  return counts
+end
+
+---@param queue holdfast.QueueState
+---@param name string
+---@return holdfast.Batch
+local function batch_new(queue, name)
+  ---@class holdfast.Batch
+  local batch = {}
+
+  --- Waits until every job of the batch is done, dead or canceled. Put all jobs before you wait. The counts are exact, but
+  --- `results` and `errors` lack the jobs that retention has removed.
+  ---
+  --- Returns a table. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed out, and
+  --- `not_found` if the queue has no such batch.
+  ---
+  --- ```lua
+  --- local squares = state.queue("squares")
+  --- local ids = assert(squares.put_many({ 2, 3 }, { batch = "small" }))
+  --- assert(squares.work(function(job) return job.payload * job.payload end, { until_empty = true }))
+  --- local outcome = assert(squares.batch("small").wait(600))
+  --- print(outcome.done, outcome.failed, outcome.results[ids[2]]) --> 2 0 9
+  --- ```
+  ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+  ---@return holdfast.BatchCounts? outcome
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function batch.wait(timeout)
+    local ms = job_options.wait("wait", timeout, 1)
+    local counts, message, code = counts_of(queue, name, job_link.wait(queue.conn, ms, { "QUEUE", "WAITBATCH", queue.full, name }))
+    if not counts then
+      return nil, message, code
+    end
+    return add_results(queue, name, counts)
+  end
+
+  --- Counts the jobs of the batch, without waiting.
+  ---
+  --- Returns the table of `batch.wait` without `results` and `errors`. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- local scans = state.queue("scans")
+  --- assert(scans.put_many({ "web1", "web2" }, { batch = "nightly" }))
+  --- print(scans.batch("nightly").counts().pending) --> 2
+  --- ```
+  ---@return table? counts
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function batch.counts()
+    local ok, reply, code = job_link.read(queue.conn, "QUEUE", "BATCH", queue.full, name)
+    return counts_of(queue, name, ok and reply or nil, reply, code)
+  end
+
+  return api.expose(queue.conn, "batch", batch)
+end
+
+return { new = batch_new }

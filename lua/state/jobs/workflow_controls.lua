@@ -1,0 +1,335 @@
+--- state/jobs/workflow_controls.lua - inspects, signals and manages the runs of workflows from outside.
+local api = require "state.session.api"
+local check = require "state.session.check"
+local compat = require "state.runtime.compat"
+local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
+local job_options = require "state.session.job_options"
+
+local ipairs = ipairs
+local seconds, value = job_link.seconds, job_link.value
+
+local PAGE_MAX = 1000
+local STATES = check.set_of "pending running idle stopped done failed canceled"
+
+---@class holdfast.StepInfo
+---@field position integer counted from 1
+---@field name string the name of the step or signal
+---@field kind string `"step"`, `"sleep"` or `"wait"`
+---@field state string one of the [states of a step](commands.md#workflows)
+---@field attempt integer the number of attempts that have begun
+---@field result any the recorded result, or the payload of a signal
+---@field checkpoint any the latest checkpoint of a step that is not done
+---@field error? string the reason of the latest failure or interruption
+---@field due_in? number seconds until its timeout, or the end of its backoff, sleep or wait
+---@field started_at number when the first attempt began, in seconds since the Unix epoch
+---@field finished_at? number when the step finished
+
+---@param reply any[]
+---@return holdfast.StepInfo
+local function describe_step(reply)
+  local step = job_link.fields(reply)
+  return { position = step.position, name = step.name, kind = step.kind, state = step.state, attempt = step.attempt,
+    result = value(step.result, step["result-type"]), checkpoint = value(step.checkpoint, step["checkpoint-type"]),
+    error = step.error, due_in = seconds(step["due-in"]), started_at = seconds(step["started-at"]) or 0,
+    finished_at = seconds(step["finished-at"]) }
+end
+
+---@class holdfast.RunInfo
+---@field name string the run's name, without the namespace
+---@field state string `"pending"`, `"running"`, `"idle"`, `"stopped"`, `"done"`, `"failed"` or `"canceled"`
+---@field result any the result of a run that is done
+---@field error? string why the run has failed, stopped or lost its worker
+---@field worker? string the name of the session that holds the run
+---@field starts integer how often a worker has received the run
+---@field step? table the last step, without its result and checkpoint
+---@field steps? table[] from `control.get`: all steps
+---@field signals? string[] from `control.get`: the names of the signals that no step has consumed
+---@field created_at number when the run was created, in seconds since the Unix epoch
+---@field changed_at number when the run last changed
+---@field finished_at? number when the run finished
+
+---@param conn table
+---@param run table<string, any>
+---@return holdfast.RunInfo
+local function describe(conn, run)
+  return { name = run.name:sub(#conn.prefix + 1), state = run.state, result = value(run.result, run["result-type"]),
+    error = run.error, worker = run.worker, starts = run.starts, step = run.step and describe_step(run.step),
+    signals = run.signals, created_at = seconds(run["created-at"]) or 0, changed_at = seconds(run["changed-at"]) or 0,
+    finished_at = seconds(run["finished-at"]) }
+end
+
+---@param conn table
+---@param full string
+---@return holdfast.RunInfo? run
+---@return string? message
+---@return holdfast.Code? code
+local function get(conn, full)
+  local steps = {}
+  while true do
+    local ok, reply, code = job_link.read(conn, "WORKFLOW", "GET", full, "FROMSTEP", integers.text(#steps + 1))
+    if not ok then
+      return nil, reply, code
+    elseif not reply then
+      return nil, "workflow not found: " .. full:sub(#conn.prefix + 1)
+    end
+    local fields = job_link.fields(reply)
+    for _, step in ipairs(fields.steps) do
+      steps[#steps + 1] = describe_step(step)
+    end
+    if #steps >= fields["step-count"] then
+      local run = describe(conn, fields)
+      run.steps = steps
+      return run
+    end
+  end
+end
+
+---@param conn table
+---@param verb string
+---@param full string
+---@param words string[]
+---@return boolean has_changed
+---@return string? message
+---@return holdfast.Code? code
+local function change(conn, verb, full, words)
+  local ok, reply, code = job_link.write(conn, "WORKFLOW", verb, full, words)
+  if not ok then
+    return false, reply, code
+  end
+  return reply ~= 0 or verb == "SIGNAL" or verb == "DELETE"
+end
+
+---@param words string[]
+---@param word string
+---@param call string
+---@param given any
+---@param n integer the argument's position
+---@return string[] words
+local function add_value(words, word, call, given, n)
+  if given == nil then
+    return words
+  end
+  local bytes, kind = check.value(call, given, n)
+  return compat.move({ word, bytes, "TYPE", kind }, 1, 4, #words + 1, words)
+end
+
+---@param object table
+---@param conn table
+---@param full string
+local function add_observing(object, conn, full)
+  ---@class holdfast.WorkflowControl
+  local control = object
+
+  --- Sends a signal to the run. The run keeps the signal until a `w.wait` consumes it. A signal for a run that does not
+  --- exist yet is kept for a day.
+  ---
+  --- Returns `true`. On failure, returns `false, message, code`. The code is `refused` if the run is done or canceled, or
+  --- has 1,000 unconsumed signals.
+  ---
+  --- ```lua
+  --- print(state.workflow_control("release:1").signal("approved", { by = "alice" })) --> true
+  --- ```
+  ---@param signal holdfast.Key the name of the signal
+  ---@param payload? holdfast.Value up to 256 KiB when encoded
+  ---@param options? { keep: number? } `keep` is the number of seconds to keep a signal for a run that does not exist yet
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function control.signal(signal, payload, options)
+    local words = add_value({ job_options.id("signal", signal, "signal name") }, "PAYLOAD", "signal", payload, 2)
+    return change(conn, "SIGNAL", full, job_options.add(words, job_options.SIGNAL, "signal", options, 3))
+  end
+
+  --- Reads the run with its steps. A run of more than 1,000 steps or 4 MiB is read in several requests.
+  ---
+  --- Returns a table. For a missing run, returns `nil, "workflow not found: NAME"` without a code. On failure, returns
+  --- `nil, message, code`.
+  ---
+  --- ```lua
+  --- assert(state.workflow("release:2", function(w) w.step("count", function() return 42 end) end))
+  --- local run = assert(state.workflow_control("release:2").get())
+  --- print(run.state, run.steps[1].result) --> done 42
+  --- ```
+  ---@return holdfast.RunInfo? run
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function control.get()
+    return get(conn, full)
+  end
+
+  --- Waits until the run is done, failed, canceled or stopped.
+  ---
+  --- Returns the run without its steps; check its `state`. On failure, returns `nil, message, code`. The code is `timeout`
+  --- if the wait timed out, and `not_found` if there is no such run.
+  ---
+  --- ```lua
+  --- assert(state.workflow("release:3", function() return "shipped" end))
+  --- print(state.workflow_control("release:3").wait(60).result) --> shipped
+  --- ```
+  ---@param timeout? number seconds to wait; 0 checks once (default: 30)
+  ---@return table? run
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function control.wait(timeout)
+    local reply, message, code = job_link.wait(conn, job_options.wait("wait", timeout, 1), { "WORKFLOW", "WAIT", full })
+    if not reply then
+      return nil, message, code
+    end
+    return describe(conn, job_link.fields(reply))
+  end
+end
+
+---@param object table
+---@param conn table
+---@param full string
+local function add_managing(object, conn, full)
+  ---@class holdfast.WorkflowControl
+  local control = object
+
+  --- Lets a failed, stopped or canceled run continue, by trying its last step again. The run's job returns to its queue. A
+  --- run without a job continues at the next `state.workflow`. [`WORKFLOW RETRY`](commands.md#workflow-retry) describes the
+  --- effect on other runs.
+  ---
+  --- Returns `true`, or `false` if there is nothing to retry. On failure, returns `false, message, code`. The code is
+  --- `not_found` if there is no such run or step.
+  ---
+  --- ```lua
+  --- state.workflow("release:4", function() error("disk full") end)
+  --- print(state.workflow_control("release:4").retry()) --> true
+  --- ```
+  ---@param options? { from_step: integer? } `from_step` is a position: that step and all later ones are executed again
+  ---@return boolean is_retried
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function control.retry(options)
+    return change(conn, "RETRY", full, job_options.add({}, job_options.WORKFLOW_RETRY, "retry", options, 1))
+  end
+
+  --- Lets the run continue without its last step, which has failed, was interrupted, or is a sleep or a wait. Use this
+  --- function when you have finished the step by hand.
+  ---
+  --- Returns `true`, or `false` if there is no such step. Fails as `control.retry` does, and with `refused` while a worker is
+  --- executing the step.
+  ---
+  --- ```lua
+  --- local function release(w)
+  ---   return w.step("build", function() error("no compiler") end)
+  --- end
+  --- state.workflow("release:5", release)
+  --- assert(state.workflow_control("release:5").skip("built by hand"))
+  --- print(state.workflow("release:5", release)) --> built by hand
+  --- ```
+  ---@param result? holdfast.Value the workflow receives it as the step's result
+  ---@return boolean is_skipped
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function control.skip(result)
+    return change(conn, "SKIP", full, add_value({}, "RESULT", "skip", result, 1))
+  end
+
+  --- Cancels the run. A sleep or a wait ends at once. A step's function keeps running until it returns or saves a
+  --- checkpoint, but its result is not recorded.
+  ---
+  --- Returns `true`, or `false` if the run had finished. Fails as `control.retry` does.
+  ---
+  --- ```lua
+  --- local control = state.workflow_control("release:6")
+  --- assert(control.signal("approved"))
+  --- print(control.cancel()) --> true
+  --- ```
+  ---@return boolean is_canceled
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function control.cancel()
+    return change(conn, "CANCEL", full, {})
+  end
+
+  --- Deletes the run. Afterward, the same name starts a new run, which repeats all steps. Deleting an
+  --- unfinished run also cancels its job.
+  ---
+  --- Returns `true`, also if the run did not exist. On failure, returns `false, message, code`. The code is `refused` if the
+  --- run has started and not finished, unless `force` is set.
+  ---
+  --- ```lua
+  --- assert(state.workflow("release:7", function() end))
+  --- print(state.workflow_control("release:7").delete()) --> true
+  --- ```
+  ---@param options? { force: boolean? } with `force = true`, an unfinished run is deleted too
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function control.delete(options)
+    return change(conn, "DELETE", full, job_options.add({}, job_options.DELETE, "delete", options, 1))
+  end
+end
+
+---@param conn table
+---@param filter string[]
+---@return holdfast.RunInfo[]? runs
+---@return string? message
+---@return holdfast.Code? code
+local function list(conn, filter)
+  local runs, from = {}, ""
+  repeat
+    local ok, page, code = job_link.read(conn, "WORKFLOW", "LIST", "FROM", from, "COUNT", integers.text(PAGE_MAX), filter)
+    if not ok then
+      return nil, page, code
+    end
+    for _, reply in ipairs(page[2]) do
+      runs[#runs + 1] = describe(conn, job_link.fields(reply))
+    end
+    from = page[1]
+  until not from
+  return runs
+end
+
+---@param state table
+---@param conn table
+local function bind_controls(state, conn)
+  ---@class holdfast.State
+  local s = state
+
+  --- Creates a handle with which any client can signal, inspect and manage the run of a workflow.
+  ---
+  --- Returns a control object. The call sends no request.
+  ---
+  --- ```lua
+  --- local control = state.workflow_control("release:8")
+  --- print(control.get()) --> nil workflow not found: release:8
+  --- ```
+  ---@param name holdfast.Key the name of the run
+  ---@return holdfast.WorkflowControl
+  function s.workflow_control(name)
+    local full, control = job_options.name(conn, "workflow_control", name, 1), {}
+    add_observing(control, conn, full)
+    add_managing(control, conn, full)
+    return api.expose(conn, "control", control)
+  end
+
+  --- Lists runs in the order of their names. The client reads up to 1,000 runs at a time, so a longer list is not a snapshot.
+  ---
+  --- Returns an array of runs as `control.get` returns them, without results and steps. On failure, returns
+  --- `nil, message, code`.
+  ---
+  --- ```lua
+  --- state.workflow("backup:db1", function() error("disk full", 0) end)
+  --- for _, run in ipairs(assert(state.workflows("backup:", "failed"))) do
+  ---   print(run.name, run.error) --> backup:db1 disk full
+  --- end
+  --- ```
+  ---@param prefix? string list only the names that begin with it
+  ---@param run_state? string list only the runs in this state
+  ---@return table[]? runs
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function s.workflows(prefix, run_state)
+    if run_state ~= nil and not STATES[run_state] then
+      check.bad_argument(2, "workflows", check.invalid("pending, running, idle, stopped, done, failed or canceled", run_state))
+    end
+    local start = conn.prefix .. check.string("workflows", prefix or "", 1)
+    return list(conn, { "PREFIX", start, run_state and "STATE", run_state })
+  end
+end
+
+return { bind = bind_controls }

@@ -1,0 +1,343 @@
+--- state/jobs/workflow_steps.lua - runs one attempt of a step, and creates the object that the step's function gets.
+local core = require "state.transport"
+local api = require "state.session.api"
+local check = require "state.session.check"
+local child = require "state.process.child"
+local child_covers = require "state.process.child_covers"
+local compat = require "state.runtime.compat"
+local errors = require "state.runtime.errors"
+local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
+local job_options = require "state.session.job_options"
+local raising = require "state.runtime.raising"
+local transaction = require "state.data.transaction"
+local workflow_link = require "state.jobs.workflow_link"
+
+local tostring, type = tostring, type
+local format, sub = string.format, string.sub
+
+local REASON_BYTES_MAX = 4100 -- The server truncates to 4,096 bytes, between two characters.
+
+---@class holdfast.StepAttempt
+---@field hold holdfast.WorkflowHold
+---@field fields table the reply of WORKFLOW STEP
+---@field position string
+---@field checkpoint any
+---@field ended? "done"|"failed"
+---@field result any as a later start will read it
+---@field failure? string why `step.complete` has failed
+---@field is_in_doubt? boolean a completion with effects had an unknown outcome
+
+---@class holdfast.Step
+---@field name string the step's name
+---@field attempt integer the number of this attempt, from 1; interrupted attempts count
+---@field token integer the fencing token of this worker; later workers of the run have greater tokens
+
+local workflow_steps = {}
+
+--- Why has a step's or a workflow's function failed?
+---@param outcome holdfast.Outcome
+---@return string? reason nil if it has succeeded
+function workflow_steps.reason_of(outcome)
+  local result, message = outcome[2], outcome[3]
+  if not outcome[1] then
+    return sub(raising.is_error(result) and result.message or tostring(result), 1, REASON_BYTES_MAX)
+  elseif not result and message ~= nil then
+    return sub(tostring(message) .. (outcome[4] ~= nil and " (" .. tostring(outcome[4]) .. ")" or ""), 1, REASON_BYTES_MAX)
+  end
+  return nil
+end
+
+--- Appends RESULT and TYPE, unless the result is nil.
+---@param words string[]
+---@param result any
+---@return string? fault why the result cannot be stored
+---@return any stored the result as a later start will read it
+function workflow_steps.add_result(words, result)
+  if result == nil then
+    return nil, nil
+  end
+  local bytes, kind = core.encode(result)
+  if not bytes then
+    return "cannot encode the result: " .. kind, nil
+  end
+  compat.move({ "RESULT", bytes, "TYPE", kind }, 1, 4, #words + 1, words)
+  return job_options.size_fault("result", bytes), job_link.value(bytes, kind)
+end
+
+--- Sends a command for the running step, in a transaction if there are effects.
+---@param attempt holdfast.StepAttempt
+---@param verb string
+---@param words string[] those after the token
+---@param effects? fun(tx: holdfast.Transaction)
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function send(attempt, verb, words, effects)
+  local hold = attempt.hold
+  if not effects then
+    return job_link.write(hold.conn, "WORKFLOW", verb, hold.full, hold.token, words)
+  end
+  return transaction.run_with(hold.conn, compat.move(words, 1, #words, 5, { "WORKFLOW", verb, hold.full, hold.token }), effects)
+end
+
+---@param attempt holdfast.StepAttempt
+---@param call string
+---@param effects any
+local function check_open(attempt, call, effects)
+  if effects ~= nil and type(effects) ~= "function" then
+    check.bad_argument(2, call, check.expected("function", effects))
+  elseif attempt.ended then
+    raising.mistake(format("cannot call step.%s: the attempt at step '%s' has ended", call, attempt.fields.name))
+  end
+  workflow_link.check_held(attempt.hold)
+end
+
+--- After an unknown outcome, `effects` could see its own writes and abort, so the step's record is read first.
+---@param attempt holdfast.StepAttempt
+---@param words string[]
+---@param effects? fun(tx: holdfast.Transaction)
+---@return boolean ok
+---@return any message
+---@return holdfast.Code? code
+local function complete_again(attempt, words, effects)
+  local hold = attempt.hold
+  local ok, reply, code = job_link.read(hold.conn, "WORKFLOW", "GET", hold.full, "BRIEF", "COUNT", "1")
+  if not ok then
+    return false, reply, code
+  end
+  local run = job_link.fields(reply or {})
+  if run.state ~= "running" or integers.text(run.token) ~= hold.token then
+    return false, "the worker no longer holds the run", "lost"
+  elseif job_link.fields(run.step).state == "done" then
+    return true, nil, nil
+  end
+  return send(attempt, "COMPLETE", words, effects)
+end
+
+---@param attempt holdfast.StepAttempt
+---@param result any
+---@param effects? fun(tx: holdfast.Transaction)
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function complete(attempt, result, effects)
+  local words = { attempt.position }
+  local fault, stored = workflow_steps.add_result(words, result)
+  if fault then
+    return false, fault, "too_large"
+  end
+  local ok, message, code = workflow_link.persist(attempt.hold, function()
+    if attempt.is_in_doubt then
+      return complete_again(attempt, words, effects)
+    end
+    local is_sent, why, cause = send(attempt, "COMPLETE", words, effects)
+    attempt.is_in_doubt = effects and not is_sent and cause == "unknown"
+    return is_sent, why, cause
+  end)
+  if ok or workflow_link.was_completed(message, code) then
+    attempt.ended, attempt.result = "done", stored
+    return true, nil, nil
+  elseif code == "lost" or job_link.is_temporary(code) then
+    workflow_link.exit(attempt.hold, message, code --[[@as holdfast.Code]])
+  end
+  return false, message, code
+end
+
+--- The server refuses a repeated WORKFLOW FAIL. The next WORKFLOW STEP reports the step's state either way.
+---@param attempt holdfast.StepAttempt
+---@param reason string
+---@param options string[]
+local function fail(attempt, reason, options)
+  local words = compat.move(options, 1, #options, 3, { attempt.position, sub(reason, 1, REASON_BYTES_MAX) })
+  local ok, message, code = workflow_link.write(attempt.hold, "FAIL", words)
+  attempt.ended = "failed"
+  if not ok and code ~= "refused" then
+    workflow_link.exit(attempt.hold, message, code --[[@as holdfast.Code]])
+  end
+end
+
+--- Effects must not be sent twice. After an unknown outcome the worker gives up the run, and reads the checkpoint anew.
+---@param attempt holdfast.StepAttempt
+---@param bytes string
+---@param kind string
+---@param effects? fun(tx: holdfast.Transaction)
+local function save_checkpoint(attempt, bytes, kind, effects)
+  local ok, message, code = workflow_link.persist(attempt.hold, function()
+    local is_sent, why, cause = send(attempt, "CHECKPOINT", { attempt.position, bytes, "TYPE", kind }, effects)
+    return is_sent, why, not is_sent and effects and (cause == "unknown" or cause == "session_expired") and "lost" or cause
+  end)
+  if ok then
+    attempt.checkpoint = { bytes, kind }
+  elseif code == "lost" or job_link.is_temporary(code) then
+    workflow_link.exit(attempt.hold, message, code --[[@as holdfast.Code]])
+  else
+    raising.failure(code --[[@as string]], "cannot save the checkpoint: " .. message)
+  end
+end
+
+--- A command that was stopped may have done half of its work. A failed attempt would be retried, so the worker gives up
+--- the run instead. After a timeout, the cluster ends the run itself a moment later, and records that reason.
+---@param attempt holdfast.StepAttempt
+---@param command any
+---@param options any
+---@return any ... the results of child.execute
+local function execute(attempt, command, options)
+  local cover = child_covers.step(attempt)
+  local results = compat.pack(child.execute(cover, command, options))
+  if results[3] == "timeout" then
+    child.await_loss(cover)
+  end
+  if results[3] == "lost" or results[3] == "timeout" then
+    workflow_link.exit(attempt.hold, results[2], "lost")
+  end
+  return compat.unpack(results, 1, results.n)
+end
+
+---@param attempt holdfast.StepAttempt
+---@return holdfast.Step
+local function step_new(attempt)
+  local fields = attempt.fields
+  ---@class holdfast.Step
+  local step = { name = fields.name, attempt = fields.attempt, token = integers.from_text(attempt.hold.token) --[[@as integer]] }
+
+  --- Saves how far the step has come, so that a later attempt can continue there. Without arguments, the function only
+  --- reads the checkpoint. `effects` is a transaction that commits together with the checkpoint, as in `step.complete`.
+  ---
+  --- Returns the latest checkpoint, or `nil` if the step has none. The call raises an error if the checkpoint cannot be
+  --- saved, so a worker that has lost the run stops here.
+  ---
+  --- ```lua
+  --- assert(state.workflow("copy:users", function(w)
+  ---   w.step("copy", function(step)
+  ---     for page = (step.checkpoint() or 0) + 1, 2 do
+  ---       print("copying page " .. page)
+  ---       step.checkpoint(page)
+  ---     end
+  ---   end)
+  --- end))
+  --- --> copying page 1
+  --- --> copying page 2
+  --- ```
+  ---@param value? holdfast.Value up to 256 KiB when encoded
+  ---@param effects? fun(tx: holdfast.Transaction) writes to commit with the checkpoint
+  ---@return any checkpoint
+  function step.checkpoint(value, effects)
+    if value ~= nil or effects ~= nil then
+      local bytes, kind = check.value("checkpoint", value, 1)
+      check_open(attempt, "checkpoint", effects)
+      save_checkpoint(attempt, bytes, kind, effects)
+    end
+    return job_link.value(attempt.checkpoint[1], attempt.checkpoint[2])
+  end
+
+  --- Records the step's result now. `effects` is the body of a transaction that commits together with the record, so its
+  --- writes take effect exactly once. The rules of [`job.complete`](#jobcomplete) apply to it. After this call, the results
+  --- of the step's function are ignored.
+  ---
+  --- Returns `true`. If the transaction fails, returns `false, message, code`, and the attempt fails when the step's
+  --- function returns. The call raises an error if the worker has lost the run.
+  ---
+  --- ```lua
+  --- for _ = 1, 2 do
+  ---   assert(state.workflow("order:1042", function(w)
+  ---     w.step("count", function(step)
+  ---       step.complete("counted", function(tx) tx.increment("orders_counted") end)
+  ---     end)
+  ---   end))
+  --- end
+  --- print(state.get("orders_counted")) --> 1
+  --- ```
+  ---@param result? holdfast.Value up to 256 KiB when encoded
+  ---@param effects? fun(tx: holdfast.Transaction) writes to commit with the record
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function step.complete(result, effects)
+    attempt.failure = "step.complete raised an error" -- Remains if the caller catches that error.
+    check_open(attempt, "complete", effects)
+    if result ~= nil then
+      check.value("complete", result, 1)
+    end
+    local ok, message, code = complete(attempt, result, effects)
+    if not ok then
+      attempt.failure = "step.complete failed: " .. message
+      return false, message, code
+    end
+    return true
+  end
+
+  --- Ends this attempt as a failure, with options that an error cannot express. After this call, the results of the
+  --- step's function are ignored.
+  ---
+  --- Returns nothing. The call raises an error if the worker has lost the run.
+  ---
+  --- ```lua
+  --- print(select(3, state.workflow("order:1043", function(w)
+  ---   w.step("charge", function(step)
+  ---     step.fail("card declined", { final = true })
+  ---   end, { attempts = 5 })
+  --- end))) --> failed
+  --- ```
+  ---@param reason any converted with `tostring`; the first 4,096 bytes are stored
+  ---@param options? holdfast.StepFailOptions
+  function step.fail(reason, options)
+    local words = job_options.add({}, job_options.STEP_FAIL, "fail", options, 2)
+    check_open(attempt, "fail")
+    fail(attempt, reason == nil and "no reason given" or tostring(reason), words)
+  end
+
+  --- Runs a command, and stops it with all its descendants if the run is canceled or lost, if the step or the run's job
+  --- times out, or if this process dies. The command receives `HOLDFAST_WORKFLOW`, `HOLDFAST_WORKFLOW_TOKEN`,
+  --- `HOLDFAST_STEP` and `HOLDFAST_STEP_ATTEMPT`.
+  ---
+  --- Returns the results of [`lock.execute`](#lockexecute), which has the same arguments. The call raises an error if the
+  --- command was stopped because of the run. The step then counts as interrupted, so `if_interrupted` applies.
+  ---
+  --- ```lua
+  --- print(assert(state.workflow("build:v3", function(w)
+  ---   return w.step("compile", function(step)
+  ---     return step.execute('printf "%s" "$HOLDFAST_STEP"', { output = true })
+  ---   end).output
+  --- end))) --> compile
+  --- ```
+  ---@param command string|string[] a command for `/bin/sh`, or an array of arguments
+  ---@param options? table as in `lock.execute`
+  ---@return table? result
+  ---@return string? message
+  ---@return holdfast.Code? code
+  ---@return table? result of a failure
+  function step.execute(command, options)
+    check_open(attempt, "execute")
+    return execute(attempt, command, options)
+  end
+
+  return api.expose(attempt.hold.conn, "step", step)
+end
+
+--- Calls the step's function and records its outcome. A result that cannot be stored ends the step, because another
+--- attempt would repeat the step's effects in vain.
+---@param hold holdfast.WorkflowHold
+---@param fields table the reply of WORKFLOW STEP
+---@param fn fun(step: holdfast.Step): ...
+---@return boolean is_done
+---@return any result
+function workflow_steps.attempt(hold, fields, fn)
+  ---@type holdfast.StepAttempt
+  local attempt = { hold = hold, fields = fields, position = integers.text(hold.position),
+    checkpoint = { fields.checkpoint, fields["checkpoint-type"] } }
+  local outcome = errors.try(fn, step_new(attempt))
+  workflow_link.check_held(hold)
+  local reason = workflow_steps.reason_of(outcome) or attempt.failure
+  if not attempt.ended and reason then
+    fail(attempt, reason, {})
+  elseif not attempt.ended then
+    local ok, message = complete(attempt, outcome[2])
+    if not ok then
+      fail(attempt, message --[[@as string]], { "FINAL" })
+    end
+  end
+  return attempt.ended == "done", attempt.result
+end
+
+return workflow_steps

@@ -1,0 +1,309 @@
+--- state/jobs/workflows.lua - `state.workflow`: starts a run, calls its function, and starts again if the worker loses the run.
+--
+-- Each start has a session of its own, as jobs do. Closing that session gives up the run in any state of doubt.
+local core = require "state.transport"
+local attempts = require "state.jobs.attempts"
+local check = require "state.session.check"
+local compat = require "state.runtime.compat"
+local errors = require "state.runtime.errors"
+local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
+local job_options = require "state.session.job_options"
+local link = require "state.session.link"
+local owners = require "state.session.owners"
+local raising = require "state.runtime.raising"
+local threads = require "state.runtime.threads"
+local workflow_link = require "state.jobs.workflow_link"
+local workflow_objects = require "state.jobs.workflow_objects"
+local workflow_steps = require "state.jobs.workflow_steps"
+
+local getmetatable, type = getmetatable, type
+local format, max, min = string.format, math.max, math.min
+local WAIT_MS_MAX = job_link.WAIT_MS_MAX
+
+local NEEDS_A_PERSON = check.set_of "failed stopped canceled"
+local MAIN_THREAD = {}
+
+---@class holdfast.WorkflowCall one call of state.workflow
+---@field conn table
+---@field full string the run's name with the namespace
+---@field fn fun(w: holdfast.Workflow): ...
+---@field words string[] the options of WORKFLOW START
+---@field wait_ms number how long to wait for another worker
+---@field job holdfast.Attempt?
+---@field suspends boolean
+---@field owner holdfast.Owner?
+---@field has_started boolean? the cluster has replied, so outages no longer end the call
+
+---@class holdfast.WorkflowEnd
+---@field result any
+---@field message? string
+---@field code? holdfast.Code
+
+---@param call holdfast.WorkflowCall
+---@return string
+local function label(call)
+  return format("workflow '%s'", call.full:sub(#call.conn.prefix + 1))
+end
+
+---@param call holdfast.WorkflowCall
+---@param may_hold_run boolean
+local function leave_owner(call, may_hold_run)
+  local owner = call.owner
+  call.owner = nil
+  if owner then
+    owner.was_aborted = owner.was_aborted or may_hold_run
+    owners.leave(owner)
+  end
+end
+
+--- One WORKFLOW START.
+---@param call holdfast.WorkflowCall
+---@param wait_ms integer
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function start_once(call, wait_ms)
+  if not call.owner then
+    local owner, message, code = attempts.open_owner(call --[[@as holdfast.QueueState]])
+    if not owner then
+      return false, message, code
+    end
+    owner.thread = threads.current() and setmetatable({ threads.current() }, { __mode = "v" }) -- For owners.sweep.
+    call.owner = owner
+  end
+  return job_link.translate(owners.send(call.owner, "wait", wait_ms, "WORKFLOW", "START", call.full, "-", "WAIT",
+    integers.text(wait_ms), call.words))
+end
+
+--- Waits until this worker holds the run, or the run has an outcome.
+---@param call holdfast.WorkflowCall
+---@return table? run the fields of the reply
+---@return string? message
+---@return holdfast.Code? code
+local function start(call)
+  local left_ms, deadline, n_failures = call.wait_ms, core.now_ms() + call.wait_ms, 0
+  while true do
+    local ok, reply, code = start_once(call, min(left_ms, WAIT_MS_MAX))
+    call.has_started = call.has_started or ok
+    if ok and reply then
+      return job_link.fields(reply), nil, nil
+    elseif ok and left_ms <= WAIT_MS_MAX then
+      return nil, "another worker is running " .. label(call), "timeout"
+    end
+    left_ms = max(deadline - core.now_ms(), 0)
+    if not ok then
+      local is_closed = not call.owner or not call.owner.handle
+      leave_owner(call, code == "unknown")
+      if is_closed or not call.has_started or left_ms == 0 or not job_link.is_temporary(code) then
+        return nil, reply, code == "unknown" and "unavailable" or code
+      end
+      n_failures = n_failures + 1
+      attempts.back_off(call.conn, n_failures)
+    end
+  end
+end
+
+---@param call holdfast.WorkflowCall
+---@param state string
+---@param reason string?
+---@return holdfast.WorkflowEnd
+local function needs_a_person(call, state, reason)
+  local verb = state == "canceled" and "was canceled" or "has " .. state
+  return { message = format("%s %s%s", label(call), verb, reason and ": " .. reason or ""), code = state }
+end
+
+--- Records what the workflow's function has returned or raised.
+---@param call holdfast.WorkflowCall
+---@param hold holdfast.WorkflowHold
+---@param outcome holdfast.Outcome
+---@return holdfast.WorkflowEnd
+local function finish(call, hold, outcome)
+  local words, reason, result = { integers.text(hold.position) }, workflow_steps.reason_of(outcome), nil
+  if not reason then
+    reason, result = workflow_steps.add_result(words, outcome[2])
+  end
+  local ok, message, code = workflow_link.write(hold, reason and "ABORT" or "FINISH", reason and { reason } or words)
+  if not ok then
+    return { message = message, code = code }
+  end
+  return reason and needs_a_person(call, "failed", reason) or { result = result }
+end
+
+--- Calls the workflow's function under one token.
+---@param call holdfast.WorkflowCall
+---@param token any
+---@return holdfast.WorkflowEnd
+local function run_held(call, token)
+  local owner = call.owner --[[@as holdfast.Owner]]
+  ---@type holdfast.WorkflowHold
+  local hold = { conn = link.through(call.conn, owner), owner = owner, full = call.full, token = integers.text(token),
+    job = call.job, suspends = call.suspends, position = 0 }
+  local outcome = errors.try(call.fn, workflow_objects.new(hold))
+  local ended = hold.exit or finish(call, hold, outcome)
+  hold.exit = hold.exit or { message = label(call) .. " has ended", code = "lost" }
+  if ended.code == "steps_changed" then
+    workflow_link.write(hold, "RELEASE", { "REASON", ended.message })
+  end
+  leave_owner(call, ended.code ~= nil and ended.code ~= "failed" and ended.code ~= "suspended")
+  return ended --[[@as holdfast.WorkflowEnd]]
+end
+
+---@param call holdfast.WorkflowCall
+---@return holdfast.WorkflowEnd
+local function run(call)
+  while true do
+    local fields, message, code = start(call)
+    if not fields then
+      return { message = message, code = code }
+    elseif fields.state == "done" then
+      return { result = job_link.value(fields.result, fields["result-type"]) }
+    elseif fields.state ~= "running" then
+      return needs_a_person(call, fields.state, fields.error)
+    end
+    local ended = run_held(call, fields.token)
+    if ended.code ~= "lost" then
+      return ended
+    end
+  end
+end
+
+--- Further attempts of the job would only get the same outcome, so the job becomes dead. WORKFLOW RETRY revives a dead
+--- job, but misses one that is still active; hence the second look.
+---@param call holdfast.WorkflowCall
+---@param job holdfast.Attempt
+---@param reason string
+local function bury(call, job, reason)
+  if attempts.fail(job, reason, { "DEAD" }) then
+    local ok, reply = job_link.read(call.conn, "WORKFLOW", "GET", call.full, "BRIEF", "COUNT", "1")
+    if ok and reply and job_link.fields(reply).state == "idle" then
+      job_link.write(call.conn, "QUEUE", "RETRY", job.queue, job.id)
+    end
+  end
+end
+
+--- A job must not complete just because its handler ignores the results of state.workflow.
+---@param call holdfast.WorkflowCall
+---@param ended holdfast.WorkflowEnd
+local function report_to_job(call, ended)
+  local job = call.job
+  if job and ended.code and not job.ended then
+    job.failure = ended.message
+    job.on_failure = NEEDS_A_PERSON[ended.code] and function(reason)
+      bury(call, job, reason)
+    end or nil
+  end
+end
+
+---@param conn table
+---@param options holdfast.WorkflowOptions
+---@return holdfast.Attempt?
+local function job_of(conn, options)
+  if options.job == nil then
+    local current = attempts.current(conn)
+    return current and not current.ended and current or nil
+  end
+  local meta = getmetatable(options.job)
+  if options.job and not (type(meta) == "table" and meta.__name == "holdfast.Job") then
+    check.bad_argument(3, "workflow", "job: " .. check.expected("a job object or false", options.job))
+  end
+  return options.job and meta.attempt or nil
+end
+
+---@param conn table
+---@param name any
+---@param fn any
+---@param options any
+---@return holdfast.WorkflowCall
+local function call_new(conn, name, fn, options)
+  local full = job_options.name(conn, "workflow", name, 1)
+  if type(fn) ~= "function" then
+    check.bad_argument(2, "workflow", check.expected("function", fn))
+  end
+  local words = job_options.add({}, job_options.WORKFLOW, "workflow", options, 3)
+  options = options or {}
+  local job = job_of(conn, options)
+  if job then
+    compat.move({ "QUEUE", job.queue, "ID", job.id, "TOKEN", job.token }, 1, 6, #words + 1, words)
+  end
+  return { conn = conn, full = full, fn = fn, words = words, job = job, suspends = job ~= nil and options.suspend == true,
+    wait_ms = options.wait and job_options.wait("workflow", options.wait, 3) or compat.INFINITY }
+end
+
+--- A workflow that started itself would wait forever.
+---@param call holdfast.WorkflowCall
+---@return holdfast.WorkflowEnd
+local function run_unless_nested(call)
+  local conn, thread = call.conn, threads.current() or MAIN_THREAD
+  conn.workflows_of = conn.workflows_of or {}
+  local names = conn.workflows_of[thread] or {}
+  if names[call.full] then
+    raising.mistake(label(call) .. " cannot start itself")
+  end
+  conn.workflows_of[thread], names[call.full] = names, true
+  local returned = {}
+  return errors.finally(function()
+    returned.ended = run(call)
+    return returned.ended
+  end, function()
+    names[call.full] = nil
+    conn.workflows_of[thread] = next(names) and names or nil
+    leave_owner(call, not returned.ended)
+  end)
+end
+
+---@param state table
+---@param conn table
+local function bind_workflows(state, conn)
+  ---@class holdfast.State
+  local s = state
+
+  --- Runs `fn` as a workflow, whose steps are recorded under `name`. Calling it again with the same name, on any host, skips
+  --- the finished steps and gives `fn` their recorded results. If the run is done, `fn` is not called. One worker runs a
+  --- workflow at a time; others wait, and then take over or return the outcome.
+  ---
+  --- `fn` runs from its beginning at each start, so it must call the same steps in the same order. Put everything that has an
+  --- effect or may vary into a step. If the worker loses the run, as after a step's timeout, the call starts it again. Once
+  --- the run has started, the call continues through outages. The workflow fails if `fn` raises an error or returns
+  --- `nil, message`.
+  ---
+  --- Inside `queue.work`, the run is tied to the job. If the workflow does not succeed, the attempt fails even if the
+  --- handler ignores the results. After `failed`, `stopped` and `canceled`, the job becomes dead until you retry the workflow.
+  --- Call `job.complete` to complete the job anyway.
+  ---
+  --- Returns the recorded first result of `fn`, or `true` if that is `nil`. On failure, returns `nil, message, code`. The code
+  --- is `failed`, `stopped` or `canceled` for a run in that state, `steps_changed` if `fn` does not match the recorded steps,
+  --- `timeout` after `wait`, `lost` if the worker has lost the run's job, and `suspended` with the option `suspend`.
+  ---
+  --- ```lua
+  --- local function deploy(w)
+  ---   local image = w.step("build", function()
+  ---     print("building")
+  ---     return "app:v4"
+  ---   end)
+  ---   return "deployed " .. image
+  --- end
+  --- print(state.workflow("deploy:v4", deploy, { keep = 7 * 86400 }))
+  --- print(state.workflow("deploy:v4", deploy))
+  --- --> building
+  --- --> deployed app:v4
+  --- --> deployed app:v4
+  --- ```
+  ---@param name holdfast.Key names the run; up to 512 bytes
+  ---@param fn fun(w: holdfast.Workflow): ... calls `w.step`, `w.sleep` and `w.wait`
+  ---@param options? holdfast.WorkflowOptions
+  ---@return any result
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function s.workflow(name, fn, options)
+    local call = call_new(conn, name, fn, options)
+    local ended = run_unless_nested(call)
+    report_to_job(call, ended)
+    if ended.code then
+      return nil, ended.message, ended.code
+    end
+    return ended.result == nil or ended.result
+  end
+end
+
+return { bind = bind_workflows }

@@ -1,0 +1,71 @@
+--- state/runtime/commands.lua - detects Ctrl-C during os.execute() in a function that the library runs.
+--
+-- system() ignores SIGINT in the calling process, so only the command's result shows the interrupt. While a watched
+-- function runs, os.execute is therefore a wrapper that checks each result, whatever the caller does with it.
+local error, next, rawget, rawset, setmetatable, type = error, next, rawget, rawset, setmetatable, type
+local coroutine, os = coroutine, os -- A host may lack either.
+
+local SIGINT = 2
+local EXIT_INTERRUPTED = 128 + SIGINT -- The status of a shell, or of a command that handles SIGINT and exits.
+
+local watches = setmetatable({}, { __mode = "k" }) -- Weak, because a suspended coroutine may be abandoned.
+local original, wrapper
+
+-- Is this the wait status of such a command? Lua 5.1 and LuaJIT return only that number.
+---@param status any
+---@return boolean
+local function is_interrupt_status(status)
+  return status == SIGINT or status == EXIT_INTERRUPTED * 256
+end
+
+-- Are these the results of a command that Ctrl-C has ended?
+local function was_interrupted(ok, how, number)
+  return ok == nil and (how == "signal" and number == SIGINT or how == "exit" and number == EXIT_INTERRUPTED)
+end
+
+-- Marks the watched functions that are on the call stack. A suspended coroutine is left alone. -> true if there is one
+local function mark_interrupted()
+  local is_watched = false
+  for watch in next, watches, nil do
+    local state = watch.thread and coroutine.status(watch.thread) or "running"
+    if state == "running" or state == "normal" then
+      watch.interrupted, is_watched = true, true
+    end
+  end
+  return is_watched
+end
+
+local function check_results(...)
+  if (was_interrupted(...) or is_interrupt_status((...))) and mark_interrupted() then
+    error("interrupted!", 0)
+  end
+  return ...
+end
+
+local function install()
+  local execute = type(os) == "table" and rawget(os, "execute")
+  if type(execute) == "function" and execute ~= wrapper then
+    original, wrapper = execute, function(...)
+      return check_results(execute(...))
+    end
+    rawset(os, "execute", wrapper)
+  end
+end
+
+---@param watch table
+local function unwatch(watch)
+  watches[watch] = nil
+  if wrapper and next(watches) == nil and rawget(os, "execute") == wrapper then -- The program may have replaced it.
+    rawset(os, "execute", original)
+  end
+end
+
+-- Until `unwatch(watch)`, an interrupted command raises "interrupted!" and sets watch.interrupted.
+local function watch_new()
+  local watch = { thread = coroutine and coroutine.running() }
+  watches[watch] = true
+  install()
+  return watch
+end
+
+return { watch = watch_new, unwatch = unwatch, was_interrupted = was_interrupted, mark_interrupted = mark_interrupted }

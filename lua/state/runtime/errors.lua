@@ -1,0 +1,112 @@
+--- state/runtime/errors.lua - errors that the library must not swallow, and cleanup when an error passes through it.
+--
+-- On Ctrl-C the Lua interpreter raises "interrupted!" at the next instruction, in the caller's code or in ours. Every
+-- pcall in this library must therefore raise that error again, and code that holds a lock must expect an error anywhere.
+local commands = require "state.runtime.commands"
+local compat = require "state.runtime.compat"
+local raising = require "state.runtime.raising"
+local threads = require "state.runtime.threads"
+
+local error, tostring, type = error, tostring, type
+local find = string.find
+local pack, unpack = compat.pack, compat.unpack
+local running = coroutine and coroutine.running
+local gethook = debug and debug.gethook
+local main_thread = running and gethook and debug.getregistry and debug.getregistry()[1]
+
+-- The interpreter gives this error no code. It may have a position before it, or a traceback after it.
+local function is_interrupt(err)
+  return type(err) == "string" and find(": " .. err .. "\n", ": interrupted!\n", 1, true) ~= nil
+end
+
+-- The interpreter raises its error from a hook on the main thread, so a coroutine runs on after Ctrl-C. This function
+-- raises the error in the coroutine if that hook is set.
+local function raise_pending_interrupt()
+  if type(main_thread) == "thread" and running() ~= main_thread then
+    local hook, mask, count = gethook(main_thread)
+    if hook == "external hook" and count == 1 and find(mask, "^cr") then
+      error("interrupted!", 0)
+    end
+  end
+end
+
+--- Calls `body`. If it raises an error, calls `cleanup(err)` and raises the error again. If `coroutine.close` ends the
+--- coroutine inside `body`, calls `cleanup()`.
+---@param body fun(): ...
+---@param cleanup fun(err: any)
+---@return any ... the results of body
+local function protect(body, cleanup)
+  local outcome = threads.call(body, cleanup)
+  if not outcome[1] then
+    cleanup(outcome[2])
+    raising.throw(outcome[2])
+  end
+  return unpack(outcome, 2, outcome.n)
+end
+
+--- As `protect`, but also calls `cleanup()` after `body` has returned.
+---@param body fun(): ...
+---@param cleanup fun(err: any)
+---@return any ... the results of body
+local function finally(body, cleanup)
+  local results = pack(protect(body, cleanup))
+  cleanup()
+  return unpack(results, 1, results.n)
+end
+
+-- Calls a user's function and returns a holdfast.Outcome, but raises an interrupt again. An interrupted os.execute()
+-- counts even if fn caught the error. The results of fn are checked too, because fn may have called a saved copy of
+-- os.execute.
+local function try(fn, ...)
+  local arguments, watch = pack(...), commands.watch()
+  local function unwatch()
+    commands.unwatch(watch)
+  end
+  local outcome = threads.call(function()
+    return fn(unpack(arguments, 1, arguments.n))
+  end, unwatch)
+  unwatch()
+  if not outcome[1] and is_interrupt(outcome[2]) then
+    commands.mark_interrupted()
+    error(outcome[2], 0)
+  elseif watch.interrupted or outcome.n == 4 and commands.was_interrupted(unpack(outcome, 2, 4)) then
+    commands.mark_interrupted()
+    error("interrupted!", 0)
+  end
+  raise_pending_interrupt()
+  return outcome
+end
+
+--- The message for the error of a user's function.
+---@param outcome holdfast.Outcome
+---@return string
+local function describe(outcome)
+  local err = outcome[2]
+  return "Function execution failed: " .. (raising.is_error(err) and err.message or tostring(err))
+end
+
+--- Returns that message. With `raise = true`, raises an error object instead, which has the function's traceback. An
+--- error object that the function raised keeps its code.
+---@param conn table
+---@param outcome holdfast.Outcome
+---@return string message
+local function failed(conn, outcome)
+  if conn.raises and raising.is_error(outcome[2]) then
+    raising.throw(outcome[2])
+  elseif conn.raises then
+    local err = raising.new("failed", describe(outcome), outcome.traceback)
+    err.cause = outcome[2]
+    raising.throw(err)
+  end
+  return describe(outcome)
+end
+
+return {
+  is_interrupt = is_interrupt,
+  protect = protect,
+  finally = finally,
+  try = try,
+  describe = describe,
+  failed = failed,
+  raise_pending_interrupt = raise_pending_interrupt,
+}

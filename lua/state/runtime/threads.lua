@@ -1,0 +1,114 @@
+--- state/runtime/threads.lua - coroutines and protected calls that behave alike on every Lua version.
+--
+-- Lua 5.1 and gopher-lua cannot yield across pcall. Inside a coroutine, a protected call therefore runs in a nested
+-- coroutine there, and passes each yield on. `current` hides the nested coroutine.
+local compat = require "state.runtime.compat"
+
+local next, setmetatable, xpcall = next, setmetatable, xpcall
+local pack, unpack = compat.pack, compat.unpack
+local getinfo, traceback = debug.getinfo, debug.traceback
+local coroutine = rawget(_G, "coroutine") or {} -- A host may lack this library.
+local running, isyieldable = coroutine.running, rawget(coroutine, "isyieldable")
+
+local ONE_ITEM = { true }
+
+local threads = { PCALL_CAN_YIELD = isyieldable ~= nil }
+
+local outer_of = setmetatable({}, { __mode = "kv" }) -- Maps a nested coroutine to the program's own coroutine.
+
+---@return thread? coroutine nil in the main thread
+function threads.current()
+  if not running then
+    return nil
+  end
+  local thread, is_main = running()
+  return not is_main and thread and (outer_of[thread] or thread) or nil
+end
+
+--- Makes `coroutine.running` hide the nested coroutines too, because a scheduler resumes what that function returns.
+function threads.hide_nested()
+  if not threads.PCALL_CAN_YIELD then
+    rawset(coroutine, "running", threads.current)
+  end
+end
+
+---@return boolean
+function threads.can_yield()
+  if not threads.current() then
+    return false
+  elseif isyieldable then
+    return isyieldable()
+  end
+  for level = 2, compat.INFINITY do
+    local frame = getinfo(level, "Sn")
+    if not frame then
+      break
+    elseif frame.what == "C" or frame.what == "G" or frame.name == "(for generator)" then
+      return false
+    end
+  end
+  return true
+end
+
+---@class holdfast.Outcome what pcall returns, packed
+---@field n integer
+---@field traceback? string the call stack at the error
+---@field [integer] any
+
+---@param fn function
+---@return holdfast.Outcome
+local function call_nested(fn)
+  threads.hide_nested()
+  local nested = coroutine.create(fn)
+  outer_of[nested] = threads.current()
+  local outcome = pack(coroutine.resume(nested))
+  while coroutine.status(nested) == "suspended" do
+    local values = pack(coroutine.yield(unpack(outcome, 2, outcome.n)))
+    outcome = pack(coroutine.resume(nested, unpack(values, 1, values.n)))
+  end
+  outer_of[nested] = nil
+  if not outcome[1] and getinfo(1, "S").short_src then -- gopher-lua has no traceback of another coroutine.
+    outcome.traceback = traceback(nested)
+  end
+  return outcome
+end
+
+---@param fn function
+---@return holdfast.Outcome
+local function call_directly(fn)
+  local failure = {}
+  local outcome = pack(xpcall(fn, function(err)
+    failure.traceback = traceback("", 2)
+    return err
+  end))
+  outcome.traceback = failure.traceback
+  return outcome
+end
+
+local guard_meta = {
+  ---@param guard { on_close: function? }
+  __close = function(guard)
+    if guard.on_close then
+      guard.on_close()
+    end
+  end,
+}
+
+--- Calls `fn` in protected mode. `fn` may yield. If `coroutine.close` ends the coroutine meanwhile, calls `on_close`.
+---@param fn function
+---@param on_close? fun()
+---@return holdfast.Outcome
+function threads.call(fn, on_close)
+  if not threads.PCALL_CAN_YIELD then
+    return threads.can_yield() and call_nested(fn) or call_directly(fn)
+  end
+  local guard, outcome = setmetatable({ on_close = threads.current() and on_close }, guard_meta), nil
+  -- Lua 5.4 treats the fourth value as a `<close>` variable. Older versions ignore it, and have no coroutine.close.
+  for _ in next, ONE_ITEM, nil, guard do
+    outcome = call_directly(fn)
+    guard.on_close = nil
+  end
+  return outcome --[[@as holdfast.Outcome]]
+end
+
+return threads

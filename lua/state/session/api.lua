@@ -1,0 +1,77 @@
+--- state/session/api.lua - wraps the functions that programs call. The wrapper reports a colon that should be a dot, and with
+--- `raise = true` it raises a failure instead of returning it. The library itself calls the unwrapped functions.
+local check = require "state.session.check"
+local raising = require "state.runtime.raising"
+
+local next, rawequal, select, type = next, rawequal, select, type
+local format, set_of = string.format, check.set_of
+
+local CODES = set_of [[unavailable unknown timeout refused lost session_expired denied wrong_type too_large protocol
+  command_error not_found queue_full failed stopped canceled steps_changed suspended]]
+
+-- The failure value of these functions is not nil or false.
+local TRUE_ON_FAILURE = set_of "state.append state.list_push state.list_length state.get_ttl state.ttl state.flag"
+
+-- For these functions, `refused` answers the caller's question and is not a failure.
+local MAY_BE_REFUSED = set_of "state.set state.try_lock semaphore.try_acquire"
+
+-- These functions work with a colon, because they ignore their first argument or accept anything.
+local COLON_WORKS = set_of [[state.close state.stats state.get_all state.array lock.alive lock.release tx.abort
+  semaphore.release election.resign election.leader election.is_leader election.epoch latch.count latch.reset]]
+
+---@param label string
+---@param ... any the results of a call
+---@return any ...
+local function raise_failure(label, ...)
+  local value, message, code = ...
+  if CODES[code] and (not value or TRUE_ON_FAILURE[label]) and not (code == "refused" and MAY_BE_REFUSED[label]) then
+    local err = raising.new(code, message)
+    err.resume_version = label == "state.watch" and select(4, ...) or nil
+    raising.throw(err)
+  end
+  return ...
+end
+
+--- In gopher-lua, a caller that expects more results than a function returns gets the function's variables instead of
+--- nil. `return ...` does not have this fault.
+---@param ... any
+---@return any ...
+local function all(...)
+  return ...
+end
+
+---@param conn table
+---@param public table
+---@param kind string
+---@param name string
+---@param fn function
+---@return function
+local function wrap(conn, public, kind, name, fn)
+  local label = kind .. "." .. name
+  local needs_dot = not COLON_WORKS[label]
+  return function(...)
+    if needs_dot and rawequal((...), public) then
+      raising.mistake(format("use a dot, not a colon: %s(...) instead of %s:%s(...)", label, kind, name))
+    elseif conn.raises then
+      return raise_failure(label, fn(...))
+    end
+    return all(fn(...))
+  end
+end
+
+--- Returns a copy of `object` for programs, in which each function is wrapped.
+---@generic T
+---@param conn table
+---@param kind string the object's name in the manual, such as "circuit"
+---@param object T
+---@param into? table receives the copy (default: a new table)
+---@return T
+local function expose(conn, kind, object, into)
+  local public = into or {}
+  for name, value in next, object, nil do
+    public[name] = type(value) == "function" and wrap(conn, public, kind, name, value) or value
+  end
+  return public
+end
+
+return { expose = expose }

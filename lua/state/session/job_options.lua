@@ -1,0 +1,333 @@
+--- state/session/job_options.lua - checks the arguments of queues and workflows, and converts them to the words of their commands.
+local check = require "state.session.check"
+local integers = require "state.runtime.integers"
+
+local getmetatable, next, type = getmetatable, next, type
+local format = string.format
+local bad_argument = check.bad_argument
+
+local NAME_BYTES_MAX = 512
+local ID_BYTES_MAX = 255 -- Also of a group and a batch.
+local BYTES_MAX = { payload = 512 * 1024, result = 256 * 1024 }
+
+---@alias holdfast.OptionRule fun(words: string[], value: any): string? adds words, or returns why the value is invalid
+
+local job_options = {}
+
+---@param value any
+---@param what string
+---@param limit integer
+---@return string? text
+---@return string? why
+local function text_of(value, what, limit)
+  if type(value) ~= "string" and type(value) ~= "number" and not integers.is_big(value) then
+    return nil, check.expected(what .. " (string or number)", value)
+  end
+  local text = check.string("", value, 0)
+  if text == "" or #text > limit then
+    return nil, format("%s of 1 to %d bytes expected, got %d bytes", what, limit, #text)
+  end
+  return text, nil
+end
+
+--- Checks the name of a queue, a workflow or a schedule.
+---@param conn table
+---@param call string
+---@param value any
+---@param n integer the argument's position
+---@param limit? integer in bytes, with the namespace
+---@return string full the name with the namespace
+function job_options.name(conn, call, value, n, limit)
+  local text, why = text_of(value, "name", (limit or NAME_BYTES_MAX) - #conn.prefix)
+  if not text then
+    bad_argument(n, call, why)
+  end
+  return conn.prefix .. text
+end
+
+--- Checks the first argument, which is the ID of a job or the name of a batch.
+---@param call string
+---@param value any
+---@param what string
+---@return string
+function job_options.id(call, value, what)
+  local text, why = text_of(value, what, ID_BYTES_MAX)
+  if not text then
+    bad_argument(1, call, why)
+  end
+  return text --[[@as string]]
+end
+
+--- Checks the first or second argument, which is a time to wait (default: 30 s).
+---@param call string
+---@param seconds any
+---@param n integer the argument's position
+---@return integer ms
+function job_options.wait(call, seconds, n)
+  local ms, why = check.wait_milliseconds(seconds == nil and 30 or seconds)
+  if not ms then
+    bad_argument(n, call, why)
+  end
+  return ms --[[@as integer]]
+end
+
+---@param what "payload"|"result"
+---@param bytes string
+---@return string? message nil if the server accepts this size
+function job_options.size_fault(what, bytes)
+  return #bytes > BYTES_MAX[what] and format("the %s has %d bytes (limit: %d)", what, #bytes, BYTES_MAX[what]) or nil
+end
+
+---@param word string
+---@param convert fun(value: any): string?, string?
+---@return holdfast.OptionRule
+local function rule(word, convert)
+  return function(words, value)
+    local text, why = convert(value)
+    words[#words + 1] = word
+    words[#words + 1] = text
+    return not text and why or nil
+  end
+end
+
+---@param word string
+---@return holdfast.OptionRule
+local function duration(word)
+  return rule(word, function(seconds)
+    if seconds == 0 then
+      return "0", nil
+    elseif type(seconds) == "number" and seconds < 0 then
+      return nil, check.invalid("0 or more seconds", seconds)
+    end
+    return check.milliseconds(seconds)
+  end)
+end
+
+---@param word string
+---@param least integer
+---@param most integer
+---@return holdfast.OptionRule
+local function integer(word, least, most)
+  return rule(word, function(value)
+    local n = integers.whole(value)
+    if not n or n < least or n > most then
+      return nil, check.invalid(format("integer from %d to %d", least, most), value)
+    end
+    return integers.text(n), nil
+  end)
+end
+
+---@param word string
+---@return holdfast.OptionRule
+local function text(word)
+  return rule(word, function(value)
+    return text_of(value, "name", ID_BYTES_MAX)
+  end)
+end
+
+---@param word string? nil if the caller reads the option itself
+---@return holdfast.OptionRule
+local function flag(word)
+  return function(words, value)
+    words[#words + 1] = value == true and word or nil
+    return type(value) ~= "boolean" and check.expected("boolean", value) or nil
+  end
+end
+
+local first_backoff, longest_backoff = duration("BACKOFF"), duration("MAXBACKOFF")
+
+---@param words string[]
+---@param value any
+---@return string? why
+local function backoff(words, value)
+  if type(value) ~= "table" then
+    return first_backoff(words, value) or longest_backoff(words, value)
+  elseif #value ~= 2 then
+    return "seconds or { first, longest } expected"
+  end
+  return first_backoff(words, value[1]) or longest_backoff(words, value[2])
+    or value[1] > value[2] and "the first delay must not exceed the longest" or nil
+end
+
+local any_id = text("ID")
+
+---@param words string[]
+---@param value any
+---@return string? why
+local function own_id(words, value)
+  if type(value) == "string" and value:sub(1, 5) == "auto-" then
+    return format("'%s' begins with 'auto-', which is reserved for generated IDs; add a prefix", value)
+  end
+  return any_id(words, value)
+end
+
+--- The caller checks this option itself.
+local function no_words()
+end
+
+---@class holdfast.QueueOptions
+---@field attempts? integer attempts before a job is dead (default: 3)
+---@field backoff? number|number[] seconds before a retry: fixed, or `{ first, longest }` to double (default: `{ 1, 300 }`)
+---@field timeout? number seconds that each attempt may take; 0 is no limit (default: no limit)
+---@field per_group? integer active jobs in each group (default: 1)
+---@field concurrency? integer active jobs in the queue (default: 20,000)
+---@field max_jobs? integer unfinished jobs in the queue (default: 1,000,000)
+---@field keep? number seconds to keep a done or canceled job (default: 1 day)
+---@field keep_count? integer done jobs to keep, and separately canceled jobs (default: 100,000)
+---@field keep_dead? number seconds to keep a dead job (default: 30 days)
+---@field keep_dead_count? integer dead jobs to keep (default: 100,000)
+
+job_options.QUEUE = {
+  attempts = integer("ATTEMPTS", 1, 1000000),
+  backoff = backoff,
+  timeout = duration("TIMEOUT"),
+  per_group = integer("PERGROUP", 1, 20000),
+  concurrency = integer("CONCURRENCY", 1, 20000),
+  max_jobs = integer("MAXJOBS", 1, 100000000),
+  keep = duration("KEEP"),
+  keep_count = integer("KEEPCOUNT", 0, 100000000),
+  keep_dead = duration("KEEPDEAD"),
+  keep_dead_count = integer("KEEPDEADCOUNT", 0, 100000000),
+}
+
+---@param more table<string, holdfast.OptionRule>
+---@return table<string, holdfast.OptionRule>
+local function put_rules(more)
+  more.delay, more.priority = duration("DELAY"), integer("PRIORITY", -1000000, 1000000)
+  more.group, more.batch = text("GROUP"), text("BATCH")
+  more.attempts, more.timeout = job_options.QUEUE.attempts, job_options.QUEUE.timeout
+  return more
+end
+
+---@class holdfast.PutOptions
+---@field id? holdfast.Key add nothing while the queue has a job with this ID (default: a generated ID)
+---@field delay? number seconds until a worker can take the job (default: 0)
+---@field priority? integer from -1,000,000 to 1,000,000; a higher priority goes first (default: 0)
+---@field group? holdfast.Key at most `per_group` jobs of this group are active at a time
+---@field batch? holdfast.Key the name for `queue.batch`
+---@field attempts? integer overrides the queue's option
+---@field timeout? number overrides the queue's option
+---@field lock? holdfast.Lock put only while this lock is held
+
+job_options.PUT = put_rules({ id = own_id, lock = no_words })
+job_options.PUT_MANY = put_rules({ lock = no_words })
+job_options.PUT_IN_TRANSACTION = put_rules({ id = own_id })
+
+---@class holdfast.FailOptions
+---@field delay? number seconds until the next attempt (default: the queue's backoff)
+---@field dead? boolean make the job dead even if it has attempts left
+
+job_options.FAIL = { delay = duration("DELAY"), dead = flag("DEAD") }
+job_options.RELEASE = { delay = duration("DELAY") }
+job_options.DELETE = { force = flag("FORCE") }
+
+local MISSED = check.set_of "last all skip"
+
+---@class holdfast.ScheduleOptions
+---@field queue holdfast.Key|holdfast.Queue the queue that gets the jobs, by name or as an object; required
+---@field payload? holdfast.Value the payload of each job (default: an empty string)
+---@field zone? string a time zone such as `"Europe/Berlin"` (default: `"UTC"`)
+---@field missed? string which slots get a job when over 60 s late: `"last"`, `"all"` (up to 100) or `"skip"` (default: `"last"`)
+---@field overlap? boolean with `false`, skip a slot while the previous job has not finished (default: `true`)
+---@field delay? number as for `queue.put`
+---@field priority? integer as for `queue.put`
+---@field group? holdfast.Key as for `queue.put`
+---@field batch? holdfast.Key as for `queue.put`
+---@field attempts? integer as for `queue.put`
+---@field timeout? number as for `queue.put`
+job_options.SCHEDULE = put_rules({
+  queue = no_words,
+  payload = no_words,
+  zone = text("ZONE"),
+  missed = rule("MISSED", function(value)
+    return MISSED[value] and value or nil, '"last", "all" or "skip" expected'
+  end),
+  overlap = function(words, value)
+    words[#words + 1] = value == false and "NOOVERLAP" or nil
+    return type(value) ~= "boolean" and check.expected("boolean", value) or nil
+  end,
+})
+job_options.DUE = { early = duration("EARLY") }
+
+---@param first string
+---@param second string
+---@param word? string sent with the value; without it, the caller reads the option itself
+---@return holdfast.OptionRule
+local function choice(first, second, word)
+  return function(words, value)
+    if value ~= first and value ~= second then
+      return check.invalid(format('"%s" or "%s"', first, second), value)
+    elseif word then
+      words[#words + 1] = word
+      words[#words + 1] = value
+    end
+    return nil
+  end
+end
+
+---@class holdfast.WorkflowOptions
+---@field keep? number seconds to keep the run after it has finished (default: 30 days)
+---@field wait? number seconds to wait while another worker runs the workflow, up to 86,400 (default: no limit)
+---@field suspend? boolean in a job: free the worker during sleeps, waits and backoffs, and resume in a later attempt
+---@field job? table|false a job from `queue.take` to tie the run to, or `false` for none (default: the job of `queue.work`)
+
+job_options.WORKFLOW = { keep = duration("KEEP"), wait = no_words, job = no_words, suspend = flag(nil) }
+
+---@class holdfast.StepOptions
+---@field attempts? integer the step has failed after this many failures or timeouts (default: 1)
+---@field backoff? number|number[] seconds before a retry: fixed, or `{ first, longest }` to double (default: `{ 1, 300 }`)
+---@field timeout? number seconds that each attempt may take, after which the worker loses the run (default: no limit)
+---@field if_interrupted? string `"stop"` leaves an attempt that was cut off or timed out to a person (default: `"retry"`)
+---@field on_failure? string `"return"` returns the failure of the step (default: `"raise"`)
+
+job_options.AWAIT = { on_failure = choice("raise", "return") }
+job_options.STEP = { attempts = job_options.QUEUE.attempts, backoff = backoff, timeout = job_options.QUEUE.timeout,
+  if_interrupted = choice("retry", "stop", "IFINTERRUPTED"), on_failure = job_options.AWAIT.on_failure }
+
+---@class holdfast.StepFailOptions
+---@field delay? number seconds until the next attempt (default: the step's backoff)
+---@field final? boolean fail the step even if it has attempts left
+
+job_options.STEP_FAIL = { delay = duration("DELAY"), final = flag("FINAL") }
+job_options.SIGNAL = { keep = duration("KEEP") }
+job_options.WORKFLOW_RETRY = { from_step = integer("FROMSTEP", 1, 10000) }
+
+--- Appends the words for a table of options.
+---@param words string[]
+---@param rules table<string, holdfast.OptionRule>
+---@param call string
+---@param options any
+---@param n integer the argument's position
+---@return string[] words
+function job_options.add(words, rules, call, options, n)
+  if options == nil then
+    return words
+  elseif type(options) ~= "table" then
+    bad_argument(n, call, check.expected("options (table)", options))
+  end
+  check.fields(call, options, n, rules)
+  for name, value in next, options, nil do
+    local why = rules[name](words, value)
+    if why then
+      bad_argument(n, call, name .. ": " .. why)
+    end
+  end
+  return words
+end
+
+--- Checks an argument that is a queue object of this client.
+---@param conn table
+---@param call string
+---@param value any
+---@param n? integer the argument's position (default: 1)
+---@return holdfast.QueueState
+function job_options.queue(conn, call, value, n)
+  local meta = getmetatable(value)
+  local queue = type(meta) == "table" and meta.__name == "holdfast.Queue" and meta.queue
+  if not queue or queue.conn.main ~= conn.main then
+    bad_argument(n or 1, call, check.expected("a queue object of this client", value))
+  end
+  return queue --[[@as holdfast.QueueState]]
+end
+
+return job_options

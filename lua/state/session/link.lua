@@ -1,0 +1,304 @@
+--- state/session/link.lua - the connection under a client: one request and its answer, and writes that depend on a version.
+local core = require "state.transport"
+local compat = require "state.runtime.compat"
+local lock_holds = require "state.session.holds"
+local integers = require "state.runtime.integers"
+local loop = require "state.session.loop"
+local owners = require "state.session.owners"
+
+local next, setmetatable, tonumber, type = next, setmetatable, tonumber, type
+local format, sub = string.format, string.sub
+
+local PAUSE_FIRST_MS, PAUSE_MAX_MS = 2, 128 -- Upper bounds of the random pauses between two tries.
+
+-- A conn is the state of a client: see options.lua and owners.lua. `prefix` comes before every key. A conn can also be a
+-- view of a client that adds a `fence` (check.fenced) or an `owner` (through).
+-- In every request, the last argument can be an array of further arguments.
+
+--- A view whose requests use this owner's session.
+---@param conn table
+---@param owner holdfast.Owner
+---@return table conn
+local function through(conn, owner)
+  return setmetatable({ owner = owner }, { __index = conn, __newindex = conn })
+end
+
+-- Before each request: open the connection, and see whether locks were lost since the last one.
+-- -> true; or false, message, code
+local function ready(conn)
+  if not conn.main.handle then
+    local ok, message, code = owners.open_main(conn)
+    if not ok then
+      return false, message, code
+    end
+  end
+  local own = conn.main
+  if conn.event_loop then
+    owners.sweep_if_due(conn)
+    own = owners.find(conn)
+  end
+  if own and own.n_held > 0 then
+    lock_holds.notice_losses(own)
+  end
+  return true
+end
+
+-- A reply shows that the cluster is reachable, so the locks in doubt can be released now.
+local function answered(conn, ok, ...)
+  if ok and next(conn.main.doubts) then
+    lock_holds.settle_doubts(conn.main)
+  end
+  local own = ok and conn.event_loop and owners.find(conn)
+  if own and own ~= conn.main and next(own.doubts) then
+    owners.using(own, lock_holds.settle_doubts)
+  end
+  return ok, ...
+end
+
+--- Sends a request that does not wait on purpose.
+---@param conn table
+---@param method string
+---@param ... any
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function send(conn, method, ...)
+  local handle = (conn.owner or conn.main).handle
+  if handle and not conn.event_loop then
+    return handle[method](handle, ...)
+  end
+  local arguments = compat.pack(...)
+  local owner = conn.owner or handle and loop.yields(conn) and owners.shared(conn) or conn.main
+  return owners.using(owner, function()
+    return owners.send(owner, method, compat.unpack(arguments, 1, arguments.n))
+  end)
+end
+
+-- -> true, reply; or false, message, code
+local function read(conn, ...)
+  local ok, message, code = ready(conn)
+  if not ok then
+    return false, message, code
+  end
+  return answered(conn, send(conn, "read", ...))
+end
+
+--- Reads the lengths of values in one round trip.
+---@param conn table
+---@param keys string[]
+---@return boolean ok
+---@return integer[]|string lengths or message
+---@return holdfast.Code? code
+local function lengths(conn, keys)
+  local ok, message, code = ready(conn)
+  if not ok then
+    return false, message, code
+  end
+  return send(conn, "lengths", keys)
+end
+
+-- Replaces the server's message about a stale token with a message that names the lock.
+local function fence_words(conn, ok, message, code)
+  if not ok and code == "lost" then
+    message = format("lock '%s' is no longer held, so the write was rejected", sub(conn.fence.name, #conn.prefix + 1))
+  end
+  return ok, message, code
+end
+
+-- Which arguments of a write are keys? -> the first and the last position, after the command's name
+local function key_positions(command, args)
+  if command == "LOCK" or command == "QUEUE" or command == "WORKFLOW" or command == "SCHEDULE" then
+    return 1, 0
+  elseif command == "GUARD" then
+    return 4, 4
+  elseif command == "EVAL" then
+    return 3, 2 + tonumber(args[2])
+  end
+  return 1, command == "DEL" and #args or 1
+end
+
+-- conn.running maps the key of each running `once` step to its job. Notes in the job when that key is written.
+local function note_own_writes(running, command, ...)
+  local args = { ... }
+  local more = type(args[#args]) == "table" and table.remove(args)
+  if more then
+    compat.move(more, 1, #more, #args + 1, args)
+  end
+  local first, last = key_positions(command, args)
+  for i = first, last do
+    if running[args[i]] then
+      running[args[i]].wrote_own_key = true
+    end
+  end
+end
+
+-- As read, done once however often it has to be sent; and under a lock (check.fenced) only while that is held.
+local function write(conn, ...)
+  local ok, message, code = ready(conn)
+  if not ok then
+    return false, message, code
+  end
+  if next(conn.running) then
+    note_own_writes(conn.running, ...)
+  end
+  local fence = conn.fence
+  if fence then
+    return fence_words(conn, answered(conn, send(conn, "write", "GUARD", fence.name, fence.token, ...)))
+  end
+  return answered(conn, send(conn, "write", ...))
+end
+
+--- Calls `body` with a view whose requests use the caller's own session and connection, which no other coroutine needs.
+---@param conn table
+---@param body fun(conn: table): ...
+---@return any ... the results of body; or false, message, code
+local function with_own_session(conn, body)
+  local ok, message, code = ready(conn)
+  if not ok then
+    return false, message, code
+  end
+  return owners.using_own(conn, function(owner)
+    return body(through(conn, owner))
+  end)
+end
+
+---@param method "wait"|"wait_read"
+---@return fun(conn: table, ms: integer, ...: any): boolean, any, holdfast.Code?
+local function waiting(method)
+  return function(conn, ms, ...)
+    local arguments = compat.pack(...)
+    return with_own_session(conn, function(own)
+      return owners.send(own.owner, method, ms, compat.unpack(arguments, 1, arguments.n))
+    end)
+  end
+end
+
+-- As write and read, for a request that the cluster may answer only after `ms` milliseconds.
+local wait, wait_read = waiting("wait"), waiting("wait_read")
+
+--- Calls `request` again while it fails as `unavailable`, so that an outage does not end a wait before its deadline.
+---@param conn table
+---@param deadline integer in the time of core.now_ms
+---@param request fun(): boolean, any, any, any
+---@return boolean ok
+---@return any ... the other results of the last request
+local function patiently(conn, deadline, request)
+  local function await_node(own)
+    return owners.await_node(own.owner, deadline)
+  end
+  while true do
+    local ok, reply, code, more = request()
+    if ok or code ~= "unavailable" or core.now_ms() >= deadline or not with_own_session(conn, await_node) then
+      return ok, reply, code, more
+    end
+  end
+end
+
+-- An answer of VGET -> value; or nil, message, code
+local function decode(answer, key)
+  local value, why = core.decode(answer[1], answer[2])
+  if value == nil then
+    return nil, format("key '%s' contains %s", key, why), "wrong_type"
+  end
+  return value
+end
+
+--- Did the server reply with its code ERR? It does so for a command that it does not have.
+---@param message string
+---@param code holdfast.Code?
+---@return boolean
+local function is_err_reply(message, code)
+  return code == "protocol" and message:sub(1, 4) == "ERR "
+end
+
+local function not_found(key)
+  return nil, "key not found: " .. key
+end
+
+-- -> true, value, version, VGET's answer; version 0 and no value for a missing key; or false, message, code
+local function read_version(conn, key)
+  local ok, answer, code = read(conn, "VGET", key)
+  if not ok then
+    return false, answer, code
+  elseif not answer then
+    return true, nil, 0
+  end
+  local value, message, why = decode(answer, sub(key, #conn.prefix + 1))
+  if value == nil then
+    return false, message, why
+  end
+  return true, value, answer[3], answer
+end
+
+-- Does the key hold what encodes to these bytes and this type? What another program has written has no type, and is
+-- whatever value has the same characters. An empty table is a list as well as an object.
+local function holds(value, answer, bytes, kind)
+  if answer and answer[2] == "raw" then
+    return answer[1] == bytes
+  end
+  local found_bytes, found_kind = core.encode(value)
+  if found_kind == "json" and found_bytes == "[]" then
+    found_bytes = "{}"
+  end
+  return found_kind == kind and found_bytes == (kind == "json" and bytes == "[]" and "{}" or bytes)
+end
+
+-- -> true, and whether it was written; or false, message, code
+local function write_version(conn, key, version, bytes, kind)
+  local ok, written, code
+  if version == 0 then
+    ok, written, code = write(conn, "VSET", key, bytes, "TYPE", kind, "NX")
+  else
+    ok, written, code = write(conn, "VSET", key, bytes, "TYPE", kind, "IFVER", integers.text(version), "KEEPTTL")
+  end
+  if not ok then
+    return false, written, code
+  end
+  return true, written ~= nil
+end
+
+-- Read the key, let `step(value, answer)` decide, write what it returns if nobody wrote in between; until the deadline.
+-- step gets nil for a missing key and returns bytes and type, or nothing to leave the key alone. It may run often.
+-- -> true; or false, message, code
+local function change(conn, key, step)
+  local deadline, pause = core.now_ms() + conn.timeout_ms, PAUSE_FIRST_MS
+  repeat
+    local ok, value, version, answer = read_version(conn, key)
+    if not ok then
+      return false, value, version
+    end
+    local bytes, kind = step(value, answer)
+    if not bytes then
+      return true
+    end
+    local written, code
+    ok, written, code = write_version(conn, key, version, bytes, kind)
+    if not ok then
+      return false, written, code
+    elseif written then
+      return true
+    end
+    loop.pause(conn, pause)
+    pause = pause * 2 < PAUSE_MAX_MS and pause * 2 or PAUSE_MAX_MS
+  until core.now_ms() >= deadline
+  return false, format("update of key '%s' timed out after %d ms: other clients kept changing the key",
+    sub(key, #conn.prefix + 1), conn.timeout_ms), "timeout"
+end
+
+return {
+  ready = ready,
+  through = through,
+  with_own_session = with_own_session,
+  read = read,
+  lengths = lengths,
+  write = write,
+  wait = wait,
+  wait_read = wait_read,
+  patiently = patiently,
+  decode = decode,
+  not_found = not_found,
+  is_err_reply = is_err_reply,
+  read_version = read_version,
+  holds = holds,
+  change = change,
+}

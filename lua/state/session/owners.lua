@@ -1,0 +1,415 @@
+--- state/session/owners.lua - which session sends a request and owns a lock.
+--
+-- An owner is a transport handle, which has one connection and one session, and the locks of that session. Without an
+-- event loop a client has only `conn.main`. With an event loop:
+--
+--   - A coroutine has its own owner while it holds a lock or waits. The cluster therefore treats coroutines as separate
+--     clients, and closing one session releases everything that a coroutine held.
+--   - Other requests of coroutines go through a few shared owners, which hold no locks.
+--
+-- Jobs have separate owners, with or without an event loop: see attempts.lua.
+local core = require "state.transport"
+local compat = require "state.runtime.compat"
+local errors = require "state.runtime.errors"
+local loop = require "state.session.loop"
+local raising = require "state.runtime.raising"
+local threads = require "state.runtime.threads"
+
+local ipairs, next, setmetatable = ipairs, next, setmetatable
+local remove = table.remove
+
+local SHARED_MAX = 8
+local IDLE_MAX = 16 -- Handles that are kept for the next coroutine.
+local SWEEP_EVERY_MS = 100
+local CLOSED = "the client was closed, or the coroutine that owned the session has ended"
+local AWAIT_MS_MAX = 10000 -- Of one request, so that a node that has frozen is given up.
+local AWAIT_PAUSE_MS = 100 -- Upper bound of the random pause before that request.
+local WEAK_KEYS, WEAK_VALUES = { __mode = "k" }, { __mode = "v" }
+
+---@class holdfast.Owner
+---@field conn table
+---@field handle table? nil before the first request, and once the owner has ended
+---@field held table<string, holdfast.Hold[]> by the full name of the lock
+---@field doubts table<string, number> see holds.lua
+---@field n_held integer
+---@field n_users integer calls that are using the owner
+---@field was_aborted boolean? an error or coroutine.close has ended a call, so the session must not be reused
+---@field is_extended_by_others? boolean another coroutine has extended one of the leases
+---@field watch table see holds.lua
+---@field thread thread[]? a weak reference to the coroutine
+
+local owners = {}
+
+local loop_clients = setmetatable({}, WEAK_KEYS) -- The clients that have an event loop.
+
+---@param conn table
+---@param handle? table
+---@return holdfast.Owner
+local function owner_new(conn, handle)
+  return { conn = conn, handle = handle, held = {}, doubts = {}, n_held = 0, n_users = 0, watch = {} }
+end
+
+---@param conn table
+function owners.init(conn)
+  conn.main = owner_new(conn)
+  conn.shared, conn.idle, conn.active = {}, {}, {} -- `active` is the set of the coroutines' owners.
+  conn.owner_of = setmetatable({}, WEAK_KEYS)
+  conn.past = { failures = 0, replacements = 0 } -- The counters of closed handles.
+  conn.sweep_ms = 0
+  function conn.on_wake()
+    owners.sweep_if_due(conn)
+  end
+end
+
+---@param conn table
+---@return table|false handle
+---@return string? message
+local function open(conn)
+  if conn.closed then
+    raising.mistake("the client is closed; create a new client with state.connect")
+  end
+  return core.open(conn.options)
+end
+
+--- Gives `conn.main` a handle. The handle connects at its first request.
+---@param conn table
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+function owners.open_main(conn)
+  local handle, message = open(conn)
+  if not handle then
+    return false, message, "unavailable"
+  end
+  conn.main.handle = handle
+  return true
+end
+
+---@param conn table
+---@param handle table
+local function close_handle(conn, handle)
+  for name, count in next, conn.past, nil do
+    conn.past[name] = count + handle[name](handle)
+  end
+  handle:close()
+end
+
+--- Sends a request through the owner's session.
+---@param owner holdfast.Owner
+---@param method string
+---@param ... any
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+function owners.send(owner, method, ...)
+  if not owner.handle then
+    return false, CLOSED, "unavailable"
+  end
+  return loop.send(owner.conn, owner.handle, method, ...)
+end
+
+--- For a call that waits, after a request has failed as `unavailable`: waits until a node replies to anything.
+--- The transport retries a request for its whole wait, unless waiting cannot help, as with a wrong CA.
+---@param owner holdfast.Owner
+---@param deadline integer in the time of core.now_ms
+---@return boolean should_retry
+function owners.await_node(owner, deadline)
+  while owner.handle and core.now_ms() < deadline do
+    loop.pause(owner.conn, AWAIT_PAUSE_MS)
+    local began = core.now_ms()
+    local ms = math.min(math.max(deadline - began, 1), AWAIT_MS_MAX)
+    local _, _, code = owners.send(owner, "wait_read", ms, "PING")
+    if code ~= "unavailable" then
+      return true
+    elseif core.now_ms() - began < ms then
+      return false
+    end
+  end
+  return false
+end
+
+--- Separates an owner from its coroutine. Its locks are not alive from now on.
+---@param owner holdfast.Owner
+---@return table? handle
+local function detach(owner)
+  local conn, handle, thread = owner.conn, owner.handle, owner.thread and owner.thread[1]
+  owner.handle, conn.active[owner] = nil, nil
+  if thread and conn.owner_of[thread] == owner then
+    conn.owner_of[thread] = nil
+  end
+  return handle
+end
+
+--- Closes an owner's session, which releases its locks.
+---@param owner holdfast.Owner
+---@param may_yield boolean
+local function retire(owner, may_yield)
+  local conn, handle = owner.conn, detach(owner)
+  if not handle then
+    return
+  elseif may_yield and owner.n_users == 0 then -- Otherwise the request would queue behind an abandoned wait.
+    errors.protect(function()
+      loop.send(conn, handle, "end_session")
+    end, function()
+      close_handle(conn, handle)
+    end)
+  end
+  close_handle(conn, handle)
+end
+
+--- Has the owner's coroutine ended, or was it collected?
+---@param owner holdfast.Owner
+---@return boolean
+local function has_ended(owner)
+  local thread = owner.thread and owner.thread[1]
+  return owner.thread ~= nil and (not thread or coroutine.status(thread) == "dead")
+end
+
+--- Retires the owners whose coroutine has ended or was collected.
+---@param conn table
+function owners.sweep(conn)
+  local ended = {}
+  for owner in next, conn.active, nil do
+    if has_ended(owner) then
+      ended[#ended + 1] = owner
+    end
+  end
+  for _, owner in ipairs(ended) do
+    retire(owner, true)
+  end
+end
+
+---@param conn table
+function owners.sweep_if_due(conn)
+  local now = core.recent_ms()
+  if now >= conn.sweep_ms then
+    conn.sweep_ms = now + SWEEP_EVERY_MS
+    owners.sweep(conn)
+  end
+end
+
+--- The owner of the caller's locks.
+---@param conn table
+---@return holdfast.Owner? owner nil in a coroutine that has none
+function owners.find(conn)
+  local thread = conn.event_loop and threads.current()
+  if thread then
+    return conn.owner_of[thread]
+  end
+  return conn.main
+end
+
+--- Takes the handle from a coroutine that no longer needs it.
+---@param owner holdfast.Owner
+local function tidy(owner)
+  local conn = owner.conn
+  if not conn.active[owner] or owner.n_held > 0 or owner.n_users > 0 then
+    return
+  elseif owner.was_aborted or next(owner.doubts) or #conn.idle >= IDLE_MAX then
+    retire(owner, true)
+  else
+    conn.idle[#conn.idle + 1] = detach(owner)
+  end
+end
+
+--- In gopher-lua, table.remove fails on a table that has become empty.
+---@param conn table
+---@return table|false handle
+---@return string? message
+local function reuse_or_open(conn)
+  if conn.idle[1] then
+    return remove(conn.idle), nil
+  end
+  return open(conn)
+end
+
+---@param conn table
+---@return holdfast.Owner? owner
+---@return string? message
+local function attach(conn)
+  local handle, message = reuse_or_open(conn)
+  if not handle then
+    return nil, message
+  end
+  local owner, thread = owner_new(conn.main.conn, handle), assert(threads.current())
+  owner.thread = setmetatable({ thread }, WEAK_VALUES)
+  conn.active[owner], conn.owner_of[thread] = true, owner
+  return owner
+end
+
+--- An owner that belongs to no coroutine and holds no locks. The caller counts as its first user.
+---@param conn table
+---@return holdfast.Owner? owner
+---@return string? message
+---@return holdfast.Code? code
+function owners.open_separate(conn)
+  local handle, message = reuse_or_open(conn)
+  if not handle then
+    return nil, message, "unavailable"
+  end
+  local owner = owner_new(conn.main.conn, handle)
+  owner.n_users, conn.active[owner] = 1, true
+  return owner, nil, nil
+end
+
+--- Ends one use of such an owner. After the last one, its session is closed if `was_aborted` is set, and reused otherwise.
+---@param owner holdfast.Owner
+function owners.leave(owner)
+  owner.n_users = owner.n_users - 1
+  tidy(owner)
+end
+
+--- Calls `body(owner)`, and keeps the owner for that long.
+---@param owner holdfast.Owner
+---@param body fun(owner: holdfast.Owner): ...
+---@return any ... the results of body
+function owners.using(owner, body)
+  if owner == owner.conn.main then
+    return body(owner)
+  end
+  local call = {}
+  owner.n_users = owner.n_users + 1
+  return errors.finally(function()
+    local results = compat.pack(body(owner))
+    call.has_returned = true
+    return compat.unpack(results, 1, results.n)
+  end, function()
+    owner.n_users = owner.n_users - 1
+    owner.was_aborted = owner.was_aborted or not call.has_returned -- The session may have a place at a barrier.
+    tidy(owner)
+  end)
+end
+
+--- As `using`, with the caller's own owner.
+---@param conn table
+---@param body fun(owner: holdfast.Owner): ...
+---@return any result the first result of body, or false
+---@return any result or message
+---@return any ... further results, or code
+function owners.using_own(conn, body)
+  local owner, message = owners.find(conn), nil
+  if not owner then
+    owner, message = attach(conn)
+  end
+  if not owner then
+    return false, message, "unavailable"
+  end
+  return owners.using(owner, body)
+end
+
+--- The least busy owner for a short request.
+---@param conn table
+---@return holdfast.Owner
+function owners.shared(conn)
+  local best
+  for _, owner in ipairs(conn.shared) do
+    if not best or owner.n_users < best.n_users then
+      best = owner
+    end
+  end
+  if (not best or best.n_users > 0) and #conn.shared < SHARED_MAX then
+    local handle = open(conn)
+    if handle then
+      best = owner_new(conn.main.conn, handle)
+      conn.shared[#conn.shared + 1] = best
+    end
+  end
+  return best or conn.main
+end
+
+---@param conn table
+---@return holdfast.Owner[]
+function owners.all(conn)
+  local all = compat.move(conn.shared, 1, #conn.shared, 2, { conn.main })
+  for owner in next, conn.active, nil do
+    all[#all + 1] = owner
+  end
+  return all
+end
+
+---@param conn table
+---@return table[] handles all that are open
+function owners.handles(conn)
+  local handles = compat.move(conn.idle, 1, #conn.idle, 1, {})
+  for _, owner in ipairs(owners.all(conn)) do
+    handles[#handles + 1] = owner.handle
+  end
+  return handles
+end
+
+--- Sums a counter over all handles that the client has had.
+---@param conn table
+---@param name "failures"|"replacements"
+---@return integer
+function owners.count(conn, name)
+  local count = conn.past[name]
+  for _, handle in ipairs(owners.handles(conn)) do
+    count = count + handle[name](handle)
+  end
+  return count
+end
+
+---@param owner holdfast.Owner
+---@return boolean
+local function has_locks(owner)
+  local session = owner.handle and owner.handle:session()
+  for _, held in next, owner.held, nil do
+    if held[#held].session == session then
+      return true
+    end
+  end
+  return false
+end
+
+--- Would closing the client end a lock, an ephemeral key or a call?
+---@param conn table
+---@return boolean
+function owners.is_in_use(conn)
+  for _, owner in ipairs(owners.all(conn)) do
+    if not has_ended(owner) and (owner.n_users > 0 or has_locks(owner)) then
+      return true
+    end
+  end
+  return conn.has_session_keys == true
+end
+
+--- Closes all sessions and connections of the client.
+---@param conn table
+function owners.close(conn)
+  local handles = owners.handles(conn)
+  for _, owner in ipairs(owners.all(conn)) do
+    detach(owner)
+  end
+  conn.shared, conn.idle, conn.has_session_keys = {}, {}, false
+  for _, handle in ipairs(handles) do
+    close_handle(conn, handle)
+  end
+end
+
+local original_close ---@type function?
+
+--- Replaces coroutine.close. Lua has no other way to notice at once that a coroutine was closed.
+---@param thread thread
+---@return any ... the results of coroutine.close
+local function close_and_release(thread)
+  local results = compat.pack(assert(original_close)(thread))
+  for conn in next, loop_clients, nil do
+    if conn.owner_of[thread] then
+      retire(conn.owner_of[thread], false)
+    end
+  end
+  return compat.unpack(results, 1, results.n)
+end
+
+--- Call this function when a client gets an event loop.
+---@param conn table
+function owners.follow_coroutines(conn)
+  loop_clients[conn] = true
+  threads.hide_nested()
+  if not original_close and rawget(coroutine, "close") then
+    original_close = rawget(coroutine, "close")
+    rawset(coroutine, "close", close_and_release)
+  end
+end
+
+return owners

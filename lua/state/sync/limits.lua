@@ -1,0 +1,453 @@
+--- state/sync/limits.lua - rate limits and circuit breakers that all workers share; each call is one step of the cluster.
+local core = require "state.transport"
+local api = require "state.session.api"
+local check = require "state.session.check"
+local compat = require "state.runtime.compat"
+local errors = require "state.runtime.errors"
+local integers = require "state.runtime.integers"
+local link = require "state.session.link"
+local loop = require "state.session.loop"
+
+local ipairs, tonumber, type = ipairs, tonumber, type
+local min = math.min
+local format = string.format
+local unpack = compat.unpack
+local bad_argument, expected, milliseconds = check.bad_argument, check.expected, check.milliseconds
+local check_key, check_fields, check_fence = check.key, check.fields, check.fence
+local write = link.write
+
+local RATE_MAX = 1000000
+local PERIOD_SECONDS_MAX = 366 * 86400
+local FIRST_SPREAD_MS_MAX, SPREAD_MS_MAX = 100, 5000 -- Bounds of the random delay that a waiter adds to `retry_after`.
+local LIMIT_OPTIONS = { cost = true, burst = true, algo = true, wait = true }
+local CIRCUIT_OPTIONS = { failures = true, window = true, cooldown = true, probes = true }
+
+-- A value between one of these limits and RATE_MAX is out of range: see `out_of_range`.
+local CIRCUIT_MAX = { failures = 1000, probes = 100 }
+
+local function check_count(name, value, n, least, what, most)
+  if not integers.whole(value) or value < least or value > RATE_MAX then
+    bad_argument(n, name, check.invalid(format("%sinteger from %d to %d", what or "", least, most or RATE_MAX), value))
+  end
+  return format("%d", value)
+end
+
+local function check_seconds(name, value, n, what)
+  local ms, why = milliseconds(value)
+  if not ms then
+    bad_argument(n, name, (what or "") .. why)
+  end
+  return ms
+end
+
+--- Describes an argument that only the server used to reject. Released programs get such a mistake as a result with the
+--- code `protocol`, so it does not raise an error.
+---@param name string the function
+---@param n integer the argument's position
+---@param what string
+---@param value? number
+---@param most number
+---@return string? message nil if the value is in range
+local function out_of_range(name, n, what, value, most)
+  if value and value >= most + 0.0005 then -- Durations are rounded to milliseconds.
+    return format("bad argument #%d to '%s' (%s)", n, name, check.invalid(format(what, most), value))
+  end
+end
+
+---@param limit integer
+---@param window number
+---@param options holdfast.RateLimitOptions
+---@return string? message
+local function limit_fault(limit, window, options)
+  local cost_range = options.burst and "cost: at most %d (the burst)" or "cost: at most %d (the limit)"
+  return out_of_range("rate_limit", 3, "at most %d seconds (366 days)", window, PERIOD_SECONDS_MAX)
+    or out_of_range("rate_limit", 4, cost_range, options.cost, options.burst or limit)
+end
+
+---@param options holdfast.CircuitOptions
+---@return string? message
+local function circuit_fault(options)
+  return out_of_range("circuit", 2, "failures: integer from 1 to %d", options.failures, CIRCUIT_MAX.failures)
+    or out_of_range("circuit", 2, "probes: integer from 1 to %d", options.probes, CIRCUIT_MAX.probes)
+    or out_of_range("circuit", 2, "window: at most %d seconds (366 days)", options.window, PERIOD_SECONDS_MAX)
+    or out_of_range("circuit", 2, "cooldown: at most %d seconds (366 days)", options.cooldown, PERIOD_SECONDS_MAX)
+end
+
+--- Repeats LIMIT until it allows the call. All waiters get the same `retry_after`, so each adds a random delay. The
+--- delay starts small, so that a single waiter gets almost the full rate, and grows each time that another caller was
+--- faster.
+---@param conn table
+---@param words string[] the arguments of LIMIT
+---@param wait_ms integer
+---@param interval_ms number the average time between two allowed calls
+---@return boolean ok
+---@return any reply the last one; or message
+---@return holdfast.Code? code
+local function take_within(conn, words, wait_ms, interval_ms)
+  local deadline, spread_ms = core.now_ms() + wait_ms, min(interval_ms / 10, FIRST_SPREAD_MS_MAX)
+  local function request()
+    return write(conn, "LIMIT", words)
+  end
+  while true do
+    local ok, reply, code = link.patiently(conn, deadline, request)
+    local slack_ms = ok and reply[1] == 0 and deadline - core.now_ms() - reply[3]
+    if not slack_ms or slack_ms < 0 then
+      return ok, reply, code
+    end
+    loop.sleep(conn, reply[3] + min(spread_ms, slack_ms) * core.random())
+    spread_ms = min(spread_ms * 2 + 1, SPREAD_MS_MAX)
+  end
+end
+
+--- Reports the outcome of a probe that Ctrl-C or `coroutine.close` has ended. After Ctrl-C the report gets little time.
+---@param conn table
+---@param words string[] the arguments of BREAKER
+---@param err any
+local function report_abandoned(conn, words, err)
+  local handle = conn.main.handle
+  if handle and errors.is_interrupt(err) then
+    errors.finally(function()
+      handle:set_cleanup(true)
+      handle:write("BREAKER", words)
+    end, function()
+      handle:set_cleanup(false)
+    end)
+  elseif handle then
+    write(conn, "BREAKER", words)
+  end
+end
+
+--- Calls a function that the breaker has allowed, and reports the outcome. A closed breaker needs no report of a
+--- success. An abandoned call says nothing about the service, so it is reported only if it is a probe. The breaker can
+--- end a probe only with a success or a failure.
+---@param conn table
+---@param words_for fun(verb: string): string[]
+---@param is_probe boolean
+---@param fn function
+---@param arguments table packed
+---@return holdfast.Outcome
+local function call_and_report(conn, words_for, is_probe, fn, arguments)
+  local report = { verb = "FAILURE" }
+  return errors.protect(function()
+    local outcome = errors.try(fn, unpack(arguments, 1, arguments.n))
+    report.verb = outcome[1] and (outcome.n == 1 or outcome[2]) and "SUCCESS" or "FAILURE"
+    if conn.main.handle and (is_probe or report.verb == "FAILURE") then
+      write(conn, "BREAKER", words_for(report.verb))
+    end
+    return outcome
+  end, function(err)
+    if is_probe then
+      report_abandoned(conn, words_for(report.verb), err)
+    end
+  end)
+end
+
+-- The words of LIMIT after PER.
+local function limit_words(options, n)
+  options = options or {}
+  if type(options) ~= "table" then
+    bad_argument(n, "rate_limit", expected("options (table)", options))
+  end
+  check_fields("rate_limit", options, n, LIMIT_OPTIONS)
+  local algo, words = options.algo or "window", {}
+  if algo ~= "window" and algo ~= "gcra" then
+    bad_argument(n, "rate_limit", check.invalid("algo: 'window' or 'gcra'", algo))
+  elseif algo == "window" and options.burst ~= nil then
+    bad_argument(n, "rate_limit", "the option burst requires algo = 'gcra'")
+  end
+  for _, word in ipairs({ "burst", "cost" }) do
+    if options[word] ~= nil then
+      words[#words + 1] = word
+      words[#words + 1] = check_count("rate_limit", options[word], n, word == "cost" and 0 or 1, word .. ": ")
+    end
+  end
+  return algo, words
+end
+
+local function circuit_words(options)
+  options = options or {}
+  if type(options) ~= "table" then
+    bad_argument(2, "circuit", expected("options (table)", options))
+  end
+  check_fields("circuit", options, 2, CIRCUIT_OPTIONS)
+  local words = {}
+  for _, word in ipairs({ "failures", "window", "cooldown", "probes" }) do
+    local value, count = options[word], word == "failures" or word == "probes"
+    if value ~= nil then
+      words[#words + 1] = word
+      words[#words + 1] = count and check_count("circuit", value, 2, 1, word .. ": ", CIRCUIT_MAX[word])
+        or check_seconds("circuit", value, 2, word .. ": ")
+    end
+  end
+  return words
+end
+
+---@class holdfast.RateLimitOptions
+---@field cost? integer how many calls this call counts as, up to `limit` or `burst`; 0 only checks (default: 1)
+---@field algo? "window"|"gcra" the algorithm (default: `"window"`)
+---@field burst? integer for `"gcra"` only: the number of calls allowed at once (default: `limit`)
+---@field wait? number seconds to wait until the call is allowed (default: no wait)
+
+---@class holdfast.CircuitOptions
+---@field failures? integer the number of failures that opens the breaker, up to 1,000 (default: 5)
+---@field window? number seconds for which a failure counts (default: 60)
+---@field cooldown? number seconds for which the breaker stays open (default: 30)
+---@field probes? integer the number of concurrent trial calls, up to 100 (default: 1)
+
+local function bind_limits(state, conn)
+  ---@class holdfast.State
+  local s = state
+
+  --- Atomically checks a rate limit that all clients share, and counts the call if it is allowed. A call that is not
+  --- allowed does not count.
+  ---
+  --- The default algorithm, `"window"`, allows at most `limit` calls in any period of `window` seconds. It counts in
+  --- steps of 1/32 of the window, so a call can count for up to one step longer. `"gcra"` spaces calls evenly and
+  --- allows `burst` calls at once, so one period can contain up to `limit + burst` calls. All clients must use the same
+  --- algorithm for a key.
+  ---
+  --- Returns whether the call is allowed, the number of calls that remain, and the seconds to wait before a retry (0 if
+  --- the call is allowed). On failure, returns `nil, message, code`.
+  ---
+  --- With the option `wait`, the function retries until the call is allowed. Waiters are not served in order. A denied
+  --- call is then a failure: `false, message, "timeout"` and the seconds to wait. The function returns that failure as
+  --- soon as the limit cannot allow the call in time.
+  ---
+  --- ```lua
+  --- for _ = 1, 3 do
+  ---   local allowed, remaining, retry_after = state.rate_limit("api", 2, 3600)
+  ---   if allowed == nil then
+  ---     error(remaining) -- On failure, the second result is the message.
+  ---   end
+  ---   print(allowed, remaining, retry_after > 0)
+  --- end
+  --- --> true 1 false
+  --- --> true 0 false
+  --- --> false 0 true
+  --- ```
+  ---@param key holdfast.Key
+  ---@param limit integer the number of calls per window, from 1 to 1,000,000
+  ---@param window number the length of the window in seconds, up to 366 days
+  ---@param options? holdfast.RateLimitOptions
+  ---@return boolean? allowed
+  ---@return integer|string remaining or message
+  ---@return number|holdfast.Code|nil retry_after or code
+  ---@return number? retry_after after the code `timeout`
+  function s.rate_limit(key, limit, window, options)
+    local full = check_key(conn, "rate_limit", key)
+    local rate = check_count("rate_limit", limit, 2, 1)
+    local per = check_seconds("rate_limit", window, 3)
+    local algo, words = limit_words(options, 4)
+    options = options or {}
+    local wait_ms, why = check.wait_milliseconds(options.wait == nil and 0 or options.wait)
+    if not wait_ms then
+      bad_argument(4, "rate_limit", "wait: " .. why)
+    end
+    local fault = limit_fault(limit, window, options)
+    if fault then
+      return nil, fault, "protocol"
+    end
+    local ok, answer, code = take_within(conn, { full, "ALGO", algo, "RATE", rate, "PER", per, unpack(words) }, wait_ms,
+      tonumber(per) * (options.cost or 1) / limit)
+    if not ok then
+      return nil, answer, code
+    elseif answer[1] == 0 and options.wait then
+      return false, format("rate limit '%s' allows no call within the wait of %d ms; retry in %d ms",
+        full:sub(#conn.prefix + 1), wait_ms, answer[3]), "timeout", answer[3] / 1000
+    end
+    return answer[1] == 1, answer[2], answer[3] / 1000
+  end
+
+  --- Creates a handle for a circuit breaker that all clients share. The breaker is stored in the key `NAME`. All
+  --- clients must give the same options. The breaker has three states:
+  ---
+  --- - `"closed"`: calls are allowed. `failures` failures within `window` seconds open the breaker. A success does not
+  ---   reset the failure count.
+  --- - `"open"`: no call is allowed for `cooldown` seconds.
+  --- - `"half-open"`: up to `probes` trial calls are allowed at once. A success closes the breaker, and a failure opens
+  ---   it again.
+  ---
+  --- Returns a circuit object. The call sends no request.
+  ---
+  --- ```lua
+  --- local circuit = state.circuit("payments", { failures = 3, cooldown = 10 })
+  --- print(circuit.call(function() return "paid" end)) --> paid
+  --- ```
+  ---@param name holdfast.Key
+  ---@param options? holdfast.CircuitOptions
+  ---@return holdfast.Circuit
+  function s.circuit(name, options)
+    local full, words = check_key(conn, "circuit", name), circuit_words(options)
+    local fault = circuit_fault(options or {})
+
+    ---@param verb string
+    ---@return string[] words the arguments of BREAKER
+    local function words_for(verb)
+      return { full, verb, unpack(words) }
+    end
+
+    -- -> state, reason, allowed, ms; or nil, message, code
+    local function ask(verb, fence)
+      local through = check_fence(conn, verb:lower(), fence, 1)
+      if fault then
+        return nil, fault, "protocol"
+      end
+      local ok, answer, code = write(through, "BREAKER", words_for(verb))
+      if not ok then
+        return nil, answer, code
+      end
+      return answer[1], answer[2], answer[3] == 1, answer[4]
+    end
+
+    ---@param verb string
+    ---@param fence? holdfast.Fence
+    ---@return string? state
+    ---@return string reason or message
+    ---@return holdfast.Code? code
+    local function state_after(verb, fence)
+      local is, reason, code = ask(verb, fence)
+      if not is then
+        return nil, reason, code
+      end
+      return is, reason
+    end
+
+    ---@class holdfast.Circuit
+    local circuit = {}
+
+    --- Calls a function if the breaker allows it, and reports the outcome. The call has failed if `fn` raises an error,
+    --- or if its first result is nil or false. A function that returns nothing has succeeded.
+    ---
+    --- If Ctrl-C or `coroutine.close` ends `fn`, a probe is reported as failed, and any other call does not count. If
+    --- the cluster cannot take the report, you still get the results of `fn`, and a probe expires after `cooldown`.
+    ---
+    --- Returns the results of `fn`. If the breaker denies the call, returns `nil, message, "refused"` and the seconds
+    --- to wait before a retry. If `fn` raises an error, returns `nil, "Function execution failed: ..."` without a code.
+    --- If the breaker cannot be checked, returns `nil, message, code` and does not call `fn`.
+    ---
+    --- ```text
+    --- circuit.call(fn, ...)
+    --- ```
+    ---
+    --- ```lua
+    --- local function charge(amount)
+    ---   return nil, "cannot charge " .. amount
+    --- end
+    --- local circuit = state.circuit("payments", { failures = 1 })
+    --- print(circuit.call(charge, 25)) --> nil cannot charge 25
+    --- print((select(3, circuit.call(charge, 25)))) --> refused
+    --- ```
+    ---@param fn function the call to protect
+    ---@param ... any the arguments of `fn`
+    ---@return any ... the results of fn; or nil, message, code
+    function circuit.call(fn, ...)
+      if type(fn) ~= "function" then
+        bad_argument(1, "call", expected("function", fn))
+      end
+      local arguments = compat.pack(...)
+      local is, reason, allowed, ms = ask("ALLOW")
+      if not is then
+        return nil, reason, allowed
+      elseif not allowed then
+        return nil, format("circuit breaker '%s' is %s", full:sub(#conn.prefix + 1), is), "refused", ms / 1000
+      end
+      local outcome = call_and_report(conn, words_for, is == "half-open", fn, arguments)
+      if not outcome[1] then
+        return nil, errors.failed(conn, outcome)
+      end
+      return unpack(outcome, 2, outcome.n)
+    end
+
+    --- Checks whether a call is allowed. In the half-open state, an allowed call reserves a probe until you report its
+    --- outcome or `cooldown` seconds pass.
+    ---
+    --- Returns whether the call is allowed, the state, and the seconds to wait before a retry. On failure, returns
+    --- `nil, message, code`.
+    ---
+    --- ```lua
+    --- print(state.circuit("payments").allow()) --> true closed 0.0
+    --- ```
+    ---@param fence? holdfast.Fence
+    ---@return boolean? allowed
+    ---@return string state or message
+    ---@return number|holdfast.Code|nil retry_after or code
+    function circuit.allow(fence)
+      local is, reason, allowed, ms = ask("ALLOW", fence)
+      if not is then
+        return nil, reason, allowed
+      end
+      return allowed, is, ms / 1000
+    end
+
+    --- Reports a successful call. A successful probe closes the breaker.
+    ---
+    --- Returns the new state and a reason, as `circuit.state` does. On failure, returns `nil, message, code`.
+    ---
+    --- ```lua
+    --- print(state.circuit("payments").success()) --> closed ok
+    --- ```
+    ---@param fence? holdfast.Fence
+    ---@return string? state
+    ---@return string reason or message
+    ---@return holdfast.Code? code
+    function circuit.success(fence)
+      return state_after("SUCCESS", fence)
+    end
+
+    --- Reports a failed call, which may open the breaker.
+    ---
+    --- Returns the new state and a reason, as `circuit.state` does. On failure, returns `nil, message, code`.
+    ---
+    --- ```lua
+    --- local circuit = state.circuit("payments", { failures = 2, window = 600 })
+    --- print(circuit.failure()) --> closed ok
+    --- print(circuit.failure()) --> open failures
+    --- ```
+    ---@param fence? holdfast.Fence
+    ---@return string? state
+    ---@return string reason or message
+    ---@return holdfast.Code? code
+    function circuit.failure(fence)
+      return state_after("FAILURE", fence)
+    end
+
+    --- Reads the state of the breaker without reserving a probe.
+    ---
+    --- Returns the state and a reason. The reason is `"ok"` (closed), `"cooldown"` (open), `"probe"` (a probe is
+    --- available) or `"probes out"` (all probes are reserved). A call that changes the state returns the reason
+    --- `"failures"`, `"probe failed"`, `"probe succeeded"` or `"reset"` instead. On failure, returns
+    --- `nil, message, code`.
+    ---
+    --- ```lua
+    --- print(state.circuit("payments").state()) --> closed ok
+    --- ```
+    ---@param fence? holdfast.Fence
+    ---@return string? state
+    ---@return string reason or message
+    ---@return holdfast.Code? code
+    function circuit.state(fence)
+      return state_after("STATE", fence)
+    end
+
+    --- Closes the breaker and clears its failure count.
+    ---
+    --- Returns `"closed", "reset"`. On failure, returns `nil, message, code`.
+    ---
+    --- ```lua
+    --- local circuit = state.circuit("payments", { failures = 1 })
+    --- assert(circuit.failure())
+    --- print(circuit.reset()) --> closed reset
+    --- ```
+    ---@param fence? holdfast.Fence
+    ---@return string? state
+    ---@return string reason or message
+    ---@return holdfast.Code? code
+    function circuit.reset(fence)
+      return state_after("RESET", fence)
+    end
+
+    return api.expose(conn, "circuit", circuit)
+  end
+end
+
+return { bind = bind_limits }

@@ -1,0 +1,375 @@
+--- state/sync/lock_objects.lua - the object that a program gets for a lock, and the requests that release and extend a lock.
+--
+-- With `raise = true` the object's own functions raise, so the library uses `release(lock)` of this file.
+local core = require "state.transport"
+local api = require "state.session.api"
+local check = require "state.session.check"
+local child = require "state.process.child"
+local errors = require "state.runtime.errors"
+local holds = require "state.session.holds"
+local integers = require "state.runtime.integers"
+local job_link = require "state.session.job_link"
+local link = require "state.session.link"
+local owners = require "state.session.owners"
+
+local getmetatable, ipairs, setmetatable, tonumber, type = getmetatable, ipairs, setmetatable, tonumber, type
+local format, sub = string.format, string.sub
+local max = math.max
+local NOT_HELD = holds.NOT_HELD
+
+local lock_objects = {}
+
+--- The key that has the holder's name of the older form `lock(name, holder, secs)`.
+---@param full string
+---@return string
+function lock_objects.holder_key(full)
+  return full .. ":holder"
+end
+
+--- Is the lock in the session of another coroutine? That session may be busy with a long wait.
+---@param hold holdfast.Hold
+---@return boolean
+local function is_foreign(hold)
+  return hold.owner.thread ~= nil and hold.owner ~= owners.find(hold.owner.conn)
+end
+
+--- Sends `LOCK verb name session TOKEN token ...`.
+---@param hold holdfast.Hold
+---@param verb string
+---@param ... string
+---@return boolean ok
+---@return any reply or message
+---@return holdfast.Code? code
+local function send(hold, verb, ...)
+  local conn, session = hold.owner.conn, "-"
+  if is_foreign(hold) then
+    session = integers.text(hold.session)
+  else
+    conn = link.through(conn, hold.owner)
+  end
+  local ok, reply, code = link.write(conn, "LOCK", verb, hold.full, session, "TOKEN", integers.text(hold.token), ...)
+  if code == "session_expired" then
+    return true, 0, nil -- The other coroutine's session has ended, and the lock with it.
+  end
+  return ok, reply, code
+end
+
+---@param hold holdfast.Hold
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function give_back(hold)
+  if is_foreign(hold) then
+    return false, NOT_HELD, "lost"
+  end
+  return holds.give_back(hold.owner, hold.full)
+end
+
+---@param hold holdfast.Hold
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function send_release(hold)
+  hold.releasing, hold.pinned = true, true
+  if hold.ask.holder then
+    link.write(check.fenced(hold.owner.conn, "unlock", hold.lock), "DEL", lock_objects.holder_key(hold.full))
+  end
+  local ok, released, code = send(hold, "RELEASE")
+  if not ok then
+    holds.abandon(hold)
+    return false, released, code
+  end
+  local was_over = hold.over
+  holds.drop(hold)
+  give_back(hold)
+  if released > 0 then
+    return true
+  elseif not was_over then
+    holds.call_on_lost(hold)
+  end
+  return false, NOT_HELD, "lost"
+end
+
+--- Releases a lock. Whatever the result, the lock is no longer alive.
+---@param lock holdfast.Lock
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+function lock_objects.release(lock)
+  local hold = getmetatable(lock).hold
+  if not hold.owner.handle then -- The session was closed.
+    holds.lose(hold)
+    holds.drop(hold)
+  end
+  return owners.using(hold.owner, function()
+    if hold.dropped or hold.releasing then
+      return give_back(hold)
+    end
+    return errors.protect(function()
+      return send_release(hold)
+    end, function()
+      holds.abandon(hold)
+    end)
+  end)
+end
+
+--- After Ctrl-C the release gets little time. If it fails, the next request or the end of the session frees the lock.
+---@param lock holdfast.Lock
+---@param err any the error that is being raised, if any
+function lock_objects.release_after_error(lock, err)
+  local handle = getmetatable(lock).hold.owner.handle
+  if not handle or not errors.is_interrupt(err) then
+    lock_objects.release(lock)
+    return
+  end
+  errors.finally(function()
+    handle:set_cleanup(true)
+    lock_objects.release(lock)
+  end, function()
+    handle:set_cleanup(false)
+  end)
+end
+
+--- A renewal or an extension applies to every entry of a reentrant hold.
+---@param hold holdfast.Hold
+---@param update fun(entry: holdfast.Hold, lease_ms: number)
+local function update_leases(hold, update)
+  for _, entry in ipairs(hold.owner.held[hold.full] or {}) do
+    if entry.token == hold.token and entry.lease_ms then
+      update(entry, entry.lease_ms)
+      holds.watch(entry)
+    end
+  end
+end
+
+--- Re-entering a hold restarts its lease, but never shortens it.
+---@param hold holdfast.Hold
+---@param sent_ms integer
+local function restart_leases(hold, sent_ms)
+  local latest = { until_ms = 0 }
+  update_leases(hold, function(entry)
+    latest.until_ms = max(latest.until_ms, entry.until_ms or 0)
+  end)
+  update_leases(hold, function(entry, lease_ms)
+    entry.until_ms = max(latest.until_ms, sent_ms + lease_ms)
+  end)
+end
+
+---@param hold holdfast.Hold
+---@param ms string
+---@return boolean ok
+---@return string? message
+---@return holdfast.Code? code
+local function extend(hold, ms)
+  local sent_ms, lease_ms = core.now_ms(), tonumber(ms)
+  local owner = hold.owner
+  if hold.lock.alive() then
+    if owner ~= owners.find(owner.conn) then
+      owner.is_extended_by_others = true
+    end
+    update_leases(hold, function(entry, old_ms) -- If the outcome is unknown, a later reentry may get either length.
+      entry.lease_ms = math.min(old_ms, lease_ms --[[@as number]])
+    end)
+    local ok, extended, code = send(hold, "EXTEND", "TTL", ms)
+    if not ok then
+      return false, extended, code
+    elseif extended == 0 then
+      holds.lose(hold)
+    end
+    update_leases(hold, function(entry)
+      entry.until_ms = extended == 0 and 0 or max(entry.until_ms, sent_ms + lease_ms)
+      if not owner.is_extended_by_others then -- Otherwise the client cannot know which extension was applied last.
+        entry.lease_ms = lease_ms
+      end
+    end)
+  end
+  if not hold.lock.alive() then
+    return false, format("lock '%s' is no longer held, so it cannot be extended", hold.lock.name), "lost"
+  end
+  return true
+end
+
+---@param info any[]? the reply to LOCK INFO, whose maps are arrays of names and values
+---@param token integer
+---@return boolean
+local function has_holder(info, token)
+  for _, holder in ipairs(job_link.fields(info or {}).holders or {}) do
+    if job_link.fields(holder).token == token then
+      return true
+    end
+  end
+  return false
+end
+
+--- The lock is pinned meanwhile, so that the client does not give it back while the command is being stopped.
+---@param hold holdfast.Hold
+---@param command any
+---@param options any
+---@return any ... the results of child.execute
+local function execute(hold, command, options)
+  local was_pinned = hold.pinned
+  local cover = {
+    label = format("lock '%s'", hold.lock.name),
+    owner = hold.owner,
+    session = hold.session,
+    variables = { HOLDFAST_LOCK = hold.full, HOLDFAST_TOKEN = integers.text(hold.token) },
+    question = { "LOCK", "INFO", hold.full },
+    is_held = function(info) return has_holder(info, hold.token) end,
+    is_over = function() return hold.releasing or not holds.is_alive(hold) end,
+    limit = function() return hold.until_ms, hold.lease_ms, "lease" end,
+  }
+  hold.pinned = true
+  return errors.finally(function()
+    return child.execute(cover, command, options)
+  end, function()
+    hold.pinned = was_pinned or hold.releasing
+    if hold.over and not hold.dropped and not hold.pinned then
+      holds.abandon(hold)
+    end
+  end)
+end
+
+---@param hold holdfast.Hold
+---@return holdfast.Lock
+local function functions_of(hold)
+  ---@class holdfast.Lock
+  ---@field name string the name of the lock, without the namespace
+  ---@field token integer the fencing token, which is higher than that of every earlier grant of this lock
+  local lock = { name = sub(hold.full, #hold.owner.conn.prefix + 1), token = hold.token }
+
+  --- Checks whether the lock is certainly still held. The call sends no request, and returns false no later than the
+  --- server's deadline. It does not detect `LOCK BREAK`, and detects `SESSION CLOSE` only at the next renewal of the
+  --- session. Your process can be paused just after the check, so protect writes with `{ lock = lock }` as well.
+  ---
+  --- Returns `true` or `false`.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy"))
+  --- print(lock.alive()) --> true
+  --- assert(lock.release())
+  --- print(lock.alive()) --> false
+  --- ```
+  ---@return boolean alive
+  function lock.alive()
+    if hold.releasing then -- Another coroutine may have the lock before the reply to the release is read.
+      return false
+    end
+    local alive = holds.is_alive(hold)
+    if not alive then
+      holds.lose(hold)
+    end
+    return alive
+  end
+
+  --- Releases the lock. Treat the lock as released even if the call fails: the client repeats the release after a later
+  --- request, and the lock ends with the session at the latest.
+  ---
+  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy"))
+  --- print(lock.release()) --> true
+  --- print(lock.release()) --> false lock not held by this session lost
+  --- ```
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function lock.release()
+    return lock_objects.release(hold.lock)
+  end
+
+  --- Extends the lease, so that it lasts at least `seconds` from now. The fencing token stays the same. The call never
+  --- shortens a lease. For a lock without a lease, it only asks the cluster whether the lock is still held. The cluster
+  --- must be at feature level 3.
+  ---
+  --- Returns `true`. On failure, returns `false, message, code`. The code is `lost` if the lock was no longer held.
+  --- After any other failure, the old lease still applies.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy", { ttl = 60 }))
+  --- print(lock.extend(600)) --> true
+  --- print(state.lock_info("deploy").ttl > 60) --> true
+  --- ```
+  ---@param seconds number the new length of the lease
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function lock.extend(seconds)
+    return extend(hold, check.ttl("extend", seconds, 1) --[[@as string]])
+  end
+
+  --- Runs a command, and stops it with all its descendants if the lock is lost or this process dies. A string runs in
+  --- `/bin/sh`, and an array of arguments runs without a shell. The command receives `HOLDFAST_LOCK` and `HOLDFAST_TOKEN`.
+  --- Processes that it leaves behind are stopped. The function needs the `holdfast` program. The
+  --- [guide](../guides/locks.md#run-a-command-from-lua) lists the guarantees.
+  ---
+  --- Returns a table. On failure, returns `nil, message, code`, and that table if there is an exit status. The code is
+  --- `lost` if the lock was lost or about to expire. The code is `failed` if the command could not be run or its status is
+  --- not 0; the message then ends with the last 2 KiB of its standard error.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy"))
+  --- local result = assert(lock.execute({ "printf", "%s", "v2" }, { output = true }))
+  --- print(result.status, result.output) --> 0 v2
+  --- local _, message, code = lock.execute("exit 3")
+  --- print(code, message) --> failed the command exited with status 3
+  --- ```
+  ---@param command string|string[] up to 100,000 bytes
+  ---@param options? holdfast.ExecuteOptions
+  ---@return holdfast.ExecuteResult? result
+  ---@return string? message
+  ---@return holdfast.Code? code
+  ---@return holdfast.ExecuteResult? result of a failure
+  function lock.execute(command, options)
+    return execute(hold, command, options)
+  end
+
+  --- Registers a function to call once if the lock is lost. The function does not interrupt your code. It runs inside
+  --- the first call that notices the loss: a function of the lock, or a request of the client or coroutine that holds it.
+  ---
+  --- Returns nothing.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy", { ttl = 600 }))
+  --- lock.on_lost(function(lost)
+  ---   io.stderr:write("lost the lock ", lost.name, "\n")
+  --- end)
+  --- assert(lock.release()) -- A successful release does not call the function.
+  --- ```
+  ---@param fn fun(lock: holdfast.Lock) receives the lock
+  function lock.on_lost(fn)
+    if type(fn) ~= "function" then
+      check.bad_argument(1, "on_lost", check.expected("function", fn))
+    end
+    hold.on_lost[#hold.on_lost + 1] = fn
+    holds.watch(hold)
+  end
+
+  return lock
+end
+
+--- Records a grant, and returns its object.
+---@param owner holdfast.Owner
+---@param full string
+---@param grant holdfast.Grant
+---@param ask table
+---@return holdfast.Lock
+function lock_objects.new(owner, full, grant, ask)
+  ---@type table
+  local hold = {
+    owner = owner,
+    full = full,
+    token = grant.token,
+    session = grant.session,
+    lease_ms = grant.lease_ms,
+    ask = ask,
+    on_lost = {},
+  }
+  local meta = { __name = "holdfast.Lock", __close = lock_objects.release_after_error, hold = hold }
+  hold.lock = setmetatable(api.expose(owner.conn, "lock", functions_of(hold)), meta)
+  holds.add(hold)
+  restart_leases(hold, grant.sent_ms)
+  return hold.lock
+end
+
+return lock_objects

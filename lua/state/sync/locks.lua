@@ -1,0 +1,478 @@
+--- state/sync/locks.lua - acquires and describes locks.
+local core = require "state.transport"
+local check = require "state.session.check"
+local compat = require "state.runtime.compat"
+local errors = require "state.runtime.errors"
+local grants = require "state.sync.grants"
+local holds = require "state.session.holds"
+local integers = require "state.runtime.integers"
+local link = require "state.session.link"
+local lock_objects = require "state.sync.lock_objects"
+local owners = require "state.session.owners"
+local self_wait = require "state.sync.self_wait"
+
+local getmetatable, ipairs, tonumber, type = getmetatable, ipairs, tonumber, type
+local unpack, INFINITY = compat.unpack, compat.INFINITY
+local min = math.min
+local format, sub = string.format, string.sub
+local bad_argument, expected, milliseconds = check.bad_argument, check.expected, check.milliseconds
+local check_ttl, check_fields = check.ttl, check.fields
+local check_lock_name, wait_milliseconds = check.lock_name, check.wait_milliseconds
+local fenced = check.fenced
+local read, read_version, write = link.read, link.read_version, link.write
+local holder_key, release, release_after_error = lock_objects.holder_key, lock_objects.release, lock_objects.release_after_error
+
+local LOCK_TIMEOUT_DEFAULT = 30 -- Seconds.
+local LOCK_OPTIONS = { ttl = true, timeout = true, wait = true, reentrant = true, shared = true }
+local NOT_HELD = holds.NOT_HELD
+local EXPIRED = "the lease or the session expired before the lock could be used: "
+
+-- The second argument of lock and try_lock -> what to ask for: { wait_ms =, ttl_ms =, words = }. A number alone means
+-- the field `alone`. `wait` and `timeout` are one.
+local function check_lock_options(name, options, n, alone, wait_default)
+  if options == nil then
+    options = {}
+  elseif type(options) == "number" then
+    options = { [alone] = options }
+  elseif type(options) ~= "table" then
+    bad_argument(n, name, expected(alone .. " (number) or options (table)", options))
+  end
+  check_fields(name, options, n, LOCK_OPTIONS)
+  local ask = { words = {}, reentrant = options.reentrant, shared = options.shared }
+  local why
+  ask.wait_ms, why = wait_milliseconds(options.wait or options.timeout or wait_default)
+  if ask.wait_ms and options.ttl ~= nil then
+    ask.ttl_ms, why = milliseconds(options.ttl)
+  end
+  if why then
+    bad_argument(n, name, why)
+  end
+  for _, word in ipairs({ "reentrant", "shared" }) do
+    if options[word] then
+      ask.words[#ask.words + 1] = word:upper()
+    end
+  end
+  return ask
+end
+
+-- For people: without it they are told of the session.
+local function write_holder(conn, full, lock, ask)
+  local bytes, kind = core.encode({ id = ask.holder, token = lock.token })
+  write(fenced(conn, "lock", lock), "VSET", holder_key(full), bytes, "TYPE", kind, "PX", ask.ttl_ms)
+end
+
+-- The lease of the hold that has this token. A re-entered hold keeps the lease of its first entry, and that entry may be
+-- one in doubt. -> ms; nil without a lease
+local function lease_of(owner, full, token, ask)
+  local ms, is_known = tonumber(ask.ttl_ms or "") or INFINITY, false
+  for _, hold in ipairs(owner.held[full] or {}) do
+    if hold.token == token then
+      ms = min(ms, hold.lease_ms or INFINITY)
+      is_known = true
+    end
+  end
+  if ask.reentrant and not is_known then
+    ms = min(ms, owner.doubts[full] or INFINITY)
+  end
+  return ms ~= INFINITY and ms or nil
+end
+
+---@class holdfast.LockOptions
+---@field wait? number seconds to wait for the lock (default: 30, or 0 in `try_lock`)
+---@field timeout? number another name for `wait`
+---@field ttl? number makes the lock a lease that expires this many seconds after the grant (default: no lease)
+---@field shared? boolean acquire a shared (read) lock, which excludes only holders that are not shared
+---@field reentrant? boolean succeed if this client already holds the lock, and restart its lease; release once per call
+
+---@class holdfast.LockInfo
+---@field holder string the holder's name, as in `state.is_locked`
+---@field token integer the holder's fencing token
+---@field held_for number seconds since the grant
+---@field ttl number seconds until the lease expires, or -1 without a lease
+---@field waiters integer the number of queued requests
+
+-- -> false, message, code
+local function not_granted(owner, full, ask, outcome)
+  local ours = owner.held[full] and not ask.permits and " (this client already holds the lock)" or ""
+  if outcome.code then
+    return false, outcome.message, outcome.code
+  elseif ask.wait_ms > 0 then
+    return false, "timeout" .. ours, "timeout"
+  end
+  return false, format("lock '%s' is not free%s", sub(full, #owner.conn.prefix + 1), ours), "refused"
+end
+
+--- Sets `attempt.lock` as soon as there is a lock, so that the caller can release it after an error.
+---@param owner holdfast.Owner
+---@param full string
+---@param ask table
+---@param attempt { lock: holdfast.Lock? }
+---@return boolean ok
+---@return holdfast.Lock|string lock or message
+---@return holdfast.Code? code
+local function request_lock(owner, full, ask, attempt)
+  local outcome = grants.obtain(owner, full, ask, function(token)
+    return lease_of(owner, full, token, ask)
+  end)
+  attempt.lock = outcome.grant and lock_objects.new(owner, full, outcome.grant, ask)
+  local lock = attempt.lock
+  if outcome.in_doubt then
+    holds.add_doubt(owner, full, tonumber(ask.ttl_ms or ""))
+  end
+  if not lock then
+    return not_granted(owner, full, ask, outcome)
+  elseif ask.holder then
+    write_holder(owner.conn, full, lock, ask)
+  end
+  if not lock.alive() then
+    release(lock)
+    return false, EXPIRED .. lock.name, "lost"
+  end
+  return true, lock
+end
+
+---@param owner holdfast.Owner
+---@param full string
+---@param ask table
+---@param attempt { lock: holdfast.Lock? }
+---@return boolean ok
+---@return holdfast.Lock|string lock or message
+---@return holdfast.Code? code
+local function acquire_for(owner, full, ask, attempt)
+  holds.settle_doubts(owner)
+  local deadlock = self_wait.explain(owner, full, ask)
+  if deadlock then
+    return false, deadlock, "timeout" -- The result that the wait would have had.
+  end
+  return errors.protect(function()
+    return request_lock(owner, full, ask, attempt)
+  end, function(err)
+    holds.add_doubt(owner, full, tonumber(ask.ttl_ms or ""))
+    if attempt.lock then
+      release_after_error(attempt.lock, err)
+    elseif owner.thread and not errors.is_interrupt(err) then -- The event loop has canceled the wait.
+      holds.give_back(owner, full)
+    end
+  end)
+end
+
+-- Never returns a lock that is known to be dead. -> true, lock; or false, message, code
+local function acquire(conn, full, ask, attempt)
+  owners.sweep(conn)
+  return link.with_own_session(conn, function(own)
+    return acquire_for(own.owner, full, ask, attempt or {})
+  end)
+end
+
+-- Acquires a lock and calls body(lock), which must call locks.release(lock) before it returns. The lock is also released
+-- if body raises an error, which goes on, or if the coroutine is closed. -> what body returns; or nil, message, code
+local function while_held(conn, full, ask, body)
+  local attempt = {}
+  return errors.protect(function()
+    local ok, lock, code = acquire(conn, full, ask, attempt)
+    if not ok then
+      return nil, lock, code
+    end
+    getmetatable(lock).hold.pinned = true
+    return body(lock)
+  end, function(err)
+    if attempt.lock then
+      release_after_error(attempt.lock, err)
+    end
+  end)
+end
+
+-- What `fn` returns when called with a lock that is released afterwards; or nil, message, code.
+local function run_locked(conn, lock, fn)
+  local results = errors.try(fn, lock)
+  local hold = getmetatable(lock).hold
+  local may_be_lost = not hold.dropped and not holds.is_alive(hold)
+  local released, _, code = release(lock)
+  if not results[1] then
+    return nil, errors.failed(conn, results)
+  elseif code == "lost" or may_be_lost and not released then
+    return nil, format("lock '%s' was lost before the function returned", lock.name), "lost"
+  end
+  return unpack(results, 2, results.n)
+end
+
+-- RESP2 has no maps: names and values by turns.
+local function fields_of(flat)
+  local fields = {}
+  for i = 1, #flat, 2 do
+    fields[flat[i]] = flat[i + 1]
+  end
+  return fields
+end
+
+-- -> holder's fields or false, waiters; or nil, message, code
+local function lock_state(conn, full)
+  local ok, info, code = read(conn, "LOCK", "INFO", full)
+  if not ok then
+    return nil, info, code
+  elseif not info then
+    return false, {}
+  end
+  local fields = fields_of(info)
+  local first = fields.holders[1]
+  return first and fields_of(first) or false, fields.waiters
+end
+
+local function holder_name(holder)
+  return holder.name ~= "" and holder.name or "session " .. integers.text(holder.session)
+end
+
+-- The name it was given, else that of its session.
+local function told_name(conn, full, holder)
+  local ok, told = read_version(conn, holder_key(full))
+  if ok and type(told) == "table" and told.token == holder.token then
+    return told.id
+  end
+  return holder_name(holder)
+end
+
+-- with_lock(name, fn, timeout) or with_lock(name, holder, secs, fn) -> fn, what to ask for
+local function check_with_lock(second, third, fourth)
+  local fn, ask = second
+  if type(second) == "string" then
+    fn = fourth
+    ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("with_lock", third, 3), holder = second }
+  else
+    ask = check_lock_options("with_lock", third, 3, "timeout", LOCK_TIMEOUT_DEFAULT)
+  end
+  if type(fn) ~= "function" then
+    bad_argument(type(second) == "string" and 4 or 2, "with_lock", expected("function", fn))
+  end
+  return fn, ask
+end
+
+local function bind_locks(state, conn)
+  ---@class holdfast.State
+  local s = state
+
+  --- Acquires a lock if it is free. The call does not wait unless you pass the option `wait`.
+  ---
+  --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `refused` if the lock
+  --- is not free.
+  ---
+  --- ```lua
+  --- local ok, lock, code = state.try_lock("backup")
+  --- if ok then
+  ---   print("backing up") --> backing up
+  ---   assert(lock.release())
+  --- elseif code ~= "refused" then
+  ---   error(lock) -- On failure, the second result is the message.
+  --- end
+  --- ```
+  ---@param name holdfast.Key
+  ---@param options? number|holdfast.LockOptions a table of options, or just `ttl`
+  ---@return boolean ok
+  ---@return holdfast.Lock|string lock or message
+  ---@return holdfast.Code? code
+  function s.try_lock(name, options)
+    local full = check_lock_name(conn, "try_lock", name)
+    local ask = check_lock_options("try_lock", options, 2, "ttl", 0)
+    return acquire(conn, full, ask)
+  end
+
+  --- Waits for a lock and acquires it. Waiters receive the lock in the order in which they requested it.
+  ---
+  --- Returns `true` and a lock object. On failure, returns `false, message, code`. The code is `timeout` if the wait
+  --- timed out, and `refused` if `wait` is 0 and the lock is not free. A wait for a lock that the caller itself holds
+  --- fails at once with `timeout`.
+  ---
+  --- ```text
+  --- state.lock(name [, options])
+  --- ```
+  ---
+  --- ```lua
+  --- local _, lock = assert(state.lock("deploy", { wait = 10 }))
+  --- print(state.set("deployed", "v2", { lock = lock })) --> true
+  --- assert(lock.release())
+  --- ```
+  ---@param name holdfast.Key
+  ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
+  ---@param secs? number only in the older form `lock(name, holder, secs)`: the lease, in seconds
+  ---@return boolean ok
+  ---@return holdfast.Lock|string lock or message
+  ---@return holdfast.Code? code
+  ---@overload fun(name: holdfast.Key, holder: string, secs: number): boolean, holdfast.Lock|string, holdfast.Code?
+  function s.lock(name, options, secs)
+    local full = check_lock_name(conn, "lock", name)
+    local ask
+    if type(options) == "string" then
+      ask = { words = {}, wait_ms = 0, ttl_ms = check_ttl("lock", secs, 3), holder = options }
+    else
+      ask = check_lock_options("lock", options, 2, "timeout", LOCK_TIMEOUT_DEFAULT)
+    end
+    return acquire(conn, full, ask)
+  end
+
+  --- Acquires a lock like `state.lock`, but returns the lock object first. In Lua 5.4, assign the object to a `<close>`
+  --- variable to release the lock at the end of the block, even after an error.
+  ---
+  --- Returns a lock object. On failure, returns `nil, message, code`.
+  ---
+  --- ```lua
+  --- do
+  ---   local lock <close> = assert(state.hold("deploy", { wait = 10 }))
+  ---   assert(state.set("deployed", "v2", { lock = lock }))
+  --- end
+  --- print(state.is_locked("deploy")) --> false
+  --- ```
+  ---@param name holdfast.Key
+  ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
+  ---@return holdfast.Lock? lock
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function s.hold(name, options)
+    local full = check_lock_name(conn, "hold", name)
+    local ask = check_lock_options("hold", options, 2, "timeout", LOCK_TIMEOUT_DEFAULT)
+    local ok, lock, code = acquire(conn, full, ask)
+    if not ok then
+      return nil, lock, code
+    end
+    return lock
+  end
+
+  --- Releases the lock that this client most recently acquired under a name. With an event loop, the call considers only
+  --- the locks of the calling coroutine.
+  ---
+  --- Returns `true`. If the client holds no such lock, returns `false, "lock not held by this session"` without a
+  --- code. On failure, returns `false, message, code`, as `lock.release` does.
+  ---
+  --- ```text
+  --- state.unlock(name)
+  --- ```
+  ---
+  --- ```lua
+  --- assert(state.lock("deploy"))
+  --- print(state.unlock("deploy")) --> true
+  --- ```
+  ---@param name holdfast.Key
+  ---@param holder? string only in the older form: the holder that was given to `lock`
+  ---@return boolean ok
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function s.unlock(name, holder)
+    local full = check_lock_name(conn, "unlock", name)
+    if holder ~= nil and type(holder) ~= "string" then
+      bad_argument(2, "unlock", expected("holder (string)", holder))
+    end
+    local owner = owners.find(conn)
+    local held = owner and owner.held[full]
+    local hold = held and held[#held]
+    if owner and not hold and owner.doubts[full] then
+      return owners.using(owner, function()
+        return holds.give_back(owner, full)
+      end)
+    elseif not hold or holder and hold.ask.holder ~= holder then
+      return false, NOT_HELD
+    end
+    return release(hold.lock)
+  end
+
+  --- Waits for a lock, calls a function, and releases the lock. The lock provides mutual exclusion among all clients
+  --- of the cluster. Pass `{ lock = lock }` to the writes in `fn`, so that the cluster rejects them if the lock has
+  --- been lost.
+  ---
+  --- Returns the results of `fn`. On failure, returns `nil, message, code`. The code is `timeout` if the wait timed
+  --- out, and `lost` if the lock was lost before `fn` returned. If `fn` raises an error, returns
+  --- `nil, "Function execution failed: ..."` without a code, even if the lock was lost.
+  ---
+  --- ```text
+  --- state.with_lock(name, fn [, options])
+  --- ```
+  ---
+  --- ```lua
+  --- local version = assert(state.with_lock("deploy", function(lock)
+  ---   assert(state.set("deployed", "v2", { lock = lock }))
+  ---   return "v2"
+  --- end, { wait = 60 }))
+  --- print(version) --> v2
+  --- ```
+  ---@param name holdfast.Key
+  ---@param fn fun(lock: holdfast.Lock): ... receives the lock object
+  ---@param options? number|holdfast.LockOptions a table of options, or just `wait`
+  ---@param holder_fn? function only in the older form `with_lock(name, holder, secs, fn)`: the function
+  ---@return any ... the results of fn; or nil, message, code
+  ---@overload fun(name: holdfast.Key, holder: string, secs: number, fn: function): ...
+  function s.with_lock(name, fn, options, holder_fn)
+    local full = check_lock_name(conn, "with_lock", name)
+    local body, ask = check_with_lock(fn, options, holder_fn)
+    return while_held(conn, full, ask, function(lock)
+      return run_locked(conn, lock, body)
+    end)
+  end
+
+  --- Checks whether any client holds a lock. If the lock has several holders, the call reports the first.
+  ---
+  --- Returns `true`, the holder's name and the fencing token, or `false` if the lock is free. The holder's name is
+  --- the option `name` of its client, or the host name and the process ID. On failure, returns
+  --- `false, message, code`.
+  ---
+  --- ```lua
+  --- print(state.is_locked("deploy")) --> false
+  --- local lock = assert(state.hold("deploy"))
+  --- local locked, _, token = state.is_locked("deploy")
+  --- print(locked, token == lock.token) --> true true
+  --- ```
+  ---@param name holdfast.Key
+  ---@return boolean locked
+  ---@return string? holder or message
+  ---@return integer|holdfast.Code|nil token or code
+  function s.is_locked(name)
+    local full = check_lock_name(conn, "is_locked", name)
+    local holder, message, code = lock_state(conn, full)
+    if holder == nil then
+      return false, message, code
+    elseif not holder then
+      return false
+    end
+    return true, told_name(conn, full, holder), holder.token
+  end
+
+  --- Describes a lock and its first holder.
+  ---
+  --- Returns a table. If the lock is free, returns `nil, "lock not found: NAME"` without a code. On failure, returns
+  --- `nil, message, code`.
+  ---
+  --- ```lua
+  --- local lock = assert(state.hold("deploy"))
+  --- local info = assert(state.lock_info("deploy"))
+  --- print(info.token == lock.token, info.ttl, info.waiters) --> true -1 0
+  --- ```
+  ---@param name holdfast.Key
+  ---@return holdfast.LockInfo? info
+  ---@return string? message
+  ---@return holdfast.Code? code
+  function s.lock_info(name)
+    local full = check_lock_name(conn, "lock_info", name)
+    local holder, waiters, code = lock_state(conn, full)
+    if holder == nil then
+      return nil, waiters, code
+    elseif not holder then
+      return nil, "lock not found: " .. name
+    end
+    return {
+      holder = told_name(conn, full, holder),
+      token = holder.token,
+      held_for = holder.held / 1000,
+      ttl = holder.left < 0 and holder.left or holder.left / 1000,
+      waiters = #waiters,
+    }
+  end
+end
+
+-- What is built on locks takes them by `acquire`.
+return {
+  LOCK_TIMEOUT_DEFAULT = LOCK_TIMEOUT_DEFAULT,
+  NOT_HELD = NOT_HELD,
+  EXPIRED = EXPIRED,
+  acquire = acquire,
+  release = release,
+  while_held = while_held,
+  lock_state = lock_state,
+  holder_name = holder_name,
+  bind = bind_locks,
+}
