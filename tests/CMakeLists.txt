@@ -23,7 +23,7 @@ support(test_node_requests ${CMAKE_CURRENT_SOURCE_DIR}/support/requests_fixture.
 
 # The simulator: a whole cluster in one process, on virtual time, from one seed. The calls to files that store/ makes
 # itself are led to the simulated disks.
-file(GLOB SIM_SOURCES CONFIGURE_DEPENDS sim/*.c)
+file(GLOB_RECURSE SIM_SOURCES CONFIGURE_DEPENDS sim/*.c)
 if(HOLDFAST_SANITIZE OR HOLDFAST_FUZZ)
   list(FILTER SIM_SOURCES EXCLUDE REGEX "sim/heap\\.c$")
 endif()
@@ -93,7 +93,7 @@ target_link_options(test_store_queues PRIVATE LINKER:--wrap=rows_get_in,--wrap=r
 target_link_options(test_store_pacing PRIVATE LINKER:--wrap=pacer_set,--wrap=merger_take,--wrap=worker_rest
   LINKER:--wrap=thread_start,--wrap=thread_now_ms,--wrap=thread_wait_until)
 if(TARGET test_node_reference)
-  target_compile_definitions(test_node_reference PRIVATE REFERENCE_DIR="${CMAKE_CURRENT_SOURCE_DIR}/reference")
+  target_compile_definitions(test_node_reference PRIVATE REFERENCE_DIR="${CMAKE_CURRENT_SOURCE_DIR}/compat/transcripts")
 endif()
 
 # Measurements: built with the tests, run by hand.

@@ -1,4 +1,4 @@
-"""Keyspace events are those of Redis, in its order: tests/reference/events.7.0.15.txt has what Redis told, case by case
+"""Keyspace events are those of Redis, in its order: tests/compat/transcripts/events.7.0.15.txt has what Redis told, case by case
 ("command;command  =>  event:key ..."). Another Redis is asked by `python3 tests/cluster/test_events.py PORT`, which prints that file."""
 import os
 import shlex
@@ -7,7 +7,7 @@ import sys
 from cluster import Cluster, expect, wait_for
 from wire import ReplyError, Wire
 
-CASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "reference", "events.7.0.15.txt")
+CASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "compat", "transcripts", "events.7.0.15.txt")
 
 
 def read_cases():

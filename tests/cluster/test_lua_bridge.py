@@ -97,7 +97,7 @@ end
 
 
 def seed(name):
-    return "%s/tests/lua/seed/%s.lua" % (TOP, name)
+    return "%s/tests/lua/sloth/%s.lua" % (TOP, name)
 
 
 def test_the_seven_scripts_survive_a_killed_leader():

@@ -8,8 +8,8 @@ MYPYPATH=tests/cluster /usr/bin/python3 -m mypy --config-file tests/docs/mypy.in
 grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning
 luacheck=(luacheck --quiet --no-color --no-max-line-length)
 # The client and its tests may use only what all Lua versions have in common.
-"${luacheck[@]}" --std min lua tests/lua --exclude-files 'tests/lua/seed/*'
+"${luacheck[@]}" --std min lua tests/lua --exclude-files 'tests/lua/sloth/*'
 "${luacheck[@]}" --std lua54 tests deploy --exclude-files 'tests/lua/**'
 # Sloth Runner's scripts are tasks as a workflow has them, with the globals of prelude.lua.
-"${luacheck[@]}" --std min tests/lua/seed --allow-defined-top --ignore 611 '211/.*_task'
+"${luacheck[@]}" --std min tests/lua/sloth --allow-defined-top --ignore 611 '211/.*_task'
 find .ci deploy tests -name corpus -prune -o -type f ! -perm -u+x -exec awk '/^#!/ { print FILENAME " is not executable"; bad = 1 } { nextfile } END { exit bad }' {} +

@@ -1,4 +1,4 @@
---- test_seed_live.lua - Sloth Runner's seven scripts in seed/, each run by several workers at once; against a cluster.
+--- test_seed_live.lua - Sloth Runner's seven scripts in sloth/, each run by several workers at once; against a cluster.
 -- Do not edit the scripts: they show that existing programs keep working. Scripts 02 and 05 exist twice: as Sloth Runner
 -- publishes them (*_original.lua), and as Holdfast has shipped them, with a transaction and a lock.
 local context = ...

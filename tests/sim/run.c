@@ -7,10 +7,10 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/operators.h"
 #include "tests/sim/profile.h"
-#include "tests/sim/scenarios.h"
+#include "tests/sim/scenarios/scenarios.h"
 #include "tests/sim/strangers.h"
 #include "tests/sim/wall.h"
-#include "tests/sim/workers.h"
+#include "tests/sim/workloads/workers.h"
 #include "tests/sim/world.h"
 #include <sqlite3.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * can be spared. Any failure counts as the same one. */
 #include "tests/sim/shrink.h"
 #include "tests/sim/profile.h"
-#include "tests/sim/scenarios.h"
+#include "tests/sim/scenarios/scenarios.h"
 #include "tests/sim/world.h"
 #include <fcntl.h>
 #include <inttypes.h>

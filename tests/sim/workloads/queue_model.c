@@ -1,6 +1,6 @@
 /* queue_model.c - see queue_model.h. Results and progress texts are the token of their attempt. A completion also
  * increments the key "done:QUEUE" and the job's field of the hash "effects:QUEUE". */
-#include "tests/sim/queue_model.h"
+#include "tests/sim/workloads/queue_model.h"
 #include "tests/sim/profile.h"
 #include <assert.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* test_node_reference.c - what Redis 7.0.15 answered, command by command, is what we answer.
- * tests/reference/NAME.7.0.15.txt are transcripts ("@connection command  =>  reply"); differences.txt lists every reply
+ * tests/compat/transcripts/NAME.7.0.15.txt are transcripts ("@connection command  =>  reply"); differences.txt lists every reply
  * that differs, with the reason. Anything else must agree byte for byte, and every difference listed must occur. */
 #include "tests/support/nodeharness.h"
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* test_node_sets.c - sets, SORT, bitmaps and HyperLogLog against models, at their limits and below their feature level.
- * The transcripts in tests/reference check single replies against Redis. */
+ * The transcripts in tests/compat/transcripts check single replies against Redis. */
 #include "tests/support/store_words.h"
 #include "store/types/draws.h"
 #include "store/types/hll.h"

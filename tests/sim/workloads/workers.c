@@ -1,5 +1,5 @@
 /* workers.c - see workers.h */
-#include "tests/sim/workers.h"
+#include "tests/sim/workloads/workers.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"

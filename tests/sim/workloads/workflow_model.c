@@ -1,6 +1,6 @@
 /* workflow_model.c - see workflow_model.h. Results and checkpoints are the token of their hold. The completion of a
  * step also increments the step's field of the hash "effects:RUN". */
-#include "tests/sim/workflow_model.h"
+#include "tests/sim/workloads/workflow_model.h"
 #include <assert.h>
 
 #define RECENT_HOLDS 200 /* Older ones are hardly ever certain. */

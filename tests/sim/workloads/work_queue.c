@@ -8,7 +8,7 @@
  *
  * The queues are replaced every few seconds, so that calls without a reply do not weaken the checks for long. */
 #include "tests/sim/nodes.h"
-#include "tests/sim/queue_model.h"
+#include "tests/sim/workloads/queue_model.h"
 #include <stdio.h>
 
 #define COORDINATORS 4

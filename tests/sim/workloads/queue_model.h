@@ -4,7 +4,7 @@
  * and nobody has asked to end it. An attempt is *over* once a reply has shown that it ended. In between, either reply
  * is correct. Moments are numbers of clients_order(). */
 #pragma once
-#include "tests/sim/workers.h"
+#include "tests/sim/workloads/workers.h"
 
 #define MODEL_QUEUES 16
 #define MODEL_JOBS_MAX 4096

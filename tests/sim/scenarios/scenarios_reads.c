@@ -1,5 +1,5 @@
 /* scenarios_reads.c - scenarios with reads, most of which could produce a stale one. */
-#include "tests/sim/scenarios_internal.h"
+#include "tests/sim/scenarios/scenarios_internal.h"
 #include "store/base/little.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/net.h"

@@ -1,5 +1,5 @@
 /* items.c - a request without a reply never settles its claim, because its waiter may still be in the queue. */
-#include "tests/sim/items.h"
+#include "tests/sim/workloads/items.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/words.h"

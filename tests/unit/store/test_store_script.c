@@ -843,7 +843,7 @@ static void json_goes_both_ways(void **state)
     EXPECT("return cjson.decode(string.rep('[', 5000))", "!ERR user_script:1: Found too many nested data structures");
 }
 
-/* tests/reference/pack.7.0.15.txt compares these libraries with Redis's. */
+/* tests/compat/transcripts/pack.7.0.15.txt compares these libraries with Redis's. */
 /* The expected results below level 3 are those of version 0.2 on x86-64. */
 static void results_do_not_depend_on_the_processor(void **state)
 {

@@ -1,5 +1,5 @@
 /* scenarios_members.c - scenarios with membership changes. */
-#include "tests/sim/scenarios_internal.h"
+#include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/greet.h"

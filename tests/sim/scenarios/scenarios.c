@@ -1,6 +1,6 @@
 /* scenarios.c - see scenarios.h. It lists the scenarios and runs them one after another. */
-#include "tests/sim/scenarios.h"
-#include "tests/sim/scenarios_internal.h"
+#include "tests/sim/scenarios/scenarios.h"
+#include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/profile.h"
 #include <string.h>
 

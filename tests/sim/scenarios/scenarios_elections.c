@@ -1,5 +1,5 @@
 /* scenarios_elections.c - scenarios in which only one node can win an election. */
-#include "tests/sim/scenarios_internal.h"
+#include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/net.h"
 #include "tests/sim/peek.h"
 

@@ -1,5 +1,5 @@
 /* scenarios_steps.c - the steps and conditions that several scenarios use. */
-#include "tests/sim/scenarios_internal.h"
+#include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/members.h"

@@ -1,5 +1,5 @@
 /* scenarios_disks.c - scenarios with interrupted writes, failed syncs and full disks. */
-#include "tests/sim/scenarios_internal.h"
+#include "tests/sim/scenarios/scenarios_internal.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/net.h"
 #include "tests/sim/peek.h"

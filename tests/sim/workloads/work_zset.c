@@ -2,7 +2,7 @@
  * keys. Some hang up while they wait. Beside the checks of items.h:
  *   - every item keeps its score, and every node lists its keys in order;
  *   - a pop never skips an item that was certainly there. */
-#include "tests/sim/items.h"
+#include "tests/sim/workloads/items.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/words.h"
 #include <stdio.h>

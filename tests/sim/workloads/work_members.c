@@ -3,7 +3,7 @@
  *   - SREM and SMOVE find each acknowledged item exactly once;
  *   - SISMEMBER is never stale;
  *   - an item that was moved is in exactly one of the two sets. */
-#include "tests/sim/items.h"
+#include "tests/sim/workloads/items.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/words.h"
 

@@ -4,7 +4,7 @@
  *   - a delivered item is pending until it is acknowledged, and no other item is, unless its reply was lost;
  *   - XREAD skips no item, and `$` returns no item that was acknowledged before the request;
  *   - XREAD does not time out on an item that was there before it, or has been there for long in a stable cluster. */
-#include "tests/sim/items.h"
+#include "tests/sim/workloads/items.h"
 #include "tests/sim/nodes.h"
 #include "tests/sim/words.h"
 #include <string.h>

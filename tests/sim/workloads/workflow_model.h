@@ -1,7 +1,7 @@
 /* workflow_model.h - what the clients of work_workflow.c know about their runs, and what follows from it for each
  * reply. A hold is *certain* and *over* as an attempt is in queue_model.h. Moments are numbers of clients_order(). */
 #pragma once
-#include "tests/sim/workers.h"
+#include "tests/sim/workloads/workers.h"
 
 #define FLOW_RUNS_MAX 1024
 #define FLOW_HOLDS_MAX 8192

@@ -1,7 +1,7 @@
 --- prelude.lua - the few names of a workflow tool that the examples use, so that each runs by itself:
 --
---     lua5.4 tests/lua/seed/02_workers.lua              every task of the file, in its order
---     lua5.4 tests/lua/seed/02_workers.lua NAME...      only the tasks named
+--     lua5.4 tests/lua/sloth/02_workers.lua              every task of the file, in its order
+--     lua5.4 tests/lua/sloth/02_workers.lua NAME...      only the tasks named
 --
 -- A task runs its command as soon as it gets one, and prints what it returned: "NAME: true, All workers completed".
 -- Exit status 1 when a command raised.

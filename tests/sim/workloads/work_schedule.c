@@ -7,7 +7,7 @@
 #include "tests/sim/nodes.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/wall.h"
-#include "tests/sim/workers.h"
+#include "tests/sim/workloads/workers.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -5,7 +5,7 @@
  *   - no wait times out early, or although its step or run was ready. This holds under all faults;
  *   - after the faults, the workers finish all runs. An acknowledged signal is never sent again. */
 #include "tests/sim/nodes.h"
-#include "tests/sim/workflow_model.h"
+#include "tests/sim/workloads/workflow_model.h"
 #include <stdio.h>
 #include <string.h>
 
