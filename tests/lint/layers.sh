@@ -1,74 +1,61 @@
 #!/usr/bin/env bash
-# layers.sh [TREE] - who may include whom: the table of rooms, checked for circles, and on every #include line and file
-# name. Prints each breach as file:line and exits 1. layers.sh --self-test plants breaches in a scratch tree and
-# fails unless each of them, and nothing else, is reported.
+# layers.sh [BUILD_DIR] - check that each module uses only what deploy/modules.cmake allows: in its #include lines, and
+# with BUILD_DIR also in the symbols of its object files. Prints each violation, and exits with 1 if there is one.
+# layers.sh --self-test plants violations in a scratch tree, and fails unless exactly those are reported.
 set -euo pipefail
-self=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/layers.sh
+top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
-# room | the libraries it may use | the rooms it may include. Each folder with C in it is a room, and a library of
-# CMakeLists.txt; docs/internals/architecture.md says what lives there.
-rooms='
-store/base |  | 
-store/text |  | store/base
-store/codec |  | store/base store/text
-store/rows | SQLite xxHash | store/base store/codec
-store/files | SQLite | store/base store/rows
-store/context |  | store/base store/text store/codec store/rows
-store/types | xxHash | store/base store/text store/codec store/rows store/context
-store/coordination | xxHash | store/base store/text store/codec store/rows store/context store/types
-store/jobs | xxHash | store/base store/text store/codec store/rows store/context store/coordination
-store/ops | xxHash | store/base store/text store/codec store/rows store/context store/types store/coordination store/jobs
-store/script | Lua OpenSSL | store/base store/text store/codec store/rows store/context store/ops
-store |  | store/base store/text store/codec store/rows store/files store/context store/types store/coordination store/jobs store/ops store/script
-raft/io |  | 
-raft/log |  | raft/io
-raft/tls | OpenSSL | 
-raft/link | libraft libuv sockets | raft/io raft/log raft/tls
-raft | libraft libuv | raft/io raft/log raft/link
-node/resp |  | store/base
-node/settings |  | 
-node/client | OpenSSL sockets | store/base raft/tls node/resp node/settings
-node/health |  | node/client
-node/server/logging |  | 
-node/server/tls |  | raft/tls node/settings node/server/logging
-node/server/events |  | store/base store/text store/codec store/rows store raft/io
-node/server/requests |  | store/base store/codec store/coordination store/ops store raft/io raft node/server/events
-node/server/cluster | OpenSSL | store/base store/codec store/files store raft/io raft/log raft node/server/logging node/server/events node/server/requests
-node/server/member | libuv OpenSSL sockets | store/base store/codec store/rows store/files store raft/io raft/link raft node/resp node/settings node/client node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster
-node/server/dispatch | OpenSSL | store/base store/text store/codec raft/io node/resp node/settings node/server/requests
-node/server/conn | libuv OpenSSL jansson sockets | store/base store/text store/codec store/ops raft/io raft/tls node/resp node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch
-node/server/monitor | libuv HTTP HTTP sockets | store/base store/jobs raft/io raft/tls node/resp node/settings node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch node/server/conn
-node/server/commands | jansson | store/base store/text store/codec store/types store/coordination store/ops store/script raft/io node/resp node/settings node/server/logging node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch node/server/conn node/server/monitor
-node/server/web | OpenSSL jansson sockets | store/base store/codec store/jobs raft/io node/resp node/client node/health node/server/requests node/server/member node/server/dispatch node/server/conn node/server/monitor
-node/server | libuv sockets | node/settings node/server/logging node/server/tls node/server/member node/server/conn node/server/monitor node/server/commands node/server/web
-node/cli/bridge | sockets | node/resp node/client
-node/cli/transfer | sockets | store/files node/resp node/client
-node/cli/recover | libuv | store/codec store/rows store/files store raft/io raft/log raft node/server/member node/server/commands
-node/cli/import | xxHash OpenSSL jansson sockets | store/base store/text store/codec store node/resp node/settings node/client node/server/commands node/cli/transfer
-node/cli/base | jansson sockets | store/base store/codec store/rows store/files node/resp node/client node/cli/import
-node/cli/process | sockets | store/base node/client node/cli/bridge node/cli/base
-node/cli/cluster | jansson sockets | store/base raft/tls node/resp node/client node/health node/cli/base node/cli/process
-node/cli/setup | OpenSSL jansson sockets | store/base store raft/io raft/tls raft node/resp node/settings node/client node/server/member node/cli/transfer node/cli/base node/cli/cluster
-node/cli/backup | sockets | store/text store/rows store/files raft/log raft node/settings node/client node/health node/cli/transfer node/cli/recover node/cli/import node/cli/base node/cli/cluster node/cli/setup
-node/cli/jobs |  | store/codec node/resp node/client node/server/commands node/cli/bridge node/cli/import node/cli/base node/cli/process
-node/cli/keys |  | store/codec node/resp node/client node/cli/import node/cli/base node/cli/process node/cli/cluster
-node/cli |  | node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup node/cli/backup node/cli/jobs node/cli/keys
-lua/native | Lua jansson | node/resp node/client
-'
+# One line for each module: its directory, and then what it may use.
+modules=$(sed 's/#.*//' "$top/deploy/modules.cmake" | tr '\n)' ' \n' | sed -n 's/^ *module(//p' |
+    sed -E '/^(raft|store\/base)/!s|$| store/base|')
 
-# check_circles TABLE
-check_circles() {
-    local said
-    said=$(awk -F'|' '{ n = split($3, seen, " "); for (i = 1; i <= n; i++) print $1, seen[i] }' <<<"$1" |
-        tsort 2>&1 >/dev/null) && return 0
-    printf 'tests/lint/layers.sh: rooms may include one another in a circle:\n%s\n' "$said"
-    return 1
+# check_order MODULES - a module may use only earlier ones, so there can be no cycle.
+check_order() {
+    awk '{
+            for (i = 2; i <= NF; i++)
+                if ($i !~ /^lib_/ && !($i in earlier)) {
+                    print "deploy/modules.cmake: " $1 " uses " $i ", which is not listed before it"
+                    bad = 1
+                }
+            earlier[$1] = 1
+        }
+        END { exit bad }' <<<"$1"
+}
+
+# check_symbols BUILD_DIR - includes alone would miss a function that a lower header declares and a higher module
+# defines. Object files that are left over from moved or deleted sources are ignored.
+check_symbols() {
+    local object source
+    find "$1/CMakeFiles" -name '*.c.o' | sort | while read -r object; do
+        source=${object##*.dir/}
+        [[ ! $source =~ ^(store|raft|node|lua)/ || ! -e ${source%.o} ]] || printf '%s\0' "$object"
+    done | xargs -0 -r nm --extern-only --portability --print-file-name | sed -E 's|.*\.dir/||; s|\.o: | |' |
+        MODULES=$modules awk '
+        BEGIN {
+            split(ENVIRON["MODULES"], rows, "\n")
+            for (r in rows)
+                for (i = split(rows[r], c, " "); i > 0; i--) may[c[1], c[i]] = 1
+        }
+        function module_of(path) { sub(/\/[^\/]*$/, "", path); return path }
+        $3 == "U" { used[$1 " " $2] = 1; next }
+        { owners[$2] = owners[$2] " " module_of($1) }
+        END {
+            if (NR == 0) { print "layers.sh: the build directory has no object files"; exit 1 }
+            for (use in used) {
+                split(use, u, " ")
+                allowed = !(u[2] in owners)
+                if (!allowed)
+                    for (i = split(owners[u[2]], c, " "); i > 0; i--) allowed += may[module_of(u[1]), c[i]]
+                if (!allowed) { print u[1] ": " module_of(u[1]) "/ may not use " u[2] " of " c[1] "/"; bad = 1 }
+            }
+            exit bad
+        }'
 }
 
 # A header of one of our rooms may be included only by the path from the top of the tree; a system header must be in
 # this list or belong to a library that the room is allowed.
 check_includes() {
-    { find store raft node lua -type f -name '*.[ch]' -print0 2>/dev/null || true; } | sort -z | ROOMS=$rooms xargs -0 -r awk '
+    { find store raft node lua -type f -name '*.[ch]' -print0 2>/dev/null || true; } | sort -z | MODULES=$modules xargs -0 -r awk '
         BEGIN {
             split("assert ctype errno fcntl fenv float fnmatch ftw iconv inttypes limits locale math pthread sched setjmp signal spawn " \
                   "stdalign stdarg stdatomic stdbool stddef stdint stdio stdlib stdnoreturn string strings sys/file sys/ioctl " \
@@ -79,27 +66,28 @@ check_includes() {
             for (i in c) plain[c[i] ".h"] = 1
             split("sys/socket netinet/in netinet/tcp arpa/inet netdb poll sys/poll sys/select sys/un sys/epoll net/if sys/eventfd", c)
             for (i in c) socket[c[i] ".h"] = 1
-            split(ENVIRON["ROOMS"], rows, "\n")
+            split(ENVIRON["MODULES"], rows, "\n")
             for (r in rows) {
-                split(rows[r], c, /[ |]+/)
+                split(rows[r], c, " ")
                 for (i in c) may[c[1], c[i]] = 1
             }
         }
         function room_of(path) { sub(/\/[^\/]*$/, "", path); return path }
         function library_of(h) {
-            if (h ~ /^sqlite3(ext)?\.h$/) return "SQLite"
-            if (h ~ /^xxh(ash|3)\.h$/) return "xxHash"
-            if (h ~ /^(lua5\.4\/)?(lua|lauxlib|lualib|luaconf)\.h$/) return "Lua"
-            if (h ~ /^raft\.h$/ || h ~ /^raft\//) return "libraft"
-            if (h ~ /^uv\.h$/ || h ~ /^uv\//) return "libuv"
-            if (h ~ /^openssl\//) return "OpenSSL"
-            if (h ~ /^jansson/) return "jansson"
-            if (h in socket) return "sockets"
-            if (h ~ /^(microhttpd|gnutls\/|llhttp|http_parser)/) return "HTTP"
+            if (h ~ /^sqlite3(ext)?\.h$/) return "lib_sqlite"
+            if (h ~ /^xxh(ash|3)\.h$/) return "lib_xxhash"
+            if (h ~ /^(lua5\.4\/)?(lua|lauxlib|lualib|luaconf)\.h$/) return "lib_lua"
+            if (h ~ /^raft\.h$/ || h ~ /^raft\//) return "lib_raft"
+            if (h ~ /^uv\.h$/ || h ~ /^uv\//) return "lib_uv"
+            if (h ~ /^openssl\//) return "lib_ssl"
+            if (h ~ /^jansson/) return "lib_jansson"
+            if (h in socket) return "lib_sockets"
+            if (h ~ /^microhttpd/) return "lib_microhttpd"
+            if (h ~ /^gnutls\//) return "lib_gnutls"
             return ""
         }
         function breach(text) { printf "%s:%d: %s\n", FILENAME, FNR, text; bad = 1 }
-        FNR == 1 { room = room_of(FILENAME); if (!may[room, room]) breach(room "/ has no row in the table of rooms") }
+        FNR == 1 { room = room_of(FILENAME); if (!may[room, room]) breach(room "/ is not listed in deploy/modules.cmake") }
         room ~ /^store/ && /CLOCK_REALTIME|gettimeofday *\(|[^a-z_]time *\( *(NULL|0) *\)/ { breach("store/ must not know the time of day") }
         !/^[[:space:]]*#[[:space:]]*include[[:space:]]/ { next }
         match($0, /"[^"]*"/) {
@@ -126,7 +114,7 @@ check_names() {
         [ ! -e "$path" ] || { echo "$path: shadows a system header of the same name" && bad=1; }
     done
     while read -r path; do
-        echo "$path: a helper lives in the room that needs it, not in a room for helpers" && bad=1
+        echo "$path: put a helper into the module that needs it, or into store/base" && bad=1
     done < <(find . -path ./.git -prune -o -path './build*' -prune -o -path ./run -prune -o -type d \
         \( -name util -o -name utils -o -name common -o -name misc -o -name include \) -printf '%P\n')
     return "$bad"
@@ -135,9 +123,10 @@ check_names() {
 check_tree() {
     local bad=0
     cd "$1"
-    check_circles "$rooms" || bad=1
+    check_order "$modules" || bad=1
     check_includes || bad=1
     check_names || bad=1
+    [ -z "${2:-}" ] || check_symbols "$2" || bad=1
     return "$bad"
 }
 
@@ -146,6 +135,17 @@ plant() {
     mkdir -p "$(dirname "$1")"
     printf '%s\n' "$2" >>"$1"
 }
+
+# links USER OWNER - does the check accept a file in the module USER that calls a function of the module OWNER?
+links() (
+    cd "$(mktemp -d -p "$scratch")" || exit
+    plant "$1/a.c" 'void f(void); void g(void) { f(); }'
+    plant "$2/a.c" 'void f(void) {}'
+    for module in "$@"; do
+        mkdir -p "build/CMakeFiles/a.dir/$module" && cc -c "$module/a.c" -o "build/CMakeFiles/a.dir/$module/a.c.o"
+    done
+    check_tree . build >/dev/null
+)
 
 # Each line: what is planted, and whether it must be reported.
 self_test() {
@@ -157,7 +157,7 @@ self_test() {
         rm -rf "${scratch:?}/tree" && mkdir "$scratch/tree"
         (cd "$scratch/tree" && plant "$file" "$line")
         said=0
-        "$self" "$scratch/tree" >"$scratch/said" || said=1
+        (check_tree "$scratch/tree") >"$scratch/said" || said=1
         if { [ "$want" = breach ] && { [ $said -eq 0 ] || ! grep -qE "^($file|${file%/*}):" "$scratch/said"; }; } ||
             { [ "$want" = fine ] && [ $said -ne 0 ]; }; then
             echo "layers.sh: self-test: expected '$want' for $file: $line"
@@ -201,7 +201,7 @@ breach|node/server/conn/a.c|#include "node/server/commands/commands.h"
 breach|node/ui/a.c|int page;
 fine|store/script/a.c|#include <lua.h>
 fine|store/rows/a.c|#include <sqlite3.h>
-fine|raft/link/tls.c|#include <openssl/ssl.h>
+fine|raft/tls/a.c|#include <openssl/ssl.h>
 fine|node/server/cluster/a.c|#include "store/codec/command.h"
 fine|node/server/conn/a.c|#include "node/resp/resp.h"
 fine|node/client/a.c|#include <sys/socket.h>
@@ -209,8 +209,12 @@ fine|lua/native/core.c|#include <lauxlib.h>
 fine|lua/native/core.c|#include "node/client/client.h"
 fine|tests/unit/a.c|#include <sqlite3.h>
 CASES
-    if check_circles "$rooms"$'node/server/events | | node/server/commands\n' >/dev/null; then
-        echo "layers.sh: self-test: a circle of rooms was not reported"
+    if check_order $'store/base store/text\nstore/text store/base' >/dev/null; then
+        echo "layers.sh: self-test: a cycle of modules was not reported"
+        failed=1
+    fi
+    if ! links store/ops store/context || links store/context store/ops; then
+        echo "layers.sh: self-test: expected a report for the symbol of a higher module, and only for that"
         failed=1
     fi
     [ $failed -eq 0 ] && echo "layers.sh: every planted breach was caught"
@@ -219,5 +223,5 @@ CASES
 
 case ${1:-} in
 --self-test) self_test ;;
-*) check_tree "${1:-$(dirname "$self")/../..}" ;;
+*) check_tree "$top" "${1:+$(realpath "$1")}" ;;
 esac

@@ -1,0 +1,162 @@
+# The modules of the C code, from the lowest to the highest. The build, tests/lint/layers.sh and the table in
+# docs/internals/architecture.md all come from this list.
+#
+# module(DIRECTORY USES...) names the earlier modules and the libraries whose headers and symbols the directory may use.
+# Every module outside raft/ may also use store/base. The comment above a module describes it in the manual.
+
+# the base library: bytes, buffers, files, clocks, threads, hash tables, heaps, the work meter
+module(store/base)
+
+# numbers, scores, globs, JSON text, calendars and time zones
+module(store/text)
+
+# the encoding of ops and their outcomes; feature levels
+module(store/codec store/text)
+
+# rows in memory, in runs and in SQLite
+module(store/rows store/codec lib_sqlite lib_xxhash)
+
+# background work on files: flush, merge, snapshot, scrub, quarantine
+module(store/files store/rows lib_sqlite)
+
+# what a running op can use: keys, notifications, B+ trees and queues of rows
+module(store/context store/text store/codec store/rows)
+
+# lists, hashes, sets, sorted sets, streams and HyperLogLogs
+module(store/types store/text store/codec store/rows store/context lib_xxhash)
+
+# sessions, locks, wait queues and users
+module(store/coordination store/text store/codec store/rows store/context store/types lib_xxhash)
+
+# job queues, workflows and schedules
+module(store/jobs store/text store/codec store/rows store/context store/coordination lib_xxhash)
+
+# the ops on keys, and the table of all ops
+module(store/ops store/text store/codec store/rows store/context store/types store/coordination store/jobs lib_xxhash)
+
+# Lua scripts inside the state machine
+module(store/script store/text store/codec store/rows store/context store/ops lib_lua lib_ssl)
+
+# the public interface of the state machine: open, apply, read
+module(store store/text store/codec store/rows store/files store/context store/types store/coordination store/jobs
+  store/ops store/script)
+
+# the interface to disk, network, clock and randomness; checksums, histograms
+module(raft/io)
+
+# the log: segments, group commit, crash recovery, term and vote
+module(raft/log raft/io)
+
+# TLS without sockets, for peer links, client connections and clients
+module(raft/tls lib_ssl)
+
+# peer connections: dialing, handshake, frames
+module(raft/link raft/io raft/log raft/tls lib_raft lib_uv lib_sockets)
+
+# one replica: elections, membership, ReadIndex, snapshot transfer
+module(raft raft/io raft/log raft/link lib_raft lib_uv)
+
+# RESP parsing and encoding
+module(node/resp)
+
+# flags, environment variables and the configuration file
+module(node/settings)
+
+# the client library of the Lua module, the CLI and joining nodes
+module(node/client raft/tls node/resp node/settings lib_ssl lib_sockets)
+
+# finding problems in the `INFO` of all nodes, for `holdfast status` and the web UI
+module(node/health node/client)
+
+# log lines and exit statuses
+module(node/server/logging)
+
+# the node's certificate, CAs and peer secret, reloaded when they change
+module(node/server/tls raft/tls node/settings node/server/logging)
+
+# blocked clients, subscribers and the change history of this node
+module(node/server/events store/text store/codec store/rows store raft/io)
+
+# the path of reads and writes: batching, forwarding, fair queuing, tracing
+module(node/server/requests store/codec store/coordination store/ops store raft/io raft node/server/events)
+
+# applying entries, the replicated clock, membership requests, feature levels
+module(node/server/cluster store/codec store/files store raft/io raft/log raft node/server/logging node/server/events
+  node/server/requests lib_ssl)
+
+# this node on libuv: identity, joining, status, disk watchdog, repair, backups
+module(node/server/member store/codec store/rows store/files store raft/io raft/link raft node/resp node/settings
+  node/client node/server/logging node/server/tls node/server/events node/server/requests node/server/cluster lib_uv
+  lib_ssl lib_sockets)
+
+# command lookup, permission checks, encoder helpers, reply texts
+module(node/server/dispatch store/text store/codec raft/io node/resp node/settings node/server/requests lib_ssl)
+
+# client connections: I/O, request order, transactions, slow log, logins, audit log
+module(node/server/conn store/text store/codec store/ops raft/io raft/tls node/resp node/settings node/server/logging
+  node/server/tls node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch
+  lib_uv lib_ssl lib_jansson lib_sockets)
+
+# `INFO`, metrics, the census of queues and schedules, the HTTP server
+module(node/server/monitor store/jobs raft/io raft/tls node/resp node/settings node/server/logging node/server/tls
+  node/server/events node/server/requests node/server/cluster node/server/member node/server/dispatch node/server/conn
+  lib_uv lib_microhttpd lib_gnutls lib_sockets)
+
+# one file per command group: table rows, encoders, handlers, documentation
+module(node/server/commands store/text store/codec store/types store/coordination store/ops store/script raft/io
+  node/resp node/settings node/server/logging node/server/events node/server/requests node/server/cluster
+  node/server/member node/server/dispatch node/server/conn node/server/monitor lib_jansson)
+
+# the web UI: JSON panels and logins; HTML and scripts in `site/`
+module(node/server/web store/codec store/jobs raft/io node/resp node/client node/health node/server/requests
+  node/server/member node/server/dispatch node/server/conn node/server/monitor lib_ssl lib_jansson lib_sockets)
+
+# `main()` of `holdfastd`, reloading settings, systemd notifications
+module(node/server node/settings node/server/logging node/server/tls node/server/member node/server/conn
+  node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
+
+# `holdfast bridge`, which serves Lua hosts that cannot load C modules
+module(node/cli/bridge node/resp node/client lib_sockets)
+
+# downloading backups, atomic file creation, progress of long jobs, cleanup after signals
+module(node/cli/transfer store/files node/resp node/client lib_sockets)
+
+# offline recovery: choosing the best source, building a new data directory
+module(node/cli/recover store/codec store/rows store/files store raft/io raft/log raft node/server/member
+  node/server/commands lib_uv)
+
+# import and export of keys and jobs: backups, JSON, Redis, etcd and Consul
+module(node/cli/import store/text store/codec store node/resp node/settings node/client node/server/commands
+  node/cli/transfer lib_xxhash lib_ssl lib_jansson lib_sockets)
+
+# what all CLI commands share: options, errors, tables, JSON output and prompts
+module(node/cli/base store/codec store/rows store/files node/resp node/client node/cli/import lib_jansson lib_sockets)
+
+# running a child process, and stopping it and its descendants
+module(node/cli/process node/client node/cli/bridge node/cli/base lib_sockets)
+
+# `status`, `check`, `member`, `drain` and `rolling-restart`
+module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base node/cli/process lib_jansson
+  lib_sockets)
+
+# `setup` and `cert`: making and installing bundles, and starting their nodes
+module(node/cli/setup store raft/io raft/tls raft node/resp node/settings node/client node/server/member
+  node/cli/transfer node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
+
+# `backup`, `restore`, `export`, `import` and `recover`
+module(node/cli/backup store/text store/rows store/files raft/log raft node/settings node/client node/health
+  node/cli/transfer node/cli/recover node/cli/import node/cli/base node/cli/cluster node/cli/setup lib_sockets)
+
+# `queue`, `workflow` and `schedule`
+module(node/cli/jobs store/codec node/resp node/client node/server/commands node/cli/bridge node/cli/import
+  node/cli/base node/cli/process)
+
+# the commands for keys, locks, sessions, limits and watches
+module(node/cli/keys store/codec node/resp node/client node/cli/import node/cli/base node/cli/process node/cli/cluster)
+
+# `main()` of `holdfast`: dispatch, help, completion
+module(node/cli node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup
+  node/cli/backup node/cli/jobs node/cli/keys)
+
+# `state.core`, the C part of the Lua client
+module(lua/native node/resp node/client lib_lua lib_jansson)
