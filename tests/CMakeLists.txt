@@ -106,9 +106,9 @@ if(TARGET test_node_config)
   target_compile_definitions(test_node_config PRIVATE CONFIG_FILE="${CMAKE_SOURCE_DIR}/deploy/holdfast.conf")
 endif()
 
-# The disk that the tests of real nodes put under them: cluster/disks.py.
+# The disk that the tests of real nodes put under them: harness/faults/disks.py.
 need(lib_fuse fuse3/fuse.h fuse3 libfuse3-dev)
-add_executable(faultdisk cluster/disk/main.c cluster/disk/unsynced.c)
+add_executable(faultdisk harness/faults/disk/main.c harness/faults/disk/unsynced.c)
 target_compile_definitions(faultdisk PRIVATE _FILE_OFFSET_BITS=64)
 target_link_libraries(faultdisk lib_fuse Threads::Threads)
 

@@ -1,5 +1,5 @@
 /* commands.c - the table of subcommands, with their help. A command's verbs are in that command's own file.
- * After a change, run tests/docs/generate.py cli. tests/cluster/test_help.py runs the examples in this order. */
+ * After a change, run tests/docs/generate.py cli. The test test_help.py runs the examples in this order. */
 #include "node/cli/commands.h"
 
 #include <limits.h>

@@ -7,7 +7,7 @@ import os
 import sys
 import time
 
-import sides  # noqa: F401 (puts tests/cluster on the path)
+import sides  # noqa: F401 (puts tests/harness on the path)
 import lua_programs as lua
 from cluster import BUILD, Cluster
 

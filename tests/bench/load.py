@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 from bulk import Pipe, busy  # noqa: E402
 from cluster import Cluster, wait_for  # noqa: E402
 from wire import ReplyError, Wire  # noqa: E402

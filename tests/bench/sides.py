@@ -14,7 +14,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+sys.path.insert(0, os.path.join(HERE, "..", "harness"))
 from cluster import BUILD, IMPATIENT, TOP, Cluster, die_with_parent, free_ports, wait_for  # noqa: E402
 from wire import Wire  # noqa: E402
 

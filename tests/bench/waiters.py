@@ -10,7 +10,7 @@ import resource
 import statistics
 import sys
 
-import sides  # noqa: F401 (puts tests/cluster on the path)
+import sides  # noqa: F401 (puts tests/harness on the path)
 from cluster import Cluster, expect, wait_for
 from wire import ReplyError
 

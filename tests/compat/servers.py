@@ -9,7 +9,7 @@ import tempfile
 import threading
 from typing import Any, Iterator, NamedTuple, Sequence
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
 import cluster  # noqa: E402
 import wire  # noqa: E402

@@ -13,7 +13,7 @@ description, a paragraph that starts with "**Reply:**" (except for a container),
 
 Replies appear as `redis-cli -3` prints them. <<TEXT>> stands for a word that varies between runs, and has the same
 value throughout one example. "..." at the end of a line skips the rest of that line, and a line of only "..." skips
-any number of lines. tests/cluster/test_command_examples.py runs the examples."""
+any number of lines. tests/cluster/deploy/test_command_examples.py runs the examples."""
 import re
 from dataclasses import dataclass
 from pathlib import Path

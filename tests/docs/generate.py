@@ -48,7 +48,7 @@ def main() -> int:
     arguments = parser.parse_args()
     for name in set(arguments.names) - set(known):
         parser.error(f"unknown page '{name}'; the pages are {', '.join(known)}")
-    sys.path.append(str(TOP / "tests" / "cluster"))
+    sys.path.append(str(TOP / "tests" / "harness"))
     pages = dict(render(name) for name in arguments.names or known)
     if not arguments.check:
         for page, text in pages.items():

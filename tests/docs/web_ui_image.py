@@ -17,7 +17,8 @@ import time
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parent.parent.parent
-sys.path.append(str(TOP / "tests" / "cluster"))
+sys.path.append(str(TOP / "tests" / "harness"))
+sys.path += map(str, (TOP / "tests" / "cluster").iterdir())
 
 from browser import Browser  # noqa: E402
 from cluster import Cluster, Node  # noqa: E402

@@ -15,7 +15,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
 from application import NPM_PREFIX, Application, kind_of  # noqa: E402
 from cluster import Cluster, Failed, Node, expect, wait_for  # noqa: E402

@@ -1,4 +1,4 @@
---- exchange.lua NAME write | NAME read WRITER... - the program of tests/cluster/test_lua_exchange.py.
+--- exchange.lua NAME write | NAME read WRITER... - the program of tests/cluster/clients/test_lua_exchange.py.
 -- `write` stores values and records of `once` in the namespace NAME. `read` checks those of each writer. The name
 -- "released" marks the 0.2 client, whose `once` records only one result, and only one that `set` can store.
 package.path = arg[0]:match("^(.*/)") .. "?.lua;" .. package.path

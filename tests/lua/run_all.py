@@ -14,7 +14,7 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+sys.path.insert(0, os.path.join(HERE, "..", "harness"))
 import lua_runtimes  # noqa: E402
 from cluster import BUILD, TOP  # noqa: E402
 
@@ -24,7 +24,7 @@ JOBS = len(lua_runtimes.USUAL)  # A run waits for leases and sessions about half
 def run(runtime: lua_runtimes.Runtime, is_full: bool, files: list[str]) -> tuple[int, int, str]:
     """Returns the numbers of passed and failed tests, and the text to print."""
     began = time.monotonic()
-    command = [sys.executable, TOP + "/tests/cluster/with_cluster.py", runtime.interpreter(), HERE + "/run.lua", "--build", BUILD, *files]
+    command = [sys.executable, TOP + "/tests/harness/with_cluster.py", runtime.interpreter(), HERE + "/run.lua", "--build", BUILD, *files]
     variables = runtime.environment(nodes="")  # with_cluster.py names the nodes.
     if not is_full and runtime.language != lua_runtimes.REFERENCE.language:
         variables["HOLDFAST_QUICK"] = "1"

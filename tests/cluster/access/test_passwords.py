@@ -1,0 +1,131 @@
+"""Nobody gets in without the password, and nobody gets to see it."""
+import http.client
+import json
+import os
+import subprocess
+import time
+
+from cli import holdfast
+from cluster import HOLDFASTD, Cluster, expect, free_ports, wait_for
+from logins import PASSWORD, LockedCluster, new_user, says, set_user, stranger
+from faults.network import own_network
+from stock import read, write
+
+DENIED = 5
+
+
+def test_a_stranger_can_only_log_in():
+    with LockedCluster(1) as c, stranger(c.nodes[0]) as w:
+        rows = [sub for row in c.nodes[0].call("COMMAND") for sub in row[9] or [row]]
+        free = {row[0] for row in rows if "no_auth" in row[2]}
+        expect(free == {b"auth", b"hello", b"quit", b"reset", b"member|join"}, "without a password: %s", free)
+        for name, arity in (row[:2] for row in rows if row[0] not in free):
+            says(w, (name.split(b"|") + [1] * 9)[:abs(arity)], "EXECABORT" if name == b"exec" else "NOAUTH")
+        for command, reply in (("HELLO 2", "NOAUTH"), ("AUTH default anything", "WRONGPASS"), ("HELLO 2 AUTH default x", "WRONGPASS"),
+                               ("MEMBER JOIN guess 127.0.0.1:1", "NOPERM"), ("HELLO 2 AUTH default " + PASSWORD, ""),
+                               ("AUTH x", "WRONGPASS"), ("DEL" + " k" * 20, "0"), ("RESET", "RESET"), ("GET k", "NOAUTH"),
+                               ("DEL" + " k" * 20, "ERR Protocol error: unauthenticated")):
+            says(w, command, reply)
+
+
+def test_a_cluster_is_locked_while_it_runs():
+    with Cluster() as c, stranger(c.nodes[0]) as admin, stranger(c.nodes[1]) as early, stranger(c.nodes[2]) as other:
+        early.call("ACL", "WHOAMI")
+        early.call("AUTH", "default", PASSWORD)
+        admin.call("CONFIG", "SET", "requirepass", PASSWORD)
+        says(other, "GET k", "NOAUTH")
+        expect([w.call("INCR", "n") for w in (admin, early)] == [1, 2], "who has the password goes on")
+        c.login = ("default", PASSWORD)
+        joiner = c.newcomer(4).join(c.nodes[0])
+        wait_for(lambda: joiner.call("GET", "n") == b"2", 30, "a node that joined by its token alone")
+        c.wait_same_state()
+        says(stranger(joiner), "SHUTDOWN", "NOAUTH")
+        set_user(c, "default", ">next")
+        c.login = ("next",)
+        set_user(c, "default", "<" + PASSWORD)
+        says(early, "GET n", "NOAUTH")
+
+
+def test_a_thousand_wrong_passwords_beside_a_right_one():
+    with LockedCluster(1, audit_file="-") as c, c.nodes[0].wire() as right:
+        node = c.nodes[0]
+        guessers = [stranger(node) for _ in range(100)]
+        began = time.monotonic()
+        for turn in range(10):
+            for w in guessers:
+                w.send("AUTH", "guess-%d" % turn)
+        for i, w in enumerate(guessers * 10):
+            expect(w.reply().code == "WRONGPASS" and right.call("INCR" if i % 20 == 0 else "EXISTS", "n"), "try %d", i)
+        expect(time.monotonic() - began > 0.9, "ten tries of a connection cost no time")
+        expect(node.info("stats")["acl_access_denied_auth"] == "1000" and right.call("ACL", "LOG")[0][1] == 1000, "counted")
+
+        def audited():
+            events = [json.loads(line) for line in node.log_text().splitlines() if line.startswith("{")]
+            return sum(e.get("count", 1) for e in events if e["event"].endswith("refused"))
+        wait_for(lambda: audited() == 1000, 10, "all of them in the audit log")
+        replies = right.pipeline([("MULTI",), ("AUTH", "guess"), ("AUTH", PASSWORD), ("EXEC",)])[-1]
+        expect([r.code for r in replies] == ["WRONGPASS"] * 2, "a transaction has many tries: %s", replies)
+
+
+def test_secrets_are_shown_nowhere():
+    with LockedCluster(1, join_token="hush-token", slowlog_log_slower_than=0, log_level="debug", audit_file="-") as c:
+        node = c.nodes[0]
+        with new_user(c, node, "ops", "~* &* +@all") as w:
+            w.pipeline([words.split() for words in (
+                "ACL SETUSER a hush", "ACL SETUSER a <hush", "ACL SETUSER a #hush", "GUARD l 1 ACL SETUSER a >hush", "AUTH ops hush",
+                "CONFIG SET requirepas hush", "AUTH hush ops", "ACL SETUSER >hush on",
+                "MULTI", "ACL SETUSER a >hush", "EXEC", "CONFIG SET requirepass hush-2", "SET k v")])
+            shown = w.pipeline([("SLOWLOG", "GET", 128), ("CONFIG", "GET", "*"), ("INFO", "everything"), ("ACL", "LIST"), ("ACL", "LOG")])
+        expect("SET" in str(shown[0]), "the slow log is empty")
+        for text in shown + [node.log_text(), read("/proc/%d/cmdline" % node.process.pid)]:
+            expect("hush" not in str(text), "a secret in %s", text)
+        node.kill()  # Else files come and go under grep.
+        expect(subprocess.run(["grep", "-r", "hush", node.dir]).returncode == 1, "a secret on the disk")
+
+
+def test_passwords_from_files():
+    with LockedCluster(1) as c:
+        node, path = c.nodes[0], os.path.join(c.dir, "requirepass")
+        c.login = ("a #b \u00e9",)
+        for encoding, end, named in (("utf-8", "", path), ("utf-8-sig", "\r\n", path), ("utf-16", "\r\n", path), ("utf-8", "\n", None)):
+            node.kill()
+            write(path, (c.login[0] + end).encode(encoding))
+            node.environment = {} if named else {"CREDENTIALS_DIRECTORY": c.dir}
+            node.start(requirepass=None, requirepass_file=named)
+            c.wait_ready()
+            holdfast(c, "set", "k", "v", env={"HOLDFAST_PASSWORD_FILE": path})
+        for command in (["get", "k"], ["status"], ["ping"], ["slow"], ["member", "list"], ["backup", "b.db"]):
+            holdfast(c, *command, status=DENIED, says="NOAUTH")
+            holdfast(c, *command, status=DENIED, says="WRONGPASS", env={"HOLDFAST_PASSWORD": "guess"})
+        for content in (b"", b"\n", b" \n", b"one\ntwo\n", b"x" * 1025):
+            done = subprocess.run([HOLDFASTD, "--check", "--requirepass-file", write(path, content)], capture_output=True, text=True)
+            expect(done.returncode == 1 and "one line of 1 to 1024 bytes" in done.stderr, "%r: %s", content, done.stderr)
+        node.kill()
+        node.environment = {"CREDENTIALS_DIRECTORY": path}  # No folder: permissions would not keep root out.
+        expect(node.start(requirepass=None).wait_exit() == 1 and "cannot access the systemd credentials" in node.log_text(), "it started open")
+
+
+def test_an_open_node_says_so():
+    with own_network(), Cluster(1, metrics_listen="127.0.0.1:%d" % free_ports(1)[0]) as c:
+        node = c.nodes[0]
+
+        def warnings():
+            web = http.client.HTTPConnection(c.settings["metrics-listen"])
+            web.request("GET", "/readyz")
+            ready = web.getresponse().read().decode()
+            status = holdfast(c, "status", env={"HOLDFAST_USER": "default", "HOLDFAST_PASSWORD": PASSWORD})
+            return ["without a password" in text for text in (node.log_text(), ready, status)]
+        expect(warnings() == [False] * 3, "on loopback")
+        node.kill()
+        node.start(listen="0.0.0.0:%d" % node.port, advertise=node.address())
+        c.wait_ready()
+        expect(warnings() == [True] * 3, "open: %s", warnings())
+        node.call("CONFIG", "SET", "requirepass", PASSWORD)
+        expect(warnings() == [True, False, False], "with a password")
+
+
+def test_a_password_file_that_starts_with_nul_is_not_taken_for_utf_16():
+    with Cluster(1) as c:
+        for content, status in ((b"\0abc", 1), (b"\0abcdef", 1), ("abc".encode("utf-16-be"), 0)):
+            done = subprocess.run([HOLDFASTD, "--check", "--requirepass-file", write(c.dir + "/password", content)], capture_output=True)
+            expect(done.returncode == status, "%r: status %d", content, done.returncode)

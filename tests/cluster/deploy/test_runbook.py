@@ -1,0 +1,395 @@
+"""Runs the commands of docs/operating/runbook.md, as written, after the incident that each heading describes.
+
+Each code block begins with a comment that names its machines, and the clusters that it is for. Only the values of the
+examples are replaced, as an operator would: host names, node IDs and the log index. The tests named *_slow run every
+recipe twice on every kind of cluster."""
+import json
+import os
+import re
+import shutil
+
+from cluster import HOLDFASTD, TOP, expect, wait_for
+from hosts.packaged_site import NUMBERS, PackagedSite
+from releases import release_build
+from stock import read
+
+RUNBOOK = read(os.path.join(TOP, "docs", "operating", "runbook.md")).decode()
+PAGE = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", RUNBOOK, re.MULTILINE))
+BLOCK = re.compile(r"^ *```sh\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
+COMMENT = re.compile(r" *# On (any machine|your workstation|[nm]\d(?:, [nm]\d)*)(?: \((setup|manual|manual, TLS)\))?:\n")
+OWN_VARIABLE = "HOLDFAST_MAX_ARGS=5000"  # The operator's own line in holdfast.env, without a line end.
+SMALL_FILES = "HOLDFAST_SEGMENT_BYTES=256k\nHOLDFAST_DISK_RESERVE_BYTES=1m\n"
+CONF, DATA = "/etc/holdfast/holdfast.conf", "/var/lib/holdfast"
+
+
+def steps_of(heading):
+    """The text of a recipe, including the steps that it takes from another."""
+    more = re.search(r"Continue with step (\d) of \[(.*?)\]", PAGE[heading])
+    return PAGE[heading] + (PAGE[more[2]].split("\n%s. " % more[1])[1] if more else "")
+
+
+class Site(PackagedSite):
+    marks = ()  # The marks of the blocks that apply.
+    old_release = None  # To go back to; None: the current version.
+
+    def install(self):
+        for machine in self.machines.values():
+            machine.run("printf '%s' >/etc/holdfast/holdfast.env" % (SMALL_FILES + OWN_VARIABLE))
+        self.create_cluster()
+        self.holdfast("status --wait 2m")
+        self.holdfast("set jobs:1 a")
+
+    def create_cluster(self):
+        raise NotImplementedError
+
+    def nodes(self):
+        return ",".join("%s%d:7401" % (self.prefix, i) for i in NUMBERS)
+
+    def holdfast(self, words, on=1, **expected):
+        return self.machines[on].run("holdfast --timeout 30 " + words, **expected)
+
+    def ids(self):
+        """The node ID of each machine."""
+        members = json.loads(self.holdfast("-o json member list"))
+        return {int(m["peer_address"][1]): m["id"] for m in members}
+
+    def lose(self, *numbers):
+        for i in numbers:
+            self.machines[i].run("systemctl kill holdfast; rm -rf %s/*" % DATA)
+
+    def run_blocks(self, text, order=NUMBERS, words=None, old_prefix=None):
+        """Machine order[0] plays the part of n1, and so on."""
+        hosts = {"n": old_prefix or self.prefix, "m": self.prefix}
+        for block in BLOCK.findall(text):
+            comment = COMMENT.match(block)
+            expect(comment, "a block names no machine: %s", block)
+            if comment[2] and comment[2] not in self.marks:
+                continue
+            script = block
+            if words:
+                script = re.sub("|".join(map(re.escape, words)), lambda found: words[found[0]], script)
+            script = re.sub(r"\b([nm])(\$i)", lambda found: hosts[found[1]] + found[2], script)
+            script = re.sub(r"(?:\b|(?<=\\b))([nm])([123])\b", lambda f: "%s%d" % (hosts[f[1]], order[int(f[2]) - 1]), script)
+            numbers = re.findall(r"\d", comment[1]) or ["1"]
+            for machine in [self.workstation] if "workstation" in comment[1] else [self.machines[order[int(i) - 1]] for i in numbers]:
+                machine.run(script)
+
+    def follow(self, heading, **how):
+        expect(BLOCK.search(PAGE[heading]), "'%s' has no commands", heading)
+        self.run_blocks(steps_of(heading), **how)
+        self.check()
+
+    def check(self):
+        status = json.loads(self.holdfast("-o json status --wait 2m 2>/dev/null"))
+        expect(status["voters"] == 3 and status["nodes_up"] == 3, "%s", status)
+        for i, machine in self.machines.items():
+            machine.run("""test "$(holdfast --timeout 30 --nodes %s%d:7401 get jobs:1)" = a
+                grep -qx %s /etc/holdfast/holdfast.env
+                test -z "$(grep JOIN /etc/holdfast/holdfast.env; find %s ! -user holdfast)"
+                """ % (self.prefix, i, OWN_VARIABLE, DATA))
+
+    def reload(self):
+        """Each node takes an edited setting, and the checks of the unit and of installing.md accept its files."""
+        for machine in self.machines.values():
+            before = machine.journal().count("reload: changed max_clients")
+            machine.run("sed -i /^max_clients/d %s; echo max_clients = %d >>%s; systemctl reload holdfast" % (CONF, 500 + before, CONF))
+            machine.run("holdfastd --config %s --check" % CONF)
+            wait_for(lambda m=machine, n=before: m.journal().count("reload: changed max_clients") > n, 10, "the setting to change")
+
+    def restart(self):
+        for machine in self.machines.values():
+            machine.run("systemctl restart holdfast")
+        self.check()
+
+
+class Plain(Site):
+    """Configured as installing.md describes."""
+    marks = ("manual",)
+    old_release = "0.1"
+    first_version = None
+
+    def settings(self, i):
+        return ["node_id = %d" % i, "listen = n%d:7401" % i, "members = 1=n1:7501,2=n2:7501,3=n3:7501"]
+
+    def create_cluster(self):
+        self.variables["HOLDFAST_NODES"] = self.nodes()
+        for i, machine in self.machines.items():
+            if self.first_version:
+                shutil.copy(self.first_version, self.dir + "/srv/first.deb")
+                machine.run("dpkg -i /srv/first.deb")
+            machine.run("printf '%%s\\n' '%s' >%s; systemctl enable --now --no-block holdfast" % ("' '".join(self.settings(i)), CONF))
+
+    def move(self):
+        super().move()
+        self.variables["HOLDFAST_NODES"] = self.nodes()
+
+
+class Secured(Plain):
+    """With TLS for peers and clients as tls.md describes, and a password as authentication.md does."""
+    marks = ("manual", "manual, TLS")
+    old_release = "0.2"
+
+    def settings(self, i):
+        return super().settings(i) + [
+            "tls_ca_file = /etc/holdfast/ca.crt", "tls_cert_file = /etc/holdfast/node-%d.crt" % i, "tls_only = yes",
+            "tls_key_file = /etc/holdfast/node-%d.key" % i, "peer_tls = require", "requirepass_file = /etc/holdfast/password"]
+
+    def create_cluster(self):
+        self.workstation.run("""holdfast cert authority certs; echo hush-hush >password
+            for i in 1 2 3; do
+              holdfast cert node certs $i n$i
+              scp password certs/ca.crt certs/node-$i.* n$i:/etc/holdfast/
+              ssh n$i 'cd /etc/holdfast; chown holdfast password ca.crt node-*'
+            done""")
+        self.variables.update(HOLDFAST_CA="/etc/holdfast/ca.crt", HOLDFAST_PASSWORD_FILE="/etc/holdfast/password")
+        super().create_cluster()
+
+
+class Wildcard(Secured):
+    """Listens on all interfaces, as installing.md describes for a host name that resolves to loopback."""
+
+    def settings(self, i):
+        kept = [line for line in super().settings(i) if not line.startswith("listen")]
+        return kept + ["listen = 0.0.0.0:7401", "advertise = n%d:7401" % i, "peer_listen = 0.0.0.0:7501"]
+
+
+class Setup(Site):
+    """Created as setup.md describes. The operator's shell has no variables."""
+    marks = ("setup",)
+
+    def create_cluster(self):
+        self.workstation.run("""holdfast setup create cluster n1 n2 n3
+            for host in n1 n2 n3; do ssh $host sudo holdfast setup install - <cluster/$host.bundle; done""")
+
+
+# ---- The incidents ----
+
+def advice_names(site, heading, on=1):
+    anchor = "runbook.md#" + heading.lower().replace(" ", "-")
+    wait_for(lambda: anchor in site.machines[on].run("holdfast status", status=None), 20, "the advice to name " + anchor)
+
+
+def one_node(site, lost=3):
+    order = sorted(NUMBERS, key=lambda i: i == lost)
+    before = site.ids()
+    site.lose(lost)
+    advice_names(site, "One node is lost", on=order[0])
+    unused = max(before.values()) + 1
+    site.follow("One node is lost", order=order, words={"certs 4": "certs %d" % unused, "node-4": "node-%d" % unused})
+    expect(site.ids() == {**before, lost: unused}, "the members are %s", site.ids())
+
+
+def most_nodes(site, survivor=1):
+    order = sorted(NUMBERS, key=lambda i: i != survivor)
+    site.lose(order[1])
+    last = site.holdfast("incr last", on=survivor)  # Only the survivor and the last node to be lost have this write.
+    site.lose(order[2])
+    advice_names(site, "Most nodes are lost", on=survivor)
+    site.follow("Most nodes are lost", order=order)
+    expect(site.holdfast("get last") == last, "the last write is lost")
+
+
+def backups(site):
+    site.machines[1].run("rm -f /srv/backup.db")  # A backup from before a recovery is never replaced.
+    site.follow("Backups")
+
+
+def all_nodes(site):
+    backups(site)
+    site.lose(*NUMBERS)
+    site.machines[1].run("rmdir " + DATA)  # As on a machine where no node has run.
+    advice_names(site, "All nodes are lost")
+    site.follow("All nodes are lost")
+
+
+def new_addresses(site):
+    old, words = site.prefix, {}
+    for i, node_id in site.ids().items():
+        words.update({"certs %d" % i: "certs %d" % node_id, "certs/node-%d" % i: "certs/node-%d" % node_id})
+    site.move()
+    site.follow("Addresses change", words=words, old_prefix=old)
+    site.holdfast("member list", says="%s3:7501" % site.prefix)
+
+
+def wrong_delete(site):
+    backups(site)
+    value = site.holdfast("incr jobs:2")
+    site.holdfast("check --quick")  # All nodes have applied the write.
+    before = {i: len(machine.journal()) for i, machine in site.machines.items()}
+    site.holdfast("del --prefix jobs: --yes")
+    logged = "".join(machine.journal()[before[i]:] for i, machine in site.machines.items())
+    site.follow("Keys were deleted by mistake", words={"4711": re.search(r"after index (\d+)", logged)[1]})
+    expect(site.holdfast("get jobs:2") == value, "the write after the backup did not come back")
+
+
+def full_disk(site):
+    for machine in site.machines.values():
+        machine.run("""mountpoint -q {0} && exit
+            systemctl stop holdfast; cp -a {0} /var/tmp/data
+            mount -t tmpfs -o size=48m disk {0}; cp -aT /var/tmp/data {0}
+            systemctl start holdfast""".format(DATA))
+    site.holdfast("set cache:1 b")
+    for machine in site.machines.values():
+        machine.run("cat /dev/zero >%s/state.db.damaged-7" % DATA, status=1)
+    wait_for(lambda: "MISCONF" in site.holdfast("set k 1", status=None), 20, "writes to be refused")
+    site.follow("A disk is full")
+    site.holdfast("set k 1")
+
+
+def bad_upgrade(site):
+    for name, program in (("new", HOLDFASTD), ("old", getattr(site, "first_version", None) or HOLDFASTD)):
+        os.makedirs("%s/srv/%s" % (site.dir, name), exist_ok=True)
+        shutil.copy(program, "%s/srv/%s/holdfast.deb" % (site.dir, name))
+    site.follow("An upgrade goes wrong")
+
+
+def play(kind, *incidents):
+    with kind() as site:
+        for incident in incidents:
+            incident(site)
+            site.reload()
+
+
+def mixed(site):
+    """The replaced node has a stale node_id, and is then the only survivor."""
+    one_node(site)
+    site.reload()
+    most_nodes(site, survivor=3)
+    site.reload()
+    new_addresses(site)
+
+
+def go_back(kind, times):
+    class Old(kind):
+        first_version = release_build(kind.old_release) + "/holdfastd"
+
+    with Old() as site:
+        for _ in range(times):
+            bad_upgrade(site)
+        nodes = json.loads(site.holdfast("-o json status"))["nodes"]
+        expect({n["version"] for n in nodes} == {kind.old_release + ".0"}, "the nodes did not go back: %s", nodes)
+        site.machines[1].run("mv /srv/before-upgrade.db /srv/backup.db")
+        site.lose(*NUMBERS)
+        site.follow("All nodes are lost")
+
+
+# ---- The tests ----
+
+def test_every_heading_is_followed():
+    untried = [h for h, text in PAGE.items() if BLOCK.search(text) and 'follow("%s"' % h not in read(__file__).decode()]
+    expect(len(PAGE) > 7 and not untried, "no test follows %s", untried)
+
+
+def test_no_page_waits_in_a_shell_loop():
+    for directory, _, names in os.walk(os.path.join(TOP, "docs")):
+        for name in (name for name in names if name.endswith(".md")):
+            loops = re.findall(r"^[ $]*(?:until|while) .*; do sleep.*", read(os.path.join(directory, name)).decode(), re.MULTILINE)
+            expect(not loops, "%s has a loop without a time limit: %s", name, loops)
+
+
+def test_secured_lost_nodes():
+    play(Secured, mixed)
+
+
+def test_secured_backups():
+    play(Secured, all_nodes, wrong_delete, full_disk)
+
+
+def test_setup_lost_nodes():
+    play(Setup, most_nodes)
+
+
+def test_plain_upgrade():
+    go_back(Plain, 1)
+
+
+def everything_twice(kind):
+    play(kind, one_node, one_node, most_nodes, most_nodes, all_nodes, all_nodes, wrong_delete, wrong_delete, new_addresses,
+         new_addresses, bad_upgrade, bad_upgrade, full_disk, full_disk)
+
+
+def everything_mixed(kind):
+    play(kind, mixed, Site.restart, lambda site: one_node(site, lost=1), lambda site: most_nodes(site, survivor=2), all_nodes,
+         wrong_delete, mixed, Site.restart)
+
+
+def test_plain_twice_slow():
+    everything_twice(Plain)
+
+
+def test_secured_twice_slow():
+    everything_twice(Secured)
+
+
+def test_setup_twice_slow():
+    everything_twice(Setup)
+
+
+def test_plain_mixed_slow():
+    everything_mixed(Plain)
+
+
+def test_secured_mixed_slow():
+    everything_mixed(Secured)
+
+
+def test_wildcard_mixed_slow():
+    everything_mixed(Wildcard)
+
+
+def test_setup_mixed_slow():
+    everything_mixed(Setup)
+
+
+def test_secured_upgrade_slow():
+    go_back(Secured, 2)
+
+
+def test_other_operating_pages_on_a_secured_cluster_slow():
+    """The procedures of membership.md, backups.md and authentication.md, and the recipes after them."""
+    with Secured() as site:
+        n1, n3 = site.machines[1], site.machines[3]
+        n1.run("holdfast leader transfer n2; holdfast drain n2")
+        site.machines[2].run("systemctl restart holdfast; holdfast status --wait 2m")
+        site.holdfast("member remove n3")
+        site.lose(3)
+        site.workstation.run("holdfast cert node certs 4 n3; scp certs/node-4.* n3:/etc/holdfast/")
+        n3.run("""chown holdfast /etc/holdfast/node-4.*; sed -i '/^node_id/d; /^members/d; s/node-3/node-4/' {0}
+            printf '%s\\n' 'peer_listen = n3:7501' 'join = n1:7401' "join_token = $(holdfast member token)" >>{0}
+            systemctl start holdfast; holdfast status --wait 2m""".format(CONF))
+        n1.run("""mkdir /srv/backups; holdfast backup /srv/backups --keep 48; holdfast export --prefix jobs: jobs.jsonl
+            holdfast del jobs:1; holdfast import jobs.jsonl; holdfast restore /srv/backups/*.db --prefix jobs: --replace; holdfast check""")
+        redis = 'REDISCLI_AUTH=%s redis-cli -e --tls --cacert $HOLDFAST_CA -h n1 -p 7401 '
+        n1.run(redis % "hush-hush" + "ACL SETUSER default '>new'")
+        n1.run(redis % "new" + "ACL SETUSER default '<hush-hush'")
+        n1.run(redis % "new" + "ACL SETUSER ops on '>secret' '~*' '&*' +@all")
+        n1.run(redis % "new" + "ACL SETUSER default off; echo secret >/srv/ops")
+        before = dict(site.variables)
+        site.variables.update(HOLDFAST_USER="ops", HOLDFAST_PASSWORD_FILE="/srv/ops")
+        for incident in (one_node, most_nodes, all_nodes, Site.reload):
+            incident(site)
+        site.variables = before  # Nobody can log in.
+        site.lose(2, 3)
+        site.follow("Most nodes are lost", words={"--into": "--forget-users --into"})
+
+
+def test_the_recipes_of_version_0_2_slow():
+    join = """printf 'HOLDFAST_%%s\\n' JOIN=n1:7401 JOIN_TOKEN=$(holdfast --nodes n1:7401 --timeout 1m member token) %s \\
+        >/etc/holdfast/holdfast.env; systemctl start holdfast; echo %s >/etc/holdfast/holdfast.env"""
+    with Plain() as site:
+        site.lose(3)
+        site.machines[3].run(join % ("NODE_ID=0 PEER_LISTEN=n3:7501 REPLACE=3", OWN_VARIABLE))
+        site.check()
+        site.reload()
+        site.machines[3].run("sed -i s/3=n3/4=n3/ " + CONF)  # The operator corrects members, but not node_id.
+        site.restart()
+        site.reload()
+        site.machines[3].run("sed -i s/4=n3/3=n3/ " + CONF)
+        site.lose(2, 3)
+        site.machines[1].run("""systemctl stop holdfast; mkdir {0}.old && mv {0}/* {0}.old/
+            holdfast recover apply {0}.old --into {0} --members 1=n1:7501,2=n2:7501,3=n3:7501
+            systemctl start holdfast""".format(DATA))
+        for i in (2, 3):
+            site.machines[i].run(join % ("", OWN_VARIABLE))
+        site.check()
+        expect(site.ids() == {1: 1, 2: 2, 3: 3}, "the members are %s", site.ids())

@@ -1,0 +1,131 @@
+"""The state file as operators and version 0.2 see it: its age, its use as a backup, and merges that 0.2 left unfinished."""
+import contextlib
+import itertools
+import os
+import shutil
+import sqlite3
+
+from cluster import Cluster, expect, wait_for
+from faults.disks import DiskCluster
+from releases import release_prefix
+from test_ctl import tool
+from test_heal import scrubbed, state_of, stop
+
+EXIT_INPUT = 8
+ROWS = 400
+VALUE_BYTES = 4000  # All rows together exceed checkpoint_bytes, so 0.2 writes state.db-index.
+
+
+def keys_in_file(node):
+    with contextlib.closing(sqlite3.connect("file:%s?mode=ro" % state_of(node), uri=True)) as db:
+        return db.execute("SELECT count(*) FROM keys").fetchone()[0]
+
+
+def test_is_fresh_under_light_load():
+    with Cluster(1) as c:
+        node, numbers = c.nodes[0], itertools.count()
+        wait_for(lambda: node.call("SET", next(numbers), "v") and keys_in_file(node) >= 50, 10, "state.db to catch up during writes")
+
+
+def test_is_no_backup_while_the_log_is_ahead():
+    with Cluster(1) as c:
+        node, link = c.nodes[0], os.path.join(c.dir, "link.db")
+        os.symlink(state_of(node), link)
+
+        def expect_refused(when):
+            for args in (("backup", "verify", state_of(node)), ("backup", "verify", link), ("export", "--backup", state_of(node)),
+                         ("recover", "plan", link)):
+                code, _, err = tool(c, *args)
+                expect(code == EXIT_INPUT and "later" in err, "%s %s: status %d: %s", args, when, code, err)
+
+        def killed_with_the_log_ahead():
+            if node.process is None:
+                node.start()
+                c.wait_ready()
+            keys = node.call("SET", next(numbers), "v") and node.call("DBSIZE")
+            node.kill()
+            return keys_in_file(node) < keys
+
+        numbers = itertools.count()
+        expect_refused("of a running node")
+        err = tool(c, "backup", "verify", link)[2]
+        expect("state file of a running node" in err, "the refusal is unclear: %s", err)
+        wait_for(killed_with_the_log_ahead, 20, "a kill between two merges")
+        expect_refused("of a killed node")
+        with Cluster(1) as other:
+            code, _, err = tool(other, "restore", state_of(node))
+            expect(code == EXIT_INPUT and "later entries" in err, "restore: status %d: %s", code, err)
+        node.start()
+        c.wait_ready()
+        stop(node)
+        expect(tool(c, "backup", "verify", state_of(node))[0] == 0, "the file of a node that shut down cleanly is refused")
+
+
+def test_copy_that_is_no_backup_gets_a_warning():
+    with Cluster(1) as c:
+        node, backup, copy = c.nodes[0], os.path.join(c.dir, "backup.db"), os.path.join(c.dir, "copy.db")
+        node.call("SET", "k", "v")
+        expect(tool(c, "backup", backup)[0] == 0, "the backup failed")
+        stop(node)
+        shutil.copy(state_of(node), copy)
+        node.start()
+        c.wait_ready()
+        for path in (backup, copy):
+            node.call("DEL", "k")
+            for args in (("backup", "verify", path), ("restore", path)):
+                code, _, err = tool(c, *args)
+                expect(code == 0 and ("may lack recent writes" in err) == (path == copy), "%s: status %d: %s", args, code, err)
+
+
+def size_of(node, name):
+    try:
+        return os.path.getsize(os.path.join(node.dir, name))
+    except FileNotFoundError:
+        return 0
+
+
+def expect_rows(c, node, tag):
+    c.wait_ready()
+    values = node.call("MGET", *range(ROWS), timeout=30)
+    expect(all(v is not None and v.startswith(tag) for v in values), "rows are missing or old")
+    expect(scrubbed(node)["state"] == b"sound" and node.info()["healings"] == "0", "the state file is not intact")
+
+
+def write_rows(node, tag):
+    with node.wire(60) as w:
+        w.call("MSET", *itertools.chain.from_iterable((i, tag.ljust(VALUE_BYTES)) for i in range(ROWS)))
+
+
+def interrupt_0_2(slow_file, delay_ms, has_reached_stage):
+    """Kills 0.2 at one stage of a merge, opens the directory with this version, and rolls back to 0.2."""
+    c = DiskCluster(1, feature_level_max=2, flush_interval_ms=None, segment_bytes="16m")
+    node = c.nodes[0]
+    node.prefix = release_prefix("0.2")
+    with c:
+        c.disk(node).slow(delay_ms, "write", slow_file)
+        write_rows(node, b"first")
+        wait_for(lambda: has_reached_stage(node), 30, "the stage of the merge")
+        node.kill()
+        c.disk(node).heal()
+        node.prefix = []
+        node.start()
+        expect_rows(c, node, b"first")
+        expect(size_of(node, "state.db-index") == 0, "0.2 would find a stale state.db-index")
+        write_rows(node, b"second")
+        node.kill()
+        node.prefix = release_prefix("0.2")
+        node.start()
+        expect_rows(c, node, b"second")
+
+
+def test_uncommitted_merge_of_0_2():
+    interrupt_0_2("state.db-wal", 10, lambda node: size_of(node, "state.db-wal") > 200000)
+
+
+def test_committed_merge_of_0_2():
+    interrupt_0_2("state.db$", 50, lambda node: size_of(node, "state.db-index") > 0)
+
+
+def test_unfinished_checkpoint_of_0_2():
+    """The WAL is committed, state.db-index exists, and some pages have been copied."""
+    interrupt_0_2("state.db$", 10, lambda node: size_of(node, "state.db-index") > 0 and size_of(node, "state.db") > 200000)

@@ -1,0 +1,20 @@
+"""The programs of released versions, for tests that run them beside today's. build_releases.sh builds them."""
+import os
+
+from cluster import BUILD, Unavailable
+
+RELEASES = os.environ.get("HOLDFAST_RELEASED", os.path.join(BUILD, "released"))
+LEVELS = {"0.1": 1, "0.2": 2}  # The highest feature level of each release.
+
+
+def release_build(version: str) -> str:
+    """The build directory of a release."""
+    build = os.path.join(RELEASES, version)
+    if not os.path.exists(os.path.join(build, "holdfastd")):
+        raise Unavailable("no build of %s in %s: run tests/harness/build_releases.sh, or set HOLDFAST_RELEASED" % (version, RELEASES))
+    return build
+
+
+def release_prefix(version: str) -> list[str]:
+    """The value of Node.prefix that makes a node run this release."""
+    return ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(release_build(version), "holdfastd")]

@@ -1,0 +1,104 @@
+"""run.py [-l] [-j N] [-d DIR] [NAME...] - run the functions test_* of test_*.py under tests/cluster or DIR, N at a time (1).
+
+NAME is a part of file.function; without any, all are run except those whose names end in _slow. A final $ in NAME
+matches the end. -l lists them. Most of their time they wait, so N may be what the machine has of processors.
+The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
+slow machines, HOLDFAST_KEEP keeps a failed test's files. The last line is the summary: N passed, N failed, N skipped.
+If CI is set, a skipped test fails unless expected_skips.txt lists it."""
+import argparse
+import collections
+import concurrent.futures
+import contextlib
+import fnmatch
+import glob
+import importlib
+import io
+import os
+import sys
+import time
+import traceback
+
+import cluster
+
+TESTS = os.path.join(cluster.TOP, "tests", "cluster")
+EXPECTED_SKIPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "expected_skips.txt")
+# A node fills its spare log segments at startup. At the default size, that takes more CPU time than most tests do.
+SEGMENT_BYTES = "8m"
+
+
+def is_chosen(name: str, parts: list[str]) -> bool:
+    return any(part in name + "$" for part in parts) if parts else not name.endswith("_slow")
+
+
+def collect(directory, names):
+    sys.path += [directory, *glob.glob(TESTS + "/*/")]
+    tests = []
+    for path in sorted(glob.glob(os.path.join(directory, "**", "test_*.py"), recursive=True), key=os.path.basename):
+        module = importlib.import_module(os.path.basename(path)[:-3])
+        for name, function in vars(module).items():
+            full = "%s.%s" % (module.__name__[5:], name[5:])
+            if name.startswith("test_") and callable(function) and is_chosen(full, names):
+                tests.append((full, function))
+    return tests
+
+
+def may_skip(name: str, reason: str) -> bool:
+    if "CI" not in os.environ:
+        return True
+    with open(EXPECTED_SKIPS, encoding="utf-8") as f:
+        rules = [line.strip().split(None, 1) for line in f if line.strip() and not line.startswith("#")]
+    return any(fnmatch.fnmatchcase(name, pattern) and part in reason for pattern, part in rules)
+
+
+def run(name, function):
+    """Returns "passed", "failed" or "skipped", and the output. A test may return a line to print with its result."""
+    with contextlib.redirect_stdout(io.StringIO()) as said:
+        result = judge(name, function)
+    return result, said.getvalue()
+
+
+def judge(name, function):
+    began = time.monotonic()
+    try:
+        note = function()
+    except cluster.Unavailable as e:
+        if may_skip(name, str(e)):
+            print("skip %-44s %6.1f s  %s" % (name, time.monotonic() - began, e))
+            return "skipped"
+        print("FAIL %-44s %6.1f s  skipped, and expected_skips.txt does not list it: %s" % (name, time.monotonic() - began, e))
+        return "failed"
+    except cluster.Failed as e:
+        last = [f for f in traceback.extract_tb(e.__traceback__) if os.path.basename(f.filename).startswith("test_")][-1:]
+        where = "%s:%d: " % (os.path.basename(last[0].filename), last[0].lineno) if last else ""
+        print("FAIL %-44s %6.1f s  %s%s" % (name, time.monotonic() - began, where, e))
+        return "failed"
+    except Exception:
+        print("FAIL %-44s %6.1f s\n%s" % (name, time.monotonic() - began, traceback.format_exc()))
+        return "failed"
+    print("ok   %-44s %6.1f s  %s" % (name, time.monotonic() - began, note or ""))
+    return "passed"
+
+
+def main():
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("-l", dest="list", action="store_true")
+    parser.add_argument("-j", dest="jobs", type=int, default=1)
+    parser.add_argument("-d", dest="directory", default=TESTS)
+    parser.add_argument("names", nargs="*")
+    given = parser.parse_args()
+    cluster.Cluster.base_settings = dict(cluster.PATIENT, segment_bytes=SEGMENT_BYTES)
+    tests = collect(os.path.abspath(given.directory), given.names)
+    if given.list:
+        print("\n".join(name for name, _ in tests))
+        return 0
+    if not os.access(cluster.HOLDFASTD, os.X_OK):
+        sys.exit("run.py: %s is not there: build it, or say where with HOLDFAST_BUILD" % cluster.HOLDFASTD)
+    print("seed %d (HOLDFAST_SEED)" % cluster.SEED, flush=True)
+    results = collections.Counter()
+    with concurrent.futures.ProcessPoolExecutor(given.jobs, initializer=cluster.die_with_parent) as pool:
+        for done in concurrent.futures.as_completed([pool.submit(run, *test) for test in tests]):
+            result, said = done.result()
+            results[result] += 1
+            print(said, end="", flush=True)
+    print("%d passed, %d failed, %d skipped" % (results["passed"], results["failed"], results["skipped"]))
+    return 0 if results and not results["failed"] else 1
