@@ -6,18 +6,18 @@ import os
 import subprocess
 
 from cli import holdfast
-from cluster import PATIENCE, TOP, Cluster, Node, expect
+from cluster import PATIENCE, Cluster, Node, expect
 from edge_cases import edge_cases
+from emulated import ARM64, EMULATED
 from job_stock import stock_jobs
+from levels import wait_level
 from lua_programs import environment
+from members import lead
 from releases import release_prefix
+from script_budget import EXACT_COST, succeeds
+from short_log import SMALL, cut_log
 from stock import holdings, stock
-from test_catchup import SMALL, cut_log
-from test_script_limits import EXACT_COST, succeeds
-from test_upgrade import lead, wait_level
 
-ARM64 = os.path.abspath(os.environ.get("HOLDFAST_ARM64", os.path.join(TOP, "build-arm64")))
-EMULATED = os.path.join(ARM64, "emulated")
 # The values of Node.prefix.
 X86: list[str] = []
 ARM = ["sh", "-c", 'shift; exec "$0" "$@"', os.path.join(EMULATED, "holdfastd")]

@@ -4,7 +4,7 @@ import re
 import subprocess
 
 from cluster import BUILD, expect
-from test_mixed import EMULATED
+from emulated import EMULATED
 
 RUNS = ["1 4", "--anything 1 3", "--types 1 2", "--jobs 1 2", "--operators 1 1", "--lose-pages 1 1"]
 

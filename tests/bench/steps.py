@@ -11,8 +11,7 @@ import time
 
 import sides
 from cluster import IMPATIENT, Cluster, free_ports
-sides.sys.path.append(sides.TOP + "/tests/cluster/monitor")
-from test_metrics import samples
+from web import samples
 
 SECONDS = 3
 KEYS = 1000

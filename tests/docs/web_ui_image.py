@@ -18,11 +18,12 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parent.parent.parent
 sys.path.append(str(TOP / "tests" / "harness"))
-sys.path += map(str, (TOP / "tests" / "cluster").iterdir())
 
 from browser import Browser  # noqa: E402
 from cluster import Cluster, Node  # noqa: E402
-from test_job_monitoring import EXPOSED, fields, open_session  # noqa: E402
+from job_states import EXPOSED  # noqa: E402
+from replies import fields  # noqa: E402
+from sessions import open_session  # noqa: E402
 from wire import Wire  # noqa: E402
 
 WIDTH = 1200

@@ -100,3 +100,19 @@ class TlsCluster(Cluster):
 
     def holdfast(self, *words: object, **more: Any) -> str:
         return run(HOLDFAST, "--timeout", 30, *words, **dict(self.client_environment(), **more))
+
+
+class Ca(Authority):
+    """A CA made by openssl, as an organization has them. `holdfast cert` issues its certificates."""
+
+    def __init__(self, folder, parent=None, key=("ec", "-pkeyopt", "ec_paramgen_curve:P-256")):
+        self.dir, self.ca = folder, folder + "/ca.crt"
+        os.mkdir(folder)
+        signer = ("-CA", parent.ca, "-CAkey", parent.dir + "/ca.key") if parent else ()
+        run("openssl", "req", "-x509", "-newkey", *key, "-nodes", "-keyout", folder + "/ca.key", "-out", self.ca, "-days", 200,
+            "-subj", "/CN=" + os.path.basename(folder), "-addext", "keyUsage=critical,keyCertSign", *signer)
+
+    def context(self, stem=None, side=ssl.PROTOCOL_TLS_CLIENT):
+        context = super().context(stem, side)
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        return context

@@ -25,3 +25,13 @@ def holdfast(c, *words, status=0, says="", **how):
 def answer(c, *words, status=0):
     """What it says to programs."""
     return json.loads(holdfast(c, "-o", "json", *words, status=status, stderr=subprocess.DEVNULL))
+
+
+def command_line(c, *args):
+    return [HOLDFAST, "--nodes", c.addresses()] + [str(a) for a in args]
+
+
+def tool(c, *args, text=True):
+    """holdfast with these arguments: exit status, output, what it said on stderr."""
+    done = subprocess.run(command_line(c, *args), capture_output=True, text=text, timeout=60 * PATIENCE, check=False)
+    return done.returncode, done.stdout, done.stderr

@@ -217,7 +217,7 @@ class Joiner(Node):
 
 
 class Cluster:
-    login = ()  # What the connections of wire() say after AUTH.
+    login: tuple[str, ...] = ()  # What the connections of wire() say after AUTH.
     base_settings = PATIENT  # The arguments of the constructor override these.
 
     def __init__(self, n=3, environment=None, **settings):

@@ -50,3 +50,13 @@ def insist(cluster, *words, deadline_s=30):
 def wait_voters(cluster, ids, deadline_s=30):
     wait_for(lambda: all(voters(n) == sorted(ids) for n in cluster.up() if n.id in ids), deadline_s,
              "voters %s" % sorted(ids))
+
+
+def lead(c, node):
+    def led():
+        leader = c.leader()
+        if leader not in (None, node):
+            leader.call("MEMBER", "TRANSFER", node.id)
+        return c.leader() is node
+
+    wait_for(led, 15, "%s leads" % node)

@@ -31,9 +31,10 @@ def is_chosen(name: str, parts: list[str]) -> bool:
 
 
 def collect(directory, names):
-    sys.path += [directory, *glob.glob(TESTS + "/*/")]
     tests = []
     for path in sorted(glob.glob(os.path.join(directory, "**", "test_*.py"), recursive=True), key=os.path.basename):
+        if os.path.dirname(path) not in sys.path:
+            sys.path.append(os.path.dirname(path))
         module = importlib.import_module(os.path.basename(path)[:-3])
         for name, function in vars(module).items():
             full = "%s.%s" % (module.__name__[5:], name[5:])

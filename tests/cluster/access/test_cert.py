@@ -9,9 +9,8 @@ import subprocess
 import tempfile
 import urllib.request
 
-from certs import WAIT_S, Authority, TlsCluster, run
+from certs import WAIT_S, Authority, Ca, TlsCluster, run
 from cluster import HOLDFAST, Cluster, Unavailable, expect, free_ports
-from test_tls_intermediate import Ca
 
 SERVICE_USER, SERVICE_GROUP = 4321, 4322
 KEYS = {"ed25519": ("ed25519",), "ed448": ("ed448",), "rsa": ("rsa:2048",), "p384": ("ec", "-pkeyopt", "ec_paramgen_curve:P-384")}

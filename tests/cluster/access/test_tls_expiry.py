@@ -4,9 +4,8 @@ import os
 import pathlib
 import time
 
-from certs import TlsCluster, TlsWire, run
+from certs import Ca, TlsCluster, TlsWire, run
 from cluster import HOLDFAST, expect, wait_for
-from test_tls_intermediate import Ca
 
 DAY_S = 86400
 

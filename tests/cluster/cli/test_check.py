@@ -7,7 +7,7 @@ import subprocess
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import MIB, fakes
 from load import Load
-from test_catchup import SMALL, cut_log
+from short_log import SMALL, cut_log
 
 WELL, WRONG, STOPPED = 0, 1, 3
 

@@ -8,7 +8,7 @@ from certs import Authority, TlsCluster, run
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import fakes
 from faults.network import own_network
-from test_metrics import Scraped
+from web import Scraped
 
 UNAVAILABLE, REFUSED = 3, 5
 UNRESOLVABLE = "n1..invalid:7401"  # The resolver rejects the empty label without sending a query.

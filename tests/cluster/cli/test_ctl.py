@@ -8,6 +8,7 @@ import sys
 import tempfile
 import threading
 
+from cli import command_line, tool
 from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from fakes import Fake, fakes
 
@@ -22,16 +23,6 @@ while signal.sigwait([signal.SIGTERM, signal.SIGUSR1]) and "deaf" in sys.argv:
     pass
 sys.exit(7)
 """
-
-
-def line(c, *args):
-    return [HOLDFAST, "--nodes", c.addresses()] + [str(a) for a in args]
-
-
-def tool(c, *args, text=True):
-    """holdfast with these arguments: exit status, output, what it said on stderr."""
-    done = subprocess.run(line(c, *args), capture_output=True, text=text, timeout=60 * PATIENCE, check=False)
-    return done.returncode, done.stdout, done.stderr
 
 
 def gives(c, status, *args):
@@ -49,7 +40,7 @@ class Held:
 
     def __init__(self, c, name, *options, deaf=False):
         command = [sys.executable, "-c", COMMAND] + (["deaf"] if deaf else [])
-        self.process = subprocess.Popen(line(c, "lock", name, *options, "--", *command), stdout=subprocess.PIPE,
+        self.process = subprocess.Popen(command_line(c, "lock", name, *options, "--", *command), stdout=subprocess.PIPE,
                                         stderr=subprocess.PIPE, text=True)
         words = self.process.stdout.readline().split()
         expect(len(words) == 3 and words[2] == name, "the command under %s says %s", name, words)
@@ -214,7 +205,7 @@ def test_wait():
         gives(c, 0, "wait", "k", "old")
         gives(c, NO, "wait", "k", "new", "--timeout", "1s")
         gives(c, NO, "wait", "none", "", "--timeout", "1s")
-        waiter = subprocess.Popen(line(c, "wait", "k", "new", "--timeout", "10m"))
+        waiter = subprocess.Popen(command_line(c, "wait", "k", "new", "--timeout", "10m"))
         try:
             wait_for(lambda: any(int(n.info("clients")["blocked_clients"]) > 0 for n in c.nodes), 30, "it waits")
             c.wait_leader().kill()
@@ -232,7 +223,7 @@ def test_changes_are_watched():
         before = c.leader().call("HISTORY", "", "FROM", 0)[1]
         gives(c, 0, "set", "w:1", "v")
         gives(c, 0, "incr", "other")
-        watch = subprocess.Popen(line(c, "watch", "w:", "--from", before), stdout=subprocess.PIPE, text=True)
+        watch = subprocess.Popen(command_line(c, "watch", "w:", "--from", before), stdout=subprocess.PIPE, text=True)
         try:
             expect(watch.stdout.readline().split()[1:] == ["set", "w:1"], "what was before")
             gives(c, 0, "del", "w:1")

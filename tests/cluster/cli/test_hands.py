@@ -4,11 +4,10 @@ import os
 import random
 import subprocess
 
+from admin import ROLLING_RESTART, must, refused, tool
 from cluster import HOLDFAST, PATIENCE, SEED, Cluster, expect, free_ports, wait_for
 from load import Load
 from members import members, voters, wait_voters
-from test_operator import must, refused, tool
-from test_rolling import SCRIPT
 
 UNAVAILABLE, UNKNOWN, REFUSED = 3, 4, 5
 
@@ -153,7 +152,7 @@ def test_rolling_restart_stops_at_a_node_that_does_not_come_back():
         environment = dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses(), READY_S="1")
 
         def roll(*command):
-            return subprocess.run([SCRIPT, *command], capture_output=True, text=True, check=False, timeout=120 * PATIENCE, env=environment)
+            return subprocess.run([ROLLING_RESTART, *command], capture_output=True, text=True, check=False, timeout=120 * PATIENCE, env=environment)
 
         done = roll("true")
         ended = wait_for(lambda: [n for n in c.nodes if not n.alive()], 10, "the drained node's end")

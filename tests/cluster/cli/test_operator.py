@@ -6,33 +6,13 @@ import shutil
 import subprocess
 import threading
 
+from admin import CTL_PROTOCOL, must, refused, tool
 from cluster import HOLDFAST, PATIENCE, Cluster, Joiner, expect, free_ports, wait_for
 from load import Load
-from members import change, members, refusal, voters, wait_voters
-from test_heal import lead
+from members import change, lead, members, refusal, voters, wait_voters
 from wire import Lost, ReplyError
 
 EXIT_USAGE, EXIT_DATA_DIR, EXIT_LISTEN, EXIT_EXPELLED = 1, 2, 3, 6
-CTL_REFUSED, CTL_PROTOCOL = 5, 6
-
-
-def tool(c, *args, deadline_s=30):
-    """holdfast with these arguments: exit status, output, what it said on stderr."""
-    done = subprocess.run([HOLDFAST, "--nodes", ",".join(n.address() for n in c.up())] + [str(a) for a in args],
-                          capture_output=True, text=True, timeout=deadline_s * PATIENCE, check=False)
-    return done.returncode, done.stdout, done.stderr
-
-
-def must(c, *args):
-    code, out, err = tool(c, *args)
-    expect(code == 0, "holdfast %s: status %d: %s", args, code, err)
-    return out
-
-
-def refused(c, *args, word):
-    code, _, err = tool(c, *args)
-    expect(code == CTL_REFUSED, "holdfast %s: status %d, not %d: %s", args, code, CTL_REFUSED, err)
-    expect(word in err, "holdfast %s does not say '%s': %s", args, word, err)
 
 
 def test_a_lost_disk_is_replaced():

@@ -9,11 +9,10 @@ import sys
 import threading
 import time
 
+from admin import ROLLING_RESTART
 from certs import WAIT_S, TlsCluster, run
-from cluster import HOLDFAST, PATIENCE, TOP, Cluster, expect, wait_for
+from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
 from load import Load
-
-SCRIPT = os.path.join(TOP, "deploy", "rolling-restart")
 
 
 class Starter(threading.Thread):
@@ -49,7 +48,7 @@ def test_rolling_restart_under_load():
         starter.start()
         with Load(c.nodes) as load:
             load.wait_done(10)
-            done = subprocess.run([SCRIPT] + starter.command(), capture_output=True, text=True, check=False,
+            done = subprocess.run([ROLLING_RESTART] + starter.command(), capture_output=True, text=True, check=False,
                                   timeout=120 * PATIENCE, env=dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses()))
             expect(done.returncode == 0, "the script: %s %s", done.stdout, done.stderr)
             load.wait_going_on(c.nodes, time.monotonic())
@@ -64,13 +63,13 @@ def test_rolling_restart_under_load():
 
 def test_no_node_is_drained_without_a_command_that_can_start_it():
     with Cluster(1) as c:
-        installed = shutil.copy(SCRIPT, c.dir)  # As in the package, which has no deploy/run to fall back on.
+        installed = shutil.copy(ROLLING_RESTART, c.dir)  # As in the package, which has no deploy/run to fall back on.
         for arguments, status, output in (([], 2, "Usage:"), (["--help"], 0, "Usage:"), (["no-such-command"], 2, "not found")):
             done = subprocess.run([installed, *arguments], capture_output=True, text=True, check=False, timeout=120 * PATIENCE,
                                   env=dict(os.environ, HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses()))
             expect(done.returncode == status and output in done.stdout + done.stderr, "%s: %s", arguments, done)
         expect(c.nodes[0].call("SET", "k", "v") == "OK", "the node was drained")
-        run(SCRIPT, status=2, says="Usage:", HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses())
+        run(ROLLING_RESTART, status=2, says="Usage:", HOLDFAST=HOLDFAST, HOLDFAST_NODES=c.addresses())
         for arguments, status in (([], 2), (["--help"], 0), (["--bogus", "--", "true"], 2), (["true"], 2), (["--", "--help"], 2)):
             run(HOLDFAST, "rolling-restart", *arguments, status=status, HOLDFAST_NODES=c.addresses())
         expect(c.nodes[0].call("SET", "k", "v") == "OK", "the node was drained")

@@ -3,8 +3,9 @@ import json
 
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
-from test_lock_extend import HOUR_MS, error_of
-from test_recover import recovered
+from recovery import recovered
+from replies import error_of
+from sessions import HOUR_MS
 
 MANY_SESSIONS = 20
 KEYS_MAX = 1024

@@ -2,8 +2,9 @@
 import itertools
 
 from cluster import Cluster, expect
+from levels import wait_level
 from releases import release_prefix
-from test_upgrade import refusal, wait_level
+from replies import refusal
 
 MIB = 1 << 20
 SETUP = [("SET", "text", "x" * 5000), ("RPUSH", "list", "a"), ("HSET", "hash", "f", "v"),

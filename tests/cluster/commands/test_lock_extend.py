@@ -1,15 +1,7 @@
 """LOCK EXTEND on real nodes: an extended lease is replicated and durable, and only its holder can extend it."""
 from cluster import Cluster, expect, wait_for
-from wire import ReplyError
-
-HOUR_MS = 3600000
-
-
-def error_of(call, *words):
-    try:
-        return "no error: %r" % (call(*words),)
-    except ReplyError as error:
-        return str(error)
+from replies import error_of
+from sessions import HOUR_MS
 
 
 def lease_left_ms(node, name):

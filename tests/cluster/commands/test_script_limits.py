@@ -1,8 +1,8 @@
 """All nodes stop a script at the same point."""
 from cluster import Cluster, expect
+from levels import wait_level
 from releases import release_prefix
-from test_upgrade import wait_level
-from wire import ReplyError
+from script_budget import EXACT_COST, succeeds
 
 # How often Lua resizes the table depends on its hashes. tonumber then uses up most of the limit quickly.
 NEAR_THE_LIMIT = """
@@ -14,25 +14,6 @@ for i = 1, 2250 do tonumber(s) end
 for i = 1, tonumber(ARGV[1]) do end
 return redis.call('INCR', 'done')
 """
-# Each byte of ARGV[1] costs one instruction, so the script finds the exact cost of everything else.
-EXACT_COST = """
-local function name(i) return 'key:' .. i end
-redis.call('RPUSH', 'list', 1, 2, 3, cjson.encode({1 / 3, name(2 ^ 55)}))
-redis.call('LINDEX', 'list', 0)
-redis.call('DEL', 'list', 2 ^ 55)
-local s = ('x'):rep(2e4)
-for i = 1, 2490 do tonumber(s) end
-tonumber(ARGV[1])
-"""
-
-
-def succeeds(node, *args):
-    try:
-        node.call("EVAL", *args)
-    except ReplyError as e:
-        expect("script stopped" in str(e), "%s", e)
-        return False
-    return True
 
 
 def test_a_script_near_its_limit_ends_alike_on_all_nodes():

@@ -6,7 +6,7 @@ import subprocess
 import time
 
 from cluster import BUILD, PATIENCE, SEED, Cluster, expect, wait_for
-from test_clocks import sessions
+from sessions import sessions
 from wire import ReplyError, Wire
 from workers import Session, Threads, kill_nodes
 

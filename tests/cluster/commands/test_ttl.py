@@ -2,34 +2,14 @@
 import time
 
 from cluster import Cluster, expect, wait_for
+from expiry import CLOCK_GRAIN_S, LATE_S, watch_until_gone
 from load import GOING_ON_WITHIN_S, Load
-from wire import Lost, ReplyError
 
 TTL_MS = 1500
-CLOCK_GRAIN_S = 0.003
-# Late: at most the time without a leader and a commit; on a busy machine some more.
-LATE_S = 10.0
 LONG_TTL_MS, PASSED_MS = 4000, 800
 MANY = 100000
 DUE_TOGETHER_MS = 6000
 BATCH = 1000
-
-
-def watch_until_gone(wires, key, deadline_s):
-    """Ask all nodes in turn until one says the key is gone. (last time it was seen, time after it was found gone)."""
-    seen = time.monotonic()
-    end = seen + deadline_s
-    while time.monotonic() < end:
-        for w in wires:
-            asked = time.monotonic()
-            try:
-                if w.call("EXISTS", key) == 0:
-                    return seen, time.monotonic()
-                seen = asked
-            except (ReplyError, Lost):
-                continue
-        time.sleep(0.002)
-    expect(False, "%s was still there after %.1f s", key, deadline_s)
 
 
 def test_never_early():

@@ -6,8 +6,8 @@ import socket
 import subprocess
 
 from cluster import HOLDFASTD, Cluster, Node, expect, wait_for
+from replies import refusal
 from stock import write
-from test_upgrade import refusal
 
 
 class Unstarted(Cluster):

@@ -5,8 +5,8 @@ import subprocess
 import tempfile
 
 from cluster import HOLDFASTD, TOP, Cluster, expect
+from replies import refusal
 from stock import read, write
-from test_upgrade import refusal
 
 
 def help_text(flag: str = "--help") -> str:

@@ -9,11 +9,13 @@ from contextlib import closing
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from job_stock import job_holdings
+from levels import wait_level
 from load import Load, counter
+from members import lead
 from released import check_rows, write_rows
 from releases import LEVELS, release_build, release_prefix
+from replies import refusal
 from stock import stock_trees, trees_of, write
-from wire import ReplyError
 
 EXIT_DATA_DIR = 2
 NEW = [("SELECT", 1), ("MOVE", "k", 1), ("SWAPDB", 0, 1), ("COPY", "k", "l", "DB", 2), ("GETBIT", "k", 1),
@@ -33,16 +35,6 @@ def old_cluster(version):
     return c
 
 
-def lead(c, node):
-    def led():
-        leader = c.leader()
-        if leader not in (None, node):
-            leader.call("MEMBER", "TRANSFER", node.id)
-        return c.leader() is node
-
-    wait_for(led, 15, "%s leads" % node)
-
-
 def swap(c, load, node, prefix, how=signal.SIGTERM, **settings):
     """Another program on the same directory; then work goes on under it, and under another node."""
     node.kill(how)
@@ -52,18 +44,6 @@ def swap(c, load, node, prefix, how=signal.SIGTERM, **settings):
     for leader in (node, c.nodes[node.id % 3]):
         lead(c, leader)
         load.wait_going_on(c.nodes, time.monotonic())
-
-
-def refusal(node, *words):
-    try:
-        node.call(*words)
-    except ReplyError as e:
-        return str(e)
-    return ""
-
-
-def wait_level(c, level):
-    wait_for(lambda: all(n.info()["feature_level"] == str(level) for n in c.up()), 15, "feature level %d" % level)
 
 
 def wait_held(node, by, level=1):

@@ -10,10 +10,9 @@ from cluster import Cluster, expect, wait_for
 from job_stock import CENTURY, ORDER, job_holdings, stock_jobs
 from logins import says
 from members import pairs
+from recovery import kill_all, recovered
+from short_log import SMALL, cut_log, write_keys
 from stock import BINARY, write
-from test_catchup import cut_log, write_keys
-from test_install import SETTINGS
-from test_recover import kill_all, recovered
 
 COUNT = 15  # Of the queues, workflows, schedules and claims of stock_jobs().
 
@@ -183,7 +182,7 @@ def test_restore_and_recover():
 
 
 def test_jobs_survive_flushall_a_snapshot_and_a_restart():
-    with Cluster(**dict(SETTINGS, snapshot_bytes_per_s="1g")) as c:
+    with Cluster(**dict(SMALL, snapshot_bytes_per_s="1g")) as c:
         away = c.followers()[0]
         away.kill()
         leader = c.wait_leader()

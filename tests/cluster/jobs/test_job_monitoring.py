@@ -3,59 +3,10 @@ import json
 import signal
 
 from cluster import expect, wait_for
-from test_metrics import Scraped, get, samples
-from wire import ReplyError
-
-EXPOSED = dict(expose_job_names="yes", expose_job_errors="yes")
-HOUR_MS = 3600000
-
-
-def fields(reply):
-    return {key.decode(): value for key, value in zip(reply[::2], reply[1::2])}
-
-
-def run_all(w, commands):
-    errors = [reply for reply in w.pipeline(commands) if isinstance(reply, ReplyError)]
-    expect(not errors, "errors: %s", errors[:3])
-
-
-def open_session(w, name="worker"):
-    return w.call("SESSION", "OPEN", "TTL", HOUR_MS, "NAME", name)
-
-
-def end_job(w, queue, verb, *options):
-    """Take the next job, and complete it or fail it."""
-    job = fields(w.call("QUEUE", "TAKE", queue, open_session(w)))
-    w.call("QUEUE", verb, queue, job["id"], job["token"], *options)
-
-
-def kill_job(w, queue, reason, *options):
-    w.call("QUEUE", "PUT", queue, "secret payload", "PRIORITY", 1, *options)
-    end_job(w, queue, "FAIL", reason, "DEAD")
-
-
-def start_workflow(w, name, session, steps):
-    """Start a run and complete these steps. Returns the name and the token."""
-    run = (name, fields(w.call("WORKFLOW", "START", name, session))["token"])
-    run_all(w, [command for i, step in enumerate(steps, 1) for command in
-                [("WORKFLOW", "STEP", *run, i, step), ("WORKFLOW", "COMPLETE", *run, i, "RESULT", "secret result")]])
-    return run
-
-
-def stop_workflow(w, name, steps):
-    """Interrupt a run in its last step."""
-    session = open_session(w)
-    run = start_workflow(w, name, session, steps[:-1])
-    w.call("WORKFLOW", "STEP", *run, len(steps), steps[-1], "IFINTERRUPTED", "STOP")
-    w.call("WORKFLOW", "CHECKPOINT", *run, len(steps), "secret checkpoint")
-    w.call("SESSION", "CLOSE", session)
-
-
-def create_one_of_each(w, name, reason):
-    kill_job(w, name, reason, "ID", name)
-    stop_workflow(w, name, ["build", name])
-    w.call("WORKFLOW", "ABORT", *start_workflow(w, "failed", open_session(w), []), reason)
-    w.call("SCHEDULE", "SET", name, "@yearly", name, "PAYLOAD", "secret payload")
+from job_states import EXPOSED, create_one_of_each, end_job, kill_job, stop_workflow
+from replies import fields, run_all
+from sessions import HOUR_MS, open_session
+from web import Scraped, get, samples
 
 
 def panels(node):

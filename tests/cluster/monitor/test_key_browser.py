@@ -6,9 +6,8 @@ from browser import Browser
 from certs import TlsCluster
 from cluster import expect, free_ports, wait_for
 from releases import release_prefix
-from test_metrics import Scraped
-from test_page import HOUR_MS, MARKUP, contend
-from test_web_login import PASSWORD, Protected, n_logins
+from sessions import HOUR_MS, contend
+from web import MARKUP, PASSWORD, Protected, Scraped, n_logins
 from wire import encode
 
 ODD = MARKUP.encode() + "\u202e€&=%#\\ ".encode() + b"\xff\0"

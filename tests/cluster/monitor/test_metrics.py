@@ -1,55 +1,11 @@
 """What machines may ask a node: /metrics, /livez and /readyz, and that they agree with INFO."""
 import http.client
-import re
 import signal
 import socket
 import time
 
 from cluster import PATIENCE, Cluster, expect, free_ports, wait_for
-
-SAMPLE = re.compile(r'^[a-z_]+(\{[a-z]+="[^"]*"(,[a-z]+="[^"]*")*\})? [0-9.]+$')
-
-
-def get(port, path, method="GET", body=None):
-    conn = http.client.HTTPConnection("127.0.0.1", port, timeout=10 * PATIENCE)
-    try:
-        conn.request(method, path, body)
-        reply = conn.getresponse()
-        return reply.status, reply.read().decode()
-    finally:
-        conn.close()
-
-
-def samples(port):
-    """name and labels -> value, after a look at the form of every line."""
-    status, text = get(port, "/metrics")
-    expect(status == 200, "/metrics: %d", status)
-    typed, found = set(), {}
-    for line in text.splitlines():
-        if line.startswith("# TYPE "):
-            name = line.split()[2]
-            expect(name not in typed, "%s is declared twice", name)
-            typed.add(name)
-        elif not line.startswith("# HELP "):
-            expect(SAMPLE.match(line), "no sample: %s", line)
-            key, value = line.rsplit(" ", 1)
-            name = key.split("{")[0]
-            expect(name in typed or re.sub("_(bucket|sum|count)$", "", name) in typed, "%s has no type", name)
-            found[key] = float(value)
-    return found
-
-
-class Scraped(Cluster):
-    """A cluster whose nodes listen for scrapers."""
-
-    def make_nodes(self, n):
-        nodes = super().make_nodes(n)
-        for node, port in zip(nodes, free_ports(n)):
-            node.http = port
-            arguments = node.arguments
-            node.arguments = lambda arguments=arguments, port=port, **settings: arguments(
-                metrics_listen="127.0.0.1:%d" % port, **settings)
-        return nodes
+from web import Scraped, get, samples
 
 
 def test_numbers_of_all_nodes():

@@ -4,12 +4,11 @@ import signal
 
 from browser import Browser
 from cluster import expect, wait_for
+from job_states import EXPOSED, create_one_of_each
 from releases import release_prefix
-from test_job_monitoring import EXPOSED, create_one_of_each
-from test_metrics import Scraped, get
+from sessions import HOUR_MS, contend, session, waiter
+from web import MARKUP, Scraped, get
 
-MARKUP = "<img/src=x/onerror=alert(1)>"
-HOUR_MS = 3600000
 NOTED = dict(slowlog_log_slower_than=0, request_timeout_ms=60000)  # Every request is slow, and none is given up.
 
 
@@ -19,23 +18,6 @@ def now(node):
 
 def wait_now(node, condition, what):
     return wait_for(lambda: condition(seen := now(node)) and seen, 30, what)
-
-
-def session(node, name):
-    return node.call("SESSION", "OPEN", "TTL", HOUR_MS, "NAME", name, timeout=90)
-
-
-def waiter(node, name, *words):
-    w = node.wire(90)
-    w.call("CLIENT", "SETNAME", name)
-    w.send(*words)
-    return w
-
-
-def contend(node, lock, holder, other):
-    """The connection of the other, who waits."""
-    node.call("LOCK", "ACQUIRE", lock, session(node, holder), timeout=90)
-    return waiter(node, other, "LOCK", "ACQUIRE", lock, session(node, other), "WAIT", HOUR_MS)
 
 
 def slow_at(seen, command):

@@ -10,11 +10,10 @@ import time
 from certs import TlsCluster, run
 from cluster import HOLDFAST, Failed, expect, free_ports, wait_for
 from faults.network import own_network
-from releases import release_prefix
 from faults.switch import SwitchedCluster
-from test_heal import SETTINGS as SHORT_LOG
-from test_heal import fill
-from test_metrics import Scraped, get
+from releases import release_prefix
+from state_file import SETTINGS as SHORT_LOG, fill
+from web import Scraped, get
 
 PASSWORD = "canary-password"
 

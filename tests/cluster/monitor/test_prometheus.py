@@ -9,10 +9,9 @@ import tempfile
 import urllib.parse
 
 import yaml
-
 from cluster import TOP, Unavailable, die_with_parent, expect, free_ports, wait_for
-from test_job_monitoring import kill_job
-from test_metrics import Scraped, get, samples
+from job_states import kill_job
+from web import Scraped, get, samples
 
 ALERTS = pathlib.Path(TOP, "deploy/monitoring/alerts.yml")
 DASHBOARD = pathlib.Path(TOP, "deploy/monitoring/dashboard.json")

@@ -11,17 +11,8 @@ import sys
 
 from certs import Authority, TlsCluster
 from cluster import HARNESS, PATIENCE, Cluster, Unavailable, expect, free_ports, wait_for
-from test_metrics import Scraped
+from web import PASSWORD, Protected, Scraped, n_logins
 from wire import encode
-
-PASSWORD = "the-password"
-
-
-class Protected(Scraped):
-    login = (PASSWORD,)
-
-    def __init__(self, n=1, **settings):
-        super().__init__(n, requirepass=PASSWORD, **settings)
 
 
 class Tab:
@@ -73,10 +64,6 @@ def expect_equal(got, wanted):
 
 def expect_error(reply, code):
     expect(reply.startswith(b"-%s " % code.encode()), "expected %s: %r", code, reply[:300])
-
-
-def n_logins(node):
-    return node.call("CLIENT", "LIST").count(b" name=web-ui ")
 
 
 def test_a_login_reads_with_the_permissions_of_its_user():

@@ -2,26 +2,10 @@
 import time
 
 from cli import holdfast
-from cluster import Cluster, expect, wait_for
+from cluster import Cluster, expect
 from load import GOING_ON_WITHIN_S, Load
+from short_log import SMALL, cut_log, write_keys
 from stock import stock_trees, trees_of
-
-SMALL = dict(segment_bytes="64k", log_keep_entries=50, log_keep_bytes="64k", checkpoint_bytes="1m", flush_interval_ms=20)
-BATCH = 200
-
-
-def write_keys(node, first, n, size=100):
-    with node.wire() as w:
-        for start in range(first, first + n, BATCH):
-            commands = [("SET", "key:%d" % i, "%d:" % i + "x" * size) for i in range(start, min(start + BATCH, first + n))]
-            for reply in w.pipeline(commands):
-                expect(reply == "OK", "SET answered %r", reply)
-
-
-def cut_log(leader):
-    """Whoever lacks any of what was written so far needs a snapshot afterwards."""
-    written = int(leader.info()["applied_index"])
-    wait_for(lambda: write_keys(leader, 0, 50) or int(leader.info()["first_index"]) > written, 20, "the log to be cut")
 
 
 def test_catches_up_from_log():

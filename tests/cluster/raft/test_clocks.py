@@ -3,24 +3,14 @@ session ends, no lock changes hands."""
 import random
 import time
 
-from clocks import Clock
-from cluster import PATIENCE, SEED, Cluster, expect, wait_for
+from clocks import ClockCluster
+from cluster import PATIENCE, SEED, expect, wait_for
+from expiry import CLOCK_GRAIN_S, LATE_S, watch_until_gone
 from load import GOING_ON_WITHIN_S, Load
-from test_ttl import CLOCK_GRAIN_S, LATE_S, watch_until_gone
+from sessions import sessions
 
 JUMPS_S = (3 * 3600, -5 * 3600, 400 * 86400, 0, -7)
 TTL_MS = 2500
-
-
-class ClockCluster(Cluster):
-    def start(self):
-        self.clocks = {n.id: Clock(n) for n in self.nodes}
-        return super().start()
-
-    def jump(self, node, ahead_s):
-        """Set its clock, and see that the node itself has it from there."""
-        self.clocks[node.id].set(ahead_s)
-        wait_for(lambda: abs(int(node.call("TIME")[0]) - time.time() - ahead_s) < 2, 10, "%s to be %d s ahead" % (node, ahead_s))
 
 
 def jump_about(c, chance, until):
@@ -65,11 +55,6 @@ def test_what_lives_by_time():
         for w in wires:
             w.close()
     return "%d jumps and more; a key with %.1f s to live was gone after %.3f s" % (jumps, TTL_MS / 1000, gone - sent)
-
-
-def sessions(asked):
-    """The ids of all that there are, by a node or a connection."""
-    return [dict(zip(s[::2], s[1::2]))[b"id"] for s in asked.call("SESSION", "LIST")]
 
 
 def test_jumps_and_a_new_leader():

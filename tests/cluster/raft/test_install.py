@@ -5,9 +5,9 @@ import signal
 import subprocess
 
 from cluster import Cluster, Unavailable, expect, wait_for
-from members import members
 from faults.switch import SwitchedCluster
-from test_catchup import cut_log, write_keys
+from members import members
+from short_log import cut_log, write_keys
 
 EXIT_DISK = 4
 # The log is cut soon, so that who was away needs a snapshot.

@@ -2,21 +2,14 @@
 import os
 import shutil
 import signal
-import sqlite3
 
+from cli import tool
 from cluster import PATIENCE, Cluster, expect, free_ports, wait_for
 from members import insist, wait_voters
+from state_file import ROWS, SETTINGS, VALUE, copy_of, damage_row, expect_all, fill, healed, state_of, stop
 from wire import Lost, ReplyError
-from test_ctl import tool
-from test_heal import ROWS, SETTINGS, VALUE, damage_row, expect_all, fill, healed, state_of, stop
 
 EXIT_DATA_DIR = 2
-
-
-def copy_of(node, path):
-    db = sqlite3.connect(state_of(node))
-    db.execute("VACUUM INTO ?", (path,))
-    db.close()
 
 
 def read_all(node):

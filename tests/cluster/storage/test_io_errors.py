@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from cluster import BUILD, Cluster, Unavailable, expect, wait_for
-from test_heal import stop
+from state_file import stop
 
 EXIT_DISK, EXIT_OUTPUT = 4, 7
 LOOKUPS = "%%stat,openat,getdents64,?access,faccessat,?faccessat2"

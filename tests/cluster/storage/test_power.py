@@ -9,7 +9,7 @@ import time
 from cluster import PATIENCE, SEED, Failed, expect, wait_for
 from faults.disks import DiskCluster, mounted
 from load import GOING_ON_WITHIN_S, Load, counter
-from test_heal import scrubbed
+from state_file import scrubbed
 from wire import Lost, ReplyError
 
 EXIT_DISK = 4

@@ -4,11 +4,11 @@ import json
 import os
 import shutil
 
+from cli import tool
 from cluster import Cluster, expect, wait_for
 from faults.disks import DiskCluster
 from releases import release_prefix
-from test_ctl import tool
-from test_heal import ROWS, SETTINGS, expect_all, fill, healed, state_of, stop
+from state_file import ROWS, SETTINGS, expect_all, fill, healed, state_of, stop
 
 EXIT_DATA_DIR, EXIT_INPUT = 2, 8
 

@@ -10,32 +10,13 @@ from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from load import Load
 from members import wait_voters
+from recovery import kill_all, recovered
 from released import HERE, ROWS, alike
 from stock import holdings, read, small_disk, stock, write
 
 EXIT_DATA_DIR = 2
 SMALL = dict(segment_bytes="64k")
 FORGETFUL = dict(SMALL, log_keep_entries=0)
-
-
-def kill_all(c):
-    for n in c.up():
-        n.pause()
-    for n in c.nodes:
-        if n.alive():
-            n.process.kill()
-            n.paused = False
-            n.wait_exit()
-
-
-def recovered(c, *copies, ids=(7,)):
-    """The new nodes, of which the first runs; and what was said."""
-    nodes = [c.newcomer(i) for i in ids]
-    members = ",".join("%d=%s" % (n.id, n.peer_address()) for n in nodes)
-    said = answer(c, "recover", "apply", *copies, "--into", nodes[0].dir, "--members", members)
-    nodes[0].start(peer_listen=None)
-    wait_for(lambda: nodes[0].call("DBSIZE") >= 0, 20, "the recovered node to serve")
-    return nodes, said
 
 
 def files_of(node):

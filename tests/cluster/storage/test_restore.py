@@ -5,8 +5,7 @@ import shutil
 
 from cli import holdfast
 from cluster import Cluster, expect, wait_for
-from test_alone import copy_of
-from test_heal import state_of, stop
+from state_file import copy_of, state_of, stop
 
 
 def lose_all_but_a_copy(c):

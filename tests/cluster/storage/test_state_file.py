@@ -5,11 +5,11 @@ import os
 import shutil
 import sqlite3
 
+from cli import tool
 from cluster import Cluster, expect, wait_for
 from faults.disks import DiskCluster
 from releases import release_prefix
-from test_ctl import tool
-from test_heal import scrubbed, state_of, stop
+from state_file import scrubbed, state_of, stop
 
 EXIT_INPUT = 8
 ROWS = 400

@@ -1,0 +1,23 @@
+"""Scripts that reach the limit of a script's work."""
+from cluster import Node, expect
+from wire import ReplyError
+
+# Each byte of ARGV[1] costs one instruction, so the script finds the exact cost of everything else.
+EXACT_COST = """
+local function name(i) return 'key:' .. i end
+redis.call('RPUSH', 'list', 1, 2, 3, cjson.encode({1 / 3, name(2 ^ 55)}))
+redis.call('LINDEX', 'list', 0)
+redis.call('DEL', 'list', 2 ^ 55)
+local s = ('x'):rep(2e4)
+for i = 1, 2490 do tonumber(s) end
+tonumber(ARGV[1])
+"""
+
+
+def succeeds(node: Node, *args: object) -> bool:
+    try:
+        node.call("EVAL", *args)
+    except ReplyError as e:
+        expect("script stopped" in str(e), "%s", e)
+        return False
+    return True
