@@ -1,7 +1,8 @@
 """run.py [-l] [-j N] [-d DIR] [NAME...] - run the functions test_* of test_*.py under tests/cluster or DIR, N at a time (1).
 
 NAME is a part of file.function; without any, all are run except those whose names end in _slow. A final $ in NAME
-matches the end. -l lists them. Most of their time they wait, so N may be what the machine has of processors.
+matches the end. A NAME with a slash, such as raft/, selects the tests of that directory, except the slow ones.
+-l lists them. Most of their time they wait, so N may be what the machine has of processors.
 The environment: HOLDFAST_BUILD is the build folder (build), HOLDFAST_PATIENCE stretches waits on
 slow machines, HOLDFAST_KEEP keeps a failed test's files. The last line is the summary: N passed, N failed, N skipped.
 If CI is set, a skipped test fails unless expected_skips.txt lists it."""
@@ -26,8 +27,10 @@ EXPECTED_SKIPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "expec
 SEGMENT_BYTES = "8m"
 
 
-def is_chosen(name: str, parts: list[str]) -> bool:
-    return any(part in name + "$" for part in parts) if parts else not name.endswith("_slow")
+def is_chosen(name: str, path: str, parts: list[str]) -> bool:
+    directories = tuple("/" + os.path.normpath(part).lstrip("/") for part in parts if "/" in part)
+    is_in_scope = not parts or os.path.dirname(path).endswith(directories)
+    return is_in_scope and not name.endswith("_slow") or any(part in name + "$" for part in parts)
 
 
 def collect(directory, names):
@@ -36,9 +39,11 @@ def collect(directory, names):
         if os.path.dirname(path) not in sys.path:
             sys.path.append(os.path.dirname(path))
         module = importlib.import_module(os.path.basename(path)[:-3])
+        if module.__file__ != path:
+            sys.exit("run.py: %s and %s have the same name: rename one" % (module.__file__, path))
         for name, function in vars(module).items():
             full = "%s.%s" % (module.__name__[5:], name[5:])
-            if name.startswith("test_") and callable(function) and is_chosen(full, names):
+            if name.startswith("test_") and callable(function) and is_chosen(full, path, names):
                 tests.append((full, function))
     return tests
 
