@@ -136,7 +136,7 @@ void notify_cleared(struct family *f, bool all)
 }
 
 /* How many hear it is no part of the state: where the answer could become one, inside ONCE or a script, it is 0. */
-void notify_publish(struct family *f, const struct command *c)
+static void notify_publish(struct family *f, const struct command *c)
 {
     const struct feed_item item = {.kind = FEED_MESSAGE,
                                    .is_shard = c->op == OP_SPUBLISH,
@@ -148,3 +148,9 @@ void notify_publish(struct family *f, const struct command *c)
         feed_put(f->feed, &item);
     outcome_int(f->out, counts ? f->feed->receivers(f->feed->ctx, c->args[0], item.is_shard) : 0);
 }
+
+const struct op_row notify_ops[] = {
+    {OP_PUBLISH, notify_publish, 2, 2, 0, ANY_KIND, 0},
+    {OP_SPUBLISH, notify_publish, 2, 2, 0, ANY_KIND, 0},
+    {0},
+};

@@ -14,7 +14,6 @@ void notify_moved(struct family *f, const struct command *c);
 void notify_set_past(struct family *f, struct bytes key);
 /* The keys of the database are gone, or of all. */
 void notify_cleared(struct family *f, bool all);
-void notify_publish(struct family *f, const struct command *c);
 /* Events that are named by the end of the list. */
 const char *notify_name_push(const struct command *c, struct bytes key);
 const char *notify_name_pop(const struct command *c, struct bytes key);

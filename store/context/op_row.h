@@ -24,9 +24,13 @@ enum op_trait {
 };
 
 #define ANY_KIND (-1)
+#define ARGS_ANY UINT32_MAX
 
+/* A file with ops ends with an array of their rows, terminated by {0}. store/ops/op_table.c collects these arrays. */
 struct op_row {
-    void (*run)(struct family *f, const struct command *c); /* NULL: there is no such op. */
+    enum command_op op;
+    /* Appends exactly one outcome. It may rely on the counts of args and nums below. NULL: there is no such op. */
+    void (*run)(struct family *f, const struct command *c);
     uint32_t args_min, args_max;
     uint8_t nums_min;
     int8_t kind; /* The enum value_kind that args[0] must hold, if anything; ANY_KIND: `run` looks itself. */

@@ -175,7 +175,7 @@ static bool trash_one(struct family *f, struct bytes key)
 }
 
 /* The leader may name many at once: the first few get their turn, the others are due still. */
-void parts_trash_due(struct family *f, const struct command *c)
+static void parts_trash_due(struct family *f, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++) {
@@ -216,3 +216,8 @@ size_t parts_bytes(const struct row *row)
     size_t bytes = h.bytes + head * h.n;
     return bytes + PARTS_ROW_BYTES * (bytes / part + 1);
 }
+
+const struct op_row parts_ops[] = {
+    {OP_TRASH_DUE, parts_trash_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    {0},
+};

@@ -69,6 +69,3 @@ void parts_delete(struct family *f, uint64_t id, uint64_t number);
 const char *parts_encoding(const struct row *row);
 /* About what they take in memory. */
 size_t parts_bytes(const struct row *row);
-
-/* For the table of ops. */
-void parts_trash_due(struct family *f, const struct command *c);

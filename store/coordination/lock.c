@@ -220,7 +220,7 @@ static bool is_sound(const struct command *c)
     return permits && c->args[0].len > 0 && c->args[0].len <= LOCK_NAME_BYTES_MAX;
 }
 
-void lock_acquire(struct family *f, const struct command *c)
+static void lock_acquire(struct family *f, const struct command *c)
 {
     struct lock l;
     if (!is_sound(c)) {
@@ -270,7 +270,7 @@ static int64_t release(struct family *f, struct lock *l, uint64_t session, uint6
     return 1;
 }
 
-void lock_release(struct family *f, const struct command *c)
+static void lock_release(struct family *f, const struct command *c)
 {
     struct lock l;
     uint64_t session = (uint64_t)c->nums[0];
@@ -282,7 +282,7 @@ void lock_release(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void lock_extend(struct family *f, const struct command *c)
+static void lock_extend(struct family *f, const struct command *c)
 {
     struct lock l;
     struct lock_record r;
@@ -320,7 +320,7 @@ void lock_leave(struct family *f, const struct command *c)
     outcome_int(f->out, found);
 }
 
-void lock_break(struct family *f, const struct command *c)
+static void lock_break(struct family *f, const struct command *c)
 {
     struct lock l;
     if (!lock_open(f, c->args[0], &l))
@@ -366,7 +366,7 @@ static bool due_one(struct family *f, struct bytes name)
     return changed;
 }
 
-void lock_due(struct family *f, const struct command *c)
+static void lock_due(struct family *f, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++)
@@ -399,7 +399,7 @@ static void refuse_stale(struct family *f, const struct lock *l)
     outcome_refusal(f->out, REFUSAL_STALE_TOKEN, detail, len);
 }
 
-void lock_guard(struct family *f, const struct command *c)
+static void lock_guard(struct family *f, const struct command *c)
 {
     struct lock l;
     bool current = false;
@@ -503,7 +503,7 @@ static void put_records(struct family *f, const struct lock *l, const char *name
         put_record(f, &r);
 }
 
-void lock_info(struct family *f, const struct command *c)
+static void lock_info(struct family *f, const struct command *c)
 {
     struct lock l;
     if (!lock_load(f, c->args[0], &l))
@@ -551,7 +551,7 @@ static bool list_one(void *ctx, const struct row *row)
     return !out->failed;
 }
 
-void lock_list(struct family *f, const struct command *c)
+static void lock_list(struct family *f, const struct command *c)
 {
     struct listing list = {.f = f, .glob = c->args[0], .sees_all = users_caller_sees_all(f)};
     size_t at = f->out->len;
@@ -559,3 +559,16 @@ void lock_list(struct family *f, const struct command *c)
     rows_walk_in(f->rows, SPACE_LOCKS, 0, list_one, &list);
     outcome_array_recount(f->out, at, list.n);
 }
+
+const struct op_row lock_ops[] = {
+    {OP_LOCK_ACQUIRE, lock_acquire, 1, 1, 6, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_RELEASE, lock_release, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_EXTEND, lock_extend, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_BREAK, lock_break, 3, 3, 0, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_LOCK_LEAVE, lock_leave, 1, 1, 2, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
+    {OP_GUARD, lock_guard, 2, 2, 1, ANY_KIND, TRAIT_FRAME},
+    {OP_LOCK_DUE, lock_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    {OP_LOCK_INFO, lock_info, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    {OP_LOCK_LIST, lock_list, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    {0},
+};

@@ -33,13 +33,5 @@ void lock_drop_session(struct family *f, struct bytes name, uint64_t session);
 /* The row of a record of a spread lock has expired: removes that holder or waiter. */
 void lock_expire_record(struct family *f, struct bytes name, uint64_t token);
 
-/* For the table of ops. */
-void lock_acquire(struct family *f, const struct command *c);
-void lock_release(struct family *f, const struct command *c);
-void lock_extend(struct family *f, const struct command *c);
-void lock_break(struct family *f, const struct command *c);
+/* OP_LOCK_LEAVE. */
 void lock_leave(struct family *f, const struct command *c);
-void lock_guard(struct family *f, const struct command *c);
-void lock_due(struct family *f, const struct command *c);
-void lock_info(struct family *f, const struct command *c);
-void lock_list(struct family *f, const struct command *c);

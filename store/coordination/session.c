@@ -235,7 +235,7 @@ static uint64_t next_session_id(const struct family *f)
     return *f->revision + 1 + f->identity % SESSION_ID_OFFSETS;
 }
 
-void session_open(struct family *f, const struct command *c)
+static void session_open(struct family *f, const struct command *c)
 {
     struct session_key key;
     uint8_t value[AT_NAME + SESSION_NAME_BYTES_MAX + OWNER_HEAD_BYTES + USER_NAME_BYTES_MAX];
@@ -272,7 +272,7 @@ bool session_times(struct rows *rows, uint64_t id, uint64_t *ret_ttl_ms, uint64_
     return true;
 }
 
-void session_keepalive(struct family *f, const struct command *c)
+static void session_keepalive(struct family *f, const struct command *c)
 {
     struct session_key key;
     const struct row *row = session_demand(f, (uint64_t)c->nums[0], &key);
@@ -319,7 +319,7 @@ uint32_t session_lock_count(const struct row *row)
     return session_parse(row).n_locks;
 }
 
-void session_close(struct family *f, const struct command *c)
+static void session_close(struct family *f, const struct command *c)
 {
     struct session_key key;
     const struct row *row = session_demand(f, (uint64_t)c->nums[0], &key);
@@ -343,7 +343,7 @@ static bool expire_one(struct family *f, struct bytes key, struct bytes version)
     return false;
 }
 
-void session_expired(struct family *f, const struct command *c)
+static void session_expired(struct family *f, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i + 1 < c->n_args; i += 2)
@@ -662,7 +662,7 @@ uint64_t session_version(struct rows *rows, uint64_t id, int64_t *ret_ttl_ms)
 }
 
 /* Forgotten, it may be asked again, and runs anew: it has left nothing behind. */
-void session_once_leave(struct family *f, const struct command *c)
+static void session_once_leave(struct family *f, const struct command *c)
 {
     struct session_key key;
     size_t at, end;
@@ -693,7 +693,7 @@ static void refuse_past(struct family *f, uint64_t upto)
     outcome_refusal(f->out, REFUSAL_SERIAL_PAST, detail, number_write_int(detail, (int64_t)upto));
 }
 
-void session_once(struct family *f, const struct command *c)
+static void session_once(struct family *f, const struct command *c)
 {
     struct session_key key;
     struct answer a;
@@ -758,7 +758,7 @@ static void put_lock_names(struct family *f, uint64_t id, const struct session *
         outcome_bulk(f->out, lock_at(at).base, lock_at(at).len);
 }
 
-void session_info(struct family *f, const struct command *c)
+static void session_info(struct family *f, const struct command *c)
 {
     struct session_key key;
     uint64_t id = (uint64_t)c->nums[0];
@@ -797,7 +797,7 @@ static bool list_one(void *ctx, const struct row *row)
     return family_step(l->f, WORK_ROW_WALKED);
 }
 
-void session_list(struct family *f, const struct command *c)
+static void session_list(struct family *f, const struct command *c)
 {
     (void)c;
     struct listing l = {.f = f, .sees_all = users_caller_sees_all(f)};
@@ -806,3 +806,15 @@ void session_list(struct family *f, const struct command *c)
     rows_walk_in(f->rows, SPACE_SESSIONS, 0, list_one, &l);
     outcome_array_recount(f->out, at, l.n);
 }
+
+const struct op_row session_ops[] = {
+    {OP_SESSION_OPEN, session_open, 1, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    {OP_SESSION_KEEPALIVE, session_keepalive, 0, 0, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    {OP_SESSION_CLOSE, session_close, 0, 0, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE},
+    {OP_SESSION_EXPIRED, session_expired, 2, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    {OP_ONCE, session_once, 1, 1, 3, ANY_KIND, TRAIT_ALONE | TRAIT_FRAME},
+    {OP_ONCE_LEAVE, session_once_leave, 1, 1, 3, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
+    {OP_SESSION_INFO, session_info, 0, 0, 1, ANY_KIND, TRAIT_READS},
+    {OP_SESSION_LIST, session_list, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    {0},
+};

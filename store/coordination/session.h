@@ -35,13 +35,3 @@ uint64_t session_version(struct rows *rows, uint64_t id, int64_t *ret_ttl_ms);
 uint32_t session_lock_count(const struct row *row);
 /* Append its name as an outcome, "" when there is no such session. */
 void session_put_name(struct family *f, uint64_t id);
-
-/* For the table of ops. */
-void session_open(struct family *f, const struct command *c);
-void session_keepalive(struct family *f, const struct command *c);
-void session_close(struct family *f, const struct command *c);
-void session_expired(struct family *f, const struct command *c);
-void session_once(struct family *f, const struct command *c);
-void session_once_leave(struct family *f, const struct command *c);
-void session_info(struct family *f, const struct command *c);
-void session_list(struct family *f, const struct command *c);

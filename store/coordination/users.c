@@ -168,7 +168,7 @@ static void note_change(struct family *f)
         put(f, bytes_of_text(USER_DEFAULT), u.text, u.narrowed, 0);
 }
 
-void users_set(struct family *f, const struct command *c)
+static void users_set(struct family *f, const struct command *c)
 {
     struct user old;
     struct user_draft draft;
@@ -192,7 +192,7 @@ void users_set(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
-void users_delete(struct family *f, const struct command *c)
+static void users_delete(struct family *f, const struct command *c)
 {
     struct user u;
     int64_t n = 0;
@@ -203,3 +203,9 @@ void users_delete(struct family *f, const struct command *c)
         note_change(f);
     outcome_int(f->out, n);
 }
+
+const struct op_row users_ops[] = {
+    {OP_USER_SET, users_set, 2, 2, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS},
+    {OP_USER_DEL, users_delete, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_USERS},
+    {0},
+};

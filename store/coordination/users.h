@@ -13,7 +13,3 @@ bool users_stamp_holds(struct rows *rows, struct bytes stamp, enum refusal *ret_
 /* May a reply show the caller details of this key or lock? Of every key? Always true below feature level 3. */
 bool users_caller_sees(const struct family *f, struct bytes name);
 bool users_caller_sees_all(const struct family *f);
-
-/* For the table of ops. */
-void users_set(struct family *f, const struct command *c);
-void users_delete(struct family *f, const struct command *c);

@@ -83,7 +83,7 @@ void wait_serve(struct family *f)
 
 /* ---- Taking ---- */
 
-void wait_take(struct family *f, const struct command *c)
+static void wait_take(struct family *f, const struct command *c)
 {
     struct waiter w;
     uint64_t token = (uint64_t)c->nums[0];
@@ -261,7 +261,7 @@ static bool due_one(struct family *f, struct bytes key)
     return true;
 }
 
-void wait_due(struct family *f, const struct command *c)
+static void wait_due(struct family *f, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++)
@@ -277,3 +277,11 @@ enum wait_standing wait_standing(struct rows *rows, uint64_t token, int64_t *ret
     *ret_until_ms = row->expire_ms;
     return row->value[AT_OFFERED] != 0 ? WAIT_OFFERED : WAIT_QUEUED;
 }
+
+const struct op_row wait_ops[] = {
+    {OP_WAIT_TAKE, wait_take, 0, 1, 1, ANY_KIND,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER | TRAIT_ELEMENTS, .event = "lpop"},
+    {OP_WAIT_LEAVE, wait_leave, 0, 1, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_ALONE | TRAIT_NO_USER},
+    {OP_WAIT_DUE, wait_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    {0},
+};

@@ -67,7 +67,5 @@ enum wait_standing { WAIT_GONE, WAIT_QUEUED, WAIT_OFFERED };
 /* ret_until_ms: until when on the replicated clock, ROW_NO_EXPIRY for ever; untouched when it is gone. */
 enum wait_standing wait_standing(struct rows *rows, uint64_t token, int64_t *ret_until_ms);
 
-/* For the table of ops. */
-void wait_take(struct family *f, const struct command *c);
+/* OP_WAIT_LEAVE. */
 void wait_leave(struct family *f, const struct command *c);
-void wait_due(struct family *f, const struct command *c);

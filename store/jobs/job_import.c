@@ -149,7 +149,7 @@ static bool import_all(struct import *im, const struct command *c)
     return true;
 }
 
-void job_import_op(struct family *f, const struct command *c)
+static void job_import_op(struct family *f, const struct command *c)
 {
     struct import im = {.f = f, .replaces = (c->flags & CMD_NX) == 0};
     load_stage(f, &im.stage);
@@ -159,3 +159,8 @@ void job_import_op(struct family *f, const struct command *c)
         discard_stage(f, &im.stage);
     save_stage(f, &im.stage);
 }
+
+const struct op_row job_import_ops[] = {
+    {OP_JOBS_IMPORT, job_import_op, JOB_ARGS, TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_HEAVY},
+    {0},
+};

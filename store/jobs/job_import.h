@@ -16,5 +16,4 @@ struct job_stage {
     uint8_t refs[QUEUE_TREES][JOB_TREE_REF_BYTES];
 };
 
-void job_import_op(struct family *f, const struct command *c);
 void job_import_timer(struct family *f);

@@ -114,7 +114,7 @@ static void visit_schedules(struct family *f, const struct job_time *t, struct b
     store(f, t, name);
 }
 
-void job_time_op_set(struct family *f, const struct command *c)
+static void job_time_op_set(struct family *f, const struct command *c)
 {
     struct job_time t;
     int64_t offset_ms = c->nums[0];
@@ -141,3 +141,8 @@ void job_time_timer(struct family *f)
     job_key_add(&from, bytes_at(row->value + HEAD_BYTES, row->value_len - HEAD_BYTES));
     visit_schedules(f, &t, job_key_bytes(&from));
 }
+
+const struct op_row job_time_ops[] = {
+    {OP_JOBS_TIME, job_time_op_set, 0, 0, 2, ANY_KIND, TRAIT_ALONE},
+    {0},
+};

@@ -19,7 +19,5 @@ int64_t job_time_confirmed_ms(struct family *f, int64_t provisional_ms);
 /* The timer of a record that is to expire at this Unix time. */
 int64_t job_time_timer_ms(struct family *f, int64_t unix_ms);
 
-/* OP_JOBS_TIME. */
-void job_time_op_set(struct family *f, const struct command *c);
 /* The timer of the shared record, which moves the timers of the schedules after a correction. */
 void job_time_timer(struct family *f);

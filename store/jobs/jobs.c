@@ -110,7 +110,8 @@ static void run_timer(struct family *f, struct bytes key, const struct row *row)
     }
 }
 
-void jobs_op_due(struct family *f, const struct command *c)
+/* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */
+static void jobs_op_due(struct family *f, const struct command *c)
 {
     uint64_t before = f->work.done;
     int64_t n = 0;
@@ -263,3 +264,8 @@ uint64_t jobs_supply(struct family *f, struct bytes encoded)
     }
     return WAKEUP_EVERYBODY;
 }
+
+const struct op_row jobs_ops[] = {
+    {OP_JOBS_DUE, jobs_op_due, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    {0},
+};

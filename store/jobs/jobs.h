@@ -7,6 +7,8 @@
 #include "store/codec/job_args.h"
 #include "store/context/family.h"
 
+#define JOB_ARGS 0, ARGS_ANY, JOB_NUMS, ANY_KIND /* For a struct op_row. jobs_read_args() checks the args. */
+
 /* For "%.*s". */
 #define SHOW(bytes) (int)(bytes).len, (const char *)(bytes).base
 
@@ -39,9 +41,6 @@ int64_t jobs_time_ms(struct family *f);
 
 /* The delay after the n-th failure, counted from 1. It doubles up to max_ms, but is never below first_ms. */
 int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n);
-
-/* OP_JOBS_DUE. A module should return after about a thousand items, with its timer still expired. */
-void jobs_op_due(struct family *f, const struct command *c);
 
 /* ---- Commands ---- */
 

@@ -62,7 +62,7 @@ static int64_t early_ms_of(const struct job_args *a)
     return a->has[ARG_EARLY] ? a->number[ARG_EARLY] : half_ms < EARLY_MS_DEFAULT ? half_ms : EARLY_MS_DEFAULT;
 }
 
-void period_claim_op_due(struct family *f, const struct command *c)
+static void period_claim_op_due(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct period_claim latest;
@@ -90,3 +90,8 @@ void period_claim_timer(struct family *f, struct bytes name)
     jobs_delete_record(f, JOB_KIND_CLAIM, name);
     job_names_remove(f, JOB_KIND_CLAIM, name);
 }
+
+const struct op_row period_claims_ops[] = {
+    {OP_SCHEDULE_DUE, period_claim_op_due, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {0},
+};

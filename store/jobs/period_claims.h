@@ -16,5 +16,4 @@ bool period_claim_load(struct family *f, struct bytes name, struct period_claim 
  * changed, and the error has been replied. */
 bool period_claim_restore(struct family *f, struct bytes name, const struct period_claim *claim);
 
-void period_claim_op_due(struct family *f, const struct command *c);
 void period_claim_timer(struct family *f, struct bytes name);

@@ -56,7 +56,7 @@ static void reply_put(struct family *f, const struct job *job, bool is_new)
     outcome_int(f->out, is_new);
 }
 
-void queue_op_put(struct family *f, const struct command *c)
+static void queue_op_put(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -79,7 +79,7 @@ void queue_op_put(struct family *f, const struct command *c)
     }
 }
 
-void queue_op_put_many(struct family *f, const struct command *c)
+static void queue_op_put_many(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -106,7 +106,7 @@ void queue_op_put_many(struct family *f, const struct command *c)
 
 /* ---- Managing jobs ---- */
 
-void queue_op_cancel(struct family *f, const struct command *c)
+static void queue_op_cancel(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -121,7 +121,7 @@ void queue_op_cancel(struct family *f, const struct command *c)
 }
 
 /* A job that is done stays done, so that its effects happen once. */
-void queue_op_retry(struct family *f, const struct command *c)
+static void queue_op_retry(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -144,7 +144,7 @@ void queue_op_retry(struct family *f, const struct command *c)
     outcome_int(f->out, 1);
 }
 
-void queue_op_remove(struct family *f, const struct command *c)
+static void queue_op_remove(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -163,7 +163,7 @@ void queue_op_remove(struct family *f, const struct command *c)
 
 /* ---- Managing queues ---- */
 
-void queue_op_pause(struct family *f, const struct command *c)
+static void queue_op_pause(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -180,7 +180,7 @@ void queue_op_pause(struct family *f, const struct command *c)
     }
 }
 
-void queue_op_config(struct family *f, const struct command *c)
+static void queue_op_config(struct family *f, const struct command *c)
 {
     static const enum job_arg options[QUEUE_FIELDS] = {
         [QUEUE_ATTEMPTS] = ARG_ATTEMPTS,
@@ -222,7 +222,7 @@ static bool has_too_many_holds(struct job_queue *q)
     return n > DELETED_HOLDS_MAX;
 }
 
-void queue_op_delete(struct family *f, const struct command *c)
+static void queue_op_delete(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -245,3 +245,16 @@ void queue_op_delete(struct family *f, const struct command *c)
         job_queue_delete(&q);
     outcome_int(f->out, exists);
 }
+
+const struct op_row queue_ops[] = {
+    {OP_QUEUE_PUT, queue_op_put, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_QUEUE_PUTMANY, queue_op_put_many, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
+    {OP_QUEUE_CANCEL, queue_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_RETRY, queue_op_retry, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_QUEUE_REMOVE, queue_op_remove, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_PAUSE, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_QUEUE_RESUME, queue_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_CONFIG, queue_op_config, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_HEAVY},
+    {OP_QUEUE_DELETE, queue_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_HEAVY},
+    {0},
+};

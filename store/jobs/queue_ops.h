@@ -3,14 +3,6 @@
 #include "store/jobs/job_queue.h"
 
 /* queue_ops.c: for producers and operators. */
-void queue_op_put(struct family *f, const struct command *c);
-void queue_op_put_many(struct family *f, const struct command *c);
-void queue_op_cancel(struct family *f, const struct command *c);
-void queue_op_retry(struct family *f, const struct command *c);
-void queue_op_remove(struct family *f, const struct command *c);
-void queue_op_pause(struct family *f, const struct command *c);
-void queue_op_config(struct family *f, const struct command *c);
-void queue_op_delete(struct family *f, const struct command *c);
 /* A job with the options of QUEUE PUT, ready for job_queue_add(). */
 void queue_describe_job(struct family *f, const struct job_args *a, struct job *ret);
 /* Creates the queue if it does not exist. False: the error has been replied. */
@@ -19,21 +11,10 @@ bool queue_demand(struct job_queue *q);
 bool queue_demand_job(struct family *f, const struct job_args *a, struct job_queue *ret_queue, struct job *ret);
 
 /* queue_worker_ops.c: for workers, and the other ways in which an attempt ends. */
-void queue_op_take(struct family *f, const struct command *c);
-void queue_op_complete(struct family *f, const struct command *c);
-void queue_op_fail(struct family *f, const struct command *c);
-void queue_op_release(struct family *f, const struct command *c);
-void queue_op_progress(struct family *f, const struct command *c);
 void queue_worker_lost(struct family *f, struct bytes name, struct bytes id);
 void queue_timer(struct family *f, struct bytes name);
 
 /* queue_read_ops.c: reading and waiting. */
-void queue_op_get(struct family *f, const struct command *c);
-void queue_op_wait(struct family *f, const struct command *c);
-void queue_op_batch(struct family *f, const struct command *c);
-void queue_op_jobs(struct family *f, const struct command *c);
-void queue_op_info(struct family *f, const struct command *c);
-void queue_op_list(struct family *f, const struct command *c);
 uint64_t queue_supply(struct family *f, struct job_topic topic);
 /* The reply of QUEUE TAKE. */
 void queue_reply_taken(struct job_queue *q, const struct job *job);

@@ -84,7 +84,7 @@ static void reply_job(struct job_queue *q, const struct job *job, bool is_brief)
     jobs_reply_text(f, "result-type", bytes_of_text(value_type_name(job->result_type)));
 }
 
-void queue_op_get(struct family *f, const struct command *c)
+static void queue_op_get(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -104,7 +104,7 @@ static bool wait_is_over(const struct job *job, uint64_t token)
     return token == 0 ? job_state_is_finished(job->state) : !queue_job_is_held(job, token);
 }
 
-void queue_op_wait(struct family *f, const struct command *c)
+static void queue_op_wait(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -156,7 +156,7 @@ static bool reply_page(struct job_queue *q, const struct job_args *a, struct job
     return false;
 }
 
-void queue_op_jobs(struct family *f, const struct command *c)
+static void queue_op_jobs(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -190,7 +190,7 @@ void queue_op_jobs(struct family *f, const struct command *c)
 /* ---- Batches ---- */
 
 /* QUEUE BATCH and QUEUE WAITBATCH. */
-void queue_op_batch(struct family *f, const struct command *c)
+static void queue_op_batch(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -256,14 +256,14 @@ static bool reply_queue(struct family *f, struct bytes name, const struct job_ar
     return true;
 }
 
-void queue_op_info(struct family *f, const struct command *c)
+static void queue_op_info(struct family *f, const struct command *c)
 {
     struct job_args a;
     if (jobs_read_args(f, c, &a) && !reply_queue(f, a.text[ARG_NAME], &a))
         outcome_nil(f->out);
 }
 
-void queue_op_list(struct family *f, const struct command *c)
+static void queue_op_list(struct family *f, const struct command *c)
 {
     struct job_args a;
     if (jobs_read_args(f, c, &a))
@@ -286,3 +286,14 @@ uint64_t queue_supply(struct family *f, struct job_topic topic)
         return WAKEUP_EVERYBODY;
     return job_queue_available(&q);
 }
+
+const struct op_row queue_read_ops[] = {
+    {OP_QUEUE_WAIT, queue_op_wait, JOB_ARGS, TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    {OP_QUEUE_WAITBATCH, queue_op_batch, JOB_ARGS, TRAIT_FREES_SPACE},
+    {OP_QUEUE_GET, queue_op_get, JOB_ARGS, TRAIT_READS},
+    {OP_QUEUE_BATCH, queue_op_batch, JOB_ARGS, TRAIT_READS},
+    {OP_QUEUE_JOBS, queue_op_jobs, JOB_ARGS, TRAIT_READS},
+    {OP_QUEUE_INFO, queue_op_info, JOB_ARGS, TRAIT_READS},
+    {OP_QUEUE_LIST, queue_op_list, JOB_ARGS, TRAIT_READS},
+    {0},
+};

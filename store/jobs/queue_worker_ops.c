@@ -20,7 +20,7 @@ static void begin_attempt(struct job_queue *q, struct job *job, uint64_t session
     queue_reply_taken(q, job);
 }
 
-void queue_op_take(struct family *f, const struct command *c)
+static void queue_op_take(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -66,7 +66,7 @@ static bool demand_held(struct family *f, const struct command *c, struct job_ar
     return false;
 }
 
-void queue_op_complete(struct family *f, const struct command *c)
+static void queue_op_complete(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -103,7 +103,7 @@ static void fail_attempt(struct job_queue *q, struct job *job, struct bytes reas
         job_queue_requeue(q, job, delay_ms);
 }
 
-void queue_op_fail(struct family *f, const struct command *c)
+static void queue_op_fail(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -116,7 +116,7 @@ void queue_op_fail(struct family *f, const struct command *c)
     outcome_simple(f->out, job_state_name(job.state));
 }
 
-void queue_op_release(struct family *f, const struct command *c)
+static void queue_op_release(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -129,7 +129,7 @@ void queue_op_release(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
-void queue_op_progress(struct family *f, const struct command *c)
+static void queue_op_progress(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct job_queue q;
@@ -197,3 +197,12 @@ void queue_timer(struct family *f, struct bytes name)
         q.due_ms = jobs_after_ms(f, 0);
     job_queue_close(&q);
 }
+
+const struct op_row queue_worker_ops[] = {
+    {OP_QUEUE_TAKE, queue_op_take, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    {OP_QUEUE_COMPLETE, queue_op_complete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    {OP_QUEUE_FAIL, queue_op_fail, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_RELEASE, queue_op_release, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_QUEUE_PROGRESS, queue_op_progress, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {0},
+};

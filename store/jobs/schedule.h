@@ -80,11 +80,3 @@ void schedule_job_id(const struct schedule *s, int64_t slot_s, struct job_name *
 
 /* schedule_timer.c */
 void schedule_timer(struct family *f, struct bytes name);
-
-/* schedule_ops.c: node/server/commands/docs/schedules.md describes the replies. */
-void schedule_op_set(struct family *f, const struct command *c);
-void schedule_op_pause(struct family *f, const struct command *c);
-void schedule_op_delete(struct family *f, const struct command *c);
-void schedule_op_get(struct family *f, const struct command *c);
-void schedule_op_list(struct family *f, const struct command *c);
-void schedule_op_now(struct family *f, const struct command *c);

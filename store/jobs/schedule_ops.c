@@ -41,7 +41,7 @@ static bool has_same_definition(const struct schedule *a, const struct schedule 
     return memcmp(a->fields, b->fields, SCHEDULE_DEFINITION_FIELDS * sizeof *a->fields) == 0;
 }
 
-void schedule_op_set(struct family *f, const struct command *c)
+static void schedule_op_set(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct schedule old, s;
@@ -61,7 +61,7 @@ void schedule_op_set(struct family *f, const struct command *c)
         outcome_int(f->out, 1);
 }
 
-void schedule_op_pause(struct family *f, const struct command *c)
+static void schedule_op_pause(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct schedule s;
@@ -80,7 +80,7 @@ void schedule_op_pause(struct family *f, const struct command *c)
     schedule_store(f, &s);
 }
 
-void schedule_op_delete(struct family *f, const struct command *c)
+static void schedule_op_delete(struct family *f, const struct command *c)
 {
     struct job_args a;
     if (!jobs_read_args(f, c, &a))
@@ -161,14 +161,14 @@ static bool reply_schedule(struct family *f, struct bytes name, const struct job
     return true;
 }
 
-void schedule_op_get(struct family *f, const struct command *c)
+static void schedule_op_get(struct family *f, const struct command *c)
 {
     struct job_args a;
     if (jobs_read_args(f, c, &a) && !reply_schedule(f, a.text[ARG_NAME], &a))
         outcome_nil(f->out);
 }
 
-void schedule_op_list(struct family *f, const struct command *c)
+static void schedule_op_list(struct family *f, const struct command *c)
 {
     struct job_args a;
     if (!jobs_read_args(f, c, &a))
@@ -177,8 +177,19 @@ void schedule_op_list(struct family *f, const struct command *c)
     job_names_reply(f, JOB_KIND_SCHEDULE, &a, reply_schedule);
 }
 
-void schedule_op_now(struct family *f, const struct command *c)
+static void schedule_op_now(struct family *f, const struct command *c)
 {
     (void)c;
     outcome_int(f->out, jobs_time_ms(f));
 }
+
+const struct op_row schedule_ops[] = {
+    {OP_SCHEDULE_SET, schedule_op_set, 0, ARGS_ANY, JOB_NUMS + ZONE_NUMS, ANY_KIND, TRAIT_ALL_OR_NOTHING},
+    {OP_SCHEDULE_PAUSE, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_SCHEDULE_RESUME, schedule_op_pause, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_SCHEDULE_DELETE, schedule_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_SCHEDULE_GET, schedule_op_get, JOB_ARGS, TRAIT_READS},
+    {OP_SCHEDULE_LIST, schedule_op_list, JOB_ARGS, TRAIT_READS},
+    {OP_SCHEDULE_NOW, schedule_op_now, JOB_ARGS, TRAIT_READS},
+    {0},
+};

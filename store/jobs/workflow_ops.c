@@ -48,7 +48,7 @@ static void store_signal(struct workflow *w, const struct job_args *a)
     workflow_add_signal(w, &signal);
 }
 
-void workflow_op_signal(struct family *f, const struct command *c)
+static void workflow_op_signal(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -75,7 +75,7 @@ void workflow_op_signal(struct family *f, const struct command *c)
 
 /* ---- Ending a run ---- */
 
-void workflow_op_cancel(struct family *f, const struct command *c)
+static void workflow_op_cancel(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -91,7 +91,7 @@ void workflow_op_cancel(struct family *f, const struct command *c)
     workflow_wake_job(&w, false);
 }
 
-void workflow_op_delete(struct family *f, const struct command *c)
+static void workflow_op_delete(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -181,7 +181,7 @@ static bool retry_last_step(struct workflow *w)
 }
 
 /* A run that is done stays done, so that its effects happen once. */
-void workflow_op_retry(struct family *f, const struct command *c)
+static void workflow_op_retry(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -211,7 +211,7 @@ static bool can_skip(const struct workflow *w, const struct workflow_step *step)
     return w->run.state != WORKFLOW_DONE && step->state != STEP_DONE && step->state != STEP_SKIPPED;
 }
 
-void workflow_op_skip(struct family *f, const struct command *c)
+static void workflow_op_skip(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -229,3 +229,12 @@ void workflow_op_skip(struct family *f, const struct command *c)
         resume(&w);
     }
 }
+
+const struct op_row workflow_ops[] = {
+    {OP_WORKFLOW_SIGNAL, workflow_op_signal, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_CANCEL, workflow_op_cancel, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_RETRY, workflow_op_retry, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_SKIP, workflow_op_skip, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_DELETE, workflow_op_delete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {0},
+};

@@ -131,7 +131,7 @@ static void reply_signals(struct workflow *w)
     reply_items(w->f->out, &items, n);
 }
 
-void workflow_op_get(struct family *f, const struct command *c)
+static void workflow_op_get(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -173,7 +173,7 @@ static void reply_recent(struct family *f, enum workflow_state state, const stru
     reply_items(out, &items, n);
 }
 
-void workflow_op_list(struct family *f, const struct command *c)
+static void workflow_op_list(struct family *f, const struct command *c)
 {
     struct job_args a;
     if (!jobs_read_args(f, c, &a))
@@ -187,7 +187,7 @@ void workflow_op_list(struct family *f, const struct command *c)
         reply_recent(f, state, &a);
 }
 
-void workflow_op_counts(struct family *f, const struct command *c)
+static void workflow_op_counts(struct family *f, const struct command *c)
 {
     (void)c;
     outcome_map(f->out, WORKFLOW_STATES);
@@ -203,7 +203,7 @@ static bool wait_is_over(const struct workflow *w, uint64_t token)
     return token == 0 ? workflow_state_is_outcome(w->run.state) : !workflow_is_held(w, token);
 }
 
-void workflow_op_wait(struct family *f, const struct command *c)
+static void workflow_op_wait(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -230,3 +230,11 @@ uint64_t workflow_supply(struct family *f, struct job_topic topic)
         return 0;
     return workflow_step(&w, w.run.n_steps, &last) && workflow_step_blocks(&last) ? 0 : WAKEUP_EVERYBODY;
 }
+
+const struct op_row workflow_read_ops[] = {
+    {OP_WORKFLOW_WAIT, workflow_op_wait, JOB_ARGS, TRAIT_FREES_SPACE | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_GET, workflow_op_get, JOB_ARGS, TRAIT_READS},
+    {OP_WORKFLOW_LIST, workflow_op_list, JOB_ARGS, TRAIT_READS},
+    {OP_WORKFLOW_COUNTS, workflow_op_counts, JOB_ARGS, TRAIT_READS},
+    {0},
+};

@@ -64,7 +64,7 @@ static void begin_run(struct workflow *w, const struct job_args *a, uint64_t ses
     workflow_save(w);
 }
 
-void workflow_op_start(struct family *f, const struct command *c)
+static void workflow_op_start(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -172,7 +172,7 @@ static bool advance(struct workflow *w, struct workflow_step *step, const struct
     return is_due || begins;
 }
 
-void workflow_op_step(struct family *f, const struct command *c)
+static void workflow_op_step(struct family *f, const struct command *c)
 {
     static const char *const verbs[STEP_KINDS] = {"runs step", "runs sleep", "waits for"};
     struct job_args a;
@@ -223,7 +223,7 @@ static bool demand_running(struct family *f, const struct command *c, struct job
     return false;
 }
 
-void workflow_op_checkpoint(struct family *f, const struct command *c)
+static void workflow_op_checkpoint(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -237,7 +237,7 @@ void workflow_op_checkpoint(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
-void workflow_op_complete(struct family *f, const struct command *c)
+static void workflow_op_complete(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -250,7 +250,7 @@ void workflow_op_complete(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
-void workflow_op_fail(struct family *f, const struct command *c)
+static void workflow_op_fail(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -265,7 +265,7 @@ void workflow_op_fail(struct family *f, const struct command *c)
 
 /* ---- Ending the hold ---- */
 
-void workflow_op_finish(struct family *f, const struct command *c)
+static void workflow_op_finish(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -283,7 +283,7 @@ void workflow_op_finish(struct family *f, const struct command *c)
     }
 }
 
-void workflow_op_abort(struct family *f, const struct command *c)
+static void workflow_op_abort(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -298,7 +298,7 @@ void workflow_op_abort(struct family *f, const struct command *c)
     outcome_ok(f->out);
 }
 
-void workflow_op_release(struct family *f, const struct command *c)
+static void workflow_op_release(struct family *f, const struct command *c)
 {
     struct job_args a;
     struct workflow w;
@@ -321,3 +321,17 @@ void workflow_op_release(struct family *f, const struct command *c)
         workflow_suspend_job(&w, job_token);
     outcome_ok(f->out);
 }
+
+const struct op_row workflow_worker_ops[] = {
+    {OP_WORKFLOW_START, workflow_op_start, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_STEP, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_CHECKPOINT, workflow_op_checkpoint, JOB_ARGS, TRAIT_ALL_OR_NOTHING},
+    {OP_WORKFLOW_COMPLETE, workflow_op_complete, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_FAIL, workflow_op_fail, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_SLEEP, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_AWAIT, workflow_op_step, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_ANSWERS_VALUES},
+    {OP_WORKFLOW_FINISH, workflow_op_finish, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_ABORT, workflow_op_abort, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {OP_WORKFLOW_RELEASE, workflow_op_release, JOB_ARGS, TRAIT_ALL_OR_NOTHING | TRAIT_FREES_SPACE},
+    {0},
+};

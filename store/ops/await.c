@@ -1,6 +1,6 @@
 /* await.c - WAITFOR's look: is the key as somebody wants it? If not, the answer is a LATER that holds the question, to
  * be asked again by the node that waits, of its own state, whenever the key has changed after the revision told. */
-#include "store/ops/ops.h"
+#include "store/context/family.h"
 
 enum { NUM_MODE, NUM_VERSION, NUM_TIMEOUT };
 
@@ -31,7 +31,7 @@ static void await_answer(struct family *f, const struct row *row)
 }
 
 /* Inside a transaction or another command nothing waits. */
-void await_look(struct family *f, const struct command *c)
+static void await_look(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     if (await_holds(row, c)) {
@@ -51,3 +51,8 @@ void await_look(struct family *f, const struct command *c)
     }
     command_buf_release(&again);
 }
+
+const struct op_row await_ops[] = {
+    {OP_AWAIT, await_look, 1, 2, 3, ANY_KIND, TRAIT_READS},
+    {0},
+};

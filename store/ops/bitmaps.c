@@ -27,12 +27,12 @@ static void put_bit(uint8_t *value, uint64_t offset, bool bit)
 
 /* ---- Single bits ---- */
 
-void bitmaps_get(struct family *f, const struct command *c)
+static void bitmaps_get(struct family *f, const struct command *c)
 {
     outcome_int(f->out, bit_at(value_or_empty(family_live(f, c->args[0])), (uint64_t)c->nums[0]));
 }
 
-void bitmaps_set(struct family *f, const struct command *c)
+static void bitmaps_set(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     struct bytes old = value_or_empty(row);
@@ -76,7 +76,7 @@ static bool has_whole_word(struct range r)
     return r.begin % 8 == 0 && r.end - r.begin >= 64;
 }
 
-void bitmaps_count(struct family *f, const struct command *c)
+static void bitmaps_count(struct family *f, const struct command *c)
 {
     struct bytes value = value_or_empty(family_live(f, c->args[0]));
     bool is_crossed = c->nums[0] < 0 && c->nums[1] < c->nums[0]; /* Clamping could hide it. */
@@ -105,7 +105,7 @@ static uint64_t find_bit(struct bytes value, struct range r, bool bit)
     return r.begin;
 }
 
-void bitmaps_position(struct family *f, const struct command *c)
+static void bitmaps_position(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     bool bit = c->nums[3] != 0, has_end = c->nums[4] != 0;
@@ -152,7 +152,7 @@ static bool combine_sources(struct family *f, const struct command *c, uint8_t *
     return !family_reject_incomplete(f, f->out->len);
 }
 
-void bitmaps_combine(struct family *f, const struct command *c)
+static void bitmaps_combine(struct family *f, const struct command *c)
 {
     const struct row *row;
     size_t len = 0;
@@ -248,7 +248,7 @@ static void write_fields(struct family *f, const struct command *c, const struct
     free(value);
 }
 
-void bitmaps_fields(struct family *f, const struct command *c)
+static void bitmaps_fields(struct family *f, const struct command *c)
 {
     struct bitfield_summary summary;
     bool is_valid = bitfield_check(c->args + 1, c->n_args - 1, &summary) == BITFIELD_END;
@@ -261,3 +261,14 @@ void bitmaps_fields(struct family *f, const struct command *c)
         run_fields(f, c, value_or_empty(family_live(f, c->args[0])), NULL);
     }
 }
+
+const struct op_row bitmaps_ops[] = {
+    {OP_GETBIT, bitmaps_get, 1, 1, 1, KIND_STRING, TRAIT_READS},
+    {OP_SETBIT, bitmaps_set, 1, 1, 2, KIND_STRING, TRAIT_HEAVY, .event = "setbit"},
+    {OP_BITOP, bitmaps_combine, 2, ARGS_ANY, 1, ANY_KIND, TRAIT_HEAVY},
+    {OP_BITFIELD, bitmaps_fields, 1, ARGS_ANY, 0, KIND_STRING, TRAIT_HEAVY, .event = "setbit"},
+    {OP_BITCOUNT, bitmaps_count, 1, 1, 3, KIND_STRING, TRAIT_READS | TRAIT_HEAVY},
+    {OP_BITPOS, bitmaps_position, 1, 1, 5, KIND_STRING, TRAIT_READS | TRAIT_HEAVY},
+    {OP_BITFIELD_RO, bitmaps_fields, 1, ARGS_ANY, 0, KIND_STRING, TRAIT_READS},
+    {0},
+};

@@ -50,7 +50,7 @@ static void pop_one(struct family *f, const struct command *c)
     outcome_nil_array(f->out);
 }
 
-void blocking_op_zpop(struct family *f, const struct command *c)
+static void blocking_op_zpop(struct family *f, const struct command *c)
 {
     size_t mark = f->out->len;
     if (c->op == OP_BZMPOP)
@@ -95,7 +95,7 @@ static bool finds_nothing(struct family *f, const struct wait *want)
 }
 
 /* Even an empty read creates its consumer, so the limits of waiting are checked before it. */
-void blocking_op_read_group(struct family *f, const struct command *c)
+static void blocking_op_read_group(struct family *f, const struct command *c)
 {
     uint32_t n_keys = stream_read_group_check(f, c);
     if (n_keys == 0)
@@ -156,7 +156,7 @@ static void reply_first_question(struct family *f, const struct command *c, uint
 }
 
 /* Inside ONCE or GUARD the command is in the log, from where a read cannot wait. */
-void blocking_op_read(struct family *f, const struct command *c)
+static void blocking_op_read(struct family *f, const struct command *c)
 {
     size_t mark = f->out->len;
     stream_op_read(f, c);
@@ -188,7 +188,7 @@ static uint64_t count_portion(struct family *f, struct bytes key, struct bytes a
 }
 
 /* A key that was deleted or holds another type does not end the wait, as in Redis. */
-void blocking_op_read_again(struct family *f, const struct command *c)
+static void blocking_op_read_again(struct family *f, const struct command *c)
 {
     struct command portion = *c;
     uint64_t count = (uint64_t)c->nums[XREAD_COUNT];
@@ -208,9 +208,22 @@ void blocking_op_read_again(struct family *f, const struct command *c)
         reply_question(f, c, c->args, c->n_args);
 }
 
-void blocking_op_newest(struct family *f, const struct command *c)
+static void blocking_op_newest(struct family *f, const struct command *c)
 {
     struct stream s;
     bool has_entries = open_stream(f, c->args[0], &s) && stream_length(&s) > 0;
     stream_reply_id(f->out, has_entries ? stream_id_at(&s, stream_length(&s) - 1) : STREAM_ID_MIN);
 }
+
+const struct op_row blocking_ops[] = {
+    {OP_BZPOP, blocking_op_zpop, 1, ARGS_ANY, BZPOP_NUMS, ANY_KIND,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event_of = zset_event_pop},
+    {OP_BZMPOP, blocking_op_zpop, 1, ARGS_ANY, BZPOP_NUMS, ANY_KIND,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event_of = zset_event_pop},
+    {OP_XREAD_AGAIN, blocking_op_read_again, 2, ARGS_ANY, XREAD_NUMS, ANY_KIND, TRAIT_READS | TRAIT_ALONE},
+    {OP_XNEWEST, blocking_op_newest, 1, 1, 0, ANY_KIND, TRAIT_READS | TRAIT_ALONE},
+    {OP_XREAD, blocking_op_read, 2, ARGS_ANY, XREAD_NUMS, ANY_KIND, TRAIT_READS},
+    {OP_XREADGROUP, blocking_op_read_group, 4, ARGS_ANY, XREADGROUP_NUMS, ANY_KIND,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xreadgroup"},
+    {0},
+};

@@ -10,12 +10,6 @@ enum {
     BZPOP_NUMS,
 };
 
-void blocking_op_zpop(struct family *f, const struct command *c);
-void blocking_op_read_group(struct family *f, const struct command *c);
-void blocking_op_read(struct family *f, const struct command *c);
-void blocking_op_read_again(struct family *f, const struct command *c);
-void blocking_op_newest(struct family *f, const struct command *c);
-
 /* The number of elements that the key has for its waiters, or for those of one group. WAKEUP_EVERYBODY: their commands
  * would fail. */
 uint64_t blocking_zset_supply(struct family *f, struct bytes key);

@@ -13,7 +13,7 @@
  *     i64 each: when the last failures were, or when the probes that are out began, oldest first */
 #include "store/ops/breaker.h"
 #include "store/base/little.h"
-#include "store/ops/ops.h"
+#include "store/context/family.h"
 #include <string.h>
 
 enum { NUM_VERB, NUM_FAILURES, NUM_WINDOW, NUM_COOLDOWN, NUM_PROBES };
@@ -195,7 +195,7 @@ static bool is_sound(const struct command *c)
            n[NUM_PROBES] <= BREAKER_PROBES_MAX;
 }
 
-void breaker_run(struct family *f, const struct command *c)
+static void breaker_run(struct family *f, const struct command *c)
 {
     if (!is_sound(c)) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
@@ -218,3 +218,8 @@ void breaker_run(struct family *f, const struct command *c)
     breaker_done(f, c->args[0], row, &b);
     answer(f, &b, reason, allowed, ms);
 }
+
+const struct op_row breaker_ops[] = {
+    {OP_BREAKER, breaker_run, 1, 1, 5, KIND_BREAKER, 0},
+    {0},
+};

@@ -1,7 +1,7 @@
 /* counters.c - numbers that change in place. The row's text is what clients see, and is read strictly each time; all
  * counters keep the row's time to live. */
 #include "store/text/number.h"
-#include "store/ops/ops.h"
+#include "store/context/family.h"
 #include <ctype.h>
 #include <math.h>
 
@@ -15,7 +15,7 @@ static struct bytes counters_text(const char *text, size_t len)
     return bytes_at(text, len);
 }
 
-void counters_incrby(struct family *f, const struct command *c)
+static void counters_incrby(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     int64_t n = 0;
@@ -33,7 +33,7 @@ void counters_incrby(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void counters_incrbyfloat(struct family *f, const struct command *c)
+static void counters_incrbyfloat(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     struct float80 n = {0}, delta;
@@ -121,7 +121,7 @@ static bool counters_is_too_long(struct bytes text)
     return at == text.len && !(fits && (n > INT64_MIN || text.base[0] == '-'));
 }
 
-void counters_vincr(struct family *f, const struct command *c)
+static void counters_vincr(struct family *f, const struct command *c)
 {
     if (c->nums[0] != VALUE_INT && c->nums[0] != VALUE_FLOAT) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
@@ -154,3 +154,10 @@ void counters_vincr(struct family *f, const struct command *c)
     else
         counters_vincr_put(f, c, row, &n);
 }
+
+const struct op_row counters_ops[] = {
+    {OP_INCRBY, counters_incrby, 1, 1, 1, KIND_STRING, 0, .event = "incrby"},
+    {OP_INCRBYFLOAT, counters_incrbyfloat, 2, 2, 0, KIND_STRING, 0, .event = "incrbyfloat"},
+    {OP_VINCR, counters_vincr, 2, 2, 1, KIND_STRING, 0, .event = "incrby"},
+    {0},
+};

@@ -1,7 +1,6 @@
 /* databases.c - whole databases: emptied, changing places, and staged for a restore. */
 #include "store/text/number.h"
 #include "store/context/notify.h"
-#include "store/ops/ops.h"
 #include "store/context/parts.h"
 #include "store/coordination/wakeup.h"
 #include "store/rows/due.h"
@@ -69,7 +68,7 @@ static void clear_one(struct family *f)
     free(l.list);
 }
 
-void databases_flush(struct family *f, const struct command *c)
+static void databases_flush(struct family *f, const struct command *c)
 {
     bool one = (c->flags & CMD_XX) != 0;
     uint64_t all = rows_all_keys(f->rows), own = rows_total(f->rows, f->keys).count;
@@ -105,7 +104,7 @@ static void swap(struct family *f, unsigned a, unsigned b)
     wait_note_all(f, b);
 }
 
-void databases_swap(struct family *f, const struct command *c)
+static void databases_swap(struct family *f, const struct command *c)
 {
     unsigned a = (unsigned)c->nums[0] % DATABASES, b = (unsigned)c->nums[1] % DATABASES;
     if (a != b)
@@ -158,7 +157,7 @@ static void settle(struct family *f, unsigned database, unsigned target, bool ad
     wakeup_note_all(f, database);
 }
 
-void databases_staged(struct family *f, const struct command *c)
+static void databases_staged(struct family *f, const struct command *c)
 {
     int targets[DATABASES], n = 0;
     bool adopts = (c->flags & CMD_XX) != 0;
@@ -177,3 +176,10 @@ void databases_staged(struct family *f, const struct command *c)
             settle(f, i, (unsigned)targets[i], adopts);
     outcome_int(f->out, n);
 }
+
+const struct op_row databases_ops[] = {
+    {OP_FLUSHALL, databases_flush, 0, 0, 0, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_NO_SCRIPT},
+    {OP_SWAPDB, databases_swap, 0, 0, 2, ANY_KIND, TRAIT_NO_SCRIPT},
+    {OP_STAGED, databases_staged, 0, 0, 1, ANY_KIND, TRAIT_FREES_SPACE | TRAIT_NO_SCRIPT},
+    {0},
+};

@@ -13,7 +13,6 @@
 #include "store/ops/cost.h"
 #include "store/jobs/jobs.h"
 #include "store/ops/op_table.h"
-#include "store/ops/ops.h"
 #include "store/rows/undo.h"
 
 #define EXEC_OUTCOME_BYTES_MAX ((size_t)32 << 20) /* Of one transaction; half of what a frame between nodes holds. */
@@ -173,7 +172,7 @@ static void exec_all_or_nothing(struct family *f, const struct command *c, uint3
     undo_release(&undo);
 }
 
-void exec_run(struct family *f, const struct command *c)
+static void exec_run(struct family *f, const struct command *c)
 {
     struct command nested = {0};
     uint32_t n = (uint32_t)c->nums[0];
@@ -189,9 +188,17 @@ void exec_run(struct family *f, const struct command *c)
     command_release(&nested);
 }
 
-void exec_versions(struct family *f, const struct command *c)
+static void exec_versions(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args);
     for (uint32_t i = 0; i < c->n_args; i++)
         outcome_int(f->out, (int64_t)exec_version(f, c->args[i]));
 }
+
+const struct op_row exec_ops[] = {
+    {OP_EXEC, exec_run, 0, ARGS_ANY, 1, ANY_KIND,
+     TRAIT_ANSWERS_VALUES | TRAIT_NO_SCRIPT | TRAIT_NO_EXEC | TRAIT_PROGRAM},
+    {OP_EXEC_READ, exec_run, 0, ARGS_ANY, 1, ANY_KIND, TRAIT_READS | TRAIT_NO_SCRIPT | TRAIT_NO_EXEC},
+    {OP_VERSIONS, exec_versions, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    {0},
+};

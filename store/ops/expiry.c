@@ -1,6 +1,6 @@
 /* expiry.c - commands about when rows end. Only the replicated clock decides; see family.c for how a due row is no
  * row. */
-#include "store/ops/ops.h"
+#include "store/context/family.h"
 
 /* NX XX GT LT: a row without an expiry lasts longer than any other. */
 static bool expiry_wanted(const struct row *row, uint16_t flags, struct expiry expiry)
@@ -15,7 +15,7 @@ static bool expiry_wanted(const struct row *row, uint16_t flags, struct expiry e
     return (flags & CMD_LT) == 0 || expiry.ms < row->expire_ms;
 }
 
-void expiry_expire(struct family *f, const struct command *c)
+static void expiry_expire(struct family *f, const struct command *c)
 {
     struct bytes key = c->args[0];
     int64_t left_ms = c->nums[0];
@@ -32,7 +32,7 @@ void expiry_expire(struct family *f, const struct command *c)
     outcome_int(f->out, 1);
 }
 
-void expiry_persist(struct family *f, const struct command *c)
+static void expiry_persist(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     bool has = row != NULL && row->expire_ms != ROW_NO_EXPIRY;
@@ -42,7 +42,7 @@ void expiry_persist(struct family *f, const struct command *c)
 }
 
 /* The leader named what it saw due; by now a row may have been put off, replaced or removed. */
-void expiry_expired(struct family *f, const struct command *c)
+static void expiry_expired(struct family *f, const struct command *c)
 {
     int64_t dropped = 0;
     for (uint32_t i = 0; i < c->n_args; i++)
@@ -51,8 +51,16 @@ void expiry_expired(struct family *f, const struct command *c)
 }
 
 /* The batch's stamp has moved the clock already. */
-void expiry_tick(struct family *f, const struct command *c)
+static void expiry_tick(struct family *f, const struct command *c)
 {
     (void)c;
     outcome_ok(f->out);
 }
+
+const struct op_row expiry_ops[] = {
+    {OP_EXPIRE, expiry_expire, 1, 1, 2, ANY_KIND, 0},
+    {OP_PERSIST, expiry_persist, 1, 1, 0, ANY_KIND, 0},
+    {OP_EXPIRED, expiry_expired, 0, ARGS_ANY, 0, ANY_KIND, TRAIT_ALONE},
+    {OP_TICK, expiry_tick, 0, 0, 0, ANY_KIND, TRAIT_ALONE},
+    {0},
+};

@@ -1,7 +1,7 @@
 /* hash_ops.c - commands about hashes. A key whose hash has no field left is gone. */
 #include "store/text/number.h"
 #include "store/types/hash.h"
-#include "store/ops/ops.h"
+#include "store/ops/cost.h"
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -13,7 +13,7 @@
 
 /* ---- Writing ---- */
 
-void hash_op_set(struct family *f, const struct command *c)
+static void hash_op_set(struct family *f, const struct command *c)
 {
     struct hash h;
     struct bytes ignored;
@@ -33,7 +33,7 @@ void hash_op_set(struct family *f, const struct command *c)
         outcome_int(f->out, n);
 }
 
-void hash_op_del(struct family *f, const struct command *c)
+static void hash_op_del(struct family *f, const struct command *c)
 {
     struct hash h;
     int64_t n = 0;
@@ -44,7 +44,7 @@ void hash_op_del(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void hash_op_incrby(struct family *f, const struct command *c)
+static void hash_op_incrby(struct family *f, const struct command *c)
 {
     struct hash h;
     struct bytes old;
@@ -64,7 +64,7 @@ void hash_op_incrby(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void hash_op_incrbyfloat(struct family *f, const struct command *c)
+static void hash_op_incrbyfloat(struct family *f, const struct command *c)
 {
     struct hash h;
     struct bytes old, delta_text = c->args[2];
@@ -105,26 +105,26 @@ static void answer_field(struct family *f, const struct row *row, struct bytes f
         outcome_nil(f->out);
 }
 
-void hash_op_get(struct family *f, const struct command *c)
+static void hash_op_get(struct family *f, const struct command *c)
 {
     answer_field(f, family_live(f, c->args[0]), c->args[1]);
 }
 
-void hash_op_mget(struct family *f, const struct command *c)
+static void hash_op_mget(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args - 1);
     for (uint32_t i = 1; i < c->n_args && family_step(f, 0); i++)
         answer_field(f, family_live(f, c->args[0]), c->args[i]);
 }
 
-void hash_op_exists(struct family *f, const struct command *c)
+static void hash_op_exists(struct family *f, const struct command *c)
 {
     struct bytes value;
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row != NULL && hash_find(f, row, c->args[1], &value));
 }
 
-void hash_op_strlen(struct family *f, const struct command *c)
+static void hash_op_strlen(struct family *f, const struct command *c)
 {
     struct bytes value = {.len = 0};
     const struct row *row = family_live(f, c->args[0]);
@@ -132,7 +132,7 @@ void hash_op_strlen(struct family *f, const struct command *c)
     outcome_int(f->out, found ? (int64_t)value.len : 0);
 }
 
-void hash_op_len(struct family *f, const struct command *c)
+static void hash_op_len(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
@@ -149,7 +149,7 @@ static void answer_record(struct outcome_buf *out, const struct hash_record *r, 
         outcome_bulk(out, r->value.base, r->value.len);
 }
 
-void hash_op_getall(struct family *f, const struct command *c)
+static void hash_op_getall(struct family *f, const struct command *c)
 {
     struct hash_walk w;
     struct hash_record r;
@@ -207,7 +207,7 @@ static uint64_t scan(struct family *f, const struct command *c, struct outcome_b
     return more && w.place >> 63 == 0 ? w.place >> family_cursor_shift(f) : 0; /* A stretch begins at a round place. */
 }
 
-void hash_op_scan(struct family *f, const struct command *c)
+static void hash_op_scan(struct family *f, const struct command *c)
 {
     struct outcome_buf found = {.bound = FAMILY_REPLY_BYTES_MAX};
     char cursor[NUMBER_INT_BYTES_MAX];
@@ -386,7 +386,7 @@ static void refuse_so_many(struct family *f)
         family_refuse_past(f, REFUSAL_REPLY_TOO_LARGE, FAMILY_REPLY_BYTES_MAX);
 }
 
-void hash_op_randfield(struct family *f, const struct command *c)
+static void hash_op_randfield(struct family *f, const struct command *c)
 {
     struct chance chance = {.seed = (uint64_t)c->nums[2]};
     const struct row *row = family_live(f, c->args[0]);
@@ -413,3 +413,19 @@ void hash_op_randfield(struct family *f, const struct command *c)
         random_any(f, c, packed, count, &chance);
     }
 }
+
+const struct op_row hash_ops[] = {
+    {OP_HSET, hash_op_set, 3, ARGS_ANY, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hset"},
+    {OP_HDEL, hash_op_del, 2, ARGS_ANY, 0, KIND_HASH, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "hdel"},
+    {OP_HINCRBY, hash_op_incrby, 2, 2, 1, KIND_HASH, TRAIT_ELEMENTS, .event = "hincrby"},
+    {OP_HINCRBYFLOAT, hash_op_incrbyfloat, 3, 3, 0, KIND_HASH, TRAIT_ELEMENTS, .event = "hincrbyfloat"},
+    {OP_HGET, hash_op_get, 2, 2, 0, KIND_HASH, TRAIT_READS},
+    {OP_HMGET, hash_op_mget, 2, ARGS_ANY, 0, KIND_HASH, TRAIT_READS},
+    {OP_HGETALL, hash_op_getall, 1, 1, 1, KIND_HASH, TRAIT_READS},
+    {OP_HEXISTS, hash_op_exists, 2, 2, 0, KIND_HASH, TRAIT_READS},
+    {OP_HLEN, hash_op_len, 1, 1, 0, KIND_HASH, TRAIT_READS},
+    {OP_HSTRLEN, hash_op_strlen, 2, 2, 0, KIND_HASH, TRAIT_READS},
+    {OP_HSCAN, hash_op_scan, 2, 2, 2, KIND_HASH, TRAIT_READS},
+    {OP_HRANDFIELD, hash_op_randfield, 1, 1, 3, KIND_HASH, TRAIT_READS, .cost = cost_elements},
+    {0},
+};

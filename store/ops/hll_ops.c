@@ -97,7 +97,7 @@ static void add_to_sparse(struct family *f, const struct command *c, const struc
         outcome_int(f->out, changed);
 }
 
-void hll_op_add(struct family *f, const struct command *c)
+static void hll_op_add(struct family *f, const struct command *c)
 {
     const struct row *row;
     if (!look_up(f, c->args[0], &row))
@@ -108,7 +108,7 @@ void hll_op_add(struct family *f, const struct command *c)
         add_to_sparse(f, c, row);
 }
 
-void hll_op_count(struct family *f, const struct command *c)
+static void hll_op_count(struct family *f, const struct command *c)
 {
     struct hll h = {0};
     const struct row *row;
@@ -124,9 +124,16 @@ void hll_op_count(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void hll_op_merge(struct family *f, const struct command *c)
+static void hll_op_merge(struct family *f, const struct command *c)
 {
     struct hll h = {0};
     if (merge_keys(f, &h, c) && store(f, c->args[0], &h))
         outcome_ok(f->out);
 }
+
+const struct op_row hll_ops[] = {
+    {OP_PFADD, hll_op_add, 1, ARGS_ANY, 0, ANY_KIND, 0, .event = "pfadd"},
+    {OP_PFMERGE, hll_op_merge, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_HEAVY, .event = "pfadd"},
+    {OP_PFCOUNT, hll_op_count, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    {0},
+};

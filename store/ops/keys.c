@@ -3,11 +3,11 @@
  * and go: so a SCAN cursor is a hash, good on any node, and what was there throughout is met. */
 #include "store/text/number.h"
 #include "store/ops/key_prefix.h"
-#include "store/ops/ops.h"
 #include "store/context/parts.h"
 #include "store/context/session_keys.h"
 #include "store/coordination/wait.h"
 #include "store/rows/due.h"
+#include "store/ops/cost.h"
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -18,7 +18,7 @@
 #define KEYS_RANDOM_STEPS_MAX 64 /* RANDOMKEY goes up to so many rows on from a random place. */
 #define KEYS_HASH_MAX (UINT64_MAX >> 1)
 
-void keys_del(struct family *f, const struct command *c)
+static void keys_del(struct family *f, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++) {
@@ -77,7 +77,7 @@ static void keys_copy_parts(struct family *f, struct bytes key)
     f->feed = feed;
 }
 
-void keys_rename(struct family *f, const struct command *c)
+static void keys_rename(struct family *f, const struct command *c)
 {
     struct bytes from = c->args[0], to = c->args[1];
     bool only_new = (c->flags & CMD_NX) != 0;
@@ -100,7 +100,7 @@ void keys_rename(struct family *f, const struct command *c)
         outcome_ok(f->out);
 }
 
-void keys_copy(struct family *f, const struct command *c)
+static void keys_copy(struct family *f, const struct command *c)
 {
     struct bytes from = c->args[0], to = c->args[1];
     bool replace = (c->flags & CMD_XX) != 0;
@@ -123,7 +123,7 @@ void keys_copy(struct family *f, const struct command *c)
     outcome_int(f->out, copied);
 }
 
-void keys_move(struct family *f, const struct command *c)
+static void keys_move(struct family *f, const struct command *c)
 {
     struct bytes key = c->args[0];
     unsigned own = family_enter(f, (unsigned)c->nums[0] % DATABASES), from = f->database;
@@ -145,7 +145,7 @@ void keys_move(struct family *f, const struct command *c)
 
 /* ---- Reading ---- */
 
-void keys_exists(struct family *f, const struct command *c)
+static void keys_exists(struct family *f, const struct command *c)
 {
     int64_t n = 0;
     for (uint32_t i = 0; i < c->n_args; i++)
@@ -153,7 +153,7 @@ void keys_exists(struct family *f, const struct command *c)
     outcome_int(f->out, n);
 }
 
-void keys_type(struct family *f, const struct command *c)
+static void keys_type(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_simple(f->out, value_kind_name(row == NULL ? KIND_OTHER : value_kind(row->type)));
@@ -165,7 +165,7 @@ static int64_t keys_seconds(int64_t ms)
     return ms / 1000 + (ms % 1000 >= 500);
 }
 
-void keys_ttl(struct family *f, const struct command *c)
+static void keys_ttl(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     if (row == NULL || row->expire_ms == ROW_NO_EXPIRY) {
@@ -202,7 +202,7 @@ static bool keys_keys_each(void *ctx, const struct row *row)
     return family_step_row(w->f, row);
 }
 
-void keys_keys(struct family *f, const struct command *c)
+static void keys_keys(struct family *f, const struct command *c)
 {
     struct keys_walk w = {.f = f, .glob = c->args[0]};
     size_t at = f->out->len;
@@ -260,7 +260,7 @@ static void keys_scan_answer(struct family *f, const struct keys_scan *s)
     f->out->full = f->out->full || s->keys.full;
 }
 
-void keys_scan(struct family *f, const struct command *c)
+static void keys_scan(struct family *f, const struct command *c)
 {
     if (key_prefix_scan(f, c))
         return;
@@ -298,7 +298,7 @@ static bool keys_random_each(void *ctx, const struct row *row)
 
 /* From a random place a few rows on, round and round: hashes leave gaps of all sizes, and the first row behind a wide
  * one would come too often. In a small state the steps alone make all rows equally likely. */
-void keys_randomkey(struct family *f, const struct command *c)
+static void keys_randomkey(struct family *f, const struct command *c)
 {
     uint64_t seed[3] = {f->clock_ms, *f->revision, c->n_nums > 0 ? (uint64_t)c->nums[0] : f->now_ms};
     uint64_t place = XXH3_64bits_withSeed(seed, sizeof seed, 0) & KEYS_HASH_MAX;
@@ -319,7 +319,7 @@ void keys_randomkey(struct family *f, const struct command *c)
         outcome_nil(f->out);
 }
 
-void keys_dbsize(struct family *f, const struct command *c)
+static void keys_dbsize(struct family *f, const struct command *c)
 {
     (void)c;
     outcome_int(f->out, (int64_t)rows_total(f->rows, f->keys).count);
@@ -338,7 +338,7 @@ static const char *keys_encoding(const struct row *row)
     return row->value_len <= KEYS_EMBSTR_BYTES_MAX ? "embstr" : "raw";
 }
 
-void keys_object(struct family *f, const struct command *c)
+static void keys_object(struct family *f, const struct command *c)
 {
     enum { ENCODING = 0, REFCOUNT = 1 };
     const struct row *row = family_live(f, c->args[0]);
@@ -350,7 +350,7 @@ void keys_object(struct family *f, const struct command *c)
         outcome_int(f->out, c->nums[0] == REFCOUNT);
 }
 
-void keys_memory_usage(struct family *f, const struct command *c)
+static void keys_memory_usage(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     if (row == NULL)
@@ -360,7 +360,7 @@ void keys_memory_usage(struct family *f, const struct command *c)
 }
 
 /* SORT as it is encoded below feature level 3, and by a node that has not yet applied the rise to that level. */
-void keys_sort(struct family *f, const struct command *c)
+static void keys_sort(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     if (row == NULL)
@@ -368,3 +368,21 @@ void keys_sort(struct family *f, const struct command *c)
     else
         family_refuse(f, value_is_sortable(row->type) ? REFUSAL_NO_SORT : REFUSAL_WRONGTYPE);
 }
+
+const struct op_row keys_ops[] = {
+    {OP_DEL, keys_del, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_FREES_SPACE},
+    {OP_RENAME, keys_rename, 2, 2, 0, ANY_KIND, TRAIT_REBUILDS, .event = "rename_to"},
+    {OP_COPY, keys_copy, 2, 2, 0, ANY_KIND, TRAIT_REBUILDS, .cost = cost_elements, .event = "copy_to"},
+    {OP_MOVE, keys_move, 1, 1, 1, ANY_KIND, 0, .event = "move_to"},
+    {OP_EXISTS, keys_exists, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    {OP_TYPE, keys_type, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    {OP_TTL, keys_ttl, 1, 1, 1, ANY_KIND, TRAIT_READS},
+    {OP_KEYS, keys_keys, 1, 1, 0, ANY_KIND, TRAIT_READS, .cost = cost_all_keys},
+    {OP_SCAN, keys_scan, 1, 1, 3, ANY_KIND, TRAIT_READS, .cost = cost_scan},
+    {OP_RANDOMKEY, keys_randomkey, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    {OP_DBSIZE, keys_dbsize, 0, 0, 0, ANY_KIND, TRAIT_READS},
+    {OP_OBJECT, keys_object, 1, 1, 1, ANY_KIND, TRAIT_READS},
+    {OP_MEMORY_USAGE, keys_memory_usage, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    {OP_SORT, keys_sort, 1, 1, 0, ANY_KIND, TRAIT_READS},
+    {0},
+};

@@ -16,7 +16,7 @@
  * A call that is refused, or costs nothing, changes nothing. */
 #include "store/ops/limit.h"
 #include "store/base/little.h"
-#include "store/ops/ops.h"
+#include "store/context/family.h"
 #include <string.h>
 
 enum { NUM_ALGO, NUM_RATE, NUM_PER, NUM_BURST, NUM_COST };
@@ -187,7 +187,7 @@ static bool is_sound(const struct command *c)
            !limit_burst_too_long(n[NUM_RATE], n[NUM_PER], n[NUM_BURST]);
 }
 
-void limit_take(struct family *f, const struct command *c)
+static void limit_take(struct family *f, const struct command *c)
 {
     if (!is_sound(c)) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
@@ -206,3 +206,8 @@ void limit_take(struct family *f, const struct command *c)
     else
         window(f, c->args[0], row, &l);
 }
+
+const struct op_row limit_ops[] = {
+    {OP_LIMIT, limit_take, 1, 1, 5, KIND_LIMIT, 0},
+    {0},
+};

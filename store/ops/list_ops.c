@@ -4,6 +4,7 @@
 #include "store/context/notify.h"
 #include "store/ops/ops.h"
 #include "store/coordination/wait.h"
+#include "store/ops/cost.h"
 
 static enum list_where where_of(int64_t n)
 {
@@ -12,7 +13,7 @@ static enum list_where where_of(int64_t n)
 
 /* ---- Pushing ---- */
 
-void list_op_push(struct family *f, const struct command *c)
+static void list_op_push(struct family *f, const struct command *c)
 {
     struct list l;
     const struct row *row = family_live_for_write(f, c->args[0]);
@@ -37,7 +38,7 @@ static uint64_t find(struct list *l, struct bytes element)
     return i;
 }
 
-void list_op_insert(struct family *f, const struct command *c)
+static void list_op_insert(struct family *f, const struct command *c)
 {
     struct list l;
     const struct row *row = family_live_for_write(f, c->args[0]);
@@ -64,7 +65,7 @@ static void pop_many(struct family *f, struct list *l, enum list_where where, ui
     outcome_array_recount(f->out, at, (uint32_t)list_pop(l, where, max, f->out));
 }
 
-void list_op_pop(struct family *f, const struct command *c)
+static void list_op_pop(struct family *f, const struct command *c)
 {
     struct list l;
     bool one = c->nums[1] < 0;
@@ -109,7 +110,7 @@ static bool pop_first(struct family *f, const struct command *c, uint32_t n_keys
     return false;
 }
 
-void list_op_mpop(struct family *f, const struct command *c)
+static void list_op_mpop(struct family *f, const struct command *c)
 {
     bool refused;
     int64_t count = c->nums[1] < 1 ? 1 : c->nums[1];
@@ -139,7 +140,7 @@ static void move_live(struct family *f, const struct command *c, const struct ro
     outcome_bulk(f->out, e.base, e.len);
 }
 
-void list_op_move(struct family *f, const struct command *c)
+static void list_op_move(struct family *f, const struct command *c)
 {
     const struct row *from = family_live_for_write(f, c->args[0]);
     if (from == NULL)
@@ -153,7 +154,7 @@ void list_op_move(struct family *f, const struct command *c)
 /* nums of OP_BPOP and OP_BMOVE. */
 enum { BPOP_TIMEOUT = 1, BPOP_COUNT = 2, BMOVE_TIMEOUT = 2 };
 
-void list_op_bpop(struct family *f, const struct command *c)
+static void list_op_bpop(struct family *f, const struct command *c)
 {
     bool refused;
     if (pop_first(f, c, c->n_args, c->nums[BPOP_COUNT], &refused) || refused)
@@ -167,7 +168,7 @@ void list_op_bpop(struct family *f, const struct command *c)
     wait_begin(f, &want, c->nums[BPOP_TIMEOUT]);
 }
 
-void list_op_bmove(struct family *f, const struct command *c)
+static void list_op_bmove(struct family *f, const struct command *c)
 {
     const struct row *from = family_live_for_write(f, c->args[0]);
     const struct wait want = {.moves = true,
@@ -194,7 +195,7 @@ static bool index_of(uint64_t n, int64_t index, uint64_t *ret)
     return index >= 0 ? *ret < n : from_tail <= n;
 }
 
-void list_op_set(struct family *f, const struct command *c)
+static void list_op_set(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t index;
@@ -213,7 +214,7 @@ void list_op_set(struct family *f, const struct command *c)
     list_close(&l);
 }
 
-void list_op_rem(struct family *f, const struct command *c)
+static void list_op_rem(struct family *f, const struct command *c)
 {
     struct list l;
     int64_t count = c->nums[0];
@@ -242,7 +243,7 @@ static uint64_t clamp(uint64_t n, int64_t start, int64_t end, uint64_t *ret_firs
     return start > end ? 0 : (uint64_t)(end - start) + 1;
 }
 
-void list_op_trim(struct family *f, const struct command *c)
+static void list_op_trim(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t first;
@@ -271,7 +272,7 @@ void list_op_len(struct family *f, const struct command *c)
     outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
 }
 
-void list_op_range(struct family *f, const struct command *c)
+static void list_op_range(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t first, n;
@@ -285,7 +286,7 @@ void list_op_range(struct family *f, const struct command *c)
     }
 }
 
-void list_op_index(struct family *f, const struct command *c)
+static void list_op_index(struct family *f, const struct command *c)
 {
     struct list l;
     uint64_t index;
@@ -336,7 +337,7 @@ static uint32_t search(struct family *f, struct list *l, struct search s)
     return n;
 }
 
-void list_op_pos(struct family *f, const struct command *c)
+static void list_op_pos(struct family *f, const struct command *c)
 {
     struct list l;
     bool one = c->nums[1] < 0;
@@ -351,3 +352,27 @@ void list_op_pos(struct family *f, const struct command *c)
     else if (n == 0)
         outcome_nil(f->out);
 }
+
+const struct op_row list_ops[] = {
+    {OP_PUSH, list_op_push, 2, ARGS_ANY, 1, KIND_LIST, TRAIT_ELEMENTS, .event_of = notify_name_push},
+    {OP_POP, list_op_pop, 1, 1, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+     .event_of = notify_name_pop},
+    {OP_LSET, list_op_set, 2, 2, 1, KIND_LIST, TRAIT_ELEMENTS, .cost = cost_elements, .event = "lset"},
+    {OP_LREM, list_op_rem, 2, 2, 1, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+     .cost = cost_elements, .event = "lrem"},
+    {OP_LTRIM, list_op_trim, 1, 1, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+     .cost = cost_elements, .event = "ltrim"},
+    {OP_LINSERT, list_op_insert, 3, 3, 1, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS, .cost = cost_elements,
+     .event = "linsert"},
+    {OP_LMOVE, list_op_move, 2, 2, 2, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS, .event_of = notify_name_move},
+    {OP_LMPOP, list_op_mpop, 1, ARGS_ANY, 2, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+     .event_of = notify_name_pop},
+    {OP_LLEN, list_op_len, 1, 1, 0, KIND_LIST, TRAIT_READS},
+    {OP_LRANGE, list_op_range, 1, 1, 2, KIND_LIST, TRAIT_READS, .cost = cost_elements},
+    {OP_LINDEX, list_op_index, 1, 1, 1, KIND_LIST, TRAIT_READS, .cost = cost_elements},
+    {OP_LPOS, list_op_pos, 2, 2, 3, KIND_LIST, TRAIT_READS, .cost = cost_elements},
+    {OP_BPOP, list_op_bpop, 1, ARGS_ANY, 3, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+     .event_of = notify_name_pop},
+    {OP_BMOVE, list_op_bmove, 2, 2, 3, KIND_LIST, TRAIT_ANSWERS_VALUES | TRAIT_ELEMENTS, .event_of = notify_name_move},
+    {0},
+};

@@ -2,6 +2,7 @@
  * Keys that have expired but are not removed yet count as names, which bounds the work for one page. */
 #include "store/ops/listing.h"
 #include "store/ops/key_prefix.h"
+#include "store/ops/cost.h"
 #include <stdlib.h>
 
 #define LISTING_BYTES_MAX ((size_t)4 << 20) /* The entry that passes it is the last of its page. */
@@ -191,7 +192,7 @@ static void reply_by_walk(struct family *f, const struct command *c)
     listing_release(&w.listing);
 }
 
-void listing_run(struct family *f, const struct command *c)
+static void listing_run(struct family *f, const struct command *c)
 {
     struct name_tree *index = key_prefix_index(f);
     if (f->level < LEVEL_THIRD || !listing_is_valid(c)) {
@@ -204,3 +205,8 @@ void listing_run(struct family *f, const struct command *c)
         page_end(&p, (struct bytes){0});
     }
 }
+
+const struct op_row listing_ops[] = {
+    {OP_VLIST, listing_run, 2, 2, 2, ANY_KIND, TRAIT_READS, .cost = cost_all_keys},
+    {0},
+};

@@ -20,5 +20,3 @@ uint64_t listing_offer(struct listing *l, struct bytes name);
 /* Every key that exists now must have been offered. */
 void listing_reply(struct listing *l, struct family *f);
 void listing_release(struct listing *l);
-
-void listing_run(struct family *f, const struct command *c);

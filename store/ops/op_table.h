@@ -3,7 +3,7 @@
 #pragma once
 #include "store/context/op_row.h"
 
-extern const struct op_row op_table[UINT8_MAX + 1];
+extern struct op_row op_table[UINT8_MAX + 1]; /* Filled before main(), and constant from then on. */
 
 /* Has it any of these traits? */
 static inline bool op_is(uint8_t op, unsigned traits)
@@ -26,3 +26,11 @@ static inline bool op_answers_values(uint8_t op, uint16_t flags)
 uint8_t op_inside(const uint8_t *command, size_t len);
 /* May a short command with this op take long? Replicated behavior from feature level 3 on: see store_apply(). */
 bool op_may_be_heavy(uint8_t op);
+
+/* Scripts call the other ops, so their module is above this one and supplies its functions. */
+struct script_ops {
+    void (*eval)(struct family *f, const struct command *c);
+    void (*load)(struct family *f, const struct command *c);
+    void (*flush)(struct family *f, const struct command *c);
+    void (*exists)(struct family *f, const struct command *c);
+};

@@ -3,7 +3,6 @@
  * A result is built as a run of BULK outcomes. It is either the reply, or it is stored once it is complete, so that a
  * command that meets a limit changes nothing. A command may name any number of keys, so at most two sets are open. */
 #include "store/types/hash_order.h"
-#include "store/ops/ops.h"
 #include "store/types/set.h"
 #include <stdlib.h>
 
@@ -167,7 +166,7 @@ static void compute(struct algebra *a, struct outcome_buf *out)
         filter(a);
 }
 
-void set_algebra_reply(struct family *f, const struct command *c)
+static void set_algebra_reply(struct family *f, const struct command *c)
 {
     struct algebra a = {f, (enum set_operation)c->nums[0], c->args, c->n_args};
     size_t head = f->out->len;
@@ -180,7 +179,7 @@ void set_algebra_reply(struct family *f, const struct command *c)
     set_order_integers(f, f->out, members, a.n);
 }
 
-void set_algebra_count(struct family *f, const struct command *c)
+static void set_algebra_count(struct family *f, const struct command *c)
 {
     struct algebra a = {f, SET_INTERSECTION, c->args, c->n_args};
     a.limit = c->nums[0] > 0 ? (uint64_t)c->nums[0] : UINT64_MAX;
@@ -205,7 +204,7 @@ static void store(struct family *f, struct bytes key, const struct outcome_buf *
     free(members);
 }
 
-void set_algebra_store(struct family *f, const struct command *c)
+static void set_algebra_store(struct family *f, const struct command *c)
 {
     struct algebra a = {f, (enum set_operation)c->nums[0], c->args + 1, c->n_args - 1};
     struct outcome_buf result = {.bound = FAMILY_REPLY_BYTES_MAX};
@@ -217,8 +216,15 @@ void set_algebra_store(struct family *f, const struct command *c)
     outcome_buf_release(&result);
 }
 
-const char *set_algebra_event(const struct command *c, struct bytes key)
+static const char *set_algebra_event(const struct command *c, struct bytes key)
 {
     (void)key;
     return c->nums[0] == SET_INTERSECTION ? "sinterstore" : c->nums[0] == SET_UNION ? "sunionstore" : "sdiffstore";
 }
+
+const struct op_row set_algebra_ops[] = {
+    {OP_SCOMBINE_STORE, set_algebra_store, 2, ARGS_ANY, 1, ANY_KIND, TRAIT_HEAVY, .event_of = set_algebra_event},
+    {OP_SCOMBINE, set_algebra_reply, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
+    {OP_SINTERCARD, set_algebra_count, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
+    {0},
+};

@@ -1,6 +1,5 @@
 /* set_ops.c - commands on the members of one set, and SMOVE. The key of a set is deleted with its last member. */
 #include "store/types/draws.h"
-#include "store/ops/ops.h"
 #include "store/types/set.h"
 #include <stdlib.h>
 
@@ -20,12 +19,12 @@ static void change_members(struct family *f, const struct command *c,
     outcome_int(f->out, (int64_t)n);
 }
 
-void set_op_add(struct family *f, const struct command *c)
+static void set_op_add(struct family *f, const struct command *c)
 {
     change_members(f, c, set_add);
 }
 
-void set_op_remove(struct family *f, const struct command *c)
+static void set_op_remove(struct family *f, const struct command *c)
 {
     change_members(f, c, set_remove);
 }
@@ -40,7 +39,7 @@ static bool change_member(struct family *f, struct bytes key, bool (*change)(str
     return changed;
 }
 
-void set_op_move(struct family *f, const struct command *c)
+static void set_op_move(struct family *f, const struct command *c)
 {
     struct bytes from = c->args[0], to = c->args[1], member = c->args[2];
     const struct row *row;
@@ -53,7 +52,7 @@ void set_op_move(struct family *f, const struct command *c)
     outcome_int(f->out, found);
 }
 
-const char *set_op_move_event(const struct command *c, struct bytes key)
+static const char *set_op_move_event(const struct command *c, struct bytes key)
 {
     return bytes_equal(key, c->args[0]) ? "srem" : "sadd";
 }
@@ -65,13 +64,13 @@ static void open_for_reading(struct family *f, const struct command *c, struct s
     set_open(f, c->args[0], family_live(f, c->args[0]), ret);
 }
 
-void set_op_count(struct family *f, const struct command *c)
+static void set_op_count(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
 }
 
-void set_op_contains(struct family *f, const struct command *c)
+static void set_op_contains(struct family *f, const struct command *c)
 {
     struct set s;
     open_for_reading(f, c, &s);
@@ -84,7 +83,7 @@ void set_op_contains(struct family *f, const struct command *c)
         outcome_int(f->out, set_contains(&s, c->args[i]));
 }
 
-void set_op_members(struct family *f, const struct command *c)
+static void set_op_members(struct family *f, const struct command *c)
 {
     struct set s;
     open_for_reading(f, c, &s);
@@ -92,7 +91,7 @@ void set_op_members(struct family *f, const struct command *c)
     set_write_members(&s, f->out);
 }
 
-void set_op_scan(struct family *f, const struct command *c)
+static void set_op_scan(struct family *f, const struct command *c)
 {
     struct set s;
     open_for_reading(f, c, &s);
@@ -127,7 +126,7 @@ static void reply_repeated(struct family *f, struct set *s, struct draws *d, uin
         reply_member(f, s, draws_next(d, set_count(s)));
 }
 
-void set_op_random(struct family *f, const struct command *c)
+static void set_op_random(struct family *f, const struct command *c)
 {
     struct set s;
     struct draws d = {(uint64_t)c->nums[0]};
@@ -148,7 +147,7 @@ void set_op_random(struct family *f, const struct command *c)
     }
 }
 
-void set_op_pop(struct family *f, const struct command *c)
+static void set_op_pop(struct family *f, const struct command *c)
 {
     struct set s;
     set_open(f, c->args[0], family_live_for_write(f, c->args[0]), &s);
@@ -187,7 +186,7 @@ static void pop_all(struct family *f, struct set *s)
         tree_value_delete(&s->value);
 }
 
-void set_op_pop_many(struct family *f, const struct command *c)
+static void set_op_pop_many(struct family *f, const struct command *c)
 {
     struct set s;
     set_open(f, c->args[0], family_live_for_write(f, c->args[0]), &s);
@@ -196,3 +195,19 @@ void set_op_pop_many(struct family *f, const struct command *c)
     else
         pop_some(f, &s, &(struct draws){(uint64_t)c->nums[0]}, (uint64_t)c->nums[1]);
 }
+
+const struct op_row set_ops[] = {
+    {OP_SADD, set_op_add, 2, ARGS_ANY, 0, KIND_SET, TRAIT_ELEMENTS, .event = "sadd"},
+    {OP_SREM, set_op_remove, 2, ARGS_ANY, 0, KIND_SET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "srem"},
+    {OP_SMOVE, set_op_move, 3, 3, 0, KIND_SET, TRAIT_ELEMENTS, .event_of = set_op_move_event},
+    {OP_SPOP, set_op_pop, 1, 1, 1, KIND_SET, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS,
+     .event = "spop"},
+    {OP_SPOP_MANY, set_op_pop_many, 1, 1, 2, KIND_SET,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event = "spop"},
+    {OP_SCARD, set_op_count, 1, 1, 0, KIND_SET, TRAIT_READS},
+    {OP_SISMEMBER, set_op_contains, 2, ARGS_ANY, 1, KIND_SET, TRAIT_READS},
+    {OP_SMEMBERS, set_op_members, 1, 1, 0, KIND_SET, TRAIT_READS},
+    {OP_SSCAN, set_op_scan, 2, 2, 2, KIND_SET, TRAIT_READS},
+    {OP_SRANDMEMBER, set_op_random, 1, 1, 1, KIND_SET, TRAIT_READS},
+    {0},
+};

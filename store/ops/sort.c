@@ -7,7 +7,6 @@
 #include "store/codec/sort_options.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
-#include "store/ops/ops.h"
 #include "store/types/set.h"
 #include "store/coordination/wait.h"
 #include "store/types/zset.h"
@@ -322,7 +321,7 @@ static void finish(struct sort *s, const struct command *c)
         reply(s, c);
 }
 
-void sort_run(struct family *f, const struct command *c)
+static void sort_run(struct family *f, const struct command *c)
 {
     struct sort s = {.f = f, .values = {.bound = FAMILY_REPLY_BYTES_MAX}};
     if (sort_options_parse(c->args + 1, c->n_args - 1, &s.options) != SORT_OPTIONS_OK ||
@@ -341,3 +340,9 @@ void sort_run(struct family *f, const struct command *c)
     outcome_buf_release(&s.values);
     free(s.items);
 }
+
+const struct op_row sort_ops[] = {
+    {OP_SORT_READ, sort_run, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_READS},
+    {OP_SORT_STORE, sort_run, 1, ARGS_ANY, 1, ANY_KIND, TRAIT_HEAVY, .event = "sortstore"},
+    {0},
+};

@@ -122,7 +122,7 @@ static void claim_id(struct stream_visit *v, struct claim *claim, struct stream_
         take(v, claim, &pending);
 }
 
-void stream_op_claim(struct family *f, const struct command *c)
+static void stream_op_claim(struct family *f, const struct command *c)
 {
     struct stream_visit v;
     struct stream_id id;
@@ -196,7 +196,7 @@ static void reply_collected(struct outcome_buf *out, struct outcome_buf *items, 
     outcome_buf_release(items);
 }
 
-void stream_op_autoclaim(struct family *f, const struct command *c)
+static void stream_op_autoclaim(struct family *f, const struct command *c)
 {
     struct stream_visit v;
     if (!open_group(f, c, &v))
@@ -214,3 +214,12 @@ void stream_op_autoclaim(struct family *f, const struct command *c)
     reply_collected(f->out, &s.claimed, s.claim.n_claimed);
     reply_collected(f->out, &s.deleted, s.n_deleted);
 }
+
+/* Consumers go on with a full disk, because they must finish entries before these can be trimmed. */
+const struct op_row stream_claim_ops[] = {
+    {OP_XCLAIM, stream_op_claim, 5, ARGS_ANY, 1, KIND_STREAM,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xclaim"},
+    {OP_XAUTOCLAIM, stream_op_autoclaim, 3, 3, 6, KIND_STREAM,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_QUIET | TRAIT_HEAVY, .event = "xautoclaim"},
+    {0},
+};

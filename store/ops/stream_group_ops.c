@@ -78,7 +78,7 @@ static void set_position(struct stream_group *g, struct stream_id id, int64_t en
     outcome_ok(g->stream->value.f->out);
 }
 
-void stream_op_create_group(struct family *f, const struct command *c)
+static void stream_op_create_group(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -97,7 +97,7 @@ void stream_op_create_group(struct family *f, const struct command *c)
     set_position(&g, id, c->nums[0]);
 }
 
-void stream_op_set_group_id(struct family *f, const struct command *c)
+static void stream_op_set_group_id(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -106,7 +106,7 @@ void stream_op_set_group_id(struct family *f, const struct command *c)
         set_position(&g, id, c->nums[0]);
 }
 
-void stream_op_destroy_group(struct family *f, const struct command *c)
+static void stream_op_destroy_group(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -119,7 +119,7 @@ void stream_op_destroy_group(struct family *f, const struct command *c)
     outcome_int(f->out, exists);
 }
 
-void stream_op_create_consumer(struct family *f, const struct command *c)
+static void stream_op_create_consumer(struct family *f, const struct command *c)
 {
     struct stream_visit v;
     if (!open_group(f, c, &v.stream, &v.group) || !stream_check_name(f, c->args[2]))
@@ -130,7 +130,7 @@ void stream_op_create_consumer(struct family *f, const struct command *c)
     outcome_int(f->out, v.is_new_consumer);
 }
 
-void stream_op_delete_consumer(struct family *f, const struct command *c)
+static void stream_op_delete_consumer(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -151,7 +151,7 @@ void stream_op_delete_consumer(struct family *f, const struct command *c)
 
 /* ---- XACK ---- */
 
-void stream_op_acknowledge(struct family *f, const struct command *c)
+static void stream_op_acknowledge(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -167,3 +167,15 @@ void stream_op_acknowledge(struct family *f, const struct command *c)
     }
     outcome_int(f->out, n);
 }
+
+const struct op_row stream_group_ops[] = {
+    {OP_XGROUP_CREATE, stream_op_create_group, 3, 3, 2, KIND_STREAM, 0, .event = "xgroup-create"},
+    {OP_XGROUP_SETID, stream_op_set_group_id, 3, 3, 1, KIND_STREAM, 0, .event = "xgroup-setid"},
+    {OP_XGROUP_DESTROY, stream_op_destroy_group, 2, 2, 0, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xgroup-destroy"},
+    {OP_XGROUP_CREATECONSUMER, stream_op_create_consumer, 3, 3, 1, KIND_STREAM, TRAIT_QUIET,
+     .event = "xgroup-createconsumer"},
+    {OP_XGROUP_DELCONSUMER, stream_op_delete_consumer, 3, 3, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_HEAVY,
+     .event = "xgroup-delconsumer"},
+    {OP_XACK, stream_op_acknowledge, 3, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE | TRAIT_QUIET, .event = "xack"},
+    {0},
+};

@@ -134,7 +134,7 @@ static void put_owners(struct family *f, struct stream_group *g)
     outcome_array_recount(f->out, at, n);
 }
 
-void stream_op_pending_summary(struct family *f, const struct command *c)
+static void stream_op_pending_summary(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -154,7 +154,7 @@ void stream_op_pending_summary(struct family *f, const struct command *c)
     put_owners(f, &g);
 }
 
-void stream_op_pending_range(struct family *f, const struct command *c)
+static void stream_op_pending_range(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -206,7 +206,7 @@ static void put_entry_at(struct family *f, const char *label, struct stream *s, 
         outcome_nil(f->out);
 }
 
-void stream_op_info(struct family *f, const struct command *c)
+static void stream_op_info(struct family *f, const struct command *c)
 {
     struct stream s;
     if (!open_stream(f, c, &s))
@@ -308,7 +308,7 @@ static void put_groups(struct family *f, struct stream *s, uint64_t count)
     }
 }
 
-void stream_op_info_full(struct family *f, const struct command *c)
+static void stream_op_info_full(struct family *f, const struct command *c)
 {
     struct stream s;
     uint64_t count = c->nums[0] > 0 ? (uint64_t)c->nums[0] : UINT64_MAX;
@@ -322,14 +322,14 @@ void stream_op_info_full(struct family *f, const struct command *c)
     put_groups(f, &s, count);
 }
 
-void stream_op_info_groups(struct family *f, const struct command *c)
+static void stream_op_info_groups(struct family *f, const struct command *c)
 {
     struct stream s;
     if (open_stream(f, c, &s))
         put_groups(f, &s, 0);
 }
 
-void stream_op_info_consumers(struct family *f, const struct command *c)
+static void stream_op_info_consumers(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_group g;
@@ -340,3 +340,13 @@ void stream_op_info_consumers(struct family *f, const struct command *c)
     else
         stream_refuse_no_group(f, NO_GROUP_IN_KEY, c->args[0], c->args[1]);
 }
+
+const struct op_row stream_info_ops[] = {
+    {OP_XPENDING_SUMMARY, stream_op_pending_summary, 2, 2, 0, KIND_STREAM, TRAIT_READS},
+    {OP_XPENDING_RANGE, stream_op_pending_range, 2, 3, 6, KIND_STREAM, TRAIT_READS},
+    {OP_XINFO_STREAM, stream_op_info, 1, 1, 0, KIND_STREAM, TRAIT_READS},
+    {OP_XINFO_FULL, stream_op_info_full, 1, 1, 1, KIND_STREAM, TRAIT_READS},
+    {OP_XINFO_GROUPS, stream_op_info_groups, 1, 1, 0, KIND_STREAM, TRAIT_READS},
+    {OP_XINFO_CONSUMERS, stream_op_info_consumers, 2, 2, 0, KIND_STREAM, TRAIT_READS},
+    {0},
+};

@@ -69,7 +69,7 @@ static uint64_t trim(struct stream *s, const int64_t *nums)
     return n;
 }
 
-void stream_op_trim(struct family *f, const struct command *c)
+static void stream_op_trim(struct family *f, const struct command *c)
 {
     struct stream s;
     uint64_t n = 0;
@@ -112,7 +112,7 @@ static void add_entry(struct stream *s, const struct command *c, const struct by
     stream_reply_id(f->out, id);
 }
 
-void stream_op_add(struct family *f, const struct command *c)
+static void stream_op_add(struct family *f, const struct command *c)
 {
     struct stream s;
     uint64_t at = (uint64_t)c->nums[XADD_FIELDS_AT];
@@ -133,7 +133,7 @@ void stream_op_add(struct family *f, const struct command *c)
     add_entry(&s, c, c->args + at, c->n_args - at);
 }
 
-void stream_op_delete(struct family *f, const struct command *c)
+static void stream_op_delete(struct family *f, const struct command *c)
 {
     struct stream s;
     int64_t n = 0;
@@ -158,7 +158,7 @@ static int why_id_cannot_be_set(struct stream *s, struct stream_id id, int64_t e
     return entries_added >= 0 && (uint64_t)entries_added < stream_length(s) ? REFUSAL_STREAM_SETID_FEW_ADDED : 0;
 }
 
-void stream_op_set_id(struct family *f, const struct command *c)
+static void stream_op_set_id(struct family *f, const struct command *c)
 {
     struct stream s;
     struct stream_id id = stream_id_of_nums(&c->nums[0]), max_deleted_id = stream_id_of_nums(&c->nums[3]);
@@ -181,13 +181,13 @@ void stream_op_set_id(struct family *f, const struct command *c)
 
 /* ---- Reading ---- */
 
-void stream_op_length(struct family *f, const struct command *c)
+static void stream_op_length(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
 }
 
-void stream_op_range(struct family *f, const struct command *c)
+static void stream_op_range(struct family *f, const struct command *c)
 {
     struct stream s;
     int64_t count = c->nums[4];
@@ -253,3 +253,13 @@ void stream_op_read(struct family *f, const struct command *c)
         read_stream(f, &reply, keys[i], ids[i], (uint64_t)c->nums[XREAD_COUNT]);
     stream_read_reply_end(&reply);
 }
+
+const struct op_row stream_ops[] = {
+    {OP_XADD, stream_op_add, 4, ARGS_ANY, XADD_NUMS, KIND_STREAM, 0, .event = "xadd"},
+    {OP_XTRIM, stream_op_trim, 1, 1, XTRIM_NUMS, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xtrim"},
+    {OP_XDEL, stream_op_delete, 2, ARGS_ANY, 0, KIND_STREAM, TRAIT_FREES_SPACE, .event = "xdel"},
+    {OP_XSETID, stream_op_set_id, 1, 1, 5, KIND_STREAM, 0, .event = "xsetid"},
+    {OP_XLEN, stream_op_length, 1, 1, 0, KIND_STREAM, TRAIT_READS},
+    {OP_XRANGE, stream_op_range, 1, 1, 6, KIND_STREAM, TRAIT_READS},
+    {0},
+};

@@ -52,12 +52,6 @@ enum {
 
 /* ---- stream_ops.c ---- */
 
-void stream_op_add(struct family *f, const struct command *c);
-void stream_op_trim(struct family *f, const struct command *c);
-void stream_op_delete(struct family *f, const struct command *c);
-void stream_op_set_id(struct family *f, const struct command *c);
-void stream_op_length(struct family *f, const struct command *c);
-void stream_op_range(struct family *f, const struct command *c);
 void stream_op_read(struct family *f, const struct command *c);
 
 /* The ID in two numbers of a command. */
@@ -100,13 +94,6 @@ void stream_refuse_no_group(struct family *f, enum stream_no_group text, struct 
 
 /* ---- stream_group_ops.c ---- */
 
-void stream_op_create_group(struct family *f, const struct command *c);
-void stream_op_set_group_id(struct family *f, const struct command *c);
-void stream_op_destroy_group(struct family *f, const struct command *c);
-void stream_op_create_consumer(struct family *f, const struct command *c);
-void stream_op_delete_consumer(struct family *f, const struct command *c);
-void stream_op_acknowledge(struct family *f, const struct command *c);
-
 /* May a group or a consumer have this name? If not, the command is refused. */
 bool stream_check_name(struct family *f, struct bytes name);
 
@@ -144,17 +131,3 @@ void stream_read_group_deliver(struct family *f, const struct command *c, uint32
 bool stream_read_group_wants_pending(struct bytes after, struct stream_id *ret_first);
 /* The number of entries that were added after the group's last ID. False: it is not known. */
 bool stream_group_lag(struct stream_group *g, int64_t *ret);
-
-/* ---- stream_claim_ops.c ---- */
-
-void stream_op_claim(struct family *f, const struct command *c);
-void stream_op_autoclaim(struct family *f, const struct command *c);
-
-/* ---- stream_info_ops.c ---- */
-
-void stream_op_pending_summary(struct family *f, const struct command *c);
-void stream_op_pending_range(struct family *f, const struct command *c);
-void stream_op_info(struct family *f, const struct command *c);
-void stream_op_info_full(struct family *f, const struct command *c);
-void stream_op_info_groups(struct family *f, const struct command *c);
-void stream_op_info_consumers(struct family *f, const struct command *c);

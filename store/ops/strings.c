@@ -1,6 +1,7 @@
 /* strings.c - values as bytes. What a type says is typed.c's business: SET, APPEND and SETRANGE leave raw bytes. */
 #include "store/ops/ops.h"
 #include "store/context/notify.h"
+#include "store/ops/cost.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@ static struct expiry strings_set_expiry(const struct family *f, const struct row
     return (c->flags & CMD_KEEPTTL) != 0 && row != NULL ? family_expiry_of(row) : EXPIRY_NEVER;
 }
 
-void strings_set(struct family *f, const struct command *c)
+static void strings_set(struct family *f, const struct command *c)
 {
     if ((c->flags & (CMD_IFEQ | CMD_IFNE)) != 0 && c->n_args < 3) {
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
@@ -63,7 +64,7 @@ static bool strings_any_exists(struct family *f, const struct command *c)
     return false;
 }
 
-void strings_mset(struct family *f, const struct command *c)
+static void strings_mset(struct family *f, const struct command *c)
 {
     bool only_new = (c->flags & CMD_NX) != 0;
     if (c->n_args % 2 != 0) {
@@ -104,7 +105,7 @@ void strings_update(struct family *f, struct bytes key, const struct row *row, s
     family_put(f, key, row, VALUE_RAW, value, row == NULL ? EXPIRY_NEVER : family_expiry_of(row));
 }
 
-void strings_append(struct family *f, const struct command *c)
+static void strings_append(struct family *f, const struct command *c)
 {
     struct bytes key = c->args[0], tail = c->args[1];
     const struct row *row = family_live_for_write(f, key);
@@ -137,7 +138,7 @@ static void strings_overlay(uint8_t *out, size_t len, struct bytes old, struct b
     memcpy(out + offset, piece.base, piece.len);
 }
 
-void strings_setrange(struct family *f, const struct command *c)
+static void strings_setrange(struct family *f, const struct command *c)
 {
     struct bytes key = c->args[0], piece = c->args[1];
     if (c->nums[0] < 0) {
@@ -167,7 +168,7 @@ void strings_setrange(struct family *f, const struct command *c)
     free(scratch);
 }
 
-void strings_getdel(struct family *f, const struct command *c)
+static void strings_getdel(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     family_answer_value(f, row);
@@ -175,7 +176,7 @@ void strings_getdel(struct family *f, const struct command *c)
         family_delete(f, c->args[0], row);
 }
 
-void strings_getex(struct family *f, const struct command *c)
+static void strings_getex(struct family *f, const struct command *c)
 {
     struct bytes key = c->args[0];
     const struct row *row = family_live_for_write(f, key);
@@ -192,7 +193,7 @@ void strings_getex(struct family *f, const struct command *c)
     }
 }
 
-void strings_delif(struct family *f, const struct command *c)
+static void strings_delif(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     bool same = row != NULL && bytes_equal(family_value(row), c->args[1]);
@@ -202,7 +203,7 @@ void strings_delif(struct family *f, const struct command *c)
     outcome_int(f->out, wanted);
 }
 
-void strings_get(struct family *f, const struct command *c)
+static void strings_get(struct family *f, const struct command *c)
 {
     family_answer_value(f, family_live(f, c->args[0]));
 }
@@ -214,14 +215,14 @@ static const struct row *strings_live(struct family *f, struct bytes key)
     return row == NULL || value_kind(row->type) != KIND_STRING ? NULL : row;
 }
 
-void strings_mget(struct family *f, const struct command *c)
+static void strings_mget(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args);
     for (uint32_t i = 0; i < c->n_args; i++)
         family_answer_value(f, strings_live(f, c->args[i]));
 }
 
-void strings_strlen(struct family *f, const struct command *c)
+static void strings_strlen(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row == NULL ? 0 : (int64_t)row->value_len);
@@ -245,7 +246,7 @@ static struct bytes strings_part(struct bytes value, int64_t start, int64_t end)
     return (struct bytes){.base = value.base + start, .len = (size_t)(end - start + 1)};
 }
 
-void strings_getrange(struct family *f, const struct command *c)
+static void strings_getrange(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     struct bytes value = row == NULL ? (struct bytes){0} : family_value(row);
@@ -316,7 +317,7 @@ static void strings_lcs_answer(struct family *f, struct bytes a, struct bytes b,
     free(cells);
 }
 
-void strings_lcs(struct family *f, const struct command *c)
+static void strings_lcs(struct family *f, const struct command *c)
 {
     const struct row *row;
     for (int i = 0; i < 2; i++) {
@@ -340,3 +341,19 @@ void strings_lcs(struct family *f, const struct command *c)
     strings_lcs_answer(f, a, b, c->nums[0] != 0);
     free(copy);
 }
+
+const struct op_row strings_ops[] = {
+    {OP_SET, strings_set, 2, 3, 0, ANY_KIND, 0, .nums_expiring = 2},
+    {OP_MSET, strings_mset, 2, ARGS_ANY, 0, ANY_KIND, 0},
+    {OP_APPEND, strings_append, 2, 2, 0, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "append"},
+    {OP_SETRANGE, strings_setrange, 2, 2, 1, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "setrange"},
+    {OP_GETDEL, strings_getdel, 1, 1, 0, KIND_STRING, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE},
+    {OP_GETEX, strings_getex, 1, 1, 0, KIND_STRING, TRAIT_ANSWERS_VALUES, .nums_expiring = 2},
+    {OP_DELIF, strings_delif, 2, 2, 0, KIND_STRING, TRAIT_FREES_SPACE},
+    {OP_GET, strings_get, 1, 1, 0, KIND_STRING, TRAIT_READS},
+    {OP_MGET, strings_mget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    {OP_STRLEN, strings_strlen, 1, 1, 0, KIND_STRING, TRAIT_READS},
+    {OP_GETRANGE, strings_getrange, 1, 1, 2, KIND_STRING, TRAIT_READS},
+    {OP_LCS, strings_lcs, 2, 2, 1, ANY_KIND, TRAIT_READS, .cost = cost_compare},
+    {0},
+};

@@ -3,9 +3,9 @@
  * canonical spelling, else as a string; CAS compares the same way, so that a script's compare-and-swap works on what a
  * plain SET stored. */
 #include "store/text/number.h"
-#include "store/ops/ops.h"
 #include "store/coordination/session.h"
 #include "store/context/session_keys.h"
+#include "store/ops/cost.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -90,12 +90,12 @@ static void typed_vset_for(struct family *f, const struct command *c, uint64_t o
     typed_vset_do(f, row, c, change, owner);
 }
 
-void typed_vset(struct family *f, const struct command *c)
+static void typed_vset(struct family *f, const struct command *c)
 {
     typed_vset_for(f, c, 0);
 }
 
-void typed_vset_session(struct family *f, const struct command *c)
+static void typed_vset_session(struct family *f, const struct command *c)
 {
     uint64_t session = (uint64_t)c->nums[VSET_SESSION];
     if (f->level < LEVEL_THIRD)
@@ -154,7 +154,7 @@ static void typed_cas_do(struct family *f, const struct row *row, const struct c
         family_delete(f, c->args[0], row);
 }
 
-void typed_cas(struct family *f, const struct command *c)
+static void typed_cas(struct family *f, const struct command *c)
 {
     int64_t told = c->nums[CAS_TOLD], tnew = c->nums[CAS_TNEW];
     if ((told != VALUE_NIL && !typed_is_stored(told)) || (tnew != VALUE_NIL && !typed_is_stored(tnew))) {
@@ -178,7 +178,7 @@ static size_t typed_append_len(const struct family *f, size_t old_len, size_t se
     return old_len + separator_len + tail_len;
 }
 
-void typed_vappend(struct family *f, const struct command *c)
+static void typed_vappend(struct family *f, const struct command *c)
 {
     struct bytes tail = c->args[1], separator = c->args[2];
     const struct row *row = family_live_for_write(f, c->args[0]);
@@ -203,12 +203,12 @@ void typed_vappend(struct family *f, const struct command *c)
     free(scratch);
 }
 
-void typed_vget(struct family *f, const struct command *c)
+static void typed_vget(struct family *f, const struct command *c)
 {
     family_answer_typed(f, family_live(f, c->args[0]));
 }
 
-void typed_vmget(struct family *f, const struct command *c)
+static void typed_vmget(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args);
     for (uint32_t i = 0; i < c->n_args; i++) {
@@ -216,3 +216,13 @@ void typed_vmget(struct family *f, const struct command *c)
         family_answer_typed(f, row == NULL || value_kind(row->type) != KIND_STRING ? NULL : row);
     }
 }
+
+const struct op_row typed_ops[] = {
+    {OP_VSET, typed_vset, 2, 3, 4, ANY_KIND, 0},
+    {OP_CAS, typed_cas, 3, 3, 2, KIND_STRING, 0, .nums_expiring = 4},
+    {OP_VAPPEND, typed_vappend, 3, 3, 0, KIND_STRING, TRAIT_REBUILDS, .cost = cost_rewrite, .event = "append"},
+    {OP_VGET, typed_vget, 1, 1, 0, KIND_STRING, TRAIT_READS},
+    {OP_VMGET, typed_vmget, 1, ARGS_ANY, 0, ANY_KIND, TRAIT_READS},
+    {OP_VSET_SESSION, typed_vset_session, 2, 3, 5, ANY_KIND, 0},
+    {0},
+};

@@ -6,6 +6,7 @@
 #include "store/ops/op_table.h"
 #include "store/ops/ops.h"
 #include "store/coordination/session.h"
+#include "store/ops/cost.h"
 
 #define REPLY_OVERHEAD_BYTES 1024 /* More than a session needs to remember a reply, beyond the item. */
 
@@ -116,7 +117,7 @@ static void push_to_array(struct family *f, const struct command *c, const struc
         outcome_int(f->out, (int64_t)a.n + 1);
 }
 
-void typed_lists_push(struct family *f, const struct command *c)
+static void typed_lists_push(struct family *f, const struct command *c)
 {
     const struct row *row = family_live_for_write(f, c->args[0]);
     if (is_redis_list(row))
@@ -155,7 +156,7 @@ static void pop_from_array(struct family *f, struct bytes key, const struct row 
     put_array(f, key, row, rest, bytes_at("", 0));
 }
 
-void typed_lists_pop(struct family *f, const struct command *c)
+static void typed_lists_pop(struct family *f, const struct command *c)
 {
     enum list_where where = c->nums[0] == LIST_HEAD ? LIST_HEAD : LIST_TAIL;
     const struct row *row = family_live_for_write(f, c->args[0]);
@@ -168,7 +169,7 @@ void typed_lists_pop(struct family *f, const struct command *c)
     outcome_simple(f->out, value_type_name(VALUE_RAW));
 }
 
-void typed_lists_length(struct family *f, const struct command *c)
+static void typed_lists_length(struct family *f, const struct command *c)
 {
     struct json_text_array a;
     const struct row *row = family_live(f, c->args[0]);
@@ -177,3 +178,11 @@ void typed_lists_length(struct family *f, const struct command *c)
     else if (scan_array(f, row, &a))
         outcome_int(f->out, (int64_t)a.n);
 }
+
+const struct op_row typed_lists_ops[] = {
+    {OP_VPUSH, typed_lists_push, 2, 2, 1, ANY_KIND, TRAIT_REBUILDS, .cost = cost_rewrite},
+    {OP_VPOP, typed_lists_pop, 1, 1, 1, ANY_KIND, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_REBUILDS,
+     .cost = cost_rewrite},
+    {OP_VLEN, typed_lists_length, 1, 1, 0, ANY_KIND, TRAIT_READS, .cost = cost_rewrite},
+    {0},
+};

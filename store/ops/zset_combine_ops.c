@@ -241,7 +241,7 @@ static void combine(struct combination *c)
     filter_by_others(c);
 }
 
-void zset_op_combine(struct family *f, const struct command *c)
+static void zset_op_combine(struct family *f, const struct command *c)
 {
     struct combination combination;
     if (combination_init(f, c, &combination)) {
@@ -251,7 +251,7 @@ void zset_op_combine(struct family *f, const struct command *c)
     combination_release(&combination);
 }
 
-void zset_op_combine_store(struct family *f, const struct command *c)
+static void zset_op_combine_store(struct family *f, const struct command *c)
 {
     struct combination combination;
     if (combination_init(f, c, &combination)) {
@@ -274,7 +274,7 @@ static uint64_t count_intersection(struct combination *c, uint64_t limit)
     return n < limit ? n : limit;
 }
 
-void zset_op_intercard(struct family *f, const struct command *c)
+static void zset_op_intercard(struct family *f, const struct command *c)
 {
     struct combination combination;
     uint64_t limit = c->nums[ZCOMBINE_LIMIT] > 0 ? (uint64_t)c->nums[ZCOMBINE_LIMIT] : UINT64_MAX;
@@ -283,10 +283,18 @@ void zset_op_intercard(struct family *f, const struct command *c)
     combination_release(&combination);
 }
 
-const char *zset_event_combine(const struct command *c, struct bytes key)
+static const char *zset_event_combine(const struct command *c, struct bytes key)
 {
     (void)key;
     if (c->nums[ZCOMBINE_HOW] == ZSET_UNION)
         return "zunionstore";
     return c->nums[ZCOMBINE_HOW] == ZSET_INTER ? "zinterstore" : "zdiffstore";
 }
+
+const struct op_row zset_combine_ops[] = {
+    {OP_ZCOMBINE_STORE, zset_op_combine_store, 3, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_HEAVY,
+     .event_of = zset_event_combine},
+    {OP_ZCOMBINE, zset_op_combine, 2, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_READS},
+    {OP_ZINTERCARD, zset_op_intercard, 2, ARGS_ANY, ZCOMBINE_NUMS, ANY_KIND, TRAIT_READS},
+    {0},
+};

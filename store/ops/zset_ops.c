@@ -78,7 +78,7 @@ static bool has_valid_pairs(struct family *f, const struct command *c)
     return c->nums[ZADD_INCR] == 0 || c->n_args - first == 2;
 }
 
-void zset_op_add(struct family *f, const struct command *c)
+static void zset_op_add(struct family *f, const struct command *c)
 {
     struct zset z;
     struct zset_item item = {.score = 0};
@@ -104,13 +104,13 @@ void zset_op_add(struct family *f, const struct command *c)
         reply_score(f, item.score);
 }
 
-const char *zset_event_add(const struct command *c, struct bytes key)
+static const char *zset_event_add(const struct command *c, struct bytes key)
 {
     (void)key;
     return c->nums[ZADD_INCR] != 0 ? "zincr" : "zadd";
 }
 
-void zset_op_rem(struct family *f, const struct command *c)
+static void zset_op_rem(struct family *f, const struct command *c)
 {
     struct zset z;
     zset_open(f, c->args[0], family_live_for_write(f, c->args[0]), &z);
@@ -148,7 +148,7 @@ static void pop_key(struct family *f, const struct command *c, struct bytes key,
     zset_close(&z);
 }
 
-void zset_op_pop(struct family *f, const struct command *c)
+static void zset_op_pop(struct family *f, const struct command *c)
 {
     pop_key(f, c, c->args[0], (enum zset_shape)c->nums[2]);
 }
@@ -182,13 +182,13 @@ static void open_first_arg(struct family *f, const struct command *c, struct zse
     zset_open(f, c->args[0], family_live(f, c->args[0]), ret);
 }
 
-void zset_op_card(struct family *f, const struct command *c)
+static void zset_op_card(struct family *f, const struct command *c)
 {
     const struct row *row = family_live(f, c->args[0]);
     outcome_int(f->out, row == NULL ? 0 : (int64_t)parts_head_read(row->value).n);
 }
 
-void zset_op_score(struct family *f, const struct command *c)
+static void zset_op_score(struct family *f, const struct command *c)
 {
     struct zset z;
     double score;
@@ -201,13 +201,13 @@ void zset_op_score(struct family *f, const struct command *c)
     }
 }
 
-void zset_op_mscore(struct family *f, const struct command *c)
+static void zset_op_mscore(struct family *f, const struct command *c)
 {
     outcome_array(f->out, c->n_args - 1);
     zset_op_score(f, c);
 }
 
-void zset_op_rank(struct family *f, const struct command *c)
+static void zset_op_rank(struct family *f, const struct command *c)
 {
     struct zset z;
     struct zset_item item = {.member = c->args[1]};
@@ -228,7 +228,7 @@ void zset_op_rank(struct family *f, const struct command *c)
         reply_score(f, item.score);
 }
 
-void zset_op_scan(struct family *f, const struct command *c)
+static void zset_op_scan(struct family *f, const struct command *c)
 {
     struct zset z;
     open_first_arg(f, c, &z);
@@ -259,7 +259,7 @@ static void draw_distinct(struct zset *z, struct draws *d, uint64_t n, enum zset
     free(ranks);
 }
 
-void zset_op_randmember(struct family *f, const struct command *c)
+static void zset_op_randmember(struct family *f, const struct command *c)
 {
     struct zset z;
     struct draws d = {(uint64_t)c->nums[0]};
@@ -274,3 +274,19 @@ void zset_op_randmember(struct family *f, const struct command *c)
     else
         draw_distinct(&z, &d, count < size ? count : size, (enum zset_shape)c->nums[2]);
 }
+
+const struct op_row zset_ops[] = {
+    {OP_ZADD, zset_op_add, 3, ARGS_ANY, ZADD_NUMS, KIND_ZSET, TRAIT_ELEMENTS, .event_of = zset_event_add},
+    {OP_ZREM, zset_op_rem, 2, ARGS_ANY, 0, KIND_ZSET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS, .event = "zrem"},
+    {OP_ZPOP, zset_op_pop, 1, 1, 3, KIND_ZSET, TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY,
+     .event_of = zset_event_pop},
+    {OP_ZMPOP, zset_op_mpop, 1, ARGS_ANY, 2, ANY_KIND,
+     TRAIT_ANSWERS_VALUES | TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY, .event_of = zset_event_pop},
+    {OP_ZCARD, zset_op_card, 1, 1, 0, KIND_ZSET, TRAIT_READS},
+    {OP_ZSCORE, zset_op_score, 2, 2, 0, KIND_ZSET, TRAIT_READS},
+    {OP_ZMSCORE, zset_op_mscore, 2, ARGS_ANY, 0, KIND_ZSET, TRAIT_READS},
+    {OP_ZRANK, zset_op_rank, 2, 2, 2, KIND_ZSET, TRAIT_READS},
+    {OP_ZRANDMEMBER, zset_op_randmember, 1, 1, 1, KIND_ZSET, TRAIT_READS},
+    {OP_ZSCAN, zset_op_scan, 2, 2, 2, KIND_ZSET, TRAIT_READS},
+    {0},
+};

@@ -47,17 +47,7 @@ enum {
 };
 
 /* zset_ops.c */
-void zset_op_add(struct family *f, const struct command *c);
-void zset_op_rem(struct family *f, const struct command *c);
-void zset_op_pop(struct family *f, const struct command *c);
 void zset_op_mpop(struct family *f, const struct command *c);
-void zset_op_card(struct family *f, const struct command *c);
-void zset_op_score(struct family *f, const struct command *c);
-void zset_op_mscore(struct family *f, const struct command *c);
-void zset_op_rank(struct family *f, const struct command *c);
-void zset_op_randmember(struct family *f, const struct command *c);
-void zset_op_scan(struct family *f, const struct command *c);
-const char *zset_event_add(const struct command *c, struct bytes key);
 /* nums[0] is the enum zset_end. */
 const char *zset_event_pop(const struct command *c, struct bytes key);
 
@@ -66,16 +56,3 @@ void zset_reply_array(struct family *f, uint64_t n, enum zset_shape shape);
 void zset_reply_item(struct family *f, struct zset_item item, enum zset_shape shape);
 /* Removes up to `max` members from one end, and replies with an array of them. */
 void zset_pop(struct zset *z, enum zset_end end, uint64_t max, enum zset_shape shape);
-
-/* zset_range_ops.c */
-void zset_op_count(struct family *f, const struct command *c);
-void zset_op_range(struct family *f, const struct command *c);
-void zset_op_rangestore(struct family *f, const struct command *c);
-void zset_op_remrange(struct family *f, const struct command *c);
-const char *zset_event_remrange(const struct command *c, struct bytes key);
-
-/* zset_combine_ops.c */
-void zset_op_combine(struct family *f, const struct command *c);
-void zset_op_combine_store(struct family *f, const struct command *c);
-void zset_op_intercard(struct family *f, const struct command *c);
-const char *zset_event_combine(const struct command *c, struct bytes key);

@@ -72,14 +72,14 @@ static struct span span_of(struct zset *z, const struct command *c)
     return apply_limit(c, span_between_bounds(z, c));
 }
 
-void zset_op_count(struct family *f, const struct command *c)
+static void zset_op_count(struct family *f, const struct command *c)
 {
     struct zset z;
     zset_open(f, c->args[0], family_live(f, c->args[0]), &z);
     outcome_int(f->out, (int64_t)span_of(&z, c).n);
 }
 
-void zset_op_range(struct family *f, const struct command *c)
+static void zset_op_range(struct family *f, const struct command *c)
 {
     struct zset z;
     enum zset_shape shape = (enum zset_shape)c->nums[ZRANGE_SHAPE];
@@ -90,7 +90,7 @@ void zset_op_range(struct family *f, const struct command *c)
         zset_reply_item(f, zset_at(&z, span.first + (has_option(c, ZRANGE_REVERSE) ? span.n - 1 - i : i)), shape);
 }
 
-void zset_op_rangestore(struct family *f, const struct command *c)
+static void zset_op_rangestore(struct family *f, const struct command *c)
 {
     struct zset z;
     struct zset_result result = {.f = f};
@@ -105,7 +105,7 @@ void zset_op_rangestore(struct family *f, const struct command *c)
     zset_result_release(&result);
 }
 
-void zset_op_remrange(struct family *f, const struct command *c)
+static void zset_op_remrange(struct family *f, const struct command *c)
 {
     struct zset z;
     zset_open(f, c->args[0], family_live_for_write(f, c->args[0]), &z);
@@ -115,10 +115,19 @@ void zset_op_remrange(struct family *f, const struct command *c)
     outcome_int(f->out, (int64_t)span.n);
 }
 
-const char *zset_event_remrange(const struct command *c, struct bytes key)
+static const char *zset_event_remrange(const struct command *c, struct bytes key)
 {
     (void)key;
     if (c->nums[ZRANGE_BY] == ZSET_BY_RANK)
         return "zremrangebyrank";
     return c->nums[ZRANGE_BY] == ZSET_BY_SCORE ? "zremrangebyscore" : "zremrangebylex";
 }
+
+const struct op_row zset_range_ops[] = {
+    {OP_ZREMRANGE, zset_op_remrange, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_FREES_SPACE | TRAIT_ELEMENTS | TRAIT_HEAVY,
+     .event_of = zset_event_remrange},
+    {OP_ZRANGESTORE, zset_op_rangestore, 2, 4, ZRANGE_NUMS, ANY_KIND, TRAIT_HEAVY, .event = "zrangestore"},
+    {OP_ZCOUNT, zset_op_count, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_READS},
+    {OP_ZRANGE, zset_op_range, 1, 3, ZRANGE_NUMS, KIND_ZSET, TRAIT_READS},
+    {0},
+};

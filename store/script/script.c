@@ -13,7 +13,7 @@
 #include "store/codec/feed.h"
 #include "store/text/number.h"
 #include "store/ops/cost.h"
-#include "store/ops/ops.h"
+#include "store/ops/op_table.h"
 #include "store/script/nan.h"
 #include "store/script/source.h"
 #include "store/script/state.h"
