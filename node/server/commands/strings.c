@@ -148,8 +148,7 @@ static int refuse_too_long(struct encoding *e, uint64_t len)
     char limit[NUMBER_INT_BYTES_MAX];
     if (len > REDIS_STRING_BYTES_MAX)
         return encode_refuse(e, REPLY_STRING_TOO_LONG);
-    return encode_refuse(e, REPLY_VALUE_GROWS_TOO_LONG, (int)number_write_int(limit, (int64_t)e->value_bytes_max),
-                         limit);
+    return encode_refuse(e, REPLY_VALUE_TOO_LONG, (int)number_write_int(limit, (int64_t)e->value_bytes_max), limit);
 }
 
 static int encode_setrange(struct encoding *e)

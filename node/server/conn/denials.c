@@ -81,13 +81,15 @@ void denials_note_reply(struct conn *c, struct bytes error)
         const char *begins, *context, *object;
         enum denial_reason reason;
     } kinds[] = {
-        {"-" REPLY_SCRIPT_MAY_NOT "run", "lua", "(in a script)", DENIED_COMMAND},
-        {"-" REPLY_SCRIPT_MAY_NOT "access", "lua", "(in a script)", DENIED_KEY},
-        {"-" REPLY_SCRIPT_MAY_NOT "publish", "lua", "(in a script)", DENIED_CHANNEL},
-        {"-" REPLY_FOREIGN_SESSION, "toplevel", "(another user's session)", DENIED_KEY},
+        {REPLY_SCRIPT_MAY_NOT "run", "lua", "(in a script)", DENIED_COMMAND},
+        {REPLY_SCRIPT_MAY_NOT "access", "lua", "(in a script)", DENIED_KEY},
+        {REPLY_SCRIPT_MAY_NOT "publish", "lua", "(in a script)", DENIED_CHANNEL},
+        {REPLY_FOREIGN_SESSION, "toplevel", "(another user's session)", DENIED_KEY},
     };
+    if (!bytes_begin(error, "-"))
+        return;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        if (bytes_begin(error, kinds[i].begins))
+        if (bytes_begin(bytes_at(error.base + 1, error.len - 1), kinds[i].begins))
             denials_note(c, bytes_of_text(c->login.user),
                          &(struct denial){kinds[i].reason, bytes_of_text(kinds[i].object)}, kinds[i].context);
 }

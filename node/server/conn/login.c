@@ -156,7 +156,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     if ((row->flags & ROW_NO_AUTH) != 0)
         return true;
     if (!find(c, &u) || !opens(c->server, l, &u)) {
-        snprintf(error, ENCODING_ERROR_MAX, REPLY_NOAUTH);
+        snprintf(error, ENCODING_ERROR_MAX, REPLY_LOGGED_OUT);
         if (c->unanswered == 0)
             audit_denial(c, bytes_of_text(l->user), "noauth", bytes_of_text(row->name));
         return false;

@@ -208,7 +208,7 @@ bool conn_unblock(struct conn *c, bool with_error)
     forget_answer(c);
     size_t mark = c->out.len;
     if (with_error)
-        resp_error(&c->out, REPLY_UNBLOCKED);
+        resp_error(&c->out, REPLY_UNBLOCKED_BY_CLIENT);
     else
         put_replicas(c, node_replicas_at(c->node, c->wait_index));
     conn_seal(c, mark);

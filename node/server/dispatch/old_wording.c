@@ -7,7 +7,7 @@
 static const struct {
     const char *format, *old_format;
 } before_third_level[] = {
-    {REPLY_VALUE_GROWS_TOO_LONG, REPLY_STRING_TOO_LONG},
+    {REPLY_VALUE_TOO_LONG, REPLY_STRING_TOO_LONG},
     {REPLY_OPTION_RANGE, "ERR %s: a number from %lld to %lld expected"},
     {REPLY_LIMIT_ALGO_WORD, "ERR ALGO gcra or ALGO window expected after the key"},
     {REPLY_LIMIT_RATE, "ERR RATE and PER are needed"},
@@ -20,7 +20,7 @@ static const struct {
     {REPLY_SESSION_ID, "ERR a session is a positive integer"},
     {REPLY_SESSION_EXPIRED, "SESSIONEXPIRED there is no such session, or it has ended; nothing was done"},
     {REPLY_NO_SORT, "ERR SORT does not sort lists here: LRANGE, and sort what it answers"},
-    {REPLY_NEWER_COMMAND, "ERR this node's version does not have that command; nothing was done"},
+    {REPLY_UNKNOWN_COMMAND, "ERR this node's version does not have that command; nothing was done"},
     {REPLY_REPLY_TOO_LARGE, "TOOLARGE reply of more than %.*s bytes; ask for less at a time"},
     {REPLY_GROWN_TOO_LARGE,
      "TOOLARGE COPY and SETRANGE have made more than %.*s bytes in this transaction already; this was not done"},

@@ -15,150 +15,19 @@
 #define UNKNOWN_DETAIL_MAX 200
 #define DETAIL_MAX 4096 /* More than any node sends. */
 
-/* The format of a refusal. Its only conversion, if it has one, is %.*s for the detail. The switch has no default, so
- * that no refusal is forgotten. */
+/* NULL: only a newer node knows the code. */
 static const char *refusal_format(const struct outcome *o)
 {
-    switch ((enum refusal)o->n) {
-    case REFUSAL_WRONGTYPE:
-        return REPLY_WRONGTYPE;
-    case REFUSAL_NOT_INTEGER:
-        return REPLY_NOT_INTEGER;
-    case REFUSAL_NOT_FLOAT:
-        return REPLY_NOT_FLOAT;
-    case REFUSAL_OVERFLOW:
-        return REPLY_OVERFLOW;
-    case REFUSAL_NAN_OR_INFINITY:
-        return REPLY_NAN_OR_INFINITY;
-    case REFUSAL_NO_SUCH_KEY:
-        return REPLY_NO_SUCH_KEY;
-    case REFUSAL_VALUE_TOO_LONG:
-        return REPLY_VALUE_GROWS_TOO_LONG;
-    case REFUSAL_INVALID_CURSOR:
-        return REPLY_INVALID_CURSOR;
-    case REFUSAL_UNKNOWN_COMMAND:
-        return REPLY_NEWER_COMMAND;
-    case REFUSAL_NO_SORT:
-        return REPLY_NO_SORT;
-    case REFUSAL_BATCH_TOO_LARGE:
-        return REPLY_BATCH_TOO_LARGE;
-    case REFUSAL_SESSION_EXPIRED:
-        return REPLY_SESSION_EXPIRED;
-    case REFUSAL_ANSWER_NOT_KEPT:
-        return REPLY_ANSWER_NOT_KEPT;
-    case REFUSAL_TOO_MANY_LOCKS:
-        return REPLY_TOO_MANY_LOCKS;
-    case REFUSAL_QUEUE_FULL:
-        return o->len > 0 ? REPLY_NAMED_QUEUE_FULL : REPLY_QUEUE_FULL;
-    case REFUSAL_TOO_MANY_WAIT_KEYS:
-        return REPLY_TOO_MANY_WAIT_KEYS;
-    case REFUSAL_TOO_MANY_DRAWS:
-        return REPLY_TOO_MANY_DRAWS;
-    case REFUSAL_TOO_MANY_MEMBERS_DRAWN:
-        return REPLY_TOO_MANY_MEMBERS_DRAWN;
-    case REFUSAL_RESULT_TOO_LARGE:
-        return REPLY_RESULT_TOO_LARGE;
-    case REFUSAL_SCORE_NAN:
-        return REPLY_SCORE_NAN;
-    case REFUSAL_SORT_NOT_NUMBERS:
-        return REPLY_SORT_NOT_NUMBERS;
-    case REFUSAL_SORT_TOO_LARGE:
-        return REPLY_SORT_TOO_LARGE;
-    case REFUSAL_NOT_HLL:
-        return REPLY_NOT_HLL;
-    case REFUSAL_CORRUPT_HLL:
-        return REPLY_CORRUPT_HLL;
-    case REFUSAL_LCS_TOO_LARGE:
-        return REPLY_LCS_TOO_LARGE;
-    case REFUSAL_NOT_JSON_ITEM:
-        return REPLY_NOT_JSON_ITEM;
-    case REFUSAL_ITEM_TOO_LARGE:
-        return REPLY_ITEM_TOO_LARGE;
-    case REFUSAL_TOO_MANY_SESSIONS:
-        return REPLY_TOO_MANY_SESSIONS;
-    case REFUSAL_INDEX:
-        return REPLY_INDEX;
-    case REFUSAL_HASH_NOT_INTEGER:
-        return REPLY_HASH_NOT_INTEGER;
-    case REFUSAL_HASH_NOT_FLOAT:
-        return REPLY_HASH_NOT_FLOAT;
-    case REFUSAL_VALUE_NAN_OR_INFINITY:
-        return REPLY_VALUE_NAN_OR_INFINITY;
-    case REFUSAL_TOO_COSTLY:
-        return REPLY_TOO_COSTLY;
-    case REFUSAL_WORK_LIMIT:
-    case REFUSAL_BATCH_CUT: /* These two are handled before a reply is written. */
-    case REFUSAL_LONG_READ:
-        return REPLY_WORK_LIMIT;
-    case REFUSAL_NOT_STRINGS:
-        return REPLY_NOT_STRINGS;
-    case REFUSAL_LIMIT_ALGO:
-        return REPLY_LIMIT_ALGO;
-    case REFUSAL_UNBLOCKED:
-        return REPLY_FORCED;
-    case REFUSAL_ANSWER_TOO_LARGE:
-        return REPLY_ANSWER_TOO_LARGE;
-    case REFUSAL_REPLY_TOO_LARGE:
-        return REPLY_REPLY_TOO_LARGE;
-    case REFUSAL_GROWN_TOO_LARGE:
-        return REPLY_GROWN_TOO_LARGE;
-    case REFUSAL_SERIAL_PAST:
-        return REPLY_SERIAL_PAST;
-    case REFUSAL_STALE_TOKEN:
-        return REPLY_STALE_TOKEN;
-    case REFUSAL_TOO_MANY_SESSION_KEYS:
-        return REPLY_TOO_MANY_SESSION_KEYS;
-    case REFUSAL_LOCK_PERMITS:
-        return REPLY_LOCK_PERMITS;
-    case REFUSAL_STREAM_INVALID_ID:
-        return REPLY_STREAM_INVALID_ID;
-    case REFUSAL_STREAM_ID_TOO_SMALL:
-        return REPLY_STREAM_ID_TOO_SMALL;
-    case REFUSAL_STREAM_EXHAUSTED:
-        return REPLY_STREAM_EXHAUSTED;
-    case REFUSAL_STREAM_SETID_BELOW_DELETED:
-        return REPLY_STREAM_SETID_BELOW_DELETED;
-    case REFUSAL_STREAM_SETID_BELOW_TOP:
-        return REPLY_STREAM_SETID_BELOW_TOP;
-    case REFUSAL_STREAM_SETID_FEW_ADDED:
-        return REPLY_STREAM_SETID_FEW_ADDED;
-    case REFUSAL_STREAM_ID_NEEDS_GROUP:
-        return REPLY_STREAM_ID_NEEDS_GROUP;
-    case REFUSAL_STREAM_ID_NOT_FOR_GROUP:
-        return REPLY_STREAM_ID_NOT_FOR_GROUP;
-    case REFUSAL_STREAM_KEY_REQUIRED:
-        return REPLY_STREAM_KEY_REQUIRED;
-    case REFUSAL_STREAM_NO_GROUP:
-        return REPLY_STREAM_NO_GROUP;
-    case REFUSAL_STREAM_BUSY_GROUP:
-        return REPLY_STREAM_BUSY_GROUP;
-    case REFUSAL_STREAM_CLAIM_ARGUMENT:
-        return REPLY_STREAM_CLAIM_ARGUMENT;
-    case REFUSAL_STREAM_CLAIM_OPTION:
-        return REPLY_STREAM_CLAIM_OPTION;
-    case REFUSAL_STREAM_ENTRY_TOO_LARGE:
-        return REPLY_STREAM_ENTRY_TOO_LARGE;
-    case REFUSAL_STREAM_NAME_TOO_LONG:
-        return REPLY_STREAM_NAME_TOO_LONG;
-    case REFUSAL_STREAM_TOO_MANY_IDS:
-        return REPLY_STREAM_TOO_MANY_IDS;
-    case REFUSAL_STREAM_TOO_MANY_KEYS:
-        return REPLY_STREAM_TOO_MANY_KEYS;
-    case REFUSAL_STREAM_TOO_MANY_PENDING:
-        return REPLY_STREAM_TOO_MANY_PENDING;
-    case REFUSAL_USER_RULE:
-        return REPLY_USER_RULE;
-    case REFUSAL_SCRIPT:
-    case REFUSAL_JOBS:
-        return "%.*s";
-    case REFUSAL_LOGGED_OUT:
-        return REPLY_NOAUTH;
-    case REFUSAL_RIGHTS_CHANGED:
-        return REPLY_RIGHTS_CHANGED;
-    case REFUSAL_FOREIGN_SESSION:
-        return REPLY_FOREIGN_SESSION;
+    if (o->n == REFUSAL_QUEUE_FULL && o->len > 0)
+        return REPLY_NAMED_QUEUE_FULL;
+    switch (o->n) {
+#define REFUSAL(name, code, text)                                                                                      \
+    case code:                                                                                                         \
+        return text;
+#include "store/codec/refusals.h"
+#undef REFUSAL
     }
-    return NULL; /* A newer node knows it. */
+    return NULL;
 }
 
 static void put_with_detail(struct resp_buf *b, const char *format, const char *detail, int len)
@@ -312,9 +181,9 @@ static const char *failure_words(enum request_failure why)
     case REQUEST_STOPPING:
         return REPLY_STOPPING;
     case REQUEST_UNBLOCKED:
-        return REPLY_FORCED;
-    case REQUEST_UNBLOCKED_BY_CLIENT:
         return REPLY_UNBLOCKED;
+    case REQUEST_UNBLOCKED_BY_CLIENT:
+        return REPLY_UNBLOCKED_BY_CLIENT;
     case REQUEST_OVERLOADED:
         return REPLY_OVERLOADED;
     }

@@ -1,4 +1,4 @@
-/* reply.h - what clients are told: outcomes as RESP, and the only list of error words.
+/* reply.h - what clients are told: outcomes as RESP, and the texts of errors.
  *
  * The word an error begins with decides what client libraries do with it: some re-send a command that got CLUSTERDOWN,
  * TRYAGAIN, LOADING, READONLY or MASTERDOWN, so those are sent only when the command was certainly not executed; nobody
@@ -7,20 +7,14 @@
 #include "node/server/requests/requests.h"
 #include "node/resp/resp.h"
 
+/* The texts of the errors that ops return. Some encoders return them too. */
+#define REFUSAL(name, code, text) static const char REPLY_##name[] = text;
+#include "store/codec/refusals.h"
+#undef REFUSAL
+
 /* Redis's words. */
 #define REPLY_SYNTAX "ERR syntax error"
-#define REPLY_NOT_INTEGER "ERR value is not an integer or out of range"
-#define REPLY_NOT_FLOAT "ERR value is not a valid float"
-#define REPLY_WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
-#define REPLY_OVERFLOW "ERR increment or decrement would overflow"
 #define REPLY_DECR_OVERFLOW "ERR decrement would overflow"
-#define REPLY_NAN_OR_INFINITY "ERR increment would produce NaN or Infinity"
-#define REPLY_NO_SUCH_KEY "ERR no such key"
-#define REPLY_INDEX "ERR index out of range"
-#define REPLY_HASH_NOT_INTEGER "ERR hash value is not an integer"
-#define REPLY_HASH_NOT_FLOAT "ERR hash value is not a float"
-#define REPLY_VALUE_NAN_OR_INFINITY "ERR value is NaN or Infinity"
-#define REPLY_NOT_STRINGS "ERR The specified keys must contain string values"
 #define REPLY_NUMKEYS "ERR numkeys should be greater than 0"
 #define REPLY_COUNT "ERR count should be greater than 0"
 #define REPLY_LPOS_RANK                                                                                                \
@@ -37,7 +31,6 @@
 #define REPLY_ZADD_NX_XX "ERR XX and NX options at the same time are not compatible"
 #define REPLY_ZADD_GT_LT_NX "ERR GT, LT, and/or NX options at the same time are not compatible"
 #define REPLY_ZADD_INCR "ERR INCR option supports a single increment-element pair"
-#define REPLY_SCORE_NAN "ERR resulting score is not a number (NaN)"
 #define REPLY_SCORE_RANGE "ERR min or max is not a float"
 #define REPLY_LEX_RANGE "ERR min or max not valid string range item"
 #define REPLY_ZRANGE_LIMIT "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX"
@@ -53,13 +46,9 @@
 #define REPLY_BITFIELD_TYPE                                                                                            \
     "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
 #define REPLY_BITFIELD_RO "ERR BITFIELD_RO only supports the GET subcommand"
-#define REPLY_SORT_NOT_NUMBERS "ERR One or more scores can't be converted into double"
 #define REPLY_SORT_BY_DENIED "ERR BY option of SORT denied due to insufficient ACL permissions."
 #define REPLY_SORT_GET_DENIED "ERR GET option of SORT denied due to insufficient ACL permissions."
-#define REPLY_NOT_HLL "WRONGTYPE Key is not a valid HyperLogLog string value."
-#define REPLY_CORRUPT_HLL "INVALIDOBJ Corrupted HLL object detected"
 #define REPLY_OFFSET "ERR offset is out of range"
-#define REPLY_INVALID_CURSOR "ERR invalid cursor"
 #define REPLY_INVALID_EXPIRE "ERR invalid expire time in '%s' command"
 #define REPLY_EXPIRE_NX "ERR NX and XX, GT or LT options at the same time are not compatible"
 #define REPLY_EXPIRE_GT_LT "ERR GT and LT options at the same time are not compatible"
@@ -153,24 +142,8 @@
     "ERR the options of HISTORY are COUNT (1 to 10000), BLOCK (0 or more milliseconds) and WITHVALUES"
 #define REPLY_KEY_TOO_LARGE "TOOLARGE key of %zu bytes; the limit is %zu (max_key_bytes)"
 #define REPLY_VALUE_TOO_LARGE "TOOLARGE value of %zu bytes; the limit is %zu (max_value_bytes)"
-#define REPLY_VALUE_GROWS_TOO_LONG REPLY_STRING_TOO_LONG ": the limit is %.*s bytes (max_value_bytes)"
 #define REPLY_REQUEST_TOO_LARGE "TOOLARGE %s"
 #define REPLY_COMMAND_TOO_LARGE "TOOLARGE the command is larger than a log entry (limit: 63 MiB); split it up"
-#define REPLY_REPLY_TOO_LARGE "TOOLARGE the reply would be too large (limit: %.*s bytes); request less at a time"
-#define REPLY_TOO_MANY_DRAWS "TOOLARGE the negative count of HRANDFIELD is too large (limit: %.*s fields)"
-#define REPLY_TOO_MANY_MEMBERS_DRAWN "TOOLARGE the negative count is too large (limit: %.*s members)"
-#define REPLY_RESULT_TOO_LARGE "TOOLARGE the result is too large to store in one command (limit: %.*s bytes)"
-#define REPLY_GROWN_TOO_LARGE                                                                                          \
-    "TOOLARGE earlier commands have created too much data in this transaction or script (limit: %.*s bytes); this "    \
-    "command was not run"
-#define REPLY_TOO_COSTLY                                                                                               \
-    "TOOLARGE the transaction has reached the work limit of about half a second; this command was not run"
-#define REPLY_WORK_LIMIT                                                                                               \
-    "TOOLARGE the command exceeds the work limit of about half a second; use SCAN, a smaller range or a simpler "      \
-    "pattern"
-#define REPLY_BATCH_TOO_LARGE                                                                                          \
-    "OVERLOADED the replies to earlier commands in the same log entry are too large (limit: 64 MiB); nothing was "     \
-    "done, try again later"
 #define REPLY_OVERLOADED                                                                                               \
     "OVERLOADED this node has more requests than it can serve within request_timeout_ms; nothing was done, try again " \
     "later"
@@ -190,59 +163,29 @@
 #define REPLY_OUTCOME_UNKNOWN "UNKNOWN outcome not known: the command was proposed and may or may not have been applied"
 #define REPLY_STOPPING "CLUSTERDOWN this node is shutting down; nothing was done, use another node"
 #define REPLY_UNREADABLE_OUTCOME "UNKNOWN outcome not known: the command was applied, but its reply could not be read"
-#define REPLY_NEWER_COMMAND "ERR this node's version does not support the command; nothing was done"
-#define REPLY_ANSWER_TOO_LARGE                                                                                         \
-    "ERR the command was applied, but the transaction's replies are too large (limit: 32 MiB)"
 #define REPLY_TX_TOO_LARGE "TOOLARGE the transaction is too large (limit: %zu bytes, max_request_bytes)"
 #define REPLY_TX_TOO_MANY "TOOLARGE the transaction has too many commands (limit: %u)"
 #define REPLY_TYPE_NAME "ERR unknown value type '%.32s'"
 #define REPLY_NOT_OF_TYPE "ERR the value is not a valid %s"
-#define REPLY_NOT_JSON_ITEM                                                                                            \
-    "ERR an item of a JSON array must be UTF-8 text, a finite number, a boolean, or JSON nested at most %.*s deep"
-#define REPLY_ITEM_TOO_LARGE                                                                                           \
-    "TOOLARGE the item is too large for a session to repeat the reply (limit: %.*s bytes); nothing was done, use "     \
-    "VGET and VSET with IFVER"
-#define REPLY_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+#define REPLY_UNBLOCKED_BY_CLIENT "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 #define REPLY_NO_TRACKING "ERR client tracking is not supported"
 #define REPLY_LCS_IDX "ERR LCS with IDX is not supported"
-#define REPLY_LCS_TOO_LARGE "ERR the strings are too long for LCS (limit: (length1 + 1) * (length2 + 1) <= %.*s)"
-#define REPLY_NO_SORT "ERR SORT needs feature level 3; retry when all nodes have reached it"
 #define REPLY_SORT_STORE "ERR SORT with STORE is not supported"
-#define REPLY_SORT_TOO_LARGE "TOOLARGE the elements and weights are too large for SORT (limit: %.*s bytes)"
 #define REPLY_DEADLINE_RANGE "ERR the deadline must be from 1 to %u milliseconds, or 0 for request_timeout_ms"
 #define REPLY_NAME_TOO_LONG "ERR %s is %zu bytes long (limit: %d)"
-#define REPLY_SESSION_EXPIRED "SESSIONEXPIRED the session has expired, was closed or never existed; nothing was done"
-#define REPLY_SERIAL_PAST                                                                                              \
-    "SERIALPAST this session's replies up to sequence number %.*s were acknowledged or discarded; the command was "    \
-    "not run again"
-#define REPLY_ANSWER_NOT_KEPT                                                                                          \
-    "ANSWERNOTKEPT the command was applied earlier, but its reply was too large to keep (limit: 1 MiB)"
-#define REPLY_TOO_MANY_SESSION_KEYS                                                                                    \
-    "ERR the session owns too many keys (limit: %.*s); delete some, or use another session"
-#define REPLY_TOO_MANY_SESSIONS "OVERLOADED the cluster has too many sessions (limit: 200000); nothing was done"
-#define REPLY_STALE_TOKEN "STALETOKEN %.*s"
 #define REPLY_OPTION_RANGE "ERR %s must be an integer from %lld to %lld"
 #define REPLY_LIMIT_ALGO_WORD "ERR expected ALGO gcra or ALGO window after the key"
 #define REPLY_LIMIT_RATE "ERR RATE and PER are required"
 #define REPLY_LIMIT_WINDOW "ERR ALGO window requires RATE and PER, and does not accept BURST"
 #define REPLY_LIMIT_COST "ERR COST %lld could never be allowed; the limit is %lld (BURST, or RATE without it)"
 #define REPLY_LIMIT_BURST "ERR BURST is too large: refilling it at this rate would take more than 10 years"
-#define REPLY_LIMIT_ALGO "ERR the key holds a rate limit with a different ALGO; delete the key to change the algorithm"
 #define REPLY_BREAKER_VERB "ERR expected ALLOW, SUCCESS, FAILURE, STATE or RESET after the name"
-/* The Lua clients of 0.1 and 0.2 look for "another number of permits". */
-#define REPLY_LOCK_PERMITS "ERR the lock is in use with another number of permits: %.*s"
-#define REPLY_TOO_MANY_LOCKS "ERR the session holds or waits for too many locks (limit: 1024)"
-#define REPLY_QUEUE_FULL                                                                                               \
-    "OVERLOADED the wait queue is full (limit: 20000 waiters), or the command has too many keys (limit: 1024); "       \
-    "nothing was done"
-#define REPLY_TOO_MANY_WAIT_KEYS "OVERLOADED cannot wait for %.*s keys in one command (limit: 1024); nothing was done"
 #define REPLY_NAMED_QUEUE_FULL "OVERLOADED the wait queue of '%.*s' is full (limit: 20000 waiters); nothing was done"
 #define REPLY_LOCK_NAME "ERR a lock name must be 1 to %d bytes long, not %zu"
 #define REPLY_LOCK_TIME "ERR invalid expire time in '%s' command: %s must be from %lld to %lld milliseconds"
 #define REPLY_TOKEN "ERR the fencing token must be a positive integer"
 #define REPLY_PERMITS "ERR PERMITS n OF m requires 1 <= n <= m <= %d"
 #define REPLY_REASON "ERR REASON is too long (limit: %d bytes)"
-#define REPLY_FORCED "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 #define REPLY_CHANGE_BUSY "INPROGRESS %s"
 #define REPLY_TOO_MANY_CHANGES                                                                                         \
     "OVERLOADED too many membership requests are in progress on this node (limit: %d); nothing was done"
@@ -280,25 +223,6 @@ void reply_help(struct resp_buf *b, const char *command, const char *const *line
 /* ---- Streams ---- */
 
 /* Redis's words. */
-#define REPLY_STREAM_INVALID_ID "ERR Invalid stream ID specified as stream command argument"
-#define REPLY_STREAM_ID_TOO_SMALL "ERR The ID specified in XADD is equal or smaller than the target stream top item"
-#define REPLY_STREAM_EXHAUSTED "ERR The stream has exhausted the last possible ID, unable to add more items"
-#define REPLY_STREAM_SETID_BELOW_DELETED "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"
-#define REPLY_STREAM_SETID_BELOW_TOP "ERR The ID specified in XSETID is smaller than the target stream top item"
-#define REPLY_STREAM_SETID_FEW_ADDED                                                                                   \
-    "ERR The entries_added specified in XSETID is smaller than the target stream length"
-#define REPLY_STREAM_ID_NEEDS_GROUP                                                                                    \
-    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
-#define REPLY_STREAM_ID_NOT_FOR_GROUP                                                                                  \
-    "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "      \
-    "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
-#define REPLY_STREAM_KEY_REQUIRED                                                                                      \
-    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM "      \
-    "option to create an empty stream automatically."
-#define REPLY_STREAM_NO_GROUP "NOGROUP %.*s"
-#define REPLY_STREAM_BUSY_GROUP "BUSYGROUP Consumer Group name already exists"
-#define REPLY_STREAM_CLAIM_ARGUMENT "ERR Invalid %.*s argument for XCLAIM"
-#define REPLY_STREAM_CLAIM_OPTION "ERR Unrecognized XCLAIM option '%.*s'"
 #define REPLY_STREAM_ID_ZERO "ERR The ID specified in XADD must be greater than 0-0"
 #define REPLY_STREAM_INTERVAL "ERR invalid %s ID for the interval"
 #define REPLY_STREAM_NEGATIVE "ERR The %s argument must be >= 0."
@@ -317,18 +241,8 @@ void reply_help(struct resp_buf *b, const char *command, const char *const *line
 #define REPLY_STREAM_ENTRIES_READ "ERR value for ENTRIESREAD must be positive or -1"
 #define REPLY_STREAM_AUTOCLAIM_IDLE "ERR Invalid min-idle-time argument for XAUTOCLAIM"
 #define REPLY_STREAM_AUTOCLAIM_COUNT "ERR COUNT must be > 0"
-/* Holdfast's limits. */
-#define REPLY_STREAM_ENTRY_TOO_LARGE                                                                                   \
-    "TOOLARGE the fields and values of the stream entry are too large together (limit: %.*s bytes)"
-#define REPLY_STREAM_NAME_TOO_LONG "TOOLARGE the name of the group or consumer is too long (limit: %.*s bytes)"
-#define REPLY_STREAM_TOO_MANY_IDS "TOOLARGE the command has too many stream IDs (limit: %.*s); split it up"
-#define REPLY_STREAM_TOO_MANY_KEYS "TOOLARGE XREADGROUP has too many streams (limit: %.*s); split it up"
-#define REPLY_STREAM_TOO_MANY_PENDING                                                                                  \
-    "TOOLARGE the consumer has too many pending entries to be deleted (limit: %.*s); acknowledge or claim some first"
-
 /* ---- Users ---- */
 
-#define REPLY_NOAUTH "NOAUTH Authentication required."
 #define REPLY_NOAUTH_HELLO                                                                                             \
     "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> "       \
     "option can be used to authenticate the client and select the RESP protocol version at the same time"
@@ -337,11 +251,8 @@ void reply_help(struct resp_buf *b, const char *command, const char *const *line
 #define REPLY_NOPERM_CHANNEL "NOPERM this user has no permissions to access one of the channels used as arguments"
 #define REPLY_NOPERM_ALL_KEYS "NOPERM this command requires permission to access all keys"
 #define REPLY_SCRIPT_MAY_NOT "ERR The user executing the script can't "
-#define REPLY_FOREIGN_SESSION "NOPERM another user has opened that session"
-#define REPLY_RIGHTS_CHANGED "TRYAGAIN this user's permissions have just changed; nothing was done"
 #define REPLY_USERS_UNKNOWN "LOADING this node has not received the cluster's users yet; nothing was done"
 #define REPLY_PASSWORD_UNKNOWN "LOADING this node lacks the cluster's password: set requirepass on it; nothing was done"
-#define REPLY_USER_RULE "ERR Error in ACL SETUSER: %.*s"
 #define REPLY_USER_MODIFIER "ERR Error in ACL SETUSER modifier '%.*s': %s"
 #define REPLY_USER_NAME "ERR Usernames can't contain spaces or null characters"
 #define REPLY_USER_NAME_LENGTH "ERR a user name must be 1 to %d bytes long"
