@@ -5,7 +5,7 @@
 
 struct key_scan;
 
-static inline bool key_scan_runs(uint8_t op)
+static inline bool key_scan_runs(enum command_op op)
 {
     return op == OP_KEYS || op == OP_VLIST;
 }

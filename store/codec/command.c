@@ -10,6 +10,8 @@
 #include <strings.h>
 
 #define COMMAND_HEAD_BYTES 12
+#define ESCAPE_AT_OP COMMAND_HEAD_BYTES
+#define ESCAPE_AT_FLAGS (COMMAND_HEAD_BYTES + 4)
 #define COMMAND_BUF_FIRST_BYTES 512
 
 /* Where things stand in a batch header. */
@@ -238,10 +240,11 @@ static void command_put_body(uint8_t *at, const int64_t *nums, uint8_t n_nums, c
     }
 }
 
-long command_add(struct command_buf *b, enum command_op op, uint16_t flags, const int64_t *nums, uint8_t n_nums,
+long command_add(struct command_buf *b, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                  const struct bytes *args, uint32_t n_args)
 {
-    size_t body = n_nums > COMMAND_NUMS_MAX ? SIZE_MAX : command_body_bytes(n_nums, args, n_args);
+    uint8_t n_escapes = op > OP_ESCAPE || flags > UINT16_MAX;
+    size_t body = n_nums > COMMAND_NUMS_MAX ? SIZE_MAX : command_body_bytes(n_escapes + n_nums, args, n_args);
     if (body == SIZE_MAX) {
         b->failed = 1;
         return -1;
@@ -250,17 +253,27 @@ long command_add(struct command_buf *b, enum command_op op, uint16_t flags, cons
     if (at == NULL)
         return -1;
     at[0] = (uint8_t)op;
-    at[1] = n_nums;
-    little_put_u16(at + 2, flags);
+    at[1] = n_escapes + n_nums;
+    little_put_u16(at + 2, (uint16_t)flags);
     little_put_u32(at + 4, n_args);
     little_put_u32(at + 8, (uint32_t)body);
-    command_put_body(at + COMMAND_HEAD_BYTES, nums, n_nums, args, n_args);
+    if (n_escapes > 0) {
+        at[0] = OP_ESCAPE;
+        little_put_u32(at + ESCAPE_AT_OP, op);
+        little_put_u32(at + ESCAPE_AT_FLAGS, flags >> 16);
+    }
+    command_put_body(at + COMMAND_HEAD_BYTES + 8 * (size_t)n_escapes, nums, n_nums, args, n_args);
     return (long)(at - b->base);
 }
 
 static uint8_t n_nums_at(const uint8_t *at)
 {
     return at[1] & (DATABASES - 1);
+}
+
+static bool is_escaped(const uint8_t *at)
+{
+    return at[0] == OP_ESCAPE && n_nums_at(at) > 0;
 }
 
 void command_set_database(uint8_t *at, unsigned database)
@@ -286,19 +299,30 @@ bool command_stamp(struct command_buf *b, size_t at, struct bytes stamp)
 
 void command_cancel(uint8_t *at)
 {
-    at[0] = OP_NOP;
+    if (is_escaped(at))
+        little_put_u32(at + ESCAPE_AT_OP, OP_NOP);
+    else
+        at[0] = OP_NOP;
 }
 
 /* By its head alone. */
 static size_t told_span(const uint8_t *at, size_t len)
 {
-    if (len < COMMAND_HEAD_BYTES || n_nums_at(at) > COMMAND_NUMS_MAX)
+    if (len < COMMAND_HEAD_BYTES || n_nums_at(at) > COMMAND_NUMS_MAX + (at[0] == OP_ESCAPE))
         return 0;
     uint64_t n_args = little_u32(at + 4);
     uint32_t body = little_u32(at + 8);
     if (body > len - COMMAND_HEAD_BYTES || 8 * (uint64_t)n_nums_at(at) + 4 * n_args > body)
         return 0;
     return COMMAND_HEAD_BYTES + (size_t)body;
+}
+
+enum command_op command_escaped_op(const uint8_t *at, size_t len)
+{
+    if (told_span(at, len) == 0 || !is_escaped(at) || little_u32(at + ESCAPE_AT_FLAGS) > UINT16_MAX)
+        return OP_ESCAPE;
+    uint32_t op = little_u32(at + ESCAPE_AT_OP);
+    return op < OP_END ? (enum command_op)op : OP_ESCAPE;
 }
 
 size_t command_span(const uint8_t *at, size_t len)
@@ -366,13 +390,20 @@ int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *r
     ret->flags = little_u16(at + 2);
     ret->n_args = n_args;
     const uint8_t *body = at + COMMAND_HEAD_BYTES;
+    ret->is_escaped = is_escaped(at);
+    if (ret->is_escaped) {
+        ret->op = command_escaped_op(at, len);
+        ret->flags |= (uint32_t)little_u16(at + ESCAPE_AT_FLAGS) << 16;
+        ret->n_nums--;
+        body += 8;
+    }
     for (uint8_t i = 0; i < ret->n_nums; i++)
         ret->nums[i] = (int64_t)little_u64(body + 8 * (size_t)i);
     rc = command_decode_args(body + 8 * (size_t)ret->n_nums, at + span, ret);
     if (rc != 0)
         return rc;
     ret->stamp = (ret->flags & CMD_STAMPED) != 0 && n_args > 0 ? ret->args[--ret->n_args] : bytes_at(NULL, 0);
-    ret->flags &= (uint16_t)~CMD_STAMPED;
+    ret->flags &= ~(uint32_t)CMD_STAMPED;
     *ret_used = span;
     return 0;
 }

@@ -17,6 +17,9 @@
  *       u8 op   u8 n_nums, and in its upper half the database   u16 flags   u32 n_args   u32 body bytes
  *       n_nums x i64, then n_args x (u32 length, bytes)
  *
+ * From feature level 4, a command whose op or flags do not fit has the op OP_ESCAPE, and one more number before its
+ * own: u32 the real op, u16 the upper half of the flags, u16 zero. Encoding adds that number, and decoding removes it.
+ *
  * All numbers little-endian. A batch with node 0 comes from the leader itself (expiry, ticks) and
  * is outside the exactly-once bookkeeping. Encoded by the receiving node, which has checked every
  * limit; decoded by every node, which checks bounds again: the bytes come from disks and peers. */
@@ -29,7 +32,7 @@
 enum command_err { COMMAND_ENOMEM = -1, COMMAND_EMALFORMED = -2, COMMAND_EVERSION = -3 };
 
 /* Part of the log's format: never renumber, never give an op another meaning. Old logs are replayed, so a new meaning
- * is a new op or flag. Any free number will do: what an op is, write or read, says its row in store/ops/op_table.c.
+ * is a new op or flag. Add a new op just before OP_END. Its row (store/context/op_row.h) says whether it writes.
  * Reads stand here too, since a read that follows unanswered writes of its connection rides in the log with them. */
 enum command_op {
     OP_NOP = 0, /* Answers nil; what an expired request is turned into before a re-send. */
@@ -331,6 +334,10 @@ enum command_op {
     OP_HSTRLEN = 189,    /* args: key field */
     OP_HSCAN = 190,      /* args: key glob (empty: all); nums: cursor count */
     OP_HRANDFIELD = 191, /* args: key; nums: how (0 one field, 1 fields, 2 with values, 3 in pairs) count seed */
+
+    OP_ESCAPE = 255, /* Also what an escaped op that this version does not know decodes to. It has no row. */
+    /* Ops of feature level 4 and higher, in ascending order. */
+    OP_END,
 };
 
 /* In encoded commands. */
@@ -356,6 +363,7 @@ enum command_flag {
     CMD_REENTRANT = 1 << 12,
     CMD_STAMPED = 1 << 13, /* Behind its args stands one more: a stamp (user.h). Decoding takes both away. */
     CMD_BY_SHA = 1 << 15,
+    /* Bits 16 to 30 need feature level 4. */
 };
 
 /* Row types, as VSET names them. Part of the file format. */
@@ -430,10 +438,11 @@ struct batch_header {
 
 /* A command as read back. `args` is the decoder's scratch array, valid until the next decode. */
 struct command {
-    uint8_t op;
+    enum command_op op;
     uint8_t n_nums;
     uint8_t database; /* Of its keys. */
-    uint16_t flags;
+    bool is_escaped;
+    uint32_t flags;
     uint32_t n_args;
     int64_t nums[COMMAND_NUMS_MAX];
     struct bytes *args;
@@ -472,7 +481,7 @@ void batch_stamp(uint8_t *batch, uint64_t clock_ms);
 int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *ret);
 
 /* Append one command. args are copied. Returns the offset of the command in the buffer, or -1. */
-long command_add(struct command_buf *b, enum command_op op, uint16_t flags, const int64_t *nums, uint8_t n_nums,
+long command_add(struct command_buf *b, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                  const struct bytes *args, uint32_t n_args);
 /* Append a command that is already encoded. Returns its offset in the buffer, or -1. */
 long command_append(struct command_buf *b, struct bytes encoded);
@@ -482,6 +491,12 @@ void command_set_database(uint8_t *at, unsigned database);
 bool command_stamp(struct command_buf *b, size_t at, struct bytes stamp);
 /* Turn the encoded command at `at` into OP_NOP in place, its length unchanged. */
 void command_cancel(uint8_t *at);
+enum command_op command_escaped_op(const uint8_t *at, size_t len);
+/* The op of the encoded command at `at`, without decoding the rest. It is below OP_END, whatever the bytes are. */
+static inline enum command_op command_op_at(const uint8_t *at, size_t len)
+{
+    return len == 0 ? OP_NOP : at[0] != OP_ESCAPE ? (enum command_op)at[0] : command_escaped_op(at, len);
+}
 /* Bytes the encoded command at `at` takes, or 0 when it is cut short or malformed. */
 size_t command_span(const uint8_t *at, size_t len);
 /* The bytes of the first argument of the encoded command at `at`, or NULL when it has none or is malformed: for looking

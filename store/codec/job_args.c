@@ -94,7 +94,7 @@ struct syntax {
     uint8_t options[OPTIONS_MAX + 1];
 };
 
-static const struct syntax syntaxes[UINT8_MAX + 1] = {
+static const struct syntax syntaxes[OP_END] = {
     /* QUEUE */
     [OP_QUEUE_PUT] = {{ARG_NAME, ARG_PAYLOAD},
                       {ARG_TYPE, ARG_ID, ARG_DELAY, ARG_PRIORITY, ARG_GROUP, ARG_BATCH, ARG_ATTEMPTS, ARG_TIMEOUT}},

@@ -11,5 +11,6 @@ enum feature_level {
      * owners, permission checks for waiters and listings, reworded errors in scripts, LOCK EXTEND and ephemeral
      * keys. */
     LEVEL_THIRD = 3,
+    LEVEL_FOURTH = 4, /* Version 0.4: escaped ops and flags (command.h). */
     LEVEL_NEWEST = LEVEL_THIRD,
 };

@@ -88,7 +88,7 @@ static bool family_kind_fits(struct family *f, const struct op_row *op, const st
 static void family_run_checked(struct family *f, const struct command *c)
 {
     const struct op_row *op = &f->ops[c->op];
-    if (op->run == NULL || !family_is_complete(op, c))
+    if (op->run == NULL || (c->is_escaped && f->level < LEVEL_FOURTH) || !family_is_complete(op, c))
         family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
     else if (!family_kind_fits(f, op, c))
         return;

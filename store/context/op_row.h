@@ -34,7 +34,7 @@ struct op_row {
     uint32_t args_min, args_max;
     uint8_t nums_min;
     int8_t kind; /* The enum value_kind that args[0] must hold, if anything; ANY_KIND: `run` looks itself. */
-    uint16_t traits;
+    uint32_t traits;
     uint8_t nums_expiring;                                       /* nums at least with CMD_EXPIRE. */
     uint64_t (*cost)(struct family *f, const struct command *c); /* cost.h; NULL: as any command. */
     /* What listeners are told of a key that it writes. Neither: "set". */
@@ -48,7 +48,7 @@ static inline bool op_row_is(const struct op_row *op, unsigned any_of_traits)
 }
 
 /* May the reply be as long as what is stored? `flags` are those of the command. */
-static inline bool op_row_answers_values(const struct op_row *op, uint16_t flags)
+static inline bool op_row_answers_values(const struct op_row *op, uint32_t flags)
 {
     return op_row_is(op, TRAIT_READS | TRAIT_ANSWERS_VALUES) || (flags & CMD_GET) != 0;
 }

@@ -34,7 +34,7 @@ static bool exec_decode(struct family *f, struct bytes encoded, struct command *
 }
 
 /* Transactions do not nest, and one that came as a read holds reads only. Sessions stand outside of them. */
-static bool exec_may_hold(uint8_t outer, uint8_t op)
+static bool exec_may_hold(enum command_op outer, enum command_op op)
 {
     if (op_is(op, TRAIT_NO_EXEC | TRAIT_ALONE))
         return false;
@@ -114,7 +114,7 @@ static bool exec_is_all_or_nothing(const struct command *c, uint32_t n)
 }
 
 /* Changes of locks are reported to their waiters at once. */
-static bool exec_can_undo(uint8_t op)
+static bool exec_can_undo(enum command_op op)
 {
     return !op_is(op, TRAIT_NO_SCRIPT) && op != OP_LOCK_ACQUIRE && op != OP_LOCK_RELEASE && op != OP_LOCK_EXTEND &&
            op != OP_LOCK_BREAK;

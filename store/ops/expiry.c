@@ -3,7 +3,7 @@
 #include "store/context/family.h"
 
 /* NX XX GT LT: a row without an expiry lasts longer than any other. */
-static bool expiry_wanted(const struct row *row, uint16_t flags, struct expiry expiry)
+static bool expiry_wanted(const struct row *row, uint32_t flags, struct expiry expiry)
 {
     bool has = row->expire_ms != ROW_NO_EXPIRY;
     if ((flags & CMD_NX) != 0 && has)

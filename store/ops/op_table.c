@@ -62,28 +62,28 @@ static const struct op_row *const groups[] = {
     typed_ops,        users_ops,        wait_ops,        workflow_ops,      workflow_read_ops, workflow_worker_ops,
     zset_combine_ops, zset_ops,         zset_range_ops};
 
-struct op_row op_table[UINT8_MAX + 1];
+struct op_row op_table[OP_END];
 
 __attribute__((constructor)) static void fill_op_table(void)
 {
     for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
         for (const struct op_row *row = groups[i]; row->run != NULL; row++) {
-            assert(row->op < sizeof op_table / sizeof *op_table);
+            assert(row->op < OP_END);
             assert(op_table[row->op].run == NULL);
             op_table[row->op] = *row;
         }
     }
 }
 
-uint8_t op_inside(const uint8_t *command, size_t len)
+enum command_op op_inside(const uint8_t *command, size_t len)
 {
-    for (int depth = 0; depth < 2 && len > 0 && op_is(command[0], TRAIT_FRAME); depth++)
+    for (int depth = 0; depth < 2 && op_is(command_op_at(command, len), TRAIT_FRAME); depth++)
         if ((command = command_first_arg(command, len, &len)) == NULL)
             return OP_NOP;
-    return len > 0 ? command[0] : OP_NOP;
+    return command_op_at(command, len);
 }
 
-bool op_may_be_heavy(uint8_t op)
+bool op_may_be_heavy(enum command_op op)
 {
     if (op_table[op].cost != NULL || op_is(op, TRAIT_PROGRAM | TRAIT_REBUILDS | TRAIT_HEAVY | TRAIT_NO_SCRIPT))
         return true;

@@ -3,29 +3,29 @@
 #pragma once
 #include "store/context/op_row.h"
 
-extern struct op_row op_table[UINT8_MAX + 1]; /* Filled before main(), and constant from then on. */
+extern struct op_row op_table[OP_END]; /* Filled before main(), and constant from then on. */
 
 /* Has it any of these traits? */
-static inline bool op_is(uint8_t op, unsigned traits)
+static inline bool op_is(enum command_op op, unsigned traits)
 {
     return op_row_is(&op_table[op], traits);
 }
 
-static inline bool op_is_write(uint8_t op)
+static inline bool op_is_write(enum command_op op)
 {
     return !op_is(op, TRAIT_READS);
 }
 
 /* May its answer be as long as what is stored? flags: the command's. */
-static inline bool op_answers_values(uint8_t op, uint16_t flags)
+static inline bool op_answers_values(enum command_op op, uint32_t flags)
 {
     return op_row_answers_values(&op_table[op], flags);
 }
 
 /* The op that an encoded command runs, looking inside ONCE and GUARD. */
-uint8_t op_inside(const uint8_t *command, size_t len);
+enum command_op op_inside(const uint8_t *command, size_t len);
 /* May a short command with this op take long? Replicated behavior from feature level 3 on: see store_apply(). */
-bool op_may_be_heavy(uint8_t op);
+bool op_may_be_heavy(enum command_op op);
 
 /* Scripts call the other ops, so their module is above this one and supplies its functions. */
 struct script_ops {

@@ -19,12 +19,8 @@ static bool is_redis_list(const struct row *row)
 static void run_list_op(struct family *f, enum command_op op, enum list_where where, uint32_t n_args)
 {
     const struct command *typed = f->command;
-    const struct command plain = {.op = (uint8_t)op,
-                                  .database = typed->database,
-                                  .n_nums = 2,
-                                  .nums = {where, -1},
-                                  .args = typed->args,
-                                  .n_args = n_args};
+    const struct command plain = {
+        .op = op, .database = typed->database, .n_nums = 2, .nums = {where, -1}, .args = typed->args, .n_args = n_args};
     f->command = &plain;
     op_table[op].run(f, &plain);
     f->command = typed;

@@ -60,7 +60,7 @@ long words_encode(struct command_buf *buf, size_t n, const char *const *words)
     return encoding_add(&e, buf);
 }
 
-long words_add(struct command_buf *buf, enum command_op op, uint16_t flags, const int64_t *nums, uint8_t n_nums,
+long words_add(struct command_buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                const struct bytes *args, uint32_t n_args)
 {
     long at = command_add(buf, op, flags, nums, n_nums, args, n_args);

@@ -308,7 +308,7 @@ int requests_read(struct requests *q, struct conn *c, long at, uint64_t deadline
 {
     struct node *n = node_of(q);
     (void)deadline_ms;
-    assert(!op_is_write(n->reads.gather.base[at]));
+    assert(!op_is_write(command_op_at(n->reads.gather.base + at, n->reads.gather.len - (size_t)at)));
     return take_in(n, &n->reads, c, at, n->knobs.refuse_reads);
 }
 

@@ -164,7 +164,7 @@ static inline void coord_raise_level(struct coord *f, unsigned level)
 /* An encoded command; args end with NULL. */
 struct coord_command {
     enum command_op op;
-    uint16_t flags;
+    uint32_t flags;
     uint8_t n_nums;
     int64_t nums[COMMAND_NUMS_MAX];
     struct bytes args[4];

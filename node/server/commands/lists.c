@@ -11,7 +11,7 @@ static int put_where(struct encoding *e, size_t i)
     return 0;
 }
 
-static int push(struct encoding *e, enum list_where where, uint16_t flags)
+static int push(struct encoding *e, enum list_where where, uint32_t flags)
 {
     e->flags = flags;
     encode_num(e, where);

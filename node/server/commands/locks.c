@@ -159,7 +159,7 @@ static int encode_guard(struct encoding *e)
         return encode_refuse(e, REPLY_TOKEN);
     if (encode_nested(e, 3, &buf, &op) != 0)
         return -1;
-    if (op_is((uint8_t)op, TRAIT_ALONE))
+    if (op_is(op, TRAIT_ALONE))
         return encode_refuse(e, REPLY_NOT_NESTED, "session", e->row->name);
     encode_arg(e, bytes_at(buf.base, buf.len));
     if (put_name(e, 1) != 0)

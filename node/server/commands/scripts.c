@@ -16,7 +16,7 @@
 
 /* ---- EVAL ---- */
 
-static int encode_script(struct encoding *e, enum command_op op, uint16_t flags)
+static int encode_script(struct encoding *e, enum command_op op, uint32_t flags)
 {
     int64_t n_keys;
     if (!arg_int(&e->argv[2], &n_keys))

@@ -48,7 +48,7 @@ int set_options_encode_expiry(struct encoding *e, const struct set_options *o)
 
 bool set_options_take_flag(struct encoding *e, const struct bytes *arg, const struct set_options *o)
 {
-    uint16_t flag;
+    uint32_t flag;
     if (arg_is(arg, "nx") && (e->flags & (CMD_XX | CMD_IFEQ | CMD_IFNE)) == 0)
         flag = CMD_NX;
     else if (arg_is(arg, "xx") && (e->flags & (CMD_NX | CMD_IFEQ | CMD_IFNE)) == 0)

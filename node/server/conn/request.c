@@ -189,7 +189,7 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
     long at = encoding_add(e, buf);
     if (at < 0 || !login_stamp(c, buf, (size_t)at))
         return REQUESTS_ENOMEM;
-    if (op_is((uint8_t)e->op, TRAIT_USERS)) {
+    if (op_is(e->op, TRAIT_USERS)) {
         login_changes_users(c, e);
         row = NULL; /* Its words are not for SLOWLOG. */
     }
@@ -235,7 +235,7 @@ static bool must_wait(const struct conn *c, const struct encoding *e, bool is_wr
         return true;
     if (c->queue == QUEUE_WRITES && is_slow_in_log(e))
         return true;
-    return op_answers_values((uint8_t)e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
+    return op_answers_values(e->op, e->flags) && c->unanswered >= CONN_REPLIES_MAX / (c->reply_guess + 1);
 }
 
 /* So that a load goes on at the pace of the disk instead of being refused; but nobody waits longer than for an
@@ -254,7 +254,7 @@ static bool waits_for_room(struct conn *c, int err)
 /* False: the request is held back. */
 static bool submit(struct conn *c, const struct encoding *e)
 {
-    bool is_write = op_is_write((uint8_t)e->op), local = !is_write && c->facts.readonly;
+    bool is_write = op_is_write(e->op), local = !is_write && c->facts.readonly;
     enum conn_queue queue = is_write ? QUEUE_WRITES : QUEUE_READS;
     if (must_wait(c, e, is_write, local))
         return hold(c, HOLD_ANSWERS, is_write);
@@ -278,7 +278,7 @@ static bool submit(struct conn *c, const struct encoding *e)
 
 int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale)
 {
-    bool is_write = op_is_write((uint8_t)e->op);
+    bool is_write = op_is_write(e->op);
     assert(c->unanswered == 0);
     return enqueue(c, e, e->row, is_write ? QUEUE_WRITES : QUEUE_READS, !is_write && may_be_stale && c->facts.readonly);
 }
@@ -333,7 +333,7 @@ static bool may_write(const struct conn *c, const struct command_row *row, enum 
 {
     if (c->tx.queueing)
         return row != NULL && row->run == tx_run_exec && c->tx.may_write;
-    return prepared == PREPARED_DATA && op_is_write((uint8_t)e->op);
+    return prepared == PREPARED_DATA && op_is_write(e->op);
 }
 
 /* Of a RESP2 connection that is subscribed: any command that is not about that. */

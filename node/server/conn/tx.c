@@ -81,8 +81,8 @@ int tx_queue(struct tx *t, const struct command_row *row, const struct bytes *ar
     t->n_commands++;
     t->bytes += bytes;
     /* QUEUE WAIT is a read for its user, but its op is a write, because it waits in the log. */
-    t->may_write |= row->reach == REACH_JOB ? op_is_write((uint8_t)row->op)
-                                            : (row->flags & ROW_READONLY) == 0 && row->encode != NULL;
+    t->may_write |=
+        row->reach == REACH_JOB ? op_is_write(row->op) : (row->flags & ROW_READONLY) == 0 && row->encode != NULL;
     return 0;
 }
 

@@ -122,7 +122,7 @@ static bool encode_data(struct tx *t, struct tx_command *c, const struct encodin
     c->at = (size_t)at;
     c->len = t->encoded.len - (size_t)at;
     t->n_data++;
-    *ret_writes |= op_is_write((uint8_t)e->op);
+    *ret_writes |= op_is_write(e->op);
     return true;
 }
 

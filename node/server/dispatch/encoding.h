@@ -31,7 +31,7 @@ struct encoding {
     bool uses_node_password;
 
     enum command_op op;
-    uint16_t flags;
+    uint32_t flags;
     uint8_t n_nums;
     int64_t nums[COMMAND_NUMS_MAX];
     const struct bytes *args;

@@ -48,7 +48,7 @@ void backlog_init(struct backlog_queue *b)
 
 static enum backlog_class class_of_command(const struct held *h)
 {
-    uint8_t op = op_inside(h->command, h->len);
+    enum command_op op = op_inside(h->command, h->len);
     if (op_is(op, TRAIT_PROGRAM) || op == OP_EVAL_RO || op == OP_EXEC_READ)
         return BACKLOG_PROGRAM;
     return h->len > BACKLOG_CHEAP_BYTES || op_may_be_heavy(op) ? BACKLOG_VARIABLE : BACKLOG_CHEAP;

@@ -42,10 +42,10 @@ static uint64_t lock_slack_ms(struct requests *q, const struct command *c)
 
 static uint64_t slack_ms(struct requests *q, const struct conn *conn, struct bytes command, uint64_t deadline_ms)
 {
-    uint8_t op = op_inside(command.base, command.len);
+    enum command_op op = op_inside(command.base, command.len);
     if (op != OP_SESSION_KEEPALIVE && op != OP_LOCK_ACQUIRE)
         return 0;
-    while (command.base[0] != op)
+    while (command_op_at(command.base, command.len) != op)
         command.base = command_first_arg(command.base, command.len, &command.len);
     struct command c = {0};
     size_t used;

@@ -31,7 +31,7 @@ void long_reads_init(struct long_reads *l)
 
 static bool runs_in_slices(const struct long_read *r)
 {
-    return key_scan_runs(r->request->command[0]);
+    return key_scan_runs(command_op_at(r->request->command, r->request->len));
 }
 
 /* ---- Adding and removing ---- */

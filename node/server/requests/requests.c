@@ -305,7 +305,7 @@ static void weigh(const struct requests *q, struct batch *b, size_t at)
         op_is(op_inside(command, b->commands.len - at), TRAIT_PROGRAM) ? EFFORT_PROGRAM : EFFORT_COMMAND;
     b->n_of[kind]++;
     b->effort_us += effort_us(&q->effort, kind);
-    b->n_rebuilds += op_is(command[0], TRAIT_REBUILDS) ? 1 : 0;
+    b->n_rebuilds += op_is(command_op_at(command, b->commands.len - at), TRAIT_REBUILDS) ? 1 : 0;
 }
 
 bool batch_is_full(const struct batch *b)
@@ -380,8 +380,9 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
 bool request_frees_space(const uint8_t *command, size_t len)
 {
     for (int depth = 0; command != NULL && len > 0; depth++) {
-        if (!op_is(command[0], TRAIT_FRAME))
-            return op_is(command[0], TRAIT_READS | TRAIT_FREES_SPACE);
+        enum command_op op = command_op_at(command, len);
+        if (!op_is(op, TRAIT_FRAME))
+            return op_is(op, TRAIT_READS | TRAIT_FREES_SPACE);
         if (depth == 2)
             return false;
         command = command_first_arg(command, len, &len);

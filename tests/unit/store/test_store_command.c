@@ -243,6 +243,70 @@ static void reads_are_told_from_writes(void **state)
     assert_false(op_is(OP_SET, TRAIT_REBUILDS)); /* As long as the command. */
 }
 
+#define WIDE_FLAG (1u << 30)
+
+static struct command decoded(const struct command_buf *b)
+{
+    struct command c = {0};
+    size_t used;
+    assert_int_equal(command_decode(b->base, b->len, &c, &used), 0);
+    assert_int_equal(used, b->len);
+    assert_int_equal(command_span(b->base, b->len), b->len);
+    assert_int_equal(command_op_at(b->base, b->len), c.op);
+    return c;
+}
+
+static void an_escaped_command_keeps_all_its_parts(void **state)
+{
+    (void)state;
+    const int64_t nums[COMMAND_NUMS_MAX] = {1, -2, 3, 4, 5, 6, 7, INT64_MIN};
+    const struct bytes key = BYTES("key");
+    for (uint8_t n = 0; n <= COMMAND_NUMS_MAX; n++) {
+        struct command_buf b = {0};
+        size_t len;
+        assert_int_equal(command_add(&b, OP_SET, WIDE_FLAG | CMD_NX, nums, n, &key, 1), 0);
+        command_set_database(b.base, 15);
+        assert_true(command_stamp(&b, 0, BYTES("stamp")));
+        assert_memory_equal(command_first_arg(b.base, b.len, &len), "key", 3);
+
+        struct command c = decoded(&b);
+        assert_true(c.is_escaped);
+        assert_int_equal(c.op, OP_SET);
+        assert_int_equal(c.flags, WIDE_FLAG | CMD_NX);
+        assert_int_equal(c.database, 15);
+        assert_int_equal(c.n_nums, n);
+        assert_memory_equal(c.nums, nums, n * sizeof *nums);
+        assert_true(c.n_args == 1 && bytes_equal(c.args[0], key));
+        assert_true(bytes_equal(c.stamp, BYTES("stamp")));
+        for (size_t cut = 1; cut < b.len; cut++) {
+            assert_int_equal(command_decode(b.base, cut, &c, &len), COMMAND_EMALFORMED);
+            assert_int_equal(command_op_at(b.base, cut), OP_ESCAPE);
+        }
+        command_release(&c);
+
+        command_cancel(b.base);
+        c = decoded(&b);
+        assert_int_equal(c.op, OP_NOP);
+        command_release(&c);
+        command_buf_release(&b);
+    }
+}
+
+static void an_op_of_a_later_version_has_no_row(void **state)
+{
+    (void)state;
+    const uint8_t wanted[] = {255, 1, 1, 0, 0, 0, 0, 0, 8, 0, 0, 0, 0x01, 0x70, 0, 0, 0, 0x40, 0, 0};
+    struct command_buf b = {0};
+    assert_int_equal(command_add(&b, (enum command_op)0x7001, WIDE_FLAG | CMD_NX, NULL, 0, NULL, 0), 0);
+    assert_int_equal(b.len, sizeof wanted);
+    assert_memory_equal(b.base, wanted, sizeof wanted);
+    struct command c = decoded(&b);
+    assert_int_equal(c.op, OP_ESCAPE);
+    assert_null(op_table[c.op].run);
+    command_release(&c);
+    command_buf_release(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +322,8 @@ int main(void)
         cmocka_unit_test(failed_growth_changes_nothing),
         cmocka_unit_test(type_names_go_both_ways),
         cmocka_unit_test(reads_are_told_from_writes),
+        cmocka_unit_test(an_escaped_command_keeps_all_its_parts),
+        cmocka_unit_test(an_op_of_a_later_version_has_no_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
