@@ -55,7 +55,7 @@ add_test(NAME sim_anything COMMAND sim --twice --anything 1 4)
 set_tests_properties(sim sim_fresh sim_twice sim_operators sim_lose_pages sim_strangers sim_crowd sim_revoke sim_types sim_jobs sim_scenarios sim_anything PROPERTIES TIMEOUT 1800)
 
 # The same with bugs planted in it (sim/plants.txt), to see that it finds them: sim/planted.sh. Not part of `all`. A test
-# checks that the replacements still apply, and `deploy/test builds` compiles them.
+# checks that the replacements still apply, and `deploy/test planted` runs them.
 set(PLANT ${CMAKE_CURRENT_SOURCE_DIR}/sim/plant.py)
 set(PLANTS ${CMAKE_CURRENT_SOURCE_DIR}/sim/plants.txt)
 set(PLANTED_DIR ${CMAKE_CURRENT_BINARY_DIR}/planted)

@@ -1,0 +1,36 @@
+"""deploy/steps.sh, which runs the steps of deploy/test: every step ends, and no failure or skip goes uncounted."""
+import os
+import re
+import subprocess
+import tempfile
+
+from cluster import TOP, expect
+from process_tree import wait_ended
+
+
+def run_steps(script):
+    variables = {name: value for name, value in os.environ.items() if name != "HOLDFAST_STEP_LIMIT"}
+    with tempfile.TemporaryDirectory() as logs:
+        program = f'set -uo pipefail; logs=$1; . "$2/deploy/steps.sh"; : >"$logs/failures"\n{script}\nfinish'
+        return subprocess.run(["bash", "-c", program, "test", logs, TOP], env=variables, text=True,
+                              capture_output=True, timeout=120)
+
+
+def test_a_hanging_step_is_named_and_stopped_with_its_descendants():
+    done = run_steps("""
+        hang() { trap '' TERM; echo '[3/7] Linking'; setsid tail -f /dev/null & echo "child $!"; wait; }
+        PROGRESS_EVERY_S=1 limit_s=5 step 'build: stuck' hang
+        step next true""")
+    expect(done.returncode == 1 and done.stdout.endswith("1 passed, 1 failed, 0 skipped\n"), "%s", done)
+    expect("the step 'build: stuck' exceeded its time limit of 5 s" in done.stdout, "%s", done.stdout)
+    expect("3 of 7 done" in done.stdout and "tail -f /dev/null" in done.stdout, "%s", done.stdout)
+    wait_ended([int(re.search(r"child (\d+)", done.stdout)[1])])
+
+
+def test_results_are_counted():
+    done = run_steps("""
+        step runner echo '5 passed, 0 failed, 3 skipped'
+        step ctest echo '80% tests passed, 2 tests failed out of 10'
+        step crash sh -c 'echo 1 passed, 0 failed; exit 3'
+        CI=true step skip echo 'skip tool: it is missing'""")
+    expect(done.returncode == 1 and done.stdout.endswith("14 passed, 4 failed, 4 skipped\n"), "%s", done)
