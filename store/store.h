@@ -2,6 +2,7 @@
  * Knows nothing of raft, sockets or the time of day. All calls are made on one thread (the loop
  * thread) unless a comment says otherwise; a flusher thread of its own does what waits for a disk. */
 #pragma once
+#include "store/base/disk.h"
 #include "store/files/quarantine.h"
 #include "store/files/snapshot.h"
 #include "store/codec/command.h"
@@ -9,7 +10,6 @@
 #include "store/codec/key_index_status.h"
 #include "store/codec/outcome.h"
 #include "store/codec/user.h"
-#include "store/rows/disk.h"
 #include "store/rows/state_file.h"
 
 struct store;

@@ -1,7 +1,7 @@
 /* store_open.c - from files to a store and back. A snapshot that was accepted has a name of its own until it stands in
  * the place of the state file: a crash at any point leaves either state, whole. */
+#include "store/base/disk.h"
 #include "store/store_internal.h"
-#include "store/rows/disk.h"
 #include "store/rows/recall.h"
 #include <errno.h>
 #include <stdio.h>

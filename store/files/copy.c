@@ -1,6 +1,6 @@
 /* copy.c - the time of a backup is one more name in the table meta, which nodes pass over. */
 #include "store/files/copy.h"
-#include "store/rows/disk.h"
+#include "store/base/disk.h"
 #include "store/rows/run.h"
 #include <errno.h>
 #include <fcntl.h>

@@ -5,8 +5,8 @@
  * Failure: a full disk is waited for, with everything kept in memory; anything else is told, and nothing is tried
  * again. */
 #include "store/files/flush.h"
+#include "store/base/disk.h"
 #include "store/files/worker.h"
-#include "store/rows/disk.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

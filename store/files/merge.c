@@ -3,8 +3,8 @@
  * One transaction: the rows of all runs in the order of the table, of each key what the newest run says; meta, origins.
  * The commit syncs the WAL; merge_checkpoint.c moves the pages into the file.
  * Failure: the transaction is rolled back and the merge says why; nothing is tried again, but a full disk is waited for. */
+#include "store/base/disk.h"
 #include "store/files/merge_internal.h"
-#include "store/rows/disk.h"
 #include "store/rows/streams.h"
 #include "store/rows/vfs.h"
 #include "store/base/thread.h"

@@ -3,8 +3,8 @@
  * SQLite does all syncs. The connection runs with synchronous = FULL, so a commit is durable in the WAL. A checkpoint
  * that cannot finish therefore loses nothing: it is tried again later if a reader with an old view (a snapshot being
  * made) blocked it, or if a write found the disk full. Every other error stops the store. */
+#include "store/base/disk.h"
 #include "store/files/merge_internal.h"
-#include "store/rows/disk.h"
 #include <string.h>
 #include <sys/stat.h>
 

@@ -6,8 +6,8 @@
  * A WAL moves before its state file. After a crash in between, the next attempt chooses the same name and reunites
  * them. */
 #include "store/files/quarantine.h"
+#include "store/base/disk.h"
 #include "store/files/copy.h"
-#include "store/rows/disk.h"
 #include "store/rows/run.h"
 #include "store/rows/schema.h"
 #include <dirent.h>

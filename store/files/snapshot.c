@@ -4,8 +4,8 @@
  * to the disk at once, piece by piece: gigabytes left to one sync at the end would hold up that of the log, and every
  * write with it. Judging is check.c's. */
 #include "store/files/snapshot.h"
+#include "store/base/disk.h"
 #include "store/files/check.h"
-#include "store/rows/disk.h"
 #include "store/rows/schema.h"
 #include "store/rows/vfs.h"
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* trickle.c - a commit and a checkpoint are one call each, so the writes are counted in a hook of the VFS. */
 #include "store/files/trickle.h"
-#include "store/rows/disk.h"
+#include "store/base/disk.h"
 #include "store/rows/vfs.h"
 #include <fcntl.h>
 #include <unistd.h>

@@ -6,8 +6,8 @@
  *
  * The header is written last: a file that a crash cut short does not have its digest. */
 #include "store/rows/run.h"
+#include "store/base/disk.h"
 #include "store/base/little.h"
-#include "store/rows/disk.h"
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* vfs.c - see vfs.h. A connection has its own file objects for the database, the WAL and the journal. The state of the
  * connection lives in the object of the database. */
 #include "store/rows/vfs.h"
-#include "store/rows/disk.h"
+#include "store/base/disk.h"
 #include <assert.h>
 #include <fcntl.h>
 #include <pthread.h>

@@ -1,6 +1,6 @@
 /* disk.c - see disk.h. One handler serves the whole process, so that a failure on a background thread (a scrub, a
  * backup, the warmer) stops the node before any result of that thread is used. */
-#include "store/rows/disk.h"
+#include "store/base/disk.h"
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
