@@ -89,6 +89,7 @@ support(test_node_idle_waiters ${NODE_SUPPORT})
 target_link_options(test_node_idle_waiters PRIVATE LINKER:--wrap=conn_check_blocked,--wrap=glob_match,--wrap=store_read_again)
 target_link_options(test_node_open PRIVATE LINKER:--wrap=cluster_open)
 target_link_options(test_node_scrubber PRIVATE LINKER:--wrap=scrub_start,--wrap=scrub_set_pace,--wrap=scrub_report)
+target_link_options(test_store_base PRIVATE LINKER:--wrap=fsync)
 target_link_options(test_store_queues PRIVATE LINKER:--wrap=rows_get_in,--wrap=rows_walk_in)
 target_link_options(test_store_pacing PRIVATE LINKER:--wrap=pacer_set,--wrap=merger_take,--wrap=worker_rest
   LINKER:--wrap=thread_start,--wrap=thread_now_ms,--wrap=thread_wait_until)

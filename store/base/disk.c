@@ -43,10 +43,19 @@ bool disk_exists(const char *path)
     return access(path, F_OK) == 0 || disk_report_eio("look up", path) || (errno != ENOENT && errno != ENOTDIR);
 }
 
-static void close_keeping_errno(int fd)
+int disk_open(const char *path, int flags, mode_t mode)
+{
+    int fd = open(path, flags | O_CLOEXEC, mode);
+    if (fd == -1)
+        disk_report_eio("open", path);
+    return fd;
+}
+
+void disk_close(int fd)
 {
     int error = errno;
-    close(fd);
+    if (fd >= 0)
+        close(fd);
     errno = error;
 }
 
@@ -62,13 +71,9 @@ bool disk_sync_data(int fd, const char *name)
 
 bool disk_sync_path(const char *path)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd == -1) {
-        disk_report_eio("open", path);
-        return false;
-    }
-    bool synced = disk_sync(fd, path);
-    close_keeping_errno(fd);
+    int fd = disk_open(path, O_RDONLY, 0);
+    bool synced = fd >= 0 && disk_sync(fd, path);
+    disk_close(fd);
     return synced;
 }
 
@@ -94,6 +99,14 @@ ssize_t disk_read(int fd, void *to, size_t len, off_t at, const char *name)
         done += n > 0 ? (size_t)n : 0;
     }
     return (ssize_t)done;
+}
+
+ssize_t disk_read_file(const char *path, void *ret, size_t cap)
+{
+    int fd = disk_open(path, O_RDONLY, 0);
+    ssize_t len = fd >= 0 ? disk_read(fd, ret, cap, 0, path) : -1;
+    disk_close(fd);
+    return len;
 }
 
 bool disk_write(int fd, const void *from, size_t len, off_t at)
@@ -123,14 +136,12 @@ static bool rewrite(int fd, uint8_t *buffer, const char *name)
 
 bool disk_rewrite(const char *path)
 {
-    int fd = open(path, O_RDWR | O_CLOEXEC);
-    if (fd == -1) {
-        disk_report_eio("open", path);
+    int fd = disk_open(path, O_RDWR, 0);
+    if (fd == -1)
         return false;
-    }
     uint8_t *buffer = malloc(REWRITE_BYTES);
     bool durable = buffer != NULL && rewrite(fd, buffer, path);
     free(buffer);
-    close_keeping_errno(fd);
+    disk_close(fd);
     return durable;
 }

@@ -11,6 +11,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#pragma GCC visibility push(hidden)
+
 /* Sets the handler of this process. Call it before any thread starts. The handler runs on the thread that failed. */
 void disk_on_failure(void (*handler)(void *ctx, const char *why), void *ctx);
 /* Passes "cannot ACTION NAME: errno's text" to the handler. Returns false. */
@@ -19,6 +21,10 @@ bool disk_report_failure(const char *action, const char *name);
 bool disk_report_eio(const char *action, const char *name);
 /* False only if the path is known to be missing. EIO is reported. */
 bool disk_exists(const char *path);
+/* open() with O_CLOEXEC. EIO is reported. */
+int disk_open(const char *path, int flags, mode_t mode);
+/* close() that keeps errno and accepts -1. */
+void disk_close(int fd);
 
 bool disk_sync(int fd, const char *name);      /* fsync */
 bool disk_sync_data(int fd, const char *name); /* fdatasync */
@@ -30,6 +36,8 @@ bool disk_write_out(int fd, off_t at, off_t len, const char *name);
 
 /* Reads len bytes, or fewer at the end of the file. Returns the count, or -1. */
 ssize_t disk_read(int fd, void *to, size_t len, off_t at, const char *name);
+/* The same for the start of the file at `path`. */
+ssize_t disk_read_file(const char *path, void *ret, size_t cap);
 /* A failed write is not a disk failure by itself: errno says why. */
 bool disk_write(int fd, const void *from, size_t len, off_t at);
 /* Writes every byte of a file again, in place, and syncs the file. This makes the file durable even if the previous
@@ -41,3 +49,5 @@ static inline bool is_no_space(int error)
 {
     return error == ENOSPC || error == EDQUOT;
 }
+
+#pragma GCC visibility pop

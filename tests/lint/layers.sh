@@ -88,7 +88,8 @@ check_includes() {
         }
         function breach(text) { printf "%s:%d: %s\n", FILENAME, FNR, text; bad = 1 }
         FNR == 1 { room = room_of(FILENAME); if (!may[room, room]) breach(room "/ is not listed in deploy/modules.cmake") }
-        room ~ /^store/ && /CLOCK_REALTIME|gettimeofday *\(|[^a-z_]time *\( *(NULL|0) *\)/ { breach("store/ must not know the time of day") }
+        room ~ /^store/ && FILENAME !~ /^store\/base\/clock\.[ch]$/ &&
+            /clock_wall_|CLOCK_REALTIME|gettimeofday *\(|[^a-z_]time *\( *(NULL|0) *\)/ { breach("store/ must not know the time of day") }
         !/^[[:space:]]*#[[:space:]]*include[[:space:]]/ { next }
         match($0, /"[^"]*"/) {
             h = substr($0, RSTART + 1, RLENGTH - 2)
@@ -199,6 +200,9 @@ breach|node/server/cluster/a.c|#include "node/server/conn/conn.h"
 breach|node/server/cluster/a.c|#include <uv.h>
 breach|node/server/conn/a.c|#include "node/server/commands/commands.h"
 breach|node/ui/a.c|int page;
+breach|store/ops/a.c|int64_t now = clock_wall_ms();
+breach|store/base/a.c|int64_t now = clock_wall_us();
+fine|store/base/clock.c|clock_gettime(CLOCK_REALTIME, &now);
 fine|store/script/a.c|#include <lua.h>
 fine|store/rows/a.c|#include <sqlite3.h>
 fine|raft/tls/a.c|#include <openssl/ssl.h>

@@ -1,0 +1,44 @@
+/* clock.c - see clock.h. */
+#include "store/base/clock.h"
+#include <stdio.h>
+#include <time.h>
+
+static int64_t read_clock(clockid_t clock, int64_t units_per_s)
+{
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return now.tv_sec * units_per_s + now.tv_nsec / (1000000000 / units_per_s);
+}
+
+uint64_t clock_monotonic_us(void)
+{
+    return (uint64_t)read_clock(CLOCK_MONOTONIC, 1000000);
+}
+
+uint64_t clock_monotonic_ms(void)
+{
+    return (uint64_t)read_clock(CLOCK_MONOTONIC, 1000);
+}
+
+int64_t clock_boot_ns(void)
+{
+    return read_clock(CLOCK_BOOTTIME, 1000000000);
+}
+
+int64_t clock_wall_us(void)
+{
+    return read_clock(CLOCK_REALTIME, 1000000);
+}
+
+int64_t clock_wall_ms(void)
+{
+    return read_clock(CLOCK_REALTIME, 1000);
+}
+
+void clock_wall_text(char ret[CLOCK_TEXT_BYTES])
+{
+    int64_t ms = clock_wall_ms();
+    struct tm utc;
+    size_t len = strftime(ret, CLOCK_TEXT_BYTES, "%Y-%m-%dT%H:%M:%S", gmtime_r(&(time_t){ms / 1000}, &utc));
+    snprintf(ret + len, CLOCK_TEXT_BYTES - len, ".%03dZ", (int)(ms % 1000));
+}

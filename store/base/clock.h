@@ -1,0 +1,20 @@
+/* clock.h - the clocks of this machine. The effect of a command must not depend on any of them. */
+#pragma once
+#include <stdint.h>
+
+#pragma GCC visibility push(hidden)
+
+/* For durations. This clock never jumps, and it stops while the machine is suspended. */
+uint64_t clock_monotonic_us(void);
+uint64_t clock_monotonic_ms(void);
+/* For the leases of clients. This clock never jumps, and it keeps running while the machine is suspended. */
+int64_t clock_boot_ns(void);
+
+/* Unix time, which can jump. tests/lint/layers.sh rejects clock_wall_*() in the rest of store/. */
+int64_t clock_wall_us(void);
+int64_t clock_wall_ms(void);
+#define CLOCK_TEXT_BYTES 32
+/* Writes the time like "2024-01-31T23:59:59.123Z". */
+void clock_wall_text(char ret[CLOCK_TEXT_BYTES]);
+
+#pragma GCC visibility pop
