@@ -10,7 +10,7 @@ from cluster import PATIENCE, Cluster, Node, expect
 from edge_cases import edge_cases
 from emulated import ARM64, EMULATED
 from job_stock import stock_jobs
-from levels import wait_level
+from levels import NEWEST_LEVEL, wait_level
 from lua_programs import environment
 from members import lead
 from releases import release_prefix
@@ -70,8 +70,8 @@ def arm_program(c: Cluster, name: str, *words: str) -> str:
 
 
 def test_replies_are_the_same() -> str:
-    commands = edge_cases(3)
-    expect_same(commands, replies_alone(X86, 3), replies_alone(ARM, 3))
+    commands = edge_cases(NEWEST_LEVEL)
+    expect_same(commands, replies_alone(X86, NEWEST_LEVEL), replies_alone(ARM, NEWEST_LEVEL))
     return "%d commands" % len(commands)
 
 
@@ -93,7 +93,7 @@ def exact_cost(node: Node) -> int:
 
 def test_a_script_stops_at_the_same_instruction() -> None:
     """The cost includes what Lua allocates. Both nodes are in one cluster, so they have the same hash seed."""
-    for level in (2, 3):
+    for level in range(2, NEWEST_LEVEL + 1):
         with cluster_of(X86, ARM, feature_level_max=level) as c:
             wait_level(c, level)
             limits = []
@@ -105,9 +105,9 @@ def test_a_script_stops_at_the_same_instruction() -> None:
 
 
 def test_each_processor_leads_a_mixed_cluster() -> None:
-    commands, replies = edge_cases(3), []
+    commands, replies = edge_cases(NEWEST_LEVEL), []
     with cluster_of(X86, ARM, X86) as c:
-        wait_level(c, 3)
+        wait_level(c)
         for node in c.nodes[:2]:
             lead(c, node)
             node.call("FLUSHALL")
@@ -141,7 +141,7 @@ def test_a_log_of_version_0_2_replays() -> None:
 def test_snapshots_cross_in_both_directions() -> None:
     for sender, receiver in ((X86, ARM), (ARM, X86)):
         with cluster_of(sender, sender, receiver, **SMALL) as c:
-            wait_level(c, 3)
+            wait_level(c)
             away = c.nodes[2]
             away.kill()
             leader = c.wait_leader()
@@ -159,7 +159,7 @@ def test_snapshots_cross_in_both_directions() -> None:
 def test_backups_cross_in_both_directions() -> None:
     with cluster_of(X86) as first, cluster_of(ARM) as second, cluster_of(X86) as third:
         for c in (first, second, third):
-            wait_level(c, 3)
+            wait_level(c)
         with first.nodes[0].wire(WAIT_S) as w:
             stock(w)
         holdfast(first, "backup", "x86.db")

@@ -8,7 +8,8 @@ import socketserver
 import subprocess
 import threading
 
-from cluster import HOLDFAST, PATIENCE, Cluster, expect, wait_for
+from cluster import HOLDFAST, PATIENCE, Cluster, expect
+from levels import wait_level
 
 NO, USAGE, UNAVAILABLE, REFUSED, PROTOCOL, INPUT, TIMED_OUT = 1, 2, 3, 5, 6, 8, 9
 # An escape sequence, a line break, a C1 control character and a byte that is not UTF-8, and how they are shown.
@@ -48,7 +49,7 @@ class Shell:
 def job_cluster(n=1):
     """Yields a cluster that accepts job commands, and a shell for it."""
     with Cluster(n) as c:
-        wait_for(lambda: all(int(node.info()["feature_level"]) >= 3 for node in c.nodes), 20, "feature level 3")
+        wait_level(c)
         yield c, Shell(c.addresses())
 
 

@@ -1,5 +1,6 @@
 """ACL SETUSER default at nodes whose settings have a password."""
 from cluster import expect, wait_for
+from levels import NEWEST_LEVEL
 from logins import PASSWORD, LockedCluster, says, stranger
 
 
@@ -23,7 +24,7 @@ def rotate(level):
 
 
 def test_a_new_password_is_added_to_that_of_the_settings():
-    rotate(3)
+    rotate(NEWEST_LEVEL)
 
 
 def test_the_same_at_level_2():

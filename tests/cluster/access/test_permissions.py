@@ -18,7 +18,7 @@ def test_users_whose_names_have_the_same_hash():
         owner, other = (new_user(c, node, name, OWN) for name in ("tenant895", "tenant9076"))
         earlier = owner.call("SESSION", "OPEN", "TTL", 600000)
         node.call("CONFIG", "SET", "feature_level_max", 0)
-        wait_level(c, 3)
+        wait_level(c)
         session = owner.call("SESSION", "OPEN", "TTL", 600000)
         for s in (earlier, session):
             owner.call("LOCK", "ACQUIRE", "own:%d" % s, s)
@@ -35,8 +35,8 @@ def test_a_new_user_does_not_own_the_sessions_of_a_deleted_one():
         node = wait_level(c, 2)
         sessions = [new_user(c, node, "bob", OWN).call("SESSION", "OPEN", "TTL", 600000)]
         node.call("CONFIG", "SET", "feature_level_max", 0)
-        wait_level(c, 3)
-        for _ in range(2):  # The first bob was created at level 2, the second at level 3.
+        wait_level(c)
+        for _ in range(2):  # The first bob was created at level 2, the second at the newest level.
             sessions.append(new_user(c, node, "bob", OWN).call("SESSION", "OPEN", "TTL", 600000))
             bob = new_user(c, node, "bob", OWN + " >another ~more:*")
             for s in sessions:
@@ -54,7 +54,7 @@ def test_a_new_user_does_not_own_the_sessions_of_a_deleted_one():
 def test_what_a_user_may_not_read_is_shown_nowhere():
     port = free_ports(1)[0]
     with LockedCluster(1, slowlog_log_slower_than=0, metrics_listen="127.0.0.1:%d" % port) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         w, listener = (new_user(c, node, "app", OWN + " %W~drop:* +slowlog") for _ in range(2))
         listener.call("PSUBSCRIBE", "__key*")
         session = node.call("SESSION", "OPEN", "TTL", 600000)
@@ -97,7 +97,7 @@ def revoke_and_serve(c, node):
 
 def test_waiters_are_not_served_after_a_revocation():
     with LockedCluster(1) as c:
-        revoke_and_serve(c, wait_level(c, 3))
+        revoke_and_serve(c, wait_level(c))
 
 
 def test_nor_at_level_2():
@@ -108,7 +108,7 @@ def test_nor_at_level_2():
 def test_a_wait_that_a_session_remembers_ends_too():
     """No node knows these waiters, because their clients hung up after they asked twice."""
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         wires = [new_user(c, node, "app", "~* +@all") for _ in range(4)]
         holder, session = (w.call("SESSION", "OPEN", "TTL", 600000) for w in (node, wires[0]))
         node.call("LOCK", "ACQUIRE", "lock", holder)
@@ -134,7 +134,7 @@ def test_a_subscriber_that_loses_the_command():
 
 def test_sources_destinations_and_sort_patterns():
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         user, reader = new_user(c, node, "user", "%R~r* %W~w* +@all"), new_user(c, node, "reader", "%R~* +@all")
         for allowed, denied in [("SUNIONSTORE w r r2", "SUNIONSTORE w r w"), ("SDIFFSTORE w r", "SDIFFSTORE r r"),
                                 ("SINTERCARD 2 r r2", "SINTERCARD 2 r w"), ("BITOP OR w r", "BITOP OR w r x"),
@@ -161,7 +161,7 @@ def test_sets_sorted_sets_and_streams_are_protected():
     both = ("SPOP crowd", "ZPOPMIN ranks", "BZPOPMAX own ranks 1", "ZMPOP 2 own ranks MIN", "ZINCRBY ranks 1 1",
             "XREADGROUP GROUP workers c STREAMS events >", "XCLAIM events workers c 0 9-1", "XAUTOCLAIM events workers c 0 0")
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         with node.wire(30) as w:
             stock_trees(w)
         before = trees_of(node)
@@ -188,5 +188,5 @@ def test_a_write_only_user_cannot_test_values():
             expect("NOPERM" not in str(both.pipeline([command.split()])), "%s is refused to a user who may read", command)
         says(writer, "DELEX k", "0")
         node.call("CONFIG", "SET", "feature_level_max", 0)
-        wait_level(c, 3)
+        wait_level(c)
         says(writer, script, "ERR The user executing the script can't")

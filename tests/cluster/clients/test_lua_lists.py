@@ -5,6 +5,7 @@ import signal
 
 import lua_programs as lua
 from cluster import IMPATIENT, Cluster, expect, wait_for
+from levels import wait_level
 from logins import LockedCluster, set_user
 from releases import release_build, release_prefix
 
@@ -67,7 +68,7 @@ def test_a_running_client_follows_an_upgrade_from_0_2():
             node.start(**settings)
             c.wait_ready()
             expect(lua.run(c, USES_A_LIST) == LIST_OUTPUT, "lists with %s", settings)
-        wait_for(lambda: node.info()["feature_level"] == "3", 20, "the level to rise")
+        wait_level(c)
         expect(lua.finish(client) == "1\tx\n", "the client does not use the new commands")
         output = lua.run(c, "print(state.compare_swap('l', { { b = 1.0 } }, {}))", build=release_build("0.2"))
         expect(output == "true\n", "the client of 0.2 does not match the pushed list: %s", output)

@@ -24,7 +24,7 @@ FAILING_SCRIPTS = ["return select(2, pcall(next, {[{}] = 1}))", "local t = {} t[
 def test_a_refusal_names_its_limit():
     with Cluster(1) as c:
         node = c.nodes[0]
-        wait_level(c, 3)
+        wait_level(c)
         for words in SETUP + [("SETRANGE", "big", 8 * MIB - 1, "x")]:
             node.call(*words)
         for words, code, limit in [

@@ -4,6 +4,7 @@ import time
 import heavy
 from cluster import Cluster, expect, wait_for
 from faults.switch import SwitchedCluster
+from levels import wait_level
 
 
 def test_every_command_has_a_case_that_disturbs_nobody():
@@ -28,7 +29,7 @@ def test_an_entry_that_outlasts_the_election_timeout():
 def test_a_cheap_write_overtakes_slow_scripts():
     script = "for i = 1, 5e6 do end return redis.call('INCR', 'scripts')"
     with Cluster(request_timeout_ms=60000) as c:
-        wait_for(lambda: all(n.info()["feature_level"] == "3" for n in c.nodes), 10, "feature level 3")
+        wait_level(c)
         node = c.followers()[0]
         *senders, bystander = [node.wire(60) for _ in range(21)]
         node.pause()  # So that all requests arrive together.
@@ -114,7 +115,7 @@ def test_notifications_for_many_subscribers():
 def test_many_keys_of_a_user_with_many_rules():
     with Cluster(request_timeout_ms=20000) as c:
         leader = c.wait_leader()
-        wait_for(lambda: leader.info()["feature_level"] == "3", 10, "feature level 3")
+        wait_level(c)
         leader.call("ACL", "SETUSER", "u", "on", ">p", "+@all", *("~*:app%d:*" % i for i in range(1000)), "~key:*")
         errors = undisturbed_by_a_long_request(c, leader, lambda n: [("AUTH", "u", "p"), ["MGET"] + ["key:%d" % i for i in range(n)]], 40000)
         expect(not errors, "errors: %s", errors)
@@ -137,7 +138,7 @@ def test_save_among_batches_that_are_cut_short():
     """A backup waits for a batch by its sequence number, and each cut skips some numbers."""
     with Cluster(1) as c:
         node = c.nodes[0]
-        wait_for(lambda: node.info()["feature_level"] == "3", 10, "feature level 3")
+        wait_level(c)
         with node.wire(60) as w:
             w.send_raw(b'EVAL "for i = 1, 5e6 do end" 0\r\n' * 10)
             expect(node.call("SAVE", timeout=60) == "OK", "SAVE failed")
@@ -165,7 +166,7 @@ def test_searching_a_list_of_long_elements_stays_below_the_work_limit():
     jobs = ["%05d" % i + "x" * 500 for i in range(10000)]
     with Cluster(1, request_timeout_ms=20000) as c:
         node = c.nodes[0]
-        wait_for(lambda: node.info()["feature_level"] == "3", 10, "feature level 3")
+        wait_level(c)
         node.call("RPUSH", "jobs", *jobs)
         with node.wire(60) as w:
             replies = w.pipeline([("MULTI",)] + [("LREM", "jobs", 1, job) for job in jobs[-500:]] + [("EXEC",)])[-1]
@@ -198,7 +199,7 @@ def test_repeated_swapdb_visits_blocked_clients_once():
     keys = ["%d:%s" % (i, "x" * 500) for i in range(1000)]
     with Cluster(1, request_timeout_ms=20000) as c:
         node = c.nodes[0]
-        wait_for(lambda: node.info()["feature_level"] == "3", 10, "feature level 3")
+        wait_level(c)
         with node.wire(60) as of_list, node.wire(60) as of_zset, node.wire(60) as w:
             of_list.send("BLPOP", *keys, 0)
             of_zset.send("BZPOPMIN", *keys, 0)

@@ -3,7 +3,8 @@ import os
 import signal
 import tarfile
 
-from cluster import expect, free_ports, wait_for
+from cluster import expect, free_ports
+from levels import wait_level
 from released import HERE, alone, check_rows, words_of, write_rows
 from releases import LEVELS
 from stock import stock_trees, trees_of
@@ -23,7 +24,7 @@ def test_data_after_a_stop():
     for version in LEVELS:
         with opened(version, "stopped") as c:
             check_rows(c.nodes[0])
-            wait_for(lambda: c.nodes[0].info()["feature_level"] == "3", 15, "feature level 3")
+            wait_level(c)
             with c.nodes[0].wire(30) as w:
                 stock_trees(w)
             trees = trees_of(c.nodes[0])

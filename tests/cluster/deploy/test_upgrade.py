@@ -9,7 +9,7 @@ from contextlib import closing
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from job_stock import job_holdings
-from levels import wait_level
+from levels import NEWEST_STATE_FILE, wait_level
 from load import Load, counter
 from members import lead
 from released import check_rows, write_rows
@@ -101,7 +101,7 @@ def upgrade(version, leader_first):
                 if version == "0.2" and node is c.nodes[0]:
                     check_new_types_wait(c, node)
                     check_jobs_wait(c, node)
-            wait_level(c, 3)
+            wait_level(c)
         with c.nodes[0].wire(30) as w:
             stock_trees(w)
             for command in JOBS:
@@ -181,13 +181,13 @@ def test_a_member_that_is_down_holds_the_level():
             n.call("CONFIG", "SET", "feature_level_max", 0)
         wait_held(c.wait_ready(), [away])
         away.start(feature_level_max=None)
-        wait_level(c, 3)
+        wait_level(c)
         c.nodes[0].call("SET", "k", "a")
         expect(c.nodes[1].call("EVAL", "return redis.call('GETBIT', 'k', 1)", 0) == 1, "a new command in a script")
         for n in c.nodes:
             n.kill()
         c.start()  # Held back again, too late.
-        wait_level(c, 3)
+        wait_level(c)
 
 
 def test_the_first_client_of_a_new_cluster_gets_its_database():
@@ -210,14 +210,14 @@ def refuse_to_roll_back(version):
     """Once the level has risen, the old program leaves the files alone and cannot join."""
     prefix = release_prefix(version)
     with Cluster(segment_bytes="1m") as c:
-        wait_level(c, 3)
+        wait_level(c)
         node = c.nodes[0]
         node.kill(signal.SIGTERM)
         with closing(sqlite3.connect(os.path.join(node.dir, "state.db"))) as db:
-            expect(db.execute("PRAGMA user_version").fetchone() == (6,), "the format's number")
+            expect(db.execute("PRAGMA user_version").fetchone() == (NEWEST_STATE_FILE,), "the format's number")
         before = contents(node)
         node.prefix = prefix
-        expect(node.start().wait_exit() == EXIT_DATA_DIR and "format version 6" in node.log_text(), "the old program started")
+        expect(node.start().wait_exit() == EXIT_DATA_DIR and "format version %d" % NEWEST_STATE_FILE in node.log_text(), "the old program started")
         expect(contents(node) == before, "it has changed files")
         node.prefix = []
         node.start()

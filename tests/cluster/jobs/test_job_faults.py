@@ -10,6 +10,7 @@ import signal
 
 import lua_programs
 from cluster import SEED, Cluster, expect, wait_for
+from levels import wait_level
 from workers import Session
 
 JOBS = int(os.environ.get("HOLDFAST_JOBS", "10000"))
@@ -85,7 +86,7 @@ class Run:
 
 def test_ten_thousand_jobs_complete_exactly_once():
     with Cluster() as c:
-        wait_for(lambda: all(int(n.info()["feature_level"]) >= 3 for n in c.nodes), 20, "feature level 3")
+        wait_level(c)
         run, paused = Run(c), []
         run.fill()
         for _ in range(WORKERS):

@@ -20,7 +20,7 @@ def documented_user(c, node, name):
 
 def test_the_producer_the_worker_and_the_observer():
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         producer, worker, observer = (documented_user(c, node, name) for name in ("producer", "consumer", "observer"))
         own, session = (w.call("SESSION", "OPEN", "TTL", 600000) for w in (producer, worker))
         says(producer, "ONCE %d 1 QUEUE PUT mail:out text ID a BATCH b" % own, "")
@@ -70,7 +70,7 @@ def test_what_each_command_needs():
         "COMPLETE NAME 1 1", "FAIL NAME 1 1 why", "SLEEP NAME 1 1 a 0", "AWAIT NAME 1 1 go", "FINISH NAME 1 0", "ABORT NAME 1 why",
         "RELEASE NAME 1", "CANCEL NAME", "RETRY NAME", "SKIP NAME", "DELETE NAME")]
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         w = new_user(c, node, "app", "~own ~rw %R~r %W~w " + EVERYTHING)
         session = w.call("SESSION", "OPEN", "TTL", 600000)
         guard = w.call("LOCK", "ACQUIRE", "own", session)
@@ -87,7 +87,7 @@ def test_what_each_command_needs():
 
 def test_listings_hide_other_names():
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         w = new_user(c, node, "app", "%R~a* %R~z* %W~hush* " + EVERYTHING)
         for name in ("a1", "hush1", "hush2", "z1", "~hush"):
             node.call("QUEUE", "PUT", name, "x")
@@ -104,7 +104,7 @@ def test_listings_hide_other_names():
 
 def test_a_workflow_does_not_reveal_its_queue():
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         w, session = new_user(c, node, "app", "~own " + EVERYTHING), node.call("SESSION", "OPEN", "TTL", 600000)
         node.call("QUEUE", "CONFIG", "hush", "MAXJOBS", 1)
         node.call("QUEUE", "PUT", "hush", "x", "ID", "hush")
@@ -118,7 +118,7 @@ def test_a_workflow_does_not_reveal_its_queue():
 
 def test_categories_of_other_types_grant_nothing():
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         says(new_user(c, node, "old", "~* +@keyspace +@list +@stream +@string"), "QUEUE PUT q x", "NOPERM")
         says(new_user(c, node, "most", "~* +@all -@jobs"), "QUEUE INFO q", "NOPERM")
         says(new_user(c, node, "admin", "~q +@all"), "IMPORTJOBS KEEP queue 0 1 name q", "NOPERM")
@@ -128,7 +128,7 @@ def test_categories_of_other_types_grant_nothing():
 def test_a_revoked_waiter_gets_no_job():
     """A node disconnects its blocked clients. The last waiter is one that only its session remembers."""
     with LockedCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         node.call("QUEUE", "PUT", "q", "hush", "ID", "a", "DELAY", 600000)
         wires = [new_user(c, node, "app", "~* " + EVERYTHING) for _ in range(4)]
         session = wires[0].call("SESSION", "OPEN", "TTL", 600000)

@@ -30,7 +30,7 @@ def wait_for_a_job(node, queue):
 
 def test_each_slot_gets_one_job_through_a_failover():
     with Cluster(**IMPATIENT) as c:
-        leader = wait_level(c, 3)
+        leader = wait_level(c)
         expect([n.call("SCHEDULE", "SET", "tick", EVERY_SECOND, "q") for n in c.nodes] == [1, 0, 0], "SET is not idempotent")
         wait_for_a_job(leader, "q")
         old = c.wait_leader()
@@ -45,7 +45,7 @@ def test_each_slot_gets_one_job_through_a_failover():
 def test_one_wrong_clock_moves_nothing():
     """The leader has the wrong clock, and it also receives the first command."""
     with ClockCluster(**IMPATIENT) as c:
-        wait_level(c, 3)
+        wait_level(c)
         leader = c.wait_leader()
         c.jump(leader, YEAR_S)
         leader.call("SCHEDULE", "SET", "tick", EVERY_SECOND, "q", "MISSED", "all")
@@ -61,7 +61,7 @@ def test_one_wrong_clock_moves_nothing():
 def test_the_first_request_after_an_outage_sees_the_right_time():
     """The wall clocks advance by a day while all nodes are down. The replicated clock does not."""
     with ClockCluster(**IMPATIENT) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         node.call("SCHEDULE", "SET", "daily", "@daily", "q")
         expect([n.call("SCHEDULE", "DUE", "report", 100 * YEAR_S * 1000) for n in c.nodes] == [1, 0, 0], "DUE")
         node.call("SCHEDULE", "DUE", "report-hourly", 3600000)
@@ -85,7 +85,7 @@ def test_the_first_request_after_an_outage_sees_the_right_time():
 
 def test_a_single_node_recovers_from_a_clock_that_was_a_year_ahead():
     with ClockCluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         node.call("SCHEDULE", "SET", "minutely", "* * * * *", "q")
         node.call("SCHEDULE", "SET", "tick", EVERY_SECOND, "ticks")
         wait_for_a_job(node, "ticks")
@@ -105,7 +105,7 @@ def test_time_zones_agree_with_the_zone_database():
     if not os.path.exists("/usr/share/zoneinfo/Europe/Berlin"):
         raise Unavailable("tzdata is not here")
     with Cluster(1) as c:
-        node = wait_level(c, 3)
+        node = wait_level(c)
         names = sorted(zoneinfo.available_timezones() - {"localtime"})
         month = (datetime.date.today().month + 2) % 12 + 1
         months = (month, (month + 5) % 12 + 1)

@@ -4,6 +4,7 @@ import random
 
 import lua_programs
 from cluster import SEED, Cluster, expect, wait_for
+from levels import wait_level
 from members import pairs
 from workers import Session
 
@@ -30,7 +31,7 @@ end, { until_empty = true }))""" % STEPS
 
 def test_each_step_commits_once_while_processes_are_killed():
     with Cluster() as c:
-        wait_for(lambda: all(int(n.info()["feature_level"]) >= 3 for n in c.nodes), 20, "feature level 3")
+        wait_level(c)
         client = Session(c.nodes, random.Random(SEED), ttl_ms=3600000)
 
         def wait_count(state, n):

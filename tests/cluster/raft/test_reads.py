@@ -3,6 +3,7 @@ import random
 import time
 
 from cluster import SEED, Cluster, expect, wait_for
+from levels import wait_level
 from load import Load
 
 ROUNDS = 4
@@ -57,7 +58,7 @@ def test_read_your_own_and_others_writes():
 def test_followers_run_reads_themselves():
     """Also right after each write, and on the follower that the leader's majority does not need."""
     with Cluster() as c:
-        wait_for(lambda: all(n.info()["feature_level"] == "3" for n in c.nodes), 20, "the feature level")
+        wait_level(c)
         leader = c.wait_leader()
         for follower in c.followers():
             with leader.wire() as writer, follower.wire() as reader:
@@ -72,7 +73,7 @@ def test_followers_run_reads_themselves():
 
 def test_a_lease_saves_rounds_and_ends_with_its_leader():
     with Cluster(read_lease="yes") as c:
-        wait_for(lambda: c.wait_leader().info()["feature_level"] == "3", 20, "the feature level")
+        wait_level(c)
         old = c.wait_leader()
         with old.wire(30) as w:
             def saves_rounds():

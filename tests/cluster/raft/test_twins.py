@@ -6,6 +6,7 @@ import subprocess
 
 from cli import answer, begin, holdfast
 from cluster import BUILD, TOP, Cluster, Node, expect, free_ports, wait_for
+from levels import NEWEST_LEVEL
 from releases import release_prefix
 from wire import ReplyError
 
@@ -17,7 +18,7 @@ def identity_of(c):
     """The cluster identity, once all running nodes have it."""
     def agreed():
         seen = {(i["cluster_identity"], i["feature_level"]) for i in (n.info() for n in c.up())}
-        return len(seen) == 1 and all(level == "3" for _, level in seen) and seen.pop()[0]
+        return len(seen) == 1 and all(int(level) == NEWEST_LEVEL for _, level in seen) and seen.pop()[0]
     return wait_for(agreed, 10, "one cluster identity on all nodes")
 
 
