@@ -3,6 +3,7 @@
 
 released/VERSION/words.txt has a line for every command, option, setting, field, metric and Lua function; later versions know them
 all. The archives are data directories of one node: stopped in order, killed under load, and a copy of its state file."""
+import hashlib
 import json
 import os
 import re
@@ -19,9 +20,12 @@ import urllib.request
 
 import cluster
 from cluster import Cluster, Node, expect, free_ports, wait_for
+from job_stock import job_holdings, stock_jobs, without
+from stock import stock_trees
 from wire import Lost, ReplyError
 
 HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
+DIGESTS = "digests.json"  # In the archives of 0.3 and later: level_3_digests() as the release computed them.
 DAY_MS = 24 * 3600 * 1000
 YEAR_MS = 365 * DAY_MS
 MEMBERS = "1=127.0.0.1:7501"  # A cluster is known by these; where its node listens is another matter.
@@ -41,6 +45,10 @@ ROWS = [
     (("LIMIT", "limit", "ALGO", "window", "RATE", 5, "PER", DAY_MS), ("LIMIT", "limit", "ALGO", "window", "RATE", 5, "PER", DAY_MS), [1, 3]),
     (("BREAKER", "breaker", "FAILURE", "FAILURES", 1, "COOLDOWN", DAY_MS), ("BREAKER", "breaker", "STATE"), [b"open"]),
 ]
+LEVEL_3_READS = ["SORT_RO tags ALPHA", "SORT_RO crowd ALPHA", "ZRANGE ranks 0 -1 WITHSCORES", "XINFO STREAM events FULL COUNT 0",
+                 "XINFO STREAM drained FULL", "XINFO STREAM unused FULL", "BITPOS bits 1", "PFCOUNT visitors", "VGET ephemeral",
+                 "ACL GETUSER reader", "SELECT 15", "ZRANGE scores 0 -1 WITHSCORES"]
+SCHEDULE_PROGRESS = ("next-at", "last-at", "last-job", "total-put", "total-missed", "total-overlapped", "skipped-at")
 
 
 def write_rows(node: Node) -> None:
@@ -89,6 +97,38 @@ def check_rows(node: Node) -> None:
     expect(node.call("ONCE", known["waiter"], 1, "LOCK", "ACQUIRE", "deploy", "-") == holder["token"], "and is told so")
 
 
+def write_level_3(node: Node) -> None:
+    """Writes the kinds of data that version 0.3 added."""
+    wait_for(lambda: int(node.info()["feature_level"]) >= 3, 20, "feature level 3")
+    with node.wire(30) as w:
+        stock_trees(w)
+        w.call("SETBIT", "bits", 1001, 1)
+        w.call("PFADD", "visitors", *range(50))
+        w.call("VSET", "ephemeral", 1, "SESSION", w.call("SESSION", "OPEN", "TTL", DAY_MS))
+        w.call("COPY", "scores", "scores", "DB", 15)
+        w.call("ACL", "SETUSER", "reader", "on", "nopass", "~tags", "+@read")
+    stock_jobs(node)
+
+
+def canonical(value: typing.Any) -> str:
+    """A text that does not depend on the order of dictionaries."""
+    if isinstance(value, dict):
+        return "{%s}" % ",".join(sorted(map(canonical, value.items())))
+    return "[%s]" % ",".join(map(canonical, value)) if isinstance(value, (list, tuple)) else repr(value)
+
+
+def level_3_digests(node: Node) -> dict[str, str]:
+    """A digest of each thing that write_level_3() wrote, without the parts that depend on today's date."""
+    found = {"%s %r" % name: value for name, value in job_holdings(node).items()}
+    for name in found:
+        if name.startswith("schedule"):
+            found[name] = without(found[name], *SCHEDULE_PROGRESS)
+    with node.wire(30) as w:
+        for command in LEVEL_3_READS:
+            found[command] = w.call(*command.split())
+    return {name: hashlib.sha256(canonical(value).encode()).hexdigest() for name, value in found.items()}
+
+
 def paths_of(value: typing.Any, path: str) -> typing.Iterator[str]:
     """The places of a JSON document; members of a list are one."""
     yield path
@@ -126,12 +166,13 @@ tell("election", state.election("words-e"))
 tell("latch", state.latch("words-l", 1))
 tell("barrier", state.barrier("words-b", 1))
 tell("circuit", state.circuit("words-c"))
+tell("queue", state.queue("words-q"))
 state.transaction(function(tx) tell("tx", tx) end)
 """
 
 
 def words_of(node: Node, metrics_port: int) -> typing.Set[str]:
-    """What a program can name of the version that this build is; the node has write_rows's rows."""
+    """What a program can name of the version that this build is; the node has the data of write_level_3 and write_rows."""
     words = {"command " + c.decode().upper() for c in node.call("COMMAND", "LIST")}
     words |= {"setting " + name for name in re.findall(r"^  (?:-h, )?--([a-z-]+)", output_of(cluster.HOLDFASTD, "--help"), re.M)}
     for name, options, verbs in re.findall(r"^    ([a-z][a-z-]*)\) words='([^']*)'(?:;.*words\+=' ([^']*)')?",
@@ -144,7 +185,9 @@ def words_of(node: Node, metrics_port: int) -> typing.Set[str]:
         words |= {"metric " + name for name in re.findall(r"^# TYPE (\w+)", page.read().decode(), re.M)}
     session = int(node.call("HGET", "sessions", "holder"))
     for command in ("status", "check", "ping", "slow", "get text", "keys", "member list", "lock list", "lock info deploy",
-                    "session list", "session info %d" % session, "limit other --rate 5 --per 1s"):
+                    "session list", "session info %d" % session, "limit other --rate 5 --per 1s", "queue list",
+                    "queue show mail", "queue show mail dead", "queue jobs mail", "workflow list", "workflow show held",
+                    "schedule list", "schedule show zoned"):
         for document in documents(output_of(cluster.HOLDFAST, "--nodes", node.address(), *command.split(), "-o", "json")):
             words |= {"json " + path for path in paths_of(document, command.split(" %d" % session)[0])}
     lua = output_of("lua5.4", "-e", LUA, environment={
@@ -172,16 +215,24 @@ def load(node: Node, acknowledged: typing.List[int]) -> None:
         return
 
 
+def record(node: Node) -> None:
+    write_level_3(node)
+    with open(os.path.join(node.dir, DIGESTS), "w", encoding="ascii") as f:
+        json.dump(level_3_digests(node), f)
+    write_rows(node)
+
+
 def make(version: str) -> None:
     os.makedirs(os.path.join(HERE, version), exist_ok=True)
     port, = free_ports(1)
     with alone(metrics_listen="127.0.0.1:%d" % port) as c:
+        write_level_3(c.nodes[0])
         write_rows(c.nodes[0])
         with open(os.path.join(HERE, version, "words.txt"), "w", encoding="utf-8") as f:
             f.write("\n".join(sorted(words_of(c.nodes[0], port))) + "\n")
     with alone() as c:
         node = c.nodes[0]
-        write_rows(node)
+        record(node)
         node.kill(signal.SIGTERM)
         pack(version, "stopped", node.dir)
         copy = os.path.join(c.dir, "copy")
@@ -189,11 +240,12 @@ def make(version: str) -> None:
         db = sqlite3.connect(os.path.join(node.dir, "state.db"))
         db.execute("VACUUM INTO ?", (os.path.join(copy, "state.db"),))
         db.close()
+        shutil.copy(os.path.join(node.dir, DIGESTS), copy)
         pack(version, "copy", copy)
         shutil.rmtree(node.dir)
         node.start()
         c.wait_ready()
-        write_rows(node)
+        record(node)
         acknowledged = [0]
         thread = threading.Thread(target=load, args=(node, acknowledged))
         thread.start()

@@ -1,11 +1,11 @@
 --- exchange.lua NAME write | NAME read WRITER... - the program of tests/cluster/clients/test_lua_exchange.py.
 -- `write` stores values and records of `once` in the namespace NAME. `read` checks those of each writer. The name
--- "released" marks the 0.2 client, whose `once` records only one result, and only one that `set` can store.
+-- "lua5.4/0.2" marks the 0.2 client, whose `once` records only one result, and only one that `set` can store.
 package.path = arg[0]:match("^(.*/)") .. "?.lua;" .. package.path
 local check = require "check"
 local runtime = require "runtime"
 
-local RELEASED = "released"
+local RELEASED = "lua5.4/0.2"
 local module = require(arg[1] == RELEASED and "state" or "holdfast")
 local big, smallest = runtime.integer("9007199254740993"), runtime.integer("-9223372036854775808")
 
@@ -45,7 +45,7 @@ local function read(client, writer)
       check.equal(got, results, writer)
     end
   end
-  local writer_has_integers = writer == RELEASED or writer:find("^lua5%.[34]")
+  local writer_has_integers = writer:find("^lua5%.[34]")
   check.equal(client.get("whole"), writer_has_integers and 5.0 or 5, writer)
 end
 

@@ -6,7 +6,7 @@ import lua_programs as lua
 from certs import TlsCluster
 from cluster import IMPATIENT, TOP, Cluster, expect, wait_for
 from logins import LockedCluster, set_user
-from releases import release_build, release_prefix
+from releases import LEVELS, release_build, release_prefix
 
 TAKES_A_TURN = """
 print(state.with_lock("d", function(lock)
@@ -58,7 +58,7 @@ def test_a_different_number_of_permits_is_refused():
             set_user(c, "worker", "reset on >secret ~* " + rules)
             output = lua.run(c, CHANGES_THE_PERMITS, HOLDFAST_USER="worker", HOLDFAST_PASSWORD="secret")
             expect(output == wanted, "with %s: %r", rules, output)
-    for version in ("0.1", "0.2"):
+    for version in LEVELS:
         c = Cluster(1)
         c.nodes[0].prefix = release_prefix(version)
         with c:

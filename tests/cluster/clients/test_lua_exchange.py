@@ -1,4 +1,4 @@
-"""Every Lua runtime, and the released 0.2 client, reads the values and the records of `once` that the others wrote."""
+"""Every Lua runtime, and the clients of 0.2 and 0.3, read the values and the records of `once` that the others wrote."""
 import os
 import subprocess
 
@@ -7,18 +7,18 @@ from cluster import BUILD, PATIENCE, TOP, Cluster, expect
 from releases import release_build
 
 PROGRAM = os.path.join(TOP, "tests", "lua", "exchange.lua")
-RELEASED = "released"  # exchange.lua knows this name.
+RELEASED = {"lua5.4/0.2": "0.2", "lua5.4/0.3": "0.3"}  # exchange.lua knows the first name.
 
 
 def run(c, runtime, name, *arguments):
-    build = release_build("0.2") if name == RELEASED else BUILD
+    build = release_build(RELEASED[name]) if name in RELEASED else BUILD
     done = subprocess.run([runtime.interpreter(), PROGRAM, name, *arguments], env=runtime.environment(c.addresses(), build),
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", timeout=120 * PATIENCE, check=False)
     expect(done.returncode == 0 and done.stdout == "ok\n", "%s, %s: %s", name, arguments[0], done.stdout)
 
 
 def test_all_runtimes_read_each_other():
-    clients = {runtime.name: runtime for runtime in lua_runtimes.USUAL} | {RELEASED: lua_runtimes.REFERENCE}
+    clients = {runtime.name: runtime for runtime in lua_runtimes.USUAL} | dict.fromkeys(RELEASED, lua_runtimes.REFERENCE)
     with Cluster(1) as c:
         for name, runtime in clients.items():
             run(c, runtime, name, "write")

@@ -3,10 +3,11 @@ import itertools
 
 from cluster import Cluster, expect
 from levels import wait_level
-from releases import release_prefix
+from releases import LEVELS, release_prefix
 from replies import refusal
 
 MIB = 1 << 20
+SUBCOMMANDS = 9  # The position in a reply of COMMAND.
 SETUP = [("SET", "text", "x" * 5000), ("RPUSH", "list", "a"), ("HSET", "hash", "f", "v"),
          ("LIMIT", "limit", "ALGO", "gcra", "RATE", 1, "PER", 10 ** 9)]
 LIMIT = ("LIMIT", "limit", "ALGO")
@@ -47,27 +48,37 @@ def test_a_refusal_names_its_limit():
             expect(error.startswith(code + " ") and limit in error, "%s: %r", words[0], error)
 
 
-def failing_calls(commands):
+def failing_calls(commands, setup):
     """Every command, with arguments that are wrong in many ways."""
     tails = [(), ("?",), (-1,), ("?", "?"), (-1, -1), (0, "?", "?")]
-    return SPECIAL + [(name, key, *tail) for name, key, tail in itertools.product(commands, ("text", "list", "limit"), tails)]
+    keys = [words[1] for words in setup]
+    return SPECIAL + [(*name.split(b"|"), key, *tail) for name, key, tail in itertools.product(commands, keys, tails)]
 
 
-def errors_seen_by_scripts(cluster, calls):
-    wait_level(cluster, 2)
-    with cluster.nodes[0].wire(120) as wire:
-        errors = wire.pipeline([words for call in calls for words in [("FLUSHALL",), *SETUP, ("EVAL", ERROR_OF_CALL, 0, *call)]])
-        errors = errors[len(SETUP) + 1::len(SETUP) + 2] + wire.pipeline([("EVAL", script, 0) for script in FAILING_SCRIPTS])
+def errors_seen_by_scripts(node, setup, calls):
+    with node.wire(120) as wire:
+        errors = wire.pipeline([words for call in calls for words in [("FLUSHALL",), *setup, ("EVAL", ERROR_OF_CALL, 0, *call)]])
+        errors = errors[len(setup) + 1::len(setup) + 2] + wire.pipeline([("EVAL", script, 0) for script in FAILING_SCRIPTS])
     return [str(error) for error in errors]
 
 
-def test_scripts_see_the_errors_of_0_2_at_its_feature_level():
+def compare_errors(version, setup):
     """A script can store an error's text, so nodes of two versions must agree on it byte for byte."""
     old = Cluster(1)
-    old.nodes[0].prefix = release_prefix("0.2")
-    with old, Cluster(1, feature_level_max=2) as new:
-        calls = failing_calls(sorted(row[0] for row in old.nodes[0].call("COMMAND") if "noscript" not in str(row[2])))
-        expected, found = errors_seen_by_scripts(old, calls), errors_seen_by_scripts(new, calls)
+    old.nodes[0].prefix = release_prefix(version)
+    with old, Cluster(1, feature_level_max=LEVELS[version]) as new:
+        rows = [row for command in old.nodes[0].call("COMMAND") for row in (command, *command[SUBCOMMANDS])]
+        calls = failing_calls(sorted(row[0] for row in rows if "noscript" not in str(row[2])), setup)
+        expected, found = (errors_seen_by_scripts(wait_level(c, LEVELS[version]), setup, calls) for c in (old, new))
     for call, a, b in zip(calls + FAILING_SCRIPTS, expected, found):
-        expect(a == b, "%s: 0.2 returns %s, this version %s", call, a, b)
+        expect(a == b, "%s: %s returns %s, this version %s", call, version, a, b)
     expect(len(set(expected)) > 40, "only %d different errors", len(set(expected)))
+    return "%d calls, %d different errors" % (len(calls), len(set(expected)))
+
+
+def test_scripts_see_the_errors_of_0_2_at_its_feature_level():
+    return compare_errors("0.2", SETUP)
+
+
+def test_scripts_see_the_errors_of_0_3_at_its_feature_level():
+    return compare_errors("0.3", SETUP + [("SADD", "set", "a"), ("ZADD", "zset", 1, "a"), ("XADD", "stream", 1, "f", "v")])

@@ -1,7 +1,7 @@
 """All nodes stop a script at the same point."""
 from cluster import Cluster, expect
 from levels import wait_level
-from releases import release_prefix
+from releases import LEVELS, release_prefix
 from script_budget import EXACT_COST, succeeds
 
 # How often Lua resizes the table depends on its hashes. tonumber then uses up most of the limit quickly.
@@ -28,8 +28,8 @@ def test_a_script_near_its_limit_ends_alike_on_all_nodes():
         c.wait_same_state()
 
 
-def longest_argument(cluster):
-    wait_level(cluster, 2)
+def longest_argument(cluster, level):
+    wait_level(cluster, level)
     passes, fails = 0, 1 << 18
     while fails - passes > 1:
         middle = (passes + fails) // 2
@@ -37,12 +37,20 @@ def longest_argument(cluster):
     return passes
 
 
-def test_a_script_stops_where_0_2_stops_it_at_its_feature_level():
+def compare_limits(version):
     old = Cluster(1)
-    old.nodes[0].prefix = release_prefix("0.2")
-    with old, Cluster(1, feature_level_max=2) as new:
-        expected, found = longest_argument(old), longest_argument(new)
-    expect(0 < expected == found < (1 << 18) - 1, "0.2 stops after %d bytes, this version after %d", expected, found)
+    old.nodes[0].prefix = release_prefix(version)
+    with old, Cluster(1, feature_level_max=LEVELS[version]) as new:
+        expected, found = (longest_argument(c, LEVELS[version]) for c in (old, new))
+    expect(0 < expected == found < (1 << 18) - 1, "%s stops after %d bytes, this version after %d", version, expected, found)
+
+
+def test_a_script_stops_where_0_2_stops_it_at_its_feature_level():
+    compare_limits("0.2")
+
+
+def test_a_script_stops_where_0_3_stops_it_at_its_feature_level():
+    compare_limits("0.3")
 
 
 def test_pairs_over_a_table_with_holes():

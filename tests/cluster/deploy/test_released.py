@@ -1,12 +1,17 @@
 """What a released version knows and stores, later ones know and open: released.py has kept it."""
+import glob
+import json
 import os
 import signal
 import tarfile
 
-from cluster import expect, free_ports
+from clocks import Clock
+from cluster import expect, free_ports, wait_for
 from levels import wait_level
-from released import HERE, alone, check_rows, words_of, write_rows
+from released import DIGESTS, HERE, YEAR_MS, alone, check_rows, level_3_digests, words_of, write_level_3, write_rows
 from releases import LEVELS
+from replies import fields
+from sessions import open_session
 from stock import stock_trees, trees_of
 
 
@@ -20,10 +25,20 @@ def opened(version, name):
     return c
 
 
+def check_data(node, version):
+    if LEVELS[version] >= 3:
+        with open(os.path.join(node.dir, DIGESTS), encoding="ascii") as f:
+            changed = json.load(f).items() - level_3_digests(node).items()
+        expect(not changed, "%s returned something else for: %s", version, sorted(name for name, _ in changed))
+        job = fields(node.call("QUEUE", "TAKE", "mail", open_session(node)))
+        expect(job["id"] == b"urgent", "the next job is %s", job["id"])
+    check_rows(node)
+
+
 def test_data_after_a_stop():
     for version in LEVELS:
         with opened(version, "stopped") as c:
-            check_rows(c.nodes[0])
+            check_data(c.nodes[0], version)
             wait_level(c)
             with c.nodes[0].wire(30) as w:
                 stock_trees(w)
@@ -42,13 +57,31 @@ def test_data_after_a_kill():
             with open(os.path.join(node.dir, "acknowledged"), encoding="ascii") as f:
                 acknowledged = int(f.read())
             expect(0 <= int(node.call("GET", "load")) - acknowledged <= 1, "%s of %d that were counted", node.call("GET", "load"), acknowledged)
-            check_rows(node)
+            check_data(node, version)
 
 
 def test_a_copy_of_the_state():
     for version in LEVELS:
         with opened(version, "copy") as c:
-            check_rows(c.nodes[0])
+            check_data(c.nodes[0], version)
+
+
+def test_the_log_of_0_3_replays():
+    """Without the state file, every entry is decoded and applied again."""
+    c = opened("0.3", "killed")
+    for path in glob.glob(c.nodes[0].dir + "/state.db*"):
+        os.remove(path)
+    with c:
+        check_data(c.nodes[0], "0.3")
+
+
+def test_the_data_of_0_3_opens_ten_years_later():
+    """This also shows that the tests above do not depend on the date."""
+    c = opened("0.3", "stopped")
+    Clock(c.nodes[0]).set(10 * YEAR_MS // 1000)
+    with c:
+        wait_for(lambda: fields(c.nodes[0].call("SCHEDULE", "GET", "plain"))["total-put"], 15, "the schedule to run")
+        check_data(c.nodes[0], "0.3")
 
 
 def test_words():
@@ -58,6 +91,7 @@ def test_words():
         with open(os.path.join(HERE, version, "words.txt"), encoding="utf-8") as f:
             then |= set(f.read().splitlines())
     with alone(metrics_listen="127.0.0.1:%d" % port) as c:
+        write_level_3(c.nodes[0])
         write_rows(c.nodes[0])
         gone = sorted(then - words_of(c.nodes[0], port))
     expect(len(then) > 500 and not gone, "not known any more: %s", gone)

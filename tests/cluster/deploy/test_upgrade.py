@@ -5,16 +5,18 @@ import sqlite3
 import subprocess
 import time
 from contextlib import closing
+from functools import partial
 
 from cli import answer, holdfast
 from cluster import Cluster, expect, wait_for
 from job_stock import job_holdings
-from levels import NEWEST_STATE_FILE, wait_level
+from levels import NEWEST_LEVEL, NEWEST_STATE_FILE, wait_level
 from load import Load, counter
 from members import lead
-from released import check_rows, write_rows
+from released import check_rows, level_3_digests, write_level_3, write_rows
 from releases import LEVELS, release_build, release_prefix
 from replies import refusal
+from short_log import SMALL, cut_log
 from stock import stock_trees, trees_of, write
 
 EXIT_DATA_DIR = 2
@@ -51,10 +53,20 @@ def wait_held(node, by, level=1):
     expect(node.info()["feature_level"] == str(level), "it has risen")
 
 
-def wait_level_of(c, version):
-    """Until a cluster of that release has reached its own feature level. Version 0.1 does not report one."""
-    if LEVELS[version] > 1:
+def fill(c, version):
+    """Writes the kinds of data that this release supports. Returns the digests of the data of level 3, if any."""
+    if LEVELS[version] > 1:  # Version 0.1 does not report its level.
         wait_level(c, LEVELS[version])
+    write_rows(c.nodes[0])
+    if LEVELS[version] < 3:
+        return None
+    write_level_3(c.nodes[0])
+    return level_3_digests(c.nodes[0])
+
+
+def check_digests(c, digests):
+    c.wait_same_state()
+    expect(digests is None or all(level_3_digests(node) == digests for node in c.nodes), "the data of level 3 has changed")
 
 
 def check_new_types_wait(c, new):
@@ -91,8 +103,7 @@ def check_jobs_wait(c, new):
 
 def upgrade(version, leader_first):
     with old_cluster(version) as c:
-        wait_level_of(c, version)
-        write_rows(c.nodes[0])
+        digests = fill(c, version)
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
                 expect(c.nodes[0].info().get("feature_level", "1") == str(LEVELS[version]), "it has risen beside an old node")
@@ -102,6 +113,8 @@ def upgrade(version, leader_first):
                     check_new_types_wait(c, node)
                     check_jobs_wait(c, node)
             wait_level(c)
+        check_digests(c, digests)
+        n_before = len(job_holdings(c.nodes[0]))
         with c.nodes[0].wire(30) as w:
             stock_trees(w)
             for command in JOBS:
@@ -109,50 +122,46 @@ def upgrade(version, leader_first):
         c.wait_same_state()
         check_rows(c.nodes[0])
         expect(trees_of(c.nodes[0]) == trees_of(c.nodes[2]), "the new types differ between nodes")
-        expect(len(job_holdings(c.nodes[0])) == 4 and job_holdings(c.nodes[0]) == job_holdings(c.nodes[2]), "the jobs differ between nodes")
+        expect(len(job_holdings(c.nodes[0])) == n_before + 4 and job_holdings(c.nodes[0]) == job_holdings(c.nodes[2]), "the jobs differ between nodes")
         expect(c.nodes[1].call("MOVE", "text", 1) == 1, "what is new works")
         expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
         return "%d acknowledged, %d unknown" % load.check(counter(c))
 
 
-def test_followers_first_from_0_1():
-    return upgrade("0.1", False)
-
-
-def test_leader_first_from_0_1():
-    return upgrade("0.1", True)
-
-
-def test_followers_first_from_0_2():
-    return upgrade("0.2", False)
-
-
-def test_leader_first_from_0_2():
-    return upgrade("0.2", True)
-
-
 def upgrade_and_roll_back(version):
     """Any node can go back while the level is held."""
     with old_cluster(version) as c:
-        wait_level_of(c, version)
-        write_rows(c.nodes[0])
+        digests = fill(c, version)
         with Load(c.nodes, readers=1) as load:
             for node in c.nodes:
                 swap(c, load, node, [], feature_level_max=LEVELS[version] if node.id == 1 else None)
-            wait_held(c.nodes[2], c.nodes[:1], LEVELS[version])
+            if LEVELS[version] < NEWEST_LEVEL:
+                wait_held(c.nodes[2], c.nodes[:1], LEVELS[version])
             for node, how in zip(c.nodes, (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM)):
                 swap(c, load, node, release_prefix(version), how)
-        c.wait_same_state()
+        check_digests(c, digests)
         check_rows(c.nodes[0])
         return "%d acknowledged, %d unknown" % load.check(counter(c))
 
 
-def test_and_back_to_0_1():
-    return upgrade_and_roll_back("0.1")
-
-
-def test_and_back_to_0_2():
-    return upgrade_and_roll_back("0.2")
+def test_0_3_and_this_version_replicate_to_each_other():
+    """Each version leads once. Of its followers, one applies the log and the other installs a snapshot."""
+    old = release_prefix("0.3")
+    for leading, following in ((old, []), ([], old)):
+        c = Cluster(feature_level_max=3, **SMALL)
+        leader, follower, late = c.nodes
+        leader.prefix, follower.prefix, late.prefix = leading, following, following
+        with c:
+            wait_level(c, 3)
+            late.kill()
+            lead(c, leader)
+            write_level_3(follower)
+            cut_log(leader)
+            late.start()
+            c.wait_ready()
+            c.wait_same_state()
+            expect(level_3_digests(leader) == level_3_digests(follower) == level_3_digests(late), "the nodes return different data")
+            expect(all(n.info()["healings"] == "0" for n in c.nodes), "a state has differed")
 
 
 def test_nothing_new_beside_an_old_node():
@@ -227,9 +236,13 @@ def refuse_to_roll_back(version):
         wait_for(lambda: "does not support; upgrade that node" in late.log_text(), 15, "an old node to be told")
 
 
-def test_no_way_back_to_0_1():
-    refuse_to_roll_back("0.1")
+def tests_of(version):
+    tests = {"followers_first_from": partial(upgrade, version, False), "leader_first_from": partial(upgrade, version, True),
+             "and_back_to": partial(upgrade_and_roll_back, version)}
+    if LEVELS[version] < NEWEST_LEVEL:
+        tests["no_way_back_to"] = partial(refuse_to_roll_back, version)
+    return {"test_%s_%s" % (name, version.replace(".", "_")): test for name, test in tests.items()}
 
 
-def test_no_way_back_to_0_2():
-    refuse_to_roll_back("0.2")
+for release in LEVELS:
+    globals().update(tests_of(release))
