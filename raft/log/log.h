@@ -124,3 +124,6 @@ void log_cut(struct log *l, uint64_t index);
 /* Throw the whole log away and start again after a snapshot at index with term: first = index + 1, last = index. Goes
  * through the write queue in order, and calls on_durable(index, term) when it is on disk. */
 int log_reset(struct log *l, uint64_t index, uint64_t term);
+
+/* For tests: returns the first invariant that a log from log_open() violates, or NULL. Does no I/O. */
+const char *log_check_invariants(const struct log *l);
