@@ -199,3 +199,8 @@ int store_install(struct store *s);
 int store_refound(struct store *s, uint64_t revision, uint64_t identity, const uint8_t *conf, size_t len);
 /* Before that: only the default user is left, who needs no password. */
 void store_forget_users(struct store *s);
+
+/* For tests: checks every structure in the store, between two commands. Returns the first invariant that is violated, or
+ * NULL. A store that has failed is not checked. Copies all rows, and leaves the row cache as it is, except that it loads
+ * the rows that are only in runs after a restart. */
+const char *store_check_invariants(struct store *s);

@@ -65,6 +65,9 @@ bool btree_delete(struct btree *t, struct bytes key);
 /* Removes n existing entries, beginning at that rank, in O(log n). Whole subtrees are freed incrementally. */
 void btree_delete_range(struct btree *t, uint64_t rank, uint64_t n);
 
+/* Checks a tree that has no unwritten changes (invariants.h). Returns the bytes of its entries. */
+uint64_t btree_check_invariants(struct invariants *c, struct btree *t);
+
 /* Does an entry of these lengths get a part of its own? */
 static inline bool btree_is_long(size_t key_len, size_t value_len)
 {

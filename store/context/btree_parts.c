@@ -125,11 +125,25 @@ bool btree_parts_is_trash(struct bytes value)
     return little_u64(value.base + 16) == TRASH_OF_TREE;
 }
 
-void btree_parts_collect(struct family *f, struct bytes key, struct bytes value)
+static struct walk walk_of_trash(struct family *f, struct bytes value)
 {
     struct walk w = walk_of(f, little_u64(value.base + 8));
     for (size_t at = TRASH_HEAD_BYTES; at < value.len; at += 8)
         push(&w, little_u64(value.base + at));
+    return w;
+}
+
+void btree_parts_read_trash(struct family *f, struct bytes value)
+{
+    struct walk w = walk_of_trash(f, value);
+    for (uint64_t number; walk_next(&w, &number) != NULL;)
+        continue;
+    free(w.base);
+}
+
+void btree_parts_collect(struct family *f, struct bytes key, struct bytes value)
+{
+    struct walk w = walk_of_trash(f, value);
     enum space space = parts_space(w.id, SPACE_TRASH);
     if (delete_some(&w, PARTS_A_TURN))
         family_delete_in(f, space, key, rows_get_in(f->rows, space, key.base, key.len));

@@ -11,5 +11,7 @@ void btree_parts_discard_cells(struct family *f, uint64_t id, const struct btree
 bool btree_parts_is_trash(struct bytes value);
 /* Frees some more parts of that row, and deletes the row after the last one. */
 void btree_parts_collect(struct family *f, struct bytes key, struct bytes value);
+/* Looks up every part that such a row has yet to free. */
+void btree_parts_read_trash(struct family *f, struct bytes value);
 /* Copies all trees of the value `id` to the value `to`, with the same part numbers. */
 void btree_parts_copy(struct family *f, uint64_t id, uint64_t to);

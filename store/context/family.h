@@ -11,6 +11,7 @@
 
 struct due; /* due.h: what is due when */
 struct feed;
+struct invariants;
 struct script_cache;
 struct script_host;
 struct script_ops;

@@ -5,6 +5,7 @@
 #include "store/context/parts.h"
 #include "store/base/little.h"
 #include "store/context/btree_parts.h"
+#include "store/context/invariants.h"
 
 #define KEY_BYTES 16
 #define TRASH_BYTES 24
@@ -154,6 +155,26 @@ void parts_discard(struct family *f, const struct parts *p)
     trash_put(f, (struct bytes){.base = key, .len = sizeof key}, &rest);
 }
 
+static struct parts parts_of_trash(const struct row *row)
+{
+    return (struct parts){.id = little_u64(row->key),
+                          .at = little_u64(row->value),
+                          .end = little_u64(row->value + 8),
+                          .chained = row->value[16] != 0};
+}
+
+void parts_check_trash(struct invariants *c, const struct row *row)
+{
+    invariant(c, row->expire_ms != ROW_NO_EXPIRY, "trash: a timer is set to free it");
+    if (btree_parts_is_trash(family_value(row))) {
+        btree_parts_read_trash(c->f, family_value(row));
+        return;
+    }
+    struct parts p = parts_of_trash(row);
+    for (uint64_t number; parts_next(c->f, &p, &number) != NULL;)
+        continue;
+}
+
 static bool trash_one(struct family *f, struct bytes key)
 {
     const struct row *row = key.len == 8 ? rows_get_in(f->rows, SPACE_TRASH, key.base, key.len) : NULL;
@@ -163,10 +184,7 @@ static bool trash_one(struct family *f, struct bytes key)
         btree_parts_collect(f, key, family_value(row));
         return true;
     }
-    struct parts p = {.id = little_u64(key.base),
-                      .at = little_u64(row->value),
-                      .end = little_u64(row->value + 8),
-                      .chained = row->value[16] != 0};
+    struct parts p = parts_of_trash(row);
     if (discard_some(f, &p, PARTS_A_TURN))
         family_delete_in(f, SPACE_TRASH, key, rows_get_in(f->rows, SPACE_TRASH, key.base, key.len));
     else

@@ -69,3 +69,6 @@ void parts_delete(struct family *f, uint64_t id, uint64_t number);
 const char *parts_encoding(const struct row *row);
 /* About what they take in memory. */
 size_t parts_bytes(const struct row *row);
+
+/* Checks a row of the trash, which owns the parts that it has yet to free (invariants.h). */
+void parts_check_trash(struct invariants *c, const struct row *row);

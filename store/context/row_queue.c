@@ -6,6 +6,7 @@
  * A row whose links are both 0 is not stored. So a queue with one token consists of its head alone. */
 #include "store/context/row_queue.h"
 #include "store/base/little.h"
+#include "store/context/invariants.h"
 #include <string.h>
 
 #define KEY_HEAD_BYTES 17
@@ -119,4 +120,17 @@ void row_queue_remove(struct family *f, struct row_queue q, uint64_t token)
     join(f, q, &head, gone.prev, gone.next);
     head.length--;
     put_links(f, q, HEAD, head);
+}
+
+uint32_t row_queue_check_invariants(struct invariants *c, struct row_queue q)
+{
+    uint32_t n = 0;
+    for (uint64_t token = HEAD, next;; token = next, n++) {
+        next = row_queue_next(c->f, q, token);
+        if (!invariant(c, get_links(c->f, q, next).prev == token, "row queue: links agree in both directions") ||
+            next == HEAD)
+            break;
+    }
+    invariant(c, n == row_queue_length(c->f, q), "row queue: the head has the length");
+    return n;
 }

@@ -39,3 +39,6 @@ bool row_queue_is_head(const struct row *row, enum row_queue_kind kind, struct r
 void row_queue_push(struct family *f, struct row_queue q, uint64_t token);
 /* Does nothing when the token is not in the queue. */
 void row_queue_remove(struct family *f, struct row_queue q, uint64_t token);
+
+/* Checks the links (invariants.h), and returns the length. */
+uint32_t row_queue_check_invariants(struct invariants *c, struct row_queue q);

@@ -8,6 +8,7 @@
 #include "store/context/session_keys.h"
 #include "store/base/little.h"
 #include "store/context/row_queue.h"
+#include "store/context/invariants.h"
 #include <assert.h>
 #include <string.h>
 
@@ -187,4 +188,14 @@ bool session_keys_make_room(struct family *f, uint64_t session, struct bytes key
         return true;
     family_refuse_past(f, REFUSAL_TOO_MANY_SESSION_KEYS, SESSION_KEYS_MAX);
     return false;
+}
+
+void session_keys_check_invariants(struct invariants *c, uint64_t session)
+{
+    struct walk w = walk_begin(c->f, session);
+    for (uint32_t n = row_queue_check_invariants(c, queue_of(session)); n > 0; n--) {
+        bool is_indexed = walk_next(c->f, &w) && indexed_owner(c->f, w.space, w.key) == session;
+        if (invariant(c, is_indexed, "session: a key is indexed by name and by number") && w.row != NULL)
+            c->balances[BALANCE_SESSION_KEYS] -= fact_hash(w.space, 0, w.key);
+    }
 }

@@ -27,3 +27,5 @@ void session_keys_expire(struct family *f, uint64_t session);
 /* Estimates the work of session_keys_expire(): 1 for each key, and 1 for each `unit_bytes` of its name and value. Stops
  * counting at `max`. Changes nothing. */
 size_t session_keys_weight(struct family *f, uint64_t session, size_t unit_bytes, size_t max);
+
+void session_keys_check_invariants(struct invariants *c, uint64_t session);

@@ -14,14 +14,13 @@
 #include <stdlib.h>
 
 #define TOKEN_BYTES 8
-#define QUEUE_MARK 128
 #define QUEUE_ROW_TOKENS 2
 
 /* ---- Queues ---- */
 
 static uint8_t queue_mark(unsigned database)
 {
-    return database == 0 ? 'k' : (uint8_t)(QUEUE_MARK + database);
+    return database == 0 ? 'k' : (uint8_t)(LIST_WAITERS_MARK + database);
 }
 
 /* The name of a key's queue, in kept memory. */

@@ -35,3 +35,6 @@ void lock_expire_record(struct family *f, struct bytes name, uint64_t token);
 
 /* OP_LOCK_LEAVE. */
 void lock_leave(struct family *f, const struct command *c);
+
+/* Checks the lock in this row (invariants.h). */
+void lock_check_invariants(struct invariants *c, const struct row *row);

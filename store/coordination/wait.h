@@ -69,3 +69,6 @@ enum wait_standing wait_standing(struct rows *rows, uint64_t token, int64_t *ret
 
 /* OP_WAIT_LEAVE. */
 void wait_leave(struct family *f, const struct command *c);
+
+/* Checks a row of SPACE_WAITS, if it is a waiter or the queue of a key (invariants.h). */
+void wait_check_invariants(struct invariants *c, const struct row *row);

@@ -22,8 +22,6 @@
 #define ID_JOBS 0x40u  /* The whole id. The key is a topic. */
 #define ID_HASH_SHIFT 6
 
-enum sleep_state { ASLEEP, WOKEN, PASSED_OVER }; /* At AT_OFFERED. */
-
 struct tail {
     uint64_t since_ms;
     int64_t until_ms;
@@ -136,7 +134,7 @@ void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int6
 
 /* ---- Waking ---- */
 
-static uint64_t supply_for(struct family *f, const struct waiter *w, struct bytes key)
+uint64_t wakeup_supply(struct family *f, const struct waiter *w, struct bytes key)
 {
     if (w->kind == WAIT_FOR_JOBS)
         return f->hooks->jobs_supply(f, key);
@@ -307,7 +305,7 @@ static bool has_supply(struct family *f, const struct waiter *w)
 {
     size_t at = WAITER_HEAD_BYTES;
     for (uint32_t i = 0; i < w->n_keys; i++)
-        if (supply_for(f, w, waiter_next_key(w->value, &at)) > 0)
+        if (wakeup_supply(f, w, waiter_next_key(w->value, &at)) > 0)
             return true;
     return false;
 }

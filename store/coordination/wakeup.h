@@ -11,6 +11,8 @@
 #define WAKEUP_WOKEN_MAX 64 /* At a time in one queue. It bounds the rows that a change of the key has to read. */
 #define WAKEUP_EVERYBODY UINT64_MAX
 
+enum sleep_state { ASLEEP, WOKEN, PASSED_OVER }; /* At AT_OFFERED. */
+
 /* The key may have something new for its waiters. Invalidates the borrowed row. */
 void wakeup_note(struct family *f, struct bytes key);
 /* The same for all keys of a database, or of all databases if it is DATABASES. */
@@ -20,6 +22,8 @@ void wakeup_serve(struct family *f);
 
 /* The rest is for wait.c. The current database is that of the waiter. */
 bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes key);
+/* How many elements the key has for this waiter, or WAKEUP_EVERYBODY. */
+uint64_t wakeup_supply(struct family *f, const struct waiter *w, struct bytes key);
 /* Stores a new waiter for the command that is running, and adds it to its queues. */
 void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int64_t until_ms);
 /* Appends the reply of the waiter's command and deletes the waiter; or appends LATER and returns false. */

@@ -28,7 +28,7 @@ static const struct {
 
 /* ---- The stage ---- */
 
-static void load_stage(struct family *f, struct job_stage *ret)
+void job_import_load_stage(struct family *f, struct job_stage *ret)
 {
     const struct row *row = jobs_record(f, JOB_KIND_STAGE, STAGE_NAME);
     *ret = (struct job_stage){0};
@@ -79,7 +79,7 @@ static void discard_stage(struct family *f, struct job_stage *stage)
 void job_import_timer(struct family *f)
 {
     struct job_stage stage;
-    load_stage(f, &stage);
+    job_import_load_stage(f, &stage);
     discard_stage(f, &stage);
     save_stage(f, &stage);
 }
@@ -152,7 +152,7 @@ static bool import_all(struct import *im, const struct command *c)
 static void job_import_op(struct family *f, const struct command *c)
 {
     struct import im = {.f = f, .replaces = (c->flags & CMD_NX) == 0};
-    load_stage(f, &im.stage);
+    job_import_load_stage(f, &im.stage);
     if (import_all(&im, c))
         outcome_int(f->out, im.n_written);
     else

@@ -18,20 +18,16 @@
 #include "store/base/little.h"
 #include "store/text/number.h"
 #include "store/jobs/job_holds.h"
+#include "store/jobs/job_queue_keys.h"
 #include "store/jobs/job_record.h"
 #include "store/jobs/workflow_rules.h"
 #include <assert.h>
-#include <xxhash.h>
 
 #define DAY_MS (24ll * 3600 * 1000)
 #define AT_TREES ((size_t)QUEUE_FIELDS * 8)
 #define RECORD_BYTES (AT_TREES + (size_t)QUEUE_TREES * JOB_TREE_REF_BYTES)
 #define WORK_NEW_ROW (50 * WORK_A_US) /* A long entry gets a new row, which may first be looked up on disk. */
-#define KEY_NAME_BYTES_MAX 64
-#define ORDER_BYTES 12       /* A priority and a sequence number. */
-#define REMOVAL_STEP_MS 1000 /* Removal times are rounded up to this, so that one entry removes many jobs. */
-
-enum { KEY_ORDER = 'd', KEY_GROUP = 'g', KEY_READY = 'r', KEY_BATCH = 'b', KEY_MEMBER = 'm' };
+#define REMOVAL_STEP_MS 1000          /* Removal times are rounded up to this, so that one entry removes many jobs. */
 
 static const int64_t defaults[QUEUE_FIELDS] = {
     [QUEUE_ATTEMPTS] = 3,
@@ -172,14 +168,6 @@ static enum queue_tree tree_of_state(enum job_state state)
     return state == JOB_WAITING ? TREE_WAITING : state == JOB_ACTIVE ? TREE_LIVE : TREE_REST;
 }
 
-static struct bytes state_key(enum job_state state, struct job_cursor at, struct job_key *ret)
-{
-    job_key_begin(ret, (uint8_t)state);
-    job_key_add_number(ret, (uint64_t)at.at_ms, 8);
-    job_key_add_number(ret, at.sequence, 8);
-    return job_key_bytes(ret);
-}
-
 /* The job whose ID is the first value at or after `from`, among the keys with the same first prefix_len bytes. */
 static bool seek(struct job_queue *q, enum queue_tree which, struct bytes from, size_t prefix_len, struct job *ret)
 {
@@ -205,31 +193,6 @@ bool job_queue_seek_newest(struct job_queue *q, enum job_state state, uint64_t n
 }
 
 /* ---- Groups ---- */
-
-/* A long key would need a row of its own for each job. So the end of a long name is replaced by a digest of the name.
- * The result is short enough to stand for itself, which apply_group_limit() relies on. */
-static struct bytes named_key(uint8_t first, struct bytes name, struct job_key *ret)
-{
-    job_key_begin(ret, first);
-    if (name.len <= KEY_NAME_BYTES_MAX) {
-        job_key_add_counted(ret, name);
-        return job_key_bytes(ret);
-    }
-    XXH128_hash_t digest = XXH3_128bits(name.base, name.len);
-    job_key_add_number(ret, KEY_NAME_BYTES_MAX, 1);
-    job_key_add(ret, bytes_at(name.base, KEY_NAME_BYTES_MAX - 16));
-    job_key_add_number(ret, digest.high64, 8);
-    job_key_add_number(ret, digest.low64, 8);
-    return job_key_bytes(ret);
-}
-
-static struct bytes order_key(const struct job *job, struct job_key *ret)
-{
-    named_key(KEY_ORDER, job_name_bytes(&job->group), ret);
-    job_key_add_number(ret, (uint64_t)(JOB_PRIORITY_MAX - job->priority), 4);
-    job_key_add_number(ret, job->sequence, 8);
-    return job_key_bytes(ret);
-}
 
 static int64_t count_active(struct job_queue *q, struct bytes group)
 {
@@ -333,13 +296,6 @@ bool job_queue_next(struct job_queue *q, struct job *ret)
 }
 
 /* ---- Batches ---- */
-
-static struct bytes member_key(struct bytes batch, uint64_t sequence, struct job_key *ret)
-{
-    named_key(KEY_MEMBER, batch, ret);
-    job_key_add_number(ret, sequence, 8);
-    return job_key_bytes(ret);
-}
 
 bool job_queue_seek_batch(struct job_queue *q, struct bytes batch, struct job_cursor from, struct job *ret)
 {

@@ -153,3 +153,6 @@ void job_queue_remove(struct job_queue *q, const struct job *job);
 
 /* When the oldest job of a finished state is to be removed, given the time at which it finished. */
 int64_t job_queue_removal_ms(const struct job_queue *q, enum job_state state, int64_t finished_ms);
+
+/* Checks an existing queue (invariants.h). */
+void job_queue_check_invariants(struct invariants *c, struct bytes name);

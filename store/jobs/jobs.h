@@ -88,3 +88,11 @@ void jobs_wake(struct family *f, struct job_topic topic);
 void jobs_wake_all(struct family *f);
 /* For wakeup.c: how many waiters of the encoded topic can continue; WAKEUP_EVERYBODY if all. */
 uint64_t jobs_supply(struct family *f, struct bytes topic);
+
+/* ---- Invariants (invariants.h) ---- */
+
+/* Checks a row of SPACE_JOBS. */
+void jobs_check_invariants(struct invariants *c, const struct row *row);
+/* Checks that the session exists and has this hold. The arguments are those of job_holds_add(). */
+void jobs_check_hold(struct invariants *c, uint64_t session, uint64_t token, enum job_kind kind, struct bytes name,
+                     struct bytes id);

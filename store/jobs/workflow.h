@@ -160,6 +160,9 @@ void workflow_add_signal(struct workflow *w, const struct workflow_signal *signa
  * step. False: there is no such signal. */
 bool workflow_take_signal(struct workflow *w, struct workflow_step *step);
 
+/* Checks an existing run (invariants.h). */
+void workflow_check_invariants(struct invariants *c, struct bytes name);
+
 /* ---- All runs. Each call costs O(log n). job_names_reply() lists them by name. ---- */
 
 uint64_t workflows_count(struct family *f, enum workflow_state state);

@@ -1,0 +1,124 @@
+/* job_queue_invariants.c - derives the counts and index entries of a queue from its jobs, and compares them with the
+ * stored ones. Each index has a balance, as in invariants.h. */
+#include "store/base/little.h"
+#include "store/context/invariants.h"
+#include "store/jobs/job_queue_keys.h"
+#include "store/jobs/job_record.h"
+
+struct derived {
+    int64_t fields[QUEUE_SEQUENCE];
+    uint64_t states, order, groups, ready, batches; /* Balances. */
+    struct job_key group;                           /* The prefix of the last KEY_ORDER entry. */
+};
+
+static uint64_t batch_hash(struct bytes key, uint64_t kept, uint64_t pending)
+{
+    return kept * fact_hash(0, 0, key) + pending * fact_hash(1, 0, key);
+}
+
+static void add_job(struct invariants *c, struct job_queue *q, const struct job *job, struct derived *d)
+{
+    struct job_key key;
+    struct bytes id = job_name_bytes(&job->id), batch = job_name_bytes(&job->batch), payload;
+    bool is_finished = job_state_is_finished(job->state);
+    invariant(c, job->sequence > 0 && job->sequence <= (uint64_t)q->fields[QUEUE_SEQUENCE],
+              "queue: no job is past the last sequence number");
+    invariant(c, job_queue_text(q, job, JOB_PAYLOAD, &payload), "queue: every job has a payload");
+    if (job->state != JOB_WAITING && q->due_ms > jobs_after_ms(c->f, 0))
+        invariant(c, is_finished ? q->due_ms != ROW_NO_EXPIRY : q->due_ms <= job->at_ms,
+                  "queue: the timer covers every deadline");
+    d->fields[job->state]++;
+    d->states += fact_hash_pair(state_key(job->state, (struct job_cursor){job->at_ms, job->sequence}, &key), id);
+    if (job->state == JOB_WAITING) {
+        d->fields[QUEUE_UNGROUPED] += job->group.len == 0;
+        d->order += fact_hash_pair(order_key(job, &key), id);
+    } else if (job->state == JOB_ACTIVE) {
+        jobs_check_hold(c, job->session, job->token, JOB_KIND_QUEUE, q->name, id);
+        if (job->group.len > 0)
+            d->groups += fact_hash(0, 0, named_key(KEY_GROUP, job_name_bytes(&job->group), &key));
+    }
+    if (batch.len > 0) {
+        d->batches += fact_hash_pair(member_key(batch, job->sequence, &key), id);
+        d->batches += batch_hash(named_key(KEY_BATCH, batch, &key), 1, !is_finished);
+    }
+}
+
+static void add_jobs(struct invariants *c, struct job_queue *q, struct derived *d)
+{
+    struct btree_entry entry;
+    struct job job = {0};
+    for (uint64_t rank = 0; c->violated == NULL && btree_at(&q->trees[TREE_JOBS].tree, rank, &entry); rank++) {
+        struct bytes id = bytes_at(entry.key.base + 1, entry.key.len - 2);
+        if (id.base[id.len] != 0)
+            invariant(c, bytes_equal(id, job_name_bytes(&job.id)), "queue: every text belongs to a job");
+        else if (invariant(c, job_queue_find(q, id, &job) && job.state < JOB_STATES, "queue: a job has a valid state"))
+            add_job(c, q, &job, d);
+    }
+}
+
+/* The first KEY_ORDER entry of a group is ready, unless the group is at its limit. */
+static void add_if_ready(struct job_queue *q, struct btree_entry entry, struct derived *d)
+{
+    struct job_key key;
+    struct btree_entry active;
+    struct bytes group = bytes_at(entry.key.base + 2, entry.key.base[1]);
+    if (d->group.len > 0 && bytes_have_prefix(entry.key, job_key_bytes(&d->group)))
+        return;
+    named_key(KEY_ORDER, group, &d->group);
+    if (btree_get(&q->trees[TREE_LIVE].tree, named_key(KEY_GROUP, group, &key), &active) &&
+        little_u32(active.value.base) >= q->fields[QUEUE_PER_GROUP])
+        return;
+    job_key_begin(&key, KEY_READY);
+    job_key_add(&key, bytes_at(group.base + group.len, ORDER_BYTES));
+    d->ready += fact_hash_pair(job_key_bytes(&key), entry.value);
+    d->fields[QUEUE_READY_GROUPS]++;
+}
+
+static void subtract_entry(struct invariants *c, struct job_queue *q, struct btree_entry entry, struct derived *d)
+{
+    struct job_batch b;
+    uint64_t hash = fact_hash_pair(entry.key, entry.value);
+    switch (entry.key.base[0]) {
+    case KEY_ORDER:
+        d->order -= hash;
+        add_if_ready(q, entry, d);
+        break;
+    case KEY_GROUP:
+        invariant(c, little_u32(entry.value.base) > 0, "queue: a stored group has active jobs");
+        d->groups -= little_u32(entry.value.base) * fact_hash(0, 0, entry.key);
+        break;
+    case KEY_READY:
+        d->ready -= hash;
+        break;
+    case KEY_BATCH:
+        job_record_decode_batch(entry.value, &b);
+        invariant(c, b.kept > 0, "queue: a stored batch has jobs");
+        d->batches -= batch_hash(entry.key, b.kept, job_batch_pending(&b));
+        break;
+    case KEY_MEMBER:
+        d->batches -= hash;
+        break;
+    default:
+        d->states -= hash;
+    }
+}
+
+void job_queue_check_invariants(struct invariants *c, struct bytes name)
+{
+    struct job_queue q;
+    struct btree_entry entry;
+    struct derived d = {0};
+    job_queue_open(c->f, name, &q);
+    for (size_t i = 0; i < QUEUE_TREES; i++)
+        btree_check_invariants(c, &q.trees[i].tree);
+    add_jobs(c, &q, &d);
+    for (size_t i = TREE_WAITING; i < QUEUE_TREES; i++)
+        for (uint64_t rank = 0; c->violated == NULL && btree_at(&q.trees[i].tree, rank, &entry); rank++)
+            subtract_entry(c, &q, entry, &d);
+    invariant(c, d.states == 0, "queue: each job is indexed under its state");
+    invariant(c, d.order == 0, "queue: exactly the waiting jobs are in the order of their group");
+    invariant(c, d.groups == 0, "queue: a group counts its active jobs");
+    invariant(c, d.ready == 0, "queue: exactly the first job of each group below its limit is ready");
+    invariant(c, d.batches == 0, "queue: a batch lists and counts its jobs");
+    invariant(c, memcmp(d.fields, q.fields, sizeof d.fields) == 0, "queue: the record counts the jobs");
+}

@@ -1,0 +1,49 @@
+/* job_queue_keys.h - the keys of a queue's indexes, for job_queue.c and its checker. job_queue.c lists the trees. */
+#pragma once
+#include "store/jobs/job_queue.h"
+#include <xxhash.h>
+
+#define KEY_NAME_BYTES_MAX 64
+#define ORDER_BYTES 12 /* A priority and a sequence number. */
+
+enum { KEY_ORDER = 'd', KEY_GROUP = 'g', KEY_READY = 'r', KEY_BATCH = 'b', KEY_MEMBER = 'm' };
+
+static inline struct bytes state_key(enum job_state state, struct job_cursor at, struct job_key *ret)
+{
+    job_key_begin(ret, (uint8_t)state);
+    job_key_add_number(ret, (uint64_t)at.at_ms, 8);
+    job_key_add_number(ret, at.sequence, 8);
+    return job_key_bytes(ret);
+}
+
+/* A long key would need a row of its own for each job. So the end of a long name is replaced by a digest of the name.
+ * The result is short enough to stand for itself, which apply_group_limit() relies on. */
+static inline struct bytes named_key(uint8_t first, struct bytes name, struct job_key *ret)
+{
+    job_key_begin(ret, first);
+    if (name.len <= KEY_NAME_BYTES_MAX) {
+        job_key_add_counted(ret, name);
+        return job_key_bytes(ret);
+    }
+    XXH128_hash_t digest = XXH3_128bits(name.base, name.len);
+    job_key_add_number(ret, KEY_NAME_BYTES_MAX, 1);
+    job_key_add(ret, bytes_at(name.base, KEY_NAME_BYTES_MAX - 16));
+    job_key_add_number(ret, digest.high64, 8);
+    job_key_add_number(ret, digest.low64, 8);
+    return job_key_bytes(ret);
+}
+
+static inline struct bytes order_key(const struct job *job, struct job_key *ret)
+{
+    named_key(KEY_ORDER, job_name_bytes(&job->group), ret);
+    job_key_add_number(ret, (uint64_t)(JOB_PRIORITY_MAX - job->priority), 4);
+    job_key_add_number(ret, job->sequence, 8);
+    return job_key_bytes(ret);
+}
+
+static inline struct bytes member_key(struct bytes batch, uint64_t sequence, struct job_key *ret)
+{
+    named_key(KEY_MEMBER, batch, ret);
+    job_key_add_number(ret, sequence, 8);
+    return job_key_bytes(ret);
+}

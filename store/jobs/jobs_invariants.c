@@ -1,0 +1,79 @@
+/* jobs_invariants.c - passes each record of SPACE_JOBS to its checker, and checks the trees that all records share. */
+#include "store/base/little.h"
+#include "store/context/invariants.h"
+#include "store/coordination/session.h"
+#include "store/jobs/job_import.h"
+#include "store/jobs/workflow.h"
+
+static const char *const shared_trees[BALANCES] = {[BALANCE_JOB_NAMES] = "names",
+                                                   [BALANCE_JOB_HOLDS] = "holds",
+                                                   [BALANCE_WORKFLOW_CHANGES] = "workflow-changes",
+                                                   [BALANCE_WORKFLOW_TIES] = "workflow-ties"};
+
+void jobs_check_hold(struct invariants *c, uint64_t session, uint64_t token, enum job_kind kind, struct bytes name,
+                     struct bytes id)
+{
+    struct job_key value;
+    int64_t ttl_ms;
+    invariant(c, token != 0 && session_version(c->f->rows, session, &ttl_ms) != 0,
+              "jobs: a worker has a token and a session");
+    job_key_begin(&value, (uint8_t)kind);
+    job_key_add_counted(&value, id);
+    job_key_add(&value, name);
+    c->balances[BALANCE_JOB_HOLDS] += fact_hash(session, token, job_key_bytes(&value));
+}
+
+/* A key is a kind and a name in the tree of names, and two numbers in the other trees. */
+static void check_shared_tree(struct invariants *c, enum balance which)
+{
+    struct job_tree t;
+    struct btree_entry entry;
+    job_tree_open_shared(c->f, shared_trees[which], false, &t);
+    btree_check_invariants(c, &t.tree);
+    for (uint64_t rank = 0; c->violated == NULL && btree_at(&t.tree, rank, &entry); rank++) {
+        const uint8_t *at = entry.key.base;
+        uint64_t first = job_key_take_number(&at, which == BALANCE_JOB_NAMES ? 1 : 8);
+        c->balances[which] -= which == BALANCE_JOB_NAMES ? fact_hash(first, 0, bytes_at(at, entry.key.len - 1))
+                                                         : fact_hash(first, job_key_take_number(&at, 8), entry.value);
+    }
+}
+
+static void check_stage(struct invariants *c)
+{
+    struct job_stage stage;
+    struct job_tree t;
+    job_import_load_stage(c->f, &stage);
+    for (size_t i = 0; i < QUEUE_TREES; i++) {
+        job_tree_open(c->f, stage.refs[i], &t);
+        btree_check_invariants(c, &t.tree);
+    }
+}
+
+static void check_record(struct invariants *c, enum job_kind kind, struct bytes name)
+{
+    if (kind == JOB_KIND_QUEUE || kind == JOB_KIND_WORKFLOW || kind == JOB_KIND_SCHEDULE || kind == JOB_KIND_CLAIM)
+        c->balances[BALANCE_JOB_NAMES] += fact_hash(kind, 0, name);
+    if (kind == JOB_KIND_QUEUE)
+        job_queue_check_invariants(c, name);
+    else if (kind == JOB_KIND_WORKFLOW)
+        workflow_check_invariants(c, name);
+    else if (kind == JOB_KIND_STAGE)
+        check_stage(c);
+    else if (kind == JOB_KIND_SCHEDULE_PAYLOAD)
+        invariant(c, jobs_record(c->f, JOB_KIND_SCHEDULE, name) != NULL, "jobs: a payload belongs to a schedule");
+    for (enum balance which = BALANCE_JOB_NAMES; kind == JOB_KIND_SHARED && which < BALANCES; which++)
+        if (bytes_equal(name, bytes_of_text(shared_trees[which])))
+            check_shared_tree(c, which);
+}
+
+/* jobs.c describes the three forms of keys. A part is checked with its tree. */
+void jobs_check_invariants(struct invariants *c, const struct row *row)
+{
+    bool is_record = little_u64(row->key) == 0, is_trash = row->key_len == 8;
+    if (is_record || is_trash)
+        rows_get_in(c->f->rows, SPACE_JOBS, row->key, row->key_len); /* Marks the row as owned. */
+    if (is_trash)
+        parts_check_trash(c, row);
+    else if (is_record)
+        check_record(c, (enum job_kind)row->key[8], bytes_at(row->key + 9, row->key_len - 9));
+}
