@@ -13,6 +13,7 @@
 #include "tests/sim/peek.h"
 #include "tests/sim/profile.h"
 #include "tests/sim/read_checks.h"
+#include "tests/sim/structures.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -246,6 +247,7 @@ void checks_node(int i)
         check_state(i);
     if (profile.operators)
         members_node(i);
+    structures_sample(i);
 }
 
 /* ---- Answers ---- */
@@ -413,6 +415,7 @@ void checks_describe(void)
 void checks_begin(void)
 {
     read_checks_begin();
+    structures_begin();
     if (all.points == NULL) {
         all.points = must(calloc(CHECKS_INDEX_MAX, sizeof *all.points));
         all.answers = must(calloc(CHECKS_INDEX_MAX, sizeof *all.answers));

@@ -9,6 +9,7 @@
 #include "tests/sim/profile.h"
 #include "tests/sim/scenarios/scenarios.h"
 #include "tests/sim/strangers.h"
+#include "tests/sim/structures.h"
 #include "tests/sim/wall.h"
 #include "tests/sim/workloads/workers.h"
 #include "tests/sim/world.h"
@@ -77,6 +78,7 @@ static void judge(void)
     if (profile.operators)
         members_finish();
     clients_finish();
+    structures_finish();
 }
 
 static void tell(uint64_t seed)

@@ -120,6 +120,8 @@ void logmodel_check(struct logmodel *m)
     const struct logmodel_state *s = &m->state;
     uint64_t first = log_first(m->l), last = log_last(m->l);
     assert_int_equal(last, s->last);
+    if (log_check_invariants(m->l) != NULL)
+        fail_msg("violated invariant: %s", log_check_invariants(m->l));
     assert_true(first > s->base && first <= m->cut + 1 + (m->cut < s->base ? s->base - m->cut : 0));
     for (uint64_t i = first - 1; i <= last; i++)
         assert_int_equal(log_term_at(m->l, i), s->terms[i]);

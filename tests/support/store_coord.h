@@ -17,9 +17,18 @@ struct coord {
     char events[COORD_TEXT_MAX]; /* Since assert_events(), a semicolon after each. */
 };
 
+static inline void assert_invariants(struct coord *f)
+{
+    const char *violated = store_check_invariants(f->store);
+    if (violated != NULL)
+        fail_msg("violated invariant: %s", violated);
+}
+
 static inline int coord_teardown(void **state)
 {
     struct coord *f = *state;
+    if (f->store != NULL)
+        assert_invariants(f);
     store_close(f->store);
     outcome_buf_release(&f->out);
     fixture_remove_dir(f->dir);
@@ -48,6 +57,7 @@ static inline void coord_listen(struct coord *f)
 static inline void coord_reopen(struct coord *f)
 {
     uint64_t hash = store_hash(f->store);
+    assert_invariants(f);
     store_close(f->store);
     f->store = fixture_open(&f->options);
     coord_listen(f);

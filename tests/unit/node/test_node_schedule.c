@@ -455,6 +455,7 @@ static void the_numbers_of_schedules_and_claims_are_limited(void **state)
     assert_string_equal(run(f, "SCHEDULE SET s @hourly q"), "1");
     pass_s(f, 1);
     assert_string_equal(run(f, "SCHEDULE DUE d 1000"), "1");
+    rows_clear_in(f->store->rows, SPACE_JOBS); /* Names without records violate an invariant. */
 }
 
 /* ---- Zone files ---- */

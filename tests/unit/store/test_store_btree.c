@@ -49,7 +49,7 @@ static struct model *model_new(struct coord *coord, size_t shared_len)
 static struct btree *open_tree(struct model *m, const char *key)
 {
     m->family = store_family(m->coord->store, &m->coord->out, m->coord->clock_ms);
-    tree_value_open(&m->family, text(key), family_live(&m->family, text(key)), VALUE_ZSET, &m->open);
+    tree_value_open(&m->family, text(key), family_live(&m->family, text(key)), VALUE_STREAM, &m->open);
     return &m->open.trees[1];
 }
 
@@ -84,18 +84,16 @@ static void assert_contents(struct model *m, const char *key)
 {
     struct btree *t = open_tree(m, key);
     struct btree_entry entry;
-    uint64_t rank = 0, bytes = 0;
+    uint64_t rank = 0;
     for (unsigned i = 0; i < KEYS; i++) {
         if (!m->has[i])
             continue;
         assert_true(btree_at(t, rank++, &entry));
         assert_entry(m, &entry, i);
-        bytes += entry.key.len + entry.value.len;
     }
     assert_false(btree_at(t, rank, &entry));
     assert_int_equal(btree_count(t), rank);
-    assert_int_equal(m->open.head.bytes, bytes);
-    assert_int_equal(btree_count(&m->open.trees[0]), 0);
+    assert_invariants(m->coord);
 }
 
 static void put(struct model *m, struct btree *t, unsigned i, size_t value_len)

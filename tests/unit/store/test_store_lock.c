@@ -591,9 +591,8 @@ static bool held_before(const struct seen *seen, uint64_t token)
     return false;
 }
 
-/* What must hold of a lock at any time: holders do not exclude each other, tokens stand in order of arrival, and who
- * holds it newly has a higher token than anybody who ever did. */
-static void assert_lock_sound(struct coord *f, const char *name, struct seen *seen)
+/* A new holder has a higher token than all earlier holders. A single state cannot show that. */
+static void assert_tokens_grow(struct coord *f, const char *name, struct seen *seen)
 {
     const struct coord_command info = {.op = OP_LOCK_INFO, .args = {text(name)}, .n_args = 1};
     const char *told = coord_read(f, &info);
@@ -601,25 +600,13 @@ static void assert_lock_sound(struct coord *f, const char *name, struct seen *se
     if (strcmp(told, "nil") != 0) {
         char *waiters = strstr(f->text, "waiters: ");
         const char *at = f->text;
-        uint64_t token, taken = 0, permits, exclusive = 0, newest = 0;
+        uint64_t token;
         *waiters = '\0';
         while (next_number(&at, "token", &token)) {
-            const char *mode = strstr(at, "mode: ");
-            exclusive += strncmp(mode, "mode: 'exclusive'", 17) == 0;
-            assert_true(next_number(&at, "permits", &permits));
-            taken += permits;
-            assert_true(token > newest);
             assert_true(held_before(seen, token) || token > seen->highest);
-            newest = token;
             now.highest = token > now.highest ? token : now.highest;
             assert_true(now.n < HOLDERS_MAX);
             now.holders[now.n++] = token;
-        }
-        assert_true(strcmp(name, "semaphore") == 0 ? taken <= 3 : exclusive == 0 || now.n == 1);
-        at = waiters + 1;
-        while (next_number(&at, "token", &token)) {
-            assert_true(token > newest);
-            newest = token;
         }
     }
     *seen = now;
@@ -672,7 +659,8 @@ static void chance_finds_nothing(void **state)
         assert_string_equal(f->events, other->events);
         assert_true(store_hash(f->store) == store_hash(other->store));
         for (int l = 0; l < LOCKS; l++)
-            assert_lock_sound(f, names[l], &seen[l]);
+            assert_tokens_grow(f, names[l], &seen[l]);
+        assert_invariants(f);
         if (chance_below(&c, 100) == 0)
             coord_reopen(other);
         uint64_t dead = chance_below(&c, SESSIONS);
