@@ -13,7 +13,7 @@ static int positive(const char *text)
     return *end == '\0' && n > 0 && n <= INT_MAX ? (int)n : 0;
 }
 
-enum ctl_exit cmd_bridge(struct ctl *ctl)
+static enum ctl_exit cmd_bridge(struct ctl *ctl)
 {
     char line[BRIDGE_LINE_MAX];
     if (positive(ctl->argv[0]) != BRIDGE_PROTOCOL)
@@ -28,3 +28,20 @@ enum ctl_exit cmd_bridge(struct ctl *ctl)
     puts(line);
     return CTL_OK;
 }
+
+// clang-format off
+const struct ctl_command bridge_command = {
+    .name = "bridge", .usage = "PROTOCOL PID", .group = GROUP_OTHER, .run = cmd_bridge, .args_min = 2, .args_max = 2,
+    .is_local = true,
+    .help = {
+        .summary = "Serve the Lua module in a host without C modules",
+        .details = "The Lua module runs this command by itself. The command starts a background process that talks "
+                   "to the cluster for process PID, unless one is running, and prints the paths of two pipes to it. "
+                   "The background process exits when process PID does. PROTOCOL is the version of the protocol on "
+                   "the pipes.",
+        .is_offline = true,
+        .examples = "holdfast bridge 1 $$",
+        .exits = "0\tThe paths were printed.\n"
+                 "2\tThis program does not speak PROTOCOL.\n"
+                 "3\tThe background process could not be started or reached."}};
+// clang-format on

@@ -4,10 +4,10 @@
 
 #include "node/cli/base/ctl.h"
 
-extern const struct ctl_command commands[];
+extern const struct ctl_command *const commands[];
 extern const size_t n_commands;
 
-/* Returns NULL, after printing an error, if there is no such command. */
+/* Returns NULL if there is no such command. `name` may be NULL. */
 const struct ctl_command *find_command(const char *name);
-/* The options that the command or any of its verbs accepts, besides the global options. */
-uint64_t command_options(const struct ctl_command *command);
+/* Prints an error, and returns CTL_USAGE. */
+enum ctl_exit unknown_command(const char *name);

@@ -116,51 +116,45 @@ static void print_option(const struct option_row *row, const char *description)
     print_entry(term, strlen(term), description, OPTION_COLUMN);
 }
 
-/* Returns NULL if the page omits the option. */
-static const char *describe_option(const struct option_row *row, const struct ctl_help *help, const char *standard)
+static void print_option_table(const struct option_row *table)
 {
-    for (size_t i = 0; i < CTL_NOTES_MAX; i++)
-        if (help->notes[i].option == row->bit)
-            return help->notes[i].text;
-    return standard;
+    for (const struct option_row *row = table; row != NULL && row->name != NULL; row++)
+        print_option(row, row->help);
 }
 
-static void print_options(const struct ctl_command *command, const struct ctl_help *help, uint64_t options)
+static void print_options(const struct ctl_command *command, const struct ctl_help *help,
+                          const struct option_row *table)
 {
     char timeout[64];
-    const struct option_row *row;
-    options |= help->is_offline || command->help.is_offline ? 0 : OPTION_TIMEOUT;
-    if (options == 0)
-        return;
+    bool has_output = command->has_json && !help->omits_output;
+    bool has_timeout = !help->is_offline && !command->help.is_offline;
+    if (table != NULL || has_output || has_timeout)
+        puts("\nOptions:");
+    print_option_table(table);
+    if (has_output)
+        print_option_table(output_options);
     snprintf(timeout, sizeof timeout, "Give up after TIME (default: %g s).",
              (command->timeout_ms != 0 ? command->timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT) / 1000.0);
-    puts("\nOptions:");
-    for (size_t i = 0; (row = options_row(i)) != NULL; i++) {
-        const char *description = describe_option(row, help, row->bit == OPTION_TIMEOUT ? timeout : row->help);
-        if ((row->bit & options) != 0 && description != NULL)
-            print_option(row, description);
-    }
+    if (has_timeout)
+        print_option(options_find(global_options, "timeout"), help->timeout != NULL ? help->timeout : timeout);
 }
 
 /* ---- Pages ---- */
 
 void print_help(void)
 {
-    const struct option_row *row;
     puts("Usage: holdfast [OPTION...] COMMAND [ARGUMENT...]");
     print_text("Use and administer a Holdfast cluster. Run 'holdfast help COMMAND' for a command's arguments, options "
                "and examples.",
                0);
     for (enum command_group group = 0; group < N_GROUPS; group++) {
         printf("\n%s:\n", group_titles[group]);
-        for (const struct ctl_command *c = commands; c < commands + n_commands; c++)
-            if (c->group == group)
-                print_entry(c->name, strlen(c->name), c->help.summary, COMMAND_COLUMN);
+        for (size_t i = 0; i < n_commands; i++)
+            if (commands[i]->group == group)
+                print_entry(commands[i]->name, strlen(commands[i]->name), commands[i]->help.summary, COMMAND_COLUMN);
     }
     puts("\nGlobal options:");
-    for (size_t i = 0; (row = options_row(i)) != NULL; i++)
-        if ((row->bit & OPTION_EVERYWHERE) != 0)
-            print_option(row, row->help);
+    print_option_table(global_options);
     print_text("Options may appear before or after the command. Everything after '--' is an argument. TIME is a number "
                "of seconds or a number with a unit: 30, 1.5s, 500ms, 10m, 2h, 7d.",
                0);
@@ -187,7 +181,7 @@ static void print_verb_page(const struct ctl_command *command, const struct ctl_
 {
     print_usage(stdout, command, verb);
     print_description(&verb->help);
-    print_options(command, &verb->help, verb->options | (command->options & OPTION_OUTPUT));
+    print_options(command, &verb->help, verb->options);
     puts("\nExamples:");
     print_example_lines(verb->help.examples);
     print_ending(verb->help.exits != NULL ? verb->help.exits : command->help.exits);
@@ -196,7 +190,8 @@ static void print_verb_page(const struct ctl_command *command, const struct ctl_
 static void print_verbs(const struct ctl_command *command)
 {
     puts("\nSubcommands:");
-    for (const struct ctl_verb *v = command->verbs; v->name != NULL; v++)
+    const struct ctl_verb *v;
+    for (size_t i = 0; (v = verb_at(command, i)) != NULL; i++)
         print_entry(v->name, strlen(v->name), v->help.summary, DETAIL_COLUMN);
     printf("\nRun 'holdfast help %s SUBCOMMAND' for a subcommand's details and options.\n", command->name);
 }
@@ -211,21 +206,22 @@ static void print_command_page(const struct ctl_command *command)
         print_options(command, &command->help, command->options);
     puts("\nExamples:");
     print_example_lines(command->help.examples);
-    for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
+    const struct ctl_verb *v;
+    for (size_t i = 0; (v = verb_at(command, i)) != NULL; i++)
         print_example_lines(v->help.examples);
     print_ending(command->help.exits);
 }
 
 void print_command_help(const struct ctl_command *command, const char *word)
 {
-    const struct ctl_verb *verb = word != NULL ? find_verb(command->verbs, word) : NULL;
+    const struct ctl_verb *verb = find_verb(command, word);
     if (verb != NULL)
         print_verb_page(command, verb);
     else
         print_command_page(command);
 }
 
-enum ctl_exit cmd_help(struct ctl *ctl)
+static enum ctl_exit cmd_help(struct ctl *ctl)
 {
     if (ctl->argc == 0) {
         print_help();
@@ -233,9 +229,22 @@ enum ctl_exit cmd_help(struct ctl *ctl)
     }
     const struct ctl_command *command = find_command(ctl->argv[0]);
     if (command == NULL)
-        return CTL_USAGE;
-    if (ctl->argc > 1 && find_verb(command->verbs, ctl->argv[1]) == NULL)
+        return unknown_command(ctl->argv[0]);
+    if (ctl->argc > 1 && find_verb(command, ctl->argv[1]) == NULL)
         return ctl_unknown_verb(command->name, ctl->argv[1]);
     print_command_help(command, ctl->argv[1]);
     return CTL_OK;
 }
+
+// clang-format off
+const struct ctl_command help_command = {
+    .name = "help", .usage = "[COMMAND [SUBCOMMAND]]", .group = GROUP_OTHER, .run = cmd_help, .args_max = 2,
+    .is_local = true,
+    .help = {
+        .summary = "Show the list of commands, or the help of one command",
+        .is_offline = true,
+        .examples = "holdfast help lock\n"
+                    "holdfast help member replace",
+        .exits = "0\tThe help was printed.\n"
+                 "2\tThe command does not exist."}};
+// clang-format on

@@ -7,17 +7,18 @@
 /* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
 #define WRITE_SESSION_TTL_MS 60000
 
-static bool check_usage(const struct ctl_command *command, const struct options *o)
+static bool check_usage(const struct ctl_command *command, const struct command_line *o)
 {
-    uint64_t foreign = o->given & ~(command_options(command) | OPTION_EVERYWHERE);
     int n = o->argc - 1;
-    if (foreign != 0) {
-        ctl_say(CTL_USAGE, "'%s' does not accept --%s; see 'holdfast help %s'", command->name, options_name(foreign),
+    for (const struct option_slot *slot = o->slots; slot < o->slots + o->n_slots; slot++) {
+        if (!slot->is_given || ctl_accepts(command, NULL, slot->name))
+            continue;
+        ctl_say(CTL_USAGE, "'%s' does not accept --%s; see 'holdfast help %s'", command->name, slot->name,
                 command->name);
         return false;
     }
     if (n < command->args_min || n > command->args_max) {
-        ctl_usage(command, n > 0 ? find_verb(command->verbs, o->argv[1]) : NULL);
+        ctl_usage(command, find_verb(command, o->argv[1]));
         return false;
     }
     return true;
@@ -32,12 +33,12 @@ static enum ctl_exit run_with_client(const struct ctl_command *command, struct c
     return status;
 }
 
-static enum ctl_exit run_command(const struct options *o)
+static enum ctl_exit run_command(const struct command_line *o)
 {
     const struct ctl_command *command = find_command(o->argv[0]);
     if (command == NULL)
-        return CTL_USAGE;
-    if ((o->given & OPTION_HELP) != 0) {
+        return unknown_command(o->argv[0]);
+    if (option_given(o, "help")) {
         print_command_help(command, o->argv[1]);
         return CTL_OK;
     }
@@ -51,15 +52,15 @@ static enum ctl_exit run_command(const struct options *o)
     return command->is_local ? command->run(&ctl) : run_with_client(command, &ctl);
 }
 
-static enum ctl_exit run(const struct options *o)
+static enum ctl_exit run(const struct command_line *o)
 {
-    if ((o->given & OPTION_VERSION) != 0) {
+    if (option_given(o, "version")) {
         puts("holdfast " HOLDFAST_VERSION);
         return CTL_OK;
     }
     if (o->argc > 0)
         return run_command(o);
-    if ((o->given & OPTION_HELP) == 0) {
+    if (!option_given(o, "help")) {
         fputs("Usage: holdfast [OPTION...] COMMAND [ARGUMENT...]\nRun 'holdfast help' for a list of commands.\n",
               stderr);
         return CTL_USAGE;
@@ -68,12 +69,43 @@ static enum ctl_exit run(const struct options *o)
     return CTL_OK;
 }
 
+static bool declare_options_of(struct command_line *line, const struct ctl_command *command)
+{
+    const struct ctl_verb *v;
+    for (size_t i = 0; (v = verb_at(command, i)) != NULL; i++)
+        if (!options_declare(line, v->options))
+            return false;
+    return options_declare(line, command->options);
+}
+
+/* Finding the command's name needs the options of all commands. The rows of that command and of its verb are then
+ * declared again, so that they decide which values are valid. */
+static enum ctl_exit parse(struct command_line *line, char **argv)
+{
+    char *words[2];
+    bool ok = options_declare(line, global_options) && options_declare(line, output_options);
+    for (size_t i = 0; ok && i < n_commands; i++)
+        ok = declare_options_of(line, commands[i]);
+    if (!ok)
+        return ctl_say(CTL_UNAVAILABLE, "out of memory");
+    if (!options_peek(line, argv, words))
+        return CTL_USAGE;
+    const struct ctl_command *command = find_command(words[0]);
+    if (command != NULL) {
+        const struct ctl_verb *verb = find_verb(command, words[1]);
+        declare_options_of(line, command);
+        options_declare(line, verb != NULL ? verb->options : NULL);
+    }
+    return options_parse(line, argv, command != NULL ? command->ends_options : NULL) ? CTL_OK : CTL_USAGE;
+}
+
 int main(int argc, char **argv)
 {
-    struct options options;
-    if (!options_parse(argc, argv, cmd_lock_has_begun, &options))
-        return CTL_USAGE;
-    enum ctl_exit status = run(&options);
+    struct command_line line = {0};
+    enum ctl_exit status = parse(&line, argv + (argc > 0));
+    if (status == CTL_OK)
+        status = run(&line);
+    options_release(&line);
     if (fflush(stdout) != 0 || ferror(stdout)) {
         fputs("holdfast: cannot write to standard output\n", stderr);
         return CTL_OUTPUT;

@@ -1,5 +1,4 @@
-"""Render docs/reference/cli.md from `holdfast help`. The text is in node/cli: commands.c, options.c, help.c and the
-tables of subcommands."""
+"""Render docs/reference/cli.md from `holdfast help`. The text is in node/cli: help.c and each command's file."""
 import re
 
 import generate

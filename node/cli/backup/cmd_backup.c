@@ -71,8 +71,8 @@ static bool prune(struct errand *e, const char *folder, const char *newest)
         return job_fail_errno(&e->job, JOB_OUTPUT, folder);
     while (n-- > 0) {
         snprintf(path, sizeof path, "%s/%s", folder, entries[n]->d_name);
-        if (strcmp(path, newest) != 0 && copy_is_superseded(path, &e->info, error) && ++kept > e->ctl.options->keep &&
-            unlink(path) != 0)
+        if (strcmp(path, newest) != 0 && copy_is_superseded(path, &e->info, error) &&
+            ++kept > option_number(e->ctl.options, "keep", 0) && unlink(path) != 0)
             job_fail_errno(&e->job, JOB_OUTPUT, path);
         free(entries[n]);
     }
@@ -85,7 +85,7 @@ static void tell_nodes(struct errand *e)
 {
     struct ask asks[CLIENT_NODES_MAX] = {{0}};
     size_t n = 0;
-    if (!e->report.serves && (e->ctl.options->given & OPTION_FORCE) != 0)
+    if (!e->report.serves && option_given(e->ctl.options, "force"))
         return;
     for (int i = 0; i < e->report.n_nodes; i++)
         if (e->report.nodes[i].up)
@@ -119,10 +119,10 @@ static void back_up(struct errand *e, const char *target, bool is_folder)
     if (!ok)
         return;
     cleanup_set_message("the backup is complete%s",
-                        e->ctl.options->keep != 0 ? ", but older ones may not have been removed" : "");
+                        option_given(e->ctl.options, "keep") ? ", but older ones may not have been removed" : "");
     tell_nodes(e);
     show(e, path);
-    if (e->ctl.options->keep != 0)
+    if (option_given(e->ctl.options, "keep"))
         prune(e, target, path);
 }
 
@@ -139,28 +139,15 @@ static enum ctl_exit verify(struct ctl *ctl)
     return status;
 }
 
-// clang-format off
-const struct ctl_verb backup_verbs[] = {
-    {"verify", "FILE...", 1, INT_MAX, verify, .help = {
-         .summary = "Verify every page and row of a backup",
-         .details = "The command does not need a cluster.",
-         .is_offline = true,
-         .examples = "holdfast backup verify backup.db",
-         .exits = "0\tEvery FILE is intact.\n"
-                  "8\tA FILE is unreadable or corrupt."}},
-    {NULL},
-};
-// clang-format on
-
-enum ctl_exit cmd_backup(struct ctl *ctl)
+static enum ctl_exit cmd_backup(struct ctl *ctl)
 {
     struct errand e;
     struct stat st;
     char *target = ctl->argv[0];
     if (ctl->argc > 1 || strcmp(target, "verify") == 0 || strcmp(target, "help") == 0)
-        return ctl_run_verb(ctl, "backup", backup_verbs);
+        return ctl_run_verb(ctl);
     bool is_folder = stat(target, &st) == 0 && S_ISDIR(st.st_mode);
-    if (ctl->options->keep != 0 && !is_folder)
+    if (option_given(ctl->options, "keep") && !is_folder)
         return ctl_say(CTL_USAGE, "--keep requires a directory, but %s is not an existing directory", target);
     if (strcmp(target, "-") == 0 || target[0] == '\0')
         return ctl_say(CTL_USAGE,
@@ -176,3 +163,37 @@ enum ctl_exit cmd_backup(struct ctl *ctl)
     back_up(&e, target, is_folder);
     return errand_end(&e);
 }
+
+// clang-format off
+static const struct ctl_verb verify_verb = {
+    .name = "verify", .usage = "FILE...", .args_min = 1, .args_max = INT_MAX, .run = verify,
+    .help = {
+        .summary = "Verify every page and row of a backup",
+        .details = "The command does not need a cluster.",
+        .is_offline = true,
+        .examples = "holdfast backup verify backup.db",
+        .exits = "0\tEvery FILE is intact.\n"
+                 "8\tA FILE is unreadable or corrupt."}};
+
+const struct ctl_command backup_command = {
+    .name = "backup", .usage = "FILE\nDIR [--keep N]", .group = GROUP_BACKUP, .run = cmd_backup, .args_min = 1,
+    .args_max = INT_MAX, .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
+    .verbs = VERBS(&verify_verb),
+    .options = OPTIONS(
+        {"keep", "N", OPTION_INTEGER, 1, INT64_MAX,
+         .help = "Keep only the newest N backups in DIR (default: keep all)."},
+        {"force", .help = "Back up even if the cluster has no leader. The backup may be stale."}),
+    .help = {
+        .summary = "Back up a running cluster, or verify a backup",
+        .details = "Fetches a consistent copy of all data, from a follower if possible. The copy includes every "
+                   "write that was acknowledged before the command started. If the target is an existing directory, "
+                   "the file is named after the current time in UTC.\n"
+                   "A backup is an SQLite file. It gets its final name only after verification and fsync. The "
+                   "command replaces or removes only earlier backups of the same cluster and feature level.",
+        .timeout = BULK_TIMEOUT_NOTE,
+        .examples = "holdfast backup backup.db\n"
+                    "mkdir -p backups && holdfast backup backups --keep 7",
+        .exits = "0\tThe backup was written.\n"
+                 "3\tNo node could provide a backup.\n"
+                 "7\tThe file could not be written."}};
+// clang-format on

@@ -26,18 +26,19 @@ struct carry {
 };
 
 /* Release 0.2 accepted the options of a connection beside --backup, so they are not an error. */
-static enum ctl_exit begin_offline(struct carry *c, const struct options *o)
+static enum ctl_exit begin_offline(struct carry *c, const struct command_line *o)
 {
     char names[64];
-    options_names(o->given & (OPTION_NODES | OPTION_TIMEOUT | OPTION_USER), names, sizeof names);
+    snprintf(names, sizeof names, "%s%s%s", o->nodes != NULL ? " --nodes" : "", o->user != NULL ? " --user" : "",
+             o->timeout_ms != 0 ? " --timeout" : "");
     if (names[0] != '\0')
-        ctl_say(CTL_OK, "warning: ignoring %s, because --backup contacts no node", names);
+        ctl_say(CTL_OK, "warning: ignoring%s, because --backup contacts no node", names);
     return cleanup_start(&c->errand.job) ? CTL_OK : ctl_say(CTL_OUTPUT, "%s", c->errand.job.why);
 }
 
 static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned session_ttl_ms)
 {
-    const struct options *o = ctl->options;
+    const struct command_line *o = ctl->options;
     int64_t database = -1;
     if (o->database != NULL &&
         (!number_read_int(o->database, strlen(o->database), &database) || database < 0 || database >= DATABASES))
@@ -45,11 +46,11 @@ static enum ctl_exit begin(struct carry *c, const struct ctl *ctl, unsigned sess
                        DATABASES - 1);
     errand_begin(&c->errand, ctl);
     c->sink = (struct sink){.job = &c->errand.job,
-                            .prefix = o->prefix,
-                            .match = o->match,
+                            .prefix = option_text(o, "prefix"),
+                            .match = option_text(o, "match"),
                             .database = (int)database,
-                            .skips = (o->given & OPTION_SKIP) != 0};
-    return o->backup != NULL ? begin_offline(c, o) : errand_connect(&c->errand, session_ttl_ms);
+                            .skips = option_given(o, "skip")};
+    return option_given(o, "backup") ? begin_offline(c, o) : errand_connect(&c->errand, session_ttl_ms);
 }
 
 static enum ctl_exit end(struct carry *c)
@@ -147,14 +148,15 @@ static bool export_to_stdout(struct carry *c, const char *backup)
     return ok;
 }
 
-enum ctl_exit cmd_export(struct ctl *ctl)
+static enum ctl_exit cmd_export(struct ctl *ctl)
 {
     struct carry c = {.out = stdout, .out_name = "standard output"};
     enum ctl_exit status = begin(&c, ctl, 0);
     if (status != CTL_OK)
         return status;
+    const char *backup = option_text(ctl->options, "backup");
     bool to_file = ctl->argc > 0 && strcmp(ctl->argv[0], "-") != 0 && strcmp(ctl->argv[0], "/dev/stdout") != 0;
-    bool ok = to_file ? export_to(&c, ctl->argv[0], ctl->options->backup) : export_to_stdout(&c, ctl->options->backup);
+    bool ok = to_file ? export_to(&c, ctl->argv[0], backup) : export_to_stdout(&c, backup);
     status = end(&c);
     if (ok && to_file)
         printf("exported %" PRIu64 " keys to %s\n", c.sink.n, ctl->argv[0]);
@@ -173,13 +175,12 @@ enum ctl_exit cmd_export(struct ctl *ctl)
 static bool import(struct carry *c, struct loader *l)
 {
     const struct ctl *ctl = &c->errand.ctl;
-    const uint64_t given = ctl->options->given;
     const struct source source = {.name = ctl->argv[0],
-                                  .lease_ms = ctl->options->ttl_ms,
-                                  .has_empty_values = (given & OPTION_EMPTY_VALUES) != 0,
-                                  .is_shard = (given & OPTION_SHARD) != 0,
+                                  .lease_ms = option_number(ctl->options, "ttl", 0),
+                                  .has_empty_values = option_given(ctl->options, "empty-values"),
+                                  .is_shard = option_given(ctl->options, "shard"),
                                   .timeout_ms = ctl->timeout_ms,
-                                  .probe_ms = (given & OPTION_TIMEOUT) != 0 ? ctl->timeout_ms : PROBE_MS};
+                                  .probe_ms = option_given(ctl->options, "timeout") ? ctl->timeout_ms : PROBE_MS};
     const char *login_end = source_is_url(source.name) ? strrchr(source.name, '@') : NULL;
     if (!source_read(&source, &c->sink))
         return false;
@@ -203,7 +204,8 @@ static bool restore(struct carry *c, struct loader *l)
         return false;
     if (!l->is_dry)
         operator_audit(l->client, "restore", path);
-    if ((e->ctl.options->given & (OPTION_PREFIX | OPTION_MATCH | OPTION_DATABASE)) != 0)
+    if (option_given(e->ctl.options, "prefix") || option_given(e->ctl.options, "match") ||
+        option_given(e->ctl.options, "database"))
         return loader_merge(l);
     return loader_fill(l, copy_next_revision(e->info.state.revision, time(NULL)));
 }
@@ -280,8 +282,8 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
         return status;
     struct loader l = {.job = c.sink.job,
                        .client = c.errand.ctl.client,
-                       .replaces = (ctl->options->given & OPTION_REPLACE) != 0,
-                       .is_dry = (ctl->options->given & OPTION_DRY_RUN) != 0};
+                       .replaces = option_given(ctl->options, "replace"),
+                       .is_dry = option_given(ctl->options, "dry-run")};
     cleanup_set_message("no key was written");
     bool ok = loader_open(&l, &c.sink) && how(&c, &l);
     loader_close(&l);
@@ -303,12 +305,106 @@ static enum ctl_exit load(struct ctl *ctl, bool (*how)(struct carry *c, struct l
                    l.n_written, l.n);
 }
 
-enum ctl_exit cmd_import(struct ctl *ctl)
+static enum ctl_exit cmd_import(struct ctl *ctl)
 {
     return load(ctl, import);
 }
 
-enum ctl_exit cmd_restore(struct ctl *ctl)
+static enum ctl_exit cmd_restore(struct ctl *ctl)
 {
     return load(ctl, restore);
 }
+
+// clang-format off
+#define OPTION_REPLACE {"replace", .help = "Overwrite existing keys."}
+#define OPTION_SKIP \
+    {"skip", .help = "Leave out and report the keys that cannot be copied intact, instead of failing."}
+#define OPTION_SOURCE_DATABASE \
+    {"database", "N", .letter = 'd', .help = "Select only the keys of database N (default: all databases)."}
+
+const struct ctl_command restore_command = {
+    .name = "restore", .usage = "FILE", .group = GROUP_BACKUP, .run = cmd_restore, .args_min = 1, .args_max = 1,
+    .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
+    .options = OPTIONS(OPTION_PREFIX_AND_MATCH, OPTION_REPLACE, OPTION_SKIP, OPTION_DRY_RUN, OPTION_SOURCE_DATABASE),
+    .help = {
+        .summary = "Restore all keys or selected keys from a backup",
+        .details = "A full restore requires a cluster without keys, and is atomic. Fencing tokens jump ahead, so "
+                   "that tokens from before the restore are not reused.\n"
+                   "With --prefix, --match or --database, the selected keys are added to any cluster. Each key is "
+                   "written atomically, and existing keys are kept unless you use --replace.\n"
+                   "Keys get the TTL that remained when the backup was made, counted from the start of the restore. "
+                   "Users, sessions, locks, rate limits and circuit breakers are not restored.\n"
+                   "Queues, workflows and schedules are restored after the keys, each atomically. --prefix and "
+                   "--match select them by name, and --database leaves them out. A full restore requires a cluster "
+                   "that has none, unless you use --replace.",
+        .timeout = BULK_TIMEOUT_NOTE,
+        .examples = "holdfast restore backup.db --prefix config --replace",
+        .exits = "0\tThe keys were restored.\n"
+                 "1\tThe backup has no matching key.\n"
+                 "4\tThe restore was interrupted. Run the same command again.\n"
+                 "8\tFILE is unreadable or corrupt."}};
+
+const struct ctl_command export_command = {
+    .name = "export", .usage = "[FILE]", .group = GROUP_BACKUP, .run = cmd_export, .args_max = 1,
+    .timeout_ms = BULK_TIMEOUT_MS, .is_local = true,
+    .options = OPTIONS(
+        OPTION_PREFIX_AND_MATCH,
+        {"backup", "FILE", .help = "Read the keys from a backup instead of the cluster."},
+        OPTION_SOURCE_DATABASE),
+    .help = {
+        .summary = "Write keys and jobs as JSON Lines",
+        .details = "Writes one JSON object per key to FILE (default: standard output). An object has the fields "
+                   "'key', 'type' and 'value', and may have 'ttl_ms' and 'database'. Bytes that are not valid UTF-8 "
+                   "appear as '{\"hex\":\"00ff\"}'. Rate limits and circuit breakers are not exported.\n"
+                   "Queues, jobs, workflows, steps and schedules follow as objects with the field 'record'. "
+                   "--prefix and --match select them by name, and --database leaves them out.\n"
+                   "The export is a consistent snapshot. To get one, the command fetches a backup into TMPDIR "
+                   "(default: /var/tmp).",
+        .timeout = BULK_TIMEOUT_NOTE,
+        .examples = "holdfast export keys.jsonl\n"
+                    "holdfast export --backup backup.db --prefix config",
+        .exits = "0\tThe keys were exported.\n"
+                 "7\tThe output could not be written.\n"
+                 "8\tThe file of --backup is unreadable or corrupt."}};
+
+const struct ctl_command import_command = {
+    .name = "import", .usage = "SOURCE", .group = GROUP_BACKUP, .run = cmd_import, .args_min = 1, .args_max = 1,
+    .timeout_ms = BULK_TIMEOUT_MS, .is_local = true, .has_json = true,
+    .options = OPTIONS(
+        OPTION_TTL("Give this TTL to etcd keys that have a lease. Other sources reject this option."),
+        OPTION_PREFIX_AND_MATCH,
+        OPTION_REPLACE,
+        OPTION_SKIP,
+        {"empty-values",
+         .help = "Confirm that all values in the etcd output are empty, which looks like --keys-only. --replace "
+                 "needs this."},
+        {"shard", .help = "Accept the RDB or AOF files of one node of a Redis Cluster."},
+        OPTION_DRY_RUN,
+        OPTION_SOURCE_DATABASE),
+    .help = {
+        .summary = "Import keys from JSON Lines, Redis, etcd or Consul",
+        .details = "The entire source is read and validated before any key is written. Each key is written "
+                   "atomically, to the same database number as in the source. Existing keys are kept unless you use "
+                   "--replace. The same holds for each queue, workflow and schedule of an export. TTLs keep running "
+                   "during the import.\n"
+                   "A key that cannot be copied intact stops the import unless you use --skip. The output lists "
+                   "what was left out, with counts and examples. SOURCE is one of:\n"
+                   "FILE, -\tJSON Lines in the format of 'holdfast export', in which only 'key' and 'value' are "
+                   "required, or the output of 'etcdctl get --prefix \"\" -w json' or 'consul kv export'. A '-' "
+                   "reads standard input.\n"
+                   "dump.rdb, FILE.aof, appendonlydir\tRedis or Valkey data files. An RDB file or AOF may come from "
+                   "standard input. Requires redis-server or valkey-server in PATH.\n"
+                   "redis://HOST[:PORT][/DATABASE]\tA running Redis or Valkey server, or any node of a Redis "
+                   "Cluster, which is imported as a whole. Put its password in REDISCLI_AUTH, or write "
+                   "'USER:PASSWORD@' before HOST.\n"
+                   "rediss://HOST[:PORT][/DATABASE]\tThe same over TLS. REDIS_CA names the CA file (default: the "
+                   "system's CAs). REDIS_CERT and REDIS_KEY name a client certificate and its key.",
+        .timeout = BULK_TIMEOUT_NOTE,
+        .examples = "holdfast import keys.jsonl --dry-run\n"
+                    "holdfast import keys.jsonl --replace",
+        .exits = "0\tThe keys were imported.\n"
+                 "1\tThe source has no matching key.\n"
+                 "2\tAn option does not apply to this source, or conflicts with its URL.\n"
+                 "4\tThe import was interrupted. Run the same command again.\n"
+                 "8\tSOURCE is unreadable, invalid or incomplete."}};
+// clang-format on

@@ -11,7 +11,7 @@
 #include <string.h>
 
 struct recovery {
-    const struct options *options;
+    const struct command_line *options;
     struct remains *all;
     size_t n;
     struct plan plan;
@@ -152,6 +152,7 @@ static enum ctl_exit print_json(const struct recovery *v)
 static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
 {
     char error[256];
+    uint64_t until = (uint64_t)option_number(v->options, "until", 0);
     for (int i = 0; i < n; i++) {
         progress_say(&v->progress, "checking %s", paths[i]);
         bool opened = remains_open(&v->all[v->n++], paths[i], error);
@@ -161,11 +162,11 @@ static enum ctl_exit make_plan(struct recovery *v, int n, char **paths)
         if (!v->options->json)
             print_remains(&v->all[i]);
     }
-    if (!plan_make(v->all, v->n, v->options->until != 0 ? (uint64_t)v->options->until : UINT64_MAX, &v->plan))
+    if (!plan_make(v->all, v->n, until != 0 ? until : UINT64_MAX, &v->plan))
         return ctl_say(CTL_INPUT, "%s", v->plan.words);
     if (!v->options->json)
         print_plan(&v->plan);
-    if (v->options->until != 0 && v->plan.committed < v->plan.index)
+    if (until != 0 && v->plan.committed < v->plan.index)
         ctl_say(CTL_OK,
                 "warning: the copies do not show that the entries after index %" PRIu64
                 " were committed, so the result may contain writes that never took effect. To be sure, use the data "
@@ -243,7 +244,7 @@ static void on_progress(void *ctx, uint64_t index)
 
 static enum ctl_exit apply(struct recovery *v)
 {
-    const char *members = v->options->members;
+    const char *members = option_text(v->options, "members");
     if ((members != NULL ? choose_members(members, plan_source(&v->plan), &v->rebuild.join)
                          : keep_member(&v->all[0], &v->rebuild.join)) != CTL_OK)
         return CTL_USAGE;
@@ -251,7 +252,7 @@ static enum ctl_exit apply(struct recovery *v)
     progress_end(&v->progress);
     if (!ok)
         return ctl_say(CTL_OUTPUT, "%s; no cluster was created", v->rebuild.error);
-    if (!v->options->json && v->options->until != 0 && v->options->members == NULL)
+    if (!v->options->json && option_given(v->options, "until") && members == NULL)
         printf("\nWhat to do next: holdfast restore %s/" STORE_FILE " --database N --prefix TEXT\n",
                path_quote(v->rebuild.into).text);
     else if (!v->options->json)
@@ -261,18 +262,18 @@ static enum ctl_exit apply(struct recovery *v)
 
 static enum ctl_exit recover(struct ctl *ctl)
 {
-    const struct options *o = ctl->options;
-    struct recovery v = {.options = o,
-                         .rebuild = {.plan = &v.plan, .into = o->into, .progress = on_progress, .ctx = &v}};
-    v.rebuild.forgets_users = (o->given & OPTION_FORGET_USERS) != 0;
+    const struct command_line *o = ctl->options;
+    struct recovery v = {
+        .options = o, .rebuild = {.plan = &v.plan, .into = option_text(o, "into"), .progress = on_progress, .ctx = &v}};
+    v.rebuild.forgets_users = option_given(o, "forget-users");
     v.all = calloc((size_t)ctl->argc, sizeof *v.all);
     progress_begin(&v.progress);
     enum ctl_exit status = v.all != NULL ? make_plan(&v, ctl->argc - 1, ctl->argv + 1) : ctl_failed(ctl, CLIENT_ENOMEM);
-    if (status == CTL_OK && o->into != NULL)
+    if (status == CTL_OK && option_given(o, "into"))
         status = apply(&v);
     if (status == CTL_OK && o->json)
         status = print_json(&v);
-    else if (status == CTL_OK && o->into == NULL)
+    else if (status == CTL_OK && !option_given(o, "into"))
         puts("\nWhat to do next: run 'holdfast recover apply' with the same copies, --into DIR and --members "
              "HOST:PORT,...");
     while (v.n > 0)
@@ -283,29 +284,53 @@ static enum ctl_exit recover(struct ctl *ctl)
 
 static enum ctl_exit recover_apply(struct ctl *ctl)
 {
-    return ctl->options->into != NULL ? recover(ctl)
-                                      : ctl_say(CTL_USAGE, "--into DIR is required: it names the new data directory");
+    return option_given(ctl->options, "into")
+               ? recover(ctl)
+               : ctl_say(CTL_USAGE, "--into DIR is required: it names the new data directory");
 }
 
 // clang-format off
-const struct ctl_verb recover_verbs[] = {
-    {"plan", "COPY...", 1, INT_MAX, recover, OPTION_UNTIL, .help = {
-         .summary = "Show what can be recovered",
-         .details = "Prints the contents of each COPY, the best combination of state and log, and which writes may be "
-                    "missing. Each COPY is a backup or the data directory of a stopped node.",
-         .examples = "holdfast recover plan backup.db"}},
-    {"apply", "COPY... --into DIR", 1, INT_MAX, recover_apply,
-     OPTION_UNTIL | OPTION_INTO | OPTION_MEMBERS | OPTION_FORGET_USERS, .help = {
-         .summary = "Create the first node of a new cluster",
-         .details = "Writes the best state that the copies provide to DIR, and prints how to start that node and join "
-                    "the other members. The new cluster has a new identity, so old members cannot rejoin it. All "
-                    "sessions are closed, all locks are released, and fencing tokens jump ahead.",
-         .examples = "holdfast recover apply backup.db --into data --members 1=192.0.2.1:7501"}},
-    {NULL},
-};
-// clang-format on
+#define OPTION_UNTIL \
+    {"until", "INDEX", OPTION_INTEGER, 1, INT64_MAX, .expected = "a log index, which is a positive integer", \
+     .help = "Recover the state at exactly INDEX, or fail (default: use the entire log)."}
 
-enum ctl_exit cmd_recover(struct ctl *ctl)
-{
-    return ctl_run_verb(ctl, "recover", recover_verbs);
-}
+static const struct ctl_verb plan_verb = {
+    .name = "plan", .usage = "COPY...", .args_min = 1, .args_max = INT_MAX, .run = recover,
+    .options = OPTIONS(OPTION_UNTIL),
+    .help = {
+        .summary = "Show what can be recovered",
+        .details = "Prints the contents of each COPY, the best combination of state and log, and which writes may "
+                   "be missing. Each COPY is a backup or the data directory of a stopped node.",
+        .examples = "holdfast recover plan backup.db"}};
+
+static const struct ctl_verb apply_verb = {
+    .name = "apply", .usage = "COPY... --into DIR", .args_min = 1, .args_max = INT_MAX, .run = recover_apply,
+    .options = OPTIONS(
+        {"into", "DIR", .help = "Create the new data directory here (required). DIR must be empty or not exist."},
+        {"members", "LIST",
+         .help = "Set the new members and their peer addresses, as a comma-separated list of [ID=]HOST:PORT. An "
+                 "address without an ID keeps its ID in the copies. DIR becomes the first member (default: the node "
+                 "of the first COPY, at its old address)."},
+        OPTION_UNTIL,
+        {"forget-users", .help = "Discard all users and passwords, for when you can no longer log in."}),
+    .help = {
+        .summary = "Create the first node of a new cluster",
+        .details = "Writes the best state that the copies provide to DIR, and prints how to start that node and "
+                   "join the other members. The new cluster has a new identity, so old members cannot rejoin it. "
+                   "All sessions are closed, all locks are released, and fencing tokens jump ahead.",
+        .examples = "holdfast recover apply backup.db --into data --members 1=192.0.2.1:7501"}};
+
+const struct ctl_command recover_command = {
+    .name = "recover", .group = GROUP_BACKUP, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
+    .is_local = true, .has_json = true,
+    .verbs = VERBS(&plan_verb, &apply_verb),
+    .help = {
+        .summary = "Build a new cluster offline from data directories or backups",
+        .details = "Use this command when a cluster has permanently lost its quorum. Each COPY is a backup or the "
+                   "data directory of a stopped node, and its data is not modified. The state of one copy is "
+                   "combined with the log of another if that recovers more writes.",
+        .is_offline = true,
+        .exits = "0\tSuccess.\n"
+                 "7\tThe new data directory could not be written.\n"
+                 "8\tA COPY is unusable, or the copies do not contain a recoverable state."}};
+// clang-format on

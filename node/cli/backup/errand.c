@@ -25,7 +25,7 @@ void errand_begin(struct errand *e, const struct ctl *ctl)
 enum ctl_exit errand_connect(struct errand *e, unsigned session_ttl_ms)
 {
     enum ctl_exit status = CTL_OK;
-    struct options options = *e->ctl.options;
+    struct command_line options = *e->ctl.options;
     options.database = "0";
     if (!cleanup_start(&e->job))
         return ctl_say(CTL_OUTPUT, "%s", e->job.why);
@@ -80,7 +80,7 @@ static bool fetch_from(struct errand *e, const struct report_node *node, struct 
 {
     struct fetch f = {.client = e->ctl.client,
                       .timeout_ms = e->ctl.timeout_ms,
-                      .may_be_stale = (e->ctl.options->given & OPTION_FORCE) != 0 && !e->report.serves,
+                      .may_be_stale = option_given(e->ctl.options, "force") && !e->report.serves,
                       .into = into};
     while (strcmp(client_node_name(f.client, f.node), node->address) != 0)
         f.node++;
@@ -109,7 +109,7 @@ bool errand_fetch(struct errand *e, struct draft *into)
             is_busy = is_busy && e->job.fault == JOB_BUSY;
         }
     }
-    if (n > 0 && !e->report.serves && (e->ctl.options->given & OPTION_FORCE) == 0)
+    if (n > 0 && !e->report.serves && !option_given(e->ctl.options, "force"))
         ctl_say(
             CTL_OK,
             "the cluster is unavailable; 'holdfast backup --force' copies a node's local state, which may be stale");

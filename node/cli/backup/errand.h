@@ -23,3 +23,6 @@ bool errand_fetch(struct errand *e, struct draft *into);
 bool errand_verify(struct errand *e, const char *path);
 /* Tells why it failed, if it did. */
 enum ctl_exit errand_end(struct errand *e);
+
+#define BULK_TIMEOUT_MS 30000
+#define BULK_TIMEOUT_NOTE "Wait at most TIME for each step (default: 30 s)."

@@ -10,18 +10,35 @@ enum ctl_exit ctl_unknown_verb(const char *command, const char *word)
     return ctl_say(CTL_USAGE, "unknown subcommand '%s %s'; see 'holdfast help %s'", command, word, command);
 }
 
-enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs)
+bool ctl_accepts(const struct ctl_command *command, const struct ctl_verb *verb, const char *option)
 {
-    const struct ctl_verb *v = find_verb(verbs, ctl->argv[0]);
+    if (options_find(global_options, option) != NULL ||
+        (command->has_json && options_find(output_options, option) != NULL))
+        return true;
+    if (verb != NULL)
+        return options_find(verb->options, option) != NULL;
+    for (size_t i = 0; (verb = verb_at(command, i)) != NULL; i++)
+        if (options_find(verb->options, option) != NULL)
+            return true;
+    return options_find(command->options, option) != NULL;
+}
+
+enum ctl_exit ctl_run_verb(struct ctl *ctl)
+{
+    const char *command = ctl->command->name;
+    const struct ctl_verb *v = find_verb(ctl->command, ctl->argv[0]);
     if (v == NULL)
         return ctl_unknown_verb(command, ctl->argv[0]);
-    uint64_t foreign = ctl->options->given & ~(v->options | OPTION_OUTPUT | OPTION_EVERYWHERE);
-    if (foreign == OPTION_JSON)
-        return ctl_say(CTL_USAGE, "'%s %s' does not accept --json; for JSON output, use --output json", command,
-                       v->name);
-    if (foreign != 0)
+    for (size_t i = 0; i < ctl->options->n_slots; i++) {
+        const struct option_slot *slot = &ctl->options->slots[i];
+        if (!slot->is_given || ctl_accepts(ctl->command, v, slot->name))
+            continue;
+        if (strcmp(slot->name, "json") == 0)
+            return ctl_say(CTL_USAGE, "'%s %s' does not accept --json; for JSON output, use --output json", command,
+                           v->name);
         return ctl_say(CTL_USAGE, "'%s %s' does not accept --%s; see 'holdfast help %s %s'", command, v->name,
-                       options_name(foreign), command, v->name);
+                       slot->name, command, v->name);
+    }
     return ctl->argc - 1 >= v->args_min && ctl->argc - 1 <= v->args_max ? v->run(ctl) : ctl_usage(ctl->command, v);
 }
 
@@ -90,14 +107,14 @@ enum ctl_exit ctl_surprised(void)
     return CTL_PROTOCOL;
 }
 
-unsigned effective_timeout_ms(const struct options *o, unsigned timeout_ms)
+unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms)
 {
     if (o->timeout_ms != 0)
         return o->timeout_ms < UINT_MAX ? (unsigned)o->timeout_ms : UINT_MAX;
     return timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_MS_DEFAULT;
 }
 
-int open_client(const struct options *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
+int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret)
 {
     struct client_options client_options = {.nodes = o->nodes,
                                             .user = o->user,
@@ -122,10 +139,16 @@ struct client *ctl_open(const struct ctl *ctl, unsigned session_ttl_ms, unsigned
     return NULL;
 }
 
-const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name)
+const struct ctl_verb *verb_at(const struct ctl_command *command, size_t i)
 {
-    for (const struct ctl_verb *v = verbs; v != NULL && v->name != NULL; v++)
-        if (strcmp(v->name, name) == 0)
+    return command->verbs != NULL ? command->verbs[i] : NULL;
+}
+
+const struct ctl_verb *find_verb(const struct ctl_command *command, const char *name)
+{
+    const struct ctl_verb *v;
+    for (size_t i = 0; (v = verb_at(command, i)) != NULL; i++)
+        if (name != NULL && strcmp(v->name, name) == 0)
             return v;
     return NULL;
 }
@@ -157,8 +180,9 @@ void print_usage(FILE *to, const struct ctl_command *command, const struct ctl_v
         return;
     }
     print_forms(to, true, command->name, "", command->usage);
-    for (const struct ctl_verb *v = command->verbs; v != NULL && v->name != NULL; v++)
-        print_forms(to, command->usage == NULL && v == command->verbs, command->name, v->name, v->usage);
+    const struct ctl_verb *v;
+    for (size_t i = 0; (v = verb_at(command, i)) != NULL; i++)
+        print_forms(to, command->usage == NULL && i == 0, command->name, v->name, v->usage);
 }
 
 enum ctl_exit ctl_usage(const struct ctl_command *command, const struct ctl_verb *verb)

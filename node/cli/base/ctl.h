@@ -2,6 +2,7 @@
 #pragma once
 #include "node/client/client.h"
 #include "node/cli/base/options.h"
+#include <limits.h>
 #include <stdio.h>
 
 enum ctl_exit {
@@ -26,7 +27,7 @@ enum ctl_exit {
 
 struct ctl {
     struct client *client; /* NULL for commands that need none. */
-    const struct options *options;
+    const struct command_line *options;
     unsigned timeout_ms; /* Of one call: the option's, else the command's. */
     int argc;            /* The command's own arguments. */
     char **argv;
@@ -55,33 +56,28 @@ int ctl_call_node(const struct ctl *ctl, int node, int argc, const char *const *
 /* A reply of a type the command cannot have. */
 enum ctl_exit ctl_surprised(void);
 
-#define DRAIN_TIMEOUT_MS 15000 /* More than a node takes to finish what is in flight. */
-
-#define CTL_NOTES_MAX 5
-#define CTL_HELP_NODE "NODE is a node ID, such as n1 or 1, or the node's client or peer address as HOST:PORT."
-
 /* The help page of a command or a verb. help.c wraps the text. */
 struct ctl_help {
-    const char *summary; /* One line without a full stop. */
-    const char *details; /* Optional. Each line is a paragraph, or a list entry of the form "term\tdescription". */
-    struct {
-        uint64_t option;
-        const char *text;   /* NULL: omit the option. */
-    } notes[CTL_NOTES_MAX]; /* Options whose meaning on this page differs from the standard description. */
-    const char *examples;   /* Shell commands of at most 78 columns, one per line. */
-    const char *exits;      /* Lines of "status\tmeaning". A verb inherits its command's if this is NULL. */
-    bool is_offline;        /* It contacts no node, so --timeout has no effect. */
+    const char *summary;  /* One line without a full stop. */
+    const char *details;  /* Optional. Each line is a paragraph, or a list entry of the form "term\tdescription". */
+    const char *timeout;  /* Optional. Describes --timeout, if it has a special meaning here. */
+    const char *examples; /* Shell commands of at most 78 columns, one per line. */
+    const char *exits;    /* Lines of "status\tmeaning". A verb inherits its command's if this is NULL. */
+    bool is_offline;      /* It contacts no node, so --timeout has no effect. */
+    bool omits_output;    /* --output has no effect, although the command has JSON output elsewhere. */
 };
 
-/* One of several verbs under one name, by the first argument. Help calls them subcommands. A table of verbs ends with a
- * NULL name. */
+/* One of several verbs under one name, by the first argument. Help calls them subcommands. */
 struct ctl_verb {
     const char *name, *usage;
     int args_min, args_max;
     enum ctl_exit (*run)(struct ctl *ctl); /* argv[0] is the verb. */
-    uint64_t options;                      /* Beside --output and those of every command. */
+    const struct option_row *options;      /* Besides --output and the global options. NULL: none. */
     struct ctl_help help;
 };
+// clang-format off
+#define VERBS(...) (const struct ctl_verb *const[]){__VA_ARGS__, NULL}
+// clang-format on
 
 /* The sections of `holdfast help`, in their order. */
 enum command_group {
@@ -99,65 +95,34 @@ struct ctl_command {
     const char *name;
     const char *usage; /* The arguments. Several forms are separated by newlines; NULL: it only has verbs. */
     enum command_group group;
-    uint64_t options; /* Besides the global options. */
+    const struct option_row *options; /* Those of `usage`, besides --output and the global options. NULL: none. */
     int args_min, args_max;
     unsigned timeout_ms; /* 0: the client's default */
+    bool has_json;       /* The command and its verbs accept --output. */
     bool is_local;       /* It opens its own clients, if it needs any. */
     bool writes_once;    /* Its client has a session, so that writes can be retried during a failover. */
     enum ctl_exit (*run)(struct ctl *ctl);
-    const struct ctl_verb *verbs; /* NULL: none. */
-    const char *choices;          /* Other words that completion offers as the first argument; NULL: none. */
+    bool (*ends_options)(int argc, char **argv); /* Optional; see options_parse(). */
+    const struct ctl_verb *const *verbs;         /* NULL: none. */
+    const char *choices; /* Other words that completion offers as the first argument; NULL: none. */
     struct ctl_help help;
 };
 
-/* Returns NULL if there is no such verb. `verbs` may be NULL. */
-const struct ctl_verb *find_verb(const struct ctl_verb *verbs, const char *name);
+/* Returns NULL if there is no such verb. `name` may be NULL. */
+const struct ctl_verb *find_verb(const struct ctl_command *command, const char *name);
+/* Returns NULL after the last verb. */
+const struct ctl_verb *verb_at(const struct ctl_command *command, size_t i);
+/* Does the verb accept the option? Without a verb: does the command, or any of its verbs? */
+bool ctl_accepts(const struct ctl_command *command, const struct ctl_verb *verb, const char *option);
 void print_usage(FILE *to, const struct ctl_command *command, const struct ctl_verb *verb);
 /* Returns NULL after the last line. */
 const char *ctl_next_line(const char *line);
 /* Returns --timeout if it was given, or else timeout_ms, or else the client's default. */
-unsigned effective_timeout_ms(const struct options *o, unsigned timeout_ms);
-int open_client(const struct options *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret);
+unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms);
+int open_client(const struct command_line *o, unsigned timeout_ms, unsigned session_ttl_ms, struct client **ret);
 
-extern const struct ctl_verb backup_verbs[], cert_verbs[], leader_verbs[], lock_verbs[], member_verbs[], queue_verbs[],
-    recover_verbs[], schedule_verbs[], session_verbs[], setup_verbs[], workflow_verbs[];
-enum ctl_exit ctl_run_verb(struct ctl *ctl, const char *command, const struct ctl_verb *verbs);
+/* Runs the verb that ctl->argv[0] names, after checking its options and the number of its arguments. */
+enum ctl_exit ctl_run_verb(struct ctl *ctl);
 /* These print an error to stderr and return CTL_USAGE. `verb` is NULL for the usage of the whole command. */
 enum ctl_exit ctl_usage(const struct ctl_command *command, const struct ctl_verb *verb);
 enum ctl_exit ctl_unknown_verb(const char *command, const char *word);
-
-enum ctl_exit cmd_help(struct ctl *ctl);
-enum ctl_exit cmd_status(struct ctl *ctl);
-enum ctl_exit cmd_check(struct ctl *ctl);
-enum ctl_exit cmd_ping(struct ctl *ctl);
-enum ctl_exit cmd_slow(struct ctl *ctl);
-enum ctl_exit cmd_get(struct ctl *ctl);
-enum ctl_exit cmd_set(struct ctl *ctl);
-enum ctl_exit cmd_incr(struct ctl *ctl);
-enum ctl_exit cmd_del(struct ctl *ctl);
-enum ctl_exit cmd_keys(struct ctl *ctl);
-enum ctl_exit cmd_member(struct ctl *ctl);
-enum ctl_exit cmd_leader(struct ctl *ctl);
-enum ctl_exit cmd_drain(struct ctl *ctl);
-enum ctl_exit cmd_rolling_restart(struct ctl *ctl);
-enum ctl_exit cmd_backup(struct ctl *ctl);
-enum ctl_exit cmd_restore(struct ctl *ctl);
-enum ctl_exit cmd_export(struct ctl *ctl);
-enum ctl_exit cmd_import(struct ctl *ctl);
-enum ctl_exit cmd_recover(struct ctl *ctl);
-enum ctl_exit cmd_cert(struct ctl *ctl);
-enum ctl_exit cmd_setup(struct ctl *ctl);
-enum ctl_exit cmd_lock(struct ctl *ctl);
-/* Is the last of these words, from the name of the command on, the first of one that is to run under a lock? */
-bool cmd_lock_has_begun(int argc, char **argv);
-enum ctl_exit cmd_session(struct ctl *ctl);
-enum ctl_exit cmd_limit(struct ctl *ctl);
-enum ctl_exit cmd_wait(struct ctl *ctl);
-enum ctl_exit cmd_watch(struct ctl *ctl);
-enum ctl_exit cmd_queue(struct ctl *ctl);
-enum ctl_exit cmd_workflow(struct ctl *ctl);
-enum ctl_exit cmd_schedule(struct ctl *ctl);
-enum ctl_exit cmd_queue_work(struct ctl *ctl);
-enum ctl_exit cmd_bridge(struct ctl *ctl);
-enum ctl_exit cmd_supervise(struct ctl *ctl);
-enum ctl_exit cmd_completion(struct ctl *ctl);

@@ -1,127 +1,61 @@
-/* options.c - one table of options for all commands, read by getopt_long() and by help. */
+/* options.c - parses the command line. There is one slot for each name that any command declares. */
 #include "node/cli/base/options.h"
 #include "node/cli/base/ctl.h"
-#include "store/codec/job_args.h"
-#include <getopt.h>
+#include <assert.h>
+#include <ctype.h>
+#include <inttypes.h>
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define DAYS_MAX 36500
-#define WATCH_MS_DEFAULT 2000
 #define DURATION_MS_MAX (100.0 * 365 * 24 * 3600 * 1000)
 
-static const struct option_row rows[] = {
-    {OPTION_NODES, "nodes", 'n', "LIST",
-     "Connect to these nodes, a comma-separated list of HOST:PORT (default: HOLDFAST_NODES, the client profile, or "
-     "ports 7401 to 7403 of 127.0.0.1)."},
-    {OPTION_USER, "user", 'u', "NAME",
-     "Log in as NAME (default: HOLDFAST_USER, or the default user). The password comes from the environment."},
-    {OPTION_TTL, "ttl", 0, "TIME", "Expire the key after TIME, such as 30, 500ms, 10m, 2h or 7d (default: never)."},
-    {OPTION_TYPE, "type", 0, "TYPE",
-     "Store the value with a type for Lua: str, int, float, bool or json (default: untyped)."},
-    {OPTION_JSON, "json", 0, NULL, "The same as '--type json'."},
-    {OPTION_NX, "nx", 0, NULL, "Set the key only if it does not exist."},
-    {OPTION_XX, "xx", 0, NULL, "Set the key only if it exists."},
-    {OPTION_RAW, "raw", 0, NULL, "Print the bytes unchanged."},
-    {OPTION_WAIT, "wait", 0, "TIME",
-     "Wait at most TIME for the lock, even while the cluster is unavailable; 0 means do not wait (default: 30 s)."},
-    {OPTION_SHARED, "shared", 0, NULL, "Acquire the lock in shared mode (default: exclusive)."},
-    {OPTION_PERMITS, "permits", 0, "N/M", "Use the lock as a semaphore, and acquire N of its M permits."},
-    {OPTION_REASON, "reason", 0, "TEXT", "Record TEXT in the nodes' logs."},
-    {OPTION_RATE, "rate", 0, "N", "Allow N requests per window (required)."},
-    {OPTION_PER, "per", 0, "TIME", "Set the length of the window (default: 1 s)."},
-    {OPTION_FROM, "from", 0, "REVISION", "Start at REVISION (default: the next change)."},
-    {OPTION_INITIAL, "initial", 0, NULL, "First print the existing keys, and then every change since that listing."},
-    {OPTION_WATCH, "watch", 0, "[TIME]", "Refresh every TIME until interrupted (default: 2 s)."},
-    {OPTION_QUICK, "quick", 0, NULL, "Skip the state files, which take the longest to verify."},
-    {OPTION_PREFIX, "prefix", 0, "TEXT", "Select the keys that start with TEXT."},
-    {OPTION_MATCH, "match", 0, "PATTERN",
-     "Select the keys that match a glob pattern, which may use '*', '?' and '[a-z]'."},
-    {OPTION_YES, "yes", 'y', NULL, "Do not ask for confirmation."},
-    {OPTION_INTO, "into", 0, "DIR", "Create the new data directory here (required). DIR must be empty or not exist."},
-    {OPTION_MEMBERS, "members", 0, "LIST",
-     "Set the new members and their peer addresses, as a comma-separated list of [ID=]HOST:PORT. An address without an "
-     "ID keeps its ID in the copies. DIR becomes the first member (default: the node of the first COPY, at its old "
-     "address)."},
-    {OPTION_UNTIL, "until", 0, "INDEX", "Recover the state at exactly INDEX, or fail (default: use the entire log)."},
-    {OPTION_KEEP, "keep", 0, "N", "Keep only the newest N backups in DIR (default: keep all)."},
-    {OPTION_REPLACE, "replace", 0, NULL, "Overwrite existing keys."},
-    {OPTION_FORGET_USERS, "forget-users", 0, NULL,
-     "Discard all users and passwords, for when you can no longer log in."},
-    {OPTION_SKIP, "skip", 0, NULL, "Leave out and report the keys that cannot be copied intact, instead of failing."},
-    {OPTION_EMPTY_VALUES, "empty-values", 0, NULL,
-     "Confirm that all values in the etcd output are empty, which looks like --keys-only. --replace needs this."},
-    {OPTION_SHARD, "shard", 0, NULL, "Accept the RDB or AOF files of one node of a Redis Cluster."},
-    {OPTION_BACKUP, "backup", 0, "FILE", "Read the keys from a backup instead of the cluster."},
-    {OPTION_DAYS, "days", 0, "N", "Make the certificate valid for N days, but not longer than its CA (default: 730)."},
-    {OPTION_LINES, "lines", 0, NULL, "Put one job for each nonempty line of standard input, without its LF or CRLF."},
-    {OPTION_ID, "id", 0, "ID",
-     "Set the job's ID. Nothing is added while the queue has a job with this ID (default: auto-N)."},
-    {OPTION_DELAY, "delay", 0, "TIME", "Keep the job from workers for TIME (default: 0)."},
-    {OPTION_PRIORITY, "priority", 0, "N",
-     "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."},
-    {OPTION_GROUP, "group", 0, "GROUP",
-     "Put the job into a group. The queue's setting per-group limits the active jobs of each group."},
-    {OPTION_BATCH, "batch", 0, "BATCH", "Select the jobs of BATCH."},
-    {OPTION_ATTEMPTS, "attempts", 0, "N", "Try the job at most N times (default: the queue's setting)."},
-    {OPTION_JOB_TIMEOUT, "job-timeout", 0, "TIME",
-     "Fail an attempt that takes longer than TIME (default: the queue's setting)."},
-    {OPTION_STATE, "state", 0, "STATE", "Select the jobs that are waiting, delayed, active, done, dead or canceled."},
-    {OPTION_DEAD, "dead", 0, NULL, "The same as '--state dead'."},
-    {OPTION_RECENT, "recent", 0, NULL, "List up to 1000 runs that changed most recently, newest first."},
-    {OPTION_FROM_STEP, "from-step", 0, "N",
-     "Delete step N and all later steps, so that they are executed again. Use this after changing a workflow's steps."},
-    {OPTION_ZONE, "zone", 0, "ZONE", "Interpret CRON in a time zone such as Europe/Berlin (default: UTC)."},
-    {OPTION_MISSED, "missed", 0, "POLICY",
-     "Choose which slots still get a job if they are more than a minute late: 'last' for the latest, 'all' for the "
-     "latest 100, or 'skip' for none (default: last)."},
-    {OPTION_NO_OVERLAP, "no-overlap", 0, NULL, "Skip a slot while the schedule's previous job has not finished."},
-    {OPTION_EARLY, "early", 0, "TIME",
-     "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half the period if "
-     "that is less)."},
-    {OPTION_UNTIL_EMPTY, "until-empty", 0, NULL,
-     "Exit when the queue has no waiting, delayed or active job (default: wait for more jobs)."},
-    {OPTION_STOP_AFTER, "stop-after", 0, "N", "Exit after running COMMAND N times (default: no limit)."},
-    {OPTION_PARALLEL, "parallel", 0, "N", "Run up to N commands at a time, at most 256 (default: 1)."},
-    {OPTION_GRACE, "grace", 0, "TIME", "Wait at most TIME between SIGTERM and SIGKILL (default: 2 s)."},
-    {OPTION_RESTART, "restart", 0, NULL,
-     "Do not drain the nodes, because COMMAND both stops and starts a node, as 'systemctl restart' does."},
-    {OPTION_DRY_RUN, "dry-run", 0, NULL, "Check the request, but change nothing."},
-    {OPTION_FORCE, "force", 0, NULL, "Proceed even if a node is lagging or too few voters are reachable."},
-    {OPTION_DATABASE, "database", 'd', "N", "Use database N, from 0 to 15 (default: HOLDFAST_DATABASE, or 0)."},
-    {OPTION_OUTPUT, "output", 'o', "FORMAT", "Print 'table' for people or 'json' for programs (default: table)."},
-    {OPTION_TIMEOUT, "timeout", 't', "TIME",
-     "Give up after TIME, including retries (default: 5 s, unless the command's help gives another value)."},
-    {OPTION_HELP, "help", 'h', NULL, "Show the help."},
-    {OPTION_VERSION, "version", 'V', NULL, "Show the version."},
+static bool is_format(const char *text)
+{
+    return strcmp(text, "table") == 0 || strcmp(text, "json") == 0;
+}
+
+// clang-format off
+const struct option_row global_options[] = {
+    {"nodes", "LIST", .letter = 'n',
+     .help = "Connect to these nodes, a comma-separated list of HOST:PORT (default: HOLDFAST_NODES, the client "
+             "profile, or ports 7401 to 7403 of 127.0.0.1)."},
+    {"user", "NAME", .letter = 'u',
+     .help = "Log in as NAME (default: HOLDFAST_USER, or the default user). The password comes from the environment."},
+    {"timeout", "TIME", OPTION_DURATION, .expected = "a duration such as 2, 1.5s or 300ms", .letter = 't',
+     .help = "Give up after TIME, including retries (default: 5 s, unless the command's help gives another value)."},
+    {"help", .letter = 'h', .help = "Show the help."},
+    {"version", .letter = 'V', .help = "Show the version."},
+    {NULL},
 };
-#define N_ROWS (sizeof rows / sizeof *rows)
-#define LONG_ONLY 256 /* getopt_long() answers LONG_ONLY + row for every option. */
 
-const char *options_name(uint64_t bits)
-{
-    for (size_t i = 0; i < N_ROWS; i++) {
-        if ((rows[i].bit & bits) != 0)
-            return rows[i].name;
-    }
-    return "";
-}
+const struct option_row output_options[] = {
+    {"output", "FORMAT", .is_valid = is_format, .expected = "table or json", .letter = 'o',
+     .help = "Print 'table' for people or 'json' for programs (default: table)."},
+    {NULL},
+};
 
-void options_names(uint64_t mask, char *ret, size_t size)
-{
-    size_t len = 0;
-    ret[0] = '\0';
-    for (size_t i = 0; i < N_ROWS && len < size; i++)
-        if ((rows[i].bit & mask) != 0)
-            len += (size_t)snprintf(ret + len, size - len, "%s--%s", len > 0 ? " " : "", rows[i].name);
-}
+/* The options that can be abbreviated, with the release 0.N that added them. They have the first slots. This list is
+ * frozen: a newer option must be written in full, so it cannot make the abbreviation in a script ambiguous. */
+static const struct {
+    const char *name;
+    int release;
+} abbreviable[] = {
+    {"nodes", 1}, {"user", 1}, {"ttl", 1}, {"type", 2}, {"json", 2}, {"nx", 1}, {"xx", 1}, {"raw", 1}, {"wait", 1},
+    {"shared", 1}, {"permits", 1}, {"reason", 1}, {"rate", 1}, {"per", 1}, {"from", 1}, {"initial", 3}, {"watch", 1},
+    {"quick", 1}, {"prefix", 2}, {"match", 2}, {"yes", 2}, {"into", 2}, {"members", 2}, {"until", 2}, {"keep", 2},
+    {"replace", 2}, {"forget-users", 2}, {"skip", 2}, {"empty-values", 3}, {"shard", 3}, {"backup", 2}, {"days", 2},
+    {"lines", 3}, {"id", 3}, {"delay", 3}, {"priority", 3}, {"group", 3}, {"batch", 3}, {"attempts", 3},
+    {"job-timeout", 3}, {"state", 3}, {"dead", 3}, {"recent", 3}, {"from-step", 3}, {"zone", 3}, {"missed", 3},
+    {"no-overlap", 3}, {"early", 3}, {"until-empty", 3}, {"stop-after", 3}, {"parallel", 3}, {"grace", 3},
+    {"restart", 3}, {"dry-run", 1}, {"force", 1}, {"database", 2}, {"output", 1}, {"timeout", 1}, {"help", 1},
+    {"version", 1},
+};
+// clang-format on
+#define N_ABBREVIABLE (sizeof abbreviable / sizeof *abbreviable)
+#define ABBREVIABLE_RELEASE_MAX 3
 
-const struct option_row *options_row(size_t i)
-{
-    return i < N_ROWS ? &rows[i] : NULL;
-}
+/* ---- Values ---- */
 
 bool options_duration(const char *text, int64_t *ret_ms)
 {
@@ -163,255 +97,237 @@ bool options_integer(const char *text, int64_t min, int64_t max, int64_t *ret)
     return *ret >= min && *ret <= max;
 }
 
-static bool bad_value(const struct option_row *row, const char *value, const char *want)
+static bool read_value(const struct option_row *row, const char *text, int64_t *ret)
 {
-    fprintf(stderr, "holdfast: invalid value '%s' for --%s: expected %s\n", value, row->name, want);
-    return false;
+    if (row->is_valid != NULL && !row->is_valid(text))
+        return false;
+    if (row->kind == OPTION_INTEGER)
+        return options_integer(text, row->min, row->max, ret);
+    if (row->kind == OPTION_DURATION)
+        return options_duration(text, ret);
+    return row->kind == OPTION_TEXT || options_duration_or_zero(text, ret);
 }
 
-static bool permits_read(const char *text, struct options *o)
+static enum ctl_exit reject_value(const struct option_row *row, const char *text)
 {
-    char end;
-    return strspn(text, "0123456789/") == strlen(text) &&
-           sscanf(text, "%9u/%9u%c", &o->permits, &o->permits_of, &end) == 2 && o->permits >= 1 &&
-           o->permits <= o->permits_of;
+    char usual[80] = "a positive integer";
+    if (row->kind != OPTION_INTEGER)
+        snprintf(usual, sizeof usual, "%sa duration such as 30 or 500ms", row->kind == OPTION_DURATION ? "" : "0 or ");
+    else if (row->min != 1 || row->max != INT64_MAX)
+        snprintf(usual, sizeof usual, "an integer from %" PRId64 " to %" PRId64, row->min, row->max);
+    return ctl_say(CTL_USAGE, "invalid value '%s' for --%s: expected %s", text, row->name,
+                   row->expected != NULL ? row->expected : usual);
 }
 
-static bool rate_read(const char *text, struct options *o)
+/* ---- Slots ---- */
+
+const struct option_row *options_find(const struct option_row *table, const char *name)
 {
-    char end;
-    return text[0] != '\0' && strspn(text, "0123456789") == strlen(text) &&
-           sscanf(text, "%9u%c", &o->rate, &end) == 1 && o->rate >= 1;
+    for (const struct option_row *row = table; row != NULL && row->name != NULL; row++)
+        if (strcmp(row->name, name) == 0)
+            return row;
+    return NULL;
 }
 
-static bool revision_read(const char *text, int64_t *ret)
+static struct option_slot *find_name(const struct command_line *line, const char *name, size_t len)
 {
-    return options_integer(text, 1, INT64_MAX, ret);
+    for (size_t i = 0; i < line->n_slots; i++)
+        if (strncmp(line->slots[i].name, name, len) == 0 && line->slots[i].name[len] == '\0')
+            return &line->slots[i];
+    return NULL;
 }
 
-/* The options of the job commands. */
-static bool job_option_take(struct options *o, const struct option_row *row, const char *value)
+static struct option_slot *find_letter(const struct command_line *line, char letter)
 {
-    switch (row->bit) {
-    case OPTION_ID:
-        o->id = value;
-        return true;
-    case OPTION_GROUP:
-        o->group = value;
-        return true;
-    case OPTION_BATCH:
-        o->batch = value;
-        return true;
-    case OPTION_ZONE:
-        o->zone = value;
-        return true;
-    case OPTION_MISSED:
-        o->missed = value;
-        return true;
-    case OPTION_STATE:
-    case OPTION_DEAD:
-        if (o->state != NULL) {
-            ctl_say(CTL_USAGE, "use only one --state or --dead");
-            return false;
+    for (size_t i = 0; i < line->n_slots; i++)
+        if (line->slots[i].row != NULL && line->slots[i].row->letter == letter)
+            return &line->slots[i];
+    return NULL;
+}
+
+/* An abbreviation has the meaning of the first release in which it was unique. */
+static struct option_slot *find_abbreviation(const struct command_line *line, const char *prefix, size_t len)
+{
+    for (int release = 1; release <= ABBREVIABLE_RELEASE_MAX; release++) {
+        size_t n = 0, last = 0;
+        for (size_t i = 0; i < N_ABBREVIABLE; i++) {
+            if (abbreviable[i].release <= release && strncmp(abbreviable[i].name, prefix, len) == 0) {
+                last = i;
+                n++;
+            }
         }
-        o->state = value != NULL ? value : "dead";
-        return true;
-    case OPTION_DELAY:
-        return options_duration_or_zero(value, &o->delay_ms) ||
-               bad_value(row, value, "0 or a duration such as 30 or 2h");
-    case OPTION_JOB_TIMEOUT:
-        return options_duration(value, &o->job_timeout_ms) || bad_value(row, value, "a duration such as 30 or 2h");
-    case OPTION_EARLY:
-        return options_duration_or_zero(value, &o->early_ms) || bad_value(row, value, "0 or a duration such as 30");
-    case OPTION_STOP_AFTER:
-        return revision_read(value, &o->stop_after) || bad_value(row, value, "a positive integer");
-    case OPTION_PARALLEL:
-        return revision_read(value, &o->parallel) || bad_value(row, value, "a positive integer");
-    case OPTION_FROM_STEP:
-        return revision_read(value, &o->from_step) || bad_value(row, value, "the position of a step, from 1");
-    case OPTION_PRIORITY:
-        return options_integer(value, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX, &o->priority) ||
-               bad_value(row, value, "an integer from -1000000 to 1000000");
-    case OPTION_ATTEMPTS:
-        return options_integer(value, 1, JOB_ATTEMPTS_MAX, &o->attempts) ||
-               bad_value(row, value, "an integer from 1 to 1000000");
-    default:
-        return true;
+        if (n == 1)
+            return &line->slots[last];
     }
+    return NULL;
 }
 
-static bool option_take(struct options *o, const struct option_row *row, const char *value)
+static struct option_slot *declared(const struct command_line *line, const char *name)
 {
-    o->given |= row->bit;
-    switch (row->bit) {
-    case OPTION_NODES:
-        o->nodes = value;
-        return true;
-    case OPTION_USER:
-        o->user = value;
-        return true;
-    case OPTION_DATABASE:
-        o->database = value;
-        return true;
-    case OPTION_TIMEOUT:
-        return options_duration(value, &o->timeout_ms) || bad_value(row, value, "a duration such as 2, 1.5s or 300ms");
-    case OPTION_TTL:
-        return options_duration(value, &o->ttl_ms) || bad_value(row, value, "a duration such as 30, 500ms or 2h");
-    case OPTION_WAIT:
-        return options_duration_or_zero(value, &o->wait_ms) ||
-               bad_value(row, value, "0 or a duration such as 30 or 500ms");
-    case OPTION_DAYS:
-        return (revision_read(value, &o->days) && o->days <= DAYS_MAX) ||
-               bad_value(row, value, "an integer from 1 to 36500");
-    case OPTION_PERMITS:
-        return permits_read(value, o) || bad_value(row, value, "N/M with N from 1 to M, such as 1/4");
-    case OPTION_RATE:
-        return rate_read(value, o) || bad_value(row, value, "an integer from 1 to 999999999");
-    case OPTION_PER:
-        return options_duration(value, &o->per_ms) || bad_value(row, value, "a duration such as 1s or 500ms");
-    case OPTION_FROM:
-        return revision_read(value, &o->from) || bad_value(row, value, "a revision, which is a positive integer");
-    case OPTION_WATCH:
-        o->watch_ms = WATCH_MS_DEFAULT;
-        return value == NULL || options_duration(value, &o->watch_ms) ||
-               bad_value(row, value, "a duration such as 5 or 500ms");
-    case OPTION_REASON:
-        o->reason = value;
-        return true;
-    case OPTION_PREFIX:
-    case OPTION_MATCH:
-        if (o->prefix != NULL || o->match != NULL) {
-            ctl_say(CTL_USAGE, "use only one --prefix or --match");
+    struct option_slot *slot = find_name(line, name, strlen(name));
+    assert(slot != NULL);
+    return slot;
+}
+
+bool option_given(const struct command_line *line, const char *name)
+{
+    return declared(line, name)->is_given;
+}
+
+const char *option_text(const struct command_line *line, const char *name)
+{
+    return declared(line, name)->text;
+}
+
+int64_t option_number(const struct command_line *line, const char *name, int64_t fallback)
+{
+    const struct option_slot *slot = declared(line, name);
+    assert(slot->row->kind != OPTION_TEXT);
+    return slot->text != NULL ? slot->number : fallback;
+}
+
+static bool needs_value(const struct option_row *row)
+{
+    return row->value != NULL && row->value[0] != '[';
+}
+
+static struct option_slot *add_slot(struct command_line *line, const char *name)
+{
+    struct option_slot *slots = reallocarray(line->slots, line->n_slots + 1, sizeof *slots);
+    if (slots == NULL)
+        return NULL;
+    line->slots = slots;
+    line->slots[line->n_slots] = (struct option_slot){name};
+    return &line->slots[line->n_slots++];
+}
+
+/* Every run declares all tables, so a row that conflicts with another fails at once, whatever the command is. */
+bool options_declare(struct command_line *line, const struct option_row *table)
+{
+    while (line->n_slots < N_ABBREVIABLE)
+        if (add_slot(line, abbreviable[line->n_slots].name) == NULL)
             return false;
-        }
-        *(row->bit == OPTION_PREFIX ? &o->prefix : &o->match) = value;
-        return true;
-    case OPTION_BACKUP:
-        o->backup = value;
-        return true;
-    case OPTION_INTO:
-        o->into = value;
-        return true;
-    case OPTION_MEMBERS:
-        o->members = value;
-        return true;
-    case OPTION_UNTIL:
-        return revision_read(value, &o->until) || bad_value(row, value, "a log index, which is a positive integer");
-    case OPTION_GRACE:
-        return options_duration(value, &o->grace_ms) || bad_value(row, value, "a duration such as 30 or 500ms");
-    case OPTION_KEEP:
-        return revision_read(value, &o->keep) || bad_value(row, value, "a positive integer");
-    case OPTION_TYPE:
-    case OPTION_JSON:
-        o->type = value != NULL ? value : "json";
-        return true;
-    case OPTION_OUTPUT:
-        o->json = strcmp(value, "json") == 0;
-        return o->json || strcmp(value, "table") == 0 || bad_value(row, value, "table or json");
-    default:
-        return job_option_take(o, row, value);
-    }
-}
-
-static const struct option_row *row_from_getopt(int c)
-{
-    if (c >= LONG_ONLY)
-        return &rows[c - LONG_ONLY];
-    for (size_t i = 0; i < N_ROWS; i++) {
-        if (rows[i].letter == c)
-            return &rows[i];
-    }
-    return NULL; /* Unknown, or its value is missing. */
-}
-
-static int has_argument(const struct option_row *row)
-{
-    if (row->value == NULL)
-        return no_argument;
-    return row->value[0] == '[' ? optional_argument : required_argument;
-}
-
-/* Returns the options among which `arg` is looked up. An abbreviation keeps its meaning from the first release in
- * which it was unique, so a new option cannot break a script. */
-static uint64_t candidates_of(const char *arg)
-{
-    static const uint64_t releases[] = {OPTION_OF_0_1, OPTION_OF_0_2};
-    if (strncmp(arg, "--", 2) != 0)
-        return UINT64_MAX;
-    size_t len = strcspn(arg + 2, "=");
-    uint64_t matches = 0;
-    for (size_t i = 0; i < N_ROWS; i++) {
-        if (strncmp(rows[i].name, arg + 2, len) != 0)
-            continue;
-        if (rows[i].name[len] == '\0')
-            return rows[i].bit;
-        matches |= rows[i].bit;
-    }
-    for (size_t i = 0; i < sizeof releases / sizeof *releases; i++)
-        if (__builtin_popcountll(matches & releases[i]) == 1)
-            return matches & releases[i];
-    return UINT64_MAX;
-}
-
-static void getopt_tables(uint64_t candidates, struct option longs[N_ROWS + 1], char *letters)
-{
-    *letters++ = '+'; /* Stop at each argument: options_parse() goes on behind it. */
-    *letters++ = ':'; /* Say nothing: refuse() does. */
-    for (size_t i = 0; i < N_ROWS; i++) {
-        if ((rows[i].bit & candidates) != 0)
-            *longs++ = (struct option){rows[i].name, has_argument(&rows[i]), NULL, LONG_ONLY + (int)i};
-        if (rows[i].letter == 0)
-            continue;
-        *letters++ = rows[i].letter;
-        if (rows[i].value != NULL)
-            *letters++ = ':';
-    }
-    *longs = (struct option){0};
-    *letters = '\0';
-}
-
-static bool is_negative_number(const char *arg)
-{
-    return arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9';
-}
-
-/* What getopt_long() has answered with c. The value is not repeated: it may be a password. */
-static bool refuse(int c, const char *arg)
-{
-    const struct option_row *row = optopt != 0 ? row_from_getopt(optopt) : NULL;
-    if (row != NULL)
-        ctl_say(CTL_USAGE, "--%s %s value", row->name, c == ':' ? "needs a" : "takes no");
-    else if (optopt != 0)
-        ctl_say(CTL_USAGE, "unknown option -%c; try --help", optopt);
-    else
-        ctl_say(CTL_USAGE, "unknown or ambiguous option %.*s; try --help", (int)strcspn(arg, "="), arg);
-    return false;
-}
-
-bool options_parse(int argc, char **argv, bool (*ends_options)(int argc, char **argv), struct options *ret)
-{
-    struct option longs[N_ROWS + 1];
-    char letters[2 * N_ROWS + 3];
-    *ret = (struct options){.argv = argv + 1, .n_before = -1};
-    bool only_args = false; /* "--" was seen. */
-    while (optind < argc) {
-        int start = optind;
-        getopt_tables(candidates_of(argv[start]), longs, letters);
-        int c = only_args || is_negative_number(argv[start]) ? -1 : getopt_long(argc, argv, letters, longs, NULL);
-        if (c != -1) {
-            const struct option_row *row = row_from_getopt(c);
-            if (row == NULL)
-                return refuse(c, argv[start]);
-            if (!option_take(ret, row, optarg))
+    for (const struct option_row *row = table; row != NULL && row->name != NULL; row++) {
+        struct option_slot *slot = find_name(line, row->name, strlen(row->name));
+        if (slot == NULL) {
+            assert(find_abbreviation(line, row->name, strlen(row->name)) == NULL);
+            if ((slot = add_slot(line, row->name)) == NULL)
                 return false;
-        } else if (optind > start) {
-            only_args = true;
-            ret->n_before = ret->argc;
-        } else {
-            ret->argv[ret->argc++] = argv[optind++];
-            only_args |= ends_options(ret->argc, ret->argv); /* What follows is the command's own. */
+        }
+        if (slot->row != NULL) {
+            assert(row->letter == slot->row->letter);
+            assert(needs_value(row) == needs_value(slot->row));
+        } else if (row->letter != 0) {
+            assert(find_letter(line, row->letter) == NULL);
+        }
+        slot->row = row;
+    }
+    return true;
+}
+
+void options_release(struct command_line *line)
+{
+    free(line->slots);
+}
+
+/* ---- Parsing. An error repeats only the value of a known option, because other text may be a password. ---- */
+
+struct parser {
+    struct command_line *line;
+    char **next;
+    bool is_peeking; /* The command is not known yet, so values are skipped. */
+};
+
+static bool has_one_of(const struct command_line *line, const char *only_one)
+{
+    for (const struct option_slot *s = line->slots; s < line->slots + line->n_slots; s++)
+        if (s->is_given && s->row->only_one != NULL && strcmp(s->row->only_one, only_one) == 0)
+            return true;
+    return false;
+}
+
+/* `text` is the value that is attached to the option, or NULL. */
+static enum ctl_exit parse_value(struct parser *p, struct option_slot *slot, const char *text)
+{
+    const struct option_row *row = slot->row;
+    if (text == NULL && needs_value(row) && (text = *p->next++) == NULL)
+        return ctl_say(CTL_USAGE, "--%s needs a value", row->name);
+    if (p->is_peeking)
+        return CTL_OK;
+    if (text != NULL && row->value == NULL)
+        return ctl_say(CTL_USAGE, "--%s takes no value", row->name);
+    if (text != NULL && !read_value(row, text, &slot->number))
+        return reject_value(row, text);
+    if (row->only_one != NULL && has_one_of(p->line, row->only_one))
+        return ctl_say(CTL_USAGE, "use only one %s", row->only_one);
+    if (row->value_of != NULL)
+        declared(p->line, row->value_of)->text = row->name;
+    slot->is_given = true;
+    slot->text = text;
+    return CTL_OK;
+}
+
+static enum ctl_exit parse_name(struct parser *p, const char *name)
+{
+    size_t len = strcspn(name, "=");
+    struct option_slot *slot = find_name(p->line, name, len);
+    if (slot == NULL && (slot = find_abbreviation(p->line, name, len)) == NULL)
+        return ctl_say(CTL_USAGE, "unknown or ambiguous option --%.*s; try --help", (int)len, name);
+    return parse_value(p, slot, name[len] == '=' ? name + len + 1 : NULL);
+}
+
+static enum ctl_exit parse_letters(struct parser *p, const char *letters)
+{
+    enum ctl_exit status = CTL_OK;
+    for (; status == CTL_OK && *letters != '\0'; letters++) {
+        struct option_slot *slot = find_letter(p->line, *letters);
+        if (slot == NULL)
+            return ctl_say(CTL_USAGE, "unknown option -%c; try --help", *letters);
+        if (slot->row->value != NULL && letters[1] != '\0')
+            return parse_value(p, slot, letters + 1);
+        status = parse_value(p, slot, NULL);
+    }
+    return status;
+}
+
+static bool parse(struct parser *p, bool (*ends_options)(int argc, char **argv))
+{
+    struct command_line *line = p->line;
+    bool has_ended = false;
+    while (*p->next != NULL && !(p->is_peeking && line->argc == 2)) {
+        char *word = *p->next++;
+        if (has_ended || word[0] != '-' || word[1] == '\0' || isdigit((unsigned char)word[1])) {
+            line->argv[line->argc++] = word;
+            has_ended |= ends_options != NULL && ends_options(line->argc, line->argv);
+        } else if (strcmp(word, "--") == 0) {
+            has_ended = true;
+            line->n_before = line->argc;
+        } else if ((word[1] == '-' ? parse_name(p, word + 2) : parse_letters(p, word + 1)) != CTL_OK) {
+            return false;
         }
     }
-    ret->argv[ret->argc] = NULL; /* As execvp() wants it. */
+    return true;
+}
+
+bool options_peek(const struct command_line *line, char **argv, char *ret[2])
+{
+    struct command_line copy = {.slots = line->slots, .n_slots = line->n_slots, .argv = ret};
+    ret[0] = ret[1] = NULL;
+    return parse(&(struct parser){&copy, argv, .is_peeking = true}, NULL);
+}
+
+bool options_parse(struct command_line *line, char **argv, bool (*ends_options)(int argc, char **argv))
+{
+    line->argv = argv;
+    line->n_before = -1;
+    if (!parse(&(struct parser){line, argv}, ends_options))
+        return false;
+    const char *format = option_text(line, "output");
+    line->argv[line->argc] = NULL;
+    line->nodes = option_text(line, "nodes");
+    line->user = option_text(line, "user");
+    line->database = option_text(line, "database");
+    line->timeout_ms = option_number(line, "timeout", 0);
+    line->json = format != NULL && strcmp(format, "json") == 0;
     return true;
 }

@@ -18,7 +18,7 @@ static void *watch(void *arg)
 void patience_begin(struct patience *p, const struct ctl *ctl, unsigned timeout_ms)
 {
     *p = (struct patience){.timeout_ms = timeout_ms};
-    if (!isatty(STDERR_FILENO) || (ctl->options->given & OPTION_WATCH) != 0)
+    if (!isatty(STDERR_FILENO) || option_given(ctl->options, "watch"))
         return;
     progress_begin(&p->line);
     thread_init(&p->thread);

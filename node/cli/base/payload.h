@@ -3,8 +3,6 @@
 #include "node/cli/base/ctl.h"
 #include "node/resp/resp.h"
 
-#define HELP_PAYLOAD_TYPE "Store the payload with a type for Lua: str, int, float, bool or json (default: untyped)."
-
 /* Appends the argument to *ret, or all of standard input if the argument is "-". On success ret->base is not NULL.
  * The caller releases *ret, also after a failure, which has been reported. */
 enum ctl_exit payload_read(const char *argument, struct resp_buf *ret);

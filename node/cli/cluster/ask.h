@@ -25,3 +25,7 @@ bool ask_profile_note(const struct ctl *ctl, char ret[ASK_PROFILE_NOTE_MAX]);
  * prints a line with the cause and its fix to standard error. */
 int ask_listed(const struct ctl *ctl, int argc, const char *const *argv, struct ask ret[CLIENT_NODES_MAX],
                size_t *ret_n);
+
+/* For commands that query every node, one of which may not respond. */
+#define QUICK_TIMEOUT_MS 2000
+#define NODE_TIMEOUT_NOTE "Wait at most TIME for each node (default: 2 s)."

@@ -313,12 +313,12 @@ static int look(const struct ctl *ctl, struct check *c)
     check_disks(c);
     check_logs(c);
     rc = check_states(ctl, c);
-    if (rc == 0 && (ctl->options->given & OPTION_QUICK) == 0)
+    if (rc == 0 && !option_given(ctl->options, "quick"))
         rc = check_files(ctl, c);
     return rc;
 }
 
-enum ctl_exit cmd_check(struct ctl *ctl)
+static enum ctl_exit cmd_check(struct ctl *ctl)
 {
     struct check *c = calloc(1, sizeof *c);
     int rc = c != NULL ? look(ctl, c) : CLIENT_ENOMEM;
@@ -334,3 +334,21 @@ enum ctl_exit cmd_check(struct ctl *ctl)
     free(c);
     return status;
 }
+
+// clang-format off
+const struct ctl_command check_command = {
+    .name = "check", .usage = "", .group = GROUP_MONITORING, .run = cmd_check, .timeout_ms = QUICK_TIMEOUT_MS,
+    .has_json = true,
+    .options = OPTIONS({"quick", .help = "Skip the state files, which take the longest to verify."}),
+    .help = {
+        .summary = "Verify that the nodes are consistent and their files intact",
+        .details = "Runs the checks of 'holdfast status'. It also verifies that the nodes agree on the members, "
+                   "that no node has a gap between its state file and its log, that all nodes have the same state "
+                   "at one log index, and that every state file is intact.\n"
+                   "Each node reads its entire state file while it continues to serve requests. The command shows "
+                   "the progress.",
+        .timeout = NODE_TIMEOUT_NOTE,
+        .examples = "holdfast check\n"
+                    "holdfast check --quick",
+        .exits = HEALTH_EXITS}};
+// clang-format on

@@ -273,13 +273,13 @@ static enum ctl_exit drain(struct ctl *ctl, bool is_quiet)
     int node;
     struct members list;
     const struct member *m = NULL;
-    bool forced = (ctl->options->given & OPTION_FORCE) != 0;
+    bool forced = option_given(ctl->options, "force");
     enum ctl_exit status = choose(ctl, &node, &list, &m);
     if (status == CTL_OK && m != NULL && !forced && !is_spared(&list, m))
         status = CTL_REFUSED;
     if (status != CTL_OK)
         return status;
-    if ((ctl->options->given & OPTION_DRY_RUN) != 0)
+    if (option_given(ctl->options, "dry-run"))
         return only_say(ctl, node, m != NULL && m->leader != 0 && count(&list).voters > 1);
     int64_t gone = m != NULL ? m->id : 0;
     bool has_others = add_others(ctl, &list, gone) > 0;
@@ -295,8 +295,25 @@ enum ctl_exit drain_quietly(struct ctl *ctl)
     return drain(ctl, true);
 }
 
-enum ctl_exit cmd_drain(struct ctl *ctl)
+static enum ctl_exit cmd_drain(struct ctl *ctl)
 {
     operator_sign(ctl->client);
     return drain(ctl, false);
 }
+
+// clang-format off
+const struct ctl_command drain_command = {
+    .name = "drain", .usage = "NODE", .group = GROUP_ADMINISTRATION, .run = cmd_drain, .args_min = 1, .args_max = 1,
+    .timeout_ms = DRAIN_TIMEOUT_MS,
+    .options = OPTIONS(OPTION_DRY_RUN, {"force", .help = "Drain the node even if the cluster loses its quorum."}),
+    .help = {
+        .summary = "Shut a node down cleanly",
+        .details = "The node transfers leadership if it is the leader, finishes the requests in flight, and exits. "
+                   "It remains a member. Its clients must reconnect to the other nodes.\n" CTL_HELP_NODE,
+        .examples = "holdfast drain n2 --dry-run\n"
+                    "holdfast drain n2",
+        .exits = "0\tThe node has exited.\n"
+                 "4\tThe node did not exit within the timeout. It may still exit.\n"
+                 "5\tThe drain was rejected, for example because the cluster would lose its quorum or another drain "
+                 "is in progress."}};
+// clang-format on

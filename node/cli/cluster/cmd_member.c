@@ -57,7 +57,7 @@ static void take_outcome(const struct resp_value *reply, struct outcome *ret)
 static enum ctl_exit show(const struct ctl *ctl, const struct members *before, const struct members *after,
                           const struct outcome *o)
 {
-    bool dry = (ctl->options->given & OPTION_DRY_RUN) != 0;
+    bool dry = option_given(ctl->options, "dry-run");
     if (ctl->options->json)
         return print_json(json_pack("{s:b, s:I, s:I, s:s, s:o, s:o}", "dry_run", dry, "id", (json_int_t)o->id, "index",
                                     (json_int_t)o->index, "note", o->note, "before", members_json(before), "after",
@@ -112,9 +112,9 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *
     if (status != CTL_OK)
         return status;
     memcpy(argv, words, (size_t)n * sizeof *words);
-    if ((ctl->options->given & OPTION_FORCE) != 0)
+    if (option_given(ctl->options, "force"))
         argv[n++] = "FORCE";
-    if ((ctl->options->given & OPTION_DRY_RUN) != 0)
+    if (option_given(ctl->options, "dry-run"))
         argv[n++] = "DRYRUN";
     for (size_t i = 0; i < before.n; i++)
         members_place(ctl, &before.all[i]); /* Whoever was asked until now may go. */
@@ -142,7 +142,7 @@ static enum ctl_exit change_node(struct ctl *ctl, const char *verb)
 static enum ctl_exit member_add(struct ctl *ctl)
 {
     enum ctl_exit status = change(ctl, 0, 3, (const char *const[]){"MEMBER", "ADD", ctl->argv[1]});
-    if (status == CTL_OK && (ctl->options->given & OPTION_DRY_RUN) == 0 && isatty(STDOUT_FILENO))
+    if (status == CTL_OK && !option_given(ctl->options, "dry-run") && isatty(STDOUT_FILENO))
         fprintf(stderr,
                 "The node was added. Start it with --peer-listen %s; 'holdfast member token' shows the full command.\n",
                 ctl->argv[1]);
@@ -278,58 +278,10 @@ static enum ctl_exit member_replace(struct ctl *ctl)
     return change(ctl, strtoll(old, NULL, 10), 4, (const char *const[]){"MEMBER", "REPLACE", old, new});
 }
 
-// clang-format off
-const struct ctl_verb member_verbs[] = {
-    {"list", "", 0, 0, member_list, .help = {
-         .summary = "List the members with their roles and addresses",
-         .examples = "holdfast member list"}},
-    {"token", "[TIME]", 0, 1, member_token, .help = {
-         .summary = "Create a token with which a new node can join",
-         .details = "Pass the token to 'holdfastd --join ADDRESS --join-token TOKEN'. Every member accepts it for "
-                    "TIME (default: 1h, at most 7d). Keep the token secret.",
-         .examples = "holdfast member token 10m"}},
-    {"add", "HOST:PORT", 1, 1, member_add, OPTION_DRY_RUN | OPTION_FORCE, .help = {
-         .summary = "Add a node as a learner, by its peer address",
-         .details = "A learner receives the log but does not vote. After adding the node, start it with a join token "
-                    "and this address as --peer-listen. A node that joins with a token also adds itself, so this "
-                    "step is optional.",
-         .examples = "holdfast member add 192.0.2.4:7501"}},
-    {"promote", "NODE", 1, 1, member_promote, OPTION_DRY_RUN | OPTION_FORCE, .help = {
-         .summary = "Make a learner a voter",
-         .details = "The learner must be reachable and must have caught up with the leader.\n" CTL_HELP_NODE,
-         .examples = "holdfast member promote n4"}},
-    {"demote", "NODE", 1, 1, member_demote, OPTION_DRY_RUN | OPTION_FORCE, .help = {
-         .summary = "Make a voter a learner",
-         .details = CTL_HELP_NODE,
-         .examples = "holdfast member demote n4"}},
-    {"remove", "NODE", 1, 1, member_remove, OPTION_DRY_RUN | OPTION_FORCE, .help = {
-         .summary = "Remove a node permanently",
-         .details = "The node exits when it learns of its removal.\n" CTL_HELP_NODE,
-         .examples = "holdfast member remove n4 --dry-run"}},
-    {"replace", "OLD [NEW]", 1, 2, member_replace, OPTION_DRY_RUN | OPTION_FORCE, .help = {
-         .summary = "Replace a member with a learner",
-         .details = "Removes the member OLD and promotes the learner NEW (default: the only learner). If there is no "
-                    "learner, the command prints how to start a replacement node and exits with status 5.\n"
-                    "OLD and NEW are node IDs, such as n1 or 1, or client or peer addresses as HOST:PORT.",
-         .examples = "holdfast member replace n2 n4"}},
-    {"update-address", "NODE HOST:PORT", 2, 2, member_update_address, OPTION_DRY_RUN | OPTION_FORCE, .help = {
-         .summary = "Change the peer address of a member",
-         .details = CTL_HELP_NODE,
-         .examples = "holdfast member update-address n2 192.0.2.12:7501"}},
-    {"relocate", "", 0, 0, moves_settle, OPTION_DRY_RUN | OPTION_WAIT, .help = {
-         .summary = "Update the peer addresses of all members that have moved",
-         .details = "List the new client addresses of all members in --nodes or HOLDFAST_NODES. The command works even "
-                    "if the cluster has no leader.",
-         .notes = {{OPTION_WAIT, "First wait at most TIME until all listed nodes respond (default: do not wait)."}},
-         .examples = "holdfast member relocate --dry-run"}},
-    {NULL},
-};
-// clang-format on
-
-enum ctl_exit cmd_member(struct ctl *ctl)
+static enum ctl_exit cmd_member(struct ctl *ctl)
 {
     operator_sign(ctl->client);
-    return ctl_run_verb(ctl, "member", member_verbs);
+    return ctl_run_verb(ctl);
 }
 
 /* ---- Leadership ---- */
@@ -343,19 +295,106 @@ static enum ctl_exit leader_transfer(struct ctl *ctl)
     return change(ctl, 0, ctl->argc > 1 ? 3 : 2, (const char *const[]){"MEMBER", "TRANSFER", node});
 }
 
-// clang-format off
-const struct ctl_verb leader_verbs[] = {
-    {"transfer", "[NODE]", 0, 1, leader_transfer, OPTION_DRY_RUN, .help = {
-         .summary = "Make another voter the leader",
-         .details = "Transfers leadership to NODE (default: the voter with the most up-to-date log), and prints the "
-                    "member list before and after the transfer.\n" CTL_HELP_NODE,
-         .examples = "holdfast leader transfer n2"}},
-    {NULL},
-};
-// clang-format on
-
-enum ctl_exit cmd_leader(struct ctl *ctl)
+static enum ctl_exit cmd_leader(struct ctl *ctl)
 {
     operator_sign(ctl->client);
-    return ctl_run_verb(ctl, "leader", leader_verbs);
+    return ctl_run_verb(ctl);
 }
+
+// clang-format off
+#define OPTION_FORCE {"force", .help = "Proceed even if a node is lagging or too few voters are reachable."}
+
+static const struct ctl_verb list_verb = {
+    .name = "list", .usage = "", .run = member_list,
+    .help = {
+        .summary = "List the members with their roles and addresses",
+        .examples = "holdfast member list"}};
+
+static const struct ctl_verb token_verb = {
+    .name = "token", .usage = "[TIME]", .args_max = 1, .run = member_token,
+    .help = {
+        .summary = "Create a token with which a new node can join",
+        .details = "Pass the token to 'holdfastd --join ADDRESS --join-token TOKEN'. Every member accepts it for "
+                   "TIME (default: 1h, at most 7d). Keep the token secret.",
+        .examples = "holdfast member token 10m"}};
+
+static const struct ctl_verb add_verb = {
+    .name = "add", .usage = "HOST:PORT", .args_min = 1, .args_max = 1, .run = member_add,
+    .options = OPTIONS(OPTION_DRY_RUN, OPTION_FORCE),
+    .help = {
+        .summary = "Add a node as a learner, by its peer address",
+        .details = "A learner receives the log but does not vote. After adding the node, start it with a join token "
+                   "and this address as --peer-listen. A node that joins with a token also adds itself, so this "
+                   "step is optional.",
+        .examples = "holdfast member add 192.0.2.4:7501"}};
+
+static const struct ctl_verb promote_verb = {
+    .name = "promote", .usage = "NODE", .args_min = 1, .args_max = 1, .run = member_promote,
+    .options = OPTIONS(OPTION_DRY_RUN, OPTION_FORCE),
+    .help = {
+        .summary = "Make a learner a voter",
+        .details = "The learner must be reachable and must have caught up with the leader.\n" CTL_HELP_NODE,
+        .examples = "holdfast member promote n4"}};
+
+static const struct ctl_verb demote_verb = {
+    .name = "demote", .usage = "NODE", .args_min = 1, .args_max = 1, .run = member_demote,
+    .options = OPTIONS(OPTION_DRY_RUN, OPTION_FORCE),
+    .help = {
+        .summary = "Make a voter a learner",
+        .details = CTL_HELP_NODE,
+        .examples = "holdfast member demote n4"}};
+
+static const struct ctl_verb remove_verb = {
+    .name = "remove", .usage = "NODE", .args_min = 1, .args_max = 1, .run = member_remove,
+    .options = OPTIONS(OPTION_DRY_RUN, OPTION_FORCE),
+    .help = {
+        .summary = "Remove a node permanently",
+        .details = "The node exits when it learns of its removal.\n" CTL_HELP_NODE,
+        .examples = "holdfast member remove n4 --dry-run"}};
+
+static const struct ctl_verb replace_verb = {
+    .name = "replace", .usage = "OLD [NEW]", .args_min = 1, .args_max = 2, .run = member_replace,
+    .options = OPTIONS(OPTION_DRY_RUN, OPTION_FORCE),
+    .help = {
+        .summary = "Replace a member with a learner",
+        .details = "Removes the member OLD and promotes the learner NEW (default: the only learner). If there is no "
+                   "learner, the command prints how to start a replacement node and exits with status 5.\n"
+                   "OLD and NEW are node IDs, such as n1 or 1, or client or peer addresses as HOST:PORT.",
+        .examples = "holdfast member replace n2 n4"}};
+
+static const struct ctl_verb update_address_verb = {
+    .name = "update-address", .usage = "NODE HOST:PORT", .args_min = 2, .args_max = 2, .run = member_update_address,
+    .options = OPTIONS(OPTION_DRY_RUN, OPTION_FORCE),
+    .help = {
+        .summary = "Change the peer address of a member",
+        .details = CTL_HELP_NODE,
+        .examples = "holdfast member update-address n2 192.0.2.12:7501"}};
+
+const struct ctl_command member_command = {
+    .name = "member", .group = GROUP_ADMINISTRATION, .run = cmd_member, .args_min = 1, .args_max = 3, .has_json = true,
+    .verbs = VERBS(&list_verb, &token_verb, &add_verb, &promote_verb, &demote_verb, &remove_verb, &replace_verb,
+                   &update_address_verb, &member_relocate_verb),
+    .help = {
+        .summary = "List and change the members of the cluster",
+        .details = "A membership change prints the member list before and after the change. The cluster rejects a "
+                   "change that would cost it its quorum.",
+        .exits = "0\tSuccess.\n"
+                 "5\tThe cluster rejected the change. The message gives the reason."}};
+
+static const struct ctl_verb transfer_verb = {
+    .name = "transfer", .usage = "[NODE]", .args_max = 1, .run = leader_transfer,
+    .options = OPTIONS(OPTION_DRY_RUN),
+    .help = {
+        .summary = "Make another voter the leader",
+        .details = "Transfers leadership to NODE (default: the voter with the most up-to-date log), and prints the "
+                   "member list before and after the transfer.\n" CTL_HELP_NODE,
+        .examples = "holdfast leader transfer n2"}};
+
+const struct ctl_command leader_command = {
+    .name = "leader", .group = GROUP_ADMINISTRATION, .run = cmd_leader, .args_min = 1, .args_max = 2, .has_json = true,
+    .verbs = VERBS(&transfer_verb),
+    .help = {
+        .summary = "Transfer leadership to another node",
+        .exits = "0\tSuccess.\n"
+                 "5\tThe cluster rejected the transfer. The message gives the reason."}};
+// clang-format on

@@ -39,7 +39,7 @@ struct target {
 
 struct restart {
     struct ctl ctl; /* For asking the nodes. Its options lack --timeout, which is for the command. */
-    struct options options;
+    struct command_line options;
     char **command;
     int64_t ready_ms, command_ms;
     struct target targets[CLIENT_NODES_MAX];
@@ -60,9 +60,9 @@ __attribute__((format(printf, 1, 2))) static bool fail(const char *format, ...)
     return false;
 }
 
-static bool has_option(const struct restart *r, uint64_t bit)
+static bool has_option(const struct restart *r, const char *name)
 {
-    return (r->options.given & bit) != 0;
+    return option_given(&r->options, name);
 }
 
 /* ---- Signals ---- */
@@ -204,7 +204,7 @@ static void list_targets(struct restart *r)
 static bool keeps_quorum(const struct restart *r)
 {
     int voters = r->report.n_voters;
-    if (r->n_targets == 1 || voters - 1 > voters / 2 || has_option(r, OPTION_FORCE))
+    if (r->n_targets == 1 || voters - 1 > voters / 2 || has_option(r, "force"))
         return true;
     return fail("the cluster would lose its quorum, because it has fewer than three voters; add a voter, or accept the "
                 "outage with --force (FORCE=1 for the script)");
@@ -251,15 +251,16 @@ static bool try_start_command(struct restart *r, struct target *t)
 
 static bool check(struct restart *r)
 {
-    bool is_dry = has_option(r, OPTION_DRY_RUN);
+    bool is_dry = has_option(r, "dry-run");
     if (!is_healthy(r))
         return false;
     list_targets(r);
-    if (!keeps_quorum(r) || (!has_option(r, OPTION_RESTART) && !may_drain(r)))
+    if (!keeps_quorum(r) || (!has_option(r, "restart") && !may_drain(r)))
         return false;
     if (!write_probe_once(&r->probe, is_dry))
         return fail("could not write the key " WRITE_PROBE_KEY ": %s", r->probe.error);
-    for (int i = 0; !has_option(r, OPTION_DRY_RUN | OPTION_RESTART | OPTION_QUICK) && i < r->n_targets; i++)
+    bool has_trial = !is_dry && !has_option(r, "restart") && !has_option(r, "quick");
+    for (int i = 0; has_trial && i < r->n_targets; i++)
         if (n_signals > 0 || !try_start_command(r, &r->targets[i]))
             return false;
     return true;
@@ -298,7 +299,7 @@ static bool restart_one(struct restart *r, struct target *t)
     char why[FITNESS_WHY_MAX];
     int64_t began_ms = channel_now_ms();
     note_process(r, t);
-    if (!(has_option(r, OPTION_RESTART) ? restart_by_command(r, t) : drain_and_start(r, t)))
+    if (!(has_option(r, "restart") ? restart_by_command(r, t) : drain_and_start(r, t)))
         return false;
     if (!await_health(r, t, r->ready_ms, why))
         return is_aborted() ? fail("aborted while waiting for n%" PRId64, t->id)
@@ -358,7 +359,7 @@ static bool run(struct restart *r)
 {
     if (!check(r))
         return fail("stopped before the first drain or restart");
-    if (!has_option(r, OPTION_DRY_RUN))
+    if (!has_option(r, "dry-run"))
         return restart_all(r);
     printf("dry run: the checks passed, but the command was not run; the order would be");
     for (int i = 0; i < r->n_targets; i++)
@@ -378,9 +379,9 @@ static bool check_arguments(const struct ctl *ctl)
     return true;
 }
 
-enum ctl_exit cmd_rolling_restart(struct ctl *ctl)
+static enum ctl_exit cmd_rolling_restart(struct ctl *ctl)
 {
-    const struct options *o = ctl->options;
+    const struct command_line *o = ctl->options;
     enum ctl_exit ignored;
     if (!check_arguments(ctl))
         return CTL_USAGE;
@@ -391,8 +392,8 @@ enum ctl_exit cmd_rolling_restart(struct ctl *ctl)
     r->options.timeout_ms = 0;
     r->ctl = (struct ctl){.options = &r->options, .timeout_ms = ASK_MS};
     r->command = ctl->argv;
-    r->ready_ms = has_option(r, OPTION_WAIT) ? o->wait_ms : READY_MS_DEFAULT;
-    r->command_ms = has_option(r, OPTION_TIMEOUT) ? o->timeout_ms : COMMAND_MS_DEFAULT;
+    r->ready_ms = option_number(o, "wait", READY_MS_DEFAULT);
+    r->command_ms = option_number(o, "timeout", COMMAND_MS_DEFAULT);
     r->ctl.client = ctl_open(&r->ctl, 0, ASK_MS, &ignored);
     r->probe.client = r->ctl.client != NULL ? ctl_open(&r->ctl, 0, WRITE_PROBE_TIMEOUT_MS, &ignored) : NULL;
     if (r->probe.client != NULL)
@@ -407,3 +408,32 @@ enum ctl_exit cmd_rolling_restart(struct ctl *ctl)
         raise(last_signal); /* As a shell expects. */
     return ok ? CTL_OK : CTL_NO;
 }
+
+// clang-format off
+const struct ctl_command rolling_restart_command = {
+    .name = "rolling-restart", .usage = "[OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_ADMINISTRATION,
+    .run = cmd_rolling_restart, .args_min = 1, .args_max = INT_MAX, .is_local = true,
+    .options = OPTIONS(
+        {"wait", "TIME", OPTION_DURATION_OR_ZERO,
+         .help = "Wait at most TIME for a node to become healthy after COMMAND (default: 2 min)."},
+        {"quick", .help = "Do not try COMMAND on the running nodes first."},
+        {"restart",
+         .help = "Do not drain the nodes, because COMMAND both stops and starts a node, as 'systemctl restart' does."},
+        {"dry-run", .help = "Check the cluster and print the order, but do not run COMMAND."},
+        {"force", .help = "Restart the nodes even if the cluster loses its quorum meanwhile."}),
+    .help = {
+        .summary = "Restart all nodes, one at a time",
+        .details = "Drains a node, runs COMMAND to start it, and waits until all nodes are healthy again. The "
+                   "leader comes last. COMMAND receives the node's ID, client address and host in HOLDFAST_NODE_ID, "
+                   "HOLDFAST_NODE_ADDRESS and HOLDFAST_NODE_HOST.\n"
+                   "Before the first drain, holdfast checks the nodes, the quorum and your permissions. It also "
+                   "runs COMMAND once for each running node, to find failures such as a rejected SSH login. COMMAND "
+                   "must then do nothing and exit with 0, as 'systemctl start' does.\n"
+                   "After Ctrl-C, the current node is finished first. A second Ctrl-C aborts.",
+        .timeout = "Stop COMMAND if it runs for longer than TIME (default: 10 min).",
+        .examples = "holdfast rolling-restart --dry-run -- true\n"
+                    "holdfast rolling-restart --restart -- sh restart-node.sh",
+        .exits = "0\tAll nodes were restarted.\n"
+                 "1\tA check, a restart or a write failed. The message names any node that is down.\n"
+                 "2\tThe arguments are invalid, or COMMAND was not found. Nothing was done."}};
+// clang-format on

@@ -152,7 +152,7 @@ static bool is_count(const char *text)
     return errno == 0 && *text >= '0' && *text <= '9' && *end == '\0' && n >= 1 && n <= SLOW_MAX;
 }
 
-enum ctl_exit cmd_slow(struct ctl *ctl)
+static enum ctl_exit cmd_slow(struct ctl *ctl)
 {
     const char *count = ctl->argc > 0 ? ctl->argv[0] : SLOW_DEFAULT;
     struct entries all = {.n = 0};
@@ -171,3 +171,28 @@ enum ctl_exit cmd_slow(struct ctl *ctl)
     release(&all);
     return status != CTL_OK ? status : worst;
 }
+
+// clang-format off
+const struct ctl_command slow_command = {
+    .name = "slow", .usage = "[COUNT]", .group = GROUP_MONITORING, .run = cmd_slow, .args_max = 1,
+    .timeout_ms = QUICK_TIMEOUT_MS, .has_json = true,
+    .help = {
+        .summary = "Show recent slow requests and their slowest phase",
+        .details = "Fetches the last COUNT slow requests from each node in --nodes (default: 10, at most 1000), and "
+                   "prints them newest first. Each node records the requests of its own clients that take longer "
+                   "than the setting slowlog_log_slower_than.\n"
+                   "A line shows the time, the total duration, the slowest phase and its duration, the node, and "
+                   "the start of the request. JSON output has every phase, in microseconds. The phases are:\n"
+                   "queue\tWaiting in the node that received the request.\n"
+                   "leader\tWaiting for a leader during an election or a failover.\n"
+                   "forward\tForwarding the request to the leader.\n"
+                   "sync\tWaiting for the leader's fsync.\n"
+                   "replication\tWaiting for a majority to store the entry.\n"
+                   "apply\tApplying the entry.\n"
+                   "round\tConfirming leadership for a read.\n"
+                   "read\tExecuting the read.",
+        .timeout = NODE_TIMEOUT_NOTE,
+        .examples = "holdfast slow 20",
+        .exits = "0\tEvery node responded.\n"
+                 "3\tA node did not respond."}};
+// clang-format on

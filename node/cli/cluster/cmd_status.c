@@ -12,6 +12,7 @@
 #include <string.h>
 
 #define WAIT_POLL_MS 200
+#define WATCH_MS_DEFAULT 2000
 
 /* ---- For people ---- */
 
@@ -188,7 +189,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
 {
     char summary[REPORT_SUMMARY_MAX];
     const struct report_node *leader = r->leader >= 0 ? &r->nodes[r->leader] : NULL;
-    bool repeated = (ctl->options->given & OPTION_WATCH) != 0; /* A line each. */
+    bool repeated = option_given(ctl->options, "watch"); /* A line each. */
     report_summary(r, summary);
     json_t *json =
         json_pack("{s:s, s:b, s:b, s:i, s:i, s:i, s:i, s:I, s:s, s:I, s:o, s:o, s:o}", "summary", summary, "well",
@@ -248,8 +249,8 @@ static enum ctl_exit look(struct ctl *ctl)
 {
     struct report report;
     enum ctl_exit status = CTL_OK;
-    bool waits = (ctl->options->given & OPTION_WAIT) != 0;
-    int rc = gather_settled(ctl, waits ? ctl->options->wait_ms : 0, &report);
+    bool waits = option_given(ctl->options, "wait");
+    int rc = gather_settled(ctl, option_number(ctl->options, "wait", 0), &report);
     int64_t learner = rc == 0 && waits ? learner_to_promote(&report) : 0;
     if (learner != 0) {
         report_find(&report, FINDING_WRONG, "timed out waiting for n%" PRId64 " to become a voter", learner);
@@ -269,14 +270,40 @@ static enum ctl_exit look(struct ctl *ctl)
 }
 
 /* "--watch=5", "--watch 5", or without a time. */
-enum ctl_exit cmd_status(struct ctl *ctl)
+static enum ctl_exit cmd_status(struct ctl *ctl)
 {
-    int64_t every_ms = ctl->options->watch_ms;
-    if ((ctl->options->given & OPTION_WATCH) != 0 && (ctl->options->given & OPTION_WAIT) != 0)
+    int64_t every_ms = option_number(ctl->options, "watch", WATCH_MS_DEFAULT);
+    if (option_given(ctl->options, "watch") && option_given(ctl->options, "wait"))
         return ctl_say(CTL_USAGE, "--wait and --watch cannot be used together");
-    if ((ctl->options->given & OPTION_WATCH) == 0 && ctl->argc == 0)
+    if (!option_given(ctl->options, "watch") && ctl->argc == 0)
         return look(ctl);
-    if (ctl->argc > 0 && ((ctl->options->given & OPTION_WATCH) == 0 || !options_duration(ctl->argv[0], &every_ms)))
+    if (ctl->argc > 0 && (!option_given(ctl->options, "watch") || !options_duration(ctl->argv[0], &every_ms)))
         return ctl_usage(ctl->command, NULL);
     return screen_repeat(ctl, every_ms, look);
 }
+
+// clang-format off
+const struct ctl_command status_command = {
+    .name = "status", .usage = "[--watch [TIME] | --wait TIME]", .group = GROUP_MONITORING, .run = cmd_status,
+    .args_max = 1, .timeout_ms = QUICK_TIMEOUT_MS, .has_json = true,
+    .options = OPTIONS(
+        {"wait", "TIME", OPTION_DURATION_OR_ZERO,
+         .help = "Wait at most TIME until the cluster is healthy and every joining node is a voter. The exit status "
+                 "is 0 only if that happens."},
+        {"watch", "[TIME]", OPTION_DURATION, .expected = "a duration such as 5 or 500ms",
+         .help = "Refresh every TIME until interrupted (default: 2 s)."}),
+    .help = {
+        .summary = "Show the state of every node and any problems",
+        .details = "Queries the nodes in --nodes and all other members in parallel, and works without a leader. The "
+                   "output has a summary, problems (marked '!'), notes (marked '-'), a table of nodes, and advice. "
+                   "The table includes these columns:\n"
+                   "LAG\tCommitted log entries that the node has not applied yet.\n"
+                   "UPTIME\tTime since the node started.\n"
+                   "HEARD\tTime since the leader last received a message from the node.\n"
+                   "FREE\tFree space on the node's disk.",
+        .timeout = NODE_TIMEOUT_NOTE,
+        .examples = "holdfast status\n"
+                    "holdfast status --wait 1m\n"
+                    "holdfast status --output json",
+        .exits = HEALTH_EXITS}};
+// clang-format on

@@ -40,3 +40,5 @@ void members_take_text(char *to, size_t size, const struct resp_value *v);
  * in ret. CTL_USAGE, or CTL_REFUSED when nobody has that address; why was said. With a client profile, "n3" is a usage
  * error if the host n3 runs another member than node 3. */
 enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEMBERS_ID_MAX]);
+
+#define CTL_HELP_NODE "NODE is a node ID, such as n1 or 1, or the node's client or peer address as HOST:PORT."

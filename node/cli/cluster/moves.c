@@ -103,7 +103,7 @@ static enum ctl_exit settle(const struct ctl *ctl, const struct report *r)
                 r->serves ? "" : "; list the new client addresses of all members in --nodes");
         return r->serves ? status : CTL_UNAVAILABLE;
     }
-    if (status != CTL_OK || (ctl->options->given & OPTION_DRY_RUN) != 0)
+    if (status != CTL_OK || option_given(ctl->options, "dry-run"))
         return status;
     for (size_t i = 0; i < n; i++)
         tell_all(ctl, r, &moves[i]);
@@ -119,11 +119,11 @@ static bool all_listed_respond(const struct report *r, int n_listed)
     return true;
 }
 
-enum ctl_exit moves_settle(struct ctl *ctl)
+static enum ctl_exit moves_settle(struct ctl *ctl)
 {
     const int n_listed = client_node_count(ctl->client);
     struct report report;
-    uint64_t until_ms = thread_now_ms() + (uint64_t)ctl->options->wait_ms;
+    uint64_t until_ms = thread_now_ms() + (uint64_t)option_number(ctl->options, "wait", 0);
     int rc;
     while ((rc = report_gather(ctl, &report)) == 0 && !all_listed_respond(&report, n_listed) &&
            thread_now_ms() < until_ms) {
@@ -134,3 +134,17 @@ enum ctl_exit moves_settle(struct ctl *ctl)
     report_release(&report);
     return status;
 }
+
+// clang-format off
+const struct ctl_verb member_relocate_verb = {
+    .name = "relocate", .usage = "", .run = moves_settle,
+    .options = OPTIONS(
+        {"wait", "TIME", OPTION_DURATION_OR_ZERO,
+         .help = "First wait at most TIME until all listed nodes respond (default: do not wait)."},
+        OPTION_DRY_RUN),
+    .help = {
+        .summary = "Update the peer addresses of all members that have moved",
+        .details = "List the new client addresses of all members in --nodes or HOLDFAST_NODES. The command works "
+                   "even if the cluster has no leader.",
+        .examples = "holdfast member relocate --dry-run"}};
+// clang-format on

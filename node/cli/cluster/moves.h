@@ -2,5 +2,4 @@
 #pragma once
 #include "node/cli/cluster/report.h"
 
-/* `member relocate` */
-enum ctl_exit moves_settle(struct ctl *ctl);
+extern const struct ctl_verb member_relocate_verb;

@@ -19,3 +19,10 @@ json_t *report_json_findings(const struct report *r, bool notes);
 void report_print_advice(const struct report *r);
 json_t *report_json_advice(const struct report *r);
 json_t *report_json_text(const char *text);
+
+/* The results of report_status(), for the help. */
+#define HEALTH_EXITS                                                                                                   \
+    "0\tThe cluster is healthy.\n"                                                                                     \
+    "1\tThe cluster is available, but has a problem.\n"                                                                \
+    "3\tThe cluster is unavailable.\n"                                                                                 \
+    "5\tThe nodes rejected the login."

@@ -13,6 +13,7 @@
 #include "node/cli/process/pool.h"
 #include "node/cli/process/stop_request.h"
 #include "store/codec/job_args.h"
+#include "node/cli/jobs/queue.h"
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -85,7 +86,7 @@ static enum ctl_exit take(struct worker *w, struct resp_value **ret)
 {
     char wait[24];
     const char *argv[7] = {"QUEUE", "TAKE", w->queue, "-", "UNTILEMPTY"};
-    int argc = (w->ctl->options->given & OPTION_UNTIL_EMPTY) != 0 ? 5 : 4;
+    int argc = option_given(w->ctl->options, "until-empty") ? 5 : 4;
     snprintf(wait, sizeof wait, "%d", TAKE_WAIT_MS);
     argv[argc] = "WAIT";
     argv[argc + 1] = wait;
@@ -305,32 +306,81 @@ static enum ctl_exit run_worker(struct worker *w)
 
 static enum ctl_exit check_arguments(const struct ctl *ctl)
 {
-    const struct options *o = ctl->options;
+    const struct command_line *o = ctl->options;
+    int64_t ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT), parallel = option_number(o, "parallel", 1);
     if (o->n_before != 3)
         return ctl_say(CTL_USAGE, "expected QUEUE, then '--' and the command; see 'holdfast help queue work'");
-    if ((o->given & OPTION_TTL) != 0 && (o->ttl_ms < TTL_MS_MIN || o->ttl_ms > TTL_MS_MAX))
-        return ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", o->ttl_ms);
-    if (o->parallel > POOL_MAX)
-        return ctl_say(CTL_USAGE, "--parallel of %" PRId64 " is too high (limit: %d)", o->parallel, POOL_MAX);
+    if (ttl_ms < TTL_MS_MIN || ttl_ms > TTL_MS_MAX)
+        return ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", ttl_ms);
+    if (parallel > POOL_MAX)
+        return ctl_say(CTL_USAGE, "--parallel of %" PRId64 " is too high (limit: %d)", parallel, POOL_MAX);
     int error = child_find_program(ctl->argv[2]);
     if (error != 0)
         return ctl_say(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN, "%s: %s", ctl->argv[2], strerror(error));
     return CTL_OK;
 }
 
-enum ctl_exit cmd_queue_work(struct ctl *ctl)
+static enum ctl_exit cmd_queue_work(struct ctl *ctl)
 {
-    const struct options *o = ctl->options;
+    const struct command_line *o = ctl->options;
     enum ctl_exit status = check_arguments(ctl);
     if (status != CTL_OK)
         return status;
     struct worker w = {.ctl = ctl, .queue = ctl->argv[1], .command = ctl->argv + 2};
-    w.ttl_ms = o->ttl_ms != 0 ? o->ttl_ms : TTL_MS_DEFAULT;
-    w.grace_ms = o->grace_ms != 0 ? o->grace_ms : deadline_default_grace_ms(w.ttl_ms);
-    w.n_left = o->stop_after != 0 ? o->stop_after : INT64_MAX;
-    if (o->parallel > 1) {
-        int number = pool_begin((int)o->parallel);
-        w.n_left = w.n_left / o->parallel + (number < w.n_left % o->parallel);
+    w.ttl_ms = option_number(o, "ttl", TTL_MS_DEFAULT);
+    w.grace_ms = option_number(o, "grace", deadline_default_grace_ms(w.ttl_ms));
+    w.n_left = option_number(o, "stop-after", INT64_MAX);
+    int64_t parallel = option_number(o, "parallel", 1);
+    if (parallel > 1) {
+        int number = pool_begin((int)parallel);
+        w.n_left = w.n_left / parallel + (number < w.n_left % parallel);
     }
     return run_worker(&w);
 }
+
+// clang-format off
+const struct ctl_verb queue_work_verb = {
+    .name = "work", .usage = "QUEUE [OPTION...] -- COMMAND [ARGUMENT...]", .args_min = 2, .args_max = INT_MAX,
+    .run = cmd_queue_work,
+    .options = OPTIONS(
+        OPTION_TTL("Set the session's TTL, from 100ms to 1d. The job of a worker that has vanished returns after "
+                   "this time (default: 10 s)."),
+        {"until-empty",
+         .help = "Exit when the queue has no waiting, delayed or active job (default: wait for more jobs)."},
+        {"stop-after", "N", OPTION_INTEGER, 1, INT64_MAX,
+         .help = "Exit after running COMMAND N times (default: no limit)."},
+        {"parallel", "N", OPTION_INTEGER, 1, INT64_MAX,
+         .help = "Run up to N commands at a time, at most 256 (default: 1)."},
+        {"grace", "TIME", OPTION_DURATION,
+         .help = "Wait at most TIME between SIGTERM and SIGKILL. Before a timeout or the end of the session, the "
+                 "wait is at most a quarter of that timeout or TTL (default: a quarter of the TTL, at most 2 s)."}),
+    .help = {
+        .summary = "Run a command for each job",
+        .details = "Takes jobs from QUEUE, and runs COMMAND for each, without a shell. COMMAND receives the payload "
+                   "on standard input, and these variables:\n"
+                   "HOLDFAST_JOB_QUEUE\tThe name of the queue.\n"
+                   "HOLDFAST_JOB_ID\tThe job's ID.\n"
+                   "HOLDFAST_JOB_TOKEN\tThe fencing token of this attempt.\n"
+                   "HOLDFAST_JOB_ATTEMPT\tThe number of this attempt, from 1.\n"
+                   "HOLDFAST_JOB_GROUP\tThe job's group, if it has one.\n"
+                   "HOLDFAST_JOB_PAYLOAD\tThe payload, if it has at most 32 KiB and no NUL byte.\n"
+                   "Exit status 0 completes the job, with the last 256 KiB of standard output as its result. Any "
+                   "other status fails the attempt, with the last 2 KiB of standard error in the reason. All output "
+                   "is also passed on. Processes that COMMAND leaves behind are stopped.\n"
+                   "COMMAND and its descendants receive SIGTERM and then SIGKILL when the job is canceled, before "
+                   "its timeout passes, and before the worker's session can expire. They are killed if the worker "
+                   "is killed. This does not include processes that run as another user, or that a service such as "
+                   "Docker or systemd started for COMMAND.\n"
+                   "The worker waits out elections and outages. On SIGTERM, SIGINT, SIGHUP or SIGQUIT, it forwards "
+                   "the signal, waits for COMMAND for the grace period, and releases the job without counting the "
+                   "attempt. If COMMAND cannot be executed, the worker releases the job and exits.",
+        .timeout = "Report an outage after TIME, and keep retrying (default: 5 s).",
+        .omits_output = true,
+        .examples = "holdfast queue put words hello\n"
+                    "holdfast queue work words --until-empty -- tr a-z A-Z",
+        .exits = "0\tThe worker reached --until-empty or --stop-after. Jobs may have failed.\n"
+                 "5\tThe cluster rejected a request. The message gives the reason.\n"
+                 "126\tCOMMAND could not be executed.\n"
+                 "127\tCOMMAND was not found.\n"
+                 "128+N\tThe worker shut down because of signal N."}};
+// clang-format on

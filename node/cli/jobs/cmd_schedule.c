@@ -29,7 +29,7 @@ static enum ctl_exit schedule_show(struct ctl *ctl)
 
 static enum ctl_exit send_definition(const struct ctl *ctl, const struct resp_buf *payload)
 {
-    const struct options *o = ctl->options;
+    const struct command_line *o = ctl->options;
     struct job_call call;
     int64_t has_changed = 0;
     job_call_init(&call, "SCHEDULE", "SET", ctl->argv[1]);
@@ -37,10 +37,10 @@ static enum ctl_exit send_definition(const struct ctl *ctl, const struct resp_bu
     job_call_text(&call, ctl->argv[3]);
     job_call_text(&call, "PAYLOAD");
     job_call_bytes(&call, payload->base, payload->len);
-    job_call_option(&call, "TYPE", o->type);
-    job_call_option(&call, "ZONE", o->zone);
-    job_call_option(&call, "MISSED", o->missed);
-    if ((o->given & OPTION_NO_OVERLAP) != 0)
+    job_call_option(&call, "TYPE", option_text(o, "type"));
+    job_call_option(&call, "ZONE", option_text(o, "zone"));
+    job_call_option(&call, "MISSED", option_text(o, "missed"));
+    if (option_given(o, "no-overlap"))
         job_call_text(&call, "NOOVERLAP");
     queue_add_job_options(&call, o);
     enum ctl_exit status = job_call_write(ctl, &call, &has_changed);
@@ -103,7 +103,7 @@ static enum ctl_exit schedule_due(struct ctl *ctl)
         return job_say(CTL_USAGE, "invalid PERIOD '%s': expected a duration such as 60, 15m or 1d", ctl->argv[2]);
     job_call_init(&call, "SCHEDULE", "DUE", ctl->argv[1]);
     job_call_int(&call, period_ms);
-    job_call_int_option(&call, ctl->options, OPTION_EARLY, "EARLY", ctl->options->early_ms);
+    job_call_int_option(&call, ctl->options, "early", "EARLY");
     enum ctl_exit status = job_call_write(ctl, &call, &is_due);
     if (status == CTL_OK && ctl->options->json)
         status = ctl_print_json(json_pack("{s:b}", "due", is_due != 0));
@@ -130,59 +130,95 @@ static enum ctl_exit schedule_now(struct ctl *ctl)
 }
 
 // clang-format off
-const struct ctl_verb schedule_verbs[] = {
-    {"set", "NAME CRON QUEUE [PAYLOAD] [OPTION...]", 3, INT_MAX, schedule_set,
-     OPTION_OF_JOBS | OPTION_ZONE | OPTION_MISSED | OPTION_NO_OVERLAP, .help = {
-         .summary = "Create a schedule, or replace its definition",
-         .details = "The cluster puts one job into QUEUE for each slot, which is a time that CRON matches. CRON has "
-                    "five fields, or six with leading seconds, or is a shorthand such as '@daily'. PAYLOAD is the "
-                    "payload of each job (default: empty). If it is '-', it is read from standard input.\n"
-                    "Options that you omit return to their defaults. An unchanged definition changes nothing, so "
-                    "every host can run the command. A paused schedule stays paused.",
-         .notes = {{OPTION_TYPE, HELP_PAYLOAD_TYPE}, {OPTION_BATCH, "Add each job to BATCH."}},
-         .examples = "holdfast schedule set nightly '30 2 * * *' reports sales --no-overlap\n"
-                     "holdfast schedule set cleanup @hourly chores '{\"days\": 7}' --json",
-         .exits = "0\tThe schedule has this definition.\n"
-                  "5\tThe cluster rejected the definition, for example because CRON or the zone is invalid."}},
-    {"list", "[PREFIX]", 0, 1, schedule_list, .help = {
-         .summary = "List the schedules with their next slots",
-         .details = "PREFIX selects the schedules whose names start with it. ERROR is the reason why a slot is still "
-                    "waiting for its job, such as a full queue.",
-         .examples = "holdfast schedule list"}},
-    {"show", "NAME", 1, 1, schedule_show, .help = {
-         .summary = "Show a schedule and count its slots",
-         .examples = "holdfast schedule show nightly"}},
-    {"pause", "NAME", 1, 1, schedule_pause, .help = {
-         .summary = "Stop putting the jobs of a schedule",
-         .details = "Slots that pass during the pause get no job.",
-         .examples = "holdfast schedule pause nightly"}},
-    {"resume", "NAME", 1, 1, schedule_resume, .help = {
-         .summary = "Continue a paused schedule with its next slot",
-         .examples = "holdfast schedule resume nightly"}},
-    {"delete", "NAME", 1, 1, schedule_delete, .help = {
-         .summary = "Delete a schedule",
-         .details = "Jobs that the schedule has put stay in their queue.",
-         .examples = "holdfast schedule delete cleanup"}},
-    {"due", "NAME PERIOD", 2, 2, schedule_due, OPTION_EARLY, .help = {
-         .summary = "Succeed for one caller in each period",
-         .details = "Use this command when crontab starts the same task on several hosts. It needs no schedule, and "
-                    "prints only errors. PERIOD is a TIME, and periods are aligned to the cluster's Unix time.\n"
-                    "The task runs at most once per period: no other host repeats it if the caller crashes. For "
-                    "retries, use 'holdfast schedule set' with 'holdfast queue work'.",
-         .examples = "holdfast schedule due report 1h && echo 'run the report'",
-         .exits = "0\tThe task is due, and this caller must run it.\n"
-                  "1\tThe task is not due, because an earlier call has claimed this period.\n"
-                  "3\tThe cluster is unavailable. The period was not claimed.\n"
-                  "4\tThe outcome is unknown. If this call has claimed the period, no host runs the task."}},
-    {"now", "", 0, 0, schedule_now, .help = {
-         .summary = "Print the cluster's time",
-         .details = "Schedules use this clock. JSON output has it as a Unix time in ms.",
-         .examples = "holdfast schedule now"}},
-    {NULL},
-};
-// clang-format on
+static const struct ctl_verb set_verb = {
+    .name = "set", .usage = "NAME CRON QUEUE [PAYLOAD] [OPTION...]", .args_min = 3, .args_max = INT_MAX,
+    .run = schedule_set,
+    .options = OPTIONS(
+        OPTION_TYPE_AND_JSON("the payload"),
+        OPTIONS_OF_JOB("Add each job to BATCH."),
+        {"zone", "ZONE", .help = "Interpret CRON in a time zone such as Europe/Berlin (default: UTC)."},
+        {"missed", "POLICY",
+         .help = "Choose which slots still get a job if they are more than a minute late: 'last' for the latest, "
+                 "'all' for the latest 100, or 'skip' for none (default: last)."},
+        {"no-overlap", .help = "Skip a slot while the schedule's previous job has not finished."}),
+    .help = {
+        .summary = "Create a schedule, or replace its definition",
+        .details = "The cluster puts one job into QUEUE for each slot, which is a time that CRON matches. CRON has "
+                   "five fields, or six with leading seconds, or is a shorthand such as '@daily'. PAYLOAD is the "
+                   "payload of each job (default: empty). If it is '-', it is read from standard input.\n"
+                   "Options that you omit return to their defaults. An unchanged definition changes nothing, so "
+                   "every host can run the command. A paused schedule stays paused.",
+        .examples = "holdfast schedule set nightly '30 2 * * *' reports sales --no-overlap\n"
+                    "holdfast schedule set cleanup @hourly chores '{\"days\": 7}' --json",
+        .exits = "0\tThe schedule has this definition.\n"
+                 "5\tThe cluster rejected the definition, for example because CRON or the zone is invalid."}};
 
-enum ctl_exit cmd_schedule(struct ctl *ctl)
-{
-    return ctl_run_verb(ctl, "schedule", schedule_verbs);
-}
+static const struct ctl_verb list_verb = {
+    .name = "list", .usage = "[PREFIX]", .args_max = 1, .run = schedule_list,
+    .help = {
+        .summary = "List the schedules with their next slots",
+        .details = "PREFIX selects the schedules whose names start with it. ERROR is the reason why a slot is still "
+                   "waiting for its job, such as a full queue.",
+        .examples = "holdfast schedule list"}};
+
+static const struct ctl_verb show_verb = {
+    .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_show,
+    .help = {
+        .summary = "Show a schedule and count its slots",
+        .examples = "holdfast schedule show nightly"}};
+
+static const struct ctl_verb pause_verb = {
+    .name = "pause", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_pause,
+    .help = {
+        .summary = "Stop putting the jobs of a schedule",
+        .details = "Slots that pass during the pause get no job.",
+        .examples = "holdfast schedule pause nightly"}};
+
+static const struct ctl_verb resume_verb = {
+    .name = "resume", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_resume,
+    .help = {
+        .summary = "Continue a paused schedule with its next slot",
+        .examples = "holdfast schedule resume nightly"}};
+
+static const struct ctl_verb delete_verb = {
+    .name = "delete", .usage = "NAME", .args_min = 1, .args_max = 1, .run = schedule_delete,
+    .help = {
+        .summary = "Delete a schedule",
+        .details = "Jobs that the schedule has put stay in their queue.",
+        .examples = "holdfast schedule delete cleanup"}};
+
+static const struct ctl_verb due_verb = {
+    .name = "due", .usage = "NAME PERIOD", .args_min = 2, .args_max = 2, .run = schedule_due,
+    .options = OPTIONS(
+        {"early", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30",
+         .help = "Begin each period TIME sooner, to allow for hosts whose clocks are ahead (default: 30 s, or half "
+                 "the period if that is less)."}),
+    .help = {
+        .summary = "Succeed for one caller in each period",
+        .details = "Use this command when crontab starts the same task on several hosts. It needs no schedule, and "
+                   "prints only errors. PERIOD is a TIME, and periods are aligned to the cluster's Unix time.\n"
+                   "The task runs at most once per period: no other host repeats it if the caller crashes. For "
+                   "retries, use 'holdfast schedule set' with 'holdfast queue work'.",
+        .examples = "holdfast schedule due report 1h && echo 'run the report'",
+        .exits = "0\tThe task is due, and this caller must run it.\n"
+                 "1\tThe task is not due, because an earlier call has claimed this period.\n"
+                 "3\tThe cluster is unavailable. The period was not claimed.\n"
+                 "4\tThe outcome is unknown. If this call has claimed the period, no host runs the task."}};
+
+static const struct ctl_verb now_verb = {
+    .name = "now", .usage = "", .run = schedule_now,
+    .help = {
+        .summary = "Print the cluster's time",
+        .details = "Schedules use this clock. JSON output has it as a Unix time in ms.",
+        .examples = "holdfast schedule now"}};
+
+const struct ctl_command schedule_command = {
+    .name = "schedule", .group = GROUP_JOBS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
+    .writes_once = true, .has_json = true,
+    .verbs = VERBS(&set_verb, &list_verb, &show_verb, &pause_verb, &resume_verb, &delete_verb, &due_verb, &now_verb),
+    .help = {
+        .summary = "Put jobs on a cron schedule, or run a task once per period",
+        .exits = "0\tSuccess.\n"
+                 "1\tThe schedule does not exist.\n"
+                 "5\tThe cluster rejected the request. The message gives the reason."}};
+// clang-format on

@@ -37,12 +37,12 @@ static enum ctl_exit workflow_list(struct ctl *ctl)
         {"error", .width_max = 60},
         {NULL},
     };
-    bool is_recent = (ctl->options->given & OPTION_RECENT) != 0;
+    bool is_recent = option_given(ctl->options, "recent");
     struct job_call call;
     if (is_recent && ctl->argc > 1)
         return ctl_say(CTL_USAGE, "--recent cannot be used with a PREFIX");
     job_call_init(&call, "WORKFLOW", "LIST", NULL);
-    job_call_option(&call, "STATE", ctl->options->state);
+    job_call_option(&call, "STATE", option_text(ctl->options, "state"));
     if (is_recent)
         job_call_text(&call, "RECENT");
     return job_call_list(ctl, &call, columns, "no workflows");
@@ -79,7 +79,7 @@ static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *ca
                                       int64_t *ret)
 {
     struct resp_buf value = {0};
-    if (index >= ctl->argc && ctl->options->type != NULL)
+    if (index >= ctl->argc && option_text(ctl->options, "type") != NULL)
         return ctl_say(CTL_USAGE, "--type and --json need a %s", word);
     if (index >= ctl->argc)
         return job_call_write(ctl, call, ret);
@@ -87,7 +87,7 @@ static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *ca
     if (status == CTL_OK) {
         job_call_text(call, word);
         job_call_bytes(call, value.base, value.len);
-        job_call_option(call, "TYPE", ctl->options->type);
+        job_call_option(call, "TYPE", option_text(ctl->options, "type"));
         status = job_call_write(ctl, call, ret);
     }
     resp_buf_release(&value);
@@ -100,7 +100,7 @@ static enum ctl_exit workflow_signal(struct ctl *ctl)
     int64_t was_awaited = 0;
     job_call_init(&call, "WORKFLOW", "SIGNAL", ctl->argv[1]);
     job_call_text(&call, ctl->argv[2]);
-    job_call_int_option(&call, ctl->options, OPTION_TTL, "KEEP", ctl->options->ttl_ms);
+    job_call_int_option(&call, ctl->options, "ttl", "KEEP");
     enum ctl_exit status = write_with_value(ctl, &call, 3, "PAYLOAD", &was_awaited);
     if (status != CTL_OK)
         return status;
@@ -133,7 +133,7 @@ static enum ctl_exit workflow_retry(struct ctl *ctl)
     struct job_call call;
     int64_t n = 0;
     begin_decision(ctl, &call, "RETRY", "workflow retry");
-    job_call_int_option(&call, ctl->options, OPTION_FROM_STEP, "FROMSTEP", ctl->options->from_step);
+    job_call_int_option(&call, ctl->options, "from-step", "FROMSTEP");
     enum ctl_exit status = job_call_write(ctl, &call, &n);
     return status == CTL_OK ? report_decision(ctl, n, "has nothing to retry") : status;
 }
@@ -162,74 +162,98 @@ static enum ctl_exit workflow_delete(struct ctl *ctl)
 }
 
 // clang-format off
-const struct ctl_verb workflow_verbs[] = {
-    {"signal", "NAME SIGNAL [PAYLOAD]", 2, 3, workflow_signal, OPTION_TYPE | OPTION_JSON | OPTION_TTL, .help = {
-         .summary = "Send a signal to a run",
-         .details = "Prints 'delivered' if a step was waiting for SIGNAL. Otherwise it prints 'stored', and a later "
-                    "step can consume the signal, even if the run has not started yet. PAYLOAD becomes the result of "
-                    "that step. If PAYLOAD is '-', it is read from standard input.",
-         .notes = {{OPTION_TYPE, HELP_PAYLOAD_TYPE},
-                   {OPTION_TTL, "If the run does not exist, discard its signals unless it starts within TIME "
-                                "(default: 1d)."}},
-         .examples = "holdfast workflow signal deploy:v2 approved\n"
-                     "holdfast workflow signal deploy:v2 sized '{\"replicas\": 3}' --json",
-         .exits = "0\tThe signal was delivered or stored.\n"
-                  "5\tThe cluster rejected the signal, for example because the run is done or canceled."}},
-    {"list", "[PREFIX] [--state STATE]", 0, 1, workflow_list, OPTION_STATE | OPTION_RECENT, .help = {
-         .summary = "List the runs with their last steps",
-         .details = "Runs are ordered by name. PREFIX selects those whose names start with it.",
-         .notes = {{OPTION_STATE, "Select the runs that are pending, running, idle, stopped, done, failed or "
-                                  "canceled."}},
-         .examples = "holdfast workflow list deploy:\n"
-                     "holdfast workflow list --state stopped"}},
-    {"show", "NAME", 1, 1, workflow_show, .help = {
-         .summary = "Show a run and the timeline of its steps",
-         .details = "If the run has stopped, has failed or waits for a signal, the output ends with the commands that "
-                    "let it continue. TOOK includes all attempts of a step and the delays between them.",
-         .examples = "holdfast workflow show deploy:v2"}},
-    {"wait", "NAME", 1, 1, workflow_wait, .help = {
-         .summary = "Wait until a run has finished or stopped, and print its result",
-         .details = "The command blocks on the server. Once it has reached the cluster, it keeps waiting through "
-                    "failovers and outages.",
-         .notes = {{OPTION_TIMEOUT, "Wait at most TIME (default: no limit)."}},
-         .examples = "holdfast workflow wait deploy:v2 --timeout 100ms || echo $?",
-         .exits = "0\tThe run is done.\n"
-                  "1\tThe run has failed or stopped, was canceled, or does not exist.\n"
-                  "9\tThe timeout expired."}},
-    {"cancel", "NAME", 1, 1, workflow_cancel, .help = {
-         .summary = "Cancel a run",
-         .details = "The worker loses the run. Recorded steps stay, and their effects are not undone.",
-         .examples = "holdfast workflow cancel deploy:v2",
-         .exits = "0\tThe run was canceled.\n"
-                  "1\tThe run does not exist or has already finished."}},
-    {"retry", "NAME [--from-step N]", 1, 1, workflow_retry, OPTION_FROM_STEP, .help = {
-         .summary = "Let a stopped, failed or canceled run continue",
-         .details = "The last step is executed again, unless it is done or skipped. For a run in a backoff or a sleep, "
-                    "the rest of the delay is skipped. A run that is done never runs again.\n" HELP_RESUMING,
-         .examples = "holdfast workflow retry deploy:v2",
-         .exits = "0\tThe run can continue.\n"
-                  "1\tThe run or the step does not exist, or there is nothing to retry."}},
-    {"skip", "NAME [RESULT]", 1, 2, workflow_skip, OPTION_TYPE | OPTION_JSON, .help = {
-         .summary = "Skip the last step of a run, and let the run continue",
-         .details = "Use this command when you have finished an interrupted or failed step by hand, or to end a sleep "
-                    "or a wait. The worker receives RESULT as the step's result. If RESULT is '-', it is read from "
-                    "standard input.\n" HELP_RESUMING,
-         .notes = {{OPTION_TYPE, "Store RESULT with a type for Lua: str, int, float, bool or json (default: untyped)."}},
-         .examples = "holdfast workflow skip deploy:v1 'migrated by hand'",
-         .exits = "0\tThe step was skipped.\n"
-                  "1\tThe run does not exist, or has no step to skip.\n"
-                  "5\tThe cluster rejected the request, for example because a worker is executing the step."}},
-    {"delete", "NAME [--force]", 1, 1, workflow_delete, OPTION_FORCE, .help = {
-         .summary = "Delete a run with its steps and signals",
-         .details = "Afterward, the same name starts a new run, which repeats all steps. Deleting an unfinished run "
-                    "also cancels its job. To stop a run and keep its record, cancel it instead.",
-         .notes = {{OPTION_FORCE, "Delete the run even if it has started and not finished."}},
-         .examples = "holdfast workflow delete deploy:v2 --force"}},
-    {NULL},
-};
-// clang-format on
+static const struct ctl_verb signal_verb = {
+    .name = "signal", .usage = "NAME SIGNAL [PAYLOAD]", .args_min = 2, .args_max = 3, .run = workflow_signal,
+    .options = OPTIONS(
+        OPTION_TTL("If the run does not exist, discard its signals unless it starts within TIME (default: 1d)."),
+        OPTION_TYPE_AND_JSON("the payload")),
+    .help = {
+        .summary = "Send a signal to a run",
+        .details = "Prints 'delivered' if a step was waiting for SIGNAL. Otherwise it prints 'stored', and a later "
+                   "step can consume the signal, even if the run has not started yet. PAYLOAD becomes the result of "
+                   "that step. If PAYLOAD is '-', it is read from standard input.",
+        .examples = "holdfast workflow signal deploy:v2 approved\n"
+                    "holdfast workflow signal deploy:v2 sized '{\"replicas\": 3}' --json",
+        .exits = "0\tThe signal was delivered or stored.\n"
+                 "5\tThe cluster rejected the signal, for example because the run is done or canceled."}};
 
-enum ctl_exit cmd_workflow(struct ctl *ctl)
-{
-    return ctl_run_verb(ctl, "workflow", workflow_verbs);
-}
+static const struct ctl_verb list_verb = {
+    .name = "list", .usage = "[PREFIX] [--state STATE]", .args_max = 1, .run = workflow_list,
+    .options = OPTIONS(
+        {"state", "STATE", .only_one = "--state or --dead",
+         .help = "Select the runs that are pending, running, idle, stopped, done, failed or canceled."},
+        {"recent", .help = "List up to 1000 runs that changed most recently, newest first."}),
+    .help = {
+        .summary = "List the runs with their last steps",
+        .details = "Runs are ordered by name. PREFIX selects those whose names start with it.",
+        .examples = "holdfast workflow list deploy:\n"
+                    "holdfast workflow list --state stopped"}};
+
+static const struct ctl_verb wait_verb = {
+    .name = "wait", .usage = "NAME", .args_min = 1, .args_max = 1, .run = workflow_wait,
+    .help = {
+        .summary = "Wait until a run has finished or stopped, and print its result",
+        .details = "The command blocks on the server. Once it has reached the cluster, it keeps waiting through "
+                   "failovers and outages.",
+        .timeout = "Wait at most TIME (default: no limit).",
+        .examples = "holdfast workflow wait deploy:v2 --timeout 100ms || echo $?",
+        .exits = "0\tThe run is done.\n"
+                 "1\tThe run has failed or stopped, was canceled, or does not exist.\n"
+                 "9\tThe timeout expired."}};
+
+static const struct ctl_verb cancel_verb = {
+    .name = "cancel", .usage = "NAME", .args_min = 1, .args_max = 1, .run = workflow_cancel,
+    .help = {
+        .summary = "Cancel a run",
+        .details = "The worker loses the run. Recorded steps stay, and their effects are not undone.",
+        .examples = "holdfast workflow cancel deploy:v2",
+        .exits = "0\tThe run was canceled.\n"
+                 "1\tThe run does not exist or has already finished."}};
+
+static const struct ctl_verb retry_verb = {
+    .name = "retry", .usage = "NAME [--from-step N]", .args_min = 1, .args_max = 1, .run = workflow_retry,
+    .options = OPTIONS(
+        {"from-step", "N", OPTION_INTEGER, 1, INT64_MAX, .expected = "the position of a step, from 1",
+         .help = "Delete step N and all later steps, so that they are executed again. Use this after changing a "
+                 "workflow's steps."}),
+    .help = {
+        .summary = "Let a stopped, failed or canceled run continue",
+        .details = "The last step is executed again, unless it is done or skipped. For a run in a backoff or a "
+                   "sleep, the rest of the delay is skipped. A run that is done never runs again.\n" HELP_RESUMING,
+        .examples = "holdfast workflow retry deploy:v2",
+        .exits = "0\tThe run can continue.\n"
+                 "1\tThe run or the step does not exist, or there is nothing to retry."}};
+
+static const struct ctl_verb skip_verb = {
+    .name = "skip", .usage = "NAME [RESULT]", .args_min = 1, .args_max = 2, .run = workflow_skip,
+    .options = OPTIONS(OPTION_TYPE_AND_JSON("RESULT")),
+    .help = {
+        .summary = "Skip the last step of a run, and let the run continue",
+        .details = "Use this command when you have finished an interrupted or failed step by hand, or to end a "
+                   "sleep or a wait. The worker receives RESULT as the step's result. If RESULT is '-', it is read "
+                   "from standard input.\n" HELP_RESUMING,
+        .examples = "holdfast workflow skip deploy:v1 'migrated by hand'",
+        .exits = "0\tThe step was skipped.\n"
+                 "1\tThe run does not exist, or has no step to skip.\n"
+                 "5\tThe cluster rejected the request, for example because a worker is executing the step."}};
+
+static const struct ctl_verb delete_verb = {
+    .name = "delete", .usage = "NAME [--force]", .args_min = 1, .args_max = 1, .run = workflow_delete,
+    .options = OPTIONS({"force", .help = "Delete the run even if it has started and not finished."}),
+    .help = {
+        .summary = "Delete a run with its steps and signals",
+        .details = "Afterward, the same name starts a new run, which repeats all steps. Deleting an unfinished run "
+                   "also cancels its job. To stop a run and keep its record, cancel it instead.",
+        .examples = "holdfast workflow delete deploy:v2 --force"}};
+
+const struct ctl_command workflow_command = {
+    .name = "workflow", .group = GROUP_JOBS, .run = ctl_run_verb, .args_min = 1, .args_max = INT_MAX,
+    .writes_once = true, .has_json = true,
+    .verbs = VERBS(&signal_verb, &list_verb, &workflow_show_verb, &wait_verb, &cancel_verb, &retry_verb, &skip_verb,
+                   &delete_verb),
+    .help = {
+        .summary = "Inspect, signal and repair the runs of workflows",
+        .exits = "0\tSuccess.\n"
+                 "1\tThe run does not exist.\n"
+                 "5\tThe cluster rejected the request. The message gives the reason."}};
+// clang-format on

@@ -54,12 +54,12 @@ void job_call_option(struct job_call *call, const char *word, const char *value)
     job_call_text(call, value);
 }
 
-void job_call_int_option(struct job_call *call, const struct options *o, uint64_t bit, const char *word, int64_t n)
+void job_call_int_option(struct job_call *call, const struct command_line *o, const char *name, const char *word)
 {
-    if ((o->given & bit) == 0)
+    if (!option_given(o, name))
         return;
     job_call_text(call, word);
-    job_call_int(call, n);
+    job_call_int(call, option_number(o, name, 0));
 }
 
 /* ---- Sending ---- */
@@ -133,7 +133,7 @@ enum ctl_exit job_call_delete(const struct ctl *ctl, const char *command)
     operator_sign(ctl->client);
     operator_audit(ctl->client, action, ctl->argv[1]);
     job_call_init(&call, command, "DELETE", ctl->argv[1]);
-    if ((ctl->options->given & OPTION_FORCE) != 0)
+    if (option_given(ctl->options, "force"))
         job_call_text(&call, "FORCE");
     enum ctl_exit status = ctl_call(ctl, true, call.argc, call.argv, call.lens, &reply);
     if (status != CTL_OK)
@@ -189,8 +189,8 @@ static int wait_once(const struct ctl *ctl, struct job_call *call, int64_t wait_
 enum ctl_exit job_call_wait(const struct ctl *ctl, struct job_call *call, const char *kind, const char *name,
                             struct resp_value **ret)
 {
-    const struct options *o = ctl->options;
-    struct outage outage = {(o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX};
+    const struct command_line *o = ctl->options;
+    struct outage outage = {option_given(o, "timeout") ? channel_now_ms() + o->timeout_ms : INT64_MAX};
     client_set_timeout(ctl->client, CLIENT_TIMEOUT_MS_DEFAULT); /* --timeout limits the wait, not each request. */
     int rc = wait_once(ctl, call, 0, ret);
     while (outage_should_retry(&outage, ctl->client, rc) || (rc == 0 && (*ret)->type == RESP_NIL)) {

@@ -24,8 +24,8 @@ void job_call_text(struct job_call *call, const char *text);
 void job_call_int(struct job_call *call, int64_t n);
 /* Adds nothing if `value` is NULL. */
 void job_call_option(struct job_call *call, const char *word, const char *value);
-/* Adds nothing unless the command line has the option `bit`. */
-void job_call_int_option(struct job_call *call, const struct options *o, uint64_t bit, const char *word, int64_t n);
+/* Adds nothing unless the command line has the option `name`. */
+void job_call_int_option(struct job_call *call, const struct command_line *o, const char *name, const char *word);
 
 /* If *reply is an error, prints and frees it, and returns its exit status. NOTFOUND becomes CTL_NO. */
 enum ctl_exit job_call_check(struct resp_value **reply);

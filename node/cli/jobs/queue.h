@@ -1,29 +1,38 @@
 /* queue.h - the verbs of `holdfast queue` that have files of their own. ctl->argv[1] is the name of the queue. */
 #pragma once
 #include "node/cli/jobs/job_call.h"
+#include "store/codec/job_args.h"
+
+extern const struct ctl_verb queue_put_verb, queue_work_verb, queue_jobs_verb, queue_wait_verb, queue_retry_verb,
+    queue_cancel_verb, queue_remove_verb, queue_pause_verb, queue_resume_verb, queue_config_verb;
+
+/* The options of a job that both `queue put` and `schedule set` accept. */
+// clang-format off
+#define OPTIONS_OF_JOB(batch_help) \
+    {"delay", "TIME", OPTION_DURATION_OR_ZERO, .expected = "0 or a duration such as 30 or 2h", \
+     .help = "Keep the job from workers for TIME (default: 0)."}, \
+    {"priority", "N", OPTION_INTEGER, -JOB_PRIORITY_MAX, JOB_PRIORITY_MAX, \
+     .help = "Set the priority, from -1000000 to 1000000. Higher goes first (default: 0)."}, \
+    {"group", "GROUP", \
+     .help = "Put the job into a group. The queue's setting per-group limits the active jobs of each group."}, \
+    {"batch", "BATCH", .help = (batch_help)}, \
+    {"attempts", "N", OPTION_INTEGER, 1, JOB_ATTEMPTS_MAX, \
+     .help = "Try the job at most N times (default: the queue's setting)."}, \
+    {"job-timeout", "TIME", OPTION_DURATION, .expected = "a duration such as 30 or 2h", \
+     .help = "Fail an attempt that takes longer than TIME (default: the queue's setting)."}
+// clang-format on
 
 /* queue_put.c */
-enum ctl_exit queue_put(struct ctl *ctl);
 /* Adds the options that describe a job, except its ID and type, as far as the command line has them. */
-void queue_add_job_options(struct job_call *call, const struct options *o);
+void queue_add_job_options(struct job_call *call, const struct command_line *o);
 
 /* queue_jobs.c */
-enum ctl_exit queue_jobs(struct ctl *ctl);
-enum ctl_exit queue_retry(struct ctl *ctl);
-enum ctl_exit queue_cancel(struct ctl *ctl);
-enum ctl_exit queue_remove(struct ctl *ctl);
 /* Prints the jobs that --state and --batch select. */
 enum ctl_exit queue_print_jobs(const struct ctl *ctl, const struct view_column *columns);
 /* The cell with the result or the error of a job. */
 void queue_print_outcome(FILE *to, const struct resp_value *job);
 
-/* queue_wait.c */
-enum ctl_exit queue_wait(struct ctl *ctl);
-
 /* queue_settings.c */
-enum ctl_exit queue_config(struct ctl *ctl);
-enum ctl_exit queue_pause(struct ctl *ctl);
-enum ctl_exit queue_resume(struct ctl *ctl);
 /* Returns CTL_NO, with a message, if the queue does not exist. */
 enum ctl_exit queue_require(const struct ctl *ctl);
 /* Prints these fields of QUEUE INFO. */

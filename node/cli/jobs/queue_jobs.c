@@ -30,7 +30,7 @@ struct selection {
 static enum ctl_exit filter_page(const struct ctl *ctl, struct resp_value *jobs, int64_t n, void *context)
 {
     const struct selection *s = context;
-    const char *wanted = ctl->options->state;
+    const char *wanted = option_text(ctl->options, "state");
     int64_t n_kept = 0;
     for (int64_t i = 0; i < n; i++) {
         const char *state = view_text(&jobs[i], "state");
@@ -55,10 +55,10 @@ static enum ctl_exit require_source(const struct ctl *ctl)
 {
     struct job_call call;
     struct resp_value *counts = NULL;
-    if (ctl->options->batch == NULL)
+    if (!option_given(ctl->options, "batch"))
         return queue_require(ctl);
     job_call_init(&call, "QUEUE", "BATCH", ctl->argv[1]);
-    job_call_text(&call, ctl->options->batch);
+    job_call_text(&call, option_text(ctl->options, "batch"));
     enum ctl_exit status = job_call_send(ctl, false, &call, &counts);
     resp_value_free(counts);
     return status;
@@ -66,20 +66,20 @@ static enum ctl_exit require_source(const struct ctl *ctl)
 
 static enum ctl_exit select_jobs(const struct ctl *ctl, struct selection *s)
 {
-    const struct options *o = ctl->options;
-    if (o->state != NULL && !has_state(all_states, o->state))
+    const char *wanted = option_text(ctl->options, "state"), *batch = option_text(ctl->options, "batch");
+    if (wanted != NULL && !has_state(all_states, wanted))
         return job_say(CTL_USAGE,
                        "invalid value '%s' for --state: expected waiting, delayed, active, done, dead or canceled",
-                       o->state);
-    if (o->state != NULL && !has_state(s->states, o->state))
-        return ctl_say(CTL_USAGE, "'queue %s' does not apply to jobs that are %s", ctl->argv[0], o->state);
+                       wanted);
+    if (wanted != NULL && !has_state(s->states, wanted))
+        return ctl_say(CTL_USAGE, "'queue %s' does not apply to jobs that are %s", ctl->argv[0], wanted);
     enum ctl_exit status = require_source(ctl);
     if (status != CTL_OK)
         return status;
-    if (o->batch != NULL)
-        return scan(ctl, "BATCH", o->batch, s);
-    if (o->state != NULL)
-        return scan(ctl, "STATE", o->state, s);
+    if (batch != NULL)
+        return scan(ctl, "BATCH", batch, s);
+    if (wanted != NULL)
+        return scan(ctl, "STATE", wanted, s);
     for (const char *const *state = s->states; *state != NULL && status == CTL_OK; state++)
         status = scan(ctl, "STATE", *state, s);
     return status;
@@ -101,7 +101,7 @@ void queue_print_outcome(FILE *to, const struct resp_value *job)
     view_print(to, job, strcmp(view_text(job, "state"), "done") == 0 ? "result" : "error");
 }
 
-enum ctl_exit queue_jobs(struct ctl *ctl)
+static enum ctl_exit queue_jobs(struct ctl *ctl)
 {
     static const struct view_column columns[] = {
         {"id"},
@@ -186,7 +186,7 @@ static enum ctl_exit change_all(const struct ctl *ctl, const struct change *chan
 /* The IDs are collected first. Otherwise a retried job that dies again at once would be selected again, forever. */
 static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *change)
 {
-    bool has_selection = ctl->options->state != NULL || ctl->options->batch != NULL;
+    bool has_selection = option_text(ctl->options, "state") != NULL || option_given(ctl->options, "batch");
     if (has_selection == (ctl->argc > 2))
         return ctl_say(CTL_USAGE, "give either job IDs or options that select jobs; see 'holdfast help queue %s'",
                        ctl->argv[0]);
@@ -202,20 +202,81 @@ static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *cha
     return status;
 }
 
-enum ctl_exit queue_retry(struct ctl *ctl)
+static enum ctl_exit queue_retry(struct ctl *ctl)
 {
     static const char *const states[] = {"delayed", "dead", "canceled", NULL};
     return change_jobs(ctl, &(struct change){"RETRY", "retried", states, "it is waiting, active or done"});
 }
 
-enum ctl_exit queue_cancel(struct ctl *ctl)
+static enum ctl_exit queue_cancel(struct ctl *ctl)
 {
     static const char *const states[] = {"delayed", "waiting", "active", NULL};
     return change_jobs(ctl, &(struct change){"CANCEL", "canceled", states, "it has already finished"});
 }
 
-enum ctl_exit queue_remove(struct ctl *ctl)
+static enum ctl_exit queue_remove(struct ctl *ctl)
 {
     static const char *const states[] = {"done", "dead", "canceled", NULL};
     return change_jobs(ctl, &(struct change){"REMOVE", "removed", states, "it has not finished; cancel it first"});
 }
+
+// clang-format off
+#define HELP_SELECTION                                                                                                 \
+    "The command first selects the jobs, and then changes them one at a time, so it is not atomic. It prints the "     \
+    "number of jobs that it changed."
+#define EXITS_OF_CHANGE                                                                                                \
+    "0\tSuccess, even if the options selected no job.\n"                                                               \
+    "1\tThe queue or batch does not exist, or a job that was named is missing or in another state."
+#define OPTION_STATE(text) {"state", "STATE", .only_one = "--state or --dead", .help = (text)}
+#define OPTION_DEAD \
+    {"dead", .value_of = "state", .only_one = "--state or --dead", .help = "The same as '--state dead'."}
+#define OPTION_BATCH {"batch", "BATCH", .help = "Select the jobs of BATCH."}
+
+const struct ctl_verb queue_jobs_verb = {
+    .name = "jobs", .usage = "QUEUE [--state STATE] [--batch BATCH]", .args_min = 1, .args_max = 1, .run = queue_jobs,
+    .options = OPTIONS(
+        OPTION_BATCH,
+        OPTION_STATE("Select the jobs that are waiting, delayed, active, done, dead or canceled."),
+        OPTION_DEAD),
+    .help = {
+        .summary = "List jobs with their results or errors",
+        .details = "With --dead, this is the dead-letter list. The table shortens long values; JSON output has them "
+                   "in full. A job whose state changes during the listing may appear twice or not at all.",
+        .examples = "holdfast queue jobs mail\n"
+                    "holdfast queue jobs mail --dead\n"
+                    "holdfast queue jobs thumbnails --batch album-7 --output json"}};
+
+const struct ctl_verb queue_retry_verb = {
+    .name = "retry", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH]", .args_min = 1, .args_max = INT_MAX,
+    .run = queue_retry,
+    .options = OPTIONS(OPTION_BATCH, OPTION_STATE("Select the jobs that are dead, canceled or delayed."), OPTION_DEAD),
+    .help = {
+        .summary = "Make dead, canceled or delayed jobs available now",
+        .details = "A dead or canceled job gets all its attempts again. A delayed job skips the rest of its delay. "
+                   "A job that is done never runs again.\n" HELP_SELECTION,
+        .examples = "holdfast queue retry reminders r1\n"
+                    "holdfast queue retry mail --dead",
+        .exits = EXITS_OF_CHANGE}};
+
+const struct ctl_verb queue_cancel_verb = {
+    .name = "cancel", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH]", .args_min = 1,
+    .args_max = INT_MAX, .run = queue_cancel,
+    .options = OPTIONS(OPTION_BATCH, OPTION_STATE("Select the jobs that are waiting, delayed or active.")),
+    .help = {
+        .summary = "Cancel jobs that have not finished",
+        .details = "The worker of an active job can no longer complete it.\n" HELP_SELECTION,
+        .examples = "holdfast queue cancel reminders r1\n"
+                    "holdfast queue cancel thumbnails --batch album-7",
+        .exits = EXITS_OF_CHANGE}};
+
+const struct ctl_verb queue_remove_verb = {
+    .name = "remove", .usage = "QUEUE ID...\nQUEUE [--state STATE] [--batch BATCH]", .args_min = 1,
+    .args_max = INT_MAX, .run = queue_remove,
+    .options = OPTIONS(OPTION_BATCH, OPTION_STATE("Select the jobs that are done, dead or canceled."), OPTION_DEAD),
+    .help = {
+        .summary = "Remove finished jobs, so that their IDs can be used again",
+        .details = HELP_SELECTION,
+        .examples = "holdfast queue remove reminders r1\n"
+                    "holdfast queue remove mail --dead",
+        .exits = EXITS_OF_CHANGE}};
+// clang-format on

@@ -11,14 +11,14 @@
 #define CHUNK_BYTES_MAX (4u << 20) /* Of the payloads in one request. */
 #define CHUNK_ARGS_MAX (JOB_CALL_ARGS_MAX + 2 * QUEUE_PUT_MANY_MAX)
 
-void queue_add_job_options(struct job_call *call, const struct options *o)
+void queue_add_job_options(struct job_call *call, const struct command_line *o)
 {
-    job_call_int_option(call, o, OPTION_DELAY, "DELAY", o->delay_ms);
-    job_call_int_option(call, o, OPTION_PRIORITY, "PRIORITY", o->priority);
-    job_call_option(call, "GROUP", o->group);
-    job_call_option(call, "BATCH", o->batch);
-    job_call_int_option(call, o, OPTION_ATTEMPTS, "ATTEMPTS", o->attempts);
-    job_call_int_option(call, o, OPTION_JOB_TIMEOUT, "TIMEOUT", o->job_timeout_ms);
+    job_call_int_option(call, o, "delay", "DELAY");
+    job_call_int_option(call, o, "priority", "PRIORITY");
+    job_call_option(call, "GROUP", option_text(o, "group"));
+    job_call_option(call, "BATCH", option_text(o, "batch"));
+    job_call_int_option(call, o, "attempts", "ATTEMPTS");
+    job_call_int_option(call, o, "job-timeout", "TIMEOUT");
 }
 
 static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id, bool is_new)
@@ -39,8 +39,8 @@ static enum ctl_exit put_one(const struct ctl *ctl, const struct resp_buf *paylo
     struct resp_value *reply;
     job_call_init(&call, "QUEUE", "PUT", ctl->argv[1]);
     job_call_bytes(&call, payload->base, payload->len);
-    job_call_option(&call, "TYPE", ctl->options->type);
-    job_call_option(&call, "ID", ctl->options->id);
+    job_call_option(&call, "TYPE", option_text(ctl->options, "type"));
+    job_call_option(&call, "ID", option_text(ctl->options, "id"));
     queue_add_job_options(&call, ctl->options);
     enum ctl_exit status = job_call_send(ctl, true, &call, &reply);
     if (status != CTL_OK)
@@ -138,7 +138,7 @@ static enum ctl_exit send_chunk(const struct ctl *ctl, const struct chunk *chunk
 
 static enum ctl_exit put_lines(const struct ctl *ctl, const struct resp_buf *input)
 {
-    const char *type = ctl->options->type != NULL ? ctl->options->type : "raw";
+    const char *type = option_text(ctl->options, "type") != NULL ? option_text(ctl->options, "type") : "raw";
     struct lines lines = {.input = input};
     struct job_call head;
     enum ctl_exit status = check_lines(input, type);
@@ -160,15 +160,15 @@ static enum ctl_exit put_lines(const struct ctl *ctl, const struct resp_buf *inp
     return status;
 }
 
-enum ctl_exit queue_put(struct ctl *ctl)
+static enum ctl_exit queue_put(struct ctl *ctl)
 {
-    bool by_lines = (ctl->options->given & OPTION_LINES) != 0;
+    bool by_lines = option_given(ctl->options, "lines");
     const char *source = ctl->argc > 2 ? ctl->argv[2] : "-";
     if (!by_lines && ctl->argc == 2)
         return ctl_say(CTL_USAGE, "PAYLOAD is missing; use '-' to read it from standard input");
     if (by_lines && strcmp(source, "-") != 0)
         return ctl_say(CTL_USAGE, "--lines reads the payloads from standard input; omit PAYLOAD");
-    if (by_lines && ctl->options->id != NULL)
+    if (by_lines && option_given(ctl->options, "id"))
         return ctl_say(CTL_USAGE, "--id names a single job and cannot be used with --lines");
     struct resp_buf input = {0};
     enum ctl_exit status = payload_read_at_most(source, by_lines ? SIZE_MAX : JOB_PAYLOAD_BYTES_MAX, &input);
@@ -177,3 +177,32 @@ enum ctl_exit queue_put(struct ctl *ctl)
     resp_buf_release(&input);
     return status;
 }
+
+// clang-format off
+const struct ctl_verb queue_put_verb = {
+    .name = "put", .usage = "QUEUE PAYLOAD [OPTION...]\nQUEUE --lines [OPTION...]", .args_min = 1, .args_max = 2,
+    .run = queue_put,
+    .options = OPTIONS(
+        OPTION_TYPE_AND_JSON("the payload"),
+        {"lines", .help = "Put one job for each nonempty line of standard input, without its LF or CRLF."},
+        {"id", "ID",
+         .help = "Set the job's ID. Nothing is added while the queue has a job with this ID (default: auto-N)."},
+        OPTIONS_OF_JOB("Add the job to a batch, for which 'holdfast queue wait' can wait.")),
+    .help = {
+        .summary = "Add a job to a queue and print its ID",
+        .details = "Creates the queue if it does not exist. If PAYLOAD is '-', the payload is read from standard "
+                   "input, byte for byte. A payload may have 512 KiB. With --json, a Lua worker receives it as a "
+                   "table. Without --type, a Lua worker infers the type from the text, as for a key.\n"
+                   "With --lines, the entire input is read and validated first. The jobs are then added in order, "
+                   "in atomic requests of up to 1000 jobs or about 4 MiB.\n"
+                   "A failover does not duplicate a job. Use --id if the command itself may be repeated. --timeout "
+                   "limits this command; the time limit of the job is --job-timeout.",
+        .examples = "holdfast queue put mail alice@example.com\n"
+                    "holdfast queue put mail '{\"to\": \"bob\"}' --json --priority 5\n"
+                    "holdfast queue put reminders call --id r1 --delay 1h\n"
+                    "printf '%s\\n' a b c | holdfast queue put thumbnails --lines --batch album-7",
+        .exits = "0\tThe job was added, or a job with the same --id exists.\n"
+                 "4\tThe outcome is unknown. The job was added once or not at all.\n"
+                 "5\tThe cluster rejected the job, for example because the queue is full.\n"
+                 "8\tA line of the input is too long or not valid for --type. No job was added."}};
+// clang-format on

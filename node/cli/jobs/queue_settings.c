@@ -73,7 +73,7 @@ static enum ctl_exit add_setting(struct job_call *call, const char *assignment, 
     return CTL_OK;
 }
 
-enum ctl_exit queue_config(struct ctl *ctl)
+static enum ctl_exit queue_config(struct ctl *ctl)
 {
     const char *names[N_SETTINGS + 1] = {NULL};
     bool is_given[N_SETTINGS] = {false};
@@ -99,12 +99,49 @@ static enum ctl_exit set_paused(const struct ctl *ctl, const char *subcommand)
     return status == CTL_OK ? job_call_change(ctl, "QUEUE", subcommand) : status;
 }
 
-enum ctl_exit queue_pause(struct ctl *ctl)
+static enum ctl_exit queue_pause(struct ctl *ctl)
 {
     return set_paused(ctl, "PAUSE");
 }
 
-enum ctl_exit queue_resume(struct ctl *ctl)
+static enum ctl_exit queue_resume(struct ctl *ctl)
 {
     return set_paused(ctl, "RESUME");
 }
+
+// clang-format off
+const struct ctl_verb queue_pause_verb = {
+    .name = "pause", .usage = "QUEUE", .args_min = 1, .args_max = 1, .run = queue_pause,
+    .help = {
+        .summary = "Stop handing out the jobs of a queue",
+        .details = "Active jobs continue, and jobs can still be put. The queue must exist; 'holdfast queue config' "
+                   "can create it.",
+        .examples = "holdfast queue pause mail"}};
+
+const struct ctl_verb queue_resume_verb = {
+    .name = "resume", .usage = "QUEUE", .args_min = 1, .args_max = 1, .run = queue_resume,
+    .help = {
+        .summary = "Resume a paused queue",
+        .examples = "holdfast queue resume mail"}};
+
+const struct ctl_verb queue_config_verb = {
+    .name = "config", .usage = "QUEUE [SETTING=VALUE...]", .args_min = 1, .args_max = INT_MAX, .run = queue_config,
+    .help = {
+        .summary = "Show or change the settings of a queue",
+        .details = "Changes the given settings atomically, and then prints all settings. A change creates the queue "
+                   "if it does not exist, and also applies to jobs that were put earlier. The settings are:\n"
+                   "attempts=N\tAttempts before a job is dead (default: 3).\n"
+                   "backoff=TIME\tDelay after the first failure, which doubles with each further one (default: 1 "
+                   "s).\n"
+                   "max-backoff=TIME\tThe longest delay, even if backoff is longer (default: 5m).\n"
+                   "timeout=TIME\tTime limit of each attempt (default: 0, no limit).\n"
+                   "per-group=N\tActive jobs in each group (default: 1).\n"
+                   "concurrency=N\tActive jobs in the queue (default and limit: 20000).\n"
+                   "max-jobs=N\tUnfinished jobs (default: 1000000).\n"
+                   "keep=TIME\tHow long done and canceled jobs are kept (default: 1d).\n"
+                   "keep-count=N\tHow many done jobs, and how many canceled jobs, are kept (default: 100000).\n"
+                   "keep-dead=TIME\tHow long dead jobs are kept (default: 30d).\n"
+                   "keep-dead-count=N\tHow many dead jobs are kept (default: 100000).",
+        .examples = "holdfast queue config mail attempts=5 timeout=10m\n"
+                    "holdfast queue config mail"}};
+// clang-format on

@@ -16,17 +16,17 @@ static enum ctl_exit report_batch(const struct ctl *ctl, const struct resp_value
     if (status != CTL_OK || dead + canceled == 0)
         return status;
     return job_say(CTL_NO, "batch '%s' has failed: %" PRId64 " done, %" PRId64 " dead, %" PRId64 " canceled",
-                   ctl->options->batch, done, dead, canceled);
+                   option_text(ctl->options, "batch"), done, dead, canceled);
 }
 
-enum ctl_exit queue_wait(struct ctl *ctl)
+static enum ctl_exit queue_wait(struct ctl *ctl)
 {
-    bool is_batch = ctl->options->batch != NULL;
+    bool is_batch = option_given(ctl->options, "batch");
     struct job_call call;
     struct resp_value *reply = NULL;
     if (is_batch == (ctl->argc > 2))
         return ctl_say(CTL_USAGE, "give either a job ID or --batch; see 'holdfast help queue wait'");
-    const char *name = is_batch ? ctl->options->batch : ctl->argv[2];
+    const char *name = is_batch ? option_text(ctl->options, "batch") : ctl->argv[2];
     job_call_init(&call, "QUEUE", is_batch ? "WAITBATCH" : "WAIT", ctl->argv[1]);
     job_call_text(&call, name);
     enum ctl_exit status = job_call_wait(ctl, &call, is_batch ? "batch" : "job", name, &reply);
@@ -36,3 +36,21 @@ enum ctl_exit queue_wait(struct ctl *ctl)
     resp_value_free(reply);
     return status;
 }
+
+// clang-format off
+const struct ctl_verb queue_wait_verb = {
+    .name = "wait", .usage = "QUEUE ID\nQUEUE --batch BATCH", .args_min = 1, .args_max = 2, .run = queue_wait,
+    .options = OPTIONS({"batch", "BATCH", .help = "Wait until all jobs of BATCH have finished."}),
+    .help = {
+        .summary = "Wait for a job or a batch, and print the results",
+        .details = "For a job, the command prints its result. For a batch, it lists the jobs that retention has not "
+                   "removed yet, with their results or errors. Put all jobs of a batch before you wait.\n"
+                   "The command blocks on the server. Once it has reached the cluster, it keeps waiting through "
+                   "failovers and outages.",
+        .timeout = "Wait at most TIME (default: no limit).",
+        .examples = "holdfast queue wait thumbnails --batch album-7 --timeout 100ms || echo $?\n"
+                    "holdfast queue wait reminders r1 --timeout 100ms || echo $?",
+        .exits = "0\tThe job, or every job of the batch, is done.\n"
+                 "1\tA job is dead or canceled, or the job or batch does not exist.\n"
+                 "9\tThe timeout expired."}};
+// clang-format on

@@ -189,7 +189,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct resp_value *
     return status;
 }
 
-enum ctl_exit workflow_show(struct ctl *ctl)
+static enum ctl_exit workflow_show(struct ctl *ctl)
 {
     struct resp_value *run = NULL;
     enum ctl_exit status = fetch(ctl, 1, &run);
@@ -198,3 +198,13 @@ enum ctl_exit workflow_show(struct ctl *ctl)
     resp_value_free(run);
     return status;
 }
+
+// clang-format off
+const struct ctl_verb workflow_show_verb = {
+    .name = "show", .usage = "NAME", .args_min = 1, .args_max = 1, .run = workflow_show,
+    .help = {
+        .summary = "Show a run and the timeline of its steps",
+        .details = "If the run has stopped, has failed or waits for a signal, the output ends with the commands "
+                   "that let it continue. TOOK includes all attempts of a step and the delays between them.",
+        .examples = "holdfast workflow show deploy:v2"}};
+// clang-format on

@@ -2,5 +2,4 @@
 #pragma once
 #include "node/cli/base/ctl.h"
 
-/* ctl->argv[1] is the name of the run. */
-enum ctl_exit workflow_show(struct ctl *ctl);
+extern const struct ctl_verb workflow_show_verb;

@@ -49,12 +49,12 @@ static enum ctl_exit print_value(const struct ctl *ctl, const struct resp_value 
         return ctl_print_json(json_pack("{s:o, s:o}", "key", ctl_json_bytes(ctl->argv[0], strlen(ctl->argv[0])),
                                         "value", ctl_json_bytes(value->bytes, value->len)));
     print_raw(value->bytes, value->len);
-    if ((ctl->options->given & OPTION_RAW) == 0)
+    if (!option_given(ctl->options, "raw"))
         putchar('\n');
     return CTL_OK;
 }
 
-enum ctl_exit cmd_get(struct ctl *ctl)
+static enum ctl_exit cmd_get(struct ctl *ctl)
 {
     const char *const argv[] = {"GET", ctl->argv[0]};
     struct resp_value *reply;
@@ -63,7 +63,7 @@ enum ctl_exit cmd_get(struct ctl *ctl)
         return status;
     if (leader_conn_reply_is(reply, "WRONGTYPE")) {
         resp_value_free(reply);
-        if (ctl->options->given & OPTION_RAW)
+        if (option_given(ctl->options, "raw"))
             return ctl_say(CTL_REFUSED, "WRONGTYPE --raw requires a string, but key '%s' has another type: omit --raw",
                            ctl->argv[0]);
         status = collection_print(ctl, ctl->argv[0]);
@@ -94,28 +94,28 @@ static enum ctl_exit judge_set(const struct ctl *ctl, const struct resp_value *r
     }
     if (reply->type != RESP_NIL)
         return ctl_surprised();
-    return no((ctl->options->given & OPTION_NX) != 0 ? "not set because the key already exists"
-                                                     : "not set because the key does not exist",
+    return no(option_given(ctl->options, "nx") ? "not set because the key already exists"
+                                               : "not set because the key does not exist",
               ctl->argv[0]);
 }
 
 static enum ctl_exit set_value(const struct ctl *ctl, const char *value, size_t len)
 {
-    uint64_t given = ctl->options->given;
+    const char *type = option_text(ctl->options, "type");
     char ttl_ms[24];
-    const char *argv[8] = {ctl->options->type != NULL ? "VSET" : "SET", ctl->argv[0], value};
+    const char *argv[8] = {type != NULL ? "VSET" : "SET", ctl->argv[0], value};
     int argc = 3;
-    if (ctl->options->type != NULL) {
+    if (type != NULL) {
         argv[argc++] = "TYPE";
-        argv[argc++] = ctl->options->type;
+        argv[argc++] = type;
     }
-    snprintf(ttl_ms, sizeof ttl_ms, "%" PRId64, ctl->options->ttl_ms);
-    if ((given & OPTION_TTL) != 0) {
+    snprintf(ttl_ms, sizeof ttl_ms, "%" PRId64, option_number(ctl->options, "ttl", 0));
+    if (option_given(ctl->options, "ttl")) {
         argv[argc++] = "PX";
         argv[argc++] = ttl_ms;
     }
-    if ((given & (OPTION_NX | OPTION_XX)) != 0)
-        argv[argc++] = (given & OPTION_NX) != 0 ? "NX" : "XX";
+    if (option_given(ctl->options, "nx") || option_given(ctl->options, "xx"))
+        argv[argc++] = option_given(ctl->options, "nx") ? "NX" : "XX";
     size_t lens[8];
     for (int i = 0; i < argc; i++)
         lens[i] = i == 2 ? len : strlen(argv[i]);
@@ -128,9 +128,9 @@ static enum ctl_exit set_value(const struct ctl *ctl, const char *value, size_t 
     return status;
 }
 
-enum ctl_exit cmd_set(struct ctl *ctl)
+static enum ctl_exit cmd_set(struct ctl *ctl)
 {
-    if ((ctl->options->given & OPTION_NX) != 0 && (ctl->options->given & OPTION_XX) != 0) {
+    if (option_given(ctl->options, "nx") && option_given(ctl->options, "xx")) {
         fputs("holdfast: --nx and --xx cannot be used together\n", stderr);
         return CTL_USAGE;
     }
@@ -144,7 +144,7 @@ enum ctl_exit cmd_set(struct ctl *ctl)
 
 /* ---- incr, del ---- */
 
-enum ctl_exit cmd_incr(struct ctl *ctl)
+static enum ctl_exit cmd_incr(struct ctl *ctl)
 {
     const char *by = ctl->argc > 1 ? ctl->argv[1] : "1";
     const char *const argv[] = {"INCRBY", ctl->argv[0], by};
@@ -154,12 +154,12 @@ enum ctl_exit cmd_incr(struct ctl *ctl)
     return status == CTL_OK ? print_int_reply(ctl, "value", reply, &n) : status;
 }
 
-enum ctl_exit cmd_del(struct ctl *ctl)
+static enum ctl_exit cmd_del(struct ctl *ctl)
 {
-    uint64_t given = ctl->options->given;
-    if (ctl->argc == 0 && (given & (OPTION_PREFIX | OPTION_MATCH)) != 0)
+    bool selects = option_given(ctl->options, "prefix") || option_given(ctl->options, "match");
+    if (ctl->argc == 0 && selects)
         return scan_delete(ctl);
-    if (ctl->argc == 0 || (given & (OPTION_PREFIX | OPTION_MATCH | OPTION_DRY_RUN)) != 0)
+    if (ctl->argc == 0 || selects || option_given(ctl->options, "dry-run"))
         return ctl_usage(ctl->command, NULL);
     const char **argv = malloc(((size_t)ctl->argc + 1) * sizeof *argv);
     struct resp_value *reply;
@@ -183,7 +183,7 @@ static enum ctl_exit print_key(const struct ctl *ctl, void *ctx, const struct re
     (void)ctx;
     if (ctl->options->json)
         return ctl_print_json(ctl_json_bytes(key->bytes, key->len));
-    if ((ctl->options->given & OPTION_RAW) == 0) {
+    if (!option_given(ctl->options, "raw")) {
         show_key(key->bytes, key->len);
         putchar('\n');
         return CTL_OK;
@@ -193,7 +193,7 @@ static enum ctl_exit print_key(const struct ctl *ctl, void *ctx, const struct re
     return CTL_OK;
 }
 
-enum ctl_exit cmd_keys(struct ctl *ctl)
+static enum ctl_exit cmd_keys(struct ctl *ctl)
 {
     return scan_keys(ctl, ctl->argc > 0 ? ctl->argv[0] : "*", print_key, NULL);
 }
@@ -222,7 +222,7 @@ static enum ctl_exit print_ping(const struct ctl *ctl, const struct ask *ask)
     return status;
 }
 
-enum ctl_exit cmd_ping(struct ctl *ctl)
+static enum ctl_exit cmd_ping(struct ctl *ctl)
 {
     static const char *const argv[] = {"PING"};
     struct ask asks[CLIENT_NODES_MAX];
@@ -237,3 +237,98 @@ enum ctl_exit cmd_ping(struct ctl *ctl)
     ask_release(asks, n);
     return worst;
 }
+
+// clang-format off
+const struct ctl_command set_command = {
+    .name = "set", .usage = "KEY VALUE", .group = GROUP_KEYS, .run = cmd_set, .args_min = 2, .args_max = 2,
+    .has_json = true,
+    .options = OPTIONS(
+        OPTION_TTL("Expire the key after TIME, such as 30, 500ms, 10m, 2h or 7d (default: never)."),
+        OPTION_TYPE_AND_JSON("the value"),
+        {"nx", .help = "Set the key only if it does not exist."},
+        {"xx", .help = "Set the key only if it exists."},
+        OPTION_DATABASE),
+    .help = {
+        .summary = "Set a key to a value",
+        .details = "If VALUE is '-', the value is read from standard input, byte for byte. Without --ttl the key "
+                   "does not expire, and an existing TTL is removed.\n"
+                   "Values are stored as text. Without --type, the Lua module infers the type from the text: it "
+                   "reads 2.1 as a number and 1.10 as a string.",
+        .examples = "holdfast set greeting hello\n"
+                    "holdfast set cache:report ready --ttl 10m --nx\n"
+                    "printf '{\"replicas\": 3}' | holdfast set config - --json",
+        .exits = "0\tThe key was set.\n"
+                 "1\tThe condition of --nx or --xx was not met.\n"
+                 "5\tThe cluster rejected the write, for example because VALUE is not valid for --type."}};
+
+const struct ctl_command get_command = {
+    .name = "get", .usage = "KEY", .group = GROUP_KEYS, .run = cmd_get, .args_min = 1, .args_max = 1, .has_json = true,
+    .options = OPTIONS(
+        {"raw", .help = "Do not print a newline after the value, which must be a string."},
+        OPTION_DATABASE),
+    .help = {
+        .summary = "Print the value of a key",
+        .details = "A string is printed as it is. Other types are printed with one line for each element of a list, "
+                   "member of a set, field and value of a hash, member and score of a sorted set, or ID, fields and "
+                   "values of a stream entry. Tabs separate the strings of a line, and control characters appear as "
+                   "\\xNN.\n"
+                   "For these types, the JSON output has 'key', 'type' and 'value' as in 'holdfast export'; a "
+                   "stream has only its entries. Use 'holdfast export' for a value that is too large for one reply.",
+        .examples = "holdfast get greeting\n"
+                    "holdfast get config --raw > config.json",
+        .exits = "0\tThe value was printed.\n"
+                 "1\tThe key does not exist. Nothing is printed to standard output."}};
+
+const struct ctl_command incr_command = {
+    .name = "incr", .usage = "KEY [BY]", .group = GROUP_KEYS, .run = cmd_incr, .args_min = 1, .args_max = 2,
+    .has_json = true,
+    .options = OPTIONS(OPTION_DATABASE),
+    .help = {
+        .summary = "Add to an integer atomically and print the result",
+        .details = "BY is an integer and may be negative (default: 1). A missing key counts as 0.",
+        .examples = "holdfast incr builds\n"
+                    "holdfast incr stock -5",
+        .exits = "0\tThe key was incremented.\n"
+                 "4\tThe outcome is unknown. The increment was applied once or not at all.\n"
+                 "5\tThe cluster rejected the write, for example because the value is not an integer."}};
+
+const struct ctl_command keys_command = {
+    .name = "keys", .usage = "[PATTERN]", .group = GROUP_KEYS, .run = cmd_keys, .args_max = 1, .has_json = true,
+    .options = OPTIONS({"raw", .help = "Print control characters unchanged instead of as '\\xNN'."}, OPTION_DATABASE),
+    .help = {
+        .summary = "List keys",
+        .details = "PATTERN is a glob pattern that may use '*', '?' and '[a-z]' (default: all keys). Keys are "
+                   "printed one per line, in no particular order. A key that is written during the scan may or may "
+                   "not appear.",
+        .examples = "holdfast keys 'cache:*'",
+        .exits = "0\tThe scan finished, even if no key matched."}};
+
+const struct ctl_command del_command = {
+    .name = "del", .usage = "KEY...\n--prefix TEXT\n--match PATTERN", .group = GROUP_KEYS, .run = cmd_del,
+    .args_max = INT_MAX, .has_json = true,
+    .options = OPTIONS(
+        OPTION_PREFIX_AND_MATCH,
+        {"yes", .letter = 'y', .help = "Do not ask for confirmation."},
+        {"dry-run", .help = "Only count the keys that --prefix or --match selects."},
+        OPTION_DATABASE),
+    .help = {
+        .summary = "Delete keys and print how many were deleted",
+        .details = "With --prefix or --match, the command first counts the matching keys. It then deletes them in "
+                   "batches of up to 500, so the deletion is not atomic. On a terminal it asks for confirmation. In "
+                   "a script it does not ask, but requires --yes if the selection could be every key.",
+        .examples = "holdfast del builds stock\n"
+                    "holdfast del --prefix cache: --dry-run",
+        .exits = "0\tAt least one key was deleted, or would be with --dry-run.\n"
+                 "1\tNo key matched, or you declined the confirmation."}};
+
+const struct ctl_command ping_command = {
+    .name = "ping", .usage = "", .group = GROUP_MONITORING, .run = cmd_ping, .timeout_ms = QUICK_TIMEOUT_MS,
+    .has_json = true,
+    .help = {
+        .summary = "Measure the response time of each node in --nodes",
+        .timeout = NODE_TIMEOUT_NOTE,
+        .examples = "holdfast ping",
+        .exits = "0\tEvery node responded.\n"
+                 "3\tA node did not respond.\n"
+                 "5\tA node rejected the login."}};
+// clang-format on

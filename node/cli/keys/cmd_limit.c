@@ -2,6 +2,7 @@
 #include "node/cli/base/ctl.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #define PER_MS_DEFAULT 1000
 
@@ -33,16 +34,21 @@ static enum ctl_exit tell(const struct ctl *ctl, const struct resp_value *reply)
     return p[ALLOWED].n != 0 ? CTL_OK : CTL_NO;
 }
 
-enum ctl_exit cmd_limit(struct ctl *ctl)
+static bool has_nine_digits_at_most(const char *text)
 {
-    const struct options *o = ctl->options;
-    char rate[16], per[24];
+    return strlen(text) <= 9;
+}
+
+static enum ctl_exit cmd_limit(struct ctl *ctl)
+{
+    const struct command_line *o = ctl->options;
+    char rate[24], per[24];
     const char *const argv[] = {"LIMIT", ctl->argv[0], "ALGO", "window", "RATE", rate, "PER", per};
     struct resp_value *reply;
-    if ((o->given & OPTION_RATE) == 0)
+    if (!option_given(o, "rate"))
         return ctl_usage(ctl->command, NULL);
-    snprintf(rate, sizeof rate, "%u", o->rate);
-    snprintf(per, sizeof per, "%" PRId64, (o->given & OPTION_PER) != 0 ? o->per_ms : PER_MS_DEFAULT);
+    snprintf(rate, sizeof rate, "%" PRId64, option_number(o, "rate", 0));
+    snprintf(per, sizeof per, "%" PRId64, option_number(o, "per", PER_MS_DEFAULT));
     enum ctl_exit status = ctl_ask(ctl, true, 8, argv, NULL, &reply);
     if (status != CTL_OK)
         return status;
@@ -50,3 +56,23 @@ enum ctl_exit cmd_limit(struct ctl *ctl)
     resp_value_free(reply);
     return status;
 }
+
+// clang-format off
+const struct ctl_command limit_command = {
+    .name = "limit", .usage = "KEY --rate N [--per TIME]", .group = GROUP_COORDINATION, .run = cmd_limit,
+    .args_min = 1, .args_max = 1, .has_json = true,
+    .options = OPTIONS(
+        {"rate", "N", OPTION_INTEGER, 1, 999999999, .is_valid = has_nine_digits_at_most,
+         .help = "Allow N requests per window (required)."},
+        {"per", "TIME", OPTION_DURATION, .expected = "a duration such as 1s or 500ms",
+         .help = "Set the length of the window (default: 1 s)."},
+        OPTION_DATABASE),
+    .help = {
+        .summary = "Count one request against a rate limit",
+        .details = "Allows at most N requests for KEY in any window of length TIME, across all clients of the "
+                   "cluster. The limit is shared with 'state.rate_limit' in Lua. A limit that is no longer used "
+                   "expires automatically.",
+        .examples = "holdfast limit alerts --rate 5 --per 1m && echo 'send the alert'",
+        .exits = "0\tThe request is allowed.\n"
+                 "1\tThe limit is exceeded. The output shows how long to wait."}};
+// clang-format on

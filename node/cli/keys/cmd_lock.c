@@ -40,20 +40,34 @@ struct hold {
 
 /* ---- Got and given back ---- */
 
+static bool read_permits(const char *text, unsigned *ret_n, unsigned *ret_of)
+{
+    char end;
+    return strspn(text, "0123456789/") == strlen(text) && sscanf(text, "%9u/%9u%c", ret_n, ret_of, &end) == 2;
+}
+
+static bool are_permits(const char *text)
+{
+    unsigned n, of;
+    return read_permits(text, &n, &of) && n >= 1 && n <= of;
+}
+
 static int request_lock(const struct ctl *ctl, int64_t wait_ms, bool again, struct resp_value **ret)
 {
-    const struct options *o = ctl->options;
+    const struct command_line *o = ctl->options;
     char wait[24], permits[16], of[16];
     const char *argv[12] = {"LOCK", "ACQUIRE", ctl->argv[0], "-"};
     int argc = 4;
+    unsigned n = 0, n_all = 0;
+    bool has_permits = option_given(o, "permits") && read_permits(option_text(o, "permits"), &n, &n_all);
     snprintf(wait, sizeof wait, "%" PRId64, wait_ms);
-    snprintf(permits, sizeof permits, "%u", o->permits);
-    snprintf(of, sizeof of, "%u", o->permits_of);
+    snprintf(permits, sizeof permits, "%u", n);
+    snprintf(of, sizeof of, "%u", n_all);
     const char *const words[] = {"WAIT", wait, "PERMITS", permits, "OF", of};
     for (int i = 0; i < 6; i++)
-        if (i < 2 ? wait_ms > 0 : (o->given & OPTION_PERMITS) != 0)
+        if (i < 2 ? wait_ms > 0 : has_permits)
             argv[argc++] = words[i];
-    if ((o->given & OPTION_SHARED) != 0)
+    if (option_given(o, "shared"))
         argv[argc++] = "SHARED";
     if (again)
         argv[argc++] = "REENTRANT";
@@ -68,7 +82,7 @@ static int request_lock(const struct ctl *ctl, int64_t wait_ms, bool again, stru
  * --wait, a --timeout bounds the wait for the cluster. */
 static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bool again, struct resp_value **ret)
 {
-    bool is_impatient = (ctl->options->given & (OPTION_TIMEOUT | OPTION_WAIT)) == OPTION_TIMEOUT;
+    bool is_impatient = option_given(ctl->options, "timeout") && !option_given(ctl->options, "wait");
     struct outage outage = {.deadline_ms = is_impatient ? 0 : deadline_ms};
     uint64_t sessions_lost = client_sessions_lost(ctl->client);
     bool is_requeued;
@@ -110,8 +124,8 @@ static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value
  * again for the rest of the wait. */
 static enum ctl_exit acquire(const struct ctl *ctl, struct hold *h, unsigned ttl_ms)
 {
-    const struct options *o = ctl->options;
-    int64_t wait_ms = (o->given & OPTION_WAIT) != 0 ? o->wait_ms : LOCK_WAIT_MS_DEFAULT;
+    const struct command_line *o = ctl->options;
+    int64_t wait_ms = option_number(o, "wait", LOCK_WAIT_MS_DEFAULT);
     int64_t sent_ms = channel_now_ms(), deadline_ms = sent_ms + wait_ms;
     for (int round = 0; round < ROUNDS_MAX && stop_request_signal() == 0; round++) {
         struct resp_value *reply;
@@ -199,17 +213,17 @@ static int run_held(struct hold *h, struct client *asker, char **argv)
     return s.cause != STOP_NONE ? CTL_LOCK_LOST : status;
 }
 
-static bool check_limits(const struct options *o)
+static bool check_limits(const struct command_line *o)
 {
-
-    if ((o->given & OPTION_TTL) != 0 && (o->ttl_ms < LOCK_TTL_MS_MIN || o->ttl_ms > LOCK_TTL_MS_MAX))
-        ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", o->ttl_ms);
-    else if (o->wait_ms > LOCK_WAIT_MS_MAX)
-        ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", o->wait_ms,
+    int64_t ttl_ms = option_number(o, "ttl", LOCK_TTL_MS_DEFAULT), wait_ms = option_number(o, "wait", 0);
+    if (ttl_ms < LOCK_TTL_MS_MIN || ttl_ms > LOCK_TTL_MS_MAX)
+        ctl_say(CTL_USAGE, "--ttl of %" PRId64 " ms is out of range: expected 100ms to 1d", ttl_ms);
+    else if (wait_ms > LOCK_WAIT_MS_MAX)
+        ctl_say(CTL_USAGE, "--wait of %" PRId64 " ms is too long (limit: %d ms, about 24 days)", wait_ms,
                 LOCK_WAIT_MS_MAX);
-    else if ((o->given & OPTION_SHARED) != 0 && (o->given & OPTION_PERMITS) != 0)
+    else if (option_given(o, "shared") && option_given(o, "permits"))
         ctl_say(CTL_USAGE, "--shared and --permits cannot be used together");
-    else if ((o->given & OPTION_REASON) != 0)
+    else if (option_given(o, "reason"))
         ctl_say(CTL_USAGE, "--reason applies only to 'holdfast lock break'");
     else
         return true;
@@ -219,8 +233,8 @@ static bool check_limits(const struct options *o)
 /* argv: the name, and behind it the command. */
 static int run_under_lock(struct ctl *ctl)
 {
-    const struct options *o = ctl->options;
-    unsigned ttl_ms = (o->given & OPTION_TTL) != 0 ? (unsigned)o->ttl_ms : LOCK_TTL_MS_DEFAULT;
+    const struct command_line *o = ctl->options;
+    unsigned ttl_ms = (unsigned)option_number(o, "ttl", LOCK_TTL_MS_DEFAULT);
     struct hold h = {.name = ctl->argv[0], .ttl_ms = ttl_ms};
     enum ctl_exit ignored; /* Told on stderr. */
     int status = CTL_LOCK_FAILED;
@@ -282,7 +296,7 @@ static enum ctl_exit lock_info(struct ctl *ctl)
 static enum ctl_exit lock_break(struct ctl *ctl)
 {
     operator_sign(ctl->client);
-    const char *reason = ctl->options->reason;
+    const char *reason = option_text(ctl->options, "reason");
     const char *const argv[] = {"LOCK", "BREAK", ctl->argv[1], "REASON", reason};
     struct resp_value *reply;
     enum ctl_exit status = ctl_ask(ctl, true, reason != NULL ? 5 : 3, argv, NULL, &reply);
@@ -300,38 +314,17 @@ static enum ctl_exit lock_break(struct ctl *ctl)
     return status;
 }
 
-// clang-format off
-const struct ctl_verb lock_verbs[] = {
-    {"list", "[PATTERN]", 0, 1, lock_list, .help = {
-         .summary = "List the locks that are held",
-         .details = "PATTERN is a glob pattern for the names (default: all locks).",
-         .examples = "holdfast lock list 'deploy*'",
-         .exits = "0\tThe locks were listed, even if none is held."}},
-    {"info", "NAME", 1, 1, lock_info, .help = {
-         .summary = "Show the holders and waiters of a lock",
-         .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit.",
-         .examples = "holdfast lock info deploy",
-         .exits = "0\tThe lock is held.\n"
-                  "1\tThe lock is free."}},
-    {"break", "NAME [--reason TEXT]", 1, 1, lock_break, OPTION_REASON, .help = {
-         .summary = "Release a lock by force",
-         .details = "Removes all holders of the lock, and prints how many there were. A holder may keep working until "
-                    "it notices the loss, so protect shared resources with the fencing token.",
-         .examples = "holdfast lock break deploy --reason 'the build host is down'",
-         .exits = "0\tAt least one holder was removed.\n"
-                  "1\tThe lock was free."}},
-    {NULL},
-};
-// clang-format on
+extern const struct ctl_command lock_command;
 
 static bool is_verb(const char *word)
 {
-    return find_verb(lock_verbs, word) != NULL;
+    return find_verb(&lock_command, word) != NULL;
 }
 
-bool cmd_lock_has_begun(int argc, char **argv)
+/* In `lock NAME COMMAND -x`, the "--" is missing, and -x is not an option of ours. */
+static bool has_command_begun(int argc, char **argv)
 {
-    return argc == 3 && strcmp(argv[0], "lock") == 0 && !is_verb(argv[1]);
+    return argc == 3 && !is_verb(argv[1]);
 }
 
 static enum ctl_exit run_verb(struct ctl *ctl)
@@ -339,12 +332,12 @@ static enum ctl_exit run_verb(struct ctl *ctl)
     enum ctl_exit status = CTL_OK;
     ctl->client = ctl_open(ctl, 0, 0, &status);
     if (ctl->client != NULL)
-        status = ctl_run_verb(ctl, "lock", lock_verbs);
+        status = ctl_run_verb(ctl);
     client_close(ctl->client);
     return status;
 }
 
-enum ctl_exit cmd_lock(struct ctl *ctl)
+static enum ctl_exit cmd_lock(struct ctl *ctl)
 {
     if (is_verb(ctl->argv[0]) && (ctl->options->n_before < 0 || ctl->argc <= 2))
         return run_verb(ctl);
@@ -352,3 +345,71 @@ enum ctl_exit cmd_lock(struct ctl *ctl)
         return ctl_usage(ctl->command, NULL);
     return check_limits(ctl->options) ? (enum ctl_exit)run_under_lock(ctl) : CTL_USAGE;
 }
+
+// clang-format off
+static const struct ctl_verb list_verb = {
+    .name = "list", .usage = "[PATTERN]", .args_max = 1, .run = lock_list,
+    .help = {
+        .summary = "List the locks that are held",
+        .details = "PATTERN is a glob pattern for the names (default: all locks).",
+        .examples = "holdfast lock list 'deploy*'",
+        .exits = "0\tThe locks were listed, even if none is held."}};
+
+static const struct ctl_verb info_verb = {
+    .name = "info", .usage = "NAME", .args_min = 1, .args_max = 1, .run = lock_info,
+    .help = {
+        .summary = "Show the holders and waiters of a lock",
+        .details = "Times are in milliseconds. A 'left' of -1 means that the hold has no time limit.",
+        .examples = "holdfast lock info deploy",
+        .exits = "0\tThe lock is held.\n"
+                 "1\tThe lock is free."}};
+
+static const struct ctl_verb break_verb = {
+    .name = "break", .usage = "NAME [--reason TEXT]", .args_min = 1, .args_max = 1, .run = lock_break,
+    .options = OPTIONS({"reason", "TEXT", .help = "Record TEXT in the nodes' logs."}),
+    .help = {
+        .summary = "Release a lock by force",
+        .details = "Removes all holders of the lock, and prints how many there were. A holder may keep working "
+                   "until it notices the loss, so protect shared resources with the fencing token.",
+        .examples = "holdfast lock break deploy --reason 'the build host is down'",
+        .exits = "0\tAt least one holder was removed.\n"
+                 "1\tThe lock was free."}};
+
+const struct ctl_command lock_command = {
+    .name = "lock", .usage = "NAME [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_COORDINATION, .run = cmd_lock,
+    .args_min = 1, .args_max = INT_MAX, .is_local = true, .has_json = true, .ends_options = has_command_begun,
+    .verbs = VERBS(&list_verb, &info_verb, &break_verb),
+    .options = OPTIONS(
+        OPTION_TTL("Set the session's TTL, from 100ms to 1d (default: 10 s)."),
+        {"wait", "TIME", OPTION_DURATION_OR_ZERO,
+         .help = "Wait at most TIME for the lock, even while the cluster is unavailable; 0 means do not wait "
+                 "(default: 30 s)."},
+        {"shared", .help = "Acquire the lock in shared mode (default: exclusive)."},
+        {"permits", "N/M", .is_valid = are_permits, .expected = "N/M with N from 1 to M, such as 1/4",
+         .help = "Use the lock as a semaphore, and acquire N of its M permits."}),
+    .help = {
+        .summary = "Run a command under a lock, or inspect and break locks",
+        .details = "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. COMMAND "
+                   "receives the lock's name in HOLDFAST_LOCK and its fencing token in HOLDFAST_TOKEN. Signals are "
+                   "forwarded to COMMAND. If holdfast is terminated while it waits for the lock, it leaves the wait "
+                   "queue.\n"
+                   "The lock belongs to a session that holdfast renews in the background. If the session cannot be "
+                   "renewed, COMMAND receives SIGTERM, and then SIGKILL before the session's TTL expires. COMMAND "
+                   "therefore stops before another client can acquire the lock. If the lock is broken, COMMAND "
+                   "receives SIGTERM, and SIGKILL after a quarter of the TTL (at most 2 s).\n"
+                   "When the lock is lost, or holdfast is terminated or killed, all descendants of COMMAND are "
+                   "stopped too, even those in another process group or session. This does not include processes "
+                   "that run as another user or that a service such as at, Docker or systemd started for COMMAND. "
+                   "If COMMAND exits by itself, its background processes keep running without the lock. A command "
+                   "that is suspended with Ctrl-Z keeps the lock.",
+        .omits_output = true,
+        .examples = "holdfast lock deploy -- sh -c 'echo \"fencing token: $HOLDFAST_TOKEN\"'\n"
+                    "holdfast lock builders --permits 1/4 --wait 5m -- uname -n",
+        .exits = "N\tCOMMAND exited with status N.\n"
+                 "121\tThe lock was not acquired within --wait. COMMAND did not run.\n"
+                 "122\tThe lock was lost, and COMMAND was stopped.\n"
+                 "123\tThe cluster is unavailable or rejected the request. COMMAND did not run.\n"
+                 "126\tCOMMAND could not be executed.\n"
+                 "127\tCOMMAND was not found.\n"
+                 "128+N\tCOMMAND was terminated by signal N."}};
+// clang-format on

@@ -45,23 +45,32 @@ static enum ctl_exit session_close(struct ctl *ctl)
 }
 
 // clang-format off
-const struct ctl_verb session_verbs[] = {
-    {"list", "", 0, 0, session_list, .help = {
-         .summary = "List all sessions",
-         .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds.",
-         .examples = "holdfast session list"}},
-    {"info", "ID", 1, 1, session_info, .help = {
-         .summary = "Show a session and what it owns",
-         .details = "'holdfast session list' and 'holdfast lock info' show session IDs. Times are in milliseconds.",
-         .examples = "holdfast session info 42"}},
-    {"close", "ID", 1, 1, session_close, .help = {
-         .summary = "Close a session, release its locks and delete its keys",
-         .examples = "holdfast session close 42"}},
-    {NULL},
-};
-// clang-format on
+static const struct ctl_verb list_verb = {
+    .name = "list", .usage = "", .run = session_list,
+    .help = {
+        .summary = "List all sessions",
+        .details = "The columns 'ttl', 'left' (the time until the session expires) and 'age' are in milliseconds.",
+        .examples = "holdfast session list"}};
 
-enum ctl_exit cmd_session(struct ctl *ctl)
-{
-    return ctl_run_verb(ctl, "session", session_verbs);
-}
+static const struct ctl_verb info_verb = {
+    .name = "info", .usage = "ID", .args_min = 1, .args_max = 1, .run = session_info,
+    .help = {
+        .summary = "Show a session and what it owns",
+        .details = "'holdfast session list' and 'holdfast lock info' show session IDs. Times are in milliseconds.",
+        .examples = "holdfast session info 42"}};
+
+static const struct ctl_verb close_verb = {
+    .name = "close", .usage = "ID", .args_min = 1, .args_max = 1, .run = session_close,
+    .help = {
+        .summary = "Close a session, release its locks and delete its keys",
+        .examples = "holdfast session close 42"}};
+
+const struct ctl_command session_command = {
+    .name = "session", .group = GROUP_COORDINATION, .run = ctl_run_verb, .args_min = 1, .args_max = 2,
+    .has_json = true,
+    .verbs = VERBS(&list_verb, &info_verb, &close_verb),
+    .help = {
+        .summary = "List, inspect and close client sessions",
+        .exits = "0\tSuccess.\n"
+                 "5\tThe cluster rejected the request, for example because the session does not exist."}};
+// clang-format on

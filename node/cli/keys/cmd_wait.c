@@ -58,10 +58,10 @@ static enum ctl_exit wait_long(const struct ctl *ctl, int64_t wait_ms)
     return status;
 }
 
-enum ctl_exit cmd_wait(struct ctl *ctl)
+static enum ctl_exit cmd_wait(struct ctl *ctl)
 {
-    struct options own = *ctl->options;
-    int64_t wait_ms = (own.given & OPTION_TIMEOUT) != 0 ? own.timeout_ms : WAIT_MS_DEFAULT;
+    struct command_line own = *ctl->options;
+    int64_t wait_ms = option_number(&own, "timeout", WAIT_MS_DEFAULT);
     if (own.timeout_ms > CLIENT_TIMEOUT_MS_DEFAULT)
         own.timeout_ms = CLIENT_TIMEOUT_MS_DEFAULT; /* A silent node is given up long before a long wait is over. */
     struct ctl asking = *ctl;
@@ -74,3 +74,18 @@ enum ctl_exit cmd_wait(struct ctl *ctl)
     client_close(asking.client);
     return status;
 }
+
+// clang-format off
+const struct ctl_command wait_command = {
+    .name = "wait", .usage = "KEY VALUE", .group = GROUP_COORDINATION, .run = cmd_wait, .args_min = 2, .args_max = 2,
+    .is_local = true,
+    .options = OPTIONS(OPTION_DATABASE),
+    .help = {
+        .summary = "Wait until a key has a value",
+        .details = "The command blocks on the server and does not poll. It may miss a value that the key holds only "
+                   "briefly.",
+        .timeout = "Wait at most TIME for the value (default: 30 s).",
+        .examples = "holdfast wait greeting hello --timeout 5m",
+        .exits = "0\tKEY has the value VALUE.\n"
+                 "1\tThe timeout expired."}};
+// clang-format on

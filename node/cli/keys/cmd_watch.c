@@ -161,15 +161,15 @@ static enum ctl_exit look(const struct ctl *ctl, struct outage *outage)
     return status;
 }
 
-enum ctl_exit cmd_watch(struct ctl *ctl)
+static enum ctl_exit cmd_watch(struct ctl *ctl)
 {
-    const struct options *o = ctl->options;
-    int64_t from = (o->given & OPTION_FROM) != 0 ? o->from : 0;
-    struct outage outage = {(o->given & OPTION_TIMEOUT) != 0 ? channel_now_ms() + o->timeout_ms : INT64_MAX};
+    const struct command_line *o = ctl->options;
+    int64_t from = option_number(o, "from", 0);
+    struct outage outage = {option_given(o, "timeout") ? channel_now_ms() + o->timeout_ms : INT64_MAX};
     int64_t left_ms;
     unsigned wait_ms = 0;
     uint64_t replacements = UINT64_MAX;
-    bool lists = (o->given & OPTION_INITIAL) != 0;
+    bool lists = option_given(o, "initial");
     if (lists && from != 0)
         return ctl_say(CTL_USAGE, "--initial and --from cannot be combined");
     if (ctl->timeout_ms > CLIENT_TIMEOUT_MS_DEFAULT) /* --timeout limits the watch, not each request. */
@@ -186,3 +186,27 @@ enum ctl_exit cmd_watch(struct ctl *ctl)
     } while (status == CTL_OK && left_ms > 0);
     return status;
 }
+
+// clang-format off
+const struct ctl_command watch_command = {
+    .name = "watch", .usage = "PREFIX", .group = GROUP_COORDINATION, .run = cmd_watch, .args_min = 1, .args_max = 1,
+    .has_json = true,
+    .options = OPTIONS(
+        {"from", "REVISION", OPTION_INTEGER, 1, INT64_MAX, .expected = "a revision, which is a positive integer",
+         .help = "Start at REVISION (default: the next change)."},
+        {"initial", .help = "First print the existing keys, and then every change since that listing."},
+        OPTION_DATABASE),
+    .help = {
+        .summary = "Print changes to the keys with a prefix as they happen",
+        .details = "Prints one line for each change: the revision, the event and the key. An empty PREFIX selects "
+                   "all keys. To resume an earlier watch, set --from to the last printed revision plus one. With "
+                   "--initial, each key first appears with the event 'existing', in order. A line with the event "
+                   "'listed' and an empty key ends that listing; resume only a watch that has printed it. The "
+                   "command keeps waiting while the cluster is unavailable.",
+        .timeout = "Exit after TIME (default: run until interrupted).",
+        .examples = "holdfast watch config --timeout 1s\n"
+                    "holdfast watch config --initial --timeout 1s",
+        .exits = "0\tThe timeout expired.\n"
+                 "5\tThe history no longer includes the revision, the cluster has not reached the revision, or the "
+                 "cluster was replaced. Read the keys again and start a new watch."}};
+// clang-format on

@@ -61,10 +61,11 @@ static enum ctl_exit doom(const struct ctl *ctl, void *ctx, const struct resp_va
 
 static enum ctl_exit count(const struct ctl *ctl, struct doomed *d)
 {
+    const char *prefix = option_text(ctl->options, "prefix"), *match = option_text(ctl->options, "match");
     struct resp_buf pattern = {0};
-    if (ctl->options->match != NULL)
-        return ctl->options->match[0] == '\0' ? CTL_OK : scan_keys(ctl, ctl->options->match, doom, d);
-    for (const char *c = ctl->options->prefix; *c != '\0'; c++)
+    if (match != NULL)
+        return match[0] == '\0' ? CTL_OK : scan_keys(ctl, match, doom, d);
+    for (const char *c = prefix; *c != '\0'; c++)
         resp_raw(&pattern, (const char[]){'\\', *c}, 2);
     resp_raw(&pattern, "*", sizeof "*");
     enum ctl_exit status = pattern.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : scan_keys(ctl, pattern.base, doom, d);
@@ -94,11 +95,12 @@ static enum ctl_exit delete_some(const struct ctl *ctl, struct doomed *d)
 }
 
 /* In a script, all keys are likelier to be an empty variable than to be meant. */
-static enum ctl_exit confirm(const struct options *o)
+static enum ctl_exit confirm(const struct command_line *o)
 {
-    bool is_all = o->prefix != NULL ? o->prefix[0] == '\0' : o->match[strspn(o->match, "*?")] == '\0';
+    const char *prefix = option_text(o, "prefix"), *match = option_text(o, "match");
+    bool is_all = prefix != NULL ? prefix[0] == '\0' : match[strspn(match, "*?")] == '\0';
     bool asks = isatty(STDIN_FILENO);
-    if ((o->given & OPTION_YES) != 0 || (asks ? operator_agrees("Delete these keys?") : !is_all))
+    if (option_given(o, "yes") || (asks ? operator_agrees("Delete these keys?") : !is_all))
         return CTL_OK;
     fprintf(stderr, "holdfast: nothing was deleted%s\n",
             asks ? "" : ": the selection may include every key; use --yes to confirm");
@@ -107,13 +109,14 @@ static enum ctl_exit confirm(const struct options *o)
 
 static enum ctl_exit delete_counted(const struct ctl *ctl, struct doomed *d)
 {
-    const struct options *o = ctl->options;
-    const char *text = o->prefix != NULL ? o->prefix : o->match;
-    bool deletes = d->n > 0 && (o->given & OPTION_DRY_RUN) == 0;
-    fprintf(stderr, "keys that %s '%s': %" PRId64 "\n", o->prefix != NULL ? "start with" : "match", text, d->n);
+    const struct command_line *o = ctl->options;
+    const char *prefix = option_text(o, "prefix"), *match = option_text(o, "match");
+    const char *text = prefix != NULL ? prefix : match;
+    bool deletes = d->n > 0 && !option_given(o, "dry-run");
+    fprintf(stderr, "keys that %s '%s': %" PRId64 "\n", prefix != NULL ? "start with" : "match", text, d->n);
     enum ctl_exit status = deletes ? confirm(o) : CTL_OK;
     if (deletes && status == CTL_OK)
-        operator_audit(ctl->client, o->prefix != NULL ? "del --prefix" : "del --match", text);
+        operator_audit(ctl->client, prefix != NULL ? "del --prefix" : "del --match", text);
     while (deletes && status == CTL_OK && d->at < d->keys.len)
         status = delete_some(ctl, d);
     if (status == CTL_OK && o->json)

@@ -168,13 +168,13 @@ static enum ctl_exit run_guarded(struct supervision *s, const char *path, char *
     return run(s, path, argv);
 }
 
-enum ctl_exit cmd_supervise(struct ctl *ctl)
+static enum ctl_exit cmd_supervise(struct ctl *ctl)
 {
-    const struct options *o = ctl->options;
+    const struct command_line *o = ctl->options;
     const char *path = ctl->argv[2];
     char *end;
     long pid = strtol(ctl->argv[1], &end, 10);
-    struct supervision s = {.grace_ms = o->grace_ms != 0 ? o->grace_ms : deadline_default_grace_ms(INT64_MAX)};
+    struct supervision s = {.grace_ms = option_number(o, "grace", deadline_default_grace_ms(INT64_MAX))};
     if (strcmp(ctl->argv[0], PROTOCOL) != 0)
         return ctl_say(CTL_USAGE,
                        "version %s speaks supervise protocol %s, not '%s'; install the Lua module and the program from "
@@ -194,3 +194,22 @@ enum ctl_exit cmd_supervise(struct ctl *ctl)
     host_close(&s.host);
     return status;
 }
+
+// clang-format off
+const struct ctl_command supervise_command = {
+    .name = "supervise", .usage = "PROTOCOL PID DIR [OPTION...] -- COMMAND [ARGUMENT...]", .group = GROUP_OTHER,
+    .run = cmd_supervise, .args_min = 4, .args_max = INT_MAX, .is_local = true,
+    .options = OPTIONS(
+        {"grace", "TIME", OPTION_DURATION, .help = "Wait at most TIME between SIGTERM and SIGKILL (default: 2 s)."}),
+    .help = {
+        .summary = "Run a command for the Lua module, until a deadline",
+        .details = "The Lua module runs this command by itself, for the 'execute' function of a lock, a job or a "
+                   "workflow step. Process PID keeps writing to a file in DIR how long its hold is certain to last. "
+                   "COMMAND and its descendants are stopped before that time, or when process PID exits. The "
+                   "results are written to DIR. PROTOCOL is the version of the format of these files.",
+        .is_offline = true,
+        .examples = "mkdir run; holdfast supervise 1 $$ run -- true; cat run/result",
+        .exits = "0\tCOMMAND has ended or was not started, and the results were written.\n"
+                 "2\tThis program does not speak PROTOCOL.\n"
+                 "8\tProcess PID or DIR does not exist."}};
+// clang-format on

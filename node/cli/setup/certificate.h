@@ -25,3 +25,10 @@ bool certificate_load_authority(struct certificate *c, const char *stem);
  * keeps its owner, group and mode, and a symbolic link is followed. */
 bool certificate_store(const struct certificate *c, const char *stem);
 void certificate_release(struct certificate *c);
+
+#define CERTIFICATE_DAYS_MAX 36500
+// clang-format off
+#define OPTION_DAYS \
+    {"days", "N", OPTION_INTEGER, 1, CERTIFICATE_DAYS_MAX, \
+     .help = "Make the certificate valid for N days, but not longer than its CA (default: 730)."}
+// clang-format on

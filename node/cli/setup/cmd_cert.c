@@ -39,9 +39,7 @@ static enum ctl_exit make(const struct ctl *ctl, const char *file, struct certif
     struct certificate c = {0};
     char stem[PATH_MAX];
     snprintf(stem, sizeof stem, "%s/%s", ctl->argv[1], file);
-    wish.days = ctl->options->days != 0 ? (int)ctl->options->days
-                : by != NULL            ? CERTIFICATE_DAYS
-                                        : CERTIFICATE_AUTHORITY_DAYS;
+    wish.days = (int)option_number(ctl->options, "days", by != NULL ? CERTIFICATE_DAYS : CERTIFICATE_AUTHORITY_DAYS);
     enum ctl_exit status = !certificate_make(&c, &wish, by) ? CTL_INPUT
                            : certificate_store(&c, stem)    ? CTL_OK
                                                             : CTL_OUTPUT;
@@ -123,33 +121,57 @@ static enum ctl_exit run_user(struct ctl *ctl)
     return issue(ctl, file, (struct certificate_wish){.name = name, .purposes = "clientAuth"});
 }
 
-// clang-format off
-const struct ctl_verb cert_verbs[] = {
-    {"authority", "DIR", 1, 1, run_authority, OPTION_DAYS, .help = {
-         .summary = "Create a CA",
-         .details = "Writes ca.crt and ca.key. Distribute ca.crt to all nodes and clients, and keep ca.key private. An "
-                    "existing CA is never overwritten.",
-         .notes = {{OPTION_DAYS, "Make the CA valid for N days (default: 3650)."}},
-         .examples = "holdfast cert authority certs"}},
-    {"node", "DIR ID HOST...", 3, INT_MAX, run_node, OPTION_DAYS, .help = {
-         .summary = "Issue a certificate for a node",
-         .details = "Writes node-ID.crt and node-ID.key, signed by the CA in DIR. List every host name and IP address "
-                    "that clients use for the node (at most 32). Files that are replaced keep their owner, group and "
-                    "mode.",
-         .examples = "holdfast cert node certs 1 n1.example.com 192.0.2.1"}},
-    {"user", "DIR NAME", 2, 2, run_user, OPTION_DAYS, .help = {
-         .summary = "Issue a client certificate for a user",
-         .details = "Writes user-NAME.crt and user-NAME.key, signed by the CA in DIR. Clients need a certificate when "
-                    "the nodes have the setting tls_client_certs.",
-         .examples = "holdfast cert user certs alice --days 90"}},
-    {NULL},
-};
-// clang-format on
-
-enum ctl_exit cmd_cert(struct ctl *ctl)
+static enum ctl_exit cmd_cert(struct ctl *ctl)
 {
     if (ctl->argc > 1 && (ctl->argv[1][0] == '\0' || strlen(ctl->argv[1]) > FOLDER_BYTES_MAX))
         return ctl_say(CTL_USAGE, "the directory path is %zu bytes long: expected 1 to %d bytes", strlen(ctl->argv[1]),
                        FOLDER_BYTES_MAX);
-    return ctl_run_verb(ctl, "cert", cert_verbs);
+    return ctl_run_verb(ctl);
 }
+
+// clang-format off
+static const struct ctl_verb authority_verb = {
+    .name = "authority", .usage = "DIR", .args_min = 1, .args_max = 1, .run = run_authority,
+    .options = OPTIONS(
+        {"days", "N", OPTION_INTEGER, 1, CERTIFICATE_DAYS_MAX,
+         .help = "Make the CA valid for N days (default: 3650)."}),
+    .help = {
+        .summary = "Create a CA",
+        .details = "Writes ca.crt and ca.key. Distribute ca.crt to all nodes and clients, and keep ca.key private. "
+                   "An existing CA is never overwritten.",
+        .examples = "holdfast cert authority certs"}};
+
+static const struct ctl_verb node_verb = {
+    .name = "node", .usage = "DIR ID HOST...", .args_min = 3, .args_max = INT_MAX, .run = run_node,
+    .options = OPTIONS(OPTION_DAYS),
+    .help = {
+        .summary = "Issue a certificate for a node",
+        .details = "Writes node-ID.crt and node-ID.key, signed by the CA in DIR. List every host name and IP "
+                   "address that clients use for the node (at most 32). Files that are replaced keep their owner, "
+                   "group and mode.",
+        .examples = "holdfast cert node certs 1 n1.example.com 192.0.2.1"}};
+
+static const struct ctl_verb user_verb = {
+    .name = "user", .usage = "DIR NAME", .args_min = 2, .args_max = 2, .run = run_user,
+    .options = OPTIONS(OPTION_DAYS),
+    .help = {
+        .summary = "Issue a client certificate for a user",
+        .details = "Writes user-NAME.crt and user-NAME.key, signed by the CA in DIR. Clients need a certificate "
+                   "when the nodes have the setting tls_client_certs.",
+        .examples = "holdfast cert user certs alice --days 90"}};
+
+const struct ctl_command cert_command = {
+    .name = "cert", .group = GROUP_ADMINISTRATION, .run = cmd_cert, .args_min = 1, .args_max = INT_MAX,
+    .is_local = true,
+    .verbs = VERBS(&authority_verb, &node_verb, &user_verb),
+    .help = {
+        .summary = "Create a CA and TLS certificates for nodes and users",
+        .details = "All files are stored in the directory DIR. To renew a node's or a user's certificate, run the "
+                   "same command again.\n"
+                   "To use TLS with any holdfast command, set HOLDFAST_CA to the path of ca.crt. To present a "
+                   "client certificate, also set HOLDFAST_CERT and HOLDFAST_KEY.",
+        .is_offline = true,
+        .exits = "0\tThe certificate and its key were written.\n"
+                 "7\tA file could not be written.\n"
+                 "8\tThe CA is missing, invalid or expired, or 'cert authority' found an existing CA."}};
+// clang-format on

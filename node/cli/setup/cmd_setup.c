@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define DAY_S 86400
+#define SETUP_TIMEOUT_MS 60000 /* A node that joins must copy the data. */
 
 /* ---- Certificates and bundles ---- */
 
@@ -33,7 +34,7 @@ static enum ctl_exit make_authority(const struct inventory *v)
 
 static int certificate_days(const struct ctl *ctl)
 {
-    return ctl->options->days != 0 ? (int)ctl->options->days : CERTIFICATE_DAYS;
+    return (int)option_number(ctl->options, "days", CERTIFICATE_DAYS);
 }
 
 /* No certificate outlives its CA, so a renewal may gain little or no time. */
@@ -304,7 +305,7 @@ static enum ctl_exit open_service(const struct ctl *ctl, struct layout *l, struc
     int64_t instance = 0;
     if (ctl->argc > 1 && !options_integer(ctl->argv[1], 1, UINT16_MAX, &instance))
         return ctl_say(CTL_USAGE, "invalid instance '%s': expected a port, such as 7402", ctl->argv[1]);
-    enum ctl_exit status = layout_for_node(l, ctl->options->into, (unsigned)instance);
+    enum ctl_exit status = layout_for_node(l, option_text(ctl->options, "into"), (unsigned)instance);
     if (status != CTL_OK)
         return status;
     if (!file_exists(l->receipt.text))
@@ -383,78 +384,132 @@ static enum ctl_exit run_start(struct ctl *ctl)
 #define WAIT_NOTE "Wait at most TIME for the cluster and for the node (default: 60 s)."
 #define INSTANCE_HELP "On a machine with several nodes, PORT selects the node by the port that it was installed with."
 
-// clang-format off
-const struct ctl_verb setup_verbs[] = {
-    {"create", "DIR HOST...", 2, INT_MAX, run_create, OPTION_DAYS, .help = {
-         .summary = "Create the CA, the password and the bundles of a new cluster",
-         .details = "Writes HOST.bundle for each machine, and client.bundle for worker hosts. If DIR already has "
-                    "ca.crt and ca.key, that CA is used. A cluster's directory is never overwritten.",
-         .is_offline = true,
-         .examples = "holdfast setup create cluster n1 n2 n3\n"
-                     "holdfast setup create lab 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379"}},
-    {"install", "BUNDLE", 1, 1, run_install, OPTION_INTO | OPTION_FORCE, .help = {
-         .summary = "Install a bundle on this machine, and start its node",
-         .details = "If BUNDLE is '-', it is read from standard input. A node's bundle needs root. Without root, "
-                    "client.bundle installs the profile for the current user.\n"
-                    "The command waits until the node serves clients, unless too few nodes are running for a quorum. "
-                    "A node that joins logs in with the bundle's password, or as HOLDFAST_USER with "
-                    "HOLDFAST_PASSWORD_FILE. Installing a bundle again is harmless.",
-         .notes = {{OPTION_INTO, "Put all files and the data into DIR, and run the node as the current user, without "
-                                 "systemd."},
-                   {OPTION_FORCE, "Move other data and conflicting files aside, and accept an address that is not on "
-                                  "this machine."},
-                   {OPTION_TIMEOUT, WAIT_NOTE}},
-         .examples = "holdfast setup install cluster/client.bundle --into profile"}},
-    {"add", "DIR HOST", 2, 2, run_add, OPTION_DAYS, .help = {
-         .summary = "Make the bundle of an additional machine",
-         .details = "The node joins when you install the bundle. Install several new bundles in the order in which you "
-                    "made them.",
-         .is_offline = true,
-         .examples = "holdfast setup add cluster n4"}},
-    {"replace", "DIR HOST [NEW-HOST]", 2, 3, run_replace, OPTION_DAYS, .help = {
-         .summary = "Make the bundle of a new node that replaces another",
-         .details = "The new node has a new ID, and runs on NEW-HOST (default: HOST). The cluster removes the old node "
-                    "when you install the bundle.",
-         .is_offline = true,
-         .examples = "holdfast setup replace cluster n3\n"
-                     "holdfast setup replace cluster n2 n5"}},
-    {"move", "DIR HOST NEW-HOST", 3, 3, run_move, OPTION_DAYS, .help = {
-         .summary = "Make a bundle that gives a node a new address",
-         .details = "The node keeps its ID and its data. After installing the bundle, run 'holdfast member relocate'.",
-         .is_offline = true,
-         .examples = "holdfast setup move cluster n1 m1"}},
-    {"remove", "DIR HOST", 2, 2, run_remove, 0, .help = {
-         .summary = "Remove a machine from the directory and from client.bundle",
-         .details = "To remove the node from the cluster itself, use 'holdfast member remove'.",
-         .is_offline = true,
-         .examples = "holdfast setup remove cluster n4"}},
-    {"renew", "DIR", 1, 1, run_renew, OPTION_DAYS, .help = {
-         .summary = "Make bundles with new certificates for all machines",
-         .is_offline = true,
-         .examples = "holdfast setup renew cluster"}},
-    {"start", "[PORT]", 0, 1, run_start, OPTION_INTO, .help = {
-         .summary = "Start this machine's node, with or without systemd",
-         .details = INSTANCE_HELP,
-         .notes = {{OPTION_INTO, INTO_NOTE}, {OPTION_TIMEOUT, WAIT_NOTE}},
-         .examples = "holdfast setup start --into node"}},
-    {"stop", "[PORT]", 0, 1, run_stop, OPTION_INTO, .help = {
-         .summary = "Stop this machine's node",
-         .details = INSTANCE_HELP,
-         .notes = {{OPTION_INTO, INTO_NOTE}},
-         .is_offline = true,
-         .examples = "holdfast setup stop --into node"}},
-    {"restart", "[PORT]", 0, 1, run_start, OPTION_INTO, .help = {
-         .summary = "Stop this machine's node, and start it again",
-         .details = INSTANCE_HELP,
-         .notes = {{OPTION_INTO, INTO_NOTE}, {OPTION_TIMEOUT, WAIT_NOTE}},
-         .examples = "holdfast setup restart 7402 --into nodes"}},
-    {NULL},
-};
-// clang-format on
-
-enum ctl_exit cmd_setup(struct ctl *ctl)
+static enum ctl_exit cmd_setup(struct ctl *ctl)
 {
-    if ((ctl->options->given & OPTION_NODES) != 0)
+    if (option_given(ctl->options, "nodes"))
         return ctl_say(CTL_USAGE, "'setup' does not accept --nodes; see 'holdfast help setup'");
-    return ctl_run_verb(ctl, "setup", setup_verbs);
+    return ctl_run_verb(ctl);
 }
+
+// clang-format off
+static const struct ctl_verb create_verb = {
+    .name = "create", .usage = "DIR HOST...", .args_min = 2, .args_max = INT_MAX, .run = run_create,
+    .options = OPTIONS(OPTION_DAYS),
+    .help = {
+        .summary = "Create the CA, the password and the bundles of a new cluster",
+        .details = "Writes HOST.bundle for each machine, and client.bundle for worker hosts. If DIR already has "
+                   "ca.crt and ca.key, that CA is used. A cluster's directory is never overwritten.",
+        .is_offline = true,
+        .examples = "holdfast setup create cluster n1 n2 n3\n"
+                    "holdfast setup create lab 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379"}};
+
+static const struct ctl_verb install_verb = {
+    .name = "install", .usage = "BUNDLE", .args_min = 1, .args_max = 1, .run = run_install,
+    .options = OPTIONS(
+        {"into", "DIR",
+         .help = "Put all files and the data into DIR, and run the node as the current user, without systemd."},
+        {"force",
+         .help = "Move other data and conflicting files aside, and accept an address that is not on this machine."}),
+    .help = {
+        .summary = "Install a bundle on this machine, and start its node",
+        .details = "If BUNDLE is '-', it is read from standard input. A node's bundle needs root. Without root, "
+                   "client.bundle installs the profile for the current user.\n"
+                   "The command waits until the node serves clients, unless too few nodes are running for a quorum. "
+                   "A node that joins logs in with the bundle's password, or as HOLDFAST_USER with "
+                   "HOLDFAST_PASSWORD_FILE. Installing a bundle again is harmless.",
+        .timeout = WAIT_NOTE,
+        .examples = "holdfast setup install cluster/client.bundle --into profile"}};
+
+static const struct ctl_verb add_verb = {
+    .name = "add", .usage = "DIR HOST", .args_min = 2, .args_max = 2, .run = run_add,
+    .options = OPTIONS(OPTION_DAYS),
+    .help = {
+        .summary = "Make the bundle of an additional machine",
+        .details = "The node joins when you install the bundle. Install several new bundles in the order in which "
+                   "you made them.",
+        .is_offline = true,
+        .examples = "holdfast setup add cluster n4"}};
+
+static const struct ctl_verb replace_verb = {
+    .name = "replace", .usage = "DIR HOST [NEW-HOST]", .args_min = 2, .args_max = 3, .run = run_replace,
+    .options = OPTIONS(OPTION_DAYS),
+    .help = {
+        .summary = "Make the bundle of a new node that replaces another",
+        .details = "The new node has a new ID, and runs on NEW-HOST (default: HOST). The cluster removes the old "
+                   "node when you install the bundle.",
+        .is_offline = true,
+        .examples = "holdfast setup replace cluster n3\n"
+                    "holdfast setup replace cluster n2 n5"}};
+
+static const struct ctl_verb move_verb = {
+    .name = "move", .usage = "DIR HOST NEW-HOST", .args_min = 3, .args_max = 3, .run = run_move,
+    .options = OPTIONS(OPTION_DAYS),
+    .help = {
+        .summary = "Make a bundle that gives a node a new address",
+        .details = "The node keeps its ID and its data. After installing the bundle, run 'holdfast member relocate'.",
+        .is_offline = true,
+        .examples = "holdfast setup move cluster n1 m1"}};
+
+static const struct ctl_verb remove_verb = {
+    .name = "remove", .usage = "DIR HOST", .args_min = 2, .args_max = 2, .run = run_remove,
+    .help = {
+        .summary = "Remove a machine from the directory and from client.bundle",
+        .details = "To remove the node from the cluster itself, use 'holdfast member remove'.",
+        .is_offline = true,
+        .examples = "holdfast setup remove cluster n4"}};
+
+static const struct ctl_verb renew_verb = {
+    .name = "renew", .usage = "DIR", .args_min = 1, .args_max = 1, .run = run_renew,
+    .options = OPTIONS(OPTION_DAYS),
+    .help = {
+        .summary = "Make bundles with new certificates for all machines",
+        .is_offline = true,
+        .examples = "holdfast setup renew cluster"}};
+
+static const struct ctl_verb start_verb = {
+    .name = "start", .usage = "[PORT]", .args_max = 1, .run = run_start,
+    .options = OPTIONS({"into", "DIR", .help = INTO_NOTE}),
+    .help = {
+        .summary = "Start this machine's node, with or without systemd",
+        .details = INSTANCE_HELP,
+        .timeout = WAIT_NOTE,
+        .examples = "holdfast setup start --into node"}};
+
+static const struct ctl_verb stop_verb = {
+    .name = "stop", .usage = "[PORT]", .args_max = 1, .run = run_stop,
+    .options = OPTIONS({"into", "DIR", .help = INTO_NOTE}),
+    .help = {
+        .summary = "Stop this machine's node",
+        .details = INSTANCE_HELP,
+        .is_offline = true,
+        .examples = "holdfast setup stop --into node"}};
+
+static const struct ctl_verb restart_verb = {
+    .name = "restart", .usage = "[PORT]", .args_max = 1, .run = run_start,
+    .options = OPTIONS({"into", "DIR", .help = INTO_NOTE}),
+    .help = {
+        .summary = "Stop this machine's node, and start it again",
+        .details = INSTANCE_HELP,
+        .timeout = WAIT_NOTE,
+        .examples = "holdfast setup restart 7402 --into nodes"}};
+
+const struct ctl_command setup_command = {
+    .name = "setup", .group = GROUP_ADMINISTRATION, .run = cmd_setup, .args_min = 1, .args_max = INT_MAX,
+    .timeout_ms = SETUP_TIMEOUT_MS, .is_local = true,
+    .verbs = VERBS(&create_verb, &install_verb, &add_verb, &replace_verb, &move_verb, &remove_verb, &renew_verb,
+                   &start_verb, &stop_verb, &restart_verb),
+    .help = {
+        .summary = "Set up the machines of a cluster with TLS and a password",
+        .details = "'create' makes the directory DIR, with one bundle for each machine. 'install' installs a bundle "
+                   "on its machine. Later changes to DIR make new bundles, and never contact the cluster. See "
+                   "docs/operating/setup.md.\n"
+                   "HOST is a host name or an IP address, optionally with a port (default: 7401). The node also "
+                   "uses that port plus 100 for its peers, and that port plus 200 for the web UI.",
+        .exits = "0\tThe command succeeded. A node may still be waiting for a quorum.\n"
+                 "1\tThe node exited after it was started.\n"
+                 "3\tThe node could not join, because the cluster is unavailable.\n"
+                 "5\tThe cluster rejected the node or the login.\n"
+                 "7\tA file could not be written, or the node could not be started.\n"
+                 "8\tThe directory or the bundle is unusable, or does not fit this machine.\n"
+                 "9\tThe node was not ready within --timeout. It keeps running."}};
+// clang-format on

@@ -43,10 +43,10 @@ struct install {
 enum ctl_exit install_client(const struct ctl *ctl, const struct bundle *b)
 {
     struct layout l;
-    enum ctl_exit status = layout_for_client(&l, ctl->options->into);
+    enum ctl_exit status = layout_for_client(&l, option_text(ctl->options, "into"));
     if (status == CTL_OK)
         status = layout_open(&l);
-    if (status == CTL_OK && (ctl->options->given & OPTION_FORCE) == 0)
+    if (status == CTL_OK && !option_given(ctl->options, "force"))
         status = client_files_check(&l, b);
     if (status == CTL_OK)
         status = client_files_install(&l, b);
@@ -59,7 +59,7 @@ enum ctl_exit install_client(const struct ctl *ctl, const struct bundle *b)
     else if (l.is_system)
         puts("Only root can use it. For another user, install the bundle as that user.");
     printf("Next: %sholdfast status\n",
-           l.is_system || ctl->options->into != NULL ? layout_command_prefix(&l).text : "");
+           l.is_system || option_given(ctl->options, "into") ? layout_command_prefix(&l).text : "");
     return CTL_OK;
 }
 
@@ -282,8 +282,8 @@ static enum ctl_exit start(const struct install *in)
 
 enum ctl_exit install_node(const struct ctl *ctl, const struct bundle *b)
 {
-    struct install in = {.ctl = ctl, .bundle = b, .is_forced = (ctl->options->given & OPTION_FORCE) != 0};
-    enum ctl_exit status = layout_for_node(&in.layout, ctl->options->into, b->node->instance);
+    struct install in = {.ctl = ctl, .bundle = b, .is_forced = option_given(ctl->options, "force")};
+    enum ctl_exit status = layout_for_node(&in.layout, option_text(ctl->options, "into"), b->node->instance);
     if (status == CTL_OK)
         status = layout_open(&in.layout);
     if (status != CTL_OK)
