@@ -155,7 +155,7 @@ module(node/cli/jobs store/codec node/resp node/client node/server/commands node
 module(node/cli/keys store/codec node/resp node/client node/cli/import node/cli/base node/cli/process node/cli/cluster)
 
 # `main()` of `holdfast`: dispatch, help, completion
-module(node/cli node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup
+module(node/cli node/settings node/client node/cli/bridge node/cli/base node/cli/process node/cli/cluster node/cli/setup
   node/cli/backup node/cli/jobs node/cli/keys)
 
 # `state.core`, the C part of the Lua client

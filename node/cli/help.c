@@ -1,13 +1,10 @@
 /* help.c - prints the help pages from the tables of commands and options, wrapped to 80 columns. */
 #include "node/cli/help.h"
+#include "node/settings/help_format.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-#define WIDTH 80
-#define TERM_COLUMN 2
-#define TERM_GAP 2
 #define EXIT_COLUMN 9 /* Where the description starts, in each kind of list. */
 #define COMMAND_COLUMN 14
 #define DETAIL_COLUMN 18
@@ -53,49 +50,16 @@ static const char exit_statuses[] =
 
 /* ---- Layout ---- */
 
-/* A number stays on the same line as its unit, as in "10 s". */
-static int word_length(const char *text)
-{
-    size_t len = strcspn(text, " \n");
-    if (len > 0 && isdigit((unsigned char)text[len - 1]) && strncmp(text + len, " s)", 3) == 0)
-        len += 1 + strcspn(text + len + 1, " \n");
-    return (int)len;
-}
-
-/* Prints text up to its first newline. The cursor is at `column`, where every further line starts too. */
-static void print_wrapped(const char *text, int column)
-{
-    for (int at = column; *text != '\0' && *text != '\n'; text += strspn(text, " ")) {
-        int len = word_length(text);
-        if (at > column && at + 1 + len > WIDTH)
-            at = printf("\n%*s", column, "") - 1;
-        at += printf("%s%.*s", at > column ? " " : "", len, text);
-        text += len;
-    }
-    putchar('\n');
-}
-
-static void print_entry(const char *term, size_t term_len, const char *description, int column)
-{
-    int at = printf("%*s%.*s", TERM_COLUMN, "", (int)term_len, term);
-    if (at + TERM_GAP > column) {
-        putchar('\n');
-        at = 0;
-    }
-    printf("%*s", column - at, "");
-    print_wrapped(description, column);
-}
-
 /* Each line is a paragraph, or an entry if it has a tab. */
 static void print_text(const char *text, int column)
 {
     for (const char *line = text; line != NULL; line = ctl_next_line(line)) {
         size_t len = strcspn(line, "\t\n");
         if (line[len] == '\t') {
-            print_entry(line, len, line + len + 1, column);
+            help_entry(line, len, line + len + 1, column);
         } else {
             putchar('\n');
-            print_wrapped(line, 0);
+            help_paragraph(line, 0);
         }
     }
 }
@@ -103,7 +67,7 @@ static void print_text(const char *text, int column)
 static void print_example_lines(const char *examples)
 {
     for (const char *line = examples; line != NULL; line = ctl_next_line(line))
-        printf("%*s%.*s\n", TERM_COLUMN, "", (int)strcspn(line, "\n"), line);
+        printf("%*s%.*s\n", HELP_TERM_COLUMN, "", (int)strcspn(line, "\n"), line);
 }
 
 /* ---- Options ---- */
@@ -113,7 +77,7 @@ static void print_option(const struct option_row *row, const char *description)
     char term[48], letter[] = {'-', row->letter, ',', ' ', '\0'};
     snprintf(term, sizeof term, "%s--%s%s%s", row->letter != 0 ? letter : "", row->name, row->value != NULL ? " " : "",
              row->value != NULL ? row->value : "");
-    print_entry(term, strlen(term), description, OPTION_COLUMN);
+    help_entry(term, strlen(term), description, OPTION_COLUMN);
 }
 
 static void print_option_table(const struct option_row *table)
@@ -151,7 +115,7 @@ void print_help(void)
         printf("\n%s:\n", group_titles[group]);
         for (size_t i = 0; i < n_commands; i++)
             if (commands[i]->group == group)
-                print_entry(commands[i]->name, strlen(commands[i]->name), commands[i]->help.summary, COMMAND_COLUMN);
+                help_entry(commands[i]->name, strlen(commands[i]->name), commands[i]->help.summary, COMMAND_COLUMN);
     }
     puts("\nGlobal options:");
     print_option_table(global_options);
@@ -161,7 +125,7 @@ void print_help(void)
     puts("\nEnvironment:");
     print_text(environment, OPTION_COLUMN);
     puts("\nExit status:");
-    print_text(exit_statuses, EXIT_COLUMN + TERM_GAP);
+    print_text(exit_statuses, EXIT_COLUMN + HELP_TERM_GAP);
 }
 
 static void print_description(const struct ctl_help *help)
@@ -192,7 +156,7 @@ static void print_verbs(const struct ctl_command *command)
     puts("\nSubcommands:");
     const struct ctl_verb *v;
     for (size_t i = 0; (v = verb_at(command, i)) != NULL; i++)
-        print_entry(v->name, strlen(v->name), v->help.summary, DETAIL_COLUMN);
+        help_entry(v->name, strlen(v->name), v->help.summary, DETAIL_COLUMN);
     printf("\nRun 'holdfast help %s SUBCOMMAND' for a subcommand's details and options.\n", command->name);
 }
 

@@ -2,10 +2,9 @@
  * deploy/manuals turns this text into the man page, and tests/docs/settings_page.py into the reference page. Both rely
  * on the layout: a heading ends in a colon, an entry is indented by two spaces, and its description by eight. */
 #include "node/settings/config_internal.h"
+#include "node/settings/help_format.h"
 #include <stdio.h>
-#include <string.h>
 
-#define HELP_COLUMNS 80
 #define HELP_INDENT 8
 
 static const char *const headings[GROUPS_N] = {
@@ -89,19 +88,6 @@ static const char conclusion[] = "\n"
                                  "  5  The node ran out of memory, or had an internal error.\n"
                                  "  6  The node was removed, or its data directory was lost or rolled back.\n";
 
-static void print_wrapped(const char *text)
-{
-    const size_t width = HELP_COLUMNS - HELP_INDENT;
-    while (*text != '\0') {
-        size_t len = strlen(text);
-        const char *space = len > width ? memrchr(text, ' ', width + 1) : NULL;
-        if (space != NULL)
-            len = (size_t)(space - text);
-        printf("%*s%.*s\n", HELP_INDENT, "", (int)len, text);
-        text += len + (space != NULL);
-    }
-}
-
 static const char *default_of(const struct config_setting *s)
 {
     if (s->fallback[0] != '\0')
@@ -116,12 +102,12 @@ static void print_setting(const struct config_setting *s)
     for (const char *c = s->name; *c != '\0'; c++)
         putchar(*c == '_' ? '-' : *c);
     printf(" %s\n", types[s->type].placeholder);
-    print_wrapped(s->help);
+    help_paragraph(s->help, HELP_INDENT);
     if (types[s->type].has_range)
         config_format_range(s, range);
     snprintf(facts, sizeof facts, "(default: %s%s%s%s)", default_of(s), range[0] != '\0' ? "; range: " : "", range,
              s->live ? "; live" : "");
-    print_wrapped(facts);
+    help_paragraph(facts, HELP_INDENT);
 }
 
 void config_print_help(void)
