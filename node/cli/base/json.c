@@ -29,10 +29,20 @@ json_t *ctl_json_copy(const struct copy_info *c)
                      (json_int_t)c->jobs.workflows, "schedules", (json_int_t)c->jobs.schedules);
 }
 
-enum ctl_exit ctl_print_json(json_t *json)
+static enum ctl_exit print(json_t *json, size_t flags)
 {
-    int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_ENCODE_ANY | JSON_COMPACT);
+    int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_ENCODE_ANY | flags);
     putchar('\n');
     json_decref(json);
     return rc == 0 ? CTL_OK : CTL_OUTPUT;
+}
+
+enum ctl_exit ctl_print_json(json_t *json)
+{
+    return print(json, JSON_COMPACT);
+}
+
+enum ctl_exit ctl_print_json_indented(json_t *json)
+{
+    return print(json, JSON_INDENT(2));
 }

@@ -1,6 +1,8 @@
 /* show.c - the cluster's own field names are the columns, so what a newer node tells besides is shown, too. */
 #include "node/cli/base/show.h"
 #include "store/files/copy.h"
+#include "node/cli/base/json.h"
+#include "node/cli/base/table.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -65,15 +67,6 @@ static json_t *to_json(const struct resp_value *v)
     }
 }
 
-static enum ctl_exit print_json(const struct resp_value *v)
-{
-    json_t *json = to_json(v);
-    int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_ENCODE_ANY | JSON_COMPACT);
-    putchar('\n');
-    json_decref(json);
-    return rc == 0 ? CTL_OK : CTL_OUTPUT;
-}
-
 static void cell(const struct resp_value *v, char ret[CELL_BYTES])
 {
     if (v->type == RESP_INT || v->type == RESP_BOOL)
@@ -125,34 +118,10 @@ enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map)
     if (pairs < 0)
         return ctl_surprised();
     if (ctl->options->json)
-        return print_json(map);
+        return ctl_print_json(to_json(map));
     for (int64_t i = 0; i < pairs; i++)
         print_field(&map->parts[2 * i], &map->parts[2 * i + 1]);
     return CTL_OK;
-}
-
-static int column_width(const struct resp_value *maps, int64_t column)
-{
-    char text[CELL_BYTES];
-    cell(&maps->parts[0].parts[2 * column], text);
-    int width = (int)strlen(text);
-    for (int64_t i = 0; i < maps->n; i++) {
-        cell(&maps->parts[i].parts[2 * column + 1], text);
-        width = (int)strlen(text) > width ? (int)strlen(text) : width;
-    }
-    return width;
-}
-
-/* Row -1 is the head. */
-static void print_row(const struct resp_value *maps, int64_t row, const int *widths)
-{
-    char text[CELL_BYTES];
-    const struct resp_value *map = &maps->parts[row < 0 ? 0 : row];
-    int64_t columns = show_pairs(map);
-    for (int64_t c = 0; c < columns; c++) {
-        cell(&map->parts[2 * c + (row >= 0)], text);
-        printf("%-*s%s", c + 1 < columns ? widths[c] : 0, text, c + 1 < columns ? "  " : "\n");
-    }
 }
 
 /* Columns of a list of maps alike; -1: it is none. */
@@ -176,20 +145,24 @@ enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, co
     if (columns < 0)
         return ctl_surprised();
     if (ctl->options->json)
-        return print_json(maps);
+        return ctl_print_json(to_json(maps));
     if (maps->n == 0) {
         fprintf(stderr, "%s\n", none);
         return CTL_OK;
     }
-    int *widths = calloc((size_t)columns, sizeof *widths);
-    if (widths == NULL)
+    struct table t = {calloc((size_t)columns, sizeof *t.columns), (size_t)columns};
+    if (t.columns == NULL)
         return ctl_failed(ctl, CLIENT_ENOMEM);
-    for (int64_t c = 0; c < columns; c++)
-        widths[c] = column_width(maps, c);
-    for (int64_t row = -1; row < maps->n; row++)
-        print_row(maps, row, widths);
-    free(widths);
-    return CTL_OK;
+    for (int64_t row = -1; row < maps->n && table_row(&t, SCREEN_PLAIN); row++) { /* Row -1 has the fields' names. */
+        for (int64_t c = 0; c < columns; c++) {
+            char text[CELL_BYTES];
+            cell(row < 0 ? &maps->parts[0].parts[2 * c] : &maps->parts[row].parts[2 * c + 1], text);
+            fputs(text, table_cell(&t));
+        }
+    }
+    enum ctl_exit status = table_flush(&t);
+    free(t.columns);
+    return status;
 }
 
 const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[SHOW_CLUSTER_BYTES])

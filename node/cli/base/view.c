@@ -6,11 +6,8 @@
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#define COLUMN_GAP 2
 #define BUFFERED_ROWS_MAX 1000
 #define BUFFERED_BYTES_MAX (4 << 20)
 #define FIELD_NAME_BYTES 64
@@ -122,22 +119,18 @@ json_t *view_json(const struct resp_value *value)
 
 enum ctl_exit view_map(const struct ctl *ctl, const struct resp_value *map, const char *const *fields)
 {
-    size_t width = 0;
+    struct table t = {(struct table_column[2]){{0}}, 2};
     if (show_pairs(map) < 0)
         return ctl_surprised();
     if (ctl->options->json)
         return ctl_print_json(view_json(map));
-    for (const char *const *name = fields; *name != NULL; name++)
-        if (view_field(map, *name) != NULL && strlen(*name) > width)
-            width = strlen(*name);
     for (const char *const *name = fields; *name != NULL; name++) {
-        if (view_field(map, *name) == NULL)
-            continue;
-        printf("%-*s", (int)(width + COLUMN_GAP), *name);
-        view_print(stdout, map, *name);
-        putchar('\n');
+        if (view_field(map, *name) != NULL && table_row(&t, SCREEN_PLAIN)) {
+            fputs(*name, table_cell(&t));
+            view_print(table_cell(&t), map, *name);
+        }
     }
-    return CTL_OK;
+    return table_flush(&t);
 }
 
 enum ctl_exit view_changed(const struct ctl *ctl, bool has_changed)
@@ -150,102 +143,50 @@ enum ctl_exit view_changed(const struct ctl *ctl, bool has_changed)
 
 /* ---- Tables ---- */
 
-static size_t width_max_of(const struct view_column *column)
+static void add_titles(struct view_table *view)
 {
-    return column->width_max != 0 ? column->width_max : TEXT_UNLIMITED;
-}
-
-static void end_cell(const struct view_table *table, size_t i, size_t width)
-{
-    if (table->columns[i + 1].title != NULL)
-        printf("%*s", (int)(table->widths[i] + COLUMN_GAP - width), "");
-    else
-        putchar('\n');
-}
-
-static void print_titles(const struct view_table *table)
-{
-    for (size_t i = 0; table->columns[i].title != NULL; i++) {
-        for (const char *c = table->columns[i].title; *c != '\0'; c++)
-            putchar(toupper((unsigned char)*c));
-        end_cell(table, i, strlen(table->columns[i].title));
+    struct table *t = &view->table;
+    t->columns = view->layout;
+    if (!table_row(t, SCREEN_PLAIN))
+        return;
+    for (const struct view_column *column = view->columns; column->title != NULL; column++) {
+        assert(t->n_columns < VIEW_COLUMNS_MAX);
+        t->columns[t->n_columns++].width_max = column->width_max;
+        FILE *cell = table_cell(t);
+        for (const char *c = column->title; *c != '\0'; c++)
+            fputc(toupper((unsigned char)*c), cell);
     }
 }
 
-static void widen_columns(struct view_table *table)
+static enum ctl_exit add_row(struct view_table *view, const struct resp_value *map)
 {
-    for (const char *cell = table->cells; cell < table->cells + table->cells_len;) {
-        for (size_t i = 0; table->columns[i].title != NULL; i++, cell += strlen(cell) + 1) {
-            assert(i < VIEW_COLUMNS_MAX);
-            size_t width = text_print(NULL, cell, strlen(cell), width_max_of(&table->columns[i]));
-            if (width < strlen(table->columns[i].title))
-                width = strlen(table->columns[i].title);
-            if (width > table->widths[i])
-                table->widths[i] = width;
-        }
-    }
-}
-
-static void print_cells(const struct view_table *table)
-{
-    bool is_terminal = isatty(STDOUT_FILENO);
-    for (const char *cell = table->cells; cell < table->cells + table->cells_len;) {
-        for (size_t i = 0; table->columns[i].title != NULL; i++, cell += strlen(cell) + 1) {
-            bool may_cut = is_terminal || table->columns[i + 1].title != NULL;
-            size_t width_max = may_cut ? width_max_of(&table->columns[i]) : TEXT_UNLIMITED;
-            end_cell(table, i, text_print(stdout, cell, strlen(cell), width_max));
-        }
-    }
-}
-
-static enum ctl_exit flush_rows(const struct ctl *ctl, struct view_table *table)
-{
-    if (table->buffer == NULL)
-        return CTL_OK;
-    bool is_intact = !ferror(table->buffer);
-    is_intact = fclose(table->buffer) == 0 && is_intact;
-    if (is_intact) {
-        widen_columns(table);
-        if (table->n_printed == 0)
-            print_titles(table);
-        print_cells(table);
-    }
-    free(table->cells);
-    table->buffer = NULL;
-    table->n_printed += table->n_buffered;
-    table->n_buffered = 0;
-    if (!is_intact)
-        return ctl_failed(ctl, CLIENT_ENOMEM);
-    return ferror(stdout) ? CTL_OUTPUT : CTL_OK;
-}
-
-static enum ctl_exit add_row(const struct ctl *ctl, struct view_table *table, const struct resp_value *map)
-{
-    if (table->buffer == NULL && (table->buffer = open_memstream(&table->cells, &table->cells_len)) == NULL)
-        return ctl_failed(ctl, CLIENT_ENOMEM);
-    for (const struct view_column *column = table->columns; column->title != NULL; column++) {
+    struct table *t = &view->table;
+    if (view->n_rows++ == 0)
+        add_titles(view);
+    if (!table_row(t, SCREEN_PLAIN))
+        return CTL_UNAVAILABLE; /* view_end() reports it. */
+    for (const struct view_column *column = view->columns; column->title != NULL; column++) {
         if (column->print != NULL)
-            column->print(table->buffer, map);
+            column->print(table_cell(t), map);
         else
-            view_print(table->buffer, map, column->field != NULL ? column->field : column->title);
-        fputc('\0', table->buffer);
+            view_print(table_cell(t), map, column->field != NULL ? column->field : column->title);
     }
-    bool is_full = ++table->n_buffered == BUFFERED_ROWS_MAX || ftell(table->buffer) > BUFFERED_BYTES_MAX;
-    return is_full ? flush_rows(ctl, table) : CTL_OK;
+    bool is_full = view->n_rows % BUFFERED_ROWS_MAX == 0 || ftell(t->buffer) > BUFFERED_BYTES_MAX;
+    return is_full ? table_flush(t) : CTL_OK;
 }
 
 enum ctl_exit view_rows(const struct ctl *ctl, struct view_table *table, const struct resp_value *maps, int64_t n)
 {
     enum ctl_exit status = CTL_OK;
     for (int64_t i = 0; i < n && status == CTL_OK; i++)
-        status = ctl->options->json ? ctl_print_json(view_json(&maps[i])) : add_row(ctl, table, &maps[i]);
+        status = ctl->options->json ? ctl_print_json(view_json(&maps[i])) : add_row(table, &maps[i]);
     return status;
 }
 
 enum ctl_exit view_end(const struct ctl *ctl, struct view_table *table, enum ctl_exit status, const char *none)
 {
-    enum ctl_exit flushed = flush_rows(ctl, table);
-    if (status == CTL_OK && !ctl->options->json && table->n_printed == 0)
+    enum ctl_exit flushed = table_flush(&table->table);
+    if (status == CTL_OK && !ctl->options->json && table->n_rows == 0)
         fprintf(stderr, "%s\n", none);
     return status == CTL_OK ? flushed : status;
 }

@@ -3,7 +3,7 @@
  * The name of a field selects its format for people: a time, a duration, or yes and no. All text is escaped. JSON has
  * every field, with underscores for the hyphens in its name. */
 #pragma once
-#include "node/cli/base/ctl.h"
+#include "node/cli/base/table.h"
 #include <jansson.h>
 #include <stdio.h>
 
@@ -35,11 +35,9 @@ struct view_column {
  * rows need it. Initialize `columns` only, and always call view_end(). */
 struct view_table {
     const struct view_column *columns;
-    size_t widths[VIEW_COLUMNS_MAX];
-    int64_t n_printed, n_buffered;
-    FILE *buffer; /* The cells of the buffered rows, each ended by a NUL. NULL if there are none. */
-    char *cells;
-    size_t cells_len;
+    struct table_column layout[VIEW_COLUMNS_MAX];
+    struct table table;
+    int64_t n_rows;
 };
 
 /* Adds n maps as rows, or prints them as one JSON value a line. */

@@ -4,6 +4,7 @@
 #include "node/cli/cluster/compare.h"
 #include "node/cli/base/screen.h"
 #include "node/cli/cluster/scrubs.h"
+#include "node/cli/base/json.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -294,10 +295,7 @@ static enum ctl_exit print_json(const struct check *c)
                              "checks", json_items(c), "problems", report_json_findings(r, false), "notes",
                              report_json_findings(r, true), "nodes", json_nodes(c));
     json_object_set_new(json, "next", report_json_advice(r));
-    int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_INDENT(2));
-    putchar('\n');
-    json_decref(json);
-    return rc == 0 ? CTL_OK : CTL_OUTPUT;
+    return ctl_print_json_indented(json);
 }
 
 /* ---- The command ---- */

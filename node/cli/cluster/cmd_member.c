@@ -2,6 +2,7 @@
 #include "node/cli/cluster/members.h"
 #include "node/cli/cluster/moves.h"
 #include "node/cli/base/operator.h"
+#include "node/cli/base/json.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -13,14 +14,6 @@
 
 /* ---- Shown ---- */
 
-static enum ctl_exit print_json(json_t *json)
-{
-    int rc = json == NULL ? -1 : json_dumpf(json, stdout, JSON_INDENT(2));
-    putchar('\n');
-    json_decref(json);
-    return rc == 0 ? CTL_OK : CTL_OUTPUT;
-}
-
 static enum ctl_exit member_list(struct ctl *ctl)
 {
     struct members list;
@@ -28,7 +21,7 @@ static enum ctl_exit member_list(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     if (ctl->options->json)
-        return print_json(members_json(&list));
+        return ctl_print_json_indented(members_json(&list));
     members_print(&list);
     return CTL_OK;
 }
@@ -59,9 +52,9 @@ static enum ctl_exit show(const struct ctl *ctl, const struct members *before, c
 {
     bool dry = option_given(ctl->options, "dry-run");
     if (ctl->options->json)
-        return print_json(json_pack("{s:b, s:I, s:I, s:s, s:o, s:o}", "dry_run", dry, "id", (json_int_t)o->id, "index",
-                                    (json_int_t)o->index, "note", o->note, "before", members_json(before), "after",
-                                    members_json(after)));
+        return ctl_print_json_indented(json_pack("{s:b, s:I, s:I, s:s, s:o, s:o}", "dry_run", dry, "id",
+                                                 (json_int_t)o->id, "index", (json_int_t)o->index, "note", o->note,
+                                                 "before", members_json(before), "after", members_json(after)));
     puts("before:");
     members_print(before);
     if (dry) {
@@ -201,7 +194,7 @@ static enum ctl_exit member_token(struct ctl *ctl)
     if (status != CTL_OK)
         return status;
     if (ctl->options->json)
-        status = print_json(json_pack("{s:s}", "token", reply->bytes));
+        status = ctl_print_json_indented(json_pack("{s:s}", "token", reply->bytes));
     else
         puts(reply->bytes);
     if (isatty(STDOUT_FILENO))

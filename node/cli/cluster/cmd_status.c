@@ -5,6 +5,7 @@
 #include "node/cli/base/progress.h"
 #include "node/cli/base/screen.h"
 #include "store/base/thread.h"
+#include "node/cli/base/table.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <poll.h>
@@ -18,15 +19,10 @@
 
 enum column { NODE, ROLE, ADDRESS, TERM, COMMIT, APPLIED, LAG, UPTIME, HEARD, FREE, N_COLUMNS };
 
-static const struct {
-    const char *title;
-    bool is_number; /* Set to the right. */
-} columns[N_COLUMNS] = {
-    {"NODE", false},   {"ROLE", false}, {"ADDRESS", false}, {"TERM", true},  {"COMMIT", true},
-    {"APPLIED", true}, {"LAG", true},   {"UPTIME", true},   {"HEARD", true}, {"FREE", true},
-};
+static const char *const titles[N_COLUMNS] = {"NODE",    "ROLE", "ADDRESS", "TERM",  "COMMIT",
+                                              "APPLIED", "LAG",  "UPTIME",  "HEARD", "FREE"};
 
-struct table_row {
+struct node_row {
     char cells[N_COLUMNS][80];
     enum screen_color color;
 };
@@ -62,7 +58,7 @@ static void show_heard(char *cell, size_t size, int64_t ms)
         show_duration(cell, size, ms / 1000);
 }
 
-static void fill_row(struct table_row *row, const struct report *r, const struct report_node *node)
+static void fill_row(struct node_row *row, const struct report *r, const struct report_node *node)
 {
     const size_t size = sizeof row->cells[0];
     bool leads = r->leader >= 0 && node == &r->nodes[r->leader];
@@ -93,26 +89,22 @@ static void fill_row(struct table_row *row, const struct report *r, const struct
         show_bytes(row->cells[FREE], size, node->disk_free);
 }
 
-static int column_width(const struct table_row *rows, int n, int column)
+static enum ctl_exit print_table(const struct report *r)
 {
-    int width = 0;
-    for (int i = 0; i < n; i++) {
-        int len = (int)strlen(rows[i].cells[column]);
-        width = len > width ? len : width;
+    struct table t = {(struct table_column[N_COLUMNS]){{0}}, N_COLUMNS};
+    bool ok = table_row(&t, SCREEN_FAINT);
+    for (int c = 0; ok && c < N_COLUMNS; c++) {
+        t.columns[c].is_right_aligned = c >= TERM;
+        fputs(titles[c], table_cell(&t));
     }
-    return width;
-}
-
-static void print_table(const struct table_row *rows, int n)
-{
-    for (int r = 0; r < n; r++) {
-        fputs(rows[r].color != SCREEN_PLAIN ? screen_color(rows[r].color) : "", stdout);
-        for (int c = 0; c < N_COLUMNS; c++) {
-            int width = column_width(rows, n, c);
-            printf("%*s%s", columns[c].is_number ? width : -width, rows[r].cells[c], c + 1 < N_COLUMNS ? "  " : "");
-        }
-        printf("%s\n", rows[r].color != SCREEN_PLAIN ? screen_color(SCREEN_PLAIN) : "");
+    for (int i = 0; i < r->n_nodes; i++) {
+        struct node_row row;
+        fill_row(&row, r, &r->nodes[i]);
+        ok = table_row(&t, row.color);
+        for (int c = 0; ok && c < N_COLUMNS; c++)
+            fputs(row.cells[c], table_cell(&t));
     }
+    return table_flush(&t);
 }
 
 static void print_summary(const struct report *r)
@@ -127,19 +119,14 @@ static void print_summary(const struct report *r)
            summary, status == CTL_OK ? ": healthy" : "", screen_color(SCREEN_PLAIN));
 }
 
-static void print_report(const struct report *r)
+static enum ctl_exit print_report(const struct report *r)
 {
-    struct table_row rows[CLIENT_NODES_MAX + 1];
     print_summary(r);
     report_print_findings(r);
-    rows[0].color = SCREEN_FAINT;
-    for (int c = 0; c < N_COLUMNS; c++)
-        snprintf(rows[0].cells[c], sizeof rows[0].cells[c], "%s", columns[c].title);
-    for (int i = 0; i < r->n_nodes; i++)
-        fill_row(&rows[i + 1], r, &r->nodes[i]);
     puts("");
-    print_table(rows, r->n_nodes + 1);
+    enum ctl_exit status = print_table(r);
     report_print_advice(r);
+    return status;
 }
 
 /* ---- For programs ---- */
@@ -200,10 +187,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
                   report_json_findings(r, false), "notes", report_json_findings(r, true), "nodes", json_nodes(r));
     json_object_set_new(json, "nodes_unknown", json_integer(r->n_unknown));
     json_object_set_new(json, "next", report_json_advice(r));
-    int rc = json == NULL ? -1 : json_dumpf(json, stdout, repeated ? JSON_COMPACT : JSON_INDENT(2));
-    putchar('\n');
-    json_decref(json);
-    return rc == 0 ? CTL_OK : CTL_OUTPUT;
+    return repeated ? ctl_print_json(json) : ctl_print_json_indented(json);
 }
 
 /* ---- The command ---- */
@@ -262,7 +246,7 @@ static enum ctl_exit look(struct ctl *ctl)
     else if (ctl->options->json)
         status = print_json(ctl, &report);
     else
-        print_report(&report);
+        status = print_report(&report);
     if (status == CTL_OK)
         status = report_status(&report);
     report_release(&report);

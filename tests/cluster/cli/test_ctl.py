@@ -93,6 +93,15 @@ def test_abbreviations_of_released_options_keep_their_meaning():
         expect(said.startswith("holdfast: --%s " % name), "%s: %s", arg, said)
 
 
+def test_tables_align_by_characters_and_escape_controls():
+    with fakes(None) as (node,):
+        names = ("äöüßé".encode(), "\x9b".encode())
+        rows = [b"*4\r\n+name\r\n$%d\r\n%s\r\n+n\r\n:1\r\n" % (len(name), name) for name in names]
+        node.answer = lambda args: b"*2\r\n" + b"".join(rows)
+        out = subprocess.check_output([HOLDFAST, "--nodes", node.address(), "lock", "list"]).decode()
+        expect(out == "name      n\näöüßé     1\n\\xc2\\x9b  1\n", "the table is %r", out)
+
+
 def test_what_is_no_node_is_said_so():
     with fakes(None) as (redis,):
         redis.answer = lambda args: b"-ERR unknown command '%s', with args beginning with: \r\n" % args[0].encode()
