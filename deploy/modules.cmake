@@ -115,6 +115,9 @@ module(node/server/web store/codec store/jobs raft/io node/resp node/client node
 module(node/server node/settings node/server/logging node/server/tls node/server/member node/server/conn
   node/server/monitor node/server/commands node/server/web lib_uv lib_sockets)
 
+# starting another program: its environment, streams and exit status
+module(node/cli/spawn)
+
 # `holdfast bridge`, which serves Lua hosts that cannot load C modules
 module(node/cli/bridge node/resp node/client lib_sockets)
 
@@ -127,13 +130,13 @@ module(node/cli/recover store/codec store/rows store/files store raft/io raft/lo
 
 # import and export of keys and jobs: backups, JSON, Redis, etcd and Consul
 module(node/cli/import store/text store/codec store node/resp node/settings node/client node/server/commands
-  node/cli/transfer lib_xxhash lib_ssl lib_jansson lib_sockets)
+  node/cli/spawn node/cli/transfer lib_xxhash lib_ssl lib_jansson lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
 module(node/cli/base store/codec store/rows store/files node/resp node/client node/cli/import lib_jansson lib_sockets)
 
 # running a child process, and stopping it and its descendants
-module(node/cli/process node/client node/cli/bridge node/cli/base lib_sockets)
+module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base lib_sockets)
 
 # `status`, `check`, `member`, `drain` and `rolling-restart`
 module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base node/cli/process lib_jansson
@@ -141,7 +144,7 @@ module(node/cli/cluster raft/tls node/resp node/client node/health node/cli/base
 
 # `setup` and `cert`: making and installing bundles, and starting their nodes
 module(node/cli/setup store raft/io raft/tls raft node/resp node/settings node/client node/server/member
-  node/cli/transfer node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
+  node/cli/spawn node/cli/transfer node/cli/base node/cli/cluster lib_ssl lib_jansson lib_sockets)
 
 # `backup`, `restore`, `export`, `import` and `recover`
 module(node/cli/backup store/text store/rows store/files raft/log raft node/settings node/client node/health

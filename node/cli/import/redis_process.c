@@ -3,11 +3,11 @@
 #include "node/client/fields.h"
 #include "node/cli/import/redis.h"
 #include "node/cli/transfer/cleanup.h"
+#include "node/cli/spawn/spawn.h"
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -59,29 +59,37 @@ static void find_programs(struct launcher *l, const char *name)
 
 /* ---- One server ---- */
 
+static void prepare(const void *directory)
+{
+    cleanup_join();
+    if (chdir(directory) != 0 || !spawn_redirect(STDOUT_FILENO, "log", O_WRONLY | O_CREAT) ||
+        dup2(STDOUT_FILENO, STDERR_FILENO) < 0)
+        _exit(NOT_RUN);
+}
+
+static void on_exec_error(const void *unused)
+{
+    (void)unused;
+    perror("cannot run it");
+}
+
 /* It runs by its real path, because an entry of PATH can be relative. It takes its role from argv[0]. */
-static _Noreturn void become_server(const struct launcher *l, struct attempt *a, pid_t parent)
+static pid_t start_server(const struct launcher *l, struct attempt *a)
 {
     // clang-format off
     char *argv[] = {basename(a->program), "--port", "0", "--unixsocket", "socket", "--save", "", "--appendonly", "yes",
                     "--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--databases", "1024",
                     "--loglevel", "warning", NULL};
     // clang-format on
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    cleanup_join();
-    int log = getppid() == parent && chdir(l->directory) == 0 ? open("log", O_WRONLY | O_CREAT, 0600) : -1;
-    if (log >= 0 && dup2(log, STDOUT_FILENO) >= 0 && dup2(log, STDERR_FILENO) >= 0) {
-        execv(a->real_path, argv);
-        perror("cannot run it");
-    }
-    _exit(NOT_RUN);
+    return spawn_start(
+        &(struct spawn){argv, a->real_path, .dies_with_parent = true, prepare, on_exec_error, l->directory});
 }
 
 void redis_process_stop(pid_t pid)
 {
     cleanup_set_child(0);
     if (pid > 0 && kill(pid, SIGKILL) == 0)
-        waitpid(pid, NULL, 0);
+        spawn_wait(pid);
 }
 
 /* The path of a socket is limited to 107 bytes, so a longer one goes through a descriptor of its directory. */
@@ -171,13 +179,10 @@ static bool has_loaded_all(struct launcher *l, struct attempt *a)
 static bool try_program(struct launcher *l, struct attempt *a)
 {
     struct job *job = l->copy->job;
-    pid_t parent = getpid();
     snprintf(l->directory, sizeof l->directory, "%s/server%d", l->copy->directory, (int)(a - l->attempts));
     if (!redis_copy_link(l->copy, l->directory))
         return false;
-    l->pid = fork();
-    if (l->pid == 0)
-        become_server(l, a, parent);
+    l->pid = start_server(l, a);
     if (l->pid < 0)
         return job_fail_errno(job, JOB_INPUT, a->program);
     cleanup_set_child(l->pid);

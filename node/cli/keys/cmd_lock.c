@@ -204,7 +204,7 @@ static int run_held(struct hold *h, struct client *asker, char **argv)
     }
     struct supervisor s = {
         .deadline = lock_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
-    int status = supervisor_run(&s, &(struct child_command){.argv = argv});
+    int status = supervisor_run(&s, &(struct spawn){.argv = argv});
     h->interrupted = s.child.interrupted && s.cause == STOP_NONE;
     if (s.cause != STOP_NONE)
         fprintf(stderr, "holdfast: lock '%s' was lost: %s\n", h->name,

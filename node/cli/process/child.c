@@ -14,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -89,36 +88,30 @@ static void default_signals(void)
             signal(i, SIG_DFL);
 }
 
-/* In the child; ours is `parent`. */
-static void run(const struct child_command *command, pid_t parent, int error_fd)
+static void prepare(const void *child)
 {
-    char **argv = command->argv;
-    prctl(PR_SET_PDEATHSIG, SIGKILL); /* Nobody would watch the lock any more. */
-    if (getppid() != parent)
-        _exit(CTL_SIGNALLED + SIGKILL);
+    const struct child *c = child;
+    if (!c->at_terminal)
+        setpgid(0, 0);
     default_signals();
     sigprocmask(SIG_SETMASK, &before, NULL);
-    for (int fd = 0; command->streams != NULL && fd < 3; fd++)
-        dup2(command->streams[fd], fd);
-    execvpe(argv[0], argv, command->environment != NULL ? command->environment : environ);
-    int error = errno;
-    eventfd_write(error_fd, (eventfd_t)error);
-    dprintf(STDERR_FILENO, "holdfast: %s: %s\n", argv[0], strerror(error));
-    _exit(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN);
 }
 
-bool child_start(struct child *c, const struct child_command *command)
+static void on_exec_error(const void *child)
 {
-    pid_t self = getpid();
-    *c = (struct child){.at_terminal = child_has_terminal(), .error_fd = descriptor_open_event()};
+    const struct child *c = child;
+    int error = errno;
+    eventfd_write(c->error_fd, (eventfd_t)error);
+    dprintf(STDERR_FILENO, "holdfast: %s: %s\n", c->program, strerror(error));
+}
+
+bool child_start(struct child *c, const struct spawn *command)
+{
+    *c = (struct child){command->argv[0], .at_terminal = child_has_terminal(), .error_fd = descriptor_open_event()};
     if (c->error_fd < 0)
         return false;
-    c->pid = fork();
-    if (c->pid == 0) {
-        if (!c->at_terminal)
-            setpgid(0, 0);
-        run(command, self, c->error_fd);
-    }
+    c->pid = spawn_start(&(struct spawn){command->argv, .variables = command->variables, .streams = command->streams,
+                                         .dies_with_parent = true, prepare, on_exec_error, c});
     if (c->pid < 0) {
         close(c->error_fd);
         return false;
@@ -178,9 +171,7 @@ bool child_wait(struct child *c, int wait_ms)
 
 int child_status(struct child *c)
 {
-    int status = 0;
-    while (waitpid(c->pid, &status, 0) < 0 && errno == EINTR)
-        continue;
+    int status = spawn_wait(c->pid);
     eventfd_t error = 0;
     c->error = eventfd_read(c->error_fd, &error) == 0 ? (int)error : 0;
     close(c->error_fd);

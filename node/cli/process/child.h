@@ -3,17 +3,13 @@
  * so that what it started is signalled with it. One at a time; blocks signals for the whole process, to take them up in
  * child_wait(). */
 #pragma once
+#include "node/cli/spawn/spawn.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
-struct child_command {
-    char **argv;
-    char **environment; /* NULL: that of this process. */
-    const int *streams; /* The descriptors for stdin, stdout and stderr. NULL: those of this process. */
-};
-
 struct child {
+    const char *program;
     pid_t pid;
     bool at_terminal;
     bool interrupted; /* Ended by Ctrl-C. */
@@ -35,8 +31,8 @@ void child_unblock_signals(void);
 bool child_has_terminal(void);
 /* Searches PATH as child_start() does. Returns 0 if there is an executable file, and otherwise an errno value. */
 int child_find_program(const char *name);
-/* False: no process could be made; errno says why. A command that cannot be run ends with status 126 or 127. */
-bool child_start(struct child *c, const struct child_command *command);
+/* Uses the argv, variables and streams of `command`. Returns false, with errno, if no process could be created. */
+bool child_start(struct child *c, const struct spawn *command);
 /* Waits for wait_ms at most, passes signals on. True: it has ended, and child_status() is to follow. */
 bool child_wait(struct child *c, int wait_ms);
 /* The exit status as a shell tells it. */

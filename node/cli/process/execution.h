@@ -8,8 +8,7 @@
 struct execution {
     struct supervisor supervisor; /* Always strict. */
     char **argv;
-    /* Changes to the environment: each "NAME=VALUE" sets a variable, and each "NAME" removes it. Ends with NULL. */
-    char **variables;
+    char **variables; /* As in struct spawn. */
     int input_fd;
     struct capture output; /* With a limit of 0, the command writes directly to this process's stdout. */
 

@@ -2,13 +2,12 @@
  * SIGPIPE when this process exits. */
 #include "node/cli/process/operator_command.h"
 #include "node/client/channel.h"
-#include "node/cli/base/ctl.h"
+#include "node/cli/spawn/spawn.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,46 +16,12 @@
 #define GRACE_MS 2000 /* Between SIGTERM and SIGKILL. */
 #define OUTPUT_BYTES_MAX 1000
 
-static bool is_overridden(const char *entry, char *const *variables)
+static void set_signals(const void *unused)
 {
-    for (; *variables != NULL; variables++)
-        if (strncmp(entry, *variables, strcspn(*variables, "=") + 1) == 0)
-            return true;
-    return false;
-}
-
-/* The caller frees the array, whose strings are borrowed. NULL: no memory. */
-static char **environment_with(char **variables)
-{
-    size_t n = 0, at = 0;
-    for (char **v = variables; *v != NULL; v++)
-        n++;
-    for (char **v = environ; *v != NULL; v++)
-        n++;
-    char **all = calloc(n + 1, sizeof *all);
-    for (char **v = variables; all != NULL && *v != NULL; v++)
-        all[at++] = *v;
-    for (char **v = environ; all != NULL && *v != NULL; v++)
-        if (!is_overridden(*v, variables))
-            all[at++] = *v;
-    return all;
-}
-
-static pid_t start(const struct operator_command *command, int output_fd)
-{
-    char **environment = environment_with(command->variables);
-    pid_t pid = environment != NULL ? fork() : -1;
-    if (pid != 0) {
-        free(environment);
-        return pid;
-    }
+    (void)unused;
     signal(SIGINT, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     signal(SIGPIPE, SIG_DFL);
-    dup2(output_fd, STDOUT_FILENO);
-    dup2(output_fd, STDERR_FILENO);
-    execvpe(command->argv[0], command->argv, environment);
-    _exit(errno == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN);
 }
 
 static bool await_exit(pid_t pid, int64_t ms, bool (*is_aborted)(void), int *ret_status)
@@ -106,8 +71,9 @@ bool operator_command_run(const struct operator_command *command, char why[OPERA
     FILE *output = tmpfile(); /* Without one, as on a read-only file system, the output is shown. */
     if (output != NULL)
         fcntl(fileno(output), F_SETFD, FD_CLOEXEC);
-    signal(SIGCHLD, SIG_DFL); /* An inherited SIG_IGN would discard the exit status. */
-    pid_t pid = start(command, output != NULL ? fileno(output) : STDERR_FILENO);
+    int fd = output != NULL ? fileno(output) : STDERR_FILENO, streams[] = {STDIN_FILENO, fd, fd};
+    pid_t pid = spawn_start(
+        &(struct spawn){command->argv, .variables = command->variables, .streams = streams, .prepare = set_signals});
     if (pid < 0)
         snprintf(why, OPERATOR_COMMAND_WHY_MAX, "cannot create a process: %s", strerror(errno));
     bool ok = pid > 0 && finish(command, pid, why);

@@ -130,7 +130,7 @@ static void end_descendants(struct run *r)
     offspring_reap(0);
 }
 
-static int run_command(struct run *r, const struct child_command *command)
+static int run_command(struct run *r, const struct spawn *command)
 {
     struct supervisor *s = r->s;
     check(r, 0); /* This process may have been stopped since it got the hold. */
@@ -155,7 +155,7 @@ static int run_command(struct run *r, const struct child_command *command)
     return status;
 }
 
-int supervisor_run(struct supervisor *s, const struct child_command *command)
+int supervisor_run(struct supervisor *s, const struct spawn *command)
 {
     struct run r = {.s = s, .wake_ms = INT64_MAX};
     if (s->is_strict)

@@ -46,4 +46,4 @@ struct supervisor {
 };
 
 /* Returns the command's exit status as a shell reports it, or CTL_NOT_RUN if no process was started. */
-int supervisor_run(struct supervisor *s, const struct child_command *command);
+int supervisor_run(struct supervisor *s, const struct spawn *command);

@@ -2,6 +2,7 @@
  * so there is no process ID file that could become stale. */
 #include "node/cli/setup/daemon.h"
 #include "node/settings/env_file.h"
+#include "node/cli/spawn/spawn.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -10,7 +11,6 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define OPEN_FILES 65536 /* As LimitNOFILE in the unit. */
@@ -59,20 +59,26 @@ static void become_user(const struct layout *l)
 
 static void redirect(int fd, const char *path, int flags)
 {
-    int opened = open(path, flags | O_CLOEXEC, 0640);
-    if (opened < 0 || dup2(opened, fd) < 0)
+    if (!spawn_redirect(fd, path, flags))
         fail_in_child("open", path);
 }
 
-static _Noreturn void execute(const struct layout *l, const char *option)
+static void on_exec_error(const void *layout)
 {
-    execl(l->daemon.text, l->daemon.text, "--config", l->settings.text, "--data-dir", l->data_dir.text, option, NULL);
+    const struct layout *l = layout;
     fail_in_child("run", l->daemon.text);
 }
 
-/* An inherited descriptor could be a pipe whose reader waits for its end, as ssh does. */
-static _Noreturn void run_detached(const struct layout *l)
+static void prepare_check(const void *layout)
 {
+    become_user(layout);
+    redirect(STDOUT_FILENO, "/dev/null", O_WRONLY);
+}
+
+/* An inherited descriptor could be a pipe whose reader waits for its end, as ssh does. */
+static void detach(const void *layout)
+{
+    const struct layout *l = layout;
     setsid();
     close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC);
     int lock = open(l->lock.text, O_RDWR | O_CREAT | O_NOFOLLOW, 0600); /* Stays open in the node. */
@@ -82,22 +88,20 @@ static _Noreturn void run_detached(const struct layout *l)
     redirect(STDIN_FILENO, "/dev/null", O_RDONLY);
     redirect(STDOUT_FILENO, l->log.text, O_WRONLY | O_CREAT | O_APPEND);
     dup2(STDOUT_FILENO, STDERR_FILENO);
-    execute(l, NULL);
 }
 
 /* ---- In this process ---- */
 
+static pid_t start(const struct layout *l, const char *option, void (*prepare)(const void *layout))
+{
+    const char *argv[] = {l->daemon.text, "--config", l->settings.text, "--data-dir", l->data_dir.text, option, NULL};
+    return spawn_start(&(struct spawn){(char *const *)argv, argv[0], .prepare = prepare, on_exec_error, l});
+}
+
 enum ctl_exit daemon_check(const struct layout *l)
 {
-    int status = -1;
-    fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0) {
-        become_user(l);
-        redirect(STDOUT_FILENO, "/dev/null", O_WRONLY);
-        execute(l, "--check");
-    }
-    if (pid < 0 || waitpid(pid, &status, 0) != pid)
+    int status = spawn_wait(start(l, "--check", prepare_check));
+    if (status < 0)
         return ctl_say(CTL_OUTPUT, "cannot run %s: %s", l->daemon.text, strerror(errno));
     if (status != 0)
         return ctl_say(CTL_INPUT, "the node cannot start with %s; fix the error above, and repeat the command",
@@ -114,10 +118,7 @@ enum ctl_exit daemon_start(const struct layout *l)
         return CTL_OUTPUT;
     if (pipe2(ends, O_CLOEXEC) != 0)
         return ctl_say(CTL_OUTPUT, "cannot start the node: %s", strerror(errno));
-    fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0)
-        run_detached(l);
+    pid_t pid = start(l, NULL, detach);
     close(ends[1]);
     bool is_started = pid > 0 && read(ends[0], &byte, 1) == 0;
     close(ends[0]);

@@ -3,35 +3,32 @@
 #include "node/cli/setup/daemon.h"
 #include "node/cli/setup/settings_edit.h"
 #include "store/base/thread.h"
+#include "node/cli/spawn/spawn.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define STOP_MS 30000 /* As TimeoutStopSec in the unit. */
 #define STOP_POLL_MS 20
 #define PROPERTY_BYTES 64
 
+static void drop_input(const void *unused)
+{
+    (void)unused;
+    spawn_redirect(STDIN_FILENO, "/dev/null", O_RDONLY);
+}
+
 /* Runs a program with `output` as its standard output. Returns true if it exits with status 0. */
 static bool run(int output, const char *const *argv)
 {
-    posix_spawn_file_actions_t actions;
-    pid_t pid;
-    int status = -1;
-    fflush(stdout);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    if (posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)argv, environ) == 0)
-        waitpid(pid, &status, 0);
-    posix_spawn_file_actions_destroy(&actions);
-    return status == 0;
+    const int streams[] = {STDIN_FILENO, output, STDERR_FILENO};
+    return spawn_wait(spawn_start(&(struct spawn){(char *const *)argv, .streams = streams, .prepare = drop_input})) ==
+           0;
 }
 
 /* Returns the property of the node's unit, or "". */

@@ -210,6 +210,12 @@ def test_the_environment_file() -> None:
         with_file(b"HOLDFAST_SEGMENT_BYTES=1m\nHOLDFAST_LOG_FILE=/tmp/log #1\n", "holdfast setup install cluster/n1.bundle; test -s '/tmp/log #1'")
 
 
+def test_install_with_sigchld_ignored() -> None:
+    with Machines("n1") as m:
+        m.run("holdfast setup create cluster n1")
+        m.on("n1", "env --ignore-signal=CHLD holdfast setup install cluster/n1.bundle")
+
+
 def test_directory() -> None:
     with tempfile.TemporaryDirectory() as top:
         cluster = top + "/my cluster"
