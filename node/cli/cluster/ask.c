@@ -3,6 +3,7 @@
 #include "node/cli/base/operator.h"
 #include "node/cli/base/patience.h"
 #include "node/health/obstacle.h"
+#include "store/base/clock.h"
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,13 +19,6 @@ struct asking {
     bool has_thread;
     int rc;
 };
-
-static int64_t wall_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_REALTIME, &t);
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
 
 static const char *without_address(const char *message, const char *address)
 {
@@ -43,10 +37,10 @@ static void *ask_one(void *arg)
     a->rc = client_open(&o, &client);
     if (a->rc == 0 && a->ask->is_signed)
         operator_sign(client);
-    a->ask->sent_us = wall_us();
+    a->ask->sent_us = clock_wall_us();
     if (a->rc == 0)
         a->rc = client_call_node(client, 0, a->argc, a->argv, NULL, &a->ask->reply);
-    a->ask->came_us = wall_us();
+    a->ask->came_us = clock_wall_us();
     if (a->rc != 0 && a->rc != CLIENT_ENOMEM)
         snprintf(a->ask->why, sizeof a->ask->why, "%.*s", (int)sizeof a->ask->why - 1,
                  without_address(client_message(client), a->ask->address));

@@ -4,7 +4,7 @@
 #include "node/cli/cluster/report.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/base/screen.h"
-#include "store/base/thread.h"
+#include "store/base/clock.h"
 #include "node/cli/base/table.h"
 #include <inttypes.h>
 #include <jansson.h>
@@ -216,11 +216,11 @@ static const char *first_problem(const struct report *r)
 static int gather_settled(const struct ctl *ctl, int64_t wait_ms, struct report *ret)
 {
     struct progress progress;
-    uint64_t deadline_ms = thread_now_ms() + (uint64_t)wait_ms;
+    uint64_t deadline_ms = clock_monotonic_ms() + (uint64_t)wait_ms;
     int rc;
     progress_begin(&progress);
-    while ((rc = report_gather(ctl, ret)) == 0 && thread_now_ms() < deadline_ms && report_status(ret) != CTL_REFUSED &&
-           (report_status(ret) != CTL_OK || learner_to_promote(ret) != 0)) {
+    while ((rc = report_gather(ctl, ret)) == 0 && clock_monotonic_ms() < deadline_ms &&
+           report_status(ret) != CTL_REFUSED && (report_status(ret) != CTL_OK || learner_to_promote(ret) != 0)) {
         progress_say(&progress, "waiting: %s", first_problem(ret));
         report_release(ret);
         poll(NULL, 0, WAIT_POLL_MS);

@@ -3,7 +3,7 @@
 #include "node/cli/cluster/moves.h"
 #include "node/cli/base/json.h"
 #include "node/health/moved.h"
-#include "store/base/thread.h"
+#include "store/base/clock.h"
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -30,10 +30,10 @@ static enum ctl_exit update(const struct ctl *ctl, struct move *m, const char *a
 {
     const char *const argv[] = {"MEMBER", "UPDATE-ADDRESS", m->id, address};
     struct resp_value *reply = NULL;
-    uint64_t until_ms = thread_now_ms() + MOVE_WAIT_MS;
+    uint64_t until_ms = clock_monotonic_ms() + MOVE_WAIT_MS;
     int rc;
     while (((rc = client_call(ctl->client, false, 4, argv, NULL, &reply)) != 0 || reply->type == RESP_ERROR) &&
-           thread_now_ms() < until_ms) {
+           clock_monotonic_ms() < until_ms) {
         resp_value_free(reply);
         reply = NULL;
         poll(NULL, 0, MOVE_AGAIN_MS);
@@ -123,10 +123,10 @@ static enum ctl_exit moves_settle(struct ctl *ctl)
 {
     const int n_listed = client_node_count(ctl->client);
     struct report report;
-    uint64_t until_ms = thread_now_ms() + (uint64_t)option_number(ctl->options, "wait", 0);
+    uint64_t until_ms = clock_monotonic_ms() + (uint64_t)option_number(ctl->options, "wait", 0);
     int rc;
     while ((rc = report_gather(ctl, &report)) == 0 && !all_listed_respond(&report, n_listed) &&
-           thread_now_ms() < until_ms) {
+           clock_monotonic_ms() < until_ms) {
         report_release(&report);
         poll(NULL, 0, MOVE_AGAIN_MS);
     }

@@ -7,7 +7,6 @@
 #include "store/text/score.h"
 #include <ctype.h>
 #include <jansson.h>
-#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #define JSON_FLAGS (JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES)
@@ -30,11 +29,8 @@ static bool refuse(const struct reading *r, const char *why)
 
 static bool from_hex(struct reading *r, const json_t *hex, struct bytes *ret)
 {
-    size_t len = json_string_length(hex);
-    if (!json_is_string(hex) || !resp_reserve(&r->scratch, len + 1))
-        return false;
-    *ret = bytes_at(r->scratch.base, 0);
-    return OPENSSL_hexstr2buf_ex((uint8_t *)r->scratch.base, len + 1, &ret->len, json_string_value(hex), '\0') == 1;
+    return json_is_string(hex) && resp_reserve(&r->scratch, json_string_length(hex) + 1) &&
+           json_items_decode_hex(hex, r->scratch.base, ret);
 }
 
 static bool from_base64(struct reading *r, const char *text, struct bytes *ret)

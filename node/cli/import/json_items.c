@@ -3,7 +3,7 @@
 #include "node/server/commands/import_jobs.h"
 #include "node/cli/import/json_out.h"
 #include "store/text/number.h"
-#include <openssl/crypto.h>
+#include "store/base/hex.h"
 
 /* ---- Writing ---- */
 
@@ -29,6 +29,15 @@ bool json_items_write(const struct job_item *item, FILE *file)
 }
 
 /* ---- Reading ---- */
+
+bool json_items_decode_hex(const json_t *hex, char *to, struct bytes *ret)
+{
+    size_t len = 0;
+    for (int byte; (byte = hex_number(json_string_value(hex) + 2 * len, 2)) >= 0;)
+        to[len++] = (char)byte;
+    *ret = bytes_at(to, len);
+    return 2 * len == json_string_length(hex);
+}
 
 static const json_t *hex_of(const json_t *value)
 {
@@ -58,8 +67,7 @@ static bool text_of(struct json_items *r, enum field_type type, const json_t *va
     else if (type == FIELD_IS_INTEGER && json_is_integer(value))
         ret->len = number_write_int(to, json_integer_value(value));
     else if (type == FIELD_IS_TEXT && hex != NULL)
-        ok =
-            OPENSSL_hexstr2buf_ex((uint8_t *)to, json_string_length(hex), &ret->len, json_string_value(hex), '\0') == 1;
+        ok = json_items_decode_hex(hex, to, ret);
     else {
         *ret = bytes_at(json_string_value(value), json_string_length(value));
         return json_is_string(value) && (type == FIELD_IS_TEXT || type == FIELD_IS_CHOICE);

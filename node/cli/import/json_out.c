@@ -1,6 +1,7 @@
 /* json_out.c - numbers stay the text that they are stored as: JSON's would lose digits. */
 #include "node/cli/import/json_out.h"
 #include "store/text/number.h"
+#include "store/base/hex.h"
 #include <stdlib.h>
 
 json_t *json_out_bytes(struct bytes bytes)
@@ -11,8 +12,7 @@ json_t *json_out_bytes(struct bytes bytes)
     char *hex = malloc(2 * bytes.len + 1);
     if (hex == NULL)
         return NULL;
-    for (size_t i = 0; i < 2 * bytes.len; i++)
-        hex[i] = "0123456789abcdef"[bytes.base[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
+    hex_encode(bytes.base, bytes.len, hex);
     json_t *object = json_pack("{s:s%}", "hex", hex, 2 * bytes.len);
     free(hex);
     return object;

@@ -2,6 +2,7 @@
  * moves between masters could be missed by both scans. So each master must confirm its slots before any key is read,
  * and again after the last one, with the same configuration epoch and with no migration in progress. */
 #include "node/cli/import/redis.h"
+#include "store/base/host_port.h"
 #include <stdlib.h>
 
 #define NODE_ID_BYTES 41
@@ -37,7 +38,7 @@ static bool parse_node(const struct topology *t, const struct resp_value *node, 
         if (bytes_equal(redis_bytes(&metadata->parts[i]), bytes_of_text("hostname")) &&
             metadata->parts[i + 1].type == RESP_BULK)
             snprintf(ret->hostname, sizeof ret->hostname, "%s", metadata->parts[i + 1].bytes);
-    snprintf(text, sizeof text, strchr(host, ':') != NULL ? "[%s]:%d" : "%s:%d", host, (int)node->parts[1].n);
+    host_port_format(host, (unsigned)node->parts[1].n, text, sizeof text);
     return address_parse(text, strlen(text), &ret->address);
 }
 

@@ -4,6 +4,7 @@
 #include "node/cli/import/redis.h"
 #include "node/cli/transfer/cleanup.h"
 #include "node/cli/transfer/draft.h"
+#include "store/base/hex.h"
 #include <ctype.h>
 #include <dirent.h>
 #include <fnmatch.h>
@@ -27,7 +28,7 @@ static bool cut_end_mark(FILE *file)
     if (fseek(file, -(long)sizeof tail, SEEK_END) != 0 || fread(tail, sizeof tail, 1, file) != 1 || tail[0] != 0xff)
         return true;
     for (size_t i = RDB_END_BYTES; i < sizeof tail; i++)
-        if (!isxdigit(tail[i]))
+        if (hex_value(tail[i]) < 0)
             return true;
     return ftruncate(fileno(file), ftell(file) - END_MARK_BYTES) == 0;
 }
@@ -60,10 +61,10 @@ static char unescape(char **at)
     static const char letters[] = "nrtab", meanings[] = "\n\r\t\a\b";
     char *c = *at;
     const char *letter = strchr(letters, c[0]);
-    if (c[0] != 'x' || !isxdigit((unsigned char)c[1]) || !isxdigit((unsigned char)c[2]))
+    if (c[0] != 'x' || hex_number(c + 1, 2) < 0)
         return letter != NULL ? meanings[letter - letters] : c[0];
     *at += 2;
-    return (char)strtol((const char[]){c[1], c[2], '\0'}, NULL, 16);
+    return (char)hex_number(c + 1, 2);
 }
 
 /* Cuts the next word out of the line. Redis puts a name with special characters in double quotes. */

@@ -4,6 +4,7 @@
  * a chain of replicas. */
 #include "node/client/fields.h"
 #include "node/cli/import/redis.h"
+#include "store/base/host_port.h"
 #include <inttypes.h>
 #include <poll.h>
 
@@ -29,11 +30,12 @@ bool redis_check_link(struct dialog *d, const struct resp_value *info)
 
 static bool parse_master(const struct resp_value *info, struct address *ret)
 {
-    char host[ADDRESS_HOST_MAX + 1], port[8], text[ADDRESS_HOST_MAX + 16];
+    char host[ADDRESS_HOST_MAX + 1], text[ADDRESS_HOST_MAX + 16];
+    int64_t port;
     if (!fields_copy(info->bytes, "master_host", host, sizeof host) ||
-        !fields_copy(info->bytes, "master_port", port, sizeof port))
+        !fields_number(info->bytes, "master_port", &port))
         return false;
-    snprintf(text, sizeof text, strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host, port);
+    host_port_format(host, (unsigned)port, text, sizeof text);
     return address_parse(text, strlen(text), ret);
 }
 

@@ -2,6 +2,8 @@
 #include "node/client/fields.h"
 #include "node/client/leader_conn.h"
 #include "node/cli/import/redis.h"
+#include "store/base/hex.h"
+#include "store/base/host_port.h"
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -24,9 +26,9 @@ static const char *unescape(char *text)
 {
     char *to = text;
     for (const char *from = text; *from != '\0'; to++) {
-        bool escaped = from[0] == '%' && isxdigit((unsigned char)from[1]) && isxdigit((unsigned char)from[2]);
-        *to = escaped ? (char)strtol((const char[]){from[1], from[2], '\0'}, NULL, 16) : *from;
-        from += escaped ? 3 : 1;
+        int escaped = from[0] == '%' ? hex_number(from + 1, 2) : -1;
+        *to = escaped >= 0 ? (char)escaped : *from;
+        from += escaped >= 0 ? 3 : 1;
     }
     *to = '\0';
     return text;
@@ -64,12 +66,14 @@ static bool parse_url(const char *url, char text[URL_BYTES_MAX], struct redis_lo
         *at = '\0';
         parse_login(text, u);
     }
-    const char *host = strsep(&rest, "/"), *colon = strrchr(host, ':');
+    const char *host = strsep(&rest, "/");
+    struct host_port given;
+    bool has_port = host_port_parse(bytes_of_text(host), &given) && given.port[0] != '\0';
     if (rest != NULL && (strlen(rest) > 4 || rest[strspn(rest, "0123456789")] != '\0'))
         return false;
     if (rest != NULL && rest[0] != '\0')
         *ret_database = atoi(rest);
-    snprintf(place, sizeof place, "%s%s", host, colon != NULL && strchr(colon, ']') == NULL ? "" : ":" PORT_DEFAULT);
+    snprintf(place, sizeof place, "%s%s", host, has_port ? "" : ":" PORT_DEFAULT);
     return address_parse(place, strlen(place), &u->address);
 }
 

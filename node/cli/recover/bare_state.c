@@ -1,6 +1,7 @@
 /* bare_state.c - see bare_state.h. A node that shut down cleanly has merged everything, so its state.db passes. */
 #include "node/cli/recover/bare_state.h"
 #include "node/cli/recover/remains.h"
+#include "store/base/hex.h"
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +11,7 @@
 static int is_log_or_run(const struct dirent *entry)
 {
     return (strncmp(entry->d_name, "log-", 4) == 0 || strncmp(entry->d_name, "run-", 4) == 0) &&
-           strspn(entry->d_name + 4, "0123456789abcdef") == 16;
+           strspn(entry->d_name + 4, HEX_DIGITS) == 16;
 }
 
 static bool has_log_or_runs(const char *dir)

@@ -5,7 +5,7 @@
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/base/operator.h"
-#include "store/base/thread.h"
+#include "store/base/clock.h"
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -157,7 +157,7 @@ static enum ctl_exit try_join(const struct ctl *ctl, const struct machine *m, in
 static enum ctl_exit join(const struct ctl *ctl, const struct machine *m, struct join *ret)
 {
     struct members list;
-    uint64_t deadline_ms = thread_now_ms() + ctl->timeout_ms;
+    uint64_t deadline_ms = clock_monotonic_ms() + ctl->timeout_ms;
     enum ctl_exit status = members_get_from_leader(ctl, -1, &list);
     if (status != CTL_OK)
         return advise_on_login(status);
@@ -165,7 +165,7 @@ static enum ctl_exit join(const struct ctl *ctl, const struct machine *m, struct
         return CTL_REFUSED;
     int64_t replaced = find_replaced(&list, m);
     for (bool retry = true; retry; poll(NULL, 0, retry ? RETRY_MS : 0)) {
-        retry = thread_now_ms() < deadline_ms;
+        retry = clock_monotonic_ms() < deadline_ms;
         status = try_join(ctl, m, replaced, &retry, ret);
     }
     ret->wants_vote = true;

@@ -2,6 +2,7 @@
  * holds after a transfer has changed the line ends. */
 #include "node/cli/setup/bundle.h"
 #include "node/cli/setup/file.h"
+#include "store/base/hex.h"
 #include <errno.h>
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -24,8 +25,7 @@ static struct checksum checksum_of(const json_t *json)
     uint8_t digest[EVP_MAX_MD_SIZE];
     char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     if (text != NULL && EVP_Digest(text, strlen(text), digest, NULL, EVP_sha256(), NULL) == 1)
-        for (size_t i = 0; i < CHECKSUM_BYTES; i++)
-            snprintf(sum.hex + 2 * i, 3, "%02x", digest[i]);
+        hex_encode(digest, CHECKSUM_BYTES, sum.hex);
     free(text);
     return sum;
 }

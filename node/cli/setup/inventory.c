@@ -3,6 +3,7 @@
 #include "node/cli/setup/inventory.h"
 #include "node/cli/setup/client_files.h"
 #include "node/settings/settings_file.h"
+#include "store/base/hex.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -54,8 +55,7 @@ static enum ctl_exit make_password(const struct inventory *v)
     if (file_exists(inventory_path(v, CLIENT_PASSWORD_FILE).text))
         return CTL_OK;
     arc4random_buf(random, sizeof random);
-    for (size_t i = 0; i < PASSWORD_BYTES; i++)
-        snprintf(text + 2 * i, sizeof "00\n", "%02x\n", random[i]);
+    strcpy(hex_encode(random, sizeof random, text), "\n");
     return file_write(inventory_path(v, CLIENT_PASSWORD_FILE).text, text, FILE_PRIVATE);
 }
 

@@ -2,6 +2,7 @@
  * characters of host names and IP addresses are accepted. */
 #include "node/cli/setup/machine.h"
 #include "node/client/address.h"
+#include "store/base/host_port.h"
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <inttypes.h>
@@ -92,7 +93,7 @@ bool machine_succeeds(const struct machine *m, int64_t id)
 struct machine_text machine_address_on(const struct machine *m, const char *host, enum machine_port port)
 {
     struct machine_text t;
-    snprintf(t.text, sizeof t.text, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, m->port + port);
+    host_port_format(host, m->port + port, t.text, sizeof t.text);
     return t;
 }
 

@@ -6,7 +6,7 @@
 #include "node/cli/cluster/members.h"
 #include "node/cli/setup/admission.h"
 #include "node/cli/setup/client_files.h"
-#include "store/base/thread.h"
+#include "store/base/clock.h"
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -204,7 +204,7 @@ enum ctl_exit startup_await(const struct ctl *ctl, const struct service *service
     struct startup s = {.ctl = *ctl, .service = service, .bundle = b, .goal = goal, .replaced = replaced};
     s.ctl.timeout_ms = PROBE_MS;
     fflush(stdout);
-    for (uint64_t deadline_ms = thread_now_ms() + ctl->timeout_ms;; poll(NULL, 0, POLL_MS)) {
+    for (uint64_t deadline_ms = clock_monotonic_ms() + ctl->timeout_ms;; poll(NULL, 0, POLL_MS)) {
         probe_readiness(&s);
         if (s.has_replied)
             probe_members(&s);
@@ -216,7 +216,7 @@ enum ctl_exit startup_await(const struct ctl *ctl, const struct service *service
             return report_denial(&s);
         if (lacks_quorum(&s))
             return report_no_quorum(&s);
-        if (thread_now_ms() >= deadline_ms)
+        if (clock_monotonic_ms() >= deadline_ms)
             return report_timeout(&s, ctl->timeout_ms);
     }
 }

@@ -98,6 +98,7 @@ def test_files_of_other_formats_are_named():
 def test_a_bad_line_writes_nothing():
     bad = {'{"key":"b","val': "line 2", '{"key":"b"}': "line 2: Object item not found: value", '{"key":"b","value":1,"ttl":5}': "ttl",
            '{"key":"b","value":"x","type":"int"}': "not valid for its type", '{"key":"b","value":{"hex":"0"}}': "hex",
+           '{"key":"b","value":{"hex":"61\\u000062"}}': "hex",
            '{"key":"b","value":1,"database":16}': "0 to 15", '{"key":"b","value":1,"ttl_ms":0}': "ttl_ms",
            '{"key":"b","value":["f"],"type":"hash"}': "alternating", '{"key":"b","value":%s}' % ("9" * 30): "too big",
            '{"key":"b","value":"%s"}' % ("x" * 5000): "max_value_bytes", '{"key":"b","value":1,"header":{}}': "header",
