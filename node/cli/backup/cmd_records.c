@@ -10,6 +10,7 @@
 #include "node/cli/transfer/cleanup.h"
 #include "store/text/number.h"
 #include "node/cli/transfer/replace.h"
+#include "store/base/file.h"
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -112,10 +113,8 @@ static bool may_replace(struct job *j, const char *path)
     struct stat st;
     if (lstat(path, &st) != 0)
         return true;
-    FILE *file = S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
-    bool is_export = file != NULL && (st.st_size == 0 || fgetc(file) == '{');
-    if (file != NULL)
-        fclose(file);
+    char first = '{'; /* An empty file counts as an export. */
+    bool is_export = S_ISREG(st.st_mode) && file_read_into(path, &first, 1) >= 0 && first == '{';
     return is_export || job_fail(j, JOB_OUTPUT,
                                  "%s already exists and is not an export: choose another name. To export from a "
                                  "backup, use --backup FILE",

@@ -1,6 +1,7 @@
 /* options.c - parses the command line. There is one slot for each name that any command declares. */
 #include "node/cli/base/options.h"
 #include "node/cli/base/ctl.h"
+#include "store/base/buf.h"
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
@@ -193,10 +194,8 @@ static bool needs_value(const struct option_row *row)
 
 static struct option_slot *add_slot(struct command_line *line, const char *name)
 {
-    struct option_slot *slots = reallocarray(line->slots, line->n_slots + 1, sizeof *slots);
-    if (slots == NULL)
+    if (!vec_reserve(&line->slots, &line->slots_cap, line->n_slots + 1))
         return NULL;
-    line->slots = slots;
     line->slots[line->n_slots] = (struct option_slot){name};
     return &line->slots[line->n_slots++];
 }

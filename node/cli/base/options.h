@@ -62,7 +62,7 @@ struct option_slot {
 
 struct command_line {
     struct option_slot *slots;
-    size_t n_slots;
+    size_t n_slots, slots_cap;
     int argc;     /* The command's name and its arguments. */
     char **argv;  /* Ends with NULL. */
     int n_before; /* The number of arguments before the first "--", or -1 if there is none. */

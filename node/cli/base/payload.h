@@ -1,10 +1,10 @@
 /* payload.h - values that come from an argument or from standard input. */
 #pragma once
 #include "node/cli/base/ctl.h"
-#include "node/resp/resp.h"
+#include "store/base/buf.h"
 
 /* Appends the argument to *ret, or all of standard input if the argument is "-". On success ret->base is not NULL.
  * The caller releases *ret, also after a failure, which has been reported. */
-enum ctl_exit payload_read(const char *argument, struct resp_buf *ret);
+enum ctl_exit payload_read(const char *argument, struct buf *ret);
 /* The same, but rejects a longer value as the cluster would. A node disconnects after a very large request. */
-enum ctl_exit payload_read_at_most(const char *argument, size_t len_max, struct resp_buf *ret);
+enum ctl_exit payload_read_at_most(const char *argument, size_t len_max, struct buf *ret);

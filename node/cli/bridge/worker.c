@@ -5,6 +5,7 @@
 #include "node/cli/bridge/interrupt.h"
 #include "node/cli/bridge/body.h"
 #include "node/client/channel.h"
+#include "store/base/buf.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,7 +24,7 @@ struct worker {
     struct pipes *pipes;
     const struct host *host;
     struct handle **handles; /* Indexed by the handle's number. NULL: the number is free. */
-    size_t n_handles;
+    size_t n_handles, handles_cap;
     struct resp_buf parts; /* A large request, as far as it has arrived. */
     struct resp_buf body, out;
 };
@@ -54,10 +55,8 @@ static size_t free_number(struct worker *w)
     for (size_t i = 0; i < w->n_handles; i++)
         if (w->handles[i] == NULL)
             return i;
-    struct handle **more = w->n_handles < HANDLES_MAX ? realloc(w->handles, (w->n_handles + 1) * sizeof *more) : NULL;
-    if (more == NULL)
+    if (w->n_handles == HANDLES_MAX || !vec_reserve(&w->handles, &w->handles_cap, w->n_handles + 1))
         return HANDLES_MAX;
-    w->handles = more;
     w->handles[w->n_handles] = NULL;
     return w->n_handles++;
 }

@@ -2,6 +2,7 @@
 #include "node/cli/cluster/ask.h"
 #include "node/cli/base/json.h"
 #include "node/cli/base/show.h"
+#include "store/base/buf.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,7 +25,7 @@ struct entries {
     size_t n_asks;
     int n_replies;
     struct entry *list;
-    size_t n;
+    size_t n, cap;
 };
 
 static int64_t number_of(const struct resp_value *map, const char *name)
@@ -44,15 +45,13 @@ static enum ctl_exit add_entries(const struct ctl *ctl, const struct ask *ask, s
     all->n_replies++;
     if (reply->type != RESP_ARRAY)
         return ctl_surprised();
-    struct entry *list = realloc(all->list, (all->n + (size_t)reply->n + 1) * sizeof *list);
-    if (list == NULL)
+    if (!vec_reserve(&all->list, &all->cap, all->n + (size_t)reply->n))
         return ctl_failed(ctl, CLIENT_ENOMEM);
-    all->list = list;
     for (int64_t i = 0; i < reply->n; i++) {
         const struct resp_value *map = &reply->parts[i];
         if (show_pairs(map) < 0)
             return ctl_surprised();
-        list[all->n++] = (struct entry){ask->address, map, number_of(map, "time"), number_of(map, "id")};
+        all->list[all->n++] = (struct entry){ask->address, map, number_of(map, "time"), number_of(map, "id")};
     }
     return CTL_OK;
 }

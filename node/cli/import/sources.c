@@ -1,6 +1,7 @@
 /* sources.c - a file is known by its first bytes, never by its name. */
 #include "node/cli/import/sources.h"
 #include "node/client/channel.h"
+#include "store/base/file.h"
 #include <iconv.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -48,11 +49,10 @@ bool source_check_backup(const char *path, struct job *j)
     struct stat st = {0};
     if (stat(path, &st) != 0 && strcmp(path, "-") == 0)
         return job_fail(j, JOB_INPUT, "a backup cannot be read from standard input: save it to a file first");
-    FILE *file = S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
-    if (file == NULL)
+    ssize_t len = S_ISREG(st.st_mode) ? file_read_into(path, buffer, sizeof buffer) : -1;
+    if (len < 0)
         return true;
-    struct bytes head = bytes_at(buffer, fread(buffer, 1, sizeof buffer, file));
-    fclose(file);
+    struct bytes head = bytes_at(buffer, (size_t)len);
     if (is_redis_data(head) || has_at(head, 0, "{\""))
         return job_fail(j, JOB_INPUT, "%s is not a Holdfast backup: use 'holdfast import' for JSON and Redis files",
                         path);
@@ -125,43 +125,32 @@ bool source_read_backup(const char *path, struct sink *s)
 
 /* ---- Any file ---- */
 
-static bool begins(const struct resp_buf *text, const char *with)
+static bool begins(const struct buf *text, const char *with)
 {
-    return has_at(bytes_at(text->base, text->len), 0, with);
-}
-
-static bool read_more(FILE *file, struct resp_buf *text)
-{
-    if (feof(file) || ferror(file) || !resp_reserve(text, READ_BYTES))
-        return false;
-    size_t n = fread(text->base + text->len, 1, READ_BYTES, file);
-    text->len += n;
-    return n > 0;
+    return has_at(buf_bytes(text), 0, with);
 }
 
 /* As a redirection in PowerShell leaves it. */
-static bool from_utf16(struct resp_buf *text)
+static bool from_utf16(struct buf *text)
 {
-    struct resp_buf utf8 = {0};
+    struct buf utf8 = {0};
     iconv_t converter = iconv_open("UTF-8", "UTF-16");
     if (converter == (iconv_t)-1)
         return false;
-    bool ok = resp_reserve(&utf8, 2 * text->len);
-    char *in = text->base, *out = utf8.base;
+    bool ok = buf_reserve(&utf8, 2 * text->len);
+    char *in = text->text, *out = utf8.text;
     size_t room = utf8.cap;
     ok = ok && iconv(converter, &in, &text->len, &out, &room) != (size_t)-1;
     iconv_close(converter);
     utf8.len = utf8.cap - room;
-    resp_buf_release(text);
+    buf_release(text);
     *text = utf8;
     return ok;
 }
 
-static bool read_text(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
+static bool read_text(const struct source *source, FILE *file, struct buf *text, struct sink *s)
 {
-    while (read_more(file, text))
-        continue;
-    if (ferror(file) || text->failed)
+    if (ferror(file) || !file_read_stream(file, SIZE_MAX, text))
         return job_fail_errno(s->job, JOB_INPUT, source->name);
     if ((begins(text, "\xff\xfe") || begins(text, "\xfe\xff")) && !from_utf16(text))
         return job_fail(s->job, JOB_INPUT, "%s starts with a UTF-16 byte order mark but is not valid UTF-16",
@@ -170,14 +159,15 @@ static bool read_text(const struct source *source, FILE *file, struct resp_buf *
     return source_read_json(source, bytes_at(text->base + at, text->len - at), s);
 }
 
-static bool read_file(const struct source *source, FILE *file, struct resp_buf *text, struct sink *s)
+static bool read_file(const struct source *source, FILE *file, struct buf *text, struct sink *s)
 {
     struct stat st = {0};
     fstat(fileno(file), &st);
-    read_more(file, text);
+    if (buf_reserve(text, READ_BYTES))
+        text->len = fread(text->base, 1, READ_BYTES, file);
     s->began_ms = channel_now_ms();
     const struct source_file opened = {.file = file,
-                                       .head = bytes_at(text->base, text->len),
+                                       .head = buf_bytes(text),
                                        .is_directory = S_ISDIR(st.st_mode) && file != stdin,
                                        .is_manifest = begins(text, "file ") || begins(text, BYTE_ORDER_MARK "file "),
                                        .has_path = file != stdin && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))};
@@ -218,7 +208,7 @@ static bool may_have_password(const char *name)
 
 bool source_read(const struct source *source, struct sink *s)
 {
-    struct resp_buf text = {0};
+    struct buf text = {0};
     if (source_is_url(source->name))
         return source_read_redis(source, s) && sink_end(s);
     FILE *file = strcmp(source->name, "-") == 0 ? stdin : fopen(source->name, "re");
@@ -228,7 +218,7 @@ bool source_read(const struct source *source, struct sink *s)
                                   ? "the source (not shown, because it may be a mistyped redis:// URL with a password)"
                                   : source->name);
     bool ok = read_file(source, file, &text, s);
-    resp_buf_release(&text);
+    buf_release(&text);
     fclose(file);
     return ok && sink_end(s);
 }

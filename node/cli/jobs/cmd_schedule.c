@@ -27,7 +27,7 @@ static enum ctl_exit schedule_show(struct ctl *ctl)
     return job_call_show(ctl, &call, "schedule", ctl->argv[1], fields);
 }
 
-static enum ctl_exit send_definition(const struct ctl *ctl, const struct resp_buf *payload)
+static enum ctl_exit send_definition(const struct ctl *ctl, const struct buf *payload)
 {
     const struct command_line *o = ctl->options;
     struct job_call call;
@@ -36,7 +36,7 @@ static enum ctl_exit send_definition(const struct ctl *ctl, const struct resp_bu
     job_call_text(&call, ctl->argv[2]);
     job_call_text(&call, ctl->argv[3]);
     job_call_text(&call, "PAYLOAD");
-    job_call_bytes(&call, payload->base, payload->len);
+    job_call_bytes(&call, payload->text, payload->len);
     job_call_option(&call, "TYPE", option_text(o, "type"));
     job_call_option(&call, "ZONE", option_text(o, "zone"));
     job_call_option(&call, "MISSED", option_text(o, "missed"));
@@ -49,14 +49,14 @@ static enum ctl_exit send_definition(const struct ctl *ctl, const struct resp_bu
 
 static enum ctl_exit schedule_set(struct ctl *ctl)
 {
-    struct resp_buf payload = {0};
+    struct buf payload = {0};
     if (ctl->argc - 1 > SET_ARGS_MAX)
         return ctl_say(CTL_USAGE, "too many arguments; put CRON in quotes, as in '30 2 * * *'");
     const char *source = ctl->argc - 1 == SET_ARGS_MAX ? ctl->argv[SET_ARGS_MAX] : "";
     enum ctl_exit status = payload_read_at_most(source, JOB_PAYLOAD_BYTES_MAX, &payload);
     if (status == CTL_OK)
         status = send_definition(ctl, &payload);
-    resp_buf_release(&payload);
+    buf_release(&payload);
     return status;
 }
 

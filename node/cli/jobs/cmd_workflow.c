@@ -78,7 +78,7 @@ static void note_if_unattended(const struct ctl *ctl, const char *state, const c
 static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *call, int index, const char *word,
                                       int64_t *ret)
 {
-    struct resp_buf value = {0};
+    struct buf value = {0};
     if (index >= ctl->argc && option_text(ctl->options, "type") != NULL)
         return ctl_say(CTL_USAGE, "--type and --json need a %s", word);
     if (index >= ctl->argc)
@@ -86,11 +86,11 @@ static enum ctl_exit write_with_value(const struct ctl *ctl, struct job_call *ca
     enum ctl_exit status = payload_read_at_most(ctl->argv[index], JOB_RESULT_BYTES_MAX, &value);
     if (status == CTL_OK) {
         job_call_text(call, word);
-        job_call_bytes(call, value.base, value.len);
+        job_call_bytes(call, value.text, value.len);
         job_call_option(call, "TYPE", option_text(ctl->options, "type"));
         status = job_call_write(ctl, call, ret);
     }
-    resp_buf_release(&value);
+    buf_release(&value);
     return status;
 }
 

@@ -33,12 +33,12 @@ static enum ctl_exit print_id(const struct ctl *ctl, const struct resp_value *id
 
 /* ---- One job ---- */
 
-static enum ctl_exit put_one(const struct ctl *ctl, const struct resp_buf *payload)
+static enum ctl_exit put_one(const struct ctl *ctl, const struct buf *payload)
 {
     struct job_call call;
     struct resp_value *reply;
     job_call_init(&call, "QUEUE", "PUT", ctl->argv[1]);
-    job_call_bytes(&call, payload->base, payload->len);
+    job_call_bytes(&call, payload->text, payload->len);
     job_call_option(&call, "TYPE", option_text(ctl->options, "type"));
     job_call_option(&call, "ID", option_text(ctl->options, "id"));
     queue_add_job_options(&call, ctl->options);
@@ -54,7 +54,7 @@ static enum ctl_exit put_one(const struct ctl *ctl, const struct resp_buf *paylo
 /* ---- One job for each line ---- */
 
 struct lines {
-    const struct resp_buf *input;
+    const struct buf *input;
     size_t at;
     size_t number; /* Of the line that was returned last. */
 };
@@ -63,7 +63,7 @@ struct lines {
 static bool next_line(struct lines *lines, struct bytes *ret)
 {
     while (lines->at < lines->input->len) {
-        const char *start = lines->input->base + lines->at;
+        const char *start = lines->input->text + lines->at;
         const char *end = memchr(start, '\n', lines->input->len - lines->at);
         size_t len = end != NULL ? (size_t)(end - start) : lines->input->len - lines->at;
         lines->at += len + 1;
@@ -79,7 +79,7 @@ static bool next_line(struct lines *lines, struct bytes *ret)
 }
 
 /* Large input takes several requests, so a bad line must be found before the first. */
-static enum ctl_exit check_lines(const struct resp_buf *input, const char *type_name)
+static enum ctl_exit check_lines(const struct buf *input, const char *type_name)
 {
     struct lines lines = {.input = input};
     int type = value_type_from_name(type_name, strlen(type_name));
@@ -136,7 +136,7 @@ static enum ctl_exit send_chunk(const struct ctl *ctl, const struct chunk *chunk
     return status;
 }
 
-static enum ctl_exit put_lines(const struct ctl *ctl, const struct resp_buf *input)
+static enum ctl_exit put_lines(const struct ctl *ctl, const struct buf *input)
 {
     const char *type = option_text(ctl->options, "type") != NULL ? option_text(ctl->options, "type") : "raw";
     struct lines lines = {.input = input};
@@ -170,11 +170,11 @@ static enum ctl_exit queue_put(struct ctl *ctl)
         return ctl_say(CTL_USAGE, "--lines reads the payloads from standard input; omit PAYLOAD");
     if (by_lines && option_given(ctl->options, "id"))
         return ctl_say(CTL_USAGE, "--id names a single job and cannot be used with --lines");
-    struct resp_buf input = {0};
+    struct buf input = {0};
     enum ctl_exit status = payload_read_at_most(source, by_lines ? SIZE_MAX : JOB_PAYLOAD_BYTES_MAX, &input);
     if (status == CTL_OK)
         status = by_lines ? put_lines(ctl, &input) : put_one(ctl, &input);
-    resp_buf_release(&input);
+    buf_release(&input);
     return status;
 }
 

@@ -7,7 +7,6 @@
 #include "node/cli/base/payload.h"
 #include "node/cli/keys/scan.h"
 #include "node/cli/base/show.h"
-#include "node/resp/resp.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -134,11 +133,11 @@ static enum ctl_exit cmd_set(struct ctl *ctl)
         fputs("holdfast: --nx and --xx cannot be used together\n", stderr);
         return CTL_USAGE;
     }
-    struct resp_buf input = {0};
+    struct buf input = {0};
     enum ctl_exit status = payload_read(ctl->argv[1], &input);
     if (status == CTL_OK)
-        status = set_value(ctl, input.base, input.len);
-    resp_buf_release(&input);
+        status = set_value(ctl, input.text, input.len);
+    buf_release(&input);
     return status;
 }
 

@@ -1,5 +1,6 @@
 /* offspring.c - the tree of processes as /proc has it. */
 #include "node/cli/process/offspring.h"
+#include "store/base/file.h"
 #include <dirent.h>
 #include <errno.h>
 #include <signal.h>
@@ -34,11 +35,7 @@ static bool read_process(const char *pid, struct process *ret)
 {
     char path[64], text[512];
     snprintf(path, sizeof path, "/proc/%.20s/stat", pid);
-    FILE *f = fopen(path, "re");
-    if (f == NULL)
-        return false;
-    text[fread(text, 1, sizeof text - 1, f)] = '\0';
-    fclose(f);
+    file_read_text(path, text, sizeof text);
     const char *behind = strrchr(text, ')');
     char state = '\0';
     int parent = 0;
@@ -48,29 +45,13 @@ static bool read_process(const char *pid, struct process *ret)
     return true;
 }
 
-static bool add(struct processes *p, const struct process *one)
-{
-    if (p->n == p->cap) {
-        size_t cap = 2 * p->cap + 64;
-        struct process *more = realloc(p->all, cap * sizeof *more);
-        if (more == NULL)
-            return false;
-        p->all = more;
-        p->cap = cap;
-    }
-    p->all[p->n++] = *one;
-    return true;
-}
-
 static void list(struct processes *ret)
 {
     DIR *proc = opendir("/proc");
-    struct process one;
     if (proc == NULL)
         return;
-    for (struct dirent *e; (e = readdir(proc)) != NULL;)
-        if (e->d_name[0] >= '1' && e->d_name[0] <= '9' && read_process(e->d_name, &one) && !add(ret, &one))
-            break;
+    for (struct dirent *e; (e = readdir(proc)) != NULL && vec_reserve(&ret->all, &ret->cap, ret->n + 1);)
+        ret->n += e->d_name[0] >= '1' && e->d_name[0] <= '9' && read_process(e->d_name, &ret->all[ret->n]);
     closedir(proc);
 }
 

@@ -1,6 +1,7 @@
 /* file.c - a file is written under a private temporary name, and gets its owner and mode before it gets its name. */
 #include "node/cli/setup/file.h"
 #include "node/settings/settings_file.h"
+#include "store/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -87,15 +88,6 @@ static bool set_access(int fd, struct file_access access)
     return fchown(fd, access.user, access.group) == 0 && fchmod(fd, access.mode) == 0;
 }
 
-static bool sync_parent(struct path path)
-{
-    int fd = open(dirname(path.text), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0)
-        close(fd);
-    return ok;
-}
-
 enum ctl_exit file_write(const char *path, const char *text, struct file_access access)
 {
     struct stat link;
@@ -107,8 +99,8 @@ enum ctl_exit file_write(const char *path, const char *text, struct file_access 
         target = path_format("%s", path);
     struct path draft = path_format("%s.XXXXXX", target.text);
     int fd = mkostemp(draft.text, O_CLOEXEC);
-    bool ok = fd >= 0 && dprintf(fd, "%s", text) == (int)strlen(text) && set_access(fd, access) && fsync(fd) == 0 &&
-              rename(draft.text, target.text) == 0 && sync_parent(target);
+    bool ok = fd >= 0 && dprintf(fd, "%s", text) == (int)strlen(text) && set_access(fd, access) &&
+              file_publish(fd, draft.text, target.text);
     enum ctl_exit status = ok ? CTL_OK : ctl_say(CTL_OUTPUT, "cannot write %s: %s", path, strerror(errno));
     if (fd >= 0)
         close(fd);
@@ -154,7 +146,7 @@ static bool make_one(const char *path, struct file_access access)
     if (mkdir(path, 0700) != 0)
         return errno == EEXIST;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    bool ok = fd >= 0 && set_access(fd, access) && sync_parent(path_format("%s", path));
+    bool ok = fd >= 0 && set_access(fd, access) && file_sync_parent(path);
     if (fd >= 0)
         close(fd);
     return ok;

@@ -2,6 +2,7 @@
 #include "node/cli/transfer/draft.h"
 #include "node/cli/transfer/cleanup.h"
 #include "node/cli/transfer/replace.h"
+#include "store/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -97,12 +98,9 @@ bool draft_publish(struct job *j, struct draft *d, const char *path)
     cleanup_forget_path(d->path);
     fclose(d->file);
     d->file = NULL;
-    int folder = open(dirname(d->path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = folder < 0 || fsync(folder) == 0 || errno == EINVAL || errno == EOPNOTSUPP ||
-              job_fail_errno(j, JOB_OUTPUT, path);
-    if (folder >= 0)
-        close(folder);
-    return ok;
+    /* A backup may go to a directory that is not readable, or to a file system that cannot fsync directories. */
+    return file_sync_parent(path) || errno == EACCES || errno == EINVAL || errno == EOPNOTSUPP ||
+           job_fail_errno(j, JOB_OUTPUT, path);
 }
 
 void draft_close(struct draft *d)
