@@ -106,9 +106,7 @@ int main(int argc, char **argv)
     if (status == CTL_OK)
         status = run(&line);
     options_release(&line);
-    if (fflush(stdout) != 0 || ferror(stdout)) {
-        fputs("holdfast: cannot write to standard output\n", stderr);
-        return CTL_OUTPUT;
-    }
+    if (fflush(stdout) != 0 || ferror(stdout))
+        return ctl_say(CTL_OUTPUT, "cannot write to standard output");
     return status;
 }

@@ -46,7 +46,7 @@ enum ctl_exit ctl_say(enum ctl_exit status, const char *format, ...)
 {
     va_list args;
     fflush(stdout);
-    fputs("holdfast: ", stderr);
+    fprintf(stderr, "holdfast: ");
     va_start(args, format);
     vfprintf(stderr, format, args);
     va_end(args);
@@ -103,8 +103,7 @@ enum ctl_exit ctl_ask(const struct ctl *ctl, bool is_write, int argc, const char
 
 enum ctl_exit ctl_surprised(void)
 {
-    fputs("holdfast: unexpected reply; check that --nodes lists Holdfast nodes of a compatible version\n", stderr);
-    return CTL_PROTOCOL;
+    return ctl_say(CTL_PROTOCOL, "unexpected reply; check that --nodes lists Holdfast nodes of a compatible version");
 }
 
 unsigned effective_timeout_ms(const struct command_line *o, unsigned timeout_ms)

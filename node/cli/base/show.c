@@ -139,7 +139,7 @@ static int64_t count_columns(const struct resp_value *maps)
     return columns;
 }
 
-enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, const char *none)
+static enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, const char *none)
 {
     int64_t columns = count_columns(maps);
     if (columns < 0)
@@ -163,6 +163,34 @@ enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, co
     enum ctl_exit status = table_flush(&t);
     free(t.columns);
     return status;
+}
+
+enum ctl_exit show_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none)
+{
+    struct resp_value *reply = NULL;
+    enum ctl_exit status = ctl_ask(ctl, false, argc, argv, NULL, &reply);
+    if (status == CTL_OK)
+        status = show_maps(ctl, reply, none);
+    resp_value_free(reply);
+    return status;
+}
+
+enum ctl_exit show_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret)
+{
+    struct resp_value *reply;
+    enum ctl_exit status = ctl_ask(ctl, true, argc, argv, NULL, &reply);
+    if (status != CTL_OK)
+        return status;
+    bool is_int = reply->type == RESP_INT;
+    int64_t n = reply->n;
+    resp_value_free(reply);
+    if (!is_int)
+        return ctl_surprised();
+    *ret = n;
+    if (ctl->options->json)
+        return ctl_print_json(json_pack("{s:I}", name, (json_int_t)n));
+    printf("%" PRId64 "\n", n);
+    return CTL_OK;
 }
 
 const char *show_cluster(const uint8_t *cluster_id, uint64_t identity, char ret[SHOW_CLUSTER_BYTES])

@@ -9,8 +9,10 @@ void show_key(const char *bytes, size_t len);
 const char *show_time(int64_t s, char text[SHOW_TIME_BYTES]);
 /* A map, one field a line. */
 enum ctl_exit show_map(const struct ctl *ctl, const struct resp_value *map);
-/* An array of maps with the same fields, a row each; `none` when it is empty. */
-enum ctl_exit show_maps(const struct ctl *ctl, const struct resp_value *maps, const char *none);
+/* Sends a read whose reply is an array of maps with the same fields, and prints a row for each, or else `none`. */
+enum ctl_exit show_listing(const struct ctl *ctl, int argc, const char *const *argv, const char *none);
+/* Sends a write whose reply is an integer, and prints that. `name` is its field in JSON. */
+enum ctl_exit show_write(const struct ctl *ctl, int argc, const char *const *argv, const char *name, int64_t *ret);
 /* The pairs of a map, name before value in its parts; in RESP2, which has none, a flat array. -1: it is no map. */
 int64_t show_pairs(const struct resp_value *v);
 /* The value of a map's field, NULL when there is none. */

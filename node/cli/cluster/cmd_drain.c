@@ -115,9 +115,8 @@ static enum ctl_exit after_shutdown(struct ctl *ctl, const char *address, int64_
 {
     if (channel_now_ms() < until_ms)
         return CTL_OK;
-    fprintf(stderr, "holdfast: %s did not exit within %u ms of the shutdown request; it may still exit\n", address,
-            ctl->timeout_ms);
-    return CTL_UNKNOWN;
+    return ctl_say(CTL_UNKNOWN, "%s did not exit within %u ms of the shutdown request; it may still exit", address,
+                   ctl->timeout_ms);
 }
 
 static enum ctl_exit shut_down(struct ctl *ctl, int node)
@@ -209,11 +208,9 @@ static enum ctl_exit meet(struct ctl *ctl, int node, struct members *ret, const 
     resp_value_free(reply);
     if (rc == CLIENT_EUNAVAILABLE)
         return ctl_failed(ctl, rc);
-    if (!known) {
-        fprintf(stderr, "holdfast: %s did not identify itself as a Holdfast node, so it was not shut down\n",
-                client_node_name(ctl->client, node));
-        return CTL_PROTOCOL;
-    }
+    if (!known)
+        return ctl_say(CTL_PROTOCOL, "%s did not identify itself as a Holdfast node, so it was not shut down",
+                       client_node_name(ctl->client, node));
     enum ctl_exit status = get_members(ctl, node, ret);
     *ret_member = status == CTL_OK ? members_find(ret, id) : NULL;
     return status;
@@ -238,17 +235,14 @@ static enum ctl_exit choose(struct ctl *ctl, int *ret_node, struct members *ret,
     if (status != CTL_OK)
         return status;
     *ret_member = find_node(ret, name, id);
-    if (!has_address && *ret_member == NULL) {
-        fprintf(stderr, "holdfast: %s is not a member; see 'holdfast member list'\n", name);
-        return CTL_REFUSED;
-    }
+    if (!has_address && *ret_member == NULL)
+        return ctl_say(CTL_REFUSED, "%s is not a member; see 'holdfast member list'", name);
     if (*ret_member == NULL)
         return meet(ctl, *ret_node, ret, ret_member);
     *ret_node = members_place(ctl, *ret_member);
     if (*ret_node >= 0)
         return CTL_OK;
-    fprintf(stderr, "holdfast: the client address of %s is unknown; specify the node as HOST:PORT\n", name);
-    return CTL_REFUSED;
+    return ctl_say(CTL_REFUSED, "the client address of %s is unknown; specify the node as HOST:PORT", name);
 }
 
 static enum ctl_exit drain_in_turn(struct ctl *ctl, int node, int64_t id)

@@ -3,6 +3,7 @@
 #include "node/cli/cluster/moves.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/json.h"
+#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -28,43 +29,26 @@ static enum ctl_exit member_list(struct ctl *ctl)
 
 /* ---- Changes ---- */
 
-struct outcome {
-    int64_t id, index;
-    char note[256];
-};
-
-static void take_outcome(const struct resp_value *reply, struct outcome *ret)
-{
-    int64_t parts = reply->type == RESP_MAP ? 2 * reply->n : reply->type == RESP_ARRAY ? reply->n : 0;
-    for (int64_t k = 0; k + 1 < parts; k += 2) {
-        const struct resp_value *name = &reply->parts[k], *v = &reply->parts[k + 1];
-        if (name->type == RESP_BULK && strcmp(name->bytes, "id") == 0)
-            ret->id = v->n;
-        else if (name->type == RESP_BULK && strcmp(name->bytes, "index") == 0)
-            ret->index = v->n;
-        else if (name->type == RESP_BULK && strcmp(name->bytes, "note") == 0)
-            members_take_text(ret->note, sizeof ret->note, v);
-    }
-}
-
 static enum ctl_exit show(const struct ctl *ctl, const struct members *before, const struct members *after,
-                          const struct outcome *o)
+                          const struct resp_value *reply)
 {
+    const char *note = view_text(reply, "note");
     bool dry = option_given(ctl->options, "dry-run");
     if (ctl->options->json)
         return ctl_print_json_indented(json_pack("{s:b, s:I, s:I, s:s, s:o, s:o}", "dry_run", dry, "id",
-                                                 (json_int_t)o->id, "index", (json_int_t)o->index, "note", o->note,
-                                                 "before", members_json(before), "after", members_json(after)));
+                                                 (json_int_t)view_int(reply, "id"), "index",
+                                                 (json_int_t)view_int(reply, "index"), "note", note, "before",
+                                                 members_json(before), "after", members_json(after)));
     puts("before:");
     members_print(before);
     if (dry) {
-        printf("dry run: the change would be accepted%s%s\n", o->note[0] != '\0' ? ": " : "", o->note);
+        printf("dry run: the change would be accepted%s%s\n", note[0] != '\0' ? ": " : "", note);
         return CTL_OK;
     }
     puts("after:");
     members_print(after);
-    if (o->note[0] != '\0')
-        puts(o->note);
+    if (note[0] != '\0')
+        puts(note);
     return CTL_OK;
 }
 
@@ -99,7 +83,6 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *
 {
     const char *argv[WORDS_MAX + 2];
     struct members before, after;
-    struct outcome outcome = {.id = 0};
     struct resp_value *reply;
     enum ctl_exit status = members_get(ctl, &before);
     if (status != CTL_OK)
@@ -115,13 +98,13 @@ static enum ctl_exit change(struct ctl *ctl, int64_t leaves, int n, const char *
     status = ask_for_change(ctl, &place, n, argv, &reply);
     if (status != CTL_OK)
         return status;
-    take_outcome(reply, &outcome);
-    resp_value_free(reply);
     if (members_get_at(ctl, place, &after) != CTL_OK) { /* What was done stays done. */
         fprintf(stderr, "holdfast: the change was applied, but the new member list is not available yet\n");
         after.n = 0;
     }
-    return show(ctl, &before, &after, &outcome);
+    status = show(ctl, &before, &after, reply);
+    resp_value_free(reply);
+    return status;
 }
 
 static enum ctl_exit change_node(struct ctl *ctl, const char *verb)
@@ -247,8 +230,7 @@ static enum ctl_exit choose_new(struct ctl *ctl, const struct members *list, con
         return explain_replace(ctl, old);
     if (n == 1)
         return CTL_OK;
-    fprintf(stderr, "holdfast: there are %zu learners; choose one with: holdfast member replace %s NEW\n", n, old);
-    return CTL_REFUSED;
+    return ctl_say(CTL_REFUSED, "there are %zu learners; choose one with: holdfast member replace %s NEW", n, old);
 }
 
 static enum ctl_exit member_replace(struct ctl *ctl)
@@ -260,10 +242,8 @@ static enum ctl_exit member_replace(struct ctl *ctl)
         status = ctl->argc > 2 ? members_node(ctl, ctl->argv[2], new) : members_get(ctl, &list);
     if (status != CTL_OK)
         return status;
-    if (ctl->argc == 2 && members_find(&list, strtoll(old, NULL, 10)) == NULL) {
-        fprintf(stderr, "holdfast: n%s is not a member; see 'holdfast member list'\n", old);
-        return CTL_REFUSED;
-    }
+    if (ctl->argc == 2 && members_find(&list, strtoll(old, NULL, 10)) == NULL)
+        return ctl_say(CTL_REFUSED, "n%s is not a member; see 'holdfast member list'", old);
     if (ctl->argc == 2)
         status = choose_new(ctl, &list, old, new);
     if (status != CTL_OK)

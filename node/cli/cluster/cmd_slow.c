@@ -3,6 +3,7 @@
 #include "node/cli/base/json.h"
 #include "node/cli/base/show.h"
 #include "store/base/buf.h"
+#include "node/cli/base/view.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,12 +29,6 @@ struct entries {
     size_t n, cap;
 };
 
-static int64_t number_of(const struct resp_value *map, const char *name)
-{
-    const struct resp_value *v = show_field(map, name);
-    return v != NULL && v->type == RESP_INT ? v->n : 0;
-}
-
 /* ---- Gathering ---- */
 
 static enum ctl_exit add_entries(const struct ctl *ctl, const struct ask *ask, struct entries *all)
@@ -51,7 +46,7 @@ static enum ctl_exit add_entries(const struct ctl *ctl, const struct ask *ask, s
         const struct resp_value *map = &reply->parts[i];
         if (show_pairs(map) < 0)
             return ctl_surprised();
-        all->list[all->n++] = (struct entry){ask->address, map, number_of(map, "time"), number_of(map, "id")};
+        all->list[all->n++] = (struct entry){ask->address, map, view_int(map, "time"), view_int(map, "id")};
     }
     return CTL_OK;
 }
@@ -120,8 +115,8 @@ static void print_line(const struct entry *e)
     struct tm local;
     if (localtime_r(&at, &local) != NULL)
         strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", &local);
-    printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", when, (double)number_of(e->map, "us") / 1e3, name,
-           (double)number_of(e->map, name) / 1e3, e->node);
+    printf("%s  %9.1f ms  %-11s %9.1f ms  %s  ", when, (double)view_int(e->map, "us") / 1e3, name,
+           (double)view_int(e->map, name) / 1e3, e->node);
     if (words != NULL)
         print_words(words);
     putchar('\n');
@@ -156,10 +151,8 @@ static enum ctl_exit cmd_slow(struct ctl *ctl)
     const char *count = ctl->argc > 0 ? ctl->argv[0] : SLOW_DEFAULT;
     struct entries all = {.n = 0};
     const char *const argv[] = {"SLOWLOG", "PHASES", count};
-    if (!is_count(count)) {
-        fprintf(stderr, "holdfast: invalid count '%s': expected an integer from 1 to %d\n", count, SLOW_MAX);
-        return CTL_USAGE;
-    }
+    if (!is_count(count))
+        return ctl_say(CTL_USAGE, "invalid count '%s': expected an integer from 1 to %d", count, SLOW_MAX);
     int rc = ask_listed(ctl, 3, argv, all.asks, &all.n_asks);
     enum ctl_exit worst = rc == 0 ? CTL_OK : ctl_failed(ctl, rc);
     for (size_t i = 0; rc == 0 && i < all.n_asks; i++) {

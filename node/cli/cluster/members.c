@@ -1,6 +1,7 @@
 /* members.c - see members.h. Of a map of MEMBER LIST the fields that are known are taken; others are a newer node's. */
 #include "node/cli/cluster/members.h"
 #include "node/cli/cluster/ask.h"
+#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,35 +11,6 @@
 #define SEARCH_MS 1000
 #define SEARCH_NODES_MAX (2 * MEMBERS_MAX)
 
-void members_take_text(char *to, size_t size, const struct resp_value *v)
-{
-    if (v->type == RESP_BULK || v->type == RESP_SIMPLE)
-        snprintf(to, size, "%.*s", (int)(v->len < size ? v->len : size - 1), v->bytes);
-}
-
-static void take_field(struct member *m, const struct resp_value *name, const struct resp_value *v)
-{
-    static const struct {
-        const char *name;
-        size_t at;
-    } numbers[] = {{"id", offsetof(struct member, id)},
-                   {"leader", offsetof(struct member, leader)},
-                   {"linked", offsetof(struct member, linked)},
-                   {"last_heard_ms", offsetof(struct member, last_heard_ms)},
-                   {"snapshot_percent", offsetof(struct member, snapshot_percent)}};
-    if (name->type != RESP_BULK)
-        return;
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-        if (strcmp(name->bytes, numbers[i].name) == 0 && v->type == RESP_INT)
-            *(int64_t *)((char *)m + numbers[i].at) = v->n;
-    if (strcmp(name->bytes, "role") == 0)
-        members_take_text(m->role, sizeof m->role, v);
-    else if (strcmp(name->bytes, "peer_address") == 0)
-        members_take_text(m->peer_address, sizeof m->peer_address, v);
-    else if (strcmp(name->bytes, "client_address") == 0)
-        members_take_text(m->client_address, sizeof m->client_address, v);
-}
-
 bool members_from_reply(const struct resp_value *reply, struct members *ret)
 {
     *ret = (struct members){.n = 0};
@@ -46,11 +18,16 @@ bool members_from_reply(const struct resp_value *reply, struct members *ret)
         return false;
     for (int64_t i = 0; i < reply->n && ret->n < MEMBERS_MAX; i++) {
         const struct resp_value *map = &reply->parts[i];
-        ret->all[ret->n].snapshot_percent = -1; /* An older node does not say. */
-        int64_t parts = map->type == RESP_MAP ? 2 * map->n : map->type == RESP_ARRAY ? map->n : 0;
-        for (int64_t k = 0; k + 1 < parts; k += 2)
-            take_field(&ret->all[ret->n], &map->parts[k], &map->parts[k + 1]);
-        ret->n += ret->all[ret->n].id != 0;
+        struct member *m = &ret->all[ret->n];
+        m->id = view_int(map, "id");
+        m->leader = view_int(map, "leader");
+        m->linked = view_int(map, "linked");
+        m->last_heard_ms = view_int(map, "last_heard_ms");
+        m->snapshot_percent = view_field(map, "snapshot_percent") != NULL ? view_int(map, "snapshot_percent") : -1;
+        snprintf(m->role, sizeof m->role, "%s", view_text(map, "role"));
+        snprintf(m->peer_address, sizeof m->peer_address, "%s", view_text(map, "peer_address"));
+        snprintf(m->client_address, sizeof m->client_address, "%s", view_text(map, "client_address"));
+        ret->n += m->id != 0;
     }
     return true;
 }
@@ -251,6 +228,5 @@ enum ctl_exit members_node(const struct ctl *ctl, const char *text, char ret[MEM
         memcpy(ret, digits, len + 1);
         return digits != text ? check_unambiguous(ctl, text) : CTL_OK;
     }
-    fprintf(stderr, "holdfast: invalid node '%s': expected an ID such as n1 or 1, or HOST:PORT\n", text);
-    return CTL_USAGE;
+    return ctl_say(CTL_USAGE, "invalid node '%s': expected an ID such as n1 or 1, or HOST:PORT", text);
 }

@@ -34,8 +34,6 @@ int members_place(const struct ctl *ctl, const struct member *m);
 void members_print(const struct members *list);
 /* NULL: no memory. */
 json_t *members_json(const struct members *list);
-/* A text, cut to size - 1 bytes; what is none leaves `to` as it is. */
-void members_take_text(char *to, size_t size, const struct resp_value *v);
 /* The number of the node that text names: "n3", "3", or host:port, where a member serves clients or peers. The digits
  * in ret. CTL_USAGE, or CTL_REFUSED when nobody has that address; why was said. With a client profile, "n3" is a usage
  * error if the host n3 runs another member than node 3. */

@@ -3,6 +3,7 @@
 #include "node/cli/cluster/scrubs.h"
 #include "node/cli/base/progress.h"
 #include "node/cli/base/show.h"
+#include "node/cli/base/view.h"
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -24,22 +25,9 @@ bool scrub_is_denied(const struct scrub *s)
 
 /* ---- What a node answers ---- */
 
-static int64_t number(const struct resp_value *map, const char *name)
-{
-    const struct resp_value *v = show_field(map, name);
-    return v != NULL && v->type == RESP_INT ? v->n : 0;
-}
-
-static void text(const struct resp_value *map, const char *name, char *ret, size_t size)
-{
-    const struct resp_value *v = show_field(map, name);
-    snprintf(ret, size, "%s", v != NULL && v->bytes != NULL ? v->bytes : "");
-}
-
 static void take_map(struct scrub *s, const struct resp_value *map)
 {
-    char state[16];
-    text(map, "state", state, sizeof state);
+    const char *state = view_text(map, "state");
     if (strcmp(state, "never") == 0) { /* It was begun, so this is another process by now. */
         s->state = SCRUB_GONE;
         return;
@@ -48,11 +36,11 @@ static void take_map(struct scrub *s, const struct resp_value *map)
     for (size_t i = SCRUB_RUNNING; i <= SCRUB_FAILED; i++)
         if (strcmp(state, words[i]) == 0)
             s->state = (enum scrub_state)i;
-    s->rows = number(map, "rows");
-    s->of = number(map, "of");
-    s->index = number(map, "index");
-    s->took_ms = number(map, "took_ms");
-    text(map, "error", s->error, sizeof s->error);
+    s->rows = view_int(map, "rows");
+    s->of = view_int(map, "of");
+    s->index = view_int(map, "index");
+    s->took_ms = view_int(map, "took_ms");
+    snprintf(s->error, sizeof s->error, "%s", view_text(map, "error"));
 }
 
 static void take_reply(struct scrub *s, const struct ask *ask)

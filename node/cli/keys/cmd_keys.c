@@ -16,28 +16,7 @@
 
 static enum ctl_exit no(const char *why, const char *key)
 {
-    fprintf(stderr, "holdfast: %s: '%s'\n", why, key);
-    return CTL_NO;
-}
-
-static void print_raw(const char *bytes, size_t len)
-{
-    fwrite(bytes, 1, len, stdout);
-}
-
-/* name: what the number is, for programs. */
-static enum ctl_exit print_int_reply(const struct ctl *ctl, const char *name, struct resp_value *reply, int64_t *ret)
-{
-    bool is_int = reply->type == RESP_INT;
-    int64_t n = reply->n;
-    resp_value_free(reply);
-    if (!is_int)
-        return ctl_surprised();
-    *ret = n;
-    if (ctl->options->json)
-        return ctl_print_json(json_pack("{s:I}", name, (json_int_t)n));
-    printf("%" PRId64 "\n", n);
-    return CTL_OK;
+    return ctl_say(CTL_NO, "%s: '%s'", why, key);
 }
 
 /* ---- get ---- */
@@ -47,7 +26,7 @@ static enum ctl_exit print_value(const struct ctl *ctl, const struct resp_value 
     if (ctl->options->json)
         return ctl_print_json(json_pack("{s:o, s:o}", "key", ctl_json_bytes(ctl->argv[0], strlen(ctl->argv[0])),
                                         "value", ctl_json_bytes(value->bytes, value->len)));
-    print_raw(value->bytes, value->len);
+    fwrite(value->bytes, 1, value->len, stdout);
     if (!option_given(ctl->options, "raw"))
         putchar('\n');
     return CTL_OK;
@@ -129,10 +108,8 @@ static enum ctl_exit set_value(const struct ctl *ctl, const char *value, size_t 
 
 static enum ctl_exit cmd_set(struct ctl *ctl)
 {
-    if (option_given(ctl->options, "nx") && option_given(ctl->options, "xx")) {
-        fputs("holdfast: --nx and --xx cannot be used together\n", stderr);
-        return CTL_USAGE;
-    }
+    if (option_given(ctl->options, "nx") && option_given(ctl->options, "xx"))
+        return ctl_say(CTL_USAGE, "--nx and --xx cannot be used together");
     struct buf input = {0};
     enum ctl_exit status = payload_read(ctl->argv[1], &input);
     if (status == CTL_OK)
@@ -147,10 +124,7 @@ static enum ctl_exit cmd_incr(struct ctl *ctl)
 {
     const char *by = ctl->argc > 1 ? ctl->argv[1] : "1";
     const char *const argv[] = {"INCRBY", ctl->argv[0], by};
-    struct resp_value *reply;
-    int64_t n;
-    enum ctl_exit status = ctl_ask(ctl, true, 3, argv, NULL, &reply);
-    return status == CTL_OK ? print_int_reply(ctl, "value", reply, &n) : status;
+    return show_write(ctl, 3, argv, "value", &(int64_t){0});
 }
 
 static enum ctl_exit cmd_del(struct ctl *ctl)
@@ -161,17 +135,14 @@ static enum ctl_exit cmd_del(struct ctl *ctl)
     if (ctl->argc == 0 || selects || option_given(ctl->options, "dry-run"))
         return ctl_usage(ctl->command, NULL);
     const char **argv = malloc(((size_t)ctl->argc + 1) * sizeof *argv);
-    struct resp_value *reply;
     int64_t n = 0;
     if (argv == NULL)
         return ctl_failed(ctl, CLIENT_ENOMEM);
     argv[0] = "DEL";
     for (int i = 0; i < ctl->argc; i++)
         argv[i + 1] = ctl->argv[i];
-    enum ctl_exit status = ctl_ask(ctl, true, ctl->argc + 1, argv, NULL, &reply);
+    enum ctl_exit status = show_write(ctl, ctl->argc + 1, argv, "deleted", &n);
     free(argv);
-    if (status == CTL_OK)
-        status = print_int_reply(ctl, "deleted", reply, &n);
     return status == CTL_OK && n == 0 ? no("no such key", ctl->argv[0]) : status;
 }
 
@@ -182,12 +153,10 @@ static enum ctl_exit print_key(const struct ctl *ctl, void *ctx, const struct re
     (void)ctx;
     if (ctl->options->json)
         return ctl_print_json(ctl_json_bytes(key->bytes, key->len));
-    if (!option_given(ctl->options, "raw")) {
+    if (option_given(ctl->options, "raw"))
+        fwrite(key->bytes, 1, key->len, stdout);
+    else
         show_key(key->bytes, key->len);
-        putchar('\n');
-        return CTL_OK;
-    }
-    print_raw(key->bytes, key->len);
     putchar('\n');
     return CTL_OK;
 }

@@ -5,12 +5,12 @@
 #include "node/cli/base/outage.h"
 #include "node/cli/process/guard.h"
 #include "node/cli/process/holdwatch.h"
-#include "node/cli/base/json.h"
 #include "node/cli/process/stop_request.h"
 #include "node/cli/process/supervisor.h"
 #include "node/cli/base/operator.h"
 #include "node/cli/base/patience.h"
 #include "node/cli/base/show.h"
+#include "node/cli/base/view.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -100,15 +100,11 @@ static enum ctl_exit ask_for_lock(const struct ctl *ctl, int64_t deadline_ms, bo
 
 static enum ctl_exit judge_answer(const struct ctl *ctl, const struct resp_value *reply, struct hold *h)
 {
-    if (reply->type == RESP_NIL) {
-        fprintf(stderr, "holdfast: lock '%s' is held by another client and was not acquired in time (see --wait)\n",
-                ctl->argv[0]);
-        return CTL_LOCK_TAKEN;
-    }
-    if (reply->type == RESP_ERROR) {
-        fprintf(stderr, "holdfast: %s\n", reply->bytes);
-        return CTL_LOCK_FAILED;
-    }
+    if (reply->type == RESP_NIL)
+        return ctl_say(CTL_LOCK_TAKEN, "lock '%s' is held by another client and was not acquired in time (see --wait)",
+                       ctl->argv[0]);
+    if (reply->type == RESP_ERROR)
+        return ctl_say(CTL_LOCK_FAILED, "%s", reply->bytes);
     if (reply->type != RESP_INT) {
         ctl_surprised();
         return CTL_LOCK_FAILED;
@@ -161,11 +157,9 @@ static void release(const struct hold *h)
 
 static bool is_among(const struct resp_value *holders, int64_t token)
 {
-    for (int64_t i = 0; holders != NULL && holders->type == RESP_ARRAY && i < holders->n; i++) {
-        const struct resp_value *held = show_field(&holders->parts[i], "token");
-        if (held != NULL && held->type == RESP_INT && held->n == token)
+    for (int64_t i = 0; holders != NULL && holders->type == RESP_ARRAY && i < holders->n; i++)
+        if (view_int(&holders->parts[i], "token") == token)
             return true;
-    }
     return false;
 }
 
@@ -198,10 +192,8 @@ static int run_held(struct hold *h, struct client *asker, char **argv)
     if (setenv("HOLDFAST_TOKEN", token, 1) != 0 || setenv("HOLDFAST_LOCK", h->name, 1) != 0)
         return CTL_LOCK_FAILED;
     h->watch = holdwatch_start(asker, ask_broken, h, h->ttl_ms / 3);
-    if (h->watch == NULL) {
-        fputs("holdfast: out of memory\n", stderr);
-        return CTL_LOCK_FAILED;
-    }
+    if (h->watch == NULL)
+        return ctl_say(CTL_LOCK_FAILED, "out of memory");
     struct supervisor s = {
         .deadline = lock_deadline, .ctx = h, .span_ms = h->ttl_ms, .grace_ms = deadline_default_grace_ms(h->ttl_ms)};
     int status = supervisor_run(&s, &(struct spawn){.argv = argv});
@@ -238,10 +230,8 @@ static int run_under_lock(struct ctl *ctl)
     struct hold h = {.name = ctl->argv[0], .ttl_ms = ttl_ms};
     enum ctl_exit ignored; /* Told on stderr. */
     int status = CTL_LOCK_FAILED;
-    if (!guard_begin()) {
-        fprintf(stderr, "holdfast: cannot create a process: %s\n", strerror(errno));
-        return CTL_LOCK_FAILED;
-    }
+    if (!guard_begin())
+        return ctl_say(CTL_LOCK_FAILED, "cannot create a process: %s", strerror(errno));
     struct client *asker = ctl_open(ctl, 0, ASK_TIMEOUT_MS, &ignored);
     h.client = ctl->client = ctl_open(ctl, ttl_ms, 0, &ignored);
     stop_request_interrupts(h.client);
@@ -267,13 +257,7 @@ static int run_under_lock(struct ctl *ctl)
 static enum ctl_exit lock_list(struct ctl *ctl)
 {
     const char *const argv[] = {"LOCK", "LIST", "MATCH", ctl->argc > 1 ? ctl->argv[1] : "*"};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, false, 4, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    status = show_maps(ctl, reply, "no locks are held");
-    resp_value_free(reply);
-    return status;
+    return show_listing(ctl, 4, argv, "no locks are held");
 }
 
 static enum ctl_exit lock_info(struct ctl *ctl)
@@ -298,20 +282,9 @@ static enum ctl_exit lock_break(struct ctl *ctl)
     operator_sign(ctl->client);
     const char *reason = option_text(ctl->options, "reason");
     const char *const argv[] = {"LOCK", "BREAK", ctl->argv[1], "REASON", reason};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, true, reason != NULL ? 5 : 3, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    if (reply->type != RESP_INT)
-        status = ctl_surprised();
-    else if (ctl->options->json)
-        status = ctl_print_json(json_pack("{s:I}", "broken", (json_int_t)reply->n));
-    else
-        printf("%" PRId64 "\n", reply->n);
-    if (status == CTL_OK && reply->n == 0)
-        status = CTL_NO;
-    resp_value_free(reply);
-    return status;
+    int64_t n = 0;
+    enum ctl_exit status = show_write(ctl, reason != NULL ? 5 : 3, argv, "broken", &n);
+    return status == CTL_OK && n == 0 ? CTL_NO : status;
 }
 
 extern const struct ctl_command lock_command;

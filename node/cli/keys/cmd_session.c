@@ -7,13 +7,7 @@
 static enum ctl_exit session_list(struct ctl *ctl)
 {
     static const char *const argv[] = {"SESSION", "LIST"};
-    struct resp_value *reply;
-    enum ctl_exit status = ctl_ask(ctl, false, 2, argv, NULL, &reply);
-    if (status != CTL_OK)
-        return status;
-    status = show_maps(ctl, reply, "no sessions");
-    resp_value_free(reply);
-    return status;
+    return show_listing(ctl, 2, argv, "no sessions");
 }
 
 static enum ctl_exit session_info(struct ctl *ctl)

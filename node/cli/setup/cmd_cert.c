@@ -5,6 +5,7 @@
 #include "raft/tls/context.h"
 #include <arpa/inet.h>
 #include "raft/io/directory.h"
+#include "node/cli/setup/file.h"
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
@@ -59,20 +60,13 @@ static enum ctl_exit issue(const struct ctl *ctl, const char *file, struct certi
     return status;
 }
 
-static bool has_file(const char *folder, const char *name)
-{
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/%s", folder, name);
-    return access(path, F_OK) == 0;
-}
-
 static enum ctl_exit run_authority(struct ctl *ctl)
 {
     const char *folder = ctl->argv[1];
     char name[64];
     if (!directory_create_parents(folder) || (mkdir(folder, 0755) != 0 && errno != EEXIST))
         return ctl_say(CTL_OUTPUT, "cannot create the directory %s: %s", folder, strerror(errno));
-    if (has_file(folder, "ca.key") || has_file(folder, "ca.crt"))
+    if (file_exists(path_format("%s/ca.key", folder).text) || file_exists(path_format("%s/ca.crt", folder).text))
         return ctl_say(CTL_INPUT, "%s already contains a CA; use another directory for a new CA", folder);
     snprintf(name, sizeof name, "Holdfast authority %08x", arc4random()); /* The next one is told apart by it. */
     return make(ctl, "ca", (struct certificate_wish){.name = name}, NULL);
