@@ -133,7 +133,7 @@ module(node/cli/import store/text store/codec store node/resp node/settings node
   node/cli/spawn node/cli/transfer lib_xxhash lib_ssl lib_jansson lib_sockets)
 
 # what all CLI commands share: options, errors, tables, JSON output and prompts
-module(node/cli/base store/codec store/rows store/files node/resp node/client node/cli/import lib_jansson lib_sockets)
+module(node/cli/base store/rows store/files node/resp node/client node/cli/import lib_jansson lib_sockets)
 
 # running a child process, and stopping it and its descendants
 module(node/cli/process node/client node/cli/spawn node/cli/bridge node/cli/base lib_sockets)

@@ -1,8 +1,6 @@
 /* main.c - `holdfast`: dispatches a command line, and turns errors into exit statuses. */
 #include "node/cli/help.h"
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 /* The session holds nothing but the replies to writes, so it can be long enough to outlast any failover. */
 #define WRITE_SESSION_TTL_MS 60000

@@ -4,7 +4,6 @@
 #include "store/files/copy.h"
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 json_t *ctl_json_bytes(const char *bytes, size_t len)
 {

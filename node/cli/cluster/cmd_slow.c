@@ -5,7 +5,6 @@
 #include "store/base/buf.h"
 #include "node/cli/base/view.h"
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

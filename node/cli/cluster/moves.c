@@ -4,7 +4,6 @@
 #include "node/cli/base/json.h"
 #include "node/health/moved.h"
 #include "store/base/clock.h"
-#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>

@@ -4,7 +4,6 @@
 #include "node/cli/base/progress.h"
 #include "node/cli/base/show.h"
 #include "node/cli/base/view.h"
-#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>

@@ -4,7 +4,6 @@
 #include "node/cli/import/redis.h"
 #include "store/base/hex.h"
 #include "store/base/host_port.h"
-#include <ctype.h>
 #include <stdlib.h>
 
 #define PORT_DEFAULT "6379"

@@ -3,7 +3,6 @@
  * nothing: so one question lasts PIECE_MS_MAX at most, and the next is asked of a node that serves. */
 #include "node/client/channel.h"
 #include "node/cli/base/outage.h"
-#include <inttypes.h>
 #include <stdio.h>
 
 #define WAIT_MS_DEFAULT 30000

@@ -9,7 +9,6 @@
 #include "node/cli/process/guard.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
