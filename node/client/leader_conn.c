@@ -225,7 +225,7 @@ static int check_cluster(struct leader_conn *s, const struct resp_value *reply, 
         return 0;
     int former = s->cluster[0] == '\0' ? -1 : find_former_cluster(s, s->reported, deadline_ms);
     if (former >= 0) {
-        snprintf(s->message, sizeof s->message, "%s and %s belong to different clusters; correct the node list",
+        snprintf(s->message, sizeof s->message, "%.225s and %.225s belong to different clusters; correct the node list",
                  s->nodes[s->at].name, s->nodes[former].name);
         s->cause = CAUSE_WRONG_SERVER;
         s->timed_out = false;
