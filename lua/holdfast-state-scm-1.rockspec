@@ -142,6 +142,7 @@ build = {
         "raft/tls/context.c",
         "raft/tls/secrets.c",
         "raft/tls/stream.c",
+        "store/base/clock.c",
         "store/base/thread.c",
       },
       defines = { "_GNU_SOURCE" },

@@ -92,7 +92,7 @@ target_link_options(test_node_scrubber PRIVATE LINKER:--wrap=scrub_start,--wrap=
 target_link_options(test_store_base PRIVATE LINKER:--wrap=fsync)
 target_link_options(test_store_queues PRIVATE LINKER:--wrap=rows_get_in,--wrap=rows_walk_in)
 target_link_options(test_store_pacing PRIVATE LINKER:--wrap=pacer_set,--wrap=merger_take,--wrap=worker_rest
-  LINKER:--wrap=thread_start,--wrap=thread_now_ms,--wrap=thread_wait_until)
+  LINKER:--wrap=thread_start,--wrap=clock_monotonic_ms,--wrap=thread_wait_until)
 if(TARGET test_node_reference)
   target_compile_definitions(test_node_reference PRIVATE REFERENCE_DIR="${CMAKE_CURRENT_SOURCE_DIR}/compat/transcripts")
 endif()

@@ -7,6 +7,7 @@
 #include "lua/native/table.h"
 #include "lua/native/value.h"
 #include "node/client/channel.h"
+#include "store/base/clock.h"
 #include <sys/random.h>
 #include <time.h>
 
@@ -72,17 +73,11 @@ static int core_now_ms(lua_State *L)
     return 1;
 }
 
-static int64_t now_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return now.tv_sec * NS_PER_S + now.tv_nsec;
-}
-
 static void sleep_ns(lua_State *L, int64_t ns)
 {
     struct interrupt watch = interrupt_watch(L);
-    for (int64_t until_ns = now_ns() + ns; ns > 0 && !interrupt_is_pending(&watch); ns = until_ns - now_ns()) {
+    for (int64_t until_ns = clock_boot_ns() + ns; ns > 0 && !interrupt_is_pending(&watch);
+         ns = until_ns - clock_boot_ns()) {
         int64_t step_ns = ns < INTERRUPT_CHECK_MS * NS_PER_MS ? ns : INTERRUPT_CHECK_MS * NS_PER_MS;
         nanosleep(&(struct timespec){.tv_nsec = (long)step_ns}, NULL);
     }
@@ -93,7 +88,7 @@ static double random_fraction(void)
 {
     uint64_t bits;
     if (getrandom(&bits, sizeof bits, 0) != sizeof bits)
-        bits = (uint64_t)now_ns() * UINT64_C(0x9e3779b97f4a7c15); /* Good enough for a backoff. */
+        bits = (uint64_t)clock_boot_ns() * UINT64_C(0x9e3779b97f4a7c15); /* Good enough for a backoff. */
     return (double)(bits >> 11) * 0x1p-53;
 }
 

@@ -6,6 +6,7 @@
 #include "node/client/channel.h"
 #include "node/client/cipher.h"
 #include "node/client/descriptor.h"
+#include "store/base/clock.h"
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
@@ -16,7 +17,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #define SIGNAL_LOOK_MS 250
@@ -25,9 +25,7 @@
 
 int64_t channel_now_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return clock_boot_ns() / 1000000;
 }
 
 void channel_init(struct channel *ch)

@@ -11,6 +11,7 @@
 #include "node/client/profile.h"
 #include "node/client/pulse.h"
 #include "node/settings/settings_file.h"
+#include "store/base/clock.h"
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
@@ -21,7 +22,6 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #define PAUSE_MS_MIN 10
@@ -477,12 +477,10 @@ static enum attempt attempt(struct client *c, struct call *call)
 /* Clients that failed together must not come back together; the clock's nanoseconds are chance enough for that. */
 static void pause_before_retry(unsigned n_pauses, int64_t deadline_ms)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
     int64_t ms = PAUSE_MS_MIN << (n_pauses < 4 ? n_pauses : 4);
     if (ms > PAUSE_MS_MAX)
         ms = PAUSE_MS_MAX;
-    ms -= now.tv_nsec % (ms / 2 + 1);
+    ms -= clock_boot_ns() % (ms / 2 + 1);
     int64_t left = deadline_ms - channel_now_ms();
     if (left > 0)
         channel_pause((int)(ms < left ? ms : left));

@@ -6,6 +6,7 @@
 #include "node/client/client_thread.h"
 #include "node/client/channel.h"
 #include "node/client/descriptor.h"
+#include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <assert.h>
 #include <errno.h>
@@ -261,7 +262,7 @@ static bool is_idle(const struct client_thread *t)
 
 bool client_thread_wait_idle(struct client_thread *t, unsigned ms)
 {
-    uint64_t until_ms = thread_now_ms() + ms;
+    uint64_t until_ms = clock_monotonic_ms() + ms;
     check_process(t);
     thread_lock(&t->thread);
     while (!is_idle(t) && thread_wait_until(&t->thread, until_ms))

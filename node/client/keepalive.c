@@ -2,6 +2,7 @@
  * again. Renewals by the owner's own commands count, so a busy client sends none of these. Invariants: everything from
  * `thread` on is under its lock; the connection is the thread's alone. */
 #include "node/client/keepalive.h"
+#include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -65,7 +66,7 @@ static enum renewal renew(struct keepalive *k)
 static void wait_until(struct keepalive *k, int64_t ms)
 {
     int64_t left_ms = ms - channel_now_ms();
-    thread_wait_until(&k->thread, thread_now_ms() + (left_ms < 0 ? 0 : (uint64_t)left_ms));
+    thread_wait_until(&k->thread, clock_monotonic_ms() + (left_ms < 0 ? 0 : (uint64_t)left_ms));
 }
 
 /* Under the lock, but for the renewal itself. */

@@ -1,5 +1,6 @@
 /* thread.c - one condition serves both sides, so all who wait are woken. */
 #include "store/base/thread.h"
+#include "store/base/clock.h"
 #include <assert.h>
 #include <signal.h>
 #include <time.h>
@@ -44,7 +45,7 @@ void thread_release(struct thread *t)
 
 bool thread_sleep_ms(struct thread *t, uint64_t ms)
 {
-    uint64_t until_ms = thread_now_ms() + ms;
+    uint64_t until_ms = clock_monotonic_ms() + ms;
     thread_lock(t);
     while (!t->stopping && thread_wait_until(t, until_ms))
         ;
@@ -77,11 +78,4 @@ bool thread_wait_until(struct thread *t, uint64_t until_ms)
 {
     const struct timespec until = {.tv_sec = (time_t)(until_ms / 1000), .tv_nsec = (long)(until_ms % 1000) * 1000000};
     return pthread_cond_clockwait(&t->changed, &t->mutex, CLOCK_MONOTONIC, &until) == 0;
-}
-
-uint64_t thread_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }

@@ -30,8 +30,5 @@ void thread_unlock(struct thread *t);
 /* Under the lock, from either side. A wait may end without a reason, so look again after it. */
 void thread_wake(struct thread *t);
 void thread_wait(struct thread *t);
-/* until_ms: by thread_now_ms(). False: that time has come. */
+/* until_ms: by clock_monotonic_ms(). False: that time has come. */
 bool thread_wait_until(struct thread *t, uint64_t until_ms);
-
-/* A clock that nobody sets. */
-uint64_t thread_now_ms(void);

@@ -3,6 +3,7 @@
  * One transaction: the rows of all runs in the order of the table, of each key what the newest run says; meta, origins.
  * The commit syncs the WAL; merge_checkpoint.c moves the pages into the file.
  * Failure: the transaction is rolled back and the merge says why; nothing is tried again, but a full disk is waited for. */
+#include "store/base/clock.h"
 #include "store/base/disk.h"
 #include "store/files/merge_internal.h"
 #include "store/rows/streams.h"
@@ -89,11 +90,11 @@ static int wipe(struct merger *f, enum space space)
 
 void merger_pace(struct merger *f, unsigned done)
 {
-    uint64_t rest_ms = pacer_rest_ms(&f->pacer, thread_now_ms(), done);
+    uint64_t rest_ms = pacer_rest_ms(&f->pacer, clock_monotonic_ms(), done);
     if (rest_ms == 0)
         return;
     worker_rest(f->worker, rest_ms);
-    pacer_resume(&f->pacer, thread_now_ms());
+    pacer_resume(&f->pacer, clock_monotonic_ms());
 }
 
 static void count_rows(struct merger *f, uint64_t rows)
@@ -216,7 +217,7 @@ static int transact(struct merger *f, const struct merge *m)
 
 static void begin_progress(struct merger *f, const struct merge *m)
 {
-    pacer_begin(&f->pacer, thread_now_ms());
+    pacer_begin(&f->pacer, clock_monotonic_ms());
     f->progress = (struct merge_progress){0};
     for (size_t i = 0; i < m->n_runs; i++)
         f->progress.rows += m->runs[i].rows;

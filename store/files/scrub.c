@@ -2,6 +2,7 @@
  * (pacer.h), and there it is stopped.
  * The thread has everything between start and end but what is under the lock. */
 #include "store/files/scrub.h"
+#include "store/base/clock.h"
 #include "store/files/check.h"
 #include "store/files/pacer.h"
 #include "store/rows/vfs.h"
@@ -43,7 +44,7 @@ static uint64_t bytes_of(const char *path)
 /* With the lock. */
 static void rest(struct scrub *s, uint64_t ms)
 {
-    uint64_t until_ms = thread_now_ms() + ms;
+    uint64_t until_ms = clock_monotonic_ms() + ms;
     while (s->gentle && !s->thread.stopping && thread_wait_until(&s->thread, until_ms))
         ;
 }
@@ -52,14 +53,14 @@ static void rest(struct scrub *s, uint64_t ms)
 static int step_on(void *ctx)
 {
     struct scrub *s = ctx;
-    uint64_t rest_ms = pacer_rest_ms(&s->pacer, thread_now_ms(), 0);
+    uint64_t rest_ms = pacer_rest_ms(&s->pacer, clock_monotonic_ms(), 0);
     thread_lock(&s->thread);
     if (rest_ms > 0)
         rest(s, rest_ms);
     bool stopping = s->thread.stopping;
     thread_unlock(&s->thread);
     if (rest_ms > 0)
-        pacer_resume(&s->pacer, thread_now_ms());
+        pacer_resume(&s->pacer, clock_monotonic_ms());
     return stopping;
 }
 
@@ -106,7 +107,7 @@ static void finish(struct scrub *s, int rc, const char *error)
     thread_lock(&s->thread);
     s->report.state = rc == 0 ? SCRUB_SOUND : rc == STORE_ECORRUPT ? SCRUB_DAMAGED : SCRUB_FAILED;
     s->report.rc = rc;
-    s->report.took_ms = thread_now_ms() - s->began_ms;
+    s->report.took_ms = clock_monotonic_ms() - s->began_ms;
     snprintf(s->report.error, sizeof s->report.error, "%s", rc == 0 ? "" : error);
     thread_unlock(&s->thread);
 }
@@ -136,7 +137,7 @@ int scrub_start(const char *dir, const uint8_t *cluster_id, bool gentle, struct 
     memcpy(s->cluster_id, cluster_id, sizeof s->cluster_id);
     thread_init(&s->thread);
     s->gentle = gentle;
-    s->began_ms = thread_now_ms();
+    s->began_ms = clock_monotonic_ms();
     pacer_begin(&s->pacer, s->began_ms);
     if (asprintf(&s->path, "%s/%s", dir, STORE_FILE) == -1)
         s->path = NULL;
@@ -175,7 +176,7 @@ void scrub_report(struct scrub *s, struct scrub_report *ret)
     thread_unlock(&s->thread);
     ret->rows = atomic_load(&s->rows);
     if (ret->state == SCRUB_RUNNING)
-        ret->took_ms = thread_now_ms() - s->began_ms;
+        ret->took_ms = clock_monotonic_ms() - s->began_ms;
 }
 
 void scrub_end(struct scrub *s)

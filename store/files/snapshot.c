@@ -4,6 +4,7 @@
  * to the disk at once, piece by piece: gigabytes left to one sync at the end would hold up that of the log, and every
  * write with it. Judging is check.c's. */
 #include "store/files/snapshot.h"
+#include "store/base/clock.h"
 #include "store/base/disk.h"
 #include "store/files/check.h"
 #include "store/rows/schema.h"
@@ -157,20 +158,13 @@ static bool is_stopped(const struct snapshot_pace *pace)
     return pace != NULL && atomic_load(pace->stop);
 }
 
-static double seconds_since(const struct timespec *t)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)(now.tv_sec - t->tv_sec) + (double)(now.tv_nsec - t->tv_nsec) / 1e9;
-}
-
 /* Ahead of its time: wait. A slow pace makes that long, and who is told to stop is waited for. */
-static void keep_pace(const struct snapshot_pace *pace, uint64_t bytes, const struct timespec *began)
+static void keep_pace(const struct snapshot_pace *pace, uint64_t bytes, uint64_t began_us)
 {
     if (pace == NULL || pace->bytes_per_s == 0)
         return;
     double due_s = (double)bytes / (double)pace->bytes_per_s, left_s;
-    while (!is_stopped(pace) && (left_s = due_s - seconds_since(began)) > 0) {
+    while (!is_stopped(pace) && (left_s = due_s - (double)(clock_monotonic_us() - began_us) / 1e6) > 0) {
         double ns = left_s * 1e9;
         const struct timespec nap = {.tv_nsec = ns < COPY_NAP_NS ? (long)ns : COPY_NAP_NS};
         clock_nanosleep(CLOCK_MONOTONIC, 0, &nap, NULL);
@@ -188,15 +182,13 @@ static bool write_out_copied(int fd, uint64_t at)
 /* fd: of the copy, for which the system need not hold more back than the last piece. */
 static int copy_pages(sqlite3_backup *b, int fd, const struct snapshot_pace *pace)
 {
-    struct timespec began;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, began_us = clock_monotonic_us();
     int rc;
-    clock_gettime(CLOCK_MONOTONIC, &began);
     while ((rc = sqlite3_backup_step(b, COPY_PAGES)) == SQLITE_OK && !is_stopped(pace)) {
         if (!write_out_copied(fd, bytes))
             return SQLITE_IOERR_WRITE;
         bytes += COPY_BYTES;
-        keep_pace(pace, bytes, &began);
+        keep_pace(pace, bytes, began_us);
     }
     return rc == SQLITE_OK ? SQLITE_INTERRUPT : rc;
 }

@@ -1,13 +1,13 @@
 /* warmer.c - one connection, and a statement for the space that is being read. No view of the file outlives a piece, so
  * that checkpoints pass. Nobody waits for the thread: it has the least priority, and rests longer than it reads. */
 #include "store/files/warmer.h"
+#include "store/base/clock.h"
 #include "store/files/worker.h"
 #include "store/rows/item.h"
 #include "store/rows/schema.h"
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 #define PIECE_ROWS 2000
@@ -24,13 +24,6 @@ struct warmer {
     bool threaded;
     struct worker *worker;
 };
-
-static uint64_t now_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
 
 static int prepare(struct warmer *w, enum space space)
 {
@@ -77,13 +70,13 @@ static void run(void *ctx, void *job)
 {
     struct warmer *w = ctx;
     struct piece *p = job;
-    uint64_t began_us = now_us();
+    uint64_t began_us = clock_monotonic_us();
     p->items = NULL;
     p->next = p->from;
     p->end = prepare(w, p->space) != 0;
     if (!p->end)
         read_rows(w, p);
-    worker_rest(w->worker, RESTS * (now_us() - began_us) / 1000);
+    worker_rest(w->worker, RESTS * (clock_monotonic_us() - began_us) / 1000);
 }
 
 void warmer_start(struct warmer *w, struct piece *piece)

@@ -1,6 +1,7 @@
 /* worker.c - the thread, and what it shares with its owner.
  * Invariants: one job at most is under way, and trash is freed only between jobs, as it may hold what the job reads. */
 #include "store/files/worker.h"
+#include "store/base/clock.h"
 #include "store/rows/recall.h"
 #include "store/rows/state_file.h"
 #include "store/base/thread.h"
@@ -162,7 +163,7 @@ bool worker_rest(struct worker *w, uint64_t ms)
     thread_lock(&w->thread);
     bool go_on = w->thread.running && !w->thread.stopping && !w->awaited;
     if (go_on)
-        thread_wait_until(&w->thread, thread_now_ms() + ms);
+        thread_wait_until(&w->thread, clock_monotonic_ms() + ms);
     go_on = go_on && !w->thread.stopping && !w->awaited;
     thread_unlock(&w->thread);
     return go_on;

@@ -4,6 +4,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/dispatch/rules.h"
 #include "node/server/member/node.h"
+#include "store/base/clock.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -242,7 +243,7 @@ static void put_entry(struct call *call, const struct denials_entry *e)
     put_field(call, "object", bytes_of_text(e->object));
     put_field(call, "username", bytes_of_text(e->user));
     resp_text(call->out, "age-seconds");
-    resp_double(call->out, call->proto, (double)(wall_now_ms() - e->last_ms) / 1000);
+    resp_double(call->out, call->proto, (double)(clock_wall_ms() - e->last_ms) / 1000);
     put_field(call, "client-info", bytes_of_text(e->client));
     put_number(call, "entry-id", (int64_t)e->id);
     put_number(call, "timestamp-created", e->first_ms);

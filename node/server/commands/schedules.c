@@ -1,6 +1,7 @@
 /* schedules.c - SCHEDULE. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/commands/zone_files.h"
+#include "store/base/clock.h"
 #include "store/codec/cron.h"
 #include "store/codec/job_args.h"
 
@@ -11,7 +12,7 @@ static int find_zone(struct encoding *e, struct bytes name, struct zone *ret)
     if (e->wall_ms != 0)
         return encode_refuse(e, "ERR scripts cannot use the time zone '%.*s'; use UTC, or send SCHEDULE SET directly",
                              len, name.base);
-    int rc = zone_files_find(ZONE_DIRECTORY, name, wall_now_ms() / 1000, ret);
+    int rc = zone_files_find(ZONE_DIRECTORY, name, clock_wall_ms() / 1000, ret);
     if (rc == ZONE_EUNKNOWN)
         return encode_refuse(e,
                              "ERR unknown time zone '%.*s'; expected a name such as Europe/Berlin from " ZONE_DIRECTORY

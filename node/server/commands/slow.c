@@ -7,6 +7,7 @@
 #include "node/server/conn/login.h"
 #include "node/server/conn/slow.h"
 #include "node/server/member/node.h"
+#include "store/base/clock.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -221,7 +222,7 @@ static void say_event(struct resp_buf *text, const struct latency_event *e, unsi
                        "%s: %zu spike%s (average %" PRIu64 " ms, worst %" PRIu32 " ms, latest %" PRIu32 " ms, %" PRId64
                        " s ago).%s%s\n",
                        latency_event_name(event), kept, kept == 1 ? "" : "s", sum / kept, e->max_ms, last->ms,
-                       wall_now_ms() / 1000 - last->wall_s, advice[event] != NULL ? " " : "",
+                       clock_wall_ms() / 1000 - last->wall_s, advice[event] != NULL ? " " : "",
                        advice[event] != NULL ? advice[event] : "");
     resp_raw(text, line, (size_t)len);
 }

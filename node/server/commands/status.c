@@ -1,6 +1,7 @@
 /* status.c - where this node stands: TIME, ROLE, WAIT, WAITAOF. */
 #include "node/server/commands/commands_internal.h"
 #include "node/server/member/node.h"
+#include "store/base/clock.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,10 +17,7 @@ static void put_number_text(struct resp_buf *out, uint64_t n)
 static void run_time(struct call *call)
 {
     char text[32];
-    int64_t us = 0;
-    uv_timeval64_t now;
-    if (uv_gettimeofday(&now) == 0)
-        us = now.tv_sec * 1000000 + now.tv_usec;
+    int64_t us = clock_wall_us();
     resp_array(call->out, 2);
     snprintf(text, sizeof text, "%" PRId64, us / 1000000);
     resp_text(call->out, text);

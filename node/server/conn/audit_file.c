@@ -2,11 +2,11 @@
  * goes to the node's log. */
 #include "node/server/conn/audit_file.h"
 #include "node/server/logging/log.h"
+#include "store/base/clock.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #define AUDIT_TEXT_BYTES 256
@@ -40,12 +40,9 @@ json_t *audit_file_text(struct bytes text)
 
 static json_t *time_now(void)
 {
-    char text[32];
-    struct timespec now;
-    struct tm utc;
-    clock_gettime(CLOCK_REALTIME, &now);
-    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &utc));
-    return json_sprintf("%s.%03ldZ", text, now.tv_nsec / 1000000);
+    char text[CLOCK_TEXT_BYTES];
+    clock_wall_text(text);
+    return json_string(text);
 }
 
 void audit_file_write(const struct config *config, const char *event, json_t *fields)

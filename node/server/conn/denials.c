@@ -3,6 +3,7 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/logging/log.h"
+#include "store/base/clock.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -58,7 +59,7 @@ static void copy_text(char to[DENIALS_TEXT_BYTES], struct bytes from)
 void denials_note(struct conn *c, struct bytes user, const struct denial *d, const char *context)
 {
     struct denials *all = server_denials(c->server);
-    struct denials_entry e = {.count = 1, .last_ms = wall_now_ms(), .reason = d->reason, .context = context};
+    struct denials_entry e = {.count = 1, .last_ms = clock_wall_ms(), .reason = d->reason, .context = context};
     uint64_t count = ++server_stats(c->server)->denied[d->reason];
     copy_text(e.user, user);
     copy_text(e.object, d->object);

@@ -4,6 +4,7 @@
 #include "node/server/conn/monitors.h"
 #include "node/server/conn/conn_internal.h"
 #include "node/server/member/node.h"
+#include "store/base/clock.h"
 #include "store/base/pulse.h"
 #include <stdio.h>
 
@@ -140,12 +141,11 @@ void monitors_report(struct conn *from, unsigned database, const struct command_
         return;
     struct report r = {
         .row = row, .args = args, .n = n, .backlog_max = server_config(from->server)->max_output_bytes / m->n};
-    uv_timeval64_t now = {0};
     r.inner = command_row_innermost(row, args, n, &r.inner_at);
     if (r.inner == NULL || (r.inner->flags & (ROW_ADMIN | ROW_SECRET)) != 0)
         return;
-    uv_gettimeofday(&now);
-    snprintf(r.head, sizeof r.head, "+%lld.%06d [%u %s]", (long long)now.tv_sec, (int)now.tv_usec, database,
+    long long us = clock_wall_us();
+    snprintf(r.head, sizeof r.head, "+%lld.%06d [%u %s]", us / 1000000, (int)(us % 1000000), database,
              from->facts.address);
     for (size_t i = m->n; i-- > 0;) /* Backwards, because a monitor that is closed gives its place to the last. */
         if (m->conns[i] != from && m->conns[i]->life == CONN_OPEN)

@@ -20,6 +20,7 @@
 #include "node/server/logging/log.h"
 #include "node/server/member/node.h"
 #include "node/server/tls/trust.h"
+#include "store/base/clock.h"
 #include <assert.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -740,7 +741,7 @@ int server_open(uv_loop_t *loop, struct node *node, const struct config *config,
     s->next_id = first_id(status.id);
     s->wakeup_ms = UINT64_MAX;
     s->started_ms = uv_now(loop);
-    s->started_wall_s = wall_now_ms() / 1000;
+    s->started_wall_s = clock_wall_ms() / 1000;
     limit_clients(s);
     server_apply_limits(s);
     init_handles(s);

@@ -2,6 +2,7 @@
 #include "node/server/dispatch/encoding.h"
 #include "node/server/dispatch/old_wording.h"
 #include "node/server/dispatch/reply.h"
+#include "store/base/clock.h"
 #include "store/text/number.h"
 #include "store/codec/level.h"
 #include <assert.h>
@@ -10,21 +11,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <time.h>
 
 #define CURSOR_DIGITS_MAX 40
 #define SCAN_COUNT_DEFAULT 10
 
-int64_t wall_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 int64_t encoding_wall_ms(const struct encoding *e)
 {
-    return e->wall_ms != 0 ? e->wall_ms : wall_now_ms();
+    return e->wall_ms != 0 ? e->wall_ms : clock_wall_ms();
 }
 
 int64_t encoding_chance(const struct encoding *e)
@@ -33,7 +26,7 @@ int64_t encoding_chance(const struct encoding *e)
     if (e->wall_ms != 0)
         return (int64_t)e->chance;
     if (getrandom(&seed, sizeof seed, GRND_NONBLOCK) != (ssize_t)sizeof seed)
-        return wall_now_ms(); /* Only evenness suffers. */
+        return clock_wall_ms(); /* Only evenness suffers. */
     return seed;
 }
 

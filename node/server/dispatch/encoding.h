@@ -40,7 +40,6 @@ struct encoding {
     char error[ENCODING_ERROR_MAX]; /* After a refusal: the reply, without '-'. */
 };
 
-int64_t wall_now_ms(void);
 /* The wall clock, and a random number, for what is being encoded. */
 int64_t encoding_wall_ms(const struct encoding *e);
 int64_t encoding_chance(const struct encoding *e);

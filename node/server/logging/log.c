@@ -3,6 +3,7 @@
  * there is nobody else to tell. */
 #include "node/server/logging/log.h"
 #include "node/server/logging/quote.h"
+#include "store/base/clock.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -11,12 +12,10 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define LOG_MESSAGE_MAX 2048
 #define LOG_FRAME_MAX 128 /* All that stands around a message. */
-#define LOG_TIME_BYTES 48
 
 static struct {
     int fd;
@@ -118,16 +117,6 @@ void log_end(void)
     out.path[0] = '\0';
 }
 
-static void put_time(char text[LOG_TIME_BYTES])
-{
-    struct timespec now;
-    struct tm utc;
-    clock_gettime(CLOCK_REALTIME, &now);
-    gmtime_r(&now.tv_sec, &utc);
-    size_t n = strftime(text, LOG_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &utc);
-    snprintf(text + n, LOG_TIME_BYTES - n, ".%03ldZ", now.tv_nsec / 1000000);
-}
-
 /* As syslog counts. */
 static const char *priority(enum log_level level)
 {
@@ -138,10 +127,10 @@ static const char *priority(enum log_level level)
 
 static size_t put_line(char *line, size_t cap, enum log_level level, const char *message)
 {
-    char when[LOG_TIME_BYTES];
+    char when[CLOCK_TEXT_BYTES];
     const char *name = log_level_name(level);
     bool to_journal = out.has_journal && out.fd == STDERR_FILENO;
-    put_time(when);
+    clock_wall_text(when);
     if (out.is_json) {
         size_t len = (size_t)snprintf(line, cap, "%s{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"",
                                       to_journal ? priority(level) : "", when, name);

@@ -1,5 +1,6 @@
 /* diskwatch.c - looks at two counters a few times a second; stall_look() tells silence from its own sleep. */
 #include "node/server/member/diskwatch.h"
+#include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +33,7 @@ static bool is_silent(struct diskwatch *w)
 {
     uint64_t begun, ended;
     io_uv_calls(w->io, &begun, &ended);
-    return stall_look(&w->stall, thread_now_ms(), begun > ended, ended) >= w->timeout_ms;
+    return stall_look(&w->stall, clock_monotonic_ms(), begun > ended, ended) >= w->timeout_ms;
 }
 
 static void *watch(void *arg)

@@ -10,6 +10,7 @@
 #include "node/server/tls/trust.h"
 #include "raft/io_uv.h"
 #include "raft/link/link.h"
+#include "store/base/clock.h"
 #include "store/base/pulse.h"
 #include <assert.h>
 #include <dirent.h>
@@ -72,13 +73,6 @@ static void on_disk_failure(void *ctx, const char *why)
     on_die(ctx, NODE_EXIT_DISK, why);
 }
 
-static uint64_t unix_ms(void)
-{
-    uv_timeval64_t now = {0};
-    uv_gettimeofday(&now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_usec / 1000;
-}
-
 static void keep_note(struct node *n)
 {
     if (!damage_store(n->config.data_dir, &n->damage))
@@ -88,7 +82,7 @@ static void keep_note(struct node *n)
 /* Another look at it after the damage was healed would find nothing: so it is written down. */
 static void note_damage(struct node *n, const char *why, const char *kept)
 {
-    damage_found(&n->damage, unix_ms(), why, kept);
+    damage_found(&n->damage, (uint64_t)clock_wall_ms(), why, kept);
     keep_note(n);
 }
 
@@ -146,7 +140,7 @@ static void note_healing(struct node *n)
 {
     if (!damage_is_open(&n->damage) || n->cluster.damaged || !is_whole(n))
         return;
-    n->damage.healed_ms = unix_ms();
+    n->damage.healed_ms = (uint64_t)clock_wall_ms();
     n->damage.healings++;
     log_info("resync complete: the state is intact at index %llu", (unsigned long long)store_applied(n->cluster.store));
     keep_note(n);
@@ -558,7 +552,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     memcpy(o.replica.cluster_name, n->cluster_name, sizeof o.replica.cluster_name);
     node_read_users_mark(n);
     damage_load(n->config.data_dir, &n->damage);
-    o.reuses_state = damage_allows_reuse(&n->damage, unix_ms());
+    o.reuses_state = damage_allows_reuse(&n->damage, (uint64_t)clock_wall_ms());
     o.never_reused = n->damage.never_reused;
     if (n->damage.condemned_at != 0)
         quarantine(n); /* This node died before it could. */
@@ -574,7 +568,7 @@ static int open_cluster(struct node *n, const struct node_clients *clients, char
     if (n->cluster.reused_name[0] != '\0')
         note_reuse(n);
     if (rc == 0 && replica_awaits_state(n->cluster.replica))
-        replica_rest(n->cluster.replica, damage_rest_ms(&n->damage, unix_ms()));
+        replica_rest(n->cluster.replica, damage_rest_ms(&n->damage, (uint64_t)clock_wall_ms()));
     return rc;
 }
 

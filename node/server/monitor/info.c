@@ -18,6 +18,7 @@
 #include "node/server/monitor/job_census.h"
 #include "node/server/monitor/metrics.h"
 #include "node/server/tls/trust.h"
+#include "store/base/clock.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -110,7 +111,7 @@ static void put_server(struct facts *f)
     /** The port of `listen`. */
     say(f, "tcp_port:%u", server_port(f->server));
     /** This node's wall clock, as Unix time in microseconds. */
-    say(f, "server_time_usec:%" PRId64, wall_now_ms() * 1000);
+    say(f, "server_time_usec:%" PRId64, clock_wall_ms() * 1000);
     /** Seconds since this node began to accept clients. */
     say(f, "uptime_in_seconds:%" PRIu64, f->uptime_s);
     /** The uptime in whole days. */

@@ -8,6 +8,7 @@
 #include "node/server/member/onlooker.h"
 #include "node/server/monitor/info.h"
 #include "node/server/web/public_info.h"
+#include "store/base/clock.h"
 #include "store/base/little.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -54,13 +55,6 @@ static const struct obstacle self_resyncs = {false, "this node cannot query othe
 static uint64_t now_ms(const struct survey *s)
 {
     return uv_now(server_loop(s->server));
-}
-
-static int64_t wall_us(void)
-{
-    uv_timeval64_t now;
-    uv_gettimeofday(&now);
-    return now.tv_sec * 1000000 + now.tv_usec;
 }
 
 static void write_own_info(struct survey *s, struct resp_buf *text)
@@ -139,7 +133,7 @@ static void finish_round(struct survey *s)
 
 static void take_info(struct answer *a, struct bytes info)
 {
-    a->came_us = wall_us();
+    a->came_us = clock_wall_us();
     a->info = (struct resp_value){.type = RESP_BULK, .bytes = public_info(info)};
     if (a->info.bytes != NULL)
         a->state = ANSWER_RECEIVED;
@@ -193,7 +187,7 @@ static void begin_round(struct survey *s)
     s->self = status.id;
     s->is_running = true;
     s->running.began_ms = now_ms(s);
-    s->running.sent_us = wall_us();
+    s->running.sent_us = clock_wall_us();
     for (const struct node_member *m = status.members; m < status.members + status.n_members; m++) {
         is_listed |= m->id == status.id;
         if (m->id == status.id)

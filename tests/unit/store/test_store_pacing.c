@@ -37,7 +37,7 @@ struct merge *__real_merger_take(struct merger *m, bool wait);
 void __wrap_pacer_set(struct pacer *p, bool is_busy, unsigned due);
 struct merge *__wrap_merger_take(struct merger *m, bool wait);
 bool __wrap_thread_start(struct thread *t, void *(*run)(void *ctx), void *ctx);
-uint64_t __wrap_thread_now_ms(void);
+uint64_t __wrap_clock_monotonic_ms(void);
 bool __wrap_thread_wait_until(struct thread *t, uint64_t until_ms);
 bool __wrap_worker_rest(struct worker *w, uint64_t ms);
 
@@ -61,7 +61,7 @@ bool __wrap_thread_start(struct thread *t, void *(*run)(void *ctx), void *ctx)
     return true;
 }
 
-uint64_t __wrap_thread_now_ms(void)
+uint64_t __wrap_clock_monotonic_ms(void)
 {
     return f.job_ms += TICK_MS;
 }

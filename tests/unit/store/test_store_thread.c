@@ -1,4 +1,5 @@
 /* test_store_thread.c - a thread ends when it is told to, and leaves signals to others. */
+#include "store/base/clock.h"
 #include "store/base/thread.h"
 #include <setjmp.h>
 #include <signal.h>
@@ -60,11 +61,11 @@ static void signals_stay_with_the_owner(void **state)
 static void a_wait_never_ends_early(void **state)
 {
     struct thread t;
-    uint64_t began_ms = thread_now_ms();
+    uint64_t began_ms = clock_monotonic_ms();
     (void)state;
     thread_init(&t);
     assert_true(thread_sleep_ms(&t, 5));
-    assert_true(thread_now_ms() >= began_ms + 5);
+    assert_true(clock_monotonic_ms() >= began_ms + 5);
     thread_release(&t);
 }
 
