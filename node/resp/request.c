@@ -10,6 +10,7 @@
  * a bulk's body may be anything. */
 #include "node/resp/digits.h"
 #include "node/resp/resp.h"
+#include "store/base/hex.h"
 #include <assert.h>
 #include <limits.h>
 #include <stdio.h>
@@ -182,14 +183,6 @@ static bool ends_word(char c)
     return c == ' ' || c == '\n' || c == '\r' || c == '\t';
 }
 
-static int hex_value(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    char lower = (char)(c | 0x20);
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
 static char unescaped(char c)
 {
     switch (c) {
@@ -212,8 +205,8 @@ static char unescaped(char c)
 static void words_escape(struct words *w)
 {
     size_t left = (size_t)(w->end - w->p);
-    if (left >= 4 && w->p[1] == 'x' && hex_value(w->p[2]) >= 0 && hex_value(w->p[3]) >= 0) {
-        *w->to++ = (char)(hex_value(w->p[2]) * 16 + hex_value(w->p[3]));
+    if (left >= 4 && w->p[1] == 'x' && hex_number(w->p + 2, 2) >= 0) {
+        *w->to++ = (char)hex_number(w->p + 2, 2);
         w->p += 4;
         return;
     }

@@ -1,6 +1,7 @@
 /* copy.c - the time of a backup is one more name in the table meta, which nodes pass over. */
 #include "store/files/copy.h"
 #include "store/base/disk.h"
+#include "store/base/hex.h"
 #include "store/rows/run.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -70,10 +71,10 @@ static int read_cluster_id(sqlite3 *db, uint8_t ret[STORE_CLUSTER_ID_BYTES])
     const char *hex = step == SQLITE_ROW ? (const char *)sqlite3_column_text(stmt, 0) : NULL;
     if (step != SQLITE_ROW && step != SQLITE_DONE)
         rc = schema_err(step);
-    if (rc == 0 && (hex == NULL || strspn(hex, "0123456789abcdef") != 2 * STORE_CLUSTER_ID_BYTES))
+    if (rc == 0 && (hex == NULL || strspn(hex, HEX_DIGITS) != 2 * STORE_CLUSTER_ID_BYTES))
         rc = STORE_ECORRUPT;
     for (size_t i = 0; rc == 0 && i < STORE_CLUSTER_ID_BYTES; i++)
-        sscanf(hex + 2 * i, "%2" SCNx8, &ret[i]);
+        ret[i] = (uint8_t)hex_number(hex + 2 * i, 2);
     sqlite3_finalize(stmt);
     return rc;
 }

@@ -18,6 +18,7 @@
  *
  * Opening first reads and judges, and only then changes anything, settings of the file included. A file of an earlier
  * version is brought to this one in one transaction. */
+#include "store/base/hex.h"
 #include "store/rows/schema_internal.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/vfs.h"
@@ -236,8 +237,7 @@ const char *store_identity_hex(uint64_t identity, char hex[STORE_IDENTITY_HEX_BY
 
 const char *store_cluster_hex(const uint8_t *cluster_id, char hex[STORE_CLUSTER_HEX_BYTES])
 {
-    for (size_t i = 0; i < STORE_CLUSTER_ID_BYTES; i++)
-        snprintf(hex + 2 * i, 3, "%02x", cluster_id[i]);
+    *hex_encode(cluster_id, STORE_CLUSTER_ID_BYTES, hex) = '\0';
     return hex;
 }
 

@@ -6,6 +6,7 @@
  *
  * redis.setresp(3) makes nil, maps, sets and doubles come as RESP3 has them. A command's error is a table with err,
  * which call raises and pcall returns. */
+#include "store/base/hex.h"
 #include "store/script/script_internal.h"
 #include "store/text/number.h"
 #include "store/text/score.h"
@@ -517,9 +518,7 @@ bool script_sha1(const void *bytes, size_t len, char hex[41])
     unsigned digest_len = 0;
     if (EVP_Digest(bytes, len, digest, &digest_len, EVP_sha1(), NULL) != 1 || digest_len != 20)
         return false;
-    for (size_t i = 0; i < 40; i++)
-        hex[i] = "0123456789abcdef"[(digest[i / 2] >> (i % 2 == 0 ? 4 : 0)) & 15];
-    hex[40] = '\0';
+    *hex_encode(digest, digest_len, hex) = '\0';
     return true;
 }
 

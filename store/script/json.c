@@ -1,6 +1,7 @@
 /* json.c - cjson for scripts: encode, decode, null. Objects are written with their keys in order, so that all
  * nodes write the same. A table is an array when its keys are 1 to n, give or take holes; an empty one is an object, as
  * in cjson. */
+#include "store/base/hex.h"
 #include "store/script/script_internal.h"
 #include "store/script/nan.h"
 #include "store/script/rates.h"
@@ -214,10 +215,7 @@ static uint32_t take_hex4(lua_State *L, struct reader *r)
 {
     uint32_t code = 0;
     for (int i = 0; i < 4; i++, r->at++) {
-        char c = r->at < r->end ? *r->at : '\0';
-        int digit = c >= '0' && c <= '9'                     ? c - '0'
-                    : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                             : -1;
+        int digit = r->at < r->end ? hex_value(*r->at) : -1;
         if (digit < 0)
             luaL_error(L, "Expected value but found invalid unicode escape code at character %d",
                        (int)(r->at - r->start) + 1);

@@ -1,5 +1,6 @@
 /* tokens.c - see tokens.h. A token that is told carries the time left, so it never lasts longer elsewhere. */
 #include "node/server/cluster/tokens.h"
+#include "store/base/hex.h"
 #include <endian.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -24,8 +25,7 @@ static void keep(struct tokens *t, const uint8_t digest[TOKEN_DIGEST_BYTES], uin
 bool tokens_make(struct tokens *t, const uint8_t chance[TOKEN_CHARS / 2], uint64_t until_ms, char text[TOKEN_CHARS + 1])
 {
     uint8_t digest[TOKEN_DIGEST_BYTES];
-    for (size_t k = 0; k < TOKEN_CHARS / 2; k++)
-        snprintf(text + 2 * k, 3, "%02x", chance[k]);
+    *hex_encode(chance, TOKEN_CHARS / 2, text) = '\0';
     if (!digest_of(text, TOKEN_CHARS, digest))
         return false;
     keep(t, digest, until_ms);

@@ -5,6 +5,7 @@
 #include "node/server/dispatch/rules.h"
 #include "node/server/member/node.h"
 #include "store/base/clock.h"
+#include "store/base/hex.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -286,7 +287,7 @@ static void run_acl_genpass(struct call *call)
         resp_error(call->out, REPLY_NO_CHANCE);
     } else {
         for (size_t i = 0; i < sizeof digits; i++)
-            digits[i] = (uint8_t)"0123456789abcdef"[digits[i] % 16];
+            digits[i] = (uint8_t)HEX_DIGITS[digits[i] % 16];
         resp_bulk(call->out, digits, (size_t)(bits + 3) / 4);
     }
 }

@@ -5,6 +5,7 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/member/node.h"
 #include "store/base/clock.h"
+#include "store/base/hex.h"
 #include "store/base/pulse.h"
 #include <stdio.h>
 
@@ -46,12 +47,12 @@ void monitors_remove(struct conn *c)
 
 static void put_escaped(struct resp_buf *out, uint8_t byte)
 {
-    static const char special[] = "\\\"\n\r\t\a\b", names[] = "\\\"nrtab", hex[] = "0123456789abcdef";
+    static const char special[] = "\\\"\n\r\t\a\b", names[] = "\\\"nrtab";
     const char *at = memchr(special, byte, sizeof special - 1);
     if (at != NULL)
         resp_raw(out, (char[]){'\\', names[at - special]}, 2);
     else if (byte < ' ' || byte > '~')
-        resp_raw(out, (char[]){'\\', 'x', hex[byte >> 4], hex[byte & 15]}, 4);
+        resp_raw(out, (char[]){'\\', 'x', HEX_DIGITS[byte >> 4], HEX_DIGITS[byte & 15]}, 4);
     else
         resp_raw(out, &byte, 1);
 }

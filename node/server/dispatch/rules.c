@@ -2,6 +2,7 @@
 #include "node/server/dispatch/rules.h"
 #include "node/server/dispatch/reply.h"
 #include "node/server/dispatch/rights.h"
+#include "store/base/hex.h"
 #include <ctype.h>
 #include <openssl/sha.h>
 
@@ -13,9 +14,7 @@ bool password_hash(struct bytes password, char ret[USER_HASH_CHARS + 1])
     uint8_t digest[SHA256_DIGEST_LENGTH];
     if (SHA256(password.base, password.len, digest) == NULL)
         return false;
-    for (size_t i = 0; i < USER_HASH_CHARS; i++)
-        ret[i] = "0123456789abcdef"[i % 2 == 0 ? digest[i / 2] >> 4 : digest[i / 2] & 0xf];
-    ret[USER_HASH_CHARS] = '\0';
+    *hex_encode(digest, USER_HASH_CHARS / 2, ret) = '\0';
     return true;
 }
 

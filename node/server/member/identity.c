@@ -3,6 +3,7 @@
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
 #include "node/server/tls/trust.h"
+#include "store/base/hex.h"
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -150,11 +151,8 @@ static void take_identity(struct node *n)
 {
     inherit_entry(&n->config, &n->join);
     n->config.node_id = n->join.node_id;
-    for (size_t i = 0; i < sizeof n->cluster_id; i++) {
-        unsigned byte = 0;
-        sscanf(n->join.cluster_id + 2 * i, "%2x", &byte);
-        n->cluster_id[i] = (uint8_t)byte;
-    }
+    for (size_t i = 0; i < sizeof n->cluster_id; i++)
+        n->cluster_id[i] = (uint8_t)hex_number(n->join.cluster_id + 2 * i, 2);
 }
 
 /* It would found a cluster of its own. */

@@ -6,6 +6,7 @@
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
 #include "node/server/tls/trust.h"
+#include "store/base/hex.h"
 #include "store/base/little.h"
 #include <errno.h>
 #include <stdio.h>
@@ -87,7 +88,7 @@ static bool decode_report(struct bytes report, struct protection_level *ret)
     *ret = (struct protection_level){.own = little_u32(report.base + AT_OWN) & PROTECT_ALL,
                                      .required = little_u32(report.base + AT_REQUIRED) & PROTECT_ALL};
     memcpy(ret->hash, report.base + AT_HASH, USER_HASH_CHARS);
-    return ret->hash[0] == '\0' || strspn(ret->hash, "0123456789abcdef") == USER_HASH_CHARS;
+    return ret->hash[0] == '\0' || strspn(ret->hash, HEX_DIGITS) == USER_HASH_CHARS;
 }
 
 static unsigned may_inherit(const struct node *n)

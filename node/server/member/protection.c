@@ -1,5 +1,6 @@
 /* protection.c - see protection.h. The file is one line: the flags in decimal, then the hash if there is one. */
 #include "node/server/member/protection.h"
+#include "store/base/hex.h"
 #include "store/store.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -83,7 +84,7 @@ static bool parse(const char *text, struct protection_level *ret)
     unsigned long flags = strtoul(text, &end, 10);
     if (end == text || *end != ' ' || flags > UINT_MAX)
         return false;
-    size_t len = strspn(end + 1, "0123456789abcdef");
+    size_t len = strspn(end + 1, HEX_DIGITS);
     if ((len != 0 && len != USER_HASH_CHARS) || end[1 + len] != '\n')
         return false;
     *ret = (struct protection_level){.required = flags & PROTECT_ALL};
