@@ -143,6 +143,7 @@ build = {
         "raft/tls/secrets.c",
         "raft/tls/stream.c",
         "store/base/clock.c",
+        "store/base/host_port.c",
         "store/base/thread.c",
       },
       defines = { "_GNU_SOURCE" },

@@ -1,5 +1,6 @@
 /* values.c - parses, formats and compares the value of one setting. */
 #include "node/settings/config_internal.h"
+#include "store/base/host_port.h"
 #include <ctype.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -77,35 +78,21 @@ static bool count_from_text(const char *text, uint64_t *ret)
 /* ---- One value ---- */
 
 /* Others would fall apart in a list of addresses or members. International names are written in ASCII (RFC 5890). */
-static bool is_host(const char *from, const char *to)
+static bool is_host(const char *text)
 {
-    while (from < to && isgraph((unsigned char)*from) && strchr(",=[]", *from) == NULL)
-        from++;
-    return from == to;
+    while (isgraph((unsigned char)*text) && strchr(",=[]", *text) == NULL)
+        text++;
+    return *text == '\0';
 }
 
 bool config_split_address(const char *address, char *host, size_t host_cap, char *port, size_t port_cap)
 {
-    const char *colon = strrchr(address, ':');
-    if (colon == NULL)
+    struct host_port a;
+    if (!host_port_parse(bytes_of_text(address), &a) || a.port[0] == '\0' || !is_host(a.host) ||
+        strlen(a.host) >= host_cap || strlen(a.port) >= port_cap)
         return false;
-    const char *from = address, *to = colon;
-    if (*from == '[') {
-        if (to == from || to[-1] != ']')
-            return false;
-        from++;
-        to--;
-    } else if (memchr(from, ':', (size_t)(to - from)) != NULL) {
-        return false; /* IPv6 without brackets: which colon is the port's? */
-    }
-    uint64_t n;
-    if (!count_from_text(colon + 1, &n) || n > 65535)
-        return false;
-    if (!is_host(from, to) || (size_t)(to - from) >= host_cap || strlen(colon + 1) >= port_cap)
-        return false;
-    memcpy(host, from, (size_t)(to - from));
-    host[to - from] = '\0';
-    strcpy(port, colon + 1);
+    strcpy(host, a.host);
+    strcpy(port, a.port);
     return true;
 }
 
