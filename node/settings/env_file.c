@@ -1,6 +1,7 @@
 /* env_file.c - follows systemd.exec(5). Unlike in a settings file, a comment must have a line of its own, and a byte
  * order mark is part of the first name. Entries are unquoted in place, because they never grow. */
 #include "node/settings/env_file.h"
+#include "store/base/file.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -111,15 +112,11 @@ static bool parse(struct env_file *f)
 bool env_file_read(struct env_file *f, const char *path)
 {
     memset(f, 0, sizeof *f);
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
+    ssize_t len = file_read_into(path, f->text, sizeof f->text);
+    if (len < 0)
         return false;
-    size_t len = fread(f->text, 1, sizeof f->text, file);
-    int error = ferror(file) ? errno : 0;
-    fclose(file);
-    if (error == 0 && memchr(f->text, '\0', len) != NULL)
-        error = EILSEQ;
-    if (error == 0 && (len > ENV_FILE_BYTES_MAX || !parse(f)))
+    int error = memchr(f->text, '\0', (size_t)len) != NULL ? EILSEQ : 0;
+    if (error == 0 && ((size_t)len > ENV_FILE_BYTES_MAX || !parse(f)))
         error = EFBIG;
     errno = error;
     return error == 0;

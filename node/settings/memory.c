@@ -1,6 +1,7 @@
 /* memory.c - see memory.h. */
 #include "node/settings/memory.h"
 #include "node/settings/config.h"
+#include "store/base/file.h"
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,15 +15,12 @@ static uint64_t least(uint64_t a, uint64_t b)
 /* A missing file and the word "max" mean that there is no limit. */
 static uint64_t read_limit(const char *mount, const char *group, const char *name)
 {
-    char path[2 * PATH_MAX], text[32] = "";
+    char path[2 * PATH_MAX], text[32];
     uint64_t bytes;
     snprintf(path, sizeof path, "%s%s/%s", mount, group, name);
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return UINT64_MAX;
-    bool has_word = fscanf(file, "%31s", text) == 1;
-    fclose(file);
-    return has_word && config_bytes_from_text(text, &bytes) ? bytes : UINT64_MAX;
+    file_read_text(path, text, sizeof text);
+    text[strcspn(text, " \n")] = '\0';
+    return config_bytes_from_text(text, &bytes) ? bytes : UINT64_MAX;
 }
 
 /* In a container, the mount may show only the container's own group, at its top. */

@@ -1,5 +1,6 @@
 /* settings_file.c - see settings_file.h */
 #include "node/settings/settings_file.h"
+#include "store/base/file.h"
 #include <errno.h>
 #include <iconv.h>
 #include <stdio.h>
@@ -10,24 +11,6 @@
 #define BLANKS " \t\f\v"
 
 /* ---- The text ---- */
-
-/* malloc'ed, with room for two more bytes. */
-static char *read_all(FILE *file, size_t *ret_len)
-{
-    char *bytes = malloc(FILE_BYTES_MAX + 2);
-    if (bytes == NULL) {
-        errno = ENOMEM;
-        return NULL;
-    }
-    *ret_len = fread(bytes, 1, FILE_BYTES_MAX, file);
-    int error = ferror(file) ? errno : 0;
-    bool is_longer = error == 0 && !feof(file) && fgetc(file) != EOF;
-    if (error == 0 && !is_longer)
-        return bytes;
-    free(bytes);
-    errno = is_longer ? EFBIG : error;
-    return NULL;
-}
 
 /* By its mark, or by the first letter, which is one that everybody has. NULL: it is in none of these. */
 static const char *wide_encoding(const char *bytes, size_t len)
@@ -59,10 +42,15 @@ static char *narrow(char *bytes, size_t *len, const char *encoding)
 
 bool settings_open_stream(struct settings_file *f, FILE *file)
 {
-    size_t len = 0;
+    struct buf all = {0};
     *f = (struct settings_file){0};
-    char *text = read_all(file, &len);
-    const char *encoding = text != NULL ? wide_encoding(text, len) : NULL;
+    if (!file_read_stream(file, FILE_BYTES_MAX, &all)) {
+        buf_release(&all);
+        return false;
+    }
+    char *text = all.text;
+    size_t len = all.len;
+    const char *encoding = wide_encoding(text, len);
     f->starts_with_nul = encoding != NULL && text[0] == '\0';
     if (encoding != NULL)
         text = narrow(text, &len, encoding);

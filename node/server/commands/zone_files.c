@@ -2,6 +2,7 @@
  * times, and a footer with the POSIX rule. A block lists changes of the offset, and the rule applies after the last. So
  * the rule is used only if it agrees with the changes that are listed for the near future. */
 #include "node/server/commands/zone_files.h"
+#include "store/base/file.h"
 #include "store/text/calendar.h"
 #include <stdio.h>
 
@@ -85,12 +86,8 @@ static size_t read_file(const char *directory, struct bytes name, uint8_t ret[FI
 {
     char path[512];
     snprintf(path, sizeof path, "%s/%.*s", directory, (int)name.len, (const char *)name.base);
-    FILE *file = fopen(path, "rbe");
-    if (file == NULL)
-        return 0;
-    size_t len = fread(ret, 1, FILE_BYTES_MAX, file);
-    fclose(file);
-    return len;
+    ssize_t len = file_read_into(path, ret, FILE_BYTES_MAX);
+    return len > 0 ? (size_t)len : 0;
 }
 
 int zone_files_find(const char *directory, struct bytes name, int64_t now_s, struct zone *ret)

@@ -1,6 +1,7 @@
 /* history_file.c - written as "history.new", synced, and renamed. */
 #include "node/server/events/history_file.h"
 #include "raft/io/crc32c.h"
+#include "store/base/file.h"
 #include "store/base/little.h"
 #include "store/store.h"
 #include <fcntl.h>
@@ -124,16 +125,12 @@ void history_load(struct history *h, const char *data_dir, uint64_t hash)
         disk_report_eio("open", path);
         return;
     }
-    errno = 0; /* The C library hides a failed fstat(). */
-    fseek(file, 0, SEEK_END);
-    disk_report_eio("read the size of", path);
-    long len = ftell(file);
-    uint8_t *bytes = len > 0 && history_on(h) ? malloc((size_t)len) : NULL;
-    if (bytes != NULL && fseek(file, 0, SEEK_SET) == 0 && fread(bytes, 1, (size_t)len, file) == (size_t)len)
-        take(h, bytes, (size_t)len, hash);
+    struct buf all = {0};
+    if (history_on(h) && file_read_stream(file, SIZE_MAX, &all))
+        take(h, all.base, all.len, hash);
     if (ferror(file))
         disk_report_failure("read", path);
     fclose(file);
-    free(bytes);
+    buf_release(&all);
     unlink(path); /* Of a later start it would not be true. */
 }

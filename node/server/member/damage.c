@@ -1,5 +1,6 @@
 /* damage.c - see damage.h. Written beside and renamed, so that it is never half a file. */
 #include "node/server/member/damage.h"
+#include "store/base/file.h"
 #include "store/store.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,7 +8,7 @@
 #include <unistd.h>
 
 #define DAMAGE_PATH_MAX 4200
-#define DAMAGE_LINE_MAX 512
+#define DAMAGE_TEXT_MAX 4096
 #define DAMAGE_SOON_MS (3600u * 1000) /* After healing: the new state has suffered from the same. */
 #define DAMAGE_RELAPSES_FREE 3        /* Healed at once; an operator may be trying things out. */
 #define DAMAGE_REST_MS (60u * 1000)   /* Before the next, twice that before the one after it, and so on, */
@@ -20,7 +21,7 @@ static void take_text(const char *line, const char *name, char *ret, size_t cap)
     size_t len = strlen(name);
     if (strncmp(line, name, len) != 0 || line[len] != ' ')
         return;
-    snprintf(ret, cap, "%.*s", (int)strcspn(line + len + 1, "\n"), line + len + 1);
+    snprintf(ret, cap, "%s", line + len + 1);
 }
 
 static void take_line(const char *line, struct damage *d)
@@ -31,7 +32,7 @@ static void take_line(const char *line, struct damage *d)
     sscanf(line, "relapses %" SCNu64, &d->relapses);
     sscanf(line, "condemned_at %" SCNu64, &d->condemned_at);
     sscanf(line, "reuses %" SCNu64, &d->reuses);
-    d->diverged = d->diverged || strcmp(line, "diverged 1\n") == 0;
+    d->diverged = d->diverged || strcmp(line, "diverged 1") == 0;
     take_text(line, "never_reused", d->never_reused, sizeof d->never_reused);
     take_text(line, "reused", d->reused, sizeof d->reused);
     take_text(line, "kept", d->kept, sizeof d->kept);
@@ -49,41 +50,27 @@ static void upgrade_from_0_2(struct damage *d)
 
 void damage_load(const char *data_dir, struct damage *ret)
 {
-    char path[DAMAGE_PATH_MAX], line[DAMAGE_LINE_MAX];
+    char path[DAMAGE_PATH_MAX], text[DAMAGE_TEXT_MAX] = "", *rest = text;
     *ret = (struct damage){0};
     snprintf(path, sizeof path, "%s/" DAMAGE_FILE, data_dir);
-    FILE *f = fopen(path, "re");
-    if (f == NULL) {
-        disk_report_eio("open", path);
+    if (disk_read_file(path, text, sizeof text - 1) < 0)
         return;
-    }
-    while (fgets(line, sizeof line, f) != NULL)
-        take_line(line, ret);
-    if (ferror(f))
-        disk_report_failure("read", path);
-    fclose(f);
+    while (rest != NULL)
+        take_line(strsep(&rest, "\n"), ret);
     upgrade_from_0_2(ret);
 }
 
 bool damage_store(const char *data_dir, const struct damage *d)
 {
-    char path[DAMAGE_PATH_MAX], fresh[DAMAGE_PATH_MAX];
+    char path[DAMAGE_PATH_MAX], text[DAMAGE_TEXT_MAX];
     snprintf(path, sizeof path, "%s/" DAMAGE_FILE, data_dir);
-    snprintf(fresh, sizeof fresh, "%s/" DAMAGE_FILE ".new", data_dir);
-    FILE *f = fopen(fresh, "we");
-    if (f == NULL) {
-        disk_report_eio("open", fresh);
-        return false;
-    }
-    fprintf(f,
-            "found_ms %" PRIu64 "\nhealed_ms %" PRIu64 "\nhealings %" PRIu64 "\nrelapses %" PRIu64
-            "\ncondemned_at %" PRIu64 "\nkept %s\nwhy %s\n",
-            d->found_ms, d->healed_ms, d->healings, d->relapses, d->condemned_at, d->kept, d->why);
-    fprintf(f, "diverged %d\nreuses %" PRIu64 "\nnever_reused %s\n", d->diverged, d->reuses, d->never_reused);
-    fprintf(f, "reused %s\n", d->reused);
-    bool ok = fflush(f) == 0 && disk_sync(fileno(f), fresh);
-    ok = fclose(f) == 0 && ok;
-    return ok && rename(fresh, path) == 0 && disk_sync_path(data_dir);
+    snprintf(text, sizeof text,
+             "found_ms %" PRIu64 "\nhealed_ms %" PRIu64 "\nhealings %" PRIu64 "\nrelapses %" PRIu64
+             "\ncondemned_at %" PRIu64 "\nkept %s\nwhy %s\ndiverged %d\nreuses %" PRIu64
+             "\nnever_reused %s\nreused %s\n",
+             d->found_ms, d->healed_ms, d->healings, d->relapses, d->condemned_at, d->kept, d->why, d->diverged,
+             d->reuses, d->never_reused, d->reused);
+    return file_replace(path, bytes_of_text(text), 0666);
 }
 
 static bool was_healed_long_ago(const struct damage *d, uint64_t now_ms)

@@ -3,6 +3,7 @@
 #include "node/server/member/node_internal.h"
 #include "node/server/logging/log.h"
 #include "node/server/tls/trust.h"
+#include "store/base/file.h"
 #include "store/base/hex.h"
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -191,14 +192,10 @@ static int go_on(struct node *n, const struct replica_whose *past, char error[25
 /* As replica_whose(), without the lock on the directory. Returns 1, 0 for a new directory, or -1 with a sentence. */
 static int peek_whose(const struct node *n, struct replica_whose *ret, char error[256])
 {
-    char path[NODE_PATH_BYTES], bytes[REPLICA_META_BYTES];
+    char path[NODE_PATH_BYTES], bytes[REPLICA_META_BYTES] = {0};
     node_path_in(n, "meta", path);
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
+    if (file_read_into(path, bytes, sizeof bytes) < 0 && access(path, R_OK) != 0)
         return 0;
-    size_t len = fread(bytes, 1, sizeof bytes, file);
-    fclose(file);
-    memset(bytes + len, 0, sizeof bytes - len);
     return replica_whose_from(bytes, ret, error) ? 1 : -1;
 }
 

@@ -2,15 +2,14 @@
  * once more; it knows the address again, and gives the learner that never came another id. */
 #include "node/server/member/join.h"
 #include "raft/io/directory.h"
+#include "store/base/file.h"
 #include "store/store.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 size_t join_format(const struct join *join, char text[JOIN_TEXT_MAX])
 {
@@ -85,39 +84,20 @@ int join_load(const char *data_dir, struct join *ret, char error[256])
 {
     char path[4200], text[JOIN_TEXT_MAX + 1];
     snprintf(path, sizeof path, "%s/" JOIN_FILE, data_dir);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
+    ssize_t n = disk_read_file(path, text, sizeof text);
+    if (n < 0)
         return errno == ENOENT ? 0 : say(error, "cannot read", path);
-    ssize_t n = read(fd, text, sizeof text);
-    if (n < 0)
-        disk_report_failure("read", path);
-    close(fd);
-    if (n < 0)
-        return say(error, "cannot read", path);
     if (join_parse(text, (size_t)n, ret))
         return 1;
     snprintf(error, 256, "the file %.160s is corrupt; it records the node ID and cluster of this data directory", path);
     return -1;
 }
 
-static int write_all(int fd, const char *text, size_t len)
-{
-    while (len > 0) {
-        ssize_t n = write(fd, text, len);
-        if (n < 0 && errno != EINTR)
-            return -1;
-        text += n > 0 ? n : 0;
-        len -= n > 0 ? (size_t)n : 0;
-    }
-    return disk_sync(fd, "the file " JOIN_FILE ".new") ? 0 : -1;
-}
-
 int join_store(const char *data_dir, const struct join *join, char error[256])
 {
-    char path[4200], fresh[4210], text[JOIN_TEXT_MAX];
+    char path[4200], text[JOIN_TEXT_MAX];
     size_t len = join_format(join, text);
     snprintf(path, sizeof path, "%s/" JOIN_FILE, data_dir);
-    snprintf(fresh, sizeof fresh, "%s.new", path);
     if (!directory_create_parents(data_dir))
         return say(error, "cannot create the parent directories of", data_dir);
     bool is_new = mkdir(data_dir, 0700) == 0;
@@ -128,12 +108,5 @@ int join_store(const char *data_dir, const struct join *join, char error[256])
         snprintf(above, sizeof above, "%s/..", data_dir);
         disk_sync_path(above); /* One that may not be read cannot be synced. */
     }
-    int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return say(error, "cannot write", fresh);
-    int rc = write_all(fd, text, len);
-    close(fd);
-    if (rc != 0 || rename(fresh, path) != 0 || !disk_sync_path(data_dir))
-        return say(error, "cannot write", path);
-    return 0;
+    return file_replace(path, bytes_at(text, len), 0600) ? 0 : say(error, "cannot write", path);
 }

@@ -1,13 +1,12 @@
 /* protection.c - see protection.h. The file is one line: the flags in decimal, then the hash if there is one. */
 #include "node/server/member/protection.h"
+#include "store/base/file.h"
 #include "store/base/hex.h"
 #include "store/store.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* ---- Rules ---- */
 
@@ -96,32 +95,18 @@ int protection_load(const char *data_dir, struct protection_level *ret)
 {
     char path[PATH_MAX], text[128] = "";
     snprintf(path, sizeof path, "%s/" PROTECTION_FILE, data_dir);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return disk_report_eio("open", path) || errno != ENOENT ? -1 : 0;
-    int error = disk_read(fd, text, sizeof text - 1, 0, path) < 0 ? errno : parse(text, ret) ? 0 : EINVAL;
-    close(fd);
-    errno = error;
-    return error == 0 ? 0 : -1;
-}
-
-static int sync_and_close(int fd, bool is_written)
-{
-    int error = is_written && disk_sync(fd, "the file " PROTECTION_FILE) ? 0 : errno;
-    close(fd);
-    errno = error;
-    return error == 0 ? 0 : -1;
+    if (disk_read_file(path, text, sizeof text - 1) < 0)
+        return errno == ENOENT ? 0 : -1;
+    if (parse(text, ret))
+        return 0;
+    errno = EINVAL;
+    return -1;
 }
 
 int protection_store(const char *data_dir, const struct protection_level *level)
 {
-    char path[PATH_MAX], fresh[PATH_MAX];
+    char path[PATH_MAX], text[128];
     snprintf(path, sizeof path, "%s/" PROTECTION_FILE, data_dir);
-    snprintf(fresh, sizeof fresh, "%s/" PROTECTION_FILE ".new", data_dir);
-    int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0 || sync_and_close(fd, dprintf(fd, "%u %s\n", level->required, level->hash) > 0) != 0 ||
-        rename(fresh, path) != 0)
-        return -1;
-    fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd < 0 ? -1 : sync_and_close(fd, true);
+    snprintf(text, sizeof text, "%u %s\n", level->required, level->hash);
+    return file_replace(path, bytes_of_text(text), 0600) ? 0 : -1;
 }

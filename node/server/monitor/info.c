@@ -19,6 +19,7 @@
 #include "node/server/monitor/metrics.h"
 #include "node/server/tls/trust.h"
 #include "store/base/clock.h"
+#include "store/base/file.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -61,12 +62,9 @@ static void constant(struct facts *f, const char *line)
 size_t info_resident_bytes(void)
 {
     unsigned long pages = 0, resident = 0;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file == NULL)
+    char text[64];
+    if (file_read_text("/proc/self/statm", text, sizeof text) < 0 || sscanf(text, "%lu %lu", &pages, &resident) != 2)
         return 0;
-    if (fscanf(file, "%lu %lu", &pages, &resident) != 2)
-        resident = 0;
-    fclose(file);
     return resident * (size_t)sysconf(_SC_PAGESIZE);
 }
 
