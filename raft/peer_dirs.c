@@ -56,31 +56,10 @@ static size_t encode(const struct peer_dirs *k, uint8_t bytes[PEER_DIRS_FILE_BYT
     return len;
 }
 
-static int write_new(struct peer_dirs *k)
-{
-    uint8_t bytes[PEER_DIRS_FILE_BYTES];
-    struct iovec iov = {bytes, encode(k, bytes)};
-    const struct io_ops *ops = k->io->ops;
-    struct io_file *file;
-    int rc = ops->unlink(k->io, PEER_DIRS_NAME_NEW); /* Left by a crash. */
-    if (rc == 0 || rc == IO_ENOENT)
-        rc = ops->open(k->io, PEER_DIRS_NAME_NEW, IO_READ | IO_WRITE | IO_CREATE, &file);
-    if (rc != 0)
-        return rc;
-    rc = ops->pwritev(file, &iov, 1, 0);
-    if (rc == 0)
-        rc = ops->sync(file);
-    ops->close(file);
-    return rc;
-}
-
 static int store(struct peer_dirs *k)
 {
-    int rc = write_new(k);
-    if (rc == 0)
-        rc = k->io->ops->rename(k->io, PEER_DIRS_NAME_NEW, PEER_DIRS_NAME);
-    if (rc == 0)
-        rc = k->io->ops->sync_dir(k->io);
+    uint8_t bytes[PEER_DIRS_FILE_BYTES];
+    int rc = io_replace_file(k->io, PEER_DIRS_NAME, PEER_DIRS_NAME_NEW, bytes, encode(k, bytes));
     k->unsaved = rc != 0;
     return rc == 0 ? 0 : PEER_DIRS_EIO;
 }
@@ -104,19 +83,15 @@ static int decode(struct peer_dirs *k, const uint8_t *bytes, size_t len)
 int peer_dirs_open(struct peer_dirs *k, struct io *io, char error[256])
 {
     uint8_t bytes[PEER_DIRS_FILE_BYTES + 1];
-    struct io_file *file;
     *k = (struct peer_dirs){.io = io};
-    int rc = io->ops->open(io, PEER_DIRS_NAME, IO_READ, &file);
-    if (rc == IO_ENOENT)
+    long len = io_read_file(io, PEER_DIRS_NAME, bytes, sizeof bytes);
+    if (len == IO_ENOENT)
         return 0;
-    long len = rc == 0 ? io->ops->pread(file, bytes, sizeof bytes, 0) : -1;
-    if (rc == 0)
-        io->ops->close(file);
     if (len < 0) {
         snprintf(error, 256, "the file " PEER_DIRS_NAME " cannot be read: %s", io_error());
         return PEER_DIRS_EIO;
     }
-    rc = decode(k, bytes, (size_t)len);
+    int rc = decode(k, bytes, (size_t)len);
     if (rc != 0)
         snprintf(error, 256,
                  "the file " PEER_DIRS_NAME

@@ -16,19 +16,6 @@
 
 /* ---- Files ---- */
 
-static void write_file(struct io *io, const char *name, const void *bytes, size_t len)
-{
-    struct iovec iov = {(void *)(uintptr_t)bytes, len};
-    struct io_file *file;
-    io->ops->unlink(io, NEW_FILE); /* Left by a crash. */
-    if (io->ops->open(io, NEW_FILE, IO_READ | IO_WRITE | IO_CREATE, &file) != 0)
-        return;
-    bool is_written = io->ops->pwritev(file, &iov, 1, 0) == 0 && io->ops->sync(file) == 0;
-    io->ops->close(file);
-    if (is_written && io->ops->rename(io, NEW_FILE, name) == 0)
-        io->ops->sync_dir(io);
-}
-
 static void remove_file(struct io *io, const char *name)
 {
     if (io->ops->unlink(io, name) == 0)
@@ -38,15 +25,11 @@ static void remove_file(struct io *io, const char *name)
 /* Returns 1 if the file exists, 0 if it does not, or REPLICA_EIO with a message. */
 static int read_file(struct io *io, const char *name, void *bytes, size_t len, char error[256])
 {
-    struct io_file *file;
-    int rc = io->ops->open(io, name, IO_READ, &file);
-    if (rc == IO_ENOENT)
+    long got = io_read_file(io, name, bytes, len);
+    if (got == IO_ENOENT)
         return 0;
-    long got = rc == 0 ? io->ops->pread(file, bytes, len, 0) : -1;
     if (got < 0)
         snprintf(error, 256, "the file %s cannot be read: %.180s", name, io_error());
-    if (rc == 0)
-        io->ops->close(file);
     return got < 0 ? REPLICA_EIO : 1;
 }
 
@@ -57,7 +40,7 @@ static void write_dispute(struct io *io, const struct peer_answer *a)
     le64_put(bytes + 8, a->identity);
     le64_put(bytes + 16, a->incarnation);
     le64_put(bytes + 24, a->code);
-    write_file(io, DISPUTED_FILE, bytes, sizeof bytes);
+    io_replace_file(io, DISPUTED_FILE, NEW_FILE, bytes, sizeof bytes);
 }
 
 /* ---- Judging the rejections ---- */
@@ -176,7 +159,7 @@ static void expel(struct replica *r)
         return;
     }
     snprintf(text, sizeof text, "rejected by node %" PRIu64 ": %s", by, why);
-    write_file(r->io, TURNED_AWAY_FILE, text, strlen(text));
+    io_replace_file(r->io, TURNED_AWAY_FILE, NEW_FILE, text, strlen(text));
     replica_expel(r,
                   "node %" PRIu64 " rejected this node (ID %" PRIu64
                   "): %s. A node whose disk was lost cannot rejoin under its old ID. Restore the correct data "

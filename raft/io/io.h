@@ -88,3 +88,8 @@ struct io {
 /* The message of the calling thread's last failed file call, like errno: a buffer of IO_ERROR_MAX bytes. A job must copy
  * the message if its done() needs it. */
 char *io_error(void);
+
+/* Reads the first `cap` bytes of a file, or all of a shorter one. Returns the count, or a negative error code. */
+long io_read_file(struct io *io, const char *name, void *ret, size_t cap);
+/* Replaces the file `name` atomically and durably, by writing the file `draft` and renaming it. */
+int io_replace_file(struct io *io, const char *name, const char *draft, const void *bytes, size_t len);
