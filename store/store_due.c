@@ -47,8 +47,7 @@ int store_note_window(struct store *s, bool all)
             return store_fail(s, STORE_ENOMEM, STORE_NO_MEMORY_FOR_DUE);
     }
     if (s->window_at == s->window.len) {
-        free(s->window.base);
-        s->window = (struct due_list){0};
+        buf_release(&s->window);
         s->window_at = 0;
     }
     return 0;

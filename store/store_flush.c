@@ -113,7 +113,7 @@ static int finish_flush(struct store *s, struct flush *f)
     }
     s->window = f->due;
     s->window_at = 0;
-    f->due = (struct due_list){0};
+    f->due = (struct buf){0};
     return rc;
 }
 

@@ -91,9 +91,9 @@ struct store {
     bool polled;
     uint64_t file_bytes;
 
-    uint64_t ahead_ms;      /* The furthest guess of the clock a leader made. */
-    int64_t due_read_ms;    /* SQLite's due keys are, or are being, read up to here; behind the horizon: to be read. */
-    struct due_list window; /* Read and being taken in. */
+    uint64_t ahead_ms;   /* The furthest guess of the clock a leader made. */
+    int64_t due_read_ms; /* SQLite's due keys are, or are being, read up to here; behind the horizon: to be read. */
+    struct buf window;   /* Read and being taken in. */
     size_t window_at;
     struct named *named, **named_end; /* Oldest first. */
 

@@ -290,7 +290,7 @@ static void detach(struct store *s)
     s->merger = NULL;
     s->due = NULL;
     s->db = NULL;
-    s->window = (struct due_list){0};
+    s->window = (struct buf){0};
     s->merge_to = 0;
     s->durable = s->durable_term = 0;
     s->ahead_ms = 0;

@@ -5,6 +5,7 @@
 #include "lua/native/table.h"
 #include "lua/native/integer.h"
 #include "lua/native/number.h"
+#include "store/base/buf.h"
 #include <errno.h>
 #include <jansson.h>
 #include <assert.h>
@@ -21,8 +22,7 @@ static_assert(TABLE_BYTES_MAX == 64u << 20 && TABLE_DEPTH_MAX == 128, "error mes
 /* ---- Writing ---- */
 
 struct writer {
-    char *base;
-    size_t len, cap;
+    struct buf json;
     const char *why; /* Why the value cannot be stored; a constant, or NULL. */
 };
 
@@ -41,8 +41,7 @@ struct member {
 static int writer_gc(lua_State *L)
 {
     struct writer *w = lua_touserdata(L, 1);
-    free(w->base);
-    w->base = NULL;
+    buf_release(&w->json);
     return 0;
 }
 
@@ -62,19 +61,9 @@ static bool writer_fail(struct writer *w, const char *why)
 
 static bool put(struct writer *w, const char *bytes, size_t len)
 {
-    if (len > TABLE_BYTES_MAX - w->len)
+    if (len > TABLE_BYTES_MAX - w->json.len)
         return writer_fail(w, "the table is too large as JSON (limit: 64 MiB)");
-    if (w->len + len > w->cap) {
-        size_t cap = (w->len + len) * 2;
-        char *base = realloc(w->base, cap);
-        if (base == NULL)
-            return writer_fail(w, "not enough memory");
-        w->base = base;
-        w->cap = cap;
-    }
-    memcpy(w->base + w->len, bytes, len);
-    w->len += len;
-    return true;
+    return buf_append(&w->json, bytes, len) || writer_fail(w, "not enough memory");
 }
 
 static int put_jansson(const char *bytes, size_t len, void *writer)
@@ -269,11 +258,10 @@ bool table_encode(lua_State *L, int index)
     bool ok = put_table(L, w, NULL);
     lua_settop(L, top); /* A failure may leave keys behind. */
     if (ok)
-        lua_pushlstring(L, w->base, w->len);
+        lua_pushlstring(L, w->json.text, w->json.len);
     else
         lua_pushstring(L, w->why);
-    free(w->base); /* Now, and not when the collector comes by. */
-    w->base = NULL;
+    buf_release(&w->json); /* Now, and not when the collector comes by. */
     lua_remove(L, top);
     return ok;
 }

@@ -2,7 +2,7 @@
  * Arguments are found where they lie: only inline words are copied, because unquoting changes them. While a request
  * is unfinished the parser keeps offsets instead of pointers (the caller's buffer may move) and how far it has
  * looked, so each byte is looked at once however small the pieces are, and a bulk's body not at all.
- * Invariants: multi_left is -1 between requests; args and offsets both hold args_cap entries, args[i].len and
+ * Invariants: multi_left is -1 between requests; args and offsets both hold n_args entries, args[i].len and
  * offsets[i] being known for i < n_args; nothing is sized by what a client announces, only by what has arrived.
  * Failure: the verdict for given bytes is the same however they are cut. After BROKEN or OVERSIZE the stream has no
  * known next request, so the caller closes it.
@@ -10,6 +10,7 @@
  * a bulk's body may be anything. */
 #include "node/resp/digits.h"
 #include "node/resp/resp.h"
+#include "store/base/buf.h"
 #include "store/base/hex.h"
 #include <assert.h>
 #include <limits.h>
@@ -18,7 +19,6 @@
 #include <string.h>
 #include <strings.h>
 
-#define ARGS_CAP_FIRST 8
 #define ARGS_CAP_KEPT 1024               /* More than this is given back before the next request. */
 #define BULK_BYTES_REDIS_MAX (512 << 20) /* Past Redis's own limit the length itself is invalid. */
 
@@ -37,24 +37,10 @@ void resp_parser_release(struct resp_parser *p)
 
 /* ---- The arguments found so far ---- */
 
-static bool args_grow(struct resp_parser *p)
-{
-    size_t cap = p->args_cap == 0 ? ARGS_CAP_FIRST : p->args_cap * 2;
-    struct bytes *args = realloc(p->args, cap * sizeof *args);
-    if (args == NULL)
-        return false;
-    p->args = args;
-    size_t *offsets = realloc(p->offsets, cap * sizeof *offsets);
-    if (offsets == NULL)
-        return false;
-    p->offsets = offsets;
-    p->args_cap = cap;
-    return true;
-}
-
 static bool args_push(struct resp_parser *p, size_t offset, size_t len)
 {
-    if (p->n_args == p->args_cap && !args_grow(p))
+    if (!vec_reserve(&p->args, &p->args_cap, p->n_args + 1) ||
+        !vec_reserve(&p->offsets, &p->offsets_cap, p->n_args + 1))
         return false;
     p->offsets[p->n_args] = offset;
     p->args[p->n_args++].len = len;
@@ -76,7 +62,7 @@ static void args_trim(struct resp_parser *p)
     free(p->offsets);
     p->args = NULL;
     p->offsets = NULL;
-    p->args_cap = 0;
+    p->args_cap = p->offsets_cap = 0;
 }
 
 /* ---- Verdicts ---- */
@@ -246,21 +232,9 @@ static bool words_next(struct words *w)
     return true;
 }
 
-static bool unquoted_reserve(struct resp_parser *p, size_t len)
-{
-    if (len <= p->unquoted_cap)
-        return true;
-    char *grown = realloc(p->unquoted, len);
-    if (grown == NULL)
-        return false;
-    p->unquoted = grown;
-    p->unquoted_cap = len;
-    return true;
-}
-
 static enum resp_parse inline_split(struct resp_parser *p, const char *line, size_t len)
 {
-    if (!unquoted_reserve(p, len))
+    if (!vec_reserve(&p->unquoted, &p->unquoted_cap, len))
         return RESP_NOMEM;
     struct words w = {.p = line, .end = line + len, .to = p->unquoted};
     for (;;) {

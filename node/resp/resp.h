@@ -33,7 +33,7 @@ enum resp_parse {
 struct resp_parser {
     const struct resp_limits *limits;
     struct bytes *args;
-    size_t n_args, args_cap;
+    size_t n_args, args_cap, offsets_cap;
     char error[160];
     /* Progress inside the unfinished request; offsets count from its first byte. */
     size_t pos;

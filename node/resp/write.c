@@ -3,6 +3,7 @@
  * runs out. Failure is sticky: after one reply was lost the rest would answer the wrong requests. */
 #include "node/resp/digits.h"
 #include "node/resp/resp.h"
+#include "store/base/buf.h"
 #include <assert.h>
 #include <math.h>
 #include <stdarg.h>
@@ -10,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BUF_CAP_FIRST 256
 #define HEAD_BYTES_MAX (1 + DIGITS_MAX + 2) /* Type, number, CRLF. */
 #define DOUBLE_BYTES_MAX 32                 /* "-1.7976931348623157e+308" */
 
@@ -20,19 +20,6 @@ void resp_buf_release(struct resp_buf *b)
     *b = (struct resp_buf){0};
 }
 
-static bool buf_grow(struct resp_buf *b, size_t need)
-{
-    size_t cap = b->cap < BUF_CAP_FIRST ? BUF_CAP_FIRST : b->cap;
-    while (cap < need)
-        cap = cap > SIZE_MAX / 2 ? need : cap * 2;
-    char *base = realloc(b->base, cap);
-    if (base == NULL)
-        return false;
-    b->base = base;
-    b->cap = cap;
-    return true;
-}
-
 bool resp_reserve(struct resp_buf *b, size_t n)
 {
     assert(b->len <= b->cap);
@@ -40,7 +27,7 @@ bool resp_reserve(struct resp_buf *b, size_t n)
         return false;
     if (n <= b->cap - b->len)
         return true;
-    if (n > SIZE_MAX - b->len || !buf_grow(b, b->len + n))
+    if (n > SIZE_MAX - b->len || !vec_reserve(&b->base, &b->cap, b->len + n))
         b->failed = true;
     return !b->failed;
 }

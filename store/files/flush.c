@@ -28,25 +28,13 @@ struct due_head {
     uint32_t space, len;
 };
 
-static bool due_list_add(struct due_list *list, const struct due_head *head, const void *key)
+static bool due_list_add(struct buf *list, const struct due_head *head, const void *key)
 {
-    size_t need = list->len + sizeof *head + head->len;
-    if (need > list->cap) {
-        size_t cap = need + need / 2 + 256;
-        uint8_t *grown = realloc(list->base, cap);
-        if (grown == NULL)
-            return false;
-        list->base = grown;
-        list->cap = cap;
-    }
-    memcpy(list->base + list->len, head, sizeof *head);
-    if (head->len != 0)
-        memcpy(list->base + list->len + sizeof *head, key, head->len);
-    list->len = need;
-    return true;
+    return buf_reserve(list, sizeof *head + head->len) && buf_append(list, head, sizeof *head) &&
+           buf_append(list, key, head->len);
 }
 
-bool due_list_next(const struct due_list *list, size_t *at, struct due_row *ret)
+bool due_list_next(const struct buf *list, size_t *at, struct due_row *ret)
 {
     struct due_head head;
     if (*at == list->len)
@@ -75,7 +63,7 @@ static int count_spaces(sqlite3 *db, size_t *ret)
     return rc;
 }
 
-static int due_read_space(sqlite3_stmt *stmt, enum space space, int64_t from, int64_t to, struct due_list *ret)
+static int due_read_space(sqlite3_stmt *stmt, enum space space, int64_t from, int64_t to, struct buf *ret)
 {
     int rc = 0, step = SQLITE_DONE;
     sqlite3_bind_int64(stmt, 1, from);
@@ -92,7 +80,7 @@ static int due_read_space(sqlite3_stmt *stmt, enum space space, int64_t from, in
     return rc;
 }
 
-int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct due_list *ret)
+int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct buf *ret)
 {
     size_t n = 0;
     int rc = count_spaces(db, &n);
@@ -109,7 +97,7 @@ int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct due_list *ret)
 /* ---- due rows of a run ---- */
 
 static int due_read_part(const char *dir, const struct run *r, enum space space, int64_t from, int64_t to,
-                         struct due_list *ret)
+                         struct buf *ret)
 {
     struct run_cursor c = {.fd = -1};
     bool more = true;
@@ -125,7 +113,7 @@ static int due_read_part(const char *dir, const struct run *r, enum space space,
     return rc;
 }
 
-int due_list_read_run(const char *dir, const struct run *r, int64_t from, int64_t to, struct due_list *ret)
+int due_list_read_run(const char *dir, const struct run *r, int64_t from, int64_t to, struct buf *ret)
 {
     int rc = 0;
     if (r->due_from > to || r->due_to <= from)

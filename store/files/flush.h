@@ -1,16 +1,14 @@
 /* flush.h - the flusher: a thread that writes what changed into runs, one generation at a time. Between flushes it
  * frees memory that would stall the loop thread. */
 #pragma once
+#include "store/base/buf.h"
 #include "store/rows/run.h"
 #include "store/rows/schema.h"
 
 struct flusher;
 
-/* Rows that are due in a window of time, packed: i64 expire_ms, u32 space, u32 len, key; native byte order. */
-struct due_list {
-    uint8_t *base;
-    size_t len, cap;
-};
+/* A due list is a buffer with the rows that expire in a window of time. Each row is packed in native byte order:
+ * i64 expire_ms, u32 space, u32 len, key. */
 struct due_row {
     enum space space;
     const void *key; /* In the list. */
@@ -18,13 +16,13 @@ struct due_row {
     int64_t ms;
 };
 /* Read the row at *at and step past it; false at the end. */
-bool due_list_next(const struct due_list *list, size_t *at, struct due_row *ret);
+bool due_list_next(const struct buf *list, size_t *at, struct due_row *ret);
 /* Append the rows of db with from < expire_ms <= to, the earliest of each space first. Errors: STORE_ENOMEM, STORE_EIO,
  * STORE_ECORRUPT. */
-int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct due_list *ret);
+int due_list_read(sqlite3 *db, int64_t from, int64_t to, struct buf *ret);
 
 /* The same of a run; one that is no longer there has none. */
-int due_list_read_run(const char *dir, const struct run *r, int64_t from, int64_t to, struct due_list *ret);
+int due_list_read_run(const char *dir, const struct run *r, int64_t from, int64_t to, struct buf *ret);
 
 /* One flush, from freeze to result. The maker fills the first part and keeps its hands off until flusher_take(). */
 struct flush {
@@ -42,7 +40,7 @@ struct flush {
     char error[SCHEMA_ERROR_BYTES];
     bool written; /* There is a run: this. Without a new entry there is none. */
     struct run run;
-    struct due_list due;
+    struct buf due;
 };
 void flush_release(struct flush *f);
 

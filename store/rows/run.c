@@ -6,6 +6,7 @@
  *
  * The header is written last: a file that a crash cut short does not have its digest. */
 #include "store/rows/run.h"
+#include "store/base/buf.h"
 #include "store/base/disk.h"
 #include "store/base/little.h"
 #include <assert.h>
@@ -650,12 +651,7 @@ int run_list(const char *dir, uint64_t **ret, size_t *ret_n)
     for (const struct dirent *e; rc == 0 && (rc = next_entry(d, dir, &e)) == 0 && e != NULL;) {
         if (sscanf(e->d_name, RUN_NAME_PREFIX "%16" SCNx64 "%n", &index, &end) != 1 || e->d_name[end] != '\0')
             continue;
-        if (n == cap) {
-            cap = cap == 0 ? 64 : 2 * cap;
-            uint64_t *grown = realloc(list, cap * sizeof *list);
-            rc = grown == NULL ? STORE_ENOMEM : 0;
-            list = grown == NULL ? list : grown;
-        }
+        rc = vec_reserve(&list, &cap, n + 1) ? 0 : STORE_ENOMEM;
         if (rc == 0)
             list[n++] = index;
     }

@@ -1,4 +1,5 @@
 /* schema_meta.c - loads and saves the tables meta and origins of the state file. */
+#include "store/base/buf.h"
 #include "store/rows/schema_internal.h"
 #include "store/rows/rows_internal.h"
 #include <assert.h>
@@ -323,14 +324,8 @@ int schema_meta_save_all(sqlite3 *db, const struct meta *m)
 
 static int load_origin(sqlite3_stmt *stmt, struct origin **list, size_t *n, size_t *cap)
 {
-    if (*n == *cap) {
-        size_t more = *cap == 0 ? 8 : *cap * 2;
-        struct origin *grown = realloc(*list, more * sizeof *grown);
-        if (grown == NULL)
-            return STORE_ENOMEM;
-        *list = grown;
-        *cap = more;
-    }
+    if (!vec_reserve(list, cap, *n + 1))
+        return STORE_ENOMEM;
     (*list)[(*n)++] = (struct origin){.node = (uint64_t)sqlite3_column_int64(stmt, 0),
                                       .start = (uint64_t)sqlite3_column_int64(stmt, 1),
                                       .seq = (uint64_t)sqlite3_column_int64(stmt, 2)};

@@ -1,6 +1,7 @@
 /* undo.c - notes one behind the other in a buffer, each followed by its length, which is how they are read
  * backwards. */
 #include "store/rows/undo.h"
+#include "store/base/buf.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,17 +24,9 @@ void undo_release(struct undo *u)
 
 static uint8_t *take(struct undo *u, size_t bytes)
 {
-    size_t cap = u->cap == 0 ? 1024 : u->cap;
-    while (cap - u->len < bytes)
-        cap *= 2;
-    if (cap != u->cap) {
-        uint8_t *grown = realloc(u->base, cap);
-        if (grown == NULL) {
-            u->failed = true;
-            return NULL;
-        }
-        u->base = grown;
-        u->cap = cap;
+    if (!vec_reserve(&u->base, &u->cap, u->len + bytes)) {
+        u->failed = true;
+        return NULL;
     }
     uint8_t *at = u->base + u->len;
     u->len += bytes;

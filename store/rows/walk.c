@@ -1,5 +1,6 @@
 /* walk.c - all rows of a space in the order of (hash, key): two ordered streams merged, memory's and SQLite's.
  * Where both have a row, memory's counts. */
+#include "store/base/buf.h"
 #include "store/base/pulse.h"
 #include "store/rows/area.h"
 #include "store/rows/schema_internal.h"
@@ -31,14 +32,8 @@ static int item_order(const void *a, const void *b)
 
 static bool walk_collect(struct walk *w, const struct item *it)
 {
-    if (w->n == w->cap) {
-        size_t cap = w->cap == 0 ? 16 : w->cap * 2;
-        const struct item **grown = realloc(w->bucket, cap * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        w->bucket = grown;
-        w->cap = cap;
-    }
+    if (!vec_reserve(&w->bucket, &w->cap, w->n + 1))
+        return false;
     w->bucket[w->n++] = it;
     return true;
 }

@@ -27,33 +27,9 @@ struct walk {
     char *error;
 };
 
-void dialect_text_release(struct dialect_text *t)
-{
-    free(t->base);
-    *t = (struct dialect_text){0};
-}
-
-static void put(struct dialect_text *t, const char *bytes, size_t len)
-{
-    if (t->failed)
-        return;
-    if (t->cap - t->len < len) {
-        size_t cap = t->cap + len + t->cap / 2 + 256;
-        char *grown = realloc(t->base, cap);
-        if (grown == NULL) {
-            t->failed = true;
-            return;
-        }
-        t->base = grown;
-        t->cap = cap;
-    }
-    memcpy(t->base + t->len, bytes, len);
-    t->len += len;
-}
-
 static void put_text(struct walk *w, const char *text)
 {
-    put(w->out, text, strlen(text));
+    buf_append(&w->out->lua, text, strlen(text));
 }
 
 /* Copy n bytes as they are. */
@@ -61,7 +37,7 @@ static void copy(struct walk *w, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         w->line += w->at[i] == '\n';
-    put(w->out, w->at, n);
+    buf_append(&w->out->lua, w->at, n);
     w->at += n;
 }
 
@@ -255,8 +231,8 @@ static bool step(struct walk *w)
 bool dialect_translate(const char *source, size_t len, struct dialect_text *ret, char error[DIALECT_ERROR_MAX])
 {
     struct walk w = {.at = source, .end = source + len, .line = 1, .out = ret, .error = error};
-    while (w.at < w.end && !ret->failed)
+    while (w.at < w.end && !ret->lua.failed)
         if (!step(&w))
             return false;
-    return !ret->failed;
+    return !ret->lua.failed;
 }

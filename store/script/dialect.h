@@ -1,6 +1,7 @@
 /* dialect.h - Lua 5.1 as scripts for Redis are written in it, turned into source that Lua 5.4 reads the same way.
  * Knows the words of both, no Lua state. */
 #pragma once
+#include "store/base/buf.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -13,16 +14,13 @@
 #define DIALECT_LENGTH "__length"
 #define DIALECT_ERROR_MAX 160
 
-/* A growing text. Zero-initialise. */
+/* A translation. Zero-initialize it, and release `lua`. */
 struct dialect_text {
-    char *base;
-    size_t len, cap;
-    bool failed; /* Out of memory. */
+    struct buf lua;
     bool
         charges_strings; /* Set by the caller: comparisons and indexes go through DIALECT_OPERATORS (long_strings.h). */
     uint64_t jumps;      /* Words such as "or" and "break", for which the compiler keeps lists. */
 };
-void dialect_text_release(struct dialect_text *t);
 
 /* Append the translation. Lines stay where they are. false: `error` says "LINE: what", as the compiler would; or the
  * text has failed. What neither version accepts is left to the compiler. */

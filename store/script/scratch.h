@@ -1,6 +1,7 @@
 /* scratch.h - the buffer in which a library function builds a string. It lies outside Lua and belongs to the run, so an
  * error does not leak it. A function that uses it must not call Lua code meanwhile. */
 #pragma once
+#include "store/base/buf.h"
 #include "store/script/script_internal.h"
 #include <stdlib.h>
 #include <string.h>
@@ -21,14 +22,8 @@ static inline void scratch_put(lua_State *L, const void *bytes, size_t len)
     struct command_buf *b = &script_of(L)->scratch;
     if (b->len + len > SCRIPT_MEMORY_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_MEMORY);
-    if (b->cap - b->len < len) {
-        size_t cap = 2 * b->cap + len + 256;
-        uint8_t *grown = realloc(b->base, cap);
-        if (grown == NULL)
-            script_stop(L, SCRIPT_STOP_SYSTEM);
-        b->base = grown;
-        b->cap = cap;
-    }
+    if (!vec_reserve(&b->base, &b->cap, b->len + len))
+        script_stop(L, SCRIPT_STOP_SYSTEM);
     if (len > 0)
         memcpy(b->base + b->len, bytes, len);
     b->len += len;

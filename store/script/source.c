@@ -106,9 +106,9 @@ static const char *read_chunk(lua_State *L, void *ctx, size_t *ret_len)
 static int compile(lua_State *L, const struct dialect_text *text, const char *name)
 {
     struct script_run *run = script_of(L);
-    struct chunk_reader reader = {bytes_at(text->base, text->len), &run->f->work};
+    struct chunk_reader reader = {buf_bytes(&text->lua), &run->f->work};
     run->jump_work = text->jumps * text->jumps / JUMP_PAIRS_A_UNIT;
-    work_add(reader.work, text->len * WORK_SOURCE_BYTE + run->jump_work);
+    work_add(reader.work, text->lua.len * WORK_SOURCE_BYTE + run->jump_work);
     if (!work_is_over_limit(reader.work))
         return lua_load(L, read_chunk, &reader, name, "t");
     if (run->stop == SCRIPT_RUNS)
@@ -128,11 +128,11 @@ int source_load(lua_State *L, const char *source, size_t len, const char *name)
     }
     bool ok =
         dialect_translate(PRELUDE, sizeof PRELUDE - 1, &text, error) && dialect_translate(source, len, &text, error);
-    if (text.failed)
+    if (text.lua.failed)
         script_of(L)->stop = SCRIPT_STOP_SYSTEM;
     if (ok)
         rc = compile(L, &text, name); /* Raises nothing, so the text is freed. */
-    dialect_text_release(&text);
+    buf_release(&text.lua);
     if (!ok)
         lua_pushfstring(L, "%s:%s", *name == '@' ? name + 1 : name, error);
     if (rc == LUA_ERRSYNTAX)

@@ -1,6 +1,7 @@
 /* apply.c - applies each committed entry to the store. The results go to the waiting connections (requests.c), or to
  * the node that sent the batch. */
 #include "node/server/cluster/cluster_internal.h"
+#include "store/base/buf.h"
 #include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,14 +16,8 @@ static void note_event(struct cluster *c, const struct store_event *e)
 {
     if (replica_leader(c->replica) != c->id)
         return;
-    if (c->events_cap - c->events_len < EVENT_BYTES) {
-        size_t cap = c->events_cap == 0 ? 16 * EVENT_BYTES : 2 * c->events_cap;
-        uint8_t *grown = realloc(c->events, cap);
-        if (grown == NULL)
-            return;
-        c->events = grown;
-        c->events_cap = cap;
-    }
+    if (!vec_reserve(&c->events, &c->events_cap, c->events_len + EVENT_BYTES))
+        return;
     uint64_t event[2] = {htole64((uint64_t)e->kind), htole64(e->token)};
     memcpy(c->events + c->events_len, event, sizeof event);
     c->events_len += sizeof event;

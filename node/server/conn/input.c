@@ -3,6 +3,7 @@
 #include "node/server/conn/conn_internal.h"
 #include "node/server/conn/server.h"
 #include "node/server/member/node.h"
+#include "store/base/buf.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -114,17 +115,7 @@ void conn_run_own_input(struct conn *c)
 static bool reserve_input(struct conn *c, size_t more)
 {
     size_t need = c->in_len + more;
-    if (need <= c->in_cap)
-        return true;
-    size_t cap = c->in_cap < CONN_INPUT_FIRST ? CONN_INPUT_FIRST : 2 * c->in_cap;
-    while (cap < need)
-        cap *= 2;
-    char *in = realloc(c->in, cap);
-    if (in == NULL)
-        return false;
-    c->in = in;
-    c->in_cap = cap;
-    return true;
+    return vec_reserve(&c->in, &c->in_cap, need > CONN_INPUT_FIRST ? need : CONN_INPUT_FIRST);
 }
 
 static void keep_input(struct conn *c, const char *rest, size_t len)

@@ -2,6 +2,7 @@
  * Without memory the request is counted and not kept. */
 #include "node/server/conn/slow.h"
 #include "node/server/dispatch/table.h"
+#include "store/base/buf.h"
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -53,13 +54,8 @@ static bool resize(struct slow *s)
 static bool keep_bytes(struct slow_entry *e, const struct slow_request *r)
 {
     size_t name_len = strlen(r->name), need = r->args.len + name_len;
-    if (need > e->cap) {
-        char *bytes = realloc(e->bytes, need);
-        if (bytes == NULL)
-            return false;
-        e->bytes = bytes;
-        e->cap = need;
-    }
+    if (!vec_reserve(&e->bytes, &e->cap, need))
+        return false;
     if (r->args.len > 0)
         memcpy(e->bytes, r->args.base, r->args.len);
     if (name_len > 0)

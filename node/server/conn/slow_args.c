@@ -4,6 +4,7 @@
  * There is one gap at most of requests without words; when there would be a second one, what is between them is let go,
  * too. So counting always tells whose words are whose, and a connection that has caught up is noted again. */
 #include "node/server/conn/slow_args.h"
+#include "store/base/buf.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -11,7 +12,6 @@
 #include <string.h>
 
 #define HEAD_BYTES (2 * sizeof(uint32_t))
-#define SLOW_ARGS_FIRST_BYTES 256
 
 static size_t kept_args(size_t n)
 {
@@ -47,17 +47,7 @@ static bool reserve(struct slow_args *w, size_t more)
         w->lost_at -= w->n_lost > 0 ? w->first : 0;
         w->first = 0;
     }
-    size_t cap = w->cap < SLOW_ARGS_FIRST_BYTES ? SLOW_ARGS_FIRST_BYTES : w->cap;
-    while (cap - w->len < more && cap <= SLOW_ARGS_BYTES_MAX)
-        cap *= 2;
-    if (cap == w->cap || cap > SLOW_ARGS_BYTES_MAX)
-        return w->cap - w->len >= more;
-    char *grown = realloc(w->base, cap);
-    if (grown == NULL)
-        return false;
-    w->base = grown;
-    w->cap = cap;
-    return true;
+    return w->len + more <= SLOW_ARGS_BYTES_MAX && vec_reserve(&w->base, &w->cap, w->len + more);
 }
 
 static size_t note_bytes(const struct bytes *args, size_t kept)

@@ -1,6 +1,7 @@
 /* audience.c - a table of topics for each node that has told of some. Without memory a count is missing: a frame that
  * cannot be made is made anew with the next link. */
 #include "node/server/events/audience.h"
+#include "store/base/buf.h"
 #include "store/base/hashtable.h"
 #include "store/base/little.h"
 #include "store/base/pulse.h"
@@ -81,15 +82,8 @@ void audience_note(struct audience *a, enum topic_kind kind, struct bytes name, 
 {
     size_t used = a->news_len == 0 ? HEAD_BYTES : a->news_len, need = used + TOPIC_BYTES + name.len;
     a->news_overflowed |= need > PUBSUB_ANNOUNCED_BYTES_MAX;
-    if (a->news_overflowed)
+    if (a->news_overflowed || !vec_reserve(&a->news, &a->news_cap, need))
         return;
-    if (need > a->news_cap) {
-        uint8_t *grown = realloc(a->news, 2 * need);
-        if (grown == NULL)
-            return;
-        a->news = grown;
-        a->news_cap = 2 * need;
-    }
     memset(a->news, 0, HEAD_BYTES);
     a->news_len = used + put_topic(a->news + used, kind, name, n);
 }

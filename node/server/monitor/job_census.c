@@ -7,6 +7,7 @@
 #include "node/server/monitor/job_census.h"
 #include "node/server/conn/server.h"
 #include "node/server/logging/quote.h"
+#include "store/base/buf.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -58,19 +59,6 @@ static int compare_ids(const void *a, const void *b)
 {
     const struct tally *x = a, *y = b;
     return (x->id > y->id) - (x->id < y->id);
-}
-
-static bool reserve_tally(struct tallies *t)
-{
-    if (t->n < t->cap)
-        return true;
-    size_t cap = 2 * t->cap + 16;
-    struct tally *list = realloc(t->list, cap * sizeof *list);
-    if (list == NULL)
-        return false;
-    t->list = list;
-    t->cap = cap;
-    return true;
 }
 
 /* Copies a tally of the previous walk into this one. Without a baseline, counting begins at the totals that are found
@@ -217,7 +205,7 @@ static void advance(struct family *f, void *ctx)
     struct job_census *c = ctx;
     struct walk *w = &c->walk;
     for (size_t i = 0; i < CENSUS_STEP && w->stage < WALK_COMPLETE; i++) {
-        if (!reserve_tally(&w->tallies)) {
+        if (!vec_reserve(&w->tallies.list, &w->tallies.cap, w->tallies.n + 1)) {
             w->stage = WALK_FAILED;
         } else if (!job_view_next_name(f, w->stage == WALK_QUEUES ? JOB_KIND_QUEUE : JOB_KIND_SCHEDULE, &w->name)) {
             w->stage++;

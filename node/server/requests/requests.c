@@ -10,6 +10,7 @@
  *
  * Heavy work leaves this path: writes for backlog.c, reads for long_reads.c. */
 #include "node/server/requests/requests_internal.h"
+#include "store/base/buf.h"
 #include "store/base/little.h"
 #include "store/ops/op_table.h"
 #include "store/base/work.h"
@@ -71,7 +72,7 @@ static struct batch *batch_new(struct requests *q)
     q->spare = NULL;
     struct command_buf commands = b->commands;
     struct waiter *waiters = b->waiters;
-    uint32_t cap = b->cap;
+    size_t cap = b->cap;
     commands.len = 0;
     *b = (struct batch){.commands = commands, .waiters = waiters, .cap = cap};
     return b;
@@ -263,14 +264,8 @@ struct command_buf *requests_read_buf(struct requests *q)
 
 static int push_waiter(struct batch *b, const struct waiter *w, long at)
 {
-    if (b->n == b->cap) {
-        uint32_t cap = b->cap == 0 ? 64 : b->cap * 2;
-        struct waiter *grown = realloc(b->waiters, cap * sizeof *grown);
-        if (grown == NULL)
-            return REQUESTS_ENOMEM;
-        b->waiters = grown;
-        b->cap = cap;
-    }
+    if (!vec_reserve(&b->waiters, &b->cap, b->n + 1))
+        return REQUESTS_ENOMEM;
     b->waiters[b->n] = *w;
     b->waiters[b->n].at = (uint32_t)at;
     if (b->n == 0 || w->deadline_ms < b->deadline_ms)

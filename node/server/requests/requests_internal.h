@@ -105,7 +105,8 @@ struct batch {
     struct command_buf commands; /* Writes: begins with a batch header. Empty once it has become `blob`. */
     struct blob *blob;
     struct waiter *waiters;
-    uint32_t n, cap, n_dead, n_refused, n_own, n_rebuilds;
+    size_t cap;
+    uint32_t n, n_dead, n_refused, n_own, n_rebuilds;
     uint32_t n_of[EFFORT_KINDS];
     double effort_us;     /* What applying it is likely to take. */
     uint32_t n_answered;  /* Reads: of the first ones. The others are asked (again). */
