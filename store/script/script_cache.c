@@ -6,10 +6,10 @@
 #include <string.h>
 
 struct script_cache_entry {
-    struct script_cache_entry *next;
+    struct hashtable_link by_sha;
+    struct min_heap_link by_last_use;
     struct script_source source;
     struct script_image image;
-    uint64_t last_used;
     uint8_t data[]; /* The image's memory, and then the text. */
 };
 
@@ -18,24 +18,25 @@ static size_t entry_bytes(const struct script_source *source, const struct scrip
     return sizeof(struct script_cache_entry) + image->memory.len + source->text.len;
 }
 
-static struct script_cache_entry **bucket_of(struct script_cache *c, const struct script_source *source)
+static uint64_t sha_hash(const struct script_source *source)
 {
-    return &c->buckets[rows_hash_in(SPACE_SCRIPTS, source->sha, SCRIPT_SHA_LEN) % SCRIPT_CACHE_BUCKETS];
+    return rows_hash_in(SPACE_SCRIPTS, source->sha, SCRIPT_SHA_LEN);
 }
 
-static void remove_entry(struct script_cache *c, struct script_cache_entry **link)
+static void evict_oldest(struct script_cache *c)
 {
-    struct script_cache_entry *e = *link;
-    *link = e->next;
+    struct script_cache_entry *e = min_heap_entry(c->by_last_use.first, struct script_cache_entry, by_last_use);
+    min_heap_remove(&c->by_last_use, &e->by_last_use);
+    hashtable_remove(&c->by_sha, &e->by_sha);
     c->bytes -= entry_bytes(&e->source, &e->image);
     free(e);
 }
 
 void script_cache_release(struct script_cache *c)
 {
-    for (size_t i = 0; i < SCRIPT_CACHE_BUCKETS; i++)
-        while (c->buckets[i] != NULL)
-            remove_entry(c, &c->buckets[i]);
+    while (c->by_sha.n > 0)
+        evict_oldest(c);
+    hashtable_release(&c->by_sha);
     free(c->arena);
     c->arena = NULL;
 }
@@ -57,44 +58,35 @@ static bool is_same(const struct script_source *cached, const struct script_sour
 const struct script_image *script_cache_find(struct script_cache *c, const struct script_source *source)
 {
     c->lookups++;
-    for (struct script_cache_entry *e = *bucket_of(c, source); e != NULL; e = e->next) {
+    for (struct hashtable_link *x = hashtable_first(&c->by_sha, sha_hash(source)); x != NULL; x = hashtable_next(x)) {
+        struct script_cache_entry *e = hashtable_entry(x, struct script_cache_entry, by_sha);
         if (!is_same(&e->source, source))
             continue;
         e->source.version = source->version;
-        e->last_used = c->lookups;
+        min_heap_remove(&c->by_last_use, &e->by_last_use);
+        min_heap_add(&c->by_last_use, &e->by_last_use, c->lookups);
         return &e->image;
     }
     c->misses++;
     return NULL;
 }
 
-/* The scan takes less time than the compilation that precedes it. */
-static void evict_oldest(struct script_cache *c)
-{
-    struct script_cache_entry **oldest = NULL;
-    for (size_t i = 0; i < SCRIPT_CACHE_BUCKETS; i++)
-        for (struct script_cache_entry **link = &c->buckets[i]; *link != NULL; link = &(*link)->next)
-            if (oldest == NULL || (*link)->last_used < (*oldest)->last_used)
-                oldest = link;
-    if (oldest != NULL)
-        remove_entry(c, oldest);
-}
-
 void script_cache_add(struct script_cache *c, const struct script_source *source, const struct script_image *image)
 {
     size_t bytes = entry_bytes(source, image);
-    struct script_cache_entry *e = bytes <= SCRIPT_CACHE_BYTES_MAX / 4 ? malloc(bytes) : NULL;
+    struct script_cache_entry *e =
+        bytes <= SCRIPT_CACHE_BYTES_MAX / 4 && hashtable_reserve(&c->by_sha) ? malloc(bytes) : NULL;
     if (e == NULL)
         return;
     while (c->bytes + bytes > SCRIPT_CACHE_BYTES_MAX)
         evict_oldest(c);
-    struct script_cache_entry **bucket = bucket_of(c, source);
-    *e = (struct script_cache_entry){.next = *bucket, .source = *source, .image = *image, .last_used = c->lookups};
+    *e = (struct script_cache_entry){.source = *source, .image = *image};
     e->image.memory.base = memcpy(e->data, image->memory.base, image->memory.len);
     e->source.text.base = e->data + image->memory.len;
     if (source->text.len > 0)
         memcpy(e->data + image->memory.len, source->text.base, source->text.len);
-    *bucket = e;
+    hashtable_add(&c->by_sha, &e->by_sha, sha_hash(source));
+    min_heap_add(&c->by_last_use, &e->by_last_use, c->lookups);
     c->bytes += bytes;
 }
 

@@ -1,11 +1,12 @@
 /* script_cache.h - this node's compiled scripts. The cache is not replicated, so nothing that a script or the work
  * meter can observe may depend on its contents. Loop thread only. */
 #pragma once
+#include "store/base/hashtable.h"
+#include "store/base/min_heap.h"
 #include "store/rows/rows.h"
 
 #define SCRIPT_SHA_LEN 40
 #define SCRIPT_CACHE_BYTES_MAX (64u << 20)
-#define SCRIPT_CACHE_BUCKETS 512
 #define SCRIPT_ARENA_BYTES (8u << 20) /* Also the size of the largest image. */
 
 /* Stored scripts within these limits fit into the cache together. */
@@ -35,7 +36,8 @@ struct script_image {
 /* Zero-initialize. */
 struct script_cache {
     uint8_t *arena;
-    struct script_cache_entry *buckets[SCRIPT_CACHE_BUCKETS];
+    struct hashtable by_sha;
+    struct min_heap by_last_use;
     size_t bytes;
     uint64_t lookups, misses;
     uint64_t measured_hash; /* The rows_total.hash of the stored scripts, */

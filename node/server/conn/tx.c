@@ -3,7 +3,7 @@
  * The bytes of all copies together are bounded by what one request may have, for that is what EXEC sends on. */
 #include "node/server/conn/tx.h"
 #include "node/server/dispatch/table.h"
-#include "store/base/hashtable.h"
+#include "store/base/buf.h"
 #include "store/base/little.h"
 #include "store/codec/outcome.h"
 #include "store/ops/op_table.h"
@@ -11,19 +11,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TX_WATCHES_FIRST 4
+#define TX_WATCH_BYTES 32 /* What a watch counts toward the size limit, in addition to its key. */
 
 void tx_unwatch(struct tx *t)
 {
-    for (size_t i = 0; i < t->n_watches; i++) {
-        t->bytes -= sizeof t->watches[i] + t->watches[i].len;
-        free(t->watches[i].key);
-    }
+    t->n_seen = 0;
+    tx_drop_unseen(t);
+    hashtable_release(&t->watches_by_key);
     free(t->watches);
-    free(t->chains);
     t->watches = NULL;
-    t->chains = NULL;
-    t->n_watches = t->n_seen = t->watches_cap = 0;
+    t->watches_cap = 0;
     t->watch_failed = false;
 }
 
@@ -86,22 +83,11 @@ int tx_queue(struct tx *t, const struct command_row *row, const struct bytes *ar
     return 0;
 }
 
-static uint32_t *chain_of(const struct tx *t, const uint8_t *key, size_t len)
-{
-    return &t->chains[hash_of(bytes_at(key, len)) % t->watches_cap];
-}
-
-static void chain_watch(struct tx *t, size_t i)
-{
-    uint32_t *chain = chain_of(t, t->watches[i].key, t->watches[i].len);
-    t->watches[i].next = *chain;
-    *chain = (uint32_t)i + 1;
-}
-
 static bool is_watched(const struct tx *t, unsigned database, const struct bytes *key)
 {
-    for (uint32_t i = t->n_watches == 0 ? 0 : *chain_of(t, key->base, key->len); i != 0; i = t->watches[i - 1].next) {
-        const struct tx_watch *w = &t->watches[i - 1];
+    for (struct hashtable_link *x = hashtable_first(&t->watches_by_key, hash_of(*key)); x != NULL;
+         x = hashtable_next(x)) {
+        const struct tx_watch *w = hashtable_entry(x, struct tx_watch, link);
         if (w->version[EXEC_VERSION_BYTES] == database && w->len == key->len &&
             memcmp(w->key, key->base, key->len) == 0)
             return true;
@@ -109,44 +95,24 @@ static bool is_watched(const struct tx *t, unsigned database, const struct bytes
     return false;
 }
 
-static bool reserve_watch(struct tx *t)
-{
-    if (t->n_watches < t->watches_cap)
-        return true;
-    size_t cap = t->watches_cap == 0 ? TX_WATCHES_FIRST : 2 * t->watches_cap;
-    uint32_t *chains = calloc(cap, sizeof *chains);
-    struct tx_watch *grown = chains == NULL ? NULL : realloc(t->watches, cap * sizeof *grown);
-    if (grown == NULL) {
-        free(chains);
-        return false;
-    }
-    free(t->chains);
-    t->chains = chains;
-    t->watches = grown;
-    t->watches_cap = cap;
-    for (size_t i = 0; i < t->n_watches; i++)
-        chain_watch(t, i);
-    return true;
-}
-
 int tx_watch(struct tx *t, unsigned database, const struct bytes *key, size_t bytes_max)
 {
-    size_t bytes = sizeof *t->watches + key->len;
+    size_t bytes = TX_WATCH_BYTES + key->len;
     if (is_watched(t, database, key))
         return 0;
     if (t->n_watches == EXEC_COMMANDS_MAX)
         return TX_ECOMMANDS;
     if (bytes > bytes_max || t->bytes > bytes_max - bytes)
         return TX_EBYTES;
-    uint8_t *copy = malloc(key->len + 1);
-    if (copy == NULL || !reserve_watch(t)) {
-        free(copy);
+    if (!vec_reserve(&t->watches, &t->watches_cap, t->n_watches + 1) || !hashtable_reserve(&t->watches_by_key))
         return TX_ENOMEM;
-    }
-    memcpy(copy, key->base, key->len);
-    t->watches[t->n_watches++] =
-        (struct tx_watch){.key = copy, .len = key->len, .version = {[EXEC_VERSION_BYTES] = (uint8_t)database}};
-    chain_watch(t, t->n_watches - 1);
+    struct tx_watch *w = malloc(sizeof *w + key->len);
+    if (w == NULL)
+        return TX_ENOMEM;
+    *w = (struct tx_watch){.len = key->len, .version = {[EXEC_VERSION_BYTES] = (uint8_t)database}};
+    memcpy(w->key, key->base, key->len);
+    hashtable_add(&t->watches_by_key, &w->link, hash_of(*key));
+    t->watches[t->n_watches++] = w;
     t->bytes += bytes;
     return 0;
 }
@@ -154,10 +120,10 @@ int tx_watch(struct tx *t, unsigned database, const struct bytes *key, size_t by
 void tx_drop_unseen(struct tx *t)
 {
     while (t->n_watches > t->n_seen) {
-        struct tx_watch *w = &t->watches[--t->n_watches];
-        *chain_of(t, w->key, w->len) = w->next;
-        t->bytes -= sizeof *w + w->len;
-        free(w->key);
+        struct tx_watch *w = t->watches[--t->n_watches];
+        hashtable_remove(&t->watches_by_key, &w->link);
+        t->bytes -= TX_WATCH_BYTES + w->len;
+        free(w);
     }
 }
 
@@ -171,7 +137,7 @@ bool tx_take_versions(struct tx *t, const uint8_t *outcome, size_t len)
         size_t took = outcome_next(outcome + at, len - at, &o);
         if (took == 0 || o.tag != OUTCOME_INT)
             return false;
-        little_put_u64(t->watches[i].version, (uint64_t)o.n);
+        little_put_u64(t->watches[i]->version, (uint64_t)o.n);
         at += took;
     }
     t->n_seen = t->n_watches;
@@ -188,7 +154,7 @@ struct bytes *tx_unseen_keys(const struct tx *t)
     size_t n = t->n_watches - t->n_seen;
     struct bytes *keys = malloc((n + 1) * sizeof *keys);
     for (size_t i = 0; keys != NULL && i < n; i++)
-        keys[i] = watch_key(&t->watches[t->n_seen + i]);
+        keys[i] = watch_key(t->watches[t->n_seen + i]);
     return keys;
 }
 
@@ -203,10 +169,10 @@ struct bytes *tx_exec_args(const struct tx *t, size_t *ret_n)
             args[n++] = (struct bytes){.base = t->encoded.base + c->at, .len = c->len};
     assert(n == t->n_data);
     for (size_t i = 0; i < t->n_watches; i++) {
-        args[n++] = watch_key(&t->watches[i]);
+        args[n++] = watch_key(t->watches[i]);
         /* A cluster that has only database 0 may have nodes that know of no other. */
-        size_t len = EXEC_VERSION_BYTES + (t->watches[i].version[EXEC_VERSION_BYTES] != 0);
-        args[n++] = (struct bytes){.base = t->watches[i].version, .len = len};
+        size_t len = EXEC_VERSION_BYTES + (t->watches[i]->version[EXEC_VERSION_BYTES] != 0);
+        args[n++] = (struct bytes){.base = t->watches[i]->version, .len = len};
     }
     *ret_n = n;
     return args;

@@ -5,6 +5,7 @@
  * Knows commands and outcomes, but not how a connection gets them to the cluster. Loop thread. */
 #pragma once
 #include "node/resp/resp.h"
+#include "store/base/hashtable.h"
 #include "store/codec/command.h"
 #include <stdbool.h>
 
@@ -36,10 +37,10 @@ struct tx_command {
 };
 
 struct tx_watch {
-    uint8_t *key; /* malloc'ed. */
+    struct hashtable_link link;
     size_t len;
-    uint32_t next;                           /* In its hash chain: 1 + the index of an earlier watch, or 0. */
     uint8_t version[EXEC_VERSION_BYTES + 1]; /* As the log has it: little-endian, then the database. */
+    uint8_t key[];
 };
 
 /* Zero-initialise; empty it with tx_reset(). */
@@ -51,8 +52,8 @@ struct tx {
     bool may_write;    /* Some queued command may. */
     struct tx_command *first, *last;
     size_t n_commands, n_data;
-    struct tx_watch *watches;
-    uint32_t *chains; /* watches_cap of them, by the key's hash: 1 + the index of the latest watch, or 0. */
+    struct tx_watch **watches; /* In the order of their arrival. */
+    struct hashtable watches_by_key;
     size_t n_watches, n_seen, watches_cap; /* Those behind n_seen wait for their versions. */
     size_t bytes;
     struct command_buf encoded;

@@ -8,6 +8,7 @@
 #include "node/server/conn/server.h"
 #include "node/server/logging/quote.h"
 #include "store/base/buf.h"
+#include "store/base/hashtable.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -79,9 +80,9 @@ static struct tally *carry_tally(struct job_census *c, uint64_t id, const uint64
 /* FNV-1a. The top bits keep it apart from the ids of queues. */
 static uint64_t schedule_id(const struct job_view_name *name)
 {
-    uint64_t hash = 0xcbf29ce484222325;
+    uint64_t hash = HASH_START;
     for (size_t i = 0; i < name->len; i++)
-        hash = (hash ^ name->base[i]) * 0x100000001b3;
+        hash = hash_step(hash, name->base[i]);
     return hash | (uint64_t)7 << 61;
 }
 
