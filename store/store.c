@@ -10,6 +10,7 @@
  * Invariants: applied only grows, by one; durable <= applied of the file <= applied.
  * Failure: the first error is kept (fatal) and every later call answers it. A batch may then be half applied in memory,
  * so nothing is flushed any more: the file keeps its last whole state, and the log has the rest. */
+#include "store/base/buf.h"
 #include "store/store_internal.h"
 #include "store/base/little.h"
 #include "store/base/pulse.h"
@@ -29,7 +30,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STORE_ORIGINS_FIRST 8
 #define STORE_PAUSE_BUDGETS 3      /* An entry that took so many times its work budget is followed by a pause, */
 #define STORE_PAUSE_MS_A_BUDGET 20 /* which lasts about as long as the entry did. */
 #define STORE_PAUSE_MS_MAX 500
@@ -272,14 +272,8 @@ static enum store_applied judge(const struct store *s, const struct batch_header
 
 static struct origin *origin_add(struct store *s, uint64_t node)
 {
-    if (s->n_origins == s->origins_cap) {
-        size_t cap = s->origins_cap == 0 ? STORE_ORIGINS_FIRST : s->origins_cap * 2;
-        struct origin *grown = realloc(s->origins, cap * sizeof *grown);
-        if (grown == NULL)
-            return NULL;
-        s->origins = grown;
-        s->origins_cap = cap;
-    }
+    if (!vec_reserve(&s->origins, &s->origins_cap, s->n_origins + 1))
+        return NULL;
     s->origins[s->n_origins] = (struct origin){.node = node};
     return &s->origins[s->n_origins++];
 }

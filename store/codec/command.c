@@ -2,6 +2,7 @@
  * Encoding sits on the path of every write, so a command is one reservation and a few copies. Decoding compares every
  * count and length with what is left before it is used; whatever bytes come, nothing outside them is read. */
 #include "store/codec/command.h"
+#include "store/base/buf.h"
 #include "store/base/little.h"
 #include <assert.h>
 #include <stdbool.h>
@@ -12,7 +13,6 @@
 #define COMMAND_HEAD_BYTES 12
 #define ESCAPE_AT_OP COMMAND_HEAD_BYTES
 #define ESCAPE_AT_FLAGS (COMMAND_HEAD_BYTES + 4)
-#define COMMAND_BUF_FIRST_BYTES 512
 
 /* Where things stand in a batch header. */
 enum {
@@ -103,26 +103,10 @@ void command_buf_release(struct command_buf *b)
     *b = (struct command_buf){0};
 }
 
-static bool command_buf_grow(struct command_buf *b, size_t more)
-{
-    size_t cap = b->cap == 0 ? COMMAND_BUF_FIRST_BYTES : b->cap;
-    while (cap - b->len < more) {
-        if (cap > SIZE_MAX / 2)
-            return false;
-        cap *= 2;
-    }
-    uint8_t *base = realloc(b->base, cap);
-    if (base == NULL)
-        return false;
-    b->base = base;
-    b->cap = cap;
-    return true;
-}
-
 /* Room for `more` bytes, taken already, or NULL with `failed` set and nothing changed. */
 static uint8_t *command_buf_take(struct command_buf *b, size_t more)
 {
-    if (b->cap - b->len < more && !command_buf_grow(b, more)) {
+    if (!vec_reserve(&b->base, &b->cap, b->len + more)) {
         b->failed = 1;
         return NULL;
     }
@@ -363,27 +347,14 @@ static int command_decode_args(const uint8_t *at, const uint8_t *end, struct com
     return at == end ? 0 : COMMAND_EMALFORMED;
 }
 
-static int command_reserve_args(struct command *c, uint32_t n_args)
-{
-    if (n_args <= c->args_cap)
-        return 0;
-    struct bytes *args = realloc(c->args, n_args * sizeof *args);
-    if (args == NULL)
-        return COMMAND_ENOMEM;
-    c->args = args;
-    c->args_cap = n_args;
-    return 0;
-}
-
 int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *ret_used)
 {
     size_t span = told_span(at, len);
     if (span == 0)
         return COMMAND_EMALFORMED;
     uint32_t n_args = little_u32(at + 4); /* At most a quarter of the bytes at hand, as the span has shown. */
-    int rc = command_reserve_args(ret, n_args);
-    if (rc != 0)
-        return rc;
+    if (!vec_reserve(&ret->args, &ret->args_cap, n_args))
+        return COMMAND_ENOMEM;
     ret->op = at[0];
     ret->n_nums = n_nums_at(at);
     ret->database = at[1] >> 4;
@@ -399,7 +370,7 @@ int command_decode(const uint8_t *at, size_t len, struct command *ret, size_t *r
     }
     for (uint8_t i = 0; i < ret->n_nums; i++)
         ret->nums[i] = (int64_t)little_u64(body + 8 * (size_t)i);
-    rc = command_decode_args(body + 8 * (size_t)ret->n_nums, at + span, ret);
+    int rc = command_decode_args(body + 8 * (size_t)ret->n_nums, at + span, ret);
     if (rc != 0)
         return rc;
     ret->stamp = (ret->flags & CMD_STAMPED) != 0 && n_args > 0 ? ret->args[--ret->n_args] : bytes_at(NULL, 0);

@@ -447,7 +447,7 @@ struct command {
     int64_t nums[COMMAND_NUMS_MAX];
     struct bytes *args;
     struct bytes stamp; /* Empty: none. */
-    uint32_t args_cap;  /* Zero-initialise the struct once; release with command_release(). */
+    size_t args_cap;    /* Zero-initialise the struct once; release with command_release(). */
 };
 void command_release(struct command *c);
 

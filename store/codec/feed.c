@@ -1,9 +1,8 @@
 /* feed.c - items one behind the other: a head, the key, the message. */
 #include "store/codec/feed.h"
+#include "store/base/buf.h"
 #include <stdlib.h>
 #include <string.h>
-
-#define FEED_FIRST_BYTES 4096
 
 void feed_release(struct feed *f)
 {
@@ -18,23 +17,6 @@ void feed_clear(struct feed *f)
     f->failed = false;
 }
 
-static bool reserve(struct feed *f, size_t more)
-{
-    size_t cap = f->cap == 0 ? FEED_FIRST_BYTES : f->cap;
-    while (cap - f->len < more)
-        cap *= 2;
-    if (cap == f->cap)
-        return true;
-    uint8_t *grown = realloc(f->base, cap);
-    if (grown == NULL) {
-        f->failed = true;
-        return false;
-    }
-    f->base = grown;
-    f->cap = cap;
-    return true;
-}
-
 static void put_bytes(struct feed *f, struct bytes b)
 {
     if (b.len > 0)
@@ -44,8 +26,10 @@ static void put_bytes(struct feed *f, struct bytes b)
 
 void feed_put(struct feed *f, const struct feed_item *item)
 {
-    if (!reserve(f, sizeof *item + item->key.len + item->message.len))
+    if (!vec_reserve(&f->base, &f->cap, f->len + sizeof *item + item->key.len + item->message.len)) {
+        f->failed = true;
         return;
+    }
     memcpy(f->base + f->len, item, sizeof *item);
     f->len += sizeof *item;
     put_bytes(f, item->key);

@@ -3,11 +3,11 @@
  * in it; its owner sees `failed` or `full` and throws the whole run away. Reading trusts nothing: each length is
  * compared with what is left. */
 #include "store/codec/outcome.h"
+#include "store/base/buf.h"
 #include "store/base/little.h"
 #include <stdlib.h>
 #include <string.h>
 
-#define OUTCOME_FIRST_BYTES 256
 #define OUTCOME_NESTING_MAX 32 /* A script's reply inside a transaction's, and some. */
 #define OUTCOME_LATER_HEAD 22
 
@@ -15,22 +15,6 @@ void outcome_buf_release(struct outcome_buf *b)
 {
     free(b->base);
     *b = (struct outcome_buf){0};
-}
-
-static bool outcome_grow(struct outcome_buf *b, size_t more)
-{
-    size_t cap = b->cap == 0 ? OUTCOME_FIRST_BYTES : b->cap;
-    while (cap - b->len < more) {
-        if (cap > SIZE_MAX / 2)
-            return false;
-        cap *= 2;
-    }
-    uint8_t *base = realloc(b->base, cap);
-    if (base == NULL)
-        return false;
-    b->base = base;
-    b->cap = cap;
-    return true;
 }
 
 static bool outcome_passes_bound(const struct outcome_buf *b, size_t more)
@@ -44,7 +28,7 @@ static uint8_t *outcome_take(struct outcome_buf *b, size_t more)
     b->full = b->full || outcome_passes_bound(b, more);
     if (b->failed || b->full)
         return NULL;
-    if (b->cap - b->len < more && !outcome_grow(b, more)) {
+    if (!vec_reserve(&b->base, &b->cap, b->len + more)) {
         b->failed = true;
         return NULL;
     }

@@ -4,6 +4,7 @@
  * id, u64 2, then the part numbers. The row's key is a new id, because one value can have many such rows. Part numbers
  * are never used again, so the value can change or be deleted while its old subtrees wait there. */
 #include "store/context/btree_parts.h"
+#include "store/base/buf.h"
 #include "store/base/little.h"
 #include "store/context/parts.h"
 #include <stdlib.h>
@@ -27,14 +28,9 @@ static struct walk walk_of(struct family *f, uint64_t id)
 
 static void push(struct walk *w, uint64_t number)
 {
-    if (w->len + 8 > w->cap) {
-        size_t cap = 2 * w->len + 256;
-        uint8_t *base = realloc(w->base, cap);
-        w->f->out->failed = w->f->out->failed || base == NULL;
-        if (base == NULL)
-            return;
-        w->base = base;
-        w->cap = cap;
+    if (!vec_reserve(&w->base, &w->cap, w->len + 8)) {
+        w->f->out->failed = true;
+        return;
     }
     little_put_u64(w->base + w->len, number);
     w->len += 8;

@@ -2,6 +2,7 @@
  * session. From feature level 3 on, each session has a queue of its own waiters. If memory runs out, the store stops
  * (out->failed). */
 #include "store/coordination/wait.h"
+#include "store/base/buf.h"
 #include "store/base/little.h"
 #include "store/coordination/list_waiters.h"
 #include "store/coordination/lock.h"
@@ -145,15 +146,9 @@ static bool drop_look(void *ctx, const struct row *row)
     bool gone = d->session != 0 ? w.session == d->session : w.session == 0 && w.node == d->node && w.start < d->start;
     if (d->all_sessions ? w.session == 0 : !gone)
         return true;
-    if (d->n == d->cap) {
-        size_t cap = d->cap == 0 ? 64 : 2 * d->cap;
-        uint64_t *grown = realloc(d->tokens, cap * sizeof *grown);
-        d->failed = grown == NULL;
-        if (d->failed)
-            return false;
-        d->tokens = grown;
-        d->cap = cap;
-    }
+    d->failed = !vec_reserve(&d->tokens, &d->cap, d->n + 1);
+    if (d->failed)
+        return false;
     d->tokens[d->n++] = w.token;
     return true;
 }

@@ -1,5 +1,6 @@
 /* waiter.c - encodes, loads and stores the row of a blocked request. */
 #include "store/coordination/waiter.h"
+#include "store/base/buf.h"
 #include "store/base/little.h"
 #include "store/coordination/users.h"
 #include <stdlib.h>
@@ -144,15 +145,9 @@ struct bytes waiter_build(struct family *f, const struct wait *want, size_t tail
 
 void noted_keys_add(struct family *f, struct noted_keys *noted, unsigned database, struct bytes key)
 {
-    size_t more = 1 + WAITER_LENGTH_BYTES + key.len;
-    if (noted->cap - noted->len < more) {
-        size_t cap = 2 * (noted->len + more);
-        uint8_t *base = realloc(noted->base, cap);
-        f->out->failed = f->out->failed || base == NULL;
-        if (base == NULL)
-            return;
-        noted->base = base;
-        noted->cap = cap;
+    if (!vec_reserve(&noted->base, &noted->cap, noted->len + 1 + WAITER_LENGTH_BYTES + key.len)) {
+        f->out->failed = true;
+        return;
     }
     noted->base[noted->len++] = (uint8_t)database;
     noted->len += waiter_put_key(noted->base + noted->len, key);

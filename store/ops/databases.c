@@ -1,4 +1,5 @@
 /* databases.c - whole databases: emptied, changing places, and staged for a restore. */
+#include "store/base/buf.h"
 #include "store/text/number.h"
 #include "store/context/notify.h"
 #include "store/context/parts.h"
@@ -37,15 +38,9 @@ static bool keep_large(void *ctx, const struct row *row)
     work_note_row(l->work, row->value_len);
     if (parts.id == 0)
         return true;
-    if (l->n == l->cap) {
-        size_t cap = l->cap == 0 ? 64 : 2 * l->cap;
-        struct parts *grown = realloc(l->list, cap * sizeof *grown);
-        l->failed = grown == NULL;
-        if (l->failed)
-            return false;
-        l->list = grown;
-        l->cap = cap;
-    }
+    l->failed = !vec_reserve(&l->list, &l->cap, l->n + 1);
+    if (l->failed)
+        return false;
     l->list[l->n++] = parts;
     return true;
 }

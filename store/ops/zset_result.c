@@ -1,5 +1,6 @@
 /* zset_result.c - entries refer to their members by offset, because the buffer moves as it grows. */
 #include "store/ops/zset_result.h"
+#include "store/base/buf.h"
 #include "store/base/pulse.h"
 #include <math.h>
 #include <stdlib.h>
@@ -23,24 +24,13 @@ bool zset_result_step(struct zset_result *r, uint64_t units)
     return family_step(r->f, units) && !r->members.full;
 }
 
-static bool grow(struct zset_result *r)
-{
-    size_t cap = 2 * r->cap + 16;
-    struct zset_result_entry *entries = realloc(r->entries, cap * sizeof *entries);
-    if (entries == NULL)
-        return false;
-    r->entries = entries;
-    r->cap = cap;
-    return true;
-}
-
 bool zset_result_add(struct zset_result *r, struct zset_item item)
 {
     size_t at = r->members.len;
     r->members.bound = FAMILY_REPLY_BYTES_MAX;
     if (item.member.len > 0)
         outcome_append(&r->members, item.member.base, item.member.len);
-    if (r->members.failed || (r->n == r->cap && !grow(r)))
+    if (r->members.failed || !vec_reserve(&r->entries, &r->cap, r->n + 1))
         r->f->out->failed = true;
     if (!zset_result_step(r, WORK_ITEM_ADDED + item.member.len / 4))
         return false;
