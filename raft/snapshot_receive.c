@@ -6,6 +6,7 @@
  * the leader sends it again. When only the link breaks, what has come is kept for a while, and the same file, sent
  * again by the same leader, goes on from there. A crash after the file is in place and before the log was reset is
  * mended at start (start.c, second case). */
+#include "raft/io/array.h"
 #include "raft/replica_internal.h"
 #include <assert.h>
 #include <stddef.h>
@@ -231,14 +232,9 @@ static void take_chunk(struct replica *r, uint64_t from, const struct frame_chun
         drop(r, "a chunk has an unexpected offset or size");
         return;
     }
-    if (c->len > in->chunk_cap) {
-        uint8_t *grown = realloc(in->chunk, c->len);
-        if (grown == NULL) {
-            drop(r, "out of memory");
-            return;
-        }
-        in->chunk = grown;
-        in->chunk_cap = c->len;
+    if (!array_reserve(&in->chunk, &in->chunk_cap, c->len)) {
+        drop(r, "out of memory");
+        return;
     }
     in->heard_ms = replica_now(r);
     memcpy(in->chunk, c->bytes, c->len);

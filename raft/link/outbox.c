@@ -4,6 +4,7 @@
  * Own memory may move while it grows; therefore pieces hold offsets, and addresses are made in outbox_take(), after
  * which that batch does not grow. */
 #include "raft/link/outbox.h"
+#include "raft/io/array.h"
 #include "raft/io/crc32c.h"
 #include "raft/link/frames.h"
 #include <assert.h>
@@ -14,26 +15,10 @@
 #define OUTBOX_KEEP_BYTES (1u << 20) /* More own memory than this is given back after use. */
 #define OUTBOX_KEEP_PIECES 4096
 
-/* Room for one more than n elements of `size` bytes; doubles. */
-static void *grow(void *array, size_t need, size_t *cap, size_t size)
-{
-    if (need <= *cap)
-        return array;
-    size_t want = *cap > 0 ? *cap : 64;
-    while (want < need)
-        want *= 2;
-    void *grown = realloc(array, want * size);
-    if (grown != NULL)
-        *cap = want;
-    return grown;
-}
-
 static int batch_piece(struct outbox_batch *b, struct blob *blob, size_t offset, size_t len)
 {
-    struct outbox_piece *pieces = grow(b->pieces, b->n + 1, &b->cap, sizeof *pieces);
-    if (pieces == NULL)
+    if (!array_reserve(&b->pieces, &b->cap, b->n + 1))
         return OUTBOX_ENOMEM;
-    b->pieces = pieces;
     b->pieces[b->n++] = (struct outbox_piece){.blob = blob, .offset = offset, .len = len};
     b->bytes += len;
     return 0;
@@ -42,10 +27,8 @@ static int batch_piece(struct outbox_batch *b, struct blob *blob, size_t offset,
 /* Copies; the bytes join the piece before them if that is the batch's own. */
 static int batch_copy(struct outbox_batch *b, const void *bytes, size_t len)
 {
-    uint8_t *own = grow(b->own, b->own_len + len, &b->own_cap, 1);
-    if (own == NULL)
+    if (!array_reserve(&b->own, &b->own_cap, b->own_len + len))
         return OUTBOX_ENOMEM;
-    b->own = own;
     memcpy(b->own + b->own_len, bytes, len);
     b->own_len += len;
     if (b->n == 0 || b->pieces[b->n - 1].blob != NULL)
@@ -141,21 +124,19 @@ long outbox_take(struct outbox *o, uv_buf_t **ret_bufs)
     assert(o->leaving.n == 0);
     if (o->filling.n == 0)
         return 0;
-    uv_buf_t *bufs = grow(o->bufs, o->filling.n, &o->bufs_cap, sizeof *bufs);
-    if (bufs == NULL)
+    if (!array_reserve(&o->bufs, &o->bufs_cap, o->filling.n))
         return OUTBOX_ENOMEM;
-    o->bufs = bufs;
     struct outbox_batch empty = o->leaving;
     o->leaving = o->filling;
     o->filling = empty;
     for (size_t i = 0; i < o->leaving.n; i++) {
         const struct outbox_piece *p = &o->leaving.pieces[i];
         uint8_t *base = p->blob != NULL ? p->blob->bytes : o->leaving.own;
-        bufs[i] = (uv_buf_t){.base = (char *)base + p->offset, .len = p->len};
+        o->bufs[i] = (uv_buf_t){.base = (char *)base + p->offset, .len = p->len};
     }
     o->bufs_at = 0;
     o->bufs_n = o->leaving.n;
-    *ret_bufs = bufs;
+    *ret_bufs = o->bufs;
     return (long)o->bufs_n;
 }
 

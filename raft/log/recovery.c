@@ -1,6 +1,7 @@
 /* recovery.c - file after file, record after record; see segment.h for what is legal.
  * Obsolete files (before one that begins the log anew) are not even read: they were on their way out. */
 #include "raft/log/recovery.h"
+#include "raft/io/array.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,14 +12,8 @@
 
 static bool push(uint64_t **list, size_t *n, size_t *capacity, uint64_t number)
 {
-    if (*n == *capacity) {
-        size_t more = *capacity == 0 ? 64 : *capacity * 2;
-        uint64_t *bigger = realloc(*list, more * sizeof *bigger);
-        if (bigger == NULL)
-            return false;
-        *list = bigger;
-        *capacity = more;
-    }
+    if (!array_reserve(list, capacity, *n + 1))
+        return false;
     (*list)[(*n)++] = number;
     return true;
 }

@@ -1,6 +1,7 @@
 /* segment.c - encoding, checking and searching the records of one file.
  * Everything read is suspect: lengths are checked against the file before they are used. */
 #include "raft/log/segment.h"
+#include "raft/io/array.h"
 #include "raft/io/crc32c.h"
 #include "raft/io/le.h"
 #include <assert.h>
@@ -84,14 +85,7 @@ static void record_decode(const uint8_t *head, struct record *ret)
 static int window_grow(struct segment_reader *r, size_t len)
 {
     size_t capacity = len > WINDOW_BYTES ? len : WINDOW_BYTES;
-    if (r->window_capacity >= capacity)
-        return 0;
-    uint8_t *window = realloc(r->window, capacity);
-    if (window == NULL)
-        return LOG_ENOMEM;
-    r->window = window;
-    r->window_capacity = capacity;
-    return 0;
+    return array_reserve(&r->window, &r->window_capacity, capacity) ? 0 : LOG_ENOMEM;
 }
 
 /* Have bytes from offset on in the window: at least len, or as many as there are before limit. */

@@ -1,6 +1,7 @@
 /* segments.c - two sorted arrays.
  * Invariants: the first record of a file has index base + 1; the points are sorted by index, and thereby by file. */
 #include "raft/log/segments.h"
+#include "raft/io/array.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,14 +16,8 @@ void segments_release(struct segments *s)
 int segments_add(struct segments *s, const struct segment *segment)
 {
     assert(s->n == 0 || s->list[s->n - 1].number < segment->number);
-    if (s->n == s->capacity) {
-        size_t capacity = s->capacity == 0 ? 16 : s->capacity * 2;
-        struct segment *list = realloc(s->list, capacity * sizeof *list);
-        if (list == NULL)
-            return LOG_ENOMEM;
-        s->list = list;
-        s->capacity = capacity;
-    }
+    if (!array_reserve(&s->list, &s->capacity, s->n + 1))
+        return LOG_ENOMEM;
     s->list[s->n++] = *segment;
     return 0;
 }
@@ -64,13 +59,7 @@ static int points_reserve(struct segments *s)
         s->points_head = 0;
         return 0;
     }
-    size_t capacity = s->points_capacity == 0 ? 64 : s->points_capacity * 2;
-    struct segments_point *bigger = realloc(s->points, capacity * sizeof *bigger);
-    if (bigger == NULL)
-        return LOG_ENOMEM;
-    s->points = bigger;
-    s->points_capacity = capacity;
-    return 0;
+    return array_reserve(&s->points, &s->points_capacity, s->points_head + s->n_points + 1) ? 0 : LOG_ENOMEM;
 }
 
 int segments_note(struct segments *s, uint64_t index, uint64_t segment, uint64_t offset, bool jump)

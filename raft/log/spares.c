@@ -1,6 +1,7 @@
 /* spares.c - one job at a time: removals first, since they may become spares.
  * Failure: a spare that cannot be made, or a file that cannot be removed, is tried again later; the log goes on. */
 #include "raft/log/spares.h"
+#include "raft/io/array.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stddef.h>
@@ -65,15 +66,7 @@ bool spares_full(const struct spares *s)
 
 int spares_reserve(struct spares *s, size_t n)
 {
-    if (s->removals_capacity - s->n_removals >= n)
-        return 0;
-    size_t capacity = (s->n_removals + n) * 2;
-    struct spares_removal *more = realloc(s->removals, capacity * sizeof *more);
-    if (more == NULL)
-        return LOG_ENOMEM;
-    s->removals = more;
-    s->removals_capacity = capacity;
-    return 0;
+    return array_reserve(&s->removals, &s->removals_capacity, s->n_removals + n) ? 0 : LOG_ENOMEM;
 }
 
 void spares_remove(struct spares *s, uint64_t number, bool recyclable)

@@ -1,5 +1,6 @@
 /* terms.c - runs in index order; runs[0] always exists and starts at the base. */
 #include "raft/log/terms.h"
+#include "raft/io/array.h"
 #include "raft/log/log.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -22,15 +23,7 @@ void terms_release(struct terms *t)
 
 int terms_reserve(struct terms *t, size_t n)
 {
-    if (t->capacity - t->n >= n)
-        return 0;
-    size_t capacity = (t->n + n) * 2;
-    struct terms_run *runs = realloc(t->runs, capacity * sizeof *runs);
-    if (runs == NULL)
-        return LOG_ENOMEM;
-    t->runs = runs;
-    t->capacity = capacity;
-    return 0;
+    return array_reserve(&t->runs, &t->capacity, t->n + n) ? 0 : LOG_ENOMEM;
 }
 
 void terms_push(struct terms *t, uint64_t term)
