@@ -106,7 +106,7 @@ void command_buf_release(struct command_buf *b)
 /* Room for `more` bytes, taken already, or NULL with `failed` set and nothing changed. */
 static uint8_t *command_buf_take(struct command_buf *b, size_t more)
 {
-    if (!vec_reserve(&b->base, &b->cap, b->len + more)) {
+    if (b->failed || !vec_reserve(&b->base, &b->cap, b->len + more)) {
         b->failed = 1;
         return NULL;
     }

@@ -687,6 +687,25 @@ static void who_loses_the_lead_within_a_turn_refuses_what_it_took(void **state)
     assert_string_equal(told, "");
 }
 
+static bool next_realloc_fails;
+
+void *__real_realloc(void *block, size_t bytes);
+void *__wrap_realloc(void *block, size_t bytes);
+void *__wrap_realloc(void *block, size_t bytes)
+{
+    bool fails = next_realloc_fails;
+    next_realloc_fails = false;
+    return fails ? NULL : __real_realloc(block, bytes);
+}
+
+static void a_batch_without_memory_for_its_header_accepts_no_command(void **state)
+{
+    (void)state;
+    next_realloc_fails = true;
+    assert_int_equal(command_add(requests_write_buf(&requests), OP_TICK, 0, NULL, 0, NULL, 0), -1);
+    assert_int_equal(command_add(requests_write_buf(&requests), OP_TICK, 0, NULL, 0, NULL, 0), BATCH_HEADER_BYTES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -715,6 +734,7 @@ int main(void)
         TEST(writes_are_rejected_above_the_limit_on_unsaved_changes),
         TEST(after_a_cut_cheap_commands_go_first_and_the_culprit_last),
         TEST(a_value_that_looks_like_a_cut_is_none),
+        TEST(a_batch_without_memory_for_its_header_accepts_no_command),
         TEST(a_snapshot_may_contain_a_cut),
         TEST(batches_of_one_turn_are_proposed_together),
         TEST(batches_are_collected_while_an_entry_awaits_its_commit),
