@@ -11,13 +11,14 @@ const makers = {
     },
     'ioredis sentinel': (nodes) => {
         const { Redis } = require('ioredis');
+        // With failoverDetector, ioredis closes for good if +switch-master arrives while it looks for the leader.
         return new Redis({ sentinels: nodes, name: 'mymaster', sentinelRetryStrategy: () => 20, retryStrategy: () => 20,
-            failoverDetector: true, commandTimeout: 5000 });
+            commandTimeout: 5000 });
     },
     'redis cluster': async (nodes) => {
         const { createCluster } = require('redis');
         const rootNodes = nodes.map((n) => ({ socket: n }));
-        const client = createCluster({ rootNodes, defaults: { socket: { reconnectStrategy: 20 } } });
+        const client = createCluster({ rootNodes, defaults: { socket: { reconnectStrategy: false } } });
         client.on('error', () => {});
         await client.connect();
         return client;
@@ -33,17 +34,20 @@ const makers = {
 
 async function main(library, kind, ports) {
     const nodes = ports.map((port) => ({ host: '127.0.0.1', port: Number(port) }));
-    const client = await makers[`${library} ${kind}`](nodes);
+    const name = `${library} ${kind}`;
+    let client = null;
     let ends = false, last = '';
-    if (client.on) client.on('error', (error) => { last = String(error); });
     readline.createInterface({ input: process.stdin }).on('line', () => { ends = true; });
     while (!ends) {
         try {
+            client ??= (await makers[name](nodes)).on('error', () => {});
             const n = await client.incr('key');
             console.log(String(n));
         } catch (error) {
             if (String(error) !== last) console.error(String(error));
             last = String(error);
+            // node-redis 5 reads the slots again after MOVED, but not after a connection error.
+            if (name === 'redis cluster') client = null;
         }
         await new Promise((resume) => setTimeout(resume, 5));
     }
