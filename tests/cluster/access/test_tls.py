@@ -13,6 +13,7 @@ import redis
 
 from certs import WAIT_S, Authority, TlsCluster, TlsWire, run
 from cluster import BUILD, CLIENTS, HOLDFAST, TOP, Cluster, Unavailable, die_with_parent, expect, free_ports, wait_for
+from npm_packages import NODE_MODULES, need_npm_package
 from wire import Lost, Wire, encode
 
 LOCKED = dict(tls_only="yes", tls_client_certs="yes")
@@ -44,11 +45,9 @@ def test_redis_cli_and_redis_py():
 
 
 def with_node_js(library):
-    modules = os.environ.get("HOLDFAST_NODE_MODULES", "/usr/share/nodejs")
-    if not os.path.isdir(os.path.join(modules, library)):
-        raise Unavailable("%s is not in %s (HOLDFAST_NODE_MODULES)" % (library, modules))
+    need_npm_package(library)
     with with_a_user() as c:
-        run("node", CLIENTS + "/client_tls.js", library, c.nodes[0].port, c.authority.ca, c.user, says="by " + library, NODE_PATH=modules)
+        run("node", CLIENTS + "/client_tls.js", library, c.nodes[0].port, c.authority.ca, c.user, says="by " + library, NODE_PATH=NODE_MODULES)
 
 
 def test_node_redis():

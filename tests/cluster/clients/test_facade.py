@@ -2,13 +2,12 @@
 import contextlib
 import logging
 import os
-import shutil
 import subprocess
 import threading
 
 from cluster import CLIENTS, IMPATIENT, PATIENCE, Cluster, Unavailable, expect, wait_for
+from npm_packages import NODE_MODULES, need_npm_package
 
-NODE_MODULES = os.environ.get("HOLDFAST_NODE_MODULES", "/usr/share/nodejs")
 SLOTS_LAST = 16383
 
 
@@ -223,15 +222,8 @@ class Counter:
             pipe.close()
 
 
-def has_module(library, word):
-    program = "process.exit(%s in require(%r) ? 0 : 1)" % (repr(word), library)
-    return subprocess.run(["node", "-e", program], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                          env=dict(os.environ, NODE_PATH=NODE_MODULES)).returncode == 0
-
-
-def through_a_death(library, kind, word):
-    if shutil.which("node") is None or not has_module(library, word):
-        raise Unavailable("%s's %s client is not in %s (HOLDFAST_NODE_MODULES)" % (library, kind, NODE_MODULES))
+def through_a_death(library, kind):
+    need_npm_package(library)
     with facade() as c:
         counter = Counter(library, kind, [n.port for n in c.nodes])
         try:
@@ -244,17 +236,17 @@ def through_a_death(library, kind, word):
 
 
 def test_ioredis_cluster():
-    through_a_death("ioredis", "cluster", "Cluster")
+    through_a_death("ioredis", "cluster")
 
 
 def test_ioredis_sentinel():
-    through_a_death("ioredis", "sentinel", "Redis")
+    through_a_death("ioredis", "sentinel")
 
 
 def test_node_redis_cluster():
-    """Before node-redis 5, which has createSentinel, its cluster client went on dialling the dead node for ever."""
-    through_a_death("redis", "cluster", "createSentinel")
+    """The program creates a new client after an error, as the manual advises."""
+    through_a_death("redis", "cluster")
 
 
 def test_node_redis_sentinel():
-    through_a_death("redis", "sentinel", "createSentinel")
+    through_a_death("redis", "sentinel")

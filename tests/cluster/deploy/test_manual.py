@@ -23,8 +23,7 @@ of a line, or any number of lines if it is alone on its line. Comments directly 
     <!-- test: setup COMMAND -->          first run a shell command that the reader does not see
     <!-- test: restart NAME=VALUE... -->  then restart the nodes with these settings; {dir} is the page's directory
 
-HOLDFAST_MANUAL_PYTHON names another interpreter, to try another version of redis-py. HOLDFAST_MANUAL_NODE_MODULES names the
-directory that has ioredis (default: BUILD/manual/node_modules, where deploy/test installs it)."""
+HOLDFAST_MANUAL_PYTHON names another interpreter, to try another version of redis-py."""
 import contextlib
 import glob
 import os
@@ -37,6 +36,7 @@ from collections.abc import Callable, Iterator
 from cluster import BUILD, TOP, Cluster, Failed, Unavailable, expect
 from manual_blocks import Block, matches, parse, transcript
 from manual_shell import Shell
+from npm_packages import NODE_MODULES, need_npm_package
 
 PAGES = ("README.md", "docs/start.md", "docs/concepts/*.md", "docs/guides/*.md")
 NOT_RUN = (
@@ -46,7 +46,6 @@ NOT_RUN = (
 FIRST_PORT = 7401
 BUILD_DIR = os.path.abspath(BUILD)
 PYTHON = os.environ.get("HOLDFAST_MANUAL_PYTHON", sys.executable)
-NODE_MODULES = os.environ.get("HOLDFAST_MANUAL_NODE_MODULES", BUILD_DIR + "/manual/node_modules")
 GOPATH = "/usr/share/gocode"
 PROGRAMS = {
     "lua": ("example.lua", "lua5.4 example.lua"),
@@ -172,8 +171,7 @@ for page_name in read_pages():
 
 
 def test_ioredis() -> str:
-    if shutil.which("node") is None or not os.path.isdir(NODE_MODULES + "/ioredis"):
-        raise Unavailable("ioredis is not in %s (HOLDFAST_MANUAL_NODE_MODULES)" % NODE_MODULES)
+    need_npm_package("ioredis")
     return follow([block for block in all_blocks() if block.is_run() and block.language == "js"])
 
 
