@@ -1,10 +1,10 @@
 --- run.lua - runs the Lua client's tests in one runtime: lua5.4 tests/lua/run.lua [--build DIR] [test files]
 -- --build DIR: the build directory, whose lua/ has the module (default: Lua's own path).
--- Without file names, every test_*.lua runs. The files named *_live.lua need a cluster in HOLDFAST_NODES, and are left
--- out without one. HOLDFAST_TRANSPORT=bridge tests the bridge. The bridge and `execute` need HOLDFAST_PROGRAM=DIR/holdfast.
+-- Without file names, every test_*.lua runs. The files named *_live.lua need a cluster in HOLDFAST_NODES, and are
+-- skipped without one. HOLDFAST_TRANSPORT=bridge tests the bridge. The bridge and `execute` need HOLDFAST_PROGRAM=DIR/holdfast.
 --
 -- A test file gets `context` as its argument, and returns a list of tests: { name, function, needs = "fork integers" }.
--- A test runs only where the runtime has every feature in `needs`. runtime.lua lists the features.
+-- A test is skipped unless the runtime has every feature in `needs`. runtime.lua lists the features.
 local here = (arg[0]:match("^(.*/)") or "./")
 package.path = here .. "?.lua;" .. package.path
 local runtime = require "runtime"
@@ -27,38 +27,35 @@ if build then
 end
 
 if #files == 0 then
-  local has_cluster = os.getenv("HOLDFAST_NODES") ~= nil
   local listing = assert(io.popen("ls '" .. here .. "'"))
   for name in listing:lines() do
-    if name:find("^test_.*%.lua$") and (has_cluster or not name:find("_live%.lua$")) then
+    if name:find("^test_.*%.lua$") then
       files[#files + 1] = here .. name
     end
   end
   listing:close()
-  if not has_cluster then
-    print("HOLDFAST_NODES is not set: left out test_*_live.lua")
-  end
 end
 
 local context = require("context").new(here, arg[-1])
 local transport = context.transport.name or "native"
 assert(transport == runtime.TRANSPORT, "the module uses the transport '" .. transport .. "', not '" .. runtime.TRANSPORT .. "'")
 
-local function can_run(test)
+local function missing_features(test)
+  local missing = {}
   for feature in (test.needs or ""):gmatch("%S+") do
     assert(runtime.has[feature] ~= nil, "runtime.lua has no feature '" .. feature .. "'")
     if not runtime.has[feature] then
-      return false
+      missing[#missing + 1] = feature
     end
   end
-  return true
+  return table.concat(missing, " ")
 end
 
 local function with_traceback(err)
   return debug.traceback(tostring(err))
 end
 
-local count = { passed = 0, failed = 0 }
+local count = { passed = 0, failed = 0, skipped = 0 }
 
 local function report(name, ok, message)
   print((ok and "ok   " or "FAIL ") .. name)
@@ -68,10 +65,15 @@ local function report(name, ok, message)
     count.failed = count.failed + 1
     print("     " .. tostring(message):gsub("\n", "\n     "))
   end
+  io.stdout:flush()
 end
 
-for _, file in ipairs(files) do
-  local name = file:match("([^/]*)%.lua$")
+local function skip(name, missing)
+  print("skip " .. name .. " (needs: " .. missing .. ")")
+  count.skipped = count.skipped + 1
+end
+
+local function run_file(file, name)
   local is_loaded, tests = xpcall(function()
     return assert(loadfile(file))(context)
   end, with_traceback)
@@ -79,10 +81,22 @@ for _, file in ipairs(files) do
     report(name, false, tests)
   end
   for _, test in ipairs(is_loaded and tests or {}) do
-    if can_run(test) then
+    local missing = missing_features(test)
+    if missing ~= "" then
+      skip(name .. ": " .. test[1], missing)
+    else
       report(name .. ": " .. test[1], context.closing_clients(xpcall, test[2], with_traceback))
     end
   end
 end
-print(string.format("%d passed, %d failed", count.passed, count.failed))
-os.exit(count.failed == 0 and count.passed > 0 and 0 or 1, true)
+
+for _, file in ipairs(files) do
+  local name = file:match("([^/]*)%.lua$")
+  if name:find("_live$") and not os.getenv("HOLDFAST_NODES") then
+    skip(name, "HOLDFAST_NODES")
+  else
+    run_file(file, name)
+  end
+end
+print(string.format("%d passed, %d failed, %d skipped", count.passed, count.failed, count.skipped))
+os.exit(count.failed == 0 and count.passed + count.skipped > 0 and 0 or 1, true)

@@ -4,40 +4,73 @@
 By default, every language runs with one transport, Lua 5.4 runs with both, and the tests that need "slow" run only in
 Lua 5.4. --full runs every test in every language with every transport. --only selects the runtimes whose name, such as
 luajit/bridge, contains the text. HOLDFAST_BUILD is the build directory (default: build).
-The last line is the summary: N passed, N failed."""
+If CI is set, a skip fails unless skips.py expects it, and so does a test that no runtime runs.
+The last line is the summary: N passed, N failed, N skipped."""
 import argparse
 import concurrent.futures
 import os
 import re
 import subprocess
 import sys
+import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "harness"))
 import lua_runtimes  # noqa: E402
+import skips  # noqa: E402
 from cluster import BUILD, TOP  # noqa: E402
 
 JOBS = len(lua_runtimes.USUAL)  # A run waits for leases and sessions about half of the time.
+LOCALES = os.path.abspath(os.path.join(BUILD, "locales"))
+output_lock = threading.Lock()
 
 
-def run(runtime: lua_runtimes.Runtime, is_full: bool, files: list[str]) -> tuple[int, int, str]:
-    """Returns the numbers of passed and failed tests, and the text to print."""
+def show(text: str) -> None:
+    with output_lock:
+        print(text, flush=True)
+
+
+def compile_locale() -> None:
+    """Few machines have a locale with a decimal comma. If this fails, the feature "locale" is missing."""
+    if not os.path.exists(LOCALES + "/de_DE/LC_NUMERIC"):
+        os.makedirs(LOCALES, exist_ok=True)
+        subprocess.run(["localedef", "-i", "de_DE", "-f", "ISO-8859-1", LOCALES + "/de_DE"], check=False)
+
+
+def run(runtime: lua_runtimes.Runtime, is_full: bool, files: list[str]) -> skips.Results:
+    """Prints each passed test at once. Other output is printed at the end, so that the runtimes' errors do not mix."""
     began = time.monotonic()
-    command = [sys.executable, TOP + "/tests/harness/with_cluster.py", runtime.interpreter(), HERE + "/run.lua", "--build", BUILD, *files]
-    variables = runtime.environment(nodes="")  # with_cluster.py names the nodes.
+    command = [sys.executable, TOP + "/tests/harness/with_cluster.py", runtime.interpreter(), HERE + "/run.lua",
+               "--build", BUILD, *files]
+    variables = dict(runtime.environment(nodes=""), LOCPATH=LOCALES, LC_ALL="C")  # with_cluster.py names the nodes.
+    variables.pop("HOLDFAST_QUICK", None)
     if not is_full and runtime.language != lua_runtimes.REFERENCE.language:
         variables["HOLDFAST_QUICK"] = "1"
-    done = subprocess.run(command, env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, errors="replace", check=False)
-    summary = re.search(r"^(\d+) passed, (\d+) failed\n", done.stdout, re.M)
-    passed, failed = map(int, summary.groups()) if summary else (0, 0)
-    text = done.stdout.replace(summary[0], "") if summary else done.stdout
-    text = re.sub(r"^(ok   |FAIL )", rf"\1{runtime.name} ", text, flags=re.M)
-    if failed == 0 and (done.returncode != 0 or passed == 0):
-        failed = 1
-        text += f"FAIL {runtime.name}: the run exited with status {done.returncode} after {passed} counted tests\n"
-    return passed, failed, f"{text}{runtime.name}: {passed} passed, {failed} failed, {time.monotonic() - began:.0f} s"
+    results, text, has_finished = skips.Results(runtime.name), "", False
+    with subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace") as process:
+        for line in process.stdout or ():
+            if found := re.match(r"ok   (.*)", line):
+                results.passed.append(found[1])
+                show(f"ok   {runtime.name} {found[1]}")
+            elif found := re.match(r"FAIL (.*)", line):
+                results.failed.append(found[1])
+                text += f"FAIL {runtime.name} {found[1]}\n"
+            elif found := re.match(r"skip (.*) \(needs: (.*)\)", line):
+                results.skipped.append((found[1], found[2].split()))
+            elif re.match(r"\d+ passed, ", line):
+                has_finished = True
+            else:
+                text += line
+    if not has_finished or (process.returncode != 0 and not results.failed):
+        results.failed.append("run.lua")
+        text += f"FAIL {runtime.name}: exit status {process.returncode} after {len(results.passed)} passed tests\n"
+    if results.skipped:
+        text += skips.summary(results) + "\n"
+    seconds = time.monotonic() - began
+    show(f"{text}{runtime.name}: {len(results.passed)} passed, {len(results.failed)} failed, {seconds:.0f} s")
+    return results
 
 
 def main() -> int:
@@ -49,13 +82,15 @@ def main() -> int:
     runtimes = [r for r in (lua_runtimes.ALL if given.full else lua_runtimes.USUAL) if given.only in r.name]
     if not runtimes:
         parser.error(f"no runtime has '{given.only}' in its name")
-    passed = failed = 0
+    compile_locale()
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
-        for done in concurrent.futures.as_completed([pool.submit(run, r, given.full, given.files) for r in runtimes]):
-            n_passed, n_failed, text = done.result()
-            passed, failed = passed + n_passed, failed + n_failed
-            print(text, flush=True)
-    print(f"{passed} passed, {failed} failed")
+        runs = list(pool.map(lambda runtime: run(runtime, given.full, given.files), runtimes))
+    hidden = skips.unexpected(runs) + ([] if given.only else skips.never_run(runs))
+    is_ci = "CI" in os.environ
+    for line in hidden:
+        print("FAIL" if is_ci else "skip", line)
+    failed = sum(len(r.failed) for r in runs) + (len(hidden) if is_ci else 0)
+    print(f"{sum(len(r.passed) for r in runs)} passed, {failed} failed, {sum(len(r.skipped) for r in runs)} skipped")
     return 1 if failed else 0
 
 

@@ -11,13 +11,19 @@ runtime.NAME = is_gopher and "gopher-lua" or rawget(_G, "jit") and "luajit" or "
 local wanted = os.getenv("HOLDFAST_TRANSPORT") or ""
 runtime.TRANSPORT = wanted ~= "" and wanted or is_gopher and "bridge" or "native"
 
--- The features that a test can name in `needs`.
+local COMMA_LOCALE = "de_DE" -- run_all.py compiles it.
+local has_comma_locale = os.setlocale(COMMA_LOCALE, "numeric") == COMMA_LOCALE
+os.setlocale("C", "numeric")
+
+-- The features that a test can name in `needs`. skips.py lists the runtimes that may lack each.
 runtime.has = {
   integers = math_type ~= nil, -- Integers and floats are different types.
   big_integers = math_type == nil,
   close = runtime.VERSION == "5.4", -- `<close>` and coroutine.close
   collector = not is_gopher, -- Finalizers and weak tables
   signals = not is_gopher, -- Ctrl-C raises an error.
+  gopher = is_gopher,
+  locale = has_comma_locale,
   native = runtime.TRANSPORT == "native",
   bridge = runtime.TRANSPORT == "bridge",
   fork = runtime.TRANSPORT == "native",
@@ -112,16 +118,15 @@ function runtime.searchpath(name)
   error("module '" .. name .. "' is not in " .. package.path, 2)
 end
 
--- Calls fn in the current locale, and in each installed locale that has a decimal comma.
+-- Calls fn in the C locale and, with the feature "locale", in one that has a decimal comma.
 function runtime.in_each_locale(fn)
   fn()
-  local before = os.setlocale(nil, "numeric")
-  for _, locale in ipairs({ "de_DE.UTF-8", "pt_BR.UTF-8", "fr_FR.UTF-8" }) do
-    if os.setlocale(locale, "numeric") then
-      fn()
-    end
+  if has_comma_locale then
+    os.setlocale(COMMA_LOCALE, "numeric")
+    local ok, err = xpcall(fn, debug.traceback)
+    os.setlocale("C", "numeric")
+    assert(ok, err)
   end
-  os.setlocale(before, "numeric")
 end
 
 -- Runs a shell command. -> did it succeed?

@@ -24,7 +24,7 @@ local function from_lua_5_1()
   return lines
 end
 
-local tests = {
+return {
   { "seeded inputs give the results of the C module, in each locale", needs = "native", function()
     runtime.in_each_locale(function()
       compare(cases.run(context.transport))
@@ -37,12 +37,7 @@ local tests = {
     end
     check.returns({ nil, select(2, context.transport.encode(large)), n = 2 }, codec.encode(large))
   end },
-}
-
-if runtime.NAME == "gopher-lua" then
-  tests[#tests + 1] = { "seeded inputs give the results of the C module in Lua 5.1", function()
+  { "seeded inputs give the results of the C module in Lua 5.1", needs = "gopher", function()
     compare(from_lua_5_1())
-  end }
-end
-
-return tests
+  end },
+}

@@ -255,7 +255,7 @@ return {
     collectgarbage("setpause", 200)
     collectgarbage("setstepmul", 100)
   end, needs = "collector slow" },
-  { "a locale with a decimal comma changes nothing", function()
+  { "a locale with a decimal comma changes nothing", needs = "locale", function()
     runtime.in_each_locale(function()
       stored_as(0.5, "0.5", "float")
       stored_as({ 0.5 }, "[0.5]", "json")

@@ -1,10 +1,12 @@
 """The checks of load.py catch what they are for: planted breaches in made-up histories. And the runner counts skips."""
 import os
+import subprocess
+import tempfile
 from unittest import mock
 
 from faults import network
 import runner
-from cluster import Failed, Unavailable, expect
+from cluster import TOP, Failed, Unavailable, expect
 from load import Op, check_linearizable
 
 
@@ -47,3 +49,18 @@ def test_a_skip_is_counted_and_fails_ci_unless_expected():
 def test_a_failing_network_command_is_a_failure():
     result, output = runner.run("any", lambda: network.run("false"))
     expect(result == "failed" and "skipped" not in output, "%s", output)
+
+
+HIDDEN_LUA_TESTS = """
+require("runtime").has.fork = false
+return { { "expected", os.time, needs = "close" }, { "lost", os.time, needs = "fork" },
+         { "impossible", os.time, needs = "native bridge" } }
+"""
+
+
+def test_lua_skips_are_counted_and_hidden_tests_fail_ci():
+    with tempfile.NamedTemporaryFile("w", suffix=".lua") as file:
+        print(HIDDEN_LUA_TESTS, file=file, flush=True)
+        done = subprocess.run([TOP + "/tests/lua/run_all.py", file.name], env=dict(os.environ, CI="true"), capture_output=True, text=True)
+    for part in ("impossible: no runtime ran", "lost: the feature 'fork' is missing", "\n2 passed, 6 failed, 16 skipped\n"):
+        expect(done.returncode == 1 and part in done.stdout, "no %r in: %s%s", part, done.stdout, done.stderr)
