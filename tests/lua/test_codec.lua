@@ -4,10 +4,15 @@ local check, runtime = context.check, context.runtime
 local cases = require "codec_cases"
 local codec = require "state.transport.codec"
 
+-- In an error message, Jansson quotes a number with the decimal separator of the locale.
+local function with_point(result)
+  return result and (result:gsub("(near '%-?%d+),", "%1."))
+end
+
 local function compare(wanted)
   local got = cases.run(codec)
   for i = 1, math.max(#got, #wanted) do
-    if got[i] ~= wanted[i] then
+    if got[i] ~= with_point(wanted[i]) then
       error(string.format("case %d differs\n  Lua: %s\n  C:   %s", i, tostring(got[i]), tostring(wanted[i])))
     end
   end

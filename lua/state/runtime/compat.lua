@@ -32,11 +32,18 @@ function compat.move(from, first, last, at, to)
   return to
 end
 
+--- As `tonumber` in the C locale. Stock Lua 5.1 reads only the decimal separator of the program's locale.
+---@param text string
+---@return number?
+function compat.number_with_point(text)
+  return tonumber(text) or tonumber((text:gsub("%.", string.format("%.1f", 0.5):sub(2, -2))))
+end
+
 --- As `tonumber` for a string. gopher-lua reads an exponent, or more digits than an integer has, only after a point.
 ---@param text string
 ---@return number?
 function compat.number(text)
-  return tonumber(text) or tonumber((text:gsub("^(%s*[+-]?%d+)([eE%s]?)", "%1.0%2")))
+  return compat.number_with_point(text) or tonumber((text:gsub("^(%s*[+-]?%d+)([eE%s]?)", "%1.0%2")))
 end
 
 return compat

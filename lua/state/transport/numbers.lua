@@ -1,4 +1,5 @@
 --- state/transport/numbers.lua - numbers as text, and back. The results are those of number.c, in any locale.
+local compat = require "state.runtime.compat"
 local integers = require "state.runtime.integers"
 
 local tonumber = tonumber
@@ -32,7 +33,7 @@ local function read_magnitude(text)
   elseif find(text, "^0x%x*%.?%x*p?[+%-]?%d*$") then
     local mantissa, power = match(text, "^([^p]*)(.*)$")
     local point = (find(mantissa, ".", 1, true) or mantissa == "0x") and "" or "."
-    return tonumber(mantissa .. point .. (power == "" and "p0" or power))
+    return compat.number_with_point(mantissa .. point .. (power == "" and "p0" or power))
   end
   return WORDS[text]
 end
