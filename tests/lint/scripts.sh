@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
-# scripts.sh - mistakes in Python, shell and Lua; their style is not judged.
+# scripts.sh - runs the linters for Python, shell and Lua.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-/usr/bin/python3 -m flake8 --select=F,E9 tests
-/usr/bin/python3 -m flake8 --max-line-length=120 tests/docs tests/compat tests/libraries
-MYPYPATH=tests/harness /usr/bin/python3 -m mypy --config-file tests/docs/mypy.ini --exclude /test_ tests/docs tests/compat
+tests/lint/python.sh
 grep -rlZE '^#!.*(ba)?sh$' .ci deploy tests --exclude-dir=corpus --exclude='*.py' | xargs -0 shellcheck --external-sources --severity=warning
 luacheck=(luacheck --quiet --no-color --no-max-line-length)
 # The client and its tests may use only what all Lua versions have in common.
