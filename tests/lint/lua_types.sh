@@ -5,7 +5,7 @@
 # with a planted type error, and fails unless that error is the only finding.
 #
 # Debian has no package of lua-language-server. If it is not in PATH, micromamba installs it in BUILD_DIR. If that is
-# not possible either, the check is skipped.
+# not possible either, the check is skipped. If CI is set, a failed installation is a failure.
 set -euo pipefail
 build=$(realpath -m "${1:?usage: lua_types.sh BUILD_DIR}")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -15,7 +15,7 @@ PATH=$PATH:$prefix/bin
 # The counts tell deploy/test that this skip is not a failure, even in CI.
 skip() {
     echo "skip Lua types: lua-language-server is not installed, and $1"
-    echo "0 passed, 0 failed"
+    echo "0 passed, 0 failed, 1 skipped"
     exit 0
 }
 
@@ -23,7 +23,7 @@ if ! command -v lua-language-server >/dev/null; then
     command -v micromamba >/dev/null || skip "neither is micromamba"
     rm -rf "$prefix"
     timeout 300 micromamba create -y -p "$prefix" -c conda-forge lua-language-server=3.17.1 ||
-        { rm -rf "$prefix" && skip "micromamba could not install it"; }
+        { rm -rf "$prefix" && [ -z "${CI+set}" ] && skip "micromamba could not install it" || exit 1; }
 fi
 
 work=$(mktemp -d)

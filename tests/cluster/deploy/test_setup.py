@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 
 from certs import run
-from cluster import HOLDFAST, TOP, expect, wait_for
+from cluster import HOLDFAST, TOP, Unavailable, expect, wait_for
 from hosts.machines import TREE, Machines
 from stock import read, write
 
@@ -432,9 +432,9 @@ def test_unreachable_peer_port_slow() -> None:
 
 def test_prefix_and_systemd_slow() -> None:
     """A script stands in for systemctl, and runs the unit's ExecStart. tests/package runs the units under systemd."""
+    if TREE:
+        raise Unavailable("this test needs the built programs, but HOLDFAST_TREE is set")
     with Machines("n1") as m:
-        if TREE:
-            return
         m.run("holdfast setup create cluster n1")
         write(m.shared + "/systemctl", b"""#!/bin/bash
             echo "$*" >>/run/calls

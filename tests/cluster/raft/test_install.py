@@ -66,12 +66,11 @@ def test_broken_link():
         elections = leader.info()["elections"]
         c.switch.reset(leader.id, away.id)
         wait_whole(c, away)
-        same = c.wait_leader() is leader and leader.info()["elections"] == elections
-        if same:
-            made = leader.log_text().count("creating a snapshot")
-            expect(made == 1, "the snapshot was made %d times", made)
-            expect("resuming the snapshot" in away.log_text(), "it was begun from the start")
-    return None if same else "the leader changed meanwhile: not looked at"
+        if c.wait_leader() is not leader or leader.info()["elections"] != elections:
+            raise Unavailable("the leader changed: this machine was too slow to see the snapshot on its way")
+        made = leader.log_text().count("creating a snapshot")
+        expect(made == 1, "the snapshot was made %d times", made)
+        expect("resuming the snapshot" in away.log_text(), "it was begun from the start")
 
 
 def test_receiver_killed():
