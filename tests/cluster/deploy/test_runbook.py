@@ -9,6 +9,7 @@ import re
 import shutil
 
 from cluster import HOLDFASTD, TOP, expect, wait_for
+from hosts.machines import WORKSTATION
 from hosts.packaged_site import NUMBERS, PackagedSite
 from releases import release_build
 from stock import read
@@ -32,7 +33,8 @@ class Site(PackagedSite):
     marks = ()  # The marks of the blocks that apply.
     old_release = None  # To go back to; None: the current version.
 
-    def install(self):
+    def start(self):
+        super().start()
         for machine in self.machines.values():
             machine.run("printf '%s' >/etc/holdfast/holdfast.env" % (SMALL_FILES + OWN_VARIABLE))
         self.create_cluster()
@@ -71,7 +73,7 @@ class Site(PackagedSite):
             script = re.sub(r"\b([nm])(\$i)", lambda found: hosts[found[1]] + found[2], script)
             script = re.sub(r"(?:\b|(?<=\\b))([nm])([123])\b", lambda f: "%s%d" % (hosts[f[1]], order[int(f[2]) - 1]), script)
             numbers = re.findall(r"\d", comment[1]) or ["1"]
-            for machine in [self.workstation] if "workstation" in comment[1] else [self.machines[order[int(i) - 1]] for i in numbers]:
+            for machine in [self.by_name[WORKSTATION]] if "workstation" in comment[1] else [self.machines[order[int(i) - 1]] for i in numbers]:
                 machine.run(script)
 
     def follow(self, heading, **how):
@@ -91,10 +93,10 @@ class Site(PackagedSite):
     def reload(self):
         """Each node takes an edited setting, and the checks of the unit and of installing.md accept its files."""
         for machine in self.machines.values():
-            before = machine.journal().count("reload: changed max_clients")
+            before = machine.run("journalctl").count("reload: changed max_clients")
             machine.run("sed -i /^max_clients/d %s; echo max_clients = %d >>%s; systemctl reload holdfast" % (CONF, 500 + before, CONF))
             machine.run("holdfastd --config %s --check" % CONF)
-            wait_for(lambda m=machine, n=before: m.journal().count("reload: changed max_clients") > n, 10, "the setting to change")
+            wait_for(lambda m=machine, n=before: m.run("journalctl").count("reload: changed max_clients") > n, 10, "the setting to change")
 
     def restart(self):
         for machine in self.machines.values():
@@ -115,7 +117,7 @@ class Plain(Site):
         self.variables["HOLDFAST_NODES"] = self.nodes()
         for i, machine in self.machines.items():
             if self.first_version:
-                shutil.copy(self.first_version, self.dir + "/srv/first.deb")
+                shutil.copy(self.first_version, self.shared + "/first.deb")
                 machine.run("dpkg -i /srv/first.deb")
             machine.run("printf '%%s\\n' '%s' >%s; systemctl enable --now --no-block holdfast" % ("' '".join(self.settings(i)), CONF))
 
@@ -135,7 +137,7 @@ class Secured(Plain):
             "tls_key_file = /etc/holdfast/node-%d.key" % i, "peer_tls = require", "requirepass_file = /etc/holdfast/password"]
 
     def create_cluster(self):
-        self.workstation.run("""holdfast cert authority certs; echo hush-hush >password
+        self.run("""holdfast cert authority certs; echo hush-hush >password
             for i in 1 2 3; do
               holdfast cert node certs $i n$i
               scp password certs/ca.crt certs/node-$i.* n$i:/etc/holdfast/
@@ -158,7 +160,7 @@ class Setup(Site):
     marks = ("setup",)
 
     def create_cluster(self):
-        self.workstation.run("""holdfast setup create cluster n1 n2 n3
+        self.run("""holdfast setup create cluster n1 n2 n3
             for host in n1 n2 n3; do ssh $host sudo holdfast setup install - <cluster/$host.bundle; done""")
 
 
@@ -215,9 +217,9 @@ def wrong_delete(site):
     backups(site)
     value = site.holdfast("incr jobs:2")
     site.holdfast("check --quick")  # All nodes have applied the write.
-    before = {i: len(machine.journal()) for i, machine in site.machines.items()}
+    before = {i: len(machine.run("journalctl")) for i, machine in site.machines.items()}
     site.holdfast("del --prefix jobs: --yes")
-    logged = "".join(machine.journal()[before[i]:] for i, machine in site.machines.items())
+    logged = "".join(machine.run("journalctl")[before[i]:] for i, machine in site.machines.items())
     site.follow("Keys were deleted by mistake", words={"4711": re.search(r"after index (\d+)", logged)[1]})
     expect(site.holdfast("get jobs:2") == value, "the write after the backup did not come back")
 
@@ -238,8 +240,8 @@ def full_disk(site):
 
 def bad_upgrade(site):
     for name, program in (("new", HOLDFASTD), ("old", getattr(site, "first_version", None) or HOLDFASTD)):
-        os.makedirs("%s/srv/%s" % (site.dir, name), exist_ok=True)
-        shutil.copy(program, "%s/srv/%s/holdfast.deb" % (site.dir, name))
+        os.makedirs("%s/%s" % (site.shared, name), exist_ok=True)
+        shutil.copy(program, "%s/%s/holdfast.deb" % (site.shared, name))
     site.follow("An upgrade goes wrong")
 
 
@@ -353,7 +355,7 @@ def test_other_operating_pages_on_a_secured_cluster_slow():
         site.machines[2].run("systemctl restart holdfast; holdfast status --wait 2m")
         site.holdfast("member remove n3")
         site.lose(3)
-        site.workstation.run("holdfast cert node certs 4 n3; scp certs/node-4.* n3:/etc/holdfast/")
+        site.run("holdfast cert node certs 4 n3; scp certs/node-4.* n3:/etc/holdfast/")
         n3.run("""chown holdfast /etc/holdfast/node-4.*; sed -i '/^node_id/d; /^members/d; s/node-3/node-4/' {0}
             printf '%s\\n' 'peer_listen = n3:7501' 'join = n1:7401' "join_token = $(holdfast member token)" >>{0}
             systemctl start holdfast; holdfast status --wait 2m""".format(CONF))

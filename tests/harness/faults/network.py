@@ -4,10 +4,11 @@ or in any namespace: what TCP makes of that is the kernel's own, where switch.py
 to this process and gone with it."""
 import contextlib
 import ctypes
+import ipaddress
 import os
 import subprocess
 
-from cluster import Cluster, Failed, Node, Unavailable, die_with_parent, expect
+from cluster import Cluster, Failed, Node, Unavailable, die_with_parent
 
 CLONE_NEWNET = 0x40000000
 CLIENT_NET, PEER_NET = "10.77.0.%d", "10.78.0.%d"
@@ -86,6 +87,41 @@ def play_with_packets(lost=(), twice=(), prefix=()):
     run(*prefix, "nft", "-f", "-", text=CHANCE_TABLES % ("\n    ".join(drops), "\n    ".join(copies)))
 
 
+class Namespaces:
+    """An idle process holds a network namespace, and the others that `options` for unshare name, so that programs can
+    exit and start again in them. It first runs the script `boot` there."""
+
+    def __init__(self, *options: str, boot: str = "", **variables: str) -> None:
+        self.process = subprocess.Popen(["unshare", "--net", *options, "bash", "-ec", boot + "\necho; exec cat"],
+                                        env=dict(os.environ, **variables), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent, umask=0o022)
+        self.pid = self.process.pid
+        self.prefix = ["nsenter", "-t", str(self.pid), "--net"]
+        output = self.process.stdout.readline()
+        if output != "\n":
+            self.close()
+            raise Unavailable("cannot create a machine: %s" % output.strip())
+
+    def ip(self, *commands: str) -> None:
+        run(*self.prefix, "ip", "-batch", "-", text="\n".join(commands) + "\n")
+
+    def connect(self, bridge: str, link: str, device: str, address: str) -> None:
+        """`link` is the name of the bridge's end, and `device` that of the end inside. The MAC address follows from the
+        IP address, so that neighbors reach a replaced machine at once."""
+        mac = "02:00:" + ipaddress.ip_interface(address).packed.hex(":")
+        run("ip", "link", "add", link, "up", "master", bridge, "type", "veth", "peer", "name", device, "address", mac, "netns", str(self.pid))
+        self.ip("link set lo up", "link set %s up" % device, "address add %s dev %s" % (address, device))
+
+    def close(self) -> None:
+        """With a PID namespace, this also kills all processes in it."""
+        if self.process.returncode is None:
+            self.process.communicate()
+
+
+def add_bridge(name: str) -> None:
+    run("ip", "link", "add", name, "up", "type", "bridge", on_error=Unavailable)
+
+
 class SplitCluster(Cluster):
     """The calling thread, and what it starts, live in a fresh namespace between __enter__ and __exit__."""
 
@@ -110,34 +146,19 @@ class SplitCluster(Cluster):
 
     def build_network(self):
         run("ip", "link", "set", "lo", "up")
-        for bridge in ("clients", "peers"):
-            run("ip", "link", "add", bridge, "type", "bridge", on_error=Unavailable)
-            run("ip", "link", "set", bridge, "up")
+        add_bridge("clients")
+        add_bridge("peers")
         run("ip", "addr", "add", CLIENT_NET % 254 + "/24", "dev", "clients")
         for node in self.nodes:
-            # A process that does nothing holds the namespace, so that the node may die and come back in it.
-            anchor = subprocess.Popen(["unshare", "-n", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                      preexec_fn=die_with_parent)
+            anchor = Namespaces()
             self.anchors.append(anchor)
-            expect(anchor.stdout.readline() == b"\n", "the namespace of %s did not come up", node)
-            node.prefix = ["nsenter", "-t", str(anchor.pid), "-n"]
-            run(*node.prefix, "ip", "link", "set", "lo", "up")
-            self.join_network(node, anchor.pid, "clients", "c%d" % node.id, node.host)
-            self.join_network(node, anchor.pid, "peers", "p%d" % node.id, node.peer_host)
-
-    def join_network(self, node, pid, bridge, link, address):
-        run("ip", "link", "add", link, "type", "veth", "peer", "name", bridge[0] + "0", "netns", str(pid))
-        run("ip", "link", "set", link, "master", bridge)
-        run("ip", "link", "set", link, "up")
-        run(*node.prefix, "ip", "addr", "add", address + "/24", "dev", bridge[0] + "0")
-        run(*node.prefix, "ip", "link", "set", bridge[0] + "0", "up")
+            node.prefix = list(anchor.prefix)
+            anchor.connect("clients", "c%d" % node.id, "c0", node.host + "/24")
+            anchor.connect("peers", "p%d" % node.id, "p0", node.peer_host + "/24")
 
     def leave(self):
         for anchor in self.anchors:
-            anchor.kill()
-            anchor.wait()
-            anchor.stdin.close()
-            anchor.stdout.close()
+            anchor.close()
         return_to(self.outside)
 
     def cut(self, node):

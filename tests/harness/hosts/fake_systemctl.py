@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 
-UNIT, PID, LOG, DATA = "/etc/holdfast.service", "/run/node.pid", "/var/log/journal", "/var/lib/holdfast"
+UNIT, PID, LOG, DATA = "/etc/holdfast.service", "/run/node.pid", "/run/journal", "/var/lib/holdfast"
 USER = pwd.getpwnam("holdfast")
 
 

@@ -1,125 +1,150 @@
-"""Machines for the tests of `holdfast setup`. Each has its own network, processes and root file system, and no systemd.
+"""Machines with Holdfast installed, and a workstation that reaches them with ssh. Needs root.
 
-The root is a private overlay of this machine's, with the built programs in /opt/holdfast. If HOLDFAST_TREE names a
-Debian tree with the packages, lua5.4 and redis-tools installed, that tree is the root instead. Needs root."""
+Each machine has its own network, processes and root file system, and no systemd. The root is a private overlay of this
+machine's, with the built programs. If HOLDFAST_TREE names a Debian tree with the packages, lua5.4 and redis-tools
+installed, that tree is the root instead."""
+import contextlib
 import os
 import shlex
-import shutil
 import subprocess
 import tempfile
+from pathlib import Path
+from typing import TypeVar
 
-from cluster import BUILD, BUSY, PATIENCE, TOP, Unavailable, die_with_parent, expect
-from faults.network import leave_network, return_to, run
+from cluster import BUILD, BUSY, PATIENCE, TOP, expect
+from faults.network import Namespaces, add_bridge, own_network
 
 TREE = os.environ.get("HOLDFAST_TREE")
 WORKSTATION = "workstation"
-HOME = "/home/admin"  # The same directory on all machines, and the working directory of all commands.
+Self = TypeVar("Self", bound="Machines")
 
 BOOT = """
-mount -t tmpfs tmpfs "$base"; cd "$base"; mkdir upper work root
-mount -t overlay overlay -o "lowerdir=$tree,upperdir=upper,workdir=work" root
-mount --rbind /dev root/dev; mount -t proc proc root/proc; mount -t tmpfs -o mode=755 tmpfs root/run
-mkdir -p "root$home"; mount --bind "$shared" "root$home"
+mount -t tmpfs tmpfs "$dir/base"; cd "$dir/base"; mkdir upper work root
+mount -t overlay overlay -o "lowerdir=$tree,upperdir=upper,workdir=work" root; cd root
+empty() { mkdir -p "$1"; mount -t tmpfs -o mode=755 tmpfs "$1"; }
+bind() { mkdir -p "$2"; mount --rbind "$1" "$2"; }
+bind /dev dev; mount -t proc proc proc; empty run; empty root
+bind "$dir/shared" ".$shared"; bind "$dir/tools" opt/tools
 if [ "$tree" = / ]; then
-    rm -rf root/etc/holdfast root/usr/local/etc/holdfast root/var/lib/holdfast* root/var/log/holdfast*
-    mkdir -p root/opt/holdfast/lua root/etc/holdfast; mount --bind "$build/lua" root/opt/holdfast/lua
-    for program in holdfast holdfastd; do touch root/opt/holdfast/$program; mount --bind "$build/$program" root/opt/holdfast/$program; done
-    cp "$top/deploy/holdfast.conf" root/etc/holdfast/
-    echo HOLDFAST_SEGMENT_BYTES=1m | tee root/etc/holdfast/holdfast{,-7401,-7402,-7403}.env >/dev/null
-    grep -q ^holdfast: root/etc/passwd || { echo holdfast:x:901:901::/:/bin/false >>root/etc/passwd; echo holdfast:x:901: >>root/etc/group; }
+    rm -rf etc/holdfast usr/local/etc/holdfast var/lib/holdfast* var/log/holdfast*
+    empty ".$programs"; bind "$build/lua" opt/holdfast/lua
+    for name in holdfast holdfastd; do touch ".$programs/$name"; mount --bind "$build/$name" ".$programs/$name"; done
+    mkdir etc/holdfast; cp "$top/deploy/holdfast.conf" etc/holdfast/
+    echo HOLDFAST_SEGMENT_BYTES=1m | tee etc/holdfast/holdfast{,-7401,-7402,-7403}.env >/dev/null
+    if ! grep -q ^holdfast: etc/passwd; then
+        echo holdfast:x:901:901::/:/bin/false >>etc/passwd; echo holdfast:x:901: >>etc/group
+    fi
 fi
-rm -f root/etc/hosts root/etc/nsswitch.conf
-printf '%s\\n' 'passwd: files' 'group: files' 'hosts: files' >root/etc/nsswitch.conf
-printf '%s' "$hosts" >root/etc/hosts
-echo; exec cat
+rm -f etc/hosts etc/nsswitch.conf
+printf '%s\\n' 'passwd: files' 'group: files' 'hosts: files' >etc/nsswitch.conf
+printf '%s' "$hosts" >etc/hosts
 """
 
 
+class Machine(Namespaces):
+    def __init__(self, site: "Machines", name: str) -> None:
+        self.site = site
+        # The workstation must see the other machines' processes to enter their namespaces.
+        processes = [] if name == WORKSTATION else ["--pid", "--kill-child"]
+        super().__init__("--mount", *processes, boot=BOOT, dir=site.dir, tree=TREE or "/", shared=site.shared_at,
+                         programs=site.programs, build=os.path.abspath(BUILD), top=TOP, hosts=site.hosts_file(name))
+
+    def enter(self) -> list[str]:
+        """The start of a command line that runs the rest on this machine, as root."""
+        variables = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
+        variables.update(self.site.variables, HOME="/root",
+                         PATH="/opt/tools:/opt/holdfast:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+        if not TREE:
+            variables.update(LUA_PATH="/opt/holdfast/lua/?.lua", LUA_CPATH="/opt/holdfast/lua/?.so")
+        return [*self.prefix, "--mount", f"--pid=/proc/{self.pid}/ns/pid_for_children",
+                "chroot", self.site.dir + "/base/root",
+                "env", "-i", "-C", self.site.working_directory, *map("=".join, variables.items())]
+
+    def run(self, script: str, status: int | None = 0, says: str = "") -> str:
+        """Returns the output of the script, which must exit with `status` (None: any), and print `says`."""
+        routes = [f"ENTER_{name}={shlex.join(machine.enter())}" for name, machine in self.site.by_name.items()]
+        done = subprocess.run([*self.enter(), *routes, "bash", "-ec", script], stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace",
+                              timeout=120 * PATIENCE * BUSY, check=False, umask=self.site.umask)
+        expect(status in (None, done.returncode) and says in done.stdout,
+               "%s: expected status %s and %r, got status %d:\n%s", script, status, says, done.returncode, done.stdout)
+        return done.stdout
+
+
 class Machines:
-    """Runs shell commands on a workstation, where `ssh NAME COMMAND` reaches the machines. As on Debian, a machine's
-    own name resolves to 127.0.1.1. Machine number N has the addresses 10.79.0.N and fd79::N."""
+    """Machine number N has the addresses 10.79.0.N and fd79::N."""
+    shared_at = "/home/admin"  # Where all machines see the directory `shared`.
+    working_directory = shared_at
+    programs = "/opt/holdfast"
+    umask = 0o077
+    tools = {  # Shell scripts that replace these programs.
+        "ssh": 'route=ENTER_$1; shift; eval "exec ${!route:?unknown host}" \'bash -ec "$*"\'',
+        "scp": 'to=${@: -1}; for f in "${@:1:$#-1}"; do ssh "${to%:*}" "umask 077; cat >${to#*:}${f##*/}" <"$f"; done',
+        "sudo": 'exec "$@"',
+        "redis-cli": 'exec /usr/bin/redis-cli -e "$@"',
+    }
 
-    def __init__(self, *names: str):
+    def __init__(self, *names: str) -> None:
         self.names = [*names, WORKSTATION]
-        self.anchors: dict[str, subprocess.Popen[bytes]] = {}
-        self.boots = 0
+        self.by_name: dict[str, Machine] = {}
+        self.variables: dict[str, str] = {}  # The operator's environment, on all machines.
+        self.stack = contextlib.ExitStack()
 
-    def __enter__(self) -> "Machines":
-        self.outside = leave_network()
-        self.dir = tempfile.mkdtemp(prefix="holdfast-machines-")
-        self.shared = self.dir + "/shared"
+    def __enter__(self: Self) -> Self:
         try:
-            os.mkdir(self.shared)
-            os.mkdir(self.dir + "/base")
-            run("ip", "link", "add", "switch", "up", "type", "bridge", on_error=Unavailable)
-            for name in self.names:
-                self.boot(name)
-        except BaseException:
-            self.__exit__()
+            self.start()
+        except BaseException as error:
+            self.__exit__(type(error), error, None)
             raise
         return self
 
     def __exit__(self, *how: object) -> None:
-        for name in list(self.anchors):
-            self.destroy(name)
-        return_to(self.outside)
-        shutil.rmtree(self.dir)
+        self.stack.close()
+
+    def start(self) -> None:
+        self.stack.callback(os.umask, os.umask(0o022))
+        self.stack.enter_context(own_network())
+        self.dir = self.stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-machines-"))
+        self.shared = self.dir + "/shared"
+        for name in ("base", "shared", "tools"):
+            Path(self.dir, name).mkdir()
+        for name, text in self.tools.items():
+            self.add_tool(name, "#!/bin/bash -e\n" + text)
+        add_bridge("switch")
+        for name in self.names:
+            self.boot(name)
+
+    def add_tool(self, name: str, text: str) -> None:
+        path = Path(self.dir, "tools", name)
+        path.write_text(text, encoding="utf-8")
+        path.chmod(0o755)
+
+    def hosts_file(self, name: str) -> str:
+        """As on Debian, a machine's own name resolves to 127.0.1.1."""
+        return "127.0.0.1 localhost\n" + "".join(
+            f"127.0.1.1 {name}\n" if other == name else f"10.79.0.{i} {other}\n"
+            for i, other in enumerate(self.names, 1))
 
     def boot(self, name: str) -> None:
         """Starts the machine with the packages freshly installed."""
-        hosts = "127.0.0.1 localhost\n" + "".join(
-            "%s %s\n" % ("127.0.1.1" if other == name else "10.79.0.%d" % i, other) for i, other in enumerate(self.names, 1))
-        variables = dict(base=self.dir + "/base", tree=TREE or "/", home=HOME, shared=self.shared, build=os.path.abspath(BUILD), top=TOP, hosts=hosts)
-        anchor = subprocess.Popen(["unshare", "--net", "--mount", "--pid", "--kill-child", "bash", "-ec", BOOT], env=dict(os.environ, **variables),
-                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, preexec_fn=die_with_parent, umask=0o022)
-        self.anchors[name] = anchor
-        said = anchor.stdout.readline()
-        if said != b"\n":
-            raise Unavailable("cannot create a machine: %s" % said.decode().strip())
-        self.boots += 1
-        link, number = "m%d" % self.boots, self.names.index(name) + 1
-        run("ip", "link", "add", link, "up", "master", "switch", "type", "veth",
-            "peer", "name", "eth0", "address", "02:00:00:00:00:%02x" % number, "netns", str(anchor.pid))
-        run("nsenter", "-t", str(anchor.pid), "-n", "ip", "-batch", "-",
-            text="link set lo up\nlink set eth0 up\naddr add 10.79.0.%d/24 dev eth0\naddr add fd79::%d/64 dev eth0 nodad\n" % (number, number))
-
-    def destroy(self, name: str) -> None:
-        """Ends the machine's first process, and with it all its processes and files."""
-        self.anchors.pop(name).communicate()
+        machine = self.by_name[name] = Machine(self, name)
+        self.stack.callback(machine.close)
+        number = self.names.index(name) + 1
+        machine.connect("switch", f"m{machine.pid}", "eth0", f"10.79.0.{number}/16")
+        machine.ip(f"address add fd79::{number}/64 dev eth0 nodad")
 
     def reinstall(self, name: str) -> None:
-        self.destroy(name)
+        self.by_name[name].close()
         self.boot(name)
 
     def rename(self, old: str, new: str) -> None:
-        self.run("for host in %s; do ssh $host \"sed -i 's/ %s$/ %s/' /etc/hosts\"; done" % (" ".join(self.anchors), old, new))
+        for machine in self.by_name.values():
+            machine.run(f"sed -i 's/ {old}$/ {new}/' /etc/hosts")
         self.names[self.names.index(old)] = new
-        self.anchors[new] = self.anchors.pop(old)
+        self.by_name[new] = self.by_name.pop(old)
 
-    def enter(self, name: str) -> str:
-        """The start of a shell command that runs the rest on the machine, as root."""
-        pid = self.anchors[name].pid
-        variables = ["HOME=/root", "PATH=/opt/holdfast:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"]
-        variables += [] if TREE else ["LUA_PATH=/opt/holdfast/lua/?.lua", "LUA_CPATH=/opt/holdfast/lua/?.so"]
-        variables += ["%s=%s" % item for item in os.environ.items() if item[0].endswith("SAN_OPTIONS")]
-        return shlex.join(["nsenter", "-t", str(pid), "-n", "-m", "--pid=/proc/%d/ns/pid_for_children" % pid,
-                           "chroot", self.dir + "/base/root", "env", "-i", "-C", HOME, *variables])
+    def on(self, name: str, script: str, status: int = 0, says: str = "") -> str:
+        return self.by_name[name].run(script, status, says)
 
-    def attempt(self, commands: str) -> subprocess.CompletedProcess[str]:
-        cases = "".join('%s) %s bash -ec "$*";; ' % (name, self.enter(name)) for name in self.anchors)
-        prelude = """ssh() { local host=$1; shift; [ "$1" != sudo ] || shift; case $host in %s *) return 255;; esac; }
-            holdfast() { %s holdfast "$@"; }
-            redis-cli() { %s REDISCLI_AUTH="$REDISCLI_AUTH" redis-cli -e "$@"; }
-        """ % (cases, self.enter(WORKSTATION), self.enter(WORKSTATION))
-        return subprocess.run(["bash", "-ec", prelude + commands], cwd=self.shared, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=120 * PATIENCE * BUSY, check=False, umask=0o077)
-
-    def run(self, commands: str, status: int = 0, says: str = "") -> str:
-        """Returns the output, which must contain `says`."""
-        done = self.attempt(commands)
-        expect(done.returncode == status and says in done.stdout, "%s: expected status %d and %r, got status %d:\n%s", commands, status, says,
-               done.returncode, done.stdout)
-        return done.stdout
-
-    def on(self, name: str, commands: str, status: int = 0, says: str = "") -> str:
-        return self.run("ssh %s %s" % (name, shlex.quote(commands)), status, says)
+    def run(self, script: str, status: int = 0, says: str = "") -> str:
+        return self.on(WORKSTATION, script, status, says)
