@@ -85,7 +85,8 @@ def check_metrics(metrics: list[Metric], scraped: str) -> None:
     labels = {m.name: {*m.labels, "le"} for m in metrics}
     reported = set(re.findall(r"^# TYPE (\w+)", scraped, re.M))
     if differing := reported ^ set(labels):
-        raise SystemExit(f"node/server/monitor/metrics.c and /metrics differ in {sorted(differing)}: is the build current?")
+        raise SystemExit(
+            f"node/server/monitor/metrics.c and /metrics differ in {sorted(differing)}: is the build current?")
     for name, pairs in re.findall(r"(holdfast_\w+?)(?:_bucket|_sum|_count)?\{(.*)", scraped + read_source("metrics.c")):
         if missing := set(re.findall(r'(\w+)=\\?"', pairs)) - labels.get(name, set()):
             raise SystemExit(f"describe the labels {sorted(missing)} of {name} in node/server/monitor/metrics.c")
@@ -150,7 +151,8 @@ def check_info(sections: dict[str, tuple[str, list[Table]]], info: str) -> None:
         pattern = re.sub(r"<\w+>", ".+", "|".join(names).replace(", ", "|"))
         for name in re.findall(r"^([^:\n]+):", body, re.M):
             if not re.fullmatch(pattern, name):
-                raise SystemExit(f"INFO {title.lower()} reports '{name}', which node/server/monitor/info.c does not describe")
+                raise SystemExit(
+                    f"INFO {title.lower()} reports '{name}', which node/server/monitor/info.c does not describe")
 
 
 def render_section(name: str, description: str, tables: list[Table]) -> str:
