@@ -394,6 +394,7 @@ void localnode_close(struct node *n)
     listeners_release(&n->listeners);
     command_buf_release(&n->writes.gather);
     command_buf_release(&n->reads.gather);
+    assert(store_check_invariants(n->store) == NULL);
     store_abandon(n->store);
     uv_close((uv_handle_t *)&n->work, on_closed);
 }

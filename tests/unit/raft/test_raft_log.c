@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include "raft/log/log_internal.h"
 #include "tests/support/logmodel.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -492,6 +493,41 @@ static void random_lives(void **state)
         random_life(seed + i, (unsigned)(i % 3), i % 2 == 0 ? 0 : 8192);
 }
 
+static void the_checker_names_the_violated_invariant(void **state)
+{
+    struct logmodel *m = *state;
+    assert_int_equal(logmodel_open(m), 0);
+    logmodel_append(m, 300);
+    logmodel_replace(m, 290, 5);
+    logmodel_close(m);
+    assert_int_equal(logmodel_open(m), 0);
+    logmodel_append(m, 2);
+    struct log *l = m->l;
+    struct segments_point *points = l->segments.points + l->segments.points_head;
+    const struct {
+        uint64_t *field, value;
+        const char *violated;
+    } cases[] = {
+        {&l->terms.runs[1].term, UINT64_MAX, "log: terms grow with the index"},
+        {&l->terms.runs[l->terms.n - 1].term, UINT64_MAX, "log: a cached entry has the term of its index"},
+        {&l->cache.next, log_last(l), "log: the cache is a suffix of the log"},
+        {&l->cache.first, log_last(l), "log: every entry is durable or cached"},
+        {&l->next_write, l->durable, "log: durable < next write <= last + 1"},
+        {&l->segments.list[1].number, 0, "log: segments are numbered without gaps"},
+        {&points[0].offset, UINT64_MAX, "log: a file position belongs to a durable entry"},
+        {&points[0].index, points[1].index, "log: file positions grow with the index"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_null(log_check_invariants(l));
+        uint64_t saved = *cases[i].field;
+        *cases[i].field = cases[i].value;
+        const char *violated = log_check_invariants(l);
+        *cases[i].field = saved;
+        assert_non_null(violated);
+        assert_string_equal(violated, cases[i].violated);
+    }
+}
+
 int main(void)
 {
     seed = logmodel_seed();
@@ -511,6 +547,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(makes_room, setup, teardown),
         cmocka_unit_test(failing_calls),
         cmocka_unit_test_setup_teardown(failing_vote, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_checker_names_the_violated_invariant, setup, teardown),
         cmocka_unit_test(random_lives),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
