@@ -31,6 +31,7 @@ void replica_checkpoint(struct replica *r, uint64_t index, uint64_t term)
     if (r->raft.configuration_committed_index > index || log_term_at(r->log, index) != term)
         return;
     uint64_t cut = cut_index(r, index);
+    assert(cut <= index); /* Only the state file can replace entries. */
     if (cut < log_first(r->log))
         return; /* Nothing would become free. */
     struct raft_event event = {.type = RAFT_SNAPSHOT};

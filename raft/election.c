@@ -99,6 +99,7 @@ static void stand_in(struct replica *r, uint64_t delay_ms)
 
 static void forget_leader(struct replica *r)
 {
+    assert(has_leader(r));
     r->silent_leader = core_forget_leader(&r->raft);
     debug_log(r, "election: node %llu no longer counts as leader (last contact: %llu ms ago)",
               (unsigned long long)r->silent_leader,
@@ -140,8 +141,17 @@ static bool is_only_voter(const struct replica *r)
     return replica_is_voter(r, r->id);
 }
 
+/* For its own entries to be on disk: soon, while the core would wait for another timeout. */
+static bool must_wait(const struct replica *r)
+{
+    return r->raft.last_stored < raft_last_index((struct raft *)&r->raft) && !r->raft.snapshot.installing;
+}
+
 static void stand(struct replica *r)
 {
+    assert(raft_state(&r->raft) != RAFT_LEADER);
+    assert(!r->distrusted);
+    assert(!must_wait(r));
     struct raft_event event = {.type = RAFT_TIMEOUT};
     if (replica_is_voter(r, r->id))
         debug_log(r, "election: the timer expired in term %llu; campaigning", raft_current_term(&r->raft));
@@ -155,12 +165,6 @@ static void stand(struct replica *r)
     r->yields = false;
     if (!r->failed)
         replica_step(r, &event, NULL);
-}
-
-/* For its own entries to be on disk: soon, while the core would wait for another timeout. */
-static bool must_wait(const struct replica *r)
-{
-    return r->raft.last_stored < raft_last_index((struct raft *)&r->raft) && !r->raft.snapshot.installing;
 }
 
 static void time_is_over(struct replica *r)

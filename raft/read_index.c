@@ -106,6 +106,8 @@ static void check_rounds(struct replica *r)
 static void start_round(struct replica *r)
 {
     struct read_index *q = &r->read_index;
+    assert(raft_state(&r->raft) == RAFT_LEADER);
+    assert(rounds_under_way(q) < READ_INDEX_ROUNDS_MAX);
     uint64_t now_us = r->io->ops->now_us(r->io);
     q->round++;
     if (lease_holds(r, now_us)) {

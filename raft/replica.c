@@ -98,6 +98,8 @@ static void append_entries(struct replica *r, const struct raft_update *u, struc
 
 static void send_messages(struct replica *r, const struct raft_update *u)
 {
+    assert(log_term(r->log) == raft_current_term(&r->raft)); /* Term and vote are durable first (thesis 3.8). */
+    assert(log_vote(r->log) == raft_voted_for(&r->raft));
     for (unsigned i = 0; i < u->messages.n && !r->failed; i++) {
         struct raft_message m = u->messages.batch[i];
         guard_prevote_refusal(&r->raft, &m);
@@ -107,6 +109,7 @@ static void send_messages(struct replica *r, const struct raft_update *u)
 
 static void configuration_committed(struct replica *r, uint64_t index, const struct log_entry *e)
 {
+    assert(index == r->applied);
     struct raft_buffer buf = {e->blob->bytes + e->offset, e->len};
     struct raft_event event = {.type = RAFT_CONFIGURATION};
     event.configuration.index = index;
@@ -125,6 +128,10 @@ static void configuration_committed(struct replica *r, uint64_t index, const str
 
 static void apply_entry(struct replica *r, uint64_t index)
 {
+    assert(r->applying);
+    assert(index == r->applied + 1);
+    assert(index <= raft_commit_index(&r->raft));
+    assert(!r->raft.snapshot.installing);
     struct log_entry e;
     if (log_read(r->log, index, &e) != 0) {
         replica_fail(r, "cannot read committed entry %llu from the Raft log: %s", (unsigned long long)index,
@@ -230,6 +237,8 @@ static void meet(struct replica *r)
  * entry of its own term. The core appends a barrier only if it has uncommitted entries; otherwise it is ours to add. */
 static void begin_to_lead(struct replica *r, bool has_barrier)
 {
+    assert(raft_state(&r->raft) == RAFT_LEADER);
+    assert(log_term(r->log) == raft_current_term(&r->raft));
     r->elections++;
     lease_elected(r);
     meet(r);
@@ -294,6 +303,7 @@ static int step(struct replica *r, struct raft_event *event, struct batch *given
 {
     if (r->failed)
         return RAFT_SHUTDOWN;
+    assert(!r->fetch.awaiting); /* A node without its state neither votes nor acknowledges. */
     struct raft_update u;
     bool led = raft_state(&r->raft) == RAFT_LEADER;
     uint64_t change_index = r->raft.configuration_uncommitted_index;
@@ -362,6 +372,7 @@ static void log_is_durable(void *ctx, uint64_t index, uint64_t term)
         return;
     if (r->failed || !r->opened || guard_stale_persist(&r->raft, index) || log_term_at(r->log, index) != term)
         return;
+    assert(index <= log_durable(r->log)); /* The core counts this copy toward a commit. */
     struct raft_event event = {.type = RAFT_PERSISTED_ENTRIES};
     event.persisted_entries.index = index;
     replica_step(r, &event, NULL);

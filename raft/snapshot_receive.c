@@ -88,6 +88,8 @@ static bool is_same_file(const struct snapshot_receive *in, uint64_t from, const
 static void resume(struct replica *r)
 {
     struct snapshot_receive *in = &r->receiving;
+    assert(in->state == RECEIVE_FILLING || in->state == RECEIVE_BROKEN);
+    assert(in->file != NULL);
     if (in->state == RECEIVE_BROKEN)
         replica_say(r, 2, "resuming the snapshot from node %llu at byte %llu", (unsigned long long)in->from,
                     (unsigned long long)in->written);
@@ -100,6 +102,9 @@ static void resume(struct replica *r)
 static void begin(struct replica *r, uint64_t from, const struct frame_install *m)
 {
     struct snapshot_receive *in = &r->receiving;
+    assert(in->state == RECEIVE_IDLE);
+    assert(!in->writing);
+    assert(m->conf_len <= sizeof in->conf);
     r->io->ops->unlink(r->io, REPLICA_INCOMING_FILE); /* Of an attempt that a crash ended. */
     if (!has_space(r, from, m))
         return;
@@ -198,6 +203,9 @@ static void chunk_written(struct io_job *job)
 {
     struct replica *r = replica_of(job);
     struct snapshot_receive *in = &r->receiving;
+    assert(in->writing);
+    assert(in->state == RECEIVE_FILLING || in->state == RECEIVE_BROKEN);
+    assert(in->chunk_len <= in->head.file_bytes - in->written);
     in->writing = false;
     if (in->failed || r->failed) {
         drop(r, "a new snapshot transfer has started");
@@ -356,6 +364,10 @@ void replica_snapshot_checked(struct replica *r, bool ok)
 static int put_in_place(struct replica *r)
 {
     struct snapshot_receive *in = &r->receiving;
+    assert(in->file == NULL);
+    assert(in->written == in->head.file_bytes);
+    assert(in->head.last_index > r->applied); /* The state never goes back. */
+    assert(raft_state(&r->raft) != RAFT_LEADER);
     if (r->owner.snapshot_install(r->owner.ctx) != 0) {
         replica_fail(r, "cannot install the snapshot");
         return -1;

@@ -7,6 +7,7 @@
  * the disk runs out of space, for then the others come first. */
 #include "raft/replica_internal.h"
 #include "raft/core_writes.h"
+#include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +31,7 @@ static struct replica *replica_of(struct io_job *job)
 static void submit(struct replica *r, void (*run)(struct io_job *), void (*done)(struct io_job *))
 {
     struct snapshot_send *out = &r->sending;
+    assert(!out->working);
     out->working = true;
     out->job = (struct io_job){.run = run, .done = done};
     r->io->ops->submit(r->io, IO_LANE_SPARE, &out->job);
@@ -50,6 +52,7 @@ static void remove_file(struct io_job *job)
 static void file_removed(struct io_job *job)
 {
     struct replica *r = replica_of(job);
+    assert(r->sending.state == SEND_REMOVING);
     r->sending.working = false;
     r->sending.state = SEND_IDLE;
 }
@@ -106,6 +109,8 @@ static double seconds_since(const struct replica *r, uint64_t ms)
 static void arrived(struct replica *r)
 {
     struct snapshot_send *out = &r->sending;
+    assert(out->state == SEND_SENDING);
+    assert(out->acked == out->head.file_bytes);
     r->snapshots_sent++;
     out->rest_ms = out->failures = 0;
     replica_say(r, 2, "node %llu has %s the snapshot at index %llu: %llu bytes in %.1f s", (unsigned long long)out->to,
@@ -199,6 +204,8 @@ uint64_t snapshot_send_timer(const struct replica *r)
 static void begin(struct replica *r, uint64_t to)
 {
     struct snapshot_send *out = &r->sending;
+    assert(out->file != NULL);
+    assert(!out->working);
     out->state = SEND_SENDING;
     out->to = to;
     out->acked = 0;
@@ -221,6 +228,8 @@ static bool kept_is_useful(const struct replica *r, uint64_t to)
 static void make(struct replica *r, uint64_t to)
 {
     struct snapshot_send *out = &r->sending;
+    assert(out->state == SEND_IDLE);
+    assert(out->file == NULL);
     out->state = SEND_MAKING;
     out->to = to;
     out->wish = SEND_GO_ON;
@@ -374,6 +383,7 @@ static void chunk_read(struct io_job *job)
 {
     struct replica *r = replica_of(job);
     struct snapshot_send *out = &r->sending;
+    assert(out->state == SEND_SENDING);
     out->working = false;
     if (out->wish != SEND_GO_ON || r->failed || out->chunk_len <= 0) {
         if (out->chunk_len < 0)
@@ -393,6 +403,7 @@ static void chunk_read(struct io_job *job)
 static void read_next(struct replica *r)
 {
     struct snapshot_send *out = &r->sending;
+    assert(out->state == SEND_SENDING);
     out->waiting = false;
     if (out->chunk == NULL && (out->chunk = malloc(SEND_CHUNK_BYTES_MAX)) == NULL) {
         leave(r, true);

@@ -8,6 +8,7 @@
  * may give it, too, and a majority can be made again of logs when only one state is left. A crash at any point leads
  * here again, or to a start with the new state. */
 #include "raft/replica_internal.h"
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -173,6 +174,8 @@ void state_fetch_answer(struct replica *r, uint64_t to, enum frame_wanted_code c
 void state_fetch_installed(struct replica *r)
 {
     struct snapshot_receive *in = &r->receiving;
+    assert(r->fetch.awaiting);
+    assert(in->state == RECEIVE_CHECKING);
     char error[256] = "out of memory";
     struct replica_options o = {.joins = r->joins,
                                 .joined_at = r->joined_at,

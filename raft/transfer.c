@@ -3,6 +3,7 @@
  * the core told. */
 #include "raft/replica_internal.h"
 #include "raft/guard.h"
+#include <assert.h>
 
 /* Who is furthest; of those that are alike, another one than was asked in vain: it may be silent, or without a
  * state. */
@@ -62,6 +63,7 @@ void transfer_continue(struct replica *r)
         r->handing_over = false;
         return;
     }
+    assert(r->transfer_to != r->id);
     r->transfer_asked_ms = replica_now(r);
     struct raft_event event = {.type = RAFT_TRANSFER};
     event.transfer.server_id = r->transfer_to;

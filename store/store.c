@@ -388,6 +388,7 @@ void store_prefetch(struct store *s, const uint8_t *commands, size_t len)
  * that rest: their sequence numbers now count as used. */
 static void cut_batch(struct store *s, const struct batch_header *h, uint64_t last_work, struct outcome_buf *out)
 {
+    assert(h->node != 0);
     uint8_t detail[8];
     little_put_u64(detail, last_work);
     outcome_refusal(out, REFUSAL_BATCH_CUT, detail, sizeof detail);
@@ -439,6 +440,8 @@ static uint64_t run_command(struct store *s, struct family *f)
 static int run_commands(struct store *s, const uint8_t *batch, size_t len, const struct batch_header *h, bool restarted,
                         struct outcome_buf *out)
 {
+    assert(s->fatal == 0);
+    assert(s->clock_ms >= h->clock_ms);
     struct family f = store_family(s, out, s->clock_ms);
     f.changed = s->changed;
     f.changed_ctx = s->changed_ctx;
@@ -488,6 +491,7 @@ static void advance(struct store *s, uint64_t index, uint64_t term)
 /* The state file is to say so soon: then an older program does not even start on it. */
 static int raise_level(struct store *s, unsigned level, struct outcome_buf *out)
 {
+    assert(level > store_level(s));
     bool reaches_third = store_level(s) < LEVEL_THIRD && level >= LEVEL_THIRD;
     s->level = level;
     if (s->databases == 0)

@@ -76,6 +76,7 @@ static bool copy_runs(const struct store *s, struct flush *f)
 
 static void begin_flush(struct store *s, struct flush *f)
 {
+    assert(s->flushed <= s->applied);
     rows_freeze(s->rows, &f->rows);
     for (size_t i = 0; i < s->n_origins; i++)
         s->origins[i].changed = false;
@@ -104,6 +105,7 @@ static int start_flush(struct store *s)
 /* What was frozen stands in a run: take in what the flush found. */
 static int finish_flush(struct store *s, struct flush *f)
 {
+    assert(s->n_runs < MERGE_RUNS_MAX);
     int rc = store_note_window(s, true); /* Of an earlier window, should it be slow. */
     rows_thaw(s->rows);
     if (f->written) {
@@ -154,6 +156,7 @@ static void start_merge(struct store *s, bool checkpoint)
 
 static void finish_merge(struct store *s, const struct merge *m)
 {
+    assert(m->n_runs <= s->n_runs);
     rows_merged(s->rows);
     if (m->n_runs > 0) {
         s->merged = m->runs[m->n_runs - 1].meta.applied;

@@ -163,6 +163,7 @@ static void wrote(struct io_job *job);
 
 static void submit_group(struct log *l)
 {
+    assert(l->writing);
     l->group.job = (struct io_job){.run = write_group, .done = wrote};
     l->io->ops->submit(l->io, IO_LANE_LOG, &l->group.job);
 }
@@ -267,6 +268,8 @@ static uint64_t newly_durable(const struct log *l)
 
 static void note_durable(struct log *l, uint64_t index)
 {
+    assert(index > l->durable);
+    assert(index < l->next_write);
     l->durable = index;
     l->durable_at[l->n_durable_at % SYNC_TIMES].index = index;
     l->durable_at[l->n_durable_at++ % SYNC_TIMES].us = l->group.synced_us;
@@ -293,6 +296,7 @@ static int take_result(struct log *l)
 static void wrote(struct io_job *job)
 {
     struct log *l = log_of_group_job(job);
+    assert(l->writing);
     if (l->group.ran && l->group.rc == LOG_ENOSPC && !l->closing) { /* To those who wait it is a slow disk. */
         l->again_ms = l->io->ops->now_ms(l->io) + FULL_AGAIN_MS;
         return;

@@ -8,6 +8,7 @@
 #include "node/server/cluster/reuse_state.h"
 #include "store/base/little.h"
 #include "node/server/logging/log.h"
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -259,6 +260,7 @@ static void make_snapshot_when_flushed(struct cluster *c)
 static void on_snapshot_make(void *ctx)
 {
     struct cluster *c = ctx;
+    assert(c->snapshot_least == 0); /* One snapshot is created at a time. */
     c->snapshot_least = store_applied(c->store);
     make_snapshot_when_flushed(c);
 }

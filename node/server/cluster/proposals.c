@@ -1,6 +1,7 @@
 /* proposals.c - the entries that a leader proposes by itself: expiry, clock ticks, the Unix time and a new feature
  * level. */
 #include "node/server/cluster/cluster_internal.h"
+#include <assert.h>
 
 #define CLUSTER_TICK_MS 1000   /* Without traffic the clock still moves, so that far expiries come into view. */
 #define CLUSTER_DUE_BATCH 1000 /* Rows named by one expiry entry: more would hold up the commands behind it. */
@@ -9,6 +10,7 @@
 
 static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
 {
+    assert(!buf->failed);
     batch_set_count(buf->base, n);
     struct blob *blob = blob_own(buf->base, buf->len);
     if (blob == NULL)
