@@ -12,6 +12,10 @@
 /* Always returns 0, as libFuzzer demands. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
+/* A target sets this if the parser accepts the input. replay.c requires it for the inputs named valid-*, so that seeds
+ * and checksum code cannot become outdated unnoticed. Inputs named bad-* must be rejected. */
+__attribute__((weak)) bool fuzz_accepted;
+
 /* A promise of the code under test: when it does not hold, that is a crash as any other. */
 static inline void fuzz_must(bool held, const char *promise)
 {
@@ -19,6 +23,13 @@ static inline void fuzz_must(bool held, const char *promise)
         return;
     fprintf(stderr, "broken promise: %s\n", promise);
     abort();
+}
+
+/* Takes the result of a function that checks invariants. */
+static inline void fuzz_must_hold(const char *violated)
+{
+    if (violated != NULL)
+        fuzz_must(false, violated);
 }
 
 /* Bytes to make decisions of; what is read past the end is 0. */
@@ -57,6 +68,12 @@ static inline uint8_t *fuzz_take_bytes(struct fuzz_input *in, size_t len_max, si
     in->left -= len;
     *ret_len = len;
     return copy;
+}
+
+/* Either text may be NULL. */
+static inline bool fuzz_same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
 static inline void fuzz_write_file(const char *path, const uint8_t *bytes, size_t len)

@@ -1,19 +1,19 @@
 /* fuzz_batch.c - what the log may hold for the state: batches made of any bytes, and batches of commands that decode
  * but make no sense. Two stores, one of which has no memory to speak of and is flushed all the time, come to the
- * same. */
+ * same. Input: a byte for the feature level, a byte for the setup (examples.h), and batches. A batch has three or more
+ * bytes for its header, and then commands. Each is an encoded command, or else bytes from which one is made. */
+#include "node/server/commands/scripts.h"
+#include "tests/fuzz/driver.h"
+#include "tests/fuzz/examples.h"
 #include "tests/fuzz/fuzz_store.h"
 
 #define BATCHES_MAX 12
 #define COMMANDS_MAX 12
 
-static const uint8_t ops[] = {0,   1,   2,   3,   4,   5,   6,   7,   8,   9,   10,  11,  12,
-                              13,  14,  15,  16,  17,  18,  19,  20,  21,  128, 129, 130, 131,
-                              132, 133, 134, 135, 136, 137, 138, 139, 140, 141, 142, 143, 144};
-
 /* Mostly a key or a short value of a few, so that commands meet. */
 static void some_arg(struct fuzz_input *in, struct bytes *ret, uint8_t **ret_free)
 {
-    static const char *const words[] = {"a",       "b",    "c", "d", "1", "-7", "1.5", "*", "", "9223372036854775807",
+    static const char *const words[] = {"a",       "b",    "c", "j", "1", "-7", "1.5", "*", "", "9223372036854775807",
                                         "a[b-d]*", "3e400"};
     uint8_t how = (uint8_t)fuzz_take(in, 1);
     size_t n = sizeof words / sizeof *words;
@@ -39,15 +39,20 @@ static void some_command(struct fuzz_input *in, struct command_buf *b)
     struct bytes args[6];
     uint8_t *copies[6];
     int64_t nums[COMMAND_NUMS_MAX];
-    uint8_t op = (uint8_t)fuzz_take(in, 1), shape = (uint8_t)fuzz_take(in, 1);
-    uint16_t flags = (uint16_t)fuzz_take(in, 2);
-    uint8_t n_nums = shape % 5;
-    uint32_t n_args = shape / 5 % 6;
+    size_t span = command_span(in->at, in->left);
+    if (span > 0) {
+        command_append(b, bytes_at(in->at, span));
+        *in = (struct fuzz_input){in->at + span, in->left - span};
+        return;
+    }
+    enum command_op op = (enum command_op)(fuzz_take(in, 2) % OP_END);
+    uint8_t shape = (uint8_t)fuzz_take(in, 1), n_nums = shape % (COMMAND_NUMS_MAX + 1);
+    uint32_t flags = (uint32_t)fuzz_take(in, shape < 240 ? 2 : 4), n_args = shape / (COMMAND_NUMS_MAX + 1) % 7;
     for (size_t i = 0; i < n_nums; i++)
         nums[i] = some_number(in);
     for (size_t i = 0; i < n_args; i++)
         some_arg(in, &args[i], &copies[i]);
-    command_add(b, op < 250 ? ops[op % sizeof ops] : op, flags & 0x7ff, nums, n_nums, args, n_args);
+    command_add(b, op, flags, nums, n_nums, args, n_args);
     for (size_t i = 0; i < n_args; i++)
         free(copies[i]);
 }
@@ -61,7 +66,13 @@ static uint32_t some_batch(struct fuzz_input *in, struct command_buf *b, uint64_
     for (uint32_t i = 0; i < n; i++)
         some_command(in, b);
     batch_set_count(b->base, n);
-    batch_set_value_max(b->base, how % 5 == 0 ? 64 : 0);
+    batch_set_value_max(b->base, how % 5 == 4 ? 64 : 1 << 16);
+    if (how % 11 == 10)
+        batch_set_level(b->base, fuzz_level(how));
+    if (how % 7 == 6) {
+        batch_set_work_budget(b->base, BATCH_BUDGET_UNIT);
+        n = 0; /* The batch may be cut short. */
+    }
     batch_stamp(b->base, how % 16 == 15 ? fuzz_take(in, 8) : *clock_ms);
     return n;
 }
@@ -108,15 +119,23 @@ static bool apply_to_both(struct store *a, struct store *b, const uint8_t *batch
     fuzz_must(store_hash(a) == store_hash(b) && store_keys(a) == store_keys(b) &&
                   store_keys_with_ttl(a) == store_keys_with_ttl(b) && store_revision(a) == store_revision(b),
               "and come to the same state");
+    fuzz_must_hold(store_check_invariants(b));
     return at_a.rc == 0;
 }
 
-/* The one store's folder is emptied while it is open: its file lives on without a name. */
-static struct store *open_other(void)
+static void set_up(struct store *s, unsigned level, size_t setup)
 {
-    struct store *s = fuzz_store_open(1 << 20, NULL);
-    fuzz_dir_empty();
-    return s;
+    struct driver d = {.store = s};
+    fuzz_store_raise(s, level);
+    driver_run(&d, bytes_of_text(example_setups[setup].requests));
+    driver_release(&d);
+}
+
+/* The encoders, not the store, keep new ops out of the log. The state file of an older level cannot hold their rows. */
+static bool fits_level(struct store *s)
+{
+    return (store_level(s) >= LEVEL_THIRD || !store_has_jobs(s)) &&
+           (store_level(s) >= LEVEL_DATABASES || store_users_version(s) == 0);
 }
 
 static void run(struct fuzz_input *in, struct store *a, struct store *b)
@@ -131,13 +150,13 @@ static void run(struct fuzz_input *in, struct store *a, struct store *b)
             buf.base[at] ^= (uint8_t)fuzz_take(in, 1);
             n = 0;
         }
-        going = apply_to_both(a, b, buf.base, buf.len, n);
+        going = apply_to_both(a, b, buf.base, buf.len, n) && fits_level(b);
         command_buf_release(&buf);
         if (going)
             fuzz_must(store_flush_now(b) == 0, "a flush succeeds");
     }
     if (in->left > 0 && going)
-        going = apply_to_both(a, b, in->at, in->left, 0);
+        going = apply_to_both(a, b, in->at, in->left, 0) && fits_level(b);
     if (going)
         fuzz_store_check(b);
 }
@@ -147,7 +166,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct fuzz_input in = {bytes, len};
     if (len > 4096)
         return 0;
-    struct store *a = open_other(), *b = fuzz_store_open(1, NULL);
+    struct store *a = fuzz_store_open_twin(&scripts_host), *b = fuzz_store_open(1, &scripts_host);
+    unsigned level = fuzz_level(fuzz_take(&in, 1));
+    size_t setup = fuzz_take(&in, 1) % example_n_setups;
+    set_up(a, level, setup);
+    set_up(b, level, setup);
     run(&in, a, b);
     store_abandon(a);
     store_abandon(b);

@@ -1,7 +1,26 @@
 /* fuzz_config.c - settings of a file, as somebody types them. What is taken can be written down and read again.
  * Input: the file. */
 #include "node/settings/config.h"
-#include "tests/fuzz/fuzz_store.h"
+#include "node/settings/settings_file.h"
+#include "tests/fuzz/temp_dir.h"
+#include <unistd.h>
+
+/* The linker redirects these two calls, so that the paths in the input are never accessed. */
+__typeof__(settings_read_secret) __wrap_settings_read_secret;
+__typeof__(access) __wrap_access;
+
+bool __wrap_settings_read_secret(const char *path, char *ret, size_t cap, char why[SETTINGS_WHY_MAX])
+{
+    snprintf(ret, cap, "secret");
+    snprintf(why, SETTINGS_WHY_MAX, "no such file");
+    return strlen(path) % 2 == 0;
+}
+
+int __wrap_access(const char *path, int mode)
+{
+    (void)mode;
+    return strlen(path) % 2 == 0 ? 0 : -1;
+}
 
 static void check_settings(const struct config *c)
 {
@@ -37,13 +56,13 @@ static void check_address(const uint8_t *bytes, size_t len)
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static struct config c;
-    char path[128], error[CONFIG_ERROR_MAX] = "", flag[] = "--config";
-    char *argv[] = {"holdfastd", flag, path, NULL};
+    char error[CONFIG_ERROR_MAX] = "", flag[] = "--config";
+    char *argv[] = {"holdfastd", flag, (char *)fuzz_file("holdfast.conf"), NULL};
     enum config_action action;
-    snprintf(path, sizeof path, "%s", fuzz_file("made.db"));
-    fuzz_write_file(path, bytes, len);
+    fuzz_write_file(argv[2], bytes, len);
     int rc = config_load(3, argv, NULL, &c, &action, error);
     fuzz_must(rc == 0 || error[0] != '\0', "a refusal has words");
+    fuzz_accepted = rc == 0;
     if (rc == 0)
         check_settings(&c);
     check_address(bytes, len);

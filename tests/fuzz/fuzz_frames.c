@@ -1,18 +1,20 @@
 /* fuzz_frames.c - frames of peers: what decodes, encodes to the same bytes; and what is let through to the core as a
  * configuration, the core's own decoder, which does not look where it reads, can read.
- * Input: a byte that chooses the kind (0: a frame's header with its checksum made right; 1 to 10: enum frame_kind; 11:
- * a configuration), then the payload. */
+ * Input: a byte that chooses the kind (0: a frame's header with its checksum made right; 255: a configuration; any
+ * other: enum frame_kind), then the payload. */
 #include "raft/io/crc32c.h"
 #include "raft/link/frames.h"
 #include "raft/io/le.h"
 #include "tests/fuzz/fuzz.h"
 
 #define KIND_HEADER 0
-#define KIND_CONFIGURATION 11
+#define KIND_CONFIGURATION 255
+_Static_assert(FRAME_KINDS == FRAME_PEER_DIRS + 1, "add a new kind of frame here and to fuzz_replica.c");
 
 static void same(const uint8_t *bytes, size_t len, const uint8_t *again, size_t again_len)
 {
     fuzz_must(len == again_len && memcmp(bytes, again, len) == 0, "what was decoded encodes to the same bytes");
+    fuzz_accepted = true;
 }
 
 static void check_header(uint8_t *bytes, size_t len)
@@ -115,6 +117,22 @@ static void check_probe(const uint8_t *bytes, size_t len)
         same(bytes, len, again, frame_probe_encode(&p, again));
 }
 
+static void check_wanted(const uint8_t *bytes, size_t len)
+{
+    uint8_t again[FRAME_WANTED_BYTES];
+    struct frame_wanted w;
+    if (frame_wanted_decode(bytes, len, &w) == 0)
+        same(bytes, len, again, frame_wanted_encode(&w, again));
+}
+
+static void check_wanted_answer(const uint8_t *bytes, size_t len)
+{
+    uint8_t again[FRAME_WANTED_BYTES];
+    struct frame_wanted_answer a;
+    if (frame_wanted_answer_decode(bytes, len, &a) == 0)
+        same(bytes, len, again, frame_wanted_answer_encode(&a, again));
+}
+
 static void check(uint8_t kind, uint8_t *bytes, size_t len)
 {
     switch (kind) {
@@ -137,6 +155,12 @@ static void check(uint8_t kind, uint8_t *bytes, size_t len)
     case FRAME_SNAPSHOT_ACK:
         check_ack(bytes, len);
         break;
+    case FRAME_STATE_WANTED:
+        check_wanted(bytes, len);
+        break;
+    case FRAME_STATE_ANSWER:
+        check_wanted_answer(bytes, len);
+        break;
     case KIND_CONFIGURATION:
         check_configuration(bytes, len);
         break;
@@ -150,7 +174,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (len == 0)
         return 0;
     uint8_t *copy = fuzz_copy(bytes + 1, len - 1);
-    check(bytes[0] % (KIND_CONFIGURATION + 1), copy, len - 1);
+    check(bytes[0], copy, len - 1);
     free(copy);
     return 0;
 }

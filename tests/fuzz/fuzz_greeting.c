@@ -25,18 +25,24 @@ static void check_whole(const struct frame_greeting *g, long used)
     fuzz_must((long)len == used || used > (long)len, "a greeting is no longer than it was");
     fuzz_must(frame_greeting_decode(again, len, &back) == (long)len, "what was decoded can be encoded");
     fuzz_must(back.kind == g->kind && back.from == g->from && back.to == g->to && back.start == g->start &&
-                  back.code == g->code && back.lot == g->lot && strcmp(back.text, g->text) == 0,
+                  back.code == g->code && back.lot == g->lot && strcmp(back.text, g->text) == 0 &&
+                  strcmp(back.peer, g->peer) == 0 && back.incarnation == g->incarnation && back.last == g->last &&
+                  back.configuration == g->configuration && back.identity == g->identity &&
+                  back.expected == g->expected,
               "and says the same again");
 }
 
-/* 56 text length, 60 crc32c of what is before it and of the text. */
+/* Corrects the checksums of the head and of the tail. raft/link/frames.c has the layout. */
 static void make_right(uint8_t *bytes, size_t len)
 {
     if (len < FRAME_GREETING_HEAD_BYTES)
         return;
-    size_t text_len = bytes[56] | (size_t)bytes[57] << 8;
-    if (text_len <= len - FRAME_GREETING_HEAD_BYTES)
-        le32_put(bytes + 60, crc32c(crc32c(0, bytes, 60), bytes + FRAME_GREETING_HEAD_BYTES, text_len));
+    size_t texts_len = (le32_get(bytes + 56) & 0xffff) + (le32_get(bytes + 56) >> 16);
+    size_t end = FRAME_GREETING_HEAD_BYTES + texts_len, tail = end + frame_pad(texts_len);
+    if (end <= len)
+        le32_put(bytes + 60, crc32c(crc32c(0, bytes, 60), bytes + 64, end - 64));
+    if (tail + FRAME_GREETING_TAIL_BYTES <= len)
+        le32_put(bytes + tail + 20, crc32c(0, bytes + tail, 20));
 }
 
 static void check(const uint8_t *bytes, size_t len)
@@ -45,6 +51,7 @@ static void check(const uint8_t *bytes, size_t len)
     memset(&whole, 0, sizeof whole);
     long used = decode(bytes, len, &whole);
     fuzz_must(used <= (long)len, "a greeting ends within the buffer");
+    fuzz_accepted = used > 0;
     if (used > 0)
         check_whole(&whole, used);
     for (size_t cut = 0; cut < len && cut < FRAME_GREETING_BYTES_MAX; cut++) {

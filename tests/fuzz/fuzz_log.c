@@ -28,6 +28,15 @@ static void on_failed(void *ctx, const char *why)
     fuzz_must(false, "a disk that works is written to");
 }
 
+/* Recovery trusts the term of a record with a correct checksum, so the terms in forged files may decrease. */
+static void check_invariants(const struct log *l)
+{
+    for (uint64_t i = log_first(l); i <= log_last(l); i++)
+        if (log_term_at(l, i) < log_term_at(l, i - 1))
+            return;
+    fuzz_must_hold(log_check_invariants(l));
+}
+
 static int open_log(struct fakedisk *d, struct log **ret)
 {
     struct log_options o = {.node_id = 1,
@@ -40,12 +49,15 @@ static int open_log(struct fakedisk *d, struct log **ret)
     memcpy(o.cluster_id, cluster_id, sizeof cluster_id);
     int rc = log_open(fakedisk_io(d), &o, error, ret);
     fuzz_must(rc == 0 || error[0] != '\0', "a refusal has words");
+    if (rc == 0)
+        check_invariants(*ret);
     return rc;
 }
 
 static void close_log(struct fakedisk *d, struct log *l)
 {
     fakedisk_run_all(d);
+    check_invariants(l);
     log_close(l);
     fakedisk_run_all(d);
 }
@@ -56,6 +68,7 @@ static void append(struct log *l, uint64_t term, size_t len, uint8_t fill)
     memset(payload, fill, len);
     struct log_entry e = {.term = term, .type = LOG_COMMAND, .blob = blob_copy(payload, len), .len = len};
     fuzz_must(log_append(l, log_last(l) + 1, &e, 1) == 0, "an entry fits into memory");
+    check_invariants(l);
     blob_unref(e.blob);
 }
 
@@ -73,6 +86,7 @@ static uint64_t read_all(struct log *l)
             sum = (sum ^ e.blob->bytes[e.offset + k]) * 1099511628211u;
         blob_unref(e.blob);
     }
+    check_invariants(l);
     return sum;
 }
 

@@ -49,7 +49,9 @@ static void make_right(struct fakedisk *d, uint8_t flags)
 static bool same_state(const struct meta_state *a, const struct meta_state *b)
 {
     return memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0 && a->node_id == b->node_id &&
-           a->start == b->start && a->term == b->term && a->vote == b->vote && a->segment == b->segment;
+           a->start == b->start && a->term == b->term && a->vote == b->vote && a->segment == b->segment &&
+           a->synced == b->synced && a->alone == b->alone && a->incarnation == b->incarnation &&
+           a->identity == b->identity && strcmp(a->cluster_name, b->cluster_name) == 0;
 }
 
 /* What was opened can be stored to and opened again. */

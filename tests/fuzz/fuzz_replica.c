@@ -3,6 +3,7 @@
  * Input: steps; the first byte of each chooses what happens. */
 #include "raft/link/frames.h"
 #include "raft/io/le.h"
+#include "raft/peer_dirs.h"
 #include "raft/replica.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/fakedisk.h"
@@ -231,11 +232,11 @@ static size_t some_chunk(struct fuzz_input *in, uint8_t *buf)
     return head + c.len;
 }
 
-static size_t some_pair(struct fuzz_input *in, uint8_t *buf)
+static size_t some_numbers(struct fuzz_input *in, uint8_t *buf, size_t len)
 {
-    le64_put(buf, some_number(in));
-    le64_put(buf + 8, some_number(in));
-    return 16;
+    for (size_t at = 0; at < len; at += 8)
+        le64_put(buf + at, some_number(in));
+    return len;
 }
 
 static size_t some_frame(struct fuzz_input *in, uint8_t kind, uint8_t *buf)
@@ -250,7 +251,11 @@ static size_t some_frame(struct fuzz_input *in, uint8_t kind, uint8_t *buf)
     case FRAME_PROBE:
     case FRAME_PROBE_ACK:
     case FRAME_SNAPSHOT_ACK:
-        return some_pair(in, buf);
+    case FRAME_STATE_WANTED:
+    case FRAME_STATE_ANSWER:
+        return some_numbers(in, buf, 16);
+    case FRAME_PEER_DIRS:
+        return some_numbers(in, buf, fuzz_take(in, 1) % 4 * PEER_DIRS_NODE_BYTES);
     default:
         return some_small(in, kind, buf);
     }
@@ -301,7 +306,7 @@ enum step {
 
 static void step(struct run *r, struct fuzz_input *in)
 {
-    uint8_t what = (uint8_t)(fuzz_take(in, 1) % STEPS);
+    uint8_t byte = (uint8_t)fuzz_take(in, 1), what = byte % STEPS;
     uint64_t ticket;
     switch (what) {
     case 0:
@@ -310,7 +315,10 @@ static void step(struct run *r, struct fuzz_input *in)
         replica_timer(r->replica);
         break;
     case STEP_RAW:
-        receive_raw(r, in);
+        if (byte < 128)
+            receive_raw(r, in);
+        else /* The kinds of frames that have no step of their own. */
+            receive_some(r, in, STEP_RAW + byte / STEPS % (FRAME_KINDS - STEP_RAW));
         break;
     case STEP_WORK:
         fakedisk_run_all(r->disk);

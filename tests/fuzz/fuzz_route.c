@@ -1,7 +1,7 @@
 /* fuzz_route.c - frames of other daemons: batches forwarded, refusals, answers and reads, of peers that say anything,
  * at a node that leads, follows or does neither, with requests of its own under way. Every request is answered exactly
  * once. This file stands in for the replica and for connections: what is linked first wins.
- * Input: steps; the first byte of each chooses what happens. */
+ * Input: steps; the first byte of each chooses what happens. The length of the input chooses the feature level. */
 #include "node/server/requests/requests_internal.h"
 #include "store/base/little.h"
 #include "tests/fuzz/fuzz_store.h"
@@ -130,7 +130,8 @@ void replica_send(struct replica *r, uint64_t peer, uint8_t kind, const void *he
                   const struct io_slice *slices, size_t n)
 {
     (void)r;
-    fuzz_must(peer != 0 && ((kind >= PEER_FORWARD && kind <= PEER_TIMES) || kind == PEER_INDEX),
+    fuzz_must(peer != 0 &&
+                  ((kind >= PEER_FORWARD && kind <= PEER_TIMES) || kind == PEER_INDEX_WANTED || kind == PEER_INDEX),
               "frames have a kind and a target");
     fuzz_must(head != NULL || head_len == 0, "a head is there");
     for (size_t i = 0; i < n; i++)
@@ -356,7 +357,7 @@ static void step(struct fuzz_input *in)
         raw_frame(in, (uint8_t)fuzz_take(in, 1), 2);
         break;
     case 9:
-        raw_frame(in, PEER_REFUSED, 3);
+        raw_frame(in, (const uint8_t[]){PEER_REFUSED, PEER_INDEX, PEER_INDEX_WANTED}[what / 14 % 3], 3);
         break;
     case 10:
         route_read_ready(&requests, fuzz_take(in, 1), fuzz_take(in, 1) % 2 == 0);
@@ -376,11 +377,13 @@ static void step(struct fuzz_input *in)
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct fuzz_input in = {bytes, len};
-    static struct store *store; /* Only read. */
-    if (store == NULL) {
-        store = fuzz_store_open(1 << 16, NULL);
-        fuzz_dir_empty();
+    static struct store *stores[LEVEL_NEWEST + 1]; /* Only read. */
+    unsigned level = fuzz_level(len);
+    if (stores[level] == NULL) {
+        stores[level] = fuzz_store_open_twin(NULL);
+        fuzz_store_raise(stores[level], level);
     }
+    struct store *store = stores[level];
     replica = (struct replica){.leader = 2, .term = 1, .link = true, .reserve = true};
     conn = (struct conn){0};
     now_ms = 1000;

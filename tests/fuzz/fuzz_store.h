@@ -2,51 +2,10 @@
  * whatever was applied. */
 #pragma once
 #include "store/store.h"
-#include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/temp_dir.h"
 #include <unistd.h>
 
 static const uint8_t fuzz_cluster[STORE_CLUSTER_ID_BYTES] = "fuzz";
-
-/* One folder for the life of the process, in memory where there is /dev/shm; removed at its end. */
-static inline char *fuzz_dir_path(void)
-{
-    static char path[64];
-    return path;
-}
-
-static inline void fuzz_dir_empty(void)
-{
-    static const char *const names[] = {STORE_FILE, STORE_FILE "-wal", STORE_FILE "-shm", STORE_INCOMING, "made.db"};
-    char path[128];
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        snprintf(path, sizeof path, "%s/%s", fuzz_dir_path(), names[i]);
-        unlink(path);
-    }
-}
-
-static inline void fuzz_dir_remove(void)
-{
-    fuzz_dir_empty();
-    rmdir(fuzz_dir_path());
-}
-
-static inline const char *fuzz_dir(void)
-{
-    char *path = fuzz_dir_path();
-    if (*path == '\0') {
-        snprintf(path, 64, "%s/holdfast_fuzz_XXXXXX", access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
-        fuzz_must(mkdtemp(path) != NULL, "a folder can be made");
-        atexit(fuzz_dir_remove);
-    }
-    return path;
-}
-
-static inline const char *fuzz_file(const char *name)
-{
-    static char path[128];
-    snprintf(path, sizeof path, "%s/%s", fuzz_dir(), name);
-    return path;
-}
 
 /* host: NULL, or what scripts are told. */
 static inline struct store *fuzz_store_open(size_t cache_bytes, const struct script_host *host)
@@ -65,12 +24,52 @@ static inline struct store *fuzz_store_open(size_t cache_bytes, const struct scr
     return s;
 }
 
+/* A second store, which must never be flushed: its files are unlinked. Open it before the other one. */
+static inline struct store *fuzz_store_open_twin(const struct script_host *host)
+{
+    struct store *s = fuzz_store_open(1 << 20, host);
+    fuzz_dir_empty();
+    return s;
+}
+
+/* Applies a valid batch as the next entry. */
+static inline void fuzz_store_apply(struct store *s, const struct command_buf *batch, struct outcome_buf *out)
+{
+    enum store_applied became;
+    int rc = store_apply(s, store_applied(s) + 1, 1, batch->base, batch->len, out, &became);
+    fuzz_must(rc == 0, store_error(s));
+    fuzz_must(became == STORE_APPLIED, "the batch is applied");
+    fuzz_must_hold(store_check_invariants(s));
+}
+
+/* Even numbers choose the newest feature level, and odd numbers the older ones. */
+static inline unsigned fuzz_level(uint64_t n)
+{
+    return n % 2 == 0 ? LEVEL_NEWEST : LEVEL_FIRST + (unsigned)(n / 2 % (LEVEL_NEWEST - LEVEL_FIRST));
+}
+
+/* Applies an empty entry, which raises the feature level if it is lower. */
+static inline void fuzz_store_raise(struct store *s, unsigned level)
+{
+    struct command_buf b = {0};
+    struct outcome_buf out = {0};
+    batch_begin(&b, 0, 0, 0);
+    if (level > LEVEL_FIRST)
+        batch_set_level(b.base, level);
+    if (level >= LEVEL_THIRD)
+        batch_set_identity(b.base, 7);
+    fuzz_store_apply(s, &b, &out);
+    outcome_buf_release(&out);
+    command_buf_release(&b);
+}
+
 /* What is on disk after a flush adds up, row by row, to what was counted on the way. */
 static inline void fuzz_store_check(struct store *s)
 {
     struct snapshot_info info;
     char error[256] = "";
     fuzz_must(store_flush_now(s) == 0, "a flush succeeds");
+    fuzz_must_hold(store_check_invariants(s));
     int rc = snapshot_check(fuzz_file(STORE_FILE), fuzz_cluster, NULL, error, &info);
     if (rc != 0)
         fprintf(stderr, "%d: %s\n", rc, error);

@@ -1,8 +1,13 @@
-/* fuzz_text.c - patterns, numbers and addresses. Patterns are compared with a matcher that tries everything; numbers
- * that can be read are written and read again. Input: a byte, the length of the first text, then both texts. */
+/* fuzz_text.c - patterns, numbers, addresses, stream IDs, JSON arrays and cron expressions. Patterns are compared with
+ * a matcher that tries everything; numbers that can be read are written and read again.
+ * Input: a byte, the length of the first text, then both texts. */
 #include "node/client/address.h"
 #include "store/text/glob.h"
 #include "store/text/number.h"
+#include "store/codec/cron.h"
+#include "store/text/json_text.h"
+#include "store/text/score.h"
+#include "store/text/stream_id.h"
 #include "tests/fuzz/fuzz.h"
 #include <math.h>
 
@@ -94,6 +99,48 @@ static void check_address(const uint8_t *text, size_t len)
     fuzz_must(strcmp(a.host, again.host) == 0 && strcmp(a.port, again.port) == 0, "and the same one");
 }
 
+static void check_score(struct bytes text)
+{
+    char again[SCORE_TEXT_BYTES_MAX];
+    double score = 0, back = 0;
+    bool ok = score_read(text, &score);
+    fuzz_must(ok == number_read_double(text.base, text.len, &back) && (!ok || back == score), "a score is a double");
+    if (ok)
+        fuzz_must(score_read(bytes_at(again, score_write(again, score)), &back) && back == score,
+                  "a score is read back unchanged");
+}
+
+static void check_stream_id(struct bytes text)
+{
+    char again[STREAM_ID_TEXT_BYTES_MAX];
+    struct stream_id id, back;
+    if (stream_id_read(text, &id))
+        fuzz_must(stream_id_read(bytes_at(again, stream_id_write(again, id)), &back) && stream_id_equal(id, back),
+                  "a stream ID is read back unchanged");
+}
+
+static void check_json_array(struct bytes text)
+{
+    struct json_text_array a;
+    if (json_text_scan_array(text, &a) && a.n > 0)
+        fuzz_must(json_text_is_item(bytes_at(text.base + a.first_start, a.first_end - a.first_start)) &&
+                      json_text_is_item(bytes_at(text.base + a.last_start, a.last_end - a.last_start)),
+                  "the first and the last item of an array are valid JSON");
+}
+
+static void check_cron(struct bytes text)
+{
+    static const struct zone utc;
+    const int64_t now_s = 1700000000;
+    struct cron cron;
+    char error[CRON_ERROR_BYTES];
+    if (!cron_parse(text, &cron, error))
+        return;
+    int64_t slot_s = cron_next(&cron, &utc, now_s);
+    fuzz_must(slot_s > now_s && slot_s != CRON_NEVER, "a valid cron expression has a next slot");
+    fuzz_must(cron_last(&cron, &utc, slot_s, cron_next(&cron, &utc, slot_s) - 1) == slot_s, "no slot is skipped");
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct fuzz_input in = {bytes, len};
@@ -106,6 +153,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     check_float80(second, in.left);
     check_double(second, in.left);
     check_address(second, in.left);
+    check_score(bytes_at(second, in.left));
+    check_stream_id(bytes_at(second, in.left));
+    check_json_array(bytes_at(second, in.left));
+    check_cron(bytes_at(second, in.left));
     free(first);
     free(second);
     return 0;

@@ -22,7 +22,10 @@ static void replay_file(const char *path)
     uint8_t *input = fuzz_copy(bytes, len);
     free(bytes);
     fprintf(stderr, "%s\n", path); /* The last one named is the one that crashed. */
+    fuzz_accepted = false;
     LLVMFuzzerTestOneInput(input, len);
+    fuzz_must(fuzz_accepted || strncmp(basename(path), "valid-", strlen("valid-")) != 0, "a valid input is accepted");
+    fuzz_must(!fuzz_accepted || strncmp(basename(path), "bad-", strlen("bad-")) != 0, "a bad input is rejected");
     free(input);
     n_files++;
 }

@@ -1,0 +1,80 @@
+/* export_lines.c - connects the sources of `holdfast import` to the output of `holdfast export`, in memory. */
+#include "tests/fuzz/export_lines.h"
+#include "node/cli/import/json_items.h"
+#include "node/cli/import/json_out.h"
+#include "node/cli/import/sources.h"
+#include "tests/fuzz/fuzz.h"
+
+struct lines {
+    struct job job;
+    struct sink sink; /* Its context is the stream that writes `text`. */
+    char *text;
+    size_t len;
+};
+
+static const struct source source = {.name = "input"};
+
+static bool put_record(void *file, const struct record *r)
+{
+    fuzz_must(json_out_record(r, file), "a key can be exported");
+    return true;
+}
+
+static bool put_item(void *file, const struct job_item *item)
+{
+    fuzz_must(json_items_write(item, file), "an item can be exported");
+    return true;
+}
+
+static void ignore_progress(void *ctx, const char *text)
+{
+    (void)ctx, (void)text;
+}
+
+static void lines_begin(struct lines *l)
+{
+    *l = (struct lines){.job = {.progress = ignore_progress},
+                        .sink = {.job = &l->job, .database = -1, .put = put_record, .put_item = put_item}};
+    l->sink.ctx = open_memstream(&l->text, &l->len);
+    fuzz_must(l->sink.ctx != NULL, "there is enough memory");
+}
+
+static void lines_end(struct lines *l)
+{
+    fuzz_must(fclose(l->sink.ctx) == 0, "there is enough memory");
+    sink_release(&l->sink);
+}
+
+/* Ends and frees the lines. */
+static void check_round_trip(struct lines *first)
+{
+    struct lines second;
+    lines_end(first);
+    lines_begin(&second);
+    bool ok = source_read_json(&source, bytes_at(first->text, first->len), &second.sink);
+    lines_end(&second);
+    ok = ok && strcmp(first->text, second.text) == 0;
+    if (!ok)
+        fprintf(stderr, "exported:\n%simported:\n%s%s\n", first->text, second.text, second.job.why);
+    fuzz_must(ok, "an export is imported unchanged");
+    free(first->text);
+    free(second.text);
+}
+
+bool export_lines_check_json(struct bytes text)
+{
+    struct lines l;
+    lines_begin(&l);
+    bool ok = source_read_json(&source, text, &l.sink);
+    fuzz_must(ok == (l.job.why[0] == '\0'), "there is a message exactly if the import fails");
+    check_round_trip(&l);
+    return ok;
+}
+
+void export_lines_check_backup(const char *path)
+{
+    struct lines l;
+    lines_begin(&l);
+    fuzz_must(source_read_backup(path, &l.sink), l.job.why);
+    check_round_trip(&l);
+}
