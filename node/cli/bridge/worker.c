@@ -15,6 +15,7 @@
 #define FIRST_REQUEST_SECONDS_MAX 60
 #define IDLE_MS 3000        /* Shorter than the first renewal of a session with the default TTL. */
 #define IDLE_AGAIN_MS 30000 /* A session that owned something may have lost it since. */
+#define SLEEP_MS_MAX (INT64_MAX / 2)
 #define BUFFER_BYTES_KEPT (16 << 10)
 #define RESP3 3
 
@@ -131,8 +132,8 @@ static void run_end_session(struct job *job)
 static void run_sleep(struct job *job)
 {
     struct worker *w = job->worker;
-    int64_t left_ms = (int64_t)number_at(job, 0),
-            until_ms = channel_now_ms() + left_ms + 1; /* The clock rounds down. */
+    int64_t left_ms = number_at(job, 0) < SLEEP_MS_MAX ? (int64_t)number_at(job, 0) : SLEEP_MS_MAX;
+    int64_t until_ms = channel_now_ms() + left_ms + 1; /* The clock rounds down. */
     while (left_ms > INTERRUPT_HEARTBEAT_MS) {
         if (pipes_wait(w->pipes, INTERRUPT_HEARTBEAT_MS) != PIPES_QUIET || !interrupt_heartbeat(w->pipes, w->host))
             return;
