@@ -33,14 +33,17 @@ static bool from_hex(struct reading *r, const json_t *hex, struct bytes *ret)
            json_items_decode_hex(hex, r->scratch.base, ret);
 }
 
-static bool from_base64(struct reading *r, const char *text, struct bytes *ret)
+/* An absent string is empty. */
+static bool from_base64(struct reading *r, const json_t *string, struct bytes *ret)
 {
-    size_t len = strlen(text), padding = strlen(text + strcspn(text, "="));
+    const char *text = string != NULL ? json_string_value(string) : "";
+    size_t len = json_string_length(string), digits = strcspn(text, "="), padding = strspn(text + digits, "=");
     int n = resp_reserve(&r->scratch, len + 1)
                 ? EVP_DecodeBlock((uint8_t *)r->scratch.base, (const uint8_t *)text, (int)len)
                 : -1;
     *ret = bytes_at(r->scratch.base, (size_t)n - padding);
-    return (n >= (int)padding && padding <= 2) || refuse(r, "a key or value of etcd or Consul is not valid base64");
+    return (n >= (int)padding && padding <= 2 && digits + padding == len) ||
+           refuse(r, "a key or value of etcd or Consul is not valid base64");
 }
 
 /* A fraction with 15 digits, as it was probably written, unless that is another number. */
@@ -365,7 +368,7 @@ static double etcd_number(const json_t *json, const char *name)
 }
 
 /* Completes the record with a value in base64. */
-static bool put_base64(struct reading *r, const char *value)
+static bool put_base64(struct reading *r, const json_t *value)
 {
     struct bytes bytes;
     if (!from_base64(r, value, &bytes))
@@ -376,12 +379,11 @@ static bool put_base64(struct reading *r, const char *value)
 
 static bool read_etcd_pair(struct reading *r, json_t *pair)
 {
-    const char *key, *value = "";
     struct bytes bytes;
     bool is_leased = etcd_number(pair, "lease") != 0;
-    if (json_unpack(pair, "{s:s, s?s}", "key", &key, "value", &value) != 0)
+    if (json_unpack(pair, "{s:s, s?s}", "key", &(const char *){NULL}, "value", &(const char *){NULL}) != 0)
         return refuse(r, "an entry in etcd's kvs array has no key");
-    if (!from_base64(r, key, &bytes))
+    if (!from_base64(r, json_object_get(pair, "key"), &bytes))
         return false;
     if (!sink_select(r->sink, 0, bytes))
         return true;
@@ -389,7 +391,7 @@ static bool read_etcd_pair(struct reading *r, json_t *pair)
         return sink_skip(r->sink, OMIT_LEASE, bytes,
                          "has an etcd lease whose TTL is not in the output: set a TTL with --ttl");
     record_begin(&r->sink->record, 0, bytes, VALUE_RAW, is_leased ? r->source->lease_ms : 0);
-    return put_base64(r, value);
+    return put_base64(r, json_object_get(pair, "value"));
 }
 
 /* etcdctl omits empty values, so their output is byte for byte that of --keys-only. Only the user knows which it is. */
@@ -442,7 +444,7 @@ static bool read_consul_pair(struct reading *r, json_t *pair)
     if (json_number_value(json_object_get(pair, "flags")) != 0)
         return sink_skip(r->sink, OMIT_FLAGS, key, "has Consul flags, which Holdfast cannot store");
     record_begin(&r->sink->record, 0, key, VALUE_RAW, 0);
-    return put_base64(r, json_string_value(json_object_get(pair, "value")));
+    return put_base64(r, json_object_get(pair, "value"));
 }
 
 /* ---- Documents ---- */
