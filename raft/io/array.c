@@ -8,10 +8,10 @@ bool array_grow(void *list_address, size_t *cap, size_t n, size_t item_bytes)
     size_t new_cap = n > 2 * *cap ? n : 2 * *cap, bytes;
     void *list; /* Copied in and out, because the caller's pointer has another type. */
     memcpy(&list, list_address, sizeof list);
-    list = __builtin_mul_overflow(new_cap, item_bytes, &bytes) ? NULL : realloc(list, bytes);
-    if (list == NULL)
+    void *grown = __builtin_mul_overflow(new_cap, item_bytes, &bytes) ? NULL : realloc(list, bytes);
+    if (grown == NULL)
         return false;
-    memcpy(list_address, &list, sizeof list);
+    memcpy(list_address, &grown, sizeof grown);
     *cap = new_cap;
     return true;
 }

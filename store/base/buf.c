@@ -15,10 +15,10 @@ bool vec_grow(void *list_address, size_t *cap, size_t n, size_t item_bytes)
         new_cap *= 2;
     void *list; /* Copied in and out, because the caller's pointer has another type. */
     memcpy(&list, list_address, sizeof list);
-    list = realloc(list, new_cap * item_bytes);
-    if (list == NULL)
+    void *grown = realloc(list, new_cap * item_bytes);
+    if (grown == NULL)
         return false;
-    memcpy(list_address, &list, sizeof list);
+    memcpy(list_address, &grown, sizeof grown);
     *cap = new_cap;
     return true;
 }
