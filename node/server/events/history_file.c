@@ -126,7 +126,8 @@ void history_load(struct history *h, const char *data_dir, uint64_t hash)
         return;
     }
     struct buf all = {0};
-    if (history_on(h) && file_read_stream(file, SIZE_MAX, &all))
+    errno = 0; /* The C library hides a failed fstat(). */
+    if (history_on(h) && file_read_stream(file, SIZE_MAX, &all) && !disk_report_eio("read the size of", path))
         take(h, all.base, all.len, hash);
     if (ferror(file))
         disk_report_failure("read", path);
