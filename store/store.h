@@ -172,7 +172,7 @@ int store_session_version(struct store *s, uint64_t session, uint64_t *ret_versi
 uint64_t store_next_due_ms(const struct store *s);
 /* Append commands naming up to max things due at clock_ms: one OP_EXPIRED, OP_SESSION_EXPIRED and OP_LOCK_DUE at most.
  * A large value, or a session with locks or keys, counts as several things. Returns how many commands. */
-uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct command_buf *ret);
+uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *ret);
 
 /* The flusher. store_poll() takes in finished flushes and starts the next when it is time: call it after
  * notify() and at least every flush interval. now_ms: any monotonic clock.

@@ -170,8 +170,7 @@ static void due_names_add(struct due_names *d, const struct due_row *due, uint64
 
 /* Those of one space in one command. Returns how many commands that makes. Rows whose naming finds no memory are named
  * all the same, and so tried again. */
-static uint32_t due_names_encode(const struct due_names *d, enum space space, uint64_t databases,
-                                 struct command_buf *ret)
+static uint32_t due_names_encode(const struct due_names *d, enum space space, uint64_t databases, struct buf *ret)
 {
     static const enum command_op ops[SPACE_N] = {[SPACE_SESSIONS] = OP_SESSION_EXPIRED,
                                                  [SPACE_LOCKS] = OP_LOCK_DUE,
@@ -194,7 +193,7 @@ static uint32_t due_names_encode(const struct due_names *d, enum space space, ui
     return at >= 0;
 }
 
-uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct command_buf *ret)
+uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *ret)
 {
     struct due_names names;
     struct due_row due;

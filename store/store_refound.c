@@ -5,7 +5,7 @@
 #include "store/text/number.h"
 
 struct farewell {
-    struct command_buf batch;
+    struct buf batch;
     uint32_t n;
 };
 
@@ -40,7 +40,7 @@ static int end_clients(struct store *s)
         batch_set_count(f.batch.base, f.n);
         rc = store_apply(s, s->applied + 1, s->applied_term + 1, f.batch.base, f.batch.len, &outcomes, &applied);
     }
-    command_buf_release(&f.batch);
+    buf_release(&f.batch);
     outcome_buf_release(&outcomes);
     return rc;
 }

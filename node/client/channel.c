@@ -41,7 +41,7 @@ void channel_close(struct channel *ch)
     cipher_close(ch->tls);
     ch->tls = NULL;
     ch->has_ended = false;
-    resp_buf_release(&ch->in);
+    buf_release(&ch->in);
     ch->taken = 0;
     ch->scan = (struct resp_scan){0};
 }
@@ -177,9 +177,9 @@ int channel_connect(struct channel *ch, const struct address *to, int64_t deadli
 static void in_compact(struct channel *ch)
 {
     if (ch->taken == ch->in.len && ch->in.cap > IN_BYTES_KEPT)
-        resp_buf_release(&ch->in);
+        buf_release(&ch->in);
     else if (ch->taken > 0 && ch->taken >= ch->in.len / 2) {
-        memmove(ch->in.base, ch->in.base + ch->taken, ch->in.len - ch->taken);
+        memmove(ch->in.text, ch->in.text + ch->taken, ch->in.len - ch->taken);
         ch->in.len -= ch->taken;
     } else {
         return;
@@ -205,10 +205,10 @@ static int read_some(struct channel *ch)
 {
     char wire[READ_BYTES];
     in_compact(ch);
-    if (!resp_reserve(&ch->in, READ_BYTES))
+    if (!buf_reserve(&ch->in, READ_BYTES))
         return fail(ch, CHANNEL_ENOMEM, "out of memory");
     ssize_t n = ch->tls != NULL ? recv(ch->fd, wire, sizeof wire, 0)
-                                : recv(ch->fd, ch->in.base + ch->in.len, ch->in.cap - ch->in.len, 0);
+                                : recv(ch->fd, ch->in.text + ch->in.len, ch->in.cap - ch->in.len, 0);
     if (n > 0 && ch->tls != NULL)
         return decipher(ch, wire, (size_t)n);
     if (n > 0)
@@ -322,7 +322,7 @@ int channel_secure(struct channel *ch, const struct tls_files *files, const char
 
 static int take_reply(struct channel *ch, struct resp_value **ret)
 {
-    if (resp_value_build(&ch->scan, ch->in.base + ch->taken, ret) != RESP_VALUE_DONE)
+    if (resp_value_build(&ch->scan, ch->in.text + ch->taken, ret) != RESP_VALUE_DONE)
         return fail(ch, CHANNEL_ENOMEM, "out of memory");
     ch->taken += ch->scan.pos;
     ch->scan = (struct resp_scan){0};
@@ -333,7 +333,7 @@ static enum resp_value_status scan_more(struct channel *ch)
 {
     size_t len = ch->in.len - ch->taken;
     ch->scan.has_no_total_limit = ch->takes_any_size;
-    return len == 0 ? RESP_VALUE_MORE : resp_value_scan(&ch->scan, ch->in.base + ch->taken, len);
+    return len == 0 ? RESP_VALUE_MORE : resp_value_scan(&ch->scan, ch->in.text + ch->taken, len);
 }
 
 int channel_receive(struct channel *ch, int64_t deadline_ms, struct resp_value **ret)

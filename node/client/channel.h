@@ -22,8 +22,8 @@ void channel_wake_on(int fd);
 void channel_pause(int ms);
 
 struct channel {
-    int fd;             /* -1: closed */
-    struct resp_buf in; /* Received; the first `taken` bytes are replies already given out. */
+    int fd;        /* -1: closed */
+    struct buf in; /* Received; the first `taken` bytes are replies already given out. */
     size_t taken;
     struct resp_scan scan;  /* Of the reply under way. */
     struct tls_stream *tls; /* NULL: plain. */

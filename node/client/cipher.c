@@ -54,12 +54,12 @@ void cipher_close(struct tls_stream *s)
     leave();
 }
 
-int cipher_read(struct tls_stream *s, const char *bytes, size_t len, struct resp_buf *to)
+int cipher_read(struct tls_stream *s, const char *bytes, size_t len, struct buf *to)
 {
     long n = 0;
     enter();
     tls_stream_feed(s, bytes, len);
-    while (resp_reserve(to, TLS_RECORD_BYTES) && (n = tls_stream_read(s, to->base + to->len, TLS_RECORD_BYTES)) > 0)
+    while (buf_reserve(to, TLS_RECORD_BYTES) && (n = tls_stream_read(s, to->text + to->len, TLS_RECORD_BYTES)) > 0)
         to->len += (size_t)n;
     tls_stream_feed(s, NULL, 0);
     leave();

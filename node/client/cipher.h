@@ -8,5 +8,5 @@
 struct tls_stream *cipher_open(const struct tls_files *files, const char *host, char why[TLS_WHY_MAX]);
 void cipher_close(struct tls_stream *s);
 /* What these bytes from the wire hold is appended to `to`, which may fail. 0, or an enum tls_err. */
-int cipher_read(struct tls_stream *s, const char *bytes, size_t len, struct resp_buf *to);
+int cipher_read(struct tls_stream *s, const char *bytes, size_t len, struct buf *to);
 int cipher_write(struct tls_stream *s, const void *bytes, size_t len);

@@ -35,7 +35,7 @@ struct client {
     unsigned timeout_ms, delay_ms;
     pid_t pid;                /* The process that may use leader_conn. */
     bool is_shared;           /* See client_share(). */
-    struct resp_buf out;      /* The call under way as bytes. */
+    struct buf out;           /* The call under way as bytes. */
     const char *_Atomic node; /* Name of the last node that answered. */
     unsigned session_ttl_ms;  /* 0: there are no sessions. */
     char *session_name;       /* NULL: the host and the process. */
@@ -425,7 +425,7 @@ static bool needed_quorum(const struct client *c, const struct call *call)
     static const char *const local[] = {"ACL",    "CLIENT",   "COMMAND", "CONFIG",  "ECHO",   "HELLO",
                                         "INFO",   "LASTSAVE", "LATENCY", "MEMBER",  "MEMORY", "PING",
                                         "PUBSUB", "ROLE",     "SELECT",  "SLOWLOG", "TIME"};
-    const char *name = (const char *)c->out.base, *end = name + c->out.len;
+    const char *name = (const char *)c->out.text, *end = name + c->out.len;
     if (call->n == 0 || leader_conn_reply_is(call->replies[call->n - 1], "ERR"))
         return false;
     for (int lines = 0; lines < 2 && name < end; name++) /* Skips the headers of the array and of its first string. */
@@ -453,7 +453,7 @@ static enum attempt attempt(struct client *c, struct call *call)
     if (rc != 0)
         return leave(c, call, rc);
     int64_t deadline_ms = answer_deadline(c, call);
-    rc = channel_send(channel, c->out.base, c->out.len, deadline_ms);
+    rc = channel_send(channel, c->out.text, c->out.len, deadline_ms);
     if (rc != 0)
         return leave(c, call, leader_conn_from_channel(&c->leader_conn, c->leader_conn.at, channel, rc));
     rc = receive_all(c, call, deadline_ms);
@@ -563,7 +563,7 @@ static void check_process(struct client *c)
         return;
     if (c->is_shared) { /* The parent's other thread may have been changing these, so they cannot be freed. */
         channel_init(&c->leader_conn.channel);
-        c->out = (struct resp_buf){0};
+        c->out = (struct buf){0};
         c->is_interrupted = 0;
         pthread_mutex_init(&c->mutex, NULL);
     }
@@ -598,7 +598,7 @@ static int begin(struct client *c, size_t n, const struct client_request *reques
     c->message[0] = '\0';
     c->cause = CAUSE_OTHER;
     if (c->out.failed || c->out.cap > OUT_BYTES_KEPT)
-        resp_buf_release(&c->out);
+        buf_release(&c->out);
     c->out.len = 0;
     for (size_t i = 0; i < n; i++) {
         assert(requests[i].argc > 0);
@@ -839,7 +839,7 @@ void client_close(struct client *c)
         return;
     client_end_session(c);
     leader_conn_release(&c->leader_conn);
-    resp_buf_release(&c->out);
+    buf_release(&c->out);
     pthread_mutex_destroy(&c->mutex);
     free(c->session_name);
     free(c);
@@ -883,7 +883,7 @@ int client_read_many(struct client *c, size_t n, const struct client_request *re
 
 static int call_channel(struct client *c, int node, struct channel *ch, int64_t deadline_ms, struct resp_value **ret)
 {
-    int rc = channel_send(ch, c->out.base, c->out.len, deadline_ms);
+    int rc = channel_send(ch, c->out.text, c->out.len, deadline_ms);
     if (rc != 0)
         return leader_conn_from_channel(&c->leader_conn, node, ch, rc);
     rc = channel_receive(ch, deadline_ms, ret);

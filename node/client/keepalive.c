@@ -44,17 +44,17 @@ static enum renewal renew(struct keepalive *k)
 {
     const char *const request[] = {"SESSION", "KEEPALIVE", k->session};
     struct resp_value *reply = NULL;
-    struct resp_buf out = {0};
+    struct buf out = {0};
     unsigned third = k->ttl_ms / 3;
     int64_t deadline_ms = channel_now_ms() + (third < KEEPALIVE_ATTEMPT_MS_MAX ? third : KEEPALIVE_ATTEMPT_MS_MAX);
     int rc = leader_conn_open(&k->leader_conn, deadline_ms);
     if (rc == 0) {
         leader_conn_encode(&out, 3, request, NULL);
-        rc = out.failed ? CHANNEL_ENOMEM : channel_send(&k->leader_conn.channel, out.base, out.len, deadline_ms);
+        rc = out.failed ? CHANNEL_ENOMEM : channel_send(&k->leader_conn.channel, out.text, out.len, deadline_ms);
     }
     if (rc == 0)
         rc = channel_receive(&k->leader_conn.channel, deadline_ms, &reply);
-    resp_buf_release(&out);
+    buf_release(&out);
     enum renewal result = rc == 0 ? judge(reply) : FAILED;
     resp_value_free(reply);
     if (result == FAILED)

@@ -33,7 +33,7 @@ int leader_conn_from_channel(struct leader_conn *s, int node, const struct chann
     return rc == CHANNEL_EPROTOCOL ? CLIENT_EPROTOCOL : CLIENT_EUNAVAILABLE;
 }
 
-void leader_conn_encode(struct resp_buf *to, int argc, const char *const *argv, const size_t *lens)
+void leader_conn_encode(struct buf *to, int argc, const char *const *argv, const size_t *lens)
 {
     resp_array(to, (size_t)argc);
     for (int i = 0; i < argc; i++)
@@ -52,10 +52,10 @@ bool leader_conn_reply_is(const struct resp_value *reply, const char *word)
 static int ask(struct leader_conn *s, int node, struct channel *ch, int argc, const char *const *argv,
                int64_t deadline_ms, struct resp_value **ret)
 {
-    struct resp_buf out = {0};
+    struct buf out = {0};
     leader_conn_encode(&out, argc, argv, NULL);
-    int rc = out.failed ? CHANNEL_ENOMEM : channel_send(ch, out.base, out.len, deadline_ms);
-    resp_buf_release(&out);
+    int rc = out.failed ? CHANNEL_ENOMEM : channel_send(ch, out.text, out.len, deadline_ms);
+    buf_release(&out);
     if (rc == 0)
         rc = channel_receive(ch, deadline_ms, ret);
     return rc == 0 ? 0 : leader_conn_from_channel(s, node, ch, rc);

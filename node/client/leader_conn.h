@@ -47,6 +47,6 @@ bool leader_conn_init_like(struct leader_conn *ret, const struct leader_conn *li
 int leader_conn_from_channel(struct leader_conn *s, int node, const struct channel *ch, int rc);
 
 /* The request as bytes, appended; lens NULL: C strings. */
-void leader_conn_encode(struct resp_buf *to, int argc, const char *const *argv, const size_t *lens);
+void leader_conn_encode(struct buf *to, int argc, const char *const *argv, const size_t *lens);
 /* An error reply starting with this code word? */
 bool leader_conn_reply_is(const struct resp_value *reply, const char *word);

@@ -21,13 +21,13 @@ void pulse_release(struct pulse *p)
 static int ask(struct pulse *p, struct leader_conn *s, int64_t deadline_ms, struct resp_value **ret)
 {
     static const char *const request[] = {"DBSIZE"};
-    struct resp_buf out = {0};
+    struct buf out = {0};
     int rc = channel_is_open(&p->channel) ? 0 : leader_conn_dial(s, s->at, deadline_ms, &p->channel);
     if (rc == 0) {
         leader_conn_encode(&out, 1, request, NULL);
-        rc = out.failed ? CHANNEL_ENOMEM : channel_send(&p->channel, out.base, out.len, deadline_ms);
+        rc = out.failed ? CHANNEL_ENOMEM : channel_send(&p->channel, out.text, out.len, deadline_ms);
     }
-    resp_buf_release(&out);
+    buf_release(&out);
     return rc == 0 ? channel_receive(&p->channel, deadline_ms, ret) : rc;
 }
 

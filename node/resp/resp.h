@@ -1,7 +1,7 @@
 /* resp.h - the wire: RESP2 and RESP3 as bytes, no sockets.
  * Source: the Redis serialization protocol specification; limits from COMMANDS' table of limits. */
 #pragma once
-#include "store/base/bytes.h"
+#include "store/base/buf.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -55,31 +55,21 @@ enum resp_parse resp_parse(struct resp_parser *p, const char *buf, size_t len, s
 
 /* ---- Replies: what a server writes ---- */
 
-/* A growing output buffer. Zero-initialise. A failed growth sets `failed`; what was there stays. */
-struct resp_buf {
-    char *base;
-    size_t len, cap;
-    bool failed;
-};
-void resp_buf_release(struct resp_buf *b);
-/* Make room for n more bytes; false (and failed) when there is none. */
-bool resp_reserve(struct resp_buf *b, size_t n);
-void resp_raw(struct resp_buf *b, const void *bytes, size_t len);
 /* proto is 2 or 3 throughout. */
-void resp_ok(struct resp_buf *b);
-void resp_simple(struct resp_buf *b, const char *text);
+void resp_ok(struct buf *b);
+void resp_simple(struct buf *b, const char *text);
 /* text: code word and message, without '-' and CRLF; CR and LF inside become spaces, at its end they go. */
-void resp_error(struct resp_buf *b, const char *text);
-void resp_errorf(struct resp_buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void resp_int(struct resp_buf *b, int64_t n);
-void resp_bulk(struct resp_buf *b, const void *bytes, size_t len);
-void resp_text(struct resp_buf *b, const char *text);                             /* bulk of a C string */
-void resp_verbatim(struct resp_buf *b, int proto, const void *bytes, size_t len); /* "txt:"; bulk in RESP2 */
-void resp_nil(struct resp_buf *b, int proto);                                     /* $-1 or _ */
-void resp_nil_array(struct resp_buf *b, int proto);                               /* *-1 or _ */
-void resp_array(struct resp_buf *b, size_t n);
-void resp_map(struct resp_buf *b, int proto, size_t n_pairs); /* array of 2n in RESP2 */
-void resp_set(struct resp_buf *b, int proto, size_t n);
-void resp_push(struct resp_buf *b, int proto, size_t n);
-void resp_bool(struct resp_buf *b, int proto, bool yes);
-void resp_double(struct resp_buf *b, int proto, double d);
+void resp_error(struct buf *b, const char *text);
+void resp_errorf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void resp_int(struct buf *b, int64_t n);
+void resp_bulk(struct buf *b, const void *bytes, size_t len);
+void resp_text(struct buf *b, const char *text);                             /* bulk of a C string */
+void resp_verbatim(struct buf *b, int proto, const void *bytes, size_t len); /* "txt:"; bulk in RESP2 */
+void resp_nil(struct buf *b, int proto);                                     /* $-1 or _ */
+void resp_nil_array(struct buf *b, int proto);                               /* *-1 or _ */
+void resp_array(struct buf *b, size_t n);
+void resp_map(struct buf *b, int proto, size_t n_pairs); /* array of 2n in RESP2 */
+void resp_set(struct buf *b, int proto, size_t n);
+void resp_push(struct buf *b, int proto, size_t n);
+void resp_bool(struct buf *b, int proto, bool yes);
+void resp_double(struct buf *b, int proto, double d);

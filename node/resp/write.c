@@ -3,7 +3,6 @@
  * runs out. Failure is sticky: after one reply was lost the rest would answer the wrong requests. */
 #include "node/resp/digits.h"
 #include "node/resp/resp.h"
-#include "store/base/buf.h"
 #include <assert.h>
 #include <math.h>
 #include <stdarg.h>
@@ -14,34 +13,16 @@
 #define HEAD_BYTES_MAX (1 + DIGITS_MAX + 2) /* Type, number, CRLF. */
 #define DOUBLE_BYTES_MAX 32                 /* "-1.7976931348623157e+308" */
 
-void resp_buf_release(struct resp_buf *b)
-{
-    free(b->base);
-    *b = (struct resp_buf){0};
-}
-
-bool resp_reserve(struct resp_buf *b, size_t n)
-{
-    assert(b->len <= b->cap);
-    if (b->failed)
-        return false;
-    if (n <= b->cap - b->len)
-        return true;
-    if (n > SIZE_MAX - b->len || !vec_reserve(&b->base, &b->cap, b->len + n))
-        b->failed = true;
-    return !b->failed;
-}
-
 /* The put_ calls write into room that is there. */
-static void put(struct resp_buf *b, const void *bytes, size_t len)
+static void put(struct buf *b, const void *bytes, size_t len)
 {
     assert(len <= b->cap - b->len);
     if (len > 0)
-        memcpy(b->base + b->len, bytes, len);
+        memcpy(b->text + b->len, bytes, len);
     b->len += len;
 }
 
-static void put_head(struct resp_buf *b, char type, int64_t n)
+static void put_head(struct buf *b, char type, int64_t n)
 {
     char head[HEAD_BYTES_MAX];
     size_t len = 1 + digits_write(head + 1, n);
@@ -51,48 +32,42 @@ static void put_head(struct resp_buf *b, char type, int64_t n)
     put(b, head, len);
 }
 
-static void head(struct resp_buf *b, char type, int64_t n)
+static void head(struct buf *b, char type, int64_t n)
 {
-    if (resp_reserve(b, HEAD_BYTES_MAX))
+    if (buf_reserve(b, HEAD_BYTES_MAX))
         put_head(b, type, n);
 }
 
-void resp_raw(struct resp_buf *b, const void *bytes, size_t len)
-{
-    if (resp_reserve(b, len))
-        put(b, bytes, len);
-}
-
 /* A line of text may not hold a line's end: it would be read as the start of another reply. */
-static void line(struct resp_buf *b, char type, const char *text)
+static void line(struct buf *b, char type, const char *text)
 {
     size_t len = strlen(text);
     while (len > 0 && (text[len - 1] == '\r' || text[len - 1] == '\n'))
         len--;
-    if (!resp_reserve(b, len + 3))
+    if (!buf_reserve(b, len + 3))
         return;
     put(b, &type, 1);
     for (size_t i = 0; i < len; i++)
-        b->base[b->len++] = text[i] == '\r' || text[i] == '\n' ? ' ' : text[i];
+        b->text[b->len++] = text[i] == '\r' || text[i] == '\n' ? ' ' : text[i];
     put(b, "\r\n", 2);
 }
 
-void resp_ok(struct resp_buf *b)
+void resp_ok(struct buf *b)
 {
-    resp_raw(b, "+OK\r\n", 5);
+    buf_append(b, "+OK\r\n", 5);
 }
 
-void resp_simple(struct resp_buf *b, const char *text)
+void resp_simple(struct buf *b, const char *text)
 {
     line(b, '+', text);
 }
 
-void resp_error(struct resp_buf *b, const char *text)
+void resp_error(struct buf *b, const char *text)
 {
     line(b, '-', text);
 }
 
-void resp_errorf(struct resp_buf *b, const char *format, ...)
+void resp_errorf(struct buf *b, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -107,14 +82,14 @@ void resp_errorf(struct resp_buf *b, const char *format, ...)
     free(text);
 }
 
-void resp_int(struct resp_buf *b, int64_t n)
+void resp_int(struct buf *b, int64_t n)
 {
     head(b, ':', n);
 }
 
-void resp_bulk(struct resp_buf *b, const void *bytes, size_t len)
+void resp_bulk(struct buf *b, const void *bytes, size_t len)
 {
-    if (len > SIZE_MAX / 2 || !resp_reserve(b, HEAD_BYTES_MAX + len + 2)) {
+    if (len > SIZE_MAX / 2 || !buf_reserve(b, HEAD_BYTES_MAX + len + 2)) {
         b->failed = true;
         return;
     }
@@ -123,18 +98,18 @@ void resp_bulk(struct resp_buf *b, const void *bytes, size_t len)
     put(b, "\r\n", 2);
 }
 
-void resp_text(struct resp_buf *b, const char *text)
+void resp_text(struct buf *b, const char *text)
 {
     resp_bulk(b, text, strlen(text));
 }
 
-void resp_verbatim(struct resp_buf *b, int proto, const void *bytes, size_t len)
+void resp_verbatim(struct buf *b, int proto, const void *bytes, size_t len)
 {
     if (proto == 2) {
         resp_bulk(b, bytes, len);
         return;
     }
-    if (len > SIZE_MAX / 2 || !resp_reserve(b, HEAD_BYTES_MAX + 4 + len + 2)) {
+    if (len > SIZE_MAX / 2 || !buf_reserve(b, HEAD_BYTES_MAX + 4 + len + 2)) {
         b->failed = true;
         return;
     }
@@ -144,42 +119,42 @@ void resp_verbatim(struct resp_buf *b, int proto, const void *bytes, size_t len)
     put(b, "\r\n", 2);
 }
 
-void resp_nil(struct resp_buf *b, int proto)
+void resp_nil(struct buf *b, int proto)
 {
-    proto == 2 ? resp_raw(b, "$-1\r\n", 5) : resp_raw(b, "_\r\n", 3);
+    proto == 2 ? buf_append(b, "$-1\r\n", 5) : buf_append(b, "_\r\n", 3);
 }
 
-void resp_nil_array(struct resp_buf *b, int proto)
+void resp_nil_array(struct buf *b, int proto)
 {
-    proto == 2 ? resp_raw(b, "*-1\r\n", 5) : resp_raw(b, "_\r\n", 3);
+    proto == 2 ? buf_append(b, "*-1\r\n", 5) : buf_append(b, "_\r\n", 3);
 }
 
-void resp_array(struct resp_buf *b, size_t n)
+void resp_array(struct buf *b, size_t n)
 {
     head(b, '*', (int64_t)n);
 }
 
-void resp_map(struct resp_buf *b, int proto, size_t n_pairs)
+void resp_map(struct buf *b, int proto, size_t n_pairs)
 {
     proto == 2 ? head(b, '*', (int64_t)n_pairs * 2) : head(b, '%', (int64_t)n_pairs);
 }
 
-void resp_set(struct resp_buf *b, int proto, size_t n)
+void resp_set(struct buf *b, int proto, size_t n)
 {
     head(b, proto == 2 ? '*' : '~', (int64_t)n);
 }
 
-void resp_push(struct resp_buf *b, int proto, size_t n)
+void resp_push(struct buf *b, int proto, size_t n)
 {
     head(b, proto == 2 ? '*' : '>', (int64_t)n);
 }
 
-void resp_bool(struct resp_buf *b, int proto, bool yes)
+void resp_bool(struct buf *b, int proto, bool yes)
 {
     if (proto == 2)
         resp_int(b, yes);
     else
-        resp_raw(b, yes ? "#t\r\n" : "#f\r\n", 4);
+        buf_append(b, yes ? "#t\r\n" : "#f\r\n", 4);
 }
 
 /* The shortest spelling that reads back as the same number. */
@@ -198,7 +173,7 @@ static size_t double_write(char to[DOUBLE_BYTES_MAX], double d)
     return (size_t)len;
 }
 
-void resp_double(struct resp_buf *b, int proto, double d)
+void resp_double(struct buf *b, int proto, double d)
 {
     char text[DOUBLE_BYTES_MAX];
     size_t len = double_write(text, d);
@@ -206,7 +181,7 @@ void resp_double(struct resp_buf *b, int proto, double d)
         resp_bulk(b, text, len);
         return;
     }
-    if (!resp_reserve(b, 1 + len + 2))
+    if (!buf_reserve(b, 1 + len + 2))
         return;
     put(b, ",", 1);
     put(b, text, len);

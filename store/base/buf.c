@@ -34,13 +34,3 @@ bool buf_grow(struct buf *b, size_t more)
     b->failed = more > SIZE_MAX - b->len || !vec_grow(&b->base, &b->cap, b->len + more, 1);
     return !b->failed;
 }
-
-bool buf_append(struct buf *b, const void *bytes, size_t len)
-{
-    if (!buf_reserve(b, len))
-        return false;
-    if (len > 0)
-        memcpy(b->base + b->len, bytes, len);
-    b->len += len;
-    return true;
-}

@@ -42,7 +42,15 @@ static inline uint8_t *buf_extend(struct buf *b, size_t len)
 }
 
 /* `bytes` must not point into the buffer. */
-bool buf_append(struct buf *b, const void *bytes, size_t len);
+static inline bool buf_append(struct buf *b, const void *bytes, size_t len)
+{
+    if (!buf_reserve(b, len))
+        return false;
+    if (len > 0)
+        memcpy(b->base + b->len, bytes, len);
+    b->len += len;
+    return true;
+}
 
 static inline struct bytes buf_bytes(const struct buf *b)
 {

@@ -2,7 +2,6 @@
  * Encoding sits on the path of every write, so a command is one reservation and a few copies. Decoding compares every
  * count and length with what is left before it is used; whatever bytes come, nothing outside them is read. */
 #include "store/codec/command.h"
-#include "store/base/buf.h"
 #include "store/base/little.h"
 #include <assert.h>
 #include <stdbool.h>
@@ -97,36 +96,18 @@ void command_release(struct command *c)
     *c = (struct command){0};
 }
 
-void command_buf_release(struct command_buf *b)
+long command_append(struct buf *b, struct bytes encoded)
 {
-    free(b->base);
-    *b = (struct command_buf){0};
-}
-
-/* Room for `more` bytes, taken already, or NULL with `failed` set and nothing changed. */
-static uint8_t *command_buf_take(struct command_buf *b, size_t more)
-{
-    if (b->failed || !vec_reserve(&b->base, &b->cap, b->len + more)) {
-        b->failed = 1;
-        return NULL;
-    }
-    uint8_t *at = b->base + b->len;
-    b->len += more;
-    return at;
-}
-
-long command_append(struct command_buf *b, struct bytes encoded)
-{
-    uint8_t *at = command_buf_take(b, encoded.len);
+    uint8_t *at = buf_extend(b, encoded.len);
     if (at == NULL)
         return -1;
     memcpy(at, encoded.base, encoded.len);
     return at - b->base;
 }
 
-void batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq)
+void batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq)
 {
-    uint8_t *at = command_buf_take(b, BATCH_HEADER_BYTES);
+    uint8_t *at = buf_extend(b, BATCH_HEADER_BYTES);
     if (at == NULL)
         return;
     memset(at, 0, BATCH_HEADER_BYTES);
@@ -224,16 +205,16 @@ static void command_put_body(uint8_t *at, const int64_t *nums, uint8_t n_nums, c
     }
 }
 
-long command_add(struct command_buf *b, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
+long command_add(struct buf *b, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                  const struct bytes *args, uint32_t n_args)
 {
     uint8_t n_escapes = op > OP_ESCAPE || flags > UINT16_MAX;
     size_t body = n_nums > COMMAND_NUMS_MAX ? SIZE_MAX : command_body_bytes(n_escapes + n_nums, args, n_args);
     if (body == SIZE_MAX) {
-        b->failed = 1;
+        b->failed = true;
         return -1;
     }
-    uint8_t *at = command_buf_take(b, COMMAND_HEAD_BYTES + body);
+    uint8_t *at = buf_extend(b, COMMAND_HEAD_BYTES + body);
     if (at == NULL)
         return -1;
     at[0] = (uint8_t)op;
@@ -266,9 +247,9 @@ void command_set_database(uint8_t *at, unsigned database)
     at[1] = (uint8_t)(n_nums_at(at) | database << 4);
 }
 
-bool command_stamp(struct command_buf *b, size_t at, struct bytes stamp)
+bool command_stamp(struct buf *b, size_t at, struct bytes stamp)
 {
-    uint8_t *end = command_buf_take(b, 4 + stamp.len);
+    uint8_t *end = buf_extend(b, 4 + stamp.len);
     if (end == NULL) {
         b->len = at;
         return false;

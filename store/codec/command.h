@@ -24,6 +24,7 @@
  * is outside the exactly-once bookkeeping. Encoded by the receiving node, which has checked every
  * limit; decoded by every node, which checks bounds again: the bytes come from disks and peers. */
 #pragma once
+#include "store/base/buf.h"
 #include "store/base/bytes.h"
 #include "store/codec/level.h"
 #include <stddef.h>
@@ -451,17 +452,8 @@ struct command {
 };
 void command_release(struct command *c);
 
-/* A growing run of encoded commands. Zero-initialise; on failed growth `failed` is set and the
- * append is undone, so that what stands before it stays whole. */
-struct command_buf {
-    uint8_t *base;
-    size_t len, cap;
-    int failed;
-};
-void command_buf_release(struct command_buf *b);
-
 /* Append a batch header (n is patched by batch_set_count). */
-void batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq);
+void batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq);
 void batch_set_count(uint8_t *batch, uint32_t n);
 void batch_set_level(uint8_t *batch, unsigned level);
 /* Only for a batch without commands that raises the level to LEVEL_THIRD or higher. */
@@ -481,14 +473,14 @@ void batch_stamp(uint8_t *batch, uint64_t clock_ms);
 int batch_header_decode(const uint8_t *batch, size_t len, struct batch_header *ret);
 
 /* Append one command. args are copied. Returns the offset of the command in the buffer, or -1. */
-long command_add(struct command_buf *b, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
+long command_add(struct buf *b, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                  const struct bytes *args, uint32_t n_args);
 /* Append a command that is already encoded. Returns its offset in the buffer, or -1. */
-long command_append(struct command_buf *b, struct bytes encoded);
+long command_append(struct buf *b, struct bytes encoded);
 /* The encoded command at `at` is about the keys of this database; of 0, unless that is said. */
 void command_set_database(uint8_t *at, unsigned database);
 /* Stamp the last command of the buffer, which stands at that offset. False: no memory, and the command is gone. */
-bool command_stamp(struct command_buf *b, size_t at, struct bytes stamp);
+bool command_stamp(struct buf *b, size_t at, struct bytes stamp);
 /* Turn the encoded command at `at` into OP_NOP in place, its length unchanged. */
 void command_cancel(uint8_t *at);
 enum command_op command_escaped_op(const uint8_t *at, size_t len);

@@ -103,7 +103,7 @@ bool wakeup_queue_full(struct family *f, const struct wait *want, struct bytes k
 }
 
 /* Inside GUARD it is the whole GUARD command, so that the token is checked again when the elements are taken. */
-static void encode_running(struct family *f, struct command_buf *ret)
+static void encode_running(struct family *f, struct buf *ret)
 {
     const struct command *c = f->guard != NULL ? f->guard : f->command;
     if (command_add(ret, c->op, c->flags, c->nums, c->n_nums, c->args, c->n_args) < 0)
@@ -114,7 +114,7 @@ static void encode_running(struct family *f, struct command_buf *ret)
 
 void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int64_t until_ms)
 {
-    struct command_buf command = {0};
+    struct buf command = {0};
     encode_running(f, &command);
     size_t tail_len = TIMES_BYTES + WAITER_LENGTH_BYTES + want->group.len + command.len;
     struct bytes value = waiter_build(f, want, tail_len);
@@ -129,7 +129,7 @@ void wakeup_join(struct family *f, const struct wait *want, uint64_t token, int6
         waiter_parse(value, token, &w);
         join_queues(f, &w);
     }
-    command_buf_release(&command);
+    buf_release(&command);
 }
 
 /* ---- Waking ---- */

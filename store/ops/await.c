@@ -42,14 +42,14 @@ static void await_look(struct family *f, const struct command *c)
         outcome_nil(f->out);
         return;
     }
-    struct command_buf again = {0};
+    struct buf again = {0};
     if (command_add(&again, c->op, c->flags, c->nums, c->n_nums, c->args, c->n_args) < 0) {
         f->out->failed = true;
     } else {
         command_set_database(again.base, f->database);
         outcome_later(f->out, *f->revision, (uint64_t)c->nums[NUM_TIMEOUT], again.base, again.len);
     }
-    command_buf_release(&again);
+    buf_release(&again);
 }
 
 const struct op_row await_ops[] = {

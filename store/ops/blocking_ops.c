@@ -121,7 +121,7 @@ static void blocking_op_read_group(struct family *f, const struct command *c)
 /* LATER, with the OP_XREAD_AGAIN that the node is to run whenever one of the streams has a newer entry. */
 static void reply_question(struct family *f, const struct command *c, const struct bytes *args, uint32_t n_args)
 {
-    struct command_buf question = {0};
+    struct buf question = {0};
     int64_t nums[XREAD_NUMS];
     memcpy(nums, c->nums, sizeof nums);
     nums[XREAD_KEYS_AT] = 0;
@@ -132,7 +132,7 @@ static void reply_question(struct family *f, const struct command *c, const stru
         command_set_database(question.base, f->database);
         outcome_later(f->out, *f->revision, timeout_ms, question.base, question.len);
     }
-    command_buf_release(&question);
+    buf_release(&question);
 }
 
 /* "$" becomes the ID that it stands for now. */

@@ -19,14 +19,11 @@ static inline size_t scratch_len(lua_State *L)
 /* Stops the script if the buffer would exceed the memory limit. */
 static inline void scratch_put(lua_State *L, const void *bytes, size_t len)
 {
-    struct command_buf *b = &script_of(L)->scratch;
+    struct buf *b = &script_of(L)->scratch;
     if (b->len + len > SCRIPT_MEMORY_BYTES_MAX)
         script_stop(L, SCRIPT_STOP_MEMORY);
-    if (!vec_reserve(&b->base, &b->cap, b->len + len))
+    if (!buf_append(b, bytes, len))
         script_stop(L, SCRIPT_STOP_SYSTEM);
-    if (len > 0)
-        memcpy(b->base + b->len, bytes, len);
-    b->len += len;
 }
 
 /* Pushes the contents as a string. */

@@ -131,8 +131,8 @@ static void run_release(struct script_run *run)
         run->f->work.reported = run->f->work.done = run->work_before + COST_MAX;
     state_close(run);
     undo_release(&run->undo);
-    command_buf_release(&run->encoded);
-    command_buf_release(&run->scratch);
+    buf_release(&run->encoded);
+    buf_release(&run->scratch);
     command_release(&run->command);
     outcome_buf_release(&run->out);
 }

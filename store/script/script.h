@@ -37,7 +37,7 @@ struct script_request {
 
 struct script_host {
     /* Encode it. Must come out the same on every node. *ret_writes: the command is one that may change something. */
-    enum script_verdict (*encode)(const struct script_request *r, struct command_buf *ret, bool *ret_writes,
+    enum script_verdict (*encode)(const struct script_request *r, struct buf *ret, bool *ret_writes,
                                   char error[SCRIPT_ERROR_MAX]);
     /* NULL when these rights (user.h) allow it, or it is no command; else the error. The same on every node, too. */
     const char *(*forbids)(struct bytes rights, const struct bytes *args, size_t n, unsigned level);

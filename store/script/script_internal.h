@@ -54,10 +54,10 @@ struct script_run {
     size_t short_of; /* What was asked for last, when there was no room; Lua collects then, and asks again. */
     enum script_stop stop;
     struct undo undo;
-    struct command_buf encoded;
+    struct buf encoded;
     struct command command;
-    struct outcome_buf out;     /* Of one command. */
-    struct command_buf scratch; /* See scratch.h. */
+    struct outcome_buf out; /* Of one command. */
+    struct buf scratch;     /* See scratch.h. */
 };
 
 static inline struct script_run *script_of(lua_State *L)

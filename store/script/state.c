@@ -235,7 +235,7 @@ static int fill_and_compile(lua_State *L)
 static int put_bytecode(lua_State *L, const void *bytes, size_t len, void *ctx)
 {
     (void)L;
-    return len > 0 && command_append(ctx, bytes_at(bytes, len)) < 0;
+    return !buf_append(ctx, bytes, len);
 }
 
 /* Compiling leaves much garbage, so it has a state of its own. The bytecode is left in run->scratch. */
@@ -252,7 +252,7 @@ static bool compile_to_bytecode(struct script_run *run, struct opening *o)
 /* Returns the script and the table of globals. */
 static int fill_and_load(lua_State *L)
 {
-    const struct command_buf *bytecode = &script_of(L)->scratch;
+    const struct buf *bytecode = &script_of(L)->scratch;
     push_globals(L);
     set_environment(L);
     if (luaL_loadbufferx(L, (const char *)bytecode->base, bytecode->len, SOURCE_CHUNK_NAME, "b") != LUA_OK)

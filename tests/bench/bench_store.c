@@ -39,7 +39,7 @@ static uint64_t written_bytes(void)
 
 struct bench {
     struct store *store;
-    struct command_buf batch;
+    struct buf batch;
     struct outcome_buf out;
     uint64_t index, stall_ns;
     size_t keys;
@@ -157,7 +157,7 @@ int main(int argc, char **argv)
     must(store_open(&o, error, &b.store), error);
     printf("%-28s %8.1f ms  keys %" PRIu64 "\n", "open again", (double)(now_ns() - began) / 1e6, store_keys(b.store));
     store_close(b.store);
-    command_buf_release(&b.batch);
+    buf_release(&b.batch);
     outcome_buf_release(&b.out);
     snprintf(command, sizeof command, "rm -rf %s", dir);
     return system(command) == 0 ? 0 : 1;

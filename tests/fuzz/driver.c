@@ -32,10 +32,10 @@ static void check_outcome(const struct outcome_buf *out)
 
 static void note_error(struct driver *d, const struct outcome_buf *out)
 {
-    struct resp_buf reply = {0};
+    struct buf reply = {0};
     reply_outcome(&reply, 2, out->base, out->len);
-    snprintf(d->error, sizeof d->error, "%.*s", (int)reply.len - 3, reply.base + 1);
-    resp_buf_release(&reply);
+    snprintf(d->error, sizeof d->error, "%.*s", (int)reply.len - 3, reply.text + 1);
+    buf_release(&reply);
 }
 
 static void note_ids(struct driver *d, enum command_op op, const struct outcome_buf *out)
@@ -57,10 +57,9 @@ static void note_ids(struct driver *d, enum command_op op, const struct outcome_
 
 /* ---- Batches ---- */
 
-static void apply(struct driver *d, enum origin_id origin, const struct command_buf *commands, uint32_t n,
-                  uint64_t after_ms)
+static void apply(struct driver *d, enum origin_id origin, const struct buf *commands, uint32_t n, uint64_t after_ms)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     uint64_t start, seq;
     store_origin(d->store, origin, &start, &seq);
@@ -81,18 +80,18 @@ static void apply(struct driver *d, enum origin_id origin, const struct command_
             note_error(d, &out);
     }
     outcome_buf_release(&out);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void apply_op(struct driver *d, enum origin_id origin, enum command_op op, const int64_t *nums, uint8_t n_nums)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     command_add(&b, op, 0, nums, n_nums, NULL, 0);
     apply(d, origin, &b, 1, REQUEST_MS);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
-static void read_directly(struct store *s, const struct command_buf *command)
+static void read_directly(struct store *s, const struct buf *command)
 {
     struct outcome_buf out = {0};
     size_t used;
@@ -109,25 +108,25 @@ static void read_directly(struct store *s, const struct command_buf *command)
 static void run_timers(struct driver *d, uint64_t after_ms)
 {
     for (int round = 0; round < TIMER_ROUNDS; round++, after_ms = 0) {
-        struct command_buf due = {0};
+        struct buf due = {0};
         uint32_t n = store_due(d->store, store_clock_ms(d->store) + after_ms, TIMERS_MAX, &due);
         if (n > 0 || after_ms > 0)
             apply(d, LEADER, &due, n, after_ms);
-        command_buf_release(&due);
+        buf_release(&due);
     }
 }
 
 static void run_exec(struct driver *d)
 {
     struct bytes commands[DRIVER_QUEUED_MAX];
-    struct command_buf b = {0};
+    struct buf b = {0};
     for (size_t i = 0, at = 0; i < d->n_queued; at += commands[i++].len)
         commands[i] = bytes_at(d->queued.base + at, command_span(d->queued.base + at, d->queued.len - at));
     if (d->n_queued > 0) {
         command_add(&b, OP_EXEC, 0, &(int64_t){d->n_queued}, 1, commands, d->n_queued);
         apply(d, NODE, &b, 1, REQUEST_MS);
     }
-    command_buf_release(&b);
+    buf_release(&b);
     d->queued.len = d->n_queued = 0;
     d->is_in_multi = false;
 }
@@ -237,6 +236,6 @@ void driver_run(struct driver *d, struct bytes requests)
 
 void driver_release(struct driver *d)
 {
-    command_buf_release(&d->queued);
-    command_buf_release(&d->encoded);
+    buf_release(&d->queued);
+    buf_release(&d->encoded);
 }

@@ -26,10 +26,10 @@ struct driver {
     int64_t session, token, waiter;
     bool is_in_multi;
     uint32_t n_queued;
-    struct command_buf queued;
+    struct buf queued;
 
     /* The last request, apart from the driver's own. */
-    struct command_buf encoded;     /* Empty: it was not encoded. */
+    struct buf encoded;             /* Empty: it was not encoded. */
     char error[ENCODING_ERROR_MAX]; /* The error of the encoder or the store, or "". */
 };
 

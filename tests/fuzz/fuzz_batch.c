@@ -34,7 +34,7 @@ static int64_t some_number(struct fuzz_input *in)
     return how < 230 ? (int8_t)how : (int64_t)fuzz_take(in, 8);
 }
 
-static void some_command(struct fuzz_input *in, struct command_buf *b)
+static void some_command(struct fuzz_input *in, struct buf *b)
 {
     struct bytes args[6];
     uint8_t *copies[6];
@@ -57,7 +57,7 @@ static void some_command(struct fuzz_input *in, struct command_buf *b)
         free(copies[i]);
 }
 
-static uint32_t some_batch(struct fuzz_input *in, struct command_buf *b, uint64_t *clock_ms)
+static uint32_t some_batch(struct fuzz_input *in, struct buf *b, uint64_t *clock_ms)
 {
     uint8_t how = (uint8_t)fuzz_take(in, 1);
     uint32_t n = 1 + (uint32_t)fuzz_take(in, 1) % COMMANDS_MAX;
@@ -143,7 +143,7 @@ static void run(struct fuzz_input *in, struct store *a, struct store *b)
     uint64_t clock_ms = 0;
     bool going = true;
     for (int i = 0; i < BATCHES_MAX && in->left > 0 && going; i++) {
-        struct command_buf buf = {0};
+        struct buf buf = {0};
         uint32_t n = some_batch(in, &buf, &clock_ms);
         if (in->left > 0 && in->at[0] == 0xff && fuzz_take(in, 1) == 0xff) { /* Damage it. */
             size_t at = fuzz_take(in, 2) % buf.len;
@@ -151,7 +151,7 @@ static void run(struct fuzz_input *in, struct store *a, struct store *b)
             n = 0;
         }
         going = apply_to_both(a, b, buf.base, buf.len, n) && fits_level(b);
-        command_buf_release(&buf);
+        buf_release(&buf);
         if (going)
             fuzz_must(store_flush_now(b) == 0, "a flush succeeds");
     }

@@ -75,14 +75,14 @@ int __wrap_client_read_many(struct client *c, size_t n, const struct client_requ
 static void check_body(const char *body, size_t len)
 {
     struct resp_value *v = NULL;
-    struct resp_buf again = {0};
+    struct buf again = {0};
     size_t used = 0, mark = len > 0 && body[0] == '!';
     fuzz_must(resp_value_parse(body + mark, len - mark, &used, &v) == RESP_VALUE_DONE && mark + used == len,
               "a body is one value");
     fuzz_must(mark == 0 || (v->type == RESP_ARRAY && v->n == 2), "a failure has a message and a code");
     body_value(&again, v);
-    fuzz_must(bytes_equal(bytes_at(again.base, again.len), bytes_at(body + mark, used)), "a body has only Lua's types");
-    resp_buf_release(&again);
+    fuzz_must(bytes_equal(bytes_at(again.text, again.len), bytes_at(body + mark, used)), "a body has only Lua's types");
+    buf_release(&again);
     resp_value_free(v);
 }
 

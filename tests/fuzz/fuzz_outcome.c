@@ -22,15 +22,15 @@ static size_t walk(const uint8_t *at, size_t len)
 
 static void reply(const uint8_t *outcome, size_t span, int proto)
 {
-    struct resp_buf b = {0};
+    struct buf b = {0};
     struct resp_value *v = NULL;
     size_t used = 0;
     reply_outcome(&b, proto, outcome, span);
     fuzz_must(!b.failed && b.len > 0, "an outcome becomes a reply");
-    enum resp_value_status status = resp_value_parse(b.base, b.len, &used, &v);
+    enum resp_value_status status = resp_value_parse(b.text, b.len, &used, &v);
     fuzz_must(status == RESP_VALUE_DONE && used == b.len, "the reply to an outcome is one whole value");
     resp_value_free(v);
-    resp_buf_release(&b);
+    buf_release(&b);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)

@@ -8,13 +8,13 @@
 static inline void fuzz_reply_check(const struct outcome_buf *out)
 {
     for (int proto = 2; proto <= 3; proto++) {
-        struct resp_buf reply = {0};
+        struct buf reply = {0};
         struct resp_value *v = NULL;
         size_t used = 0;
         reply_outcome(&reply, proto, out->base, out->len);
-        fuzz_must(resp_value_parse(reply.base, reply.len, &used, &v) == RESP_VALUE_DONE && used == reply.len,
+        fuzz_must(resp_value_parse(reply.text, reply.len, &used, &v) == RESP_VALUE_DONE && used == reply.len,
                   "a reply is one whole value");
         resp_value_free(v);
-        resp_buf_release(&reply);
+        buf_release(&reply);
     }
 }

@@ -17,7 +17,7 @@ static const struct resp_limits limits[] = {
 
 /* What a stream said, as text. */
 struct account {
-    struct resp_buf text;
+    struct buf text;
     enum resp_parse end;
 };
 
@@ -72,9 +72,9 @@ static void compare(const struct account *want, struct account *got)
 {
     fuzz_must(want->end == got->end, "a cut stream ends like the whole one");
     fuzz_must(want->text.len == got->text.len &&
-                  (got->text.len == 0 || memcmp(want->text.base, got->text.base, got->text.len) == 0),
+                  (got->text.len == 0 || memcmp(want->text.text, got->text.text, got->text.len) == 0),
               "a cut stream has the requests of the whole one");
-    resp_buf_release(&got->text);
+    buf_release(&got->text);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
@@ -92,6 +92,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     }
     struct account cut_often = read_stream(l, bytes, len, 1, len / 2000 + 1);
     compare(&whole, &cut_often);
-    resp_buf_release(&whole.text);
+    buf_release(&whole.text);
     return 0;
 }

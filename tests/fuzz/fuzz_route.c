@@ -226,7 +226,7 @@ static void log_nothing(void *ctx, int level, const char *text)
 static void ask(bool write, uint8_t op)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
-    struct command_buf *b = write ? requests_write_buf(&requests) : requests_read_buf(&requests);
+    struct buf *b = write ? requests_write_buf(&requests) : requests_read_buf(&requests);
     long at = command_add(b, write ? (op % 2 == 0 ? OP_SET : OP_DEL) : OP_GET, 0, NULL, 0, args, write ? 2 : 1);
     fuzz_must(at >= 0, "memory suffices");
     int rc =
@@ -244,7 +244,7 @@ static size_t some_head(struct fuzz_input *in, uint8_t *buf, int n)
     return (size_t)n * 8;
 }
 
-static size_t some_commands(struct fuzz_input *in, struct command_buf *b)
+static size_t some_commands(struct fuzz_input *in, struct buf *b)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
     size_t n = fuzz_take(in, 1) % 5;
@@ -255,19 +255,19 @@ static size_t some_commands(struct fuzz_input *in, struct command_buf *b)
 
 static void forward_some(struct fuzz_input *in)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     batch_begin(&b, fuzz_take(in, 1) % 4, fuzz_take(in, 1), fuzz_take(in, 1) % 4);
     size_t n = some_commands(in, &b);
     batch_set_count(b.base, (uint32_t)(n + (fuzz_take(in, 1) == 255)));
     uint8_t *copy = fuzz_copy(b.base, b.len);
     route_message(&requests, 2, PEER_FORWARD, copy, b.len);
     free(copy);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void ask_reads(struct fuzz_input *in)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     uint8_t head[16];
     some_head(in, head, 2);
     size_t n = some_commands(in, &b);
@@ -280,7 +280,7 @@ static void ask_reads(struct fuzz_input *in)
         memcpy(frame + 16, b.base, b.len);
     route_message(&requests, 2, PEER_READS, frame, 16 + b.len);
     free(frame);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void answer_some(struct fuzz_input *in, uint8_t kind)

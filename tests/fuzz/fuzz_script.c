@@ -15,7 +15,7 @@ static unsigned level;
 static void apply(struct store *s, uint64_t index, enum command_op op, const int64_t *nums, uint8_t n_nums,
                   const struct bytes *args, uint32_t n_args, struct outcome_buf *out)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     batch_begin(&b, 1, 1, index);
     fuzz_must(command_add(&b, op, 0, nums, n_nums, args, n_args) >= 0, "it can be encoded");
     batch_set_count(b.base, 1);
@@ -24,7 +24,7 @@ static void apply(struct store *s, uint64_t index, enum command_op op, const int
     batch_set_value_max(b.base, 4096);
     batch_stamp(b.base, 1000 * index);
     fuzz_store_apply(s, &b, out);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 /* A few keys to find, one of them about to end. */

@@ -17,7 +17,7 @@ static struct original {
 
 static void apply_set(struct store *s, int i)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     char key[16], value[256];
     int64_t expiry[2] = {1000000 + i, 5};
@@ -30,7 +30,7 @@ static void apply_set(struct store *s, int i)
     batch_stamp(b.base, 1000);
     fuzz_store_apply(s, &b, &out);
     outcome_buf_release(&out);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 /* At the first level there are only strings, because the corpus has offsets into that file. */
@@ -90,7 +90,7 @@ static void install(const struct original *o)
 {
     static const struct bytes all = {(const uint8_t *)"*", 1};
     struct store *s = fuzz_store_open(1, NULL);
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     size_t used;
     int rc = store_install(s);
@@ -103,7 +103,7 @@ static void install(const struct original *o)
     fuzz_outcomes_check(&out, 1);
     fuzz_must(store_keys(s) == o->n_keys && store_hash(s) == o->info.hash, "and is the state that was sent");
     outcome_buf_release(&out);
-    command_buf_release(&b);
+    buf_release(&b);
     store_abandon(s);
 }
 

@@ -33,7 +33,7 @@ static inline struct store *fuzz_store_open_twin(const struct script_host *host)
 }
 
 /* Applies a valid batch as the next entry. */
-static inline void fuzz_store_apply(struct store *s, const struct command_buf *batch, struct outcome_buf *out)
+static inline void fuzz_store_apply(struct store *s, const struct buf *batch, struct outcome_buf *out)
 {
     enum store_applied became;
     int rc = store_apply(s, store_applied(s) + 1, 1, batch->base, batch->len, out, &became);
@@ -51,7 +51,7 @@ static inline unsigned fuzz_level(uint64_t n)
 /* Applies an empty entry, which raises the feature level if it is lower. */
 static inline void fuzz_store_raise(struct store *s, unsigned level)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     batch_begin(&b, 0, 0, 0);
     if (level > LEVEL_FIRST)
@@ -60,7 +60,7 @@ static inline void fuzz_store_raise(struct store *s, unsigned level)
         batch_set_identity(b.base, 7);
     fuzz_store_apply(s, &b, &out);
     outcome_buf_release(&out);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 /* What is on disk after a flush adds up, row by row, to what was counted on the way. */

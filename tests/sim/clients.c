@@ -203,7 +203,7 @@ static int ask(struct client *c, struct op *op)
     enum queue queue = op->is_write ? QUEUE_WRITES : QUEUE_READS;
     if (c->unanswered > 0)
         queue = c->queue;
-    struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(q) : requests_read_buf(q);
+    struct buf *buf = queue == QUEUE_WRITES ? requests_write_buf(q) : requests_read_buf(q);
     words_node = c->node;
     long at = op->work->encode(op, buf);
     c->unanswered++;
@@ -605,7 +605,7 @@ struct bytes padded(uint64_t number)
     return bytes_at(text, len + more);
 }
 
-static struct outcome read_state(int node, struct command_buf *buf)
+static struct outcome read_state(int node, struct buf *buf)
 {
     struct outcome o;
     size_t used;
@@ -613,13 +613,13 @@ static struct outcome read_state(int node, struct command_buf *buf)
     if (store_read(nodes[node].cluster.store, buf->base, buf->len, 0, &state_out, &used) != 0 ||
         outcome_next(state_out.base, state_out.len, &o) == 0)
         fail("n%d cannot read its state", node + 1);
-    command_buf_release(buf);
+    buf_release(buf);
     return o;
 }
 
 struct outcome state_answer(int node, enum command_op op, const char *key)
 {
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     struct bytes arg = text_of(key);
     words_add(&buf, op, 0, NULL, 0, &arg, 1);
     return read_state(node, &buf);
@@ -627,7 +627,7 @@ struct outcome state_answer(int node, enum command_op op, const char *key)
 
 struct outcome state_words(int node, size_t n, const char *const *words)
 {
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     words_encode(&buf, n, words);
     return read_state(node, &buf);
 }

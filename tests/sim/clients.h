@@ -39,7 +39,7 @@ struct workload {
     /* Say what to ask next: kind, key, ..., is_write. */
     void (*choose)(struct op *op);
     /* Put it into buf; what command_add() returns. */
-    long (*encode)(const struct op *op, struct command_buf *buf);
+    long (*encode)(const struct op *op, struct buf *buf);
     /* It was answered with this outcome, which has a first value at least. */
     void (*answered)(struct op *op, const uint8_t *outcome, size_t len);
     void (*ended)(struct op *op, enum op_end how);

@@ -52,7 +52,7 @@ void words_prepare(struct encoding *e, const struct command_row **ret_row, size_
         fail("a request is refused by its node: %s", e->error);
 }
 
-long words_encode(struct command_buf *buf, size_t n, const char *const *words)
+long words_encode(struct buf *buf, size_t n, const char *const *words)
 {
     struct encoding e;
     const struct command_row *row;
@@ -60,7 +60,7 @@ long words_encode(struct command_buf *buf, size_t n, const char *const *words)
     return encoding_add(&e, buf);
 }
 
-long words_add(struct command_buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
+long words_add(struct buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                const struct bytes *args, uint32_t n_args)
 {
     long at = command_add(buf, op, flags, nums, n_nums, args, n_args);

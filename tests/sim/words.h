@@ -10,9 +10,9 @@ extern int words_node; /* Requests carry the wall clock of this node. */
 /* Fails where the table refuses. e points into words. */
 void words_prepare(struct encoding *e, const struct command_row **ret_row, size_t n, const char *const *words);
 /* What command_add() returns. */
-long words_encode(struct command_buf *buf, size_t n, const char *const *words);
+long words_encode(struct buf *buf, size_t n, const char *const *words);
 /* The same of a command of the log. Both are about the keys of this run's database. */
-long words_add(struct command_buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
+long words_add(struct buf *buf, enum command_op op, uint32_t flags, const int64_t *nums, uint8_t n_nums,
                const struct bytes *args, uint32_t n_args);
 #define WORDS(...)                                                                                                     \
     sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *), (const char *[])                                           \

@@ -32,7 +32,7 @@ struct pending {
 struct queue {
     struct pending *first, **last;
     size_t n;
-    struct command_buf gather;
+    struct buf gather;
 };
 
 struct node {
@@ -88,7 +88,7 @@ static void pending_free(struct pending *p)
 static void apply(struct node *n, uint64_t origin, const uint8_t *commands, size_t len, uint32_t count,
                   struct outcome_buf *out)
 {
-    struct command_buf batch = {0};
+    struct buf batch = {0};
     enum store_applied applied;
     batch_begin(&batch, origin, 1, origin != 0 ? ++n->seq : 0);
     batch_set_level(batch.base, LEVEL_NEWEST);
@@ -103,22 +103,22 @@ static void apply(struct node *n, uint64_t origin, const uint8_t *commands, size
     int rc = store_apply(n->store, ++n->index, 1, batch.base, batch.len, out, &applied);
     listeners_end(&n->listeners);
     assert(rc == 0 && applied == STORE_APPLIED);
-    command_buf_release(&batch);
+    buf_release(&batch);
 }
 
 /* What a leader does in time: name what is due. */
 static void expire(struct node *n)
 {
     while (store_next_due_ms(n->store) <= n->clock_ms) {
-        struct command_buf due = {0};
+        struct buf due = {0};
         struct outcome_buf out = {0};
         uint32_t count = store_due(n->store, n->clock_ms, 1000, &due);
         if (count == 0) {
-            command_buf_release(&due);
+            buf_release(&due);
             return;
         }
         apply(n, 0, due.base, due.len, count, &out);
-        command_buf_release(&due);
+        buf_release(&due);
         outcome_buf_release(&out);
     }
 }
@@ -181,7 +181,7 @@ static void on_event(void *ctx, const struct store_event *event)
 static void leave(void *ctx, struct bytes name, uint64_t session, uint64_t token)
 {
     struct node *n = ctx;
-    struct command_buf command = {0};
+    struct buf command = {0};
     struct outcome_buf out = {0};
     const int64_t nums[] = {(int64_t)session, (int64_t)token};
     if (name.len == 0)
@@ -189,19 +189,19 @@ static void leave(void *ctx, struct bytes name, uint64_t session, uint64_t token
     else
         command_add(&command, OP_LOCK_LEAVE, 0, nums, 2, &name, 1);
     apply(n, 0, command.base, command.len, 1, &out);
-    command_buf_release(&command);
+    buf_release(&command);
     outcome_buf_release(&out);
 }
 
 static void leave_as_stray(void *ctx, struct bytes name, uint64_t session, uint64_t token, uint64_t version)
 {
     struct node *n = ctx;
-    struct command_buf command = {0};
+    struct buf command = {0};
     struct outcome_buf out = {0};
     const int64_t nums[] = {(int64_t)session, (int64_t)token, (int64_t)version};
     command_add(&command, OP_ONCE_LEAVE, 0, nums, 3, &name, 1);
     apply(n, 0, command.base, command.len, 1, &out);
-    command_buf_release(&command);
+    buf_release(&command);
     outcome_buf_release(&out);
 }
 
@@ -227,14 +227,14 @@ size_t requests_n_waiting(const struct requests *q)
 
 /* ---- requests.h ---- */
 
-struct command_buf *requests_write_buf(struct requests *q)
+struct buf *requests_write_buf(struct requests *q)
 {
     struct node *n = node_of(q);
     n->writes.gather.failed = 0; /* As in requests.c: the next command may find memory. */
     return &n->writes.gather;
 }
 
-struct command_buf *requests_read_buf(struct requests *q)
+struct buf *requests_read_buf(struct requests *q)
 {
     struct node *n = node_of(q);
     n->reads.gather.failed = 0;
@@ -392,8 +392,8 @@ void localnode_close(struct node *n)
         localnode_fail(n, false, REQUEST_STOPPING);
     lock_waiters_release(&n->lock_waiters);
     listeners_release(&n->listeners);
-    command_buf_release(&n->writes.gather);
-    command_buf_release(&n->reads.gather);
+    buf_release(&n->writes.gather);
+    buf_release(&n->reads.gather);
     assert(store_check_invariants(n->store) == NULL);
     store_abandon(n->store);
     uv_close((uv_handle_t *)&n->work, on_closed);

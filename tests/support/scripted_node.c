@@ -15,7 +15,7 @@
 
 struct fake_conn {
     int fd;
-    struct resp_buf in;
+    struct buf in;
     struct resp_parser parser;
 };
 
@@ -24,7 +24,7 @@ static const struct resp_limits fake_limits = {64 << 10, 1 << 20, 64 << 20, 128 
 static void conn_close(struct fake *f, struct fake_conn *conn)
 {
     close(conn->fd);
-    resp_buf_release(&conn->in);
+    buf_release(&conn->in);
     resp_parser_release(&conn->parser);
     conn->fd = -1;
     f->n_closed++;
@@ -52,7 +52,7 @@ static void note_seen(struct fake *f, const struct resp_parser *p)
                                 i + 1 < p->n_args ? " " : "|");
 }
 
-static const char *next_line(struct fake *f, const struct resp_parser *p, struct resp_buf *out)
+static const char *next_line(struct fake *f, const struct resp_parser *p, struct buf *out)
 {
     note_seen(f, p);
     f->n_seen++;
@@ -70,7 +70,7 @@ static const char *next_line(struct fake *f, const struct resp_parser *p, struct
 }
 
 /* The answer into out; CUT and SILENT are given back. */
-static const char *answer(struct fake *f, const struct resp_parser *p, struct resp_buf *out)
+static const char *answer(struct fake *f, const struct resp_parser *p, struct buf *out)
 {
     const char *line = "";
     if (arg_is(&p->args[0], "INFO") && (strcmp(f->info, CUT) == 0 || strcmp(f->info, GARBAGE) == 0))
@@ -84,14 +84,14 @@ static const char *answer(struct fake *f, const struct resp_parser *p, struct re
     else
         line = next_line(f, p, out);
     if (strcmp(line, CUT) != 0 && strcmp(line, SILENT) != 0)
-        resp_raw(out, line, strlen(line));
+        buf_append(out, line, strlen(line));
     return line;
 }
 
-static void send_all(int fd, const struct resp_buf *out)
+static void send_all(int fd, const struct buf *out)
 {
     for (size_t sent = 0; sent < out->len;) {
-        ssize_t n = send(fd, out->base + sent, out->len - sent, MSG_NOSIGNAL);
+        ssize_t n = send(fd, out->text + sent, out->len - sent, MSG_NOSIGNAL);
         if (n <= 0)
             return;
         sent += (size_t)n;
@@ -102,14 +102,14 @@ static void send_all(int fd, const struct resp_buf *out)
 static void conn_serve(struct fake *f, struct fake_conn *conn)
 {
     size_t used = 0;
-    while (conn->fd >= 0 && resp_parse(&conn->parser, conn->in.base, conn->in.len, &used) == RESP_REQUEST) {
-        struct resp_buf out = {0};
+    while (conn->fd >= 0 && resp_parse(&conn->parser, conn->in.text, conn->in.len, &used) == RESP_REQUEST) {
+        struct buf out = {0};
         const char *line = answer(f, &conn->parser, &out);
         bool seen = f->n_seen > 0;
-        memmove(conn->in.base, conn->in.base + used, conn->in.len - used);
+        memmove(conn->in.text, conn->in.text + used, conn->in.len - used);
         conn->in.len -= used;
         send_all(conn->fd, &out);
-        resp_buf_release(&out);
+        buf_release(&out);
         if (strcmp(line, CUT) == 0 || (f->close_idle && seen)) {
             f->close_idle = false;
             conn_close(f, conn);
@@ -119,8 +119,8 @@ static void conn_serve(struct fake *f, struct fake_conn *conn)
 
 static void conn_read(struct fake *f, struct fake_conn *conn)
 {
-    resp_reserve(&conn->in, 1 << 20);
-    ssize_t n = recv(conn->fd, conn->in.base + conn->in.len, conn->in.cap - conn->in.len, 0);
+    buf_reserve(&conn->in, 1 << 20);
+    ssize_t n = recv(conn->fd, conn->in.text + conn->in.len, conn->in.cap - conn->in.len, 0);
     pthread_mutex_lock(&f->mutex);
     if (n > 0)
         conn->in.len += (size_t)n;

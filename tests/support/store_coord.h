@@ -143,9 +143,9 @@ static inline const char *coord_text(struct coord *f)
 }
 
 /* Apply a batch of n commands at the clock. */
-static inline void coord_apply(struct coord *f, const struct command_buf *commands, uint32_t n)
+static inline void coord_apply(struct coord *f, const struct buf *commands, uint32_t n)
 {
-    struct command_buf batch = {0};
+    struct buf batch = {0};
     enum store_applied applied;
     batch_begin(&batch, 0, 0, 0);
     batch.base = realloc(batch.base, batch.len + commands->len);
@@ -156,19 +156,19 @@ static inline void coord_apply(struct coord *f, const struct command_buf *comman
     f->out.len = 0;
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, batch.base, batch.len, &f->out, &applied),
                      0);
-    command_buf_release(&batch);
+    buf_release(&batch);
 }
 
 static inline void coord_raise_level(struct coord *f, unsigned level)
 {
-    struct command_buf batch = {0};
+    struct buf batch = {0};
     enum store_applied applied;
     batch_begin(&batch, 0, 0, 0);
     batch_set_level(batch.base, level);
     batch_stamp(batch.base, f->clock_ms);
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, batch.base, batch.len, &f->out, &applied),
                      0);
-    command_buf_release(&batch);
+    buf_release(&batch);
 }
 
 /* An encoded command; args end with NULL. */
@@ -181,29 +181,29 @@ struct coord_command {
     uint32_t n_args;
 };
 
-static inline void coord_encode(struct command_buf *b, const struct coord_command *c)
+static inline void coord_encode(struct buf *b, const struct coord_command *c)
 {
     assert_true(command_add(b, c->op, c->flags, c->nums, c->n_nums, c->args, c->n_args) >= 0);
 }
 
 static inline const char *coord_run(struct coord *f, const struct coord_command *c)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     coord_encode(&b, c);
     coord_apply(f, &b, 1);
-    command_buf_release(&b);
+    buf_release(&b);
     return coord_text(f);
 }
 
 static inline const char *coord_read(struct coord *f, const struct coord_command *c)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     size_t used;
     coord_encode(&b, c);
     f->out.len = 0;
     assert_int_equal(store_read(f->store, b.base, b.len, f->clock_ms, &f->out, &used), 0);
     assert_int_equal(used, b.len);
-    command_buf_release(&b);
+    buf_release(&b);
     return coord_text(f);
 }
 
@@ -226,14 +226,14 @@ static inline int coord_setup(void **state)
 static inline void coord_expire(struct coord *f)
 {
     for (int idle = 0; idle < 2 && store_next_due_ms(f->store) <= f->clock_ms;) {
-        struct command_buf due = {0};
+        struct buf due = {0};
         uint32_t n = store_due(f->store, f->clock_ms, 1000, &due);
         if (n > 0)
             coord_apply(f, &due, n);
         else
             assert_int_equal(store_flush_now(f->store), 0);
         idle = n > 0 ? 0 : idle + 1;
-        command_buf_release(&due);
+        buf_release(&due);
     }
 }
 
@@ -266,12 +266,12 @@ static inline struct coord_command coord_incr(const char *key, int64_t delta)
 static inline const char *coord_once(struct coord *f, uint64_t id, int64_t serial, int64_t ack,
                                      const struct coord_command *nested)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     coord_encode(&b, nested);
     const struct coord_command c = {OP_ONCE, .n_nums = 3, .nums = {(int64_t)id, serial, ack}, .args = {{b.base, b.len}},
                                     .n_args = 1};
     coord_run(f, &c);
-    command_buf_release(&b);
+    buf_release(&b);
     return f->text;
 }
 

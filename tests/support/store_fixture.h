@@ -161,7 +161,7 @@ static inline void entry_key(struct chance *c, char key[32])
     snprintf(key, 32, "key-%u", (unsigned)chance_below(c, FIXTURE_KEYS));
 }
 
-static inline void entry_set(struct command_buf *b, struct chance *c, const char *key)
+static inline void entry_set(struct buf *b, struct chance *c, const char *key)
 {
     uint8_t value[3000];
     size_t len = chance_below(c, 12) == 0 ? chance_below(c, sizeof value) : chance_below(c, 60);
@@ -173,7 +173,7 @@ static inline void entry_set(struct command_buf *b, struct chance *c, const char
     command_add(b, OP_SET, expires ? CMD_EXPIRE : 0, nums, expires ? 2 : 0, args, 2);
 }
 
-static inline void entry_command(struct command_buf *b, struct chance *c)
+static inline void entry_command(struct buf *b, struct chance *c)
 {
     char key[32];
     int64_t one = 1, nums[2] = {(int64_t)chance_below(c, 90000), 1700000000000};
@@ -209,7 +209,7 @@ static inline void entry_command(struct command_buf *b, struct chance *c)
 }
 
 /* Entry `index` (from 1) of the log of this seed: the batch of an origin that never fails. */
-static inline void entry_make(struct command_buf *b, uint64_t seed, uint64_t index)
+static inline void entry_make(struct buf *b, uint64_t seed, uint64_t index)
 {
     struct chance c = {seed ^ (index * 0x2545f4914f6cdd1du)};
     uint32_t n = 1 + (uint32_t)chance_below(&c, 8);
@@ -225,7 +225,7 @@ static inline void entry_make(struct command_buf *b, uint64_t seed, uint64_t ind
 /* Apply entries applied + 1 .. last of the log of this seed. */
 static inline void entries_apply(struct store *s, uint64_t seed, uint64_t last)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     enum store_applied applied;
     while (store_applied(s) < last) {
@@ -235,7 +235,7 @@ static inline void entries_apply(struct store *s, uint64_t seed, uint64_t last)
         assert_int_equal(store_apply(s, index, 1, b.base, b.len, &out, &applied), 0);
         assert_int_equal(applied, STORE_APPLIED);
     }
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
 }
 

@@ -30,7 +30,7 @@ static inline const char *say(struct coord *f, unsigned database, const char *fo
     struct bytes words[WORDS_MAX];
     struct encoding e = {.who = "test", .level = LEVEL_NEWEST, .database = database};
     const struct command_row *row;
-    struct command_buf b = {0};
+    struct buf b = {0};
     char line[512], *rest = line;
     size_t n = 0;
     va_list args;
@@ -45,6 +45,6 @@ static inline const char *say(struct coord *f, unsigned database, const char *fo
     }
     assert_true(encoding_add(&e, &b) >= 0);
     coord_apply(f, &b, 1);
-    command_buf_release(&b);
+    buf_release(&b);
     return coord_text(f);
 }

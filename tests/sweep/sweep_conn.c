@@ -61,18 +61,18 @@ static struct request script[] = {
 
 #include "store/store.h"
 
-void __real_batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq);
+void __real_batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq);
 int __real_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                        struct outcome_buf *ret_outcomes, enum store_applied *ret);
 int __real_store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
                       size_t *ret_used);
-void __wrap_batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq);
+void __wrap_batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq);
 int __wrap_store_apply(struct store *s, uint64_t index, uint64_t term, const uint8_t *batch, size_t len,
                        struct outcome_buf *ret_outcomes, enum store_applied *ret);
 int __wrap_store_read(struct store *s, const uint8_t *command, size_t len, uint64_t now_ms, struct outcome_buf *ret,
                       size_t *ret_used);
 
-void __wrap_batch_begin(struct command_buf *b, uint64_t node, uint64_t start, uint64_t seq)
+void __wrap_batch_begin(struct buf *b, uint64_t node, uint64_t start, uint64_t seq)
 {
     failing_pause();
     __real_batch_begin(b, node, start, seq);

@@ -39,7 +39,7 @@ static void assert_honest(int rc, const char *words)
 
 static int apply(struct store *s, uint64_t i, struct outcome_buf *out)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     enum store_applied became = STORE_APPLIED;
     failing_pause();
     entry_make(&b, SEED, i);
@@ -47,20 +47,20 @@ static int apply(struct store *s, uint64_t i, struct outcome_buf *out)
     int rc = store_apply(s, i, 1, b.base, b.len, out, &became);
     if (rc == 0)
         assert_int_equal(became, STORE_APPLIED);
-    command_buf_release(&b);
+    buf_release(&b);
     return rc;
 }
 
 static int read_keys(struct store *s, struct outcome_buf *out)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     const struct bytes all = text("*");
     size_t used;
     failing_pause();
     command_add(&b, OP_KEYS, 0, NULL, 0, &all, 1);
     failing_resume();
     int rc = store_read(s, b.base, b.len, store_clock_ms(s), out, &used);
-    command_buf_release(&b);
+    buf_release(&b);
     return rc;
 }
 

@@ -104,7 +104,7 @@ static void add_word(struct bytes *args, size_t *n, const char *word)
     }
 }
 
-static void encode_command(struct command_buf *buf, const char *line)
+static void encode_command(struct buf *buf, const char *line)
 {
     static const struct config limits = {
         .max_key_bytes = 1 << 16, .max_value_bytes = 1 << 20, .max_request_bytes = 1 << 24, .max_args = 1 << 16};
@@ -123,9 +123,9 @@ static void encode_command(struct command_buf *buf, const char *line)
 }
 
 /* What EXEC sends on: each command encoded, as an argument of one. */
-static void encode_exec(struct command_buf *buf, const char *commands)
+static void encode_exec(struct buf *buf, const char *commands)
 {
-    struct command_buf parts = {0};
+    struct buf parts = {0};
     struct bytes args[WORDS_MAX];
     size_t ends[WORDS_MAX], at = 0;
     int64_t n = 0;
@@ -136,10 +136,10 @@ static void encode_exec(struct command_buf *buf, const char *commands)
     for (int64_t i = 0; i < n; at = ends[i++])
         args[i] = (struct bytes){.base = parts.base + at, .len = ends[i] - at};
     command_add(buf, OP_EXEC, 0, &n, 1, args, (uint32_t)n);
-    command_buf_release(&parts);
+    buf_release(&parts);
 }
 
-static void encode(struct command_buf *buf, const char *line)
+static void encode(struct buf *buf, const char *line)
 {
     if (strncmp(line, "EXEC ", 5) == 0)
         encode_exec(buf, line + 5);
@@ -151,7 +151,7 @@ static void encode(struct command_buf *buf, const char *line)
 
 static int apply(struct store *s, size_t i, struct outcome_buf *out)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     enum store_applied became = STORE_APPLIED;
     failing_pause();
     batch_begin(&b, 1, 1, i + 1);
@@ -162,19 +162,19 @@ static int apply(struct store *s, size_t i, struct outcome_buf *out)
     batch_stamp(b.base, (i + 1) * 20);
     failing_resume();
     int rc = store_apply(s, i + 1, 1, b.base, b.len, out, &became);
-    command_buf_release(&b);
+    buf_release(&b);
     return rc == 0 && out->failed ? STORE_ENOMEM : rc; /* Without its answer a node cannot go on either. */
 }
 
 static int ask(struct store *s, size_t i, struct outcome_buf *out)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     size_t used;
     failing_pause();
     encode(&b, reads[i]);
     failing_resume();
     int rc = store_read(s, b.base, b.len, store_clock_ms(s), out, &used);
-    command_buf_release(&b);
+    buf_release(&b);
     return rc == 0 && out->failed ? STORE_ENOMEM : rc;
 }
 

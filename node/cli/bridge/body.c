@@ -3,13 +3,13 @@
 
 #define RESP3 3
 
-static void body_parts(struct resp_buf *body, const struct resp_value *parts, int64_t n)
+static void body_parts(struct buf *body, const struct resp_value *parts, int64_t n)
 {
     for (int64_t i = 0; i < n; i++)
         body_value(body, &parts[i]);
 }
 
-void body_value(struct resp_buf *body, const struct resp_value *v)
+void body_value(struct buf *body, const struct resp_value *v)
 {
     switch (v->type) {
     case RESP_NIL:
@@ -44,9 +44,9 @@ void body_value(struct resp_buf *body, const struct resp_value *v)
     }
 }
 
-void body_failure(struct resp_buf *body, const char *message, const char *code)
+void body_failure(struct buf *body, const char *message, const char *code)
 {
-    resp_raw(body, "!", 1);
+    buf_append(body, "!", 1);
     resp_array(body, 2);
     resp_text(body, message);
     resp_text(body, code);

@@ -4,5 +4,5 @@
 #include "node/resp/value.h"
 
 /* Uses only the types that Lua distinguishes. An error inside an array becomes a string, as in the C module. */
-void body_value(struct resp_buf *body, const struct resp_value *v);
-void body_failure(struct resp_buf *body, const char *message, const char *code);
+void body_value(struct buf *body, const struct resp_value *v);
+void body_failure(struct buf *body, const char *message, const char *code);

@@ -25,7 +25,7 @@ struct handle {
     struct pipes *pipes;
     const struct host *host;
     struct command undo; /* argc 0: none. */
-    struct resp_buf undo_bytes;
+    struct buf undo_bytes;
     int64_t cleanup_until_ms;
     uint64_t n_lost_at_rest; /* Sessions that handle_rest() found expired. */
 };
@@ -101,12 +101,12 @@ static int open_client(struct handle *h, struct request pairs)
     return rc;
 }
 
-static void reply_no_memory(struct resp_buf *body, bool may_have_run)
+static void reply_no_memory(struct buf *body, bool may_have_run)
 {
     body_failure(body, "the bridge is out of memory", may_have_run ? "unknown" : "unavailable");
 }
 
-struct handle *handle_open(struct request settings, struct pipes *pipes, const struct host *host, struct resp_buf *body)
+struct handle *handle_open(struct request settings, struct pipes *pipes, const struct host *host, struct buf *body)
 {
     struct handle *h = malloc(sizeof *h);
     if (h != NULL)
@@ -135,7 +135,7 @@ void handle_close(struct handle *h)
         return;
     client_close(h->client);
     command_release(&h->undo);
-    resp_buf_release(&h->undo_bytes);
+    buf_release(&h->undo_bytes);
     free(h);
 }
 
@@ -164,13 +164,13 @@ static bool command_init(struct command *c, struct request request)
 void handle_on_interrupt(struct handle *h, struct request command)
 {
     command_release(&h->undo);
-    resp_buf_release(&h->undo_bytes);
+    buf_release(&h->undo_bytes);
     for (size_t i = 0; i < command.n; i++)
-        resp_raw(&h->undo_bytes, command.args[i].base, command.args[i].len);
+        buf_append(&h->undo_bytes, command.args[i].base, command.args[i].len);
     if (h->undo_bytes.failed || h->undo_bytes.len == 0 || !command_init(&h->undo, command))
         return;
     for (size_t i = 0, at = 0; i < command.n; at += command.args[i++].len)
-        h->undo.argv[i] = h->undo_bytes.base + at;
+        h->undo.argv[i] = h->undo_bytes.text + at;
 }
 
 void handle_set_cleanup(struct handle *h, bool on)
@@ -183,7 +183,7 @@ static struct interrupt interrupt_of(const struct handle *h, int64_t until_ms)
     return (struct interrupt){.pipes = h->pipes, .host = h->host, .client = h->client, .until_ms = until_ms};
 }
 
-static void reply_client_failure(const struct handle *h, int rc, bool is_write, struct resp_buf *body)
+static void reply_client_failure(const struct handle *h, int rc, bool is_write, struct buf *body)
 {
     const char *message = client_message(h->client);
     if (rc == CLIENT_ENOMEM)
@@ -202,7 +202,7 @@ static void send_undo(struct handle *h)
     resp_value_free(reply);
 }
 
-void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct request command, struct resp_buf *body)
+void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct request command, struct buf *body)
 {
     struct command c;
     struct resp_value *reply = NULL;
@@ -251,7 +251,7 @@ static int read_lengths(struct handle *h, struct request keys, struct resp_value
     return rc;
 }
 
-void handle_lengths(struct handle *h, struct request keys, struct resp_buf *body)
+void handle_lengths(struct handle *h, struct request keys, struct buf *body)
 {
     struct resp_value **replies = calloc(keys.n + 1, sizeof *replies);
     struct interrupt interrupt = interrupt_of(h, h->cleanup_until_ms);

@@ -11,14 +11,13 @@ struct handle;
 
 /* `settings` are pairs of a name and a value. Returns NULL, with a failure in `body`, or else appends nothing.
  * `pipes` and `host` are borrowed. */
-struct handle *handle_open(struct request settings, struct pipes *pipes, const struct host *host,
-                           struct resp_buf *body);
+struct handle *handle_open(struct request settings, struct pipes *pipes, const struct host *host, struct buf *body);
 /* Closes the session too. NULL is fine. */
 void handle_close(struct handle *h);
 struct client *handle_client(const struct handle *h);
 
-void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct request command, struct resp_buf *body);
-void handle_lengths(struct handle *h, struct request keys, struct resp_buf *body);
+void handle_call(struct handle *h, bool is_write, unsigned wait_ms, struct request command, struct buf *body);
+void handle_lengths(struct handle *h, struct request keys, struct buf *body);
 /* Sets the command that is sent if the next call is interrupted. */
 void handle_on_interrupt(struct handle *h, struct request command);
 /* While on, all calls together get one second. */

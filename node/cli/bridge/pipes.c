@@ -17,7 +17,7 @@ enum { READ_END, WRITE_END };
 struct pipes {
     int requests[2], replies[2]; /* -1: closed. */
     int exit_fd;
-    struct resp_buf in; /* The first `taken` bytes are requests that were returned. */
+    struct buf in; /* The first `taken` bytes are requests that were returned. */
     size_t taken;
     struct resp_parser parser;
 };
@@ -63,7 +63,7 @@ void pipes_close(struct pipes *p)
     close_end(&p->requests[READ_END]);
     close_end(&p->replies[WRITE_END]);
     resp_parser_release(&p->parser);
-    resp_buf_release(&p->in);
+    buf_release(&p->in);
     free(p);
 }
 
@@ -102,9 +102,9 @@ static enum pipes_input read_more(struct pipes *p, int timeout_ms)
     enum pipes_input input = wait_for(p, p->requests[READ_END], POLLIN, timeout_ms);
     if (input != PIPES_INPUT)
         return input;
-    if (!resp_reserve(&p->in, READ_BYTES))
+    if (!buf_reserve(&p->in, READ_BYTES))
         return PIPES_ENDED;
-    ssize_t len = read(p->requests[READ_END], p->in.base + p->in.len, p->in.cap - p->in.len);
+    ssize_t len = read(p->requests[READ_END], p->in.text + p->in.len, p->in.cap - p->in.len);
     if (len <= 0)
         return len < 0 && errno == EAGAIN ? PIPES_INPUT : PIPES_ENDED;
     p->in.len += (size_t)len;
@@ -124,7 +124,7 @@ enum pipes_input pipes_receive(struct pipes *p, int timeout_ms, struct request *
         p->taken = p->in.len = 0;
     for (;;) {
         size_t used = 0, len = p->in.len - p->taken;
-        enum resp_parse result = len > 0 ? resp_parse(&p->parser, p->in.base + p->taken, len, &used) : RESP_MORE;
+        enum resp_parse result = len > 0 ? resp_parse(&p->parser, p->in.text + p->taken, len, &used) : RESP_MORE;
         if (result != RESP_MORE) {
             p->taken += used;
             return take_request(p, result, ret) ? PIPES_INPUT : PIPES_ENDED;
@@ -135,10 +135,10 @@ enum pipes_input pipes_receive(struct pipes *p, int timeout_ms, struct request *
     }
 }
 
-bool pipes_parse(struct pipes *p, const struct resp_buf *whole, struct request *ret)
+bool pipes_parse(struct pipes *p, const struct buf *whole, struct request *ret)
 {
     size_t used = 0;
-    return whole->len > 0 && take_request(p, resp_parse(&p->parser, whole->base, whole->len, &used), ret);
+    return whole->len > 0 && take_request(p, resp_parse(&p->parser, whole->text, whole->len, &used), ret);
 }
 
 bool pipes_send(struct pipes *p, const void *bytes, size_t len)

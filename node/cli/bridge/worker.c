@@ -26,8 +26,8 @@ struct worker {
     const struct host *host;
     struct handle **handles; /* Indexed by the handle's number. NULL: the number is free. */
     size_t n_handles, handles_cap;
-    struct resp_buf parts; /* A large request, as far as it has arrived. */
-    struct resp_buf body, out;
+    struct buf parts; /* A large request, as far as it has arrived. */
+    struct buf body, out;
 };
 
 /* A request without its name, and without the handle's number if it has one. */
@@ -35,7 +35,7 @@ struct job {
     struct worker *worker;
     struct handle **handle; /* NULL if the request names none. */
     struct request rest;
-    struct resp_buf *body; /* Left empty, the result is nil. */
+    struct buf *body; /* Left empty, the result is nil. */
 };
 
 static struct request after(struct request request, size_t n)
@@ -145,15 +145,15 @@ static void run_sleep(struct job *job)
 
 static void run_part(struct job *job)
 {
-    struct resp_buf *parts = &job->worker->parts;
+    struct buf *parts = &job->worker->parts;
     struct bytes part = job->rest.args[0];
     bool fits = part.len <= PIPES_REQUEST_BYTES_MAX - parts->len;
     if (fits)
-        resp_raw(parts, part.base, part.len);
+        buf_append(parts, part.base, part.len);
     if (fits && !parts->failed)
         return;
     body_failure(job->body, "the request is too large for the bridge (limit: 256 MiB)", "too_large");
-    resp_buf_release(parts);
+    buf_release(parts);
 }
 
 static const struct request_type {
@@ -193,16 +193,16 @@ static const struct request_type *find_type(struct request request)
     return NULL;
 }
 
-static void recycle(struct resp_buf *buffer)
+static void recycle(struct buf *buffer)
 {
     if (buffer->cap > BUFFER_BYTES_KEPT)
-        resp_buf_release(buffer);
+        buf_release(buffer);
     buffer->len = 0;
 }
 
 static bool flush(struct worker *w)
 {
-    bool ok = !w->body.failed && !w->out.failed && pipes_send(w->pipes, w->out.base, w->out.len);
+    bool ok = !w->body.failed && !w->out.failed && pipes_send(w->pipes, w->out.text, w->out.len);
     recycle(&w->body);
     recycle(&w->out);
     return ok;
@@ -216,8 +216,8 @@ static bool send_reply(struct worker *w, struct handle *handle)
     if (w->body.len == 0)
         resp_nil(&w->body, RESP3);
     int len = snprintf(head, sizeof head, "%zu\n%" PRId64 "\n%s\n", w->body.len, channel_now_ms(), status);
-    resp_raw(&w->out, head, (size_t)len);
-    resp_raw(&w->out, w->body.base, w->body.len);
+    buf_append(&w->out, head, (size_t)len);
+    buf_append(&w->out, w->body.text, w->body.len);
     return flush(w);
 }
 
@@ -241,10 +241,10 @@ static bool run(struct worker *w, struct request request)
  * a NUL with the next line, hence the second newline. */
 static bool resync(struct worker *w, struct bytes marker)
 {
-    resp_buf_release(&w->parts);
-    resp_raw(&w->out, "\n\n", 2);
-    resp_raw(&w->out, marker.base, marker.len);
-    resp_raw(&w->out, "\n", 1);
+    buf_release(&w->parts);
+    buf_append(&w->out, "\n\n", 2);
+    buf_append(&w->out, marker.base, marker.len);
+    buf_append(&w->out, "\n", 1);
     return flush(w);
 }
 
@@ -254,10 +254,10 @@ static bool serve(struct worker *w, struct request request)
         return request.n == 2 && resync(w, request.args[1]);
     if (!is_named(request, "join"))
         return run(w, request);
-    struct resp_buf whole = w->parts;
-    w->parts = (struct resp_buf){0};
+    struct buf whole = w->parts;
+    w->parts = (struct buf){0};
     bool ok = pipes_parse(w->pipes, &whole, &request) && run(w, request);
-    resp_buf_release(&whole);
+    buf_release(&whole);
     return ok;
 }
 
@@ -292,7 +292,7 @@ void worker_run(struct pipes *pipes, const struct host *host)
     for (size_t i = 0; i < w.n_handles; i++)
         handle_close(w.handles[i]);
     free(w.handles);
-    resp_buf_release(&w.parts);
-    resp_buf_release(&w.body);
-    resp_buf_release(&w.out);
+    buf_release(&w.parts);
+    buf_release(&w.body);
+    buf_release(&w.out);
 }

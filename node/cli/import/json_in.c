@@ -15,7 +15,7 @@ struct reading {
     const struct source *source;
     struct sink *sink;
     size_t line; /* Where the document begins. */
-    struct resp_buf scratch;
+    struct buf scratch;
     struct json_items items;
     bool has_etcd; /* Some document was etcd's. */
 };
@@ -29,8 +29,8 @@ static bool refuse(const struct reading *r, const char *why)
 
 static bool from_hex(struct reading *r, const json_t *hex, struct bytes *ret)
 {
-    return json_is_string(hex) && resp_reserve(&r->scratch, json_string_length(hex) + 1) &&
-           json_items_decode_hex(hex, r->scratch.base, ret);
+    return json_is_string(hex) && buf_reserve(&r->scratch, json_string_length(hex) + 1) &&
+           json_items_decode_hex(hex, r->scratch.text, ret);
 }
 
 /* An absent string is empty. */
@@ -38,10 +38,10 @@ static bool from_base64(struct reading *r, const json_t *string, struct bytes *r
 {
     const char *text = string != NULL ? json_string_value(string) : "";
     size_t len = json_string_length(string), digits = strcspn(text, "="), padding = strspn(text + digits, "=");
-    int n = resp_reserve(&r->scratch, len + 1)
-                ? EVP_DecodeBlock((uint8_t *)r->scratch.base, (const uint8_t *)text, (int)len)
+    int n = buf_reserve(&r->scratch, len + 1)
+                ? EVP_DecodeBlock((uint8_t *)r->scratch.text, (const uint8_t *)text, (int)len)
                 : -1;
-    *ret = bytes_at(r->scratch.base, (size_t)n - padding);
+    *ret = bytes_at(r->scratch.text, (size_t)n - padding);
     return (n >= (int)padding && padding <= 2 && digits + padding == len) ||
            refuse(r, "a key or value of etcd or Consul is not valid base64");
 }
@@ -54,8 +54,8 @@ static bool spell(struct reading *r, const json_t *json, struct bytes *ret)
     bool is_short = json_is_real(json) && strtod(short_form, NULL) == json_real_value(json);
     size_t flags = JSON_ENCODE_ANY | JSON_COMPACT | JSON_REAL_PRECISION(is_short ? 15 : 17);
     size_t len = json_dumpb(json, NULL, 0, flags);
-    bool ok = len > 0 && resp_reserve(&r->scratch, len) && json_dumpb(json, r->scratch.base, len, flags) == len;
-    *ret = bytes_at(r->scratch.base, len);
+    bool ok = len > 0 && buf_reserve(&r->scratch, len) && json_dumpb(json, r->scratch.text, len, flags) == len;
+    *ret = bytes_at(r->scratch.text, len);
     return ok || refuse(r, "out of memory");
 }
 
@@ -105,7 +105,7 @@ static bool add_all(struct reading *r, json_t *value)
 
 static bool check_scores(const struct reading *r)
 {
-    const struct resp_buf *pieces = &r->sink->record.pieces;
+    const struct buf *pieces = &r->sink->record.pieces;
     struct bytes member, score;
     size_t at = 0;
     char why[300];
@@ -500,7 +500,7 @@ bool source_read_json(const struct source *source, struct bytes text, struct sin
         for (size_t end = at + used; at < end; at++)
             r.line += text.base[at] == '\n';
     }
-    resp_buf_release(&r.scratch);
+    buf_release(&r.scratch);
     json_items_release(&r.items);
     /* Empty input has no kind. It is usually from a command that has failed. */
     return used > 0 && (text.len == 0 || source_check_options(source, r.has_etcd ? SOURCE_ETCD : SOURCE_JSON, s->job));

@@ -52,13 +52,13 @@ static bool reserve_texts(struct json_items *r, json_t *line)
     for (void *it = json_object_iter(line); it != NULL; it = json_object_iter_next(line, it))
         len += NUMBER_INT_BYTES_MAX + json_string_length(hex_of(json_object_iter_value(it)));
     r->texts.len = 0;
-    return resp_reserve(&r->texts, len);
+    return buf_reserve(&r->texts, len);
 }
 
 /* False: the value does not have the JSON type of that field. */
 static bool text_of(struct json_items *r, enum field_type type, const json_t *value, struct bytes *ret)
 {
-    char *to = r->texts.base + r->texts.len;
+    char *to = r->texts.text + r->texts.len;
     const json_t *hex = hex_of(value);
     bool ok = true;
     *ret = bytes_at(to, 0);
@@ -144,6 +144,6 @@ bool json_items_read(struct json_items *r, json_t *line, struct job_item *ret, c
 
 void json_items_release(struct json_items *r)
 {
-    resp_buf_release(&r->texts);
+    buf_release(&r->texts);
     json_decref(r->ids);
 }

@@ -10,7 +10,7 @@ bool json_items_write(const struct job_item *item, FILE *file);
 
 /* Checks what the lines of one file must have in common. Zero-initialize it. */
 struct json_items {
-    struct resp_buf texts;
+    struct buf texts;
     enum item_kind head;
     size_t name_len; /* 0: there was no head yet. */
     uint8_t name[JOB_NAME_BYTES_MAX];

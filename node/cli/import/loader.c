@@ -224,7 +224,7 @@ static bool take_record(void *ctx, const struct record *r)
     l->n++;
     l->uses[r->database] = true;
     return (fwrite(head, sizeof head, 1, l->spool.file) == 1 &&
-            fwrite(r->pieces.base, r->pieces.len, 1, l->spool.file) == 1) ||
+            fwrite(r->pieces.text, r->pieces.len, 1, l->spool.file) == 1) ||
            draft_fail(l->job, &l->spool);
 }
 
@@ -232,8 +232,8 @@ static bool read_back(struct loader *l, struct record *r)
 {
     int64_t head[5];
     r->pieces.len = 0;
-    if (fread(head, sizeof head, 1, l->spool.file) != 1 || !resp_reserve(&r->pieces, (size_t)head[3]) ||
-        fread(r->pieces.base, (size_t)head[3], 1, l->spool.file) != 1)
+    if (fread(head, sizeof head, 1, l->spool.file) != 1 || !buf_reserve(&r->pieces, (size_t)head[3]) ||
+        fread(r->pieces.text, (size_t)head[3], 1, l->spool.file) != 1)
         return job_fail_errno(l->job, JOB_OUTPUT, l->spool.path);
     *r = (struct record){l->places[head[0]], (enum value_type)head[1], head[2], head[4], r->pieces};
     r->pieces.len = (size_t)head[3];
@@ -263,8 +263,8 @@ void loader_close(struct loader *l)
 {
     draft_close(&l->spool);
     loader_jobs_close(l);
-    resp_buf_release(&l->scripts);
-    resp_buf_release(&l->request);
+    buf_release(&l->scripts);
+    buf_release(&l->request);
     resp_value_free(l->reply);
 }
 

@@ -15,7 +15,7 @@ struct loader_jobs {
     enum item_kind head;
     int n_head_fields;
     int64_t n_parts;
-    struct resp_buf head_fields, part_fields, record; /* Pieces. */
+    struct buf head_fields, part_fields, record; /* Pieces. */
 };
 
 struct loader {
@@ -31,14 +31,14 @@ struct loader {
 
     struct sink *sink;
     struct draft spool;
-    struct resp_buf scripts; /* Pieces. */
+    struct buf scripts; /* Pieces. */
     bool uses[DATABASES];
     unsigned places[DATABASES]; /* Where the keys of each database are written. */
     int64_t key_max, value_max, args_max, bytes_max;
     enum { TREES_UNKNOWN, TREES_MISSING, TREES_SUPPORTED } tree_support; /* And of jobs: feature level 3. */
     char token[24];
-    struct resp_buf request; /* Pieces: */
-    int n_args;              /* so many. */
+    struct buf request; /* Pieces: */
+    int n_args;         /* so many. */
     struct resp_value *reply;
 };
 

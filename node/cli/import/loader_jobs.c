@@ -11,14 +11,14 @@
 
 /* ---- Reading the source ---- */
 
-static void add_int(struct resp_buf *pieces, int64_t n)
+static void add_int(struct buf *pieces, int64_t n)
 {
     char text[NUMBER_INT_BYTES_MAX];
     pieces_add(pieces, bytes_at(text, number_write_int(text, n)));
 }
 
 /* Replaces `ret` with the item's pairs of a field and a value. Returns the number of pairs. */
-static int encode_fields(const struct job_item *item, struct resp_buf *ret)
+static int encode_fields(const struct job_item *item, struct buf *ret)
 {
     int n = 0;
     ret->len = 0;
@@ -38,7 +38,7 @@ static int encode_fields(const struct job_item *item, struct resp_buf *ret)
 }
 
 /* --skip does not apply, because a queue without one of its jobs is not a copy. */
-static bool check_size(struct loader *l, const struct job_item *item, const struct resp_buf *fields, int n_fields)
+static bool check_size(struct loader *l, const struct job_item *item, const struct buf *fields, int n_fields)
 {
     const char *limit = NULL;
     for (size_t i = 0; i < ITEM_FIELDS; i++)
@@ -52,7 +52,7 @@ static bool check_size(struct loader *l, const struct job_item *item, const stru
                                      job_item_kind_name(item->kind), RECORD_SHOWN(item->text[FIELD_NAME]), limit);
 }
 
-static bool spool(struct loader *l, enum item_kind kind, const struct resp_buf *fields, int n_fields)
+static bool spool(struct loader *l, enum item_kind kind, const struct buf *fields, int n_fields)
 {
     struct loader_jobs *j = &l->jobs;
     struct draft *d = &j->spools[j->head];
@@ -62,12 +62,12 @@ static bool spool(struct loader *l, enum item_kind kind, const struct resp_buf *
     pieces_add(&j->record, bytes_of_text(job_item_kind_name(kind)));
     add_int(&j->record, j->n_parts);
     add_int(&j->record, n_fields);
-    resp_raw(&j->record, fields->base, fields->len);
+    buf_append(&j->record, fields->text, fields->len);
     if (j->record.failed || fields->failed)
         return job_fail(l->job, JOB_OUTPUT, "out of memory");
     const uint64_t head[] = {ITEM_FRAME_ARGS + 2 * (uint64_t)n_fields, j->record.len};
     j->n_records[j->head]++;
-    return (fwrite(head, sizeof head, 1, d->file) == 1 && fwrite(j->record.base, j->record.len, 1, d->file) == 1) ||
+    return (fwrite(head, sizeof head, 1, d->file) == 1 && fwrite(j->record.text, j->record.len, 1, d->file) == 1) ||
            draft_fail(l->job, d);
 }
 
@@ -146,11 +146,11 @@ static bool flush(struct loader *l)
 
 static bool write_next(struct loader *l, struct draft *d)
 {
-    struct resp_buf *record = &l->jobs.record;
+    struct buf *record = &l->jobs.record;
     uint64_t head[2];
     record->len = 0;
-    if (fread(head, sizeof head, 1, d->file) != 1 || !resp_reserve(record, head[1]) ||
-        fread(record->base, head[1], 1, d->file) != 1)
+    if (fread(head, sizeof head, 1, d->file) != 1 || !buf_reserve(record, head[1]) ||
+        fread(record->text, head[1], 1, d->file) != 1)
         return job_fail_errno(l->job, JOB_OUTPUT, d->path);
     record->len = head[1];
     if (!loader_has_room(l, (int)head[0], record->len) && !flush(l))
@@ -205,7 +205,7 @@ void loader_jobs_close(struct loader *l)
 {
     for (size_t i = 0; i < ITEM_HEADS; i++)
         draft_close(&l->jobs.spools[i]);
-    resp_buf_release(&l->jobs.head_fields);
-    resp_buf_release(&l->jobs.part_fields);
-    resp_buf_release(&l->jobs.record);
+    buf_release(&l->jobs.head_fields);
+    buf_release(&l->jobs.part_fields);
+    buf_release(&l->jobs.record);
 }

@@ -2,20 +2,20 @@
 #include "node/cli/import/record.h"
 #include "store/text/number.h"
 
-void pieces_add(struct resp_buf *pieces, struct bytes piece)
+void pieces_add(struct buf *pieces, struct bytes piece)
 {
-    resp_raw(pieces, &piece.len, sizeof piece.len);
+    buf_append(pieces, &piece.len, sizeof piece.len);
     if (piece.len > 0)
-        resp_raw(pieces, piece.base, piece.len);
+        buf_append(pieces, piece.base, piece.len);
 }
 
-bool pieces_next(const struct resp_buf *pieces, size_t *at, struct bytes *ret)
+bool pieces_next(const struct buf *pieces, size_t *at, struct bytes *ret)
 {
     *ret = bytes_of_text("");
     if (pieces->failed || *at >= pieces->len)
         return false;
-    memcpy(&ret->len, pieces->base + *at, sizeof ret->len);
-    ret->base = (const uint8_t *)pieces->base + *at + sizeof ret->len;
+    memcpy(&ret->len, pieces->text + *at, sizeof ret->len);
+    ret->base = (const uint8_t *)pieces->text + *at + sizeof ret->len;
     *at += sizeof ret->len + ret->len;
     return true;
 }

@@ -12,9 +12,9 @@
 struct record {
     unsigned database;
     enum value_type type;
-    int64_t ttl_ms;         /* 0: it stays. */
-    int64_t since_ms;       /* The channel_now_ms() from which the TTL counts; 0: from the write. */
-    struct resp_buf pieces; /* The key, then the parts and items that struct dump_calls describes. */
+    int64_t ttl_ms;    /* 0: it stays. */
+    int64_t since_ms;  /* The channel_now_ms() from which the TTL counts; 0: from the write. */
+    struct buf pieces; /* The key, then the parts and items that struct dump_calls describes. */
 };
 
 void record_begin(struct record *r, unsigned database, struct bytes key, enum value_type type, int64_t ttl_ms);
@@ -43,6 +43,6 @@ bool record_next_item(const struct record *r, size_t *at, enum stream_item *ret,
 size_t record_next_unit(const struct record *r, size_t *at);
 
 /* Pieces of bytes, one after another. Want of memory shows in pieces->failed. */
-void pieces_add(struct resp_buf *pieces, struct bytes piece);
+void pieces_add(struct buf *pieces, struct bytes piece);
 /* *at: 0 at first. */
-bool pieces_next(const struct resp_buf *pieces, size_t *at, struct bytes *ret);
+bool pieces_next(const struct buf *pieces, size_t *at, struct bytes *ret);

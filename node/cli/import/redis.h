@@ -65,7 +65,7 @@ struct redis_reader {
 };
 
 /* Reads the keys, which are pieces, and puts them into the sink. */
-bool redis_read_keys(struct redis_reader *r, const struct resp_buf *keys);
+bool redis_read_keys(struct redis_reader *r, const struct buf *keys);
 /* Checks that the last reply is [cursor, [...]], and copies the cursor. */
 #define REDIS_CURSOR_BYTES 32
 bool redis_take_cursor(struct dialog *d, char cursor[REDIS_CURSOR_BYTES]);

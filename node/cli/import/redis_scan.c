@@ -99,7 +99,7 @@ static void compare(struct scan *scan, const struct resp_value *before, const st
 /* ---- SCAN ---- */
 
 /* SCAN can return a key more than once. */
-static bool select_keys(struct scan *scan, const struct resp_value *page, struct resp_buf *ret)
+static bool select_keys(struct scan *scan, const struct resp_value *page, struct buf *ret)
 {
     struct sink *s = scan->reader.sink;
     unsigned database = scan->reader.database;
@@ -122,13 +122,13 @@ static bool select_keys(struct scan *scan, const struct resp_value *page, struct
 static bool read_page(struct scan *scan, char cursor[REDIS_CURSOR_BYTES])
 {
     struct dialog *d = scan->reader.dialog;
-    struct resp_buf keys = {0};
+    struct buf keys = {0};
     if (!dialog_ask(d, RESP_ARRAY, DIALOG_NO_ARG, "SCAN %s COUNT %d", cursor, SCAN_COUNT) ||
         !redis_take_cursor(d, cursor))
         return false;
     bool ok = (select_keys(scan, &d->reply->parts[1], &keys) || job_fail(d->job, JOB_OUTPUT, "out of memory")) &&
               redis_read_keys(&scan->reader, &keys);
-    resp_buf_release(&keys);
+    buf_release(&keys);
     return ok;
 }
 

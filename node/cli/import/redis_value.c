@@ -236,8 +236,8 @@ static enum outcome read_elements(struct redis_reader *r, struct bytes key, bool
 static void request_field_ttls(struct redis_reader *r, struct bytes key, size_t *at)
 {
     struct bytes fields[PAGE_ITEMS_MAX], value;
-    const struct resp_buf *pieces = &r->sink->record.pieces;
-    struct resp_buf *out = &r->dialog->out;
+    const struct buf *pieces = &r->sink->record.pieces;
+    struct buf *out = &r->dialog->out;
     char count[16];
     size_t n = 0;
     while (n < PAGE_ITEMS_MAX && pieces_next(pieces, at, &fields[n]) && pieces_next(pieces, at, &value))
@@ -254,7 +254,7 @@ static void request_field_ttls(struct redis_reader *r, struct bytes key, size_t 
 /* Holdfast has no TTLs on fields, and a copy without them would keep those fields forever. */
 static enum outcome check_field_ttls(struct redis_reader *r, struct bytes key)
 {
-    const struct resp_buf *pieces = &r->sink->record.pieces;
+    const struct buf *pieces = &r->sink->record.pieces;
     size_t at = 0;
     pieces_next(pieces, &at, &(struct bytes){0});
     while (r->has_field_ttls && !pieces->failed && at < pieces->len) {
@@ -351,8 +351,7 @@ static bool read_with_retries(struct redis_reader *r, struct bytes key)
 }
 
 /* Sorts the keys into strings and others. STRLEN also finds the strings that are too long for a reply. */
-static bool sort_keys(struct redis_reader *r, const struct resp_buf *keys, struct resp_buf *strings,
-                      struct resp_buf *others)
+static bool sort_keys(struct redis_reader *r, const struct buf *keys, struct buf *strings, struct buf *others)
 {
     struct bytes key;
     for (size_t at = 0; pieces_next(keys, &at, &key);)
@@ -368,7 +367,7 @@ static bool sort_keys(struct redis_reader *r, const struct resp_buf *keys, struc
 }
 
 /* A key that is no longer a string is added to `others`. */
-static bool read_strings(struct redis_reader *r, const struct resp_buf *strings, struct resp_buf *others)
+static bool read_strings(struct redis_reader *r, const struct buf *strings, struct buf *others)
 {
     struct bytes key;
     for (size_t at = 0; pieces_next(strings, &at, &key);)
@@ -383,16 +382,16 @@ static bool read_strings(struct redis_reader *r, const struct resp_buf *strings,
     return true;
 }
 
-bool redis_read_keys(struct redis_reader *r, const struct resp_buf *keys)
+bool redis_read_keys(struct redis_reader *r, const struct buf *keys)
 {
-    struct resp_buf strings = {0}, others = {0};
+    struct buf strings = {0}, others = {0};
     struct bytes key;
     bool ok = sort_keys(r, keys, &strings, &others) && read_strings(r, &strings, &others);
     for (size_t at = 0; ok && pieces_next(&others, &at, &key);)
         ok = read_with_retries(r, key);
     if (strings.failed || others.failed)
         ok = job_fail(r->sink->job, JOB_OUTPUT, "out of memory");
-    resp_buf_release(&strings);
-    resp_buf_release(&others);
+    buf_release(&strings);
+    buf_release(&others);
     return ok;
 }

@@ -75,7 +75,7 @@ bool sink_put_from_file(struct sink *s)
     const struct record *r = &s->record;
     struct bytes key = record_key(r);
     unsigned kind = 2 * (unsigned)r->type + (r->ttl_ms != 0);
-    enum key_set_result result = key_set_add(&s->seen, r->database, key, bytes_at(r->pieces.base, r->pieces.len), kind);
+    enum key_set_result result = key_set_add(&s->seen, r->database, key, bytes_at(r->pieces.text, r->pieces.len), kind);
     if (result == KEY_SET_NO_MEMORY)
         return job_fail(s->job, JOB_OUTPUT, "out of memory");
     if (result == KEY_SET_OTHER_CONTENT)
@@ -116,6 +116,6 @@ bool sink_end(struct sink *s)
 
 void sink_release(struct sink *s)
 {
-    resp_buf_release(&s->record.pieces);
+    buf_release(&s->record.pieces);
     key_set_release(&s->seen);
 }

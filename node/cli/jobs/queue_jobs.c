@@ -126,7 +126,7 @@ struct change {
 
 static enum ctl_exit collect_ids(const struct ctl *ctl, struct resp_value *jobs, int64_t n, void *context)
 {
-    struct resp_buf *ids = context;
+    struct buf *ids = context;
     for (int64_t i = 0; i < n; i++) {
         const struct resp_value *id = show_field(&jobs[i], "id");
         if (id == NULL || id->bytes == NULL)
@@ -158,7 +158,7 @@ static enum ctl_exit change_job(const struct ctl *ctl, const struct change *chan
     return status;
 }
 
-static enum ctl_exit change_all(const struct ctl *ctl, const struct change *change, const struct resp_buf *ids)
+static enum ctl_exit change_all(const struct ctl *ctl, const struct change *change, const struct buf *ids)
 {
     struct progress progress;
     struct bytes id;
@@ -190,7 +190,7 @@ static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *cha
     if (has_selection == (ctl->argc > 2))
         return ctl_say(CTL_USAGE, "give either job IDs or options that select jobs; see 'holdfast help queue %s'",
                        ctl->argv[0]);
-    struct resp_buf ids = {0};
+    struct buf ids = {0};
     enum ctl_exit status = CTL_OK;
     for (int i = 2; i < ctl->argc; i++)
         pieces_add(&ids, bytes_of_text(ctl->argv[i]));
@@ -198,7 +198,7 @@ static enum ctl_exit change_jobs(const struct ctl *ctl, const struct change *cha
         status = select_jobs(ctl, &(struct selection){change->states, true, collect_ids, &ids});
     if (status == CTL_OK)
         status = ids.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : change_all(ctl, change, &ids);
-    resp_buf_release(&ids);
+    buf_release(&ids);
     return status;
 }
 

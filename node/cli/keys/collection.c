@@ -86,6 +86,6 @@ enum ctl_exit collection_print(const struct ctl *ctl, const char *key)
         status = ctl_print_json(json_out_key(&r));
     else if (status == CTL_OK)
         print_lines(&r);
-    resp_buf_release(&r.pieces);
+    buf_release(&r.pieces);
     return status;
 }

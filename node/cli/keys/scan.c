@@ -46,8 +46,8 @@ enum ctl_exit scan_keys(const struct ctl *ctl, const char *pattern, scan_each ea
 /* ---- Deleting ---- */
 
 struct doomed {
-    struct resp_buf keys; /* Pieces. */
-    size_t at;            /* Those before have been deleted. */
+    struct buf keys; /* Pieces. */
+    size_t at;       /* Those before have been deleted. */
     int64_t n, deleted;
 };
 
@@ -62,14 +62,14 @@ static enum ctl_exit doom(const struct ctl *ctl, void *ctx, const struct resp_va
 static enum ctl_exit count(const struct ctl *ctl, struct doomed *d)
 {
     const char *prefix = option_text(ctl->options, "prefix"), *match = option_text(ctl->options, "match");
-    struct resp_buf pattern = {0};
+    struct buf pattern = {0};
     if (match != NULL)
         return match[0] == '\0' ? CTL_OK : scan_keys(ctl, match, doom, d);
     for (const char *c = prefix; *c != '\0'; c++)
-        resp_raw(&pattern, (const char[]){'\\', *c}, 2);
-    resp_raw(&pattern, "*", sizeof "*");
-    enum ctl_exit status = pattern.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : scan_keys(ctl, pattern.base, doom, d);
-    resp_buf_release(&pattern);
+        buf_append(&pattern, (const char[]){'\\', *c}, 2);
+    buf_append(&pattern, "*", sizeof "*");
+    enum ctl_exit status = pattern.failed ? ctl_failed(ctl, CLIENT_ENOMEM) : scan_keys(ctl, pattern.text, doom, d);
+    buf_release(&pattern);
     return status;
 }
 
@@ -134,6 +134,6 @@ enum ctl_exit scan_delete(const struct ctl *ctl)
     enum ctl_exit status = count(ctl, &d);
     if (status == CTL_OK)
         status = delete_counted(ctl, &d);
-    resp_buf_release(&d.keys);
+    buf_release(&d.keys);
     return status;
 }

@@ -30,7 +30,7 @@ bool dialog_next(struct dialog *d)
     d->reply = NULL;
     if (d->out.failed)
         return job_fail(d->job, JOB_OUTPUT, "out of memory");
-    int rc = d->out.len > 0 ? channel_send(&d->channel, d->out.base, d->out.len, deadline_ms) : 0;
+    int rc = d->out.len > 0 ? channel_send(&d->channel, d->out.text, d->out.len, deadline_ms) : 0;
     d->out.len = 0;
     if (rc == 0)
         rc = channel_receive(&d->channel, deadline_ms, &d->reply);
@@ -58,6 +58,6 @@ bool dialog_ask(struct dialog *d, enum resp_type type, struct bytes arg, const c
 void dialog_close(struct dialog *d)
 {
     channel_close(&d->channel);
-    resp_buf_release(&d->out);
+    buf_release(&d->out);
     resp_value_free(d->reply);
 }

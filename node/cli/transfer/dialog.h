@@ -9,7 +9,7 @@ struct dialog {
     enum job_fault fault; /* That its failures are. */
     unsigned timeout_ms;  /* For each reply. */
     struct channel channel;
-    struct resp_buf out;
+    struct buf out;
     struct resp_value *reply; /* The last. */
 };
 

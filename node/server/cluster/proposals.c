@@ -8,14 +8,14 @@
 
 /* ---- Deadlines: the leader names what is due; the state decides ---- */
 
-static void propose_own(struct cluster *c, struct command_buf *buf, uint32_t n)
+static void propose_own(struct cluster *c, struct buf *buf, uint32_t n)
 {
     assert(!buf->failed);
     batch_set_count(buf->base, n);
     struct blob *blob = blob_own(buf->base, buf->len);
     if (blob == NULL)
         return; /* Tried again at the next turn. */
-    *buf = (struct command_buf){0};
+    *buf = (struct buf){0};
     struct replica_status status;
     if (replica_propose(c->replica, &blob, 1) == 0) {
         replica_status(c->replica, &status);
@@ -37,14 +37,14 @@ void cluster_expire(struct cluster *c)
     bool due = store_next_due_ms(c->store) <= clock;
     if (!due && (!store_has_deadlines(c->store) || clock < store_clock_ms(c->store) + CLUSTER_TICK_MS))
         return;
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     batch_begin(&buf, 0, 0, 0);
     uint32_t n = due ? store_due(c->store, clock, CLUSTER_DUE_BATCH, &buf) : 1;
     if (!due)
         command_add(&buf, OP_TICK, 0, NULL, 0, NULL, 0);
     if (n > 0 && !buf.failed)
         propose_own(c, &buf, n); /* Otherwise the state has only moved its view of the future; ask again. */
-    command_buf_release(&buf);
+    buf_release(&buf);
 }
 
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
@@ -60,14 +60,14 @@ uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
 /* It does not wait for other entries of the leader, because a stream of expiries could delay it for long. */
 bool proposals_set_time(struct cluster *c, int64_t offset_ms)
 {
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     const int64_t nums[] = {offset_ms, c->unix_time.is_inherited};
     uint64_t before = c->own_index;
     batch_begin(&buf, 0, 0, 0);
     command_add(&buf, OP_JOBS_TIME, 0, nums, 2, NULL, 0);
     if (!buf.failed)
         propose_own(c, &buf, 1);
-    command_buf_release(&buf);
+    buf_release(&buf);
     return c->own_index != before;
 }
 
@@ -81,7 +81,7 @@ void proposals_raise_level(struct cluster *c)
     unsigned level = levels_agreed(&c->levels, cluster_now_ms(c), &holder);
     if (level <= store_level(c->store))
         return;
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     batch_begin(&buf, 0, 0, 0);
     if (!buf.failed) {
         batch_set_level(buf.base, level);
@@ -89,5 +89,5 @@ void proposals_raise_level(struct cluster *c)
             batch_set_identity(buf.base, c->io->ops->random(c->io) | 1);
         propose_own(c, &buf, 0);
     }
-    command_buf_release(&buf);
+    buf_release(&buf);
 }

@@ -97,7 +97,7 @@ static void run_acl_getuser(struct call *call)
 
 struct listing {
     struct server *server;
-    struct resp_buf lines; /* Each with its terminator. */
+    struct buf lines; /* Each with its terminator. */
     size_t n;
 };
 
@@ -105,8 +105,8 @@ static void list_name(void *ctx, struct bytes name, const struct user *u)
 {
     (void)u;
     struct listing *l = ctx;
-    resp_raw(&l->lines, name.base, name.len);
-    resp_raw(&l->lines, "", 1);
+    buf_append(&l->lines, name.base, name.len);
+    buf_append(&l->lines, "", 1);
     l->n++;
 }
 
@@ -123,8 +123,8 @@ static void list_rules(void *ctx, struct bytes name, const struct user *u)
                                   bytes_of_text(arg_is(&channels, "&*") ? "" : "resetchannels"),
                                   channels};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-        resp_raw(&l->lines, parts[i].base, parts[i].len);
-        resp_raw(&l->lines, " ", parts[i].len > 0);
+        buf_append(&l->lines, parts[i].base, parts[i].len);
+        buf_append(&l->lines, " ", parts[i].len > 0);
     }
     list_name(l, words_of(u, WORD_COMMANDS), u);
 }
@@ -143,14 +143,14 @@ static void put_sorted(struct call *call, void (*list)(void *ctx, struct bytes n
         resp_error(call->out, REPLY_NO_MEMORY);
     } else {
         for (size_t i = 0; i < l.n; i++)
-            lines[i] = i == 0 ? l.lines.base : strchr(lines[i - 1], '\0') + 1;
+            lines[i] = i == 0 ? l.lines.text : strchr(lines[i - 1], '\0') + 1;
         qsort(lines, l.n, sizeof *lines, compare_lines);
         resp_array(call->out, l.n);
         for (size_t i = 0; i < l.n; i++)
             resp_text(call->out, lines[i]);
     }
     free(lines);
-    resp_buf_release(&l.lines);
+    buf_release(&l.lines);
 }
 
 static void run_acl_list(struct call *call)

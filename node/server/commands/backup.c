@@ -36,7 +36,7 @@ static void run_bgsave(struct call *call)
 }
 
 /* ctx: how many saves had ended before it. */
-static bool answer_save(void *ctx, struct resp_buf *out, int proto, struct node *node, bool now)
+static bool answer_save(void *ctx, struct buf *out, int proto, struct node *node, bool now)
 {
     const struct saver *s = node_saver(node);
     bool ended = s->saves > *(uint64_t *)ctx;

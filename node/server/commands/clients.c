@@ -11,21 +11,21 @@ static int shown_len(const struct bytes *arg)
     return (int)(arg->len < 128 ? arg->len : 128);
 }
 
-static void reply_lines(struct resp_buf *out, int proto, const struct client_result *result)
+static void reply_lines(struct buf *out, int proto, const struct client_result *result)
 {
     if (result->lines.failed)
         resp_error(out, REPLY_NO_MEMORY);
     else
-        resp_verbatim(out, proto, result->lines.base, result->lines.len);
+        resp_verbatim(out, proto, result->lines.text, result->lines.len);
 }
 
-static void reply_count(struct resp_buf *out, int proto, const struct client_result *result)
+static void reply_count(struct buf *out, int proto, const struct client_result *result)
 {
     (void)proto;
     resp_int(out, (int64_t)result->count);
 }
 
-static void reply_found(struct resp_buf *out, int proto, const struct client_result *result)
+static void reply_found(struct buf *out, int proto, const struct client_result *result)
 {
     (void)proto;
     if (result->count == 0)
@@ -51,7 +51,7 @@ static void run_query(struct call *call, struct client_query *q, bool is_local, 
     bool asks_peers = !is_local && !call->in_exec && result.count == 0 && may_match_elsewhere(call, q);
     if (!asks_peers || !peer_clients_ask(q, &result, reply))
         reply(call->out, call->proto, &result);
-    resp_buf_release(&result.lines);
+    buf_release(&result.lines);
 }
 
 /* False: the error is written. */
@@ -73,7 +73,7 @@ void run_client_info(struct call *call)
     struct client_result result = {0};
     conn_put_description(call->conn, &result.lines);
     reply_lines(call->out, call->proto, &result);
-    resp_buf_release(&result.lines);
+    buf_release(&result.lines);
 }
 
 /* The ids, sorted. The caller frees them. NULL: the error is written. */

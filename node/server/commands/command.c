@@ -100,7 +100,7 @@ static void put_key_count(struct call *call)
 /* A key specification, up to the type of its "find_keys". */
 static void begin_key_spec(struct call *call, enum command_key_use use, int index)
 {
-    struct resp_buf *out = call->out;
+    struct buf *out = call->out;
     int proto = call->proto;
     resp_map(out, proto, 3);
     resp_text(out, "flags");
@@ -130,7 +130,7 @@ static void begin_spec_step(struct call *call, const char *step, const char *typ
 /* The keys are the first half of what follows STREAMS. */
 static void put_stream_key_spec(struct call *call, const struct command_row *row)
 {
-    struct resp_buf *out = call->out;
+    struct buf *out = call->out;
     resp_map(out, call->proto, 3);
     resp_text(out, "flags");
     put_key_flags(call, row->key_use);

@@ -150,7 +150,7 @@ static void keep_name(char to[CONN_NAME_MAX], const struct bytes *name)
 
 static void put_hello(struct call *call)
 {
-    struct resp_buf *out = call->out;
+    struct buf *out = call->out;
     int proto = call->facts->proto;
     resp_map(out, proto, 7);
     resp_text(out, "server");

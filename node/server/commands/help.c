@@ -98,7 +98,7 @@ void help_put_docs(struct call *call, const struct command_row *row)
 
 /* The lines are produced twice: first to count them, then to write them. */
 struct help_lines {
-    struct resp_buf *out; /* NULL while counting. */
+    struct buf *out; /* NULL while counting. */
     size_t n;
 };
 

@@ -33,7 +33,7 @@ static struct history_wish wish_of(const struct history_query *w)
         .database = w->watcher.database, .prefix = w->watcher.prefix, .with_values = w->with_values};
 }
 
-static void put_change(struct resp_buf *out, const struct feed_item *item)
+static void put_change(struct buf *out, const struct feed_item *item)
 {
     resp_int(out, (int64_t)item->revision);
     resp_text(out, item->kind == FEED_CLEARED ? "flushall" : item->event);
@@ -41,7 +41,7 @@ static void put_change(struct resp_buf *out, const struct feed_item *item)
 }
 
 /* The value and its type; or nil and the reason. */
-static void put_value(struct resp_buf *out, int proto, struct history_value value)
+static void put_value(struct buf *out, int proto, struct history_value value)
 {
     static const char *const reasons[] = {[HISTORY_VALUE_NONE] = "none",
                                           [HISTORY_VALUE_NOT_STRING] = "notstring",
@@ -55,7 +55,7 @@ static void put_value(struct resp_buf *out, int proto, struct history_value valu
     resp_simple(out, is_kept ? value_type_name(value.type) : reasons[value.state]);
 }
 
-static void put_page(struct resp_buf *out, const struct history_query *w, const struct history *h,
+static void put_page(struct buf *out, const struct history_query *w, const struct history *h,
                      const struct history_page *page)
 {
     struct history_values_cursor value_at = {0};
@@ -73,7 +73,7 @@ static void put_page(struct resp_buf *out, const struct history_query *w, const 
     resp_int(out, (int64_t)page->next);
 }
 
-static bool answer_or_advance(struct history_query *w, const struct history *h, struct resp_buf *out, bool now)
+static bool answer_or_advance(struct history_query *w, const struct history *h, struct buf *out, bool now)
 {
     struct history_page page;
     const struct history_wish wish = wish_of(w);
@@ -102,7 +102,7 @@ static void barrier_passed(struct barrier *b)
         w->watcher.wake(w->watcher.ctx);
 }
 
-bool history_query_answer(struct history_query *w, struct history *h, struct resp_buf *out, bool now)
+bool history_query_answer(struct history_query *w, struct history *h, struct buf *out, bool now)
 {
     if (w->barrier.has_passed && is_ahead(w, h)) {
         resp_errorf(out, REPLY_FUTURE_REVISION, (unsigned long long)w->watcher.from, (unsigned long long)h->revision);
@@ -184,7 +184,7 @@ struct history_query *history_query_begin(const struct call *call, struct histor
     return NULL;
 }
 
-static bool answer(void *ctx, struct resp_buf *out, int proto, struct node *node, bool now)
+static bool answer(void *ctx, struct buf *out, int proto, struct node *node, bool now)
 {
     (void)proto;
     return history_query_answer(ctx, &node_listeners(node)->history, out, now);

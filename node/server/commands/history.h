@@ -11,6 +11,6 @@ struct history_query;
 struct history_query *history_query_begin(const struct call *call, struct history *h, struct barriers *barriers,
                                           uint64_t *ret_block_ms);
 /* Answer if there is something to say, or it has to be said now. False: it goes on waiting. */
-bool history_query_answer(struct history_query *w, struct history *h, struct resp_buf *out, bool now);
+bool history_query_answer(struct history_query *w, struct history *h, struct buf *out, bool now);
 /* Accepts NULL. */
 void history_query_free(struct history_query *w);

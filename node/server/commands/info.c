@@ -4,13 +4,13 @@
 
 static void run_info(struct call *call)
 {
-    struct resp_buf text = {0};
+    struct buf text = {0};
     info_write(call->server, call->args + 1, call->n - 1, &text);
     if (text.failed)
         resp_error(call->out, REPLY_NO_MEMORY);
     else
-        resp_verbatim(call->out, call->proto, text.base, text.len);
-    resp_buf_release(&text);
+        resp_verbatim(call->out, call->proto, text.text, text.len);
+    buf_release(&text);
 }
 
 const struct command_row info_commands[] = {

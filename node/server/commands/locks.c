@@ -152,7 +152,7 @@ static int encode_lock_list(struct encoding *e)
 /* GUARD name token command... The loop thread is alone here, so one buffer serves all. */
 static int encode_guard(struct encoding *e)
 {
-    static struct command_buf buf;
+    static struct buf buf;
     enum command_op op;
     int64_t token;
     if (!arg_int(&e->argv[2], &token) || token <= 0)

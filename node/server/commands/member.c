@@ -16,7 +16,7 @@
 
 /* ---- Answers ---- */
 
-static void put_failure(struct resp_buf *out, const struct change_answer *a)
+static void put_failure(struct buf *out, const struct change_answer *a)
 {
     switch (a->code) {
     case ANSWER_BUSY:
@@ -33,7 +33,7 @@ static void put_failure(struct resp_buf *out, const struct change_answer *a)
     }
 }
 
-static void put_change(struct resp_buf *out, int proto, struct node *node, const struct change_answer *a)
+static void put_change(struct buf *out, int proto, struct node *node, const struct change_answer *a)
 {
     (void)node;
     if (a->code != ANSWER_DONE) {
@@ -50,7 +50,7 @@ static void put_change(struct resp_buf *out, int proto, struct node *node, const
 }
 
 /* What a joining node writes down: join.h has the form. */
-static void put_join(struct resp_buf *out, int proto, struct node *node, const struct change_answer *a)
+static void put_join(struct buf *out, int proto, struct node *node, const struct change_answer *a)
 {
     struct node_status s;
     struct join join = {.node_id = a->id, .since = a->index};

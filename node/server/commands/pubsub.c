@@ -114,7 +114,7 @@ struct listing {
     const struct pubsub *own;
     enum topic_kind kind;
     const struct bytes *glob; /* NULL: all */
-    struct resp_buf *out;     /* NULL: count only */
+    struct buf *out;          /* NULL: count only */
     size_t n;
 };
 

@@ -160,13 +160,13 @@ static enum script_verdict refuse_unknown(const struct script_request *r, char e
     return SCRIPT_REFUSED;
 }
 
-static enum script_verdict put(const struct encoding *e, struct command_buf *ret)
+static enum script_verdict put(const struct encoding *e, struct buf *ret)
 {
     encoding_add(e, ret); /* Failure shows in ret->failed. */
     return SCRIPT_ENCODED;
 }
 
-static enum script_verdict encode_for_script(const struct script_request *r, struct command_buf *ret, bool *ret_writes,
+static enum script_verdict encode_for_script(const struct script_request *r, struct buf *ret, bool *ret_writes,
                                              char error[SCRIPT_ERROR_MAX])
 {
     static struct config limits; /* Only its limits are looked at. */
@@ -218,11 +218,11 @@ static bool changes_jobs(const struct bytes *args, size_t n)
 
 static void words_for_script(const struct outcome *refusal, unsigned level, char text[SCRIPT_ERROR_MAX])
 {
-    struct resp_buf b = {0};
+    struct buf b = {0};
     reply_refusal(&b, refusal, level);
     size_t len = b.len > 3 ? b.len - 3 : 0; /* Without '-' and the line's end. */
-    snprintf(text, SCRIPT_ERROR_MAX, "%.*s", (int)len, b.base != NULL ? b.base + 1 : "");
-    resp_buf_release(&b);
+    snprintf(text, SCRIPT_ERROR_MAX, "%.*s", (int)len, b.text != NULL ? b.text + 1 : "");
+    buf_release(&b);
 }
 
 const struct script_host scripts_host = {.encode = encode_for_script,

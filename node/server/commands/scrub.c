@@ -5,14 +5,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static void put_hash(struct resp_buf *out, uint64_t hash)
+static void put_hash(struct buf *out, uint64_t hash)
 {
     char text[17];
     snprintf(text, sizeof text, "%016" PRIx64, hash);
     resp_text(out, text);
 }
 
-static void put_number(struct resp_buf *out, const char *name, int64_t n)
+static void put_number(struct buf *out, const char *name, int64_t n)
 {
     resp_text(out, name);
     resp_int(out, n);

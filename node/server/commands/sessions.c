@@ -72,7 +72,7 @@ static int encode_session_open(struct encoding *e)
 /* ONCE session serial [ACK n] command... The loop thread is alone here, so one buffer serves all. */
 static int encode_once(struct encoding *e)
 {
-    static struct command_buf buf;
+    static struct buf buf;
     enum command_op op;
     bool acks = arg_is(&e->argv[3], "ack");
     size_t first = acks ? 5 : 3;

@@ -37,7 +37,7 @@ static bool wanted_entries(struct call *call, size_t *ret)
 /* The arguments are keys and values of any user. */
 static void put_words(struct call *call, const struct slow_entry *e)
 {
-    struct resp_buf *out = call->out;
+    struct buf *out = call->out;
     struct bytes words = slow_entry_args(e);
     if (words.base != NULL && login_reads_all_keys(call->conn)) {
         slow_args_write(out, words);
@@ -65,7 +65,7 @@ static void run_slowlog_get(struct call *call)
     }
 }
 
-static void put_number(struct resp_buf *out, const char *name, uint64_t n)
+static void put_number(struct buf *out, const char *name, uint64_t n)
 {
     resp_text(out, name);
     resp_int(out, (int64_t)n);
@@ -210,7 +210,7 @@ static const char *const advice[LATENCY_EVENTS] = {
                    "cache. SLOWLOG GET lists the requests.",
 };
 
-static void say_event(struct resp_buf *text, const struct latency_event *e, unsigned event)
+static void say_event(struct buf *text, const struct latency_event *e, unsigned event)
 {
     char line[512];
     size_t kept = latency_kept(e);
@@ -224,18 +224,18 @@ static void say_event(struct resp_buf *text, const struct latency_event *e, unsi
                        latency_event_name(event), kept, kept == 1 ? "" : "s", sum / kept, e->max_ms, last->ms,
                        clock_wall_ms() / 1000 - last->wall_s, advice[event] != NULL ? " " : "",
                        advice[event] != NULL ? advice[event] : "");
-    resp_raw(text, line, (size_t)len);
+    buf_append(text, line, (size_t)len);
 }
 
-static void say(struct resp_buf *text, const char *words)
+static void say(struct buf *text, const char *words)
 {
-    resp_raw(text, words, strlen(words));
+    buf_append(text, words, strlen(words));
 }
 
 static void run_latency_doctor(struct call *call)
 {
     const struct slow *s = server_slow(call->server);
-    struct resp_buf text = {0};
+    struct buf text = {0};
     size_t n = 0;
     for (unsigned i = 0; i < LATENCY_EVENTS; i++) {
         if (s->latency.events[i].n == 0)
@@ -251,8 +251,8 @@ static void run_latency_doctor(struct call *call)
     if (text.failed)
         resp_error(call->out, REPLY_NO_MEMORY);
     else
-        resp_verbatim(call->out, call->proto, text.base, text.len);
-    resp_buf_release(&text);
+        resp_verbatim(call->out, call->proto, text.text, text.len);
+    buf_release(&text);
 }
 
 /* ---- LATENCY HISTOGRAM ---- */

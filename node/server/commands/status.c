@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-static void put_number_text(struct resp_buf *out, uint64_t n)
+static void put_number_text(struct buf *out, uint64_t n)
 {
     char text[24];
     snprintf(text, sizeof text, "%" PRIu64, n);

@@ -12,7 +12,7 @@ struct call {
     const struct command_row *row;
     const struct bytes *args; /* args[0] is the command's name. */
     size_t n;
-    struct resp_buf *out;
+    struct buf *out;
     int proto;
     struct tx *tx;
     bool in_exec; /* A part of EXEC's reply: it must be written at once. */

@@ -77,7 +77,7 @@ void client_query_add_lines(const struct client_query *q, struct bytes lines, st
         struct bytes id_text = field_of(line, "id="), flags = field_of(line, " flags=");
         int64_t id;
         if (arg_int(&id_text, &id) && matches_id_and_type(q, id, memchr(flags.base, 'P', flags.len) != NULL))
-            resp_raw(&result->lines, line.base, line.len);
+            buf_append(&result->lines, line.base, line.len);
         lines = bytes_at(end + 1, lines.len - line.len);
     }
 }

@@ -21,8 +21,8 @@ struct client_query {
 
 /* Zero-initialise, and release `lines`. */
 struct client_result {
-    uint64_t count;        /* Connections that were closed or unblocked. */
-    struct resp_buf lines; /* Of CLIENT_LIST. */
+    uint64_t count;   /* Connections that were closed or unblocked. */
+    struct buf lines; /* Of CLIENT_LIST. */
 };
 
 /* Run the query on this node's connections, and add to the result. */

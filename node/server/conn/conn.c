@@ -147,12 +147,12 @@ int conn_describe(struct conn *c, char *line, size_t cap)
         (unsigned long long)f->commands, (unsigned long long)server_node_id(s));
 }
 
-void conn_put_description(struct conn *c, struct resp_buf *out)
+void conn_put_description(struct conn *c, struct buf *out)
 {
     char line[CONN_DESCRIPTION_MAX];
     conn_describe(c, line, sizeof line);
-    resp_raw(out, line, strlen(line));
-    resp_raw(out, "\n", 1);
+    buf_append(out, line, strlen(line));
+    buf_append(out, "\n", 1);
 }
 
 /* ---- Its life ---- */
@@ -177,8 +177,8 @@ static void on_closed(uv_handle_t *handle)
 {
     struct conn *c = container_of(handle, struct conn, tcp);
     resp_parser_release(&c->parser);
-    resp_buf_release(&c->out);
-    resp_buf_release(&c->sending);
+    buf_release(&c->out);
+    buf_release(&c->sending);
     tx_reset(&c->tx);
     slow_args_release(&c->slow_args);
     tls_stream_close(c->tls);
@@ -250,7 +250,7 @@ void conn_finish(struct conn *c, const char *why)
     if (c->life != CONN_CLOSED && c->tls != NULL) {
         conn_write_out(c);
     } else if (c->life != CONN_CLOSED && !c->is_writing && c->out.len > 0) {
-        uv_buf_t buf = uv_buf_init(c->out.base, (unsigned)c->out.len);
+        uv_buf_t buf = uv_buf_init(c->out.text, (unsigned)c->out.len);
         uv_try_write(conn_stream(c), &buf, 1);
     }
     conn_close_because(c, why);
@@ -489,9 +489,9 @@ void conn_cron(struct conn *c, uint64_t now_ms)
         conn_release_input(c);
     slow_args_shrink(&c->slow_args);
     if (c->out.len == 0)
-        resp_buf_release(&c->out);
+        buf_release(&c->out);
     if (!c->is_writing)
-        resp_buf_release(&c->sending);
+        buf_release(&c->sending);
 }
 
 const struct conn_calls conn_calls = {

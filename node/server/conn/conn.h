@@ -68,7 +68,7 @@ struct server *conn_server(const struct conn *c);
 /* Its line of CLIENT LIST, as snprintf() writes. */
 int conn_describe(struct conn *c, char *line, size_t cap);
 /* The same, appended with its newline. */
-void conn_put_description(struct conn *c, struct resp_buf *out);
+void conn_put_description(struct conn *c, struct buf *out);
 int conn_fd(const struct conn *c);
 size_t conn_input_bytes(const struct conn *c);
 size_t conn_input_cap(const struct conn *c);
@@ -107,12 +107,12 @@ void conn_wait_replicas(struct conn *c, unsigned n, uint64_t timeout_ms, bool is
 /* A change of membership (member_changes.h): the connection takes no requests until its answer is there, which reply()
  * puts into words. */
 struct change_answer;
-typedef void (*conn_change_reply)(struct resp_buf *out, int proto, struct node *node, const struct change_answer *a);
+typedef void (*conn_change_reply)(struct buf *out, int proto, struct node *node, const struct change_answer *a);
 void conn_wait_change(struct conn *c, uint64_t ticket, uint64_t deadline_ms, conn_change_reply reply);
 /* Anything else: the connection takes no requests until answer() has put its answer into words and said so; it is asked
  * each turn of the loop, with now set when timeout_ms have passed (0: never). ctx comes from malloc() and becomes the
  * connection's. */
-typedef bool (*conn_wait_answer)(void *ctx, struct resp_buf *out, int proto, struct node *node, bool now);
+typedef bool (*conn_wait_answer)(void *ctx, struct buf *out, int proto, struct node *node, bool now);
 void conn_wait_for(struct conn *c, uint64_t timeout_ms, conn_wait_answer answer, void *ctx);
 /* Like conn_wait_for(), but answer() is called only after conn_wake() and at the timeout, so waiting costs no CPU.
  * release() frees ctx. */

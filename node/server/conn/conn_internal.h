@@ -73,8 +73,8 @@ struct conn {
     struct resp_parser parser;
     char *in;
     size_t in_len, in_cap;
-    struct resp_buf out;     /* Replies since the last write. */
-    struct resp_buf sending; /* Being written by libuv. */
+    struct buf out;          /* Replies since the last write. */
+    struct buf sending;      /* Being written by libuv. */
     size_t out_cap_reported; /* The capacity of `out` when its growth was last reported to pulse_add(). */
     struct tx tx;
     struct subscriptions subscriptions;

@@ -169,7 +169,7 @@ bool login_admits(struct conn *c, const struct command_row *row, const struct by
     return has_rights(c, &d, error);
 }
 
-bool login_stamp(struct conn *c, struct command_buf *buf, size_t at)
+bool login_stamp(struct conn *c, struct buf *buf, size_t at)
 {
     const struct login *l = &c->login;
     uint8_t stamp[USER_STAMP_HEAD + USER_NAME_BYTES_MAX];

@@ -30,7 +30,7 @@ bool login_is_needless(struct server *s);
 bool login_admits(struct conn *c, const struct command_row *row, const struct bytes *args, size_t n,
                   char error[ENCODING_ERROR_MAX]);
 /* The command that was admitted last, as command_stamp() does. */
-bool login_stamp(struct conn *c, struct command_buf *buf, size_t at);
+bool login_stamp(struct conn *c, struct buf *buf, size_t at);
 /* Fill in the fields of an encoding that describe the node's password. */
 void login_describe_password(struct conn *c, struct encoding *e);
 /* That command changes users, and is on its way. */

@@ -45,42 +45,42 @@ void monitors_remove(struct conn *c)
 
 /* ---- The line ---- */
 
-static void put_escaped(struct resp_buf *out, uint8_t byte)
+static void put_escaped(struct buf *out, uint8_t byte)
 {
     static const char special[] = "\\\"\n\r\t\a\b", names[] = "\\\"nrtab";
     const char *at = memchr(special, byte, sizeof special - 1);
     if (at != NULL)
-        resp_raw(out, (char[]){'\\', names[at - special]}, 2);
+        buf_append(out, (char[]){'\\', names[at - special]}, 2);
     else if (byte < ' ' || byte > '~')
-        resp_raw(out, (char[]){'\\', 'x', HEX_DIGITS[byte >> 4], HEX_DIGITS[byte & 15]}, 4);
+        buf_append(out, (char[]){'\\', 'x', HEX_DIGITS[byte >> 4], HEX_DIGITS[byte & 15]}, 4);
     else
-        resp_raw(out, &byte, 1);
+        buf_append(out, &byte, 1);
 }
 
 /* Stops when the buffer has grown to `limit`. */
-static void put_argument(struct resp_buf *out, struct bytes arg, size_t limit)
+static void put_argument(struct buf *out, struct bytes arg, size_t limit)
 {
     char rest[48];
     size_t i = 0;
-    resp_raw(out, " \"", 2);
+    buf_append(out, " \"", 2);
     for (; i < arg.len && out->len < limit; i++)
         put_escaped(out, arg.base[i]);
     if (i < arg.len)
-        resp_raw(out, rest, (size_t)snprintf(rest, sizeof rest, "... (%zu more bytes)", arg.len - i));
-    resp_raw(out, "\"", 1);
+        buf_append(out, rest, (size_t)snprintf(rest, sizeof rest, "... (%zu more bytes)", arg.len - i));
+    buf_append(out, "\"", 1);
 }
 
 /* The arguments from n_shown on are redacted. */
-static void put_line(struct resp_buf *out, const struct report *r, size_t n_shown)
+static void put_line(struct buf *out, const struct report *r, size_t n_shown)
 {
     char rest[48];
     size_t i = 0, start = out->len, limit = start + MONITOR_LINE_BYTES_MAX;
-    resp_raw(out, r->head, strlen(r->head));
+    buf_append(out, r->head, strlen(r->head));
     for (; i < r->n && out->len < limit; i++)
         put_argument(out, i < n_shown ? r->args[i] : bytes_of_text(REDACTED), limit);
     if (i < r->n)
-        resp_raw(out, rest, (size_t)snprintf(rest, sizeof rest, " \"... (%zu more arguments)\"", r->n - i));
-    resp_raw(out, "\r\n", 2);
+        buf_append(out, rest, (size_t)snprintf(rest, sizeof rest, " \"... (%zu more arguments)\"", r->n - i));
+    buf_append(out, "\r\n", 2);
     pulse_add(out->len - start);
 }
 

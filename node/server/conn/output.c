@@ -42,10 +42,10 @@ void conn_seal(struct conn *c, size_t mark)
     if (c->out.len == mark)
         return;
     if (c->audit.awaits_answer)
-        audit_reply(c, c->out.base + mark, c->out.len - mark);
-    if (c->out.base[mark] == '-') {
-        server_count_error(c->server, c->out.base + mark, c->out.len - mark);
-        denials_note_reply(c, bytes_at(c->out.base + mark, c->out.len - mark));
+        audit_reply(c, c->out.text + mark, c->out.len - mark);
+    if (c->out.text[mark] == '-') {
+        server_count_error(c->server, c->out.text + mark, c->out.len - mark);
+        denials_note_reply(c, bytes_at(c->out.text + mark, c->out.len - mark));
     }
     if (c->facts.reply_mode != CONN_REPLY_ON) {
         c->out.len = mark;
@@ -95,20 +95,20 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
 
 /* ---- Writing ---- */
 
-static void trim_output(struct resp_buf *b)
+static void trim_output(struct buf *b)
 {
     b->len = 0;
     if (b->cap > CONN_OUTPUT_KEEP)
-        resp_buf_release(b);
+        buf_release(b);
 }
 
 /* Hand what try_write left over to libuv; replies go on gathering in the other buffer. */
 static void write_rest(struct conn *c, size_t sent)
 {
-    struct resp_buf empty = c->sending;
+    struct buf empty = c->sending;
     c->sending = c->out;
     c->out = empty;
-    uv_buf_t buf = uv_buf_init(c->sending.base + sent, (unsigned)(c->sending.len - sent));
+    uv_buf_t buf = uv_buf_init(c->sending.text + sent, (unsigned)(c->sending.len - sent));
     c->is_writing = true;
     if (uv_write(&c->write, conn_stream(c), &buf, 1, on_written) != 0) {
         c->is_writing = false;
@@ -119,10 +119,10 @@ static void write_rest(struct conn *c, size_t sent)
 /* The owner may send requests meanwhile, whose replies must go to another buffer. */
 static void pass_to_owner(struct conn *c)
 {
-    struct resp_buf replies = c->out;
-    c->out = (struct resp_buf){0};
-    c->owner->on_replies(c->owner, bytes_at(replies.base, replies.len));
-    resp_buf_release(&replies);
+    struct buf replies = c->out;
+    c->out = (struct buf){0};
+    c->owner->on_replies(c->owner, bytes_at(replies.text, replies.len));
+    buf_release(&replies);
 }
 
 void conn_write_out(struct conn *c)
@@ -144,7 +144,7 @@ void conn_write_out(struct conn *c)
         trim_output(&c->out);
         return;
     }
-    uv_buf_t buf = uv_buf_init(c->out.base, (unsigned)c->out.len);
+    uv_buf_t buf = uv_buf_init(c->out.text, (unsigned)c->out.len);
     int sent = uv_try_write(conn_stream(c), &buf, 1);
     if (sent == UV_EAGAIN)
         sent = 0;

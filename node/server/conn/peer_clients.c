@@ -66,14 +66,14 @@ static void on_query(void *ctx, uint64_t peer, struct bytes frame)
     int64_t id;
     if (!decode_query(frame, &id, texts, &q))
         return;
-    resp_raw(&result.lines, frame.base, ANSWER_HEAD_BYTES); /* The ticket, the action, and space for the count. */
+    buf_append(&result.lines, frame.base, ANSWER_HEAD_BYTES); /* The ticket, the action, and space for the count. */
     client_query_run(&q, p->server, &result);
     if (!result.lines.failed) {
         size_t len = result.lines.len < PEER_CLIENTS_LIST_BYTES_MAX ? result.lines.len : PEER_CLIENTS_LIST_BYTES_MAX;
-        little_put_u64((uint8_t *)result.lines.base + 16, result.count);
-        node_answer_clients(server_node(p->server), peer, bytes_at(result.lines.base, len));
+        little_put_u64((uint8_t *)result.lines.text + 16, result.count);
+        node_answer_clients(server_node(p->server), peer, bytes_at(result.lines.text, len));
     }
-    resp_buf_release(&result.lines);
+    buf_release(&result.lines);
 }
 
 /* ---- Asking ---- */
@@ -184,7 +184,7 @@ static void on_down(void *ctx, uint64_t peer)
 
 /* ---- The waiting connection ---- */
 
-static bool put_reply(void *ctx, struct resp_buf *out, int proto, struct node *node, bool is_late)
+static bool put_reply(void *ctx, struct buf *out, int proto, struct node *node, bool is_late)
 {
     const struct peer_query *w = ctx;
     (void)node;
@@ -198,7 +198,7 @@ static void free_query(void *ctx)
 {
     struct peer_query *w = ctx;
     LIST_REMOVE(w, link);
-    resp_buf_release(&w->result.lines);
+    buf_release(&w->result.lines);
     free(w);
 }
 

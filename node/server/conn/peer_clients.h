@@ -17,7 +17,7 @@ struct peer_clients {
     } listings[NODE_MEMBERS_MAX];
 };
 
-typedef void (*peer_clients_reply)(struct resp_buf *out, int proto, const struct client_result *result);
+typedef void (*peer_clients_reply)(struct buf *out, int proto, const struct client_result *result);
 
 void peer_clients_init(struct peer_clients *p, struct server *s);
 /* Call when all connections are closed. */

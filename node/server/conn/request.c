@@ -185,7 +185,7 @@ static bool hold(struct conn *c, enum conn_hold why, bool is_write)
 static int enqueue(struct conn *c, const struct encoding *e, const struct command_row *row, enum conn_queue queue,
                    bool local)
 {
-    struct command_buf *buf = queue == QUEUE_WRITES ? requests_write_buf(c->requests) : requests_read_buf(c->requests);
+    struct buf *buf = queue == QUEUE_WRITES ? requests_write_buf(c->requests) : requests_read_buf(c->requests);
     long at = encoding_add(e, buf);
     if (at < 0 || !login_stamp(c, buf, (size_t)at))
         return REQUESTS_ENOMEM;

@@ -93,7 +93,7 @@ static int try_sending(struct conn *c, uv_buf_t *ret_rest)
 void conn_secure_write(struct conn *c)
 {
     uv_buf_t rest;
-    if (c->out.len > 0 && tls_stream_write(c->tls, c->out.base, c->out.len) != 0) {
+    if (c->out.len > 0 && tls_stream_write(c->tls, c->out.text, c->out.len) != 0) {
         give_up(c, tls_stream_why(c->tls));
         return;
     }

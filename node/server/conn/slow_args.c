@@ -127,7 +127,7 @@ void slow_args_release(struct slow_args *w)
 
 /* ---- Showing ---- */
 
-static void write_arg(struct resp_buf *out, const char *bytes, size_t len)
+static void write_arg(struct buf *out, const char *bytes, size_t len)
 {
     char text[SLOW_ARG_BYTES_MAX + 48];
     if (len <= SLOW_ARG_BYTES_MAX) {
@@ -140,7 +140,7 @@ static void write_arg(struct resp_buf *out, const char *bytes, size_t len)
     resp_bulk(out, text, SLOW_ARG_BYTES_MAX + (size_t)more);
 }
 
-void slow_args_write(struct resp_buf *out, struct bytes args)
+void slow_args_write(struct buf *out, struct bytes args)
 {
     size_t n = args.base != NULL ? number_at((const char *)args.base + sizeof(uint32_t)) : 0, kept = kept_args(n);
     const char *at = (const char *)args.base + HEAD_BYTES;

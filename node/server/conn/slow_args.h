@@ -27,4 +27,4 @@ void slow_args_shrink(struct slow_args *w);
 void slow_args_release(struct slow_args *w);
 
 /* The arguments as a RESP array of strings, as SLOWLOG GET answers them. */
-void slow_args_write(struct resp_buf *out, struct bytes args);
+void slow_args_write(struct buf *out, struct bytes args);

@@ -33,7 +33,7 @@ void tx_reset(struct tx *t)
         free(c);
     }
     tx_unwatch(t);
-    command_buf_release(&t->encoded);
+    buf_release(&t->encoded);
     *t = (struct tx){0};
 }
 

@@ -56,7 +56,7 @@ struct tx {
     struct hashtable watches_by_key;
     size_t n_watches, n_seen, watches_cap; /* Those behind n_seen wait for their versions. */
     size_t bytes;
-    struct command_buf encoded;
+    struct buf encoded;
 };
 
 /* Forget all of it, as EXEC, DISCARD, RESET and the end of the connection do. The step must be over. */

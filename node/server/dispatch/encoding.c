@@ -30,7 +30,7 @@ int64_t encoding_chance(const struct encoding *e)
     return seed;
 }
 
-long encoding_add(const struct encoding *e, struct command_buf *buf)
+long encoding_add(const struct encoding *e, struct buf *buf)
 {
     long at = command_add(buf, e->op, e->flags, e->nums, e->n_nums, e->args, e->n_args);
     if (at >= 0)

@@ -44,7 +44,7 @@ struct encoding {
 int64_t encoding_wall_ms(const struct encoding *e);
 int64_t encoding_chance(const struct encoding *e);
 /* Append what was encoded, as command_add() does. */
-long encoding_add(const struct encoding *e, struct command_buf *buf);
+long encoding_add(const struct encoding *e, struct buf *buf);
 
 /* Has the cluster this feature level? If not, the encoder refuses as the versions before that level did. */
 bool encoding_has_level(struct encoding *e, unsigned level);

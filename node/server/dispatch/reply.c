@@ -30,7 +30,7 @@ static const char *refusal_format(const struct outcome *o)
     return NULL;
 }
 
-static void put_with_detail(struct resp_buf *b, const char *format, const char *detail, int len)
+static void put_with_detail(struct buf *b, const char *format, const char *detail, int len)
 {
     static const char conversion[] = "%.*s";
     const char *at = strstr(format, conversion);
@@ -40,7 +40,7 @@ static void put_with_detail(struct resp_buf *b, const char *format, const char *
         resp_errorf(b, "%.*s%.*s%s", (int)(at - format), format, len, detail, at + strlen(conversion));
 }
 
-void reply_refusal(struct resp_buf *b, const struct outcome *o, unsigned level)
+void reply_refusal(struct buf *b, const struct outcome *o, unsigned level)
 {
     const char *format = refusal_format(o);
     size_t max = format == NULL ? UNKNOWN_DETAIL_MAX : o->n == REFUSAL_STALE_TOKEN ? STALE_NAME_MAX : DETAIL_MAX;
@@ -52,16 +52,16 @@ void reply_refusal(struct resp_buf *b, const struct outcome *o, unsigned level)
 }
 
 /* A word that came from a peer may have line breaks, which would put the client out of step. */
-static void put_simple(struct resp_buf *b, const struct outcome *o)
+static void put_simple(struct buf *b, const struct outcome *o)
 {
-    if (!resp_reserve(b, o->len + 3))
+    if (!buf_reserve(b, o->len + 3))
         return;
-    resp_raw(b, "+", 1);
-    resp_raw(b, o->bytes, o->len);
-    for (char *at = b->base + b->len - o->len; at < b->base + b->len; at++)
+    buf_append(b, "+", 1);
+    buf_append(b, o->bytes, o->len);
+    for (char *at = b->text + b->len - o->len; at < b->text + b->len; at++)
         if (*at == '\r' || *at == '\n')
             *at = ' ';
-    resp_raw(b, "\r\n", 2);
+    buf_append(b, "\r\n", 2);
 }
 
 /* A sign, perhaps, and digits. */
@@ -86,21 +86,21 @@ static bool is_double(const struct outcome *o)
 }
 
 /* A number as text, of a type that only RESP3 has. What a script calls one and is none goes as the text it is. */
-static void put_number(struct resp_buf *b, int proto, char type, const struct outcome *o)
+static void put_number(struct buf *b, int proto, char type, const struct outcome *o)
 {
     if (proto == 2 || !(type == ',' ? is_double(o) : is_big_number(o))) {
         resp_bulk(b, o->bytes, o->len);
         return;
     }
-    if (!resp_reserve(b, o->len + 3))
+    if (!buf_reserve(b, o->len + 3))
         return;
-    resp_raw(b, &type, 1);
-    resp_raw(b, o->bytes, o->len);
-    resp_raw(b, "\r\n", 2);
+    buf_append(b, &type, 1);
+    buf_append(b, o->bytes, o->len);
+    buf_append(b, "\r\n", 2);
 }
 
 /* One head. Returns how many further values belong to it. */
-static size_t put_head(struct resp_buf *b, int proto, const struct outcome *o)
+static size_t put_head(struct buf *b, int proto, const struct outcome *o)
 {
     switch (o->tag) {
     case OUTCOME_NIL:
@@ -149,7 +149,7 @@ static size_t put_head(struct resp_buf *b, int proto, const struct outcome *o)
     return 0;
 }
 
-void reply_outcome(struct resp_buf *b, int proto, const uint8_t *outcome, size_t len)
+void reply_outcome(struct buf *b, int proto, const uint8_t *outcome, size_t len)
 {
     size_t start = b->len, at = 0, left = 1;
     while (left > 0) {
@@ -190,12 +190,12 @@ static const char *failure_words(enum request_failure why)
     return REPLY_OUTCOME_UNKNOWN; /* The safe side: nobody re-sends it. */
 }
 
-void reply_failure(struct resp_buf *b, enum request_failure why)
+void reply_failure(struct buf *b, enum request_failure why)
 {
     resp_error(b, failure_words(why));
 }
 
-void reply_refused(struct resp_buf *b, int err)
+void reply_refused(struct buf *b, int err)
 {
     if (err == REQUESTS_ENOSPC)
         resp_error(b, REPLY_NO_SPACE);
@@ -226,7 +226,7 @@ void reply_unknown_command(char *text, size_t cap, const struct bytes *args, siz
     }
 }
 
-void reply_help(struct resp_buf *b, const char *command, const char *const *lines)
+void reply_help(struct buf *b, const char *command, const char *const *lines)
 {
     size_t n = 0;
     while (lines[n] != NULL)

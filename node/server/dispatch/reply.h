@@ -207,18 +207,18 @@
 #define REPLY_SHUTDOWN_ABORT "ERR No shutdown in progress."
 
 /* Append the RESP form of one outcome value. A malformed one answers REPLY_UNREADABLE_OUTCOME. */
-void reply_outcome(struct resp_buf *b, int proto, const uint8_t *outcome, size_t len);
+void reply_outcome(struct buf *b, int proto, const uint8_t *outcome, size_t len);
 /* A refusal alone, in the wording of a feature level. Clients always get LEVEL_NEWEST. */
 struct outcome;
-void reply_refusal(struct resp_buf *b, const struct outcome *o, unsigned level);
+void reply_refusal(struct buf *b, const struct outcome *o, unsigned level);
 /* Why a request has no outcome. */
-void reply_failure(struct resp_buf *b, enum request_failure why);
+void reply_failure(struct buf *b, enum request_failure why);
 /* Why a request was not taken: an enum requests_err. */
-void reply_refused(struct resp_buf *b, int err);
+void reply_refused(struct buf *b, int err);
 /* "unknown command 'NAME', with args beginning with: ...", as Redis words it, into text. */
 void reply_unknown_command(char *text, size_t cap, const struct bytes *args, size_t n);
 /* A HELP array: the usual head and tail around lines, which ends with NULL. */
-void reply_help(struct resp_buf *b, const char *command, const char *const *lines);
+void reply_help(struct buf *b, const char *command, const char *const *lines);
 
 /* ---- Streams ---- */
 

@@ -298,7 +298,7 @@ enum prepared commands_prepare_at(const struct config *config, const struct byte
     return row->encode(e) == 0 ? PREPARED_DATA : PREPARED_REFUSED;
 }
 
-int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enum command_op *ret_op)
+int encode_nested(struct encoding *e, size_t first, struct buf *buf, enum command_op *ret_op)
 {
     struct encoding nested;
     nested.who = e->who;
@@ -324,7 +324,7 @@ int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enu
         return encode_refuse(e, REPLY_NOT_NESTED, row->name, e->row->name);
     assert(first == command_row_frame_words(e->row, e->argv, e->argc)); /* Rights are judged by that. */
     buf->len = 0;
-    buf->failed = 0;
+    buf->failed = false;
     *ret_op = nested.op;
     e->blocks = nested.blocks;
     e->database = nested.database;

@@ -152,4 +152,4 @@ enum prepared commands_prepare(const struct config *config, const struct bytes *
 
 /* Encode the command that stands from the first-th argument on into buf, which is emptied first. 0, or -1 with the
  * error. It must be one that the log knows, not one that this node answers by itself. */
-int encode_nested(struct encoding *e, size_t first, struct command_buf *buf, enum command_op *ret_op);
+int encode_nested(struct encoding *e, size_t first, struct buf *buf, enum command_op *ret_op);

@@ -434,6 +434,6 @@ void key_waiters_release(struct key_waiters *k)
     hashtable_release(&k->keys);
     hashtable_release(&k->streams.streams);
     outcome_buf_release(&k->out);
-    command_buf_release(&k->probe);
+    buf_release(&k->probe);
     *k = (struct key_waiters){0};
 }

@@ -17,8 +17,8 @@ struct key_waiters {
     struct stream_watches streams; /* Those of XREAD. */
     struct min_heap by_deadline;
     bool ended;
-    struct outcome_buf out;   /* Scratch. */
-    struct command_buf probe; /* Scratch. */
+    struct outcome_buf out; /* Scratch. */
+    struct buf probe;       /* Scratch. */
 };
 
 void key_waiters_init(struct key_waiters *k, struct store *store, const struct conn_calls *conns);

@@ -64,7 +64,7 @@ int join_try_listening(const struct config *config, char error[256])
 
 /* ---- Asking ---- */
 
-static void put_request(struct resp_buf *out, const struct config *c)
+static void put_request(struct buf *out, const struct config *c)
 {
     char id[24], other[24];
     size_t n = 4 + (c->node_id != 0 ? 2u : 0u) + (c->replace != 0 ? 2u : 0u);
@@ -137,7 +137,7 @@ static enum asking judge_awaited(const struct config *c, int64_t id, const char 
 /* Returns the reply, or NULL if there is none or it is an error. */
 static struct resp_value *query(struct channel *ch, const char *const *words)
 {
-    struct resp_buf out = {0};
+    struct buf out = {0};
     struct resp_value *v = NULL;
     size_t n = 0;
     int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
@@ -146,9 +146,9 @@ static struct resp_value *query(struct channel *ch, const char *const *words)
     resp_array(&out, n);
     for (size_t i = 0; i < n; i++)
         resp_text(&out, words[i]);
-    if (!out.failed && channel_send(ch, out.base, out.len, deadline_ms) == 0)
+    if (!out.failed && channel_send(ch, out.text, out.len, deadline_ms) == 0)
         channel_receive(ch, deadline_ms, &v);
-    resp_buf_release(&out);
+    buf_release(&out);
     if (v != NULL && v->type != RESP_ERROR)
         return v;
     resp_value_free(v);
@@ -196,14 +196,14 @@ static enum asking note_protection(const struct config *c, struct channel *ch, c
 
 static enum asking ask_one(const struct config *c, const char *address, struct join *ret, char why[256])
 {
-    struct resp_buf out = {0};
+    struct buf out = {0};
     struct resp_value *v = NULL;
     struct channel ch;
     if (!dial(&ch, address, why))
         return ASK_NOBODY;
     put_request(&out, c);
     int64_t deadline_ms = channel_now_ms() + JOIN_REPLY_MS;
-    if (!out.failed && channel_send(&ch, out.base, out.len, deadline_ms) == 0)
+    if (!out.failed && channel_send(&ch, out.text, out.len, deadline_ms) == 0)
         channel_receive(&ch, deadline_ms, &v);
     bool is_awaited = c->auto_join && v != NULL && v->type == RESP_INT;
     enum asking asking = is_awaited ? judge_awaited(c, v->n, address, why) : judge(v, address, ret, why);
@@ -212,7 +212,7 @@ static enum asking ask_one(const struct config *c, const char *address, struct j
     if (asking == ASK_TAKEN)
         asking = note_protection(c, &ch, why);
     resp_value_free(v);
-    resp_buf_release(&out);
+    buf_release(&out);
     channel_close(&ch);
     return asking;
 }

@@ -34,9 +34,9 @@ struct http {
     struct http_site site;
     struct http_port *port;
     struct http_posts posts;
-    unsigned max_clients;    /* As configured; the server has the current value. */
-    struct resp_buf metrics; /* Rendered at most once per loop iteration, however many ask. */
-    struct thread thread;    /* Until http_serve(). */
+    unsigned max_clients; /* As configured; the server has the current value. */
+    struct buf metrics;   /* Rendered at most once per loop iteration, however many ask. */
+    struct thread thread; /* Until http_serve(). */
     uv_poll_t poll;
     uv_timer_t timer;
     unsigned open_handles;
@@ -66,12 +66,12 @@ static enum MHD_Result answer_line(struct MHD_Connection *c, unsigned status, co
 
 static enum MHD_Result answer_metrics(struct http *h, struct MHD_Connection *c)
 {
-    struct resp_buf *text = &h->metrics;
+    struct buf *text = &h->metrics;
     if (h->server == NULL)
         return answer_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "starting");
     if (text->len == 0)
         metrics_write(h->server, text);
-    return text->failed ? MHD_NO : answer(c, MHD_HTTP_OK, METRICS_TYPE, text->base, text->len);
+    return text->failed ? MHD_NO : answer(c, MHD_HTTP_OK, METRICS_TYPE, text->text, text->len);
 }
 
 static enum MHD_Result answer_ready(struct http *h, struct MHD_Connection *c)
@@ -202,7 +202,7 @@ static int run_port(struct http *h)
     unsigned max_clients = h->server != NULL ? server_config(h->server)->max_clients : h->max_clients;
     unsigned limit = HTTP_CONNECTIONS_MIN + server_spare_descriptors(max_clients);
     int wait_ms = http_port_run(h->port, limit < HTTP_CONNECTIONS_MAX ? limit : HTTP_CONNECTIONS_MAX);
-    resp_buf_release(&h->metrics);
+    buf_release(&h->metrics);
     return wait_ms;
 }
 

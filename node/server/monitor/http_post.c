@@ -20,7 +20,7 @@ struct exchange {
     enum exchange_state state;
     size_t body_max;
     unsigned status;
-    struct resp_buf response;
+    struct buf response;
 };
 
 static struct MHD_Connection *connection_of(const struct http_post *request)
@@ -40,18 +40,18 @@ bool http_post_has_client_certificate(const struct http_post *request)
 
 /* ---- The response ---- */
 
-void http_post_respond(struct http_post *request, unsigned status, struct resp_buf *body)
+void http_post_respond(struct http_post *request, unsigned status, struct buf *body)
 {
     struct exchange *x = (struct exchange *)request;
     assert(x->state != ANSWERED);
     if (body->len > SMALL_RESPONSE_BYTES && x->all->unsent_bytes + body->len > UNSENT_BYTES_MAX) {
-        resp_buf_release(body);
+        buf_release(body);
         resp_error(body, "OVERLOADED browsers have yet to read earlier responses (limit: 64 MiB); retry later");
         status = MHD_HTTP_TOO_MANY_REQUESTS;
     }
     x->status = status;
     x->response = *body;
-    *body = (struct resp_buf){0};
+    *body = (struct buf){0};
     x->all->unsent_bytes += x->response.len;
     if (x->state == SUSPENDED) {
         http_port_resume(x->all->port, x->connection);
@@ -62,7 +62,7 @@ void http_post_respond(struct http_post *request, unsigned status, struct resp_b
 
 void http_post_fail(struct http_post *request, unsigned status, const char *error)
 {
-    struct resp_buf body = {0};
+    struct buf body = {0};
     resp_error(&body, error);
     http_post_respond(request, status, &body);
 }
@@ -71,7 +71,7 @@ static enum MHD_Result queue_response(struct exchange *x)
 {
     if (x->response.failed)
         return MHD_NO; /* Closes the connection. */
-    struct MHD_Response *r = MHD_create_response_from_buffer(x->response.len, x->response.base, MHD_RESPMEM_PERSISTENT);
+    struct MHD_Response *r = MHD_create_response_from_buffer(x->response.len, x->response.text, MHD_RESPMEM_PERSISTENT);
     if (r == NULL)
         return MHD_NO;
     MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE, HTTP_POST_TYPE);
@@ -113,11 +113,11 @@ enum MHD_Result http_post_open(struct http_posts *all, struct MHD_Connection *c,
     return queue_response(x);
 }
 
-static void erase_body(struct resp_buf *body)
+static void erase_body(struct buf *body)
 {
     if (body->len > 0)
-        explicit_bzero(body->base, body->len); /* It may hold a password. */
-    resp_buf_release(body);
+        explicit_bzero(body->text, body->len); /* It may hold a password. */
+    buf_release(body);
 }
 
 static void handle(struct exchange *x)
@@ -138,7 +138,7 @@ enum MHD_Result http_post_continue(struct http_post *request, const char *upload
     if (*upload_len > 0) {
         if (x->state != RECEIVING || *upload_len > x->body_max - request->body.len)
             return MHD_NO; /* A chunked body. The library cannot respond in the middle of it. */
-        resp_raw(&request->body, upload, *upload_len);
+        buf_append(&request->body, upload, *upload_len);
         *upload_len = 0;
         return request->body.failed ? MHD_NO : MHD_YES;
     }
@@ -155,6 +155,6 @@ void http_post_close(struct http_post *request)
     assert(x->state != SUSPENDED);
     x->all->unsent_bytes -= x->response.len;
     erase_body(&request->body);
-    resp_buf_release(&x->response);
+    buf_release(&x->response);
     free(x);
 }

@@ -30,7 +30,7 @@ struct http_post {
     const char *name; /* The path after HTTP_POST_PREFIX. */
     struct sockaddr_storage remote, local;
     bool is_tls;
-    struct resp_buf body;
+    struct buf body;
 };
 
 /* ---- For the site ---- */
@@ -39,7 +39,7 @@ struct http_post {
 const char *http_post_header(const struct http_post *request, const char *name);
 bool http_post_has_client_certificate(const struct http_post *request);
 /* Call this or http_post_fail() exactly once for each call of post(). Takes the contents of body. */
-void http_post_respond(struct http_post *request, unsigned status, struct resp_buf *body);
+void http_post_respond(struct http_post *request, unsigned status, struct buf *body);
 /* Responds with a RESP error: a code and a message. */
 void http_post_fail(struct http_post *request, unsigned status, const char *error);
 

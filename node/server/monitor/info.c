@@ -35,7 +35,7 @@ struct facts {
     const struct config *config;
     struct node_status node;
     uint64_t uptime_s;
-    struct resp_buf *text;
+    struct buf *text;
     bool has_server, has_replication; /* These sections are told, too. */
 };
 
@@ -50,7 +50,7 @@ static void say(struct facts *f, const char *format, ...)
     len = len < (int)sizeof line - 3 ? len : (int)sizeof line - 3;
     line[len] = '\r';
     line[len + 1] = '\n';
-    resp_raw(f->text, line, (size_t)len + 2);
+    buf_append(f->text, line, (size_t)len + 2);
 }
 
 /* A field that exists only because Redis tools expect it. It needs no description. */
@@ -808,7 +808,7 @@ static bool is_wanted(size_t section, const struct bytes *args, size_t n)
     return false;
 }
 
-void info_write(struct server *s, const struct bytes *args, size_t n, struct resp_buf *text)
+void info_write(struct server *s, const struct bytes *args, size_t n, struct buf *text)
 {
     struct facts f = {.server = s, .stats = server_stats(s), .config = server_config(s), .text = text};
     node_status(server_node(s), &f.node);
@@ -821,7 +821,7 @@ void info_write(struct server *s, const struct bytes *args, size_t n, struct res
         if (!is_wanted(i, args, n))
             continue;
         if (text->len > 0)
-            resp_raw(text, "\r\n", 2);
+            buf_append(text, "\r\n", 2);
         sections[i].put(&f);
     }
 }

@@ -8,6 +8,6 @@
 struct server;
 
 /* The sections named by args (n may be 0) into text. Unknown names give nothing. */
-void info_write(struct server *s, const struct bytes *args, size_t n, struct resp_buf *text);
+void info_write(struct server *s, const struct bytes *args, size_t n, struct buf *text);
 /* This process's resident memory, 0 when unknown. */
 size_t info_resident_bytes(void);

@@ -24,35 +24,35 @@
 #define POWER_LAST 24         /* 16.8 s */
 #define METRICS_LAG_MAX 10000 /* Entries behind, from which on a node that is ready says so. */
 
-static void say(struct resp_buf *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void say(struct resp_buf *text, const char *format, ...)
+static void say(struct buf *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static void say(struct buf *text, const char *format, ...)
 {
     char line[1024];
     va_list args;
     va_start(args, format);
     int len = vsnprintf(line, sizeof line, format, args);
     va_end(args);
-    resp_raw(text, line, len < (int)sizeof line ? (size_t)len : sizeof line - 1);
+    buf_append(text, line, len < (int)sizeof line ? (size_t)len : sizeof line - 1);
 }
 
-static void head(struct resp_buf *text, const char *name, const char *type, const char *help)
+static void head(struct buf *text, const char *name, const char *type, const char *help)
 {
     say(text, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-static void gauge(struct resp_buf *text, const char *name, const char *help, uint64_t n)
+static void gauge(struct buf *text, const char *name, const char *help, uint64_t n)
 {
     head(text, name, "gauge", help);
     say(text, "%s %" PRIu64 "\n", name, n);
 }
 
-static void counter(struct resp_buf *text, const char *name, const char *help, uint64_t n)
+static void counter(struct buf *text, const char *name, const char *help, uint64_t n)
 {
     head(text, name, "counter", help);
     say(text, "%s %" PRIu64 "\n", name, n);
 }
 
-void metrics_histogram(struct resp_buf *text, const char *name, const char *labels, const struct histogram *h)
+void metrics_histogram(struct buf *text, const char *name, const char *labels, const struct histogram *h)
 {
     const char *comma = *labels != '\0' ? "," : "";
     const char *open = *labels != '\0' ? "{" : "", *close = *labels != '\0' ? "}" : "";
@@ -67,7 +67,7 @@ void metrics_histogram(struct resp_buf *text, const char *name, const char *labe
     say(text, "%s_count%s%s%s %" PRIu64 "\n", name, open, labels, close, h->n);
 }
 
-static void histogram(struct resp_buf *text, const char *name, const char *help, const struct histogram *h)
+static void histogram(struct buf *text, const char *name, const char *help, const struct histogram *h)
 {
     head(text, name, "histogram", help);
     metrics_histogram(text, name, "", h);
@@ -76,7 +76,7 @@ static void histogram(struct resp_buf *text, const char *name, const char *help,
 /* ---- The metrics ---- */
 
 /** Node and leadership */
-static void put_node(struct resp_buf *text, const struct node *n, const struct node_status *s)
+static void put_node(struct buf *text, const struct node *n, const struct node_status *s)
 {
     char why[METRICS_WHY_MAX];
     /** version: The Holdfast version. */
@@ -98,7 +98,7 @@ static void put_node(struct resp_buf *text, const struct node *n, const struct n
 }
 
 /** Members */
-static void put_members(struct resp_buf *text, const struct node_status *s)
+static void put_members(struct buf *text, const struct node_status *s)
 {
     const struct node_member *end = s->members + s->n_members;
     /** member: The node ID of a member. */
@@ -124,7 +124,7 @@ static void put_members(struct resp_buf *text, const struct node_status *s)
 }
 
 /** Replication */
-static void put_replication(struct resp_buf *text, const struct node_status *s)
+static void put_replication(struct buf *text, const struct node_status *s)
 {
     gauge(text, "holdfast_commit_index", "The last log index that this node knows to be committed.", s->commit_index);
     gauge(text, "holdfast_applied_index", "The last log index that this node has applied.", s->applied_index);
@@ -152,7 +152,7 @@ static void put_replication(struct resp_buf *text, const struct node_status *s)
 }
 
 /** Data */
-static void put_data(struct resp_buf *text, const struct node_status *s)
+static void put_data(struct buf *text, const struct node_status *s)
 {
     gauge(text, "holdfast_revision", "The revision of the data, which grows by one with each change.", s->revision);
     gauge(text, "holdfast_keys", "Keys in all databases.", s->keys);
@@ -169,7 +169,7 @@ static void put_data(struct resp_buf *text, const struct node_status *s)
 }
 
 /* One value for each listed queue, and one for all others. */
-static void say_queues(struct resp_buf *text, const char *name, const struct job_summary *jobs, size_t offset)
+static void say_queues(struct buf *text, const char *name, const struct job_summary *jobs, size_t offset)
 {
     for (size_t i = 0; i <= jobs->n_listed; i++) {
         uint64_t n;
@@ -180,7 +180,7 @@ static void say_queues(struct resp_buf *text, const char *name, const struct job
 #define OF_QUEUES(field) offsetof(struct queue_sum, field)
 
 /** Job queues */
-static void put_queues(struct resp_buf *text, const struct job_summary *jobs, uint64_t clock_ms)
+static void put_queues(struct buf *text, const struct job_summary *jobs, uint64_t clock_ms)
 {
     /** queue: The [name of a queue](#queues-by-name), or empty for the sum of all other queues. */
     head(text, "holdfast_job_queues", "gauge", "Queues that the series covers.");
@@ -221,7 +221,7 @@ static void put_queues(struct resp_buf *text, const struct job_summary *jobs, ui
 }
 
 /** Workflows and schedules */
-static void put_workflows_and_schedules(struct resp_buf *text, const struct job_summary *jobs)
+static void put_workflows_and_schedules(struct buf *text, const struct job_summary *jobs)
 {
     /** state: `pending`, `running`, `idle`, `stopped` (waits for a person), `done`, `failed` or `canceled`. */
     head(text, "holdfast_workflows", "gauge",
@@ -240,7 +240,7 @@ static void put_workflows_and_schedules(struct resp_buf *text, const struct job_
 }
 
 /** Memory and disk */
-static void put_storage(struct resp_buf *text, struct node *n, const struct node_status *s)
+static void put_storage(struct buf *text, struct node *n, const struct node_status *s)
 {
     gauge(text, "holdfast_cache_bytes", "Memory that the cache of the state file uses.", s->cache_bytes);
     gauge(text, "holdfast_cache_limit_bytes", "The size to which that cache may grow.", s->cache_limit_bytes);
@@ -264,7 +264,7 @@ static void put_storage(struct resp_buf *text, struct node *n, const struct node
 }
 
 /** Connections */
-static void put_connections(struct resp_buf *text, struct server *server)
+static void put_connections(struct buf *text, struct server *server)
 {
     const struct server_stats *s = server_stats(server);
     gauge(text, "holdfast_clients", "Open client connections.", server_n_clients(server));
@@ -287,7 +287,7 @@ static void put_connections(struct resp_buf *text, struct server *server)
 }
 
 /** Requests */
-static void put_requests(struct resp_buf *text, struct server *server, const struct node_status *s)
+static void put_requests(struct buf *text, struct server *server, const struct node_status *s)
 {
     size_t n;
     const struct command_row *rows = commands_table(&n);
@@ -324,7 +324,7 @@ static bool is_first_of_family(const struct command_row *rows, size_t i)
     return true;
 }
 
-static void put_family(struct resp_buf *text, const char *family)
+static void put_family(struct buf *text, const char *family)
 {
     const struct bytes name = bytes_of_text(family);
     struct histogram sum;
@@ -336,7 +336,7 @@ static void put_family(struct resp_buf *text, const char *family)
 }
 
 /** Latency */
-static void put_latency(struct resp_buf *text, const struct node *node)
+static void put_latency(struct buf *text, const struct node *node)
 {
     size_t n;
     const struct command_row *rows = commands_table(&n);
@@ -376,7 +376,7 @@ static uint64_t open_files(void)
 }
 
 /** Process */
-static void put_process(struct resp_buf *text, const struct server *s)
+static void put_process(struct buf *text, const struct server *s)
 {
     struct rusage u;
     struct rlimit limit;
@@ -395,7 +395,7 @@ static void put_process(struct resp_buf *text, const struct server *s)
         gauge(text, "process_max_fds", "The limit on open file descriptors.", limit.rlim_cur);
 }
 
-void metrics_write(struct server *s, struct resp_buf *text)
+void metrics_write(struct server *s, struct buf *text)
 {
     struct node *node = server_node(s);
     struct node_status status;

@@ -11,8 +11,8 @@ struct server;
 #define METRICS_WHY_MAX 200
 
 /* Everything, appended to text; text->failed when memory ran out. */
-void metrics_write(struct server *s, struct resp_buf *text);
+void metrics_write(struct server *s, struct buf *text);
 /* The samples of one histogram in seconds. labels: none "", else name="value" with its quotes. */
-void metrics_histogram(struct resp_buf *text, const char *name, const char *labels, const struct histogram *h);
+void metrics_histogram(struct buf *text, const char *name, const char *labels, const struct histogram *h);
 /* Can this node do what a client wants of it? why: a sentence either way. */
 bool metrics_ready(const struct node_status *status, bool draining, char why[METRICS_WHY_MAX]);

@@ -70,7 +70,7 @@ static struct batch *batch_new(struct requests *q)
     if (b == NULL)
         return calloc(1, sizeof *b);
     q->spare = NULL;
-    struct command_buf commands = b->commands;
+    struct buf commands = b->commands;
     struct waiter *waiters = b->waiters;
     size_t cap = b->cap;
     commands.len = 0;
@@ -100,7 +100,7 @@ void batch_free(struct requests *q, struct batch *b)
         q->spare = b;
         return;
     }
-    command_buf_release(&b->commands);
+    buf_release(&b->commands);
     free(b->waiters);
     free(b);
 }
@@ -224,15 +224,15 @@ bool batch_answer(struct requests *q, struct batch *b, bool writes, uint32_t n, 
 
 /* ---- Taking in ---- */
 
-static struct command_buf *gather_buf(struct requests *q, struct batch **gather, bool writes)
+static struct buf *gather_buf(struct requests *q, struct batch **gather, bool writes)
 {
-    static struct command_buf none;
+    static struct buf none;
     if (*gather == NULL && (*gather = batch_new(q)) == NULL) {
-        none = (struct command_buf){.failed = 1};
+        none = (struct buf){.failed = true};
         return &none; /* command_add() fails on it, and the caller answers. */
     }
-    struct command_buf *buf = &(*gather)->commands;
-    buf->failed = 0;
+    struct buf *buf = &(*gather)->commands;
+    buf->failed = false;
     if ((*gather)->n == 0)
         trace_gathers(q, *gather);
     if (writes && buf->len == 0) {
@@ -252,12 +252,12 @@ struct batch *batch_open(struct requests *q, bool writes)
     return NULL;
 }
 
-struct command_buf *requests_write_buf(struct requests *q)
+struct buf *requests_write_buf(struct requests *q)
 {
     return gather_buf(q, &q->gather_writes, true);
 }
 
-struct command_buf *requests_read_buf(struct requests *q)
+struct buf *requests_read_buf(struct requests *q)
 {
     return gather_buf(q, &q->gather_reads, false);
 }
@@ -387,7 +387,7 @@ bool request_frees_space(const uint8_t *command, size_t len)
 
 int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
-    struct command_buf *buf = &q->gather_writes->commands;
+    struct buf *buf = &q->gather_writes->commands;
     if (!replica_has_reserve(q->replica) && replica_ready(q->replica) &&
         !request_frees_space(buf->base + at, buf->len - (size_t)at)) {
         buf->len = (size_t)at;
@@ -398,7 +398,7 @@ int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadlin
 
 void requests_post(struct requests *q, enum command_op op, const int64_t *nums, uint8_t n_nums, struct bytes arg)
 {
-    struct command_buf *buf = gather_buf(q, &q->gather_writes, true);
+    struct buf *buf = gather_buf(q, &q->gather_writes, true);
     long at = command_add(buf, op, 0, nums, n_nums, &arg, 1);
     if (at < 0)
         return;
@@ -420,7 +420,7 @@ bool requests_are_deferred(const struct requests *q)
 /* Takes the read at `at` out of the gathering batch. NULL: there is no room for it. */
 static struct held *hold_read(struct requests *q, struct conn *c, long at, uint64_t deadline_ms)
 {
-    struct command_buf *buf = &q->gather_reads->commands;
+    struct buf *buf = &q->gather_reads->commands;
     struct bytes command = bytes_at(buf->base + at, buf->len - (size_t)at);
     const struct waiter w = {.conn = c, .deadline_ms = deadline_ms};
     struct held *h = q->bytes + command.len > q->bytes_max ? NULL : held_new(q, &w, command);
@@ -495,7 +495,7 @@ static int read_local_later(struct requests *q, struct conn *c, long at)
 
 int requests_read_local(struct requests *q, struct conn *c, long at)
 {
-    struct command_buf *buf = &q->gather_reads->commands;
+    struct buf *buf = &q->gather_reads->commands;
     struct outcome_buf *out = &q->local_outcomes;
     struct store_read_result result = {0};
     uint64_t limit = requests_read_limit(q, q->local_read_work);
@@ -815,7 +815,7 @@ void requests_release(struct requests *q)
     for (size_t i = 0; i < 3; i++) {
         if (left[i] == NULL)
             continue;
-        command_buf_release(&left[i]->commands);
+        buf_release(&left[i]->commands);
         free(left[i]->waiters);
         free(left[i]);
     }

@@ -30,8 +30,8 @@ enum requests_err {
 
 /* The buffer into which the next write (or read) is to be encoded, with one command_add() and nothing else.
  * Then requests_write/read takes it in; if it refuses, it takes the command out again. */
-struct command_buf *requests_write_buf(struct requests *q);
-struct command_buf *requests_read_buf(struct requests *q);
+struct buf *requests_write_buf(struct requests *q);
+struct buf *requests_read_buf(struct requests *q);
 /* at: what command_add() returned. deadline_ms: on node_now_ms()'s clock. conn is kept referenced until answered. */
 int requests_write(struct requests *q, struct conn *c, long at, uint64_t deadline_ms);
 /* Does the write that was just taken in wait on purpose (deferral.h)? */

@@ -102,7 +102,7 @@ struct requests_budgets {
 /* A batch of writes or of reads, from gathering to its last answer. */
 struct batch {
     struct batch *next;
-    struct command_buf commands; /* Writes: begins with a batch header. Empty once it has become `blob`. */
+    struct buf commands; /* Writes: begins with a batch header. Empty once it has become `blob`. */
     struct blob *blob;
     struct waiter *waiters;
     size_t cap;

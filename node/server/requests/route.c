@@ -143,7 +143,7 @@ static int refresh(const struct requests *q, struct batch *b)
         b->blob = blob_own(b->commands.base, b->commands.len);
         if (b->blob == NULL)
             return -1;
-        b->commands = (struct command_buf){0};
+        b->commands = (struct buf){0};
     } else if (b->blob->refs > 1) {
         struct blob *copy = blob_copy(b->blob->bytes, b->blob->len);
         if (copy == NULL)

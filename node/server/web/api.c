@@ -21,7 +21,7 @@ size_t api_body_max(struct logins *logins, const struct http_post *request)
 /* passwordless: nil if the default user needs a password, OK if it may log in without one, or else the error. */
 static void serve_access(struct server *s, struct http_post *request)
 {
-    struct resp_buf body = {0};
+    struct buf body = {0};
     const char *error = access_check_passwordless(s, request);
     resp_map(&body, 3, 2);
     resp_text(&body, "without_tls");
@@ -38,11 +38,11 @@ static void serve_access(struct server *s, struct http_post *request)
 
 static void serve_login(struct logins *logins, struct http_post *request)
 {
-    const struct resp_buf *body = &request->body;
+    const struct buf *body = &request->body;
     const struct resp_limits limits = {body->len, body->len, body->len, body->len, false};
     struct resp_parser parser;
     resp_parser_init(&parser, &limits);
-    if (body->len > 0 && resp_parse(&parser, body->base, body->len, &(size_t){0}) == RESP_REQUEST && parser.n_args == 2)
+    if (body->len > 0 && resp_parse(&parser, body->text, body->len, &(size_t){0}) == RESP_REQUEST && parser.n_args == 2)
         logins_open(logins, request, parser.args[0], parser.args[1]);
     else
         http_post_fail(request, MHD_HTTP_BAD_REQUEST, "ERR a login is a RESP array of a user name and a password");
@@ -51,7 +51,7 @@ static void serve_login(struct logins *logins, struct http_post *request)
 
 static void serve_logout(struct logins *logins, struct http_post *request)
 {
-    struct resp_buf body = {0};
+    struct buf body = {0};
     struct web_login *l = login_of(logins, request);
     if (l != NULL)
         logins_end(l);

@@ -33,7 +33,7 @@ struct web_login {
     char token[TOKEN_CHARS + 1];
     uint64_t began_ms, used_ms;
     struct http_post *request;
-    struct resp_buf commands; /* To be sent after SELECT. */
+    struct buf commands; /* To be sent after SELECT. */
     struct reads reads;
 };
 
@@ -49,14 +49,14 @@ static struct http_post *take_request(struct web_login *l)
     struct http_post *request = l->request;
     l->request = NULL;
     l->state = IDLE;
-    resp_buf_release(&l->commands);
+    buf_release(&l->commands);
     return request;
 }
 
 static void respond_with(struct web_login *l, unsigned status, struct bytes reply)
 {
-    struct resp_buf body = {0};
-    resp_raw(&body, reply.base, reply.len);
+    struct buf body = {0};
+    buf_append(&body, reply.base, reply.len);
     http_post_respond(take_request(l), status, &body);
 }
 
@@ -106,21 +106,21 @@ static void on_sweep(uv_timer_t *timer)
 
 /* ---- Commands and replies ---- */
 
-static void send_commands(struct web_login *l, struct resp_buf commands)
+static void send_commands(struct web_login *l, struct buf commands)
 {
     if (commands.failed)
         logins_end(l);
     else
-        conn_send_owned(l->conn, bytes_at(commands.base, commands.len));
+        conn_send_owned(l->conn, bytes_at(commands.text, commands.len));
     if (commands.len > 0)
-        explicit_bzero(commands.base, commands.len); /* They may hold a password. */
-    resp_buf_release(&commands);
+        explicit_bzero(commands.text, commands.len); /* They may hold a password. */
+    buf_release(&commands);
 }
 
 static void begin_reading(struct web_login *l)
 {
-    struct resp_buf commands = l->commands;
-    l->commands = (struct resp_buf){0};
+    struct buf commands = l->commands;
+    l->commands = (struct buf){0};
     l->state = READING;
     send_commands(l, commands);
 }
@@ -151,7 +151,7 @@ static void limit_logins_of_user(const struct web_login *fresh)
 
 static void on_hello(struct web_login *l, struct bytes reply)
 {
-    struct resp_buf body = {0};
+    struct buf body = {0};
     if (reply.base[0] == '-') {
         respond_with(l, MHD_HTTP_FORBIDDEN, reply);
         logins_end(l);
@@ -236,12 +236,12 @@ static const char *connect_login(struct logins *all, struct web_login *l)
     return NULL;
 }
 
-static struct resp_buf hello_command(struct bytes user, struct bytes password)
+static struct buf hello_command(struct bytes user, struct bytes password)
 {
     const struct bytes args[] = {
         bytes_of_text("HELLO"),   bytes_of_text("3"),     bytes_of_text("AUTH"), user, password,
         bytes_of_text("SETNAME"), bytes_of_text("web-ui")};
-    struct resp_buf command = {0};
+    struct buf command = {0};
     resp_array(&command, sizeof args / sizeof *args);
     for (size_t i = 0; i < sizeof args / sizeof *args; i++)
         resp_bulk(&command, args[i].base, args[i].len);
@@ -285,7 +285,7 @@ struct web_login *logins_find(struct logins *all, const char *token)
 static void begin_selecting(struct web_login *l, unsigned database)
 {
     char number[16];
-    struct resp_buf command = {0};
+    struct buf command = {0};
     snprintf(number, sizeof number, "%u", database);
     resp_array(&command, 2);
     resp_text(&command, "SELECT");
@@ -304,7 +304,7 @@ void logins_read(struct web_login *l, struct http_post *request, unsigned databa
     }
     l->used_ms = now_ms(l->all);
     l->request = request;
-    const char *error = reads_init(&l->reads, bytes_at(request->body.base, request->body.len), &l->commands);
+    const char *error = reads_init(&l->reads, bytes_at(request->body.text, request->body.len), &l->commands);
     if (error != NULL)
         http_post_fail(take_request(l), MHD_HTTP_BAD_REQUEST, error);
     else if (conn_facts(l->conn)->database != database)

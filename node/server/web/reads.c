@@ -63,7 +63,7 @@ static bool is_listed(const struct bytes *args, size_t n)
     return false;
 }
 
-static const char *add_command(struct reads *r, const struct bytes *args, size_t n, struct resp_buf *out)
+static const char *add_command(struct reads *r, const struct bytes *args, size_t n, struct buf *out)
 {
     if (!is_listed(args, n))
         return "ERR the web UI runs only the read commands that its key browser needs";
@@ -79,7 +79,7 @@ static const char *add_command(struct reads *r, const struct bytes *args, size_t
     return NULL;
 }
 
-const char *reads_init(struct reads *r, struct bytes body, struct resp_buf *out)
+const char *reads_init(struct reads *r, struct bytes body, struct buf *out)
 {
     const struct resp_limits limits = {body.len, body.len, body.len, body.len, false};
     struct resp_parser parser;
@@ -97,7 +97,7 @@ const char *reads_init(struct reads *r, struct bytes body, struct resp_buf *out)
 }
 
 /* As in Redis, SCAN also returns the names of keys that the user may not read. The key browser leaves those out. */
-static void add_readable_keys(struct resp_buf *out, struct conn *c, struct bytes reply)
+static void add_readable_keys(struct buf *out, struct conn *c, struct bytes reply)
 {
     struct resp_value *page = NULL;
     size_t n = 0;
@@ -126,10 +126,10 @@ void reads_add_reply(struct reads *r, struct conn *c, struct bytes reply)
     else if (is_scan && reply.base[0] == '*')
         add_readable_keys(&r->replies, c, reply);
     else
-        resp_raw(&r->replies, reply.base, reply.len);
+        buf_append(&r->replies, reply.base, reply.len);
 }
 
 void reads_release(struct reads *r)
 {
-    resp_buf_release(&r->replies);
+    buf_release(&r->replies);
 }

@@ -9,11 +9,11 @@
 struct reads {
     size_t n, n_answered;
     bool is_scan[READS_COMMANDS_MAX];
-    struct resp_buf replies;
+    struct buf replies;
 };
 
 /* Checks the RESP commands in body, and appends them to out. Returns NULL, or a RESP error that rejects the batch. */
-const char *reads_init(struct reads *r, struct bytes body, struct resp_buf *out);
+const char *reads_init(struct reads *r, struct bytes body, struct buf *out);
 /* Takes the next reply from the user's connection. A reply that exceeds the limit is replaced by a TOOLARGE error. */
 void reads_add_reply(struct reads *r, struct conn *c, struct bytes reply);
 void reads_release(struct reads *r);

@@ -57,7 +57,7 @@ static uint64_t now_ms(const struct survey *s)
     return uv_now(server_loop(s->server));
 }
 
-static void write_own_info(struct survey *s, struct resp_buf *text)
+static void write_own_info(struct survey *s, struct buf *text)
 {
     const struct bytes sections[] = {bytes_of_text("server"), bytes_of_text("holdfast"), bytes_of_text("clients")};
     info_write(s->server, sections, sizeof sections / sizeof *sections, text);
@@ -149,14 +149,14 @@ static void finish_if_complete(struct survey *s)
 
 static void add_self(struct survey *s, const char *address)
 {
-    struct resp_buf text = {0};
+    struct buf text = {0};
     struct answer *a = &s->running.answers[s->running.n++];
     *a = (struct answer){.id = s->self, .state = ANSWER_AWAITED};
     snprintf(a->address, sizeof a->address, "%s", address);
     write_own_info(s, &text);
     if (!text.failed)
-        take_info(a, bytes_at(text.base, text.len));
-    resp_buf_release(&text);
+        take_info(a, bytes_at(text.text, text.len));
+    buf_release(&text);
 }
 
 static void add_peer(struct survey *s, const struct node_member *m, bool resyncs)
@@ -220,14 +220,14 @@ bool survey_has_news(const struct survey *s)
 
 static void on_request(struct survey *s, uint64_t peer, struct bytes ticket)
 {
-    struct resp_buf text = {0}, reply = {0};
+    struct buf text = {0}, reply = {0};
     write_own_info(s, &text);
-    resp_raw(&reply, ticket.base, ticket.len);
-    resp_raw(&reply, text.base, text.len);
+    buf_append(&reply, ticket.base, ticket.len);
+    buf_append(&reply, text.text, text.len);
     if (!text.failed && !reply.failed)
-        node_send_info(server_node(s->server), peer, false, bytes_at(reply.base, reply.len));
-    resp_buf_release(&text);
-    resp_buf_release(&reply);
+        node_send_info(server_node(s->server), peer, false, bytes_at(reply.text, reply.len));
+    buf_release(&text);
+    buf_release(&reply);
 }
 
 static void on_reply(struct survey *s, uint64_t peer, struct bytes payload)

@@ -171,7 +171,7 @@ void items_choose(const struct item_workload *w, struct op *op)
         op->patience_us = 1000 + below(CHANCE_CLIENTS, 300000);
 }
 
-long items_encode(const struct op *op, struct command_buf *buf)
+long items_encode(const struct op *op, struct buf *buf)
 {
     const struct asker *a = &askers[op->client];
     char session[24], serial[24];

@@ -78,7 +78,7 @@ struct item_workload {
 /* For struct workload. Call items_choose() with the same workload throughout a run. */
 void items_begin(void);
 void items_choose(const struct item_workload *w, struct op *op);
-long items_encode(const struct op *op, struct command_buf *buf);
+long items_encode(const struct op *op, struct buf *buf);
 void items_answered(struct op *op, const uint8_t *outcome, size_t len);
 void items_ended(struct op *op, enum op_end how);
 void items_describe(char *text, size_t bytes);

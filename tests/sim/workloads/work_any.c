@@ -394,7 +394,7 @@ static void choose(struct op *op)
     op->is_write = op_is_write(e.op);
 }
 
-static long encode_script(struct asker *a, struct command_buf *buf)
+static long encode_script(struct asker *a, struct buf *buf)
 {
     a->words[a->n++] = "EVAL";
     a->words[a->n++] = percent(CHANCE_CLIENTS, 3) ? ONE_OF(large_scripts) : ONE_OF(scripts);
@@ -404,9 +404,9 @@ static long encode_script(struct asker *a, struct command_buf *buf)
 }
 
 /* As EXEC encodes what was queued. */
-static long encode_transaction(struct asker *a, struct command_buf *buf)
+static long encode_transaction(struct asker *a, struct buf *buf)
 {
-    struct command_buf inner = {0};
+    struct buf inner = {0};
     struct bytes args[QUEUED_MAX];
     size_t ends[QUEUED_MAX + 1] = {0};
     int64_t n = 0;
@@ -419,11 +419,11 @@ static long encode_transaction(struct asker *a, struct command_buf *buf)
     for (int64_t i = 0; i < n; i++)
         args[i] = (struct bytes){inner.base + ends[i], ends[i + 1] - ends[i]};
     long at = words_add(buf, OP_EXEC, 0, &n, 1, args, (uint32_t)n);
-    command_buf_release(&inner);
+    buf_release(&inner);
     return at;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     struct asker *a = &askers[op->client];
     asked++;

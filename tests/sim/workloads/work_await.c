@@ -98,7 +98,7 @@ static const char *key_of(const struct op *op)
     return key;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const char *key = key_of(op), *value = digits(op->value), *ms = digits(op->wait_ms);
     switch (op->kind) {

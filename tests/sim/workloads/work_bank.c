@@ -60,7 +60,7 @@ static void choose(struct op *op)
         choose_accounts(t);
 }
 
-static long encode_watch(struct teller *t, struct command_buf *buf)
+static long encode_watch(struct teller *t, struct buf *buf)
 {
     const unsigned both[] = {t->from, t->to};
     tx_reset(&t->tx);
@@ -92,7 +92,7 @@ static void queue(struct tx *t, size_t n, const char *const *words)
     t->n_data++;
 }
 
-static long encode_exec(struct tx *t, enum command_op op, struct command_buf *buf)
+static long encode_exec(struct tx *t, enum command_op op, struct buf *buf)
 {
     size_t n;
     struct bytes *args = must(tx_exec_args(t, &n));
@@ -102,7 +102,7 @@ static long encode_exec(struct tx *t, enum command_op op, struct command_buf *bu
     return at;
 }
 
-static long encode_transfer(struct teller *t, int64_t amount, struct command_buf *buf)
+static long encode_transfer(struct teller *t, int64_t amount, struct buf *buf)
 {
     char from[24], to[24];
     snprintf(from, sizeof from, "%" PRId64, t->balances[t->from] - amount);
@@ -112,7 +112,7 @@ static long encode_transfer(struct teller *t, int64_t amount, struct command_buf
     return encode_exec(&t->tx, OP_EXEC, buf);
 }
 
-static long encode_read_tx(struct command_buf *buf)
+static long encode_read_tx(struct buf *buf)
 {
     struct tx t = {0};
     for (int i = 0; i < ACCOUNTS; i++)
@@ -122,7 +122,7 @@ static long encode_read_tx(struct command_buf *buf)
     return at;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     struct teller *t = &tellers[op->client];
     switch (op->kind) {

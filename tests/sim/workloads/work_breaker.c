@@ -91,7 +91,7 @@ static void choose(struct op *op)
     b->reports[b->n++] = (struct report){op->ask_order, NEVER, 0, op->kind == FAILURE};
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     static const char *const verbs[] = {"ALLOW", "SUCCESS", "FAILURE"};
     static const char *const names[BREAKERS] = {"k0", "k1"};

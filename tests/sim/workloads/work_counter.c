@@ -44,7 +44,7 @@ static void choose(struct op *op)
     counters[op->key].begun += op->is_write;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     char name[16];
     int64_t one = 1;

@@ -71,9 +71,9 @@ static void choose(struct op *op)
 }
 
 /* A read-only transaction: SESSION INFO of each session, then GET of each key. */
-static long encode_check(int client, struct command_buf *buf)
+static long encode_check(int client, struct buf *buf)
 {
-    struct command_buf inner = {0};
+    struct buf inner = {0};
     struct bytes args[SESSIONS + KEYS];
     size_t ends[SESSIONS + KEYS + 1] = {0};
     const int64_t n = SESSIONS + KEYS;
@@ -87,11 +87,11 @@ static long encode_check(int client, struct command_buf *buf)
     for (int i = 0; i < n; i++)
         args[i] = bytes_at(inner.base + ends[i], ends[i + 1] - ends[i]);
     long at = words_add(buf, OP_EXEC_READ, 0, &n, 1, args, (uint32_t)n);
-    command_buf_release(&inner);
+    buf_release(&inner);
     return at;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const struct model *m = &models[op->client];
     const char *key = name_of(op->client, op->key), *session = digits(m->sessions[m->session].id);

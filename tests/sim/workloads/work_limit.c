@@ -56,7 +56,7 @@ static void choose(struct op *op)
     l->pending[op->client] = op->value;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const char *rate = digits(limits[op->kind].rate), *per = digits(limits[op->kind].per_ms);
     const char *burst = digits(limits[op->kind].burst), *cost = digits(op->value), *key = limits[op->kind].key;

@@ -281,7 +281,7 @@ static size_t put_words(const struct worker *w, const char *words[])
     return n;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const struct worker *w = &workers[op->client];
     const char *words[PUSH_MAX + 8] = {"ONCE", digits(w->session), digits(w->serial)};

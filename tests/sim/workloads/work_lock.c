@@ -265,7 +265,7 @@ static void put_acquire(const struct op *op, const struct worker *w, const char 
     words[(*n)++] = digits(PERMITS);
 }
 
-static long encode_acquire(const struct op *op, const struct worker *w, struct command_buf *buf)
+static long encode_acquire(const struct op *op, const struct worker *w, struct buf *buf)
 {
     const char *words[20] = {"ONCE", digits(w->session), digits(w->serial)};
     size_t n = w->pending ? 3 : 0;
@@ -273,7 +273,7 @@ static long encode_acquire(const struct op *op, const struct worker *w, struct c
     return words_encode(buf, n, words);
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const struct worker *w = &workers[op->client];
     const char *session = digits(w->session), *name = locks[w->lock].name;

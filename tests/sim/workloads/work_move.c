@@ -59,7 +59,7 @@ static struct bytes bound_of(char name[NAME_BYTES], uint64_t token, char end)
 }
 
 /* An MSETNX with one key that never moves, so that it takes effect only once. */
-static long encode_create(struct command_buf *buf)
+static long encode_create(struct buf *buf)
 {
     char names[TOKENS][NAME_BYTES];
     struct bytes args[2 * TOKENS + 2] = {text_of("tokens exist"), text_of("1")};
@@ -70,7 +70,7 @@ static long encode_create(struct command_buf *buf)
     return words_add(buf, OP_MSET, CMD_NX, NULL, 0, args, 2 * TOKENS + 2);
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     char from[NAME_BYTES], to[NAME_BYTES];
     const struct bytes glob = text_of("mv*");

@@ -77,7 +77,7 @@ static void choose(struct op *op)
     }
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const struct counter *c = &counters[op->client];
     char key[48];

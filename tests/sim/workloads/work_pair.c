@@ -32,7 +32,7 @@ static void names_of(uint64_t pair, char a[16], char b[16])
     snprintf(b, 16, "p%llu.right", (unsigned long long)pair);
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     char a[16], b[16];
     names_of(op->key, a, b);

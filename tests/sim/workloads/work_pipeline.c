@@ -35,7 +35,7 @@ static void choose(struct op *op)
     op->value = b->number;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     char name[32];
     int64_t one = 1;

@@ -141,7 +141,7 @@ static void choose(struct op *op)
     h->unanswered++;
 }
 
-static long encode_typed(const struct history *h, const struct linear_op *o, int kind, struct command_buf *buf)
+static long encode_typed(const struct history *h, const struct linear_op *o, int kind, struct buf *buf)
 {
     char old[16];
     int64_t nums[4] = {VALUE_RAW, 0, 0, (int64_t)h->version[o->expected]};
@@ -153,7 +153,7 @@ static long encode_typed(const struct history *h, const struct linear_op *o, int
     return words_add(buf, OP_VSET, flags, nums, 4, args, kind == SWAP_VALUE ? 3 : 2);
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const struct history *h = op->more;
     const struct linear_op *o = &h->ops[op->value];

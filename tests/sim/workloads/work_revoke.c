@@ -54,7 +54,7 @@ static void choose(struct op *op)
     op->wait_ms = 1000 + LOCK_WAITERS_TAKE_MS;
 }
 
-static long encode_as_user(const struct op *op, struct command_buf *buf, const char *name)
+static long encode_as_user(const struct op *op, struct buf *buf, const char *name)
 {
     uint8_t stamp[USER_STAMP_HEAD + 32] = {0};
     long at = op->kind == POP    ? words_encode(buf, WORDS("BLPOP", "revoke", "0.5"))
@@ -68,7 +68,7 @@ static long encode_as_user(const struct op *op, struct command_buf *buf, const c
     return at >= 0 && command_stamp(buf, (size_t)at, bytes_at(stamp, USER_STAMP_HEAD + len)) ? at : -1;
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     char name[32];
     snprintf(name, sizeof name, "u%llu", (unsigned long long)op->key);

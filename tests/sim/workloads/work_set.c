@@ -96,7 +96,7 @@ static void choose(struct op *op)
         op->key = new_member();
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     char name[24];
     snprintf(name, sizeof name, "s%llu", (unsigned long long)op->key);

@@ -36,7 +36,7 @@ static void choose(struct op *op)
     op->value = percent(CHANCE_CLIENTS, 90) ? between(CHANCE_CLIENTS, 5, 600) : between(CHANCE_CLIENTS, 600, 1500);
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     char name[32];
     int64_t left[2] = {(int64_t)op->value, 0};

@@ -110,7 +110,7 @@ static void choose(struct op *op)
     op->value = op->kind == RENAME ? below(CHANCE_CLIENTS, WATCH_KEYS) : between(CHANCE_CLIENTS, 20, 500);
 }
 
-static long encode(const struct op *op, struct command_buf *buf)
+static long encode(const struct op *op, struct buf *buf)
 {
     const char *key = key_of(op->key);
     switch (op->kind) {
@@ -211,15 +211,15 @@ static uint64_t take_page(const char *at, uint64_t from, const char *who)
 }
 
 /* -> where to go on from. */
-static uint64_t take_answer(const struct resp_buf *out, uint64_t from, int node, const char *who)
+static uint64_t take_answer(const struct buf *out, uint64_t from, int node, const char *who)
 {
     const struct history *h = &nodes[node].cluster.listeners.history;
     pages++;
-    if (out->base[0] == '*')
-        return take_page(out->base, from, who);
-    if (strncmp(out->base, "-COMPACTED ", 11) != 0)
-        fail("%s: HISTORY answered %.60s", who, out->base);
-    uint64_t oldest = strtoull(out->base + 11, NULL, 10);
+    if (out->text[0] == '*')
+        return take_page(out->text, from, who);
+    if (strncmp(out->text, "-COMPACTED ", 11) != 0)
+        fail("%s: HISTORY answered %.60s", who, out->text);
+    uint64_t oldest = strtoull(out->text + 11, NULL, 10);
     if (oldest <= from || oldest != h->floor + 1)
         fail("%s: HISTORY FROM %llu is compacted up to %llu", who, (unsigned long long)from,
              (unsigned long long)oldest);
@@ -235,7 +235,7 @@ static struct history *history_at(int node)
 }
 
 /* r: who waits, if the words say BLOCK. */
-static void run_words(struct reader *r, int node, size_t n, const char *const *words, struct resp_buf *out)
+static void run_words(struct reader *r, int node, size_t n, const char *const *words, struct buf *out)
 {
     struct bytes args[9];
     for (size_t i = 0; i < n; i++)
@@ -249,12 +249,12 @@ static void run_words(struct reader *r, int node, size_t n, const char *const *w
         r->query = query;
         r->until_us = world.now_us + block_ms * 1000;
     }
-    resp_raw(out, "", 1); /* Its end, for who reads it as text. */
+    buf_append(out, "", 1); /* Its end, for who reads it as text. */
 }
 
 static void ask(struct reader *r, const char *who)
 {
-    struct resp_buf out = {0};
+    struct buf out = {0};
     const char *words[9] = {"HISTORY",       WATCH_PREFIX, "FROM",
                             digits(r->from), "COUNT",      digits(between(CHANCE_WORKLOADS, 1, 60))};
     size_t n = 6;
@@ -268,7 +268,7 @@ static void ask(struct reader *r, const char *who)
     r->life = nodes[r->node].life;
     if (r->query == NULL)
         r->from = take_answer(&out, r->from, r->node, who);
-    resp_buf_release(&out);
+    buf_release(&out);
 }
 
 static void stop_waiting(struct reader *r)
@@ -279,17 +279,17 @@ static void stop_waiting(struct reader *r)
 
 static void look_again(struct reader *r, const char *who)
 {
-    struct resp_buf out = {0};
+    struct buf out = {0};
     bool now = world.now_us >= r->until_us;
     if (!history_query_answer(r->query, history_at(r->node), &out, now))
         return;
-    resp_raw(&out, "", 1);
+    buf_append(&out, "", 1);
     uint64_t from = r->from;
     r->from = take_answer(&out, from, r->node, who);
     if (!now && r->from == from)
         fail("%s: HISTORY FROM %llu with BLOCK answers nothing too early", who, (unsigned long long)from);
     waits_over++;
-    resp_buf_release(&out);
+    buf_release(&out);
     stop_waiting(r);
 }
 
@@ -350,11 +350,11 @@ static void finish(void)
         char who[48];
         snprintf(who, sizeof who, "at the end n%d", i + 1);
         while (from != before) {
-            struct resp_buf out = {0};
+            struct buf out = {0};
             run_words(NULL, i, WORDS("HISTORY", WATCH_PREFIX, "FROM", digits(from)), &out);
             before = from;
             from = take_answer(&out, from, i, who);
-            resp_buf_release(&out);
+            buf_release(&out);
         }
         if (from <= highest)
             fail("%s tells of changes up to %llu, and %llu are known", who, (unsigned long long)from - 1,

@@ -182,7 +182,7 @@ void workers_choose(const struct worker_workload *workload, struct op *op)
         op->patience_us = 1000 + below(CHANCE_CLIENTS, 300000);
 }
 
-static long encode_line(const char *line, struct command_buf *buf)
+static long encode_line(const char *line, struct buf *buf)
 {
     char copy[CALL_LINE_BYTES_MAX];
     const char *words[WORDS_MAX];
@@ -190,9 +190,9 @@ static long encode_line(const char *line, struct command_buf *buf)
     return words_encode(buf, words_split(copy, words), words);
 }
 
-static long encode_call(const struct call *call, struct command_buf *buf)
+static long encode_call(const struct call *call, struct buf *buf)
 {
-    struct command_buf inner = {0};
+    struct buf inner = {0};
     struct bytes args[CALL_COMMANDS_MAX];
     size_t ends[CALL_COMMANDS_MAX + 1] = {0};
     int64_t n = (int64_t)call->n_lines;
@@ -205,21 +205,21 @@ static long encode_call(const struct call *call, struct command_buf *buf)
     for (int64_t i = 0; i < n; i++)
         args[i] = bytes_at(inner.base + ends[i], ends[i + 1] - ends[i]);
     long at = words_add(buf, call->is_read ? OP_EXEC_READ : OP_EXEC, 0, &n, 1, args, (uint32_t)n);
-    command_buf_release(&inner);
+    buf_release(&inner);
     return at;
 }
 
-static long encode_once(const struct worker *w, struct command_buf *buf)
+static long encode_once(const struct worker *w, struct buf *buf)
 {
-    struct command_buf inner = {0};
+    struct buf inner = {0};
     const int64_t nums[] = {(int64_t)w->session, (int64_t)w->serial, (int64_t)w->serial - 1};
     encode_call(&w->call, &inner);
     long at = words_add(buf, OP_ONCE, 0, nums, 3, &(struct bytes){inner.base, inner.len}, 1);
-    command_buf_release(&inner);
+    buf_release(&inner);
     return at;
 }
 
-long workers_encode(const struct op *op, struct command_buf *buf)
+long workers_encode(const struct op *op, struct buf *buf)
 {
     const struct worker *w = &workers[op->client];
     switch (op->kind) {

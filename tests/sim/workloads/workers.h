@@ -50,7 +50,7 @@ struct worker_workload {
 /* For struct workload. Call workers_choose() with the same workload throughout a run. */
 void workers_begin(void);
 void workers_choose(const struct worker_workload *workload, struct op *op);
-long workers_encode(const struct op *op, struct command_buf *buf);
+long workers_encode(const struct op *op, struct buf *buf);
 void workers_answered(struct op *op, const uint8_t *outcome, size_t len);
 void workers_ended(struct op *op, enum op_end how);
 

@@ -71,11 +71,11 @@ static void any_arguments_are_prepared(void **state)
         }
         enum prepared prepared = commands_prepare(&config, args, n, &e, &found);
         if (prepared == PREPARED_DATA) {
-            struct command_buf b = {0};
+            struct buf b = {0};
             assert_true(e.n_nums <= COMMAND_NUMS_MAX);
             assert_int_equal(command_add(&b, e.op, e.flags, e.nums, e.n_nums, e.args, e.n_args), 0);
             assert_int_equal(command_span(b.base, b.len), b.len);
-            command_buf_release(&b);
+            buf_release(&b);
         } else if (prepared == PREPARED_REFUSED) {
             assert_true(strlen(e.error) > 0 && strlen(e.error) < sizeof e.error);
         }

@@ -8,30 +8,30 @@
 
 static int render(void **state)
 {
-    static struct resp_buf text;
+    static struct buf text;
     *state = &text;
     return 0;
 }
 
 static int forget(void **state)
 {
-    struct resp_buf *text = *state;
-    resp_buf_release(text);
-    *text = (struct resp_buf){0};
+    struct buf *text = *state;
+    buf_release(text);
+    *text = (struct buf){0};
     return 0;
 }
 
-static bool holds(struct resp_buf *text, const char *line)
+static bool holds(struct buf *text, const char *line)
 {
-    resp_raw(text, "", 1);
+    buf_append(text, "", 1);
     text->len--;
-    const char *at = strstr(text->base, line);
-    return at != NULL && (at == text->base || at[-1] == '\n');
+    const char *at = strstr(text->text, line);
+    return at != NULL && (at == text->text || at[-1] == '\n');
 }
 
 static void histogram_counts_up_to_each_end(void **state)
 {
-    struct resp_buf *text = *state;
+    struct buf *text = *state;
     struct histogram h = {0};
     histogram_record(&h, 16);
     histogram_record(&h, 17);
@@ -48,7 +48,7 @@ static void histogram_counts_up_to_each_end(void **state)
 
 static void histogram_without_labels(void **state)
 {
-    struct resp_buf *text = *state;
+    struct buf *text = *state;
     const struct histogram none = {0};
     metrics_histogram(text, "x_seconds", "", &none);
     assert_true(holds(text, "x_seconds_bucket{le=\"0.000016\"} 0\n"));

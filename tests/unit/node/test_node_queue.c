@@ -387,7 +387,7 @@ static void waits_end_with_the_attempt_the_job_the_batch_and_the_queue(void **st
 static const char *transact(struct coord *f, const char *const *lines, uint32_t n)
 {
     static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 1000};
-    struct command_buf nested[4] = {0};
+    struct buf nested[4] = {0};
     struct coord_command exec = {OP_EXEC, .n_nums = 1, .nums = {n}, .n_args = n};
     for (uint32_t i = 0; i < n; i++) {
         struct bytes words[WORDS_MAX];
@@ -404,7 +404,7 @@ static const char *transact(struct coord *f, const char *const *lines, uint32_t 
     }
     coord_run(f, &exec);
     for (uint32_t i = 0; i < n; i++)
-        command_buf_release(&nested[i]);
+        buf_release(&nested[i]);
     return f->text;
 }
 
@@ -460,9 +460,9 @@ static void a_backlog_of_deadlines_does_not_starve_other_timers(void **state)
     run(f, "QUEUE PUT other x DELAY 20");
     f->clock_ms += 30;
     while (number_after(run(f, "QUEUE INFO other"), "waiting: ") == 0) {
-        struct command_buf due = {0};
+        struct buf due = {0};
         coord_apply(f, &due, store_due(f->store, f->clock_ms, 1000, &due));
-        command_buf_release(&due);
+        buf_release(&due);
     }
     assert_true(number_after(run(f, "QUEUE INFO q0"), "delayed: ") > 0);
     coord_expire(f);

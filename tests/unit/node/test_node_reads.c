@@ -29,7 +29,7 @@ static void foreign_reads_are_answered_in_part(void **state)
     struct requests *q = *state;
     static const struct bytes key = {(const uint8_t *)"k", 1};
     const unsigned n = 10 * REQUESTS_READ_LOOKS;
-    struct command_buf frame = {0};
+    struct buf frame = {0};
     uint8_t bytes[16 + 10 * REQUESTS_READ_LOOKS * 32];
     replica.leads = true;
     for (unsigned i = 0; i < n; i++)
@@ -39,7 +39,7 @@ static void foreign_reads_are_answered_in_part(void **state)
     little_put_u64(bytes + 8, n);
     memcpy(bytes + 16, frame.base, frame.len);
     route_message(q, LEADER, PEER_READS, bytes, 16 + frame.len);
-    command_buf_release(&frame);
+    buf_release(&frame);
     look_us = REQUESTS_READ_US;
     route_read_ready(q, replica.ticket, true);
     assert_int_equal(replica.answered, REQUESTS_READ_LOOKS);
@@ -99,7 +99,7 @@ static void apply_level_3(struct requests *q)
 {
     static const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {(const uint8_t *)"v", 1}};
     const int64_t nums[] = {1000, 1};
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     struct outcome_buf out = {0};
     enum store_applied became;
     batch_begin(&buf, 0, 0, 0);
@@ -109,7 +109,7 @@ static void apply_level_3(struct requests *q)
     batch_set_count(buf.base, 1);
     batch_stamp(buf.base, 5000);
     assert_int_equal(store_apply(q->store, store_applied(q->store) + 1, 1, buf.base, buf.len, &out, &became), 0);
-    command_buf_release(&buf);
+    buf_release(&buf);
     outcome_buf_release(&out);
 }
 

@@ -17,12 +17,12 @@ _Static_assert(LOCK_QUEUE_MAX == 20000 && SESSION_ANSWERS_BYTES_MAX >> 20 == 1, 
 
 static void expect_reply(const struct outcome_buf *o, int proto, const char *want)
 {
-    struct resp_buf b = {0};
+    struct buf b = {0};
     reply_outcome(&b, proto, o->base, o->len);
     assert_false(b.failed);
     assert_int_equal(b.len, strlen(want));
-    assert_memory_equal(b.base, want, b.len);
-    resp_buf_release(&b);
+    assert_memory_equal(b.text, want, b.len);
+    buf_release(&b);
 }
 
 static void every_tag_has_its_form(void **state)
@@ -44,15 +44,15 @@ static void every_tag_has_its_form(void **state)
                               "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
     static const char three[] = "*7\r\n_\r\n+OK\r\n:-5\r\n$3\r\na\0b\r\n+string\r\n%1\r\n$1\r\nk\r\n*0\r\n"
                                 "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
-    struct resp_buf b = {0};
+    struct buf b = {0};
     reply_outcome(&b, 2, o.base, o.len);
     assert_int_equal(b.len, sizeof two - 1);
-    assert_memory_equal(b.base, two, b.len);
+    assert_memory_equal(b.text, two, b.len);
     b.len = 0;
     reply_outcome(&b, 3, o.base, o.len);
     assert_int_equal(b.len, sizeof three - 1);
-    assert_memory_equal(b.base, three, b.len);
-    resp_buf_release(&b);
+    assert_memory_equal(b.text, three, b.len);
+    buf_release(&b);
     outcome_buf_release(&o);
 }
 
@@ -127,21 +127,21 @@ static void malformed_outcomes_are_answered(void **state)
     outcome_bulk(&o, "abc", 3);
     outcome_int(&o, 1);
     for (size_t cut = 0; cut < o.len; cut++) {
-        struct resp_buf b = {0};
+        struct buf b = {0};
         reply_outcome(&b, 2, o.base, cut);
         assert_true(b.len > 9);
-        assert_memory_equal(b.base, "-UNKNOWN ", 9);
-        resp_buf_release(&b);
+        assert_memory_equal(b.text, "-UNKNOWN ", 9);
+        buf_release(&b);
     }
     for (size_t at = 0; at < o.len; at++) {
-        struct resp_buf b = {0};
+        struct buf b = {0};
         uint8_t *bytes = test_malloc(o.len);
         memcpy(bytes, o.base, o.len);
         bytes[at] ^= 0x55;
         reply_outcome(&b, 2, bytes, o.len);
         assert_false(b.failed);
         assert_true(b.len > 0);
-        resp_buf_release(&b);
+        buf_release(&b);
         test_free(bytes);
     }
     outcome_buf_release(&o);

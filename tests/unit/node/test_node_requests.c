@@ -395,7 +395,7 @@ static void a_long_queue_is_served_round_robin(void **state)
 
 static const struct bytes lock_name = {(const uint8_t *)"l", 1};
 
-static long add_command(struct command_buf *buf, enum command_op op, uint16_t flags, int64_t num, int64_t wait_ms)
+static long add_command(struct buf *buf, enum command_op op, uint16_t flags, int64_t num, int64_t wait_ms)
 {
     const int64_t nums[] = {num, 0, wait_ms, 0, 0, 0};
     return command_add(buf, op, flags, nums, op == OP_LOCK_ACQUIRE ? 6 : 1, &lock_name, op != OP_SESSION_KEEPALIVE);
@@ -404,7 +404,7 @@ static long add_command(struct command_buf *buf, enum command_op op, uint16_t fl
 /* Applies an entry of another node, and returns the number in its outcome. */
 static int64_t apply_foreign(struct requests *q, enum command_op op, int64_t num)
 {
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     struct outcome_buf out = {0};
     struct outcome o;
     enum store_applied became;
@@ -416,7 +416,7 @@ static int64_t apply_foreign(struct requests *q, enum command_op op, int64_t num
     assert_int_equal(store_apply(q->store, index, 1, buf.base, buf.len, &out, &became), 0);
     assert_true(outcome_next(out.base, out.len, &o) > 0);
     assert_int_not_equal(o.tag, OUTCOME_REFUSAL);
-    command_buf_release(&buf);
+    buf_release(&buf);
     outcome_buf_release(&out);
     return o.n;
 }
@@ -601,12 +601,12 @@ static void forward(struct requests *q, uint64_t seq, size_t value_len)
 {
     static const uint8_t value[REQUESTS_GATHER_BYTES];
     const struct bytes args[2] = {{(const uint8_t *)"k", 1}, {value, value_len}};
-    struct command_buf buf = {0};
+    struct buf buf = {0};
     batch_begin(&buf, LEADER, START, seq);
     assert_true(command_add(&buf, OP_SET, 0, NULL, 0, args, 2) >= 0);
     batch_set_count(buf.base, 1);
     route_message(q, LEADER, PEER_FORWARD, buf.base, buf.len);
-    command_buf_release(&buf);
+    buf_release(&buf);
 }
 
 static void batches_of_one_turn_are_proposed_together(void **state)

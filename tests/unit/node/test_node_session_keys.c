@@ -224,12 +224,12 @@ static void a_session_owns_a_limited_number_of_keys(void **state)
 /* How many sessions end in the leader's next entry. */
 static uint64_t expire_once(struct coord *f)
 {
-    struct command_buf due = {0};
+    struct buf due = {0};
     uint64_t before = store_sessions(f->store);
     uint32_t n = store_due(f->store, f->clock_ms, 100, &due);
     assert_int_equal(n, 1);
     coord_apply(f, &due, n);
-    command_buf_release(&due);
+    buf_release(&due);
     return before - store_sessions(f->store);
 }
 

@@ -23,11 +23,11 @@ static void push_text(struct slow_args *w, const char *text)
 
 static void expect_words(struct bytes note, const char *want)
 {
-    struct resp_buf out = {0};
+    struct buf out = {0};
     slow_args_write(&out, note);
     assert_int_equal(out.len, strlen(want));
-    assert_memory_equal(out.base, want, out.len);
-    resp_buf_release(&out);
+    assert_memory_equal(out.text, want, out.len);
+    buf_release(&out);
 }
 
 static void words_come_back_in_order(void **state)

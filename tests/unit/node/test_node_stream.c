@@ -28,12 +28,12 @@ static struct outcome apply_words(struct coord *f, const struct bytes *words, si
     static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 64 * MIB};
     struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
     const struct command_row *row;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome o;
     assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, wall_ms, 1), PREPARED_DATA);
     assert_true(encoding_add(&e, &b) >= 0);
     coord_apply(f, &b, 1);
-    command_buf_release(&b);
+    buf_release(&b);
     assert_int_equal(outcome_span(f->out.base, f->out.len), f->out.len);
     outcome_next(f->out.base, f->out.len, &o);
     return o;

@@ -36,11 +36,11 @@ static void apply_words(struct coord *f, const struct bytes *words, size_t n)
     static const struct config limits = {.max_key_bytes = 1000, .max_value_bytes = 8 << 20};
     struct encoding e = {.who = "test", .level = LEVEL_NEWEST};
     const struct command_row *row;
-    struct command_buf b = {0};
+    struct buf b = {0};
     assert_int_equal(commands_prepare_at(&limits, words, n, &e, &row, WALL_MS, f->clock_ms), PREPARED_DATA);
     assert_true(encoding_add(&e, &b) >= 0);
     coord_apply(f, &b, 1);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static struct outcome next_outcome(const struct coord *f, size_t *at)

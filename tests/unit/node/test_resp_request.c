@@ -217,17 +217,17 @@ static void inline_limit_is_exact(void **state)
 static void many_args_are_given_back(void **state)
 {
     struct fixture *f = *state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_array(&b, wide.args_max);
     for (size_t i = 0; i < wide.args_max; i++)
         resp_bulk(&b, NULL, 0);
     size_t used = 0;
-    assert_int_equal(resp_parse(&f->parser, b.base, b.len, &used), RESP_REQUEST);
+    assert_int_equal(resp_parse(&f->parser, b.text, b.len, &used), RESP_REQUEST);
     assert_int_equal(used, b.len);
     assert_int_equal(f->parser.n_args, wide.args_max);
     assert_int_equal(resp_parse(&f->parser, "PING\r\n", 6, &used), RESP_REQUEST);
     assert_true(f->parser.args_cap < 64);
-    resp_buf_release(&b);
+    buf_release(&b);
 }
 
 /* An announced count or length reserves nothing. */
@@ -244,17 +244,17 @@ static void large_value_in_pieces(void **state)
 {
     struct fixture *f = *state;
     size_t body = 8 << 20, used = 0;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_array(&b, 2);
     resp_text(&b, "ECHO");
     char *value = calloc(1, body);
     resp_bulk(&b, value, body);
     free(value);
     for (size_t len = 4096; len < b.len; len += 4096)
-        assert_int_equal(resp_parse(&f->parser, b.base, len, &used), RESP_MORE);
-    assert_int_equal(resp_parse(&f->parser, b.base, b.len, &used), RESP_REQUEST);
+        assert_int_equal(resp_parse(&f->parser, b.text, len, &used), RESP_MORE);
+    assert_int_equal(resp_parse(&f->parser, b.text, b.len, &used), RESP_REQUEST);
     assert_int_equal(f->parser.args[1].len, body);
-    resp_buf_release(&b);
+    buf_release(&b);
 }
 
 static unsigned seed_from_environment(void)

@@ -70,40 +70,40 @@ static const char *open_sign(enum resp_type type)
     return type == RESP_ARRAY ? "*(" : type == RESP_MAP ? "%(" : type == RESP_SET ? "~(" : ">(";
 }
 
-static void show(const struct resp_value *v, struct resp_buf *out);
+static void show(const struct resp_value *v, struct buf *out);
 
-static void show_parts(const struct resp_value *v, struct resp_buf *out)
+static void show_parts(const struct resp_value *v, struct buf *out)
 {
     int64_t n = v->type == RESP_MAP ? v->n * 2 : v->n;
-    resp_raw(out, open_sign(v->type), 2);
+    buf_append(out, open_sign(v->type), 2);
     for (int64_t i = 0; i < n; i++) {
         show(&v->parts[i], out);
-        if (out->base[out->len - 1] != ' ')
-            resp_raw(out, " ", 1);
+        if (out->text[out->len - 1] != ' ')
+            buf_append(out, " ", 1);
     }
-    resp_raw(out, n == 0 ? ")" : ") ", n == 0 ? 1 : 2);
+    buf_append(out, n == 0 ? ")" : ") ", n == 0 ? 1 : 2);
 }
 
-static void show_text(const struct resp_value *v, char sign, struct resp_buf *out)
+static void show_text(const struct resp_value *v, char sign, struct buf *out)
 {
     assert_int_equal(v->bytes[v->len], '\0');
-    resp_raw(out, &sign, 1);
-    resp_raw(out, v->bytes, v->len);
+    buf_append(out, &sign, 1);
+    buf_append(out, v->bytes, v->len);
 }
 
-static void show_number(const char *format, struct resp_buf *out, double d, int64_t n)
+static void show_number(const char *format, struct buf *out, double d, int64_t n)
 {
     char text[64];
     int len =
         format[0] == ',' ? snprintf(text, sizeof text, ",%g", d) : snprintf(text, sizeof text, "%s%" PRId64, format, n);
-    resp_raw(out, text, (size_t)len);
+    buf_append(out, text, (size_t)len);
 }
 
-static void show(const struct resp_value *v, struct resp_buf *out)
+static void show(const struct resp_value *v, struct buf *out)
 {
     switch (v->type) {
     case RESP_NIL:
-        resp_raw(out, "_", 1);
+        buf_append(out, "_", 1);
         break;
     case RESP_SIMPLE:
         show_text(v, '+', out);
@@ -158,11 +158,11 @@ static void check_value(const struct resp_scan *scan, const char *in, const char
     char *copy = exact_copy(in, scan->pos);
     assert_int_equal(resp_value_build(scan, copy, &v), RESP_VALUE_DONE);
     free(copy); /* The value keeps nothing of it. */
-    struct resp_buf out = {0};
+    struct buf out = {0};
     show(v, &out);
     assert_int_equal(out.len, strlen(want));
-    assert_memory_equal(out.base, want, out.len);
-    resp_buf_release(&out);
+    assert_memory_equal(out.text, want, out.len);
+    buf_release(&out);
     resp_value_free(v);
 }
 
@@ -215,15 +215,15 @@ static void parse_takes_one_of_many(void **state)
 
 static enum resp_value_status parse_nested(int depth)
 {
-    struct resp_buf b = {0};
+    struct buf b = {0};
     for (int i = 0; i < depth; i++)
         resp_array(&b, 1);
     resp_int(&b, 1);
     struct resp_value *v = NULL;
     size_t used;
-    enum resp_value_status status = resp_value_parse(b.base, b.len, &used, &v);
+    enum resp_value_status status = resp_value_parse(b.text, b.len, &used, &v);
     resp_value_free(v);
-    resp_buf_release(&b);
+    buf_release(&b);
     return status;
 }
 
@@ -252,20 +252,20 @@ static void large_array_in_pieces(void **state)
 {
     (void)state;
     const int n = 100000;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_array(&b, (size_t)n);
     for (int i = 0; i < n; i++)
         resp_int(&b, i);
     struct resp_scan scan = {0};
     for (size_t len = 0; len < b.len; len += 64)
-        assert_int_equal(resp_value_scan(&scan, b.base, len), RESP_VALUE_MORE);
-    assert_int_equal(resp_value_scan(&scan, b.base, b.len), RESP_VALUE_DONE);
+        assert_int_equal(resp_value_scan(&scan, b.text, len), RESP_VALUE_MORE);
+    assert_int_equal(resp_value_scan(&scan, b.text, b.len), RESP_VALUE_DONE);
     struct resp_value *v;
-    assert_int_equal(resp_value_build(&scan, b.base, &v), RESP_VALUE_DONE);
+    assert_int_equal(resp_value_build(&scan, b.text, &v), RESP_VALUE_DONE);
     assert_int_equal(v->n, n);
     assert_int_equal(v->parts[n - 1].n, n - 1);
     resp_value_free(v);
-    resp_buf_release(&b);
+    buf_release(&b);
 }
 
 #define NOISE_LEN 64

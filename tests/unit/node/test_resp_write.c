@@ -8,18 +8,18 @@
 #include <string.h>
 #include <cmocka.h>
 
-static void expect(struct resp_buf *b, const char *want)
+static void expect(struct buf *b, const char *want)
 {
     assert_false(b->failed);
     assert_int_equal(b->len, strlen(want));
-    assert_memory_equal(b->base, want, b->len);
-    resp_buf_release(b);
+    assert_memory_equal(b->text, want, b->len);
+    buf_release(b);
 }
 
 static void lines(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_ok(&b);
     resp_simple(&b, "PONG");
     resp_error(&b, "ERR one\r\ntwo\nthree\r\n");
@@ -31,7 +31,7 @@ static void lines(void **state)
 static void integers(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_int(&b, 0);
     resp_int(&b, -1);
     resp_int(&b, INT64_MAX);
@@ -42,7 +42,7 @@ static void integers(void **state)
 static void bulks(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_bulk(&b, NULL, 0);
     resp_bulk(&b, "a\r\nb", 4);
     resp_text(&b, "text");
@@ -54,7 +54,7 @@ static void bulks(void **state)
 static void nils_and_booleans(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_nil(&b, 2);
     resp_nil(&b, 3);
     resp_nil_array(&b, 2);
@@ -69,7 +69,7 @@ static void nils_and_booleans(void **state)
 static void aggregates(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_array(&b, 3);
     resp_map(&b, 2, 3);
     resp_map(&b, 3, 3);
@@ -83,7 +83,7 @@ static void aggregates(void **state)
 static void doubles(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_double(&b, 2, 0.1);
     resp_double(&b, 3, 0.1);
     resp_double(&b, 3, 1.0 / 3);
@@ -97,29 +97,29 @@ static void doubles(void **state)
 static void growth_keeps_what_was_there(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     for (int i = 0; i < 100000; i++)
-        resp_raw(&b, &(char){(char)i}, 1);
+        buf_append(&b, &(char){(char)i}, 1);
     assert_int_equal(b.len, 100000);
     for (int i = 0; i < 100000; i++)
-        assert_int_equal(b.base[i], (char)i);
-    resp_buf_release(&b);
-    assert_null(b.base);
+        assert_int_equal(b.text[i], (char)i);
+    buf_release(&b);
+    assert_null(b.text);
 }
 
 /* After one reply is lost no later one is written, and none is half written. */
 static void failure_sticks(void **state)
 {
     (void)state;
-    struct resp_buf b = {0};
+    struct buf b = {0};
     resp_ok(&b);
-    assert_false(resp_reserve(&b, SIZE_MAX));
+    assert_false(buf_reserve(&b, SIZE_MAX));
     assert_true(b.failed);
     resp_ok(&b);
     resp_bulk(&b, "x", 1);
     assert_int_equal(b.len, 5);
-    assert_memory_equal(b.base, "+OK\r\n", 5);
-    resp_buf_release(&b);
+    assert_memory_equal(b.text, "+OK\r\n", 5);
+    buf_release(&b);
     assert_false(b.failed);
 }
 

@@ -10,7 +10,7 @@
 
 #define BYTES(text) (bytes_at((text), sizeof(text) - 1))
 
-static long add_sample(struct command_buf *b)
+static long add_sample(struct buf *b)
 {
     const int64_t nums[] = {-1, INT64_MAX, INT64_MIN, 7};
     const struct bytes args[] = {BYTES("key"), BYTES(""), BYTES("va\0lue")};
@@ -20,7 +20,7 @@ static long add_sample(struct command_buf *b)
 static void commands_read_back(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     assert_int_equal(command_add(&b, OP_TICK, 0, NULL, 0, NULL, 0), 0);
     long at = add_sample(&b);
     assert_int_equal(at, 12);
@@ -42,13 +42,13 @@ static void commands_read_back(void **state)
     assert_int_equal(c.args[2].len, 6);
     assert_memory_equal(c.args[2].base, "va\0lue", 6);
     command_release(&c);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void cancelled_command_keeps_its_length(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     add_sample(&b);
     size_t span = command_span(b.base, b.len);
     command_cancel(b.base);
@@ -59,13 +59,13 @@ static void cancelled_command_keeps_its_length(void **state)
     assert_int_equal(c.op, OP_NOP);
     assert_int_equal(used, span);
     command_release(&c);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void batch_headers_read_back(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     batch_begin(&b, 3, 9, 1);
     batch_set_count(b.base, 70000);
     batch_set_seq(b.base, UINT64_MAX);
@@ -86,7 +86,7 @@ static void batch_headers_read_back(void **state)
     assert_int_equal(h.work_budget, 300 * BATCH_BUDGET_UNIT);
     b.base[1] = 1;
     assert_int_equal(batch_header_decode(b.base, b.len, &h), COMMAND_EMALFORMED);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 /* Whatever decodes lies within the bytes given, down to its last arg. */
@@ -104,7 +104,7 @@ static void decode_within(struct command *c, const uint8_t *bytes, size_t len)
 static void arguments_fill_a_command(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct bytes arg = {.base = (const uint8_t *)"key", .len = 3};
     command_add(&b, OP_DEL, 0, NULL, 0, &arg, 1);
     assert_int_equal(command_span(b.base, b.len), b.len);
@@ -113,13 +113,13 @@ static void arguments_fill_a_command(void **state)
         assert_int_equal(command_span(b.base, b.len), 0);
         b.base[b.len - 3 - 4] -= (uint8_t)change;
     }
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void every_cut_is_malformed(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct command c = {0};
     size_t used;
     add_sample(&b);
@@ -131,13 +131,13 @@ static void every_cut_is_malformed(void **state)
         free(exact);
     }
     command_release(&c);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void every_byte_flipped_stays_within(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct command c = {0};
     add_sample(&b);
     uint8_t *copy = malloc(b.len);
@@ -149,13 +149,13 @@ static void every_byte_flipped_stays_within(void **state)
         }
     free(copy);
     command_release(&c);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void args_fill_the_body_exactly(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct command c = {0};
     size_t used;
     const struct bytes args[] = {BYTES("key"), BYTES("value")};
@@ -163,13 +163,13 @@ static void args_fill_the_body_exactly(void **state)
     b.base[12] = 2; /* The first arg becomes one byte shorter: the rest no longer adds up. */
     assert_int_equal(command_decode(b.base, b.len, &c, &used), COMMAND_EMALFORMED);
     command_release(&c);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void the_first_argument_is_found_without_decoding(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     const int64_t nums[2] = {1, 2};
     const struct bytes args[2] = {{(const uint8_t *)"first", 5}, {(const uint8_t *)"second", 6}};
     size_t len = 0;
@@ -186,13 +186,13 @@ static void the_first_argument_is_found_without_decoding(void **state)
     b.len = 0;
     command_add(&b, OP_TICK, 0, NULL, 0, NULL, 0);
     assert_null(command_first_arg(b.base, b.len, &len));
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void commands_too_large_are_not_added(void **state)
 {
     (void)state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     add_sample(&b);
     size_t len = b.len;
     const struct bytes huge[] = {{.base = b.base, .len = UINT32_MAX}};
@@ -200,13 +200,13 @@ static void commands_too_large_are_not_added(void **state)
     assert_true(b.failed);
     assert_int_equal(b.len, len);
     assert_int_equal(command_span(b.base, b.len), len);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void failed_growth_changes_nothing(void **state)
 {
     (void)state;
-    struct command_buf b = {.base = NULL, .len = SIZE_MAX / 2 + 1, .cap = SIZE_MAX / 2 + 1};
+    struct buf b = {.base = NULL, .len = SIZE_MAX / 2 + 1, .cap = SIZE_MAX / 2 + 1};
     batch_begin(&b, 1, 1, 1);
     assert_true(b.failed);
     assert_int_equal(add_sample(&b), -1);
@@ -245,7 +245,7 @@ static void reads_are_told_from_writes(void **state)
 
 #define WIDE_FLAG (1u << 30)
 
-static struct command decoded(const struct command_buf *b)
+static struct command decoded(const struct buf *b)
 {
     struct command c = {0};
     size_t used;
@@ -262,7 +262,7 @@ static void an_escaped_command_keeps_all_its_parts(void **state)
     const int64_t nums[COMMAND_NUMS_MAX] = {1, -2, 3, 4, 5, 6, 7, INT64_MIN};
     const struct bytes key = BYTES("key");
     for (uint8_t n = 0; n <= COMMAND_NUMS_MAX; n++) {
-        struct command_buf b = {0};
+        struct buf b = {0};
         size_t len;
         assert_int_equal(command_add(&b, OP_SET, WIDE_FLAG | CMD_NX, nums, n, &key, 1), 0);
         command_set_database(b.base, 15);
@@ -288,7 +288,7 @@ static void an_escaped_command_keeps_all_its_parts(void **state)
         c = decoded(&b);
         assert_int_equal(c.op, OP_NOP);
         command_release(&c);
-        command_buf_release(&b);
+        buf_release(&b);
     }
 }
 
@@ -296,7 +296,7 @@ static void an_op_of_a_later_version_has_no_row(void **state)
 {
     (void)state;
     const uint8_t wanted[] = {255, 1, 1, 0, 0, 0, 0, 0, 8, 0, 0, 0, 0x01, 0x70, 0, 0, 0, 0x40, 0, 0};
-    struct command_buf b = {0};
+    struct buf b = {0};
     assert_int_equal(command_add(&b, (enum command_op)0x7001, WIDE_FLAG | CMD_NX, NULL, 0, NULL, 0), 0);
     assert_int_equal(b.len, sizeof wanted);
     assert_memory_equal(b.base, wanted, sizeof wanted);
@@ -304,7 +304,7 @@ static void an_op_of_a_later_version_has_no_row(void **state)
     assert_int_equal(c.op, OP_ESCAPE);
     assert_null(op_table[c.op].run);
     command_release(&c);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 int main(void)

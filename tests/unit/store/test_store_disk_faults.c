@@ -138,7 +138,7 @@ static size_t dropped_pages(const char *dir, const char *name)
 static int apply_bulk(struct store *s, enum command_op op)
 {
     static const uint8_t value[BULK_BYTES];
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     enum store_applied applied;
     uint64_t index = store_applied(s) + 1;
@@ -149,7 +149,7 @@ static int apply_bulk(struct store *s, enum command_op op)
     }
     batch_set_count(b.base, BULK_KEYS);
     int rc = store_apply(s, index, 1, b.base, b.len, &out, &applied);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
     return rc == 0 ? store_flush_now(s) : rc;
 }

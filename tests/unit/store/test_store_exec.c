@@ -36,7 +36,7 @@ static int teardown(void **state)
 
 /* A transaction being put together. */
 struct tx {
-    struct command_buf commands[8];
+    struct buf commands[8];
     size_t n;
     const char *keys[4];
     uint8_t versions[4][EXEC_VERSION_BYTES];
@@ -56,7 +56,7 @@ static void watch(struct tx *t, const char *key, uint64_t version)
     little_put_u64(t->versions[t->n_watches++], version);
 }
 
-static void encode(struct tx *t, enum command_op op, struct command_buf *ret)
+static void encode(struct tx *t, enum command_op op, struct buf *ret)
 {
     struct bytes args[16];
     int64_t n = (int64_t)t->n;
@@ -69,13 +69,13 @@ static void encode(struct tx *t, enum command_op op, struct command_buf *ret)
     }
     assert_true(command_add(ret, op, 0, &n, 1, args, n_args) >= 0);
     for (size_t i = 0; i < t->n; i++)
-        command_buf_release(&t->commands[i]);
+        buf_release(&t->commands[i]);
 }
 
 /* n commands as one entry. */
 static void apply_batch(struct fixture *f, const uint8_t *commands, size_t len, uint32_t n)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     enum store_applied what;
     batch_begin(&b, 0, 0, 0);
     b.base = realloc(b.base, b.len + len);
@@ -86,7 +86,7 @@ static void apply_batch(struct fixture *f, const uint8_t *commands, size_t len, 
     f->out.len = 0;
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len + len, &f->out, &what), 0);
     assert_int_equal(what, STORE_APPLIED);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void apply_encoded(struct fixture *f, const uint8_t *command, size_t len)
@@ -97,13 +97,13 @@ static void apply_encoded(struct fixture *f, const uint8_t *command, size_t len)
 
 static void apply(struct fixture *f, struct tx *t)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     encode(t, OP_EXEC, &b);
     apply_encoded(f, b.base, b.len);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
-static void read_encoded(struct fixture *f, const struct command_buf *b)
+static void read_encoded(struct fixture *f, const struct buf *b)
 {
     size_t used;
     f->out.len = 0;
@@ -116,17 +116,17 @@ static void apply_one(struct fixture *f, enum command_op op, const char *a, cons
     struct tx t = {0};
     add(&t, op, a, b);
     apply_encoded(f, t.commands[0].base, t.commands[0].len);
-    command_buf_release(&t.commands[0]);
+    buf_release(&t.commands[0]);
 }
 
 static uint64_t version_of(struct fixture *f, const char *key)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct bytes arg = bytes_of_text(key);
     struct outcome o;
     command_add(&b, OP_VERSIONS, 0, NULL, 0, &arg, 1);
     read_encoded(f, &b);
-    command_buf_release(&b);
+    buf_release(&b);
     size_t head = outcome_next(f->out.base, f->out.len, &o);
     assert_true(o.tag == OUTCOME_ARRAY && o.n == 1);
     assert_true(outcome_next(f->out.base + head, f->out.len - head, &o) > 0 && o.tag == OUTCOME_INT);
@@ -212,7 +212,7 @@ static void work_of_others_does_not_count(void **state)
 {
     struct fixture *f = *state;
     struct tx long_one = {0}, other = {0};
-    struct command_buf both = {0};
+    struct buf both = {0};
     add_much_work(f, &long_one);
     encode(&long_one, OP_EXEC, &both);
     add(&other, OP_INCRBY, "n", NULL);
@@ -220,7 +220,7 @@ static void work_of_others_does_not_count(void **state)
     encode(&other, OP_EXEC, &both);
     apply_batch(f, both.base, both.len, 2);
     expect_tags(f, "aiiiiiiiaii");
-    command_buf_release(&both);
+    buf_release(&both);
 }
 
 /* Else a few hundred bytes could ask for any amount of memory, on every node and again at each start. */
@@ -280,12 +280,12 @@ static void watches_hold_by_version(void **state)
 static void expiry_is_a_change(void **state)
 {
     struct fixture *f = *state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct bytes args[] = {bytes_of_text("k"), bytes_of_text("v")};
     int64_t left[] = {50, 1};
     command_add(&b, OP_SET, CMD_EXPIRE, left, 2, args, 2);
     apply_encoded(f, b.base, b.len);
-    command_buf_release(&b);
+    buf_release(&b);
     uint64_t seen = version_of(f, "k");
     assert_true(seen > 0);
     f->clock_ms += 50;
@@ -304,14 +304,14 @@ static void reads_need_no_entry(void **state)
     struct fixture *f = *state;
     apply_one(f, OP_SET, "k", "v");
     struct tx t = {0}, writes = {0};
-    struct command_buf b = {0};
+    struct buf b = {0};
     add(&t, OP_GET, "k", NULL);
     add(&t, OP_STRLEN, "k", NULL);
     watch(&t, "k", version_of(f, "k"));
     encode(&t, OP_EXEC_READ, &b);
     read_encoded(f, &b);
     expect_tags(f, "abi");
-    command_buf_release(&b);
+    buf_release(&b);
     uint64_t revision = store_revision(f->store);
     add(&writes, OP_GET, "k", NULL);
     add(&writes, OP_INCRBY, "n", NULL);
@@ -319,14 +319,14 @@ static void reads_need_no_entry(void **state)
     read_encoded(f, &b);
     expect_tags(f, "r");
     assert_int_equal(store_revision(f->store), revision);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void transactions_do_not_nest(void **state)
 {
     struct fixture *f = *state;
     struct tx inner = {0};
-    struct command_buf b = {0}, outer = {0};
+    struct buf b = {0}, outer = {0};
     int64_t one = 1;
     add(&inner, OP_SET, "k", "v");
     encode(&inner, OP_EXEC, &b);
@@ -335,8 +335,8 @@ static void transactions_do_not_nest(void **state)
     apply_encoded(f, outer.base, outer.len);
     expect_tags(f, "r");
     assert_int_equal(store_keys(f->store), 0);
-    command_buf_release(&b);
-    command_buf_release(&outer);
+    buf_release(&b);
+    buf_release(&outer);
 }
 
 /* Counts that lie, parts that are cut: one refusal, and no change. */
@@ -348,29 +348,29 @@ static void malformed_does_nothing(void **state)
     struct bytes command = {t.commands[0].base, t.commands[0].len};
     static const int64_t counts[] = {-1, 2, 3, EXEC_COMMANDS_MAX + 1, INT64_MAX, INT64_MIN, (int64_t)1 << 32};
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
-        struct command_buf b = {0};
+        struct buf b = {0};
         command_add(&b, OP_EXEC, 0, &counts[i], 1, &command, 1);
         apply_encoded(f, b.base, b.len);
         expect_tags(f, "r");
-        command_buf_release(&b);
+        buf_release(&b);
     }
     for (size_t len = 0; len < command.len; len++) {
-        struct command_buf b = {0};
+        struct buf b = {0};
         int64_t two = 2;
         struct bytes args[] = {command, {command.base, len}};
         command_add(&b, OP_EXEC, 0, &two, 1, args, 2);
         apply_encoded(f, b.base, b.len);
         expect_tags(f, "r");
-        command_buf_release(&b);
+        buf_release(&b);
     }
     struct bytes short_version[] = {bytes_of_text("k"), bytes_of_text("1234567")};
-    struct command_buf b = {0};
+    struct buf b = {0};
     int64_t none = 0;
     command_add(&b, OP_EXEC, 0, &none, 1, short_version, 2);
     apply_encoded(f, b.base, b.len);
     expect_tags(f, "r");
-    command_buf_release(&b);
-    command_buf_release(&t.commands[0]);
+    buf_release(&b);
+    buf_release(&t.commands[0]);
     assert_int_equal(store_keys(f->store), 0);
 }
 
@@ -379,14 +379,14 @@ static void cancelled_is_nothing(void **state)
 {
     struct fixture *f = *state;
     struct tx t = {0};
-    struct command_buf b = {0};
+    struct buf b = {0};
     add(&t, OP_SET, "k", "v");
     encode(&t, OP_EXEC, &b);
     command_cancel(b.base);
     apply_encoded(f, b.base, b.len);
     expect_tags(f, "n");
     assert_int_equal(store_keys(f->store), 0);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static void answers_are_bounded(void **state)

@@ -22,7 +22,7 @@ static void notify(void *ctx)
 
 static void write_keys(struct store *s, uint32_t n)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     enum store_applied applied;
     uint64_t index = store_applied(s) + 1;
@@ -35,7 +35,7 @@ static void write_keys(struct store *s, uint32_t n)
     }
     batch_set_count(b.base, n);
     assert_int_equal(store_apply(s, index, 1, b.base, b.len, &out, &applied), 0);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
 }
 
@@ -76,7 +76,7 @@ static void heavy_load_is_merged_in_bulk_until_it_ends(void **state)
 static void writes_and_reads_make_the_store_busy(void **state)
 {
     struct fixture *f = *state;
-    struct command_buf read = {0};
+    struct buf read = {0};
     struct outcome_buf out = {0};
     const struct bytes key = text("k");
     size_t used;
@@ -89,7 +89,7 @@ static void writes_and_reads_make_the_store_busy(void **state)
         assert_int_equal(store_read(f->store, read.base, read.len, 0, &out, &used), 0);
     assert_int_equal(store_poll(f->store, f->now_ms + 1000), 0);
     assert_true(store_is_busy(f->store));
-    command_buf_release(&read);
+    buf_release(&read);
     outcome_buf_release(&out);
 }
 

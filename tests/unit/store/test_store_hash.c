@@ -35,10 +35,10 @@ static struct bytes value_of(struct model *m, uint32_t v)
 static void apply(struct coord *f, enum command_op op, const int64_t *nums, uint8_t n_nums, const struct bytes *args,
                   uint32_t n_args)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     assert_true(command_add(&b, op, 0, nums, n_nums, args, n_args) >= 0);
     coord_apply(f, &b, 1);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static int64_t number(struct coord *f)

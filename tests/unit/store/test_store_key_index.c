@@ -131,7 +131,7 @@ static void a_prefix_ends_at_the_first_wildcard(void **state)
 struct fixture {
     char dir[FIXTURE_PATH];
     struct store *store;
-    struct command_buf batch, read;
+    struct buf batch, read;
     uint32_t n;
     struct outcome_buf out;
     uint64_t work;
@@ -200,8 +200,8 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
     store_abandon(f->store);
-    command_buf_release(&f->batch);
-    command_buf_release(&f->read);
+    buf_release(&f->batch);
+    buf_release(&f->read);
     outcome_buf_release(&f->out);
     fixture_remove_dir(f->dir);
     free(f);

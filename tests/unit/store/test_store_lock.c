@@ -55,12 +55,12 @@ static const char *leave(struct coord *f, const char *name, uint64_t session, ui
 
 static const char *guard(struct coord *f, const char *name, uint64_t token, const struct coord_command *nested)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     coord_encode(&b, nested);
     const struct coord_command c = {OP_GUARD, .n_nums = 1, .nums = {(int64_t)token},
                                     .args = {{b.base, b.len}, text(name)}, .n_args = 2};
     coord_run(f, &c);
-    command_buf_release(&b);
+    buf_release(&b);
     return f->text;
 }
 
@@ -355,7 +355,7 @@ static void nesting_is_bounded(void **state)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 60000), t = token_of(ACQUIRE(f, "l", a));
-    struct command_buf inner = {0}, outer = {0};
+    struct buf inner = {0}, outer = {0};
     const struct coord_command incr = coord_incr("n", 1);
     int64_t token = (int64_t)t;
     coord_encode(&inner, &incr);
@@ -365,12 +365,12 @@ static void nesting_is_bounded(void **state)
         command_add(&outer, OP_GUARD, 0, &token, 1, args, 2);
         coord_apply(f, &outer, 1);
         assert_string_equal(coord_text(f), depth == 1 ? "1" : depth == 2 ? "2" : "!9");
-        struct command_buf swap = inner;
+        struct buf swap = inner;
         inner = outer;
         outer = swap;
     }
-    command_buf_release(&inner);
-    command_buf_release(&outer);
+    buf_release(&inner);
+    buf_release(&outer);
 }
 
 /* A repeat gets the same token, or joins the same place in the queue. */
@@ -533,7 +533,7 @@ static void the_view_shows_locks(void **state)
 #define STEPS 4000
 
 /* One step of chance, put into b. */
-static void step(struct command_buf *b, struct chance *c, const uint64_t *sessions, uint64_t newest)
+static void step(struct buf *b, struct chance *c, const uint64_t *sessions, uint64_t newest)
 {
     static const char *const names[LOCKS] = {"x", "y", "z", "semaphore"};
     uint64_t which = chance_below(c, LOCKS), session = sessions[chance_below(c, SESSIONS)];
@@ -617,7 +617,7 @@ static void assert_tokens_grow(struct coord *f, const char *name, struct seen *s
 static void expire_both(struct coord *leader, struct coord *follower)
 {
     for (int idle = 0; idle < 2 && store_next_due_ms(leader->store) <= leader->clock_ms;) {
-        struct command_buf due = {0};
+        struct buf due = {0};
         uint32_t n = store_due(leader->store, leader->clock_ms, 1000, &due);
         if (n > 0) {
             coord_apply(leader, &due, n);
@@ -625,7 +625,7 @@ static void expire_both(struct coord *leader, struct coord *follower)
         } else
             assert_int_equal(store_flush_now(leader->store), 0);
         idle = n > 0 ? 0 : idle + 1;
-        command_buf_release(&due);
+        buf_release(&due);
     }
 }
 
@@ -638,7 +638,7 @@ static void chance_finds_nothing(void **state)
     struct chance c = {fixture_seed()};
     uint64_t sessions[SESSIONS];
     struct seen seen[LOCKS] = {0};
-    struct command_buf b = {0};
+    struct buf b = {0};
     other->options.cache_bytes = 1;
     for (int i = 0; i < SESSIONS; i++) {
         sessions[i] = coord_open(f, "s", 1000 + 300 * i);
@@ -672,7 +672,7 @@ static void chance_finds_nothing(void **state)
     for (int i = 0; i < SESSIONS; i++)
         coord_session(f, OP_SESSION_CLOSE, sessions[i]);
     assert_int_equal(store_locks(f->store), 0);
-    command_buf_release(&b);
+    buf_release(&b);
     coord_teardown((void **)&other);
 }
 

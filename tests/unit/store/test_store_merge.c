@@ -45,7 +45,7 @@ static int count_writes(void **state)
 static void apply_expiring_keys(struct store *s, uint64_t index)
 {
     struct chance c = {index};
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     enum store_applied applied;
     batch_begin(&b, 1, 1, index);
@@ -59,7 +59,7 @@ static void apply_expiring_keys(struct store *s, uint64_t index)
     batch_set_count(b.base, KEYS_AN_ENTRY);
     batch_stamp(b.base, index);
     assert_int_equal(store_apply(s, index, 1, b.base, b.len, &out, &applied), 0);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
 }
 

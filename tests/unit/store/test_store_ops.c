@@ -167,7 +167,7 @@ static struct args args_from(size_t n, const char *const *texts)
 
 static const char *applied(struct fixture *f, enum command_op op, int flags, struct nums nums, struct args args)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     batch_begin(&b, 0, 0, 0);
     batch_set_count(b.base, 1);
     batch_set_value_max(b.base, VALUE_BYTES_MAX);
@@ -177,20 +177,20 @@ static const char *applied(struct fixture *f, enum command_op op, int flags, str
     f->out.len = 0;
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
     assert_int_equal(what, STORE_APPLIED);
-    command_buf_release(&b);
+    buf_release(&b);
     return outcome_text(f);
 }
 
 static const char *answer(struct fixture *f, enum command_op op, struct nums nums, struct args args)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     command_add(&b, op, 0, nums.at, (uint8_t)nums.n, args.at, (uint32_t)args.n);
     size_t used;
     f->out.len = 0;
     uint64_t now_ms = f->clock_ms + f->ahead_ms;
     assert_int_equal(store_read(f->store, b.base, b.len, now_ms, &f->out, &used), 0);
     assert_int_equal(used, b.len);
-    command_buf_release(&b);
+    buf_release(&b);
     return outcome_text(f);
 }
 
@@ -334,7 +334,7 @@ static void append_and_ranges(void **state)
 
 #define LARGE ((size_t)8 << 20)
 
-static void add_large(struct command_buf *b, enum command_op op, int flags, struct bytes key, struct bytes value,
+static void add_large(struct buf *b, enum command_op op, int flags, struct bytes key, struct bytes value,
                       uint32_t times)
 {
     for (uint32_t i = 0; i < times; i++)
@@ -346,7 +346,7 @@ static void one_reply_has_a_limit(void **state)
 {
     struct fixture *f = *state;
     struct bytes value = {.base = calloc(1, LARGE), .len = LARGE}, keys[7];
-    struct command_buf b = {0};
+    struct buf b = {0};
     enum store_applied what;
     size_t used;
     assert_non_null(value.base);
@@ -366,7 +366,7 @@ static void one_reply_has_a_limit(void **state)
             assert_string_equal(outcome_text(f), "!REPLY 50331648");
     }
     GET("none", "nil"); /* The limit is gone with the command. */
-    command_buf_release(&b);
+    buf_release(&b);
     free((void *)value.base);
 }
 
@@ -376,7 +376,7 @@ static void one_batch_has_a_limit(void **state)
 {
     struct fixture *f = *state;
     struct bytes value = {.base = calloc(1, LARGE), .len = LARGE}, key = {(const uint8_t *)"k", 1}, none = {0};
-    struct command_buf b = {0};
+    struct buf b = {0};
     enum store_applied what;
     assert_non_null(value.base);
     batch_begin(&b, 0, 0, 0);
@@ -396,7 +396,7 @@ static void one_batch_has_a_limit(void **state)
     for (size_t at = 0; at < f->out.len;)
         at = add_outcome(f, at);
     assert_string_equal(f->text, "!BATCH!BATCH!BATCH!BATCH!BATCH!BATCH10");
-    command_buf_release(&b);
+    buf_release(&b);
     free((void *)value.base);
 }
 

@@ -88,7 +88,7 @@ bool __wrap_worker_rest(struct worker *w, uint64_t ms)
 static void write_keys(uint32_t n, size_t value_len)
 {
     static const uint8_t value[LARGE_BYTES];
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     enum store_applied applied;
     uint64_t index = store_applied(f.store) + 1;
@@ -101,7 +101,7 @@ static void write_keys(uint32_t n, size_t value_len)
     }
     batch_set_count(b.base, n);
     assert_int_equal(store_apply(f.store, index, 1, b.base, b.len, &out, &applied), 0);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
 }
 

@@ -63,7 +63,7 @@ static struct bytes some_bytes(struct pair *p)
     return (struct bytes){.base = p->filler + chance_below(&p->chance, 900), .len = len};
 }
 
-static void apply_at(struct coord *f, const struct command_buf *commands, uint64_t clock_ms)
+static void apply_at(struct coord *f, const struct buf *commands, uint64_t clock_ms)
 {
     f->clock_ms = clock_ms;
     coord_apply(f, commands, 1);
@@ -78,7 +78,7 @@ static void note_later(struct pair *p, const struct outcome_buf *out)
 
 static void step(struct pair *p)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct bytes args[5];
     int64_t nums[4];
     size_t which = chance_below(&p->chance, sizeof ops / sizeof *ops);
@@ -102,19 +102,19 @@ static void step(struct pair *p)
     note_later(p, &p->large->out);
     assert_int_equal(p->large->out.len, p->small->out.len);
     assert_memory_equal(p->large->out.base, p->small->out.base, p->large->out.len);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 /* What the leader, the one with the large cache, names as due goes into both logs. */
 static void name_due(struct pair *p)
 {
-    struct command_buf due = {0};
+    struct buf due = {0};
     uint32_t n = store_due(p->large->store, p->large->clock_ms, 100, &due);
     if (n > 0) {
         coord_apply(p->large, &due, n);
         coord_apply(p->small, &due, n);
     }
-    command_buf_release(&due);
+    buf_release(&due);
 }
 
 /* Rows of parts in the file. */

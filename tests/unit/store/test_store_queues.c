@@ -86,11 +86,11 @@ static const char *let_go(struct coord *f, enum command_op op, const char *name,
 
 static const char *guard(struct coord *f, const char *name, uint64_t token)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     const struct coord_command incr = coord_incr("n", 1);
     coord_encode(&b, &incr);
     coord_run(f, &(struct coord_command){OP_GUARD, 0, 1, {(int64_t)token}, {{b.base, b.len}, text(name)}, 2});
-    command_buf_release(&b);
+    buf_release(&b);
     return f->text;
 }
 

@@ -11,7 +11,7 @@ struct pair {
     struct store_options options, other_options;
     struct store *store, *other; /* The latter is never closed. */
     char dir[FIXTURE_PATH], other_dir[FIXTURE_PATH];
-    struct command_buf batch;
+    struct buf batch;
     struct outcome_buf out, other_out;
     uint64_t clock_ms;
     unsigned runs; /* Since the file had all. */
@@ -126,7 +126,7 @@ static void live(uint64_t seed)
     store_abandon(p.other);
     fixture_remove_dir(p.dir);
     fixture_remove_dir(p.other_dir);
-    command_buf_release(&p.batch);
+    buf_release(&p.batch);
     outcome_buf_release(&p.out);
     outcome_buf_release(&p.other_out);
 }

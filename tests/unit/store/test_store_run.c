@@ -8,7 +8,7 @@
 struct fixture {
     char dir[FIXTURE_PATH];
     struct store_options options;
-    struct command_buf batch;
+    struct buf batch;
     struct outcome_buf out;
     uint64_t clock_ms;
     uint64_t *runs; /* Where they begin. */
@@ -56,7 +56,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct fixture *f = *state;
-    command_buf_release(&f->batch);
+    buf_release(&f->batch);
     outcome_buf_release(&f->out);
     free(f->runs);
     fixture_remove_dir(f->dir);

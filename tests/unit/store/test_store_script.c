@@ -32,7 +32,7 @@ static const struct host_row {
     {"first", OP_SCAN, 1, false, {0, 10, -1}, 3, 0},
 };
 
-static enum script_verdict host_encode(const struct script_request *r, struct command_buf *ret, bool *ret_writes,
+static enum script_verdict host_encode(const struct script_request *r, struct buf *ret, bool *ret_writes,
                                        char error[SCRIPT_ERROR_MAX])
 {
     (void)error;
@@ -147,7 +147,7 @@ static const char *outcome_text(struct fixture *f)
 static const char *apply(struct fixture *f, enum command_op op, uint16_t flags, const struct bytes *args,
                          uint32_t n_args)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     enum store_applied what;
     int64_t nums[] = {1700000000123, 42};
     batch_begin(&b, 0, 0, 0);
@@ -156,18 +156,18 @@ static const char *apply(struct fixture *f, enum command_op op, uint16_t flags, 
     command_add(&b, op, flags, nums, 2, args, n_args);
     f->out.len = 0;
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
-    command_buf_release(&b);
+    buf_release(&b);
     return outcome_text(f);
 }
 
 static void raise_level(struct fixture *f)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     enum store_applied what;
     batch_begin(&b, 0, 0, 0);
     batch_set_level(b.base, LEVEL_THIRD);
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, b.base, b.len, &f->out, &what), 0);
-    command_buf_release(&b);
+    buf_release(&b);
 }
 
 static const char *eval(struct fixture *f, const char *source)
@@ -208,7 +208,7 @@ static void same_on_stores_of_different_pasts(void **state)
     for (int i = 0; i < 40; i++) {
         const char *script = busy_scripts[chance_below(&chance, BUSY_N - (i % 8 != 0 ? 2 : 0))];
         for (uint64_t n = chance_below(&chance, 3); n > 0; n--) { /* Reads leave no trace, and garbage. */
-            struct command_buf read = {0};
+            struct buf read = {0};
             struct bytes args[] = {bytes_of_text("local t = {} for i = 1, 500 do t[i] = {} end return t"),
                                    bytes_of_text("0")};
             int64_t nums[] = {0, 7};
@@ -216,7 +216,7 @@ static void same_on_stores_of_different_pasts(void **state)
             command_add(&read, OP_EVAL_RO, 0, nums, 2, args, 2);
             b->out.len = 0;
             assert_int_equal(store_read(b->store, read.base, read.len, b->clock_ms, &b->out, &used), 0);
-            command_buf_release(&read);
+            buf_release(&read);
         }
         char want[sizeof a->text];
         strcpy(want, eval(a, script));
@@ -452,10 +452,10 @@ static void what_was_put_back_is_whole(void **state)
     open_one(f);
     assert_true(store_hash(f->store) == hash);
     eval(f, script);
-    struct command_buf due = {0};
+    struct buf due = {0};
     assert_int_equal(store_due(f->store, f->clock_ms + 5001, 10, &due), 1);
     assert_non_null(memmem(due.base, due.len, "ttl", 3));
-    command_buf_release(&due);
+    buf_release(&due);
 }
 
 static void its_own_error_leaves_what_was_done(void **state)
@@ -565,14 +565,14 @@ static void load(struct fixture *f, const char *source, char sha[SCRIPT_SHA_LEN 
 static uint64_t call_stored(struct fixture *f, const char *sha, int n)
 {
     char digits[16];
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct store_read_result result;
     snprintf(digits, sizeof digits, "%d", n);
     struct bytes args[] = {bytes_of_text(sha), bytes_of_text("0"), bytes_of_text(digits)};
     command_add(&b, OP_EVAL_RO, CMD_BY_SHA | CMD_NX, (int64_t[]){0, 7}, 2, args, 3);
     f->out.len = 0;
     assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, WORK_COMMAND_MAX, &f->out, &result), 0);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_text(f);
     return result.work;
 }
@@ -672,7 +672,7 @@ static void calls_are_charged_for_compiling_only_if_the_stored_scripts_may_not_f
 static void a_read_does_not_compile_beyond_its_work_limit(void **state)
 {
     struct fixture *f = *state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct store_read_result cold, warm;
     char *source = padded_script(100000, 1);
     raise_level(f);
@@ -685,7 +685,7 @@ static void a_read_does_not_compile_beyond_its_work_limit(void **state)
     assert_int_equal(store_read_within(f->store, b.base, b.len, f->clock_ms, 100000, &f->out, &warm), 0);
     assert_true(cold.work > 100000);
     assert_int_equal(cold.work, warm.work);
-    command_buf_release(&b);
+    buf_release(&b);
     free(source);
 }
 

@@ -86,7 +86,7 @@ static void a_damaged_key_is_found(void **state)
 {
     static const uint8_t key[] = "the-key-that-is-hit";
     struct fixture *f = *state;
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     enum store_applied what;
     int found = 0;
@@ -101,7 +101,7 @@ static void a_damaged_key_is_found(void **state)
     for (uint8_t *at = c.base; (at = memmem(at, c.len - (size_t)(at - c.base), key, sizeof key - 1)) != NULL; at++)
         found += damage_is_found(f, &c, at);
     assert_int_equal(found, 2);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
     free(c.base);
 }

@@ -42,7 +42,7 @@ static void a_renewal_that_is_in_the_log_first_wins(void **state)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
-    struct command_buf due = {0};
+    struct buf due = {0};
     f->clock_ms += 1000;
     assert_int_equal(store_due(f->store, f->clock_ms, 10, &due), 1);
     assert_int_equal(due.base[0], OP_SESSION_EXPIRED);
@@ -51,7 +51,7 @@ static void a_renewal_that_is_in_the_log_first_wins(void **state)
     coord_apply(f, &due, 1);
     assert_string_equal(coord_text(f), "0");
     assert_string_equal(coord_session(f, OP_SESSION_KEEPALIVE, a), "OK");
-    command_buf_release(&due);
+    buf_release(&due);
     coord_pass(f, 1000);
     assert_string_equal(coord_session(f, OP_SESSION_KEEPALIVE, a), EXPIRED);
 }
@@ -60,10 +60,10 @@ static void a_naming_that_was_lost_is_repeated(void **state)
 {
     struct coord *f = *state;
     uint64_t a = coord_open(f, "a", 1000);
-    struct command_buf due = {0};
+    struct buf due = {0};
     f->clock_ms += 1000;
     assert_int_equal(store_due(f->store, f->clock_ms, 10, &due), 1); /* Never gets into the log. */
-    command_buf_release(&due);
+    buf_release(&due);
     coord_pass(f, 3000);
     assert_string_equal(coord_session(f, OP_SESSION_INFO, a), EXPIRED);
 }
@@ -199,7 +199,7 @@ static void many_sessions(void **state)
     struct coord *f = *state;
     enum { N = 20000 };
     uint64_t first = coord_open(f, "worker", 60000), last = first;
-    struct command_buf b = {0};
+    struct buf b = {0};
     for (int i = 1; i < N; i++)
         last = coord_open(f, "worker", 60000);
     assert_int_equal(last - first, N - 1);
@@ -215,7 +215,7 @@ static void many_sessions(void **state)
             assert_int_equal(f->out.base[i], OUTCOME_OK);
         assert_int_equal(store_flush_now(f->store), 0);
     }
-    command_buf_release(&b);
+    buf_release(&b);
     for (int i = 0; i < 40; i++)
         assert_int_equal(store_poll(f->store, 0), 0);
     assert_true(store_cache_bytes(f->store) < 2 << 20);

@@ -9,7 +9,7 @@ struct fixture {
     char dir[FIXTURE_PATH], path[FIXTURE_PATH];
     struct store_options options;
     struct store *store;
-    struct command_buf batch;
+    struct buf batch;
     struct outcome_buf out;
     uint64_t clock_ms, now_ms;
     int notes;
@@ -30,7 +30,7 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
     store_close(f->store);
-    command_buf_release(&f->batch);
+    buf_release(&f->batch);
     outcome_buf_release(&f->out);
     fixture_remove_dir(f->dir);
     free(f);
@@ -95,7 +95,7 @@ static enum store_applied incr_from(struct fixture *f, uint64_t node, uint64_t s
 static const char *get(struct fixture *f, const char *key)
 {
     static char value[4096];
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct bytes arg = text(key);
     struct outcome answer;
     size_t used;
@@ -104,7 +104,7 @@ static const char *get(struct fixture *f, const char *key)
     assert_int_equal(store_read(f->store, b.base, b.len, store_clock_ms(f->store), &f->out, &used), 0);
     assert_int_equal(used, b.len);
     assert_true(outcome_next(f->out.base, f->out.len, &answer) > 0);
-    command_buf_release(&b);
+    buf_release(&b);
     if (answer.tag != OUTCOME_BULK)
         return NULL;
     snprintf(value, sizeof value, "%.*s", (int)answer.len, answer.bytes);

@@ -54,7 +54,7 @@ static void a_user_grows_to_its_limit(void **state)
 static int ask(struct store *s, uint64_t version, const char *who, enum command_op op, const char *key,
                const char *value)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     struct outcome o;
     enum store_applied applied;
@@ -73,7 +73,7 @@ static int ask(struct store *s, uint64_t version, const char *who, enum command_
                                   : store_apply(s, store_applied(s) + 1, 1, b.base, b.len, &out, &applied),
                      0);
     outcome_next(out.base, out.len, &o);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
     return o.tag == OUTCOME_REFUSAL ? (int)o.n : 0;
 }
@@ -129,7 +129,7 @@ static void a_stamp_holds_until_something_is_taken_away(void **state)
 static struct outcome on_list(struct store *s, uint64_t version, enum command_op op, const int64_t *nums,
                               uint8_t n_nums, uint32_t n_args)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     struct outcome_buf out = {0};
     struct outcome o;
     enum store_applied applied;
@@ -141,7 +141,7 @@ static struct outcome on_list(struct store *s, uint64_t version, enum command_op
     assert_true(version == 0 || command_stamp(&b, at, bytes_at(stamp, sizeof stamp - 1)));
     assert_int_equal(store_apply(s, store_applied(s) + 1, 1, b.base, b.len, &out, &applied), 0);
     outcome_next(out.base, out.len, &o);
-    command_buf_release(&b);
+    buf_release(&b);
     outcome_buf_release(&out);
     return (struct outcome){.tag = o.tag, .n = o.n};
 }

@@ -10,7 +10,7 @@
 /* As coord_apply(), from a start of a node. */
 static const char *run_at(struct coord *f, uint64_t start, const struct coord_command *c)
 {
-    struct command_buf batch = {0};
+    struct buf batch = {0};
     enum store_applied applied;
     uint64_t known, seq, last;
     store_origin(f->store, NODE, &known, &last);
@@ -23,7 +23,7 @@ static const char *run_at(struct coord *f, uint64_t start, const struct coord_co
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, batch.base, batch.len, &f->out, &applied),
                      0);
     assert_int_equal(applied, STORE_APPLIED);
-    command_buf_release(&batch);
+    buf_release(&batch);
     return coord_text(f);
 }
 
@@ -194,13 +194,13 @@ static void a_node_that_starts_again_does_not_wait(void **state)
 
 static const char *once(struct coord *f, uint64_t start, uint64_t session, int64_t serial)
 {
-    struct command_buf b = {0};
+    struct buf b = {0};
     const struct coord_command nested = bpop_command("l", "", 0);
     coord_encode(&b, &nested);
     const struct coord_command c = {OP_ONCE, .n_nums = 3, .nums = {(int64_t)session, serial, 0},
                                     .args = {{b.base, b.len}}, .n_args = 1};
     run_at(f, start, &c);
-    command_buf_release(&b);
+    buf_release(&b);
     return f->text;
 }
 
@@ -362,7 +362,7 @@ static void a_long_queue_is_woken_in_portions(void **state)
 static void an_absent_session_loses_its_place_but_not_its_request(void **state)
 {
     struct coord *f = *state;
-    struct command_buf nested = {0};
+    struct buf nested = {0};
     const struct coord_command pop = bzpop_command(0);
     coord_encode(&nested, &pop);
     const struct coord_command c = {
@@ -380,7 +380,7 @@ static void an_absent_session_loses_its_place_but_not_its_request(void **state)
     assert_events(f, ENDED, d); /* Its node counts as gone. */
     assert_string_equal(take(f, a), "['z' 'second' #1]");
     assert_string_equal(run_at(f, 1, &c), "['z' 'second' #1]");
-    command_buf_release(&nested);
+    buf_release(&nested);
 }
 
 static void a_revoked_waiter_leaves_the_member_to_the_next(void **state)

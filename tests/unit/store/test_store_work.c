@@ -11,7 +11,7 @@
 #define N_KEYS 300
 
 /* Scripts know only "del KEY". */
-static enum script_verdict host_encode(const struct script_request *r, struct command_buf *ret, bool *ret_writes,
+static enum script_verdict host_encode(const struct script_request *r, struct buf *ret, bool *ret_writes,
                                        char error[SCRIPT_ERROR_MAX])
 {
     (void)error;
@@ -25,7 +25,7 @@ static const struct script_host host = {.encode = host_encode};
 struct fixture {
     char dir[FIXTURE_PATH];
     struct store *store;
-    struct command_buf batch;
+    struct buf batch;
     uint32_t n;
     struct outcome_buf out;
     uint64_t clock_ms;
@@ -54,7 +54,7 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
     store_abandon(f->store);
-    command_buf_release(&f->batch);
+    buf_release(&f->batch);
     outcome_buf_release(&f->out);
     fixture_remove_dir(f->dir);
     free(f);
@@ -92,7 +92,7 @@ static const char *show(struct fixture *f)
 /* Applies what was added, as a batch of this origin with a budget. Node 0: without a budget. */
 static const char *apply(struct fixture *f, uint64_t node, uint64_t seq)
 {
-    struct command_buf entry = {0};
+    struct buf entry = {0};
     enum store_applied became;
     batch_begin(&entry, node, 1, seq);
     command_append(&entry, bytes_at(f->batch.base + BATCH_HEADER_BYTES, f->batch.len - BATCH_HEADER_BYTES));
@@ -102,7 +102,7 @@ static const char *apply(struct fixture *f, uint64_t node, uint64_t seq)
     f->out.len = f->n = 0;
     f->batch.len = BATCH_HEADER_BYTES;
     assert_int_equal(store_apply(f->store, store_applied(f->store) + 1, 1, entry.base, entry.len, &f->out, &became), 0);
-    command_buf_release(&entry);
+    buf_release(&entry);
     return became == STORE_APPLIED ? show(f) : "skipped";
 }
 
@@ -421,7 +421,7 @@ static const char *name_of(const char *prefix, int i)
 /* Runs KEYS * over N_KEYS keys, with change(f, i) applied after slice i. Returns how often each key was listed. */
 static int64_t scan_while(struct fixture *f, void (*change)(struct fixture *f, int i), int listed[N_KEYS])
 {
-    struct command_buf command = {0};
+    struct buf command = {0};
     struct key_scan *scan;
     const struct outcome_buf *out = NULL;
     struct outcome array, o;
@@ -445,7 +445,7 @@ static int64_t scan_while(struct fixture *f, void (*change)(struct fixture *f, i
         listed[strtol(name + 1, NULL, 10)]++;
     }
     key_scan_close(scan);
-    command_buf_release(&command);
+    buf_release(&command);
     return array.n;
 }
 
