@@ -12,5 +12,5 @@ enum feature_level {
      * keys. */
     LEVEL_THIRD = 3,
     LEVEL_FOURTH = 4, /* Version 0.4: escaped ops and flags (command.h). */
-    LEVEL_NEWEST = LEVEL_THIRD,
+    LEVEL_NEWEST = LEVEL_FOURTH,
 };

@@ -43,7 +43,7 @@ static const struct meta_number {
 };
 #define META_NUMBERS (sizeof meta_numbers / sizeof meta_numbers[0])
 static const size_t meta_numbers_by_version[SCHEMA_VERSION_NEWEST + 1] = {
-    0, 7, 15, META_NUMBERS, META_NUMBERS, META_NUMBERS, META_NUMBERS};
+    0, 7, 15, META_NUMBERS, META_NUMBERS, META_NUMBERS, META_NUMBERS, META_NUMBERS};
 
 /* With several databases: where they are, and of each space of them its total. In the file it is one value. */
 #define META_DATABASES (1 + 3 * (DATABASES - 1))
@@ -238,11 +238,13 @@ static int save_databases(sqlite3_stmt *stmt, const struct meta *m)
 /* An older program is to refuse the file from then on. */
 static int save_level(struct schema_saver *s, const struct meta *m)
 {
-    _Static_assert(LEVEL_NEWEST == LEVEL_THIRD, "each level gets a format version of its own");
+    _Static_assert(SCHEMA_VERSION_NEWEST - SCHEMA_VERSION_LEVEL == LEVEL_NEWEST - LEVEL_DATABASES,
+                   "each level gets a format version of its own");
     if (m->level == 0 || (s->known && s->saved.level == m->level))
         return 0;
-    const char *set_version = m->level >= LEVEL_THIRD ? "PRAGMA user_version = " TEXT_OF(SCHEMA_VERSION_NEWEST)
-                                                      : "PRAGMA user_version = " TEXT_OF(SCHEMA_VERSION_LEVEL);
+    char set_version[48];
+    snprintf(set_version, sizeof set_version, "PRAGMA user_version = %d",
+             SCHEMA_VERSION_LEVEL + (int)m->level - LEVEL_DATABASES);
     int rc = save_number(s->meta, "feature_level", m->level);
     return rc != 0 ? rc : schema_run(sqlite3_db_handle(s->meta), set_version);
 }

@@ -60,6 +60,7 @@ struct conn {
     uint64_t answered_ms;      /* When the cluster last answered; 0: never. */
     uint64_t flood_until_ms;   /* Then it is told so; 0: its last write was taken in. */
     uint64_t level_until_ms;   /* 0: it has never waited for a feature level. */
+    unsigned held_at_level;    /* With HOLD_LEVEL: the level that was too low. */
     bool was_held;             /* Its next request was held back for its share in the queue. */
     uint64_t delayed_until_ms; /* conn_delay() */
     struct login login;

@@ -22,7 +22,7 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf);
 static bool waits_for_cluster(struct conn *c)
 {
     if (c->hold == HOLD_LEVEL)
-        return conn_now_ms(c) < c->level_until_ms && node_level(c->node) < LEVEL_NEWEST &&
+        return conn_now_ms(c) < c->level_until_ms && node_level(c->node) == c->held_at_level &&
                node_level_holder(c->node) == 0;
     return c->hold == HOLD_FLOOD && conn_now_ms(c) < c->flood_until_ms && !requests_have_room(c->requests);
 }

@@ -369,6 +369,7 @@ static bool waits_for_level(struct conn *c, const struct command_row *row, const
                  c->parser.n_args > 2 && arg_is(&c->parser.args[2], "requirepass");
     if ((e->lacks_level == 0 && !selects && !locks) || node_level_holder(c->node) != 0)
         return false;
+    c->held_at_level = e->level;
     if (c->level_until_ms == 0)
         c->level_until_ms = conn_now_ms(c) + conn_timeout_ms(c);
     return conn_now_ms(c) < c->level_until_ms;

@@ -417,7 +417,9 @@ static void introduce(void *ctx, struct frame_greeting *g)
 /* It would stop at the first entry that it cannot read: this tells it, and `holdfast status`, why. */
 static bool is_too_old(const struct node *n, const struct frame_greeting *g, char why[FRAME_GREETING_TEXT_MAX])
 {
-    unsigned needed = node_level(n) >= LEVEL_THIRD ? FRAME_VERSION_LEVEL_THIRD : FRAME_VERSION_LEVELS;
+    _Static_assert(FRAME_VERSION_MAX - FRAME_VERSION_LEVELS == LEVEL_NEWEST - LEVEL_DATABASES,
+                   "each level has a wire version of its own");
+    unsigned needed = FRAME_VERSION_LEVELS + node_level(n) - LEVEL_DATABASES;
     if (node_level(n) == LEVEL_FIRST || g->version_max >= needed)
         return false;
     snprintf(why, FRAME_GREETING_TEXT_MAX,
