@@ -146,7 +146,8 @@ function fake.new(environment)
     return environment and environment[name]
   end }, { __index = os }) }
   -- The real transport decodes values, so the client must share its big integers.
-  local loaded = { ["state.core"] = core, ["state.transport"] = core, ["state.integers"] = package.loaded["state.runtime.integers"] }
+  local loaded = { ["state.core"] = core, ["state.transport"] = core,
+    ["state.runtime.integers"] = package.loaded["state.runtime.integers"] }
   function allowed.require(name)
     if loaded[name] == nil then
       loaded[name] = runtime.loadfile(runtime.searchpath(name), allowed)()

@@ -73,7 +73,7 @@ function core.open(options)
   return handle.open(settings_from(options))
 end
 
---- This transport takes big integers from `state.integers` itself.
+--- This transport takes big integers from `state.runtime.integers` itself.
 function core.use_big_integers() end
 
 return core
