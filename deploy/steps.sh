@@ -119,7 +119,8 @@ step() {
 # The most useful lines of the log of a failed step.
 explain() {
     if grep -qE '^(FAIL|not ok)|\*\*\*(Failed|Exception|Timeout)|: error:|ERROR: ' "$1"; then
-        grep -aE -B 40 -A 14 '^(FAIL|not ok)|\*\*\*(Failed|Exception|Timeout)|: error:|ERROR: |\[  (ERROR|FAILED)' "$1" | head -n 200 | sed 's/^/      /'
+        grep -aE -B 40 -A 14 '^(FAIL|not ok)|\*\*\*(Failed|Exception|Timeout)|: error:|ERROR: |\[  (ERROR|FAILED)' "$1" |
+            grep -av '^ok ' | head -n 200 | sed 's/^/      /'
     else
         tail -n 40 "$1" | sed 's/^/      /'
     fi
