@@ -151,6 +151,10 @@ static void answer_record(struct outcome_buf *out, const struct hash_record *r, 
 
 static void hash_op_getall(struct family *f, const struct command *c)
 {
+    if ((uint64_t)c->nums[0] > VALUES) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
     struct hash_walk w;
     struct hash_record r;
     struct bytes records;
@@ -388,6 +392,10 @@ static void refuse_so_many(struct family *f)
 
 static void hash_op_randfield(struct family *f, const struct command *c)
 {
+    if ((uint64_t)c->nums[0] > PAIRS) {
+        family_refuse(f, REFUSAL_UNKNOWN_COMMAND);
+        return;
+    }
     struct chance chance = {.seed = (uint64_t)c->nums[2]};
     const struct row *row = family_live(f, c->args[0]);
     uint64_t count = c->nums[1] < 0 ? (uint64_t)0 - (uint64_t)c->nums[1] : (uint64_t)c->nums[1];

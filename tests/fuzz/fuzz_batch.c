@@ -101,24 +101,10 @@ static void read_too(struct store *s, const uint8_t *batch, size_t len)
     outcome_buf_release(&out);
 }
 
-/* A known defect: these two ops return a malformed outcome for a mode that no encoder produces. */
-static bool has_unknown_hash_mode(const uint8_t *batch, size_t len)
-{
-    struct command c = {0};
-    bool found = false;
-    for (size_t at = BATCH_HEADER_BYTES, used; at < len && command_decode(batch + at, len - at, &c, &used) == 0;
-         at += used)
-        found |= (c.op == OP_HGETALL && (uint64_t)c.nums[0] > 2) || (c.op == OP_HRANDFIELD && c.nums[0] > 3);
-    command_release(&c);
-    return found;
-}
-
 /* False: the stores stopped, as they must on an entry that is damaged. */
 static bool apply_to_both(struct store *a, struct store *b, const uint8_t *batch, size_t len, uint32_t n)
 {
     struct result at_a, at_b;
-    if (has_unknown_hash_mode(batch, len))
-        return true;
     read_too(a, batch, len);
     apply(a, batch, len, &at_a);
     apply(b, batch, len, &at_b);
