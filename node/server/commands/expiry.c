@@ -97,11 +97,6 @@ static int encode_pexpiretime(struct encoding *e)
     return time_left(e, EXPIRETIME_MS);
 }
 
-static int encode_persist(struct encoding *e)
-{
-    return encode_key(e, OP_PERSIST);
-}
-
 const struct command_row expiry_commands[] = {
     {"expire", -3, WRITE | FAST | KEYSPACE, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_expire), "generic", "1.0.0", "O(1)",
      "Set the TTL of a key in seconds", "key seconds:int [NX | XX | GT | LT]"},
@@ -119,7 +114,7 @@ const struct command_row expiry_commands[] = {
      "O(1)", "Return the Unix time in seconds at which a key expires", "key"},
     {"pexpiretime", 2, READ | FAST | KEYSPACE, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_pexpiretime), "generic", "7.0.0",
      "O(1)", "Return the Unix time in milliseconds at which a key expires", "key"},
-    {"persist", 2, WRITE | FAST | KEYSPACE, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_persist), "generic", "2.2.0", "O(1)",
-     "Remove the TTL of a key", "key"},
+    {"persist", 2, WRITE | FAST | KEYSPACE, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_as_is), "generic", "2.2.0", "O(1)",
+     "Remove the TTL of a key", "key", .op = OP_PERSIST},
     {NULL},
 };

@@ -25,16 +25,6 @@ static int encode_hsetnx(struct encoding *e)
     return hset(e, 0);
 }
 
-static int encode_hget(struct encoding *e)
-{
-    return encode_args(e, OP_HGET, 1, 2);
-}
-
-static int encode_hmget(struct encoding *e)
-{
-    return encode_args(e, OP_HMGET, 1, e->argc - 1);
-}
-
 static int hgetall(struct encoding *e, int64_t what)
 {
     encode_num(e, what);
@@ -56,34 +46,9 @@ static int encode_hvals(struct encoding *e)
     return hgetall(e, 2);
 }
 
-static int encode_hdel(struct encoding *e)
-{
-    return encode_args(e, OP_HDEL, 1, e->argc - 1);
-}
-
-static int encode_hexists(struct encoding *e)
-{
-    return encode_args(e, OP_HEXISTS, 1, 2);
-}
-
-static int encode_hlen(struct encoding *e)
-{
-    return encode_args(e, OP_HLEN, 1, 1);
-}
-
-static int encode_hstrlen(struct encoding *e)
-{
-    return encode_args(e, OP_HSTRLEN, 1, 2);
-}
-
 static int encode_hincrby(struct encoding *e)
 {
     return encode_int(e, 3) != 0 ? -1 : encode_args(e, OP_HINCRBY, 1, 2);
-}
-
-static int encode_hincrbyfloat(struct encoding *e)
-{
-    return encode_args(e, OP_HINCRBYFLOAT, 1, 3);
 }
 
 static int encode_hscan(struct encoding *e)
@@ -122,28 +87,30 @@ const struct command_row hashes_commands[] = {
      "O(1) for each field", "Set fields of a hash (older form of HSET)", "key (field value)..."},
     {"hsetnx", 4, WRITE | OOM | FAST | HASH, ONE_KEY(KEYS_RW_INSERT), DATA(encode_hsetnx), "hash", "2.0.0", "O(1)",
      "Set a hash field only if it does not exist", "key field value"},
-    {"hget", 3, READ | FAST | HASH | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hget), "hash", "2.0.0", "O(1)",
-     "Return the value of a hash field", "key field"},
-    {"hmget", -3, READ | FAST | HASH, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hmget), "hash", "2.0.0",
-     "O(N) in the number of fields requested", "Return the values of several hash fields", "key field..."},
+    {"hget", 3, READ | FAST | HASH | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_as_is), "hash", "2.0.0", "O(1)",
+     "Return the value of a hash field", "key field", .op = OP_HGET},
+    {"hmget", -3, READ | FAST | HASH, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_as_is), "hash", "2.0.0",
+     "O(N) in the number of fields requested", "Return the values of several hash fields", "key field...",
+     .op = OP_HMGET},
     {"hgetall", 2, READ | HASH | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hgetall), "hash", "2.0.0",
      "O(N) in the number of fields", "Return every field of a hash with its value", "key"},
     {"hkeys", 2, READ | HASH | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hkeys), "hash", "2.0.0",
      "O(N) in the number of fields", "Return the field names of a hash", "key"},
     {"hvals", 2, READ | HASH | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hvals), "hash", "2.0.0",
      "O(N) in the number of fields", "Return the field values of a hash", "key"},
-    {"hdel", -3, WRITE | FAST | HASH, ONE_KEY(KEYS_RW_DELETE), DATA(encode_hdel), "hash", "2.0.0",
-     "O(1) for each field", "Delete fields from a hash", "key field..."},
-    {"hexists", 3, READ | FAST | HASH, ONE_KEY(KEYS_RO), DATA(encode_hexists), "hash", "2.0.0", "O(1)",
-     "Check whether a hash has a field", "key field"},
-    {"hlen", 2, READ | FAST | HASH | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_hlen), "hash", "2.0.0", "O(1)",
-     "Count the fields of a hash", "key"},
-    {"hstrlen", 3, READ | FAST | HASH, ONE_KEY(KEYS_RO), DATA(encode_hstrlen), "hash", "3.2.0", "O(1)",
-     "Return the length of a hash field's value in bytes", "key field"},
+    {"hdel", -3, WRITE | FAST | HASH, ONE_KEY(KEYS_RW_DELETE), DATA(encode_as_is), "hash", "2.0.0",
+     "O(1) for each field", "Delete fields from a hash", "key field...", .op = OP_HDEL},
+    {"hexists", 3, READ | FAST | HASH, ONE_KEY(KEYS_RO), DATA(encode_as_is), "hash", "2.0.0", "O(1)",
+     "Check whether a hash has a field", "key field", .op = OP_HEXISTS},
+    {"hlen", 2, READ | FAST | HASH | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_as_is), "hash", "2.0.0", "O(1)",
+     "Count the fields of a hash", "key", .op = OP_HLEN},
+    {"hstrlen", 3, READ | FAST | HASH, ONE_KEY(KEYS_RO), DATA(encode_as_is), "hash", "3.2.0", "O(1)",
+     "Return the length of a hash field's value in bytes", "key field", .op = OP_HSTRLEN},
     {"hincrby", 4, WRITE | OOM | FAST | HASH, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_hincrby), "hash", "2.0.0",
      "O(1)", "Add an amount to an integer in a hash field", "key field amount:int"},
-    {"hincrbyfloat", 4, WRITE | OOM | FAST | HASH, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_hincrbyfloat), "hash",
-     "2.6.0", "O(1)", "Add an amount to a floating-point number in a hash field", "key field amount:float"},
+    {"hincrbyfloat", 4, WRITE | OOM | FAST | HASH, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_as_is), "hash", "2.6.0",
+     "O(1)", "Add an amount to a floating-point number in a hash field", "key field amount:float",
+     .op = OP_HINCRBYFLOAT},
     {"hscan", -3, READ | HASH, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hscan), "hash", "2.8.0", "O(1) per call",
      "Iterate over the fields of a hash with a cursor", "key cursor:int [MATCH pattern] [COUNT count:int]"},
     {"hrandfield", -2, READ | HASH, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_hrandfield), "hash", "6.2.0",

@@ -1,26 +1,6 @@
 /* keys.c - commands about keys, whatever their values. */
 #include "node/server/commands/commands_internal.h"
 
-static int encode_del(struct encoding *e)
-{
-    return encode_args(e, OP_DEL, 1, e->argc - 1);
-}
-
-static int encode_exists(struct encoding *e)
-{
-    return encode_args(e, OP_EXISTS, 1, e->argc - 1);
-}
-
-static int encode_type(struct encoding *e)
-{
-    return encode_key(e, OP_TYPE);
-}
-
-static int encode_rename(struct encoding *e)
-{
-    return encode_args(e, OP_RENAME, 1, 2);
-}
-
 static int encode_renamenx(struct encoding *e)
 {
     e->flags = CMD_NX;
@@ -90,11 +70,6 @@ static int encode_swapdb(struct encoding *e)
     encode_num(e, second);
     e->database = first > second ? first : second;
     return encode_op(e, OP_SWAPDB);
-}
-
-static int encode_keys(struct encoding *e)
-{
-    return encode_key(e, OP_KEYS);
 }
 
 static int encode_scan(struct encoding *e)
@@ -176,18 +151,19 @@ static void run_object_help(struct call *call)
 }
 
 const struct command_row keys_commands[] = {
-    {"del", -2, WRITE | KEYSPACE, ALL_KEYS(KEYS_RM_DELETE), DATA(encode_del), "generic", "1.0.0",
-     "O(N) in the number of keys", "Delete keys", "key..."},
-    {"unlink", -2, WRITE | FAST | KEYSPACE, ALL_KEYS(KEYS_RM_DELETE), DATA(encode_del), "generic", "4.0.0",
-     "O(N) in the number of keys", "Delete keys (same as DEL)", "key..."},
-    {"exists", -2, READ | FAST | KEYSPACE | ROW_LOOKS_UP, ALL_KEYS(KEYS_RO), DATA(encode_exists), "generic", "1.0.0",
-     "O(N) in the number of keys", "Count how many of the given keys exist", "key..."},
-    {"touch", -2, READ | FAST | KEYSPACE, ALL_KEYS(KEYS_RO), DATA(encode_exists), "generic", "3.2.1",
-     "O(N) in the number of keys", "Count how many of the given keys exist (same as EXISTS)", "key..."},
-    {"type", 2, READ | FAST | KEYSPACE, ONE_KEY(KEYS_RO), DATA(encode_type), "generic", "1.0.0", "O(1)",
-     "Return the data type of a key", "key"},
-    {"rename", 3, WRITE | KEYSPACE, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_rename), "generic", "1.0.0", "O(1)",
-     "Rename a key", "key newkey:key", .reach = REACH_TARGET},
+    {"del", -2, WRITE | KEYSPACE, ALL_KEYS(KEYS_RM_DELETE), DATA(encode_as_is), "generic", "1.0.0",
+     "O(N) in the number of keys", "Delete keys", "key...", .op = OP_DEL},
+    {"unlink", -2, WRITE | FAST | KEYSPACE, ALL_KEYS(KEYS_RM_DELETE), DATA(encode_as_is), "generic", "4.0.0",
+     "O(N) in the number of keys", "Delete keys (same as DEL)", "key...", .op = OP_DEL},
+    {"exists", -2, READ | FAST | KEYSPACE | ROW_LOOKS_UP, ALL_KEYS(KEYS_RO), DATA(encode_as_is), "generic", "1.0.0",
+     "O(N) in the number of keys", "Count how many of the given keys exist", "key...", .op = OP_EXISTS},
+    {"touch", -2, READ | FAST | KEYSPACE, ALL_KEYS(KEYS_RO), DATA(encode_as_is), "generic", "3.2.1",
+     "O(N) in the number of keys", "Count how many of the given keys exist (same as EXISTS)", "key...",
+     .op = OP_EXISTS},
+    {"type", 2, READ | FAST | KEYSPACE, ONE_KEY(KEYS_RO), DATA(encode_as_is), "generic", "1.0.0", "O(1)",
+     "Return the data type of a key", "key", .op = OP_TYPE},
+    {"rename", 3, WRITE | KEYSPACE, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_as_is), "generic", "1.0.0", "O(1)",
+     "Rename a key", "key newkey:key", .reach = REACH_TARGET, .op = OP_RENAME},
     {"renamenx", 3, WRITE | FAST | KEYSPACE, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_renamenx), "generic", "1.0.0",
      "O(1)", "Rename a key only if the new name is unused", "key newkey:key", .reach = REACH_TARGET},
     {"copy", -3, WRITE | OOM | KEYSPACE, 1, 2, 1, KEYS_RO_ACCESS, DATA(encode_copy), "generic", "6.2.0",
@@ -195,8 +171,9 @@ const struct command_row keys_commands[] = {
      "source:key destination:key [DB database:int] [REPLACE]", .reach = REACH_TARGET},
     {"move", 3, WRITE | FAST | KEYSPACE, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_move), "generic", "1.0.0", "O(1)",
      "Move a key to another database", "key database:int", .level = LEVEL_DATABASES},
-    {"keys", 2, READ | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_keys), "generic", "1.0.0",
-     "O(N) in the number of keys with the pattern's literal prefix", "List the keys that match a pattern", "pattern"},
+    {"keys", 2, READ | KEYSPACE | ROW_DANGEROUS, NO_KEYS, DATA(encode_as_is), "generic", "1.0.0",
+     "O(N) in the number of keys with the pattern's literal prefix", "List the keys that match a pattern", "pattern",
+     .op = OP_KEYS},
     {"scan", -2, READ | KEYSPACE, NO_KEYS, DATA(encode_scan), "generic", "2.8.0", "O(1) per call",
      "Iterate over the keys of the database with a cursor", "cursor:int [MATCH pattern] [COUNT count:int] [TYPE type]"},
     {"randomkey", 1, READ | KEYSPACE, NO_KEYS, DATA(encode_randomkey), "generic", "1.0.0", "O(1)",

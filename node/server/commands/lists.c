@@ -60,11 +60,6 @@ static int encode_rpop(struct encoding *e)
     return pop(e, LIST_TAIL);
 }
 
-static int encode_llen(struct encoding *e)
-{
-    return encode_args(e, OP_LLEN, 1, 1);
-}
-
 static int range(struct encoding *e, enum command_op op)
 {
     if (encode_int(e, 2) != 0 || encode_int(e, 3) != 0)
@@ -266,8 +261,8 @@ const struct command_row lists_commands[] = {
      "O(N) in the number of keys and of elements popped",
      "Pop elements from the first of several lists that is not empty",
      "numkeys:int key... (LEFT | RIGHT) [COUNT count:int]", .key_count_at = 1},
-    {"llen", 2, READ | FAST | LIST | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_llen), "list", "1.0.0", "O(1)",
-     "Return the number of elements in a list", "key"},
+    {"llen", 2, READ | FAST | LIST | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_as_is), "list", "1.0.0", "O(1)",
+     "Return the number of elements in a list", "key", .op = OP_LLEN},
     {"lindex", 3, READ | LIST | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_lindex), "list", "1.0.0",
      "O(N) in the distance from the nearer end", "Return the list element at an index", "key index:int"},
     {"lrange", 4, READ | LIST | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_lrange), "list", "1.0.0",

@@ -216,19 +216,10 @@ static void run_pubsub_numpat(struct call *call)
 
 /* ---- PUBLISH channel message ---- */
 
-static int encode_publish(struct encoding *e)
-{
-    return encode_args(e, OP_PUBLISH, 1, 2);
-}
-
-static int encode_spublish(struct encoding *e)
-{
-    return encode_args(e, OP_SPUBLISH, 1, 2);
-}
-
 const struct command_row pubsub_commands[] = {
-    {"publish", 3, FAST | SUB, NO_KEYS, DATA(encode_publish), "pubsub", "2.0.0", "O(N) in the number of subscribers",
-     "Send a message to a channel's subscribers on all nodes", "channel message", .reach = REACH_CHANNEL},
+    {"publish", 3, FAST | SUB, NO_KEYS, DATA(encode_as_is), "pubsub", "2.0.0", "O(N) in the number of subscribers",
+     "Send a message to a channel's subscribers on all nodes", "channel message", .reach = REACH_CHANNEL,
+     .op = OP_PUBLISH},
     {"subscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_subscribe), "pubsub", "2.0.0", "O(N) in the number of channels",
      "Start receiving the messages of channels", "channel...", .reach = REACH_CHANNELS},
     {"unsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_unsubscribe), "pubsub", "2.0.0",
@@ -237,9 +228,9 @@ const struct command_row pubsub_commands[] = {
      "Start receiving the messages of channels that match patterns", "pattern...", .reach = REACH_PATTERNS},
     {"punsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_punsubscribe), "pubsub", "2.0.0",
      "O(N) in the number of patterns", "Cancel pattern subscriptions", "[pattern...]"},
-    {"spublish", 3, FAST | SUB, NO_KEYS, DATA(encode_spublish), "pubsub", "7.0.0", "O(N) in the number of subscribers",
+    {"spublish", 3, FAST | SUB, NO_KEYS, DATA(encode_as_is), "pubsub", "7.0.0", "O(N) in the number of subscribers",
      "Send a message to a shard channel's subscribers on all nodes", "shardchannel message", .level = LEVEL_THIRD,
-     .reach = REACH_CHANNEL},
+     .reach = REACH_CHANNEL, .op = OP_SPUBLISH},
     {"ssubscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_ssubscribe), "pubsub", "7.0.0",
      "O(N) in the number of shard channels", "Start receiving the messages of shard channels", "shardchannel...",
      .level = LEVEL_THIRD, .reach = REACH_CHANNELS},

@@ -1,26 +1,6 @@
 /* sets.c - the encoders of the set commands. */
 #include "node/server/commands/commands_internal.h"
 
-static int encode_sadd(struct encoding *e)
-{
-    return encode_args(e, OP_SADD, 1, e->argc - 1);
-}
-
-static int encode_srem(struct encoding *e)
-{
-    return encode_args(e, OP_SREM, 1, e->argc - 1);
-}
-
-static int encode_smove(struct encoding *e)
-{
-    return encode_args(e, OP_SMOVE, 1, 3);
-}
-
-static int encode_scard(struct encoding *e)
-{
-    return encode_key(e, OP_SCARD);
-}
-
 static int encode_sismember(struct encoding *e)
 {
     encode_num(e, 0);
@@ -31,11 +11,6 @@ static int encode_smismember(struct encoding *e)
 {
     encode_num(e, 1);
     return encode_args(e, OP_SISMEMBER, 1, e->argc - 1);
-}
-
-static int encode_smembers(struct encoding *e)
-{
-    return encode_key(e, OP_SMEMBERS);
 }
 
 static int encode_sscan(struct encoding *e)
@@ -113,23 +88,23 @@ static int encode_sintercard(struct encoding *e)
 }
 
 const struct command_row sets_commands[] = {
-    {"sadd", -3, WRITE | OOM | FAST | SET, ONE_KEY(KEYS_RW_INSERT), DATA(encode_sadd), "set", "1.0.0",
-     "O(log N) for each member", "Add members to a set", "key member...", .level = LEVEL_THIRD},
-    {"srem", -3, WRITE | FAST | SET, ONE_KEY(KEYS_RW_DELETE), DATA(encode_srem), "set", "1.0.0",
-     "O(log N) for each member", "Remove members from a set", "key member...", .level = LEVEL_THIRD},
-    {"smove", 4, WRITE | FAST | SET, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_smove), "set", "1.0.0", "O(log N)",
+    {"sadd", -3, WRITE | OOM | FAST | SET, ONE_KEY(KEYS_RW_INSERT), DATA(encode_as_is), "set", "1.0.0",
+     "O(log N) for each member", "Add members to a set", "key member...", .level = LEVEL_THIRD, .op = OP_SADD},
+    {"srem", -3, WRITE | FAST | SET, ONE_KEY(KEYS_RW_DELETE), DATA(encode_as_is), "set", "1.0.0",
+     "O(log N) for each member", "Remove members from a set", "key member...", .level = LEVEL_THIRD, .op = OP_SREM},
+    {"smove", 4, WRITE | FAST | SET, 1, 2, 1, KEYS_RW_ACCESS_DELETE, DATA(encode_as_is), "set", "1.0.0", "O(log N)",
      "Move a member from one set to another", "source:key destination:key member", .level = LEVEL_THIRD,
-     .reach = REACH_TARGET},
+     .reach = REACH_TARGET, .op = OP_SMOVE},
     {"spop", -2, WRITE | FAST | SET, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_spop), "set", "1.0.0",
      "O(log N) for each member", "Remove and return random members of a set", "key [count:int]", .level = LEVEL_THIRD},
-    {"scard", 2, READ | FAST | SET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_scard), "set", "1.0.0", "O(1)",
-     "Count the members of a set", "key", .level = LEVEL_THIRD},
+    {"scard", 2, READ | FAST | SET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_as_is), "set", "1.0.0", "O(1)",
+     "Count the members of a set", "key", .level = LEVEL_THIRD, .op = OP_SCARD},
     {"sismember", 3, READ | FAST | SET, ONE_KEY(KEYS_RO), DATA(encode_sismember), "set", "1.0.0", "O(log N)",
      "Check whether a set has a member", "key member", .level = LEVEL_THIRD},
     {"smismember", -3, READ | FAST | SET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_smismember), "set", "6.2.0",
      "O(log N) for each member", "Check which of several members a set has", "key member...", .level = LEVEL_THIRD},
-    {"smembers", 2, READ | SET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_smembers), "set", "1.0.0",
-     "O(N) in the number of members", "Return all members of a set", "key", .level = LEVEL_THIRD},
+    {"smembers", 2, READ | SET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_as_is), "set", "1.0.0",
+     "O(N) in the number of members", "Return all members of a set", "key", .level = LEVEL_THIRD, .op = OP_SMEMBERS},
     {"srandmember", -2, READ | SET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_srandmember), "set", "1.0.0",
      "O(log N) for each member", "Return random members of a set", "key [count:int]", .level = LEVEL_THIRD},
     {"sscan", -3, READ | SET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_sscan), "set", "2.8.0", "O(log N + count) per call",

@@ -65,11 +65,6 @@ static int encode_xgroup_delconsumer(struct encoding *e)
 
 /* ---- Pending entries ---- */
 
-static int encode_xack(struct encoding *e)
-{
-    return encode_args(e, OP_XACK, 1, e->argc - 1);
-}
-
 static int encode_xpending(struct encoding *e)
 {
     int64_t min_idle_ms = 0, count;
@@ -153,8 +148,9 @@ static int encode_xinfo_consumers(struct encoding *e)
 #define SECOND_KEY(use) 2, 2, 1, use /* It follows the subcommand. */
 
 const struct command_row stream_groups_commands[] = {
-    {"xack", -4, WRITE | FAST | STREAM, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_xack), "stream", "5.0.0",
-     "O(log N) for each ID", "Acknowledge entries that a group has delivered", "key group id...", .level = LEVEL_THIRD},
+    {"xack", -4, WRITE | FAST | STREAM, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_as_is), "stream", "5.0.0",
+     "O(log N) for each ID", "Acknowledge entries that a group has delivered", "key group id...", .level = LEVEL_THIRD,
+     .op = OP_XACK},
     {"xpending", -3, READ | STREAM, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_xpending), "stream", "5.0.0",
      "O(log N) for each entry inspected, or for each consumer in the summary",
      "Return the delivered but unacknowledged entries of a group",

@@ -168,11 +168,6 @@ static int encode_xadd(struct encoding *e)
 
 /* ---- XDEL and XSETID ---- */
 
-static int encode_xdel(struct encoding *e)
-{
-    return encode_args(e, OP_XDEL, 1, e->argc - 1);
-}
-
 static int encode_xsetid(struct encoding *e)
 {
     struct stream_id id, max_deleted_id = STREAM_ID_MIN;
@@ -197,11 +192,6 @@ static int encode_xsetid(struct encoding *e)
 }
 
 /* ---- Reading ---- */
-
-static int encode_xlen(struct encoding *e)
-{
-    return encode_key(e, OP_XLEN);
-}
 
 static int encode_range(struct encoding *e, bool is_reversed)
 {
@@ -307,8 +297,8 @@ const struct command_row streams_commands[] = {
     {"xadd", -5, WRITE | OOM | FAST | STREAM, ONE_KEY(KEYS_RW_UPDATE), DATA(encode_xadd), "stream", "5.0.0",
      "O(log N) in the length of the stream", "Append an entry to a stream",
      "key [NOMKSTREAM] [" TRIM_SYNTAX "] (* | id) (field value)...", .level = LEVEL_THIRD},
-    {"xlen", 2, READ | FAST | STREAM | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_xlen), "stream", "5.0.0", "O(1)",
-     "Return the number of entries in a stream", "key", .level = LEVEL_THIRD},
+    {"xlen", 2, READ | FAST | STREAM | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_as_is), "stream", "5.0.0", "O(1)",
+     "Return the number of entries in a stream", "key", .level = LEVEL_THIRD, .op = OP_XLEN},
     {"xrange", -4, READ | STREAM | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_xrange), "stream", "5.0.0",
      "O(log N + M) for M entries returned", "Return the entries of a stream between two IDs",
      "key start end [COUNT count:int]", .level = LEVEL_THIRD},
@@ -318,8 +308,8 @@ const struct command_row streams_commands[] = {
     {"xread", -4, READ | ROW_BLOCKING | STREAM, STREAMS_KEYS(KEYS_RO_ACCESS), DATA(encode_xread), "stream", "5.0.0",
      "O(log N + M) for each stream, with M entries returned", "Return the entries of streams that follow given IDs",
      "[COUNT count:int] [BLOCK milliseconds:int] STREAMS key... id...", .streams_from = 1, .level = LEVEL_THIRD},
-    {"xdel", -3, WRITE | FAST | STREAM, ONE_KEY(KEYS_RW_DELETE), DATA(encode_xdel), "stream", "5.0.0",
-     "O(log N) for each ID", "Delete entries from a stream", "key id...", .level = LEVEL_THIRD},
+    {"xdel", -3, WRITE | FAST | STREAM, ONE_KEY(KEYS_RW_DELETE), DATA(encode_as_is), "stream", "5.0.0",
+     "O(log N) for each ID", "Delete entries from a stream", "key id...", .level = LEVEL_THIRD, .op = OP_XDEL},
     {"xtrim", -4, WRITE | STREAM, ONE_KEY(KEYS_RW_DELETE), DATA(encode_xtrim), "stream", "5.0.0",
      "O(log N) in the length of the stream", "Remove the oldest entries of a stream", "key " TRIM_SYNTAX,
      .level = LEVEL_THIRD},

@@ -87,26 +87,6 @@ static int encode_msetnx(struct encoding *e)
 
 /* ---- Reading and changing values ---- */
 
-static int encode_get(struct encoding *e)
-{
-    return encode_key(e, OP_GET);
-}
-
-static int encode_mget(struct encoding *e)
-{
-    return encode_args(e, OP_MGET, 1, e->argc - 1);
-}
-
-static int encode_strlen(struct encoding *e)
-{
-    return encode_key(e, OP_STRLEN);
-}
-
-static int encode_getdel(struct encoding *e)
-{
-    return encode_key(e, OP_GETDEL);
-}
-
 static int encode_getex(struct encoding *e)
 {
     struct set_options o = {0};
@@ -123,11 +103,6 @@ static int encode_getex(struct encoding *e)
     if (set_options_encode_expiry(e, &o) != 0)
         return -1;
     return encode_key(e, OP_GETEX);
-}
-
-static int encode_append(struct encoding *e)
-{
-    return encode_args(e, OP_APPEND, 1, 2);
 }
 
 static int encode_getrange(struct encoding *e)
@@ -247,8 +222,8 @@ static int encode_delex(struct encoding *e)
 }
 
 const struct command_row strings_commands[] = {
-    {"get", 2, READ | FAST | STRING | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_get), "string", "1.0.0",
-     "O(1)", "Get the value of a key", "key"},
+    {"get", 2, READ | FAST | STRING | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_as_is), "string", "1.0.0",
+     "O(1)", "Get the value of a key", "key", .op = OP_GET},
     {"set", -3, WRITE | OOM | STRING, ONE_KEY(KEYS_RW_VARIABLE), DATA(encode_set), "string", "1.0.0", "O(1)",
      "Set the value of a key, optionally with a condition or an expiry",
      "key value [NX | XX | IFEQ expected | IFNE unwanted] [GET] [" EXPIRY_SYNTAX " | KEEPTTL]"},
@@ -260,20 +235,20 @@ const struct command_row strings_commands[] = {
      "Set a key with a TTL in milliseconds", "key milliseconds:int value"},
     {"getset", 3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_getset), "string", "1.0.0",
      "O(1)", "Set a key and return its previous value", "key value"},
-    {"getdel", 2, WRITE | FAST | STRING | ROW_LOOKS_UP, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_getdel), "string",
-     "6.2.0", "O(1)", "Delete a key and return its value", "key"},
+    {"getdel", 2, WRITE | FAST | STRING | ROW_LOOKS_UP, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_as_is), "string",
+     "6.2.0", "O(1)", "Delete a key and return its value", "key", .op = OP_GETDEL},
     {"getex", -2, WRITE | FAST | STRING | ROW_LOOKS_UP, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_getex), "string",
      "6.2.0", "O(1)", "Return the value of a key and change its expiry", "key [" EXPIRY_SYNTAX " | PERSIST]"},
-    {"mget", -2, READ | FAST | STRING | ROW_LOOKS_UP_EACH, ALL_KEYS(KEYS_RO_ACCESS), DATA(encode_mget), "string",
-     "1.0.0", "O(N) in the number of keys", "Return the values of several keys", "key..."},
+    {"mget", -2, READ | FAST | STRING | ROW_LOOKS_UP_EACH, ALL_KEYS(KEYS_RO_ACCESS), DATA(encode_as_is), "string",
+     "1.0.0", "O(N) in the number of keys", "Return the values of several keys", "key...", .op = OP_MGET},
     {"mset", -3, WRITE | OOM | STRING, 1, -1, 2, KEYS_OW_UPDATE, DATA(encode_mset), "string", "1.0.1",
      "O(N) in the number of keys", "Set several keys atomically", "(key value)..."},
     {"msetnx", -3, WRITE | OOM | STRING, 1, -1, 2, KEYS_OW_INSERT, DATA(encode_msetnx), "string", "1.0.1",
      "O(N) in the number of keys", "Set several keys atomically if none of them exists", "(key value)..."},
-    {"strlen", 2, READ | FAST | STRING, ONE_KEY(KEYS_RO), DATA(encode_strlen), "string", "2.2.0", "O(1)",
-     "Return the length of a string in bytes", "key"},
-    {"append", 3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_INSERT), DATA(encode_append), "string", "2.0.0",
-     "O(N) in the length of the new value", "Add bytes to the end of a string", "key value"},
+    {"strlen", 2, READ | FAST | STRING, ONE_KEY(KEYS_RO), DATA(encode_as_is), "string", "2.2.0", "O(1)",
+     "Return the length of a string in bytes", "key", .op = OP_STRLEN},
+    {"append", 3, WRITE | OOM | FAST | STRING, ONE_KEY(KEYS_RW_INSERT), DATA(encode_as_is), "string", "2.0.0",
+     "O(N) in the length of the new value", "Add bytes to the end of a string", "key value", .op = OP_APPEND},
     {"getrange", 4, READ | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getrange), "string", "2.4.0",
      "O(N) in the length returned", "Return a range of bytes from a string", "key start:int end:int"},
     {"substr", 4, READ | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_getrange), "string", "1.0.0",

@@ -15,16 +15,6 @@ static int refuse_type(struct encoding *e, const struct bytes *arg)
     return encode_refuse(e, REPLY_TYPE_NAME, name);
 }
 
-static int encode_vget(struct encoding *e)
-{
-    return encode_key(e, OP_VGET);
-}
-
-static int encode_vmget(struct encoding *e)
-{
-    return encode_args(e, OP_VMGET, 1, e->argc - 1);
-}
-
 /* TYPE, SESSION and IFVER of VSET, at i. */
 static bool vset_option(struct encoding *e, size_t i, struct set_options *o)
 {
@@ -181,11 +171,6 @@ static int encode_vpop(struct encoding *e)
     return encode_key(e, OP_VPOP);
 }
 
-static int encode_vlen(struct encoding *e)
-{
-    return encode_key(e, OP_VLEN);
-}
-
 static int encode_vlist(struct encoding *e)
 {
     struct bytes from = bytes_of_text("");
@@ -214,10 +199,10 @@ static int encode_vlist(struct encoding *e)
 #define ARRAY_COMPLEXITY "O(N) in the bytes of a JSON array; O(1) for a list"
 
 const struct command_row typed_commands[] = {
-    {"vget", 2, READ | FAST | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_vget), "string", "7.2.0", "O(1)",
-     "Return the value, type, version and TTL of a key", "key"},
-    {"vmget", -2, READ | FAST | STRING, ALL_KEYS(KEYS_RO_ACCESS), DATA(encode_vmget), "string", "7.2.0",
-     "O(N) in the number of keys", "Return the value, type, version and TTL of several keys", "key..."},
+    {"vget", 2, READ | FAST | STRING, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_as_is), "string", "7.2.0", "O(1)",
+     "Return the value, type, version and TTL of a key", "key", .op = OP_VGET},
+    {"vmget", -2, READ | FAST | STRING, ALL_KEYS(KEYS_RO_ACCESS), DATA(encode_as_is), "string", "7.2.0",
+     "O(N) in the number of keys", "Return the value, type, version and TTL of several keys", "key...", .op = OP_VMGET},
     {"vlist", -2, READ | KEYSPACE, NO_KEYS, DATA(encode_vlist), "string", "7.2.0",
      "O(log N + M) for M returned keys out of N", "Return a page of the keys with a prefix and their values, in order",
      "prefix [FROM start] [COUNT count:int] [KEYSONLY]", .level = LEVEL_THIRD, .reach = REACH_PREFIX},
@@ -239,7 +224,7 @@ const struct command_row typed_commands[] = {
     {"vpop", -2, WRITE | LIST | STRING, ONE_KEY(KEYS_RW_ACCESS_DELETE), DATA(encode_vpop), "list", "7.2.0",
      ARRAY_COMPLEXITY, "Remove and return the first or last item of a JSON array or a list", "key [LEFT | RIGHT]",
      .level = LEVEL_THIRD},
-    {"vlen", 2, READ | LIST | STRING, ONE_KEY(KEYS_RO), DATA(encode_vlen), "list", "7.2.0", ARRAY_COMPLEXITY,
-     "Return the number of items in a JSON array or a list", "key", .level = LEVEL_THIRD},
+    {"vlen", 2, READ | LIST | STRING, ONE_KEY(KEYS_RO), DATA(encode_as_is), "list", "7.2.0", ARRAY_COMPLEXITY,
+     "Return the number of items in a JSON array or a list", "key", .level = LEVEL_THIRD, .op = OP_VLEN},
     {NULL},
 };

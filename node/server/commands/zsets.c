@@ -78,26 +78,6 @@ static int encode_zincrby(struct encoding *e)
     return add(e, true);
 }
 
-static int encode_zrem(struct encoding *e)
-{
-    return encode_args(e, OP_ZREM, 1, e->argc - 1);
-}
-
-static int encode_zcard(struct encoding *e)
-{
-    return encode_key(e, OP_ZCARD);
-}
-
-static int encode_zscore(struct encoding *e)
-{
-    return encode_args(e, OP_ZSCORE, 1, 2);
-}
-
-static int encode_zmscore(struct encoding *e)
-{
-    return encode_args(e, OP_ZMSCORE, 1, e->argc - 1);
-}
-
 static int rank(struct encoding *e, enum zset_end from)
 {
     if (e->argc > 4)
@@ -471,14 +451,16 @@ const struct command_row zsets_commands[] = {
      "key [NX | XX] [GT | LT] [CH] [INCR] (score:float member)...", .level = LEVEL_THIRD},
     {"zincrby", 4, WRITE | OOM | FAST | SORTEDSET, ONE_KEY(KEYS_RW_ACCESS_UPDATE), DATA(encode_zincrby), "sorted-set",
      "1.2.0", "O(log N)", "Add an amount to the score of a member", "key amount:float member", .level = LEVEL_THIRD},
-    {"zrem", -3, WRITE | FAST | SORTEDSET, ONE_KEY(KEYS_RW_DELETE), DATA(encode_zrem), "sorted-set", "1.2.0",
-     "O(log N) for each member", "Remove members from a sorted set", "key member...", .level = LEVEL_THIRD},
-    {"zcard", 2, READ | FAST | SORTEDSET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_zcard), "sorted-set", "1.2.0",
-     "O(1)", "Count the members of a sorted set", "key", .level = LEVEL_THIRD},
-    {"zscore", 3, READ | FAST | SORTEDSET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_zscore), "sorted-set",
-     "1.2.0", "O(log N)", "Return the score of a member", "key member", .level = LEVEL_THIRD},
-    {"zmscore", -3, READ | FAST | SORTEDSET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_zmscore), "sorted-set", "6.2.0",
-     "O(log N) for each member", "Return the scores of several members", "key member...", .level = LEVEL_THIRD},
+    {"zrem", -3, WRITE | FAST | SORTEDSET, ONE_KEY(KEYS_RW_DELETE), DATA(encode_as_is), "sorted-set", "1.2.0",
+     "O(log N) for each member", "Remove members from a sorted set", "key member...", .level = LEVEL_THIRD,
+     .op = OP_ZREM},
+    {"zcard", 2, READ | FAST | SORTEDSET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO), DATA(encode_as_is), "sorted-set", "1.2.0",
+     "O(1)", "Count the members of a sorted set", "key", .level = LEVEL_THIRD, .op = OP_ZCARD},
+    {"zscore", 3, READ | FAST | SORTEDSET | ROW_LOOKS_UP, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_as_is), "sorted-set",
+     "1.2.0", "O(log N)", "Return the score of a member", "key member", .level = LEVEL_THIRD, .op = OP_ZSCORE},
+    {"zmscore", -3, READ | FAST | SORTEDSET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_as_is), "sorted-set", "6.2.0",
+     "O(log N) for each member", "Return the scores of several members", "key member...", .level = LEVEL_THIRD,
+     .op = OP_ZMSCORE},
     {"zrank", -3, READ | FAST | SORTEDSET, ONE_KEY(KEYS_RO_ACCESS), DATA(encode_zrank), "sorted-set", "2.0.0",
      "O(log N)", "Return the rank of a member, counted from the lowest score", "key member [WITHSCORE]",
      .level = LEVEL_THIRD},

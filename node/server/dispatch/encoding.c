@@ -2,6 +2,7 @@
 #include "node/server/dispatch/encoding.h"
 #include "node/server/dispatch/old_wording.h"
 #include "node/server/dispatch/reply.h"
+#include "node/server/dispatch/table.h"
 #include "store/base/clock.h"
 #include "store/text/number.h"
 #include "store/codec/level.h"
@@ -116,6 +117,11 @@ int encode_args(struct encoding *e, enum command_op op, size_t first, size_t n)
 int encode_key(struct encoding *e, enum command_op op)
 {
     return encode_args(e, op, 1, 1);
+}
+
+int encode_as_is(struct encoding *e)
+{
+    return encode_args(e, e->row->op, 1, e->argc - 1);
 }
 
 int encode_refuse(struct encoding *e, const char *format, ...)

@@ -64,6 +64,9 @@ int encode_session_id(struct encoding *e, const struct bytes *arg);
 /* The cursor at argument i as a number, then COUNT as another, and MATCH; TYPE unless ret_type is NULL. */
 int encode_scan_options(struct encoding *e, size_t i, struct bytes *ret_glob, int64_t *ret_type);
 
+/* The encoder of a command that passes its arguments unchanged to the op of its row. */
+int encode_as_is(struct encoding *e);
+
 /* An encoder ends with one of these. The op, with the args of encode_arg(); */
 int encode_op(struct encoding *e, enum command_op op);
 /* with n of the request's own arguments from the first-th on; with its key alone; */
