@@ -85,11 +85,6 @@ void log_set_level(enum log_level level)
     out.level = level;
 }
 
-enum log_level log_get_level(void)
-{
-    return out.level;
-}
-
 bool log_is_debug(void)
 {
     return out.level >= LOG_DEBUG;

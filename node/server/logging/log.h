@@ -20,7 +20,6 @@ int log_begin(const char *path, enum log_level level);
 /* Lines are objects of time, level and message. Before there are threads. */
 void log_set_json(bool is_json);
 void log_set_level(enum log_level level);
-enum log_level log_get_level(void);
 bool log_is_debug(void);
 /* Open the same path anew, for a log rotator that has moved the file (SIGHUP). */
 void log_reopen(void);
