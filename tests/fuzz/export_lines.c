@@ -3,7 +3,6 @@
 #include "node/cli/import/json_items.h"
 #include "node/cli/import/json_out.h"
 #include "node/cli/import/sources.h"
-#include "node/server/commands/value_text.h"
 #include "tests/fuzz/fuzz.h"
 
 struct lines {
@@ -19,17 +18,6 @@ static bool put_record(void *file, const struct record *r)
 {
     fuzz_must(json_out_record(r, file), "a key can be exported");
     return true;
-}
-
-/* A known defect: the store can hold a value that is invalid for its type, for example after VSET in a script. The
- * import rejects the line of such a key. */
-static bool put_stored_record(void *file, const struct record *r)
-{
-    struct bytes key, value;
-    size_t at = 0;
-    pieces_next(&r->pieces, &at, &key);
-    pieces_next(&r->pieces, &at, &value);
-    return !value_text_fits((int)r->type, &value) || put_record(file, r);
 }
 
 static bool put_item(void *file, const struct job_item *item)
@@ -87,7 +75,6 @@ void export_lines_check_backup(const char *path)
 {
     struct lines l;
     lines_begin(&l);
-    l.sink.put = put_stored_record;
     fuzz_must(source_read_backup(path, &l.sink), l.job.why);
     check_round_trip(&l);
 }

@@ -1,5 +1,6 @@
 /* json_out.c - numbers stay the text that they are stored as: JSON's would lose digits. */
 #include "node/cli/import/json_out.h"
+#include "node/server/commands/value_text.h"
 #include "store/text/number.h"
 #include "store/base/hex.h"
 #include <stdlib.h>
@@ -136,11 +137,19 @@ static json_t *value_of(const struct record *r, size_t at)
     return value_has_parts(r->type) ? as_array(r, &at, SIZE_MAX) : next_bytes(r, &at);
 }
 
+/* A script or INCRBYFLOAT can store a value that is invalid for its type. An import would reject it with that type. */
+static const char *type_of(const struct record *r, size_t at)
+{
+    struct bytes value;
+    pieces_next(&r->pieces, &at, &value);
+    return record_type_name(value_text_fits((int)r->type, &value) ? r->type : VALUE_RAW);
+}
+
 json_t *json_out_key(const struct record *r)
 {
     size_t at = 0;
     json_t *key = next_bytes(r, &at);
-    return json_pack("{s:o, s:s, s:o}", "key", key, "type", record_type_name(r->type), "value", value_of(r, at));
+    return json_pack("{s:o, s:s, s:o}", "key", key, "type", type_of(r, at), "value", value_of(r, at));
 }
 
 bool json_out_record(const struct record *r, FILE *file)

@@ -195,3 +195,17 @@ def test_from_redis():
         expect("40ss" not in c.nodes[0].log_text(), "the password is in the log")
         for name in ("dump.rdb", aof):
             holdfast(c, "import", write(os.path.join(c.dir, "cut"), read(os.path.join(c.dir, name))[:-20]), status=8, says="Redis cannot read")
+
+
+def test_a_value_that_is_invalid_for_its_type_survives_an_export():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        node.call("INCRBYFLOAT", "huge", "1e400")
+        for kind in ("int", "float", "bool", "json"):
+            node.call("EVAL", "return redis.call('VSET', KEYS[1], 'x', 'TYPE', KEYS[1])", 1, kind)
+        keys = node.call("KEYS", "*")
+        before = node.call("MGET", *keys)
+        holdfast(c, "export", "all.jsonl")
+        node.call("FLUSHALL")
+        holdfast(c, "import", "all.jsonl")
+        expect(len(keys) == 5 and node.call("MGET", *keys) == before, "the values differ")
