@@ -1,5 +1,6 @@
 """Deploy steps under `once` and locks: Ctrl-C during a command, sessions that end, and steps that two workers run."""
 import os
+import shlex
 import signal
 import subprocess
 
@@ -173,7 +174,7 @@ def test_an_outage_does_not_delay_ctrl_c():
 
 def test_sigint_ends_a_shell_loop_over_holdfast_lock():
     with Cluster(1) as c:
-        loop = "for step in a b; do %s/holdfast lock $step -- sh -c \"echo $step; exec cat\"; done" % BUILD
+        loop = "for step in a b; do %s/holdfast lock $step -- sh -c \"echo $step; exec cat\"; done" % shlex.quote(BUILD)
         shell = subprocess.Popen(["bash", "-c", loop], env=lua.environment(c), text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                  start_new_session=True, preexec_fn=lua.prepare_process)
         lua.expect_line(shell, "a")
