@@ -71,7 +71,7 @@ supervise() {
     (set +m && "$@") >"$log" 2>&1 </dev/null &
     job=$!
     set +m
-    trap 'stop_job $job; exit 130' INT TERM HUP
+    trap 'stop_job $job; exit 130' INT QUIT TERM HUP
     while kill -0 $job 2>/dev/null && [ $((SECONDS - start)) -le "$limit" ]; do
         sleep 0.1
         if [ -t 1 ] && [ $SECONDS -gt $reported ]; then
@@ -82,7 +82,7 @@ supervise() {
             reported=$SECONDS
         fi
     done
-    trap - INT TERM HUP
+    trap - INT QUIT TERM HUP
     [ ! -t 1 ] || printf '\r\033[K'
     if ! kill -0 $job 2>/dev/null; then
         wait $job
@@ -90,7 +90,8 @@ supervise() {
     fi
     running=$(ps -o pid=,etime=,args= -p "$(with_descendants $job | paste -sd ,)" | cut -c 1-160)
     stop_job $job
-    printf "\nFAIL the step '%s' exceeded its time limit of %d s\nStill running:\n%s\n" "$name" "$limit" "$running" >>"$log"
+    say "FAIL the step '$name' exceeded its time limit of $limit s" | tee -a "$logs/failures"
+    say "These processes were still running:"$'\n'"$running" | sed 's/^/      /'
     return 1
 }
 
