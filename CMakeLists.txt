@@ -141,7 +141,7 @@ if(HOLDFAST_TESTS)
   enable_testing()
   need(lib_cmocka cmocka.h cmocka libcmocka-dev)
   # tests/unit/*/test_MODULE_X.c is one cmocka program, linked with its module (store, raft, resp, client, node).
-  file(GLOB UNIT_TESTS CONFIGURE_DEPENDS tests/unit/*/test_*.c)
+  file(GLOB_RECURSE UNIT_TESTS CONFIGURE_DEPENDS tests/unit/test_*.c)
   add_custom_target(threaded_tests) # The tests of code with threads: deploy/test runs them with ThreadSanitizer.
   add_custom_target(portable_tests) # The tests of replicated and stored data: deploy/test also runs them on arm64.
   foreach(source ${UNIT_TESTS})
