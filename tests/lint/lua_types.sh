@@ -10,7 +10,7 @@ set -euo pipefail
 build=$(realpath -m "${1:?usage: lua_types.sh BUILD_DIR}")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 prefix=$build/lua-language-server
-PATH=$PATH:$prefix/bin
+PATH=$PATH:$prefix/libexec/lua-language-server/bin # The wrapper in bin/ fails if the path has a space.
 
 # The counts tell deploy/test that this skip is not a failure, even in CI.
 skip() {

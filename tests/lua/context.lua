@@ -60,7 +60,7 @@ end
 function context.fork_module()
   if not current.fork then
     local path = os.tmpname()
-    local command = "cc -shared -fPIC -I/usr/include/lua%s -I/usr/local/include -o %s %sfork.c"
+    local command = "cc -shared -fPIC -I/usr/include/lua%s -I/usr/local/include -o %s '%sfork.c'"
     local open = runtime.execute(command:format(runtime.VERSION, path, context.here)) and package.loadlib(path, "luaopen_fork")
     os.remove(path)
     current.fork = assert(open, "tests/lua/fork.c could not be compiled")()
@@ -87,7 +87,7 @@ local function new(here, interpreter)
   context.here = here
   context.examples = here .. "../../lua/examples/"
   context.seed = here .. "sloth/"
-  context.lua = string.format("LUA_PATH='%s' LUA_CPATH='%s' %s", package.path, package.cpath or "", interpreter)
+  context.lua = string.format("LUA_PATH='%s' LUA_CPATH='%s' '%s'", package.path, package.cpath or "", interpreter)
   if runtime.NAME == "gopher-lua" then -- The host has a module named "state" of its own.
     package.loaded.state = require "holdfast"
     context.lua = context.lua .. [[ -e 'package.loaded.state = require "holdfast"']]

@@ -39,7 +39,7 @@ end
 -- -> start(namespace, env, script, arguments...) and parallel(the same). env is "NAME=value ..." before the command.
 function programs.of(context, directory)
   local function start(namespace, env, script, ...)
-    local command = string.format("HOLDFAST_NAMESPACE='%s' %s %s %s%s.lua %s", namespace, env, context.lua,
+    local command = string.format("HOLDFAST_NAMESPACE='%s' %s %s '%s%s.lua' %s", namespace, env, context.lua,
       directory, script, table.concat({ ... }, " "))
     return programs.open(command)
   end

@@ -89,7 +89,7 @@ assert(require("state").provider == "host")
 %s
 assert(require("state").increment("started"))
 print("ready") io.read()
-for path in os.getenv("SCRIPTS"):gmatch("%%S+") do
+for path in os.getenv("SCRIPTS"):gmatch("[^;]+") do
   arg = { [0] = path, path:find("02_") and "worker_process" or nil }
   dofile(path)
 end
@@ -104,7 +104,7 @@ def test_the_seven_scripts_survive_a_killed_leader():
     with Cluster(3) as c:
         leader = c.wait_leader()
         leader.call("VSET", "feature_new_algorithm", "true", "TYPE", "str")
-        workers = [start(c, "-e", RUNS_THE_SCRIPTS, SCRIPTS=" ".join(map(seed, SCRIPTS)), WORKER_ID=str(i), HOSTNAME="host%d" % i)
+        workers = [start(c, "-e", RUNS_THE_SCRIPTS, SCRIPTS=";".join(map(seed, SCRIPTS)), WORKER_ID=str(i), HOSTNAME="host%d" % i)
                    for i in range(WORKERS)]
         for worker in workers:
             lua.expect_line(worker, "ready")
