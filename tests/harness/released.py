@@ -63,7 +63,7 @@ def write_rows(node: Node) -> None:
         w.send("ONCE", waiter, 1, "LOCK", "ACQUIRE", "deploy", "-", "WAIT", DAY_MS)
         wait_for(lambda: lock_of(node)["waiters"], 10, "the lock's queue")
     # From feature level 2, a disconnected waiter leaves the queue after two seconds unless its session is renewed.
-    wait_for(lambda: node.info()["blocked_clients"] == "0", 10, "the node to notice the disconnection")
+    wait_for(lambda: node.info("clients")["blocked_clients"] == "0", 10, "the node to notice the disconnection")
     node.call("SESSION", "KEEPALIVE", waiter)
     node.call("HSET", "sessions", "holder", holder, "waiter", waiter, "token", token)
 
