@@ -416,7 +416,10 @@ static void polling_makes_everything_durable(void **state)
     f->store = fixture_open(&f->options);
     assert_int_equal(store_poll(f->store, 1000000), 0);
     set(f, "a", "1");
-    uint64_t now_ms = 1000000;
+    /* Do not advance the clock until the merge is done. After a slow flush, the merge would sync at once. */
+    uint64_t now_ms = 1000000 + 50;
+    while (store_progress(f->store).merged < 1)
+        assert_int_equal(store_poll(f->store, now_ms), 0);
     while (store_durable(f->store) < 1) {
         now_ms += 50;
         assert_int_equal(store_poll(f->store, now_ms), 0);
@@ -426,7 +429,7 @@ static void polling_makes_everything_durable(void **state)
     int before = __atomic_load_n(&f->notes, __ATOMIC_SEQ_CST);
     for (int i = 0; i < 1000; i++)
         assert_int_equal(store_poll(f->store, now_ms += 1000), 0);
-    assert_true(__atomic_load_n(&f->notes, __ATOMIC_SEQ_CST) <= before + 1); /* The last one may not have told yet. */
+    assert_true(__atomic_load_n(&f->notes, __ATOMIC_SEQ_CST) <= before + 2); /* Each thread may notify late, once. */
     assert_int_equal(store_dirty_bytes(f->store), 0);
 }
 
