@@ -14,7 +14,6 @@
 #define PAUSE_MS_MAX 60000
 #define SLEEP_MS_MAX (24 * 3600 * 1000)
 #define NS_PER_MS INT64_C(1000000)
-#define NS_PER_S INT64_C(1000000000)
 
 int luaopen_state_core(lua_State *L);
 
