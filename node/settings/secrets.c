@@ -11,11 +11,14 @@
 
 bool secrets_must_have_value(const struct config_setting *setting)
 {
-    static const char *const files[] = {"requirepass_file", "join_token_file", "peer_secret_file"};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-        if (strcmp(config_setting_name(setting), files[i]) == 0)
-            return true;
-    return config_setting_is_secret(setting);
+    const char *name = config_setting_name(setting);
+    return strcmp(name, "requirepass") == 0 || strcmp(name, "requirepass_file") == 0 ||
+           strcmp(name, "peer_secret_file") == 0;
+}
+
+static bool is_blank(const char *text)
+{
+    return text[strspn(text, " \t\r\n")] == '\0';
 }
 
 /* A dangling symbolic link counts as a credential, so that reading it fails. */
@@ -52,6 +55,10 @@ static int load(struct secret s, char *const *environment, char error[CONFIG_ERR
 
 int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX])
 {
+    if (is_blank(config->join_token)) /* Otherwise a blank would be a valid token. */
+        config->join_token[0] = '\0';
+    if (is_blank(config->join_token_file))
+        config->join_token_file[0] = '\0';
     const struct secret password = {"requirepass", config->requirepass_file, config->requirepass,
                                     sizeof config->requirepass};
     const struct secret token = {"join_token", config->join_token_file, config->join_token, sizeof config->join_token};

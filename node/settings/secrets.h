@@ -2,7 +2,7 @@
 #pragma once
 #include "node/settings/config.h"
 
-/* True for a secret and for the file that holds one. Leaving such a setting empty is an error. */
+/* True for a setting that would leave the node open if it were empty. An empty join token admits nobody. */
 bool secrets_must_have_value(const struct config_setting *setting);
 /* Fill in those that come from files, or from systemd's credentials. 0, or -1 with a sentence. */
 int secrets_load(struct config *config, char *const *environment, char error[CONFIG_ERROR_MAX]);

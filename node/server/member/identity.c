@@ -104,6 +104,12 @@ static int ask_to_join(struct node *n, char error[256])
 /* Once it is taken in it is a member, whether it can start or not: so what is wrong here is found before. */
 static int become_member(struct node *n, char error[256])
 {
+    if (n->config.join_token[0] == '\0') {
+        snprintf(error, 256,
+                 "join_token is empty or not set, but this node needs a join token to join: create one with 'holdfast "
+                 "member token'");
+        return NODE_EXIT_USAGE;
+    }
     if (n->only_checks) {
         n->config.node_id = wanted_id(&n->config); /* The caller checks the certificate against it. */
         return 0;

@@ -225,6 +225,7 @@ def test_who_may_not_join():
         token = a.call("MEMBER", "TOKEN").decode()
         node = c.newcomer(4)
         must_not_join(node, EXIT_USAGE, "join token is unknown", join=a.address(), join_token="wrong")
+        must_not_join(node, EXIT_USAGE, "join_token is empty", join=a.address(), join_token="")
         short = a.call("MEMBER", "TOKEN", 1).decode()
         wait_for(lambda: "expired" in (refusal(a, "JOIN", short, node.peer_address(), "DRYRUN") or ""), 15, "its end")
         must_not_join(node, EXIT_USAGE, "has expired", join=a.address(), join_token=short)

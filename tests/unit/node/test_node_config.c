@@ -206,8 +206,7 @@ static void files_are_read_as_people_write_them(void **state)
 static void an_empty_secret_is_refused_from_every_source(void **state)
 {
     (void)state;
-    static const char *const names[] = {"requirepass", "join_token", "requirepass_file", "join_token_file",
-                                        "peer_secret_file"};
+    static const char *const names[] = {"requirepass", "requirepass_file", "peer_secret_file"};
     static const char *const lines[] = {" =\n", " = \"\"\n", " = ' '\n", " = # later\n"};
     struct load l;
     char text[80];
@@ -226,6 +225,21 @@ static void an_empty_secret_is_refused_from_every_source(void **state)
         load(&l, NULL, NULL, FLAGS(text, "--log-json"));
         assert_non_null(strstr(l.error, "needs a value"));
     }
+}
+
+static void an_empty_join_token_counts_as_not_set(void **state)
+{
+    (void)state;
+    static const char *const files[] = {"join_token =\n", "join_token = ' '\n", "join_token_file = \"\"\n",
+                                        "join_token = # later\n"};
+    struct load l;
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        load(&l, files[i], NULL, NULL);
+        assert_string_equal(l.error, "");
+        assert_string_equal(l.config.join_token, "");
+    }
+    load(&l, NULL, (char *const[]){"HOLDFAST_JOIN_TOKEN=", NULL}, FLAGS("--join-token-file", ""));
+    assert_string_equal(l.error, "");
 }
 
 static void a_secret_is_not_cut_at_a_comment_sign(void **state)
@@ -415,6 +429,7 @@ int main(void)
         cmocka_unit_test(a_node_finds_itself_among_the_members),
         cmocka_unit_test(mistakes_are_told_with_their_place),
         cmocka_unit_test(an_empty_secret_is_refused_from_every_source),
+        cmocka_unit_test(an_empty_join_token_counts_as_not_set),
         cmocka_unit_test(a_secret_is_not_cut_at_a_comment_sign),
         cmocka_unit_test(a_credential_that_leads_nowhere_is_refused),
         cmocka_unit_test(bad_flags_and_variables_are_told),
