@@ -114,6 +114,7 @@ static void on_changed(void *ctx)
         c->own_index = 0;
         clock_lead(&c->clock, replica_term(c->replica), timekeeping_now_ms(c));
         unix_time_begin_term(c);
+        compare_soon(&c->compare);
     }
     c->was_ready = ready;
     replica_status(c->replica, &s);
@@ -204,6 +205,7 @@ static void on_link(void *ctx, uint64_t peer, bool up)
     struct cluster *c = ctx;
     levels_link(&c->levels, peer, up);
     if (up) {
+        compare_soon(&c->compare);
         tell_users(c, peer);
         tell_tokens(c, peer);
     }
@@ -333,6 +335,7 @@ void cluster_apply(struct cluster *c)
 void cluster_flush(struct cluster *c)
 {
     replica_set_claim(c->replica, store_space_wanted(c->store));
+    c->requests.is_diverged = compare_is_in_doubt(&c->compare);
     if (c->requests.is_held)
         unix_time_tick(c);
     proposals_raise_level(c);

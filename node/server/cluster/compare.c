@@ -9,7 +9,8 @@
 
 #define COMPARE_EVERY_MS 3000
 #define COMPARE_WAIT_MS 2000 /* For answers: who lags further is asked again in the next round. */
-#define COMPARE_SPLIT_MS (4 * COMPARE_EVERY_MS)
+/* A leader before 0.4 sends no verdict to nodes that agree, so this many rounds without a verdict also end a split. */
+#define COMPARE_SPLIT_ROUNDS 4
 #define COMPARE_SAY_MS 60000
 
 enum verdict { VERDICT_MAJORITY = 1, VERDICT_SPLIT = 2 };
@@ -23,6 +24,8 @@ void compare_init(struct compare *x)
 static const struct compare_print *at(const struct compare *x, uint64_t index)
 {
     const struct compare_print *p = &x->past[index % COMPARE_PAST];
+    if (p->index != index) /* Under load, the index leaves `past` before the verdict arrives. */
+        p = &x->replied;
     return index != 0 && p->index == index ? p : NULL;
 }
 
@@ -46,39 +49,43 @@ static void send_all(struct compare *x, uint8_t kind, uint64_t index, uint64_t p
 
 /* ---- What we are ---- */
 
-static void answer(struct compare *x, uint64_t to, uint64_t index, uint64_t print)
+static void answer_if_applied(struct compare *x)
 {
-    send(x, to, PEER_COMPARED, index, print, replica_has_reserve(x->replica) ? ANSWER_HAS_SPACE : 0);
+    const struct compare_print *p = x->asked_by != 0 ? at(x, x->asked.index) : NULL;
+    if (p == NULL)
+        return;
+    x->replied = *p;
+    x->differs = p->print != x->asked.print;
+    send(x, x->asked_by, PEER_COMPARED, p->index, p->print, replica_has_reserve(x->replica) ? ANSWER_HAS_SPACE : 0);
+    x->asked_by = 0;
 }
 
 void compare_applied(struct compare *x, uint64_t index, uint64_t print)
 {
     x->past[index % COMPARE_PAST] = (struct compare_print){index, print};
-    if (x->asked_by == 0 || index < x->asked_index)
-        return;
-    if (index == x->asked_index)
-        answer(x, x->asked_by, index, print);
-    x->asked_by = 0;
+    answer_if_applied(x);
 }
 
 void compare_forget(struct compare *x)
 {
     memset(x->past, 0, sizeof x->past);
+    x->replied.index = 0;
+    x->differs = false;
     x->asked_by = 0;
 }
 
-static void asked(struct compare *x, uint64_t from, uint64_t index)
+static void asked(struct compare *x, uint64_t from, uint64_t index, uint64_t print)
 {
-    const struct compare_print *p = at(x, index);
-    struct replica_status s;
-    replica_status(x->replica, &s);
-    x->asked_by = 0;
-    if (p != NULL) {
-        answer(x, from, index, p->print);
-    } else if (index > s.applied) {
-        x->asked_by = from;
-        x->asked_index = index;
-    }
+    x->split_rounds -= x->split_rounds > 0;
+    x->asked_by = from;
+    x->asked = (struct compare_print){index, print};
+    answer_if_applied(x);
+}
+
+static void end_doubt(struct compare *x)
+{
+    x->differs = false;
+    x->split_rounds = 0;
 }
 
 /* ---- A round ---- */
@@ -112,6 +119,9 @@ static void begin(struct compare *x)
     replica_status(x->replica, &s);
     const struct compare_print *p = at(x, s.applied);
     x->began_ms = x->now_ms(x->ctx);
+    x->is_due = false;
+    if (s.n_members < 2)
+        end_doubt(x);
     if (p == NULL || s.n_members < 2)
         return;
     x->running = true;
@@ -150,28 +160,26 @@ static void be_odd(struct compare *x, uint64_t index, uint64_t ours, uint64_t th
     x->odd(x->ctx, why);
 }
 
-static void tell_odd(struct compare *x, uint64_t right)
+static void accept_majority(struct compare *x, struct compare_print ours, uint64_t right)
 {
-    for (size_t i = 1; i < x->n_answers; i++)
-        if (x->answers[i].print != right)
-            send(x, x->answers[i].id, PEER_VERDICT, x->of.index, right, VERDICT_MAJORITY);
-    if (x->answers[0].print != right)
-        be_odd(x, x->of.index, x->answers[0].print, right);
+    if (ours.print == right)
+        end_doubt(x);
+    else
+        be_odd(x, ours.index, ours.print, right);
 }
 
 static void be_split(struct compare *x, uint64_t index)
 {
     char text[240];
     uint64_t now = x->now_ms(x->ctx);
-    x->split_ms = now;
+    x->split_rounds = COMPARE_SPLIT_ROUNDS;
     if (x->said_ms != 0 && now < x->said_ms + COMPARE_SAY_MS)
         return;
     x->said_ms = now;
-    snprintf(
-        text, sizeof text,
-        "the states of the nodes diverged at index %" PRIu64
-        ", and no quorum of voters agrees on one state, so no node is repaired automatically; run 'holdfast check'",
-        index);
+    snprintf(text, sizeof text,
+             "the states of the nodes diverged at index %" PRIu64
+             ", and no quorum of voters agrees on one state, so no node serves data; run 'holdfast check'",
+             index);
     x->log(x->ctx, 0, text);
 }
 
@@ -181,6 +189,14 @@ static void find_roomy(struct compare *x, uint64_t right)
     for (size_t i = 0; i < x->n_answers; i++)
         if (x->answers[i].has_space && x->answers[i].voter && x->answers[i].print == right)
             x->roomy = x->answers[i].id;
+}
+
+static bool voters_differ(const struct compare *x, uint64_t print)
+{
+    for (size_t i = 0; i < x->n_answers; i++)
+        if (x->answers[i].voter && x->answers[i].print != print)
+            return true;
+    return false;
 }
 
 static void judge(struct compare *x)
@@ -195,9 +211,11 @@ static void judge(struct compare *x)
     if (count(x, best, false) == x->n_answers) {
         x->agreed_index = x->of.index;
         x->agreed_nodes = x->n_answers;
-    } else if (2 * count(x, best, true) > count_voters(x)) {
-        tell_odd(x, best);
-    } else {
+    }
+    if (2 * count(x, best, true) > count_voters(x)) {
+        send_all(x, PEER_VERDICT, x->of.index, best, VERDICT_MAJORITY);
+        accept_majority(x, x->of, best);
+    } else if (voters_differ(x, best) || compare_is_split(x)) {
         send_all(x, PEER_VERDICT, x->of.index, 0, VERDICT_SPLIT);
         be_split(x, x->of.index);
     }
@@ -213,6 +231,11 @@ static bool all_answered(const struct compare *x)
     return x->n_answers >= linked;
 }
 
+void compare_soon(struct compare *x)
+{
+    x->is_due = true;
+}
+
 void compare_tick(struct compare *x)
 {
     uint64_t now = x->now_ms(x->ctx);
@@ -220,7 +243,7 @@ void compare_tick(struct compare *x)
         x->running = false;
     else if (x->running && (now >= x->began_ms + COMPARE_WAIT_MS || all_answered(x)))
         judge(x);
-    else if (!x->running && now >= x->began_ms + COMPARE_EVERY_MS)
+    else if (!x->running && (x->is_due || now >= x->began_ms + COMPARE_EVERY_MS))
         begin(x);
 }
 
@@ -231,8 +254,8 @@ static void told(struct compare *x, uint64_t index, uint64_t print, uint64_t cod
     const struct compare_print *p = at(x, index);
     if (code == VERDICT_SPLIT)
         be_split(x, index);
-    else if (code == VERDICT_MAJORITY && p != NULL && p->print != print)
-        be_odd(x, index, p->print, print);
+    else if (code == VERDICT_MAJORITY && p != NULL)
+        accept_majority(x, *p, print);
 }
 
 void compare_message(struct compare *x, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
@@ -245,14 +268,19 @@ void compare_message(struct compare *x, uint64_t from, uint8_t kind, const uint8
     else if (from != replica_leader(x->replica))
         return;
     else if (kind == PEER_COMPARE)
-        asked(x, from, index);
+        asked(x, from, index, print);
     else if (kind == PEER_VERDICT)
         told(x, index, print, code);
 }
 
 bool compare_is_split(const struct compare *x)
 {
-    return x->split_ms != 0 && x->now_ms(x->ctx) < x->split_ms + COMPARE_SPLIT_MS;
+    return x->split_rounds > 0;
+}
+
+bool compare_is_in_doubt(const struct compare *x)
+{
+    return x->differs || compare_is_split(x);
 }
 
 /* ---- Marks: a ring in which each round index has its place ---- */

@@ -1,8 +1,8 @@
 /* compare.h - do all nodes have the same state? Every few seconds the leader names an index and says what its state was
  * there; each node answers with its own (store_fingerprint()). That finds what nobody can find alone: a state that is
  * whole, and wrong. What most voters have is right (learners may be copies of one that is wrong), and who has another
- * one is told; when no majority agrees, all say so, and nothing is done. With its answer each says whether it has disk
- * space, so that a leader without knows who could lead better. Loop thread. */
+ * one is told. If no majority agrees, nothing is repaired and no node serves data. 
+ * With its answer each says whether it has disk space, so that a leader without knows who could lead better. Loop thread. */
 #pragma once
 #include "raft/replica.h"
 
@@ -17,13 +17,16 @@ struct compare {
     void *ctx;
 
     struct compare_print {
-        uint64_t index, print;      /* index 0: none. */
-    } past[COMPARE_PAST];           /* By the index. */
-    uint64_t asked_by, asked_index; /* To be answered when we are there; asked_by 0: nothing. */
+        uint64_t index, print;           /* index 0: none. */
+    } past[COMPARE_PAST];                /* By the index. */
+    uint64_t asked_by;                   /* The leader that waits for a reply; 0: none. */
+    struct compare_print asked, replied; /* The leader's last request, and this node's last reply. */
+    bool differs;                        /* From the leader's state, and no verdict has arrived yet. */
 
     bool running; /* Leader: a round. */
     struct compare_print of;
     uint64_t began_ms;
+    bool is_due; /* Start the next round without a pause. */
     struct {
         uint64_t id, print;
         bool voter, has_space;
@@ -34,7 +37,7 @@ struct compare {
     uint64_t agreed_index; /* Leader: the last at which all who answered agreed, */
     size_t agreed_nodes;   /* so many. */
     uint64_t roomy;        /* Leader: a voter that had the right state and disk space in the last round; 0: none. */
-    uint64_t split_ms;     /* When it was last found, or heard, that no majority agrees; 0: never. */
+    unsigned split_rounds; /* Not 0: the voters differ, and no majority has agreed since. */
     uint64_t said_ms;
 };
 
@@ -44,11 +47,15 @@ void compare_init(struct compare *x);
 void compare_applied(struct compare *x, uint64_t index, uint64_t print);
 /* It was replaced as a whole. */
 void compare_forget(struct compare *x);
+/* A peer has connected, or the leader has changed: compare without waiting for the next round. */
+void compare_soon(struct compare *x);
 /* Now and then. */
 void compare_tick(struct compare *x);
 void compare_message(struct compare *x, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len);
-/* Do states differ, as of a moment ago, without a majority that is right? */
+/* Do the voters differ, without a majority that agrees? */
 bool compare_is_split(const struct compare *x);
+/* Is this state known to differ from another that may be the right one? The node must then serve no data. */
+bool compare_is_in_doubt(const struct compare *x);
 
 /* ---- Marks: the state hash at the last few round indexes. By them `holdfast check` compares nodes that are never at
  * the same index in the same moment, without an entry of the log. ---- */

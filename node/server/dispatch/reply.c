@@ -203,6 +203,8 @@ void reply_refused(struct buf *b, int err)
         resp_error(b, REPLY_NO_MEMORY);
     else if (err == REQUESTS_ESTOPPING)
         resp_error(b, REPLY_STOPPING);
+    else if (err == REQUESTS_EDIVERGED)
+        resp_error(b, REPLY_DIVERGED);
     else if (err == REQUESTS_EHEALING)
         resp_error(b, REPLY_HEALING);
     else if (err == REQUESTS_ETOOLARGE)

@@ -154,6 +154,7 @@
 #define REPLY_NO_SPACE                                                                                                 \
     "MISCONF no space: free disk space is below the reserve; writes are rejected until space is freed, but reads and " \
     "deletes still work"
+#define REPLY_DIVERGED "CLUSTERDOWN the states of the nodes differ; run 'holdfast status'; nothing was done"
 #define REPLY_HEALING "CLUSTERDOWN this node is fetching its state from another node; nothing was done"
 #define REPLY_NO_MEMBERS "CLUSTERDOWN this node has not received the member list yet; use another node"
 #define REPLY_NO_LEADER "CLUSTERDOWN no leader within the deadline; nothing was done"

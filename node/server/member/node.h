@@ -107,6 +107,7 @@ struct node_status {
     bool installing;                              /* Taking in a snapshot. */
     bool wants_vote;                              /* It joined, and asks for its vote once it has caught up. */
     bool draining;
+    bool diverged; /* compare_is_in_doubt() */
     /* It has none, and gets one from another node: so far, and what stands in the way ("": nothing). */
     bool awaits_state;
     uint64_t awaits_from, awaits_bytes, awaits_of;

@@ -176,6 +176,7 @@ void node_status(const struct node *n, struct node_status *ret)
     ret->compared_index = n->cluster.compare.agreed_index;
     ret->compared_nodes = n->cluster.compare.agreed_nodes;
     ret->split = compare_is_split(&n->cluster.compare);
+    ret->diverged = compare_is_in_doubt(&n->cluster.compare);
     ret->damaged = n->cluster.damaged;
     ret->damage = n->damage;
     ret->leader_changes = n->leaders.changes;

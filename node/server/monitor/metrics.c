@@ -449,6 +449,9 @@ bool metrics_ready(const struct node_status *s, bool draining, char why[METRICS_
     else if (s->awaits_state)
         snprintf(why, METRICS_WHY_MAX, "not ready: resyncing, waiting for a snapshot from another node: %s",
                  s->awaits_words[0] != '\0' ? s->awaits_words : "no node has replied yet");
+    else if (s->diverged)
+        snprintf(why, METRICS_WHY_MAX,
+                 "not ready: the states of the nodes differ, and no majority has confirmed this node's state");
     else if (s->disputed_by != 0)
         snprintf(why, METRICS_WHY_MAX, "not ready: node %" PRIu64 " reports this data directory as lost or rolled back",
                  s->disputed_by);

@@ -198,7 +198,7 @@ void route_read_ready(struct requests *q, uint64_t ticket, bool ok)
 /* Takes over f. */
 static void await_round(struct requests *q, struct foreign_reads *f)
 {
-    if (q->is_held || q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
+    if (!requests_may_serve(q) || q->n_foreign >= REQUESTS_FOREIGN_MAX || replica_read(q->replica, &f->ticket) != 0) {
         answer_foreign(q, f, false);
         free(f);
         return;
@@ -215,7 +215,7 @@ void reads_receive_index_request(struct requests *q, uint64_t from, const uint8_
         return;
     }
     struct foreign_reads request = {.from = from, .id = little_u64(payload), .asked_us = q->now_us(q->ctx)};
-    if (!q->is_held && replica_read_confirmed_by(q->replica, from, little_u64(payload + 8))) {
+    if (requests_may_serve(q) && replica_read_confirmed_by(q->replica, from, little_u64(payload + 8))) {
         request.ready_us = request.asked_us;
         send_index(q, &request, true);
         return;

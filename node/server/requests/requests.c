@@ -350,6 +350,8 @@ static int take_in(struct requests *q, struct batch **gather, bool writes, struc
         rc = REQUESTS_ETOOLARGE;
     else if (replica_awaits_state(q->replica))
         rc = REQUESTS_EHEALING;
+    else if (q->is_diverged)
+        rc = REQUESTS_EDIVERGED;
     else if (q->bytes + added > q->bytes_max)
         rc = REQUESTS_EOVERLOADED;
     else if (writes && is_flooded(q))
@@ -499,9 +501,9 @@ int requests_read_local(struct requests *q, struct conn *c, long at)
     struct outcome_buf *out = &q->local_outcomes;
     struct store_read_result result = {0};
     uint64_t limit = requests_read_limit(q, q->local_read_work);
-    if (replica_awaits_state(q->replica)) {
+    if (replica_awaits_state(q->replica) || q->is_diverged) {
         buf->len = (size_t)at;
-        return REQUESTS_EHEALING;
+        return q->is_diverged ? REQUESTS_EDIVERGED : REQUESTS_EHEALING;
     }
     out->len = 0;
     out->failed = false;

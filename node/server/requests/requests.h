@@ -26,6 +26,7 @@ enum requests_err {
     REQUESTS_EHEALING = -5,  /* This node is without its state. */
     REQUESTS_ETOOLARGE = -6, /* No entry of the log could hold it. */
     REQUESTS_EFLOODED = -7,  /* The state file has yet to take too much: there is room soon, and then -OVERLOADED. */
+    REQUESTS_EDIVERGED = -8, /* This node's state differs from another that may be the right one. */
 };
 
 /* The buffer into which the next write (or read) is to be encoded, with one command_add() and nothing else.

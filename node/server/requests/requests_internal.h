@@ -160,7 +160,8 @@ struct requests {
     struct store *store;
     const struct conn_calls *conns;
     uint64_t self, start;
-    bool is_held; /* This node leads, but must check the Unix time before it serves requests (unix_time.c). */
+    bool is_held;     /* This node leads, but must check the Unix time before it serves requests (unix_time.c). */
+    bool is_diverged; /* This node's state may be wrong (compare.h), so the node serves no data. */
     size_t bytes, bytes_max; /* Of commands waiting or in flight. */
     size_t dirty_bytes_max;
     uint64_t value_bytes_max;               /* Goes with every batch. */
@@ -316,3 +317,8 @@ void reads_receive_index_request(struct requests *q, uint64_t from, const uint8_
 void route_read_ready(struct requests *q, uint64_t ticket, bool ok);
 /* Are there reads that could be answered now, but for the time it takes? Then there is to be another turn. */
 bool route_has_reads(const struct requests *q);
+
+static inline bool requests_may_serve(const struct requests *q)
+{
+    return !q->is_held && !q->is_diverged;
+}

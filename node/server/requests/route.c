@@ -224,7 +224,7 @@ static void flush_own(struct requests *q)
     if (q->retry_ms != 0 && q->now_ms(q->ctx) < q->retry_ms)
         return;
     q->retry_ms = 0;
-    if (q->route == ROUTE_NONE || q->is_held)
+    if (q->route == ROUTE_NONE || !requests_may_serve(q))
         return;
     flush_writes(q);
     if (q->retry_ms == 0)
@@ -271,7 +271,7 @@ static void forwarded(struct requests *q, uint64_t from, const uint8_t *payload,
         q->log(q->ctx, 1, "dropped a malformed batch from a peer");
         return;
     }
-    bool ready = replica_ready(q->replica) && !q->is_held;
+    bool ready = replica_ready(q->replica) && requests_may_serve(q);
     if (ready && !frees && !replica_has_reserve(q->replica)) {
         refuse(q, &h, PEER_NO_SPACE);
         return;

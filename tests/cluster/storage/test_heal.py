@@ -323,6 +323,11 @@ def test_other_state_than_most():
         node.start()
         both = [n for n in c.nodes if n is not third]
         wait_for(lambda: all(n.info()["states_split"] == "1" for n in both), 30, "both to say that they differ")
+        for n in both:
+            with n.wire() as w:
+                get, incr, _, stale = w.pipeline([("GET", "a"), ("INCR", "a"), ("READONLY",), ("GET", "a")])
+            expect(all(str(r).startswith("CLUSTERDOWN") for r in (get, incr, stale)), "%s serves: %s", n, (get, incr, stale))
+            expect(n.info()["readyz"].startswith("not ready"), "%s is ready", n)
         expect(all(n.info()["healings"] == "0" for n in both), "one of two was taken for the right one")
         expect(scrubbed(node)["state"] == b"sound", "a file that is whole was found damaged")
         third.start()

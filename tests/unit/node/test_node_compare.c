@@ -217,6 +217,54 @@ static void without_a_majority_nobody_is(void **state)
     expect_odd(1, 0, 0);
 }
 
+static void only_a_majority_ends_a_split(void **state)
+{
+    (void)state;
+    begin(3);
+    world.replicas[3].linked = false;
+    for (uint64_t id = 1; id <= 3; id++)
+        apply(id, 100, id == 2 ? 8 : 7);
+    a_round();
+    world.replicas[2].linked = false;
+    for (int i = 0; i < 10; i++)
+        a_round();
+    assert_true(compare_is_in_doubt(&world.nodes[1]) && compare_is_in_doubt(&world.nodes[2]));
+    world.replicas[3].linked = true;
+    a_round();
+    a_round();
+    assert_false(compare_is_in_doubt(&world.nodes[1]) || compare_is_in_doubt(&world.nodes[3]));
+    assert_true(compare_is_in_doubt(&world.nodes[2]));
+}
+
+static void a_follower_that_differs_waits_for_the_verdict_under_load(void **state)
+{
+    (void)state;
+    for (uint64_t odd = 1; odd <= 2; odd++) {
+        begin(3);
+        for (uint64_t id = 1; id <= 3; id++)
+            apply(id, 100, id == odd);
+        compare_soon(&world.nodes[1]);
+        tick();
+        assert_true(compare_is_in_doubt(&world.nodes[2]));
+        apply(2, 100 + COMPARE_PAST, odd == 2);
+        tick();
+        expect_odd(odd == 1, odd == 2, 0);
+        assert_int_equal(compare_is_in_doubt(&world.nodes[2]), odd == 2);
+    }
+}
+
+static void a_learner_that_differs_does_not_stop_the_voters(void **state)
+{
+    (void)state;
+    begin(4);
+    world.replicas[4].learns = true;
+    apply(1, 100, 7);
+    apply(4, 100, 8);
+    a_round();
+    assert_false(compare_is_in_doubt(&world.nodes[1]));
+    assert_true(compare_is_in_doubt(&world.nodes[4]));
+}
+
 static void two_pairs_of_five_are_no_majority(void **state)
 {
     (void)state;
@@ -312,6 +360,9 @@ int main(void)
         cmocka_unit_test(the_odd_one_is_told),
         cmocka_unit_test(it_does_not_matter_who_is_ahead),
         cmocka_unit_test(without_a_majority_nobody_is),
+        cmocka_unit_test(only_a_majority_ends_a_split),
+        cmocka_unit_test(a_follower_that_differs_waits_for_the_verdict_under_load),
+        cmocka_unit_test(a_learner_that_differs_does_not_stop_the_voters),
         cmocka_unit_test(two_pairs_of_five_are_no_majority),
         cmocka_unit_test(learners_do_not_vote),
         cmocka_unit_test(what_strangers_say_counts_for_nothing),
