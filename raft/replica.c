@@ -669,7 +669,6 @@ void replica_link(struct replica *r, uint64_t peer, bool up)
     if (r->failed)
         return;
     r->up[k] = up;
-    r->heard_ms[k] = replica_now(r);
     r->sent[k] = (struct sent){0};
     r->told[k] = 0;
     if (!up) {

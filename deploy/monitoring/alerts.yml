@@ -55,7 +55,7 @@ groups:
           summary: "{{ $labels.instance }} cannot be scraped or is not ready."
           runbook: docs/operating/runbook.md#one-node-is-lost
 
-      # A voter is working if it is in contact with the leader and is not repairing its state. A single-node cluster is exempt.
+      # A voter is working if it is in contact with the leader and is ready. A single-node cluster is exempt.
       - alert: HoldfastOneMoreLossStopsWrites
         expr: |
           max by (job) (
@@ -64,7 +64,8 @@ groups:
               and on (job, instance) holdfast_leads == 1
               and on (job, instance, member) holdfast_member_last_heard_seconds < 5
               unless on (job, member)
-                label_replace(holdfast_info and on (job, instance) holdfast_healing == 1, "member", "$1", "node", "(.*)")
+                label_replace(holdfast_info and on (job, instance) (holdfast_healing == 1 or holdfast_ready == 0),
+                              "member", "$1", "node", "(.*)")
             )
             <= floor((count by (job, instance) (holdfast_member_linked{voter="1"}) > 1) / 2) + 1
           )

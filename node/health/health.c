@@ -138,6 +138,8 @@ bool report_seen(const struct report_node *by, int64_t id, struct report_member 
     if (!by->up || !fields_find(by->info->bytes, key, &line, &len))
         return false;
     read_member(ret, id, line, len);
+    snprintf(key, sizeof key, "stalled_%" PRId64, id);
+    ret->is_stalled = report_number(by, key) != 0;
     return true;
 }
 

@@ -30,7 +30,7 @@ struct report_node {
 struct report_member {
     int64_t id, heard_ms, match_index;
     char client_address[256], peer_address[256];
-    bool voter, linked;
+    bool voter, linked, is_stalled;
 };
 
 enum finding_weight {
@@ -61,6 +61,7 @@ struct report {
     int64_t followed_id, followed_term; /* Then the leader that the others follow; 0: none. */
     struct report_member members[CLIENT_NODES_MAX];
     int n_members, n_voters, n_reachable; /* Voters the leader, or without one this command, can reach. */
+    int n_ready;                          /* Reachable voters that a quorum can rely on (readiness.h). */
     bool serves;                          /* A ready leader has a majority, or a node follows one we cannot ask. */
     bool is_denied;                       /* A node runs, and will not tell this user. */
     bool is_undetermined;                 /* It may serve through the nodes that have an obstacle. */

@@ -4,6 +4,7 @@
 #include "node/health/expiry.h"
 #include "node/health/health.h"
 #include "node/health/moved.h"
+#include "node/health/readiness.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -130,11 +131,27 @@ static void judge_unasked(struct report *r)
 
 /* ---- Does it serve? ---- */
 
+static bool is_stalled(const struct report_node *by, int64_t id)
+{
+    struct report_member seen;
+    return report_seen(by, id, &seen) && seen.is_stalled;
+}
+
+/* The leader's view decides about a node that cannot be queried from here. */
+static bool is_ready(const struct report *r, const struct report_member *m)
+{
+    char why[READINESS_WHY_MAX];
+    const struct report_node *node = report_node_by_id(r, m->id);
+    return r->leader >= 0 && is_heard(r, m) && !is_stalled(&r->nodes[r->leader], m->id) &&
+           (node == NULL || !node->up || readiness_of(node->info->bytes, why));
+}
+
 static void count_voters(struct report *r)
 {
     int n_heard = 0;
     for (int m = 0; m < r->n_members; m++) {
         r->n_voters += r->members[m].voter;
+        r->n_ready += r->members[m].voter && is_ready(r, &r->members[m]);
         n_heard += r->members[m].voter && is_heard(r, &r->members[m]);
     }
     if (r->n_voters == 0)
@@ -209,9 +226,11 @@ static void judge_quorum(struct report *r)
         judge_no_leader(r);
     else if (!ready)
         report_find(r, FINDING_STOPPED, "%s was just elected leader and is not ready yet", r->nodes[r->leader].name);
-    else if (spare == 0 && r->n_reachable < r->n_voters) {
-        report_find(r, FINDING_WRONG, "%d of %d voters are reachable: one more failure stops reads and writes",
-                    r->n_reachable, r->n_voters);
+    else if (report_number(&r->nodes[r->leader], "states_split") != 0)
+        r->serves = false; /* judge_split() reports it. */
+    else if (r->n_ready <= r->n_voters / 2 + 1 && r->n_ready < r->n_voters) {
+        report_find(r, FINDING_WRONG, "%d of %d voters are %s: one more failure stops reads and writes", r->n_ready,
+                    r->n_voters, r->n_ready < r->n_reachable ? "ready" : "reachable");
         report_advise(r, "do not restart or upgrade another voter until the missing voters are back");
     } else if (r->n_voters == 2)
         report_find(r, FINDING_NOTE,
@@ -236,7 +255,8 @@ static void judge_link(struct report *r, const struct report_node *a, const stru
     struct report_member seen;
     char why[200], title[48];
     bool cut = (report_seen(a, b->id, &seen) && !seen.linked) || (report_seen(b, a->id, &seen) && !seen.linked);
-    if (!cut || !report_same_cluster(a, b))
+    bool stalls = a->healing == 0 && b->healing == 0 && (is_stalled(a, b->id) || is_stalled(b, a->id));
+    if (!(cut || stalls) || !report_same_cluster(a, b))
         return;
     if (a->uptime_s < YOUNG_S || b->uptime_s < YOUNG_S) {
         report_find(r, FINDING_NOTE, "%s and %s are not connected yet: %s has just started", a->name, b->name,
@@ -246,6 +266,9 @@ static void judge_link(struct report *r, const struct report_node *a, const stru
     copy_trouble(a, b->id, why, sizeof why);
     if (why[0] == '\0')
         copy_trouble(b, a->id, why, sizeof why);
+    if (!cut)
+        snprintf(why, sizeof why,
+                 "they connect, but get no replies; the network may drop large packets (check the MTU)");
     report_find(r, FINDING_WRONG, "%s and %s cannot reach each other%s%s", titled(r, a, title), b->name,
                 why[0] != '\0' ? ": " : "", why);
     report_advise(r,
@@ -469,6 +492,7 @@ static void judge_node(struct report *r, const struct report_node *node)
                     node->name);
         return;
     }
+    readiness_judge(r, node);
     judge_dispute(r, node);
     judge_healing(r, node);
     judge_healed(r, node);
@@ -600,11 +624,10 @@ static void judge_split(struct report *r)
     for (int i = 0; i < r->n_nodes; i++) {
         if (!r->nodes[i].up || report_number(&r->nodes[i], "states_split") == 0)
             continue;
-        report_find(
-            r, FINDING_WRONG,
-            "the nodes have different states, and no majority agrees on one, so they cannot be repaired automatically");
-        report_advise(
-            r, "stop all writes, copy every data directory, and see docs/operating/runbook.md#states-have-diverged");
+        report_find(r, r->serves ? FINDING_WRONG : FINDING_STOPPED,
+                    "the nodes have different states, and no majority agrees on one, so they reject reads and writes");
+        report_advise(r, "start any voter that is down; if the states still differ, see "
+                         "docs/operating/runbook.md#states-have-diverged");
         return;
     }
 }

@@ -6,6 +6,7 @@
 #include "node/cli/cluster/ask.h"
 #include "node/cli/cluster/members.h"
 #include "node/cli/base/operator.h"
+#include "node/health/readiness.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +24,7 @@ static bool is_up(const struct member *m)
 }
 
 struct votes {
-    size_t voters, up, needed;
+    size_t voters, up, ready, needed;
 };
 
 static struct votes count(const struct members *list)
@@ -33,6 +34,7 @@ static struct votes count(const struct members *list)
         bool voter = strcmp(list->all[i].role, "voter") == 0;
         v.voters += voter;
         v.up += voter && is_up(&list->all[i]);
+        v.ready += voter && is_up(&list->all[i]) && !list->all[i].is_unready;
     }
     v.needed = v.voters / 2 + 1;
     return v;
@@ -49,13 +51,16 @@ static bool is_needed(const struct members *list, const struct member *node)
 static bool is_spared(const struct members *list, const struct member *node)
 {
     struct votes v = count(list);
-    if (!is_needed(list, node) || v.up - 1 >= v.needed)
+    size_t others = v.ready - (is_up(node) && !node->is_unready);
+    if (!is_needed(list, node) || others >= v.needed)
         return true;
     fprintf(stderr,
             "holdfast: the cluster would lose its quorum: without n%" PRId64
-            ", %zu of %zu voters would be up, and %zu are required. Restart the missing voters or add a voter first, "
+            ", %zu of %zu voters would be up and ready, and %zu are required. Repair the other voters first ('holdfast "
+            "status' "
+            "names them), "
             "or use --force\n",
-            node->id, v.up - 1, v.voters, v.needed);
+            node->id, others, v.voters, v.needed);
     return false;
 }
 
@@ -156,9 +161,18 @@ static enum ctl_exit only_say(struct ctl *ctl, int node, bool leads)
     return CTL_OK;
 }
 
-/* A node that waits for a state keeps its links and speaks, and only itself knows that it takes no part. Of one that
- * cannot be asked from here the leader's word stands. */
-static void doubt_who_heals(const struct ctl *ctl, struct members *list)
+static void note_stalls(const char *leader_info, struct members *list)
+{
+    char key[40];
+    int64_t unused;
+    for (struct member *m = list->all; m < list->all + list->n; m++) {
+        snprintf(key, sizeof key, "stalled_%" PRId64, m->id);
+        m->is_unready |= fields_number(leader_info, key, &unused);
+    }
+}
+
+/* A node can be connected without taking part. The leader's view decides about a node that cannot be queried. */
+static void query_readiness(const struct ctl *ctl, struct members *list)
 {
     static const char *const argv[] = {"INFO", "holdfast"};
     struct ask asks[MEMBERS_MAX];
@@ -174,6 +188,7 @@ static void doubt_who_heals(const struct ctl *ctl, struct members *list)
     ask_all(&briefly, asks, n, 2, argv);
     for (size_t i = 0; i < n; i++) {
         const struct resp_value *info = asks[i].reply;
+        char why[READINESS_WHY_MAX];
         int64_t healing = 0, disputed_by = 0;
         if (info == NULL || info->type != RESP_BULK)
             continue;
@@ -181,6 +196,9 @@ static void doubt_who_heals(const struct ctl *ctl, struct members *list)
         fields_number(info->bytes, "disputed_by", &disputed_by);
         if (healing != 0 || disputed_by != 0)
             asked[i]->linked = 0;
+        asked[i]->is_unready |= !readiness_of(info->bytes, why);
+        if (asked[i]->leader != 0)
+            note_stalls(info->bytes, list);
     }
     ask_release(asks, n);
 }
@@ -190,7 +208,7 @@ static enum ctl_exit get_members(struct ctl *ctl, int place, struct members *ret
 {
     enum ctl_exit status = members_get_from_leader(ctl, place, ret);
     if (status == CTL_OK)
-        doubt_who_heals(ctl, ret);
+        query_readiness(ctl, ret);
     return status;
 }
 

@@ -185,6 +185,7 @@ static enum ctl_exit print_json(const struct ctl *ctl, const struct report *r)
                   (json_int_t)(leader ? leader->id : r->followed_id), "leader_address", leader ? leader->address : "",
                   "term", (json_int_t)(leader ? leader->term : r->followed_term), "problems",
                   report_json_findings(r, false), "notes", report_json_findings(r, true), "nodes", json_nodes(r));
+    json_object_set_new(json, "voters_ready", json_integer(r->n_ready));
     json_object_set_new(json, "nodes_unknown", json_integer(r->n_unknown));
     json_object_set_new(json, "next", report_json_advice(r));
     return repeated ? ctl_print_json(json) : ctl_print_json_indented(json);

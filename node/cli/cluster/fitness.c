@@ -1,5 +1,6 @@
 /* fitness.c - a node knows its links and its own state, and only the comparison with the leader shows its lag. */
 #include "node/cli/cluster/fitness.h"
+#include "node/health/readiness.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -8,7 +9,8 @@ static int64_t missing_link(const struct report *r, const struct report_node *no
 {
     struct report_member seen;
     for (int m = 0; m < r->n_members; m++)
-        if (r->members[m].id != node->id && (!report_seen(node, r->members[m].id, &seen) || !seen.linked))
+        if (r->members[m].id != node->id &&
+            (!report_seen(node, r->members[m].id, &seen) || !seen.linked || seen.is_stalled))
             return r->members[m].id;
     return 0;
 }
@@ -16,14 +18,15 @@ static int64_t missing_link(const struct report *r, const struct report_node *no
 bool fitness_of_member(const struct report *r, int64_t id, char why[FITNESS_WHY_MAX])
 {
     const struct report_node *node = report_node_by_id(r, id);
+    char reason[READINESS_WHY_MAX];
     if (node == NULL)
         snprintf(why, FITNESS_WHY_MAX, "cannot be reached: its client address is unknown, so it may be down");
     else if (!node->up)
         snprintf(why, FITNESS_WHY_MAX, "%s", node->why);
     else if (node->draining)
         snprintf(why, FITNESS_WHY_MAX, "is shutting down");
-    else if (node->healing != 0 || node->installing || report_number(node, "disputed_by") != 0)
-        snprintf(why, FITNESS_WHY_MAX, "is resyncing its state, or is rejected by another node");
+    else if (!readiness_of(node->info->bytes, reason))
+        snprintf(why, FITNESS_WHY_MAX, "is not ready: %s", reason);
     else if (missing_link(r, node) != 0)
         snprintf(why, FITNESS_WHY_MAX, "is not linked with n%" PRId64, missing_link(r, node));
     else if (r->leader < 0 || node->leader_id != r->nodes[r->leader].id)

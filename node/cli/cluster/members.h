@@ -9,6 +9,7 @@
 struct member {
     int64_t id, leader, linked, last_heard_ms;
     int64_t snapshot_percent; /* Of the one it takes in; -1: none. */
+    bool is_unready;          /* Not part of MEMBER LIST: cmd_drain.c takes it from INFO. */
     char role[16], peer_address[256], client_address[256];
 };
 

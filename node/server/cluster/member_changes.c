@@ -308,6 +308,8 @@ static bool is_busy(int rc)
 /* To be tried again at the next turn? */
 static bool waits_its_turn(const struct member_changes *x, const struct served *s, int rc)
 {
+    if (rc == CHANGE_EQUORUM && !s->request.dry_run) /* After an election or a reconnect, a first reply may be due. */
+        return now_ms(x) < s->began_ms + MEMBER_CHANGES_TURN_MS;
     if (!is_busy(rc))
         return false;
     if (s->step > 0 || s->request.again)

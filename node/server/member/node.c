@@ -309,6 +309,7 @@ static void on_check(uv_check_t *h)
     struct node *n = h->data;
     n->woke_ms = uv_now(n->loop);
     cluster_apply(&n->cluster);
+    note_catching_up(n);
     flush(n);
 }
 
@@ -349,7 +350,6 @@ static void on_housekeeping(uv_timer_t *h)
     note_healing(n);
     node_keep_users_mark(n);
     node_keep_protection(n);
-    note_catching_up(n);
     round_trips_ask(n);
     if (n->cluster.promotion.done)
         note_promotion(n);
@@ -387,6 +387,7 @@ static void on_bytes(void *ctx, uint64_t peer, uint8_t kind)
 static void on_up(void *ctx, uint64_t peer)
 {
     struct node *n = ctx;
+    round_trips_pad(n, peer);
     node_report_protection(n, peer);
     replica_link(n->cluster.replica, peer, true);
 }

@@ -49,6 +49,7 @@ struct node_member {
     char peer_address[256];   /* host:port of the peer listener */
     char client_address[256]; /* host:port told at the handshake, or "" when never heard */
     bool voter, linked;       /* linked: both directions are up (self: true) */
+    bool is_stalled;          /* Linked, but it has not replied for some seconds. */
     bool was_met;             /* Its data directory is known here: no other may have its id. */
     bool is_there;            /* This node has dialled it at peer_address, and is linked. */
     uint64_t match_index;     /* leader only, else 0 */

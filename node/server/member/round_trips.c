@@ -5,6 +5,9 @@
 
 #define ROUND_TRIPS_EVERY_MS 1000
 #define ROUND_TRIPS_KEPT_MS 10000
+#define ROUND_TRIPS_UNANSWERED_MAX 3
+#define PADDING_EVERY_ROUNDS 10
+#define PADDING_BYTES 10000 /* More than a jumbo frame. Every version discards an echo request of this size. */
 #define ECHO_BYTES 16
 #define WIRE_WITH_ECHO 3
 
@@ -18,23 +21,6 @@ bool round_trips_reach(const struct node *n, uint64_t peer)
     return links_version(n->links, peer) >= WIRE_WITH_ECHO && !replica_awaits_state(n->cluster.replica);
 }
 
-void round_trips_ask(struct node *n)
-{
-    struct replica_status s;
-    uint8_t frame[ECHO_BYTES];
-    if (n->config.metrics_listen[0] == '\0' || uv_now(n->loop) - n->round_trips.asked_ms < ROUND_TRIPS_EVERY_MS)
-        return;
-    n->round_trips.asked_ms = uv_now(n->loop);
-    replica_status(n->cluster.replica, &s);
-    little_put_u64(frame, n->cluster.start);
-    little_put_u64(frame + 8, now_us());
-    for (size_t i = 0; i < s.n_members; i++) {
-        uint64_t id = s.members[i].member.id;
-        if (id != s.id && round_trips_reach(n, id))
-            replica_send(n->cluster.replica, id, PEER_ECHO, frame, sizeof frame, NULL, 0);
-    }
-}
-
 /* The peer's own, or else the one that was unused for longest. */
 static size_t place_of(const struct round_trips *r, uint64_t peer)
 {
@@ -46,6 +32,41 @@ static size_t place_of(const struct round_trips *r, uint64_t peer)
             oldest = i;
     }
     return oldest;
+}
+
+void round_trips_pad(struct node *n, uint64_t peer)
+{
+    static const uint8_t zeros[PADDING_BYTES];
+    replica_send(n->cluster.replica, peer, PEER_ECHO, zeros, sizeof zeros, NULL, 0);
+}
+
+static void ask(struct node *n, uint64_t peer)
+{
+    struct round_trip *t = &n->round_trips.last[place_of(&n->round_trips, peer)];
+    uint8_t frame[ECHO_BYTES];
+    if (t->peer != peer)
+        *t = (struct round_trip){.peer = peer, .at_ms = uv_now(n->loop)};
+    t->unanswered++;
+    little_put_u64(frame, n->cluster.start);
+    little_put_u64(frame + 8, now_us());
+    replica_send(n->cluster.replica, peer, PEER_ECHO, frame, sizeof frame, NULL, 0);
+    if (n->round_trips.rounds % PADDING_EVERY_ROUNDS == 0)
+        round_trips_pad(n, peer);
+}
+
+void round_trips_ask(struct node *n)
+{
+    struct replica_status s;
+    if (uv_now(n->loop) - n->round_trips.asked_ms < ROUND_TRIPS_EVERY_MS)
+        return;
+    n->round_trips.asked_ms = uv_now(n->loop);
+    replica_status(n->cluster.replica, &s);
+    n->round_trips.rounds++;
+    for (size_t i = 0; i < s.n_members; i++) {
+        uint64_t id = s.members[i].member.id;
+        if (id != s.id && round_trips_reach(n, id))
+            ask(n, id);
+    }
 }
 
 void round_trips_hear(struct node *n, uint64_t peer, uint8_t kind, const uint8_t *payload, size_t len)
@@ -64,4 +85,10 @@ uint64_t round_trips_us(const struct node *n, uint64_t peer)
 {
     const struct round_trip *t = &n->round_trips.last[place_of(&n->round_trips, peer)];
     return t->peer == peer && uv_now(n->loop) - t->at_ms < ROUND_TRIPS_KEPT_MS ? t->us : 0;
+}
+
+bool round_trips_stalled(const struct node *n, uint64_t peer)
+{
+    const struct round_trip *t = &n->round_trips.last[place_of(&n->round_trips, peer)];
+    return round_trips_reach(n, peer) && t->peer == peer && t->unanswered > ROUND_TRIPS_UNANSWERED_MAX;
 }

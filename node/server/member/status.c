@@ -60,6 +60,7 @@ static void member_status(const struct node *n, const struct replica_status *s, 
     ret->id = id;
     ret->voter = s->members[i].member.voter;
     ret->linked = self || links_linked(n->links, id);
+    ret->is_stalled = round_trips_stalled(n, id);
     ret->was_met = self || s->members[i].was_met;
     ret->is_there = links_finds(n->links, id, s->members[i].member.address);
     ret->match_index = s->members[i].match;

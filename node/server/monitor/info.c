@@ -401,6 +401,9 @@ static void put_members(struct facts *f)
         say(f, "member_%" PRIu64 ":address=%s,client=%s,voter=%d,linked=%d,match=%" PRIu64 ",last_heard_ms=%" PRId64,
             m->id, m->peer_address, m->client_address, m->voter, m->linked, m->match_index,
             m->last_heard_ms == UINT64_MAX ? (int64_t)-1 : (int64_t)m->last_heard_ms);
+        /** stalled_<id>: Present, as 1, if the member is connected but has not replied to this node for 3 s. */
+        if (m->is_stalled)
+            say(f, "stalled_%" PRIu64 ":1", m->id);
         /** found_elsewhere_<id>: Present, as 1, if the member is connected but was not reached at its registered
          * address. */
         if (m->linked && !m->is_there && m->id != f->node.id)

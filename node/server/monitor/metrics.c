@@ -422,7 +422,7 @@ static bool is_linked(const struct node_status *s, uint64_t id)
 {
     for (size_t i = 0; i < s->n_members; i++)
         if (s->members[i].id == id)
-            return s->members[i].linked;
+            return s->members[i].linked && !s->members[i].is_stalled;
     return false;
 }
 

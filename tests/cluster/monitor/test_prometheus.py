@@ -145,6 +145,7 @@ CASES = [
     (None, voters(1)), (None, voters(3)), (None, voters(5, unlinked=[2])),
     ("OneMoreLossStopsWrites", voters(2)), ("OneMoreLossStopsWrites", voters(5, unlinked=[2], silent=[3])),
     ("OneMoreLossStopsWrites", {**voters(3), 'holdfast_info{node="2"}': 1, "holdfast_healing": 1}),
+    ("OneMoreLossStopsWrites", {**voters(3), 'holdfast_info{node="2"}': 1, "holdfast_ready": "1+0x86 0+0"}),
     ("LeaderChangesOften", dict(holdfast_leader_changes_total="0+1")), (None, dict(holdfast_leader_changes_total=50)),
     ("StatesSplit", dict(holdfast_states_split=1)), ("DiskFull", dict(holdfast_disk_reserve=0)),
     ("DiskFillsUp", disk(250)), ("DiskFillsUp", disk("20000-100")), (None, disk("20000-1")),

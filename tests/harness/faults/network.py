@@ -82,7 +82,7 @@ def play_with_packets(lost=(), twice=(), prefix=()):
     """In a namespace: lost has pairs of what packets, in nftables' words, and how many of a thousand are dropped as they
     come in; twice has (what packets, how many, to which address, by which device) are sent twice."""
     need_nftables(prefix)
-    drops = ["%s numgen random mod 1000 < %d drop" % rule for rule in lost]
+    drops = ["%s numgen random mod 1000 <= %d drop" % (packets, n - 1) for packets, n in lost if n > 0]
     copies = ['%s numgen random mod 1000 < %d dup to %s device "%s"' % rule for rule in twice]
     run(*prefix, "nft", "-f", "-", text=CHANCE_TABLES % ("\n    ".join(drops), "\n    ".join(copies)))
 

@@ -1,0 +1,47 @@
+/* readiness.c - a node's own verdict comes first. The other checks cover versions that report none, and a full disk,
+ * with which a node still serves clients through the leader. */
+#include "node/health/readiness.h"
+#include "node/client/fields.h"
+#include <stdio.h>
+#include <string.h>
+
+static int64_t number(const char *info, const char *key)
+{
+    int64_t n = 0;
+    fields_number(info, key, &n);
+    return n;
+}
+
+bool readiness_of(const char *info, char why[READINESS_WHY_MAX])
+{
+    static const char prefix[] = "not ready: ";
+    char readyz[READINESS_WHY_MAX] = "", setting[40] = "";
+    const char *reason = NULL;
+    int64_t durable;
+    fields_copy(info, "readyz", readyz, sizeof readyz);
+    fields_copy(info, "missing_setting", setting, sizeof setting);
+    if (strncmp(readyz, prefix, strlen(prefix)) == 0 && setting[0] == '\0' && number(info, "draining") == 0)
+        reason = readyz + strlen(prefix);
+    else if (number(info, "healing") != 0 || number(info, "installing") != 0)
+        reason = "resyncing its state";
+    else if (number(info, "disputed_by") != 0)
+        reason = "rejected by another node";
+    else if (number(info, "leader_id") == 0)
+        reason = "no leader is known";
+    else if (number(info, "disk_reserve") == 0 && fields_number(info, "durable_index", &durable) &&
+             durable < number(info, "commit_index"))
+        reason = "its disk is too full to store new log entries";
+    snprintf(why, READINESS_WHY_MAX, "%s", reason != NULL ? reason : "");
+    return reason == NULL;
+}
+
+void readiness_judge(struct report *r, const struct report_node *node)
+{
+    char why[READINESS_WHY_MAX];
+    bool has_own_finding = node->healing != 0 || node->installing || report_number(node, "disputed_by") != 0 ||
+                           (!node->voter && node->wants_vote);
+    if (!r->serves || has_own_finding || readiness_of(node->info->bytes, why))
+        return;
+    report_find(r, FINDING_WRONG, "%s is not ready: %s", node->name, why);
+    report_advise(r, "wait for %s (holdfast status --watch); if it does not become ready, read its log", node->name);
+}
