@@ -2,6 +2,7 @@
 #include "node/cli/setup/certificate.h"
 #include "node/cli/base/ctl.h"
 #include "node/cli/transfer/replace.h"
+#include "store/base/file.h"
 #include <errno.h>
 #include <limits.h>
 #include <openssl/err.h>
@@ -280,7 +281,7 @@ static bool write_draft(struct job *j, const struct certificate *c, const char *
 
 static bool publish(struct job *j, const struct part *p)
 {
-    return rename(p->draft, p->path) == 0 || job_fail_errno(j, JOB_OUTPUT, p->path);
+    return (rename(p->draft, p->path) == 0 && file_sync_parent(p->path)) || job_fail_errno(j, JOB_OUTPUT, p->path);
 }
 
 bool certificate_store(const struct certificate *c, const char *stem)
