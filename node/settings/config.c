@@ -80,6 +80,10 @@ static const struct config_setting settings[] = {
      "Join as a learner, which replicates the log but does not vote."},
     {"replace", GROUP_JOINING, SETTING_ID, false, FIELD(replace), 0, UINT32_MAX, "0",
      "Join in place of the member with this ID, which is then removed. 0 replaces no member."},
+    {"allow_bootstrap", GROUP_JOINING, SETTING_SWITCH, false, FIELD(allow_bootstrap), 0, 1, "yes",
+     "Let a node with an empty data_dir bootstrap a new cluster. Turn this off once the cluster exists, so that nodes "
+     "whose volumes are not mounted exit instead. Nodes can still join. A node of 'holdfast setup' always behaves as "
+     "if this were off. A file named 'bootstrap' in data_dir permits one bootstrap in either case."},
     {"auto_join", GROUP_JOINING, SETTING_SWITCH, false, FIELD(auto_join), 0, 1, "no",
      "Let a node with an empty data_dir choose how to start, for use in containers. If all nodes in 'members' are "
      "empty, they bootstrap the cluster. Otherwise the node joins, and replaces any member that had its peer address. "

@@ -41,6 +41,7 @@ struct config {
     /* join = host:port,...: client addresses of a running cluster; on an empty directory, be taken in */
     char join[1024];
     char join_token[128];       /* sent when joining; and what others may send to this node, besides tokens it made */
+    bool allow_bootstrap;       /* an empty directory may start a new cluster */
     bool auto_join;             /* on an empty directory: found, join or replace, as the others say */
     bool learner;               /* joining: stay without a vote */
     uint64_t replace;           /* joining: the node whose place it takes; 0: nobody's */

@@ -22,10 +22,12 @@ void admission_advise_replacing(const struct machine *m)
             machine_name(m).text);
 }
 
-static enum ctl_exit reject_used_id(const struct machine *m)
+enum ctl_exit admission_reject_used_id(const struct machine *m)
 {
     ctl_say(CTL_REFUSED,
-            "node %" PRId64 " has run before or was replaced, so it cannot start with an empty data directory", m->id);
+            "node %" PRId64 " has run before or was replaced, so it cannot start with an empty data directory; "
+            "check that its volume is mounted",
+            m->id);
     admission_advise_replacing(m);
     return CTL_REFUSED;
 }
@@ -66,7 +68,7 @@ enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle 
     }
     *ret_must_join = is_reserved;
     ask_release(asks, n);
-    return is_used ? reject_used_id(b->node) : CTL_OK;
+    return is_used ? admission_reject_used_id(b->node) : CTL_OK;
 }
 
 /* ---- Joining ---- */
@@ -108,7 +110,7 @@ static enum ctl_exit check_id(const struct members *list, const struct machine *
     if (own != NULL ? strcmp(own->role, "voter") != 0 : highest_id(list) < m->id)
         return CTL_OK;
     if (own != NULL && strcmp(own->peer_address, machine_address(m, PORT_PEER).text) == 0)
-        return reject_used_id(m);
+        return admission_reject_used_id(m);
     if (own != NULL)
         ctl_say(CTL_REFUSED,
                 "node %" PRId64

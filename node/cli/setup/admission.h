@@ -11,3 +11,5 @@ enum ctl_exit admission_check_unused(const struct ctl *ctl, const struct bundle 
 enum ctl_exit admission_join(const struct ctl *ctl, const struct bundle *b, struct join *ret);
 /* Prints how to replace the node, on standard error. */
 void admission_advise_replacing(const struct machine *m);
+/* Reports that the node has run before, and has no data now. */
+enum ctl_exit admission_reject_used_id(const struct machine *m);

@@ -1,8 +1,10 @@
 /* data_dir.c - the node's user controls the directory's contents, so root changes them only as that user. Otherwise, a
  * symbolic link there could make root overwrite any file. */
 #include "node/cli/setup/data_dir.h"
+#include "node/server/member/bootstrap.h"
 #include "raft/io_uv.h"
 #include "raft/replica.h"
+#include "store/base/file.h"
 #include "store/store.h"
 #include <dirent.h>
 #include <errno.h>
@@ -22,6 +24,7 @@ static const char *next_data(DIR *dir)
     for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
         const char *name = e->d_name;
         if (name[0] != '.' && strcmp(name, "lock") != 0 && strcmp(name, "lost+found") != 0 &&
+            strncmp(name, BOOTSTRAP_PERMIT_FILE, strlen(BOOTSTRAP_PERMIT_FILE)) != 0 &&
             strcmp(name, JOIN_FILE ".new") != 0 && strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) != 0)
             return name;
     }
@@ -63,6 +66,7 @@ enum ctl_exit data_dir_inspect(const struct layout *l, struct data_dir *ret)
         return errno == ENOENT ? CTL_OK : ctl_say(CTL_INPUT, "cannot read %s: %s", l->data_dir.text, strerror(errno));
     ret->has_data = next_data(dir) != NULL;
     closedir(dir);
+    ret->has_permit = has_file(l, BOOTSTRAP_PERMIT_FILE);
     read_meta(l, ret);
     if (join_load(l->data_dir.text, &join, error) == 1) {
         ret->id = (int64_t)join.node_id;
@@ -151,6 +155,15 @@ enum ctl_exit data_dir_set_aside(const struct layout *l)
         return ctl_say(CTL_OUTPUT, "cannot move the old data to %s: %s", aside.text, strerror(error));
     printf("Moved the old data to %s. Delete it when you no longer need it.\n", aside.text);
     return CTL_OK;
+}
+
+enum ctl_exit data_dir_permit_bootstrap(const struct layout *l)
+{
+    struct path permit = path_format("%s/" BOOTSTRAP_PERMIT_FILE, l->data_dir.text);
+    bool ok = act_as_user(l) && file_replace(permit.text, bytes_at("", 0), 0600);
+    int error = errno;
+    act_as_self(l);
+    return ok ? CTL_OK : ctl_say(CTL_OUTPUT, "cannot write %s: %s", permit.text, strerror(error));
 }
 
 enum ctl_exit data_dir_store_join(const struct layout *l, const struct join *join)

@@ -7,9 +7,10 @@
 
 struct data_dir {
     bool has_data;
-    bool is_locked;                          /* By a running node. */
-    bool is_recovered;                       /* `holdfast recover apply` made it, and no node has started on it yet. */
-    int64_t id;                              /* 0: unknown. */
+    bool has_permit;   /* An installation has permitted a bootstrap, and the node has not run since. */
+    bool is_locked;    /* By a running node. */
+    bool is_recovered; /* `holdfast recover apply` made it, and no node has started on it yet. */
+    int64_t id;        /* 0: unknown. */
     char cluster[BUNDLE_CLUSTER_NAME_BYTES]; /* "": unknown. */
 };
 
@@ -19,5 +20,7 @@ enum ctl_exit data_dir_inspect(const struct layout *l, struct data_dir *ret);
 enum ctl_exit data_dir_prepare(const struct layout *l);
 /* Moves the data into a new subdirectory, which also works if the directory is a mount point. */
 enum ctl_exit data_dir_set_aside(const struct layout *l);
+/* Lets the node bootstrap once. */
+enum ctl_exit data_dir_permit_bootstrap(const struct layout *l);
 /* Records that the cluster has admitted the node. */
 enum ctl_exit data_dir_store_join(const struct layout *l, const struct join *join);

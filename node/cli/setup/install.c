@@ -7,7 +7,8 @@
  *
  * The cluster admits a new node before the old one is stopped, so its quorum checks protect a running cluster. The
  * receipt, a copy of the installed bundle, shows which node the machine has. It is written after the old data has been
- * moved and before any new data exists, so an interrupted installation can be repeated. */
+ * moved and before any new data exists, so an interrupted installation can be repeated. A receipt with neither data nor
+ * a bootstrap permit means that the data is lost or not mounted (node/server/member/bootstrap.h). */
 #include "node/cli/setup/install.h"
 #include "node/cli/setup/admission.h"
 #include "node/cli/setup/client_files.h"
@@ -195,6 +196,8 @@ static enum ctl_exit admit(struct install *in)
         return status;
     if (in->bundle->bootstraps)
         status = admission_check_unused(in->ctl, in->bundle, &in->must_join);
+    if (status == CTL_OK && !joins(in) && has_same_id(in) && !in->data.has_permit)
+        return admission_reject_used_id(in->bundle->node);
     return status == CTL_OK && joins(in) ? admission_join(in->ctl, in->bundle, &in->join) : status;
 }
 
@@ -239,6 +242,8 @@ static enum ctl_exit write_node(struct install *in, bool restarts)
         status = data_dir_prepare(&in->layout);
     if (status == CTL_OK && !in->keeps_data)
         status = clear_data(in);
+    if (status == CTL_OK && !in->keeps_data && !joins(in))
+        status = data_dir_permit_bootstrap(&in->layout);
     if (status == CTL_OK && restarts)
         status = write_settings(in);
     if (status == CTL_OK)
