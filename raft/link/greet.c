@@ -180,6 +180,14 @@ static void peer_accept(struct link_peer *p, struct link_conn *c, const struct f
         l->o.on_lost(l->o.ctx, p->id);
 }
 
+static void report_other_cluster(const struct link_conn *c, const struct frame_greeting *g)
+{
+    const struct links_options *o = &c->l->o;
+    bool is_trusted = c->tls != NULL || (!o->requires_proof && o->dials_with == LINK_PROOF_NONE);
+    if (o->on_other_cluster != NULL && is_trusted && memcmp(g->cluster_id, o->cluster_id, sizeof g->cluster_id) != 0)
+        o->on_other_cluster(o->ctx, g);
+}
+
 _Static_assert(LINKS_PEERS_MAX == 64, "hello_received() names the limit");
 
 /* The first bytes of an accepted connection. */
@@ -195,6 +203,7 @@ static void hello_received(struct link_conn *c, const struct frame_greeting *g)
         link_conn_cut(c, tls_stream_why(c->tls));
         return;
     }
+    report_other_cluster(c, g);
     int code = hello_check(l, g, why);
     if (c->state == LINK_CLOSING) /* admit() closed us. */
         return;
@@ -219,6 +228,7 @@ static void refusal_received(struct link_conn *c, const struct frame_greeting *g
     uint64_t id = c->id;
     c->peer->backoff_ms = l->o.backoff_max_ms; /* It will take someone to change something. */
     link_conn_close(c, "rejected by the peer: %s", g->text);
+    report_other_cluster(c, g);
     if (l->o.on_refused != NULL && !l->closing)
         l->o.on_refused(l->o.ctx, id, g);
 }
@@ -226,7 +236,7 @@ static void refusal_received(struct link_conn *c, const struct frame_greeting *g
 /* Is this the answer of the node we meant to dial? */
 static bool welcome_is_sound(const struct link_conn *c, const struct frame_greeting *g)
 {
-    return g->kind == FRAME_WELCOME && g->from == c->id && g->to == c->l->o.node_id &&
+    return c->l->listens && g->kind == FRAME_WELCOME && g->from == c->id && g->to == c->l->o.node_id &&
            g->version_min >= FRAME_VERSION_MIN && g->version_min <= FRAME_VERSION_MAX &&
            memcmp(g->cluster_id, c->l->o.cluster_id, sizeof g->cluster_id) == 0;
 }

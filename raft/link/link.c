@@ -162,7 +162,7 @@ void links_require_proof(struct links *l, bool requires_proof)
 
 void links_peer(struct links *l, uint64_t peer, const char *address)
 {
-    if (peer == 0 || peer == l->o.node_id || l->closing)
+    if (peer == 0 || (peer == l->o.node_id && l->listens) || l->closing)
         return;
     struct link_peer *p = address != NULL ? link_peer_need(l, peer) : link_peer_find(l, peer);
     if (address == NULL) {
@@ -331,8 +331,9 @@ static int handles_init(struct links *l)
 
 int links_open(const struct links_options *options, char error[256], struct links **ret)
 {
-    assert(options->node_id != 0 && options->on_frame != NULL && options->on_up != NULL);
-    assert(options->on_down != NULL && options->on_lost != NULL && options->on_log != NULL);
+    assert(options->node_id != 0 && options->on_log != NULL);
+    assert(options->listen == NULL || (options->on_frame != NULL && options->on_up != NULL));
+    assert(options->listen == NULL || (options->on_down != NULL && options->on_lost != NULL));
     struct links *l = calloc(1, sizeof *l);
     if (l == NULL) {
         snprintf(error, 256, "out of memory");
@@ -345,7 +346,8 @@ int links_open(const struct links_options *options, char error[256], struct link
         free(l);
         return -1;
     }
-    rc = listen_start(l);
+    l->listens = options->listen != NULL;
+    rc = l->listens ? listen_start(l) : 0;
     if (rc != 0) {
         snprintf(error, 256, "cannot listen for peers on %s: %s", l->o.listen, uv_strerror(rc));
         links_close(l, NULL, NULL);

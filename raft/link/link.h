@@ -24,7 +24,9 @@ enum link_proof { LINK_PROOF_NONE, LINK_PROOF_SECRET, LINK_PROOF_CERTIFICATE };
 
 struct links_options {
     uv_loop_t *loop;
-    const char *listen; /* "host:port", "[v6]:port" or ":port" for all; port 0: any (links_port tells). */
+    /* "host:port", "[v6]:port" or ":port" for all; port 0: any (links_port tells). NULL: only send handshakes, to the
+     * nodes of another cluster. No link comes up then, and only on_log is required. */
+    const char *listen;
     uint8_t cluster_id[FRAME_CLUSTER_ID_BYTES];
     uint64_t node_id, start;    /* start: this process's start number. */
     const char *client_address; /* Told to peers; NULL or "": none. */
@@ -68,6 +70,9 @@ struct links_options {
     const char *(*elsewhere)(void *ctx, uint64_t peer);
     /* The peer refused us: code is an enum frame_refusal, text its words. May be NULL. Called for every attempt. */
     void (*on_refused)(void *ctx, uint64_t peer, const struct frame_greeting *g);
+    /* A HELLO or a rejection has another cluster ID. If this node uses peer authentication, the sender has passed it.
+     * May be NULL. */
+    void (*on_other_cluster)(void *ctx, const struct frame_greeting *g);
     void (*on_log)(void *ctx, enum link_level level, const char *text);
     bool (*logs_debug)(void); /* Does the owner want LINK_DEBUG lines now? NULL: never. */
 };

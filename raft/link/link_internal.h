@@ -77,7 +77,7 @@ struct link_peer {
 struct links {
     struct links_options o;
     char client_address[FRAME_GREETING_TEXT_MAX + 1];
-    bool closing;
+    bool listens, closing;
     bool dirty; /* Some outbox has filled since the last flush. */
     unsigned holds;
     uv_tcp_t listener;

@@ -265,6 +265,9 @@ static enum ctl_exit recover(struct ctl *ctl)
     const struct command_line *o = ctl->options;
     struct recovery v = {
         .options = o, .rebuild = {.plan = &v.plan, .into = option_text(o, "into"), .progress = on_progress, .ctx = &v}};
+    v.rebuild.successor = option_given(o, "clone")       ? SUCCESSOR_CLONE
+                          : option_given(o, "supersede") ? SUCCESSOR_ANNOUNCED
+                                                         : SUCCESSOR_DEFAULT;
     v.rebuild.forgets_users = option_given(o, "forget-users");
     v.all = calloc((size_t)ctl->argc, sizeof *v.all);
     progress_begin(&v.progress);
@@ -284,6 +287,8 @@ static enum ctl_exit recover(struct ctl *ctl)
 
 static enum ctl_exit recover_apply(struct ctl *ctl)
 {
+    if (option_given(ctl->options, "clone") && option_given(ctl->options, "supersede"))
+        return ctl_say(CTL_USAGE, "--clone and --supersede cannot be combined");
     return option_given(ctl->options, "into")
                ? recover(ctl)
                : ctl_say(CTL_USAGE, "--into DIR is required: it names the new data directory");
@@ -312,11 +317,17 @@ static const struct ctl_verb apply_verb = {
                  "address without an ID keeps its ID in the copies. DIR becomes the first member (default: the node "
                  "of the first COPY, at its old address)."},
         OPTION_UNTIL,
+        {"supersede",
+         .help = "Make the new node dial the old members and stop them (default: old nodes stop when they find the "
+                 "new cluster at a member's address)."},
+        {"clone",
+         .help = "Create an unrelated cluster, for a rehearsal or for staging. A clone never stops the nodes of the "
+                 "original, and clients do not prefer it."},
         {"forget-users", .help = "Discard all users and passwords, for when you can no longer log in."}),
     .help = {
         .summary = "Create the first node of a new cluster",
         .details = "Writes the best state that the copies provide to DIR, and prints how to start that node and "
-                   "join the other members. The new cluster has a new identity, so old members cannot rejoin it. "
+                   "join the other members. The new cluster supersedes the old one, whose nodes cannot rejoin it. "
                    "All sessions are closed, all locks are released, and fencing tokens jump ahead.",
         .examples = "holdfast recover apply backup.db --into data --members 1=192.0.2.1:7501"}};
 

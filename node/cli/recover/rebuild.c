@@ -3,6 +3,7 @@
  * last, and no node starts while it is there. */
 #include "node/cli/recover/rebuild.h"
 #include "node/server/commands/scripts.h"
+#include "node/server/member/predecessors.h"
 #include "raft/io_uv.h"
 #include "raft/member_list.h"
 #include "store/store.h"
@@ -59,7 +60,8 @@ static bool is_no_obstacle(struct rebuild *b, const char *dir, const char *name)
 {
     char path[PATH_BYTES];
     bool is_ours = strcmp(name, JOIN_RECOVERING) == 0 || strcmp(name, STORE_FILE) == 0 ||
-                   strncmp(name, JOIN_FILE, strlen(JOIN_FILE)) == 0;
+                   strncmp(name, JOIN_FILE, strlen(JOIN_FILE)) == 0 ||
+                   strncmp(name, PREDECESSORS_FILE, strlen(PREDECESSORS_FILE)) == 0;
     if (strcmp(name, "lock") == 0 || strcmp(name, "lost+found") == 0 ||
         (is_ours && access(work_path(b, "", path), F_OK) == 0))
         return true;
@@ -211,8 +213,8 @@ static bool put_in_place(struct rebuild *b)
     char made[PATH_BYTES], path[PATH_BYTES];
     uint8_t cluster_id[STORE_CLUSTER_ID_BYTES];
     struct copy_info info;
-    if (getrandom(cluster_id, sizeof cluster_id, 0) != sizeof cluster_id)
-        return failed(b, "cannot generate", "a random cluster identity");
+    if (!successor_prepare(b->successor, plan_source(b->plan), b->into, cluster_id))
+        return failed(b, "cannot write", path_in(b->into, PREDECESSORS_FILE, path));
     store_cluster_hex(cluster_id, b->join.cluster_id);
     if (copy_hand_over(work_path(b, STORE_FILE, made), cluster_id, b->error) != 0 ||
         copy_look(made, true, b->error, &info) != 0)
@@ -248,7 +250,8 @@ static bool build(struct rebuild *b, struct io *io)
     bool ok = sync_directory(b, io) && each_name(b, work, remove_file) && make_state(b, work) && put_in_place(b) &&
               b->disk_failure[0] == '\0';
     if (!ok && !(remove_file(b, b->into, STORE_FILE) && remove_file(b, b->into, JOIN_FILE) &&
-                 remove_file(b, b->into, JOIN_FILE ".new")))
+                 remove_file(b, b->into, JOIN_FILE ".new") && remove_file(b, b->into, PREDECESSORS_FILE) &&
+                 remove_file(b, b->into, PREDECESSORS_FILE ".new")))
         return false;
     return each_name(b, work, remove_file) && (rmdir(work) == 0 || failed(b, "cannot remove", work)) &&
            sync_directory(b, io) && ok;

@@ -2,11 +2,13 @@
 #pragma once
 #include "node/server/member/join.h"
 #include "node/cli/recover/plan.h"
+#include "node/cli/recover/successor.h"
 
 struct rebuild {
     const struct plan *plan;
     const char *into; /* Empty, not there, or left by a rebuild that was broken off. */
     struct join join; /* node_id is the only voter, the other members are learners. cluster_id is filled in. */
+    enum successor_kind successor;
     bool forgets_users;
     void (*progress)(void *ctx, uint64_t index);
     void *ctx;

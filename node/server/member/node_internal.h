@@ -9,6 +9,7 @@
 #include "node/server/member/node.h"
 #include "node/server/member/client_frames.h"
 #include "node/server/member/onlooker.h"
+#include "node/server/member/predecessors.h"
 #include "node/server/member/refused_peers.h"
 #include "node/server/member/saver.h"
 #include "node/server/member/round_trips.h"
@@ -47,6 +48,7 @@ struct node {
     bool joined;      /* Not one of the first members: `join` says who it is. */
     struct join join;
     struct refused_peers refused_peers;
+    struct predecessors predecessors;
 
     uv_prepare_t prepare;
     uv_check_t check;
@@ -129,6 +131,13 @@ void node_report_protection(struct node *n, uint64_t peer);
 void node_hear_protection(struct node *n, uint64_t peer, struct bytes report);
 /* False while the node cannot tell which password to require. */
 bool node_knows_protection(const struct node *n);
+
+/* other_clusters.c. The first two functions may end the process. */
+void node_meet_other_cluster(void *ctx, const struct frame_greeting *g);
+void node_exit_if_bootstrapping(struct node *n);
+/* True at startup, while the first dial to some member has no result. A successor may hold that address, so the node
+ * does not vote yet. */
+bool node_awaits_first_dials(const struct node *n);
 
 /* users_mark.c */
 void node_read_users_mark(struct node *n);

@@ -1,0 +1,14 @@
+/* successor.h - how a recovered cluster relates to the cluster of its sources. */
+#pragma once
+#include "node/cli/recover/remains.h"
+
+enum successor_kind {
+    SUCCESSOR_DEFAULT,   /* It supersedes the old cluster where the two meet. */
+    SUCCESSOR_ANNOUNCED, /* Its first node also dials the old members. */
+    SUCCESSOR_CLONE,     /* It is unrelated to the old cluster. */
+};
+
+/* Chooses the new cluster's ID, and writes the list of old members to `dir` if the node needs it. Returns false and sets
+ * errno on failure. */
+bool successor_prepare(enum successor_kind kind, const struct remains *source, const char *dir,
+                       uint8_t ret_id[STORE_CLUSTER_ID_BYTES]);
