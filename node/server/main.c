@@ -17,6 +17,7 @@
 #include "node/server/member/node.h"
 #include "node/server/monitor/http.h"
 #include "node/server/monitor/job_census.h"
+#include "node/server/monitor/metrics.h"
 #include "node/server/web/page.h"
 #include "node/server/reload.h"
 #include "node/settings/config.h"
@@ -101,6 +102,12 @@ static void close_behind_newcomers(uv_timer_t *timer)
     job_census_close(server_census(d->server));
     server_set_census(d->server, NULL);
     server_close(d->server, on_server_closed, d);
+}
+
+static bool is_ready(const struct node_status *status)
+{
+    char why[METRICS_WHY_MAX];
+    return metrics_ready(status, status->draining, why);
 }
 
 static void on_drained(void *ctx)
@@ -225,6 +232,7 @@ static int serve(struct daemon *d)
         return status;
     }
     server_set_census(d->server, job_census_open(d->server));
+    server_isolation(d->server)->is_ready = is_ready;
     d->page = page_open(d->server, d->http != NULL);
     http_serve(d->http, &d->loop, d->node, d->server, page_site(d->page));
     server_on_shutdown(d->server, on_shutdown, d);

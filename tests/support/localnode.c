@@ -432,11 +432,6 @@ uv_loop_t *node_loop(const struct node *n)
     return n->loop;
 }
 
-struct log_place node_log_end(const struct node *n)
-{
-    return (struct log_place){store_applied(n->store), store_applied_term(n->store)};
-}
-
 bool node_seek(struct node *n, uint64_t id, const char *address)
 {
     (void)n;
@@ -628,16 +623,23 @@ void node_answer_clients(struct node *n, uint64_t peer, struct bytes frame)
     abort();
 }
 
-/* Without a log, a barrier never passes. */
+/* A barrier with a deadline passes at once, and one without never does. */
 struct barriers *node_barriers(struct node *n)
 {
     (void)n;
     return NULL;
 }
 
-void barrier_begin(struct barriers *all, struct barrier *b, void (*passed)(struct barrier *b))
+void barrier_begin(struct barriers *all, struct barrier *b, uint64_t deadline_ms, void (*ended)(struct barrier *b))
 {
-    (void)all, (void)b, (void)passed;
+    (void)all, (void)ended;
+    b->has_passed = deadline_ms != UINT64_MAX;
+}
+
+bool barriers_ask_leader(const struct barriers *all)
+{
+    (void)all;
+    return false;
 }
 
 void barrier_cancel(struct barrier *b)

@@ -180,6 +180,8 @@ static void send_listens_to_all(void *ctx, const uint8_t *frame, size_t len)
 static void on_message(void *ctx, uint64_t from, uint8_t kind, const uint8_t *payload, size_t len)
 {
     struct cluster *c = ctx;
+    if (kind == PEER_INDEX)
+        barriers_receive_index(&c->barriers, payload, len);
     if (kind == PEER_CHANGE || kind == PEER_CHANGE_ANSWER)
         member_changes_message(&c->member_changes, from, kind, payload, len);
     else if (kind == PEER_COMPARE || kind == PEER_COMPARED || kind == PEER_VERDICT)
@@ -222,6 +224,7 @@ static void on_read_ready(void *ctx, uint64_t ticket, bool ok)
 {
     struct cluster *c = ctx;
     member_changes_read_ready(&c->member_changes, ticket, ok);
+    barriers_read_ready(&c->barriers, ticket, ok);
     route_read_ready(&c->requests, ticket, ok);
 }
 
@@ -340,9 +343,9 @@ void cluster_flush(struct cluster *c)
         unix_time_tick(c);
     proposals_raise_level(c);
     member_changes_flush(&c->member_changes);
-    barriers_poll(&c->barriers);
     audience_tell(&c->listeners.audience, &c->listeners.pubsub, send_listens_to_all, c);
     replica_use_lease(c->replica, c->reads_by_lease && store_level(c->store) >= LEVEL_DATABASES);
+    barriers_poll(&c->barriers); /* After audience_tell(): a barrier also confirms that the leader has the counts. */
     route_flush(&c->requests);
     replica_reads_flush(c->replica);
 }

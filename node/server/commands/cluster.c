@@ -59,7 +59,7 @@ static bool look(struct call *call, struct facade_view *ret)
         resp_error(call->out, REPLY_NO_CLUSTER);
         return false;
     }
-    facade_look(call->node, ret);
+    facade_look(call->node, server_isolation(call->server)->is_isolated, ret);
     return true;
 }
 

@@ -176,7 +176,7 @@ struct history_query *history_query_begin(const struct call *call, struct histor
         resp_error(call->out, wrong);
     else if (!history_query_answer(w, h, call->out, w->block_ms < 0 || call->in_exec)) {
         if (is_ahead(w, h))
-            barrier_begin(barriers, &w->barrier, barrier_passed);
+            barrier_begin(barriers, &w->barrier, UINT64_MAX, barrier_passed);
         *ret_block_ms = (uint64_t)w->block_ms;
         return w;
     }
@@ -203,6 +203,11 @@ static void wake(void *conn)
 static void run_history(struct call *call)
 {
     uint64_t block_ms = 0;
+    if (server_isolation(call->server)->is_isolated && !call->facts->readonly) {
+        resp_error(call->out, REPLY_ISOLATED);
+        conn_note_failure(call->conn);
+        return;
+    }
     struct history_query *w =
         history_query_begin(call, &node_listeners(call->node)->history, node_barriers(call->node), &block_ms);
     if (w == NULL)
@@ -215,6 +220,7 @@ static void run_history(struct call *call)
 const struct command_row history_commands[] = {
     {"history", -4, READ | ROW_BLOCKING | ROW_NOSCRIPT, NO_KEYS, LOCAL(run_history), "generic", "7.2.0",
      "O(N) in the number of changes scanned", "Return or wait for the changes to keys with a prefix, in order",
-     "prefix FROM revision:int [COUNT count:int] [BLOCK milliseconds:int] [WITHVALUES]", .reach = REACH_PREFIX},
+     "prefix FROM revision:int [COUNT count:int] [BLOCK milliseconds:int] [WITHVALUES]", .reach = REACH_PREFIX,
+     .view = VIEW_HISTORY},
     {NULL},
 };

@@ -31,10 +31,9 @@ static void put_confirmation(struct call *call, const char *const *types, enum t
 
 static void subscribe(struct call *call, enum topic_kind kind)
 {
-    const struct log_place now = node_log_end(call->node);
     for (size_t i = 1; i < call->n; i++) {
         struct bytes name = call->args[i];
-        if (pubsub_subscribe(pubsub_of(call), conn_subscriptions(call->conn), call->conn, kind, name, now) != 0)
+        if (pubsub_subscribe(pubsub_of(call), conn_subscriptions(call->conn), call->conn, kind, name) != 0)
             resp_error(call->out, REPLY_NO_MEMORY);
         else
             put_confirmation(call, subscribed, kind, &name);
@@ -221,22 +220,24 @@ const struct command_row pubsub_commands[] = {
      "Send a message to a channel's subscribers on all nodes", "channel message", .reach = REACH_CHANNEL,
      .op = OP_PUBLISH},
     {"subscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_subscribe), "pubsub", "2.0.0", "O(N) in the number of channels",
-     "Start receiving the messages of channels", "channel...", .reach = REACH_CHANNELS},
+     "Start receiving the messages of channels", "channel...", .reach = REACH_CHANNELS, .view = VIEW_SUBSCRIBE},
     {"unsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_unsubscribe), "pubsub", "2.0.0",
-     "O(N) in the number of channels", "Stop receiving the messages of channels", "[channel...]"},
+     "O(N) in the number of channels", "Stop receiving the messages of channels", "[channel...]",
+     .view = VIEW_UNSUBSCRIBE},
     {"psubscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_psubscribe), "pubsub", "2.0.0", "O(N) in the number of patterns",
-     "Start receiving the messages of channels that match patterns", "pattern...", .reach = REACH_PATTERNS},
+     "Start receiving the messages of channels that match patterns", "pattern...", .reach = REACH_PATTERNS,
+     .view = VIEW_SUBSCRIBE},
     {"punsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_punsubscribe), "pubsub", "2.0.0",
-     "O(N) in the number of patterns", "Cancel pattern subscriptions", "[pattern...]"},
+     "O(N) in the number of patterns", "Cancel pattern subscriptions", "[pattern...]", .view = VIEW_UNSUBSCRIBE},
     {"spublish", 3, FAST | SUB, NO_KEYS, DATA(encode_as_is), "pubsub", "7.0.0", "O(N) in the number of subscribers",
      "Send a message to a shard channel's subscribers on all nodes", "shardchannel message", .level = LEVEL_THIRD,
      .reach = REACH_CHANNEL, .op = OP_SPUBLISH},
     {"ssubscribe", -2, SUBSCRIBES, NO_KEYS, LOCAL(run_ssubscribe), "pubsub", "7.0.0",
      "O(N) in the number of shard channels", "Start receiving the messages of shard channels", "shardchannel...",
-     .level = LEVEL_THIRD, .reach = REACH_CHANNELS},
+     .level = LEVEL_THIRD, .reach = REACH_CHANNELS, .view = VIEW_SUBSCRIBE},
     {"sunsubscribe", -1, SUBSCRIBES, NO_KEYS, LOCAL(run_sunsubscribe), "pubsub", "7.0.0",
      "O(N) in the number of shard channels", "Stop receiving the messages of shard channels", "[shardchannel...]",
-     .level = LEVEL_THIRD},
+     .level = LEVEL_THIRD, .view = VIEW_UNSUBSCRIBE},
     {"pubsub", -2, ROW_CONTAINER, NO_KEYS, CONTAINER, "pubsub", "2.8.0", "depends on the subcommand",
      "Inspect the subscriptions on all nodes"},
     {"pubsub|channels", -2, SUB, NO_KEYS, LOCAL(run_pubsub_channels), "pubsub", "2.8.0",

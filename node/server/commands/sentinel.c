@@ -26,7 +26,7 @@ static bool look(struct call *call, struct facade_view *ret)
         resp_error(call->out, REPLY_NO_MASTER);
         return false;
     }
-    facade_look(call->node, ret);
+    facade_look(call->node, server_isolation(call->server)->is_isolated, ret);
     if (!ret->has_master)
         resp_error(call->out, REPLY_NO_LEADER);
     return ret->has_master;
@@ -114,7 +114,7 @@ static void put_sentinel(struct call *call, const struct facade_view *v, const s
 static void run_sentinel_get_master_addr(struct call *call)
 {
     struct facade_view v;
-    facade_look(call->node, &v);
+    facade_look(call->node, server_isolation(call->server)->is_isolated, &v);
     if (!names_master(call) || !v.has_master) {
         resp_nil_array(call->out, call->proto);
         return;
@@ -136,7 +136,7 @@ static void run_sentinel_master(struct call *call)
 static void run_sentinel_masters(struct call *call)
 {
     struct facade_view v;
-    facade_look(call->node, &v);
+    facade_look(call->node, server_isolation(call->server)->is_isolated, &v);
     resp_array(call->out, v.has_master ? 1 : 0);
     if (v.has_master)
         put_master(call, &v);

@@ -200,6 +200,7 @@ void conn_close_because(struct conn *c, const char *why)
     c->life = CONN_CLOSED;
     conn_secure_end(c);
     conn_forget_wait(c);
+    catch_up_cancel(c);
     if (c->is_blocked)
         requests_gone(c->requests, c);
     pubsub_drop(&node_listeners(c->node)->pubsub, &c->subscriptions);
@@ -231,6 +232,16 @@ void conn_end_because(struct conn *c, const char *why)
         return;
     conn_begin_ending(c, why);
     server_mark_dirty(c->server, c);
+}
+
+void conn_dismiss(struct conn *c, const char *why)
+{
+    c->lingers = true;
+    conn_end_because(c, why);
+    if (c->is_blocked)
+        requests_gone(c->requests, c);
+    else if (conn_is_waiting(c) && c->change == 0)
+        conn_fail_wait(c, REQUEST_UNBLOCKED);
 }
 
 void conn_close_after_output(struct conn *c)
@@ -305,11 +316,11 @@ static struct conn *conn_make(struct server *s)
 }
 
 /* Closes the oldest unauthenticated connection, so that such connections cannot lock out clients that know the
- * password. One with unread input is waiting for the node and stays. False: no connection was closed. */
+ * password. One whose input is waiting for the node stays. False: no connection was closed. */
 static bool make_place_for(struct conn *c)
 {
     struct conn *oldest = server_oldest_unauthenticated(c->server);
-    if (oldest == NULL || oldest == c || conn_has_unread_input(oldest))
+    if (oldest == NULL || oldest == c || conn_has_unread_input(oldest) || oldest->hold == HOLD_BARRIER)
         return false;
     if (oldest->wire != WIRE_HANDSHAKE)
         resp_error(&oldest->out, REPLY_MAXCLIENTS);
@@ -452,7 +463,8 @@ bool conn_tick(struct conn *c)
     }
     if (c->life != CONN_CLOSED)
         advance_end(c);
-    if (c->life != CONN_CLOSED && !conn_is_delayed(c))
+    ran |= catch_up_finish(c);
+    if (c->life != CONN_CLOSED && !conn_is_delayed(c) && !barrier_is_waiting(&c->catch_up.after))
         conn_write_out(c);
     if (c->life == CONN_ENDING && c->unanswered == 0 && c->out.len == 0 && !c->is_writing)
         end_quietly(c);
@@ -499,6 +511,7 @@ const struct conn_calls conn_calls = {
     .fail = conn_fail,
     .turn_ends_ms = conn_turn_ends_ms,
     .message = conn_message,
+    .missed_messages = catch_up_missed_messages,
     .waits = conn_waits,
     .ref = conn_ref,
     .unref = conn_unref,

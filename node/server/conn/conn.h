@@ -6,6 +6,7 @@
  *     OPEN       QUIT; CLIENT KILL of itself; it is past max_clients               ENDING
  *                end of input, or broken protocol, and all before is answered      ENDING
  *                its login has lapsed (login.h)                                    ENDING
+ *                the node is isolated (isolation.h); it has missed messages        ENDING
  *                end of input while it waits; HTTP; far past max_clients           CLOSED
  *     ENDING     all is answered and sent                                          CLOSED
  *                the same, but it was told of an error and may still be sending    LINGERING
@@ -23,6 +24,8 @@
  *              CLIENT PAUSE covers it                             PAUSE
  *              a write, and the state file has too much to take   FLOOD
  *              it needs a feature level that is about to come     LEVEL
+ *              this node must catch up first (catch_up.h)         BARRIER
+ *     BARRIER  the node has caught up; or its deadline            NONE
  *     LEVEL    it has come, or is held back; or its deadline      NONE
  *     ANSWERS  the last answer                                    NONE
  *     PAUSE    the pause ends                                     NONE
@@ -82,6 +85,9 @@ size_t conn_multi_bytes(const struct conn *c);
  * perhaps before this returns. Nothing may be unanswered. may_be_stale: READONLY may answer it from this node's own
  * state. Errors: enum requests_err. */
 int conn_ask(struct conn *c, const struct encoding *e, bool may_be_stale);
+
+/* This node could not serve its request, and another node might (isolation.h). */
+void conn_note_failure(struct conn *c);
 
 /* Its requests that the cluster has yet to answer. */
 struct conn_pending {

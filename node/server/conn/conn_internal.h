@@ -3,6 +3,7 @@
  * else includes it. */
 #pragma once
 #include "node/server/conn/audit.h"
+#include "node/server/conn/catch_up.h"
 #include "node/server/conn/conn.h"
 #include "node/server/conn/login.h"
 #include "node/server/conn/refused_state.h"
@@ -28,6 +29,7 @@ enum conn_hold {
     HOLD_ANSWERS, /* Until nothing is unanswered. */
     HOLD_PAUSE,   /* Until CLIENT PAUSE ends. */
     HOLD_FLOOD,   /* Until the state file has taken enough of what was written before, or flood_until_ms. */
+    HOLD_BARRIER, /* Until catch_up.before has ended. */
     HOLD_LEVEL,   /* Until the feature level has risen or is known to stay, or level_until_ms. */
 };
 
@@ -58,11 +60,14 @@ struct conn {
     enum conn_queue queue; /* Which one the unanswered requests are in. */
     size_t unanswered;
     uint64_t answered_ms;      /* When the cluster last answered; 0: never. */
+    uint64_t failed_ms;        /* When this node last could not serve one of its requests; 0: never. */
     uint64_t flood_until_ms;   /* Then it is told so; 0: its last write was taken in. */
     uint64_t level_until_ms;   /* 0: it has never waited for a feature level. */
     unsigned held_at_level;    /* With HOLD_LEVEL: the level that was too low. */
     bool was_held;             /* Its next request was held back for its share in the queue. */
     uint64_t delayed_until_ms; /* conn_delay() */
+    size_t unrun_bytes;        /* While a request is run: the input from its start on. */
+    struct catch_up catch_up;
     struct login login;
     struct refused_state refused;
     struct audit audit;
@@ -110,6 +115,9 @@ void conn_begin_ending(struct conn *c, const char *why);
  * client. For conn_begin_ending() and conn_end_because() it must have static storage. */
 void conn_close_because(struct conn *c, const char *why);
 void conn_end_because(struct conn *c, const char *why);
+/* Ends an open connection so that its client uses another node. A blocked command fails, other requests under way get
+ * their replies, and no further request is run. */
+void conn_dismiss(struct conn *c, const char *why);
 
 /* input.c */
 /* Is there nothing that holds the next request back? */
@@ -163,5 +171,7 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
 /* For so long it is neither sent anything nor are its requests run. */
 void conn_delay(struct conn *c, unsigned ms);
 bool conn_is_delayed(struct conn *c);
+/* Ends any wait but that for a change of membership with an error. */
+void conn_fail_wait(struct conn *c, enum request_failure why);
 /* Whatever it waits for, nobody asks any more. */
 void conn_forget_wait(struct conn *c);

@@ -35,6 +35,8 @@ bool conn_may_run(struct conn *c)
         return false;
     if (c->hold == HOLD_ANSWERS && c->unanswered > 0)
         return false;
+    if (c->hold == HOLD_BARRIER && barrier_is_waiting(&c->catch_up.before))
+        return false;
     if (c->hold == HOLD_PAUSE && server_is_paused(c->server, c->held_is_write))
         return false;
     if (waits_for_cluster(c)) {
@@ -82,11 +84,13 @@ static size_t run_requests(struct conn *c, const char *base, size_t len)
             return len;
         }
         c->hold = HOLD_NONE;
+        c->unrun_bytes = len - used;
         if (c->parser.n_args > 0 && !conn_run_request(c)) {
             c->stalled = true;
             break;
         }
         used += took;
+        c->catch_up.covered_bytes -= took < c->catch_up.covered_bytes ? took : c->catch_up.covered_bytes;
     }
     c->was_held &= c->stalled;
     node_keep_alive(c->node);

@@ -76,7 +76,7 @@ void conn_message(struct conn *c, enum topic_kind kind, struct bytes topic, stru
 {
     static const char *const types[TOPIC_KINDS] = {"message", "pmessage", "smessage"};
     pulse_add(PULSE_CONNECTION + (channel.len + message.len) / WORK_BYTES_A_UNIT);
-    if (c->life != CONN_OPEN)
+    if (c->life != CONN_OPEN || c->catch_up.has_failed)
         return;
     if (!login_hears(c, kind, topic)) {
         conn_cut_off(c, "its user lost permission for a subscribed channel");

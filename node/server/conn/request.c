@@ -131,12 +131,19 @@ void conn_answer(struct conn *c, const uint8_t *outcome, size_t len)
         conn_seal(c, mark);
 }
 
+void conn_note_failure(struct conn *c)
+{
+    c->failed_ms = conn_now_ms(c);
+    server_isolation(c->server)->has_failures = true;
+}
+
 void conn_fail(struct conn *c, enum request_failure why)
 {
     count_answer(c);
     login_answered(c, false);
     if (c->life == CONN_CLOSED)
         return;
+    conn_note_failure(c);
     size_t mark = c->out.len;
     struct call call = call_of(c, NULL);
     server_mark_dirty(c->server, c);
@@ -194,6 +201,7 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
         row = NULL; /* Its words are not for SLOWLOG. */
     }
     c->queue = queue;
+    c->catch_up.covered_bytes = 0;
     c->unanswered++; /* Before the call: a local read is answered inside it. */
     if (c->now_us == 0)
         c->now_us = requests_now_us(c->requests);
@@ -208,6 +216,7 @@ static int enqueue(struct conn *c, const struct encoding *e, const struct comman
     else
         err = requests_read(c->requests, c, at, request_deadline_ms(c));
     if (err != 0) {
+        conn_note_failure(c);
         c->unanswered--;
         c->login.changes = CHANGES_NOBODY;
         timing_undo(&c->timing);
@@ -452,6 +461,11 @@ bool conn_run_request(struct conn *c)
     bool is_write = may_write(c, row, prepared, &e);
     if (row != NULL && is_held_by_pause(c, row, is_write))
         return hold(c, HOLD_PAUSE, is_write);
+    if (prepared == PREPARED_LOCAL && c->unanswered == 0 && !is_queued(c, row, prepared)) {
+        enum catch_up_verdict verdict = catch_up_request(c, row);
+        if (verdict != CATCH_UP_RUN)
+            return verdict == CATCH_UP_WAIT ? hold(c, HOLD_BARRIER, false) : deny(c, row, REPLY_ISOLATED, false);
+    }
     if (!is_deaf && audit_wants(c, row)) {
         if (c->unanswered > 0)
             return hold(c, HOLD_ANSWERS, is_write);

@@ -72,6 +72,7 @@ struct server {
     struct slow slow;
     struct denials denials;
     struct monitors monitors;
+    struct isolation isolation;
     struct peer_clients peer_clients;
     struct login_watch logins;
     char password_hash[USER_HASH_CHARS + 1];
@@ -235,6 +236,11 @@ struct denials *server_denials(struct server *s)
 struct monitors *server_monitors(struct server *s)
 {
     return &s->monitors;
+}
+
+struct isolation *server_isolation(struct server *s)
+{
+    return &s->isolation;
 }
 
 struct peer_clients *server_peer_clients(struct server *s)
@@ -556,6 +562,7 @@ static void on_cron(uv_timer_t *timer)
     s->cron_commands = s->stats.commands;
     audit_cron(s);
     trust_tick();
+    isolation_tick(s);
     for (struct conn *c = s->first, *next; c != NULL; c = next) {
         next = server_next_conn(c);
         conn_cron(c, uv_now(s->loop));
@@ -808,6 +815,7 @@ void server_close(struct server *s, void (*on_closed)(void *ctx), void *ctx)
         next = server_next_conn(c);
         conn_finish(c, "the node is shutting down");
     }
+    barrier_cancel(&s->isolation.probe);
     peer_clients_release(&s->peer_clients);
     drop_dirty(s);
     uv_close((uv_handle_t *)&s->prepare, on_handle_closed);

@@ -194,23 +194,26 @@ void conn_check_blocked(struct conn *c, uint64_t now_ms)
     conn_seal(c, mark);
 }
 
+void conn_fail_wait(struct conn *c, enum request_failure why)
+{
+    size_t mark = c->out.len;
+    end_wait(c);
+    forget_answer(c);
+    reply_failure(&c->out, why);
+    conn_seal(c, mark);
+}
+
 bool conn_unblock(struct conn *c, bool with_error)
 {
     if (c->is_blocked)
         return requests_unblock(c->requests, c, with_error);
     if (!conn_is_waiting(c) || c->change != 0)
         return false;
-    if (c->wait_answer != NULL && !with_error) {
-        check_wait(c, true);
-        return true;
+    if (with_error) {
+        conn_fail_wait(c, REQUEST_UNBLOCKED_BY_CLIENT);
+    } else {
+        c->wait_until_ms = conn_now_ms(c);
+        conn_check_blocked(c, c->wait_until_ms);
     }
-    end_wait(c);
-    forget_answer(c);
-    size_t mark = c->out.len;
-    if (with_error)
-        resp_error(&c->out, REPLY_UNBLOCKED_BY_CLIENT);
-    else
-        put_replicas(c, node_replicas_at(c->node, c->wait_index));
-    conn_seal(c, mark);
     return true;
 }

@@ -157,6 +157,7 @@
 #define REPLY_DIVERGED "CLUSTERDOWN the states of the nodes differ; run 'holdfast status'; nothing was done"
 #define REPLY_HEALING "CLUSTERDOWN this node is fetching its state from another node; nothing was done"
 #define REPLY_NO_MEMBERS "CLUSTERDOWN this node has not received the member list yet; use another node"
+#define REPLY_ISOLATED "CLUSTERDOWN this node cannot catch up with the cluster; nothing was done, use another node"
 #define REPLY_NO_LEADER "CLUSTERDOWN no leader within the deadline; nothing was done"
 #define REPLY_NO_QUORUM                                                                                                \
     "CLUSTERDOWN no quorum: no leader could confirm its leadership within the deadline; nothing was done"

@@ -77,6 +77,17 @@ enum command_reach {
     REACH_PATTERNS, /* All arguments are patterns of channels. */
 };
 
+/* How a local command depends on the entries that this node has applied (node/server/conn/catch_up.h). */
+enum command_view {
+    VIEW_NONE,
+    VIEW_SUBSCRIBE,
+    VIEW_UNSUBSCRIBE,
+    VIEW_MESSAGES, /* On a subscribed connection, its reply follows the messages that were published before it. */
+    VIEW_HISTORY,
+    VIEW_USERS,
+    VIEW_HELLO, /* As VIEW_USERS, if it logs in. */
+};
+
 struct call; /* node/server/conn/call.h */
 
 struct command_row {
@@ -94,6 +105,7 @@ struct command_row {
     int streams_from;   /* Its keys follow the word STREAMS, which is at this position or later; 0: they do not. */
     unsigned level;     /* The feature level that brought it; 0: it always was there. */
     enum command_reach reach;
+    enum command_view view;
     enum command_op op; /* For an encoder that serves several rows. */
 };
 

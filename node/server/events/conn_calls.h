@@ -32,6 +32,8 @@ struct conn_calls {
     /* Deliver a message. `topic` is the name that the connection subscribed to: the channel, or a pattern. */
     void (*message)(struct conn *c, enum topic_kind kind, struct bytes topic, struct bytes channel,
                     struct bytes message);
+    /* A subscriber may have missed messages. It must not change its subscriptions during this call. */
+    void (*missed_messages)(struct conn *c);
     /* The answer to its last request comes later. False: there is nobody any more who would read it. */
     bool (*waits)(struct conn *c);
     struct conn *(*ref)(struct conn *c);

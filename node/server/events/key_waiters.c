@@ -397,7 +397,7 @@ void key_waiters_gone(struct key_waiters *k, struct conn *conn)
 {
     struct key_waiter *x = find_conn(k, conn);
     if (x != NULL)
-        fail(k, x, REQUEST_UNBLOCKED); /* Nobody hears it, but the connection counts its answers. */
+        fail(k, x, REQUEST_UNBLOCKED);
 }
 
 bool key_waiters_unblock(struct key_waiters *k, struct conn *conn, bool with_error)

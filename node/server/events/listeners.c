@@ -68,6 +68,7 @@ static void hand_out(struct listeners *l, const struct feed_item *item)
 
 void listeners_recheck(struct listeners *l)
 {
+    pubsub_report_gap(&l->pubsub);
     history_reset(&l->history, store_revision(l->store));
     key_waiters_recheck(&l->key_waiters);
 }
@@ -76,10 +77,8 @@ void listeners_end(struct listeners *l)
 {
     struct feed_item item;
     size_t at = 0;
-    l->pubsub.at = (struct log_place){store_applied(l->store), store_applied_term(l->store)};
     while (feed_next(&l->feed, &at, &item))
         hand_out(l, &item);
-    l->pubsub.at = (struct log_place){0};
     if (l->feed.failed) /* Something is missing: messages are told at most once, waits must not be forgotten. */
         listeners_recheck(l);
     history_told(&l->history, store_revision(l->store));

@@ -183,7 +183,8 @@ void lock_waiters_gone(struct lock_waiters *w, struct conn *conn)
     unlink_waiting(w, x);
     leave(w, x);
     stray(w, x);
-    fail(w, conn, REQUEST_UNBLOCKED); /* Nobody hears it, but the connection counts its answers. */
+    /* The cluster may have granted the lock in an entry that this node has not applied. */
+    fail(w, conn, x->name_len > 0 || x->kept ? REQUEST_UNKNOWN : REQUEST_UNBLOCKED);
     free(x);
 }
 

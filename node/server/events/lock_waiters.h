@@ -45,7 +45,7 @@ void lock_waiters_recheck(struct lock_waiters *w);
 void lock_waiters_expire(struct lock_waiters *w, uint64_t now_ms);
 /* Does it wait here, and for a list rather than a lock? */
 bool lock_waiters_has(const struct lock_waiters *w, const struct conn *conn, bool *ret_for_list);
-/* The connection is closed. */
+/* The connection is closed, or is about to be. Its request fails. */
 void lock_waiters_gone(struct lock_waiters *w, struct conn *conn);
 /* Answer its wait now, as if its time were over or with a failure. False when it does not wait. */
 bool lock_waiters_unblock(struct lock_waiters *w, struct conn *conn, bool with_error);

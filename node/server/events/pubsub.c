@@ -29,7 +29,6 @@ struct subscription {
     struct subscription *next_of_topic, *prev_of_topic, *next_of_conn, *prev_of_conn;
     struct topic *topic;
     struct conn *conn;
-    struct log_place since;
 };
 
 /* ---- Topics ---- */
@@ -150,6 +149,7 @@ static void link_subscription(struct subscriptions *of, struct topic *topic, str
 static void count(struct pubsub *p, struct subscriptions *of, struct topic *topic, int more)
 {
     of->n[topic->kind] += (size_t)more;
+    of->has_changed = true;
     topic->n += (uint32_t)more;
     if (is_key_channel(topic))
         p->n_key_channels += (size_t)more;
@@ -178,7 +178,7 @@ static void end_subscription(struct pubsub *p, struct subscriptions *of, struct 
 }
 
 int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, enum topic_kind kind,
-                     struct bytes name, struct log_place since)
+                     struct bytes name)
 {
     struct topic *topic = find(&p->topics[kind], name);
     if (topic != NULL && find_own(of, topic) != NULL)
@@ -192,7 +192,6 @@ int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c,
     }
     s->topic = topic;
     s->conn = c;
-    s->since = since;
     link_subscription(of, topic, s);
     count(p, of, topic, 1);
     return 0;
@@ -283,10 +282,13 @@ void pubsub_each_topic(const struct pubsub *p, bool only_announced,
 
 /* ---- Telling ---- */
 
-/* Logs that have an entry of the same index and term have the same entries before it, too. */
-static bool was_said_before(const struct pubsub *p, const struct subscription *s)
+void pubsub_report_gap(const struct pubsub *p)
 {
-    return p->at.index != 0 && p->at.index <= s->since.index && p->at.term <= s->since.term;
+    for (size_t kind = 0; kind < TOPIC_KINDS; kind++)
+        for (size_t i = 0; i < p->topics[kind].cap; i++)
+            for (struct hashtable_link *x = p->topics[kind].list[i]; x != NULL; x = x->next)
+                for (const struct subscription *s = topic_of(x)->first; s != NULL; s = s->next_of_topic)
+                    p->conns->missed_messages(s->conn);
 }
 
 /* A listener that is cut off meanwhile takes only subscriptions of its own out of the list. */
@@ -294,8 +296,7 @@ static void tell(const struct pubsub *p, const struct topic *x, struct bytes cha
 {
     for (const struct subscription *s = x->first, *next; s != NULL; s = next) {
         next = s->next_of_topic;
-        if (!was_said_before(p, s))
-            p->conns->message(s->conn, x->kind, name_of(x), channel, message);
+        p->conns->message(s->conn, x->kind, name_of(x), channel, message);
     }
 }
 

@@ -13,16 +13,10 @@ struct subscription;
 /* Other nodes hear of topics only up to this size in total, so that the list always fits into the queue of a link. */
 #define PUBSUB_ANNOUNCED_BYTES_MAX ((size_t)16 << 20)
 
-/* A place in the log. */
-struct log_place {
-    uint64_t index, term;
-};
-
 struct pubsub {
     const struct conn_calls *conns;
     struct hashtable topics[TOPIC_KINDS]; /* By name. */
     struct pattern_index pattern_index;
-    struct log_place at; /* Of the entry whose messages are told; 0: they are of the node itself. */
     /* So many listen to this announced name now; NULL: nobody wants to know. */
     void (*changed)(void *ctx, enum topic_kind kind, struct bytes name, uint32_t n);
     void *ctx;
@@ -36,6 +30,7 @@ struct pubsub {
 struct subscriptions {
     struct subscription *first[TOPIC_KINDS];
     size_t n[TOPIC_KINDS];
+    bool has_changed; /* The connection resets it. */
 };
 
 static inline bool pubsub_is_subscribed(const struct subscriptions *of)
@@ -44,10 +39,9 @@ static inline bool pubsub_is_subscribed(const struct subscriptions *of)
 }
 
 void pubsub_release(struct pubsub *p); /* No connection may be subscribed any more. */
-/* since: where this node's log ends. What stands there was said before, though it may be applied here only later, and
- * is not for the new listener. 0 (also when it was subscribed already), or -1 without memory. */
+/* 0 (also when it was subscribed already), or -1 without memory. */
 int pubsub_subscribe(struct pubsub *p, struct subscriptions *of, struct conn *c, enum topic_kind kind,
-                     struct bytes name, struct log_place since);
+                     struct bytes name);
 void pubsub_unsubscribe(struct pubsub *p, struct subscriptions *of, enum topic_kind kind, struct bytes name);
 /* Any name it is subscribed to, valid until it is not; false when there is none of that kind. */
 bool pubsub_any(const struct subscriptions *of, enum topic_kind kind, struct bytes *ret);
@@ -62,5 +56,7 @@ void pubsub_each_topic(const struct pubsub *p, bool only_announced,
 uint32_t pubsub_n_listeners(const struct pubsub *p, enum topic_kind kind, struct bytes name);
 /* Deliver a message to the subscribers of a channel or shard channel. */
 void pubsub_message(struct pubsub *p, enum topic_kind kind, struct bytes channel, struct bytes message);
+/* Reports to all subscribers that they may have missed messages. */
+void pubsub_report_gap(const struct pubsub *p);
 /* The notifications of one change. */
 void pubsub_change(struct pubsub *p, const struct feed_item *item);

@@ -44,13 +44,13 @@ static void add_place(struct facade_view *v, const struct node_member *m, uint64
     v->n++;
 }
 
-void facade_look(const struct node *n, struct facade_view *ret)
+void facade_look(const struct node *n, bool is_isolated, struct facade_view *ret)
 {
     struct node_status *s = &ret->status;
     ret->n = 0;
     ret->has_master = false;
     node_status(n, s);
-    uint64_t master = master_of(n, s);
+    uint64_t master = is_isolated ? s->leader : master_of(n, s);
     for (size_t i = 0; i < s->n_members; i++)
         if (s->members[i].id == master)
             add_place(ret, &s->members[i], master);

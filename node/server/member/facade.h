@@ -26,7 +26,8 @@ struct facade_view {
     bool has_master;
 };
 
-void facade_look(const struct node *n, struct facade_view *ret);
+/* An isolated node (node/server/conn/isolation.h) never stands in for a missing leader. */
+void facade_look(const struct node *n, bool is_isolated, struct facade_view *ret);
 /* The name that facade_place.id has for a node of this cluster. */
 void facade_id(const struct node_status *s, uint64_t id, char ret[FACADE_ID_MAX]);
 

@@ -164,9 +164,6 @@ struct barriers *node_barriers(struct node *n);
 /* listeners.h */
 struct listeners;
 struct listeners *node_listeners(struct node *n);
-/* Where this node's log ends. */
-struct log_place;
-struct log_place node_log_end(const struct node *n);
 /* compare.h */
 struct marks;
 const struct marks *node_marks(const struct node *n);

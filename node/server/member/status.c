@@ -191,13 +191,6 @@ void node_status(const struct node *n, struct node_status *ret)
         member_status(n, &s, ret->n_members, &ret->members[ret->n_members]);
 }
 
-struct log_place node_log_end(const struct node *n)
-{
-    struct replica_status s;
-    replica_status(n->cluster.replica, &s);
-    return (struct log_place){s.last, s.last_term};
-}
-
 bool node_user(const struct node *n, struct bytes name, struct user *ret)
 {
     return store_user(n->cluster.store, name, ret);

@@ -1,17 +1,25 @@
-/* barriers.c - a batch that leaves this node after a barrier began is appended after every write that was acknowledged
- * before then. So any such batch will do, and the no-op only ensures that there is one. */
+/* barriers.c - a barrier passes when this node has applied a read index that it requested after the barrier began
+ * (Ongaro's thesis, 6.4). It also passes with any batch that left this node after it began, because that batch follows
+ * every write that was acknowledged by then. Followers below feature level 3 have only the second way. */
 #include "node/server/requests/barriers.h"
 #include "node/server/requests/requests_internal.h"
+#include "store/base/little.h"
 
-void barrier_begin(struct barriers *all, struct barrier *b, void (*passed)(struct barrier *b))
+#define BARRIERS_SILENCE_MS 2000 /* An unanswered request for a read index is repeated after this time. */
+
+void barrier_begin(struct barriers *all, struct barrier *b, uint64_t deadline_ms, void (*ended)(struct barrier *b))
 {
-    struct requests *q = all->requests;
-    *b = (struct barrier){.queue = all, .prev = all->last, .seq = q->next_seq, .passed = passed};
+    *b = (struct barrier){.queue = all,
+                          .prev = all->last,
+                          .seq = all->requests->next_seq,
+                          .index = UINT64_MAX,
+                          .round = all->round + 1,
+                          .deadline_ms = deadline_ms,
+                          .ended = ended};
     *(all->last != NULL ? &all->last->next : &all->first) = b;
     all->last = b;
-    if (all->posted_seq != b->seq && !q->stopping)
-        requests_post(q, OP_NOP, NULL, 0, bytes_of_text(""));
-    all->posted_seq = b->seq;
+    if (deadline_ms < all->deadline_ms)
+        all->deadline_ms = deadline_ms;
 }
 
 void barrier_cancel(struct barrier *b)
@@ -29,32 +37,125 @@ void barrier_cancel(struct barrier *b)
 static void move_past_cut(struct barriers *all)
 {
     struct requests *q = all->requests;
-    bool moved = false;
     if (all->cut_seq == q->cut_seq)
         return;
     all->cut_seq = q->cut_seq;
-    for (struct barrier *b = all->last; b != NULL && b->seq > q->cut_seq; b = b->prev) {
+    for (struct barrier *b = all->last; b != NULL && b->seq > q->cut_seq; b = b->prev)
         b->seq = q->next_seq;
-        moved = true;
+}
+
+/* ---- Ending ---- */
+
+static void end(struct barrier *b, bool has_passed)
+{
+    barrier_cancel(b);
+    b->has_passed = has_passed;
+    if (b->ended != NULL)
+        b->ended(b);
+}
+
+static bool is_reached(const struct requests *q, const struct barrier *b)
+{
+    uint64_t start, seq;
+    store_origin(q->store, q->self, &start, &seq);
+    return b->index <= store_applied(q->store) || (start == q->start && b->seq <= seq);
+}
+
+static void pass_reached(struct barriers *all)
+{
+    move_past_cut(all);
+    while (all->first != NULL && is_reached(all->requests, all->first))
+        end(all->first, true);
+}
+
+/* The expired barriers move to a list of their own first, because a callback may cancel any barrier. */
+static void expire(struct barriers *all, uint64_t now_ms)
+{
+    struct barriers expired = {.requests = all->requests};
+    if (now_ms < all->deadline_ms)
+        return;
+    all->deadline_ms = UINT64_MAX;
+    for (struct barrier *b = all->first, *next; b != NULL; b = next) {
+        next = b->next;
+        if (b->deadline_ms <= now_ms) {
+            barrier_cancel(b);
+            barrier_begin(&expired, b, b->deadline_ms, b->ended);
+        } else if (b->deadline_ms < all->deadline_ms) {
+            all->deadline_ms = b->deadline_ms;
+        }
     }
-    if (moved && !q->stopping)
+    while (expired.first != NULL)
+        end(expired.first, false);
+}
+
+/* ---- The read index ---- */
+
+bool barriers_ask_leader(const struct barriers *all)
+{
+    return all->requests->route == ROUTE_PEER && store_level(all->requests->store) >= LEVEL_THIRD;
+}
+
+static void request_index(struct barriers *all, uint64_t now_ms)
+{
+    struct requests *q = all->requests;
+    if (all->last->index != UINT64_MAX || (all->epoch == q->epoch && now_ms < all->retry_ms))
+        return;
+    if (barriers_ask_leader(all)) {
+        all->state = BARRIERS_ASKED_LEADER;
+        all->ticket = q->next_read_id++;
+        reads_ask_for_index(q, all->ticket);
+    } else if (q->route == ROUTE_SELF && replica_read(q->replica, &all->ticket) == 0) {
+        all->state = BARRIERS_ASKED_SELF;
+    } else {
+        return;
+    }
+    all->round++;
+    all->epoch = q->epoch;
+    all->retry_ms = now_ms + BARRIERS_SILENCE_MS;
+}
+
+/* index 0: the request was rejected. */
+static void take_index(struct barriers *all, uint64_t index)
+{
+    const struct requests *q = all->requests;
+    all->state = BARRIERS_IDLE;
+    all->retry_ms = index != 0 ? 0 : q->now_ms(q->ctx) + REQUESTS_RETRY_MS;
+    for (struct barrier *b = all->last; index != 0 && b != NULL && b->index == UINT64_MAX; b = b->prev)
+        if (b->round <= all->round)
+            b->index = index;
+    pass_reached(all);
+}
+
+void barriers_read_ready(struct barriers *all, uint64_t ticket, bool ok)
+{
+    if (all->state == BARRIERS_ASKED_SELF && all->ticket <= ticket)
+        take_index(all, ok ? store_applied(all->requests->store) : 0);
+}
+
+void barriers_receive_index(struct barriers *all, const uint8_t *payload, size_t len)
+{
+    if (all->state == BARRIERS_ASKED_LEADER && len >= 24 && little_u64(payload) == all->ticket)
+        take_index(all, little_u64(payload + 8));
+}
+
+/* Ensures that a batch leaves. It also does so after writes were stuck, to find out whether they still are. */
+static void post_no_op(struct barriers *all)
+{
+    struct requests *q = all->requests;
+    bool is_needed = q->stuck || (q->route == ROUTE_PEER && !barriers_ask_leader(all));
+    if (is_needed && q->route != ROUTE_NONE && !q->stopping && q->waiting_own == 0 && all->last->seq >= q->next_seq)
         requests_post(q, OP_NOP, NULL, 0, bytes_of_text(""));
 }
 
 void barriers_poll(struct barriers *all)
 {
-    const struct requests *q = all->requests;
-    uint64_t start, seq;
-    move_past_cut(all);
+    uint64_t now_ms = all->requests->now_ms(all->requests->ctx);
+    pass_reached(all);
+    expire(all, now_ms);
     if (all->first == NULL)
         return;
-    store_origin(q->store, q->self, &start, &seq);
-    while (all->first != NULL && start == q->start && all->first->seq <= seq) {
-        struct barrier *b = all->first;
-        barrier_cancel(b);
-        b->has_passed = true;
-        b->passed(b);
-    }
+    post_no_op(all);
+    request_index(all, now_ms);
 }
 
 void barriers_release(struct barriers *all)

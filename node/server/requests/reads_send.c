@@ -27,10 +27,10 @@ static bool may_send(const struct requests *q, bool by_index)
     return q->remote_reads.n < (q->large_answers && !by_index ? 1 : REQUESTS_READS_IN_FLIGHT);
 }
 
-static void ask_for_index(struct requests *q, const struct batch *b)
+void reads_ask_for_index(struct requests *q, uint64_t id)
 {
     uint8_t head[16];
-    little_put_u64(head, b->seq);
+    little_put_u64(head, id);
     little_put_u64(head + 8, replica_read_term(q->replica));
     replica_send(q->replica, q->leader, PEER_INDEX_WANTED, head, sizeof head, NULL, 0);
 }
@@ -61,7 +61,7 @@ static bool send_read(struct requests *q, struct batch *b)
     }
     b->seq = q->next_read_id++;
     if (b->by_index)
-        ask_for_index(q, b);
+        reads_ask_for_index(q, b->seq);
     else if (!forward(q, b))
         return false;
     trace_sent(q, b);

@@ -305,6 +305,8 @@ uint64_t gathering_left_ms(const struct requests *q);
 
 /* reads_send.c */
 void reads_send(struct requests *q);
+/* Sends PEER_INDEX_WANTED to the leader. id comes from next_read_id. */
+void reads_ask_for_index(struct requests *q, uint64_t id);
 void reads_receive_answers(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
 void reads_receive_index(struct requests *q, uint64_t from, const uint8_t *payload, size_t len);
 /* This follower cannot run its reads now: the leader is to run all that are unanswered, and those of the near future. */

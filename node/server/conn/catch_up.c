@@ -1,0 +1,140 @@
+/* catch_up.c - one barrier covers all requests that had arrived when it began, so a pipeline of SUBSCRIBE commands
+ * waits once. A request to the cluster ends that cover, because its reply may come before this node has applied it.
+ *
+ * A SUBSCRIBE that times out is confirmed, and then its connection is closed. Client libraries restore only confirmed
+ * subscriptions when they reconnect, and an error in ioredis's automatic resubscription ends the process. */
+#include "node/server/conn/conn_internal.h"
+#include "node/server/conn/tx_run.h"
+#include "node/server/dispatch/table.h"
+#include "node/server/member/facade.h"
+#include "store/base/pulse.h"
+#include <string.h>
+
+#define CATCH_UP_BRIEF_MS 500
+
+/* In ascending order of strictness. */
+enum need {
+    NEED_NOTHING,
+    NEED_BRIEF, /* Only a follower with a leader waits, and briefly: the command must work during an outage. */
+    NEED_FLUSH, /* Earlier messages come first, unless the request times out. */
+    NEED_SUBSCRIBE,
+    NEED_UNSUBSCRIBE,
+};
+
+static bool is_leader_channel(struct bytes name)
+{
+    return name.len == strlen(FACADE_SWITCH_CHANNEL) && bytes_begin(name, FACADE_SWITCH_CHANNEL);
+}
+
+bool conn_subscribes_to_log(const struct conn *c)
+{
+    const struct subscriptions *s = &c->subscriptions;
+    struct bytes name;
+    if (s->n[TOPIC_CHANNEL] > 1 || s->n[TOPIC_PATTERN] + s->n[TOPIC_SHARD] > 0)
+        return true;
+    return pubsub_any(s, TOPIC_CHANNEL, &name) && !is_leader_channel(name);
+}
+
+static enum need need_of_command(const struct conn *c, const struct command_row *row, const struct bytes *args,
+                                 size_t n)
+{
+    switch (row->view) {
+    case VIEW_SUBSCRIBE:
+        return n == 2 && is_leader_channel(args[1]) ? NEED_NOTHING : NEED_SUBSCRIBE;
+    case VIEW_UNSUBSCRIBE:
+        return conn_subscribes_to_log(c) ? NEED_UNSUBSCRIBE : NEED_NOTHING;
+    case VIEW_MESSAGES:
+        return conn_subscribes_to_log(c) ? NEED_FLUSH : NEED_NOTHING;
+    case VIEW_HISTORY:
+        return arg_is(&args[3], "0") && !c->facts.readonly ? NEED_FLUSH : NEED_NOTHING;
+    case VIEW_HELLO:
+        return n >= 5 ? NEED_BRIEF : NEED_NOTHING; /* HELLO 3 AUTH user password */
+    case VIEW_USERS:
+        return NEED_BRIEF;
+    default:
+        return NEED_NOTHING;
+    }
+}
+
+static enum need need_of_request(const struct conn *c, const struct command_row *row)
+{
+    enum need most = need_of_command(c, row, c->parser.args, c->parser.n_args);
+    for (const struct tx_command *x = c->tx.first; row->run == tx_run_exec && x != NULL; x = x->next) {
+        enum need need = need_of_command(c, x->row, x->args, x->n);
+        most = need > most ? need : most;
+    }
+    return most;
+}
+
+static void before_ended(struct barrier *b)
+{
+    struct conn *c = container_of(b, struct conn, catch_up.before);
+    server_mark_dirty(c->server, c);
+}
+
+static void begin_before(struct conn *c, enum need need)
+{
+    uint64_t timeout_ms = need == NEED_BRIEF ? CATCH_UP_BRIEF_MS : conn_timeout_ms(c);
+    c->catch_up.covered_bytes = c->unrun_bytes;
+    barrier_begin(node_barriers(c->node), &c->catch_up.before, conn_now_ms(c) + timeout_ms, before_ended);
+}
+
+enum catch_up_verdict catch_up_request(struct conn *c, const struct command_row *row)
+{
+    struct catch_up *u = &c->catch_up;
+    enum need need = need_of_request(c, row);
+    if (need == NEED_NOTHING || (need == NEED_BRIEF && !barriers_ask_leader(node_barriers(c->node))))
+        return CATCH_UP_RUN;
+    if (u->covered_bytes == 0 && !u->has_failed)
+        begin_before(c, need);
+    if (barrier_is_waiting(&u->before))
+        return CATCH_UP_WAIT;
+    if (u->before.has_passed)
+        return CATCH_UP_RUN;
+    if (need == NEED_BRIEF)
+        u->covered_bytes = 0; /* The next request gets its full time. */
+    u->has_failed |= need >= NEED_SUBSCRIBE;
+    return need == NEED_UNSUBSCRIBE ? CATCH_UP_FAIL : CATCH_UP_RUN;
+}
+
+/* Writes at once, before the next request can hold the output back again. */
+static void after_ended(struct barrier *b)
+{
+    struct conn *c = container_of(b, struct conn, catch_up.after);
+    server_mark_dirty(c->server, c);
+    if (!conn_is_delayed(c) && c->owner == NULL)
+        conn_write_out(c);
+}
+
+/* The node reports its subscriptions ahead of the barrier, on the same link. */
+bool catch_up_finish(struct conn *c)
+{
+    if (c->catch_up.has_failed && c->life == CONN_OPEN)
+        conn_dismiss(c, "the subscriber may have missed messages");
+    if (!c->subscriptions.has_changed)
+        return false;
+    c->subscriptions.has_changed = false;
+    if (c->life != CONN_OPEN || !barriers_ask_leader(node_barriers(c->node)))
+        return false;
+    barrier_cancel(&c->catch_up.after);
+    barrier_begin(node_barriers(c->node), &c->catch_up.after, conn_now_ms(c) + CATCH_UP_BRIEF_MS, after_ended);
+    return true;
+}
+
+/* A closed connection is the only sign of a gap that the protocol has. */
+void catch_up_missed_messages(struct conn *c)
+{
+    pulse_add(PULSE_LOOKUP);
+    if (!conn_subscribes_to_log(c))
+        return;
+    c->catch_up.has_failed = true;
+    c->catch_up.before.has_passed = false;
+    barrier_cancel(&c->catch_up.before);
+    server_mark_dirty(c->server, c);
+}
+
+void catch_up_cancel(struct conn *c)
+{
+    barrier_cancel(&c->catch_up.before);
+    barrier_cancel(&c->catch_up.after);
+}
