@@ -170,9 +170,12 @@ int store_session_version(struct store *s, uint64_t session, uint64_t *ret_versi
 
 /* Deadlines, for the leader. The earliest clock at which something is due, UINT64_MAX when nothing is known to be. */
 uint64_t store_next_due_ms(const struct store *s);
-/* Append commands naming up to max things due at clock_ms: one OP_EXPIRED, OP_SESSION_EXPIRED and OP_LOCK_DUE at most.
+/* Appends commands that name what is due at clock_ms: up to max things of each kind (due.h), the most urgent kind first.
  * A large value, or a session with locks or keys, counts as several things. Returns how many commands. */
 uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *ret);
+/* The commands of the last store_due() are in this entry. The two calls above skip their kinds until the entry has been
+ * applied or replaced. */
+void store_due_proposed(struct store *s, uint64_t index, uint64_t term);
 
 /* The flusher. store_poll() takes in finished flushes and starts the next when it is time: call it after
  * notify() and at least every flush interval. now_ms: any monotonic clock.

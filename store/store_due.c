@@ -5,11 +5,14 @@
 #include "store/base/little.h"
 #include "store/text/number.h"
 #include "store/jobs/job_holds.h"
+#include "store/jobs/jobs.h"
 #include "store/coordination/session.h"
+#include "store/context/parts.h"
 #include "store/context/session_keys.h"
 #include <stdlib.h>
 
 #define DUE_BYTES_A_ROW 16384
+#define DUE_KEY_BYTES_A_ROW 1024  /* Keys are copied into the log entry. */
 #define DUE_ROWS_A_JOB 8          /* That change when a job returns to its queue. */
 #define STORE_DUE_RETRY_MS 2000   /* A due key that was named and is still there is named again. */
 #define STORE_DUE_RETRY_STEP 1024 /* Named keys looked at in one call. */
@@ -17,9 +20,22 @@
 #define STORE_DUE_STALE_STEP 64   /* Stale hints passed in one call, beside one for each key wanted. */
 #define STORE_NO_MEMORY_FOR_DUE "out of memory for the expiration queue"
 
-static bool row_due(const struct row *row, uint64_t clock_ms)
+enum due_kind store_due_kind(enum space space, struct bytes key)
 {
-    return row->expire_ms != ROW_NO_EXPIRY && (row->expire_ms < 0 || (uint64_t)row->expire_ms <= clock_ms);
+    switch (space) {
+    case SPACE_SESSIONS:
+        return DUE_SESSIONS;
+    case SPACE_LOCKS:
+        return DUE_LOCKS;
+    case SPACE_WAITS:
+        return DUE_WAITS;
+    case SPACE_JOBS:
+        return jobs_due_kind(key);
+    case SPACE_TRASH:
+        return DUE_CLEANUP;
+    default:
+        return DUE_KEYS;
+    }
 }
 
 int64_t store_plus_ms(uint64_t clock_ms, int64_t ms)
@@ -37,19 +53,26 @@ void store_extend_horizon(struct store *s)
         s->due_read_ms = due_horizon_ms(s->due); /* Nothing there to be read. */
 }
 
+/* The next row of the window, in two passes so that keys come last. Releases the window at its end. */
+static bool window_next(struct store *s, struct due_row *ret)
+{
+    do {
+        while (due_list_next(&s->window, &s->window_at, ret))
+            if (space_has_keys(ret->space) == s->window_is_at_keys)
+                return true;
+        s->window_at = 0;
+        s->window_is_at_keys = !s->window_is_at_keys;
+    } while (s->window_is_at_keys);
+    buf_release(&s->window);
+    return false;
+}
+
 int store_note_window(struct store *s, bool all)
 {
     struct due_row row;
-    for (size_t i = 0; all || i < STORE_DUE_NOTE_STEP; i++) {
-        if (!due_list_next(&s->window, &s->window_at, &row))
-            break;
+    for (size_t i = 0; (all || i < STORE_DUE_NOTE_STEP) && window_next(s, &row); i++)
         if (due_note(s->due, row.space, row.key, row.len, row.ms) != 0)
             return store_fail(s, STORE_ENOMEM, STORE_NO_MEMORY_FOR_DUE);
-    }
-    if (s->window_at == s->window.len) {
-        buf_release(&s->window);
-        s->window_at = 0;
-    }
     return 0;
 }
 
@@ -90,11 +113,19 @@ void store_retry_named(struct store *s, uint64_t clock_ms)
     }
 }
 
+static bool is_in_flight(const struct store *s, enum due_kind kind)
+{
+    return s->applied < s->proposed[kind].index && s->applied_term <= s->proposed[kind].term;
+}
+
 uint64_t store_next_due_ms(const struct store *s)
 {
     if (s->fatal != 0)
         return UINT64_MAX;
-    int64_t next = due_first_ms(s->due);
+    int64_t next = INT64_MAX;
+    for (enum due_kind kind = 0; kind < DUE_KINDS; kind++)
+        if (!is_in_flight(s, kind) && due_first_ms(s->due, kind) < next)
+            next = due_first_ms(s->due, kind);
     if (s->named != NULL && s->named->retry_ms < next)
         next = s->named->retry_ms;
     /* Keys beyond the horizon: without traffic it is the leader's asking that moves it. */
@@ -107,7 +138,9 @@ uint64_t store_next_due_ms(const struct store *s)
 static size_t weight_of(struct store *s, const struct row *row, size_t max)
 {
     int64_t session;
-    size_t weight = 1 + row->value_len / DUE_BYTES_A_ROW;
+    size_t weight = 1 + row->key_len / DUE_KEY_BYTES_A_ROW + row->value_len / DUE_BYTES_A_ROW;
+    size_t parts = parts_bytes(row) / PARTS_HASH_BYTES;
+    weight += parts < PARTS_AT_ONCE ? parts : PARTS_AT_ONCE;
     if (row->space != SPACE_SESSIONS || !number_read_int(row->key, row->key_len, &session))
         return weight;
     weight += session_lock_count(row);
@@ -124,7 +157,7 @@ static size_t take_due(struct store *s, uint64_t clock_ms, size_t max, struct du
 {
     void *key = (void *)due->key;
     const struct row *row = rows_get_in(s->rows, due->space, key, due->len);
-    bool is_due = row != NULL && row_due(row, clock_ms);
+    bool is_due = row != NULL && row_is_due(row, clock_ms);
     if (is_due && named_push(s, due, store_plus_ms(clock_ms, STORE_DUE_RETRY_MS))) {
         *ret_version = row->version;
         return weight_of(s, row, max);
@@ -193,10 +226,28 @@ static uint32_t due_names_encode(const struct due_names *d, enum space space, ui
     return at >= 0;
 }
 
+/* Replaces the names by those of up to max due things of one kind. */
+static void due_names_fill(struct due_names *d, struct store *s, enum due_kind kind, uint64_t clock_ms, size_t max)
+{
+    struct due_row due;
+    size_t total = 0;
+    d->n = 0;
+    for (size_t tries = max + STORE_DUE_STALE_STEP; tries > 0 && total < max; tries--) {
+        uint64_t version = 0;
+        void *key;
+        if (!due_take(s->due, kind, store_plus_ms(clock_ms, 0), &due.space, &key, &due.len, &due.ms))
+            break;
+        due.key = key;
+        size_t weight = take_due(s, clock_ms, max, &due, &version);
+        total += weight;
+        if (weight > 0)
+            due_names_add(d, &due, version);
+    }
+}
+
 uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *ret)
 {
     struct due_names names;
-    struct due_row due;
     uint32_t commands = 0;
     if (s->fatal != 0)
         return 0;
@@ -204,21 +255,26 @@ uint32_t store_due(struct store *s, uint64_t clock_ms, size_t max, struct buf *r
         s->ahead_ms = clock_ms;
     store_extend_horizon(s);
     store_retry_named(s, clock_ms);
+    s->kinds_named = 0;
     bool ok = due_names_init(&names, max); /* Out of memory: tried again when the leader asks again. */
-    size_t total = 0;
-    for (size_t tries = max + STORE_DUE_STALE_STEP; ok && tries > 0 && total < max; tries--) {
-        uint64_t version = 0;
-        void *key;
-        if (!due_take(s->due, store_plus_ms(clock_ms, 0), &due.space, &key, &due.len, &due.ms))
-            break;
-        due.key = key;
-        size_t weight = take_due(s, clock_ms, max, &due, &version);
-        total += weight;
-        if (weight > 0)
-            due_names_add(&names, &due, version);
+    for (enum due_kind kind = 0; ok && kind < DUE_KINDS; kind++) {
+        if (is_in_flight(s, kind))
+            continue;
+        due_names_fill(&names, s, kind, clock_ms, max);
+        s->kinds_named |= (unsigned)(names.n > 0) << kind;
+        for (size_t i = 0; i < SPACE_N && names.n > 0; i++)
+            commands += due_names_encode(&names, (enum space)i, s->databases, ret);
     }
-    for (size_t i = 0; i < SPACE_N && names.n > 0; i++)
-        commands += due_names_encode(&names, (enum space)i, s->databases, ret);
     due_names_release(&names);
     return commands;
+}
+
+void store_due_proposed(struct store *s, uint64_t index, uint64_t term)
+{
+    for (enum due_kind kind = 0; kind < DUE_KINDS; kind++) {
+        if ((s->kinds_named >> kind & 1) == 0)
+            continue;
+        s->proposed[kind].index = index;
+        s->proposed[kind].term = term;
+    }
 }

@@ -95,6 +95,11 @@ struct store {
     int64_t due_read_ms; /* SQLite's due keys are, or are being, read up to here; behind the horizon: to be read. */
     struct buf window;   /* Read and being taken in. */
     size_t window_at;
+    bool window_is_at_keys; /* The first pass over the window has noted all that is more urgent than keys. */
+    unsigned kinds_named;   /* By the last store_due(): a bit for each enum due_kind. */
+    struct {
+        uint64_t index, term;
+    } proposed[DUE_KINDS];            /* The last entry that named rows of this kind. */
     struct named *named, **named_end; /* Oldest first. */
 
     int fatal;
@@ -119,6 +124,7 @@ int store_set_origin(struct store *s, const struct origin *o);
 /* Remember the first failure: from now on nothing is applied, flushed or read. Returns that first one. */
 int store_fail(struct store *s, int rc, const char *what);
 
+enum due_kind store_due_kind(enum space space, struct bytes key);
 /* A time of the replicated clock so much later, as far as there is one. */
 int64_t store_plus_ms(uint64_t clock_ms, int64_t ms);
 /* Keep half a window of due keys ahead of the clock. What SQLite has of the new window is read after the next flush;

@@ -231,7 +231,7 @@ static int load(struct store *s, char error[SCHEMA_ERROR_BYTES])
 /* Everything due up to the first horizon. */
 static int load_due(struct store *s, char error[SCHEMA_ERROR_BYTES])
 {
-    if (due_open(&s->due) != 0)
+    if (due_open(store_due_kind, &s->due) != 0)
         return schema_explain(NULL, STORE_ENOMEM, "opening the state", error);
     due_set_horizon(s->due, store_plus_ms(s->clock_ms, STORE_DUE_WINDOW_MS));
     s->due_read_ms = due_horizon_ms(s->due);
@@ -291,6 +291,7 @@ static void detach(struct store *s)
     s->due = NULL;
     s->db = NULL;
     s->window = (struct buf){0};
+    s->window_is_at_keys = false;
     s->merge_to = 0;
     s->durable = s->durable_term = 0;
     s->ahead_ms = 0;

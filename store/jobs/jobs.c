@@ -79,6 +79,22 @@ int64_t jobs_backoff_ms(int64_t first_ms, int64_t max_ms, uint32_t n)
     return ms;
 }
 
+enum due_kind jobs_due_kind(struct bytes key)
+{
+    switch (key.len < RECORD_HEAD_BYTES ? 0 : key.base[RECORD_HEAD_BYTES - 1]) {
+    case JOB_KIND_QUEUE:
+        return DUE_QUEUES;
+    case JOB_KIND_WORKFLOW:
+        return DUE_WORKFLOWS;
+    case JOB_KIND_SCHEDULE:
+    case JOB_KIND_SHARED:
+    case JOB_KIND_STAGE:
+        return DUE_SCHEDULES;
+    default:
+        return DUE_CLEANUP;
+    }
+}
+
 static void run_timer(struct family *f, struct bytes key, const struct row *row)
 {
     if (key.len == TRASH_KEY_BYTES) {

@@ -6,6 +6,7 @@
 #pragma once
 #include "store/codec/job_args.h"
 #include "store/context/family.h"
+#include "store/rows/due.h"
 
 #define JOB_ARGS 0, ARGS_ANY, JOB_NUMS, ANY_KIND /* For a struct op_row. jobs_read_args() checks the args. */
 
@@ -22,6 +23,9 @@ enum job_kind {
     JOB_KIND_SHARED = 'x',
     JOB_KIND_STAGE = 'i', /* Of an import. */
 };
+
+/* The queue for the timer of a row of SPACE_JOBS. */
+enum due_kind jobs_due_kind(struct bytes key);
 
 /* ---- Records ---- */
 

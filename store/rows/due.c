@@ -1,4 +1,4 @@
-/* due.c - a binary heap by (time, space, key), with a hash table over it so that a key is found again.
+/* due.c - for each kind, a binary heap by (time, space, key), with a hash table that finds the entry of a key.
  * Invariants: each entry is in the heap at heap[entry->place] and in the chain of its hash, once; a row has one entry
  * at most. Failure: a note that finds no memory leaves everything as it was. */
 #include "store/rows/due.h"
@@ -21,35 +21,42 @@ struct due_entry {
     uint8_t key[];
 };
 
-struct due {
-    int64_t horizon_ms;
+struct due_queue {
     size_t n, cap; /* cap counts heap places and chains alike. */
     struct due_entry **heap;
     struct due_entry **chains;
 };
 
-int due_open(struct due **ret)
+struct due {
+    int64_t horizon_ms;
+    due_classifier *kind_of;
+    struct due_queue queues[DUE_KINDS];
+};
+
+int due_open(due_classifier *kind_of, struct due **ret)
 {
     struct due *d = calloc(1, sizeof *d);
     if (d == NULL)
         return STORE_ENOMEM;
+    d->kind_of = kind_of;
     *ret = d;
     return 0;
 }
 
-static void due_release(struct due *d)
+static void due_release(struct due_queue *q)
 {
-    for (size_t i = 0; i < d->n; i++)
-        free(d->heap[i]);
-    free(d->heap);
-    free(d->chains);
+    for (size_t i = 0; i < q->n; i++)
+        free(q->heap[i]);
+    free(q->heap);
+    free(q->chains);
 }
 
 void due_close(struct due *d)
 {
     if (d == NULL)
         return;
-    due_release(d);
+    for (size_t i = 0; i < DUE_KINDS; i++)
+        due_release(&d->queues[i]);
     free(d);
 }
 
@@ -63,94 +70,95 @@ static bool due_before(const struct due_entry *a, const struct due_entry *b)
     return order != 0 ? order < 0 : a->len < b->len;
 }
 
-static void due_place(struct due *d, struct due_entry *e, size_t place)
+static void due_place(struct due_queue *q, struct due_entry *e, size_t place)
 {
-    d->heap[place] = e;
+    q->heap[place] = e;
     e->place = place;
 }
 
-static void due_rise(struct due *d, struct due_entry *e)
+static void due_rise(struct due_queue *q, struct due_entry *e)
 {
     size_t place = e->place;
-    while (place > 0 && due_before(e, d->heap[(place - 1) / 2])) {
-        due_place(d, d->heap[(place - 1) / 2], place);
+    while (place > 0 && due_before(e, q->heap[(place - 1) / 2])) {
+        due_place(q, q->heap[(place - 1) / 2], place);
         place = (place - 1) / 2;
     }
-    due_place(d, e, place);
+    due_place(q, e, place);
 }
 
-static void due_sink(struct due *d, struct due_entry *e)
+static void due_sink(struct due_queue *q, struct due_entry *e)
 {
     size_t place = e->place;
     for (;;) {
         size_t child = 2 * place + 1;
-        if (child + 1 < d->n && due_before(d->heap[child + 1], d->heap[child]))
+        if (child + 1 < q->n && due_before(q->heap[child + 1], q->heap[child]))
             child++;
-        if (child >= d->n || !due_before(d->heap[child], e))
+        if (child >= q->n || !due_before(q->heap[child], e))
             break;
-        due_place(d, d->heap[child], place);
+        due_place(q, q->heap[child], place);
         place = child;
     }
-    due_place(d, e, place);
+    due_place(q, e, place);
 }
 
-static struct due_entry **due_chain(const struct due *d, uint64_t hash)
+static struct due_entry **due_chain(const struct due_queue *q, uint64_t hash)
 {
-    return &d->chains[hash & (d->cap - 1)];
+    return &q->chains[hash & (q->cap - 1)];
 }
 
-static struct due_entry *due_find(const struct due *d, enum space space, uint64_t hash, const void *key, size_t len)
+static struct due_entry *due_find(const struct due_queue *q, enum space space, uint64_t hash, const void *key,
+                                  size_t len)
 {
-    if (d->n == 0) /* There may be no chains yet. */
+    if (q->n == 0) /* There may be no chains yet. */
         return NULL;
-    for (struct due_entry *e = *due_chain(d, hash); e != NULL; e = e->next)
+    for (struct due_entry *e = *due_chain(q, hash); e != NULL; e = e->next)
         if (e->hash == hash && e->space == space && e->len == len && memcmp(e->key, key, len) == 0)
             return e;
     return NULL;
 }
 
-static void due_chain_all(struct due *d)
+static void due_chain_all(struct due_queue *q)
 {
-    for (size_t i = 0; i < d->n; i++) {
-        struct due_entry **chain = due_chain(d, d->heap[i]->hash);
-        d->heap[i]->next = *chain;
-        *chain = d->heap[i];
+    for (size_t i = 0; i < q->n; i++) {
+        struct due_entry **chain = due_chain(q, q->heap[i]->hash);
+        q->heap[i]->next = *chain;
+        *chain = q->heap[i];
     }
 }
 
 /* Doubles both tables, or neither. */
-static int due_grow(struct due *d)
+static int due_grow(struct due_queue *q)
 {
-    size_t cap = d->cap == 0 ? DUE_FIRST_ENTRIES : 2 * d->cap;
+    size_t cap = q->cap == 0 ? DUE_FIRST_ENTRIES : 2 * q->cap;
     struct due_entry **chains = calloc(cap, sizeof *chains);
-    struct due_entry **heap = chains == NULL ? NULL : realloc(d->heap, cap * sizeof *heap);
+    struct due_entry **heap = chains == NULL ? NULL : realloc(q->heap, cap * sizeof *heap);
     if (heap == NULL) {
         free(chains);
         return STORE_ENOMEM;
     }
-    free(d->chains);
-    d->chains = chains;
-    d->heap = heap;
-    d->cap = cap;
-    due_chain_all(d);
+    free(q->chains);
+    q->chains = chains;
+    q->heap = heap;
+    q->cap = cap;
+    due_chain_all(q);
     return 0;
 }
 
-static int due_add(struct due *d, enum space space, uint64_t hash, const void *key, size_t len, int64_t ms)
+static int due_add(struct due_queue *q, enum space space, uint64_t hash, const void *key, size_t len, int64_t ms)
 {
-    if (d->n == d->cap && due_grow(d) != 0)
+    if (q->n == q->cap && due_grow(q) != 0)
         return STORE_ENOMEM;
     struct due_entry *e = malloc(sizeof *e + len);
     if (e == NULL)
         return STORE_ENOMEM;
-    struct due_entry **chain = due_chain(d, hash);
+    struct due_entry **chain = due_chain(q, hash);
     *e = (struct due_entry){
-        .ms = ms, .place = d->n, .hash = hash, .next = *chain, .len = (uint32_t)len, .space = (uint8_t)space};
+        .ms = ms, .place = q->n, .hash = hash, .next = *chain, .len = (uint32_t)len, .space = (uint8_t)space};
     if (len > 0)
         memcpy(e->key, key, len);
     *chain = e;
-    d->n++;
-    due_rise(d, e);
+    q->n++;
+    due_rise(q, e);
     return 0;
 }
 
@@ -158,39 +166,41 @@ int due_note(struct due *d, enum space space, const void *key, size_t len, int64
 {
     if (ms > d->horizon_ms)
         return 0;
+    struct due_queue *q = &d->queues[d->kind_of(space, bytes_at(key, len))];
     uint64_t hash = XXH3_64bits(key, len);
-    struct due_entry *e = due_find(d, space, hash, key, len);
+    struct due_entry *e = due_find(q, space, hash, key, len);
     if (e == NULL)
-        return due_add(d, space, hash, key, len, ms);
+        return due_add(q, space, hash, key, len, ms);
     if (ms < e->ms) {
         e->ms = ms;
-        due_rise(d, e);
+        due_rise(q, e);
     }
     return 0;
 }
 
 /* Out of the heap and the chain; the caller frees it. */
-static void due_remove(struct due *d, struct due_entry *e)
+static void due_remove(struct due_queue *q, struct due_entry *e)
 {
-    struct due_entry **link = due_chain(d, e->hash);
+    struct due_entry **link = due_chain(q, e->hash);
     while (*link != e)
         link = &(*link)->next;
     *link = e->next;
-    assert(d->heap[e->place] == e);
-    struct due_entry *last = d->heap[--d->n];
+    assert(q->heap[e->place] == e);
+    struct due_entry *last = q->heap[--q->n];
     if (last == e)
         return;
-    due_place(d, last, e->place);
-    due_rise(d, last);
-    due_sink(d, last);
+    due_place(q, last, e->place);
+    due_rise(q, last);
+    due_sink(q, last);
 }
 
 void due_forget(struct due *d, enum space space, const void *key, size_t len)
 {
-    struct due_entry *e = d->n == 0 ? NULL : due_find(d, space, XXH3_64bits(key, len), key, len);
+    struct due_queue *q = &d->queues[d->kind_of(space, bytes_at(key, len))];
+    struct due_entry *e = q->n == 0 ? NULL : due_find(q, space, XXH3_64bits(key, len), key, len);
     if (e == NULL)
         return;
-    due_remove(d, e);
+    due_remove(q, e);
     free(e);
 }
 
@@ -205,17 +215,20 @@ void due_set_horizon(struct due *d, int64_t ms)
         d->horizon_ms = ms;
 }
 
-int64_t due_first_ms(const struct due *d)
+int64_t due_first_ms(const struct due *d, enum due_kind kind)
 {
-    return d->n == 0 ? INT64_MAX : d->heap[0]->ms;
+    const struct due_queue *q = &d->queues[kind];
+    return q->n == 0 ? INT64_MAX : q->heap[0]->ms;
 }
 
-int due_take(struct due *d, int64_t ms, enum space *ret_space, void **ret_key, size_t *ret_len, int64_t *ret_ms)
+int due_take(struct due *d, enum due_kind kind, int64_t ms, enum space *ret_space, void **ret_key, size_t *ret_len,
+             int64_t *ret_ms)
 {
-    if (d->n == 0 || d->heap[0]->ms > ms)
+    struct due_queue *q = &d->queues[kind];
+    if (q->n == 0 || q->heap[0]->ms > ms)
         return 0;
-    struct due_entry *e = d->heap[0];
-    due_remove(d, e);
+    struct due_entry *e = q->heap[0];
+    due_remove(q, e);
     *ret_space = (enum space)e->space;
     *ret_len = e->len;
     *ret_ms = e->ms;
@@ -225,25 +238,31 @@ int due_take(struct due *d, int64_t ms, enum space *ret_space, void **ret_key, s
 }
 
 /* What is left is a heap again when each entry with something below it has sunk, the last first. */
-static void due_rebuild(struct due *d)
+static void due_rebuild(struct due_queue *q)
 {
-    memset(d->chains, 0, d->cap * sizeof d->chains[0]);
-    due_chain_all(d);
-    for (size_t i = d->n / 2; i-- > 0;)
-        due_sink(d, d->heap[i]);
+    memset(q->chains, 0, q->cap * sizeof q->chains[0]);
+    due_chain_all(q);
+    for (size_t i = q->n / 2; i-- > 0;)
+        due_sink(q, q->heap[i]);
+}
+
+static void due_clear_queue(struct due_queue *q, enum space space)
+{
+    size_t kept = 0;
+    if (q->n == 0)
+        return;
+    for (size_t i = 0; i < q->n; i++) {
+        if (q->heap[i]->space == space)
+            free(q->heap[i]);
+        else
+            due_place(q, q->heap[i], kept++);
+    }
+    q->n = kept;
+    due_rebuild(q);
 }
 
 void due_clear(struct due *d, enum space space)
 {
-    size_t kept = 0;
-    if (d->n == 0)
-        return;
-    for (size_t i = 0; i < d->n; i++) {
-        if (d->heap[i]->space == space)
-            free(d->heap[i]);
-        else
-            due_place(d, d->heap[i], kept++);
-    }
-    d->n = kept;
-    due_rebuild(d);
+    for (size_t i = 0; i < DUE_KINDS; i++)
+        due_clear_queue(&d->queues[i], space);
 }

@@ -9,8 +9,22 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* Each kind of deadline has its own queue, so that a flood of one kind does not delay another. Most urgent first. */
+enum due_kind {
+    DUE_SESSIONS,
+    DUE_LOCKS,
+    DUE_WAITS,
+    DUE_QUEUES,
+    DUE_WORKFLOWS,
+    DUE_SCHEDULES,
+    DUE_KEYS,
+    DUE_CLEANUP, /* Frees storage that no client can see any more. */
+    DUE_KINDS
+};
+typedef enum due_kind due_classifier(enum space space, struct bytes key);
+
 struct due;
-int due_open(struct due **ret);
+int due_open(due_classifier *kind_of, struct due **ret);
 void due_close(struct due *d);
 /* A row now expires at ms: remembered if it is at or before the horizon. The key is copied. 0 or STORE_ENOMEM. */
 int due_note(struct due *d, enum space space, const void *key, size_t len, int64_t ms);
@@ -21,9 +35,10 @@ int64_t due_horizon_ms(const struct due *d);
 /* Move the horizon (only forward); the caller then notes what SQLite has up to it. */
 void due_set_horizon(struct due *d, int64_t ms);
 /* Earliest time noted; INT64_MAX when none. */
-int64_t due_first_ms(const struct due *d);
+int64_t due_first_ms(const struct due *d, enum due_kind kind);
 /* Take out the earliest entry, those of one time by space and then in byte order; its key is copied into *ret_key
  * (malloc'ed, the caller frees). 1 when there was one, 0 when there is none at or before ms. */
-int due_take(struct due *d, int64_t ms, enum space *ret_space, void **ret_key, size_t *ret_len, int64_t *ret_ms);
+int due_take(struct due *d, enum due_kind kind, int64_t ms, enum space *ret_space, void **ret_key, size_t *ret_len,
+             int64_t *ret_ms);
 /* Forget all entries of a space; the horizon stays. */
 void due_clear(struct due *d, enum space space);

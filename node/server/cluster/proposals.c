@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #define CLUSTER_TICK_MS 1000   /* Without traffic the clock still moves, so that far expiries come into view. */
-#define CLUSTER_DUE_BATCH 1000 /* Rows named by one expiry entry: more would hold up the commands behind it. */
+#define CLUSTER_DUE_BATCH 1000 /* Rows of one kind in an expiry entry: more would delay the commands after it. */
 
 /* ---- Deadlines: the leader names what is due; the state decides ---- */
 
@@ -24,32 +24,52 @@ static void propose_own(struct cluster *c, struct buf *buf, uint32_t n)
     blob_unref(blob);
 }
 
+static bool is_serving(const struct cluster *c)
+{
+    return replica_ready(c->replica) && !c->requests.is_held;
+}
+
 static bool may_propose_own(const struct cluster *c)
 {
-    return replica_ready(c->replica) && !c->requests.is_held && store_applied(c->store) >= c->own_index;
+    return is_serving(c) && store_applied(c->store) >= c->own_index;
+}
+
+/* Each kind of deadline waits only for its own previous entry. */
+static void propose_due(struct cluster *c, uint64_t clock_ms)
+{
+    struct buf buf = {0};
+    uint64_t before = c->own_index;
+    batch_begin(&buf, 0, 0, 0);
+    uint32_t n = store_due(c->store, clock_ms, CLUSTER_DUE_BATCH, &buf);
+    if (n > 0 && !buf.failed)
+        propose_own(c, &buf, n); /* Otherwise the state has only moved its view of the future; ask again. */
+    if (c->own_index != before)
+        store_due_proposed(c->store, c->own_index, replica_term(c->replica));
+    buf_release(&buf);
+}
+
+static void propose_tick(struct cluster *c)
+{
+    struct buf buf = {0};
+    batch_begin(&buf, 0, 0, 0);
+    command_add(&buf, OP_TICK, 0, NULL, 0, NULL, 0);
+    if (!buf.failed)
+        propose_own(c, &buf, 1);
+    buf_release(&buf);
 }
 
 void cluster_expire(struct cluster *c)
 {
     uint64_t clock = cluster_clock_ms(c);
-    if (!may_propose_own(c))
-        return;
-    bool due = store_next_due_ms(c->store) <= clock;
-    if (!due && (!store_has_deadlines(c->store) || clock < store_clock_ms(c->store) + CLUSTER_TICK_MS))
-        return;
-    struct buf buf = {0};
-    batch_begin(&buf, 0, 0, 0);
-    uint32_t n = due ? store_due(c->store, clock, CLUSTER_DUE_BATCH, &buf) : 1;
-    if (!due)
-        command_add(&buf, OP_TICK, 0, NULL, 0, NULL, 0);
-    if (n > 0 && !buf.failed)
-        propose_own(c, &buf, n); /* Otherwise the state has only moved its view of the future; ask again. */
-    buf_release(&buf);
+    if (is_serving(c) && store_next_due_ms(c->store) <= clock)
+        propose_due(c, clock);
+    else if (may_propose_own(c) && store_has_deadlines(c->store) && clock >= store_clock_ms(c->store) + CLUSTER_TICK_MS)
+        propose_tick(c);
 }
 
 uint64_t cluster_next_expiry_in_ms(const struct cluster *c)
 {
-    if (!may_propose_own(c))
+    if (!is_serving(c))
         return UINT64_MAX;
     uint64_t at = store_next_due_ms(c->store), clock = cluster_clock_ms(c);
     return at == UINT64_MAX ? UINT64_MAX : at > clock ? at - clock : 0;

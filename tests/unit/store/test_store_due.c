@@ -9,10 +9,17 @@
 #include <string.h>
 #include <time.h>
 
+static enum due_kind one_kind(enum space space, struct bytes key)
+{
+    (void)space;
+    (void)key;
+    return DUE_KEYS;
+}
+
 static int open_due(void **state)
 {
     struct due *d = NULL;
-    int rc = due_open(&d);
+    int rc = due_open(one_kind, &d);
     *state = d;
     return rc;
 }
@@ -34,7 +41,7 @@ static void assert_takes(struct due *d, int64_t upto_ms, const char *want_key, i
     void *key;
     size_t len;
     int64_t ms;
-    assert_int_equal(due_take(d, upto_ms, &space, &key, &len, &ms), 1);
+    assert_int_equal(due_take(d, DUE_KEYS, upto_ms, &space, &key, &len, &ms), 1);
     assert_int_equal(len, strlen(want_key));
     assert_memory_equal(key, want_key, len);
     assert_int_equal(ms, want_ms);
@@ -47,7 +54,7 @@ static void assert_takes_nothing(struct due *d, int64_t upto_ms)
     void *key;
     size_t len;
     int64_t ms;
-    assert_int_equal(due_take(d, upto_ms, &space, &key, &len, &ms), 0);
+    assert_int_equal(due_take(d, DUE_KEYS, upto_ms, &space, &key, &len, &ms), 0);
 }
 
 static void comes_out_by_time_then_key(void **state)
@@ -59,22 +66,22 @@ static void comes_out_by_time_then_key(void **state)
     note(d, "a", 10);
     note(d, "", 10);
     note(d, "late", 30);
-    assert_int_equal(due_first_ms(d), 10);
+    assert_int_equal(due_first_ms(d, DUE_KEYS), 10);
     assert_takes(d, 20, "", 10);
     assert_takes(d, 20, "a", 10);
     assert_takes(d, 20, "ab", 10);
     assert_takes(d, 20, "b", 20);
     assert_takes_nothing(d, 20);
-    assert_int_equal(due_first_ms(d), 30);
+    assert_int_equal(due_first_ms(d, DUE_KEYS), 30);
     assert_takes(d, 30, "late", 30);
-    assert_int_equal(due_first_ms(d), INT64_MAX);
+    assert_int_equal(due_first_ms(d, DUE_KEYS), INT64_MAX);
 }
 
 static void only_up_to_the_horizon(void **state)
 {
     struct due *d = *state;
     note(d, "k", 1);
-    assert_int_equal(due_first_ms(d), INT64_MAX);
+    assert_int_equal(due_first_ms(d, DUE_KEYS), INT64_MAX);
     due_set_horizon(d, 100);
     due_set_horizon(d, 50); /* Never back. */
     assert_int_equal(due_horizon_ms(d), 100);
@@ -153,7 +160,7 @@ static void step(struct due *d, int64_t *model)
         if (model[k] <= ms)
             model[k] = INT64_MAX;
     }
-    assert_int_equal(due_first_ms(d), model[model_first(model)]);
+    assert_int_equal(due_first_ms(d, DUE_KEYS), model[model_first(model)]);
 }
 
 static void agrees_with_a_list(void **state)
@@ -189,7 +196,7 @@ static void spaces_are_apart(void **state)
     due_clear(d, SPACE_KEYS);
     due_forget(d, SPACE_SESSIONS, "1", 1);
     for (int i = 0; i < 399; i++) {
-        assert_int_equal(due_take(d, 1000, &space, &key, &len, &ms), 1);
+        assert_int_equal(due_take(d, DUE_KEYS, 1000, &space, &key, &len, &ms), 1);
         assert_true(space != SPACE_KEYS && ms >= last);
         last = ms;
         free(key);
